@@ -12,7 +12,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -21,197 +20,145 @@ import (
 	"github.com/lockd-io/lockd/internal/views/jsondoc"
 )
 
-var weekLasts = flag.Duration("week", time.Hour, "how long TestWeek takes; under 30m, elections outlast its ticks")
+var weekLasts = flag.Duration("week", time.Hour, "how long TestWeek takes, from 28m to 1h")
 
-// A weekJob is a job, and what must become of it on each of seven days. Its script gets the day in
-// $DAY, the night's attempt in $TRY, and the time between ticks in $TICK.
+// A weekJob is a job, and what must become of it on each of seven days.
 type weekJob struct {
-	name, script string
-	successes    string // per night
-	mornings     string // the state, from the second day on; ! needs attention
+	name   string
+	script string // gets the day in $DAY, and the day's attempt in $TRY
+	args   string // for lockd run, instead of the name
+	tick   string // replaces the usual lockd run
+	slots  string // as lockd jobs marks them
+	state  string // every morning, if it does not follow from the slots; ! needs attention
+	silent bool   // it has nothing to mail while the cluster is healthy
 }
 
-const allWeek, allWell = "1111111", "ok ok ok ok ok ok"
+func (j weekJob) file() string { return filepath.Base(j.name) }
+
+const (
+	allWeek = "+++++++"
+	// A library's job needs a retry each day, fails throughout day 2, and is killed on day 4.
+	libraryScript = `[ $DAY.$TRY != 4.1 ] || kill -KILL $PPID; [ $DAY != 2 -a $TRY -gt 1 ]`
+	sharingScript = `exec 8>>database; alone 8; sleep 10`
+	// morningAt is when a day is judged, relative to the next day's slot.
+	morningAt = -30 * time.Second
+)
 
 var weekJobs = []weekJob{
-	{"steady", "true", allWeek, allWell},
-	{"flaky", `[ $DAY = 1 -o $TRY -gt 2 ]`, allWeek, allWell},
-	{"broken", `[ $DAY != 3 -a $DAY != 4 ] || { echo no space left; false; }`, "1100111", "ok !failed !failed ok ok ok"},
-	{"hangs", `[ $DAY.$TRY != 3.1 ] || sleep 6000`, allWeek, allWell},
-	{"killed", `[ $DAY.$TRY != 4.1 ] || { kill -KILL $PPID; sleep 6000; }`, allWeek, allWell},
-	{"long", `sleep $TICK; sleep $TICK; sleep $TICK`, allWeek, allWell},
-	{"deploy/site", "true", "1111101", "ok ok ok ok !late ok"},
-	{"weekdays", "true", "1111100", allWell},
-	{"misplaced", "true", allWeek, allWell}, // the first host does not have its command
-	{"uninstalled", "", "0000000", "!never_ran !never_ran !never_ran !never_ran !never_ran !never_ran"},
+	{name: "steady", script: "true", slots: allWeek, silent: true},
+	{name: "flaky", script: `[ $TRY -gt 2 ]`, slots: allWeek},
+	{name: "broken", script: `[ $DAY != 3 -a $DAY != 4 ] || { echo no space left; false; }`, slots: "++xx+++"},
+	{name: "hangs", script: `[ $DAY.$TRY != 3.1 ] || sleep 6000`, args: "--max-run 40s hangs", slots: allWeek},
+	{name: "killed", script: `[ $DAY.$TRY != 4.1 ] || { kill -KILL $PPID; sleep 6000; }`, slots: allWeek},
+	{name: "long", script: "sleep 85", slots: allWeek, silent: true},
+	{name: "deploy/site", script: "true", slots: "+++++!+", silent: true},
+	{name: "weekdays", script: "true", slots: "+++++", silent: true},
+	{name: "misplaced", script: "true", slots: allWeek}, // the first host does not have its command
+	{name: "uninstalled", slots: "!!!!!!!", state: "!never_ran"},
+	{name: "dump", script: sharingScript, args: "--job dump database", slots: allWeek, silent: true},
+	{name: "vacuum", script: sharingScript, args: "--job vacuum database", slots: allWeek, silent: true},
+	{name: "go", script: libraryScript, tick: "./tick", slots: "+x+++++"},
+	{name: "python", script: libraryScript, tick: "python3 tick.py", slots: "+x+++++"},
+	{name: "javascript", script: libraryScript, tick: "node tick.cjs", slots: "+x+++++"},
+	{
+		name: "worker", script: `[ $DAY.$TRY != 1.1 ] && sleep 6000`, state: "running", silent: true,
+		tick: "lockd run --wait 0 --quiet worker -- ./job.sh worker",
+	},
 }
-
-// weekScript keeps a ledger that does not depend on lockd.
-const weekScript = `#!/bin/sh
-exec 9>>"$LEDGER"
-flock -n 9 || { echo "twice $DAY $LOCKD_TOKEN" >&9; exit 99; }
-echo "start $DAY $LOCKD_TOKEN" >&9
-TRY=$(grep -c "^start $DAY " "$LEDGER")
-eval "$1" && echo "ok $DAY $LOCKD_TOKEN" >&9
-`
 
 type week struct {
 	*cluster
-	dir, list         string // list is the first nodes' endpoints
-	began             time.Time
-	nightly, weekdays []string // the flags of the two crontab lines in docs/guide/cron.md
-	ticks             sync.WaitGroup
-
-	mu    sync.Mutex
-	exits map[int]int
-	mail  []string
+	dir   string
+	began time.Time
+	day   time.Duration // whole minutes, because cron ticks no faster
 }
 
-// scaled returns how long a duration takes in the test.
-func scaled(d time.Duration) time.Duration { return d / (7 * 24 * time.Hour / *weekLasts) }
+// startOf returns the slot of a day, which is counted from 1.
+func (w *week) startOf(day int) time.Time { return w.began.Add(time.Duration(day-1) * w.day) }
 
-// sleepUntil waits for a time of a day, which is counted from 1.
-func (w *week) sleepUntil(day int, at time.Duration) {
-	time.Sleep(time.Until(w.began.Add(scaled(time.Duration(day-1)*24*time.Hour + at))))
-}
+func (w *week) sleepUntil(day int, at time.Duration) { time.Sleep(time.Until(w.startOf(day).Add(at))) }
 
-// TestWeek runs ten jobs on three hosts for a shortened week, with the crontab lines of
-// docs/guide/cron.md. Jobs fail, hang, are killed and run long, while the cluster is upgraded,
-// repaired, restarted and frozen. No job runs twice, and lockd jobs agrees with the jobs' own
+// TestWeek has Debian's cron tick jobs of lockd run, Go, Python and JavaScript on three hosts for a
+// shortened week. Jobs fail, hang, are killed and run long, while a newly upgraded cluster is
+// repaired, restarted and frozen. No slot succeeds twice, and lockd jobs agrees with the jobs' own
 // ledgers.
 func TestWeek(t *testing.T) {
-	first, c := oldbuild.Frozen(t), prepareCluster(t)
-	for _, n := range c.nodes {
-		n.Program = first
+	if *weekLasts < 28*time.Minute || *weekLasts > time.Hour {
+		t.Fatal("set -week to between 28m and 1h: a day needs four ticks, and the slots are minutes of an hour")
 	}
-	c.start()
-	w := &week{cluster: c, dir: t.TempDir(), list: c.endpoints(), began: time.Now(), exits: map[int]int{}}
-	w.readCrontab()
-	require.NoError(t, os.WriteFile(filepath.Join(w.dir, "job"), []byte(weekScript), 0o700))
+	if _, err := exec.LookPath("cron"); err != nil {
+		t.Fatalf("%v: run .ci/deps week", err)
+	}
+	w := &week{cluster: prepareCluster(t), dir: t.TempDir(), day: (*weekLasts / 7).Truncate(time.Minute)}
+	w.install()
+	w.startUpgraded()
+	w.startCron()
+	w.ctl("jobs", "schedule", "uninstalled", w.schedule(7), "--tz", "UTC", "--within", w.window().String())
 	for day := 1; day <= 7; day++ {
-		w.ticks.Go(func() { w.cron(day) })
 		w.operate(day)
 		compared := 0
-		for at := 3 * time.Hour; day > 1 && at < 20*time.Hour; at += 10 * time.Minute {
-			w.sleepUntil(day, at)
+		for time.Now().Before(w.startOf(day + 1).Add(morningAt)) {
 			compared += w.compare()
+			time.Sleep(2 * time.Second)
 		}
-		w.sleepUntil(day, 20*time.Hour)
-		w.ticks.Wait()
 		w.morning(day, compared)
 	}
-	t.Logf("exit codes of the ticks: %v; mail:\n%s", w.exits, strings.Join(w.mail, ""))
-	mail := strings.Join(w.mail, "")
-	for text, want := range map[string]bool{
-		`day 3: lockd: "hangs": skipped`: true, "terminated after --max-run": true, `day 7: lockd: "long"`: false,
-	} {
-		if strings.Contains(mail, text) != want {
-			t.Errorf("mail with %s: want %v", text, want)
-		}
-	}
-	if out := mustLockd(t, "jobs", "broken", "--endpoints", w.list); strings.Count(out, "no space left") != 3 {
+	if out := w.ctl("jobs", "broken"); strings.Count(out, "no space left") != 3 {
 		t.Errorf("the output of the last three failures:\n%s", out)
 	}
 }
 
-func (w *week) readCrontab() {
-	lines := regexp.MustCompile(`(?m)^    [\d*].* lockd run (.*) \S+ -- `).FindAllStringSubmatch(
-		readFile(w.t, "../../docs/guide/cron.md"), -1)
-	for i, flags := range []*[]string{&w.nightly, &w.weekdays} {
-		for word := range strings.FieldsSeq(lines[i][1]) {
-			if d, err := time.ParseDuration(word); err == nil {
-				word = scaled(d).String()
-			}
-			*flags = append(*flags, word)
-		}
-	}
+func (w *week) ctl(args ...string) string {
+	return mustLockd(w.t, append(args, "--endpoints", w.endpoints())...)
 }
 
-// cron ticks twelve times for each job on each host. A job's night begins half an hour after the
-// previous job's. --every needs the upgrade, so the first night has only one tick.
-func (w *week) cron(day int) {
-	for i, j := range weekJobs {
-		flags, ticks := w.nightly, 12
-		if day == 1 || j.name == "weekdays" {
-			flags, ticks = w.weekdays, 1
-		}
-		if j.script == "" || j.name == "weekdays" && day > 5 {
-			continue
-		}
-		for n := range ticks * 3 {
-			host, skew := n%3, time.Duration(n%3)*20*time.Second
-			w.ticks.Go(func() {
-				w.sleepUntil(day, nightOf(i)+time.Duration(n/3)*15*time.Minute+skew)
-				w.tick(day, host, j, flags)
-			})
-		}
+// startUpgraded upgrades before the first day, because the frozen build has no schedules.
+func (w *week) startUpgraded() {
+	for _, n := range w.nodes {
+		n.Program = oldbuild.Frozen(w.t)
 	}
+	w.start()
+	for _, n := range w.nodes {
+		n.change(binary)
+		mustLockd(w.t, "run", "--endpoints", w.endpoints(), "steady", "--", "true")
+	}
+	poll(w.t, "the upgrade is finalized", func() bool {
+		_, err := lockd(w.t.Context(), "upgrade", "finalize", "--endpoints", w.endpoints())
+		return err == nil
+	})
 }
 
-func nightOf(job int) time.Duration { return 3*time.Hour + time.Duration(job)*30*time.Minute }
-
-func (w *week) ledger(j weekJob) string {
-	return filepath.Join(w.dir, strings.ReplaceAll(j.name, "/", "-"))
-}
-
-func (w *week) tick(day, host int, j weekJob, flags []string) {
-	command := filepath.Join(w.dir, "job")
-	if j.name == "misplaced" && host == 0 {
-		command += ".missing"
-	}
-	args := []string{"--uts", "sh", "-c", fmt.Sprintf(`hostname web%d && exec "$@"`, host+1), "sh", binary, "run"}
-	cmd := exec.Command("unshare", append(append(args, flags...), j.name, "--", command, j.script)...)
-	cmd.Env = []string{
-		"PATH=/usr/bin:/bin", "LOCKD_ENDPOINTS=" + w.list, "LEDGER=" + w.ledger(j), fmt.Sprint("DAY=", day),
-		fmt.Sprintf("TICK=%.2f", scaled(15*time.Minute).Seconds()),
-	}
-	out, _ := cmd.CombinedOutput()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.exits[cmd.ProcessState.ExitCode()]++
-	if len(out) > 0 && j.name != "misplaced" && j.name != "broken" {
-		w.mail = append(w.mail, fmt.Sprintf("day %d: %s", day, out))
-	}
-}
-
-// operate does the day's work on the cluster, during the night's ticks.
+// operate does the day's work on the cluster. It is called just before the day's slot.
 func (w *week) operate(day int) {
-	ctl := func(args ...string) { mustLockd(w.t, append(args, "--endpoints", w.endpoints())...) }
-	w.sleepUntil(day, 2*time.Hour)
 	switch day {
-	case 1:
-		for i, n := range w.nodes {
-			w.sleepUntil(day, nightOf(3*i))
-			n.change(binary)
-		}
-		w.sleepUntil(day, 12*time.Hour)
-		ctl("upgrade", "finalize")
-		ctl("jobs", "expect", "weekdays", scaled(75*time.Hour).String())
-		ctl("jobs", "expect", "uninstalled", scaled(26*time.Hour).String())
-	case 3:
-		w.sleepUntil(day, nightOf(0))
-		w.replaceDead(w.leader(), "n4")
+	case 3: // cron ticks a second after the minute
+		leader := w.leader()
+		w.sleepUntil(day, time.Second)
+		w.replaceDead(leader, "n4")
 	case 5: // the leader hangs just before the only tick of a job
 		leader := w.leader()
-		w.sleepUntil(day, nightOf(7)-time.Minute)
+		w.sleepUntil(day, 0)
 		leader.stop(w.t)
-		w.sleepUntil(day, nightOf(9))
+		w.sleepUntil(day, 70*time.Second)
 		leader.Kill()
 		leader.start()
 	case 6:
-		ctl("hold", "deploy/", "--recursive", "--for", scaled(20*time.Hour).String(), "--as", "anna", "--why", "release",
+		pastMorning := time.Until(w.startOf(day + 1).Add(morningAt / 3)).Round(time.Second)
+		w.ctl("hold", "deploy/", "--recursive", "--for", pastMorning.String(), "--as", "anna", "--why", "release",
 			"--hold-key", "week")
-	case 7: // all nodes are down for the first ticks
-		w.sleepUntil(day, nightOf(0)-time.Minute)
+	case 7: // all nodes are down until the first ticks have given up
+		w.sleepUntil(day, -time.Second)
 		w.all().Kill()
-		w.sleepUntil(day, nightOf(1))
+		w.sleepUntil(day, 45*time.Second)
 		w.start()
 	}
 }
 
+func (w *week) ledger(j weekJob) string { return filepath.Join(w.dir, j.file()+".ledger") }
+
 func (w *week) jobs() map[string]jsondoc.Job {
 	all := map[string]jsondoc.Job{}
-	for line := range strings.Lines(mustLockd(w.t, "jobs", "--json", "--endpoints", w.endpoints())) {
+	for line := range strings.Lines(w.ctl("jobs", "--json")) {
 		var j jsondoc.Job
 		require.NoError(w.t, json.Unmarshal([]byte(line), &j))
 		all[j.Name] = j
@@ -224,7 +171,7 @@ func (w *week) jobs() map[string]jsondoc.Job {
 func (w *week) compare() (compared int) {
 	last := func(j weekJob, event string) (token uint64) {
 		text, _ := os.ReadFile(w.ledger(j))
-		for _, m := range regexp.MustCompile(`(?m)^`+event+` [2-7] (\d+)$`).FindAllSubmatch(text, -1) {
+		for _, m := range regexp.MustCompile(`(?m)^`+event+` \d (\d+)$`).FindAllSubmatch(text, -1) {
 			token, _ = strconv.ParseUint(string(m[1]), 10, 64)
 		}
 		return token
@@ -254,21 +201,68 @@ func (w *week) compare() (compared int) {
 }
 
 func (w *week) morning(day, compared int) {
-	w.t.Logf("day %d, after %d comparisons:\n%s", day, compared, mustLockd(w.t, "jobs", "--endpoints", w.endpoints()))
+	w.t.Logf("day %d, after %d comparisons:\n%s", day, compared, w.ctl("jobs"))
 	all := w.jobs()
 	for _, j := range weekJobs {
-		text, _ := os.ReadFile(w.ledger(j))
-		successes := strings.Count(string(text), fmt.Sprintf("ok %d ", day))
-		if strconv.Itoa(successes) != j.successes[day-1:day] || strings.Contains(string(text), "twice") {
-			w.t.Errorf("day %d: %s has succeeded %d times:\n%s", day, j.name, successes, text)
+		w.checkLedger(day, j)
+		w.checkShown(day, j, all[j.name])
+		w.checkMail(day, j)
+	}
+}
+
+func (w *week) checkLedger(day int, j weekJob) {
+	text := readFile(w.t, w.ledger(j))
+	want := 0
+	if day <= len(j.slots) && j.slots[day-1] == '+' {
+		want = 1
+	}
+	if got := strings.Count(text, fmt.Sprintf("ok %d ", day)); got != want || strings.Contains(text, "twice") {
+		w.t.Errorf("day %d: %s has succeeded %d times, want %d and no overlap:\n%s", day, j.name, got, want, text)
+	}
+	if running := exec.Command("flock", "-n", w.ledger(j), "true").Run() != nil; running != (j.state == "running") {
+		w.t.Errorf("day %d: %s has a process: %v", day, j.name, running)
+	}
+}
+
+func (w *week) checkShown(day int, j weekJob, shown jsondoc.Job) {
+	var marks []byte
+	for i, slot := range shown.Slots {
+		marks = append(marks, map[string]byte{"ok": '+', "failed": 'x', "missed": '!'}[string(slot.State)])
+		if !slot.At.Equal(w.startOf(i + 1)) {
+			w.t.Errorf("day %d: slot %d of %s is at %v", day, i+1, j.name, slot.At)
 		}
-		shown := all[j.name]
-		state := string(shown.State)
-		if shown.NeedsAttention {
-			state = "!" + state
-		}
-		if day > 1 && state != strings.Fields(j.mornings)[day-2] || (shown.Pause != nil) != (state == "!late") {
-			w.t.Errorf("day %d: %s is %s: %s", day, j.name, state, shown.Summary)
-		}
+	}
+	slots := j.slots[:min(day, len(j.slots))]
+	if string(marks) != slots {
+		w.t.Errorf("day %d: %s has the slots %v, want %s", day, j.name, shown.Slots, slots)
+	}
+	want := j.state
+	if want == "" {
+		want = map[byte]string{'+': "ok", 'x': "!failed", '!': "!late"}[slots[len(slots)-1]]
+	}
+	state := string(shown.State)
+	if shown.NeedsAttention {
+		state = "!" + state
+	}
+	if state != want || (shown.Pause != nil) != (state == "!late") {
+		w.t.Errorf("day %d: %s is %s, want %s: %s", day, j.name, state, want, shown.Summary)
+	}
+}
+
+// checkMail reads and empties a job's mail.
+func (w *week) checkMail(day int, j weekJob) {
+	if j.script == "" {
+		return
+	}
+	mail := readFile(w.t, filepath.Join(w.dir, j.file()+".mail"))
+	w.write(j.file()+".mail", "")
+	healthy := day != 3 && day != 5 && day != 7
+	switch {
+	case j.silent && healthy && mail != "",
+		j.name == "steady" && day == 7 && mail == "",
+		strings.Contains(mail, "terminated after --max-run") != (j.name == "hangs" && day == 3):
+		w.t.Errorf("day %d: %s has the wrong mail: %q", day, j.name, mail)
+	case mail != "":
+		w.t.Logf("mail from %s: %.200q", j.name, mail)
 	}
 }
