@@ -150,6 +150,18 @@ func TestNightlyJob(t *testing.T) {
 	})
 }
 
+//fault:job-ignores-window
+func TestDaytimeTickLeavesTheNightAlone(t *testing.T) {
+	withHosts(t, func(t *testing.T, a, b *host) {
+		time.Sleep(10 * time.Hour)
+		_, err := a.try(nightly)
+		require.ErrorIs(t, err, lockapi.ErrNotDue)
+		b.want("never_ran (has not run yet)")
+		time.Sleep(14 * time.Hour)
+		a.run(nightly, 0, ok)
+	})
+}
+
 // An interval's window ends when the next slot runs, which must not hide that it was missed.
 func TestMissedIntervalRaisesTheAlarm(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {

@@ -62,8 +62,6 @@ const yearStep = 30 * time.Minute
 // TestYear lets three hosts, whose clocks differ by up to 30 s, tick for a year. Each slot succeeds
 // exactly once, unless all hosts are down. The job needs attention from that slot's deadline until
 // its next success, and at no other time.
-//
-//fault:job-ignores-window
 func TestYear(t *testing.T) {
 	for _, name := range []string{"Europe/Berlin", "America/New_York", "Australia/Lord_Howe"} {
 		t.Run(name, func(t *testing.T) {
