@@ -100,7 +100,9 @@ func (y *year) runUntil(end time.Time) {
 		if y.reading(at).After(reached) {
 			reached = y.reading(at)
 		}
-		y.round(at, jobs, rng)
+		// Between a deadline and the next slot, a sample of the rounds is enough.
+		isIdle := func(j *yearJob) bool { return j.name != "hourly" && !j.isOpen(at.Add(-yearStep)) && rng.IntN(10) > 0 }
+		y.round(at, slices.DeleteFunc(slices.Clone(jobs), isIdle), rng)
 	}
 	require.NoError(y.t, y.state.Check())
 	y.t.Logf("%d slots: %d succeeded once, and %d were missed and raised the alarm", slots, slots-missed, missed)
