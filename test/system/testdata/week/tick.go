@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
+	_ "github.com/lockd-io/lockd/lockapi/remote"
 )
 
 func main() {
