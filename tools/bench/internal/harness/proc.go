@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -23,6 +24,18 @@ func (p Processes) ResidentMemory() float64 { return 1024 * p.sum("status", "VmR
 // PrivateMemory returns the bytes that are not shared with other processes.
 func (p Processes) PrivateMemory() float64 {
 	return 1024 * (p.sum("smaps_rollup", "Private_Clean:") + p.sum("smaps_rollup", "Private_Dirty:"))
+}
+
+// Children returns the processes that these have started.
+func (p Processes) Children() (children Processes) {
+	entries, _ := os.ReadDir("/proc") // not every kernel has task/*/children
+	for _, entry := range entries {
+		pid, err := strconv.Atoi(entry.Name())
+		if err == nil && slices.Contains(p, int(Processes{pid}.sum("status", "PPid:"))) {
+			children = append(children, pid)
+		}
+	}
+	return children
 }
 
 // sum adds up the numbers that follow prefix in the files that match pattern.

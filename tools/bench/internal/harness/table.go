@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"text/tabwriter"
+	"time"
 
 	"github.com/lockd-io/lockd/internal/harness/loadgen"
 )
@@ -46,6 +48,35 @@ func (e *Env) Cycles(name string, plan loadgen.Plan, dial loadgen.Dial) Contende
 		s, err := loadgen.Measure(ctx, plan, dial)
 		return []float64{s.CyclesPerSecond, s.Counted / float64(s.Cycles)}, err
 	}}
+}
+
+// Budget runs plan against dial. It returns the cycles per second, followed by each group's CPU time
+// per cycle, in microseconds. groups is called once, after the warm-up.
+func (e *Env) Budget(
+	ctx context.Context, plan loadgen.Plan, dial loadgen.Dial, groups func() []Processes,
+) ([]float64, error) {
+	groups = sync.OnceValue(groups)
+	var samples [][]float64
+	var times []time.Time
+	plan.Counter = func() float64 {
+		var sample []float64
+		for _, group := range groups() {
+			sample = append(sample, group.CPUTime())
+		}
+		samples = append(samples, sample)
+		times = append(times, time.Now())
+		return 0
+	}
+	figures, err := e.Cycles("", plan, dial).Measure(ctx)
+	if err != nil {
+		return nil, err
+	}
+	figures = figures[:1]
+	cycles := figures[0] * times[1].Sub(times[0]).Seconds()
+	for i := range groups() {
+		figures = append(figures, (samples[1][i]-samples[0][i])*1e6/cycles)
+	}
+	return figures, nil
 }
 
 // Print measures and prints the tables that -only selects.
