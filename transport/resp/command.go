@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
+	"github.com/lockd-io/lockd/transport/resp/internal/script"
 )
 
 // A command describes a Redis command.
@@ -24,6 +25,8 @@ type command struct {
 	plan func(*call) (keys []string, do step)
 	// waits marks a blocking command, which reruns until its reply is not null or it times out.
 	waits bool
+	// batchable marks a command that waits for nothing but its one script, if it has one.
+	batchable bool
 	// keys holds the first and last key position and the stride, as in data.Command.
 	keys [3]int
 	// early marks a keyless command that runs on arrival between MULTI and EXEC. EXEC returns its
@@ -57,14 +60,16 @@ type call struct {
 	quiet            bool      // the outcome is unknown: close the connection without a reply
 
 	// For commands with keys:
-	do       step
-	waits    bool // see command
-	ordered  bool // runs after all earlier and before all later commands; see stage
-	stage    *stage
-	undo     func(reply any) step // pushes a popped item back; nil if the command pops nothing
-	undoes   bool                 // the node runs it to push an item back
-	acquired []string             // the locks that it created
-	lock     [1]string            // backing array for the first lock
+	do        step
+	lua       *script.Call // nil unless it is EVAL or EVALSHA
+	waits     bool         // see command
+	batchable bool         // see command
+	ordered   bool         // runs after all earlier and before all later commands; see stage
+	stage     *stage
+	undo      func(reply any) step // pushes a popped item back; nil if the command pops nothing
+	undoes    bool                 // the node runs it to push an item back
+	acquired  []string             // the locks that it created
+	lock      [1]string            // backing array for the first lock
 	taker
 	readOnly, tracks bool            // the command only reads; the connection tracks keys
 	runs             *usage.Gate     // the gate it has entered; nil after leaving
@@ -80,7 +85,9 @@ type call struct {
 // servedCommands returns the supported commands by lowercase name.
 func servedCommands() map[string]command {
 	all := map[string]command{
-		"eval": {arity: -3, plan: eval}, "evalsha": {arity: -3, plan: evalsha}, "exec": {arity: 1, plan: exec},
+		"eval":        {arity: -3, plan: eval, batchable: true},
+		"evalsha":     {arity: -3, plan: evalsha, batchable: true},
+		"exec":        {arity: 1, plan: exec},
 		"lockd.fence": {arity: 3, plan: fence, keys: [3]int{1, 1, 1}},
 		"blpop": {
 			arity: -3, plan: takeFirst("lpop"), waits: true, keys: [3]int{1, -2, 1},
@@ -103,7 +110,7 @@ func servedCommands() map[string]command {
 	for _, name := range data.Names() {
 		c, _ := data.Find([]string{name})
 		all[name] = command{
-			arity: c.Arity, keys: [3]int{c.First, c.Last, c.Step},
+			arity: c.Arity, keys: [3]int{c.First, c.Last, c.Step}, batchable: true,
 			plan: func(x *call) ([]string, step) { return c.Keys(x.args), x.runAlone },
 		}
 	}
@@ -159,6 +166,7 @@ func (c *conn) dispatch(args []string, now time.Time) {
 		if keys, do := k.plan(x); do != nil {
 			x.do = do
 			x.waits = k.waits
+			x.batchable = k.batchable
 			started = true
 			x.start(keys)
 			return
@@ -185,7 +193,7 @@ func sizeOf(args []string) int {
 	return size
 }
 
-// start runs a command with keys in its own goroutine, if the client may use the keys.
+// start runs a command with keys in a batch or in its own goroutine, if the client may use the keys.
 func (x *call) start(keys []string) {
 	x.names = keys
 	if x.database != 0 {
@@ -202,6 +210,10 @@ func (x *call) start(keys []string) {
 	}
 	x.tracks = x.conn.tracking
 	x.conn.begin(x)
+	if x.mayBatch() {
+		x.conn.server.gather(x)
+		return
+	}
 	x.conn.server.workers.Go(x.run)
 }
 

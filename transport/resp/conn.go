@@ -19,7 +19,7 @@ import (
 )
 
 // A conn is one client connection. Its goroutine reads commands. Commands for the state machine run
-// in their own goroutines, so that a pipeline (typical of JavaScript clients) is batched into one
+// in other goroutines, so that a pipeline (typical of JavaScript clients) is batched into one
 // log entry. Replies are sent in command order; order.go defines the execution order.
 type conn struct {
 	server  *server
@@ -46,9 +46,10 @@ type conn struct {
 	transaction transaction
 	unread      backlog
 
-	withdrawn  atomic.Bool // see isWithdrawn
-	readWindow readWindow
-	running    sync.WaitGroup // commands running in their own goroutines
+	withdrawn      atomic.Bool  // see isWithdrawn
+	unbatchedUntil atomic.Int64 // Unix milliseconds; see unbatchedTime
+	readWindow     readWindow
+	running        sync.WaitGroup // commands running in their own goroutines
 
 	mu       sync.Mutex       // guards the fields below; never held across I/O
 	replies  []*replySlot     // in command order

@@ -35,7 +35,9 @@ func newStalling() *stalling {
 
 func (b *stalling) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if c.Op == api.OpWrite {
-		b.arrived <- c.Writes[0].Name
+		for _, w := range c.Writes {
+			b.arrived <- w.Name
+		}
 		select {
 		case <-b.release:
 		case <-ctx.Done():

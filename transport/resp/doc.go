@@ -25,20 +25,22 @@ package resp
 //
 // # Life of a command
 //
-//	reader.go    parses its arguments
-//	command.go   looks up the command and its keys
-//	order.go     orders it after commands of the same connection that it might depend on
-//	queue.go     orders it after this node's earlier commands on the same keys
-//	round.go     runs it in a batch with its successors and commits the writes
-//	merge.go     merges the batch's writes into one command
-//	transact.go  reads the keys
-//	blocked.go   shows names that a prefix lock or a waiter has taken, and lets releases pass
-//	cached.go    recalls the locks among them that native clients have cached
-//	access.go    checks what the client may read and write
-//	overdue.go   withdraws it if its client might have given up
-//	slot.go      sends the reply, in command order
-//	taken.go     pushes back popped items whose reply cannot be delivered
-//	unread.go    limits unread replies
+//	command.go   looks up what reader.go has parsed, and finds its keys
+//	gather.go    adds it to what the client's other connections have sent meanwhile
+//	batch.go     runs all those commands, commits their writes as one, and replies
+//
+// Running a command is a round (round.go): it reads its keys (transact.go), and its changes become
+// writes (merge.go). A command that cannot finish with a batch continues in a goroutine of its own:
+//
+//	order.go     it might depend on an earlier command of its connection
+//	queue.go     another command is using its keys; the next round takes all that wait for them
+//	settle.go    it changes nothing, and so needs the latest keys, or its writes were rejected
+//	blocked.go   a prefix lock or a waiter has taken its name
+//	cached.go    a native client has cached its lock
+//
+// Every command is checked for rights (access.go), and withdrawn if its client might have given up
+// (overdue.go). Replies are sent in command order (slot.go), and limited while they are unread
+// (unread.go). If one cannot be delivered, the item that it has popped is pushed back (taken.go).
 //
 // hub.go notifies connections of lock changes, through lock clients' channels (channel.go),
 // keyspace events (keyspace.go) and key tracking (track.go). unblock.go does the same for blocked

@@ -48,6 +48,7 @@ func (x *call) script(s *script.Script) ([]string, step) {
 	}
 	c := x.scriptCall(s)
 	c.Keys, c.Arguments = x.args[3:3+n], x.args[3+n:]
+	x.lua = c
 	x.firstSource[0] = s.Text
 	x.sources = x.firstSource[:]
 	return c.Keys, func(a *attempt) (any, error) { return a.runScript(c) }

@@ -49,6 +49,17 @@ const (
 	// transactionKeysMax limits the keys in a transaction, counting duplicates. At most
 	// api.WritesMax distinct keys can be committed.
 	transactionKeysMax = 4 * api.WritesMax
+	// batchMax limits the commands in a batch, so that thousands of connections use several CPUs.
+	batchMax = 256
+	// gatherMin is how many of an identity's commands must be in flight before a batch waits for
+	// more. With fewer, latency matters more than CPU time.
+	gatherMin = 4
+	// batchWait limits how long a batch waits for earlier batches, for its scripts, and for clients
+	// to accept its replies. On a healthy node, each takes a few milliseconds at most.
+	batchWait = 20 * time.Millisecond
+	// unbatchedTime is how long a connection stays out of batches after the state machine has
+	// rejected one of its commands, since each rejection costs a batch another commit.
+	unbatchedTime = 10 * time.Second
 	// roundMax limits the commands in a round. The first one has to wait for the last.
 	roundMax = 128
 	// roundTime is the CPU time after which a round admits no more commands.

@@ -71,9 +71,13 @@ func (c *commit) Wants(_ api.Op, stage caller.Stage) bool {
 	if stage == caller.Sent {
 		return slices.ContainsFunc(c.members, func(m *entry) bool { return !m.isWithdrawn(true) })
 	}
-	return !slices.ContainsFunc(c.members, func(m *entry) bool {
-		return m.ok && !m.readOnly && m.isWithdrawn(stage == caller.Unsent)
-	})
+	wanted := true
+	for _, m := range c.members { // all of them, since isWithdrawn records that they have waited
+		if m.ok && !m.readOnly && m.isWithdrawn(stage == caller.Unsent) {
+			wanted = false
+		}
+	}
+	return wanted
 }
 
 // changesNewerKey reports whether the attempt changes a key that its client might have written

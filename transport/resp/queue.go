@@ -107,6 +107,13 @@ func (e *entry) await() []*entry {
 	return (<-e.turn).members
 }
 
+// isAwaited reports whether other entries wait for e.
+func (q *queue) isAwaited(e *entry) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(e.next) > 0
+}
+
 // join extends a round with the entries that wait only for its members.
 func (q *queue) join(members []*entry) []*entry {
 	if members[0].alone || len(members[0].keys) == 0 {

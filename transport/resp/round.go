@@ -3,17 +3,15 @@ package resp
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
 )
 
-// A round runs a batch of commands, its members, in order. Each sees the uncommitted changes of its
+// A round runs commands on the same keys, its members, in order. Each sees the uncommitted changes of its
 // predecessors. One state machine command then carries all their writes, and takes effect only if
 // every key is still as the round read it. No member replies before that, and on a conflict all of
 // them rerun.
@@ -29,6 +27,9 @@ type round struct {
 	firstKey  roundKey // preallocated for a single key
 	keyRoom   [1]*roundKey
 	firstFrom [2]origin
+
+	progress progress // 0 unless a batch has worked on it
+	failure  *failure // of that batch
 
 	commit      commit
 	writes      []api.Write
@@ -78,31 +79,54 @@ func (s *server) lead(members []*entry) {
 		}
 		s.dismiss(members)
 	})
-	for !first.finished {
-		r := &first.round
-		*r = round{latest: first.latest, identity: first.identity()}
-		r.keys, r.origins = r.keyRoom[:0], r.firstFrom[:0]
-		members = s.queue.join(members)
-		n := 0 // number of members that r has run
-		for n < len(members) && (n == 0 || r.admits(first, members[n])) && r.run(members[n]) {
-			n++
-			if n == len(members) && r.changes { // in a read-only round, new members would see stale reads
-				members = s.queue.join(members)
-				if len(members) > n {
-					r.synced = false
-				}
-			}
+	for done := false; !done; done = first.finished {
+		switch r := &first.round; r.progress {
+		case committed:
+		case failed:
+			r.concludeWrite(members, r.failure.result, r.failure.err)
+		case executed:
+			s.settle(r, members)
+		case started:
+			members = s.runRound(r, members)
+		default:
+			members = s.runRound(first.newRound(), members)
 		}
-		if n > 0 {
-			s.settle(r, members[:n])
-		} else {
-			first.stepAside()
-		}
+		first.round.progress = 0
 		members = s.dismiss(members)
 	}
 	if len(members) > 0 {
 		s.queue.handOff(members)
 	}
+}
+
+// newRound begins a round that e leads.
+func (e *entry) newRound() *round {
+	r := &e.round
+	*r = round{latest: e.latest, identity: e.identity()}
+	r.keys, r.origins = r.keyRoom[:0], r.firstFrom[:0]
+	return r
+}
+
+// runRound runs and settles as many members as it can. It returns all, with those that have joined.
+func (s *server) runRound(r *round, members []*entry) []*entry {
+	first := members[0]
+	members = s.queue.join(members)
+	n := 0 // number of members that r has run
+	for n < len(members) && (n == 0 || r.admits(first, members[n])) && r.run(members[n]) {
+		n++
+		if n == len(members) && r.changes { // in a read-only round, new members would see stale reads
+			members = s.queue.join(members)
+			if len(members) > n {
+				r.synced = false
+			}
+		}
+	}
+	if n > 0 {
+		s.settle(r, members[:n])
+	} else {
+		first.stepAside()
+	}
+	return members
 }
 
 // admits reports whether m can run in the same round as the first member, which has to wait for it.
@@ -142,9 +166,19 @@ func (r *round) run(m *entry) bool {
 	return r.conclude(m, a, reply, err)
 }
 
-func (r *round) attempt(m *entry, workMax int) (a *attempt, reply any, err error) {
-	a = &attempt{call: m.call, round: r, queued: len(m.keys) > 0, alone: workMax == 0, mode: asHolder}
+func (r *round) newAttempt(m *entry, workMax int) *attempt {
+	a := &attempt{call: m.call, round: r, queued: len(m.keys) > 0, alone: workMax == 0, mode: asHolder}
 	a.tx.WorkMax = workMax
+	a.tx.Prefix = m.prefix()
+	return a
+}
+
+func (r *round) attempt(m *entry, workMax int) (a *attempt, reply any, err error) {
+	if r.progress == started {
+		a, r.progress = m.attempt, 0
+	} else {
+		a = r.newAttempt(m, workMax)
+	}
 	if reply, err = a.execute(m); a.metGate {
 		return a.reconsider(m, reply, err)
 	}
@@ -219,176 +253,4 @@ var errPanicked = fmt.Errorf("%w: internal error", backend.ErrClosed)
 func (a *attempt) contained(do step) (reply any, err error) {
 	defer a.conn.server.service.Panics.Contain(protocolName, func() { err = errPanicked })
 	return do(a)
-}
-
-// settle commits the members' writes and sets the outcomes of those that need not rerun.
-func (s *server) settle(r *round, members []*entry) {
-	if !r.latest && (!r.changes || r.needsLatest) { // the reads might be stale
-		members[0].latest = true
-		return
-	}
-	reserved := members[0].tries > 1                               // the keys might be reserved, which only a write ends
-	if len(r.writes) == 0 || !r.changes && !r.moved && !reserved { // the reads form a consistent snapshot
-		for _, m := range members {
-			m.finished = true
-		}
-		return
-	}
-	r.commit = commit{members[0].ctx, members}
-	result, err := s.write(&r.commit, r.identity, r.writes, earliestExpiry(members), members[0].tries > 0 &&
-		mayReserve(members))
-	switch {
-	case err != nil:
-		withdraw(members, func(m *entry) bool { return m.unwritten(err) })
-	case result.Status == api.StatusOK:
-		r.committed(result, members)
-	case result.Status == api.StatusBusy:
-		for _, m := range members {
-			m.latest = true
-			m.tries++
-		}
-		withdraw(members, (*entry).conflicted)
-		if n := members[0].tries; n > 1 && !members[0].finished {
-			wait.For(members[0].ctx, nil, wait.Backoff(n-2, time.Millisecond, busyPauseMax))
-		}
-	case len(members) == 1:
-		members[0].finished = true
-		members[0].void()
-		members[0].refused(result)
-	default: // some members caused the rejection
-		r.separate(result, members)
-	}
-}
-
-// mayReserve reports whether the next write to the members' keys may be reserved for this node,
-// which delays other nodes' clients.
-func mayReserve(members []*entry) bool {
-	return !slices.ContainsFunc(members, func(m *entry) bool {
-		return slices.ContainsFunc(m.attempt.keys, func(k seenKey) bool { return !m.mayDelay(k.name) })
-	})
-}
-
-// separate makes the members that caused a rejection run alone.
-func (r *round) separate(refusal api.Result, members []*entry) {
-	if at := int(refusal.Position) - 1; at >= 0 && at < len(r.origins) && r.origins[at].entry != nil {
-		reason := r.origins[at]
-		for _, o := range r.origins { // the same quota can reject them all
-			if o.entry != nil && o.created == reason.created && o.entry.identity() == reason.entry.identity() {
-				o.entry.alone = true
-			}
-		}
-		return
-	}
-	late := max(earliestExpiry(members), refusal.At)
-	for _, m := range members {
-		m.alone = refusal.Status != api.StatusLate || m.expires != 0 && m.expires <= late
-	}
-}
-
-// withdraw finishes members whose writes had no effect, up to the first one that reruns. Those
-// behind it must rerun too, because entries leave the key queues in order.
-func withdraw(members []*entry, over func(*entry) bool) {
-	for _, m := range members {
-		m.finished = over(m)
-		if !m.finished {
-			return
-		}
-	}
-}
-
-// void discards the result of an attempt that had no effect.
-func (e *entry) void() {
-	e.result = nil
-	e.ok = false
-	e.bytes = nil
-}
-
-// earliestExpiry returns the earliest expiry among the members.
-func earliestExpiry(members []*entry) (first api.Instant) {
-	for _, m := range members {
-		if m.expires != 0 && (first == 0 || m.expires < first) {
-			first = m.expires
-		}
-	}
-	return first
-}
-
-// conflicted is called when other clients changed the keys first. It returns false if the entry
-// reruns in the next round.
-func (e *entry) conflicted() (over bool) {
-	if e.ctx.Err() != nil {
-		e.void()
-		e.fail("TRYAGAIN too much contention on these keys")
-		return true
-	}
-	if e.apart || len(e.keys) == 0 && len(e.names) == 1 { // a single-key read
-		return false
-	}
-	more := slices.Clip(e.keys)
-	for _, k := range e.attempt.keys {
-		if !slices.Contains(more, k.name) && e.mayDelay(k.name) {
-			more = append(more, k.name)
-		}
-	}
-	if len(more) == len(e.keys) || !e.conn.mayRequeue(e.call) {
-		return false
-	}
-	e.keys, e.again = more, true
-	return true
-}
-
-// unwritten is called when the entry's writes failed or their outcome is unknown. It returns false
-// if there is time to retry.
-func (e *entry) unwritten(err error) (over bool) {
-	switch {
-	case errors.Is(err, backend.ErrUnknown), errors.Is(err, backend.ErrClosed):
-	case e.ctx.Err() == nil:
-		return false
-	case errors.Is(err, backend.ErrOverloaded), e.expires == tooLate:
-		e.void()
-		e.fail("TRYAGAIN " + err.Error())
-		return true
-	}
-	e.conn.server.logger.Warn("closing Redis connection: command outcome is unknown", "error", err)
-	e.void()
-	e.quiet = true
-	return true
-}
-
-// committed records the result of the committed command in its members.
-func (r *round) committed(result api.Result, members []*entry) {
-	for _, m := range members {
-		m.finished = true
-		m.at = result.Index
-		m.changed = true
-		if m.tracks && slices.ContainsFunc(m.attempt.keys, func(k seenKey) bool {
-			return r.find(k.name).changedAfter(m, members)
-		}) {
-			m.at-- // it has not seen the latest change
-		}
-	}
-	token, rest := result.Token, result.Rest.All()
-	for i := range r.writes {
-		w, from := &r.writes[i], &r.origins[i]
-		if !from.fresh {
-			continue
-		}
-		if from.created && r.find(w.Name).changed == from.entry && !data.IsList(w.Value) {
-			if from.entry.taken == nil {
-				from.entry.taken = from.entry.lock[:0]
-			}
-			from.entry.taken = append(from.entry.taken, w.Name)
-		}
-		if m := from.entry; time.Since(m.arrived) > promptTime {
-			m.conn.server.lateWrites.add(token, m.arrived)
-		}
-		if len(rest) > 0 {
-			token, rest = rest[0], rest[1:]
-		}
-	}
-}
-
-// changedAfter reports whether a member after m changed the key.
-func (k *roundKey) changedAfter(m *entry, members []*entry) bool {
-	return k != nil && k.changed != nil && slices.Index(members, k.changed) > slices.Index(members, m)
 }

@@ -41,6 +41,7 @@ type server struct {
 	commands     map[string]command
 	hub          *hub
 	queue        queue
+	gatherer     gatherer
 	lateWrites   lateWrites
 	leaders      sync.Once // starts announceLeaders
 	lastID       atomic.Int64
@@ -64,6 +65,7 @@ func newServer(svc *service.Service, o options) *server {
 		commands: servedCommands(), conns: make(map[*conn]struct{}),
 		workers: wait.Workers{Idle: idleMax}, queue: queue{last: make(map[string]*entry)},
 	}
+	s.gatherer.byIdentity = make(map[string]*gathering)
 	s.hub = newHub(s, o.Follow, svc.Panics)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.work, s.abort = context.WithCancel(context.Background())

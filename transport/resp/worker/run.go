@@ -28,13 +28,14 @@ const longMin = 10 * time.Millisecond
 // measured runs a script and measures its CPU time. After a long script it frees memory, so that
 // the next script is not blamed for the garbage.
 func (w *worker) measured(id uint64, m *frame.Script) *frame.Result {
-	began := w.clock()
+	began := w.used // reading the clock is a system call, so one reading serves two scripts
 	result := w.run(id, m)
-	result.Took = w.clock() - began
-	if result.Took > longMin {
+	w.used = w.clock()
+	if w.used-began > longMin {
 		debug.FreeOSMemory()
-		result.Took = w.clock() - began
+		w.used = w.clock()
 	}
+	result.Took = w.used - began
 	return result
 }
 

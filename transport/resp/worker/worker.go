@@ -50,6 +50,7 @@ type worker struct {
 	interpreter *interpreter.Interpreter
 	scripts     map[string]*interpreter.Script // by SHA-1
 	clock       func() time.Duration           // CPU time
+	used        time.Duration                  // its latest reading
 
 	mu     sync.Mutex // guards the fields below
 	out    io.Writer
@@ -64,10 +65,14 @@ func serve(in io.Reader, out io.Writer, warning string, clock func() time.Durati
 	}
 	w.send(0, &frame.Ready{Warning: warning})
 	for {
+		idle := w.in.Buffered() == 0
 		id, m, err := w.read()
 		s, is := m.(*frame.Script)
 		if err != nil || !is {
 			return
+		}
+		if idle {
+			w.used = w.clock()
 		}
 		w.send(id, w.measured(id, s))
 	}

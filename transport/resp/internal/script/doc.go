@@ -5,6 +5,7 @@
 // executable, sends them scripts, and validates their output like any client input.
 //
 //	resp (eval.go)  calls Runner.Run for one attempt of a script in a transaction
+//	batch.go        sends the first runs of many scripts in one write
 //	runner.go       picks a worker, and handles its exit
 //	worker.go       tracks one worker's scripts and its pipe
 //	lane.go         schedules solo scripts fairly among identities

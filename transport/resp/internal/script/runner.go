@@ -95,28 +95,18 @@ func (r *Runner) execute(ctx context.Context, c *Call, x *exchange) (*frame.Resu
 	c.Client.account.Store(account)
 	c.Took = 0
 	for ends := 0; ; {
-		slow := c.Client.IsSlow()
-		if c.Queued && (c.Earlier+c.Took > shareMax || !c.Client.MayQueue()) {
-			return nil, nil, ErrQueued
-		}
-		alone := (*lane)(nil)
-		if c.alone || slow {
-			alone = r.laneOf(c, slow)
-			if !c.Latest && x.tx != nil {
-				return nil, nil, errStale
+		if x.job == nil {
+			if err := r.assign(ctx, c, x); err != nil {
+				return nil, nil, err
 			}
 		}
-		w, err := r.workerFor(ctx, c, alone, slow)
-		if err != nil {
-			return nil, nil, err
-		}
-		x.restart(alone != nil, alone == &r.brief)
-		result, j, took := x.runOn(w, c.Script, alone, slow)
+		w, alone := x.worker, x.lane
+		result, j, took := x.run(c.Script)
 		if alone == nil {
 			took = account.sharedTime(took, result, j)
 		}
 		c.Took += took
-		if !slow {
+		if !x.slow {
 			account.charge(c, took, alone != nil)
 		}
 		switch {
@@ -160,23 +150,42 @@ func (r *Runner) execute(ctx context.Context, c *Call, x *exchange) (*frame.Resu
 	}
 }
 
-// runOn runs the script in w and then releases the lane, if any, even if serving a request panics.
-// In that case it also stops the worker, which would otherwise wait forever.
-func (x *exchange) runOn(
-	w *worker, s *Script, alone *lane, slow bool,
-) (result *frame.Result, j *job, took time.Duration) {
-	began := time.Now()
+// assign chooses the worker for a script's next run, and waits for its turn if it runs solo.
+func (r *Runner) assign(ctx context.Context, c *Call, x *exchange) (err error) {
+	x.slow = c.Client.IsSlow()
+	if c.Queued && (c.Earlier+c.Took > shareMax || !c.Client.MayQueue()) {
+		return ErrQueued
+	}
+	x.lane = nil
+	if c.alone || x.slow {
+		x.lane = r.laneOf(c, x.slow)
+		if !c.Latest && x.tx != nil {
+			return errStale
+		}
+	}
+	x.worker, err = r.workerFor(ctx, c, x.lane, x.slow)
+	x.restart(x.lane != nil, x.lane == &r.brief)
+	return err
+}
+
+// run runs the script and then releases the lane, if any, even if serving a request panics. In that
+// case it also stops the worker, which would otherwise wait forever.
+func (x *exchange) run(s *Script) (result *frame.Result, j *job, took time.Duration) {
 	defer func() {
 		if j == nil {
-			w.stop(invalid)
+			x.worker.stop(invalid)
 		}
-		took = time.Since(began)
-		if alone != nil {
-			alone.leave(slow, took)
+		x.job = nil
+		took = time.Since(x.began)
+		if x.lane != nil {
+			x.lane.leave(x.slow, took)
 		}
 	}()
-	result, j = w.run(s, &x.script, x.respond)
-	return result, j, 0
+	if x.job == nil {
+		x.job = x.worker.add(s, &x.script)
+		x.worker.flush()
+	}
+	return x.worker.await(x.job, x.respond), x.job, 0
 }
 
 // sharedTime returns the time that a script used in a shared worker, given its elapsed time.
@@ -226,22 +235,24 @@ func (r *Runner) warnStopped(c *Call, why cause) {
 	}
 }
 
-// sharedBy returns the shared slot that an identity uses.
-func sharedBy(a *account) string {
-	if isBefore(&a.isolatedUntil) {
-		return slowSlot
+// sharedSlotOf returns the slot for a script that does not run solo, and the one to use instead if
+// there are too many.
+func sharedSlotOf(c *Call) (name, shared string) {
+	shared = sharedSlot
+	if isBefore(&c.Client.account.Load().isolatedUntil) {
+		shared = slowSlot
 	}
-	return sharedSlot
+	if c.Known {
+		return c.Identity, shared
+	}
+	return shared, shared
 }
 
 // workerFor returns the worker for a script, after entering the lane if the script runs solo.
 func (r *Runner) workerFor(ctx context.Context, c *Call, alone *lane, slow bool) (*worker, error) {
 	if alone == nil {
-		shared := sharedBy(c.Client.account.Load())
-		if c.Known {
-			return r.worker(ctx, c.Identity, shared)
-		}
-		return r.worker(ctx, shared, shared)
+		name, shared := sharedSlotOf(c)
+		return r.worker(ctx, name, shared)
 	}
 	turn := ctx
 	if c.Queued {

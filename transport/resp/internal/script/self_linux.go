@@ -17,6 +17,10 @@ import (
 // two infinite loops take 30% of the CPU time instead of 46%.
 const niceness = 5
 
+// timerSlack is how late a worker's timers may fire. After each wakeup, Go's monitor thread otherwise
+// polls every 20 us, which takes a tenth of the worker's CPU time.
+const timerSlack = 2 * time.Millisecond
+
 // ownPath returns a path to the running executable that works even if an upgrade has replaced the
 // file.
 func ownPath() (string, error) { return "/proc/self/exe", nil }
@@ -37,6 +41,7 @@ func launch(command *exec.Cmd, exited chan<- error) error {
 		nice := min(20-own+niceness, 19)
 		_ = unix.Setpriority(unix.PRIO_PROCESS, 0, nice)
 		_ = unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_BATCH, Nice: int32(nice)}, 0)
+		_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0, 0, 0)
 		err := command.Start()
 		started <- err
 		if err == nil {

@@ -16,11 +16,8 @@ import (
 // back on the shared one.
 func (r *Runner) worker(ctx context.Context, name, shared string) (*worker, error) {
 	r.mu.Lock()
+	name = r.slotName(name, shared)
 	s := r.slots[name]
-	if s == nil && len(r.slots) > workersMax {
-		name = shared
-		s = r.slots[name]
-	}
 	if s == nil || s.needsWorker() {
 		s = &slot{ready: make(chan struct{})}
 		r.slots[name] = s
@@ -44,6 +41,30 @@ func (r *Runner) worker(ctx context.Context, name, shared string) (*worker, erro
 		return nil, data.Error("LOCKD scripts cannot run on this node: " + s.err.Error())
 	}
 	return s.worker, nil
+}
+
+// slotName returns shared if there is no room for the named slot. mu must be held.
+func (r *Runner) slotName(name, shared string) string {
+	if len(r.slots) > workersMax && r.slots[name] == nil {
+		return shared
+	}
+	return name
+}
+
+// readyWorker is like worker, but returns nil rather than wait.
+func (r *Runner) readyWorker(name, shared string) *worker {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := r.slots[r.slotName(name, shared)]
+	if s == nil {
+		return nil
+	}
+	select {
+	case <-s.ready:
+		return s.worker
+	default:
+		return nil
+	}
 }
 
 // needsWorker reports whether the slot needs a new worker.

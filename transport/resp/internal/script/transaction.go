@@ -29,6 +29,8 @@ type Call struct {
 	// Size is set by Run to the memory used by the reply or error and by the script's changes.
 	Size int
 
+	started *exchange // set by Start
+
 	// Learned from earlier runs:
 	alone   bool  // it must run solo
 	long    bool  // it takes longer than briefMax
@@ -44,14 +46,15 @@ func (c *Call) WaitsForTurn() bool { return c.alone || c.Client.IsSlow() }
 func (r *Runner) Run(
 	ctx context.Context, c *Call, tx *data.Tx, peek func(name string) (data.Key, error),
 ) (reply any, err error) {
-	x := &exchange{
-		ctx: ctx, tx: tx, peek: peek, queued: c.Queued, script: frame.Script{
-			Sum: c.Script.Sum, Prefix: tx.Prefix, Keys: c.Keys, Arguments: c.Arguments,
-		},
+	x := c.started
+	c.started = nil
+	if x == nil || x.tx != tx {
+		x = newExchange(ctx, c, tx, peek)
+		if err := x.gather(); err != nil {
+			return nil, err
+		}
 	}
-	if err := x.gather(); err != nil {
-		return nil, err
-	}
+	x.queued = c.Queued
 	result, w, err := r.execute(ctx, c, x)
 	c.Size = 0
 	if result != nil {
@@ -103,11 +106,22 @@ type exchange struct {
 	queued bool     // see Call
 	brief  bool     // briefMax applies
 
+	// The current run:
+	worker *worker
+	lane   *lane // nil unless it runs solo
+	slow   bool  // its client is slow
+	job    *job  // nil until it is sent
+
 	ctx       context.Context
 	requests  int
 	took      time.Duration // time spent between requests
 	responded time.Time     // when the last response was sent
 	began     time.Time
+}
+
+func newExchange(ctx context.Context, c *Call, tx *data.Tx, peek func(name string) (data.Key, error)) *exchange {
+	script := frame.Script{Sum: c.Script.Sum, Prefix: tx.Prefix, Keys: c.Keys, Arguments: c.Arguments}
+	return &exchange{ctx: ctx, tx: tx, peek: peek, script: script}
 }
 
 // gather reads the keys that are sent with the script.

@@ -35,6 +35,8 @@ type worker struct {
 
 // A job is a script that was sent to a worker and has no result yet.
 type job struct {
+	id       uint64
+	result   *frame.Result      // set if Batch.Await has received it
 	messages chan frame.Message // closed if the worker exits
 	asks     bool               // it is waiting for the node's response
 	fate     fate               // set before messages is closed
@@ -66,19 +68,17 @@ func newWorker(p *Process, alone bool) *worker {
 	}
 }
 
-// run runs a script and serves its requests. If the worker exits first, the result is nil and the
-// job's fate is set.
-func (w *worker) run(s *Script, m *frame.Script, respond func(*frame.Request) *frame.Response) (*frame.Result, *job) {
-	j := &job{messages: make(chan frame.Message, 1)}
-	id, ok := w.begin(j, s, m)
-	if !ok {
-		return nil, j
+// await returns a job's result, and serves its requests meanwhile. If the worker exits first, the
+// result is nil and the job's fate is set.
+func (w *worker) await(j *job, respond func(*frame.Request) *frame.Response) *frame.Result {
+	if j.result != nil {
+		return j.result
 	}
 	ends := false
 	for m := range j.messages {
 		switch m := m.(type) {
 		case *frame.Result:
-			return m, j
+			return m
 		case *frame.Request:
 			if ends { // no request may follow an abort
 				w.stop(invalid)
@@ -86,23 +86,25 @@ func (w *worker) run(s *Script, m *frame.Script, respond func(*frame.Request) *f
 			}
 			a := respond(m)
 			ends = a.Abort
-			w.respond(id, j, a)
+			w.respond(j, a)
 		}
 	}
-	return nil, j
+	return nil
 }
 
-// begin sends a script, including its text if the worker lacks it. ok is false if the worker
-// accepts no more scripts.
-func (w *worker) begin(j *job, s *Script, m *frame.Script) (id uint64, ok bool) {
+// add buffers a script for flush, including its text if the worker lacks it. If the worker accepts
+// no more scripts, the job has already ended.
+func (w *worker) add(s *Script, m *frame.Script) *job {
+	j := &job{messages: make(chan frame.Message, 1)}
 	w.mu.Lock()
+	defer w.mu.Unlock()
 	if w.broken {
-		w.mu.Unlock()
-		return 0, false
+		close(j.messages)
+		return j
 	}
 	w.lastID++
-	id = w.lastID
-	w.jobs[id] = j
+	j.id = w.lastID
+	w.jobs[j.id] = j
 	if _, has := w.sent[s.Sum]; has {
 		m.Text = ""
 	} else {
@@ -115,9 +117,8 @@ func (w *worker) begin(j *job, s *Script, m *frame.Script) (id uint64, ok bool) 
 		w.dozing = false
 		w.wake <- struct{}{}
 	}
-	w.unsent = frame.Append(w.unsent, id, m)
-	w.write()
-	return id, true
+	w.unsent = frame.Append(w.unsent, j.id, m)
+	return j
 }
 
 // acceptsScripts reports whether the worker is still usable.
@@ -127,43 +128,33 @@ func (w *worker) acceptsScripts() bool {
 	return !w.broken
 }
 
-// forget makes begin resend the text of the script with this SHA-1.
+// forget makes add resend the text of the script with this SHA-1.
 func (w *worker) forget(sum string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.sent, sum)
 }
 
-func (w *worker) respond(id uint64, j *job, a *frame.Response) {
+func (w *worker) respond(j *job, a *frame.Response) {
 	w.mu.Lock()
 	j.asks = false
-	w.unsent = frame.Append(w.unsent, id, a)
-	w.write()
+	w.unsent = frame.Append(w.unsent, j.id, a)
+	w.mu.Unlock()
+	w.flush()
 }
 
-// write sends the buffered data, or leaves it to the goroutine that is already writing. It is
-// called with mu held and releases it.
-//
-// It writes only once and leaves the rest to a background goroutine. Otherwise a script could hold
-// its keys indefinitely while it writes a stream of other scripts.
-func (w *worker) write() {
-	if w.writing {
-		w.mu.Unlock()
-		return
-	}
-	w.writing = true
-	w.mu.Unlock()
-	runtime.Gosched() // batch with other scripts, since each write wakes the worker
+// flush sends the buffered data in the background, since a busy worker's pipe can be full.
+func (w *worker) flush() {
 	w.mu.Lock()
-	w.writeOnce()
-	w.writing = len(w.unsent) > 0 && !w.broken
-	if w.writing {
-		w.spawn(w.writeRest)
+	defer w.mu.Unlock()
+	if !w.writing && !w.broken {
+		w.writing = true
+		w.spawn(w.writeAll)
 	}
-	w.mu.Unlock()
 }
 
-func (w *worker) writeRest() {
+func (w *worker) writeAll() {
+	runtime.Gosched() // batch with other scripts, since each write wakes the worker
 	w.mu.Lock()
 	for len(w.unsent) > 0 && !w.broken {
 		w.writeOnce()

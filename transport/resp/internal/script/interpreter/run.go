@@ -31,7 +31,7 @@ func (i *Interpreter) Run(s *Script, keys, arguments []string, call Call) (reply
 // begin returns a run that is ready to call the script.
 func (i *Interpreter) begin(s *Script, keys, arguments []string, call Call) *run {
 	r := i.newRun(call)
-	globals := r.newProxy("")
+	globals := r.newProxy("", 2)
 	globals.RawSetString("KEYS", r.list(keys))
 	globals.RawSetString("ARGV", r.list(arguments))
 	f := r.lua.NewFunctionFromProto(s.proto)

@@ -54,9 +54,10 @@ func (i *Interpreter) newRun(call Call) *run {
 	return r
 }
 
-// newProxy returns a new table that exposes a library.
-func (r *run) newProxy(library string) *lua.LTable {
-	t := r.lua.CreateTable(0, 0)
+// newProxy returns a new table that exposes a library, with room for entries of its own. The
+// default is 32.
+func (r *run) newProxy(library string, entries int) *lua.LTable {
+	t := r.lua.CreateTable(0, entries)
 	r.lua.SetMetatable(t, r.guard)
 	r.tables = append(r.tables, table{proxy: t, library: library})
 	return t
@@ -104,7 +105,7 @@ func (r *run) entry(at int, name string) lua.LValue {
 	case name == boundFunction:
 		v = r.lua.NewFunction(r.bound)
 	case library && name != "", name == "redis", name == "cjson":
-		v = r.newProxy(name) // can reallocate r.tables
+		v = r.newProxy(name, 0) // can reallocate r.tables
 	default:
 		v = r.own(r.natives[name])
 	}

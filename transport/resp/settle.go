@@ -1,0 +1,198 @@
+package resp
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
+)
+
+// settle commits the members' writes and sets the outcomes of those that need not rerun.
+func (s *server) settle(r *round, members []*entry) {
+	if !r.latest && (!r.changes || r.needsLatest) { // the reads might be stale
+		members[0].latest = true
+		return
+	}
+	reserved := members[0].tries > 1                               // the keys might be reserved, which only a write ends
+	if len(r.writes) == 0 || !r.changes && !r.moved && !reserved { // the reads form a consistent snapshot
+		for _, m := range members {
+			m.finished = true
+		}
+		return
+	}
+	r.commit = commit{members[0].ctx, members}
+	result, err := s.write(&r.commit, r.identity, r.writes, earliestExpiry(members), members[0].tries > 0 &&
+		mayReserve(members))
+	r.concludeWrite(members, result, err)
+}
+
+// concludeWrite acts on the response to the round's writes.
+func (r *round) concludeWrite(members []*entry, result api.Result, err error) {
+	if err == nil && result.Status != api.StatusOK && result.Status != api.StatusLate {
+		members[0].conn.unbatchedUntil.Store(time.Now().Add(unbatchedTime).UnixMilli())
+	}
+	switch {
+	case err != nil:
+		withdraw(members, func(m *entry) bool { return m.unwritten(err) })
+	case result.Status == api.StatusOK:
+		r.committed(result.Index, tokensOf(result), members)
+	case result.Status == api.StatusBusy:
+		for _, m := range members {
+			m.latest = true
+			m.tries++
+		}
+		withdraw(members, (*entry).conflicted)
+		if n := members[0].tries; n > 1 && !members[0].finished {
+			wait.For(members[0].ctx, nil, wait.Backoff(n-2, time.Millisecond, busyPauseMax))
+		}
+	case len(members) == 1:
+		members[0].finished = true
+		members[0].void()
+		members[0].refused(result)
+	default: // some members caused the rejection
+		r.separate(result, members)
+	}
+}
+
+// mayReserve reports whether the next write to the members' keys may be reserved for this node,
+// which delays other nodes' clients.
+func mayReserve(members []*entry) bool {
+	return !slices.ContainsFunc(members, func(m *entry) bool {
+		return slices.ContainsFunc(m.attempt.keys, func(k seenKey) bool { return !m.mayDelay(k.name) })
+	})
+}
+
+// separate makes the members that caused a rejection run alone.
+func (r *round) separate(refusal api.Result, members []*entry) {
+	if at := int(refusal.Position) - 1; at >= 0 && at < len(r.origins) && r.origins[at].entry != nil {
+		reason := r.origins[at]
+		for _, o := range r.origins { // the same quota can reject them all
+			if o.entry != nil && o.created == reason.created && o.entry.identity() == reason.entry.identity() {
+				o.entry.alone = true
+			}
+		}
+		return
+	}
+	late := max(earliestExpiry(members), refusal.At)
+	for _, m := range members {
+		m.alone = refusal.Status != api.StatusLate || m.expires != 0 && m.expires <= late
+	}
+}
+
+// withdraw finishes members whose writes had no effect, up to the first one that reruns. Those
+// behind it must rerun too, because entries leave the key queues in order.
+func withdraw(members []*entry, over func(*entry) bool) {
+	for _, m := range members {
+		m.finished = over(m)
+		if !m.finished {
+			return
+		}
+	}
+}
+
+// void discards the result of an attempt that had no effect.
+func (e *entry) void() {
+	e.result = nil
+	e.ok = false
+	e.bytes = nil
+}
+
+// earliestExpiry returns the earliest expiry among the members.
+func earliestExpiry(members []*entry) (first api.Instant) {
+	for _, m := range members {
+		if m.expires != 0 && (first == 0 || m.expires < first) {
+			first = m.expires
+		}
+	}
+	return first
+}
+
+// conflicted is called when other clients changed the keys first. It returns false if the entry
+// reruns in the next round.
+func (e *entry) conflicted() (over bool) {
+	if e.ctx.Err() != nil {
+		e.void()
+		e.fail("TRYAGAIN too much contention on these keys")
+		return true
+	}
+	if e.apart || len(e.keys) == 0 && len(e.names) == 1 { // a single-key read
+		return false
+	}
+	more := slices.Clip(e.keys)
+	for _, k := range e.attempt.keys {
+		if !slices.Contains(more, k.name) && e.mayDelay(k.name) {
+			more = append(more, k.name)
+		}
+	}
+	if len(more) == len(e.keys) || !e.conn.mayRequeue(e.call) {
+		return false
+	}
+	e.keys, e.again = more, true
+	return true
+}
+
+// unwritten is called when the entry's writes failed or their outcome is unknown. It returns false
+// if there is time to retry.
+func (e *entry) unwritten(err error) (over bool) {
+	switch {
+	case errors.Is(err, backend.ErrUnknown), errors.Is(err, backend.ErrClosed):
+	case e.ctx.Err() == nil:
+		return false
+	case errors.Is(err, backend.ErrOverloaded), e.expires == tooLate:
+		e.void()
+		e.fail("TRYAGAIN " + err.Error())
+		return true
+	}
+	e.conn.server.logger.Warn("closing Redis connection: command outcome is unknown", "error", err)
+	e.void()
+	e.quiet = true
+	return true
+}
+
+// tokensOf returns the tokens of the keys to which a committed command has given a new value.
+func tokensOf(result api.Result) []api.Token {
+	return append([]api.Token{result.Token}, result.Rest.All()...)
+}
+
+// committed records in the members that the entry at index has their writes. It takes their tokens
+// from the front of tokens, and returns the rest.
+func (r *round) committed(index api.Index, tokens []api.Token, members []*entry) []api.Token {
+	for _, m := range members {
+		m.finished = true
+		m.at = index
+		m.changed = true
+		if m.tracks && slices.ContainsFunc(m.attempt.keys, func(k seenKey) bool {
+			return r.find(k.name).changedAfter(m, members)
+		}) {
+			m.at-- // it has not seen the latest change
+		}
+	}
+	for i := range r.writes {
+		w, from := &r.writes[i], &r.origins[i]
+		if !from.fresh {
+			continue
+		}
+		if from.created && r.find(w.Name).changed == from.entry && !data.IsList(w.Value) {
+			if from.entry.taken == nil {
+				from.entry.taken = from.entry.lock[:0]
+			}
+			from.entry.taken = append(from.entry.taken, w.Name)
+		}
+		if m := from.entry; time.Since(m.arrived) > promptTime {
+			m.conn.server.lateWrites.add(tokens[0], m.arrived)
+		}
+		if len(tokens) > 1 {
+			tokens = tokens[1:]
+		}
+	}
+	return tokens
+}
+
+// changedAfter reports whether a member after m changed the key.
+func (k *roundKey) changedAfter(m *entry, members []*entry) bool {
+	return k != nil && k.changed != nil && slices.Index(members, k.changed) > slices.Index(members, m)
+}
