@@ -44,6 +44,9 @@ type failure struct {
 	err    error
 }
 
+// batchWait returns how long a batch waits for the scripts or the replies of n commands.
+func batchWait(n int) time.Duration { return batchWaitMin + time.Duration(n)*batchWaitPerCommand }
+
 // mayBatch reports whether the call's first attempt can be part of a batch.
 func (x *call) mayBatch() bool {
 	return x.batchable && !x.readOnly && x.entry != nil && x.entry.turn == nil &&
@@ -90,7 +93,7 @@ func (b *batch) runScripts() {
 		m.attempt, r.progress = a, started
 		return !a.metGate // it might run more than once
 	})
-	scripts.Send(batchWait)
+	scripts.Send(batchWait(len(b.members)))
 	b.retain(func(m *entry) bool { return m.lua == nil || scripts.Await(m.lua) })
 }
 
@@ -174,7 +177,7 @@ func (b *batch) reply(done func()) {
 	}
 	close(pending)
 	b.members, b.writes = nil, nil // a blocked write must not keep them in memory
-	timer := time.AfterFunc(batchWait, func() {
+	timer := time.AfterFunc(batchWait(len(pending)), func() {
 		done()
 		for m := range pending {
 			b.server.workers.Go(m.run)

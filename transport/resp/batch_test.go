@@ -172,7 +172,7 @@ func TestBatchLeavesSlowReadersBehind(t *testing.T) {
 		began := time.Now()
 		clients := n.send("INCR a", "INCR b", "INCR c", "INCR d")
 		n.commit(clients[1:3], ":1", ":1")
-		if waited := time.Since(began); waited > batchWait { // in virtual time
+		if waited := time.Since(began); waited > batchWait(len(clients)) { // in virtual time
 			t.Errorf("the replies took %v", waited)
 		}
 		clients[0].wantReplies(":1")

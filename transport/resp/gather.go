@@ -76,7 +76,7 @@ func (all *gatherer) run(g *gathering, b *batch, start <-chan struct{}) {
 	if start != nil {
 		select {
 		case <-start:
-		case <-time.After(batchWait):
+		case <-time.After(batchWaitMin):
 		}
 	}
 	runtime.Gosched() // other connections might be ready to read

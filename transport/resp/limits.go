@@ -54,9 +54,10 @@ const (
 	// gatherMin is how many of an identity's commands must be in flight before a batch waits for
 	// more. With fewer, latency matters more than CPU time.
 	gatherMin = 4
-	// batchWait limits how long a batch waits for earlier batches, for its scripts, and for clients
-	// to accept its replies. On a healthy node, each takes a few milliseconds at most.
-	batchWait = 20 * time.Millisecond
+	// These limit how long a batch waits for earlier batches, for its scripts, and for clients to
+	// accept its replies. They allow for a saturated host, where breaking up a batch hurts most.
+	batchWaitMin        = 20 * time.Millisecond
+	batchWaitPerCommand = 500 * time.Microsecond
 	// unbatchedTime is how long a connection stays out of batches after the state machine has
 	// rejected one of its commands, since each rejection costs a batch another commit.
 	unbatchedTime = 10 * time.Second
