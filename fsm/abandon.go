@@ -29,7 +29,7 @@ func (s *State) abandon(ss *session, target api.Seq) api.Result {
 	}
 	//fault:acquire-after-abandon false
 	if !ss.isSettled(target) {
-		s.keep(ss, storedResponse{seq: target, hash: hashAbandoned, result: burnt})
+		s.keep(ss, &storedResponse{seq: target, hash: hashAbandoned, result: burnt})
 	}
 	return r
 }

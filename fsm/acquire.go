@@ -58,8 +58,8 @@ func (r *request) before(o *request) bool {
 // enough are available.
 func (s *State) acquire(ss *session, c *api.Command, hash uint64) api.Result {
 	to, refusal := s.holderOf(ss, c)
-	if refusal.Status != 0 {
-		return refusal
+	if refusal != 0 {
+		return api.Result{Status: refusal}
 	}
 	if c.Behalf != api.BehalfSelf {
 		if c.Manual != nil {

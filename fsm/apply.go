@@ -98,7 +98,7 @@ func (s *State) run(c *api.Command, pos int) {
 	}
 	switch {
 	case key.Class == api.ClassSeq && c.Seq.Valid():
-		s.sequenced(c, slot, refusal)
+		s.sequenced(c, slot, &refusal)
 	case refusal.Status != 0:
 		s.fill(slot, refusal)
 	default:
@@ -108,10 +108,10 @@ func (s *State) run(c *api.Command, pos int) {
 
 // sequenced runs a command at most once: a retry gets the first response. malformed is the result
 // of Validate. It is stored too, so that a retry is also rejected.
-func (s *State) sequenced(c *api.Command, slot int, malformed api.Result) {
+func (s *State) sequenced(c *api.Command, slot int, malformed *api.Result) {
 	ss, refusal := s.sender(c)
-	if refusal.Status != 0 {
-		s.fill(slot, refusal)
+	if refusal != 0 {
+		s.fill(slot, api.Result{Status: refusal})
 		return
 	}
 	s.reconnect(ss.id)
@@ -125,11 +125,14 @@ func (s *State) sequenced(c *api.Command, slot int, malformed api.Result) {
 	ss.lastSeq = max(ss.lastSeq, c.Seq)
 	charged := ss.window.charged()
 
-	result := malformed
-	if result.Status == 0 {
-		result = s.execute(ss, c, hash)
+	response := storedResponse{seq: c.Seq, hash: hash}
+	result := &response.result
+	if malformed.Status == 0 {
+		*result = s.execute(ss, c, hash)
+	} else {
+		*result = *malformed
 	}
-	result = s.fill(slot, result)
+	s.stamp(slot, result)
 	if s.session(c.Session) == nil {
 		return // the session has ended, and its window with it
 	}
@@ -138,7 +141,7 @@ func (s *State) sequenced(c *api.Command, slot int, malformed api.Result) {
 		if result.Status == api.StatusDeadlock {
 			result.Body = "" // up to 16 KB per slot, so a retry gets the status without the cycle
 		}
-		s.keep(ss, storedResponse{seq: c.Seq, hash: hash, result: result})
+		s.keep(ss, &response)
 	}
 	if ss.window.charged() > charged && ss.incarnation < api.IncarnationMax {
 		// A rejection would need a slot too, so fence the session instead. Its locks stay held
@@ -228,9 +231,14 @@ func (s *State) execute(ss *session, c *api.Command, hash uint64) api.Result {
 
 // fill stamps r with the time and log position, stores it in the outcome at slot, and returns it.
 func (s *State) fill(slot int, r api.Result) api.Result {
+	s.stamp(slot, &r)
+	return r
+}
+
+// stamp is fill in place.
+func (s *State) stamp(slot int, r *api.Result) {
 	r.At = s.now
 	r.Index = s.applied
 	r.Order = uint32(slot) + 1
-	s.out[slot].Result = r
-	return r
+	s.out[slot].Result = *r
 }

@@ -16,17 +16,17 @@ func (g *grant) idempotencyKey() idempotencyKey { return idempotencyKey{g.sessio
 
 // holderOf returns the session that a command's grant belongs to. A command for another session
 // must carry that session's secret. For ReservedSession, see entitled.
-func (s *State) holderOf(ss *session, c *api.Command) (*session, api.Result) {
+func (s *State) holderOf(ss *session, c *api.Command) (*session, api.Status) {
 	switch c.Behalf {
 	case api.BehalfNobody:
-		return s.session(api.ReservedSession), api.Result{}
+		return s.session(api.ReservedSession), 0
 	case api.BehalfAnother:
 		if to := s.session(c.For); to != nil && to.secret == c.Secret {
-			return to, api.Result{}
+			return to, 0
 		}
-		return nil, api.Result{Status: api.StatusBadBeneficiary}
+		return nil, api.StatusBadBeneficiary
 	default:
-		return ss, api.Result{}
+		return ss, 0
 	}
 }
 

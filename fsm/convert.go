@@ -146,7 +146,7 @@ func (s *State) undo(g *grant) (left uint32) {
 // released grant. (A client with its own session waits for the undo instead.)
 func (s *State) releaseConverted(ss *session, c *api.Command) {
 	to, refusal := s.holderOf(ss, c)
-	if c.Behalf == api.BehalfSelf || refusal.Status != 0 {
+	if c.Behalf == api.BehalfSelf || refusal != 0 {
 		return
 	}
 	l := s.lock(c.Specs[0].Name)

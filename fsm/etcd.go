@@ -37,7 +37,7 @@ func (s *State) renewLeases(c *api.Command) {
 	case c.Op == api.OpTakeover:
 		s.space.Resume(int64(s.now))
 	case c.Op == api.OpKeyspace && c.Body != "" && c.Body[0] == byte(keyspace.Renew):
-		if _, refusal := s.sender(c); refusal.Status == 0 {
+		if _, refusal := s.sender(c); refusal == 0 {
 			s.runKeyspace(c)
 		}
 	}

@@ -213,9 +213,9 @@ func (s *State) addHold(w *api.LockSpec, r *request, token api.Token) *grant {
 // release executes OpRelease. The status is StatusNotHeld if the grant has already ended.
 func (s *State) release(ss *session, c *api.Command) api.Result {
 	g, refusal := s.grantOfCommand(ss, c)
-	if refusal.Status != 0 {
+	if refusal != 0 {
 		s.releaseConverted(ss, c)
-		return refusal
+		return api.Result{Status: refusal}
 	}
 	result := api.Result{Status: api.StatusOK, Grant: g.id, Token: g.token}
 	if c.Job != nil {
@@ -317,8 +317,8 @@ func (s *State) remainingHold(l *lock, lost *grant) *grant {
 // later one. A grant without a deadline stays without one.
 func (s *State) extend(ss *session, c *api.Command) api.Result {
 	g, refusal := s.grantOfCommand(ss, c)
-	if refusal.Status != 0 {
-		return refusal
+	if refusal != 0 {
+		return api.Result{Status: refusal}
 	}
 	r := api.Result{Status: api.StatusOK, Grant: g.id, Token: g.token, Until: g.until, Since: g.basis()}
 	own := g.until
@@ -373,19 +373,19 @@ func (s *State) replaceGrant(later *grant) {
 
 // grantOfCommand returns the first row of the grant that a release or extension names. A Redis or
 // etcd key's grant cannot be reached by its ID.
-func (s *State) grantOfCommand(ss *session, c *api.Command) (*grant, api.Result) {
+func (s *State) grantOfCommand(ss *session, c *api.Command) (*grant, api.Status) {
 	to, refusal := s.holderOf(ss, c)
-	if refusal.Status != 0 {
+	if refusal != 0 {
 		return nil, refusal
 	}
 	rows := s.entitled(to.id, c.Grant, c.Proof)
 	if c.Own && len(rows) > 0 && rows[0].identity.Title() != c.Identity {
-		return nil, api.Result{Status: api.StatusNotHeld}
+		return nil, api.StatusNotHeld
 	}
 	for _, row := range rows {
 		if c.Behalf == api.BehalfSelf || row.name == c.Specs[0].Name && row.kind == holderClient {
-			return rows[0], api.Result{}
+			return rows[0], 0
 		}
 	}
-	return nil, api.Result{Status: api.StatusNotHeld}
+	return nil, api.StatusNotHeld
 }

@@ -149,7 +149,7 @@ func TestCheck(t *testing.T) {
 		{"an answer above the last seq", "I8", func(s *State) { s.session(1).lastSeq = 1 }},
 		{"an answer to a parked acquire", "I8", func(s *State) {
 			ss := s.session(2)
-			ss.window.put(storedResponse{seq: 1, result: api.Result{Status: api.StatusOK}}, ss.mark)
+			ss.window.put(&storedResponse{seq: 1, result: api.Result{Status: api.StatusOK}}, ss.mark)
 		}},
 		{"a lost event", "I9", func(s *State) { s.session(1).events = nil }},
 		{"an acknowledged event", "I9", func(s *State) { s.session(1).seen = 1 }},

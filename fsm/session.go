@@ -86,23 +86,23 @@ func (s *State) acknowledgeEvents(ss *session, seen api.EventID) {
 }
 
 // sender returns the session that sent c, or a rejection.
-func (s *State) sender(c *api.Command) (*session, api.Result) {
+func (s *State) sender(c *api.Command) (*session, api.Status) {
 	ss := s.session(c.Session)
 	switch {
 	case ss == nil || c.Session == api.ReservedSession:
-		return nil, api.Result{Status: api.StatusSessionGone}
+		return nil, api.StatusSessionGone
 	//fault:old-incarnation-accepted false
 	case c.Op != api.OpResume && c.Incarnation != ss.incarnation:
-		return nil, api.Result{Status: ss.fenced()}
+		return nil, ss.fenced()
 	case (c.Op == api.OpAttach || c.Op == api.OpResume) && c.Secret != ss.secret:
-		return nil, api.Result{Status: api.StatusBadSecret}
+		return nil, api.StatusBadSecret
 	//fault:rolled-back-session-renewed false
 	case c.Observed != 0 && ss.isBehind(c.Observed):
-		return nil, api.Result{Status: api.StatusSessionGone}
+		return nil, api.StatusSessionGone
 	case c.Op == api.OpResume && ss.superseded(c.Nonce):
-		return nil, api.Result{Status: api.StatusFenced}
+		return nil, api.StatusFenced
 	}
-	return ss, api.Result{}
+	return ss, 0
 }
 
 // renewSender renews a command's session, unless the sender is rejected.
@@ -110,7 +110,7 @@ func (s *State) renewSender(c *api.Command) {
 	if !c.Op.BySession() && c.Op != api.OpResume {
 		return
 	}
-	if ss, refusal := s.sender(c); refusal.Status == 0 {
+	if ss, refusal := s.sender(c); refusal == 0 {
 		s.moveDeadline(ss)
 	}
 }
@@ -163,8 +163,8 @@ func (s *State) open(c *api.Command) api.Result {
 // event, so that the client can notice a gap.
 func (s *State) renew(c *api.Command) api.Result {
 	ss, refusal := s.sender(c)
-	if refusal.Status != 0 {
-		return refusal
+	if refusal != 0 {
+		return api.Result{Status: refusal}
 	}
 	s.reconnect(ss.id)
 	ss = s.own(ss)
@@ -215,8 +215,8 @@ func (ss *session) superseded(n api.Nonce) bool {
 // so the mark moves past them. Grants and waits are kept.
 func (s *State) resume(c *api.Command) api.Result {
 	ss, refusal := s.sender(c)
-	if refusal.Status != 0 {
-		return refusal
+	if refusal != 0 {
+		return api.Result{Status: refusal}
 	}
 	ss = s.own(ss)
 	if !slices.Contains(ss.resumes, c.Nonce) {

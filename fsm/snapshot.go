@@ -236,7 +236,7 @@ func (w *window) code(x *codec.Coder[[]byte], mark api.Seq) {
 		api.CodeResult(x, &a.result)
 		x.Check(a.seq >= mark && (i == 0 || a.seq > kept[i-1].seq) && (!x.Reads || w.latest(a.seq) == nil))
 		if x.Reads && !x.Bad {
-			w.put(*a, mark)
+			w.put(a, mark)
 		}
 	}
 }

@@ -256,7 +256,7 @@ func (s *State) endWait(w *waiter, r api.Result) {
 		r.Body = "" // as in State.sequenced
 	}
 	if !ss.isSettled(w.seq) {
-		s.keep(ss, storedResponse{seq: w.seq, hash: w.hash, result: r})
+		s.keep(ss, &storedResponse{seq: w.seq, hash: w.hash, result: r})
 	}
 }
 

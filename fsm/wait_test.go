@@ -37,7 +37,7 @@ func TestWaitEndedBelowMarkTakesNoSlot(t *testing.T) {
 	ss := s.own(s.session(r.Session))
 	ss.mark = 10
 	for seq := ss.mark; seq < ss.mark+api.WindowSize; seq++ {
-		ss.window.put(storedResponse{seq: seq, hash: 1}, ss.mark)
+		ss.window.put(&storedResponse{seq: seq, hash: 1}, ss.mark)
 	}
 	s.endWait(&waiter{request: request{sender: r.Session, seq: 3}}, api.Result{Status: api.StatusTimeout})
 	ss = s.session(r.Session)

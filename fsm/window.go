@@ -81,7 +81,7 @@ func (ss *session) isSettled(seq api.Seq) bool {
 
 // put stores a, which must not be settled, replacing any earlier response in its slot. It grows the
 // ring until a no longer collides with another slot's live response.
-func (w *window) put(a storedResponse, mark api.Seq) {
+func (w *window) put(a *storedResponse, mark api.Seq) {
 	if len(w.pieces) == 0 {
 		*w = newWindow(2)
 	}
@@ -93,7 +93,7 @@ func (w *window) put(a storedResponse, mark api.Seq) {
 				w.own |= 1 << piece
 				old, _ = w.at(a.seq)
 			}
-			*old = a
+			*old = *a
 			return
 		}
 		w.grow(mark)
@@ -107,7 +107,7 @@ func (w *window) charged() int { return max(0, w.size()-freeSlots) }
 
 // keep stores an unsettled response. If the ring grows, the identity is charged for the new slots,
 // and each costs a step, since one command can add a thousand.
-func (s *State) keep(ss *session, a storedResponse) {
+func (s *State) keep(ss *session, a *storedResponse) {
 	charged := ss.window.charged()
 	ss.window.put(a, ss.mark)
 	added := ss.window.charged() - charged
@@ -121,7 +121,7 @@ func (s *State) forget(ss *session) {
 	s.quotas.Add(ss.identity, quota.Responses, -ss.window.charged())
 	ss.window = window{}
 	for _, a := range kept {
-		s.keep(ss, a)
+		s.keep(ss, &a)
 	}
 }
 

@@ -20,6 +20,36 @@ func AppendCommand(dst []byte, c *Command) []byte {
 	return x.Out
 }
 
+// CopyIfPlain sets dst to what decoding c's encoding would yield, at a fraction of the cost, if c is
+// a plain acquire or release. Otherwise it returns false. It reuses the capacity of dst.Specs. c must
+// pass Validate.
+//
+// An assignment would not do: a field that is not encoded can still change the command's Hash. The
+// lists here are final, because new fields are extensions.
+func (c *Command) CopyIfPlain(dst *Command) bool {
+	if c.Op != OpAcquire && c.Op != OpRelease || c.Behalf != BehalfSelf || len(c.Within) > 0 || c.extensions() != 0 {
+		return false
+	}
+	specs := dst.Specs[:0]
+	*dst = Command{}
+	dst.Op, dst.Identity = c.Op, c.Identity
+	dst.Session, dst.Incarnation = c.Session, c.Incarnation
+	dst.Seq = c.Seq
+	dst.Mark, dst.Seen = c.Mark, c.Seen
+	dst.Specs = specs
+	if c.Op == OpRelease {
+		dst.Grant = c.Grant
+		dst.Void, dst.Own = c.Void, c.Own
+		return true
+	}
+	dst.Specs = append(dst.Specs, c.Specs...)
+	dst.Owner, dst.Need = c.Owner, c.Need
+	dst.Wait, dst.MaxWaiters = c.Wait, c.MaxWaiters
+	dst.MaxHold, dst.MinHold = c.MaxHold, c.MinHold
+	dst.Converts, dst.Detect = c.Converts, c.Detect
+	return true
+}
+
 // DecodeClientCommand decodes src, which is one command from an untrusted client, into c. It reuses
 // the capacity of c.Specs, and c's strings are substrings of src. The error is ErrCorrupt, or
 // ErrLevel if clients of this build cannot send the command; c.Key() is still valid in that case.

@@ -44,10 +44,10 @@ const (
 )
 
 // validateJob checks the fields that concern a job.
-func (c *Command) validateJob() Result {
+func (c *Command) validateJob() flaw {
 	j := c.Job
 	if j == nil {
-		return Result{Status: StatusInvalid}
+		return flaw{Status: StatusInvalid}
 	}
 	ends := c.Op == OpRelease || c.Op == OpClose || j.Action == JobEnded || j.Action == JobNotStarted
 	switch {
@@ -58,7 +58,7 @@ func (c *Command) validateJob() Result {
 		j.Tick == nil && j.Action == JobSchedule, j.Tick != nil && j.HistoryOnly,
 		j.Tick != nil && c.Op != OpAcquire && j.Action != JobNotStarted && j.Action != JobSchedule,
 		j.Action == JobNotStarted && j.End.Result != RunNotStarted:
-		return Result{Status: StatusInvalid}
+		return flaw{Status: StatusInvalid}
 	case !ValidText(j.Name, NameSizeMax), j.Name == "" && c.Op != OpRelease:
 		return invalid(LimitName)
 	case min(j.Grace, j.MaxRun, j.Expect) < 0, max(j.Grace, j.MaxRun, j.Expect) > JobIntervalMax:
@@ -69,7 +69,7 @@ func (c *Command) validateJob() Result {
 		len(j.End.Output) > RunOutputSizeMax:
 		return invalid(LimitRun)
 	}
-	return Result{}
+	return flaw{}
 }
 
 func (j *JobReport) code(x *codec.Coder[string]) {

@@ -19,18 +19,18 @@ type ManualHold struct {
 	Replaces Token
 }
 
-func (c *Command) validateManualHold() Result {
+func (c *Command) validateManualHold() flaw {
 	switch m := c.Manual; {
 	case c.Op != OpAcquire, c.Behalf != BehalfNobody, c.Nonce.Hi == 0,
 		len(c.Specs) != 1, c.Specs[0].Mode != Exclusive,
 		c.MaxHold != 0, c.MinHold != 0, c.Need != 0, c.Converts != 0:
-		return Result{Status: StatusInvalid}
+		return flaw{Status: StatusInvalid}
 	case len(m.Value) > ValueSizeMax:
 		return invalid(LimitValue)
 	case m.TTL < KeepTTL || m.TTL > KeyTTLMax:
 		return invalid(LimitMaxHold)
 	}
-	return Result{}
+	return flaw{}
 }
 
 // HoldKeySizeMax bounds a hold key, which is only an ID.

@@ -46,12 +46,12 @@ func (w *LockSpec) Covers(name string) bool { return w.Kind == KindPrefix && IsB
 
 // validatePrefix checks a prefix among the specs of an acquire. A request for both a prefix and a
 // name below it would wait for itself.
-func (w *LockSpec) validatePrefix(all []LockSpec) Result {
+func (w *LockSpec) validatePrefix(all []LockSpec) flaw {
 	switch {
 	case w.Mode != Exclusive || w.Permits != 0 || w.Limit != 0:
-		return Result{Status: StatusInvalid}
+		return flaw{Status: StatusInvalid}
 	case !ValidPrefix(w.Name), slices.ContainsFunc(all, func(o LockSpec) bool { return w.Covers(o.Name) }):
 		return invalid(LimitPrefix)
 	}
-	return Result{}
+	return flaw{}
 }

@@ -2,7 +2,7 @@ package api
 
 import "github.com/lockd-io/lockd/fsm/internal/codec"
 
-func (c *Command) validateStore() Result {
+func (c *Command) validateStore() flaw {
 	switch {
 	case len(c.Specs) != 1 || !ValidName(c.Specs[0].Name):
 		return invalid(LimitName)
@@ -11,7 +11,7 @@ func (c *Command) validateStore() Result {
 	case len(c.Within) > WithinMax:
 		return invalid(LimitWithin)
 	}
-	return Result{}
+	return flaw{}
 }
 
 func (c *Command) codeStore(x *codec.Coder[string]) {

@@ -29,33 +29,48 @@ func ValidText(text string, sizeMax int) bool {
 // Validate checks a command against a feature level, independently of any state. The Result is zero
 // if the command is valid. Backends call it before they log a command, and Apply calls it again.
 // Only Apply decodes the Body of an OpKeyspace or OpRecover.
-func (c *Command) Validate(level Level) Result {
+func (c *Command) Validate(level Level) Result { return c.validate(level).result() }
+
+// A flaw is the part of a Result that says why a command is invalid. Unlike a Result, it is returned
+// in registers, and every command passes through half a dozen checks on every node.
+type flaw struct {
+	Status   Status
+	Limit    LimitID
+	Position uint32
+	Value    uint64
+}
+
+func (f flaw) result() Result {
+	return Result{Status: f.Status, Limit: f.Limit, Position: f.Position, Value: f.Value}
+}
+
+func (c *Command) validate(level Level) flaw {
 	if c.Op == 0 || c.Op >= opEnd {
-		return Result{Status: StatusLevel}
+		return flaw{Status: StatusLevel}
 	}
 	if level < LevelLatest && c.Needs() > level {
 		if level == LevelBasic {
-			return Result{Status: StatusLevel} // no upgrade would help
+			return flaw{Status: StatusLevel} // no upgrade would help
 		}
-		return Result{Status: StatusLevel, Value: uint64(c.Needs())}
+		return flaw{Status: StatusLevel, Value: uint64(c.Needs())}
 	}
 	if c.Op.BySession() && (c.Session == 0 || c.Incarnation == 0) {
-		return Result{Status: StatusInvalid}
+		return flaw{Status: StatusInvalid}
 	}
 	if c.Key().Class == ClassSeq && (!c.Seq.Valid() || c.Mark > c.Seq) {
-		return Result{Status: StatusInvalid}
+		return flaw{Status: StatusInvalid}
 	}
 	if len(c.Identity) > IdentitySizeMax {
-		return Result{Status: StatusInvalid}
+		return flaw{Status: StatusInvalid}
 	}
 	if r := c.validateBehalf(); r.Status != 0 {
 		return r
 	}
 	if c.HoldKey != "" && !c.mayHaveHoldKey() {
-		return Result{Status: StatusInvalid}
+		return flaw{Status: StatusInvalid}
 	}
 	if c.Floor != 0 && !c.mayHaveFloor() || c.Observed != 0 && (c.Op != OpAttach || c.Observed < 0) {
-		return Result{Status: StatusInvalid}
+		return flaw{Status: StatusInvalid}
 	}
 	if c.Job != nil || c.Op == OpJob {
 		if r := c.validateJob(); r.Status != 0 {
@@ -75,13 +90,13 @@ func (c *Command) Validate(level Level) Result {
 	return c.validateOperands()
 }
 
-func (c *Command) validateOperands() Result {
+func (c *Command) validateOperands() flaw {
 	switch c.Op {
 	case OpOpen:
 		return c.validateOpen()
 	case OpResume:
 		if c.Session == ReservedSession || c.Nonce == (Nonce{}) {
-			return Result{Status: StatusInvalid}
+			return flaw{Status: StatusInvalid}
 		}
 	case OpAcquire:
 		return c.validateAcquire()
@@ -95,7 +110,7 @@ func (c *Command) validateOperands() Result {
 		switch {
 		case len(c.Specs) == 0 && (c.For == ReservedSession || c.For == c.Session || c.Token != 0 || c.LastToken != 0),
 			len(c.Specs) > 0 && c.Target != 0:
-			return Result{Status: StatusInvalid}
+			return flaw{Status: StatusInvalid}
 		case len(c.Specs) > 1 || len(c.Specs) == 1 && !ValidName(c.Specs[0].Name):
 			return invalid(LimitName)
 		}
@@ -111,34 +126,34 @@ func (c *Command) validateOperands() Result {
 		return c.validateStore()
 	case OpLevel:
 		if c.Level < LevelFirst || c.Level > LevelLatest {
-			return Result{Status: StatusLevel}
+			return flaw{Status: StatusLevel}
 		}
 	case OpDisconnect:
 		if c.For == ReservedSession || c.Proof == 0 {
-			return Result{Status: StatusInvalid}
+			return flaw{Status: StatusInvalid}
 		}
 	case OpAbandon:
 		if c.Target == 0 || c.Target >= c.Seq {
-			return Result{Status: StatusInvalid}
+			return flaw{Status: StatusInvalid}
 		}
 	default: // no operands, or Validate has checked them
 	}
-	return Result{}
+	return flaw{}
 }
 
-func invalid(l LimitID) Result { return Result{Status: StatusInvalid, Limit: l} }
+func invalid(l LimitID) flaw { return flaw{Status: StatusInvalid, Limit: l} }
 
-func (c *Command) validateOpen() Result {
+func (c *Command) validateOpen() flaw {
 	switch {
 	case c.TTL < TTLMin || c.TTL > TTLMax:
 		return invalid(LimitTTL)
 	case !ValidText(c.Label, LabelSizeMax):
 		return invalid(LimitLabel)
 	}
-	return Result{}
+	return flaw{}
 }
 
-func (c *Command) validateAcquire() Result {
+func (c *Command) validateAcquire() flaw {
 	switch {
 	case len(c.Specs) == 0 || len(c.Specs) > SpecsMax || int64(c.Need) > int64(len(c.Specs)):
 		return invalid(LimitSpecs)
@@ -154,28 +169,30 @@ func (c *Command) validateAcquire() Result {
 		return invalid(LimitMinHold)
 	case c.Converts != 0 && (c.MaxHold != 0 || c.MinHold != 0 || c.Need != 0 ||
 		slices.ContainsFunc(c.Specs, func(w LockSpec) bool { return w.Kind != KindLock || w.Mode != c.Specs[0].Mode })):
-		return Result{Status: StatusInvalid} // a conversion changes only the mode, in one direction
+		return flaw{Status: StatusInvalid} // a conversion changes only the mode, in one direction
 	}
 	return c.validateSpecs()
 }
 
-func (c *Command) validateSpecs() Result {
+func (c *Command) validateSpecs() flaw {
 	for i := range c.Specs {
-		if r := c.Specs[i].Validate(c.Specs); r.Status != 0 {
+		if r := c.Specs[i].validate(c.Specs); r.Status != 0 {
 			r.Position = uint32(i + 1)
 			return r
 		}
 		for k := range i {
 			if c.Specs[k].Name == c.Specs[i].Name {
-				return Result{Status: StatusInvalid, Limit: LimitSpecs, Position: uint32(i + 1)}
+				return flaw{Status: StatusInvalid, Limit: LimitSpecs, Position: uint32(i + 1)}
 			}
 		}
 	}
-	return Result{}
+	return flaw{}
 }
 
 // Validate checks one of all the specs of an acquire.
-func (w *LockSpec) Validate(all []LockSpec) Result {
+func (w *LockSpec) Validate(all []LockSpec) Result { return w.validate(all).result() }
+
+func (w *LockSpec) validate(all []LockSpec) flaw {
 	lock := w.Kind == KindLock && (w.Mode == Exclusive || w.Mode == Shared)
 	semaphore := w.Kind == KindSemaphore && w.Mode == Counted
 	switch {
@@ -185,41 +202,41 @@ func (w *LockSpec) Validate(all []LockSpec) Result {
 		if w.Kind == KindPrefix {
 			return w.validatePrefix(all)
 		}
-		return Result{Status: StatusInvalid}
+		return flaw{Status: StatusInvalid}
 	case lock && (w.Permits != 0 || w.Limit != 0), semaphore && (w.Permits < 1 || w.Permits > w.Limit):
 		return invalid(LimitPermits)
 	}
-	return Result{}
+	return flaw{}
 }
 
 // validateBehalf checks the fields that say whom a command is for.
-func (c *Command) validateBehalf() Result {
+func (c *Command) validateBehalf() flaw {
 	acquire, named := c.Op == OpAcquire, c.Op == OpRelease || c.Op == OpExtend
 	switch {
 	case (c.Op == OpForce || c.Op == OpDisconnect) && c.Behalf == BehalfSelf:
-		return Result{} // For names the affected session
+		return flaw{} // For names the affected session
 	case c.Behalf == BehalfSelf:
 		if c.For != 0 || acquire && c.Nonce != (Nonce{}) {
-			return Result{Status: StatusInvalid}
+			return flaw{Status: StatusInvalid}
 		}
-		return Result{}
+		return flaw{}
 	case c.Behalf >= behalfEnd || !acquire && !named,
 		(c.Behalf == BehalfAnother) != (c.For != ReservedSession), c.For == c.Session:
-		return Result{Status: StatusInvalid}
+		return flaw{Status: StatusInvalid}
 	case named && (len(c.Specs) != 1 || !ValidName(c.Specs[0].Name)):
 		return invalid(LimitName)
 	case acquire && c.Behalf == BehalfNobody && c.MaxHold == 0 && c.Converts == 0 && c.Manual == nil:
 		return invalid(LimitMaxHold)
 	}
-	return Result{}
+	return flaw{}
 }
 
-func (c *Command) validateGuard() Result {
+func (c *Command) validateGuard() flaw {
 	switch {
 	case len(c.Specs) > SpecsMax, c.Op == OpConfirm && len(c.Specs) != 1:
 		return invalid(LimitSpecs)
 	case c.Op == OpConfirm && (c.Turn == 0 || c.Since < 0):
-		return Result{Status: StatusInvalid}
+		return flaw{Status: StatusInvalid}
 	case c.MaxHold < 0 || c.MaxHold > GuardHoldMax:
 		return invalid(LimitGuardHold)
 	}
@@ -227,29 +244,29 @@ func (c *Command) validateGuard() Result {
 }
 
 // validateNames checks only the names of c.Specs.
-func (c *Command) validateNames() Result {
+func (c *Command) validateNames() flaw {
 	for i := range c.Specs {
 		if !ValidName(c.Specs[i].Name) {
-			return Result{Status: StatusInvalid, Limit: LimitName, Position: uint32(i + 1)}
+			return flaw{Status: StatusInvalid, Limit: LimitName, Position: uint32(i + 1)}
 		}
 	}
-	return Result{}
+	return flaw{}
 }
 
-func (c *Command) validateRecover() Result {
+func (c *Command) validateRecover() flaw {
 	past := c.PastOrZero()
 	switch {
 	case c.Nonce.Hi == 0, past.Epoch > EpochMax, len(past.Clusters) > codec.ClustersMax, c.AwaitsBackup() &&
 		(c.Nonce.Lo > 0 || c.Body != "" || c.MaxHold != Forever):
-		return Result{Status: StatusInvalid}
+		return flaw{Status: StatusInvalid}
 	case slices.ContainsFunc(past.Clusters, func(id string) bool { return len(id) > codec.ClusterSizeMax }):
-		return Result{Status: StatusInvalid}
+		return flaw{Status: StatusInvalid}
 	case c.MaxHold < Forever || c.MaxHold > MaxHoldMax:
 		return invalid(LimitMaxHold)
 	case len(c.Body) > KeyspaceSizeMax:
 		return invalid(LimitKeyspace)
 	}
-	return Result{}
+	return flaw{}
 }
 
 // mayCache reports whether an acquire can be cached: it is for one lock, and nothing about its
@@ -264,13 +281,13 @@ func (c *Command) mayHaveFloor() bool {
 }
 
 // validateRecalls checks the fields that concern recalls.
-func (c *Command) validateRecalls() Result {
+func (c *Command) validateRecalls() flaw {
 	switch {
 	case c.Op == OpRecall && (len(c.Specs) != 1 || !ValidName(c.Specs[0].Name)):
 		return invalid(LimitName)
 	case c.Op == OpRecall && c.Cache == 0:
 	case c.Op != OpAcquire, c.Behalf == BehalfNobody, c.Converts != 0, c.Cache > 0 && !c.mayCache():
-		return Result{Status: StatusInvalid}
+		return flaw{Status: StatusInvalid}
 	}
-	return Result{}
+	return flaw{}
 }

@@ -77,7 +77,7 @@ func codeWrite(x *codec.Coder[string], w *Write) {
 	}
 }
 
-func (c *Command) validateWrites() Result {
+func (c *Command) validateWrites() flaw {
 	size := 0
 	for i := range c.Writes {
 		size += len(c.Writes[i].Name) + len(c.Writes[i].Value) + len(c.Writes[i].Identity) + writeOverhead
@@ -95,27 +95,27 @@ func (c *Command) validateWrites() Result {
 		before, repeated := names[w.Name]
 		switch {
 		case w.Kind >= writeEnd, w.Until < 0, w.Chained && !w.follows(before), !w.Chained && w.needsKey() && w.Token == 0:
-			return Result{Status: StatusInvalid, Position: at}
+			return flaw{Status: StatusInvalid, Position: at}
 		case len(w.Identity) > IdentitySizeMax, w.Pass >= passEnd:
-			return Result{Status: StatusInvalid, Position: at}
+			return flaw{Status: StatusInvalid, Position: at}
 		case len(w.Value) > ValueSizeMax:
-			return Result{Status: StatusInvalid, Limit: LimitValue, Position: at}
+			return flaw{Status: StatusInvalid, Limit: LimitValue, Position: at}
 		case w.TTL < KeepTTL || w.TTL > KeyTTLMax:
-			return Result{Status: StatusInvalid, Limit: LimitMaxHold, Position: at}
+			return flaw{Status: StatusInvalid, Limit: LimitMaxHold, Position: at}
 		case w.Kind == WriteMessage && len(w.Name) > ChannelSizeMax: // it could not be decoded from the log
-			return Result{Status: StatusInvalid, Limit: LimitName, Position: at}
+			return flaw{Status: StatusInvalid, Limit: LimitName, Position: at}
 		case w.Kind == WriteMessage:
 			continue
 		case !ValidName(w.Name):
-			return Result{Status: StatusInvalid, Limit: LimitName, Position: at}
+			return flaw{Status: StatusInvalid, Limit: LimitName, Position: at}
 		case repeated && !w.Chained:
-			return Result{Status: StatusInvalid, Limit: LimitSpecs, Position: at}
+			return flaw{Status: StatusInvalid, Limit: LimitSpecs, Position: at}
 		}
 		if names != nil {
 			names[w.Name] = w.Kind
 		}
 	}
-	return Result{}
+	return flaw{}
 }
 
 // needsKey reports whether the Write changes a key that must exist.
