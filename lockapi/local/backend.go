@@ -67,6 +67,7 @@ func Open(ctx context.Context, dir string) (*Backend, error) {
 		return nil, fmt.Errorf("local: %w", err)
 	}
 	b := &Backend{control: c, woken: make(map[uint32]struct{})}
+	b.queue.direct[0] = new(call)
 	b.replica = &replica{
 		dir: dir, control: c, applied: b.deliver, resumed: b.fence, restored: b.deliverMissed, background: b.work.Go,
 	}
@@ -84,7 +85,7 @@ func Open(ctx context.Context, dir string) (*Backend, error) {
 
 // Do implements backend.Backend. If another process is paused in the middle of an append, Do waits
 // for it until ctx is done.
-func (b *Backend) Do(ctx context.Context, c api.Command) (api.Result, error) {
+func (b *Backend) Do(ctx context.Context, c api.Command) (r api.Result, _ error) {
 	if err := ctx.Err(); err != nil {
 		return api.Result{}, fmt.Errorf("local: %w: %w", backend.ErrUnavailable, err)
 	}
@@ -106,7 +107,15 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if c.Op == api.OpOpen {
 		c.TTL = api.TTLMax // the session ends with this process
 	}
-	a := newCall(&c)
+	if done, err := b.doDirectly(&c, &r); done {
+		return r, err
+	}
+	return b.doQueued(ctx, &c)
+}
+
+// doQueued queues c, and waits for its result.
+func (b *Backend) doQueued(ctx context.Context, c *api.Command) (api.Result, error) {
+	a := newCall(c)
 	defer calls.Put(a)
 	if b.queue.add(a) {
 		b.runQueue()

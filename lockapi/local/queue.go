@@ -19,7 +19,11 @@ type call struct {
 	body   []byte // the command, encoded
 	result api.Result
 	err    error
-	done   chan struct{} // capacity 1: the result is ready
+	done   chan struct{} // capacity 1: the result is ready; nil for queue.direct
+
+	// decoded is what body decodes to, if isDecoded is set.
+	decoded   [1]api.Command
+	isDecoded bool
 
 	// The needed fields of the command. Copying all of it would cost as much as encoding it.
 	op            api.Op
@@ -33,6 +37,11 @@ var calls = sync.Pool{New: func() any { return &call{done: make(chan struct{}, 1
 // newCall returns a pooled call. Return it to the pool only when it can no longer be completed.
 func newCall(c *api.Command) *call {
 	a := calls.Get().(*call)
+	a.set(c)
+	return a
+}
+
+func (a *call) set(c *api.Command) {
 	a.op = c.Op
 	a.session = c.Session
 	a.wants = c.Specs
@@ -40,7 +49,7 @@ func newCall(c *api.Command) *call {
 	a.maxHold = c.MaxHold
 	a.result, a.err = api.Result{}, nil
 	a.body = api.AppendCommand(a.body[:0], c)
-	return a
+	a.isDecoded = c.CopyIfPlain(&a.decoded[0])
 }
 
 // A queue holds this process's commands that are not in the log yet. One goroutine at a time
@@ -52,6 +61,8 @@ type queue struct {
 	running bool
 	closed  bool
 	users   sync.WaitGroup // added to under mu, unless closed
+
+	direct [1]*call // belongs to the goroutine that runs the queue: see doDirectly
 }
 
 // enter registers a use of the backend, unless it is closed. Close waits for leave.
@@ -74,6 +85,15 @@ func (q *queue) add(a *call) (first bool) {
 	q.calls = append(q.calls, a)
 	first, q.running = !q.running, true
 	return first
+}
+
+// claim makes the caller run the queue if it is idle, and reports whether it was.
+func (q *queue) claim() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	idle := !q.running
+	q.running = true
+	return idle
 }
 
 // remove removes a call unless it has already been taken.
@@ -138,6 +158,24 @@ func (q *queue) close() bool {
 	return first
 }
 
+// doDirectly commits c without queuing it, if neither this process nor another is appending. If it
+// returns false, c has had no effect.
+func (b *Backend) doDirectly(c *api.Command, r *api.Result) (done bool, err error) {
+	if !b.queue.claim() {
+		return false, nil
+	}
+	defer b.runRest()
+	a := b.queue.direct[0]
+	a.set(c)
+	b.follow()
+	if !b.control.tryLock() {
+		return false, nil
+	}
+	left, err := b.commit(b.queue.direct[:])
+	*r = a.result
+	return len(left) == 0, err
+}
+
 // runQueue appends the queued calls. If there is more than one batch or the order lock is
 // contended, it continues in the background, so that callers can return when their contexts are
 // done.
@@ -146,6 +184,11 @@ func (b *Backend) runQueue() {
 	if b.control.tryLock() {
 		b.commitQueue()
 	}
+	b.runRest()
+}
+
+// runRest stops running the queue, or continues in the background if it has calls.
+func (b *Backend) runRest() {
 	if b.queue.stopIfEmpty() {
 		return
 	}
@@ -164,6 +207,8 @@ func (b *Backend) runQueue() {
 func complete(batch []*call, err error) {
 	for _, a := range batch {
 		a.err = err
-		a.done <- struct{}{}
+		if a.done != nil {
+			a.done <- struct{}{}
+		}
 	}
 }

@@ -26,6 +26,7 @@ type replica struct {
 	state   *fsm.State
 	owners  sessionOwners
 	entry   fsm.Entry // reused
+	own     fsm.Entry // the entry in body; without commands if it must be decoded
 	body    []byte    // reused
 	// applied receives each entry's outcomes. resumed is called before a session changes owner, and
 	// restored after entries were skipped.
@@ -147,14 +148,19 @@ func (r *replica) apply(by writer, body []byte, size uint64) error {
 			return errDiverged
 		}
 	}
-	outcomes := r.state.Apply(r.state.Applied()+1, fixedTerm, &r.entry)
+	r.applyDecoded(by, &r.entry, size)
+	return nil
+}
+
+func (r *replica) applyDecoded(by writer, e *fsm.Entry, size uint64) {
+	outcomes := r.state.Apply(r.state.Applied()+1, fixedTerm, e)
 	r.at += size
 	for i := range outcomes {
 		o := &outcomes[i]
 		if o.Kind != api.OutcomeResponse || o.Result.Status != api.StatusOK {
 			continue
 		}
-		switch c := &r.entry.Commands[o.Pos]; c.Op {
+		switch c := &e.Commands[o.Pos]; c.Op {
 		case api.OpOpen:
 			r.owners[o.Result.Session] = by
 		case api.OpResume:
@@ -164,7 +170,6 @@ func (r *replica) apply(by writer, body []byte, size uint64) error {
 		}
 	}
 	r.applied(by, outcomes)
-	return nil
 }
 
 // append publishes an entry with the calls' commands. The order lock is held, and every record is
@@ -174,7 +179,12 @@ func (r *replica) append(calls []*call) error {
 	for _, a := range calls {
 		b = append(b, a.body...)
 	}
-	b = fsm.SealEntry(b, fixedTerm, machineTime(), r.state.Chain(), len(calls)) // the clock is read last
+	r.own.Commands = nil
+	if len(calls) == 1 && calls[0].isDecoded {
+		r.own.Commands = calls[0].decoded[:]
+	}
+	r.own.Term, r.own.Now = fixedTerm, machineTime() // the clock is read last
+	b = fsm.SealEntry(b, fixedTerm, r.own.Now, r.state.Chain(), len(calls))
 	r.body = b
 	if r.at+recordSize(len(b)) > r.log.end() {
 		if err := r.replaceLog(); err != nil {
@@ -187,5 +197,10 @@ func (r *replica) append(calls []*call) error {
 
 // applyOwn applies the entry that append has published. The order lock is no longer needed.
 func (r *replica) applyOwn() error {
-	return r.apply(r.control.me, r.body, recordSize(len(r.body)))
+	size := recordSize(len(r.body))
+	if r.own.Commands == nil {
+		return r.apply(r.control.me, r.body, size)
+	}
+	r.applyDecoded(r.control.me, &r.own, size)
+	return nil
 }
