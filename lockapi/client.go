@@ -59,6 +59,14 @@ func newClient(b backend.Backend, config session.Config) (*Client, error) {
 	return &Client{engine}, nil
 }
 
+// Connect opens the session now, unless it is open, rather than in the next acquire. Success shows
+// that the service is reachable and accepts this client. If ctx ends first, the error matches
+// ErrUnavailable and ctx's error, and the client keeps trying in the background. Other errors, such
+// as ErrForbidden or ErrClosed, are those that an acquire would get.
+func (c *Client) Connect(ctx context.Context) error {
+	return wrapError("connect", "", c.engine.Explain(c.engine.Connect(ctx)))
+}
+
 // Session returns the session ID, as listings show it, or 0 if no session is open. The ID changes
 // when a session is lost.
 func (c *Client) Session() uint64 { return uint64(c.engine.SessionID()) }

@@ -183,7 +183,7 @@ func (s *Session) abandon(a *pendingAcquire) {
 		// none would ever become free. The response to this acquire frees one.
 		r, err := s.doHedged(s.ctx, &a.cmd)
 		if err == nil {
-			s.handleResponse(a, r)
+			s.handleResponse(a, &r)
 			if r.Status != api.StatusQueued {
 				return
 			}

@@ -168,7 +168,7 @@ func (s *Session) submit(ctx context.Context, a *pendingAcquire, retry retryPoli
 	case err == nil && salted && s.endIfCopied(r.Status):
 		return nil, s.cause()
 	case err == nil:
-		return s.handleResponse(a, r), nil
+		return s.handleResponse(a, &r), nil
 	case s.cause() != nil:
 		return nil, s.cause()
 	case a.keyed:
@@ -190,7 +190,7 @@ func (s *Session) generatedOwner(c *api.Command) string {
 }
 
 // handleResponse processes the response to an acquire, and returns the grant if it is valid now.
-func (s *Session) handleResponse(a *pendingAcquire, r api.Result) *Grant {
+func (s *Session) handleResponse(a *pendingAcquire, r *api.Result) *Grant {
 	s.mu.Lock()
 	now := s.now()
 	s.credit(a.sent, now, r)
@@ -207,7 +207,7 @@ func (s *Session) handleResponse(a *pendingAcquire, r api.Result) *Grant {
 
 // settle records a response or an event for the acquire, which is now queued or finished. Only the
 // first final result counts. mu must be held.
-func (s *Session) settle(a *pendingAcquire, r api.Result) {
+func (s *Session) settle(a *pendingAcquire, r *api.Result) {
 	if a.settled {
 		return
 	}
@@ -221,7 +221,7 @@ func (s *Session) settle(a *pendingAcquire, r api.Result) {
 		s.granted(a, r)
 	}
 	if a.grant == nil {
-		final := r
+		final := *r
 		a.result = &final
 	}
 	delete(s.acquires, a.cmd.Seq)
@@ -234,7 +234,7 @@ func (s *Session) settle(a *pendingAcquire, r api.Result) {
 }
 
 // granted adds the grant to the session before any event about it can be handled.
-func (s *Session) granted(a *pendingAcquire, r api.Result) {
+func (s *Session) granted(a *pendingAcquire, r *api.Result) {
 	if a.abandoned {
 		a.jobs++
 		s.releaseLater(backgroundRelease{grant: r.Grant, withdraws: a})
@@ -250,7 +250,7 @@ func (s *Session) granted(a *pendingAcquire, r api.Result) {
 		g.run = &jobRun{name: a.cmd.Job.Name, token: r.Token, slot: tick.Slot, began: s.now()}
 	}
 	if a.cmd.Cache > 0 && r.BlockSize() > 0 {
-		g.cached = s.newCachedGrant(a, &r)
+		g.cached = s.newCachedGrant(a, r)
 	}
 	a.grant = g
 	s.grants[g.id] = g

@@ -25,7 +25,8 @@ type Client struct {
 	diagnoser    backend.Diagnoser // nil if the backend is none, or without Config.OutageLogger
 	stopReports  func()            // ends the logging of outages
 
-	running running // see Drain
+	running      running     // see Drain
+	attachesLate atomic.Bool // see Connect
 
 	// spareAcquires holds zeroed *pendingAcquire values, the largest allocation of a lock cycle.
 	spareAcquires sync.Pool
@@ -157,6 +158,14 @@ func (c *Client) Session(ctx context.Context) (*Session, error) {
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: %w", backend.ErrUnavailable, ctx.Err())
 	}
+}
+
+// Connect is Session for a client that is in a hurry: its sessions accept commands while they are
+// still attaching to their events, so the first acquire need not wait for that commit.
+func (c *Client) Connect(ctx context.Context) error {
+	c.attachesLate.Store(true)
+	_, err := c.Session(ctx)
+	return err
 }
 
 // currentSession returns the current session, which might not be open yet, or starts a new one.

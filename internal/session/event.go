@@ -153,7 +153,7 @@ func (s *Session) recordEvent(e api.EventID) (fresh, gap bool) {
 func (s *Session) handleGranted(o *api.Outcome) {
 	if a := s.acquires[o.Key.Seq]; a != nil {
 		a.endedByEvent = true
-		s.settle(a, o.Result)
+		s.settle(a, &o.Result)
 		return
 	}
 	if o.Result.Index <= s.foundAt {

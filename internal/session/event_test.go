@@ -60,7 +60,7 @@ func TestCauseOfALoss(t *testing.T) {
 	s := testSession(t, silent{})
 	for status, want := range map[api.Status]string{api.StatusMaxHold: "max hold", api.StatusForced: "operator"} {
 		c := api.Command{Specs: []api.LockSpec{backend.Exclusive("a"), backend.Exclusive("b")}}
-		g := newGrant(s, &c, api.Result{Grant: 1})
+		g := newGrant(s, &c, &api.Result{Grant: 1})
 		s.grants[1] = g
 		s.handleLoss(&api.Outcome{Result: api.Result{Status: status, Grant: 1}})
 		if !strings.Contains(g.cause.Error(), want) || FirstHold(g, g.token).TokenOf("b") != 0 {

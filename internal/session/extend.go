@@ -58,7 +58,7 @@ func (g *Grant) extend(ctx context.Context, d time.Duration) error {
 // extended handles the response to an extension. mu must not be held.
 func (g *Grant) extended(c *api.Command, sent time.Duration, r api.Result) error {
 	s := g.session
-	s.finishCommand(c, sent, r)
+	s.finishCommand(c, sent, &r)
 	s.mu.Lock()
 	switch {
 	case g.cause != nil:

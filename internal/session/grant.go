@@ -44,7 +44,7 @@ type Grant struct {
 	upgrades  upgradeState
 }
 
-func newGrant(s *Session, c *api.Command, r api.Result) *Grant {
+func newGrant(s *Session, c *api.Command, r *api.Result) *Grant {
 	specs := c.Specs
 	if c.Need > 0 {
 		specs = slices.DeleteFunc(slices.Clone(specs), func(w api.LockSpec) bool {

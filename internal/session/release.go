@@ -65,8 +65,8 @@ func (g *Grant) sendRelease(ctx context.Context, c *api.Command, sent time.Durat
 		r, err = s.do(within, c, retryAlways)
 		release()
 		if err == nil {
-			s.finishCommand(c, sent, r)
-			g.released(r, nil)
+			s.finishCommand(c, sent, &r)
+			g.released(&r, nil)
 			return
 		}
 	}
@@ -76,17 +76,17 @@ func (g *Grant) sendRelease(ctx context.Context, c *api.Command, sent time.Durat
 		s.spawn(func() {
 			_ = g.awaitDecided(s.ctx)
 			r, err := s.complete(&later, sent)
-			g.released(r, err)
+			g.released(&r, err)
 		})
 	}
 	s.unlock()
 	if over != nil {
-		g.released(api.Result{}, over)
+		g.released(&api.Result{}, over)
 	}
 }
 
 // released records the result of the release: the response r, or the end of the session.
-func (g *Grant) released(r api.Result, over error) {
+func (g *Grant) released(r *api.Result, over error) {
 	s := g.session
 	s.mu.Lock()
 	defer s.unlock()
@@ -94,7 +94,7 @@ func (g *Grant) released(r api.Result, over error) {
 	case over != nil:
 		g.release.err = fmt.Errorf("%w: %w", backend.ErrLost, over)
 	case r.Status != api.StatusOK:
-		g.release.err = fmt.Errorf("%w: %w", backend.ErrLost, backend.ErrorOf(r))
+		g.release.err = fmt.Errorf("%w: %w", backend.ErrLost, backend.ErrorOf(*r))
 	}
 	if g.release.err != nil && !s.closing { // Close ends a release that has no response yet
 		g.lost(g.release.err)

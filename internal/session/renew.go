@@ -139,7 +139,7 @@ func (s *Session) renew(ctx context.Context, c *api.Command, sent time.Duration)
 	s.mu.Lock()
 	s.renewals.inFlight--
 	if err == nil {
-		s.credit(sent, s.now(), r)
+		s.credit(sent, s.now(), &r)
 		s.renewals.lastEvent = max(s.renewals.lastEvent, r.LastEvent())
 		if r.Status == api.StatusOK {
 			s.renewedCache(&r)
@@ -148,7 +148,7 @@ func (s *Session) renew(ctx context.Context, c *api.Command, sent time.Duration)
 	again := s.renewals.wanted || s.renewals.lastEvent > s.seen
 	s.unlock()
 	if err == nil {
-		s.endIfGone(r)
+		s.endIfGone(&r)
 	}
 	if again {
 		s.wakeRenewals()

@@ -148,12 +148,12 @@ func (s *Session) complete(c *api.Command, sent time.Duration) (api.Result, erro
 	if err != nil {
 		return r, s.cause()
 	}
-	s.finishCommand(c, sent, r)
+	s.finishCommand(c, sent, &r)
 	return r, nil
 }
 
 // finishCommand handles the response to a numbered command that cannot be queued.
-func (s *Session) finishCommand(c *api.Command, sent time.Duration, r api.Result) {
+func (s *Session) finishCommand(c *api.Command, sent time.Duration, r *api.Result) {
 	s.mu.Lock()
 	s.credit(sent, s.now(), r)
 	s.settleSeq(c.Seq)
@@ -163,9 +163,9 @@ func (s *Session) finishCommand(c *api.Command, sent time.Duration, r api.Result
 }
 
 // endIfGone ends the session if the response says that it has ended.
-func (s *Session) endIfGone(r api.Result) {
+func (s *Session) endIfGone(r *api.Result) {
 	if EndsSession(r.Status) {
-		s.end(backend.ErrorOf(r))
+		s.end(backend.ErrorOf(*r))
 	}
 }
 
@@ -182,7 +182,7 @@ func EndsSession(status api.Status) bool {
 // credit extends the local lease by a response that arrived at now. Its command was applied at
 // r.At, no earlier than sent, and renewed the session for a full TTL. Grants that expired before
 // the response arrived stay expired. mu must be held.
-func (s *Session) credit(sent, now time.Duration, r api.Result) {
+func (s *Session) credit(sent, now time.Duration, r *api.Result) {
 	switch r.Status {
 	case api.StatusOK, api.StatusQueued, api.StatusBusy, api.StatusNotHeld, api.StatusUnconfirmed:
 	default:
@@ -234,7 +234,7 @@ func (s *Session) command(
 	release()
 	switch {
 	case err == nil:
-		s.finishCommand(c, at, r)
+		s.finishCommand(c, at, &r)
 		return r, EndsSession(r.Status), nil
 	case neverSent(err):
 		s.settleCommand(c)

@@ -134,7 +134,18 @@ func (s *Session) begin() error {
 		s.closeUnused()
 		return err
 	}
-	return s.follow()
+	if !s.client.attachesLate.Load() {
+		return s.follow()
+	}
+	// As after a lost connection, the state machine keeps the events until the attach.
+	s.mu.Lock()
+	s.spawn(func() {
+		if err := s.follow(); err != nil {
+			s.end(err)
+		}
+	})
+	s.unlock()
+	return nil
 }
 
 // follow attaches to the session's events and handles them in the background.
@@ -176,7 +187,7 @@ func (s *Session) open() error {
 	}
 	s.mu.Lock()
 	s.id = r.Session
-	s.credit(sent, s.now(), r)
+	s.credit(sent, s.now(), &r)
 	s.unlock()
 	return nil
 }
@@ -279,7 +290,7 @@ func (s *Session) close(ctx context.Context, report *api.JobReport) (reported bo
 		within, done := backend.Join(ctx, s.ctx)
 		var r api.Result
 		if r, err = s.do(within, &c, retryAlways); err == nil {
-			s.finishCommand(&c, sent, r)
+			s.finishCommand(&c, sent, &r)
 			reported = r.Status == api.StatusOK
 		}
 		done()

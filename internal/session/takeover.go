@@ -57,7 +57,7 @@ func (s *Session) takeOver(nonce api.Nonce) (*Resumed, error) {
 	}
 	s.lease.margin = marginOf(s.ttl)
 	s.window, s.seen = newWindow(r.NextSeq()), left.Seen
-	s.credit(sent, s.now(), r)
+	s.credit(sent, s.now(), &r)
 	grants, waits := s.adopt(&left)
 	s.unlock()
 	if err := s.follow(); err != nil {
@@ -140,9 +140,9 @@ func (s *Session) refresh() error {
 			return err
 		}
 		s.mu.Lock()
-		s.credit(now, s.now(), r)
+		s.credit(now, s.now(), &r)
 		s.unlock()
-		s.endIfGone(r)
+		s.endIfGone(&r)
 		if err := s.cause(); err != nil {
 			return err
 		}

@@ -89,7 +89,7 @@ func (w *Waiting) Position(ctx context.Context) (int, error) {
 	defer release()
 	// The response does not extend the lease: it might belong to an earlier attempt.
 	r, err := s.do(within, &a.cmd, retryAlways)
-	s.endIfGone(r)
+	s.endIfGone(&r)
 	switch {
 	case err != nil:
 		return 0, err

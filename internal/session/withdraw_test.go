@@ -34,19 +34,19 @@ func TestWithdrawalLeavesNoState(t *testing.T) {
 		},
 		"abandoned": func(s *Session, a *pendingAcquire) { _ = s.withdraw(ctx, a, backend.ErrUnknown) },
 		"given up":  func(s *Session, a *pendingAcquire) { _ = s.giveUp(ctx, a, backend.ErrUnknown) },
-		"busy":      func(s *Session, a *pendingAcquire) { s.handleResponse(a, api.Result{Status: api.StatusBusy}) },
+		"busy":      func(s *Session, a *pendingAcquire) { s.handleResponse(a, &api.Result{Status: api.StatusBusy}) },
 		"granted": func(s *Session, a *pendingAcquire) {
-			s.handleResponse(a, api.Result{Status: api.StatusOK, Grant: 1})
+			s.handleResponse(a, &api.Result{Status: api.StatusOK, Grant: 1})
 			_ = s.withdraw(ctx, a, backend.ErrUnknown)
 		},
 		"granted before its response": func(s *Session, a *pendingAcquire) {
 			a.awaitsResponse = true
-			s.settle(a, api.Result{Status: api.StatusOK, Grant: 1})
-			_ = s.handleResponse(a, api.Result{Status: api.StatusQueued}).Release(ctx)
+			s.settle(a, &api.Result{Status: api.StatusOK, Grant: 1})
+			_ = s.handleResponse(a, &api.Result{Status: api.StatusQueued}).Release(ctx)
 		},
 		"granted without a response": func(s *Session, a *pendingAcquire) {
 			a.awaitsResponse = true
-			s.settle(a, api.Result{Status: api.StatusOK, Grant: 1})
+			s.settle(a, &api.Result{Status: api.StatusOK, Grant: 1})
 			_ = s.withdraw(ctx, a, backend.ErrUnknown)
 		},
 	} {
@@ -85,7 +85,7 @@ func TestCancelJustAfterTheGrantVoidsIt(t *testing.T) {
 		a := newPendingAcquire(t.Context(), s.client, &Request{Spec: backend.Exclusive("x")}, true)
 		_, err := s.issue(t.Context(), &a.cmd, a, Ordinary)
 		require.NoError(t, err)
-		s.settle(a, api.Result{Status: api.StatusOK, Grant: 9})
+		s.settle(a, &api.Result{Status: api.StatusOK, Grant: 9})
 		_ = s.withdraw(t.Context(), a, context.Canceled)
 		s.tasks.Wait()
 		if len(b.releases) != 1 || b.releases[0].Grant != 9 || !b.releases[0].Void {
