@@ -91,10 +91,10 @@ func (r *race) run() *link {
 		case <-ctx.Done():
 			return r.discard()
 		case <-next.C:
-			if len(r.waiting) > 0 {
+			if len(r.waiting) > 0 && ctx.Err() == nil { // gRPC would connect even after Close
 				r.start(r.waiting[0])
 				r.waiting = r.waiting[1:]
-				next.Reset(stagger)
+				next.Reset(r.dialInterval())
 			}
 		case <-r.deadline.C:
 			return r.finish()
@@ -114,6 +114,16 @@ func (r *race) run() *link {
 		}
 	}
 	return r.finish()
+}
+
+// dialInterval returns the delay between two dials. The first race waits for every endpoint to
+// report its cluster, so a delay would save no dial. But Spread needs it, or all clients would pick
+// the node that responds fastest.
+func (r *race) dialInterval() time.Duration {
+	if r.b.book.hasConnected() || r.b.options.Spread {
+		return stagger
+	}
+	return 0
 }
 
 // handle processes a result and reports whether the race is decided.

@@ -121,6 +121,15 @@ func (o *Options) prepare(endpoints []string) error {
 	return nil
 }
 
+// Check returns the error that Open would, without connecting to any node.
+func Check(endpoints []string, o Options) error {
+	if err := o.prepare(endpoints); err != nil {
+		return err
+	}
+	o.closeFiles()
+	return nil
+}
+
 // closeFiles stops watching the TLS files. It leaves the caller's Credentials open.
 func (o *Options) closeFiles() {
 	if o.TLS.Given() {
