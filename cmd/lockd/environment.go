@@ -16,10 +16,21 @@ import (
 // fromEnvironment fills in the flags that the command line does not set: first from LOCKD_*
 // variables, then, for a client, from its configuration file.
 func fromEnvironment(command *cobra.Command, _ []string) error {
-	for _, name := range unknownVariables(command.Root(), os.Environ()) {
+	unknown := unknownVariables(command, os.Environ())
+	if len(unknown) > 0 { // only then are the other commands needed: see rootFor
+		unknown = unknownVariables(completeRoot(), unknown)
+	}
+	for _, name := range unknown {
 		fmt.Fprintf(command.ErrOrStderr(), "lockd: warning: %s is set, but no command has a flag of that name\n", name)
 	}
 	return cli.Configure(command.Flags())
+}
+
+// completeRoot is newRoot with the subcommands that cobra adds when it executes.
+func completeRoot() *cobra.Command {
+	root := newRoot()
+	root.InitDefaultCompletionCmd()
+	return root
 }
 
 // unknownVariables returns the LOCKD_* variables that match no flag, which are probably typos. It

@@ -56,7 +56,7 @@ func execute(args []string, stdout, stderr io.Writer) int {
 	// A blocked stderr must not keep a node from stopping, or run from terminating its command.
 	queued := logqueue.NewWriter(stderr)
 	defer queued.Flush()
-	root := newRoot()
+	root := rootFor(args)
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(queued)
@@ -64,7 +64,23 @@ func execute(args []string, stdout, stderr io.Writer) int {
 	return cli.End(command.CommandPath(), cli.WithSource(command.Flags(), err), queued, child.ExitBySignal)
 }
 
+// rootFor returns a root that can execute args. Scripts call run in loops, so it does not pay for
+// the hundreds of flags of the other subcommands.
+func rootFor(args []string) *cobra.Command {
+	if len(args) > 0 && args[0] == "run" {
+		return rootWith(run.Command())
+	}
+	return newRoot()
+}
+
+// newRoot returns the root with all subcommands.
 func newRoot() *cobra.Command {
+	return rootWith(append(operate.Commands(), serve.Command(), serve.Dev(), run.Command(), top.Command(),
+		watch.Command(), doctor.Advise(), bench.Command(), jepsen.Command(), doctor.Command(), newVersion(),
+		newManual())...)
+}
+
+func rootWith(subcommands ...*cobra.Command) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "lockd",
 		Short: "A distributed lock service",
@@ -89,9 +105,7 @@ of --config, LOCKD_CONFIG, ~/.config/lockd/client.yaml and
 		SilenceUsage:      true,
 		PersistentPreRunE: fromEnvironment,
 	}
-	root.AddCommand(serve.Command(), serve.Dev(), run.Command(), top.Command(), watch.Command(), doctor.Advise(),
-		bench.Command(), jepsen.Command(), doctor.Command(), newVersion(), newManual())
-	root.AddCommand(operate.Commands()...)
+	root.AddCommand(subcommands...)
 	groupCommands(root)
 	root.SetFlagErrorFunc(cli.FlagError)
 	walk(root, cli.CheckArguments)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode/utf8"
 )
 
@@ -24,24 +25,30 @@ var (
 const keyList = "the keys are endpoints, ca, cert, key, token-file and backend"
 
 var (
-	nodeKey    = regexp.MustCompile(`^([^#]*[{,])? *["']?(node-id|data-dir|listen)["']? *:`)
-	serviceKey = regexp.MustCompile(`^([^#]*[{,])? *["']?(endpoints|backend)["']? *:`)
+	nodeKey    = pattern(`^([^#]*[{,])? *["']?(node-id|data-dir|listen)["']? *:`)
+	serviceKey = pattern(`^([^#]*[{,])? *["']?(endpoints|backend)["']? *:`)
 
 	// control includes everything that some editor or YAML parser takes for the end of a line.
-	control   = regexp.MustCompile(`[\x00-\x1f\x7f-\x9f\x{2028}\x{2029}\x{feff}]`)
-	blankLine = regexp.MustCompile(`^ *(#.*)?$`)
-	startLine = regexp.MustCompile(`^---( +#.*| *)$`)
-	pairLine  = regexp.MustCompile(`^([a-z-]+):( .*)?$`)
-	itemLine  = regexp.MustCompile(`^( *)-( .*)?$`)
+	control   = pattern(`[\x00-\x1f\x7f-\x9f\x{2028}\x{2029}\x{feff}]`)
+	blankLine = pattern(`^ *(#.*)?$`)
+	startLine = pattern(`^---( +#.*| *)$`)
+	pairLine  = pattern(`^([a-z-]+):( .*)?$`)
+	itemLine  = pattern(`^( *)-( .*)?$`)
 
-	quotedValue = regexp.MustCompile(`^ *("[^"\\]*"|'[^']*')( +#.*| *)$`)
-	notPlain    = regexp.MustCompile("^[-?:,\\[\\]{}#&*!|>'\"%@`]|: |:$|^(~|null|Null|NULL)$")
-	endpoint    = regexp.MustCompile(`^(?:[\w.-]+|\[[\w.:%-]+\]):(\d{1,5})$`)
+	quotedValue = pattern(`^ *("[^"\\]*"|'[^']*')( +#.*| *)$`)
+	notPlain    = pattern("^[-?:,\\[\\]{}#&*!|>'\"%@`]|: |:$|^(~|null|Null|NULL)$")
+	endpoint    = pattern(`^(?:[\w.-]+|\[[\w.:%-]+\]):(\d{1,5})$`)
 
 	// secretValue matches a token or a PEM block that was pasted where a file name belongs. The
 	// error for opening such a file would reveal the secret.
-	secretValue = regexp.MustCompile(`^lockd_[A-Z2-7]{26,}$|-----BEGIN`)
+	secretValue = pattern(`^lockd_[A-Z2-7]{26,}$|-----BEGIN`)
 )
+
+// pattern compiles an expression on first use. Otherwise every program that imports a client would
+// spend half a millisecond on these at startup.
+func pattern(expression string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
+}
 
 // A line is a line of the file that is neither blank nor a comment.
 type line struct {
@@ -55,19 +62,19 @@ func parse(name string, text []byte) (Settings, error) {
 		return Settings{}, fmt.Errorf("%s: the file must be in UTF-8", name)
 	}
 	all := strings.Split(strings.ReplaceAll(strings.TrimPrefix(string(text), "\ufeff"), "\r\n", "\n"), "\n")
-	if slices.ContainsFunc(all, nodeKey.MatchString) && !slices.ContainsFunc(all, serviceKey.MatchString) {
+	if slices.ContainsFunc(all, nodeKey().MatchString) && !slices.ContainsFunc(all, serviceKey().MatchString) {
 		return Settings{}, fmt.Errorf("%s: %w", name, errNodeFile)
 	}
 	var lines []line
 	for i, text := range all {
-		if control.MatchString(text) {
+		if control().MatchString(text) {
 			return Settings{}, fmt.Errorf("%s:%d: tabs and other control characters are not allowed", name, i+1)
 		}
-		if !blankLine.MatchString(text) {
+		if !blankLine().MatchString(text) {
 			lines = append(lines, line{i + 1, text})
 		}
 	}
-	if len(lines) > 0 && startLine.MatchString(lines[0].text) {
+	if len(lines) > 0 && startLine().MatchString(lines[0].text) {
 		lines = lines[1:]
 	}
 	var s Settings
@@ -85,7 +92,7 @@ func (s *Settings) setLines(lines []line) (number int, err error) {
 	seen := make(map[string]bool)
 	for len(lines) > 0 {
 		number = lines[0].number
-		pair := pairLine.FindStringSubmatch(lines[0].text)
+		pair := pairLine().FindStringSubmatch(lines[0].text)
 		if pair == nil {
 			return number, errLine
 		}
@@ -95,7 +102,7 @@ func (s *Settings) setLines(lines []line) (number int, err error) {
 		}
 		seen[key] = true
 		lines = lines[1:]
-		if key == "endpoints" && value == "" && len(lines) > 0 && itemLine.MatchString(lines[0].text) {
+		if key == "endpoints" && value == "" && len(lines) > 0 && itemLine().MatchString(lines[0].text) {
 			if lines, err = s.addBlockList(lines); err != nil {
 				return lines[0].number, err
 			}
@@ -109,9 +116,9 @@ func (s *Settings) setLines(lines []line) (number int, err error) {
 // addBlockList adds the endpoints in the items at the start of lines, and returns the remaining
 // lines. With an error, the first of them is the invalid item.
 func (s *Settings) addBlockList(lines []line) ([]line, error) {
-	indent := itemLine.FindStringSubmatch(lines[0].text)[1]
+	indent := itemLine().FindStringSubmatch(lines[0].text)[1]
 	for ; len(lines) > 0; lines = lines[1:] {
-		item := itemLine.FindStringSubmatch(lines[0].text)
+		item := itemLine().FindStringSubmatch(lines[0].text)
 		if item == nil {
 			break
 		}
@@ -135,7 +142,7 @@ func (s *Settings) set(key, value string) error {
 		s.Backend = text
 	case key == "backend":
 		return errors.New("backend must be a URL, such as local:///run/locks")
-	case file != nil && text != "" && !secretValue.MatchString(text):
+	case file != nil && text != "" && !secretValue().MatchString(text):
 		*file = text
 	case file != nil:
 		return fmt.Errorf("%s must be the name of a file, plain or in quotes without escapes", key)
@@ -165,7 +172,7 @@ func (s *Settings) addEndpoints(value string) error {
 }
 
 func (s *Settings) addEndpoint(text string) error {
-	match := endpoint.FindStringSubmatch(text)
+	match := endpoint().FindStringSubmatch(text)
 	if match == nil {
 		return errEndpoints
 	}
@@ -178,7 +185,7 @@ func (s *Settings) addEndpoint(text string) error {
 
 // withoutComment returns the value in the rest of a line, still in its quotes.
 func withoutComment(rest string) string {
-	if match := quotedValue.FindStringSubmatch(rest); match != nil {
+	if match := quotedValue().FindStringSubmatch(rest); match != nil {
 		return match[1]
 	}
 	value, _, _ := strings.Cut(rest, " #")
@@ -187,10 +194,10 @@ func withoutComment(rest string) string {
 
 // scalar returns the string that a value denotes, or "" if it is empty or not a scalar.
 func scalar(value string) string {
-	if match := quotedValue.FindStringSubmatch(value); match != nil && match[1] == value {
+	if match := quotedValue().FindStringSubmatch(value); match != nil && match[1] == value {
 		return value[1 : len(value)-1]
 	}
-	if notPlain.MatchString(value) {
+	if notPlain().MatchString(value) {
 		return ""
 	}
 	return value
@@ -219,7 +226,7 @@ func (s *Settings) Format() ([]byte, error) {
 // quote returns a value that denotes name, or "" if there is none.
 func quote(name string) string {
 	for _, value := range []string{name, "'" + name + "'", `"` + name + `"`} {
-		if scalar(withoutComment(" "+value)) == name && !control.MatchString(name) {
+		if scalar(withoutComment(" "+value)) == name && !control().MatchString(name) {
 			return value
 		}
 	}

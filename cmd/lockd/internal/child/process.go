@@ -31,9 +31,9 @@ type processInfo struct {
 	zombie                      bool // it has ended, and its parent has not reaped it yet
 }
 
-func start(c Command, t *terminal) (*process, error) {
+func start(c Command, t *terminal, otherChildren map[int]bool) (*process, error) {
 	p := &process{
-		stopped: make(chan unix.Signal, 1), ended: make(chan struct{}), send: unix.Kill, otherChildren: ownChildren(),
+		stopped: make(chan unix.Signal, 1), ended: make(chan struct{}), send: unix.Kill, otherChildren: otherChildren,
 	}
 	started := make(chan error)
 	go func() {

@@ -3,6 +3,7 @@ package child
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"maps"
 	"math"
 	"os"
@@ -104,6 +105,11 @@ func signalOthers(group int, sig unix.Signal) {
 // ownChildren returns the children that this process has before it starts a command. A shell might
 // have started them and then exec'd the runner.
 func ownChildren() map[int]bool {
+	// Reading all of /proc takes milliseconds, and usually there is no child to find.
+	const anyChild = unix.WEXITED | unix.WALL | unix.WNOHANG | unix.WNOWAIT
+	if err := unix.Waitid(unix.P_ALL, 0, new(unix.Siginfo), anyChild, nil); errors.Is(err, unix.ECHILD) {
+		return nil
+	}
 	others := map[int]bool{}
 	for _, r := range processesAndZombies() {
 		if r.parent == os.Getpid() {

@@ -1,10 +1,8 @@
 package child
 
 import (
-	"bytes"
 	"os"
 	"runtime"
-	"strconv"
 	"syscall"
 	"unsafe"
 
@@ -20,6 +18,7 @@ const signalSet = 8
 
 // setDisposition is sigaction(2). os/signal cannot restore the default action: once a
 // signal was passed to signal.Notify, Go later ignores it, or exits with stack traces.
+// If now is nil, nothing changes.
 func setDisposition(sig unix.Signal, now *disposition) (before disposition) {
 	_, _, _ = syscall.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(sig), uintptr(unsafe.Pointer(now)),
 		uintptr(unsafe.Pointer(&before)), signalSet, 0, 0)
@@ -38,14 +37,8 @@ func raiseDefault(sig unix.Signal) {
 
 // ignored reports whether this process ignores a signal that the Go runtime does not catch itself.
 func ignored(sig unix.Signal) bool {
-	status, err := os.ReadFile("/proc/self/status")
-	if err != nil {
-		return false
-	}
-	_, after, _ := bytes.Cut(status, []byte("\nSigIgn:"))
-	field, _, _ := bytes.Cut(after, []byte("\n"))
-	set, err := strconv.ParseUint(string(bytes.TrimSpace(field)), 16, 64)
-	return err == nil && set>>(sig-1)&1 == 1
+	const ignore = 1 // SIG_IGN, as the handler in the first word
+	return setDisposition(sig, nil)[0] == ignore
 }
 
 // disableCoreDump prevents a useless core dump of the runner on SIGQUIT.

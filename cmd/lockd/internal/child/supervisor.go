@@ -37,13 +37,14 @@ func Run(grant Grant, c Command) (Result, error) {
 	t.forCommand = t.foreground() != noGroup && aloneInGroup(own)
 	job, stop := jobSignals()
 	defer stop()
+	others := ownChildren() // not the guard, which its session sets apart
 	g := startGuard(c.Mark, c.Warn)
 	defer g.stop()
 	if expired(grant) {
 		return Result{Lost: true, NotStarted: true}, nil // this process was stopped after it got the lock
 	}
 	g.update(grant.ValidUntil(), 0)
-	p, err := start(c, t)
+	p, err := start(c, t, others)
 	if err != nil {
 		t.reclaim(own, noGroup) // the command's group may have had it for a moment
 		return Result{}, err

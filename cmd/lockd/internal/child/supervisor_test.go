@@ -22,7 +22,7 @@ func newTestSupervisor(t *testing.T, g *grant, script string) (*supervisor, *buf
 	c.Files[0] = input
 	out := outputOf(t, &c)
 	none := &terminal{fd: -1}
-	p, err := start(c, none)
+	p, err := start(c, none, ownChildren())
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		_ = unix.Kill(-p.pid, unix.SIGKILL)

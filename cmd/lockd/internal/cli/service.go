@@ -102,11 +102,14 @@ func (s *Service) Check() error {
 			return Usagef("--endpoints %s: a URL belongs in --backend", urlUserinfo.ReplaceAllString(e, "$1"))
 		}
 	}
-	b, err := s.dial(nil) // does not connect
-	if err != nil {
-		return err
+	if err := remote.Check(s.endpoints, s.options()); err != nil {
+		return Usagef("%w", s.file.resolved.Blame(err))
 	}
-	return b.Close()
+	return nil
+}
+
+func (s *Service) options() remote.Options {
+	return remote.Options{TLS: s.tls, Credentials: s.fleetClient, TokenFile: s.tokenFile}
 }
 
 // Open opens the lock service without waiting for a response. Each call returns a new backend,
@@ -134,9 +137,10 @@ func (s *Service) url() string {
 	return (&clientconfig.Settings{Backend: s.backend, TokenFile: s.tokenFile}).URL()
 }
 
-// dial opens a cluster, at the given nodes or else at the endpoints. It does not connect yet.
+// dial opens a cluster, at the given nodes or else at the endpoints. It connects in the background.
 func (s *Service) dial(at []string) (backend.Backend, error) {
-	o := remote.Options{TLS: s.tls, Credentials: s.fleetClient, TokenFile: s.tokenFile, Spread: at != nil}
+	o := s.options()
+	o.Spread = at != nil
 	if at == nil {
 		at = s.endpoints
 	}
@@ -152,7 +156,7 @@ func (s *Service) Web() (*remote.Web, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
 	}
-	endpoints, o := s.endpoints, remote.Options{TLS: s.tls, Credentials: s.fleetClient, TokenFile: s.tokenFile}
+	endpoints, o := s.endpoints, s.options()
 	if s.backend != "" {
 		u, err := url.Parse(s.url())
 		if err != nil || u.Scheme != remote.Scheme {

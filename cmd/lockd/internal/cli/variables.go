@@ -66,7 +66,8 @@ func setFromVariables(flags *pflag.FlagSet) error {
 // precedence over a file that the other process names with --config.
 func (s *Service) Inherit(environment []string) []string {
 	without := func(flag string) {
-		environment = slices.DeleteFunc(environment, func(v string) bool { return strings.HasPrefix(v, Variable(flag)+"=") })
+		prefix := Variable(flag) + "="
+		environment = slices.DeleteFunc(environment, func(v string) bool { return strings.HasPrefix(v, prefix) })
 	}
 	set := func(flag, value string) {
 		without(flag)

@@ -23,6 +23,9 @@ import (
 // on every host.
 const contactTimeout = 30 * time.Second
 
+// promptTimeout is how long run waits for its session before it reads to find out what is wrong.
+const promptTimeout = 100 * time.Millisecond
+
 // withdrawalTimeout is how long after --wait the service has to confirm that run has left the
 // queue. Only then is "held by another client" certain. It covers a distant cluster or an election.
 const withdrawalTimeout = 5 * time.Second
@@ -64,7 +67,7 @@ func (f *runFlags) acquire(
 func (f *runFlags) acquireLocks(
 	ctx context.Context, b backend.Backend, client *lockapi.Client, stderr io.Writer,
 ) (*lockapi.Grant, error) {
-	if err := f.contact(ctx, client); err != nil {
+	if err := f.contact(ctx, b, client); err != nil {
 		return nil, err
 	}
 	if err := f.checkRecalls(ctx, b); err != nil {
@@ -106,10 +109,14 @@ func (f *runFlags) acquireInTime(ctx context.Context, locks *lockapi.All) (*lock
 func (f *runFlags) contactLimit() time.Duration { return cmp.Or(f.connectTimeout, contactTimeout) }
 
 // contact checks that a node with a leader is reachable. After that, run retries indefinitely.
-func (f *runFlags) contact(ctx context.Context, client *lockapi.Client) error {
+func (f *runFlags) contact(ctx context.Context, b backend.Backend, client *lockapi.Client) error {
 	limit := f.contactLimit()
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	// checkRecalls needs the read.
+	if b.Capabilities().Backend == remote.Scheme && f.onWanted.signal == 0 && connectsPromptly(ctx, client, limit) {
+		return nil
+	}
 	_, err := client.Inspect(ctx, f.request.names[0])
 	if _, unreached := errors.AsType[*remote.UnreachedError](err); errors.Is(err, context.DeadlineExceeded) &&
 		!unreached && f.Endpoints() != nil {
@@ -120,6 +127,15 @@ func (f *runFlags) contact(ctx context.Context, client *lockapi.Client) error {
 		return nil // the node has a leader; the acquire says which right is missing
 	}
 	return err
+}
+
+// connectsPromptly reports whether the session opens within a small part of limit. The acquire needs
+// it anyway, and it proves that there is a leader. The converse is false: a cluster that awaits its
+// backup has a leader, but opens no session. So only a read can tell that the service is unavailable.
+func connectsPromptly(ctx context.Context, client *lockapi.Client, limit time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, min(limit/10, promptTimeout))
+	defer cancel()
+	return client.Connect(ctx) == nil
 }
 
 // acquireError attaches the exit code to the error of an acquire whose timeout was within. A

@@ -33,14 +33,14 @@ const closeTimeoutLost = time.Second
 
 func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 	signals := make(chan os.Signal, 8)
-	child.Notify(signals)
-	defer signal.Stop(signals)
+	// Each of the fifty signals costs two thread switches, which the exit need not wait for.
+	defer func() { go signal.Stop(signals) }()
 	if how := child.Privileged(f.path); how != "" {
 		fmt.Fprintf(stderr,
 			"lockd: warning: %s is %s: it might keep running after the lock is lost; use sudo lockd run ... instead\n",
 			f.args[0], how)
 	}
-	b, err := f.openInTime(ctx, signals)
+	b, err := f.openAndNotify(ctx, signals)
 	if err != nil {
 		return err
 	}
@@ -58,6 +58,17 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 		return err
 	}
 	return f.execute(client, grant, signals, stderr)
+}
+
+// openAndNotify opens the lock service and subscribes to signals, which takes a millisecond. A
+// cluster connects meanwhile. Opening another service can block, and signals must interrupt that.
+func (f *runFlags) openAndNotify(ctx context.Context, signals chan os.Signal) (backend.Backend, error) {
+	if f.usesCluster() {
+		defer child.Notify(signals)
+		return f.Open(ctx)
+	}
+	child.Notify(signals)
+	return f.openInTime(ctx, signals)
 }
 
 // newClient labels the session with the command's name, which says more in listings than "lockd".
