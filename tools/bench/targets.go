@@ -32,6 +32,8 @@ func targets(ctx context.Context, e *harness.Env) error {
 	return e.Print(ctx,
 		redisTable(e, now, before),
 		etcdTable(e, now, before),
+		runTable(e, now, before),
+		localTable(e, now, before),
 		goTable(now, before),
 	)
 }

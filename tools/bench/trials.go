@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/harness/loadgen"
 	"github.com/lockd-io/lockd/internal/testing/launcher"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
@@ -31,6 +32,9 @@ type measureFunc func(ctx context.Context, b *build) ([]float64, error)
 
 var trials = []trial{
 	{[]string{"host-local lock: cycles/s", "host-local lock: median cycle, us"}, hostLocal, 0},
+	// Before any load, which leaves snapshots to write and garbage to collect.
+	{[]string{"idle cluster: CPU time of the nodes, % of a core"}, idleNodes, 0},
+	{[]string{"lockd run: median time, ms", "lockd run: CPU time, ms"}, lockdRun, 0},
 	{[]string{"1 client: cycles/s"}, native(false, "--clients", "1"), 0},
 	{[]string{"64 clients: cycles/s", "64 clients: CPU time of the nodes per cycle, us"},
 		native(false, "--clients", "64"), 0},
@@ -70,6 +74,20 @@ func hostLocal(ctx context.Context, b *build) ([]float64, error) {
 	defer os.RemoveAll(dir)
 	r, err := bench(ctx, b.binary, b.Duration, "--clients", "1", "--backend", "local://"+dir)
 	return []float64{r.CyclesPerSecond, r.Cycle.P50 * 1000}, err
+}
+
+// idleTimeMin spans several periods of each of a node's frequent timers.
+const idleTimeMin = time.Second
+
+// idleNodes measures the share of a core that three nodes without clients use.
+func idleNodes(ctx context.Context, b *build) ([]float64, error) {
+	if _, err := b.leader(ctx); err != nil {
+		return nil, err
+	}
+	nodes := b.nodes.Processes()
+	used, began := nodes.CPUTime(), time.Now()
+	wait.For(ctx, nil, max(b.Duration, idleTimeMin))
+	return []float64{100 * (nodes.CPUTime() - used) / time.Since(began).Seconds()}, ctx.Err()
 }
 
 // native measures cycles per second and CPU time per cycle: the nodes', plus the client's if

@@ -1,0 +1,54 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/installed"
+	"github.com/lockd-io/lockd/tools/bench/internal/harness"
+)
+
+// executionsMin keeps a median meaningful when -time is short or the host is slow.
+const executionsMin = 5
+
+// runTable compares lockd run with etcdctl lock, which uses the nodes of this tree.
+func runTable(e *harness.Env, now, before *build) harness.Table {
+	etcdctl := harness.Contender{Name: "etcdctl lock", Measure: func(ctx context.Context) ([]float64, error) {
+		return timeCommand(ctx, e.Duration,
+			installed.Etcd("etcdctl"), "lock", "--endpoints", now.nodes.Endpoints(), "y", "--", "true")
+	}}
+	cases := func(ctx context.Context) ([]harness.Case, error) {
+		t := trial{measure: lockdRun}
+		contenders := []harness.Contender{t.on(now), t.on(before), etcdctl}
+		return []harness.Case{{Name: "true", Contenders: contenders}}, restart(ctx, now, before)
+	}
+	columns := []harness.Column{{Name: "ms", Ratio: true}, {Name: "CPU ms", Ratio: true}}
+	return harness.Table{Name: "run", Title: "lockd run", Columns: columns, Cases: cases}
+}
+
+// lockdRun times lockd run with a command that does nothing.
+func lockdRun(ctx context.Context, b *build) ([]float64, error) {
+	if _, err := b.leader(ctx); err != nil {
+		return nil, err
+	}
+	return timeCommand(ctx, b.Duration, b.binary, "run", "--endpoints", b.nodes.Endpoints(), "x", "--", "true")
+}
+
+// timeCommand executes a program repeatedly. It returns the median milliseconds until it exits, and
+// the median CPU milliseconds that it and its children use.
+func timeCommand(ctx context.Context, duration time.Duration, program string, args ...string) ([]float64, error) {
+	var elapsed, used []float64
+	for end := time.Now().Add(duration); len(elapsed) < executionsMin || time.Now().Before(end); {
+		command := exec.CommandContext(ctx, program, args...)
+		began := time.Now()
+		if out, err := command.CombinedOutput(); err != nil {
+			return nil, fmt.Errorf("%s: %w: %s", command, err, out)
+		}
+		elapsed = append(elapsed, 1000*time.Since(began).Seconds())
+		// Linux divides the time by ticks, but the sum is exact.
+		used = append(used, 1000*(command.ProcessState.UserTime()+command.ProcessState.SystemTime()).Seconds())
+	}
+	return []float64{harness.Median(elapsed), harness.Median(used)}, nil
+}
