@@ -12,8 +12,8 @@ import (
 // is safe for concurrent use, and a process needs only one. Commands from different goroutines
 // take effect in no particular order.
 //
-// The first acquire opens the session. If the session is lost, so are all its grants, and the next
-// acquire opens a new one.
+// Connect or the first acquire opens the session. If the session is lost, so are all its grants,
+// and the next acquire opens a new one.
 type Client struct{ engine *session.Client }
 
 // Open returns a client for the backend that rawURL names. The scheme selects the backend, whose

@@ -25,8 +25,7 @@ type Client struct {
 	diagnoser    backend.Diagnoser // nil if the backend is none, or without Config.OutageLogger
 	stopReports  func()            // ends the logging of outages
 
-	running      running     // see Drain
-	attachesLate atomic.Bool // see Connect
+	running running // see Drain
 
 	// spareAcquires holds zeroed *pendingAcquire values, the largest allocation of a lock cycle.
 	spareAcquires sync.Pool
@@ -140,8 +139,17 @@ func (c *Client) Go(f func()) bool {
 
 // Session returns the open session, opening one if necessary. If ctx ends first, nothing was sent
 // for the caller.
-func (c *Client) Session(ctx context.Context) (*Session, error) {
-	s, err := c.currentSession()
+func (c *Client) Session(ctx context.Context) (*Session, error) { return c.awaitSession(ctx, false) }
+
+// Connect is Session ahead of the first acquire. A session that it opens accepts commands while it
+// is still attaching to its events, so that acquire need not wait for another commit.
+func (c *Client) Connect(ctx context.Context) error {
+	_, err := c.awaitSession(ctx, true)
+	return err
+}
+
+func (c *Client) awaitSession(ctx context.Context, byConnect bool) (*Session, error) {
+	s, err := c.currentSession(byConnect)
 	if err != nil {
 		return nil, err
 	}
@@ -160,16 +168,8 @@ func (c *Client) Session(ctx context.Context) (*Session, error) {
 	}
 }
 
-// Connect is Session for a client that is in a hurry: its sessions accept commands while they are
-// still attaching to their events, so the first acquire need not wait for that commit.
-func (c *Client) Connect(ctx context.Context) error {
-	c.attachesLate.Store(true)
-	_, err := c.Session(ctx)
-	return err
-}
-
 // currentSession returns the current session, which might not be open yet, or starts a new one.
-func (c *Client) currentSession() (*Session, error) {
+func (c *Client) currentSession(byConnect bool) (*Session, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closing {
@@ -184,12 +184,14 @@ func (c *Client) currentSession() (*Session, error) {
 		}
 	}
 	rest := time.Duration(0)
-	if last := c.current; last != nil {
-		// Limit the rate at which short-lived sessions are replaced.
+	if last := c.current; last != nil && (byConnect || !last.byConnect) {
+		// Limit the rate at which short-lived sessions are replaced. A failed Connect must not
+		// delay an acquire, which could time out before it gets the same error.
 		rest = min(max(0, c.config.TTL/renewDivisor-(c.now()-last.born)), reopenPauseMax)
 	}
 	c.current = newSession(c)
 	s := c.current
+	s.byConnect = byConnect
 	c.tasks.Go(func() { s.run(rest) })
 	return s, nil
 }

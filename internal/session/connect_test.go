@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -46,6 +47,7 @@ func TestConnectKeepsAGrantThatPrecedesTheAttach(t *testing.T) {
 		held := w.Acquire(holder.Mutex("x"))
 		c, attach := w.unattached()
 		granted := w.Begin(c.Mutex("x"))
+		synctest.Wait()
 		w.Release(held)
 		require.True(t, len(w.Show("x").Holders) == 1, "the acquire has waited for the attach")
 		attach <- nil
@@ -72,6 +74,21 @@ func TestConnectGivesUp(t *testing.T) {
 		err := c.Connect(w.Timeout(time.Second))
 		if !errors.Is(err, lockapi.ErrUnavailable) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v, want ErrUnavailable and the context's error", err)
+		}
+	})
+}
+
+// Otherwise lockd run --wait 100ms would report a policy's denial as an outage.
+func TestConnectThatFailsDoesNotDelayTheAcquire(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, line := w.Client(lockapi.Options{})
+		line.Behave(func(context.Context, api.Command, sessiontest.Pass) (api.Result, error) {
+			return api.Result{}, backend.ErrForbidden
+		}, nil)
+		first := c.Connect(w.Ctx)
+		_, second := c.Mutex("x").Acquire(w.Timeout(time.Millisecond))
+		if !errors.Is(first, lockapi.ErrForbidden) || !errors.Is(second, lockapi.ErrForbidden) {
+			t.Errorf("got %v and %v, want ErrForbidden twice", first, second)
 		}
 	})
 }

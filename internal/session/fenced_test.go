@@ -28,7 +28,7 @@ func TestFencedClientOpensNoSession(t *testing.T) {
 		}()
 		for err == nil {
 			var got *Session
-			if got, err = c.currentSession(); err == nil && got != s {
+			if got, err = c.currentSession(false); err == nil && got != s {
 				got.cancel(context.Canceled)
 				t.Fatal("it has begun another")
 			}

@@ -26,6 +26,8 @@ type Session struct {
 	now     func() time.Duration
 	born    time.Duration
 	secret  api.Secret
+	// byConnect says that Client.Connect has created it.
+	byConnect bool
 	// ttl, life and incarnation are immutable once opened is closed.
 	ttl         time.Duration
 	life        time.Duration // how long the session lasts without a renewal
@@ -134,7 +136,7 @@ func (s *Session) begin() error {
 		s.closeUnused()
 		return err
 	}
-	if !s.client.attachesLate.Load() {
+	if !s.byConnect {
 		return s.follow()
 	}
 	// As after a lost connection, the state machine keeps the events until the attach.

@@ -158,3 +158,14 @@ func TestEarlierChildrenSurvive(t *testing.T) {
 		t.Error("the job was ended")
 	}
 }
+
+// A shell can start a job and then exec the runner. That job is not the command's.
+func TestOwnChildrenFindsAnEarlierChild(t *testing.T) {
+	job := exec.Command("sleep", "3600")
+	require.NoError(t, job.Start())
+	require.True(t, ownChildren()[job.Process.Pid], "a running child is missing")
+	require.NoError(t, job.Process.Kill())
+	eventually(t, "it has ended", func() bool { return processesAndZombies()[job.Process.Pid].zombie })
+	require.True(t, ownChildren()[job.Process.Pid], "an ended child is missing, or was reaped")
+	_ = job.Wait()
+}
