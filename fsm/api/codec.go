@@ -20,8 +20,8 @@ func AppendCommand(dst []byte, c *Command) []byte {
 	return x.Out
 }
 
-// CopyIfPlain sets dst to what decoding c's encoding would yield, at a fraction of the cost, if c is
-// a plain acquire or release. Otherwise it returns false. It reuses the capacity of dst.Specs. c must
+// CopyIfPlain sets dst to what decoding c's encoding would yield, but much faster, if c is
+// a plain acquire or release. Otherwise it returns false. It reuses the array of dst.Specs. c must
 // pass Validate.
 //
 // An assignment would not do: a field that is not encoded can still change the command's Hash. The

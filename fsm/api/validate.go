@@ -31,7 +31,7 @@ func ValidText(text string, sizeMax int) bool {
 // Only Apply decodes the Body of an OpKeyspace or OpRecover.
 func (c *Command) Validate(level Level) Result { return c.validate(level).result() }
 
-// A flaw is the part of a Result that says why a command is invalid. Unlike a Result, it is returned
+// A flaw is the part of a Result that says why a command is invalid. Unlike a Result, it fits
 // in registers, and every command passes through half a dozen checks on every node.
 type flaw struct {
 	Status   Status

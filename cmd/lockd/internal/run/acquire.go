@@ -129,9 +129,9 @@ func (f *runFlags) contact(ctx context.Context, b backend.Backend, client *locka
 	return err
 }
 
-// connectsPromptly reports whether the session opens within a small part of limit. The acquire needs
+// connectsPromptly reports whether the session opens within a fraction of limit. The acquire needs
 // it anyway, and it proves that there is a leader. The converse is false: a cluster that awaits its
-// backup has a leader, but opens no session. So only a read can tell that the service is unavailable.
+// backup has a leader, but opens no session. So only a read can detect an outage.
 func connectsPromptly(ctx context.Context, client *lockapi.Client, limit time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, min(limit/10, promptTimeout))
 	defer cancel()
