@@ -23,6 +23,9 @@ const (
 	bufferSize = 64 << 10
 	// flushDelay is how long a result can be held back to be batched with later ones.
 	flushDelay = time.Millisecond
+	// smallResult is the size up to which sending a result is cheap enough to count toward the next
+	// script's time.
+	smallResult = 1 << 10
 	// cachedMax limits the cache of compiled scripts.
 	cachedMax = 1 << 10
 )
@@ -74,7 +77,9 @@ func serve(in io.Reader, out io.Writer, warning string, clock func() time.Durati
 		if idle {
 			w.used = w.clock()
 		}
-		w.send(id, w.measured(id, s))
+		if w.send(id, w.measured(id, s)) > smallResult {
+			w.used = w.clock()
+		}
 	}
 }
 
@@ -96,12 +101,14 @@ func (w *worker) ask(id uint64, q *frame.Request) *frame.Response {
 	return &frame.Response{Abort: true}
 }
 
-func (w *worker) send(id uint64, m frame.Message) {
+// send buffers a message, and returns how many bytes it had to encode.
+func (w *worker) send(id uint64, m frame.Message) (size int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	begin := len(w.unsent)
 	w.unsent = frame.Append(w.unsent, id, m)
-	if len(w.unsent)-begin > frame.SizeMax {
+	size = len(w.unsent) - begin
+	if size > frame.SizeMax {
 		tooLarge := &frame.Result{Outcome: frame.Failed, Text: "LOCKD the script's reply and changes exceed 1 MiB"}
 		if result, is := m.(*frame.Result); is {
 			tooLarge.Took = result.Took
@@ -117,6 +124,7 @@ func (w *worker) send(id uint64, m frame.Message) {
 	default:
 		w.timer.Reset(flushDelay)
 	}
+	return size
 }
 
 // flush writes the buffered messages.

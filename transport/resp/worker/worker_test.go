@@ -4,6 +4,7 @@ package worker
 
 import (
 	"bufio"
+	"bytes"
 	"io"
 	"sync/atomic"
 	"testing"
@@ -51,4 +52,35 @@ func TestTimeBetweenScripts(t *testing.T) {
 	if r := run("return 2"); r.Took != 0 {
 		t.Errorf("it is charged for %v", r.Took)
 	}
+}
+
+// The script before it, whose reply is costly to send, can be another identity's.
+func TestTimeOfEarlierReply(t *testing.T) {
+	var in []byte
+	for _, text := range []string{"return string.rep('x', 500000)", "return 1"} {
+		in = frame.Append(in, 1, &frame.Script{Sum: text, Text: text})
+	}
+	out := new(costlyPipe)
+	serve(bytes.NewReader(in), out, "", func() time.Duration { return time.Duration(out.spent.Load()) })
+	from := bufio.NewReader(&out.written)
+	var last frame.Message
+	for range 3 { // Ready and two results
+		var err error
+		_, last, err = frame.Read(from)
+		require.NoError(t, err)
+	}
+	if took := last.(*frame.Result).Took; took != 0 {
+		t.Errorf("it is charged for %v", took)
+	}
+}
+
+// A costlyPipe takes a nanosecond of CPU time per byte.
+type costlyPipe struct {
+	written bytes.Buffer
+	spent   atomic.Int64
+}
+
+func (p *costlyPipe) Write(b []byte) (int, error) {
+	p.spent.Add(int64(len(b)))
+	return p.written.Write(b)
 }
