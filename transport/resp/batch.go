@@ -149,6 +149,10 @@ func (b *batch) send() {
 	//fault:unknown-batch-is-resent false
 	case errors.Is(err, backend.ErrUnknown) || err == nil && len(b.members) == 1:
 		b.fail(result, err)
+	case err == nil:
+		for _, m := range b.members {
+			m.round.wasSent = true
+		}
 	}
 }
 

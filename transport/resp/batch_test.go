@@ -32,6 +32,9 @@ type busyNode struct {
 }
 
 func (n *busyNode) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpWrite && !caller.Of(ctx).Wants(c.Op, caller.New) {
+		return api.Result{}, errors.Join(backend.ErrUnavailable, caller.ErrGone)
+	}
 	r, err := n.gated.Do(ctx, c)
 	if n.loses && len(c.Writes) > 1 {
 		return api.Result{}, errors.Join(backend.ErrUnknown, caller.ErrGone)
@@ -135,6 +138,38 @@ func TestReleaseInRejectedBatchSparesTheNextHold(t *testing.T) {
 		n.commit(clients[1:], ":1", ":1", ":1")
 		synctest.Wait()
 		n.other.want("GET k", `"me"`)
+	})
+}
+
+// A client releases and exits. Its release is sent at once, and must not be lost to another's conflict.
+func TestReleaseOutlastsSlowRejectionOfItsBatch(t *testing.T) {
+	onBusyNode(t, func(_ *testing.T, n *busyNode) {
+		clients := n.send(unlockScript+"k me", "SET a late NX", "INCR b", "INCR c")
+		_ = clients[0].Close()
+		n.other.want("SET a first NX", "+OK")
+		time.Sleep(promptTime + time.Millisecond)
+		n.commit(clients[1:], "null", ":1", ":1")
+		synctest.Wait()
+		n.other.want("GET k", "null")
+	})
+}
+
+func TestReleaseInBatchDoesNotWaitBehindAcquires(t *testing.T) {
+	onBusyNode(t, func(t *testing.T, n *busyNode) {
+		for i := int64(0); n.written.Load() == i; i++ { // until an acquire waits for the agent's window
+			c := n.connect()
+			c.want("MULTI", "+OK")
+			c.want(fmt.Sprintf("SET flood%d me NX", i), "+QUEUED")
+			c.send("EXEC\r\n")
+			go c.readReply()
+			synctest.Wait()
+		}
+		n.written.Store(0)
+		clients := n.send(unlockScript+"k me", "SET a me NX", "SET b me NX", "SET c me NX")
+		if n.written.Load() == 0 {
+			t.Error("the release was not sent")
+		}
+		n.commit(clients, ":1", "+OK", "+OK", "+OK")
 	})
 }
 

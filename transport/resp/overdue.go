@@ -71,6 +71,9 @@ func (c *commit) Wants(_ api.Op, stage caller.Stage) bool {
 	if stage == caller.Sent {
 		return slices.ContainsFunc(c.members, func(m *entry) bool { return !m.isWithdrawn(true) })
 	}
+	if stage == caller.New && c.members[0].round.wasSent { // on its own, it would have executed by now
+		return true
+	}
 	wanted := true
 	for _, m := range c.members { // all of them, since isWithdrawn records that they have waited
 		if m.ok && !m.readOnly && m.isWithdrawn(stage == caller.Unsent) {

@@ -30,6 +30,7 @@ type round struct {
 
 	progress progress // 0 unless a batch has worked on it
 	failure  *failure // of that batch
+	wasSent  bool     // that batch was rejected, perhaps because of another member
 
 	commit      commit
 	writes      []api.Write

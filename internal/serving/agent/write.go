@@ -29,18 +29,26 @@ func (a *Agent) WriteAgain(
 }
 
 func (a *Agent) write(ctx context.Context, c api.Command) (api.Result, error) {
-	writes := c.Writes
+	r, err := a.do(ctx, c, priorityOfWrites(c.Writes))
+	if err != nil {
+		return r, fmt.Errorf("write %q: %w", c.Writes[0].Name, err)
+	}
+	return r, nil
+}
+
+// priorityOfWrites returns Ordinary for writes that only acquire. One client's release or renewal
+// can share a command with others' acquires, and must not wait because of them.
+func priorityOfWrites(writes []api.Write) session.Priority {
 	priority := session.Urgent
 	for i := range writes {
-		if writes[i].Kind == api.WritePut && writes[i].Token == 0 {
+		switch w := &writes[i]; {
+		case w.Token != 0 && w.Kind != api.WriteNothing:
+			return session.Urgent
+		case w.Kind == api.WritePut:
 			priority = session.Ordinary
 		}
 	}
-	r, err := a.do(ctx, c, priority)
-	if err != nil {
-		return r, fmt.Errorf("write %q: %w", writes[0].Name, err)
-	}
-	return r, nil
+	return priority
 }
 
 // isRepeatable reports whether a command can safely be executed again in another session. A write
