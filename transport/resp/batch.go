@@ -47,9 +47,11 @@ type failure struct {
 // batchWait returns how long a batch waits for the scripts or the replies of n commands.
 func batchWait(n int) time.Duration { return batchWaitMin + time.Duration(n)*batchWaitPerCommand }
 
-// mayBatch reports whether the call's first attempt can be part of a batch.
+// mayBatch reports whether the call's first attempt can be part of a batch. It runs on the
+// reader goroutine.
 func (x *call) mayBatch() bool {
-	return x.batchable && !x.readOnly && x.entry != nil && x.entry.turn == nil &&
+	old := x.arrived.Before(x.conn.unread.until) || x.expires == tooLate // the batch would expire with it
+	return x.batchable && !old && !x.readOnly && x.entry != nil && x.entry.turn == nil &&
 		x.arrived.UnixMilli() >= x.conn.unbatchedUntil.Load()
 }
 
