@@ -40,6 +40,8 @@ func (n *Node) receive(raw net.Conn) {
 		n.driver.Serve(n.ctx, conn)
 	case transport.KindFleet:
 		n.serveFleet(conn)
+	case transport.KindProbe:
+		n.prober.Serve(n.ctx, conn)
 	case transport.KindForward:
 		if err := n.server.Serve(n.ctx, conn); err != nil && n.ctx.Err() == nil {
 			n.cfg.Logger.Debug("forward stream ended", "peer", conn.Peer.ID, "error", err)

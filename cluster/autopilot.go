@@ -192,10 +192,14 @@ func (n pilotedNode) Facts() autopilot.Facts {
 	if f.Leader == "" {
 		f.LastTerm = n.lastTerm()
 	}
+	var ranks map[string]int
+	if f.Leads {
+		ranks = n.members.View().Ranks()
+	}
 	for _, m := range n.members.Nodes() {
 		f.Members = append(f.Members, autopilot.Replica{
 			Ref: m.Ref, Address: m.Address, Voter: m.Voter, Leader: m.Leader, Alive: m.Alive,
-			CaughtUp: f.Leads && n.members.CaughtUp(m.ID),
+			CaughtUp: f.Leads && n.members.CaughtUp(m.ID), Rank: ranks[m.ID],
 		})
 	}
 	return f

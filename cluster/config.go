@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
@@ -156,6 +157,12 @@ type Config struct {
 	// default is 700 ms and the range 20 ms to 1 min. It must be the same on all nodes.
 	HeartbeatTimeout time.Duration
 
+	// LeaderPriority, from 0 to 100, says where the leader should be: usually near the clients. The
+	// voter with the highest priority leads, however distant, once it has run for 30 s and while it
+	// is healthy. Among equals, leadership moves to a voter under which commits are clearly faster.
+	// A priority counts only while the node votes, and does not make it a voter.
+	LeaderPriority int
+
 	// SnapshotBytes is how many bytes of log are applied between snapshots. The default is 64 MiB.
 	SnapshotBytes int64
 
@@ -261,6 +268,8 @@ func (c *Config) Validate() error {
 	every := c.SnapshotInterval
 	refuse(beat != 0 && (beat < heartbeatTimeoutMin || beat > heartbeatTimeoutMax), "HeartbeatTimeout", beat.String(),
 		"not in %v..%v", heartbeatTimeoutMin, heartbeatTimeoutMax)
+	refuse(c.LeaderPriority < 0 || c.LeaderPriority > placement.PriorityMax, "LeaderPriority",
+		fmt.Sprint(c.LeaderPriority), "not in 0..%d", placement.PriorityMax)
 	refuse(c.SnapshotBytes < 0, "SnapshotBytes", fmt.Sprint(c.SnapshotBytes), "negative")
 	refuse(every != 0 && every < snapshotIntervalMin, "SnapshotInterval", every.String(), "less than %v",
 		snapshotIntervalMin)

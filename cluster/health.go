@@ -46,9 +46,10 @@ func (n internalNode) Health(ctx context.Context) []admin.NodeHealth {
 func (n *Node) ownHealth() *admin.NodeHealth {
 	status, _ := n.Status(n.ctx) // never fails
 	space := n.storage.Space()
+	links, _ := n.links()
 	return &admin.NodeHealth{
 		ID: status.Node, Responded: true, Term: status.Term, Applied: status.AppliedIndex,
 		DiskFree: space.Free, DiskSize: space.Size, DiskLow: space.Low,
-		Waiting: status.Waiting, Condition: status.Condition,
+		Waiting: status.Waiting, Condition: status.Condition, Links: links,
 	}
 }

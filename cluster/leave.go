@@ -29,6 +29,7 @@ func (n internalNode) Resign(ctx context.Context) error {
 	if n.pilot == nil {
 		return errManual
 	}
+	n.leaving.Store(true)
 	ctx, done := wait.Until(ctx, n.done)
 	defer done()
 	err := n.pilot.Leave(ctx)

@@ -54,6 +54,11 @@ type Metrics struct {
 	LogWrites Histogram     `histogram:"lockd_log_write_seconds" help:"Log write latency, including fsync."`
 	WriteTime time.Duration `gauge:"lockd_log_write_median_seconds" help:"Median latency of recent log writes, including fsync; 0 if there were too few."`
 
+	Peers map[string]PeerMetrics // the other voters that respond, by ID; empty on a non-voter
+
+	SchedulingDelay time.Duration `gauge:"lockd_scheduling_delay_seconds" help:"How long goroutines wait for a CPU."`
+	Placements      uint64        `counter:"lockd_placements_total" help:"Attempted transfers to a better-placed voter."`
+
 	SnapshotsTaken     uint64        `counter:"lockd_snapshots_total,kind=taken" help:"Snapshots taken or installed."`
 	SnapshotsInstalled uint64        `counter:"lockd_snapshots_total,kind=installed"`
 	ApplyPauseMax      time.Duration `gauge:"lockd_apply_pause_max_seconds" help:"Longest apply pause caused by a snapshot."`
@@ -79,12 +84,19 @@ type Metrics struct {
 	LogDropped uint64 `counter:"lockd_log_dropped_total" help:"Log lines dropped because the output was blocked."`
 }
 
+// PeerMetrics describes the network between this node and another voter.
+type PeerMetrics struct {
+	RoundTrip time.Duration `gauge:"lockd_peer_round_trip_seconds,peer" help:"Shortest recent round trip to a voter."`
+	Loss      float64       `gauge:"lockd_peer_loss_ratio,peer" help:"Share of round trips that were retransmitted."`
+}
+
 // counters holds the metrics that no other component tracks.
 type counters struct {
 	proposals        histogram
 	logWrites        histogram
 	inboxRefused     atomic.Uint64
 	proposalsRetried atomic.Uint64
+	placements       atomic.Uint64
 }
 
 // Metrics returns the current metrics. It may block while an entry is being applied.
@@ -135,6 +147,12 @@ func (n *Node) Metrics() Metrics {
 	m.ResentRoute, m.ResentRefused = waiting.ResentRoute, waiting.ResentRefused
 	m.ResentSilence, m.ResentSnapshot = waiting.ResentSilence, waiting.ResentSnapshot
 	m.Attached, m.EventsDropped = n.subs.Counts()
+	links, delay := n.links()
+	m.Peers = make(map[string]PeerMetrics)
+	for id, link := range links {
+		m.Peers[id] = PeerMetrics(link)
+	}
+	m.SchedulingDelay, m.Placements = delay, n.counters.placements.Load()
 	m.LogDropped = logqueue.Dropped(n.cfg.Logger)
 	return m
 }

@@ -14,11 +14,14 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/links/probe"
 	"github.com/lockd-io/lockd/cluster/internal/links/rafttransport"
 	"github.com/lockd-io/lockd/cluster/internal/membership"
 	"github.com/lockd-io/lockd/cluster/internal/membership/autopilot"
 	"github.com/lockd-io/lockd/cluster/internal/membership/bootstrap"
 	"github.com/lockd-io/lockd/cluster/internal/membership/gossip"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
@@ -50,6 +53,7 @@ type Node struct {
 	raft          *raft.Raft
 	started       atomic.Pointer[raft.Raft] // same as raft, for callbacks made during its startup
 	members       *membership.Manager
+	prober        *probe.Prober
 	driver        *bootstrap.Driver
 	gossip        *gossip.Gossip   // nil if gossip is off
 	pilot         *autopilot.Pilot // nil without Config.Voters
@@ -63,14 +67,17 @@ type Node struct {
 	server               *forward.Server
 	link                 *forward.Link
 	arrivals             arrivals
-	leaderTime           atomic.Pointer[leader.Reading] // see recordLeaderTime
-	logReads, stateReads reads                          // through the log; from confirmed local state
-	caughtUp             atomic.Pointer[leader.Leader]  // the leader this node has caught up with
-	firstCaughtUp        chan struct{}                  // closed once caughtUp is set
-	stopping             atomic.Bool                    // see Stop
-	boot                 uint64                         // random; see attachNonce
+	probedLeader         atomic.Pointer[member.ServerAddress] // see followProbes
+	leaderTime           atomic.Pointer[leader.Reading]       // see recordLeaderTime
+	logReads, stateReads reads                                // through the log; from confirmed local state
+	caughtUp             atomic.Pointer[leader.Leader]        // the leader this node has caught up with
+	firstCaughtUp        chan struct{}                        // closed once caughtUp is set
+	stopping             atomic.Bool                          // see Stop
+	leaving              atomic.Bool                          // see Leave
+	diskLow              atomic.Bool                          // readable while the disk hangs
+	boot                 uint64                               // random; see attachNonce
 	counters             counters
-	writes               writeTimes  // see avoidSlowLeader
+	writes               writeTimes  // see writeTime
 	formed               atomic.Bool // see forming
 	waiters              pending.Waiters
 	outages              outage.Reporter
@@ -116,8 +123,8 @@ type testHooks struct {
 	wrapFSM func(raft.FSM) raft.FSM
 	// onLogWrite is called synchronously after each log write.
 	onLogWrite func()
-	// measuredWrite overrides writeTime.
-	measuredWrite func() time.Duration
+	// alterReport overrides what the node has measured about its placement.
+	alterReport func(*placement.Report)
 	// knows is the highest feature level that the node advertises. 0 is api.LevelLatest.
 	knows api.Level
 	// draft is the draft that the autopilot reports. 0 is fsm.Draft.

@@ -27,10 +27,10 @@ func (n *Node) ChangeMembers(ctx context.Context, c admin.MemberChange, progress
 	return n.members.Change(ctx, c, progress)
 }
 
-// Transfer transfers leadership to another voter if this node leads, which spares the cluster an
-// election timeout. It returns nil once another node leads, or immediately if this node is a
-// follower or the only voter. After an error this node might still be the leader.
-func (n *Node) Transfer(ctx context.Context) error { return n.members.Transfer(ctx, "") }
+// Transfer transfers leadership to the best-placed other voter if this node leads, which spares the
+// cluster an election timeout. It returns nil once another node leads, or immediately if this node
+// is a follower or the only voter. After an error this node might still be the leader.
+func (n *Node) Transfer(ctx context.Context) error { return n.members.TransferOnRequest(ctx, "") }
 
 // ForceRelease implements admin.Operator.
 func (n *Node) ForceRelease(ctx context.Context, name string, of api.SessionID, token api.Token) (admin.Forced, error) {

@@ -128,9 +128,10 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 		},
 		Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout, Log: n.cfg.Logger.Info,
 	})
+	n.prober = n.newProber(table)
 	n.members = membership.New(n.ctx, membership.Options{
 		ID: n.cfg.ID, Address: n.address, Join: n.seeds(), Moved: n.cfg.Moved, HeartbeatTimeout: n.cfg.HeartbeatTimeout,
-		Table: table, Identity: n.identity, Peers: n.peers, Transport: n.raftTransport,
+		Table: table, Identity: n.identity, Peers: n.peers, Transport: n.raftTransport, Prober: n.prober,
 		Leadership: n.leadership, Server: n.server, Link: n.link, Hints: n.hints, Applied: n.machine.AppliedIndex,
 		Barrier: func(ctx context.Context) error { _, err := n.readThroughLog(ctx); return err },
 		Now:     n.now, Fail: n.fail, Logger: n.cfg.Logger,
@@ -249,7 +250,7 @@ func (n *Node) raftOptions() storage.RaftOptions {
 // start starts the background goroutines. All of them end with n.ctx.
 func (n *Node) start() {
 	n.background.Go(func() {
-		n.leadership.Run(n.routeCommands, n.catchUp, n.members.CheckAddresses, n.steer, n.reportDeadNodes)
+		n.leadership.Run(n.routeCommands, n.catchUp, n.members.CheckAddresses, n.steer, n.reportDeadNodes, n.placeLeader)
 	})
 	n.background.Go(func() { n.link.Maintain(n.ctx) })
 	n.background.Go(func() { n.watchArrivals(n.ctx) })
@@ -258,7 +259,7 @@ func (n *Node) start() {
 	n.background.Go(func() { n.machine.ResolveMismatches(n.ctx, n.otherVoters()) })
 	n.background.Go(func() { n.machine.Audit(n.ctx, n.otherVoters()) })
 	n.background.Go(func() { n.watchDisk(n.ctx) })
-	n.background.Go(func() { n.avoidSlowLeader(n.ctx) })
+	n.background.Go(func() { n.prober.Run(n.ctx) })
 	n.background.Go(func() { n.watchCertificate(n.ctx) })
 	n.background.Go(func() { n.outages.Run(n.ctx, n.Diagnose) })
 	n.background.Go(func() { n.members.CampaignOnLeaderExit(n.ctx) })
@@ -356,8 +357,11 @@ func (n *Node) committed(start time.Time, future raft.ApplyFuture) (machine.Appl
 	}
 }
 
-// raftLeader returns the leader according to Raft.
+// raftLeader returns the leader according to Raft, or the one that Raft is about to learn of.
 func (n *Node) raftLeader() (id, address string) {
+	if at := n.probedLeader.Load(); at != nil {
+		return at.ID, at.Address
+	}
 	r := n.started.Load()
 	if r == nil {
 		return "", ""

@@ -25,9 +25,13 @@ const (
 	KindControl Kind = 'C'
 	// KindFleet carries the reports with which replicas manage their own membership.
 	KindFleet Kind = 'M'
+	// KindProbe carries the probes with which two voters measure their link.
+	KindProbe Kind = 'P'
 )
 
-var kinds = map[Kind]string{KindRaft: "raft", KindForward: "forward", KindControl: "control", KindFleet: "fleet"}
+var kinds = map[Kind]string{
+	KindRaft: "raft", KindForward: "forward", KindControl: "control", KindFleet: "fleet", KindProbe: "probe",
+}
 
 // String returns a name for logs.
 func (k Kind) String() string { return cmp.Or(kinds[k], fmt.Sprintf("kind %#x", byte(k))) }

@@ -43,6 +43,10 @@ type Config struct {
 	// Zone names this replica's failure domain. The voters are spread over as many as possible.
 	Zone string
 
+	// LeaderPriority, from 0 to 100, makes this replica lead in preference to voters with a lower
+	// one. It does not make it a voter: give all replicas of a Zone the same priority.
+	LeaderPriority int
+
 	// Voters is how many replicas vote if there are enough: 3, the default, or 5 or 7.
 	Voters int
 
@@ -145,7 +149,7 @@ func (c *Config) keys() certs.Fleet {
 func (c *Config) node() cluster.Config {
 	return cluster.Config{
 		ID: c.ID, DataDir: c.DataDir, Listen: c.Listen, Advertise: c.Advertise, Moved: c.DataDir != "",
-		Join: c.peers(), Discover: c.Discover, Zone: c.Zone,
+		Join: c.peers(), Discover: c.Discover, Zone: c.Zone, LeaderPriority: c.LeaderPriority,
 		Voters: cmp.Or(c.Voters, votersDefault), StandbysMax: standbys,
 		BootstrapExpect: c.MinReplicas, RecoverAfter: c.RecoverAfter,
 		HeartbeatTimeout: c.HeartbeatTimeout, Logger: c.Logger,

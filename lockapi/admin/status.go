@@ -89,4 +89,12 @@ type NodeHealth struct {
 	DiskLow   bool      `json:"disk_low"`          // full or nearly full, so the node avoids leadership
 	Waiting   string    `json:"waiting,omitempty"` // as in Status
 	Condition Condition `json:"condition"`
+	// Links has a voter's links to the other voters that respond to it, by ID.
+	Links map[string]Link `json:"links,omitempty"`
+}
+
+// A Link describes the network between two voters.
+type Link struct {
+	RoundTrip time.Duration `json:"round_trip_ns"`  // the shortest recent one
+	Loss      float64       `json:"loss,omitempty"` // the share of round trips that were retransmitted, 0 to 1
 }

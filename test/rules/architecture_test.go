@@ -105,6 +105,8 @@ var layers = []layer{
 	{35, "cluster/internal/disk/storage", []string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb/v2",
 		"go.etcd.io/bbolt"}},
 	{34, "cluster/internal/links/peers", nil},
+	{34, "cluster/internal/links/probe", nil},
+	{33, "cluster/internal/membership/placement", nil},
 	{33, "cluster/internal/membership/planner", nil},
 	{33, "cluster/internal/disk/datadir", []string{"golang.org/x/sys/unix"}},
 	{32, "cluster/internal/disk/failure", nil},

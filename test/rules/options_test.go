@@ -14,11 +14,11 @@ import (
 var reviewedOptions = map[string]string{
 	"cluster.Config": "ID DataDir Listen Advertise Join Moved AutoFinalize NoGossip BootstrapExpect BootstrapAlone " +
 		"AwaitBackup Guard Voters StandbysMax Zone Discover RecoverAfter ClusterKey Credentials Port Logger Policy " +
-		"NextStart HeartbeatTimeout SnapshotBytes SnapshotInterval TrailingLogs Journal",
+		"NextStart HeartbeatTimeout LeaderPriority SnapshotBytes SnapshotInterval TrailingLogs Journal",
 	"lockapi.Options": "TTL Label Require SessionFile WaitInDeadlocks OnWarning WarnBefore " +
 		"OnReport Logger",
-	"cluster/fleet.Config": "Peers Discover Key OtherKeys Name Zone Voters MinReplicas RecoverAfter Listen Advertise " +
-		"DataDir ID HeartbeatTimeout ExternalURLs Client Logger",
+	"cluster/fleet.Config": "Peers Discover Key OtherKeys Name Zone LeaderPriority Voters MinReplicas RecoverAfter " +
+		"Listen Advertise DataDir ID HeartbeatTimeout ExternalURLs Client Logger",
 	"cluster/server.Config": "Node Insecure Protocols GRPC HTTP PublicHandler PolicyFile " +
 		"AuditFile AuditWriter",
 	"internal/serving/mirror.Options":        "URL Publish Guard Hold Follow Logger",

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/links/probe"
 	"github.com/lockd-io/lockd/cluster/internal/links/rafttransport"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
@@ -32,6 +33,7 @@ type Options struct {
 	Identity   *datadir.Identity
 	Peers      *peers.Peers
 	Transport  *rafttransport.Transport
+	Prober     *probe.Prober
 	Leadership *leader.Leadership
 	Server     *forward.Server // on the leader, knows which nodes are alive
 	Link       *forward.Link   // on a follower, has the liveness that the leader reported

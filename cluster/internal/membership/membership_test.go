@@ -50,7 +50,7 @@ func TestSuccessors(t *testing.T) {
 	for first, applied := range map[string]map[string]api.Index{
 		"b": {"a": 9, "b": 7, "c": 3, "stranger": 1 << 40}, "c": {"b": 3, "c": 7},
 	} {
-		got := rankSuccessors("a", slices.Clone(voters), applied)
+		got := rankSuccessors("a", slices.Clone(voters), nil, applied)
 		if len(got) != 2 || got[0].ID != first {
 			t.Errorf("%v; want %s first", got, first)
 		}

@@ -140,7 +140,7 @@ func (m *Manager) applyStep(ctx context.Context, s planner.Step) (peers.Refusal,
 	case planner.Remove:
 		return peers.Refusal{}, m.removeMember(ctx, node)
 	case planner.Transfer:
-		return peers.Refusal{}, m.Transfer(ctx, s.ID)
+		return peers.Refusal{}, m.TransferOnRequest(ctx, s.ID)
 	}
 	return refusedStep("does not support step %q: it may be running an older version", s.Action), nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 )
@@ -18,6 +19,9 @@ import (
 // successorTimeouts is how many heartbeat timeouts a transfer waits to find a successor, and then
 // for the successor to win its election.
 const successorTimeouts = 3
+
+// After 1/bypassDivisor of a heartbeat timeout, a transfer no longer waits for Raft's main loop.
+const bypassDivisor = 8
 
 // ErrNoSuccessor means that no other voter is both reachable and caught up.
 var ErrNoSuccessor = errors.New("no other voter is reachable and caught up")
@@ -56,21 +60,45 @@ func (m *Manager) Transfer(ctx context.Context, to string) error {
 	return fmt.Errorf("cluster: transfer leadership: %w: %w", context.Cause(ctx), last)
 }
 
-// Successors returns the other voters that are reachable and caught up, the most advanced first. A
+// TransferOnRequest is Transfer, after which this node's priority does not bring the leadership
+// back for a while.
+func (m *Manager) TransferOnRequest(ctx context.Context, to string) error {
+	if m.Raft().State() == raft.Leader {
+		m.Prober.RecordMove(placement.Requested)
+	}
+	return m.Transfer(ctx, to)
+}
+
+// View returns the input for ranking the voters. It is meaningful only on the leader.
+func (m *Manager) View() *placement.View {
+	view, applied := &placement.View{Leader: m.ID, Reports: m.Prober.Reports()}, m.Server.Applied()
+	for _, node := range m.Voters() {
+		_, alive := applied[node.ID]
+		view.Voters = append(view.Voters, placement.Voter{ID: node.ID, Alive: alive, CaughtUp: m.CaughtUp(node.ID)})
+	}
+	return view
+}
+
+// Successors returns the other voters that are reachable and caught up, the best-placed first. A
 // voter that is not receiving entries would not take over, and a second request to it could block
 // Raft, which then refuses every entry (raft#696).
 func (m *Manager) Successors() []member.Member {
-	return slices.DeleteFunc(rankSuccessors(m.ID, m.Voters(), m.Server.Applied()),
+	return slices.DeleteFunc(rankSuccessors(m.ID, m.Voters(), m.View().Ranks(), m.Server.Applied()),
 		func(node member.Member) bool { return !m.CaughtUp(node.ID) })
 }
 
-// rankSuccessors returns the voters in applied other than the leader, highest applied index first.
-func rankSuccessors(leader string, voters []member.Member, applied map[string]api.Index) []member.Member {
+// rankSuccessors returns the voters in applied other than the leader, by rank, and then highest
+// applied index first.
+func rankSuccessors(
+	leader string, voters []member.Member, ranks map[string]int, applied map[string]api.Index,
+) []member.Member {
 	successors := slices.DeleteFunc(voters, func(node member.Member) bool {
 		_, alive := applied[node.ID]
 		return !alive || node.ID == leader
 	})
-	slices.SortStableFunc(successors, func(a, b member.Member) int { return cmp.Compare(applied[b.ID], applied[a.ID]) })
+	slices.SortStableFunc(successors, func(a, b member.Member) int {
+		return cmp.Or(cmp.Compare(ranks[a.ID], ranks[b.ID]), cmp.Compare(applied[b.ID], applied[a.ID]))
+	})
 	return successors
 }
 
@@ -83,6 +111,10 @@ func (m *Manager) tryTransfer(ctx context.Context, successor member.Member) erro
 		ended()
 		done <- err
 	}()
+	bypass := time.AfterFunc(m.HeartbeatTimeout/bypassDivisor, func() {
+		m.Transport.Abdicate(successor.Server(), successor.Raft())
+	})
+	defer bypass.Stop()
 	var err error
 	select {
 	case err = <-done: // Raft bounds this by an election timeout

@@ -28,6 +28,7 @@ func Checks() []Check {
 		{"readiness", Critical, "a node is not ready, or its state may have diverged", ofNodes(notReady), nil},
 		{"disk", Critical, "a disk is full or nearly full", ofNodes(diskFull), nil},
 		{"slow-disk", Warning, "a disk is much slower than the other nodes' disks", ofNodes(slowDisk), nil},
+		{"slow-network", Warning, "packets are lost, or the leader is far from the other voters", slowNetwork, nil},
 		{"certificate", Warning, "a certificate expires soon, or has expired", ofNodes(expiringCertificate), nil},
 		{"invalid-file", Warning, "a file that a node reads at its next start is invalid", ofNodes(invalidFile), nil},
 		{"data-dir", Warning, "a member has restarted with an empty data directory", nil, emptied},
@@ -100,7 +101,7 @@ func diskFull(_ *Survey, m *Member) (problem, remedy string) {
 }
 
 func slowDisk(s *Survey, m *Member) (problem, remedy string) {
-	const slowMin, slowFactor = 100 * time.Millisecond, 4 // the thresholds at which a leader steps down
+	const slowMin, slowFactor = 100 * time.Millisecond, 4 // most writes take under 20 ms
 	own := m.Health.Condition.WriteTime
 	fastest := own
 	for _, other := range s.responders() {

@@ -48,6 +48,14 @@ type Member struct {
 	DiskFree int64    `json:"disk_free"`
 	DiskSize int64    `json:"disk_size"`
 	DiskLow  bool     `json:"disk_low"`
+	Links    []Link   `json:"links,omitempty"` // to the other voters
+}
+
+// A Link is the network from one voter to another. It is rounded, so that it rarely changes.
+type Link struct {
+	To              string `json:"to"`
+	RoundTripMillis int64  `json:"round_trip_ms"`
+	LossPercent     int    `json:"loss_percent,omitempty"` // of round trips; 0 unless it is a finding
 }
 
 // Totals covers the whole cluster.

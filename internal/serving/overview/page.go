@@ -56,8 +56,18 @@ func (s *summary) members() []Member {
 		all = append(all, Member{
 			ID: n.ID, Address: n.Address, Voter: n.Voter, Alive: n.Alive, Known: h.Responded, Term: h.Term,
 			Behind: h.Behind, DiskFree: h.DiskFree &^ diskStep, DiskSize: h.DiskSize, DiskLow: h.DiskLow,
-			Zone: n.Zone, Leaving: n.Leaving,
+			Zone: n.Zone, Leaving: n.Leaving, Links: s.links(n.ID),
 		})
+	}
+	return all
+}
+
+func (s *summary) links(from string) (all []Link) {
+	measured := s.survey.Health(from).Links
+	for _, to := range s.status.Nodes {
+		if l, known := measured[to.ID]; known {
+			all = append(all, Link{to.ID, l.RoundTrip.Milliseconds(), diagnose.LossPercent(l)})
+		}
 	}
 	return all
 }

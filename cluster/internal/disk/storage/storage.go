@@ -172,6 +172,14 @@ func (s *Storage) Stalled() bool { return s.failStop.stalled() }
 // Writing reports whether a write is in progress. If it hangs, the storage fails.
 func (s *Storage) Writing() bool { return s.failStop.writing.Load() > 0 }
 
+// WritingFor returns how long the log write in progress has taken so far, or 0 if there is none.
+func (s *Storage) WritingFor() time.Duration {
+	if w := s.failStop.logWatch.Load(); w != nil {
+		return time.Since(w.began)
+	}
+	return 0
+}
+
 // role reports whether Raft is running, and whether this node leads.
 func (s *Storage) role() (runs, leads bool) {
 	r := s.started.Load()

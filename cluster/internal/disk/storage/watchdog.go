@@ -17,6 +17,7 @@ const (
 // is healthy. A pause costs at most one tick.
 type watchdog struct {
 	interval time.Duration // between ticks
+	began    time.Time
 	onExpire func()
 
 	mu      sync.Mutex // guards the fields below
@@ -28,7 +29,7 @@ type watchdog struct {
 
 // startWatchdog calls onExpire on its own goroutine after timeout, unless stop is called first.
 func startWatchdog(timeout time.Duration, onExpire func()) *watchdog {
-	w := &watchdog{interval: timeout / watchdogTicks, onExpire: onExpire}
+	w := &watchdog{interval: timeout / watchdogTicks, began: time.Now(), onExpire: onExpire}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.timer = time.AfterFunc(w.interval, w.tick)

@@ -29,6 +29,7 @@ type followerState struct {
 	hurried    uint64        // attempts do not block until the log has this entry; see Hurry
 	installing time.Time     // when the member last reported that it is installing a snapshot
 	term       uint64        // this node's term when Hurry was called
+	told       bool          // the member was told to campaign since then
 	matched    uint64        // the last entry known or likely to match the member's log; see fill
 
 	heartbeatDue time.Time // see paceHeartbeat
@@ -50,6 +51,7 @@ func (t *Transport) Hurry(id raft.ServerID) (ended func()) {
 	term, _, _ := t.layer.Leader()
 	t.layer.update(id, func(c *followerState) {
 		c.hurried, c.term = math.MaxUint64, term
+		c.told = false
 		c.release()
 	})
 	t.layer.endRest(id)
@@ -57,14 +59,6 @@ func (t *Transport) Hurry(id raft.ServerID) (ended func()) {
 		next := t.layer.LastIndex() + 1
 		t.layer.update(id, func(c *followerState) { c.hurried = next })
 	}
-}
-
-// TimeoutNow implements raft.Transport. It is sent only in the term in which Hurry was called: in a
-// later term, the successor would depose a leader that is unrelated to the transfer.
-func (t *Transport) TimeoutNow(
-	id raft.ServerID, at raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse,
-) error {
-	return t.sender.TimeoutNow(id, at, t.layer.follower(id).term, q, a)
 }
 
 // isHurried reports whether attempts must not block for the member. last is the log's last index.

@@ -173,15 +173,17 @@ func (f *fleet) compareDispensable(a, b Replica) int {
 	)
 }
 
-// transfer moves leadership from a leaving replica to the voter that has run longest among those
-// that remain.
+// transfer moves leadership from a leaving replica to the best-placed voter that remains. Ties go
+// to the one that has run longest.
 func (f *fleet) transfer() (_ planner.Step, ok bool) {
 	if f.count(func(r Replica) bool { return r.Leader && remains(r) }) > 0 {
 		return planner.Step{}, false
 	}
 	successors := f.sorted(
 		func(r Replica) bool { return keepsVote(r) && r.Alive && r.CaughtUp && r.Eligible },
-		func(a, b Replica) int { return cmp.Compare(b.Uptime, a.Uptime) },
+		func(a, b Replica) int {
+			return cmp.Or(compareBool(b.Stable, a.Stable), cmp.Compare(a.Rank, b.Rank), cmp.Compare(b.Uptime, a.Uptime))
+		},
 	)
 	if len(successors) == 0 {
 		return planner.Step{}, false

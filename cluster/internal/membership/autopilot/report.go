@@ -84,6 +84,7 @@ type Replica struct {
 	Dead       bool          `json:"-"` // silent for so long that it will be replaced
 	Eligible   bool          `json:"-"` // it has reported to this leader, and can join and read the log
 	Stable     bool          `json:"-"` // it has run for longer than a process in a crash loop
+	Rank       int           `json:"-"` // how many voters would make a better leader
 	Uptime     time.Duration `json:"-"`
 	LeavingFor time.Duration `json:"-"`
 }

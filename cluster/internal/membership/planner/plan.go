@@ -100,9 +100,6 @@ func planSteps(now Nodes, c admin.MemberChange) ([]Step, error) {
 		}
 		return []Step{{Action: CatchUp, ID: c.ID}, {Action: Promote, ID: c.ID}}, nil
 	case admin.TransferLeadership:
-		if known && n.Leader {
-			return nil, refuse("node %s is already the leader", c.ID)
-		}
 		return []Step{{Action: Transfer, ID: c.ID}}, nil
 	case admin.ReplaceMember:
 		return planReplace(now, c, known, away)
@@ -173,6 +170,7 @@ func (s Step) Check(now Nodes) error {
 		return now.unknown(s.ID)
 	}
 	switch {
+	case s.Action == Transfer && n.Leader: // the step only confirms that it still leads
 	case s.Action == Transfer && s.ID != "" && !n.Voter:
 		return refuse("node %s is not a voter, so it cannot lead: promote it first", s.ID)
 	case s.Action == Transfer && s.ID != "" && !n.Alive, s.Action == Promote && !n.Alive:

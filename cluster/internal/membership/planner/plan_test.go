@@ -66,7 +66,8 @@ func TestPlan(t *testing.T) {
 
 		{"n1* n2 n3", change(admin.TransferLeadership, ""), "transfer "},
 		{"n1* n2 n3", change(admin.TransferLeadership, "n3"), "transfer n3"},
-		{"n1* n2 n3", change(admin.TransferLeadership, "n1"), "already the leader"},
+		{"n1* n2 n3", change(admin.TransferLeadership, "n1"), "transfer n1"},
+		{"n1*", change(admin.TransferLeadership, "n1"), "transfer n1"},
 		{"n1* n2 n3!", change(admin.TransferLeadership, "n3"), "not alive"},
 		{"n1* n2 n3-", change(admin.TransferLeadership, "n3"), "is not a voter"},
 

@@ -22,7 +22,6 @@ const forgetAfter = 1000
 type contact struct {
 	at      time.Duration
 	applied api.Index
-	write   time.Duration // its log write latency; 0 if unknown
 
 	progress progress
 }
@@ -36,17 +35,14 @@ func (f *Server) noteContact(who member.Ref) {
 	f.contacts[who] = c
 }
 
-// writeTimeMax caps the write latency that a node reports, in microseconds.
-const writeTimeMax = uint64(time.Hour / time.Microsecond)
-
-// notePing records a node's applied index and write latency.
-func (f *Server) notePing(who member.Ref, applied api.Index, write time.Duration) {
+// notePing records a node's applied index.
+func (f *Server) notePing(who member.Ref, applied api.Index) {
 	own := f.OwnApplied()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	c := f.contacts[who]
 	c.at = f.Now()
-	c.applied, c.write = applied, write
+	c.applied = applied
 	c.progress.note(applied, mark{own, c.at}, f.HeartbeatTimeout+pingMax)
 	f.contacts[who] = c
 }
@@ -55,13 +51,6 @@ func (f *Server) notePing(who member.Ref, applied api.Index, write time.Duration
 func (f *Server) Applied() map[string]api.Index {
 	all := make(map[string]api.Index)
 	f.eachAlive(func(id string, c contact) { all[id] = c.applied })
-	return all
-}
-
-// WriteTimes returns each live node's log write latency, by ID; 0 means unknown.
-func (f *Server) WriteTimes() map[string]time.Duration {
-	all := make(map[string]time.Duration)
-	f.eachAlive(func(id string, c contact) { all[id] = c.write })
 	return all
 }
 

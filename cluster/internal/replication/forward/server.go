@@ -75,7 +75,7 @@ func (f *Server) Serve(ctx context.Context, conn *transport.Conn) error {
 		}
 		previous = read
 		f.noteContact(peer)
-		var number, write uint64
+		var number, write uint64 // only older leaders use the write latency
 		if kind == framePing || kind == frameRead {
 			numbers := []*uint64{&number, &write}
 			if kind == frameRead {
@@ -87,7 +87,7 @@ func (f *Server) Serve(ctx context.Context, conn *transport.Conn) error {
 		}
 		switch kind {
 		case framePing:
-			f.notePing(peer, api.Index(number), time.Duration(min(write, writeTimeMax))*time.Microsecond)
+			f.notePing(peer, api.Index(number))
 			term, now := f.Time()
 			s.sendFrame(framePong, appendPong(nil, term, now, append(f.Alive(), f.Self)))
 			return nil

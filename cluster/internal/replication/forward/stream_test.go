@@ -113,7 +113,7 @@ func TestOnlyMembersAreServed(t *testing.T) {
 		f.IsMember = func(who string) bool { return !removed.Load() && who == (member.Ref{ID: "peer"}).String() }
 		_ = send.Write(framePing, appendNumbers(nil, 7, 20_000))
 		if _, _, err := receive.Read(); err != nil || f.Applied()["peer"] != 7 ||
-			f.WriteTimes()["peer"] != 20*time.Millisecond || len(f.Alive()) != 1 {
+			len(f.Alive()) != 1 {
 			t.Errorf("a member: %v, %v", f.Applied(), err)
 		}
 		if !f.CaughtUp("peer") || f.CaughtUp("other") {

@@ -136,6 +136,17 @@ func (l *Leadership) Stop() {
 	l.setLeadingLocked(false)
 }
 
+// Yield ends this node's leadership before Raft reports the loss, and updates Current. It does
+// nothing unless superseded reports that Raft's leadership, if any, is from before another node's.
+// No gain is processed between that call and its effect.
+func (l *Leadership) Yield(superseded func() bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if superseded() {
+		l.setLeadingLocked(false)
+	}
+}
+
 // Publish updates Current if the leader has changed.
 func (l *Leadership) Publish() {
 	l.mu.Lock()

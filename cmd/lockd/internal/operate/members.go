@@ -108,7 +108,7 @@ func newMembersChange(use, short, long, example string) *cobra.Command {
 	case admin.AddMember:
 		command.Flags().BoolVar(&c.NonVoter, "non-voter", false, "add it as a non-voter")
 	case admin.TransferLeadership:
-		command.Flags().StringVar(&c.ID, "to", "", "`ID` of the new leader (default: the most up-to-date voter)")
+		command.Flags().StringVar(&c.ID, "to", "", "`ID` of the new leader (default: the best-placed other voter)")
 	default: // the other actions have no flags of their own
 	}
 	return command
@@ -132,7 +132,11 @@ leads, redirects its clients, and exits.`,
 			`Demote a voter. It keeps replicating the log and serving clients.`, ""),
 		newMembersChange("transfer", "Transfer leadership",
 			`Transfer leadership to another voter. Clients see a short delay. A node does
-this by itself on SIGTERM.`,
+this by itself on SIGTERM. If the node in --to already leads, the command
+succeeds.
+
+Leadership moves on if another voter is clearly better placed. To keep it in one
+place, use lockd serve --leader-priority.`,
 			`  lockd members transfer --to n2`),
 		newMembersChange("replace OLD ID HOST:PORT", "Replace a node, even a dead one",
 			`Add the node ID and remove the node OLD. Start the new node as for "members add".

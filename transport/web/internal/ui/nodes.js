@@ -15,6 +15,13 @@ const columns = [
     tooltip: 'Log entries that other nodes have applied and this one has not',
     value: (n) => (n.known ? number(n.behind) : '–'),
   },
+  {
+    title: 'Round trip',
+    class: 'wide lines',
+    tooltip: 'To each other voter, and the share of round trips that lose a packet',
+    value: (n) => n.links?.map(linkOf).join('\n') ?? '–',
+    bad: (n) => Boolean(n.links?.some((link) => link.loss_percent)),
+  },
   { title: 'Disk free', class: 'number', value: diskOf, bad: (n) => n.disk_low },
   {
     title: 'Actions',
@@ -49,6 +56,11 @@ function roleOf(node) {
   if (node.leads) return 'Leader';
   if (node.voter) return 'Voter';
   return node.inFleet ? 'Standby' : 'Non-voter';
+}
+
+function linkOf(link) {
+  const loss = link.loss_percent ? `, ${link.loss_percent}% loss` : '';
+  return `${link.to}: ${link.round_trip_ms ? number(link.round_trip_ms) : '<1'} ms${loss}`;
 }
 
 function diskOf(node) {

@@ -1,0 +1,180 @@
+// Package probe measures the links between voters and this process's scheduling delay, and
+// exchanges the results for package placement.
+//
+// Each voter dials every other, whichever node leads. Raft's and the forwarding streams would not
+// do: they connect only the leader, and queue behind its load.
+package probe
+
+import (
+	"cmp"
+	"context"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/transport"
+)
+
+// freshFor is how long a voter's report counts, and how long its stream may be silent. It covers
+// four retransmissions of one packet.
+const freshFor = 4 * time.Second
+
+// Options connect a Prober to its node. No function but Dial may block.
+type Options struct {
+	Self   member.Ref
+	Voters func() []member.Member
+	Dial   func(context.Context, member.Ref) (*transport.Conn, error)
+	// Complete fills in the fields of this node's report that the Prober does not measure.
+	Complete func(*placement.Report)
+	Now      func() time.Duration // monotonic
+	// LeadingTerm returns the term in which this node leads, or 0.
+	LeadingTerm func() uint64
+	// OnLeader is called after every message and tick, possibly concurrently, with the other voter
+	// that has recently claimed to lead in the highest term, or with zeros.
+	OnLeader func(who member.Ref, term uint64)
+}
+
+// A Prober is one node's end of the probes. It is safe for concurrent use.
+type Prober struct {
+	Options
+
+	mu      sync.Mutex // guards the fields below; never held across I/O
+	peers   map[member.Ref]*peer
+	delays  placement.Delays
+	move    placement.Move
+	movedAt time.Duration // when move.Age was right
+}
+
+// A peer is another voter.
+type peer struct {
+	due  chan struct{} // capacity 1: it is time for a probe
+	stop context.CancelFunc
+
+	report     placement.Report
+	link       *placement.Link // nil until this node has measured it
+	leads      uint64          // a term, or 0
+	freshUntil time.Duration
+}
+
+// New returns a Prober, which measures nothing until Run is called.
+func New(o Options) *Prober { return &Prober{Options: o, peers: make(map[member.Ref]*peer)} }
+
+// Run probes at multiples of wait.Beat, when the process wakes up anyway, until ctx ends.
+func (p *Prober) Run(ctx context.Context) {
+	var dialers sync.WaitGroup
+	defer dialers.Wait()
+	for {
+		pause := wait.Tick(wait.Beat)
+		due := p.Now() + pause
+		if !wait.For(ctx, nil, pause) {
+			return
+		}
+		runtime.Gosched() // a timer's goroutine skips the run queue, in which a message would wait
+		p.tick(ctx, p.Now()-due, &dialers)
+		p.OnLeader(p.leader())
+	}
+}
+
+// tick records a scheduling delay, follows the membership, and starts the probes.
+func (p *Prober) tick(ctx context.Context, late time.Duration, dialers *sync.WaitGroup) {
+	var voters []member.Ref
+	for _, m := range p.Voters() {
+		voters = append(voters, m.Ref)
+	}
+	if !slices.Contains(voters, p.Self) {
+		voters = nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.delays.Add(late)
+	for who, other := range p.peers {
+		if slices.Contains(voters, who) {
+			wait.Wake(other.due)
+		} else {
+			other.stop()
+			delete(p.peers, who)
+		}
+	}
+	for _, who := range voters {
+		if who == p.Self || p.peers[who] != nil {
+			continue
+		}
+		ctx, stop := context.WithCancel(ctx)
+		other := &peer{due: make(chan struct{}, 1), stop: stop}
+		p.peers[who] = other
+		dialers.Go(func() { p.maintain(ctx, who, other.due) })
+	}
+}
+
+// Reports returns this node's report, and the other voters' recent ones.
+func (p *Prober) Reports() placement.Reports {
+	all := placement.Reports{p.Self.ID: p.report()}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for who, other := range p.peers {
+		if p.Now() < other.freshUntil {
+			all[who.ID] = other.report
+		}
+	}
+	return all
+}
+
+func (p *Prober) report() placement.Report {
+	r := placement.Report{Links: make(map[string]placement.Link)}
+	p.mu.Lock()
+	r.Delay, r.Paused = p.delays.Delay(), p.delays.Paused()
+	for who, other := range p.peers {
+		if other.link != nil && p.Now() < other.freshUntil {
+			r.Links[who.ID] = *other.link
+		}
+	}
+	p.mu.Unlock()
+	p.Complete(&r)
+	return r
+}
+
+func (p *Prober) leader() (leader member.Ref, term uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for who, other := range p.peers {
+		if other.leads > term && p.Now() < other.freshUntil {
+			leader, term = who, other.leads
+		}
+	}
+	return leader, term
+}
+
+// LastMove returns the latest move that any voter has reported.
+func (p *Prober) LastMove() placement.Move {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.move.After(p.Now() - p.movedAt)
+}
+
+// RecordMove records an attempt to transfer this node's leadership. The next probes spread it.
+func (p *Prober) RecordMove(why placement.Reason) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.move = p.move.After(p.Now()-p.movedAt).Next(why, p.Self.ID)
+	p.movedAt = p.Now()
+}
+
+// record stores a message, unless this node does not know its sender as a voter.
+func (p *Prober) record(from member.Ref, m message, link *placement.Link) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	other := p.peers[from]
+	if other == nil {
+		return
+	}
+	other.report, other.link = m.Report, cmp.Or(link, other.link)
+	other.leads = m.Leads
+	other.freshUntil = p.Now() + freshFor
+	if m.Move.Supersedes(p.move) {
+		p.move, p.movedAt = m.Move, p.Now()
+	}
+}

@@ -1,0 +1,92 @@
+package placement
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// lossWindow holds over a hundred round trips of a suspect link. With 5 % packet loss, about
+	// ten of them are late.
+	lossWindow = 15 * time.Second
+	// lateBy is a little less than TCP's minimum retransmission timeout, 200 ms on Linux.
+	lateBy = 150 * time.Millisecond
+	// lateIgnored is how many late round trips in the window can be a coincidence.
+	lateIgnored = 2
+	// distanceSamples is how many round trips it takes for one to meet no queue.
+	distanceSamples = 8
+)
+
+// RoundTrips estimates a Link from round trips over TCP. The zero value is empty.
+//
+// The distance is the shortest recent round trip, since load only lengthens some. TCP hides loss,
+// and neither a minimum nor a median sees 5 % of it. But a lost packet makes one round trip much
+// longer than both of its neighbors, which a change of distance does not.
+type RoundTrips struct{ samples []roundTrip }
+
+type roundTrip struct {
+	ended, took time.Duration
+	paused      bool
+}
+
+// Add records a round trip that ends now. paused means that either voter reports Paused.
+func (r *RoundTrips) Add(now, took time.Duration, paused bool) {
+	r.samples = slices.DeleteFunc(r.samples, func(s roundTrip) bool { return now-s.ended > lossWindow })
+	r.samples = append(r.samples, roundTrip{now, min(took, latencyMax), paused})
+}
+
+// Link returns the estimate. It requires a call of Add.
+func (r *RoundTrips) Link() Link {
+	l := Link{RoundTrip: latencyMax}
+	for _, s := range r.samples[max(0, len(r.samples)-distanceSamples):] {
+		l.RoundTrip = min(l.RoundTrip, s.took)
+	}
+	l.Loss = float64(max(0, r.late()-lateIgnored)) / float64(len(r.samples))
+	return l
+}
+
+// Suspect reports whether a recent round trip was late, so that more of them are worth their cost.
+func (r *RoundTrips) Suspect() bool { return r.late() > 0 }
+
+func (r *RoundTrips) late() (n int) {
+	for i := 2; i < len(r.samples); i++ {
+		before, s, after := r.samples[i-2], r.samples[i-1], r.samples[i]
+		if s.took > max(before.took, after.took)+lateBy && !s.paused && !after.paused {
+			n++
+		}
+	}
+	return n
+}
+
+// Delays estimates a process's scheduling delay. The zero value is empty.
+type Delays struct{ latest [8]time.Duration } // newest first
+
+// Add records how late a goroutine ran.
+func (d *Delays) Add(late time.Duration) {
+	copy(d.latest[1:], d.latest[:])
+	d.latest[0] = min(max(late, 0), latencyMax)
+}
+
+// Delay returns Report.Delay. A starved process is late every time, and a noisy one is not.
+func (d *Delays) Delay() time.Duration { return slices.Min(d.latest[:3]) }
+
+// Paused returns Report.Paused.
+func (d *Delays) Paused() bool { return slices.Max(d.latest[:]) > lateBy*2/3 }
+
+// rateWindow is the time over which a Rate is smoothed. It spans several entries of a busy leader.
+const rateWindow = 500 * time.Millisecond
+
+// A Rate estimates how fast a counter rises. The zero value is ready to use.
+type Rate struct {
+	at        time.Duration
+	count     uint64
+	perSecond float64
+}
+
+// Observe records the counter's value, and returns its recent rise per second.
+func (r *Rate) Observe(now time.Duration, count uint64) float64 {
+	if passed := now - r.at; passed >= rateWindow {
+		*r = Rate{now, count, float64(count-r.count) / passed.Seconds()}
+	}
+	return r.perSecond
+}

@@ -1,0 +1,22 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+)
+
+// The write time is the median of the latest writes, and becomes unknown soon after them.
+func TestWriteTimes(t *testing.T) {
+	var w writeTimes
+	for i, c := range []struct{ took, want time.Duration }{
+		{10, 0}, {20, 0}, {1000, 20}, {1000, 1000}, {30, 1000}, {40, 40}, {50, 40},
+	} {
+		w.add(c.took, time.Duration(i))
+		if got := w.median(time.Duration(i)); got != c.want {
+			t.Errorf("after write %d: %d, want %d", i, got, c.want)
+		}
+	}
+	if recent, later := w.median(writesMeasuredFor+4), w.median(writesMeasuredFor+5); recent != 40 || later != 0 {
+		t.Errorf("half a minute later: %d, %d", recent, later)
+	}
+}
