@@ -21,6 +21,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -67,6 +68,16 @@ type testNode struct {
 	disk         sync.Mutex   // while locked, the node's log writes block
 	writing      atomic.Bool  // a write is blocked on disk
 	writeTime    atomic.Int64 // the node's measured latency in nanoseconds; 0 if unknown
+}
+
+// alterReport makes all nodes look alike but for writeTime, so that leadership moves
+// only if a test causes that.
+func (c *testNode) alterReport(r *placement.Report) {
+	r.Write, r.Delay = time.Duration(c.writeTime.Load()), 0
+	r.Uptime += time.Hour
+	for id := range r.Links {
+		r.Links[id] = placement.Link{}
+	}
 }
 
 // A testFSM wraps the state machine of a node.
@@ -257,8 +268,8 @@ func (w *testCluster) start(id string) {
 		w.prepare(c)
 	}
 	n, err := openNode(cfg, testHooks{
-		measuredWrite: func() time.Duration { return time.Duration(c.writeTime.Load()) },
-		writeTimeout:  testTimeout, oldAddressTimeout: testTimeout, inboxBytes: w.inboxBytes, knows: w.knows,
+		alterReport:  c.alterReport,
+		writeTimeout: testTimeout, oldAddressTimeout: testTimeout, inboxBytes: w.inboxBytes, knows: w.knows,
 		digestEvery: 100 * time.Millisecond, wallClock: w.clockOf(id),
 		refuseStream: func(kind transport.Kind, peer string) bool {
 			w.mu.Lock()

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"reflect"
 	"testing"
 	"time"
 
@@ -36,7 +37,7 @@ func TestHealth(t *testing.T) {
 				if h.Term == 0 || h.DiskSize == 0 || h.Applied == 0 || h.Condition.Build == "" || h.Behind > 0 {
 					t.Errorf("%s says %+v", c.id, h)
 				}
-			} else if h != (admin.NodeHealth{ID: h.ID}) {
+			} else if !reflect.DeepEqual(h, admin.NodeHealth{ID: h.ID}) {
 				t.Errorf("%s knows of a dead node: %+v", c.id, h)
 			}
 		}

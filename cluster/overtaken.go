@@ -1,6 +1,9 @@
 package cluster
 
-import "github.com/lockd-io/lockd/cluster/internal/membership/member"
+import (
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/internal/wait"
+)
 
 // Raft learns of a new leader in its main loop, and only after it has finished the write in
 // progress and stored its vote. On a very slow disk that takes many seconds, during which this
@@ -20,7 +23,7 @@ func (n *Node) leadingTerm() uint64 {
 func (n *Node) followProbes(who member.Ref, term uint64) {
 	own, known, _ := n.leaderOfTerm()
 	behind := term > own || term == own && known == ""
-	if behind && term > 0 && (n.storage.Writing() || n.probedLeader.Load() != nil) {
+	if behind && term > 0 && (n.waitsForDisk() || n.probedLeader.Load() != nil) {
 		if at, located := n.locate(who.Server()); located {
 			n.probedLeader.Store(&at)
 			n.leadership.Yield(func() bool { return n.raft.CurrentTerm() <= term })
@@ -30,4 +33,9 @@ func (n *Node) followProbes(who member.Ref, term uint64) {
 	if n.probedLeader.Swap(nil) != nil {
 		n.leadership.Publish()
 	}
+}
+
+// waitsForDisk reports whether Raft might be waiting for a write, or is between two slow ones.
+func (n *Node) waitsForDisk() bool {
+	return n.storage.Writing() || n.prober.Reports()[n.cfg.ID].Write > wait.Beat
 }

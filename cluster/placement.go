@@ -80,11 +80,10 @@ func (n *Node) probeDisks(ctx context.Context, write <-chan struct{}) {
 	}
 }
 
-func (n *Node) commandsApplied() (sum uint64) {
-	for _, count := range n.machine.Counts().Commands {
-		sum += count
-	}
-	return sum
+// commandsApplied measures the cluster's work. A large command counts as several.
+func (n *Node) commandsApplied() uint64 {
+	const commandSize = 32 // bytes, on average over an acquire and its release
+	return n.machine.Counts().EntryBytes / commandSize
 }
 
 func (n *Node) moveLeader(ctx context.Context, view *placement.View, to string, why placement.Reason) {

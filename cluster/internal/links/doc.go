@@ -3,6 +3,7 @@
 //   - peers opens and accepts streams, and verifies that the other end is the member it claims
 //     to be.
 //   - rafttransport carries Raft's RPCs over those streams.
+//   - probe measures the links between voters.
 //   - hashilog adapts the log output of the Raft and gossip libraries to slog.
 //
 // The listener, TLS and the cluster key handshake are in package transport.

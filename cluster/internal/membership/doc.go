@@ -13,6 +13,7 @@
 //
 //   - member, which defines member IDs and addresses;
 //   - planner, which computes the steps of a change so that none of them loses quorum;
+//   - placement, which decides which voter should lead;
 //   - bootstrap, which lets an empty node form a cluster or join an existing one;
 //   - autopilot, which takes over from both the operator and bootstrap in a fleet;
 //   - gossip, which spreads node addresses as hints.

@@ -16,7 +16,9 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/links/probe"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -65,6 +67,7 @@ func newTestManager(t *testing.T, members string) *testManager {
 		Table: Table{Raft: func() *raft.Raft { return r }}, Logger: slog.New(slog.DiscardHandler),
 		Link: forward.NewLink(forward.Options{}), Server: forward.NewServer(forward.ServerOptions{Now: now}),
 		Hints: func() []string { return nil }, Applied: func() api.Index { return 1 },
+		Prober:  probe.New(probe.Options{Now: now, Complete: func(*placement.Report) {}}),
 		Barrier: func(context.Context) error { return nil },
 		Leadership: leader.NewLeadership(t.Context(), "c", own.Address, func() (id, address string) {
 			at, _ := m.Member(m.leaderID)

@@ -43,7 +43,7 @@ func (m *Manager) Transfer(ctx context.Context, to string) error {
 				return nil
 			}
 			last = m.tryTransfer(ctx, successor)
-			if last == nil || m.Raft().State() != raft.Leader { // ctx can end with the leadership
+			if last == nil || m.Raft().State() != raft.Leader || m.follows() { // ctx can end with the leadership
 				return nil
 			}
 			m.Logger.Info("leadership transfer failed", "to", successor.ID, "error", last)
@@ -58,6 +58,12 @@ func (m *Manager) Transfer(ctx context.Context, to string) error {
 		wait.For(ctx, nil, retryPause(m.Now()-start))
 	}
 	return fmt.Errorf("cluster: transfer leadership: %w: %w", context.Cause(ctx), last)
+}
+
+// follows reports whether another node leads. On a slow disk, Raft learns that later.
+func (m *Manager) follows() bool {
+	id := m.Leadership.Current().ID
+	return id != "" && id != m.ID
 }
 
 // TransferOnRequest is Transfer, after which this node's priority does not bring the leadership

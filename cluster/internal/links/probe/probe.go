@@ -126,7 +126,7 @@ func (p *Prober) Reports() placement.Reports {
 func (p *Prober) report() placement.Report {
 	r := placement.Report{Links: make(map[string]placement.Link)}
 	p.mu.Lock()
-	r.Delay, r.Paused = p.delays.Delay(), p.delays.Paused()
+	r.Delay, r.PeakDelay = p.delays.Delay(), p.delays.Peak()
 	for who, other := range p.peers {
 		if other.link != nil && p.Now() < other.freshUntil {
 			r.Links[who.ID] = *other.link

@@ -132,7 +132,7 @@ func (p *Prober) measure(ctx context.Context, conn *transport.Conn, due <-chan s
 				return
 			}
 			now := p.Now()
-			trips.Add(now, now-sent, own.Paused || response.Paused)
+			trips.Add(now, now-sent, max(own.PeakDelay, response.PeakDelay))
 			link := trips.Link()
 			p.record(member.RefOf(conn.Peer), response, &link)
 			p.OnLeader(p.leader())

@@ -28,6 +28,7 @@ func TestStaleTakeover(t *testing.T) {
 			}
 		}()
 		ask := func() error {
+			a.Hurry(testAddress("b").Server())
 			return a.TimeoutNow(testAddress("b").Server(), b.LocalAddr(),
 				&raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}}, new(raft.TimeoutNowResponse))
 		}

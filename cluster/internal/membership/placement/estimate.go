@@ -12,7 +12,7 @@ const (
 	// lateBy is a little less than TCP's minimum retransmission timeout, 200 ms on Linux.
 	lateBy = 150 * time.Millisecond
 	// lateIgnored is how many late round trips in the window can be a coincidence.
-	lateIgnored = 2
+	lateIgnored = 1
 	// distanceSamples is how many round trips it takes for one to meet no queue.
 	distanceSamples = 8
 )
@@ -26,13 +26,13 @@ type RoundTrips struct{ samples []roundTrip }
 
 type roundTrip struct {
 	ended, took time.Duration
-	paused      bool
+	paused      bool // a scheduling delay could be mistaken for a lost packet
 }
 
-// Add records a round trip that ends now. paused means that either voter reports Paused.
-func (r *RoundTrips) Add(now, took time.Duration, paused bool) {
+// Add records a round trip that ends now. peakDelay is the higher of the two voters'.
+func (r *RoundTrips) Add(now, took, peakDelay time.Duration) {
 	r.samples = slices.DeleteFunc(r.samples, func(s roundTrip) bool { return now-s.ended > lossWindow })
-	r.samples = append(r.samples, roundTrip{now, min(took, latencyMax), paused})
+	r.samples = append(r.samples, roundTrip{now, min(took, latencyMax), peakDelay > lateBy/2})
 }
 
 // Link returns the estimate. It requires a call of Add.
@@ -70,8 +70,8 @@ func (d *Delays) Add(late time.Duration) {
 // Delay returns Report.Delay. A starved process is late every time, and a noisy one is not.
 func (d *Delays) Delay() time.Duration { return slices.Min(d.latest[:3]) }
 
-// Paused returns Report.Paused.
-func (d *Delays) Paused() bool { return slices.Max(d.latest[:]) > lateBy*2/3 }
+// Peak returns Report.PeakDelay.
+func (d *Delays) Peak() time.Duration { return slices.Max(d.latest[:]) }
 
 // rateWindow is the time over which a Rate is smoothed. It spans several entries of a busy leader.
 const rateWindow = 500 * time.Millisecond

@@ -11,6 +11,9 @@ const (
 	lossCost = 400 * time.Millisecond
 	// delayIgnored is the scheduling delay that any loaded host has: a few time slices.
 	delayIgnored = 25 * time.Millisecond
+	// noiseFactor is by how much a delay must exceed the peak of the calmest voter. If all hosts are
+	// short of CPU, the leader suffers most, and so would the next.
+	noiseFactor = 4
 	// leaderWakeups is how often a commit waits for the leader's scheduler: to read the request,
 	// to propose it, to read an acknowledgment, and to respond.
 	leaderWakeups = 4
@@ -86,7 +89,11 @@ func (v *View) starvation(id string) time.Duration {
 	if id == v.Leader && v.Rate >= busyRate {
 		return 0
 	}
-	return max(0, v.Reports[id].Delay-delayIgnored)
+	noise := latencyMax
+	for _, r := range v.Reports {
+		noise = min(noise, r.PeakDelay)
+	}
+	return max(0, v.Reports[id].Delay-delayIgnored-noiseFactor*noise)
 }
 
 func clearlyBetter(a, than time.Duration) bool { return than-a >= gainMin && than >= gainFactor*a }

@@ -28,8 +28,8 @@ type Report struct {
 	Write time.Duration `json:"write_ns,omitempty"`
 	// Delay is how long a runnable goroutine waits for a CPU.
 	Delay time.Duration `json:"delay_ns,omitempty"`
-	// Paused means that a recent delay was long enough to be mistaken for a lost packet.
-	Paused bool `json:"paused,omitempty"`
+	// PeakDelay is the longest such wait of the last two seconds.
+	PeakDelay time.Duration `json:"peak_delay_ns,omitempty"`
 	// Links has the links that this voter measures, by the other voter's ID.
 	Links map[string]Link `json:"links,omitempty"`
 }
@@ -56,7 +56,7 @@ func (r *Report) Valid() bool {
 		}
 	}
 	return r.Priority >= 0 && r.Priority <= PriorityMax && r.Uptime >= 0 &&
-		isLatency(r.Write) && isLatency(r.Delay) && len(r.Links) <= member.Max
+		isLatency(r.Write) && isLatency(r.Delay) && isLatency(r.PeakDelay) && len(r.Links) <= member.Max
 }
 
 func isLatency(d time.Duration) bool { return d >= 0 && d <= latencyMax }

@@ -52,7 +52,7 @@ type Dependent func(ctx context.Context, current *Leader)
 type Leadership struct {
 	ctx           context.Context // the node's
 	self, address string
-	leader        func() (id, address string) // Raft's view
+	leader        func() (id, address string) // Raft's view, or a later one
 	NewProposer   func() *Proposer
 	OnEnd         func() // called after a proposer has ended and its inbox is discarded
 

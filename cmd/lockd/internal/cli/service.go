@@ -240,6 +240,33 @@ func reach(ctx context.Context, b backend.Backend) error {
 	return nil
 }
 
+// AwaitNode returns an error if no node responds within ten seconds, however long ctx lasts. A node
+// that has no room for another client counts, since it still serves operators.
+func AwaitNode(ctx context.Context, b backend.Backend) error {
+	cluster, ok := b.(interface{ Reach(context.Context) error })
+	if !ok {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	for {
+		attempt, done := context.WithTimeout(ctx, time.Second)
+		unreached, is := errors.AsType[*remote.UnreachedError](cluster.Reach(attempt))
+		done()
+		if !is {
+			return nil // the request reports any other error
+		}
+		for _, e := range unreached.Endpoints {
+			if errors.Is(e.Err, backend.ErrOverloaded) {
+				return nil
+			}
+		}
+		if ctx.Err() != nil {
+			return unreachedError(unreached)
+		}
+	}
+}
+
 // Endpoints returns the cluster's endpoints, or nil if --backend is set.
 func (s *Service) Endpoints() []string {
 	if s.backend != "" {

@@ -88,6 +88,9 @@ func (f *operatorFlags) operate(ctx context.Context, do func(context.Context, ad
 		if !ok {
 			return cli.Usagef("%s has no nodes: this command needs a cluster (lockd://HOST:PORT,...)", f)
 		}
+		if err := cli.AwaitNode(ctx, b); err != nil {
+			return err
+		}
 		err := do(ctx, cluster)
 		if errors.Is(err, backend.ErrRefused) {
 			return cli.Error(cli.ExitFailure, err)

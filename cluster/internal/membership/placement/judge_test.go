@@ -1,0 +1,99 @@
+package placement
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+// decision describes the first decision about a view that does not change, or returns "stays".
+func decision(v *View, last Move) string {
+	var j Judge
+	for now := time.Duration(0); now < respite+time.Minute; now += beat {
+		if to, why := j.Decide(now, v, last.After(now)); to != "" {
+			return fmt.Sprint(to, " ", why, " ", now)
+		}
+	}
+	return "stays"
+}
+
+func TestDecisions(t *testing.T) {
+	busy := func(v *View) { v.Rate = busyRate }
+	bLags := func(v *View) { v.Voters[1].CaughtUp = false }
+	for what, c := range map[string]struct {
+		view *View
+		want string
+	}{
+		"equals":                       {three(), "stays"},
+		"one voter":                    {equals("a"), "stays"},
+		"distant leader":               {three(far("a")), "b faster 7.25s"},
+		"distant follower":             {three(far("b")), "stays"},
+		"lossy leader":                 {three(links("bc", "a", Link{Loss: 0.1})), "b faster 8s"},
+		"one lossy link":               {three(links("a", "b", Link{Loss: 0.1})), "stays"},
+		"slightly slower disk":         {three(disk("a", 11*ms)), "stays"},
+		"slow disk":                    {three(disk("a", 260*ms)), "b faster 2s"},
+		"very slow disk":               {three(disk("a", 4000*ms)), "b faster 500ms"},
+		"all disks are slow":           {three(disk("a", 900*ms), disk("bc", 500*ms)), "stays"},
+		"slow disk in the quorum":      {three(far("a"), disk("b", 80*ms)), "stays"},
+		"starved leader":               {three(starved("a", 500*ms)), "b faster 500ms"},
+		"starved by its own work":      {three(starved("a", 500*ms), far("a"), busy), "stays"},
+		"all are short of CPU":         {three(starved("a", 130*ms), starved("bc", 30*ms)), "stays"},
+		"lagging successor":            {three(far("a"), bLags), "c faster 7.25s"},
+		"leaving successor":            {three(far("a"), unfit("b")), "c faster 7.25s"},
+		"older build":                  {three(far("a"), olderBuild("b")), "stays"},
+		"preferred and distant":        {three(prefer("b"), far("b")), "b preferred 8s"},
+		"preferred leader":             {three(prefer("a"), far("a")), "stays"},
+		"preferred, in a crash loop":   {three(prefer("b"), uptime("b", stableAfter-1)), "stays"},
+		"preferred, lagging":           {three(prefer("b"), bLags), "stays"},
+		"preferred, leaving":           {three(prefer("b"), unfit("b")), "stays"},
+		"preferred, dying disk":        {three(prefer("b"), disk("b", 260*ms)), "stays"},
+		"preferred leader's disk dies": {three(prefer("a"), disk("a", 260*ms)), "b faster 2s"},
+	} {
+		if got := decision(c.view, Move{}); got != c.want {
+			t.Errorf("%s: %s, want %s", what, got, c.want)
+		}
+	}
+}
+
+func TestDecisionsAfterMoves(t *testing.T) {
+	slow, hung := three(disk("a", 50*ms)), three(disk("a", 4000*ms))
+	for _, c := range []struct {
+		moves []Reason
+		view  *View
+		want  string
+	}{
+		{[]Reason{Faster}, slow, "c undone 8s"},
+		{[]Reason{Faster, Undone}, slow, "b faster 1m8s"},
+		{[]Reason{Faster, Undone, Faster}, slow, "c undone 8s"},
+		{[]Reason{Faster, Undone, Faster, Undone}, slow, "b faster 2m8s"},
+		{[]Reason{Faster, Undone, Faster, Undone}, hung, "b faster 2.5s"},
+		{[]Reason{Faster, Failed, Faster, Failed}, slow, "b faster 10s"},
+		{[]Reason{Preferred, Preferred}, three(prefer("c")), "c preferred 2m8s"},
+		{[]Reason{Preferred, Preferred}, hung, "b faster 500ms"},
+		{[]Reason{Requested}, slow, "b faster 8s"},
+		{[]Reason{Requested}, three(prefer("c")), "c preferred 10m8s"},
+		{[]Reason{Requested}, three(prefer("c"), uptime("c", stableAfter)), "c preferred 38s"},
+	} {
+		var last Move
+		for _, why := range c.moves {
+			last = last.Next(why, "c")
+		}
+		if got := decision(c.view, last); got != c.want {
+			t.Errorf("after %v: %s, want %s", c.moves, got, c.want)
+		}
+		if next := last.After(Memory).Next(Faster, "a"); next.Strikes != 0 || !next.Supersedes(last) {
+			t.Errorf("long after %v: %+v", c.moves, next)
+		}
+	}
+}
+
+// A process that is paused during a write sees one enormous write time when it resumes.
+func TestPausesAreNoEvidence(t *testing.T) {
+	var j Judge
+	for i := range 100 {
+		v := three(disk("a", time.Duration(i%2)*time.Minute))
+		if to, _ := j.Decide(time.Duration(i)*time.Minute, v, Move{}); to != "" {
+			t.Fatalf("a transfer at observation %d", i)
+		}
+	}
+}

@@ -1,0 +1,91 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/admin"
+)
+
+// awaitReports waits until a node knows every voter's links and write time, and could transfer
+// leadership to each.
+func (w *testCluster) awaitReports(at *testNode) {
+	w.until("all reports", func() bool {
+		reports, others := at.prober.Reports(), len(w.all())-1
+		for _, c := range w.all() {
+			if r := reports[c.id]; len(r.Links) < others || int64(r.Write) != c.writeTime.Load() {
+				return false
+			}
+		}
+		return len(at.members.Successors()) == others
+	})
+}
+
+// A leader's disk becomes slow. Leadership moves, but not during a membership change. The next
+// leader's disk does the same, so the move is undone, and every voter learns of the backoff.
+func TestSlowDiskDoesNotLead(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	first := w.leader()
+	w.awaitReports(first)
+	if _, taken := first.members.Lock.Acquire(api.Nonce{Hi: 1}, "a change", first.now()); !taken {
+		t.Fatal("there is a change already")
+	}
+	first.writeTime.Store(int64(time.Second))
+	time.Sleep(5 * wait.Beat)
+	wantEqual(t, "transfers during a change", first.Metrics().Placements, 0)
+	first.members.Lock.Release(false, first.now())
+	second := w.successorOf(first)
+	first.writeTime.Store(0)
+	w.awaitReports(second)
+	second.writeTime.Store(int64(time.Second))
+	w.successorOf(second)
+	for _, c := range w.all() {
+		w.until("a strike", func() bool { return c.prober.LastMove().Strikes > 0 })
+	}
+}
+
+// The successor is the best-placed voter, although its ID sorts last.
+func TestTransferPicksTheBestPlaced(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	leader := w.leader()
+	w.awaitReports(leader)
+	successors := leader.members.Successors()
+	w.nodes[successors[0].ID].writeTime.Store(int64(time.Second))
+	w.awaitReports(leader)
+	require.NoError(t, leader.Transfer(w.ctx()))
+	wantEqual(t, "the successor", w.successorOf(leader).id, successors[1].ID)
+	wantEqual(t, "the reason", leader.prober.LastMove().Reason, placement.Requested)
+
+	again := admin.MemberChange{Action: admin.TransferLeadership, ID: successors[1].ID}
+	require.NoError(t, leader.ChangeMembers(w.ctx(), again, func(string) {}))
+	wantEqual(t, "the leader", w.leader().id, successors[1].ID)
+}
+
+func TestPreferredVoterLeads(t *testing.T) {
+	w := newTestCluster(t, 3, func(c *Config) {
+		if c.ID == "n3" {
+			c.LeaderPriority = 1
+		}
+	})
+	w.until("n3 to lead", func() bool { return w.leader().id == "n3" })
+}
+
+// A leader's disk blocks Raft's main loop for good. It still transfers its leadership, and then
+// sends its clients' commands to the successor.
+func TestBlockedLeaderStepsAside(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	blocked := w.leader()
+	session := w.open(blocked, time.Hour)
+	w.awaitReports(blocked)
+	blocked.disk.Lock()
+	defer blocked.disk.Unlock()
+	acquire := w.submit(blocked, session.acquire("a", 0))
+	w.until("the write to block", blocked.writing.Load)
+	blocked.writeTime.Store(int64(time.Second))
+	w.until("a response", func() bool { return len(acquire.responses()) > 0 })
+	w.want(blocked, session.acquire("b", 0), api.StatusOK)
+}

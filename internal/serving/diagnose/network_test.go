@@ -1,0 +1,39 @@
+package diagnose
+
+import (
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/lockapi/admin"
+)
+
+func TestSlowNetwork(t *testing.T) {
+	far := admin.Link{RoundTrip: 70 * time.Millisecond}
+	for _, c := range []struct {
+		leader string
+		toA    admin.Link
+		want   string
+	}{
+		{"a", admin.Link{RoundTrip: 9 * time.Millisecond, Loss: 0.01}, ""},
+		{"b", far, ""},
+		{"a", far, "distant leader: a round trip to a quorum takes 70ms, compared with 0s from b"},
+		{"b", admin.Link{Loss: 0.1},
+			"packet loss: round trips wait for a retransmission, 10% between a and b, 10% between a and c"},
+	} {
+		voter := func(id string, links map[string]admin.Link) Member {
+			return Member{admin.NodeStatus{ID: id, Voter: true}, admin.NodeHealth{Responded: true, Links: links}}
+		}
+		s := Survey{status: admin.Status{Leader: c.leader}, members: []Member{
+			voter("a", map[string]admin.Link{"b": c.toA, "c": c.toA}),
+			voter("b", map[string]admin.Link{"a": c.toA, "c": {}}),
+			voter("c", map[string]admin.Link{"a": c.toA, "b": {}}),
+		}}
+		got := ""
+		for _, f := range s.Findings() {
+			got += f.Problem
+		}
+		if got != c.want {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+}
