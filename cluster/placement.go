@@ -20,7 +20,7 @@ import (
 func (n *Node) newProber(table membership.Table) *probe.Prober {
 	return probe.New(probe.Options{
 		Self: n.identity.Record().Ref, Voters: table.Voters, Complete: n.completeReport, Now: n.now,
-		LeadingTerm: n.leadingTerm, OnLeader: n.followProbes,
+		LeadingTerm: n.leadingTerm, OnLeader: n.followProbes, Active: func() bool { return n.writes.frequent(n.now()) },
 		Dial: func(ctx context.Context, who member.Ref) (*transport.Conn, error) {
 			at, _ := n.peers.Locate(who.ID) // without an address, the dial fails
 			return n.peers.DialAt(ctx, transport.KindProbe, at)

@@ -67,11 +67,11 @@ func TestTransferPicksTheBestPlaced(t *testing.T) {
 
 func TestPreferredVoterLeads(t *testing.T) {
 	w := newTestCluster(t, 3, func(c *Config) {
-		if c.ID == "n3" {
+		if c.ID == "c" {
 			c.LeaderPriority = 1
 		}
 	})
-	w.until("n3 to lead", func() bool { return w.leader().id == "n3" })
+	w.until("c to lead", func() bool { return w.leader().id == "c" })
 }
 
 // A leader's disk blocks Raft's main loop for good. It still transfers its leadership, and then

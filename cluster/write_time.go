@@ -41,5 +41,12 @@ func (w *writeTimes) median(now time.Duration) time.Duration {
 	return took[writesMeasured/2]
 }
 
+// frequent reports whether there has recently been a write per second.
+func (w *writeTimes) frequent(now time.Duration) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return now-w.latest[0].ended < writesMeasured*time.Second
+}
+
 // writeTime returns this node's current log write latency, or 0 if unknown.
 func (n *Node) writeTime() time.Duration { return n.writes.median(n.now()) }

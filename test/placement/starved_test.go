@@ -32,7 +32,7 @@ func openNode(id, dir, address string, all []string) (*cluster.Node, error) {
 // greedyApplication embeds a node, and starts fifty busy goroutines on SIGUSR1. Its arguments are
 // its directory and all addresses, its own first.
 func greedyApplication(args []string) error {
-	runtime.GOMAXPROCS(1)
+	runtime.GOMAXPROCS(4) // with fewer, it can miss heartbeats, and Raft replaces it anyway
 	begin := make(chan os.Signal, 1)
 	signal.Notify(begin, syscall.SIGUSR1)
 	node, err := openNode("greedy", args[0], args[1], args[1:])

@@ -20,8 +20,8 @@ import (
 )
 
 // freshFor is how long a voter's report counts, and how long its stream may be silent. It covers
-// four retransmissions of one packet.
-const freshFor = 4 * time.Second
+// idleTicks, and three retransmissions of one packet.
+const freshFor = 5 * time.Second
 
 // Options connect a Prober to its node. No function but Dial may block.
 type Options struct {
@@ -31,6 +31,8 @@ type Options struct {
 	// Complete fills in the fields of this node's report that the Prober does not measure.
 	Complete func(*placement.Report)
 	Now      func() time.Duration // monotonic
+	// Active reports whether the cluster is committing entries, beyond occasional renewals.
+	Active func() bool
 	// LeadingTerm returns the term in which this node leads, or 0.
 	LeadingTerm func() uint64
 	// OnLeader is called after every message and tick, possibly concurrently, with the other voter

@@ -19,6 +19,9 @@ const (
 	messageSizeMax = 32 << 10
 	// redialMax bounds the backoff for a voter that is down, or whose older build has no probes.
 	redialMax = 4 * time.Second
+	// A stream carries a probe every activeTicks while it is new, after a move, and while there are
+	// clients to suffer from a bad leader. Otherwise it carries one every idleTicks.
+	activeTicks, idleTicks = 2, 8
 	// burst round trips per tick measure 5 % of packet loss within a few seconds.
 	burst = 4
 	// slowWrite is the write latency that a node reports at every tick. If all disks stall at once,
@@ -110,13 +113,20 @@ func (p *Prober) maintain(ctx context.Context, who member.Ref, due <-chan struct
 
 // wanted returns how many round trips to make at a tick. A healthy cluster pays for few.
 func (p *Prober) wanted(tick int, trips *placement.RoundTrips) int {
-	switch {
-	case trips.Suspect():
+	if trips.Suspect() {
 		return burst
-	case tick%2 == 0, p.report().Write >= slowWrite:
-		return 1
 	}
-	return 0
+	every := idleTicks
+	switch {
+	case p.report().Write >= slowWrite:
+		every = 1
+	case tick < idleTicks, p.LastMove().Age < freshFor, p.Active():
+		every = activeTicks
+	}
+	if tick%every != 0 {
+		return 0
+	}
+	return 1
 }
 
 // measure sends probes until the stream breaks or ctx ends. It closes conn.

@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-// A successor is told to campaign only if it has the whole log, and only once per transfer.
+// A successor is asked to campaign only if it has the whole log, and only once per transfer.
 func TestAbdicate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		two := newTransports(t, "a", "b")

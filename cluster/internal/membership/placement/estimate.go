@@ -50,7 +50,8 @@ func (r *RoundTrips) Suspect() bool { return r.late() > 0 }
 
 func (r *RoundTrips) late() (n int) {
 	for i := 2; i < len(r.samples); i++ {
-		before, s, after := r.samples[i-2], r.samples[i-1], r.samples[i]
+		s := r.samples[i-1]
+		before, after := r.samples[i-2], r.samples[i]
 		if s.took > max(before.took, after.took)+lateBy && !s.paused && !after.paused {
 			n++
 		}

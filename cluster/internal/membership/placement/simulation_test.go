@@ -61,7 +61,7 @@ func (w *world) distance(i, k int) time.Duration {
 	return time.Duration(math.Hypot(w.hosts[i].x-w.hosts[k].x, w.hosts[i].y-w.hosts[k].y) * float64(ms))
 }
 
-// probe has the schedule of package probe.
+// probe has the schedule of package probe in an active cluster.
 func (w *world) probe(i, k int) Link {
 	a, b := &w.hosts[i], &w.hosts[k]
 	count := 1 - int(w.now/beat%2)

@@ -24,6 +24,7 @@ import (
 type fakeCluster struct {
 	admin.Status
 	began   time.Time
+	links   map[string]admin.Link          // of n1
 	delay   time.Duration                  // of each response
 	silent  map[string]bool                // unreachable for the doctor
 	refuses string                         // denies the doctor access
@@ -103,6 +104,9 @@ func (a fakeBackend) Health(context.Context) (all []admin.NodeHealth) {
 		if s := a.statusOf(n.ID); n.Alive {
 			h = admin.NodeHealth{ID: n.ID, Responded: true, Applied: s.AppliedIndex, Waiting: s.Waiting, Condition: s.Condition}
 		}
+		if n.ID == "n1" {
+			h.Links = a.links
+		}
 		all = append(all, h)
 	}
 	return all
@@ -145,6 +149,9 @@ func TestChecks(t *testing.T) {
 			w.says["n1"] = of(func(c *admin.Condition) { c.WriteTime = 2 * time.Millisecond })
 			w.says["n2"] = of(func(c *admin.Condition) { c.WriteTime = 150 * time.Millisecond })
 		}, "slow-disk n2: a log write takes 150ms, compared with 2ms on the fastest node"},
+		{"a lossy link", func(w *fakeCluster) {
+			w.links = map[string]admin.Link{"n2": {Loss: 0.1}}
+		}, "slow-network : 10% between n1 and n2"},
 		{"slow disks", func(w *fakeCluster) {
 			for i, id := range []string{"n1", "n2", "n3"} {
 				w.says[id] = of(func(c *admin.Condition) { c.WriteTime = time.Duration(i+1) * 150 * time.Millisecond })
