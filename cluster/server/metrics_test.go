@@ -30,6 +30,7 @@ func fullCounts(t *testing.T) []any {
 	m.Commands[api.OpAcquire], m.Responses[api.StatusOK] = 7, 5
 	m.Proposals.Buckets[0], m.Proposals.Buckets[2], m.Proposals.Sum = 2, 1, 3*time.Millisecond
 	m.LogWrites.Buckets[len(m.LogWrites.Buckets)-1] = 1
+	m.Peers = map[string]cluster.PeerMetrics{"n2": {RoundTrip: time.Second / 8, Loss: 0.5}}
 	mirrored := mirror.Metrics{Up: true, Lost: 6}
 	mirrored.Names[mirror.Held] = 8
 	s := start(t, Config{Protocols: []Protocol{resp.Protocol{}, etcd.Protocol{}}})
@@ -105,6 +106,7 @@ func TestMetricsAreAsCounted(t *testing.T) {
 		`lockd_script_workers_ended_total{reason="time"} 3`, "lockd_certificate_expiry_timestamp_seconds 1.8e+09",
 		"lockd_mirror_redis_up 1", `lockd_mirror_names{state="held"} 8`, `lockd_mirror_keys_total{what="lost"} 6`,
 		`lockd_log_write_seconds_bucket{le="4.096"} 0`, `lockd_log_write_seconds_bucket{le="+Inf"} 1`,
+		`lockd_peer_round_trip_seconds{peer="n2"} 0.125`, `lockd_peer_loss_ratio{peer="n2"} 0.5`,
 		"lockd_jobs 5", "lockd_jobs_needing_attention 2", "lockd_jobs_hidden 1",
 		`lockd_job_last_success_timestamp_seconds{name="new"} 0`, `lockd_job_deadline_timestamp_seconds{name="new"} 1.7e+09`,
 		`lockd_job_last_success_timestamp_seconds{name="a\"\nb"} 1.6e+09`, `lockd_job_consecutive_failures{name="a\"\nb"} 3`,
