@@ -15,7 +15,7 @@ const (
 	lossMin = 0.02
 	// A leader is distant if a quorum is further from it than from another voter, by distantMin and
 	// by distantFactor. A distant follower is no finding, since no commit waits for it.
-	distantMin    = 10 * time.Millisecond
+	distantMin    = 25 * time.Millisecond
 	distantFactor = 2
 )
 

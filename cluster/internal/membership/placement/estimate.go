@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"math"
 	"slices"
 	"time"
 )
@@ -12,7 +13,7 @@ const (
 	// lateBy is a little less than TCP's minimum retransmission timeout, 200 ms on Linux.
 	lateBy = 150 * time.Millisecond
 	// lateIgnored is how many late round trips in the window can be a coincidence.
-	lateIgnored = 1
+	lateIgnored = 2
 	// distanceSamples is how many round trips it takes for one to meet no queue.
 	distanceSamples = 8
 )
@@ -41,22 +42,37 @@ func (r *RoundTrips) Link() Link {
 	for _, s := range r.samples[max(0, len(r.samples)-distanceSamples):] {
 		l.RoundTrip = min(l.RoundTrip, s.took)
 	}
-	l.Loss = float64(max(0, r.late()-lateIgnored)) / float64(len(r.samples))
+	// For every two pauses that a process notices, about one falls between its ticks.
+	unexplained, explained := r.late()
+	l.Loss = float64(max(0, unexplained-explained/2-lateIgnored)) / float64(len(r.samples))
 	return l
 }
 
 // Suspect reports whether a recent round trip was late, so that more of them are worth their cost.
-func (r *RoundTrips) Suspect() bool { return r.late() > 0 }
+func (r *RoundTrips) Suspect() bool {
+	unexplained, _ := r.late()
+	return unexplained > 0
+}
 
-func (r *RoundTrips) late() (n int) {
-	for i := 2; i < len(r.samples); i++ {
-		s := r.samples[i-1]
-		before, after := r.samples[i-2], r.samples[i]
-		if s.took > max(before.took, after.took)+lateBy && !s.paused && !after.paused {
-			n++
+// late counts the late round trips, by whether a pause explains them. A pause is noticed only at
+// the next tick.
+func (r *RoundTrips) late() (unexplained, explained int) {
+	nextPause := time.Duration(math.MaxInt64)
+	for i := len(r.samples) - 2; i > 0; i-- {
+		s := r.samples[i]
+		before, after := r.samples[i-1], r.samples[i+1]
+		if after.paused {
+			nextPause = after.ended
+		}
+		switch {
+		case s.took <= max(before.took, after.took)+lateBy:
+		case s.paused || nextPause-s.ended < time.Second:
+			explained++
+		default:
+			unexplained++
 		}
 	}
-	return n
+	return unexplained, explained
 }
 
 // Delays estimates a process's scheduling delay. The zero value is empty.

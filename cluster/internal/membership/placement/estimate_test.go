@@ -13,7 +13,7 @@ func TestRoundTrips(t *testing.T) {
 		want Link
 	}{
 		"queueing":    {[]time.Duration{ms, 90 * ms, ms, 90 * ms, ms, 90 * ms, ms, 90 * ms}, 0, Link{ms, 0}},
-		"loss":        {[]time.Duration{ms, late, ms, late, ms, late, ms, ms}, 0, Link{ms, 0.25}},
+		"loss":        {[]time.Duration{ms, late, ms, late, ms, late, ms, ms}, 0, Link{ms, 0.125}},
 		"pauses":      {[]time.Duration{ms, late, ms, late, ms, late, ms, ms}, late, Link{ms, 0}},
 		"a new route": {[]time.Duration{ms, late, late, late, late, late, late, late, late}, 0, Link{late, 0}},
 	} {
@@ -28,6 +28,21 @@ func TestRoundTrips(t *testing.T) {
 		if got := r.Link(); got != (Link{RoundTrip: 2 * ms}) {
 			t.Errorf("%s, later: %+v", what, got)
 		}
+	}
+}
+
+// A starved host notices only some of its pauses, and those too late.
+func TestStarvationIsNoLoss(t *testing.T) {
+	var r RoundTrips
+	for i := range time.Duration(6) {
+		now := i * 2 * time.Second
+		for _, took := range []time.Duration{ms, 200 * ms, ms} {
+			r.Add(now, took, 0)
+		}
+		r.Add(now+beat, ms, i%2*lateBy)
+	}
+	if got := r.Link(); got.Loss > 0 {
+		t.Errorf("%+v", got)
 	}
 }
 
