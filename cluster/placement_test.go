@@ -89,3 +89,24 @@ func TestBlockedLeaderStepsAside(t *testing.T) {
 	w.until("a response", func() bool { return len(acquire.responses()) > 0 })
 	w.want(blocked, session.acquire("b", 0), api.StatusOK)
 }
+
+// A leader whose disk blocks Raft's main loop is asked to transfer, twice, as when it stops. Raft
+// never reports the result, and still considers this node the leader.
+func TestBlockedLeaderTransfersOnRequest(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	blocked := w.leader()
+	session := w.open(blocked, time.Hour)
+	w.awaitReports(blocked)
+	blocked.disk.Lock()
+	defer blocked.disk.Unlock()
+	w.submit(blocked, session.acquire("a", 0))
+	w.until("the write to block", blocked.writing.Load)
+	blocked.stopping.Store(true) // no automatic transfer
+	blocked.writeTime.Store(int64(time.Second))
+	ctx := w.ctx()
+	require.NoError(t, blocked.Transfer(ctx))
+	require.NoError(t, ctx.Err())
+	move := blocked.prober.LastMove().Number
+	require.NoError(t, blocked.Transfer(ctx))
+	wantEqual(t, "the last move", blocked.prober.LastMove().Number, move)
+}

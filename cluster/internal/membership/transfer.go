@@ -39,16 +39,16 @@ func (m *Manager) Transfer(ctx context.Context, to string) error {
 			return to != "" && node.ID != to || !m.hasStored(node.Ref, applied)
 		})
 		for _, successor := range successors {
-			if m.Raft().State() != raft.Leader || m.OnlyVoter() {
+			if !m.leads() || m.OnlyVoter() {
 				return nil
 			}
 			last = m.tryTransfer(ctx, successor)
-			if last == nil || m.Raft().State() != raft.Leader || m.follows() { // ctx can end with the leadership
+			if last == nil || !m.leads() { // ctx can end with the leadership
 				return nil
 			}
 			m.Logger.Info("leadership transfer failed", "to", successor.ID, "error", last)
 		}
-		if m.Raft().State() != raft.Leader || m.OnlyVoter() {
+		if !m.leads() || m.OnlyVoter() {
 			return nil
 		}
 		// A new leader might have had no contact with its followers yet.
@@ -66,10 +66,12 @@ func (m *Manager) follows() bool {
 	return id != "" && id != m.ID
 }
 
+func (m *Manager) leads() bool { return m.Raft().State() == raft.Leader && !m.follows() }
+
 // TransferOnRequest is Transfer, after which this node's priority does not bring the leadership
 // back for a while.
 func (m *Manager) TransferOnRequest(ctx context.Context, to string) error {
-	if m.Raft().State() == raft.Leader {
+	if m.leads() {
 		m.Prober.RecordMove(placement.Requested)
 	}
 	return m.Transfer(ctx, to)
@@ -108,6 +110,24 @@ func rankSuccessors(
 	return successors
 }
 
+// awaitTransfer returns Raft's result, or raft.ErrNotLeader as soon as another node leads. Raft
+// responds within an election timeout, but only while its main loop runs.
+func (m *Manager) awaitTransfer(ctx context.Context, done <-chan error) error {
+	for {
+		changed := m.Leadership.Current().Changed
+		if m.follows() {
+			return raft.ErrNotLeader
+		}
+		select {
+		case err := <-done:
+			return err
+		case <-changed:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
 // tryTransfer transfers leadership to one node and waits until this node no longer leads.
 func (m *Manager) tryTransfer(ctx context.Context, successor member.Member) error {
 	ended := m.Transport.Hurry(successor.Server())
@@ -121,12 +141,7 @@ func (m *Manager) tryTransfer(ctx context.Context, successor member.Member) erro
 		m.Transport.Abdicate(successor.Server(), successor.Raft())
 	})
 	defer bypass.Stop()
-	var err error
-	select {
-	case err = <-done: // Raft bounds this by an election timeout
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	err := m.awaitTransfer(ctx, done)
 	if errors.Is(err, raft.ErrNotLeader) {
 		return nil
 	}
