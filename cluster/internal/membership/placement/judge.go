@@ -100,8 +100,21 @@ func (v *View) claimOf(voter Voter, last Move) (c claim) {
 	case lead > 0 && !excused:
 		c = claim{why: Preferred}
 	}
-	if last.backsOff(c.why, c.gain) {
+	if last.backsOff(c.why, c.gain) || c.gain < urgentGain && v.strands(voter.ID) {
 		return claim{}
 	}
 	return c
+}
+
+// strands reports whether a voter lacks a link that the leader has. If it led, the node at the other
+// end would have no leader, and its embedded clients would lose their locks.
+func (v *View) strands(id string) bool {
+	for _, other := range v.Voters {
+		_, before := v.Reports.Between(v.Leader, other.ID)
+		_, after := v.Reports.Between(id, other.ID)
+		if other.ID != id && before && !after {
+			return true
+		}
+	}
+	return false
 }

@@ -47,6 +47,8 @@ func TestDecisions(t *testing.T) {
 		"preferred, lagging":           {three(prefer("b"), bLags), "stays"},
 		"preferred, leaving":           {three(prefer("b"), unfit("b")), "stays"},
 		"preferred, dying disk":        {three(prefer("b"), disk("b", 260*ms)), "stays"},
+		"preferred, partitioned":       {three(prefer("b"), cut("b", "c")), "stays"},
+		"preferred, an older build":    {three(prefer("b"), olderBuild("c")), "b preferred 8s"},
 		"preferred leader's disk dies": {three(prefer("a"), disk("a", 260*ms)), "b faster 2s"},
 	} {
 		if got := decision(c.view, Move{}); got != c.want {
@@ -95,5 +97,16 @@ func TestPausesAreNoEvidence(t *testing.T) {
 		if to, _ := j.Decide(time.Duration(i)*time.Minute, v, Move{}); to != "" {
 			t.Fatalf("a transfer at observation %d", i)
 		}
+	}
+}
+
+// A preferred voter refuses every transfer for hours. Then the leader's disk hangs.
+func TestRefusalsDoNotProtectAHungLeader(t *testing.T) {
+	var last Move
+	for range strikesMax {
+		last = last.Next(Preferred, "a").Next(Failed, "a")
+	}
+	if got, want := decision(three(disk("a", 4000*ms), unfit("b")), last), "c faster 1m0.5s"; got != want {
+		t.Errorf("%s, want %s", got, want)
 	}
 }

@@ -96,5 +96,9 @@ func (m Move) backsOff(why Reason, gain time.Duration) bool {
 	if gain >= urgentGain || m.Reason == Failed {
 		first = urgentBackoffMin
 	}
-	return m.Age < min(first<<(m.Strikes-1), backoffMax)
+	longest := backoffMax
+	if gain >= urgentGain && m.Reason == Failed { // a refusal does not show that moving is futile
+		longest = backoffMin
+	}
+	return m.Age < min(first<<(m.Strikes-1), longest)
 }

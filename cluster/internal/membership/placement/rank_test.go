@@ -69,6 +69,13 @@ func olderBuild(id string) change {
 	}
 }
 
+func cut(a, b string) change {
+	return func(v *View) {
+		delete(v.Reports[a].Links, b)
+		delete(v.Reports[b].Links, a)
+	}
+}
+
 func three(changes ...change) *View {
 	v := equals("abc")
 	for _, c := range changes {
