@@ -5,11 +5,11 @@ import "time"
 const (
 	// patienceMax is how long a voter must be clearly better before it gets the leadership. Beyond
 	// patientGain the time shrinks in proportion, down to patienceMin: 2 s for a gain of 250 ms.
-	patienceMax = 8 * time.Second
+	patienceMax = 5 * time.Second
 	patienceMin = 500 * time.Millisecond
-	patientGain = patienceMax / 128
+	patientGain = 100 * time.Millisecond
 	// fading is how long it takes for all evidence to be forgotten.
-	fading = patienceMax / 2
+	fading = 4 * time.Second
 	// stepMax is the most time that one observation stands for. The process might have been paused.
 	stepMax = time.Second
 )
@@ -67,7 +67,7 @@ func (j *Judge) best(v *View, last Move) (id string) {
 		if c.why == "" || c.evidence < 0.5 {
 			continue
 		}
-		if id == "" || rank < ranks[id] || rank == ranks[id] && c.why == Undone && voter.ID == last.From {
+		if id == "" || rank < ranks[id] || rank == ranks[id] && c.why.undoes() && voter.ID == last.From {
 			id = voter.ID
 		}
 	}
@@ -96,6 +96,9 @@ func (v *View) claimOf(voter Voter, last Move) (c claim) {
 		c = claim{why: Faster, gain: leaders - own}
 		if last.onTrial() {
 			c.why = Undone
+			if c.gain >= urgentGain {
+				c.why = UndoneUrgently
+			}
 		}
 	case lead > 0 && !excused:
 		c = claim{why: Preferred}

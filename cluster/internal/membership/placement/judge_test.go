@@ -26,9 +26,9 @@ func TestDecisions(t *testing.T) {
 	}{
 		"equals":                       {three(), "stays"},
 		"one voter":                    {equals("a"), "stays"},
-		"distant leader":               {three(far("a")), "b faster 7.25s"},
+		"distant leader":               {three(far("a")), "b faster 5s"},
 		"distant follower":             {three(far("b")), "stays"},
-		"lossy leader":                 {three(links("bc", "a", Link{Loss: 0.1})), "b faster 8s"},
+		"lossy leader":                 {three(links("bc", "a", Link{Loss: 0.1})), "b faster 5s"},
 		"one lossy link":               {three(links("a", "b", Link{Loss: 0.1})), "stays"},
 		"slightly slower disk":         {three(disk("a", 11*ms)), "stays"},
 		"slow disk":                    {three(disk("a", 260*ms)), "b faster 2s"},
@@ -38,17 +38,18 @@ func TestDecisions(t *testing.T) {
 		"starved leader":               {three(starved("a", 500*ms)), "b faster 500ms"},
 		"starved by its own work":      {three(starved("a", 500*ms), far("a"), busy), "stays"},
 		"all are short of CPU":         {three(starved("a", 130*ms), starved("bc", 30*ms)), "stays"},
-		"lagging successor":            {three(far("a"), bLags), "c faster 7.25s"},
-		"leaving successor":            {three(far("a"), unfit("b")), "c faster 7.25s"},
+		"lagging successor":            {three(far("a"), bLags), "c faster 5s"},
+		"leaving successor":            {three(far("a"), unfit("b")), "c faster 5s"},
 		"older build":                  {three(far("a"), olderBuild("b")), "stays"},
-		"preferred and distant":        {three(prefer("b"), far("b")), "b preferred 8s"},
+		"older build, very slow disk":  {three(disk("a", 4000*ms), olderBuild("b")), "c faster 500ms"},
+		"preferred and distant":        {three(prefer("b"), far("b")), "b preferred 5s"},
 		"preferred leader":             {three(prefer("a"), far("a")), "stays"},
 		"preferred, in a crash loop":   {three(prefer("b"), uptime("b", stableAfter-1)), "stays"},
 		"preferred, lagging":           {three(prefer("b"), bLags), "stays"},
 		"preferred, leaving":           {three(prefer("b"), unfit("b")), "stays"},
 		"preferred, dying disk":        {three(prefer("b"), disk("b", 260*ms)), "stays"},
 		"preferred, partitioned":       {three(prefer("b"), cut("b", "c")), "stays"},
-		"preferred, an older build":    {three(prefer("b"), olderBuild("c")), "b preferred 8s"},
+		"preferred, an older build":    {three(prefer("b"), olderBuild("c")), "b preferred 5s"},
 		"preferred leader's disk dies": {three(prefer("a"), disk("a", 260*ms)), "b faster 2s"},
 	} {
 		if got := decision(c.view, Move{}); got != c.want {
@@ -64,17 +65,17 @@ func TestDecisionsAfterMoves(t *testing.T) {
 		view  *View
 		want  string
 	}{
-		{[]Reason{Faster}, slow, "c undone 8s"},
-		{[]Reason{Faster, Undone}, slow, "b faster 1m8s"},
-		{[]Reason{Faster, Undone, Faster}, slow, "c undone 8s"},
-		{[]Reason{Faster, Undone, Faster, Undone}, slow, "b faster 2m8s"},
-		{[]Reason{Faster, Undone, Faster, Undone}, hung, "b faster 2.5s"},
-		{[]Reason{Faster, Failed, Faster, Failed}, slow, "b faster 10s"},
-		{[]Reason{Preferred, Preferred}, three(prefer("c")), "c preferred 2m8s"},
+		{[]Reason{Faster}, slow, "c undone 5s"},
+		{[]Reason{Faster, Undone}, slow, "b faster 1m5s"},
+		{[]Reason{Faster, Undone, Faster}, slow, "c undone 5s"},
+		{[]Reason{Faster, Undone, Faster, Undone}, slow, "b faster 2m5s"},
+		{[]Reason{Faster, Undone, Faster, UndoneUrgently}, hung, "b faster 2.5s"},
+		{[]Reason{Faster, Failed, Faster, Failed}, slow, "b faster 7s"},
+		{[]Reason{Preferred, Preferred}, three(prefer("c")), "c preferred 2m5s"},
 		{[]Reason{Preferred, Preferred}, hung, "b faster 500ms"},
-		{[]Reason{Requested}, slow, "b faster 8s"},
-		{[]Reason{Requested}, three(prefer("c")), "c preferred 10m8s"},
-		{[]Reason{Requested}, three(prefer("c"), uptime("c", stableAfter)), "c preferred 38s"},
+		{[]Reason{Requested}, slow, "b faster 5s"},
+		{[]Reason{Requested}, three(prefer("c")), "c preferred 10m5s"},
+		{[]Reason{Requested}, three(prefer("c"), uptime("c", stableAfter)), "c preferred 35s"},
 	} {
 		var last Move
 		for _, why := range c.moves {
@@ -107,6 +108,16 @@ func TestRefusalsDoNotProtectAHungLeader(t *testing.T) {
 		last = last.Next(Preferred, "a").Next(Failed, "a")
 	}
 	if got, want := decision(three(disk("a", 4000*ms), unfit("b")), last), "c faster 1m0.5s"; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+}
+
+func TestFutileMovesDoNotProtectAHungLeader(t *testing.T) {
+	var last Move
+	for range strikesMax {
+		last = last.Next(Faster, "a").Next(Undone, "b")
+	}
+	if got, want := decision(three(disk("a", 4000*ms)), last), "b faster 500ms"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 }

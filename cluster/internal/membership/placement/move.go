@@ -24,12 +24,15 @@ type Reason string
 
 // The reasons.
 const (
-	Faster    Reason = "faster"    // commits take less time under the successor
-	Undone    Reason = "undone"    // the same, but the previous move was expected to achieve that
-	Preferred Reason = "preferred" // the successor has a higher priority
-	Requested Reason = "requested" // by an operator, or because the leader stops
-	Failed    Reason = "failed"    // the successor did not take over
+	Faster         Reason = "faster"          // commits take less time under the successor
+	Undone         Reason = "undone"          // the same, but the previous move was expected to achieve that
+	UndoneUrgently Reason = "undone urgently" // the same, by urgentGain
+	Preferred      Reason = "preferred"       // the successor has a higher priority
+	Requested      Reason = "requested"       // by an operator, or because the leader stops
+	Failed         Reason = "failed"          // the successor did not take over
 )
+
+func (r Reason) undoes() bool { return r == Undone || r == UndoneUrgently }
 
 const (
 	// trial is how long a new leader must remain the best for its move to have helped.
@@ -78,7 +81,7 @@ func (m Move) Next(why Reason, from string) Move {
 		next.Strikes = m.Strikes
 	}
 	// A preferred voter that keeps losing its leadership must wait longer each time.
-	if why == Undone || why == Failed || why == Preferred {
+	if why.undoes() || why == Failed || why == Preferred {
 		next.Strikes = min(next.Strikes+1, strikesMax)
 	}
 	return next
@@ -89,7 +92,10 @@ func (m Move) onTrial() bool { return m.Reason == Faster && m.Age < trial }
 
 // backsOff reports whether it is too early for a move that would shorten commits by gain.
 func (m Move) backsOff(why Reason, gain time.Duration) bool {
-	if m.Strikes == 0 || why != Preferred && m.Reason != Undone && m.Reason != Failed {
+	if m.Strikes == 0 || why != Preferred && !m.Reason.undoes() && m.Reason != Failed {
+		return false
+	}
+	if gain >= urgentGain && m.Reason == Undone { // what was futile was a milder problem
 		return false
 	}
 	first := backoffMin

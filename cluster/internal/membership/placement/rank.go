@@ -61,12 +61,11 @@ func (v *View) commitTime(id string, withDistance bool) time.Duration {
 	}
 	acknowledged := []time.Duration{0} // by the voter itself
 	for _, other := range v.Voters {
-		link, known := v.Reports.Between(id, other.ID)
+		link, known := v.link(id, other)
 		if !withDistance {
 			link.RoundTrip = 0
 		}
-		// The leader has the benefit of the doubt: a voter with an older build might be next to it.
-		if other.ID != id && (known || id == v.Leader && other.Alive) {
+		if other.ID != id && known {
 			network := link.RoundTrip + time.Duration(link.Loss*float64(lossCost))
 			acknowledged = append(acknowledged, network+v.write(other.ID)+v.starvation(other.ID))
 		}
@@ -78,6 +77,22 @@ func (v *View) commitTime(id string, withDistance bool) time.Duration {
 	slices.Sort(acknowledged)
 	// A leader writes in parallel with its followers, but finishes each entry before the next.
 	return max(v.write(id), acknowledged[quorum-1]) + leaderWakeups*v.starvation(id)
+}
+
+// link returns the link from one voter to another. The leader has the benefit of the doubt: a live
+// voter that reports nothing, such as an older build, counts as being next to it.
+func (v *View) link(id string, other Voter) (_ Link, known bool) {
+	link, known := v.Reports.Between(id, other.ID)
+	_, reports := v.Reports[other.ID]
+	switch {
+	case known || !other.Alive:
+		return link, known
+	case id == v.Leader:
+		return Link{}, true
+	case !reports:
+		return v.Reports.Between(id, v.Leader)
+	}
+	return Link{}, false
 }
 
 func (v *View) write(id string) time.Duration {

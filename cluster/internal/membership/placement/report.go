@@ -22,7 +22,7 @@ import (
 type Report struct {
 	Priority int           `json:"priority,omitempty"`
 	Uptime   time.Duration `json:"uptime_ns"`
-	// Unfit means that the voter is stopping, leaving or short of disk space.
+	// Unfit means that the voter is stopping, leaving, misplaced or short of disk space.
 	Unfit bool `json:"unfit,omitempty"`
 	// Write is its log write latency, including fsync, or 0 if it has not written recently.
 	Write time.Duration `json:"write_ns,omitempty"`
