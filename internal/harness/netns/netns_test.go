@@ -122,3 +122,27 @@ func TestHostsRejectAPort(t *testing.T) {
 	accept()
 	require.NoError(t, n.Hosts[1].Enter(dial))
 }
+
+// The first packet is delayed, and one that is sent later to another host overtakes it.
+func TestHostsDelayEachDestinationSeparately(t *testing.T) {
+	t.Parallel()
+	n, err := netns.NewNetwork(3)
+	require.NoError(t, err)
+	defer n.Close()
+	n.AddRule(func(p netns.Packet) netns.Action {
+		if p.To == n.Hosts[1] {
+			return netns.Action{Delay: time.Hour}
+		}
+		return netns.Action{}
+	})
+	var far net.Conn
+	require.NoError(t, n.Hosts[0].Enter(func() (err error) {
+		far, err = net.Dial("udp4", "10.78.0.2:80")
+		return err
+	}))
+	defer far.Close()
+	_, err = far.Write([]byte{1})
+	require.NoError(t, err)
+	_, err = n.Hosts[0].Dial(t.Context(), "10.78.0.3:80")
+	require.ErrorIs(t, err, syscall.ECONNREFUSED)
+}

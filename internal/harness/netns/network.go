@@ -14,7 +14,7 @@ import (
 const (
 	hostsMax      = 254  // the hosts share a /24 subnet
 	packetSizeMax = 1500 // the MTU of a TUN device
-	queueLength   = 4096 // packets in flight from one host; a full queue pushes back on its device
+	queueLength   = 4096 // packets in flight between two hosts; a full queue pushes back on the sender
 )
 
 // A Network connects hosts through TUN devices, and forwards every packet itself. That is slower
@@ -42,7 +42,7 @@ type Action struct {
 	Drop   bool
 	Reset  bool          // drop it, and reset its TCP connection at both ends
 	Reject bool          // drop it, and reset only its sender's end, as a firewall does
-	Delay  time.Duration // packets from one host stay in order
+	Delay  time.Duration // packets from one host to another stay in order
 }
 
 // A Rule decides what happens to each packet between two hosts. It must be safe for concurrent use.
@@ -69,9 +69,7 @@ func NewSubnet(subnet [3]byte, count int) (*Network, error) {
 		n.Hosts = append(n.Hosts, h)
 	}
 	for _, h := range n.Hosts {
-		out := &outbox{queue: make(chan delivery, queueLength)}
-		n.running.Go(func() { n.receive(h, out) })
-		n.running.Go(out.deliver)
+		n.running.Go(func() { n.receive(h) })
 	}
 	return n, nil
 }
@@ -140,8 +138,11 @@ func (n *Network) host(address netip.Addr) *Host {
 }
 
 // receive applies the rules to everything that a host sends, until its device is closed.
-func (n *Network) receive(from *Host, out *outbox) {
-	defer close(out.queue)
+func (n *Network) receive(from *Host) {
+	// With a single queue, a packet to a distant host would hold up those to a near one.
+	outboxes := map[*Host]*outbox{}
+	closed := make(chan struct{})
+	defer close(closed)
 	buffer := make([]byte, packetSizeMax)
 	for {
 		size, err := from.device.Read(buffer)
@@ -165,7 +166,11 @@ func (n *Network) receive(from *Host, out *outbox) {
 				_, _ = from.device.Write(s.rejection()) // fails only after Close
 			}
 		default:
-			out.send(packet, to.device, action.Delay)
+			if outboxes[to] == nil {
+				outboxes[to] = &outbox{to: to.device, closed: closed, queue: make(chan delivery, queueLength)}
+				n.running.Go(outboxes[to].deliver)
+			}
+			outboxes[to].send(packet, action.Delay)
 		}
 	}
 }
@@ -185,32 +190,43 @@ func (n *Network) track(s segment, isTCP bool) []*Rule {
 	return n.rules
 }
 
-// An outbox delivers one host's packets in order.
+// An outbox delivers the packets from one host to another, in order.
 type outbox struct {
+	to      *os.File
+	closed  <-chan struct{} // the packets in flight are then lost
 	queue   chan delivery
 	pending atomic.Int32 // packets that were queued and are not yet written
 }
 
 type delivery struct {
 	packet []byte
-	to     *os.File
 	due    time.Time
 }
 
 // send does not keep packet. It bypasses an empty queue, which saves a goroutine switch per packet.
-func (o *outbox) send(packet []byte, to *os.File, delay time.Duration) {
+func (o *outbox) send(packet []byte, delay time.Duration) {
 	if delay == 0 && o.pending.Load() == 0 {
-		_, _ = to.Write(packet) // a network may lose packets
+		_, _ = o.to.Write(packet) // a network may lose packets
 		return
 	}
 	o.pending.Add(1)
-	o.queue <- delivery{slices.Clone(packet), to, time.Now().Add(delay)}
+	o.queue <- delivery{slices.Clone(packet), time.Now().Add(delay)}
 }
 
 func (o *outbox) deliver() {
-	for d := range o.queue {
-		time.Sleep(time.Until(d.due))
-		_, _ = d.to.Write(d.packet) // a network may lose packets
+	for {
+		var d delivery
+		select {
+		case d = <-o.queue:
+		case <-o.closed:
+			return
+		}
+		select {
+		case <-time.After(time.Until(d.due)):
+		case <-o.closed:
+			return
+		}
+		_, _ = o.to.Write(d.packet) // a network may lose packets
 		o.pending.Add(-1)
 	}
 }

@@ -1,7 +1,9 @@
 package netns
 
 import (
+	"context"
 	"errors"
+	"net"
 	"net/netip"
 	"os"
 	"runtime"
@@ -38,8 +40,20 @@ func newHost(address netip.Addr) (*Host, error) {
 func (h *Host) Enter(do func() error) error {
 	h.entering.Lock()
 	defer h.entering.Unlock()
-	return onThread(func() error { return unix.Setns(int(h.namespace.Fd()), unix.CLONE_NEWNET) }, do)
+	return onThread(h.join, do)
 }
+
+// Dial opens a TCP connection from the host to IP:PORT. Unlike calls of Enter, dials can overlap.
+func (h *Host) Dial(ctx context.Context, address string) (conn net.Conn, err error) {
+	err = onThread(h.join, func() (err error) {
+		conn, err = new(net.Dialer).DialContext(ctx, "tcp", address)
+		return err
+	})
+	return conn, err
+}
+
+// join moves the calling thread to the host.
+func (h *Host) join() error { return unix.Setns(int(h.namespace.Fd()), unix.CLONE_NEWNET) }
 
 const threadNamespace = "/proc/thread-self/ns/net"
 

@@ -3,8 +3,10 @@
 package netns
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"syscall"
 )
@@ -20,3 +22,6 @@ func newHost(netip.Addr) (*Host, error) { return nil, Supported() }
 
 // Enter calls do on the host.
 func (h *Host) Enter(func() error) error { return Supported() }
+
+// Dial opens a TCP connection from the host.
+func (h *Host) Dial(context.Context, string) (net.Conn, error) { return nil, Supported() }
