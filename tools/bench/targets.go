@@ -35,6 +35,7 @@ func targets(ctx context.Context, e *harness.Env) error {
 		runTable(e, now, before),
 		localTable(e, now, before),
 		goTable(now, before),
+		networkTable(e, now, before),
 	)
 }
 

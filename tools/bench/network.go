@@ -1,0 +1,152 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/harness/loadgen"
+	"github.com/lockd-io/lockd/internal/harness/netns"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/tools/bench/internal/harness"
+)
+
+const (
+	// measurementGap separates two clusters' measurements, because a last cycle can run over.
+	measurementGap = 500 * time.Millisecond
+	// waitingPause is the time between the cycles of a client that is not being measured.
+	waitingPause = 500 * time.Millisecond
+)
+
+// A leaderFault affects every packet from or to the node that leads when it begins. It never ends.
+type leaderFault struct {
+	name   string
+	settle time.Duration // from its start to the measurement
+	action func() netns.Action
+}
+
+var leaderFaults = []leaderFault{
+	{"leader 70 ms away, after 60 s", time.Minute, func() netns.Action {
+		return netns.Action{Delay: 35 * time.Millisecond} // each way
+	}},
+	{"leader loses 5 %, after 30 s", 30 * time.Second, func() netns.Action {
+		return netns.Action{Drop: rand.Float64() < 0.05}
+	}},
+}
+
+// networkTable compares a client's speed some time after its leader's network has degraded with
+// its speed just before. If leadership does not move, the time until it did is +Inf.
+func networkTable(e *harness.Env, now, before *build) harness.Table {
+	return harness.Table{
+		Name: "network", Title: "Bad network, 1 client",
+		Columns: []harness.Column{
+			{Name: "acquire, ms"}, {Name: "over baseline"}, {Name: "cycles/s"}, {Name: "over baseline"},
+			{Name: "leader moved after, s"},
+		},
+		Cases: func(ctx context.Context) (cases []harness.Case, _ error) {
+			if err := netns.Supported(); err != nil {
+				return nil, fmt.Errorf("NOT MEASURED: %w; use sudo, or select the other tables with -only", err)
+			}
+			for _, f := range leaderFaults {
+				c, err := f.compare(ctx, e, now, before)
+				if err != nil {
+					return nil, fmt.Errorf("%s: %w", f.name, err)
+				}
+				cases = append(cases, c)
+			}
+			return cases, nil
+		},
+	}
+}
+
+// compare runs all rounds in advance, so that their waits overlap. The contenders replay them.
+func (f leaderFault) compare(ctx context.Context, e *harness.Env, builds ...*build) (harness.Case, error) {
+	samples := map[*build]harness.Samples{}
+	// A batch's last baseline must end before its first cluster has settled.
+	batchSize := max(1, int(f.settle/(e.Duration+measurementGap)))
+	for batch := range slices.Chunk(slices.Repeat(builds, e.Rounds), batchSize) {
+		figures, err := f.runBatch(ctx, e, batch)
+		if err != nil {
+			return harness.Case{}, err
+		}
+		for i, b := range batch {
+			samples[b] = append(samples[b], figures[i])
+		}
+	}
+	c := harness.Case{Name: f.name}
+	for _, b := range builds {
+		replay := func(context.Context) ([]float64, error) {
+			next := samples[b][0]
+			samples[b] = samples[b][1:]
+			return next, nil
+		}
+		c.Contenders = append(c.Contenders, harness.Contender{Name: b.name, Measure: replay})
+	}
+	return c, nil
+}
+
+// runBatch runs a cluster of each build, staggered so that only one at a time is being measured.
+func (f leaderFault) runBatch(ctx context.Context, e *harness.Env, builds []*build) ([][]float64, error) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute+2*e.Duration) // an acquire can wait forever
+	defer cancel()
+	var clusters []*hostedCluster
+	for _, b := range builds {
+		c, err := newHostedCluster(e, b.binary, 3, 1)
+		if err != nil {
+			return nil, err
+		}
+		defer c.close()
+		if err := c.start(ctx); err != nil {
+			return nil, err
+		}
+		clusters = append(clusters, c)
+	}
+	figures := make([][]float64, len(clusters))
+	return figures, loadgen.Parallel(len(clusters), func(i int) (err error) {
+		wait.For(ctx, nil, time.Duration(i)*(e.Duration+measurementGap))
+		if figures[i], err = f.run(ctx, clusters[i], e.Duration); err != nil {
+			return fmt.Errorf("%w%s", err, clusters[i].nodes.Logs())
+		}
+		return nil
+	})
+}
+
+// run returns the table's figures for one cluster. It uses one client and session throughout.
+func (f leaderFault) run(ctx context.Context, c *hostedCluster, duration time.Duration) ([]float64, error) {
+	mutex := c.clients[0].Mutex("lock")
+	if err := mutex.Cycle(ctx); err != nil { // opens the session
+		return nil, err
+	}
+	baseline, err := measurePace(ctx, mutex, duration)
+	if err != nil {
+		return nil, err
+	}
+	leader, err := c.nodes.AwaitLeader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c.network.AddRule(func(p netns.Packet) netns.Action {
+		if host := c.network.Hosts[leader]; p.From == host || p.To == host {
+			return f.action()
+		}
+		return netns.Action{}
+	})
+	moved := math.Inf(1)
+	for began := time.Now(); time.Since(began) < f.settle; {
+		if err := mutex.Cycle(ctx); err != nil {
+			return nil, err
+		}
+		if i := c.nodes.Leader(ctx); i >= 0 && i != leader {
+			moved = min(moved, time.Since(began).Seconds())
+		}
+		wait.For(ctx, nil, min(waitingPause, f.settle-time.Since(began)))
+	}
+	after, err := measurePace(ctx, mutex, duration)
+	return []float64{
+		after.acquireMillis, after.acquireMillis / baseline.acquireMillis,
+		after.cyclesPerSecond, after.cyclesPerSecond / baseline.cyclesPerSecond, moved,
+	}, err
+}
