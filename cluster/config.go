@@ -152,9 +152,9 @@ type Config struct {
 	// Status and to lockd doctor.
 	NextStart func() error
 
-	// HeartbeatTimeout is how long a follower waits for the leader before starting an election, how
-	// long an election may take, and how long a leader continues without contact with a quorum. The
-	// default is 700 ms and the range 20 ms to 1 min. It must be the same on all nodes.
+	// HeartbeatTimeout is how long a follower waits for the leader before starting an election, and
+	// how long an election may take. A leader without contact with a quorum steps down after one to
+	// three. The default is 700 ms and the range 20 ms to 1 min. It must be the same on all nodes.
 	HeartbeatTimeout time.Duration
 
 	// LeaderPriority, from 0 to 100, says where the leader should be: usually near the clients. The

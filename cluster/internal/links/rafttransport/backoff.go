@@ -32,7 +32,9 @@ type followerState struct {
 	told       bool          // the member was told to campaign since then
 	matched    uint64        // the last entry known or likely to match the member's log; see fill
 
-	heartbeatDue time.Time // see paceHeartbeat
+	heartbeatDue time.Time      // see paceHeartbeat
+	late         *sentHeartbeat // one whose outcome Raft has yet to get
+	failedTerm   uint64         // the last heartbeat's term if it failed, and otherwise 0
 }
 
 // errReconnected is returned by an attempt that blocked until the member was reachable.

@@ -157,20 +157,7 @@ func (t *Transport) AppendEntries(
 	if !isHeartbeat(q) {
 		return t.appendEntries(id, at, q, a)
 	}
-	t.layer.paceHeartbeat(id)
-	t.layer.elections.settle()
-	err := t.sender.AppendEntries(id, at, q, a)
-	if err != nil {
-		t.layer.endRest(id)
-		return err
-	}
-	t.layer.update(id, func(c *followerState) {
-		c.release()
-		if !a.Success && a.Term == q.Term {
-			c.installing = time.Now()
-		}
-	})
-	return nil
+	return t.heartbeat(id, at, q, a)
 }
 
 // A timeoutReader reads a leader's snapshot. Like each write at the other end, each read must make

@@ -6,6 +6,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+const (
+	// writesInFlightMax limits a pipeline's requests that have entries. Each costs the member an
+	// fsync, so further entries wait, and share the next request.
+	writesInFlightMax = 2
+	// requestsInFlightMax includes the empty requests that Raft sends every 50 to 100 ms. On a slow
+	// network they would fill a short pipeline, and an entry would wait a round trip to be sent.
+	requestsInFlightMax = 32
+)
+
 // A pipeline keeps several requests to one member in flight.
 //
 // Raft stops reading responses after the first failure. If it sends again before it also stops
@@ -17,6 +26,7 @@ type pipeline struct {
 	t         *Transport
 	to        raft.ServerID
 	responses chan raft.AppendFuture
+	writes    chan struct{} // a slot for each request with entries in flight
 	closed    chan struct{}
 	once      sync.Once
 }
@@ -37,6 +47,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, at raft.ServerAddres
 func newPipeline(under raft.AppendPipeline, t *Transport, to raft.ServerID) *pipeline {
 	p := &pipeline{
 		AppendPipeline: under, t: t, to: to, responses: make(chan raft.AppendFuture), closed: make(chan struct{}),
+		writes: make(chan struct{}, writesInFlightMax),
 	}
 	go p.relay()
 	return p
@@ -46,8 +57,15 @@ func newPipeline(under raft.AppendPipeline, t *Transport, to raft.ServerID) *pip
 func (p *pipeline) AppendEntries(
 	q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
 ) (raft.AppendFuture, error) {
+	if len(q.Entries) > 0 {
+		select {
+		case p.writes <- struct{}{}:
+		case <-p.closed:
+			return nil, raft.ErrPipelineShutdown
+		}
+		p.t.fill(q)
+	}
 	p.t.boundSent(q)
-	p.t.fill(q)
 	if p.t.withholds(p.to, q) {
 		return nil, errWithheld
 	}
@@ -67,8 +85,9 @@ func (p *pipeline) relay() {
 		select {
 		case f := <-p.AppendPipeline.Consumer():
 			last := !f.Response().Success // Success is also false after an error
-			if !last {
+			if !last && len(f.Request().Entries) > 0 {
 				p.t.recordStored(p.to, f.Request())
+				<-p.writes
 			}
 			select {
 			case p.responses <- f:

@@ -1,10 +1,17 @@
 package rafttransport
 
 import (
+	"context"
+	"io"
+	"net"
 	"testing"
 	"testing/synctest"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/transport"
 )
 
 // An underlay is a pipeline that is always full.
@@ -70,5 +77,37 @@ func TestPipelineEndsWithAFailure(t *testing.T) {
 			t.Error("the request waits forever")
 			p.Close()
 		}
+	})
+}
+
+// The member receives every request and responds to none, as during one long round trip.
+func TestOnlyWritesFillThePipeline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newTransports(t, "a")[0]
+		a.layer.Options.Dial = func(context.Context, member.ServerAddress) (*transport.Conn, error) {
+			here, there := net.Pipe()
+			go func() { _, _ = io.Copy(io.Discard, there) }()
+			return &transport.Conn{Conn: here}, nil
+		}
+		p, err := a.AppendEntriesPipeline(testAddress("b").Server(), testAddress("b").Raft())
+		require.NoError(t, err)
+		defer p.Close()
+		isSent := func(entries ...*raft.Log) bool {
+			sent := make(chan error, 1)
+			go func() {
+				q := raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 1, Entries: entries}
+				_, err := p.AppendEntries(&q, new(raft.AppendEntriesResponse))
+				sent <- err
+			}()
+			synctest.Wait()
+			return len(sent) > 0 && <-sent == nil
+		}
+		for range 20 {
+			require.True(t, isSent(), "an empty request waits for a response")
+		}
+		for range writesInFlightMax {
+			require.True(t, isSent(&raft.Log{Index: 2}), "an entry waits behind empty requests")
+		}
+		require.True(t, !isSent(&raft.Log{Index: 2}), "writes pile up at a slow member")
 	})
 }

@@ -123,7 +123,7 @@ func New(o Options) *Transport {
 		pauses: newPauseDetector(o.HeartbeatTimeout),
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream: layer, MaxPool: raftPool, Timeout: o.Timeout, ServerAddressProvider: layer,
-			Logger: hashilog.New(o.Logger), MsgpackUseNewTimeFormat: true,
+			Logger: hashilog.New(o.Logger), MsgpackUseNewTimeFormat: true, MaxRPCsInFlight: requestsInFlightMax,
 		}),
 	}
 	t.sender = leaderSender{t.NetworkTransport, layer}
