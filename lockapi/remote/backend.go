@@ -41,7 +41,8 @@ type Backend struct {
 	waiters pending.Waiters
 	outages outage.Reporter
 
-	openSlots chan struct{} // limits concurrent opens
+	openSlots  chan struct{} // limits concurrent opens
+	handshakes handshakes
 
 	// mu guards the fields below, all calls and sessions, and each link's send buffer. It is never
 	// held during I/O. A link's goroutines lock it once per frame.

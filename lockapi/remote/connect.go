@@ -17,10 +17,11 @@ import (
 // A draining node is either stopping or stalled. A stopping node accepts no new links and waits for
 // l to close, so connect closes l if no node is reachable. Otherwise l is as good as a link to any
 // other draining node. It stays in use until there is a better one, and connect returns l itself if
-// its node stops draining.
+// its node stops draining. It also returns l if that was only slow.
 func (b *Backend) connect(l *link, failures int) *link {
 	var overload error // from a node that refused the connection; says when to retry
 	draining := l != nil && l.hello.Load().GetDraining()
+	doubt := b.doubt(l)
 	for {
 		if failures > 0 &&
 			!wait.For(b.ctx, nil, max(wait.Backoff(failures-1, backoffMin, backoffMax), backend.PauseAfter(overload, 0))) {
@@ -33,6 +34,13 @@ func (b *Backend) connect(l *link, failures int) *link {
 		next := r.run()
 		if b.ctx.Err() != nil {
 			return next
+		}
+		if b.reinstate(l, doubt) {
+			if next != nil {
+				next.close()
+			}
+			b.book.stopAvoiding(l.address)
+			return l
 		}
 		overload = r.overload
 		switch {

@@ -18,6 +18,8 @@ const (
 	// helloTimeout limits the time from dialing a node to its first frame, which nodes send
 	// immediately.
 	helloTimeout = 1500 * time.Millisecond
+	// helloTimeoutMax is the longest handshake that the client adapts to; see measureHandshake.
+	helloTimeoutMax = 15 * time.Second
 	// stagger is the delay between dialing consecutive endpoints. If the first is healthy, most of
 	// the others are never dialed.
 	stagger = 20 * time.Millisecond

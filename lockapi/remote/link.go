@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -36,7 +35,8 @@ type link struct {
 	changed     chan struct{}                 // capacity 1: hello, suspect or outdated has changed
 	received    atomic.Uint64                 // frames and pongs
 	responded   atomic.Bool                   // the state machine has responded to a command
-	suspect     atomic.Bool                   // see markSuspect
+	suspect     atomic.Bool                   // see markSuspect and markStuck
+	failed      atomic.Bool                   // it is suspect, and not just because of markStuck
 	outdated    atomic.Bool                   // see isOutdated
 	kept        atomic.Bool                   // see keep
 	silent      atomic.Bool                   // a response is overdue; see check
@@ -50,10 +50,8 @@ type link struct {
 	progress progress
 }
 
-// dial connects to one of the endpoint's addresses and waits for the node's Hello.
-func (b *Backend) dial(ctx context.Context, endpoint, address string) (*link, error) {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(b.options.helloTimeout, helloTimeout))
-	defer cancel()
+// openLink is dial without a timeout.
+func (b *Backend) openLink(ctx context.Context, endpoint, address string) (*link, error) {
 	identity, err := b.options.identity()
 	if err != nil {
 		return nil, err
@@ -211,6 +209,12 @@ func (l *link) works() bool { return l.ctx.Err() == nil && !l.outdated.Load() }
 // markSuspect records that the node failed a call or did not respond in time. maintain then
 // replaces the link, unless it is very new.
 func (l *link) markSuspect() {
+	l.failed.Store(true)
+	l.markStuck()
+}
+
+// markStuck is markSuspect for a command whose response might still arrive; see reinstate.
+func (l *link) markStuck() {
 	l.suspect.Store(true)
 	l.signalChange()
 }

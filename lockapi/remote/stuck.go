@@ -67,7 +67,7 @@ func (b *Backend) noteRetry(a *call) {
 	l, urgent := b.link, clock()-a.State.started < urgentWithin
 	b.addOverdue(l, overdueCommand{a.Key, urgent})
 	if b.isStuck(l, a, urgent) {
-		l.markSuspect()
+		l.markStuck()
 	}
 }
 
@@ -102,7 +102,7 @@ func (b *Backend) checkOverdue(l *link) {
 		}
 		still = append(still, d)
 		if b.isStuck(l, a, d.urgent) {
-			l.markSuspect()
+			l.markStuck()
 		}
 	}
 	l.progress.overdue = still
