@@ -28,5 +28,8 @@ func (s *Server) upgradeResponse() string {
 	if id, settled := s.clusterID(); settled {
 		head += headerCluster + ": " + id + "\r\n"
 	}
+	if s.leads() {
+		head += headerLeader + ": true\r\n"
+	}
 	return head + "\r\n"
 }

@@ -82,6 +82,7 @@ type Server struct {
 	stopping context.Context // ends when Shutdown is called
 	stop     context.CancelFunc
 	streams  sync.WaitGroup // session streams, which the HTTP server does not track
+	role     role
 }
 
 // New returns a server, for package cluster/server. It starts no goroutines.

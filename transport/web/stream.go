@@ -203,6 +203,9 @@ func (st *sessionStream) submit(line []byte) error {
 		err = st.inspect(q.ID, q.Name)
 	default:
 		if c, err = q.command(st.session, st.proof); err == nil {
+			if c.Op == api.OpRenew {
+				st.server.refreshRole() // here, because Respond must not call the service
+			}
 			st.conn.Submit(&c)
 		}
 	}

@@ -39,6 +39,8 @@ type streamMessage struct {
 	Count   uint32          `json:"count,omitempty"`
 	Lock    json.RawMessage `json:"lock,omitempty"`
 	Tick    *streamTick     `json:"tick,omitempty"`
+
+	Follower bool `json:"follower,omitempty"` // see role
 }
 
 // A stamp is the exact machine time of a result, for api.Command.Observed. It has a fixed width,
@@ -150,6 +152,7 @@ func (st *sessionStream) respond(k api.Key, r *api.Result) {
 		m.Stamp = stamp(r.At)
 	default: // other statuses might come from the node, without a machine time
 	}
+	m.Follower = k.Class == api.ClassRenewal && st.server.role.follows.Load()
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	st.queue(m)

@@ -28,7 +28,8 @@ const { timers, warn } = require('./runtime.js');
 /**
  * A connection never calls its handler from within `connect`, `write` or `destroy`.
  * @typedef {object} ConnectionHandler
- * @property {(cluster: string | undefined) => void} upgraded The node is ready for `open`.
+ * @property {(cluster: string | undefined, leads?: boolean) => void} upgraded The node is ready
+ *   for `open`.
  * @property {(message: Message) => void} receive A broken connection is an `error` event too.
  */
 
@@ -69,7 +70,7 @@ class Cluster {
     const responses = await Promise.all(
       endpoints.map(async endpoint => ({
         address: endpoint.address,
-        id: endpoint === reached ? reachedId : await this.#ask(endpoint),
+        id: endpoint === reached ? reachedId : (await this.#ask(endpoint, SURVEY_TIMEOUT)).id,
       })),
     );
     const members = responses.filter(({ id }) => id);
@@ -84,18 +85,34 @@ class Cluster {
   }
 
   /**
-   * @param {Endpoint} endpoint
-   * @returns {Promise<string | undefined>} The node's cluster, if it names one in time.
+   * Returns the endpoint of this cluster's leader, if it is among the candidates.
+   * @param {Endpoint[]} candidates
+   * @param {number} timeout For each of them, in ms.
    */
-  #ask(endpoint) {
+  async findLeader(candidates, timeout) {
+    for (const endpoint of candidates) {
+      const { id, leads } = await this.#ask(endpoint, timeout);
+      if (leads && id === this.id) {
+        return endpoint;
+      }
+    }
+    return undefined;
+  }
+
+  /**
+   * @param {Endpoint} endpoint
+   * @param {number} timeout
+   * @returns {Promise<{ id?: string, leads?: boolean }>} Empty unless the node responds in time.
+   */
+  #ask(endpoint, timeout) {
     return new Promise(resolve => {
-      /** @param {string} [id] */
-      const finish = id => {
+      /** @type {(id?: string, leads?: boolean) => void} */
+      const finish = (id, leads) => {
         timers.clearTimeout(timer);
         connection.destroy();
-        resolve(id);
+        resolve({ id, leads });
       };
-      const timer = timers.setTimeout(() => finish(), SURVEY_TIMEOUT).unref();
+      const timer = timers.setTimeout(() => finish(), timeout).unref();
       const connection = this.network.connect(endpoint, {
         upgraded: finish,
         receive: () => finish(),

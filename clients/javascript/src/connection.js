@@ -110,7 +110,7 @@ class SocketConnection {
     } else if (response) {
       this.#input = '';
       this.#isUpgraded = true;
-      this.#handler.upgraded(response.cluster);
+      this.#handler.upgraded(response.cluster, response.leads);
     }
   }
 

@@ -19,6 +19,8 @@ const { timers } = require('./runtime.js');
 const ROUND_PAUSE = 100;
 const FIRST_TIMEOUT = { min: 250, max: 2000 };
 const LONGEST_TIMEOUT = { min: 4000, max: 16_000 };
+/** The least time between searches for the leader, which might not be among the endpoints. */
+const SEARCH_INTERVAL = 10_000;
 
 /** @type {Result} */
 const NO_RESPONSE = { status: 'retry', error: 'no response' };
@@ -32,8 +34,16 @@ class Link {
   #owner;
   /** @type {Connection | undefined} */
   #connection;
+  /**
+   * A connection that has timed out on the request from time `written`. It stays in use until the
+   * next is established, because the whole network might be slow.
+   * @type {{ connection: Connection, endpointIndex: number, written: number } | undefined}
+   */
+  #slow;
+  #searchAt = 0;
   /** @type {NodeJS.Timeout | undefined} */
   #redialTimer;
+  /** When the current node's timeout last started. */
   #dialed = 0;
   #endpointIndex = 0;
 
@@ -75,7 +85,7 @@ class Link {
    */
   write(line) {
     if (this.isReady) {
-      this.#connection?.write(line);
+      (this.#slow?.connection ?? this.#connection)?.write(line);
     }
   }
 
@@ -84,6 +94,13 @@ class Link {
    * @param {number} written When its request was written to this connection.
    */
   responded(written) {
+    if (this.#slow && written <= this.#slow.written) {
+      this.#dropConnection();
+      this.#connection = this.#slow.connection;
+      this.#endpointIndex = this.#slow.endpointIndex;
+      this.#slow = undefined;
+      this.#dialed = this.#owner.awakeTime; // later requests are as slow
+    }
     if (this.#failures.size > 0) {
       this.#failures.clear();
       this.#round = [];
@@ -98,9 +115,34 @@ class Link {
    * @param {number} oldest When the oldest request without a response was written, or Infinity.
    */
   checkTimeout(oldest) {
-    const waited = this.#owner.awakeTime - (this.isReady ? oldest : this.#dialed);
-    if (this.#connection && waited > this.#timeout) {
-      this.fail(NO_RESPONSE);
+    const connection = this.#connection;
+    const isServing = this.isReady && !this.#slow;
+    const since = isServing ? Math.max(oldest, this.#dialed) : this.#dialed;
+    if (!connection || this.#owner.awakeTime - since <= this.#timeout) {
+      return;
+    }
+    if (isServing) {
+      this.#slow = { connection, endpointIndex: this.#endpointIndex, written: oldest };
+      this.#connection = undefined;
+    }
+    this.#searchAt = this.#owner.awakeTime + SEARCH_INTERVAL; // this node might be the leader
+    this.fail(NO_RESPONSE);
+  }
+
+  /** Moves from a follower to the leader, if that is among the endpoints. It never rejects. */
+  async seekLeader() {
+    const connection = this.#connection;
+    if (this.#slow || this.#owner.awakeTime < this.#searchAt) {
+      return;
+    }
+    this.#searchAt = this.#owner.awakeTime + SEARCH_INTERVAL;
+    const { endpoints } = this.#cluster.network;
+    const others = endpoints.filter((_, index) => index !== this.#endpointIndex);
+    const leader = await this.#cluster.findLeader(others, this.#timeout);
+    if (leader && connection === this.#connection) {
+      this.close();
+      this.#endpointIndex = endpoints.indexOf(leader);
+      this.#dial();
     }
   }
 
@@ -113,7 +155,7 @@ class Link {
     this.#failures.set(endpoints[this.#endpointIndex].address, failure);
     this.#endpointIndex = (this.#endpointIndex + 1) % endpoints.length;
     this.#round.push(failure);
-    this.close();
+    this.#dropConnection();
 
     const isRoundComplete = this.#round.length === endpoints.length;
     const pause = isRoundComplete ? ROUND_PAUSE * (0.5 + Math.random()) : 0;
@@ -137,10 +179,21 @@ class Link {
   }
 
   close() {
+    this.#dropSlow();
+    this.#dropConnection();
+  }
+
+  #dropSlow() {
+    this.#slow?.connection.destroy();
+    this.#slow = undefined;
+    this.isReady = false;
+  }
+
+  #dropConnection() {
     timers.clearTimeout(this.#redialTimer);
     this.#connection?.destroy();
     this.#connection = undefined;
-    this.isReady = false;
+    this.isReady = this.#slow !== undefined;
   }
 
   #endRound() {
@@ -162,7 +215,10 @@ class Link {
     const connection = network.connect(endpoint, {
       upgraded: clusterId => this.#open(connection, endpoint, clusterId),
       receive: message => {
-        if (connection === this.#connection) {
+        const isSlow = connection === this.#slow?.connection;
+        if (isSlow && message.event === 'error') {
+          this.#dropSlow();
+        } else if (isSlow || connection === this.#connection) {
           this.#owner.receive(message);
         }
       },
@@ -177,6 +233,10 @@ class Link {
    * @param {string | undefined} clusterId
    */
   async #open(connection, endpoint, clusterId) {
+    if (connection !== this.#connection) {
+      return;
+    }
+    this.#dropSlow();
     if (this.#cluster.needsSurvey) {
       this.#dialed = Infinity; // the wait for the other nodes is not this one's fault
       await this.#cluster.survey(endpoint, clusterId);

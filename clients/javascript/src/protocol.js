@@ -103,6 +103,7 @@
  * @property {unknown} [cause] The exception behind a local failure.
  * @property {number} [at_ms]
  * @property {number} [retry_ms]
+ * @property {boolean} [follower] In a renewal's response: another node leads.
  * @property {number} [until_ms]
  * @property {string} [grant]
  * @property {string[]} [tokens]

@@ -240,6 +240,9 @@ class Session {
       return;
     }
     this.#link.responded(request.written);
+    if (response.follower) {
+      this.#link.seekLeader();
+    }
     if (response.at_ms !== undefined) {
       this.holds.credit(request.sent, response.at_ms);
     }

@@ -14,6 +14,7 @@ const MALFORMED = { status: 'retry', error: 'malformed response' };
  * @typedef {object} UpgradeResponse
  * @property {Result} [refusal] Why the node did not upgrade the connection.
  * @property {string} [cluster] The ID of the node's cluster, if it has one.
+ * @property {boolean} [leads] Whether the node is the leader.
  */
 
 /**
@@ -52,7 +53,7 @@ function parseUpgradeResponse(text) {
     return { refusal: MALFORMED };
   }
   if (code === 101) {
-    return { cluster: header(head, 'Lockd-Cluster') };
+    return { cluster: header(head, 'Lockd-Cluster'), leads: Boolean(header(head, 'Lockd-Leader')) };
   }
   const body = text.slice(headSize + END_OF_HEAD.length);
   if (Buffer.byteLength(body) < Number(header(head, 'Content-Length') ?? 0)) {

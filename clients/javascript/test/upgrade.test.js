@@ -6,7 +6,10 @@ test('a response is complete only with its last character', () => {
   const body = '{"code":"unauthenticated","error":"ü"}';
   const length = Buffer.byteLength(body);
   const responses = new Map([
-    ['HTTP/1.1 101 Switching Protocols\r\nlockd-cluster: c1\r\n\r\n', { cluster: 'c1' }],
+    [
+      'HTTP/1.1 101 Switching Protocols\r\nlockd-cluster: c1\r\n\r\n',
+      { cluster: 'c1', leads: false },
+    ],
     [
       `HTTP/1.1 401 Unauthorized\r\nContent-Length: ${length}\r\n\r\n${body}`,
       { refusal: { status: 'unauthenticated', error: 'ü' } },

@@ -25,9 +25,10 @@ export type Connection = {
  */
 export type ConnectionHandler = {
     /**
-     * The node is ready for `open`.
+     * The node is ready
+     * for `open`.
      */
-    upgraded: (cluster: string | undefined) => void;
+    upgraded: (cluster: string | undefined, leads?: boolean) => void;
     /**
      * A broken connection is an `error` event too.
      */
@@ -55,6 +56,12 @@ export class Cluster {
      * @param {string | undefined} reachedId The cluster that it named.
      */
     survey(reached: Endpoint, reachedId: string | undefined): Promise<void>;
+    /**
+     * Returns the endpoint of this cluster's leader, if it is among the candidates.
+     * @param {Endpoint[]} candidates
+     * @param {number} timeout For each of them, in ms.
+     */
+    findLeader(candidates: Endpoint[], timeout: number): Promise<Endpoint | undefined>;
     #private;
 }
 import type { Message } from './protocol.js';

@@ -42,6 +42,8 @@ export class Link {
      * @param {number} oldest When the oldest request without a response was written, or Infinity.
      */
     checkTimeout(oldest: number): void;
+    /** Moves from a follower to the leader, if that is among the endpoints. It never rejects. */
+    seekLeader(): Promise<void>;
     /**
      * Disconnects from the current node, and connects to the next.
      * @param {Result} failure

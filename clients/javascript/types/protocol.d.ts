@@ -117,6 +117,10 @@ export type Result = {
     cause?: unknown;
     at_ms?: number | undefined;
     retry_ms?: number | undefined;
+    /**
+     * In a renewal's response: another node leads.
+     */
+    follower?: boolean | undefined;
     until_ms?: number | undefined;
     grant?: string | undefined;
     tokens?: string[] | undefined;

@@ -7,6 +7,10 @@ export type UpgradeResponse = {
      * The ID of the node's cluster, if it has one.
      */
     cluster?: string | undefined;
+    /**
+     * Whether the node is the leader.
+     */
+    leads?: boolean | undefined;
 };
 /** @type {Result} */
 export const MALFORMED: Result;
@@ -25,6 +29,7 @@ export function parseUpgradeResponse(text: string): UpgradeResponse | undefined;
  * @typedef {object} UpgradeResponse
  * @property {Result} [refusal] Why the node did not upgrade the connection.
  * @property {string} [cluster] The ID of the node's cluster, if it has one.
+ * @property {boolean} [leads] Whether the node is the leader.
  */
 /**
  * @param {string} address

@@ -42,7 +42,7 @@ class ProtocolTest(unittest.TestCase):
         return round((self.time + ahead) * 1000)
 
     def connect(self):
-        self.engine._connect(mock.Mock())
+        self.engine._connect(self.engine.failover.endpoint, mock.Mock())
         return self.sent()
 
     def sent(self, op=None):
@@ -95,6 +95,49 @@ class ProtocolTest(unittest.TestCase):
         self.assertEqual(renewal["op"], "renew")
         self.receive(event="opened", session="7")
         self.assertEqual(self.sent(), [])
+
+    def time_out(self):
+        """Returns an overdue request, and its connection. The dial of the next node is pending."""
+        request, connection = self.request(), self.engine._connection
+        self.time += 2
+        with mock.patch("lockd._protocol.engine.start_thread") as dial:
+            self.engine._maintain_connection()
+        dial.assert_called_once()
+        return request, connection
+
+    def test_slow_connection_stays_if_it_responds_first(self):
+        request, slow = self.time_out()
+        self.grant(request)
+        spare = mock.Mock()
+        self.engine._dialed("b:1", spare)
+        spare.close.assert_called_once()
+        self.assertIs(self.engine._connection, slow)
+        self.assertEqual(self.engine.failover.endpoint, "a:1")
+
+    def test_connection_with_a_stuck_request_is_replaced(self):
+        request, stuck = self.time_out()
+        self.respond(self.request(Inspect("a")))
+        self.engine._dialed("b:1", mock.Mock())
+        stuck.close.assert_called_once()
+        self.assertEqual([line["id"] for line in self.sent("acquire")], [request.id])
+
+    def test_moves_only_to_its_own_clusters_leader(self):
+        dial = self.engine.options.dialer.dial
+        for pause, cluster, leads, endpoint in [
+            (11, "other", True, "a:1"),
+            (11, "c1", False, "a:1"),
+            (4, "c1", True, "a:1"),  # too soon for another search
+            (11, "c1", True, "b:1"),
+        ]:
+            self.time += pause
+            dial.return_value = mock.Mock(cluster=cluster, leads=leads)
+            [renewal] = self.sent("renew")
+            threads = mock.patch("lockd._protocol.engine.start_thread", lambda run: run())
+            with threads, mock.patch.object(self.engine, "_post", self.engine._inbox.append):
+                self.receive(id=renewal["id"], status="ok", at_ms=self.ms(), follower=True)
+            self.engine._drain_inbox()
+            self.assertEqual(self.engine.failover.endpoint, endpoint)
+        self.assertEqual(self.sent("open")[0]["session"], "7")
 
     def release_run(self):
         hold = self.grant(self.request())

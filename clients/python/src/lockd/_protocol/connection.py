@@ -18,6 +18,7 @@ class Connection:
     def __init__(self, socket: Socket) -> None:
         self.socket = socket
         self.cluster = ""  # the ID of the node's cluster, if it has one yet
+        self.leads = False  # the node was the leader when it accepted the connection
         self.unsent = bytearray()  # what the kernel has not accepted yet
 
     def write(self, data: bytes | bytearray) -> None:

@@ -130,6 +130,7 @@ class NetworkDialer:
         if response.status != 101:
             raise Unavailable(f"HTTP {response.status}: {response.body[:300]}")
         connection.cluster = response.headers.get("lockd-cluster", "")
+        connection.leads = "lockd-leader" in response.headers
         return connection
 
 
@@ -157,6 +158,21 @@ def survey(dialer: Dialer, endpoints: set[str]) -> dict[str, str]:
     for mutex in answered.values():
         mutex.acquire(timeout=max(deadline - now(), 0))
     return clusters.copy()
+
+
+def find_leader(
+    dialer: Dialer, endpoints: Sequence[str], cluster: str, timeout: float
+) -> tuple[str, Connection] | None:
+    """Connects to the cluster's leader, if it is among the endpoints."""
+    for endpoint in endpoints:
+        try:
+            connection = dialer.dial(endpoint, timeout)
+        except Error:
+            continue  # the client reports that if it ever needs this node
+        if connection.leads and connection.cluster == cluster:
+            return endpoint, connection
+        connection.close()
+    return None
 
 
 def _connect(host: str, port: int, timeout: float) -> Socket:

@@ -16,7 +16,7 @@ from typing import NamedTuple
 from .._native import Socket, new_mutex, now, socket_pair, start_thread, wait_for_io
 from ..errors import Error, LockLost, Unavailable
 from .connection import Connection
-from .dialer import Dialer, TimedOut, survey
+from .dialer import Dialer, TimedOut, find_leader, survey
 from .failover import Failover
 from .lease import Hold
 from .messages import Message, error_for
@@ -75,7 +75,9 @@ class Engine:
         self.failover = Failover(options.dialer.endpoints, options.session.ttl)
         self._session = Session(options.session)
         self._connection: Connection | None = None
+        self._endpoint = ""  # of the connection
         self._connected_at = 0.0
+        self._overdue = 0  # the id of the request for which the connection is being replaced
         self._dialing = False
         self._partial_line = b""
         self._stop_at = inf
@@ -221,20 +223,23 @@ class Engine:
             self._connected_at = now()  # restart the timeout: opening has used one commit
         elif request is not None and status != "retry":
             self.failover.record_response(request.sent)
+            self._review_connection(request, message)
         self._session.receive(message)
         return True
 
     def _maintain_connection(self) -> float:
         """Replaces a missing or silent connection, and returns when to call it again."""
         window = self._session.window
-        if self._connection is not None:
+        if not self._needs_connection():
             if not window.unanswered or not self.options.dialer.can_hang:
                 return inf
             oldest = window.unanswered[window.mark]
             deadline = max(oldest.sent, self._connected_at) + self.failover.timeout
             if now() < deadline:
                 return deadline
-            self._disconnect(TimedOut("timed out"))
+            # It stays in use until there is another, because the whole network might be slow.
+            self._overdue = oldest.id
+            self._record_failure(TimedOut("timed out"))
 
         needs_node = self._session.id or (window.unanswered and not self.closed)
         if self._dialing or not needs_node:
@@ -246,6 +251,32 @@ class Engine:
         start_thread(partial(self._dial, self.failover.endpoint, self.failover.timeout))
         self._dialing = True
         return inf
+
+    def _needs_connection(self) -> bool:
+        return self._connection is None or self._overdue > 0
+
+    def _review_connection(self, request: Request, response: Message) -> None:
+        """Keeps a connection that was only slow, and looks for the leader if it is a follower's."""
+        if not self._overdue:
+            if response.get("follower") and (others := self.failover.begin_search()):
+                start_thread(partial(self._search, others))
+        elif request.id == self._overdue or self._overdue not in self._session.window.unanswered:
+            self._overdue = 0
+            self._connected_at = now()  # restart the timeout, because later requests are as slow
+            self.failover.select(self._endpoint)
+
+    def _search(self, endpoints: list[str]) -> None:
+        found = find_leader(self.options.dialer, endpoints, self.cluster, self.failover.timeout)
+        if found is not None:
+            self._post(partial(self._found_leader, *found))
+            if self.stopped.done:
+                found[1].close()
+
+    def _found_leader(self, endpoint: str, connection: Connection) -> None:
+        if self._session.id and self._session.closing is None:
+            self._connect(endpoint, connection)
+        else:
+            connection.close()
 
     def _dial(self, endpoint: str, timeout: float) -> None:
         connection = None
@@ -259,7 +290,7 @@ class Engine:
             failure = error if isinstance(error, Error) else Unavailable(str(error))
             self._post(partial(self._dial_failed, failure))
         else:
-            self._post(partial(self._connect, connection))
+            self._post(partial(self._dialed, endpoint, connection))
             if self.stopped.done:
                 connection.close()
 
@@ -276,11 +307,17 @@ class Engine:
             self.notices.append(Notice(logging.ERROR, text))
         return clusters[min(clusters)] if clusters else ""
 
-    def _connect(self, connection: Connection) -> None:
+    def _dialed(self, endpoint: str, connection: Connection) -> None:
         self._dialing = False
-        if self.stopped.done:
+        if self._needs_connection() and not self.stopped.done:
+            self._connect(endpoint, connection)
+        else:
             connection.close()
-            return
+
+    def _connect(self, endpoint: str, connection: Connection) -> None:
+        self._close_connection()
+        self.failover.select(endpoint)
+        self._endpoint = endpoint
         self._connection = connection
         self._connected_at = now()
         self._partial_line = b""
@@ -288,10 +325,16 @@ class Engine:
 
     def _dial_failed(self, error: Error) -> None:
         self._dialing = False
-        self._disconnect(error)
+        if self._needs_connection():
+            self._record_failure(error)
 
     def _disconnect(self, error: Error) -> None:
+        is_recorded = self._overdue > 0
         self._close_connection()
+        if not is_recorded:
+            self._record_failure(error)
+
+    def _record_failure(self, error: Error) -> None:
         failover = self.failover
         if not failover.record_failure(error):
             return
@@ -331,6 +374,7 @@ class Engine:
         self._stop_at = min(self._stop_at, now() + timeout)
 
     def _close_connection(self) -> None:
+        self._overdue = 0
         if self._connection is not None:
             self._connection.close()
             self._connection = None

@@ -16,6 +16,7 @@ _FIRST_TIMEOUT_MAX = 2.0
 _TIMEOUT_MAX = 8.0
 _PAUSE_PER_ROUND = 0.02
 _PAUSE_MAX = 0.4
+_SEARCH_INTERVAL = 10.0  # seconds; the leader might be unreachable, or not among the endpoints
 
 
 class Failover:
@@ -29,6 +30,7 @@ class Failover:
         self._errors: dict[str, Error] = {}  # by endpoint, since the last response
         self._failures = 0  # since the last response
         self._timeouts = 0  # since the last prompt response
+        self._search_at = 0.0  # the earliest time to look for the leader
 
     @property
     def endpoint(self) -> str:
@@ -44,6 +46,16 @@ class Failover:
     def failed_rounds(self) -> int:
         return self._failures // len(self._endpoints)
 
+    def select(self, endpoint: str) -> None:
+        self._endpoints.rotate(-self._endpoints.index(endpoint))
+
+    def begin_search(self) -> list[str]:
+        """Returns the endpoints at which to look for the leader, or none if that is not due."""
+        if now() < self._search_at:
+            return []
+        self._search_at = now() + _SEARCH_INTERVAL
+        return list(self._endpoints)[1:]
+
     def record_response(self, sent: float) -> None:
         if self._failures:
             self._failures = 0
@@ -58,6 +70,7 @@ class Failover:
         self._failures += 1
         if isinstance(error, TimedOut):
             self._timeouts += 1
+            self._search_at = now() + _SEARCH_INTERVAL  # that node might be the leader
         if self._failures % len(self._endpoints):
             return False
         jitter = 1 + os.urandom(1)[0] / 512
