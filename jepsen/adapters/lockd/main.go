@@ -31,6 +31,8 @@ func main() {
 		"recommended": variant("lockd, recommended", "../operate/runbook.md#recover-from-quorum-loss", cluster,
 			"The same, but backups are restored with `lockd snapshot restore`.").
 			WithScript(3, script, "leader", "backup", "restore"),
+		"patient": variant("lockd, patient", "guarantees.md", patient(cluster),
+			"Like the default, but an acquire waits for 30 s.").WithScript(3, script, "leader"),
 		"http": variant("lockd, HTTP", "http.md", connectHTTP, "A lock with `max_hold_ms` and an idempotency key, "+
 			"renewed with `extend`.").WithScript(3, script, "leader"),
 		"local": variant("lockd, host-local", "../guide/backends.md", open("local://"+os.Getenv("DATA"), "", ""),
@@ -43,6 +45,17 @@ func main() {
 		"etcd": variant("lockapi on etcd", "../guide/backends.md", open("etcd://", ":2379", ""),
 			"The same on three etcd members.").WithScript(3, "etcd/server.sh", "leader"),
 	})
+}
+
+// patient shows what a caller gets whose deadline outlasts a slow network's round trips. That is a
+// different workload, so it has no row in the comparison.
+func patient(connect adapter.Connect) adapter.Connect {
+	return func(ctx context.Context, c adapter.Config) (adapter.Acquire, error) {
+		acquire, err := connect(ctx, c)
+		return func(ctx context.Context, name string, _ time.Duration) (*adapter.Grant, error) {
+			return acquire(ctx, name, 30*time.Second)
+		}, err
+	}
 }
 
 func open(scheme, port, query string) adapter.Connect {
