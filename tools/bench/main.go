@@ -5,6 +5,7 @@
 //	bench etcd    lockd against etcd, and lockapi/etcd against etcd's own client
 //	bench python  the Python client against redis-py's Lock
 //	bench secure  the cost of TLS and of a policy
+//	bench sites   clusters that span sites (needs root)
 //	bench targets every protocol against an earlier commit and against its peer
 //
 // `make bench` runs the first. For the others, run `make build` and `go run ./tools/bench NAME`.
@@ -26,10 +27,11 @@ import (
 func main() {
 	programs := map[string]harness.Program{
 		"before": before, "cached": cached, "etcd": etcd, "python": python, "secure": secure,
+		"sites":   sites,
 		"targets": targets, "echo": echo,
 	}
 	if len(os.Args) < 2 || programs[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: bench before|cached|etcd|python|secure|targets [FLAG...]")
+		fmt.Fprintln(os.Stderr, "usage: bench before|cached|etcd|python|secure|sites|targets [FLAG...]")
 		os.Exit(2)
 	}
 	harness.Main(programs[os.Args[1]], os.Args[2:])
