@@ -27,6 +27,7 @@ func main() {
 	programs := map[string]harness.Program{
 		"before": before, "cached": cached, "etcd": etcd, "python": python, "secure": secure,
 		"targets": targets, "echo": echo,
+		"etcd-floor": serveEtcdFloor, "hold-sessions": holdSessions,
 	}
 	if len(os.Args) < 2 || programs[os.Args[1]] == nil {
 		fmt.Fprintln(os.Stderr, "usage: bench before|cached|etcd|python|secure|targets [FLAG...]")

@@ -20,6 +20,7 @@ func targets(ctx context.Context, e *harness.Env) error {
 	e.BenchFlags(2 * time.Second)
 	commit := e.Flags.String("before", targetsCommit, "the earlier `commit`")
 	binary := e.Flags.String("before-lockd", "", "`path` of an earlier lockd binary, instead of building -before")
+	sessions := e.Flags.Int("sessions", 100_000, "number of idle sessions in the sessions table")
 	err := e.Parse("tables, such as redis or etcd")
 	if err == nil && *binary == "" {
 		*binary, err = oldbuild.Commit(ctx, *commit)
@@ -34,6 +35,8 @@ func targets(ctx context.Context, e *harness.Env) error {
 		etcdTable(e, now, before),
 		runTable(e, now, before),
 		localTable(e, now, before),
+		etcdBudgetTable(e, now, before),
+		sessionsTable(*sessions, now, before),
 		goTable(now, before),
 	)
 }

@@ -21,6 +21,9 @@ func (p Processes) Wakeups() float64 { return p.sum("task/*/status", "voluntary_
 // ResidentMemory returns the resident set size in bytes.
 func (p Processes) ResidentMemory() float64 { return 1024 * p.sum("status", "VmRSS:") }
 
+// PeakMemory returns the highest resident set size so far, in bytes.
+func (p Processes) PeakMemory() float64 { return 1024 * p.sum("status", "VmHWM:") }
+
 // PrivateMemory returns the bytes that are not shared with other processes.
 func (p Processes) PrivateMemory() float64 {
 	return 1024 * (p.sum("smaps_rollup", "Private_Clean:") + p.sum("smaps_rollup", "Private_Dirty:"))
