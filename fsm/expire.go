@@ -9,7 +9,7 @@ func (s *State) sweep() {
 	for n := 0; n < SweepMax && s.correctTimers(); n++ {
 		before := len(s.out)
 		if len(s.timers) > 0 && s.timers[0].at <= s.now && s.timers[0].at <= api.Instant(s.space.NextEnd()) {
-			s.expire(s.timers[0])
+			s.expire(s.timers[0].timer)
 		} else if !s.space.Expire(int64(s.now), (*etcdLocks)(s)) {
 			return
 		}
@@ -36,7 +36,7 @@ func (s *State) correctTimer() bool {
 	if len(s.timers) == 0 || s.timers[0].kind != timerSession {
 		return false
 	}
-	t := s.timers[0]
+	t := s.timers[0].timer
 	ss := s.session(t.session)
 	if ss.deadline <= t.at {
 		return false

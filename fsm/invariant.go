@@ -42,6 +42,9 @@ func (s *State) Check() (err error) {
 	if len(s.opens) != s.sessions.Len()-1 {
 		broken("I9: %d nonces of %d sessions", len(s.opens), s.sessions.Len()-1)
 	}
+	if len(s.sessionByID) != s.sessions.Len() {
+		broken("I9: %d of %d sessions are indexed", len(s.sessionByID), s.sessions.Len())
+	}
 	if len(s.tombstones) != s.tombstonesByEnd.Len() {
 		broken("%d of %d tombstones are indexed", len(s.tombstones), s.tombstonesByEnd.Len())
 	}
@@ -300,7 +303,7 @@ func (c *checker) timers() {
 		c.broken("I7: %d timers for %d deadlines", len(heap), c.timed)
 	}
 	for i, t := range heap {
-		if t.index != i || i > 0 && t.before(heap[(i-1)/2]) {
+		if t.index != i || t.order != t.timerOrder || i > 0 && heap.Less(i, (i-1)/2) {
 			c.broken("I7: timer at index %d is out of order", i)
 		}
 	}

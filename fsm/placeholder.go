@@ -172,6 +172,9 @@ func (s *State) keepPlaceholders(w *waiter, granted []api.LockSpec) {
 
 // removePlaceholder deletes the key of a waiter or a hold, if it has one.
 func (s *State) removePlaceholder(name string, h holder, turn api.WaiterID) {
+	if s.placeholders.Len() == 0 { // the search key would be allocated
+		return
+	}
 	if t, had := s.placeholders.Delete(&placeholder{name: name, holder: h, turn: turn}); had {
 		s.space.Remove(t.key, (*etcdLocks)(s).Next())
 	}

@@ -180,6 +180,9 @@ func (s *State) renew(c *api.Command) api.Result {
 	if ss.window.charged() > 0 && ss.lastSeq+1-ss.mark <= freeSlots { // shrink the window after a burst
 		s.forget(ss)
 	}
+	if ss.mark > ss.lastSeq && ss.window.charged() == 0 { // a fifth of an idle session's memory
+		ss.window.vacate()
+	}
 	for _, e := range ss.events[:min(len(ss.events), EventsResentMax)] {
 		s.out = append(s.out, ss.outcome(e))
 	}

@@ -24,6 +24,7 @@ func endedLess(a, b *endedSession) bool { return a.id < b.id }
 // entry's budget allows, and later entries end the rest.
 func (s *State) endSession(ss *session, why api.Status) {
 	s.sessions.Delete(ss)
+	delete(s.sessionByID, ss.id)
 	s.lastUsed = nil
 	delete(s.opens, ss.nonce)
 	s.rememberOpen(ss)

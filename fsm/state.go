@@ -25,6 +25,7 @@ type State struct {
 	era         uint64
 	quotas      *quota.Table
 	timers      timerHeap
+	sessionByID map[api.SessionID]*session     // index of sessions: a search there misses the cache at each step
 	opens       map[api.Nonce]api.SessionID    // nonces of open sessions
 	keys        map[idempotencyKey]api.GrantID // idempotency keys of grants
 	tombstones  map[idempotencyKey]*tombstone  // index of tombstonesByEnd
@@ -63,6 +64,7 @@ type State struct {
 	encoded         []byte           // its encoded response
 	etcdSpec        [1]api.LockSpec  // of etcdLocks.Enter
 	peeked          View             // the result of Peek
+	peekedSpace     keyspace.View    // its keyspace
 }
 
 // content is the part of a State that a View shares.
@@ -110,7 +112,6 @@ type content struct {
 
 // probes are reusable search keys, so that a lookup does not allocate. A nested walk needs its own.
 type probes struct {
-	session      session
 	lock         lock
 	grant, hold  grant
 	waiter       waiter
@@ -175,6 +176,7 @@ func NewAt(level api.Level) *State {
 		quotas:      newQuotas(),
 		tombstones:  make(map[idempotencyKey]*tombstone),
 		postponed:   make(map[wakeup]bool),
+		sessionByID: make(map[api.SessionID]*session),
 		opens:       make(map[api.Nonce]api.SessionID),
 		keys:        make(map[idempotencyKey]api.GrantID),
 		onBehalf:    ordered.New(onBehalfLess),
@@ -224,8 +226,7 @@ func (s *State) session(id api.SessionID) *session {
 	if last := s.lastUsed; last != nil && last.id == id {
 		return last
 	}
-	s.probe.session.id = id
-	ss, found := s.sessions.Get(&s.probe.session)
+	ss, found := s.sessionByID[id]
 	if found {
 		s.lastUsed = ss
 	}
@@ -234,6 +235,7 @@ func (s *State) session(id api.SessionID) *session {
 
 func (s *State) putSession(ss *session) {
 	s.sessions.ReplaceOrInsert(ss)
+	s.sessionByID[ss.id] = ss
 	s.lastUsed = ss
 }
 

@@ -44,7 +44,9 @@ func (s *State) ViewAt(now api.Instant) *View {
 	v.jobs = ordered.Clone(s.jobs)
 	v.disconnections, v.listeners = ordered.Clone(s.disconnections), ordered.Clone(s.listeners)
 	v.accounts, v.total = s.quotas.Accounts(), s.quotas.Totals()
-	s.addSpace(v)
+	if !s.space.Unused() {
+		v.space = s.space.View(keyspace.Revision(s.LastToken()), int64(v.now))
+	}
 	return v
 }
 
@@ -59,14 +61,11 @@ func (s *State) PeekAt(now api.Instant) BriefView { return BriefView{s.peekAt(no
 func (s *State) peekAt(now api.Instant) *View {
 	s.peeked = View{content: s.content, accounts: s.quotas.Peek(), total: s.quotas.Totals()}
 	s.peeked.now = max(now, s.now)
-	s.addSpace(&s.peeked)
-	return &s.peeked
-}
-
-func (s *State) addSpace(v *View) {
 	if !s.space.Unused() {
-		v.space = s.space.View(keyspace.Revision(s.LastToken()), int64(v.now))
+		s.peekedSpace = s.space.Peek(keyspace.Revision(s.LastToken()), int64(s.peeked.now))
+		s.peeked.space = &s.peekedSpace
 	}
+	return &s.peeked
 }
 
 // Keyspace returns the view's keyspace.

@@ -32,19 +32,24 @@ const hashAbandoned = 0
 type window struct {
 	pieces [][]storedResponse // the ring's size is a power of two, at most WindowSize
 	own    uint64             // a bit for each piece that is not in a View
+	vacant int                // the ring's size while it has no pieces: see vacate
 }
 
 // pieceSize is the number of responses per piece, unless the ring is smaller.
 const pieceSize = api.WindowSize / 64
 
-func (w window) clone() window { return window{pieces: slices.Clone(w.pieces)} }
+func (w window) clone() window { return window{pieces: slices.Clone(w.pieces), vacant: w.vacant} }
 
 func (w *window) size() int {
 	if len(w.pieces) == 0 {
-		return 0
+		return w.vacant
 	}
 	return len(w.pieces) * len(w.pieces[0])
 }
+
+// vacate frees a ring whose responses are all below the mark. Its size stays, because snapshots
+// record it.
+func (w *window) vacate() { *w = window{vacant: w.size()} }
 
 // at returns the ring element for seq, and the index of its piece. The ring must not be empty.
 func (w *window) at(seq api.Seq) (a *storedResponse, piece int) {
@@ -83,7 +88,7 @@ func (ss *session) isSettled(seq api.Seq) bool {
 // ring until a no longer collides with another slot's live response.
 func (w *window) put(a *storedResponse, mark api.Seq) {
 	if len(w.pieces) == 0 {
-		*w = newWindow(2)
+		*w = newWindow(max(2, w.vacant))
 	}
 	for {
 		old, piece := w.at(a.seq)

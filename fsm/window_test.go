@@ -104,3 +104,35 @@ func TestGrowingWindowsCostSteps(t *testing.T) {
 			c.s.Steps(), c.s.Ran(), places)
 	}
 }
+
+// A renewal frees the ring only once no retry needs it. The size, which snapshots record, stays.
+func TestIdleWindowIsVacated(t *testing.T) {
+	c := newCosts()
+	acquire := func(seq, mark api.Seq) api.Result {
+		return c.apply(api.Command{
+			Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: mark,
+			Specs: []api.LockSpec{{Name: string(rune('a' + seq)), Kind: api.KindLock, Mode: api.Exclusive}},
+		})
+	}
+	renew := func(mark api.Seq) {
+		c.s.View() // so that the session is copied
+		c.apply(api.Command{Op: api.OpRenew, Session: 1, Incarnation: 1, Seq: mark, Mark: mark})
+	}
+	acquire(1, 1)
+	acquire(2, 1)
+	third := acquire(3, 1)
+	renew(3)
+	if r := acquire(3, 1); r.Grant != third.Grant {
+		t.Errorf("a retry got %+v, want %+v", r, third)
+	}
+	renew(4)
+	renew(4)
+	if w := c.s.session(1).window; w.pieces != nil || w.size() != 4 {
+		t.Errorf("idle: %+v", w)
+	}
+	restored(t, c.s)
+	acquire(4, 4)
+	if size := c.s.session(1).window.size(); size != 4 {
+		t.Errorf("the ring came back with %d slots", size)
+	}
+}

@@ -22,13 +22,20 @@ type View struct {
 
 // View returns a view of the current state.
 func (s *State) View(latest Revision, now int64) *View {
-	v := &View{data: s.data, Revision: latest, now: now}
-	v.probes = nil
+	v := s.Peek(latest, now)
 	v.pairs = ordered.Clone(s.pairs)
 	v.attached = ordered.Clone(s.attached)
 	v.leases = ordered.Clone(s.leases)
 	v.events = ordered.Clone(s.events)
 	v.created = ordered.Clone(s.created)
+	return &v
+}
+
+// Peek returns a view that is valid only until the state changes. It is cheaper than View, which
+// makes later changes copy what they modify.
+func (s *State) Peek(latest Revision, now int64) View {
+	v := View{data: s.data, Revision: latest, now: now}
+	v.probes = nil
 	return v
 }
 
