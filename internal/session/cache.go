@@ -220,7 +220,7 @@ func (s *Session) cacheDueAt() (at time.Duration, ok bool) {
 	if c.keepAt != 0 {
 		at = min(at, c.keepAt)
 	}
-	if len(c.grants) > 0 && s.expired == 0 { // see renewUntilEnd
+	if len(c.grants) > 0 && s.expired == 0 { // see maintain
 		at = min(at, s.renewCacheAt())
 	}
 	return at, c.names > 0

@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
+	"github.com/lockd-io/lockd/internal/session/async"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -18,6 +19,7 @@ import (
 // concurrent use.
 type Client struct {
 	backend      backend.Backend
+	async        *async.Backend       // nil if the backend has none
 	config       Config               // with defaults
 	now          func() time.Duration // monotonic; should keep running while the host sleeps
 	capabilities backend.Capabilities // read once
@@ -60,6 +62,7 @@ func NewClient(b backend.Backend, o Config) (*Client, error) {
 	} else {
 		c.now = bootclock.System()
 	}
+	c.async = async.Of(c.backend)
 	c.config, c.warnings.call = o.withDefaults(), o.OnWarning
 	if d, ok := c.backend.(backend.Diagnoser); ok && o.OutageLogger != nil {
 		c.diagnoser, c.stopReports = d, d.ReportOutages(o.OutageLogger)
@@ -192,7 +195,7 @@ func (c *Client) currentSession(byConnect bool) (*Session, error) {
 	c.current = newSession(c)
 	s := c.current
 	s.byConnect = byConnect
-	c.tasks.Go(func() { s.run(rest) })
+	c.launch(s, func() { s.run(rest) })
 	return s, nil
 }
 

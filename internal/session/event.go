@@ -19,25 +19,25 @@ type earlyLoss struct {
 }
 
 // attach subscribes to the session's events, retrying as necessary. An error is permanent.
-func (s *Session) attach() (<-chan api.Outcome, error) {
+func (s *Session) attach() (subscription, error) {
 	for n := 0; ; n++ {
 		events, err := s.attachOnce()
 		switch {
 		case err == nil:
 			return events, nil
 		case s.ctx.Err() != nil:
-			return nil, s.cause()
+			return subscription{}, s.cause()
 		case isPermanent(err), s.deniedByPolicy(err):
-			return nil, err
+			return subscription{}, err
 		}
 		if !wait.For(s.ctx, nil, min(backend.PauseAfter(err, n), s.ttl/renewDivisor)) {
-			return nil, s.cause()
+			return subscription{}, s.cause()
 		}
 	}
 }
 
 // attachOnce gives up after a third of the TTL, because the node might be stuck.
-func (s *Session) attachOnce() (<-chan api.Outcome, error) {
+func (s *Session) attachOnce() (subscription, error) {
 	s.mu.Lock()
 	s.renewals.last++
 	a := backend.Attachment{
@@ -47,13 +47,19 @@ func (s *Session) attachOnce() (<-chan api.Outcome, error) {
 	s.unlock()
 	ctx, cancel := context.WithCancel(s.ctx)
 	limit := time.AfterFunc(s.ttl/renewDivisor, cancel)
-	events, err := s.backend.Attach(ctx, a)
+	var events subscription
+	var err error
+	if b := s.client.async; b != nil {
+		events.mailbox, err = b.Attach(ctx, a)
+	} else {
+		events.channel, err = s.backend.Attach(ctx, a)
+	}
 	if !limit.Stop() && err == nil {
 		err = fmt.Errorf("%w: attach timed out", backend.ErrUnknown)
 	}
 	if err != nil {
 		cancel()
-		return nil, err
+		return subscription{}, err
 	}
 	return events, nil
 }
@@ -79,15 +85,25 @@ func (s *Session) listen(events <-chan api.Outcome) {
 				s.wantRenewal() // events might have been dropped
 			}
 		}
-		if !wait.For(s.ctx, nil, backend.PauseAfter(nil, n)) {
+		sub, ok := s.reattach(n)
+		if !ok {
 			return
 		}
-		var err error
-		if events, err = s.attach(); err != nil {
-			s.end(err)
-			return
-		}
+		events = sub.channel
 	}
+}
+
+// reattach replaces a subscription that has ended, after the n'th pause. It fails only if the session
+// has ended.
+func (s *Session) reattach(n int) (sub subscription, ok bool) {
+	if !wait.For(s.ctx, nil, backend.PauseAfter(nil, n)) {
+		return sub, false
+	}
+	sub, err := s.attach()
+	if err != nil {
+		s.end(err)
+	}
+	return sub, err == nil
 }
 
 // handleEvent handles an event exactly once, although events can be duplicated or reordered.

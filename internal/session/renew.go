@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 const (
@@ -33,9 +34,13 @@ type renewals struct {
 	// last events were lost, no gap would reveal it.
 	lastEvent api.EventID
 
-	nextCheck time.Duration // when renewUntilEnd next checks for expired grants
+	begun     bool          // the session is open, so maintain runs
+	next      time.Duration // when the next renewal is due
+	nextCheck time.Duration // when maintain next checks for expired grants
+	shared    bool          // a shared timer will call maintain
+	started   *renewal      // in flight without a goroutine, or nil
 
-	ctx  context.Context // shared by the renewals in flight
+	ctx  context.Context // shared by the other renewals in flight
 	stop func()          // cancels ctx; nil while there is none
 }
 
@@ -54,63 +59,78 @@ func (s *Session) wantRenewal() {
 	s.wakeRenewals()
 }
 
-func (s *Session) wakeRenewals() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
+// wakeRenewals makes maintain run soon. mu may be held.
+func (s *Session) wakeRenewals() { s.timer.Reset(0) }
+
+// beginRenewals makes maintain run until the session ends.
+func (s *Session) beginRenewals() {
+	s.mu.Lock()
+	s.renewals.begun = true
+	s.renewals.next = renewAt(s.now(), s.life)
+	s.unlock()
+	s.maintain()
+}
+
+// maintain renews the session, sends warnings and expires grants, and schedules its next call.
+func (s *Session) maintain() {
+	s.mu.Lock()
+	defer s.unlockShared()
+	if s.over != nil || !s.renewals.begun {
+		return
+	}
+	now := s.now()
+	s.expire(now)
+	s.warnIfDue(now)
+	s.keepRecalled(now)
+	s.sweepCache(now)
+	// Expired grants are released before the session sends anything else. The release renews it.
+	if s.expired == 0 {
+		s.hedgeIfDue(now)
+		s.renewIfDue(now)
+	}
+	s.renewals.nextCheck = s.maintainAt(now)
+	if !s.shareTimer(now) {
+		s.timer.Reset(s.renewals.nextCheck - now)
 	}
 }
 
-// renewUntilEnd renews the session, sends warnings and expires grants until the session ends.
-func (s *Session) renewUntilEnd() {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	next := renewAt(s.now(), s.life)
-	for {
-		s.mu.Lock()
-		now := s.now()
-		s.expire(now)
-		s.warnIfDue(now)
-		s.keepRecalled(now)
-		s.sweepCache(now)
-		if len(s.cache.grants) > 0 {
-			next = min(next, s.renewCacheAt())
-		}
-		if s.renewals.lastEvent > s.seen && s.renewals.inFlight == 0 {
-			next = min(next, s.renewals.sent+missedAfter)
-		}
-		busy := s.renewals.inFlight > 0 && now-s.renewals.sent < s.ttl/hedgeDivisor
-		// Expired grants are released before the session sends anything else. The release renews
-		// it.
-		if s.expired == 0 && (now >= next || s.renewals.wanted && !busy) {
-			s.startRenewal(now)
-			next = renewAt(now, s.life)
-		}
-		sleep := s.life / hedgeDivisor // timers can stop while the host sleeps
-		if len(s.maxHolds)+s.guards.Len() > 0 {
-			sleep = min(sleep, s.ttl/hedgeDivisor)
-		}
-		if s.expired == 0 {
-			sleep = min(sleep, next-now)
-		}
-		if until, ok := s.nextExpiry(); ok {
-			sleep = min(sleep, until-now)
-		}
-		if at, ok := s.cacheDueAt(); ok {
-			sleep = min(sleep, at-now)
-		}
-		if at, ok := s.warnAt(); ok {
-			sleep = min(sleep, at-now)
-		}
-		s.renewals.nextCheck = now + sleep
-		s.unlock()
-		timer.Reset(max(sleep, 0))
-		select {
-		case <-timer.C:
-		case <-s.wake:
-		case <-s.ctx.Done():
-			return
-		}
+// maintainAt returns when maintain must run next. mu must be held.
+func (s *Session) maintainAt(now time.Duration) time.Duration {
+	next := now + s.life/hedgeDivisor // timers can stop while the host sleeps
+	if len(s.maxHolds)+s.guards.Len() > 0 {
+		next = min(next, now+s.ttl/hedgeDivisor)
+	}
+	if s.expired == 0 {
+		next = min(next, s.renewals.next)
+	}
+	if at, ok := s.hedgeAt(); ok {
+		next = min(next, at)
+	}
+	if at, ok := s.nextExpiry(); ok {
+		next = min(next, at)
+	}
+	if at, ok := s.cacheDueAt(); ok {
+		next = min(next, at)
+	}
+	if at, ok := s.warnAt(); ok {
+		next = min(next, at)
+	}
+	return next
+}
+
+// renewIfDue sends a renewal if one is due or was requested. mu must be held.
+func (s *Session) renewIfDue(now time.Duration) {
+	r := &s.renewals
+	if len(s.cache.grants) > 0 {
+		r.next = min(r.next, s.renewCacheAt())
+	}
+	if r.lastEvent > s.seen && r.inFlight == 0 {
+		r.next = min(r.next, r.sent+missedAfter)
+	}
+	busy := r.inFlight > 0 && now-r.sent < s.ttl/hedgeDivisor
+	if now >= r.next || r.wanted && !busy {
+		s.startRenewal(now)
+		r.next = renewAt(now, s.life)
 	}
 }
 
@@ -119,38 +139,59 @@ func (s *Session) startRenewal(now time.Duration) {
 	s.renewals.sent = now
 	s.renewals.inFlight++
 	s.renewals.wanted = false
+	r := &renewal{seq: s.renewals.last, mark: s.window.mark, seen: s.seen, sent: now}
+	if !s.tryStart(r) {
+		s.retryRenewal(r, nil)
+	}
+}
+
+// retryRenewal sends r in the background until there is a response. failure is the error of an
+// earlier attempt, or nil. mu must be held.
+func (s *Session) retryRenewal(r *renewal, failure error) {
 	if s.renewals.stop == nil {
 		s.renewals.ctx, s.renewals.stop = context.WithCancel(s.ctx)
 	}
 	ctx := s.renewals.ctx
-	c := api.Command{
-		Op: api.OpRenew, Session: s.id, Incarnation: s.incarnation,
-		Seq: s.renewals.last, Mark: s.window.mark, Seen: s.seen,
-	}
-	s.spawn(func() { s.renew(ctx, &c, now) })
+	s.spawn(func() { s.renew(ctx, r, failure) })
 }
 
-// renew retries one renewal until there is a response. The lease counts from the first attempt, so
-// a response after more than a TTL would be useless.
-func (s *Session) renew(ctx context.Context, c *api.Command, sent time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, s.ttl)
-	r, err := s.doHedged(ctx, c)
-	cancel()
-	s.mu.Lock()
-	s.renewals.inFlight--
-	if err == nil {
-		s.credit(sent, s.now(), &r)
-		s.renewals.lastEvent = max(s.renewals.lastEvent, r.LastEvent())
-		if r.Status == api.StatusOK {
-			s.renewedCache(&r)
-		}
+// renew is retryRenewal's goroutine. The lease counts from the first attempt, so a response after
+// more than a TTL would be useless.
+func (s *Session) renew(ctx context.Context, r *renewal, failure error) {
+	ctx, cancel := context.WithTimeout(ctx, r.sent+s.ttl-s.now())
+	c := s.renewalCommand(r)
+	if failure != nil && !endsSessionError(failure) {
+		wait.For(ctx, nil, s.retryDelay(&c, failure, 0))
 	}
-	again := s.renewals.wanted || s.renewals.lastEvent > s.seen
+	result, err := s.doHedged(ctx, &c)
+	cancel()
+	if r.withdraw != nil {
+		r.withdraw()
+	}
+	s.mu.Lock()
+	if err == nil {
+		s.creditRenewal(r, &result)
+	}
+	s.finishRenewal()
 	s.unlock()
 	if err == nil {
-		s.endIfGone(&r)
+		s.endIfGone(&result)
 	}
-	if again {
+}
+
+// creditRenewal handles a response to r, of which there can be several. mu must be held.
+func (s *Session) creditRenewal(r *renewal, result *api.Result) {
+	s.credit(r.sent, s.now(), result)
+	s.renewals.lastEvent = max(s.renewals.lastEvent, result.LastEvent())
+	if result.Status == api.StatusOK {
+		s.renewedCache(result)
+	}
+}
+
+// finishRenewal records that a renewal is no longer in flight. mu must be held.
+func (s *Session) finishRenewal() {
+	s.renewals.inFlight--
+	if s.renewals.wanted || s.renewals.lastEvent > s.seen {
 		s.wakeRenewals()
 	}
 }

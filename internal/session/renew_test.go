@@ -72,7 +72,7 @@ func TestRequestedRenewals(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := &renewing{delay: test.delay, status: api.StatusOK, lastEvent: test.lastEvent, start: time.Now()}
 			s := testSession(t, b)
-			s.tasks.Go(s.renewUntilEnd)
+			s.beginRenewals()
 			for _, at := range test.requested {
 				time.Sleep(at - time.Since(b.start))
 				s.wantRenewal()
@@ -99,7 +99,7 @@ func TestClockChecksWithoutExpiry(t *testing.T) {
 					heap.Push(h, &Grant{until: api.Instant(9 * api.Hour), ends: 9 * time.Hour})
 				}
 			}
-			s.tasks.Go(s.renewUntilEnd)
+			s.beginRenewals()
 			synctest.Wait()
 			if d := s.renewals.nextCheck - s.now(); (d <= s.ttl/hedgeDivisor) != (grants != [2]int{}) {
 				t.Errorf("%v grants: the next check is in %v", grants, d)

@@ -69,7 +69,7 @@ func (c *Client) startResume(ctx context.Context) (*Session, <-chan resumeResult
 	c.current = s
 	done := make(chan resumeResult, 1)
 	nonce := c.resumeNonce
-	c.tasks.Go(func() { s.runResumed(ctx, nonce, done) })
+	c.launch(s, func() { s.runResumed(ctx, nonce, done) })
 	return s, done, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
@@ -35,12 +36,12 @@ type Session struct {
 	ctx         context.Context // ends with the session
 	cancel      context.CancelCauseFunc
 	opened      chan struct{} // closed once commands may be sent
-	wake        chan struct{} // capacity 1: wakes renewUntilEnd
+	timer       *time.Timer   // calls maintain
 	tasks       sync.WaitGroup
 
 	// mu guards the fields below, and the session's grants, pending acquires and seqWaiters. It is
-	// never held across a call to a backend, a context or a logger; release it with unlock. Lock
-	// order: Client.mu, then mu.
+	// never held across a call to a context, a logger, or a backend that can block; release
+	// it with unlock. Lock order: Client.mu, then mu.
 	mu       sync.Mutex
 	id       api.SessionID // 0 until opened
 	over     error         // why the session ended
@@ -85,7 +86,7 @@ func newSession(c *Client) *Session {
 	s := &Session{
 		client: c, backend: c.backend, now: c.now, ttl: c.config.TTL, incarnation: 1,
 		born: c.now(), ctx: ctx, cancel: cancel,
-		opened: make(chan struct{}), wake: make(chan struct{}, 1),
+		opened:    make(chan struct{}),
 		life:      c.lifetime(c.config.TTL),
 		lease:     localLease{margin: marginOf(c.config.TTL)},
 		window:    newWindow(1),
@@ -95,6 +96,7 @@ func newSession(c *Client) *Session {
 		ahead:     make(map[api.EventID]struct{}),
 		lostEarly: make(map[api.GrantID]earlyLoss),
 	}
+	s.timer = time.AfterFunc(math.MaxInt64, s.maintain)
 	_, _ = rand.Read(s.secret[:]) // never fails
 	return s
 }
@@ -108,10 +110,19 @@ func (c *Client) lifetime(ttl time.Duration) time.Duration {
 	return time.Duration(api.TTLMax)
 }
 
-// run opens the session, attaches to its events and renews it. It returns when the session and all
-// its goroutines have ended.
+// launch runs the function that opens or resumes s in the background. Close waits for the session's
+// end and for all its goroutines. mu must be held.
+func (c *Client) launch(s *Session, run func()) {
+	c.tasks.Add(1)
+	s.tasks.Go(run)
+	context.AfterFunc(s.ctx, func() {
+		defer c.tasks.Done()
+		s.tasks.Wait()
+	})
+}
+
+// run opens the session, attaches to its events and begins to renew it.
 func (s *Session) run(rest time.Duration) {
-	defer s.tasks.Wait()
 	if !wait.For(s.ctx, nil, rest) {
 		return
 	}
@@ -121,7 +132,7 @@ func (s *Session) run(rest time.Duration) {
 	}
 	close(s.opened)
 	s.client.config.Logger.Info("session opened", "session", s.currentID(), "ttl", s.ttl)
-	s.renewUntilEnd()
+	s.beginRenewals()
 }
 
 // begin opens the session, saves it in the session file, and attaches to its events.
@@ -156,8 +167,12 @@ func (s *Session) follow() error {
 	if err != nil {
 		return err
 	}
+	if events.mailbox != nil {
+		events.mailbox.Listen(&listener{session: s})
+		return nil
+	}
 	s.mu.Lock()
-	s.spawn(func() { s.listen(events) })
+	s.spawn(func() { s.listen(events.channel) })
 	s.unlock()
 	return nil
 }
@@ -222,6 +237,7 @@ func (s *Session) unlock() {
 		stop = nil
 	} else {
 		s.renewals.stop = nil
+		s.withdrawStarted()
 	}
 	s.mu.Unlock()
 	if stop != nil { // releasing expired grants comes first, and renews the session
@@ -239,11 +255,31 @@ func (s *Session) unlock() {
 	}
 }
 
+// unlockShared is unlock for a goroutine that serves other sessions too, or that Client.Close does not
+// wait for. It leaves the grants' contexts to a new task.
+func (s *Session) unlockShared() {
+	if len(s.ended) > 0 {
+		s.tasks.Go(s.unlock)
+		return
+	}
+	s.unlock()
+}
+
 // spawn runs f in a goroutine unless the session has ended. mu must be held.
 func (s *Session) spawn(f func()) {
 	if s.over == nil {
 		s.tasks.Go(f)
 	}
+}
+
+// beginTask counts the calling goroutine among the session's tasks, unless the session has ended.
+func (s *Session) beginTask() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.over == nil {
+		s.tasks.Add(1)
+	}
+	return s.over == nil
 }
 
 // end ends the session and all its grants. Only the first call has an effect.
@@ -254,6 +290,8 @@ func (s *Session) end(cause error) {
 		return
 	}
 	s.over = cause
+	s.withdrawStarted()
+	s.timer.Stop()
 	awaited := s.closing && errors.Is(cause, backend.ErrSessionGone)
 	s.warnLost(fmt.Errorf("%w: %w", backend.ErrLost, cause))
 	for _, g := range s.grants {

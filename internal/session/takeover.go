@@ -13,7 +13,6 @@ import (
 
 // runResumed is run for a resumed session.
 func (s *Session) runResumed(ctx context.Context, nonce api.Nonce, done chan<- resumeResult) {
-	defer s.tasks.Wait()
 	stop := context.AfterFunc(ctx, func() { s.end(errResumeCanceled) })
 	found, err := s.takeOver(nonce)
 	if !stop() || err != nil {
@@ -27,7 +26,7 @@ func (s *Session) runResumed(ctx context.Context, nonce api.Nonce, done chan<- r
 	s.client.config.Logger.Info("session resumed", "session", s.currentID(), "incarnation", s.incarnation,
 		"grants", len(found.Grants), "waits", len(found.Waits))
 	done <- resumeResult{resumed: found}
-	s.renewUntilEnd()
+	s.beginRenewals()
 }
 
 // takeOver increments the incarnation, which fences the earlier process, and reads what the session

@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/internal/logging/outage"
+	"github.com/lockd-io/lockd/internal/session/async"
 	"github.com/lockd-io/lockd/internal/session/pending"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/internal/wire"
@@ -32,6 +33,7 @@ import (
 
 // Backend is a backend.Backend that sends commands to a cluster over gRPC.
 type Backend struct {
+	async   async.Backend
 	options Options
 	log     *slog.Logger
 	book    *addressBook
@@ -97,6 +99,7 @@ func newBackend(known *addressBook, o Options) *Backend {
 		}
 		b.options.Dial = dialTCP
 	}
+	b.async = async.Backend{Owner: b, Renew: b.renewAsync, Attach: b.attachAsync}
 	b.attachNonce.Hi = rand.Uint64()
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.work.Go(b.run)

@@ -129,20 +129,29 @@ func (b *Backend) attachCommand(a backend.Attachment) api.Command {
 // Attach implements backend.Backend. The session is reattached automatically on each new link. If
 // it has ended by then, the channel receives OutcomeEnded and is closed.
 func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
+	r := mailbox.New(&b.work)
+	if err := b.attachReader(ctx, a, r); err != nil {
+		return nil, err
+	}
+	return r.Events(), nil
+}
+
+// attachReader delivers a session's events to r until ctx ends. On error, it closes r.
+func (b *Backend) attachReader(ctx context.Context, a backend.Attachment, r *mailbox.Mailbox) error {
 	b.mu.Lock()
 	c := b.attachCommand(a)
 	b.mu.Unlock()
-	r := mailbox.New(&b.work)
 	result, err := b.do(ctx, &c, r)
 	if err == nil {
 		err = backend.ErrorOf(result)
 	}
 	if err != nil {
 		r.Close()
-		return nil, err
+		return err
 	}
-	context.AfterFunc(ctx, func() { b.unsubscribe(a.Session, r) })
-	return r.Events(), nil
+	id := a.Session
+	context.AfterFunc(ctx, func() { b.unsubscribe(id, r) })
+	return nil
 }
 
 // unsubscribe closes a reader and removes it from its session.

@@ -35,7 +35,7 @@ var layers = []layer{
 	{60, "jepsen/suite", nil},
 	{60, "jepsen/internal/clients", nil},
 	{60, "tools/mutate", nil},
-	{60, "tools/bench", []string{"go.etcd.io/etcd/client/v3"}},
+	{60, "tools/bench", []string{"go.etcd.io/etcd/client/v3", "go.etcd.io/etcd/api/v3", "google.golang.org/grpc"}},
 	{43, "internal/harness/loadgen", nil},
 	{44, "tools/bench/internal/harness", []string{"go.etcd.io/etcd/client/v3", "go.uber.org/zap"}},
 	{60, "examples", nil},
@@ -196,7 +196,7 @@ var layers = []layer{
 	{5, "lockapi/admin", nil},
 	// For any package that takes a logger.
 	{2, "internal/logging/logqueue", nil},
-	{9, "internal/session/mailbox", nil},
+	{8, "internal/session/mailbox", nil},
 	{9, "internal/session/pending", nil},
 	{8, "internal/session/caller", nil},
 	{3, "internal/logging/outage", nil},

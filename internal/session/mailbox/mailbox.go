@@ -1,4 +1,5 @@
-// Package mailbox queues a session's events behind the channel that a backend's Attach returns.
+// Package mailbox queues a session's events behind the channel that a backend's Attach returns, or
+// for a Listener.
 package mailbox
 
 import (
@@ -18,8 +19,9 @@ const (
 // A Mailbox receives the events for one Attach. Adding an event never blocks. A goroutine runs only
 // while the channel is full.
 type Mailbox struct {
-	events chan api.Outcome
-	work   *sync.WaitGroup
+	events   chan api.Outcome // nil for a listener
+	listener Listener
+	work     *sync.WaitGroup
 
 	mu      sync.Mutex // guards the fields below
 	queue   []api.Outcome
@@ -67,16 +69,17 @@ func (m *Mailbox) Add(o *api.Outcome) bool {
 	return true
 }
 
-// run drains the queue into the channel.
+// run drains the queue into the channel or the listener.
 func (m *Mailbox) run() {
 	for {
 		m.mu.Lock()
 		if len(m.queue) == 0 || m.stopped {
 			m.running = false
-			if m.last {
-				close(m.events)
-			}
+			last := m.last
 			m.mu.Unlock()
+			if last {
+				m.end()
+			}
 			return
 		}
 		o := m.queue[0]
@@ -84,7 +87,12 @@ func (m *Mailbox) run() {
 		if len(m.queue) == 0 {
 			m.queue = nil
 		}
+		behind := len(m.queue) >= buffered
 		m.mu.Unlock()
+		if m.events == nil {
+			m.listener.Event(&o, behind)
+			continue
+		}
 		select {
 		case m.events <- o:
 		case <-m.stop:
@@ -92,18 +100,29 @@ func (m *Mailbox) run() {
 	}
 }
 
+// end tells the reader that no event follows.
+func (m *Mailbox) end() {
+	if m.events == nil {
+		m.listener.End()
+		return
+	}
+	close(m.events)
+}
+
 // Close closes the channel and drops the queued events.
 func (m *Mailbox) Close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.stopped {
-		m.stopped = true
+	if !m.stopped && m.events != nil {
 		close(m.stop)
 	}
-	if !m.last {
-		m.last = true
-		if !m.running {
-			close(m.events)
-		}
+	switch {
+	case m.last, m.running:
+	case m.events == nil:
+		m.work.Go(m.end)
+	default:
+		m.end()
 	}
+	m.stopped = true
+	m.last = true
 }

@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	// sparesMax is how many removed commands a table keeps for reuse: about one large log entry.
-	sparesMax = 2048
+	// sparesMax is how many removed commands a table keeps for reuse: the renewals that a leader
+	// batches for 100,000 sessions.
+	sparesMax = 8192
 	// spareSizeMax is the largest buffer that is reused. Most commands are much smaller.
 	spareSizeMax = 256
 )

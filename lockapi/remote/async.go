@@ -1,0 +1,29 @@
+package remote
+
+import (
+	"context"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/session/async"
+	"github.com/lockd-io/lockd/internal/session/mailbox"
+	"github.com/lockd-io/lockd/internal/session/pending"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// Internal is for package lockapi, which uses it to keep idle sessions cheap. It is not a stable API.
+func (b *Backend) Internal() *async.Backend { return &b.async }
+
+// renewAsync is async.Backend.Renew.
+func (b *Backend) renewAsync(c api.Command, respond pending.Func) (withdraw func(), err error) {
+	ticket, err := b.submit(&c, nil, respond)
+	if err != nil {
+		return nil, err
+	}
+	return func() { _ = b.withdraw(ticket, context.Canceled) }, nil
+}
+
+// attachAsync is async.Backend.Attach.
+func (b *Backend) attachAsync(ctx context.Context, a backend.Attachment) (*mailbox.Mailbox, error) {
+	r := mailbox.ForListener(&b.work)
+	return r, b.attachReader(ctx, a, r)
+}
