@@ -13,13 +13,13 @@ import (
 // Attach implements backend.Backend.
 func (n *Node) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
 	events, ended := mailbox.New(new(sync.WaitGroup)), false // its goroutine ends with ctx at the latest
-	c := n.attachCommand(&a)
+	c := attachCommand(a, n.attachNonce())
 	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{
 		OnEvent: func(o *api.Outcome) bool {
 			ended = o.Kind == api.OutcomeEnded
 			return events.Add(o)
 		},
-		OnReport: n.reattach(c),
+		OnReport: n.reattach(a, c.Nonce),
 		OnEnd: func() {
 			if !ended { // otherwise the reader must still get that event
 				events.Close()
@@ -54,8 +54,8 @@ func (n *Node) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Out
 func (n internalNode) Subscribe(
 	a backend.Attachment, onEvent func(*api.Outcome) bool, respond func(error),
 ) (cancel func()) {
-	c := n.attachCommand(&a)
-	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{OnEvent: onEvent, OnReport: n.reattach(c)})
+	c := attachCommand(a, n.attachNonce())
+	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{OnEvent: onEvent, OnReport: n.reattach(a, c.Nonce)})
 	if err != nil {
 		respond(err)
 		return func() {}
@@ -74,8 +74,10 @@ func (n internalNode) Subscribe(
 // reattach returns a function that repeats an attach, to undo a wrong report. The leader can take
 // this node for dead. Or a client attaches at node A, gives up during an election, and attaches
 // here: if A's attach is applied last, A's report counts although the client is connected.
-func (n *Node) reattach(c api.Command) func() {
-	return func() { go internalNode{n}.Submit(c, func(api.Key, api.Result, error) {}) }
+//
+// The function lives as long as the session, so it does not keep the much larger command.
+func (n *Node) reattach(a backend.Attachment, nonce api.Nonce) func() {
+	return func() { go internalNode{n}.Submit(attachCommand(a, nonce), func(api.Key, api.Result, error) {}) }
 }
 
 // reportDisconnect sends an OpDisconnect, at the expense of the client's identity. There is at most
@@ -97,9 +99,9 @@ func (n *Node) attached(sub *machine.Subscription, r api.Result, err error) erro
 	return err
 }
 
-func (n *Node) attachCommand(a *backend.Attachment) api.Command {
+func attachCommand(a backend.Attachment, nonce api.Nonce) api.Command {
 	return api.Command{
-		Op: api.OpAttach, Nonce: n.attachNonce(), Session: a.Session, Incarnation: a.Incarnation,
+		Op: api.OpAttach, Nonce: nonce, Session: a.Session, Incarnation: a.Incarnation,
 		Seq: a.Renewal, Seen: a.Seen, Observed: a.Observed, Secret: a.Secret, Identity: a.Identity,
 	}
 }

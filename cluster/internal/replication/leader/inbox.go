@@ -22,6 +22,9 @@ const (
 	// command is delayed.
 	batchDelayMax   = 250 * time.Millisecond
 	batchDelayParts = 20
+	// delayedMax renewals fill a batch. Thousands would exceed an entry's step budget, and take the
+	// slower path through the queues.
+	delayedMax = 1024
 )
 
 // An item is one encoded command in an inbox.
@@ -142,7 +145,7 @@ func (b *inbox) scheduleLocked(wait time.Duration) bool {
 	if b.urgent {
 		return false
 	}
-	if wait <= 0 {
+	if wait <= 0 || len(b.batch.items) >= delayedMax {
 		b.urgent = true
 		return true
 	}

@@ -215,3 +215,13 @@ func TestUrgentFrameIsCheap(t *testing.T) {
 		t.Error("the frame was refused, or the proposer was not woken")
 	}
 }
+
+func TestFullBatchOfRenewalsDoesNotWait(t *testing.T) {
+	b, _ := testInbox(api.Hour)
+	for n := 1; n <= delayedMax+1; n++ {
+		b.putCommand(clustertest.Renewal(api.SessionID(n), 1))
+		if taken, _ := b.take(new(batch), 0); taken != (n > delayedMax) {
+			t.Fatalf("%d renewals: taken is %t", n, taken)
+		}
+	}
+}

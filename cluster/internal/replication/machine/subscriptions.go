@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -32,6 +33,7 @@ type Subscription struct {
 	acknowledged api.EventID     // last event acknowledged before attaching; late entries may have older ones
 	deliveries   []eventDelivery // recent events, at event%eventsRemembered; allocated lazily
 	attach       api.Key         // key of the attach command
+	position     int             // in its audience, once it has started
 	closed       bool            // no more events are delivered
 }
 
@@ -73,7 +75,20 @@ type Subscriptions struct {
 // removing take constant time, because they block Apply.
 type audience struct {
 	incarnation api.Incarnation
-	subs        map[*Subscription]struct{}
+	subs        []*Subscription
+}
+
+// has reports whether sub is in the audience, which can be nil.
+func (a *audience) has(sub *Subscription) bool {
+	return a != nil && sub.position < len(a.subs) && a.subs[sub.position] == sub
+}
+
+// remove moves the last subscription to sub's position.
+func (a *audience) remove(sub *Subscription) {
+	last := len(a.subs) - 1
+	a.subs[last].position = sub.position
+	a.subs[sub.position] = a.subs[last]
+	a.subs = slices.Delete(a.subs, last, last+1)
 }
 
 func NewSubscriptions() *Subscriptions {
@@ -106,22 +121,21 @@ func (s *Subscriptions) beginLocked(sub *Subscription) {
 	}
 	switch {
 	case all == nil:
-		all = &audience{incarnation: sub.incarnation, subs: make(map[*Subscription]struct{}, 1)}
+		all = &audience{incarnation: sub.incarnation}
 		s.bySession[sub.session] = all
 	case all.incarnation > sub.incarnation: // the response arrived late
 		s.removeLocked(sub)
 		return
 	}
-	all.subs[sub] = struct{}{}
+	sub.position = len(all.subs)
+	all.subs = append(all.subs, sub)
 }
 
 // Remove ends a subscription, and reports whether it had started and not yet ended.
 func (s *Subscriptions) Remove(sub *Subscription) (active bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if all := s.bySession[sub.session]; all != nil {
-		_, active = all.subs[sub]
-	}
+	active = s.bySession[sub.session].has(sub)
 	s.removeLocked(sub)
 	return active
 }
@@ -135,8 +149,8 @@ func (s *Subscriptions) removeLocked(sub *Subscription) {
 		sub.OnEnd()
 	}
 	delete(s.attaching, sub.attach)
-	if all := s.bySession[sub.session]; all != nil {
-		delete(all.subs, sub)
+	if all := s.bySession[sub.session]; all.has(sub) {
+		all.remove(sub)
 		if len(all.subs) == 0 {
 			delete(s.bySession, sub.session)
 		}
@@ -145,7 +159,7 @@ func (s *Subscriptions) removeLocked(sub *Subscription) {
 
 func (s *Subscriptions) removeAllLocked(id api.SessionID) {
 	if all := s.bySession[id]; all != nil {
-		for sub := range all.subs {
+		for _, sub := range slices.Backward(all.subs) {
 			s.removeLocked(sub)
 		}
 	}
@@ -180,7 +194,7 @@ func (s *Subscriptions) deliverLocked(o *api.Outcome, from source) {
 		return
 	}
 	if all.incarnation == o.Key.Incarnation {
-		for sub := range all.subs {
+		for _, sub := range all.subs {
 			if !sub.deliver(o, from) {
 				s.dropped++
 			}
@@ -215,7 +229,7 @@ func (a *audience) reportIfDetached(m *Machine, id api.SessionID) {
 	if a == nil || !m.needsAttach(id) {
 		return
 	}
-	for sub := range a.subs {
+	for _, sub := range a.subs {
 		if sub.OnReport != nil {
 			sub.OnReport()
 			return
