@@ -8,17 +8,19 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
+	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/wire"
 )
 
 // portCredentials expose a connection's TLS state to its calls. The port has already completed the
 // TLS handshake.
-type portCredentials struct{}
+type portCredentials struct{ guard *access.Guard }
 
 // ServerHandshake implements credentials.TransportCredentials.
-func (portCredentials) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	info := connInfo{c}
+func (p portCredentials) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	info := connInfo{conn: c}
+	info.caller = p.guard.Caller("gRPC", c.RemoteAddr(), info)
 	if counted := info.Usage(); counted != nil {
 		return meteredConn{c, counted}, info, nil
 	}
@@ -42,7 +44,14 @@ func (c portCredentials) Clone() credentials.TransportCredentials { return c }
 func (portCredentials) OverrideServerName(string) error { return nil }
 
 // A connInfo exposes a connection's TLS state to access.Guard.Caller.
-type connInfo struct{ conn net.Conn }
+type connInfo struct {
+	conn   net.Conn
+	caller *access.Caller
+}
+
+// Caller returns the connection's client, so that not every call has to parse its address and its
+// certificate. A Caller follows changes of the policy.
+func (i connInfo) Caller() *access.Caller { return i.caller }
 
 // AuthType implements credentials.AuthInfo.
 func (connInfo) AuthType() string { return "port" }

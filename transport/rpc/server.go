@@ -70,7 +70,7 @@ func New(h *host.Host, o Options) *Server {
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.grpc = grpc.NewServer(
-		grpc.Creds(portCredentials{}),
+		grpc.Creds(portCredentials{svc.Guard}),
 		grpc.ForceServerCodecV2(s.codec),
 		grpc.MaxRecvMsgSize(wire.FrameSizeMax),
 		grpc.MaxConcurrentStreams(callsPerConnectionMax),

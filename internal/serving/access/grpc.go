@@ -31,12 +31,7 @@ func (g *Guard) CallerOf(ctx context.Context) *Caller {
 	if c := From(ctx); c != nil {
 		return c
 	}
-	var c *Caller
-	if p, ok := peer.FromContext(ctx); ok {
-		c = g.Caller("gRPC", p.Addr, p.AuthInfo)
-	} else {
-		c = g.Caller("gRPC", nil, nil)
-	}
+	c := g.peerOf(ctx)
 	if !g.HasPolicy() {
 		return c
 	}
@@ -46,6 +41,18 @@ func (g *Guard) CallerOf(ctx context.Context) *Caller {
 		}
 	}
 	return c
+}
+
+// peerOf returns the client of a gRPC call's connection, without the call's token.
+func (g *Guard) peerOf(ctx context.Context) *Caller {
+	p, ok := peer.FromContext(ctx)
+	if !ok {
+		return g.Caller("gRPC", nil, nil)
+	}
+	if conn, ok := p.AuthInfo.(interface{ Caller() *Caller }); ok {
+		return conn.Caller()
+	}
+	return g.Caller("gRPC", p.Addr, p.AuthInfo)
 }
 
 // BearerToken extracts the token from an Authorization header. As in etcd, the "Bearer" prefix is

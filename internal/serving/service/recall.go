@@ -74,6 +74,9 @@ func (s *Service) postpone(ctx context.Context) {
 
 // IsCached reports whether a lock has a cached holder in this node's state.
 func (s *Service) IsCached(ctx context.Context, name string) bool {
+	if b, ok := s.backend.(cacheCounter); ok && !b.HasCached() {
+		return false
+	}
 	v, err := s.localLock(ctx, name)
 	return err == nil && len(v.Locks) > 0 && v.Locks[0].Cached > 0
 }

@@ -98,6 +98,8 @@ type (
 	expirer interface{ Expiry() api.Instant }
 	// A tokenHistory knows which tokens had been issued at a recent time; see serving.Node.
 	tokenHistory interface{ LastTokenAt(time.Time) api.Token }
+	// A cacheCounter knows without blocking whether any lock is cached.
+	cacheCounter interface{ HasCached() bool }
 )
 
 // agentLabel precedes the node ID in the label of the session that a node uses for sessionless

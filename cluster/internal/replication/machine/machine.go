@@ -84,6 +84,7 @@ type Machine struct {
 	level          atomic.Uint32 // copy of facts.Level, readable without the lock
 	index          atomic.Uint64 // copy of facts.Applied, likewise
 	gracePeriod    atomic.Bool   // see Quiet
+	hasCached      atomic.Bool   // see HasCached
 	gaps           atomic.Pointer[publishedGaps]
 	proposing      atomic.Bool   // this node is the leader, so Apply returns outcomes
 	outcomeBuffers sync.Pool     // of *[]api.Outcome; see Applied.Recycle
@@ -161,6 +162,7 @@ func (m *Machine) publishLocked() {
 	m.facts.AwaitsBackup = m.state.AwaitsBackup()
 	m.level.Store(uint32(m.facts.Level))
 	m.index.Store(uint64(m.facts.Applied))
+	m.hasCached.Store(m.state.Cached() > 0)
 	m.gracePeriod.Store(m.state.GracePeriodEnd() > m.facts.Now)
 }
 
@@ -169,6 +171,9 @@ func (m *Machine) Level() api.Level { return api.Level(m.level.Load()) }
 
 // AppliedIndex returns the index of the last applied entry. It does not block.
 func (m *Machine) AppliedIndex() api.Index { return api.Index(m.index.Load()) }
+
+// HasCached reports whether any grant is cached. It does not block.
+func (m *Machine) HasCached() bool { return m.hasCached.Load() }
 
 // InGracePeriod reports whether grants are suspended because a backup was recently restored.
 func (m *Machine) InGracePeriod() bool { return m.gracePeriod.Load() }
