@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/harness/loadgen"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/tools/bench/internal/harness"
@@ -18,6 +19,9 @@ import (
 const (
 	// idleConnections is how many connections the idle sessions share. All go to the leader.
 	idleConnections = 100
+	// idleProcesses is how many processes they are divided among. In a single one, a garbage
+	// collection on a saturated host delays every renewal by seconds.
+	idleProcesses = 10
 	// renewalPeriod is the duration of each measurement, so that it includes every session's renewal.
 	renewalPeriod = lockapi.DefaultTTL / 3
 )
@@ -50,7 +54,7 @@ func idleSessions(ctx context.Context, b *build, sessions int) ([]float64, error
 	if err != nil {
 		return nil, err
 	}
-	holder, stop, err := startHolder(ctx, b.nodes, sessions)
+	holder, stop, err := startHolders(ctx, b.nodes, sessions)
 	if err != nil {
 		return nil, err
 	}
@@ -81,6 +85,23 @@ func coresUsed(ctx context.Context, groups ...harness.Processes) (cores []float6
 	return cores
 }
 
+// startHolders is startHolder for idleProcesses processes, one at a time.
+func startHolders(
+	ctx context.Context, nodes harness.Cluster, sessions int,
+) (holders harness.Processes, stop func() error, err error) {
+	var stops []func() error
+	stop = func() error { return loadgen.Parallel(len(stops), func(i int) error { return stops[i]() }) }
+	for i := range idleProcesses {
+		holder, stopOne, err := startHolder(ctx, nodes, (sessions+i)/idleProcesses)
+		if err != nil {
+			return nil, nil, cmp.Or(err, stop())
+		}
+		holders = append(holders, holder...)
+		stops = append(stops, stopOne)
+	}
+	return holders, stop, nil
+}
+
 // startHolder runs holdSessions in a new process, and waits until it holds its locks. stop ends the
 // process, and fails if it has lost one.
 func startHolder(
@@ -91,7 +112,7 @@ func startHolder(
 		return nil, nil, err
 	}
 	command := exec.CommandContext(ctx, self, "hold-sessions", "-endpoints", nodes.Endpoints(),
-		"-sessions", strconv.Itoa(sessions), "-connections", strconv.Itoa(idleConnections))
+		"-sessions", strconv.Itoa(sessions), "-connections", strconv.Itoa(idleConnections/idleProcesses))
 	command.Stderr = os.Stderr
 	in, inErr := command.StdinPipe()
 	out, outErr := command.StdoutPipe()

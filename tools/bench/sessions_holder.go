@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -16,7 +17,7 @@ import (
 )
 
 // sessionOpeners is how many sessions are opened at a time.
-const sessionOpeners = 2000
+const sessionOpeners = 500
 
 // holdSessions opens clients with the default TTL that hold a lock each, and then prints a line.
 // When its input ends, it fails if any lock was lost. It leaves the sessions to expire.
@@ -36,12 +37,14 @@ func holdSessions(ctx context.Context, e *harness.Env) error {
 		backends = append(backends, b)
 	}
 	grants := make([]*lockapi.Grant, *sessions)
+	prefix := fmt.Sprintf("idle/%d/", os.Getpid())
 	errs := make([]error, sessionOpeners)
 	var openers sync.WaitGroup
 	for k := range sessionOpeners {
 		openers.Go(func() {
 			for i := k; i < len(grants) && errs[k] == nil; i += sessionOpeners {
-				grants[i], errs[k] = holdInNewSession(ctx, backends[i%len(backends)], fmt.Sprint("idle/", i))
+				b := backends[i*len(backends)/len(grants)]
+				grants[i], errs[k] = holdInNewSession(ctx, b, prefix+strconv.Itoa(i))
 			}
 		})
 	}
