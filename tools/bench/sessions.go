@@ -22,6 +22,8 @@ const (
 	// idleProcesses is how many processes they are divided among. In a single one, a garbage
 	// collection on a saturated host delays every renewal by seconds.
 	idleProcesses = 10
+	// openingMax ends a run on a host that cannot keep up with the renewals.
+	openingMax = 3 * time.Minute
 	// renewalPeriod is the duration of each measurement, so that it includes every session's renewal.
 	renewalPeriod = lockapi.DefaultTTL / 3
 )
@@ -29,12 +31,11 @@ const (
 // sessionsTable measures what idle sessions with a lock each cost. Both builds serve this tree's
 // client.
 func sessionsTable(sessions int, now, before *build) harness.Table {
-	t := trial{measure: func(ctx context.Context, b *build) ([]float64, error) {
-		return idleSessions(ctx, b, sessions)
-	}}
 	cases := func(context.Context) ([]harness.Case, error) {
 		name := fmt.Sprintf("%d on %d connections", sessions, idleConnections)
-		return []harness.Case{{Name: name, Contenders: []harness.Contender{t.on(now), t.on(before)}}}, nil
+		return []harness.Case{{Name: name, Contenders: []harness.Contender{
+			idleContender(now, sessions), idleContender(before, sessions),
+		}}}, nil
 	}
 	columns := []harness.Column{
 		{Name: "leader, peak MB"}, {Name: "cores"}, {Name: "both followers, cores"}, {Name: "clients, MB"}, {Name: "cores"},
@@ -43,33 +44,61 @@ func sessionsTable(sessions int, now, before *build) harness.Table {
 	return harness.Table{Name: "sessions", Title: "idle sessions", Columns: columns, Cases: cases}
 }
 
-// idleSessions measures one row on a new cluster.
-func idleSessions(ctx context.Context, b *build, sessions int) ([]float64, error) {
+// idleContender measures all its rounds when it is asked for the first. The builds cannot alternate:
+// opening the sessions takes half a minute, and they would expire during the other build's turn.
+func idleContender(b *build, sessions int) harness.Contender {
+	var rounds harness.Samples
+	return harness.Contender{Name: b.name, Measure: func(ctx context.Context) (figures []float64, err error) {
+		if len(rounds) == 0 {
+			if rounds, err = idleRounds(ctx, b, sessions); err != nil {
+				return nil, err
+			}
+		}
+		figures, rounds = rounds[0], rounds[1:]
+		return figures, nil
+	}}
+}
+
+// idleRounds measures the active clients alone on a new cluster, and then among the idle sessions.
+func idleRounds(ctx context.Context, b *build, sessions int) (rounds harness.Samples, err error) {
+	ctx, cancel := context.WithTimeout(ctx, openingMax+time.Duration(b.Rounds)*3*renewalPeriod)
+	defer cancel()
 	if err := restart(ctx, b); err != nil {
 		return nil, err
 	}
 	defer b.nodes.Stop()
 	active := []string{"--endpoints", b.nodes.Endpoints(), "--clients", "64"}
-	alone, err := bench(ctx, b.binary, renewalPeriod, active...)
-	if err != nil {
-		return nil, err
+	alone := make([]benchResult, b.Rounds)
+	for i := range alone {
+		if alone[i], err = bench(ctx, b.binary, renewalPeriod, active...); err != nil {
+			return nil, err
+		}
 	}
-	holder, stop, err := startHolders(ctx, b.nodes, sessions)
+	holders, stop, err := startHolders(ctx, b.nodes, sessions)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w; if this host is too slow, lower -sessions", err)
 	}
+	defer func() { err = cmp.Or(err, stop()) }()
 	server, err := b.leader(ctx)
 	if err != nil {
-		return nil, cmp.Or(stop(), err)
+		return nil, err
 	}
 	leader := harness.Cluster{server}.Processes()
-	cores := coresUsed(ctx, leader, b.nodes.Processes(), holder)
-	among, err := bench(ctx, b.binary, renewalPeriod, active...)
-	figures := []float64{
-		leader.PeakMemory() / 1e6, cores[0], cores[1] - cores[0], holder.PeakMemory() / 1e6, cores[2],
-		among.CyclesPerSecond / alone.CyclesPerSecond,
+	for i := range alone {
+		cores := coresUsed(ctx, leader, b.nodes.Processes(), holders)
+		among, err := bench(ctx, b.binary, renewalPeriod, active...)
+		if err != nil {
+			return nil, err
+		}
+		rounds = append(rounds, []float64{
+			0, cores[0], cores[1] - cores[0], holders.ResidentMemory() / 1e6, cores[2],
+			among.CyclesPerSecond / alone[i].CyclesPerSecond,
+		})
 	}
-	return figures, cmp.Or(stop(), err)
+	for _, figures := range rounds { // a median would hide the peak
+		figures[0] = leader.PeakMemory() / 1e6
+	}
+	return rounds, nil
 }
 
 // coresUsed returns each group's CPU time per second, over the next renewal period.

@@ -36,8 +36,8 @@ func targets(ctx context.Context, e *harness.Env) error {
 		runTable(e, now, before),
 		localTable(e, now, before),
 		etcdBudgetTable(e, now, before),
-		sessionsTable(*sessions, now, before),
 		goTable(now, before),
+		sessionsTable(*sessions, now, before),
 	)
 }
 
