@@ -115,12 +115,14 @@ func TestCheck(t *testing.T) {
 				s.withdraw(w, api.StatusOK)
 			}
 			s.sessions.Delete(ss)
+			delete(s.sessionByID, ss.id)
 			delete(s.opens, ss.nonce)
 			s.timers.remove(ss.timer)
 		}},
 		{"a waiter of an ended session", "I5", func(s *State) {
 			ss := s.session(4)
 			s.sessions.Delete(ss)
+			delete(s.sessionByID, ss.id)
 			delete(s.opens, ss.nonce)
 			s.timers.remove(ss.timer)
 		}},
@@ -145,6 +147,8 @@ func TestCheck(t *testing.T) {
 		{"a session without a timer", "I7", func(s *State) { s.session(1).timer = nil }},
 		{"a session above the last one", "I7", func(s *State) { s.lastSession = 2 }},
 		{"a heap out of order", "I7", func(s *State) { s.timers.Swap(0, len(s.timers)-1) }},
+		{"a stale copy in the heap", "I7", func(s *State) { s.timers[0].order.at-- }},
+		{"an indexed session that has ended", "I9", func(s *State) { s.sessionByID[77] = s.session(1) }},
 		{"a timer with a wrong place in the heap", "I7", func(s *State) { s.timers[0].index = 1 }},
 		{"an answer above the last seq", "I8", func(s *State) { s.session(1).lastSeq = 1 }},
 		{"an answer to a parked acquire", "I8", func(s *State) {
