@@ -11,7 +11,7 @@
 //	acquire.go   turns a response or an event (event.go) into a Grant
 //	abandon.go   withdraws an acquire whose context has ended
 //	release.go   releases a grant; background_release.go those that no caller has
-//	renew.go     renews the session
+//	renew.go     renews the session; renew_async.go without a goroutine, if the backend can
 //	lease.go     computes how long the local clock allows relying on a renewal
 //	expire.go    ends grants when that time has passed
 //	recall.go    notifies holders that their lock is wanted
@@ -19,7 +19,7 @@
 //	resume.go    takes over the session of a crashed process (session_file.go, takeover.go)
 //	delegate.go  sends commands on behalf of clients that have no session engine
 //
-// The engine never calls a backend while it holds a mutex, and never has more commands in flight
+// The engine never waits for a backend under a mutex, and never has more commands in flight
 // than the state machine's window. It returns the errors of package backend, without context: its
 // callers add the operation and the name. lockapi documents what each exported call promises.
 package session

@@ -1,13 +1,14 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/harness/loadgen"
@@ -39,7 +40,7 @@ func sessionsTable(sessions int, now, before *build) harness.Table {
 	}
 	columns := []harness.Column{
 		{Name: "leader, peak MB"}, {Name: "cores"}, {Name: "both followers, cores"}, {Name: "clients, MB"}, {Name: "cores"},
-		{Name: "speed of 64 active clients"},
+		{Name: "speed of 64 active clients"}, {Name: "locks lost"},
 	}
 	return harness.Table{Name: "sessions", Title: "idle sessions", Columns: columns, Cases: cases}
 }
@@ -74,31 +75,33 @@ func idleRounds(ctx context.Context, b *build, sessions int) (rounds harness.Sam
 			return nil, err
 		}
 	}
-	holders, stop, err := startHolders(ctx, b.nodes, sessions)
+	var lost atomic.Int64
+	holders, stop, err := startHolders(ctx, b.nodes, sessions, &lost)
 	if err != nil {
 		return nil, fmt.Errorf("%w; if this host is too slow, lower -sessions", err)
 	}
-	defer func() { err = cmp.Or(err, stop()) }()
 	server, err := b.leader(ctx)
 	if err != nil {
-		return nil, err
+		return nil, cmp.Or(err, stop())
 	}
 	leader := harness.Cluster{server}.Processes()
 	for i := range alone {
 		cores := coresUsed(ctx, leader, b.nodes.Processes(), holders)
 		among, err := bench(ctx, b.binary, renewalPeriod, active...)
 		if err != nil {
-			return nil, err
+			return nil, cmp.Or(err, stop())
 		}
 		rounds = append(rounds, []float64{
-			0, cores[0], cores[1] - cores[0], holders.ResidentMemory() / 1e6, cores[2],
+			cores[0], cores[1] - cores[0], holders.ResidentMemory() / 1e6, cores[2],
 			among.CyclesPerSecond / alone[i].CyclesPerSecond,
 		})
 	}
-	for _, figures := range rounds { // a median would hide the peak
-		figures[0] = leader.PeakMemory() / 1e6
+	peak := leader.PeakMemory() / 1e6
+	err = stop()
+	for i := range rounds { // these two are for the whole run
+		rounds[i] = slices.Concat([]float64{peak}, rounds[i], []float64{float64(lost.Load())})
 	}
-	return rounds, nil
+	return rounds, err
 }
 
 // coresUsed returns each group's CPU time per second, over the next renewal period.
@@ -116,12 +119,12 @@ func coresUsed(ctx context.Context, groups ...harness.Processes) (cores []float6
 
 // startHolders is startHolder for idleProcesses processes, one at a time.
 func startHolders(
-	ctx context.Context, nodes harness.Cluster, sessions int,
+	ctx context.Context, nodes harness.Cluster, sessions int, lost *atomic.Int64,
 ) (holders harness.Processes, stop func() error, err error) {
 	var stops []func() error
 	stop = func() error { return loadgen.Parallel(len(stops), func(i int) error { return stops[i]() }) }
 	for i := range idleProcesses {
-		holder, stopOne, err := startHolder(ctx, nodes, (sessions+i)/idleProcesses)
+		holder, stopOne, err := startHolder(ctx, nodes, (sessions+i)/idleProcesses, lost)
 		if err != nil {
 			return nil, nil, cmp.Or(err, stop())
 		}
@@ -132,9 +135,9 @@ func startHolders(
 }
 
 // startHolder runs holdSessions in a new process, and waits until it holds its locks. stop ends the
-// process, and fails if it has lost one.
+// process, and adds the locks that it has lost to lost.
 func startHolder(
-	ctx context.Context, nodes harness.Cluster, sessions int,
+	ctx context.Context, nodes harness.Cluster, sessions int, lost *atomic.Int64,
 ) (holder harness.Processes, stop func() error, err error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -151,8 +154,14 @@ func startHolder(
 	if err := command.Start(); err != nil {
 		return nil, nil, err
 	}
-	stop = func() error { return cmp.Or(in.Close(), command.Wait()) }
-	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
+	stop = func() error {
+		_ = in.Close() // if the process has failed, Wait says so
+		var n int64
+		_, err := fmt.Fscanln(out, &n)
+		lost.Add(n)
+		return cmp.Or(command.Wait(), err)
+	}
+	if _, err := fmt.Fscanln(out, new(string)); err != nil {
 		return nil, nil, fmt.Errorf("opening %d sessions: %w", sessions, cmp.Or(stop(), err))
 	}
 	return harness.Processes{command.Process.Pid}, stop, nil

@@ -20,7 +20,7 @@ import (
 const sessionOpeners = 500
 
 // holdSessions opens clients with the default TTL that hold a lock each, and then prints a line.
-// When its input ends, it fails if any lock was lost. It leaves the sessions to expire.
+// When its input ends, it prints how many were lost. It leaves the sessions to expire.
 func holdSessions(ctx context.Context, e *harness.Env) error {
 	endpoints := e.Flags.String("endpoints", "", "the nodes' `addresses`, separated by commas")
 	sessions := e.Flags.Int("sessions", 1, "number of sessions")
@@ -54,11 +54,13 @@ func holdSessions(ctx context.Context, e *harness.Env) error {
 	}
 	fmt.Fprintln(e.Out, "ready")
 	_, err := io.Copy(io.Discard, os.Stdin)
-	for i, g := range grants {
+	lost := 0
+	for _, g := range grants {
 		if !g.Valid() {
-			return fmt.Errorf("session %d of %d lost its lock", i+1, len(grants))
+			lost++
 		}
 	}
+	fmt.Fprintln(e.Out, lost)
 	return err
 }
 
