@@ -193,7 +193,7 @@ func TestAttachCommandHasTheWholeAttachment(t *testing.T) {
 		Session: 1, Incarnation: 2, Renewal: 3, Seen: 4, Observed: 5, Secret: api.Secret{6}, Identity: "alice",
 	}
 	wantAllSet(t, a)
-	got := new(Node).attachCommand(&a)
+	got := attachCommand(a, api.Nonce{})
 	wantEqual(t, "command", got, api.Command{
 		Op: api.OpAttach, Nonce: got.Nonce,
 		Session: 1, Incarnation: 2, Seq: 3, Seen: 4, Observed: 5, Secret: api.Secret{6}, Identity: "alice",
