@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"slices"
@@ -29,31 +30,39 @@ const (
 	renewalPeriod = lockapi.DefaultTTL / 3
 )
 
+var sessionsColumns = []harness.Column{
+	{Name: "leader, peak MB"}, {Name: "cores"}, {Name: "both followers, cores"}, {Name: "clients, MB"}, {Name: "cores"},
+	{Name: "speed of 64 active clients"}, {Name: "locks lost"},
+}
+
 // sessionsTable measures what idle sessions with a lock each cost. Both builds serve this tree's
 // client.
 func sessionsTable(sessions int, now, before *build) harness.Table {
 	cases := func(context.Context) ([]harness.Case, error) {
 		name := fmt.Sprintf("%d on %d connections", sessions, idleConnections)
 		return []harness.Case{{Name: name, Contenders: []harness.Contender{
-			idleContender(now, sessions), idleContender(before, sessions),
+			idleContender(now, sessions, false), idleContender(before, sessions, true),
 		}}}, nil
 	}
-	columns := []harness.Column{
-		{Name: "leader, peak MB"}, {Name: "cores"}, {Name: "both followers, cores"}, {Name: "clients, MB"}, {Name: "cores"},
-		{Name: "speed of 64 active clients"}, {Name: "locks lost"},
-	}
-	return harness.Table{Name: "sessions", Title: "idle sessions", Columns: columns, Cases: cases}
+	return harness.Table{Name: "sessions", Title: "idle sessions", Columns: sessionsColumns, Cases: cases}
 }
 
 // idleContender measures all its rounds when it is asked for the first. The builds cannot alternate:
 // opening the sessions takes half a minute, and they would expire during the other build's turn.
-func idleContender(b *build, sessions int) harness.Contender {
+// If mayFail is set, a build that cannot carry the load gets a row of NaNs.
+func idleContender(b *build, sessions int, mayFail bool) harness.Contender {
 	var rounds harness.Samples
 	return harness.Contender{Name: b.name, Measure: func(ctx context.Context) (figures []float64, err error) {
 		if len(rounds) == 0 {
-			if rounds, err = idleRounds(ctx, b, sessions); err != nil {
+			rounds, err = idleRounds(ctx, b, sessions)
+		}
+		if err != nil {
+			if !mayFail || ctx.Err() != nil {
 				return nil, err
 			}
+			fmt.Fprintf(b.Out, "%s failed with %d idle sessions: %v\n", b.name, sessions, err)
+			row := slices.Repeat([]float64{math.NaN()}, len(sessionsColumns))
+			rounds = slices.Repeat(harness.Samples{row}, b.Rounds)
 		}
 		figures, rounds = rounds[0], rounds[1:]
 		return figures, nil
