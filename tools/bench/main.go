@@ -29,6 +29,7 @@ func main() {
 		"before": before, "cached": cached, "etcd": etcd, "python": python, "secure": secure,
 		"sites":   sites,
 		"targets": targets, "echo": echo,
+		"etcd-floor": serveEtcdFloor, "hold-sessions": holdSessions,
 	}
 	if len(os.Args) < 2 || programs[os.Args[1]] == nil {
 		fmt.Fprintln(os.Stderr, "usage: bench before|cached|etcd|python|secure|sites|targets [FLAG...]")

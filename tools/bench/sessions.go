@@ -1,0 +1,177 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/harness/loadgen"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/tools/bench/internal/harness"
+)
+
+const (
+	// idleConnections is how many connections the idle sessions share. All go to the leader.
+	idleConnections = 100
+	// idleProcesses is how many processes they are divided among. In a single one, a garbage
+	// collection on a saturated host delays every renewal by seconds.
+	idleProcesses = 10
+	// openingMax ends a run on a host that cannot keep up with the renewals.
+	openingMax = 3 * time.Minute
+	// renewalPeriod is the duration of each measurement, so that it includes every session's renewal.
+	renewalPeriod = lockapi.DefaultTTL / 3
+)
+
+var sessionsColumns = []harness.Column{
+	{Name: "leader, peak MB"}, {Name: "cores"}, {Name: "both followers, cores"}, {Name: "clients, MB"}, {Name: "cores"},
+	{Name: "speed of 64 active clients"}, {Name: "locks lost"},
+}
+
+// sessionsTable measures what idle sessions with a lock each cost. Both builds serve this tree's
+// client.
+func sessionsTable(sessions int, now, before *build) harness.Table {
+	cases := func(context.Context) ([]harness.Case, error) {
+		name := fmt.Sprintf("%d on %d connections", sessions, idleConnections)
+		return []harness.Case{{Name: name, Contenders: []harness.Contender{
+			idleContender(now, sessions, false), idleContender(before, sessions, true),
+		}}}, nil
+	}
+	return harness.Table{Name: "sessions", Title: "idle sessions", Columns: sessionsColumns, Cases: cases}
+}
+
+// idleContender measures all its rounds when it is asked for the first. The builds cannot alternate:
+// opening the sessions takes half a minute, and they would expire during the other build's turn.
+// If mayFail is set, a build that cannot carry the load gets a row of NaNs.
+func idleContender(b *build, sessions int, mayFail bool) harness.Contender {
+	var rounds harness.Samples
+	return harness.Contender{Name: b.name, Measure: func(ctx context.Context) (figures []float64, err error) {
+		if len(rounds) == 0 {
+			rounds, err = idleRounds(ctx, b, sessions)
+		}
+		if err != nil {
+			if !mayFail || ctx.Err() != nil {
+				return nil, err
+			}
+			fmt.Fprintf(b.Out, "%s failed with %d idle sessions: %v\n", b.name, sessions, err)
+			row := slices.Repeat([]float64{math.NaN()}, len(sessionsColumns))
+			rounds = slices.Repeat(harness.Samples{row}, b.Rounds)
+		}
+		figures, rounds = rounds[0], rounds[1:]
+		return figures, nil
+	}}
+}
+
+// idleRounds measures the active clients alone on a new cluster, and then among the idle sessions.
+func idleRounds(ctx context.Context, b *build, sessions int) (rounds harness.Samples, err error) {
+	ctx, cancel := context.WithTimeout(ctx, openingMax+time.Duration(b.Rounds)*3*renewalPeriod)
+	defer cancel()
+	if err := restart(ctx, b); err != nil {
+		return nil, err
+	}
+	defer b.nodes.Stop()
+	active := []string{"--endpoints", b.nodes.Endpoints(), "--clients", "64"}
+	alone := make([]benchResult, b.Rounds)
+	for i := range alone {
+		if alone[i], err = bench(ctx, b.binary, renewalPeriod, active...); err != nil {
+			return nil, err
+		}
+	}
+	var lost atomic.Int64
+	holders, stop, err := startHolders(ctx, b.nodes, sessions, &lost)
+	if err != nil {
+		return nil, fmt.Errorf("%w; if this host is too slow, lower -sessions", err)
+	}
+	server, err := b.leader(ctx)
+	if err != nil {
+		return nil, cmp.Or(err, stop())
+	}
+	leader := harness.Cluster{server}.Processes()
+	for i := range alone {
+		cores := coresUsed(ctx, leader, b.nodes.Processes(), holders)
+		among, err := bench(ctx, b.binary, renewalPeriod, active...)
+		if err != nil {
+			return nil, cmp.Or(err, stop())
+		}
+		rounds = append(rounds, []float64{
+			cores[0], cores[1] - cores[0], holders.ResidentMemory() / 1e6, cores[2],
+			among.CyclesPerSecond / alone[i].CyclesPerSecond,
+		})
+	}
+	peak := leader.PeakMemory() / 1e6
+	err = stop()
+	for i := range rounds { // these two are for the whole run
+		rounds[i] = slices.Concat([]float64{peak}, rounds[i], []float64{float64(lost.Load())})
+	}
+	return rounds, err
+}
+
+// coresUsed returns each group's CPU time per second, over the next renewal period.
+func coresUsed(ctx context.Context, groups ...harness.Processes) (cores []float64) {
+	began := time.Now()
+	for _, g := range groups {
+		cores = append(cores, g.CPUTime())
+	}
+	wait.For(ctx, nil, renewalPeriod)
+	for i, g := range groups {
+		cores[i] = (g.CPUTime() - cores[i]) / time.Since(began).Seconds()
+	}
+	return cores
+}
+
+// startHolders is startHolder for idleProcesses processes, one at a time.
+func startHolders(
+	ctx context.Context, nodes harness.Cluster, sessions int, lost *atomic.Int64,
+) (holders harness.Processes, stop func() error, err error) {
+	var stops []func() error
+	stop = func() error { return loadgen.Parallel(len(stops), func(i int) error { return stops[i]() }) }
+	for i := range idleProcesses {
+		holder, stopOne, err := startHolder(ctx, nodes, (sessions+i)/idleProcesses, lost)
+		if err != nil {
+			return nil, nil, cmp.Or(err, stop())
+		}
+		holders = append(holders, holder...)
+		stops = append(stops, stopOne)
+	}
+	return holders, stop, nil
+}
+
+// startHolder runs holdSessions in a new process, and waits until it holds its locks. stop ends the
+// process, and adds the locks that it has lost to lost.
+func startHolder(
+	ctx context.Context, nodes harness.Cluster, sessions int, lost *atomic.Int64,
+) (holder harness.Processes, stop func() error, err error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, nil, err
+	}
+	command := exec.CommandContext(ctx, self, "hold-sessions", "-endpoints", nodes.Endpoints(),
+		"-sessions", strconv.Itoa(sessions), "-connections", strconv.Itoa(idleConnections/idleProcesses))
+	command.Stderr = os.Stderr
+	in, inErr := command.StdinPipe()
+	out, outErr := command.StdoutPipe()
+	if err := cmp.Or(inErr, outErr); err != nil {
+		return nil, nil, err
+	}
+	if err := command.Start(); err != nil {
+		return nil, nil, err
+	}
+	stop = func() error {
+		_ = in.Close() // if the process has failed, Wait says so
+		var n int64
+		_, err := fmt.Fscanln(out, &n)
+		lost.Add(n)
+		return cmp.Or(command.Wait(), err)
+	}
+	if _, err := fmt.Fscanln(out, new(string)); err != nil {
+		return nil, nil, fmt.Errorf("opening %d sessions: %w", sessions, cmp.Or(stop(), err))
+	}
+	return harness.Processes{command.Process.Pid}, stop, nil
+}
