@@ -93,8 +93,8 @@ func (s *Session) listen(events <-chan api.Outcome) {
 	}
 }
 
-// reattach replaces a subscription that has ended, after the n'th pause. It fails only if the session
-// has ended.
+// reattach replaces a subscription that has ended, after the n'th pause. It fails only if the
+// session has ended.
 func (s *Session) reattach(n int) (sub subscription, ok bool) {
 	if !wait.For(s.ctx, nil, backend.PauseAfter(nil, n)) {
 		return sub, false

@@ -255,8 +255,8 @@ func (s *Session) unlock() {
 	}
 }
 
-// unlockShared is unlock for a goroutine that serves other sessions too, or that Client.Close does not
-// wait for. It leaves the grants' contexts to a new task.
+// unlockShared is unlock for a goroutine that serves other sessions too, or that Client.Close does
+// not wait for. It leaves the grants' contexts to a new task.
 func (s *Session) unlockShared() {
 	if len(s.ended) > 0 {
 		s.tasks.Go(s.unlock)

@@ -10,7 +10,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Internal is for package lockapi, which uses it to keep idle sessions cheap. It is not a stable API.
+// Internal is for package lockapi, which uses it to keep idle sessions cheap. It is not a stable
+// API.
 func (b *Backend) Internal() *async.Backend { return &b.async }
 
 // renewAsync is async.Backend.Renew.

@@ -26,7 +26,8 @@ const (
 	idleProcesses = 10
 	// openingMax ends a run on a host that cannot keep up with the renewals.
 	openingMax = 3 * time.Minute
-	// renewalPeriod is the duration of each measurement, so that it includes every session's renewal.
+	// renewalPeriod is the duration of each measurement, so that it includes every session's
+	// renewal.
 	renewalPeriod = lockapi.DefaultTTL / 3
 )
 
@@ -47,9 +48,9 @@ func sessionsTable(sessions int, now, before *build) harness.Table {
 	return harness.Table{Name: "sessions", Title: "idle sessions", Columns: sessionsColumns, Cases: cases}
 }
 
-// idleContender measures all its rounds when it is asked for the first. The builds cannot alternate:
-// opening the sessions takes half a minute, and they would expire during the other build's turn.
-// If mayFail is set, a build that cannot carry the load gets a row of NaNs.
+// idleContender measures all its rounds when it is asked for the first. The builds cannot
+// alternate: opening the sessions takes half a minute, and they would expire during the other
+// build's turn. If mayFail is set, a build that cannot carry the load gets a row of NaNs.
 func idleContender(b *build, sessions int, mayFail bool) harness.Contender {
 	var rounds harness.Samples
 	return harness.Contender{Name: b.name, Measure: func(ctx context.Context) (figures []float64, err error) {

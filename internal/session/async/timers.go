@@ -6,7 +6,8 @@ import (
 )
 
 const (
-	// waitMax bounds how long Timers keep an ended session in memory, since calls cannot be canceled.
+	// waitMax bounds how long Timers keep an ended session in memory, since calls cannot be
+	// canceled.
 	waitMax = 5 * time.Second
 	// lateMax is how much later than requested a shared timer may fire. It covers the time between
 	// two readings of the clock.

@@ -21,7 +21,8 @@ func gcPercent(live uint64) int {
 	return int(min(max(100*heapGrowth/max(live, 1), gcPercentMin), gcPercentMax))
 }
 
-// limitHeapGrowth applies gcPercent now and after each collection, unless the operator has set GOGC.
+// limitHeapGrowth applies gcPercent now and after each collection, unless the operator has set
+// GOGC.
 func limitHeapGrowth() {
 	if os.Getenv("GOGC") != "" {
 		return
