@@ -36,7 +36,8 @@ class Link {
   #connection;
   /**
    * A connection that has timed out on the request from time `written`. It stays in use until the
-   * next is established, because the whole network might be slow.
+   * next is established, because the whole network might be slow. For a follower's connection,
+   * `written` is -Infinity, so that no response cancels the move to the leader.
    * @type {{ connection: Connection, endpointIndex: number, written: number } | undefined}
    */
   #slow;
@@ -139,8 +140,9 @@ class Link {
     const { endpoints } = this.#cluster.network;
     const others = endpoints.filter((_, index) => index !== this.#endpointIndex);
     const leader = await this.#cluster.findLeader(others, this.#timeout);
-    if (leader && connection === this.#connection) {
-      this.close();
+    if (leader && connection && connection === this.#connection && this.isReady) {
+      // A dial can take longer than a disconnected session's waiters keep their positions.
+      this.#slow = { connection, endpointIndex: this.#endpointIndex, written: -Infinity };
       this.#endpointIndex = endpoints.indexOf(leader);
       this.#dial();
     }

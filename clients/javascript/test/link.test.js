@@ -48,7 +48,7 @@ test('a silent connection ends when the next is established', async t => {
   assert.deepEqual([slow.isOpen, link.isReady, next.lines], [false, false, ['open']]);
 });
 
-test("a link moves to its own cluster's leader", async t => {
+test("a link moves to its own cluster's leader, and works until it is connected", async t => {
   const { link, dials } = start(t);
   const { leads } = parseUpgradeResponse('HTTP/1.1 101 OK\r\nLockd-Leader: true\r\n\r\n');
   const search = link.seekLeader();
@@ -57,6 +57,10 @@ test("a link moves to its own cluster's leader", async t => {
   dials[2].upgraded('c1', leads);
   await search;
   await link.seekLeader(); // too soon for another search
+  dials[0].receive({ id: 1, status: 'ok' });
+  link.write('during');
+  assert.deepEqual([dials[0].isOpen, dials[0].lines], [true, ['open', 'during']]);
+  dials[3].upgraded('c1', leads);
   const open = dials.filter(({ isOpen }) => isOpen).map(({ address }) => address);
   assert.deepEqual([open, dials.length], [['c'], 4]);
 });
