@@ -153,8 +153,9 @@ type Config struct {
 	NextStart func() error
 
 	// HeartbeatTimeout is how long a follower waits for the leader before starting an election, and
-	// how long an election may take. A leader without contact with a quorum steps down after one to
-	// three. The default is 700 ms and the range 20 ms to 1 min. It must be the same on all nodes.
+	// how long an election may take. A leader without contact with a quorum steps down after about
+	// two, or three if round trips were already long. The default is 700 ms and the range 20 ms to
+	// 1 min. It must be the same on all nodes.
 	HeartbeatTimeout time.Duration
 
 	// LeaderPriority, from 0 to 100, says where the leader should be: usually near the clients. The
@@ -185,7 +186,8 @@ type Config struct {
 
 // Defaults and bounds of Config.
 const (
-	// heartbeatTimeoutDefault keeps a failover within 2.5 s, even after one split vote.
+	// heartbeatTimeoutDefault keeps a failover within 2.5 s, even after one split vote. If only
+	// the packets to the leader are lost, it takes longer; see docs/reference/guarantees.md.
 	heartbeatTimeoutDefault = 700 * time.Millisecond
 	// heartbeatTimeoutMin is for loopback tests. Below it, scheduling delays on a busy host depose
 	// leaders.

@@ -29,11 +29,12 @@ type followerState struct {
 	hurried    uint64        // attempts do not block until the log has this entry; see Hurry
 	installing time.Time     // when the member last reported that it is installing a snapshot
 	term       uint64        // this node's term when Hurry was called
-	told       bool          // the member was told to campaign since then
+	told       *sentTimeout  // the request to campaign since then, if any
 	matched    uint64        // the last entry known or likely to match the member's log; see fill
 
 	heartbeatDue time.Time      // see paceHeartbeat
 	late         *sentHeartbeat // one whose outcome Raft has yet to get
+	roundTrip    time.Duration  // of the last heartbeat, or 0 if it failed
 	failedTerm   uint64         // the last heartbeat's term if it failed, and otherwise 0
 }
 
@@ -53,7 +54,7 @@ func (t *Transport) Hurry(id raft.ServerID) (ended func()) {
 	term, _, _ := t.layer.Leader()
 	t.layer.update(id, func(c *followerState) {
 		c.hurried, c.term = math.MaxUint64, term
-		c.told = false
+		c.told = nil
 		c.release()
 	})
 	t.layer.endRest(id)

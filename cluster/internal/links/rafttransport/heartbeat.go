@@ -1,6 +1,7 @@
 package rafttransport
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -12,25 +13,33 @@ import (
 //
 // Instead, a heartbeat that is still in flight counts as contact for a while: Raft gets the
 // response of a busy member, which commits no entry and confirms no read (see install.go). A leader
-// that really is partitioned steps down that much later. Its followers do not wait for that.
+// that really is partitioned steps down that much later.
+//
+// Meanwhile the pipeline's empty requests keep the member from campaigning. If only the packets to
+// the leader are lost, that delays the failover. So the grace is one heartbeat timeout unless round
+// trips are known to be long, and then the leader falls silent. Its lease and the member's timer
+// run out together, which allows for a sudden round trip of almost two timeouts.
 
 const (
 	// A heartbeat is late after 1/lateDivisor of a heartbeat timeout. With Raft's pause between
 	// heartbeats, that is still well within its lease.
 	lateDivisor = 3
-	// graceTimeouts is the number of heartbeat timeouts for which a late heartbeat counts as
-	// contact. Raft's lease adds another.
-	graceTimeouts = 2
+	// The grace is graceRoundTrips times the last round trip, and from one to graceTimeoutsMax
+	// heartbeat timeouts.
+	graceRoundTrips  = 2
+	graceTimeoutsMax = 2
 )
 
 // A sentHeartbeat can outlive the call that sent it.
 type sentHeartbeat struct {
 	request   raft.AppendEntriesRequest
 	graceEnds time.Time
+	expired   atomic.Bool // Raft has been given the last contact of the grace
 
 	done     chan struct{} // closed once the fields below are set
 	response raft.AppendEntriesResponse
 	err      error
+	took     time.Duration // 0 after an error
 }
 
 // heartbeat sends a heartbeat, or continues to wait for a late one.
@@ -47,7 +56,7 @@ func (t *Transport) heartbeat(
 		}
 		h = t.startHeartbeat(id, at, q)
 	}
-	if !h.await(t.layer.HeartbeatTimeout / lateDivisor) {
+	if !h.await(t.layer.HeartbeatTimeout) {
 		t.layer.update(id, func(c *followerState) { c.late = h })
 		t.layer.endRest(id) // the pipeline's empty requests keep the member from campaigning
 		*a = raft.AppendEntriesResponse{Term: q.Term}
@@ -56,6 +65,7 @@ func (t *Transport) heartbeat(
 	*a = h.response
 	t.layer.update(id, func(c *followerState) {
 		c.late = nil
+		c.roundTrip = h.took
 		if h.err != nil {
 			c.failedTerm = q.Term
 			return
@@ -76,21 +86,27 @@ func (t *Transport) heartbeat(
 // lost member would count as contact.
 func (t *Transport) startHeartbeat(id raft.ServerID, at raft.ServerAddress, q *raft.AppendEntriesRequest) *sentHeartbeat {
 	h := &sentHeartbeat{request: *q, done: make(chan struct{})}
-	if t.layer.follower(id).failedTerm != q.Term {
-		h.graceEnds = time.Now().Add(graceTimeouts * t.layer.HeartbeatTimeout)
+	began, timeout := time.Now(), t.layer.HeartbeatTimeout
+	if member := t.layer.follower(id); member.failedTerm != q.Term {
+		grace := max(timeout, graceRoundTrips*member.roundTrip)
+		h.graceEnds = began.Add(min(grace, graceTimeoutsMax*timeout))
 	}
 	go func() {
 		defer close(h.done)
 		h.err = t.sender.AppendEntries(id, at, &h.request, &h.response)
+		if h.err == nil {
+			h.took = time.Since(began)
+		}
 	}()
 	return h
 }
 
-// await reports whether the heartbeat is done. The timeout applies only during its grace.
-func (h *sentHeartbeat) await(timeout time.Duration) bool {
+// await reports whether the heartbeat is done. It returns false if the heartbeat is late but counts
+// as contact. That includes a grace that ended during Raft's pause, or the lease would end early.
+func (h *sentHeartbeat) await(heartbeatTimeout time.Duration) bool {
 	var late <-chan time.Time
-	if left := time.Until(h.graceEnds); left > 0 {
-		timer := time.NewTimer(min(timeout, left))
+	if left := time.Until(h.graceEnds); !h.graceEnds.IsZero() && !h.expired.Load() {
+		timer := time.NewTimer(min(heartbeatTimeout/lateDivisor, left))
 		defer timer.Stop()
 		late = timer.C
 	}
@@ -98,6 +114,21 @@ func (h *sentHeartbeat) await(timeout time.Duration) bool {
 	case <-h.done:
 		return true
 	case <-late:
+		h.expired.Store(!time.Now().Before(h.graceEnds))
 		return false
+	}
+}
+
+// awaitContact blocks after a heartbeat's grace, until that heartbeat is done or the pipeline gets
+// a response: a heartbeat can be stuck on its own connection while the pipeline works.
+func (p *pipeline) awaitContact(term uint64) {
+	h := p.t.layer.follower(p.to).late
+	if h == nil || h.request.Term != term || time.Now().Before(h.graceEnds) {
+		return
+	}
+	select {
+	case <-h.done:
+	case <-p.responded:
+	case <-p.closed:
 	}
 }

@@ -23,20 +23,23 @@ func slowPair(t *testing.T) (func(term uint64) (raft.AppendEntriesResponse, erro
 }
 
 // Raft has contact within each lease, but no confirmation, and it still gets the real response.
+// The second round trip needs the longer grace that the first one has earned.
 func TestLateHeartbeatCountsAsContact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		beat, b, timeout := slowPair(t)
-		time.AfterFunc(timeout*5/2, func() {
-			rpc := <-b.Consumer()
-			rpc.Respond(&raft.AppendEntriesResponse{Term: 8}, nil)
-		})
-		for term := uint64(7); term != 8; {
-			began := time.Now()
-			r, err := beat(7)
-			require.NoError(t, err)
-			require.True(t, !r.Success, "a late heartbeat confirms leadership")
-			require.True(t, time.Since(began) < timeout, "the leader's lease has expired")
-			term = r.Term
+		for _, roundTrip := range []time.Duration{timeout * 19 / 10, timeout * 29 / 10} {
+			time.AfterFunc(roundTrip, func() {
+				rpc := <-b.Consumer()
+				rpc.Respond(&raft.AppendEntriesResponse{Term: 8}, nil)
+			})
+			for term := uint64(7); term != 8; {
+				began := time.Now()
+				r, err := beat(7)
+				require.NoError(t, err)
+				require.True(t, !r.Success, "a late heartbeat confirms leadership")
+				require.True(t, time.Since(began) < timeout, "the leader's lease has expired")
+				term = r.Term
+			}
 		}
 	})
 }
@@ -55,8 +58,8 @@ func TestLostMemberGetsGraceOnce(t *testing.T) {
 				}
 			}
 		}
-		require.True(t, graceUntilFailure(7) == 2*timeout, "the grace in a new term is wrong")
+		require.True(t, graceUntilFailure(7) == timeout, "the grace in a new term is wrong")
 		require.True(t, graceUntilFailure(7) == 0, "a lost member counts as contact again")
-		require.True(t, graceUntilFailure(8) == 2*timeout, "the grace in a new term is wrong")
+		require.True(t, graceUntilFailure(8) == timeout, "the grace in a new term is wrong")
 	})
 }

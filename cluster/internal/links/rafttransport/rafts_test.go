@@ -73,6 +73,10 @@ type testRafts struct {
 const testHeartbeat = 500 * time.Millisecond
 
 func startRafts(t *testing.T, ids ...string) *testRafts {
+	return startRaftsWith(t, func(*Options) {}, ids...)
+}
+
+func startRaftsWith(t *testing.T, adjust func(*Options), ids ...string) *testRafts {
 	w := &testRafts{t: t, cut: func(*testRaft, *testRaft) bool { return false }}
 	var members raft.Configuration
 	for _, id := range ids {
@@ -86,6 +90,7 @@ func startRafts(t *testing.T, ids ...string) *testRafts {
 		}
 		w.all = append(w.all, n)
 		o := &trans.layer.Options
+		adjust(o)
 		dial := o.Dial
 		o.Dial = func(ctx context.Context, to member.ServerAddress) (*transport.Conn, error) {
 			if w.isCut(n, w.find(to.ID)) {

@@ -1,6 +1,7 @@
 package rafttransport
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 
@@ -33,5 +34,26 @@ func TestAbdicate(t *testing.T) {
 		}
 		// A second request would fail, since b accepts none.
 		require.NoError(t, a.TimeoutNow(id, at, &raft.TimeoutNowRequest{}, new(raft.TimeoutNowResponse)))
+	})
+}
+
+// Raft's own request shares the outcome of Abdicate's, even if that is still in flight.
+func TestFailedAbdicateFailsTheTransfer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		two := newTransports(t, "a", "b")
+		a, b := two[0], two[1]
+		id, at := testAddress("b").Server(), b.LocalAddr()
+		a.Hurry(id)
+		go a.Abdicate(id, at)
+		rpc := <-b.Consumer()
+		go func() {
+			synctest.Wait()
+			rpc.Respond(&raft.TimeoutNowResponse{}, errors.New("refused"))
+		}()
+		for _, when := range []string{"during", "after"} {
+			if a.TimeoutNow(id, at, &raft.TimeoutNowRequest{}, new(raft.TimeoutNowResponse)) == nil {
+				t.Errorf("success %s the failed request", when)
+			}
+		}
 	})
 }
