@@ -56,6 +56,7 @@ type Metrics struct {
 
 	Peers map[string]PeerMetrics // the other voters that respond, by ID; empty on a non-voter
 
+	LeaderPriority  int           `gauge:"lockd_leader_priority" help:"The configured leader priority."`
 	SchedulingDelay time.Duration `gauge:"lockd_scheduling_delay_seconds" help:"How long goroutines wait for a CPU."`
 	Placements      uint64        `counter:"lockd_placements_total" help:"Attempted transfers to a better-placed voter."`
 
@@ -152,6 +153,7 @@ func (n *Node) Metrics() Metrics {
 	for id, link := range links {
 		m.Peers[id] = PeerMetrics(link)
 	}
+	m.LeaderPriority = n.cfg.LeaderPriority
 	m.SchedulingDelay, m.Placements = delay, n.counters.placements.Load()
 	m.LogDropped = logqueue.Dropped(n.cfg.Logger)
 	return m

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -88,7 +89,11 @@ func (n *Node) commandsApplied() uint64 {
 
 func (n *Node) moveLeader(ctx context.Context, view *placement.View, to string, why placement.Reason) {
 	own := view.Reports[n.cfg.ID]
-	n.cfg.Logger.Warn("transferring leadership to a better-placed voter", "to", to, "reason", why,
+	level := slog.LevelWarn
+	if why == placement.Preferred { // nothing is wrong
+		level = slog.LevelInfo
+	}
+	n.cfg.Logger.Log(ctx, level, "transferring leadership to a better-placed voter", "to", to, "reason", why,
 		"commit_time", view.CommitTime(n.cfg.ID), "its_commit_time", view.CommitTime(to),
 		"write_time", own.Write, "scheduling_delay", own.Delay)
 	n.counters.placements.Add(1)

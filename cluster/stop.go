@@ -109,6 +109,7 @@ func (n *Node) release() error {
 		// it shuts down.
 		n.background.Wait()
 		if n.raft != nil {
+			n.members.AwaitTransfers(closeTimeout / 2)
 			_ = n.raft.Shutdown().Error()
 		}
 		close(n.raftStopped)

@@ -141,7 +141,7 @@ func (b *batch) send() {
 	ctx := &commit{b.members[0].ctx, b.members}
 	result, err := b.server.service.Agent.Write(ctx, b.identity, b.writes, earliestExpiry(b.members))
 	switch {
-	//fault:rejected-batch-succeeds err == nil
+	//fault:rejected-batch-succeeds true
 	case err == nil && result.Status == api.StatusOK:
 		tokens := tokensOf(result)
 		for i, m := range b.members {

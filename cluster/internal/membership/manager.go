@@ -60,6 +60,7 @@ type Manager struct {
 	mismatch     atomic.Pointer[string]     // non-nil while this node's address differs from the cluster configuration
 	leaving      atomic.Bool                // see DeferExit
 	joined       atomic.Bool                // see wasMember
+	transfers    atomic.Int64               // requests to which Raft has yet to respond
 }
 
 // New returns a Manager for a node that runs until ctx is canceled.

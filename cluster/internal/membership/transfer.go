@@ -128,11 +128,21 @@ func (m *Manager) awaitTransfer(ctx context.Context, done <-chan error) error {
 	}
 }
 
+// AwaitTransfers waits until Raft has responded to every transfer request, for at most timeout.
+// Call it before Raft shuts down, which never responds to those that its main loop has not seen.
+func (m *Manager) AwaitTransfers(timeout time.Duration) {
+	for start := time.Now(); m.transfers.Load() > 0 && time.Since(start) < timeout; {
+		time.Sleep(retryPause(time.Since(start)))
+	}
+}
+
 // tryTransfer transfers leadership to one node and waits until this node no longer leads.
 func (m *Manager) tryTransfer(ctx context.Context, successor member.Member) error {
 	ended := m.Transport.Hurry(successor.Server())
 	done := make(chan error, 1)
+	m.transfers.Add(1)
 	go func() {
+		defer m.transfers.Add(-1)
 		err := m.Raft().LeadershipTransferToServer(successor.Server(), successor.Raft()).Error()
 		ended()
 		done <- err

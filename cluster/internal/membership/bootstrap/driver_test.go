@@ -598,6 +598,7 @@ func TestBootstrapNodeThatDoesNotLead(t *testing.T) {
 		if at.ID != "n3" {
 			return nil
 		}
+		defer n.transport.Hurry(n.me.Record().InitialMembers[1].Server())()
 		if err := n.raft.Load().LeadershipTransfer().Error(); err != nil {
 			t.Log(err)
 		}
