@@ -69,7 +69,8 @@ func (b *batch) run() {
 
 // retain lets the members for which stays returns false continue on their own.
 func (b *batch) retain(stays func(*entry) bool) {
-	// This is deferred because, after a panic, fail must find exactly the members that have not left.
+	// This is deferred because, after a panic, fail must find exactly the members that have not
+	// left.
 	defer func() { b.members = slices.DeleteFunc(b.members, func(m *entry) bool { return m == nil }) }()
 	for i, m := range b.members {
 		if !stays(m) {

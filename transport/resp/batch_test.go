@@ -141,7 +141,8 @@ func TestReleaseInRejectedBatchSparesTheNextHold(t *testing.T) {
 	})
 }
 
-// A client releases and exits. Its release is sent at once, and must not be lost to another's conflict.
+// A client releases and exits. Its release is sent at once, and must not be lost to another's
+// conflict.
 func TestReleaseOutlastsSlowRejectionOfItsBatch(t *testing.T) {
 	onBusyNode(t, func(_ *testing.T, n *busyNode) {
 		clients := n.send(unlockScript+"k me", "SET a late NX", "INCR b", "INCR c")

@@ -193,7 +193,8 @@ func sizeOf(args []string) int {
 	return size
 }
 
-// start runs a command with keys in a batch or in its own goroutine, if the client may use the keys.
+// start runs a command with keys in a batch or in its own goroutine, if the client may use the
+// keys.
 func (x *call) start(keys []string) {
 	x.names = keys
 	if x.database != 0 {

@@ -38,7 +38,7 @@ func (portCredentials) Info() credentials.ProtocolInfo {
 }
 
 // Clone implements credentials.TransportCredentials.
-func (c portCredentials) Clone() credentials.TransportCredentials { return c }
+func (p portCredentials) Clone() credentials.TransportCredentials { return p }
 
 // OverrideServerName implements credentials.TransportCredentials.
 func (portCredentials) OverrideServerName(string) error { return nil }

@@ -84,7 +84,9 @@ func (t *Transport) heartbeat(
 
 // startHeartbeat sends a copy of q. After a failure it allows no grace, or every attempt to reach a
 // lost member would count as contact.
-func (t *Transport) startHeartbeat(id raft.ServerID, at raft.ServerAddress, q *raft.AppendEntriesRequest) *sentHeartbeat {
+func (t *Transport) startHeartbeat(
+	id raft.ServerID, at raft.ServerAddress, q *raft.AppendEntriesRequest,
+) *sentHeartbeat {
 	h := &sentHeartbeat{request: *q, done: make(chan struct{})}
 	began, timeout := time.Now(), t.layer.HeartbeatTimeout
 	if member := t.layer.follower(id); member.failedTerm != q.Term {

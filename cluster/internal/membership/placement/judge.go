@@ -109,8 +109,8 @@ func (v *View) claimOf(voter Voter, last Move) (c claim) {
 	return c
 }
 
-// strands reports whether a voter lacks a link that the leader has. If it led, the node at the other
-// end would have no leader, and its embedded clients would lose their locks.
+// strands reports whether a voter lacks a link that the leader has. If it led, the node at the
+// other end would have no leader, and its embedded clients would lose their locks.
 func (v *View) strands(id string) bool {
 	for _, other := range v.Voters {
 		_, before := v.Reports.Between(v.Leader, other.ID)

@@ -11,8 +11,8 @@ const (
 	lossCost = 400 * time.Millisecond
 	// delayIgnored is the scheduling delay that any loaded host has: a few time slices.
 	delayIgnored = 25 * time.Millisecond
-	// noiseFactor is by how much a delay must exceed the peak of the calmest voter. If all hosts are
-	// short of CPU, the leader suffers most, and so would the next.
+	// noiseFactor is by how much a delay must exceed the peak of the calmest voter. If all hosts
+	// are short of CPU, the leader suffers most, and so would the next.
 	noiseFactor = 4
 	// leaderWakeups is how often a commit waits for the leader's scheduler: to read the request,
 	// to propose it, to read an acknowledgment, and to respond.

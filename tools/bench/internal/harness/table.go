@@ -50,8 +50,8 @@ func (e *Env) Cycles(name string, plan loadgen.Plan, dial loadgen.Dial) Contende
 	}}
 }
 
-// Budget runs plan against dial. It returns the cycles per second, followed by each group's CPU time
-// per cycle, in microseconds. groups is called once, after the warm-up.
+// Budget runs plan against dial. It returns the cycles per second, followed by each group's CPU
+// time per cycle, in microseconds. groups is called once, after the warm-up.
 func (e *Env) Budget(
 	ctx context.Context, plan loadgen.Plan, dial loadgen.Dial, groups func() []Processes,
 ) ([]float64, error) {

@@ -17,8 +17,8 @@ import (
 // two infinite loops take 30% of the CPU time instead of 46%.
 const niceness = 5
 
-// timerSlack is how late a worker's timers may fire. After each wakeup, Go's monitor thread otherwise
-// polls every 20 us, which takes a tenth of the worker's CPU time.
+// timerSlack is how late a worker's timers may fire. After each wakeup, Go's monitor thread
+// otherwise polls every 20 us, which takes a tenth of the worker's CPU time.
 const timerSlack = 2 * time.Millisecond
 
 // ownPath returns a path to the running executable that works even if an upgrade has replaced the
