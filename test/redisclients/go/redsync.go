@@ -28,7 +28,9 @@ func redsyncOverRedigo(address string) library {
 }
 
 func redsyncOverRueidis(address string) library {
-	client := must(rueidislib.NewClient(rueidislib.ClientOption{InitAddress: []string{address}}))
+	// Otherwise it dials the leader itself, and bypasses the proxy that counts its lost connections.
+	options := rueidislib.ClientOption{InitAddress: []string{address}, ForceSingleClient: true}
+	client := must(rueidislib.NewClient(options))
 	return redsyncOver(rueidis.NewPool(rueidiscompat.NewAdapter(client)))
 }
 
