@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -95,9 +94,19 @@ func upgradeGivenUp(t *testing.T, b backend.Backend) {
 	u, other := newUser(t, b), newUser(t, b)
 	n := name("given up")
 	reads, one := u.take(reading{u.RWMutex(n)}), other.take(reading{other.RWMutex(n)})
-	ctx, cancel := context.WithTimeout(u.ctx, 50*time.Millisecond)
+	writer := other.queue(other.RWMutex(n), 1)
+	ctx, cancel := context.WithCancel(u.ctx)
 	defer cancel()
-	if _, err := reads.Upgrade(ctx); !errors.Is(err, lockapi.ErrNotAcquired) && !errors.Is(err, lockapi.ErrUnknown) {
+	done := make(chan error, 1)
+	go func() {
+		_, err := reads.Upgrade(ctx)
+		done <- err
+	}()
+	other.waits(writer, 2) // behind the upgrade
+	other.withdraw(writer)
+	u.release(u.take(u.Mutex(name("later")))) // so that u has received the upgrade's response too
+	cancel()
+	if err := <-done; !errors.Is(err, lockapi.ErrNotAcquired) && !errors.Is(err, lockapi.ErrUnknown) {
 		t.Errorf("%v", err)
 	}
 	if !reads.Valid() {
