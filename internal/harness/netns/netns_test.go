@@ -19,6 +19,8 @@ import (
 
 // A fault that has no effect would make every service look safe, so these tests check each effect.
 
+// connectedHosts leaves the server listening. A test could not reliably listen on that port again:
+// a parallel test's child process holds a copy of every socket between fork and exec.
 func connectedHosts(t *testing.T) (n *netns.Network, client, server net.Conn) {
 	t.Helper()
 	n, err := netns.NewNetwork(2)
@@ -26,7 +28,7 @@ func connectedHosts(t *testing.T) (n *netns.Network, client, server net.Conn) {
 	t.Cleanup(func() { assert.NoError(t, n.Close()) })
 	var l net.Listener
 	require.NoError(t, n.Hosts[0].Enter(func() (err error) { l, err = net.Listen("tcp4", "10.78.0.1:80"); return err }))
-	defer l.Close()
+	t.Cleanup(func() { l.Close() })
 	require.NoError(t, n.Hosts[1].Enter(func() (err error) { client, err = net.Dial("tcp4", "10.78.0.1:80"); return err }))
 	server, err = l.Accept()
 	require.NoError(t, err)
@@ -101,12 +103,6 @@ func TestHostsKillEveryProcess(t *testing.T) {
 func TestHostsRejectAPort(t *testing.T) {
 	t.Parallel()
 	n, client, _ := connectedHosts(t)
-	var l net.Listener
-	require.NoError(t, n.Hosts[0].Enter(func() (err error) {
-		l, err = net.Listen("tcp4", "10.78.0.1:80")
-		return err
-	}))
-	defer l.Close()
 	dial := func() error {
 		conn, err := net.DialTimeout("tcp4", "10.78.0.1:80", time.Minute)
 		if err != nil {
