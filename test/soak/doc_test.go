@@ -1,0 +1,12 @@
+// Package soak tests that a cluster does not degrade with age. Clients of every protocol use ever
+// new names, identities, sessions, jobs, keys and leases, while leadership moves, certificates are
+// rotated, and two of three nodes restart. The third node is never restarted, and is measured.
+//
+// The first half of a run fills the node's bounded histories. The test fails if a measurement is
+// higher in the last quarter than in the third. It takes two hours, so it needs the build tag soak:
+//
+//	go test -tags soak -timeout 0 -v ./test/soak
+//	gnuplot -c test/soak/graphs.gnuplot bin/soak/samples.csv >soak.svg
+//
+// bin/soak also gets the nodes' logs, and heap profiles for `go tool pprof -diff_base`.
+package soak

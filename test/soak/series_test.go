@@ -1,0 +1,90 @@
+//go:build soak
+
+package soak
+
+import (
+	"io/fs"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+const (
+	sampleInterval = 10 * time.Second
+	megabyte       = 1e6
+)
+
+// metrics returns the value of one of the oldest node's metrics.
+type metrics func(name string) float64
+
+func (c *cluster) scrape(t *testing.T) metrics {
+	page, err := c.oldest.Get(t.Context(), "/metrics")
+	require.NoError(t, err)
+	return func(name string) float64 {
+		_, rest, _ := strings.Cut(string(page), "\n"+name+" ")
+		text, _, _ := strings.Cut(rest, "\n")
+		value, err := strconv.ParseFloat(text, 64)
+		require.NoError(t, err, name)
+		return value
+	}
+}
+
+// A series is a measurement that must level off.
+type series struct {
+	name      string
+	tolerance tolerance
+	measure   func(metrics) float64
+}
+
+func (c *cluster) series(workloads []*workload) []series {
+	gauge := func(name string, unit float64) func(metrics) float64 {
+		return func(m metrics) float64 { return m(name) / unit }
+	}
+	all := []series{
+		{"heap_mb", tolerance{share: 0.02}, liveHeap},
+		{"resident_mb", tolerance{share: 0.10}, gauge("process_resident_memory_bytes", megabyte)},
+		{"goroutines", tolerance{constant: 8}, gauge("go_goroutines", 1)},
+		{"descriptors", tolerance{constant: 4}, gauge("process_open_fds", 1)},
+		{"disk_mb", tolerance{constant: 18}, c.diskUsage}, // one segment of the log
+		{"client_heap_mb", tolerance{constant: 1}, ownHeap},
+		{"client_goroutines", tolerance{constant: 8}, func(metrics) float64 { return float64(runtime.NumGoroutine()) }},
+	}
+	for _, name := range []string{"sessions", "grants", "waiters", "jobs", "etcd_keys", "etcd_leases", "etcd_watches"} {
+		all = append(all, series{name, tolerance{share: 0.10, constant: 10}, gauge("lockd_"+name, 1)})
+	}
+	for _, w := range workloads {
+		latency := func(metrics) float64 { return w.takeLatency() }
+		// Latency that is proportional to age grows by more than two fifths between the quarters.
+		all = append(all, series{w.name + "_ms", tolerance{share: 0.3, constant: 2}, latency})
+	}
+	return all
+}
+
+// liveHeap derives what the last collection retained from the goal for the next. Forcing a
+// collection would lower the resident memory.
+func liveHeap(m metrics) float64 {
+	return m("go_memstats_next_gc_bytes") / (1 + m("go_gc_gogc_percent")/100) / megabyte
+}
+
+func ownHeap(metrics) float64 {
+	runtime.GC()
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return float64(stats.HeapAlloc) / megabyte
+}
+
+func (c *cluster) diskUsage(metrics) (total float64) {
+	// The node deletes files meanwhile, and those do not count.
+	_ = filepath.Walk(c.oldest.DataDir(), func(_ string, info fs.FileInfo, err error) error {
+		if err == nil {
+			total += float64(info.Size()) / megabyte
+		}
+		return nil
+	})
+	return total
+}

@@ -1,0 +1,110 @@
+//go:build soak
+
+package soak
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/launcher"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+var (
+	duration = flag.Duration("duration", 2*time.Hour, "how long TestSoak runs")
+	pace     = flag.Float64("pace", 1, "multiplies the load; a shorter run needs more to fill the histories")
+	output   = flag.String("output", "../../bin/soak", "directory for samples, logs and profiles")
+)
+
+// heldThroughout is a lock that must survive every fault.
+const heldThroughout = "held-throughout"
+
+func TestSoak(t *testing.T) {
+	require.True(t, *duration >= time.Minute && *pace > 0, "-duration must be at least 1m, and -pace positive")
+	c := connect(t, startCluster(t))
+	held, err := c.lockd.Mutex(heldThroughout).Acquire(t.Context())
+	require.NoError(t, err)
+
+	workloads := c.workloads()
+	running, stop := context.WithCancel(t.Context())
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	defer stop()
+	for _, w := range workloads {
+		workers.Go(func() { w.run(running, t) })
+	}
+	all := c.series(workloads)
+	samples := c.age(t, all)
+	stop()
+	workers.Wait()
+
+	if !held.Valid() {
+		t.Error("the first lock was lost")
+	}
+	for _, w := range workloads {
+		t.Logf("%-18s %7d operations, %d failed", w.name, w.done, w.failed)
+		if w.failed > w.done/100 || w.failed > 0 && !w.mightFail {
+			t.Errorf("%s: too many operations failed", w.name)
+		}
+	}
+	final := c.scrape(t)
+	for _, name := range []string{"entries_total", "leader_changes_total", `snapshots_total{kind="taken"}`} {
+		t.Logf("%s: %.0f", name, final("lockd_"+name))
+		require.True(t, final("lockd_"+name) > 1, name)
+	}
+	require.True(t, final("lockd_panics_total") == 0, "the node has panicked")
+	for _, s := range all {
+		earlier, later := levels(samples[s.name])
+		t.Logf("%-18s %9.1f %9.1f", s.name, earlier, later)
+		if s.tolerance.exceeded(earlier, later) {
+			t.Errorf("%s keeps growing", s.name)
+		}
+	}
+}
+
+// age injects faults for the whole duration, and returns the samples of each series.
+func (c *cluster) age(t *testing.T, all []series) map[string][]float64 {
+	table := createOutput(t, "samples.csv")
+	fmt.Fprint(table, "minutes")
+	for _, s := range all {
+		fmt.Fprint(table, ",", s.name)
+	}
+	fmt.Fprintln(table)
+
+	const samplesPerFault = int(faultInterval / sampleInterval)
+	samples := make(map[string][]float64)
+	faults := c.faults(t)
+	count := int(*duration / sampleInterval)
+	ticks := time.Tick(sampleInterval)
+	began := time.Now()
+	for i := range count {
+		<-ticks
+		m := c.scrape(t)
+		fmt.Fprintf(table, "%.2f", time.Since(began).Minutes())
+		for _, s := range all {
+			value := s.measure(m)
+			samples[s.name] = append(samples[s.name], value)
+			fmt.Fprintf(table, ",%.2f", value)
+		}
+		fmt.Fprintln(table)
+		if i == count/2 {
+			c.saveHeapProfile(t, "heap-middle.pprof")
+		}
+		if i%samplesPerFault == 0 {
+			faults[i/samplesPerFault%len(faults)]()
+		}
+	}
+	c.saveHeapProfile(t, "heap-end.pprof")
+	return samples
+}
+
+func (c *cluster) saveHeapProfile(t *testing.T, name string) {
+	profile, err := launcher.Get(t.Context(), "http://"+c.oldest.Flag("--pprof")+"/debug/pprof/heap")
+	require.NoError(t, err)
+	_, err = createOutput(t, name).Write(profile)
+	require.NoError(t, err)
+}

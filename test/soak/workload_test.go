@@ -1,0 +1,126 @@
+//go:build soak
+
+package soak
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+
+	"github.com/lockd-io/lockd/internal/testing/etcdclient"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+// clients last for the whole run. Those that cannot follow the leader use the oldest node.
+type clients struct {
+	*cluster
+	lockd *lockapi.Client
+	redis *redis.Client
+	etcd  *clientv3.Client
+}
+
+func connect(t *testing.T, to *cluster) *clients {
+	c := &clients{cluster: to}
+	var err error
+	c.lockd, err = open(t.Context(), c.nodes.Endpoints(), c.issuer.link, "soak")
+	require.NoError(t, err)
+	c.redis = redis.NewClient(&redis.Options{
+		Addr:        c.oldest.Address,
+		ReadTimeout: timeout,
+		Dialer: func(ctx context.Context, _, address string) (net.Conn, error) {
+			return c.issuer.dial(ctx, address, "redis")
+		},
+	})
+	config := etcdclient.Config([]string{c.oldest.Address})
+	config.DialOptions = append(config.DialOptions,
+		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+			return c.issuer.dial(ctx, address, "etcd", "h2")
+		}))
+	c.etcd, err = clientv3.New(config)
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		c.redis.Close()
+		c.etcd.Close()
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
+		defer cancel()
+		require.NoError(t, c.lockd.Close(ctx))
+	})
+	return c
+}
+
+// A workload repeats one operation, on a new name each time.
+type workload struct {
+	name      string
+	perSecond float64
+	operation func(ctx context.Context, name string) error
+	// A client without a session that it can resume might fail during an election.
+	mightFail bool
+
+	mu           sync.Mutex // guards the fields below
+	done, failed int
+	latencies    []time.Duration // since the last sample
+}
+
+// workloads fill every history within 40 minutes.
+func (c *clients) workloads() []*workload {
+	return []*workload{
+		{name: "mutex", perSecond: 5, operation: c.mutex},
+		{name: "nested", perSecond: 3, operation: c.nested},
+		{name: "handoff", perSecond: 1, operation: c.handoff},
+		{name: "job", perSecond: 5, operation: c.job},
+		{name: "durable", perSecond: 0.5, operation: c.durable},
+		{name: "redis", perSecond: 5, operation: c.redisLock, mightFail: true},
+		{name: "channel", perSecond: 1, operation: c.redisChannel, mightFail: true},
+		{name: "etcd", perSecond: 3, operation: c.etcdLock, mightFail: true},
+		{name: "http", perSecond: 3, operation: c.httpLock, mightFail: true},
+		{name: "terraform", perSecond: 1, operation: c.terraformLock, mightFail: true},
+		{name: "crash", perSecond: 2, operation: c.crash, mightFail: true},
+		{name: "inspect", perSecond: 0.2, operation: c.inspect, mightFail: true},
+	}
+}
+
+// run returns when running ends, after it has completed the current operation.
+func (w *workload) run(running context.Context, t *testing.T) {
+	interval := time.Duration(float64(time.Second) / w.perSecond / *pace)
+	time.Sleep(rand.N(interval)) // so that the workloads do not all queue behind each other
+	ticks := time.Tick(interval)
+	for i := 0; running.Err() == nil; i++ {
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		began := time.Now()
+		err := w.operation(ctx, fmt.Sprintf("%s-%09d", w.name, i))
+		cancel()
+
+		w.mu.Lock()
+		w.done++
+		w.latencies = append(w.latencies, time.Since(began))
+		if err != nil {
+			w.failed++
+			t.Logf("%s %s: %v", began.Format(time.TimeOnly), w.name, err)
+		}
+		w.mu.Unlock()
+		<-ticks
+	}
+}
+
+// takeLatency returns the median latency since the last call, in milliseconds.
+func (w *workload) takeLatency() float64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	median := sampleInterval // at least, if no operation has ended
+	if len(w.latencies) > 0 {
+		slices.Sort(w.latencies)
+		median = w.latencies[len(w.latencies)/2]
+	}
+	w.latencies = nil
+	return median.Seconds() * 1000
+}
