@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
 // These tests pin what storybooks do not print, but two builds in one cluster must agree on:
@@ -129,6 +130,44 @@ func searchWithEachBudget(t *testing.T, s *State, c *api.Command, w io.Writer) {
 		}
 		fmt.Fprintln(w, closes, api.EncodeLinks(cycle), s.visitsLeft, s.unchecked)
 	}
+}
+
+// Random mixes reach combinations of features that no storybook has.
+func TestBlendsAreFrozen(t *testing.T) {
+	frozen(t, "blends_2", func(w io.Writer) {
+		for seed := range uint64(24) {
+			b := newBlend(t, seed)
+			b.s.level = api.LevelSecond
+			b.s.configureKeyspace()
+			b.s.jobBytesMax = anyOf(b, 2500, JobBytesMax)
+			b.caching = b.oneIn(2)
+			b.guarding = b.oneIn(4)
+			b.etcd = b.oneIn(2)
+			sum := crc32.NewIEEE()
+			for range 120 {
+				b.apply(anyOf(b, 0, 0, 300*api.Millisecond, api.Second), b.commands()...)
+				fmt.Fprintln(sum, b.s.Chain(), b.s.Steps())
+			}
+			sum.Write(snapshot(t, b.s))
+			fmt.Fprintf(w, "%2d %08x\n", seed, sum.Sum32())
+		}
+	})
+}
+
+func TestLimitsAreFrozenAtSecondLevel(t *testing.T) {
+	frozen(t, "limits_2", func(w io.Writer) {
+		fmt.Fprintln(w, "jobs:", JobBytesMax, JobRunsKept, JobOutputsKept, JobRunningMax, quota.JobsMax,
+			jobOverhead, runOverhead, slotOverhead, api.RunOutputSizeMax, api.RunWhySizeMax,
+			api.ExpressionSizeMax, api.ZoneSizeMax, api.SlotsKept)
+		fmt.Fprintln(w, "tokens:", api.BlockMin, api.BlockMax, quota.CachedMax, gapsMax,
+			uint64(blockTokensMax), uint64(floorMax), uint64(tokensPerSession), uint64(tokensPerGrant))
+		fmt.Fprintln(w, "work:", api.PrefixDepthMax, auditSteps, auditSearchSteps, auditScanMax, cyclesKept,
+			sendBackVisitsMax, tryScanMax, triesReviewedMax, disconnectedWaitsMax, yieldingMax)
+		fmt.Fprintf(w, "time: %d\n", []api.Duration{
+			auditPeriod, DisconnectGrace, YieldMax, tryWait, tokenInterval, tokenIntervalWithFloor,
+			api.RecallTimeout, api.JobIntervalMax, api.TickSkewMax, api.Duration(leaseGrace(api.LevelSecond)),
+		})
+	})
 }
 
 func TestLimitsAreFrozen(t *testing.T) {

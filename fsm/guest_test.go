@@ -70,7 +70,7 @@ func (m *mixture) guest(n *native) api.Command {
 	return c
 }
 
-// Nodes of the first release must agree with this build until the upgrade is finalized.
+// Nodes of the first level must agree with this build until the upgrade is finalized.
 func TestHolderRuleNeedsLevelSecond(t *testing.T) {
 	s, x := NewAt(api.LevelFirst), []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}}
 	apply(s, api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.Hour})

@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -22,9 +21,7 @@ import (
 
 // script runs twice, so that the snapshot and the log each contain every kind of hold. $a and $b
 // are its sessions, $p is a prefix, and $g is the latest grant.
-const script = `open $p-a ttl=24h label=holder secret=holder
-open $p-b ttl=24h label=waiter
-$a#1 acquire $p/released
+const script = `$a#1 acquire $p/released
 $a#2 release $g
 $a#3 acquire $p/mutex owner=o
 $a#4 store $p/mutex within=$a/$g value=checkpoint
@@ -38,21 +35,34 @@ $b#6 acquire $p/upgraded converts=$g
 $b#7 acquire $p/sessionless for=none max=1000h proof=7
 $b#8 write $p/redis put=v
 $b#9 keyspace grant $lease ttl=86400
-$b#10 keyspace lock $p/etcd/$lease`
+$b#10 keyspace lock $p/etcd/$lease
+$b#11 acquire $p/below/ prefix
+$b#12 acquire $p/below/x owner=other wait=forever
+$b#13 acquire $p/cached cache=16
+$b#14 acquire $p/wanted notify
+$b#15 acquire $p/wanted owner=other wait=forever
+$b#16 write $p/manual freeze=k:reason
+$b#17 acquire $p/manual holdkey=k
+$b#18 acquire $p/job job=$p/job host=h
+$b#19 release $g job=$p/job result=failed code=3 output=broken
+$b#20 acquire $p/job job=$p/job host=h
+$b#21 job $p/job expect=1000h`
 
-func runScript(t *testing.T, n *cluster.Node, prefix string, session int) {
+func runScript(t *testing.T, n *cluster.Node, prefix string, lease int) {
+	a := do(t, n, "open "+prefix+"-a ttl=24h label=holder secret=holder").Session
+	b := do(t, n, "open "+prefix+"-b ttl=24h label=waiter").Session
 	grant := api.GrantID(0)
 	for line := range strings.Lines(script) {
 		r := do(t, n, strings.NewReplacer(
-			"$a", fmt.Sprint("s", session), "$b", fmt.Sprint("s", session+1), "$p", prefix,
-			"$g", fmt.Sprint("g", uint64(grant)), "$lease", fmt.Sprint(session),
+			"$a", fmt.Sprint("s", uint64(a)), "$b", fmt.Sprint("s", uint64(b)), "$p", prefix,
+			"$g", fmt.Sprint("g", uint64(grant)), "$lease", fmt.Sprint(lease),
 		).Replace(line))
 		grant = max(grant, r.Grant)
 	}
 }
 
-// TestFreeze writes the golden files and names HEAD in .ci/frozen. It is not for changes of a
-// format: those need a feature level.
+// TestFreeze writes the golden files of the latest level, and adds HEAD to .ci/frozen. It refuses
+// to replace files: a change of a format needs a new level.
 //
 //	go test -tags freeze -run TestFreeze ./test/frozen
 func TestFreeze(t *testing.T) {
@@ -65,11 +75,17 @@ func TestFreeze(t *testing.T) {
 	if changed := git("status", "--porcelain", "--", "*.go", "go.mod"); changed != "" {
 		t.Fatalf("the files must be written by a commit; commit these first:\n%s", changed)
 	}
+	if err := os.Mkdir(golden(api.LevelLatest, ""), 0o755); err != nil {
+		t.Fatalf("a level is frozen only once: %v", err)
+	}
 	writeDataDirAndBackup(t)
 	writeStream(t)
-	file, head := filepath.Join(root, ".ci", "frozen"), git("rev-parse", "HEAD")
-	check(os.WriteFile(file, regexp.MustCompile(`[0-9a-f]{40}`).ReplaceAll(must(os.ReadFile(file)), []byte(head)), 0o644))
+	file := filepath.Join(root, ".ci", "frozen")
+	lines := fmt.Appendf(must(os.ReadFile(file)), "%d %s\n", api.LevelLatest, git("rev-parse", "HEAD"))
+	check(os.WriteFile(file, lines, 0o644))
 }
+
+func write(file string, data []byte) { check(os.WriteFile(golden(api.LevelLatest, file), data, 0o644)) }
 
 func writeDataDirAndBackup(t *testing.T) {
 	dir := t.TempDir()
@@ -91,8 +107,8 @@ func writeDataDirAndBackup(t *testing.T) {
 	runScript(t, n, "log", 3)
 	var saved bytes.Buffer
 	check(n.SaveSnapshot(t.Context(), &saved))
-	check(os.WriteFile(backupFile, saved.Bytes(), 0o644))
-	check(os.WriteFile(locksFile, []byte(describe(stateOf(t, n))), 0o644))
+	write(backupFile, saved.Bytes())
+	write(locksFile, []byte(describe(stateOf(t, n))))
 	check(n.Close())
 	if !slices.Equal(before, snapshots()) {
 		t.Fatal("a later snapshot hides the entries in the log")
@@ -107,7 +123,7 @@ func writeDataDirAndBackup(t *testing.T) {
 		return err
 	}))
 	check(archive.Close())
-	check(os.WriteFile(dataDirFile, file.Bytes(), 0o644))
+	write(dataDirFile, file.Bytes())
 }
 
 // writeStream runs the script through the follower of a two-node cluster.
@@ -121,8 +137,10 @@ func writeStream(t *testing.T) {
 	if id, _ := leader.Leader(); id != "n1" {
 		follower, received = leader, other
 	}
+	write(floorFile, fmt.Appendln(nil, uint64(stateOf(t, follower).LastToken())))
 	runScript(t, follower, "snapshot", 1)
 	runScript(t, follower, "log", 3)
+	write(streamLocksFile, []byte(describe(stateOf(t, follower))))
 	check(follower.Close())
 
 	received.mu.Lock()
@@ -133,5 +151,5 @@ func writeStream(t *testing.T) {
 			longest = c.data
 		}
 	}
-	check(os.WriteFile(streamFile, longest, 0o644))
+	write(streamFile, longest)
 }

@@ -1,6 +1,6 @@
-// Package frozen tests compatibility with the build at which the formats were frozen, the commit
-// named in .ci/frozen. The tests read a data directory, a backup and an inter-node stream that this
-// build wrote to testdata.
+// Package frozen tests compatibility with the builds that froze each feature level, the commits
+// named in .ci/frozen. The tests read a data directory, a backup and an inter-node stream that each
+// of them wrote to testdata.
 package frozen
 
 import (
@@ -29,19 +29,38 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// The golden files, all written by the frozen build after the same commands: see TestFreeze.
+// The golden files of a level, all written by its frozen build: see TestFreeze.
 const (
-	dataDirFile = "testdata/datadir.zip" // of a one-node cluster, with a snapshot and later entries
-	backupFile  = "testdata/backup"
-	streamFile  = "testdata/forward-stream" // what a follower sent to its leader
-	locksFile   = "testdata/locks.txt"      // the resulting state
+	dataDirFile     = "datadir.zip" // of a one-node cluster, with a snapshot and later entries
+	backupFile      = "backup"
+	locksFile       = "locks.txt"         // the state in both
+	streamFile      = "forward-stream"    // what a follower sent to its leader
+	floorFile       = "forward-floor.txt" // that cluster's token floor, which determines its IDs
+	streamLocksFile = "forward-locks.txt" // its resulting state
 )
+
+func golden(level api.Level, file string) string {
+	return fmt.Sprintf("testdata/level%d/%s", level, file)
+}
+
+func TestGoldenFiles(t *testing.T) {
+	for line := range strings.Lines(string(must(os.ReadFile("../../.ci/frozen")))) {
+		if strings.HasPrefix(line, "#") {
+			continue
+		}
+		var level api.Level
+		must(fmt.Sscan(line, &level))
+		t.Run(fmt.Sprintf("level%d/data directory", level), func(t *testing.T) { testDataDirectory(t, level) })
+		t.Run(fmt.Sprintf("level%d/backup", level), func(t *testing.T) { testBackup(t, level) })
+		t.Run(fmt.Sprintf("level%d/stream", level), func(t *testing.T) { testForwardStream(t, level) })
+	}
+}
 
 // A node starts on the frozen build's data directory and continues where that build stopped, at its
 // feature level. Finalizing the upgrade changes no lock.
-func TestDataDirectory(t *testing.T) {
+func testDataDirectory(t *testing.T, level api.Level) {
 	dir := t.TempDir()
-	archive := must(zip.OpenReader(dataDirFile))
+	archive := must(zip.OpenReader(golden(level, dataDirFile)))
 	defer archive.Close()
 	for _, f := range archive.File {
 		path := filepath.Join(dir, f.Name)
@@ -51,11 +70,11 @@ func TestDataDirectory(t *testing.T) {
 	n, _ := startNode(t, cluster.Config{ID: "n1", DataDir: dir, Moved: true})
 	check(n.WaitReady(t.Context()))
 	before := stateOf(t, n)
-	wantGoldenLocks(t, before)
+	wantLocks(t, before, golden(level, locksFile))
 
-	for prefix, holder := range map[string]string{"snapshot": "s1", "log": "s3"} {
-		name := prefix + "/mutex"
+	for _, name := range []string{"snapshot/mutex", "log/mutex"} {
 		held := before.Lock(name).Holders[0]
+		holder := fmt.Sprint("s", uint64(held.Session))
 		retry := do(t, n, holder+"#3 acquire "+name+" owner=o")
 		if retry.Token != held.Token {
 			t.Errorf("%s: a retry got token %d, the first attempt %d", name, retry.Token, held.Token)
@@ -67,8 +86,8 @@ func TestDataDirectory(t *testing.T) {
 		}
 	}
 
-	if level := stateOf(t, n).Level(); level != api.LevelFirst {
-		t.Errorf("feature level %d before the upgrade is finalized", level)
+	if got := stateOf(t, n).Level(); got != level {
+		t.Errorf("feature level %d before the upgrade is finalized", got)
 	}
 	held := describe(stateOf(t, n))
 	must(n.Finalize(t.Context(), false))
@@ -78,11 +97,11 @@ func TestDataDirectory(t *testing.T) {
 }
 
 // A new cluster restores the frozen build's backup, and issues only higher tokens.
-func TestBackup(t *testing.T) {
-	file := must(os.ReadFile(backupFile))
+func testBackup(t *testing.T, level api.Level) {
+	file := must(os.ReadFile(golden(level, backupFile)))
 	_, saved, err := backup.Read(bytes.NewReader(file))
 	check(err)
-	wantGoldenLocks(t, saved.View())
+	wantLocks(t, saved.View(), golden(level, locksFile))
 
 	n, _ := startNode(t, cluster.Config{ID: "n1", DataDir: t.TempDir(), BootstrapExpect: 1})
 	check(n.WaitReady(t.Context()))
@@ -100,9 +119,9 @@ func TestBackup(t *testing.T) {
 }
 
 // A node accepts the frozen build's hello, and the commands in its frames still mean the same.
-func TestForwardStream(t *testing.T) {
+func testForwardStream(t *testing.T, level api.Level) {
 	const frameCommands = 1
-	stream := must(os.ReadFile(streamFile))
+	stream := must(os.ReadFile(golden(level, streamFile)))
 	skipMessage := func(at int) int { return at + 2 + int(binary.LittleEndian.Uint16(stream[at:])) }
 	afterHello := skipMessage(len(forwardPreamble))
 
@@ -115,7 +134,10 @@ func TestForwardStream(t *testing.T) {
 		t.Errorf("response to the hello: %x, %v", challenge, err)
 	}
 
-	state := fsm.NewAt(api.LevelFirst)
+	raise := api.Command{Op: api.OpLevel, Nonce: api.Nonce{Lo: 1}, Level: level}
+	must(fmt.Sscan(string(must(os.ReadFile(golden(level, floorFile)))), &raise.Floor))
+	state := fsm.NewAt(level)
+	state.Apply(1, 1, &fsm.Entry{Term: 1, Commands: []api.Command{raise}})
 	frames := transport.NewFrameReader(bytes.NewReader(stream[skipMessage(skipMessage(afterHello)):])) // proof, note
 	for {
 		kind, payload, err := frames.Read()
@@ -129,17 +151,17 @@ func TestForwardStream(t *testing.T) {
 			state.Apply(state.Applied()+1, 1, &fsm.Entry{Term: 1, Commands: commands})
 		}
 	}
-	wantGoldenLocks(t, state.View())
+	wantLocks(t, state.View(), golden(level, streamLocksFile))
 }
 
-func wantGoldenLocks(t *testing.T, v *fsm.View) {
+func wantLocks(t *testing.T, v *fsm.View, file string) {
 	t.Helper()
-	if got, want := describe(v), string(must(os.ReadFile(locksFile))); got != want {
+	if got, want := describe(v), string(must(os.ReadFile(file))); got != want {
 		t.Fatalf("this build has:\n%s\nthe frozen build had:\n%s", got, want)
 	}
 }
 
-// describe lists all holders, waiters and stored values.
+// describe lists all holders, waiters, stored values and jobs.
 func describe(v *fsm.View) string {
 	var b strings.Builder
 	locks, _ := v.Locks("", "", 1000)
@@ -151,6 +173,14 @@ func describe(v *fsm.View) string {
 		}
 		for _, w := range l.Waiters {
 			fmt.Fprintf(&b, "\tawaited by session=%d mode=%d position=%d\n", w.Session, w.Mode, w.Position)
+		}
+	}
+	jobs, _ := v.Jobs("", "", 1000)
+	for _, listed := range jobs {
+		j, _ := v.Job(listed.Name)
+		fmt.Fprintf(&b, "job %s expect=%d\n", j.Name, j.Expect)
+		for _, r := range j.Runs {
+			fmt.Fprintf(&b, "\trun token=%d result=%d code=%d output=%q\n", r.Token, r.Result, r.Code, r.Output)
 		}
 	}
 	return b.String()

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/oldbuild"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -66,7 +67,7 @@ func TestRestoreWhileLocksAreCached(t *testing.T) {
 // The frozen build's client knows nothing of caching, and does not expect a try to be queued.
 // Its tries time out quickly, so this test does not share the CPU with parallel tests.
 func TestFrozenClientAndCachedLock(t *testing.T) {
-	old, n := oldbuild.Frozen(t), startNode(t)
+	old, n := oldbuild.Frozen(t, api.LevelFirst), startNode(t)
 	run := func(args ...string) *process {
 		return start(t, exec.Command(old, append([]string{"run", "--endpoints", n.Address}, args...)...))
 	}
@@ -92,7 +93,7 @@ func TestFrozenClientAndCachedLock(t *testing.T) {
 
 // Below feature level 2, WithCache fails with advice, and Wanted does no harm.
 func TestCachingAtFirstLevel(t *testing.T) {
-	old, dir := oldbuild.Frozen(t), "local://"+t.TempDir()
+	old, dir := oldbuild.Frozen(t, api.LevelFirst), "local://"+t.TempDir()
 	t.Parallel()
 	check := func(url, advice string) {
 		t.Helper()

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/internal/testing/oldbuild"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
@@ -76,7 +77,7 @@ func acquireIn(t *testing.T, p *clientdriver.Process, name string, waitMillis in
 // before the feature level is raised.
 func TestLanguagesAndOlderNode(t *testing.T) {
 	n := newNode(t, "n1", porttest.Address(t), "--bootstrap-expect", "1")
-	n.Program = oldbuild.Frozen(t)
+	n.Program = oldbuild.Frozen(t, api.LevelFirst)
 	t.Parallel()
 	n.start()
 	clients := startLanguages(t, n.Address)

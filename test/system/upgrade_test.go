@@ -84,7 +84,7 @@ func useSecondLevel(t *testing.T, url string) error {
 // and finalized, while old and new clients work. No client fails, and one lock stays held
 // throughout. Afterwards the frozen build is rejected, and says why.
 func TestRollingUpgrade(t *testing.T) {
-	first, next := oldbuild.Frozen(t), binary
+	first, next := oldbuild.Frozen(t, api.LevelFirst), binary
 	t.Parallel()
 	c := prepareCluster(t, "--snapshot-interval", "1s", "--trailing-logs", "16")
 	for _, n := range c.nodes {
@@ -151,9 +151,32 @@ func TestRollingUpgrade(t *testing.T) {
 	holder.assertExit(t, 0)
 }
 
+// The first release and this build form one cluster at level 2, whichever of them leads, and serve
+// each other's clients.
+func TestClusterOfTwoBuilds(t *testing.T) {
+	released := oldbuild.Frozen(t, api.LevelSecond)
+	t.Parallel()
+	c := prepareCluster(t, "--snapshot-interval", "1s", "--trailing-logs", "16")
+	c.nodes[0].Program = released
+	c.start()
+	url := "lockd://" + c.endpoints()
+	runs, stop := workers(t, url, binary, released)
+	for _, n := range c.nodes[:2] {
+		mustLockd(t, "members", "transfer", n.ID, "--endpoints", c.endpoints())
+		c.nodes[2].change(n.Program) // on the other build's data directory
+		before := runs()
+		require.Eventually(t, "work continues", func() bool { return runs() > before+4 })
+	}
+	require.NoError(t, useSecondLevel(t, url))
+	stop()
+	for _, n := range c.nodes {
+		require.True(t, n.Running(), n.ID+" has stopped")
+	}
+}
+
 // A cluster of this build restores a backup that the frozen build saved from its own cluster.
 func TestRestoreBackupOfFrozenBuild(t *testing.T) {
-	first, c := oldbuild.Frozen(t), prepareCluster(t)
+	first, c := oldbuild.Frozen(t, api.LevelFirst), prepareCluster(t)
 	t.Parallel()
 	for _, n := range c.nodes {
 		n.Program = first
@@ -180,7 +203,7 @@ func TestRestoreBackupOfFrozenBuild(t *testing.T) {
 // Both builds share a local:// directory that the frozen build has started. The frozen build stays
 // out of one that this build has started, and does not damage it.
 func TestLocalDirectoryOfTwoBuilds(t *testing.T) {
-	first, url := oldbuild.Frozen(t), "local://"+t.TempDir()
+	first, url := oldbuild.Frozen(t, api.LevelFirst), "local://"+t.TempDir()
 	t.Parallel()
 	require.Command(t, first, "run", "--backend", url, "x", "--", "true")
 	runs, stop := workers(t, url, binary, first)

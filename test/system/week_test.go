@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/oldbuild"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/views/jsondoc"
@@ -115,7 +116,7 @@ func (w *week) ctl(args ...string) string {
 // startUpgraded upgrades before the first day, because the frozen build has no schedules.
 func (w *week) startUpgraded() {
 	for _, n := range w.nodes {
-		n.Program = oldbuild.Frozen(w.t)
+		n.Program = oldbuild.Frozen(w.t, api.LevelFirst)
 	}
 	w.start()
 	for _, n := range w.nodes {

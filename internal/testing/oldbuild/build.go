@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -21,16 +22,17 @@ var ErrNoHistory = errors.New("this source tree has no git history: clone the re
 // building keeps parallel tests from compiling the same commit twice.
 var building sync.Mutex
 
-// Frozen returns the path of lockd as built from the frozen commit. Without git history, it skips
-// the test and prints a warning.
-func Frozen(t testing.TB) (program string) {
+// Frozen returns the path of lockd as built from the commit that froze a feature level. Without git
+// history, it skips the test and prints a warning.
+func Frozen(t testing.TB, level api.Level) (program string) {
 	t.Helper()
 	root, err := moduleRoot(t.Context())
 	require.NoError(t, err)
 	text, err := os.ReadFile(filepath.Join(root, ".ci", "frozen"))
 	require.NoError(t, err)
-	words := strings.Fields(string(text))
-	program, err = Commit(t.Context(), words[len(words)-1])
+	_, rest, found := strings.Cut(string(text), fmt.Sprintf("\n%d ", level))
+	require.True(t, found, "the level is not in .ci/frozen")
+	program, err = Commit(t.Context(), strings.Fields(rest)[0])
 	if errors.Is(err, ErrNoHistory) {
 		fmt.Fprintf(os.Stderr, "WARNING: %s DID NOT RUN, so upgrades are NOT TESTED: %v\n", t.Name(), err)
 		t.Skip(err)
