@@ -15,7 +15,7 @@ CORE := ./cluster ./internal/session ./lockapi
 CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/... ./test/scenarios ./jepsen/workload
 
 .PHONY: build run install test test-full test-race test-system jepsen faults fuzz bench nightly
-.PHONY: compile-race lint lint-adapters fmt proto deps package release clean help
+.PHONY: compile-race lint lint-adapters apidiff fmt proto deps package release clean help
 
 build: ## build bin/lockd
 	@.ci/build bin/lockd ./cmd/lockd
@@ -84,6 +84,9 @@ lint: lint-adapters ## run the linters for Go, Python and JavaScript, and check 
 
 lint-adapters:
 	for adapter in $(ADAPTERS); do (cd $$adapter && $(GOLANGCI_LINT) run) || exit; done
+
+apidiff: ## check that the stable Go packages are compatible with the last release
+	.ci/apidiff $(ARGS)
 
 fmt: ## format the Go, Python and JavaScript source
 	gofmt -w .

@@ -7,20 +7,19 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/version"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // condition returns this node's report on itself. It is called often and must stay cheap.
 func (n *Node) condition() admin.Condition {
 	c := admin.Condition{
-		Build: build(), Latest: cmp.Or(n.hooks.knows, api.LevelLatest), Clock: n.now(),
+		Build: version.Current(), Latest: cmp.Or(n.hooks.knows, api.LevelLatest), Clock: n.now(),
 		WriteTime: n.writeTime(), Stalled: n.storage.Stalled(),
 		Disk: diskProblem(n.storage.Space()), Size: sizeProblem(n.machine.Fullest()),
 		Floor: floorProblem(api.Token(n.machine.KeyspaceRevision()), n.peers.WallClock()),
@@ -80,18 +79,3 @@ func sizeProblem(percent int, limit string) string {
 	}
 	return fmt.Sprintf("%d%% of a limit is in use (%s); requests that exceed it are rejected", percent, limit)
 }
-
-// build returns the version of the lockd module, which is not the main module in an embedded node.
-var build = sync.OnceValue(func() string {
-	const module = "github.com/lockd-io/lockd"
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "unknown"
-	}
-	for _, m := range append(info.Deps, &info.Main) {
-		if m.Path == module || strings.HasPrefix(m.Path, module+"/") {
-			return cmp.Or(m.Version, "(devel)")
-		}
-	}
-	return "unknown"
-})

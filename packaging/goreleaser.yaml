@@ -66,6 +66,9 @@ nfpms:
       preremove: packaging/scripts/preremove
       postremove: packaging/scripts/postremove
 
+snapshot:
+  version_template: "{{ .Env.VERSION }}"
+
 checksum:
   name_template: SHA256SUMS
 

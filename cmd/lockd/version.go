@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/version"
 )
 
 func newVersion() *cobra.Command {
@@ -32,7 +33,7 @@ func newVersion() *cobra.Command {
 
 // A build describes this program's source and target, as recorded by the go command.
 type build struct {
-	Version  string `json:"version"`            // of the module
+	Version  string `json:"version"`
 	Revision string `json:"revision,omitempty"` // "" if it was not built in a repository
 	Modified bool   `json:"modified,omitempty"`
 	Go       string `json:"go"`
@@ -41,13 +42,10 @@ type build struct {
 }
 
 func thisBuild() build {
-	b := build{Version: "(devel)", Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
+	b := build{Version: version.Current(), Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return b
-	}
-	if info.Main.Version != "" {
-		b.Version = info.Main.Version
 	}
 	for _, s := range info.Settings {
 		switch s.Key {

@@ -24,8 +24,8 @@ func TestClientPackages(t *testing.T) {
 			`--no-compile --disable-pip-version-check --target . "$1" >&2`
 		checkPython = `; ls lockd/py.typed lockd-*.dist-info/LICENSE >&2
 			/usr/bin/python3 -S -c 'import importlib.metadata as m, lockd, lockd.asyncio
-print(m.version("lockd"), lockd.Client.__name__)'`
-		wantPython = "1.2.3.dev0+snapshot.4f2a Client\n"
+print(m.version("lockd"), lockd.__version__)'`
+		wantPython = "1.2.3.dev0+snapshot.4f2a 1.2.3.dev0+snapshot.4f2a\n"
 	)
 	packages := []struct{ file, script, want string }{
 		{"lockd-1.2.3.dev0+snapshot.4f2a-py3-none-any.whl", pip + checkPython, wantPython},
@@ -35,9 +35,9 @@ print(m.version("lockd"), lockd.Client.__name__)'`
 		{"lockd-" + version + ".tgz", `echo {} >package.json
 			npm install --offline --no-audit --no-update-notifier --cache cache "$1" >&2
 			ls node_modules/lockd/LICENSE node_modules/lockd/types/index.d.ts >&2
-			node -e 'import("lockd").then(({ Client }) =>
-				console.log(require("./node_modules/lockd/package.json").version, Client.name))'`,
-			version + " Client\n"},
+			node -e 'import("lockd").then(({ version }) =>
+				console.log(require("./node_modules/lockd/package.json").version, version))'`,
+			version + " " + version + "\n"},
 	}
 	for _, c := range packages {
 		cmd := exec.Command("sh", "-ec", c.script, "sh", filepath.Join(built, c.file))

@@ -51,7 +51,14 @@ const { LockManager } = require('./manager.js');
  * @typedef {import('./lock.js').Stored<Value>} Stored
  */
 
+/**
+ * The version of this package.
+ * @type {string}
+ */
+const version = '0.1.0';
+
 module.exports = {
+  version,
   Client,
   LockManager,
   LockdError,

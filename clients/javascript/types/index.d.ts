@@ -11,6 +11,30 @@ export type LockOptions = import("./client.js").LockOptions;
 export type ManagerStats = import("./manager.js").ManagerStats;
 export type ReadWriteLock = import("./lock.js").ReadWriteLock;
 export type Stored<Value = string> = import("./lock.js").Stored<Value>;
+/** @typedef {import('./acquire.js').AcquireOptions} AcquireOptions */
+/** @typedef {import('./settings.js').AcquireReport} AcquireReport */
+/** @typedef {import('./settings.js').ClientOptions} ClientOptions */
+/** @typedef {import('./lock.js').Election} Election */
+/** @typedef {import('./grant.js').Grant} Grant */
+/**
+ * @template {unknown[]} [Args=[]]
+ * @template [Value=unknown]
+ * @typedef {import('./job.js').JobFunction<Args, Value>} JobFunction
+ */
+/** @typedef {import('./job.js').JobOptions} JobOptions */
+/** @typedef {import('./lock.js').Lock} Lock */
+/** @typedef {import('./client.js').LockOptions} LockOptions */
+/** @typedef {import('./manager.js').ManagerStats} ManagerStats */
+/** @typedef {import('./lock.js').ReadWriteLock} ReadWriteLock */
+/**
+ * @template [Value=string]
+ * @typedef {import('./lock.js').Stored<Value>} Stored
+ */
+/**
+ * The version of this package.
+ * @type {string}
+ */
+export const version: string;
 import { Client } from "./client.js";
 import { LockManager } from "./manager.js";
 import { LockdError } from "./errors.js";

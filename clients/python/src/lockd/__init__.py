@@ -31,6 +31,8 @@ from .errors import (
     Unsupported,
 )
 
+__version__ = "0.1.0"
+
 __all__ = [
     "AcquireEvent",
     "Ambiguous",
