@@ -42,7 +42,7 @@ $b#13 acquire $p/cached cache=16
 $b#14 acquire $p/wanted notify
 $b#15 acquire $p/wanted owner=other wait=forever
 $b#16 write $p/manual freeze=k:reason
-$b#17 acquire $p/manual holdkey=k
+$b#17 acquire $p/manual rawkey=k
 $b#18 acquire $p/job job=$p/job host=h
 $b#19 release $g job=$p/job result=failed code=3 output=broken
 $b#20 acquire $p/job job=$p/job host=h
