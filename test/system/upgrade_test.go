@@ -162,7 +162,7 @@ func TestClusterOfTwoBuilds(t *testing.T) {
 	url := "lockd://" + c.endpoints()
 	runs, stop := workers(t, url, binary, released)
 	for _, n := range c.nodes[:2] {
-		mustLockd(t, "members", "transfer", n.ID, "--endpoints", c.endpoints())
+		mustLockd(t, "members", "transfer", "--to", n.ID, "--endpoints", c.endpoints())
 		c.nodes[2].change(n.Program) // on the other build's data directory
 		before := runs()
 		require.Eventually(t, "work continues", func() bool { return runs() > before+4 })
