@@ -50,6 +50,10 @@ type Metrics struct {
 	RecallTimeouts uint64        `counter:"lockd_recall_timeouts_total" help:"Cached grants lost to a recall timeout."`
 	TokenLead      time.Duration `gauge:"lockd_token_lead_seconds" help:"How far tokens are ahead of the clock."`
 
+	// Only the leader counts waits and holds, so add up all nodes.
+	Waits LockHistogram `histogram:"lockd_wait_seconds" help:"Time that granted acquires were queued, on the leader."`
+	Holds LockHistogram `histogram:"lockd_hold_seconds" help:"Duration of holds that have ended, on the leader."`
+
 	Proposals Histogram     `histogram:"lockd_proposal_seconds" help:"Latency from proposing an entry to applying it, on the leader."`
 	LogWrites Histogram     `histogram:"lockd_log_write_seconds" help:"Log write latency, including fsync."`
 	WriteTime time.Duration `gauge:"lockd_log_write_median_seconds" help:"Median latency of recent log writes, including fsync; 0 if there were too few."`
@@ -95,6 +99,7 @@ type PeerMetrics struct {
 type counters struct {
 	proposals        histogram
 	logWrites        histogram
+	timings          lockTimings
 	inboxRefused     atomic.Uint64
 	proposalsRetried atomic.Uint64
 	placements       atomic.Uint64
@@ -119,6 +124,7 @@ func (n *Node) Metrics() Metrics {
 	if n.link.Connected() {
 		m.Streams++
 	}
+	m.Waits, m.Holds = n.counters.timings.read()
 	m.LeaderChanges, m.Uncounted = n.leadership.Counts()
 	facts, machine := n.machine.Facts(), n.machine.Counts()
 	m.AppliedIndex, m.MachineTime = facts.Applied, time.Duration(facts.Now)

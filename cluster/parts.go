@@ -348,7 +348,8 @@ func (n *Node) committed(start time.Time, future raft.ApplyFuture) (machine.Appl
 		// Raft's log cache retains the future, and with it the response, as long as the entry. With
 		// 10,000 sessions the outcomes would take 12 MB.
 		applied := *out
-		out.Outcomes, out.Costs = nil, nil
+		*out = machine.Applied{}
+		n.counters.timings.add(applied.Timings)
 		return applied, nil
 	case error:
 		return machine.Applied{}, out

@@ -24,6 +24,7 @@ func (s *State) Apply(at api.Index, term api.Term, e *Entry) []api.Outcome {
 	}
 	s.out = s.out[:0]
 	s.changes = s.changes[:0]
+	s.timings.reset()
 	s.applied = at
 	s.term = term
 	s.space.Reset()

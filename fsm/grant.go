@@ -110,6 +110,7 @@ func (g *grant) join(first *grant) {
 // grantAll grants all specs, which must be available. key is the guard of a guarded name, or nil.
 // token is a preassigned token for a single name, or 0.
 func (s *State) grantAll(specs []api.LockSpec, r *request, key *guard, token api.Token) api.Result {
+	s.timings.Granted++
 	if r.converts != 0 {
 		return s.convert(r, specs)
 	}
@@ -271,6 +272,7 @@ func (s *State) endGrant(g *grant, why api.Status) (left uint32) {
 			s.keepHold(l, row, until)
 			s.updateReentries(l, row.holder())
 		case other == nil:
+			s.timings.Holds = append(s.timings.Holds, s.now.Sub(row.since))
 			l.leave(row.permits, row.limit)
 			s.updateReentries(l, row.holder())
 			//fault:lost-wakeup skip

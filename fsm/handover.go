@@ -96,6 +96,7 @@ func (s *State) grantWaiter(w *waiter, checked string, key *guard) {
 			s.wakeQueue(other)
 		}
 	}
+	s.timings.Waits = append(s.timings.Waits, s.now.Sub(w.since))
 	given := s.grantAll(specs, &w.request, key, 0)
 	given.Value |= which
 	s.endWait(w, given)

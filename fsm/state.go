@@ -45,6 +45,7 @@ type State struct {
 	// Scratch space for one Apply.
 	out     []api.Outcome
 	changes []api.Change
+	timings Timings
 	watched bool       // see Watch
 	awaited bool       // see Awaited
 	costs   []int      // see Costs

@@ -32,6 +32,12 @@ type counts struct {
 	Findings []diagnose.Count `gauge:"lockd_findings,check severity" help:"Current findings of each check, as this node sees the cluster."`
 
 	Jobs service.JobMetrics
+
+	Build map[string]buildInfo // has one key, the version
+}
+
+type buildInfo struct {
+	Running bool `gauge:"lockd_build_info,version" help:"Always 1. The label is this node's version."`
 }
 
 // counts returns the server's counts, and each protocol's struct of the same kind.
@@ -40,6 +46,8 @@ func (s *Server) counts(ctx context.Context) []any {
 	// An unresponsive member must not delay a scrape, which then gets the previous poll.
 	c.Findings = diagnose.Counts(s.monitor.Survey(5*time.Second, 250*time.Millisecond).Findings())
 	c.Jobs = s.host.Service.JobMetrics(ctx, access.From(ctx))
+	status, _ := s.node.Status(ctx) // never fails
+	c.Build = map[string]buildInfo{status.Condition.Build: {Running: true}}
 	if own := s.port.Credentials(); own != nil {
 		c.Until = own.Until()
 	}
@@ -158,9 +166,12 @@ func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
 				to <- prometheus.MustNewConstMetric(s.desc, s.kind, float64(n.Value), n.Check, string(n.Severity))
 			}
 		default:
-			if h, is := v.Interface().(cluster.Histogram); is {
-				to <- histogramOf(s.desc, &h)
-			} else {
+			switch h := v.Interface().(type) {
+			case cluster.Histogram:
+				to <- histogramOf(s.desc, h.Buckets[:], h.Bound, h.Sum.Seconds())
+			case cluster.LockHistogram:
+				to <- histogramOf(s.desc, h.Buckets[:], h.Bound, h.SumSeconds)
+			default:
 				to <- prometheus.MustNewConstMetric(s.desc, s.kind, number(v), s.value...)
 			}
 		}
@@ -192,13 +203,13 @@ func number(v reflect.Value) float64 {
 }
 
 // histogramOf converts a histogram to cumulative buckets in seconds, for Prometheus.
-func histogramOf(d *prometheus.Desc, h *cluster.Histogram) prometheus.Metric {
+func histogramOf(d *prometheus.Desc, each []uint64, boundOf func(int) time.Duration, seconds float64) prometheus.Metric {
 	buckets, sum := make(map[float64]uint64), uint64(0)
-	for i, n := range h.Buckets {
+	for i, n := range each {
 		sum += n
-		if bound := h.Bound(i); bound > 0 {
+		if bound := boundOf(i); bound > 0 {
 			buckets[bound.Seconds()] = sum
 		}
 	}
-	return prometheus.MustNewConstHistogram(d, sum, h.Sum.Seconds(), buckets)
+	return prometheus.MustNewConstHistogram(d, sum, seconds, buckets)
 }

@@ -30,6 +30,7 @@ func fullCounts(t *testing.T) []any {
 	m.Commands[api.OpAcquire], m.Responses[api.StatusOK] = 7, 5
 	m.Proposals.Buckets[0], m.Proposals.Buckets[2], m.Proposals.Sum = 2, 1, 3*time.Millisecond
 	m.LogWrites.Buckets[len(m.LogWrites.Buckets)-1] = 1
+	m.Waits.Buckets[1], m.Holds.SumSeconds = 4, 1e12
 	m.Peers = map[string]cluster.PeerMetrics{"n2": {RoundTrip: time.Second / 8, Loss: 0.5}}
 	mirrored := mirror.Metrics{Up: true, Lost: 6}
 	mirrored.Names[mirror.Held] = 8
@@ -43,7 +44,9 @@ func fullCounts(t *testing.T) []any {
 		service.JobMetrics{Total: 5, NeedAttention: 2, Hidden: 1, ByName: map[string]service.JobGauges{
 			"new":    {Deadline: time.Unix(1700000000, 0)},
 			"a\"\nb": {LastSuccess: time.Unix(1600000000, 0), Failures: 3, Running: true, Hung: true},
-		}}}
+		}},
+		map[string]buildInfo{"v1.2.3": {true}},
+	}
 	return []any{own, mirrored, scripts.Interface(), served[2]}
 }
 
@@ -107,6 +110,7 @@ func TestMetricsAreAsCounted(t *testing.T) {
 		"lockd_mirror_redis_up 1", `lockd_mirror_names{state="held"} 8`, `lockd_mirror_keys_total{what="lost"} 6`,
 		`lockd_log_write_seconds_bucket{le="4.096"} 0`, `lockd_log_write_seconds_bucket{le="+Inf"} 1`,
 		`lockd_peer_round_trip_seconds{peer="n2"} 0.125`, `lockd_peer_loss_ratio{peer="n2"} 0.5`,
+		`lockd_build_info{version="v1.2.3"} 1`, `lockd_wait_seconds_bucket{le="0.004"} 4`, "lockd_hold_seconds_sum 1e+12",
 		"lockd_jobs 5", "lockd_jobs_needing_attention 2", "lockd_jobs_hidden 1",
 		`lockd_job_last_success_timestamp_seconds{name="new"} 0`, `lockd_job_deadline_timestamp_seconds{name="new"} 1.7e+09`,
 		`lockd_job_last_success_timestamp_seconds{name="a\"\nb"} 1.6e+09`, `lockd_job_consecutive_failures{name="a\"\nb"} 3`,

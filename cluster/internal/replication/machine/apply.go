@@ -20,7 +20,8 @@ type Applied struct {
 	Outcomes []api.Outcome
 	Before   api.Term // term of the previous entry, ignoring takeovers; 0 if a snapshot replaced it
 
-	Costs []int // see fsm.State.Costs
+	Costs   []int // see fsm.State.Costs
+	Timings fsm.Timings
 
 	buffers *sync.Pool
 }
@@ -75,9 +76,11 @@ func (m *Machine) Apply(log *raft.Log) any {
 	m.Callers.Respond(nil)
 	m.addLogBytes(len(log.Data))
 	if m.proposing.Load() {
+		timings := m.state.Timings()
+		timings.Waits, timings.Holds = slices.Clone(timings.Waits), slices.Clone(timings.Holds)
 		return &Applied{
 			Outcomes: m.copyOutcomes(outcomes), buffers: &m.outcomeBuffers, Facts: facts, Before: before,
-			Costs: slices.Clone(m.state.Costs()),
+			Costs: slices.Clone(m.state.Costs()), Timings: timings,
 		}
 	}
 	return nil

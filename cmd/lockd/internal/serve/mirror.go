@@ -46,7 +46,7 @@ func (f *mirrorFlags) Start(_ *transport.Port, h *host.Host) (host.Extension, er
 	o := f.options
 	if o.URL == "" {
 		go warnOfNoMirror(h.Node, h.Logger)
-		return host.Extension{Metrics: func() any { return mirror.Metrics{} }}, nil
+		return host.Extension{}, nil
 	}
 	o.Logger = h.Logger
 	o.Follow = func() (mirror.Changes, error) { return h.Node.Follow(0) }

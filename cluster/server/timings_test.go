@@ -1,0 +1,34 @@
+package server
+
+import (
+	"testing"
+
+	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/remote"
+)
+
+func TestReplayCountsNoWaitsOrHolds(t *testing.T) {
+	t.Parallel()
+	count := func(h cluster.LockHistogram) (sum uint64) {
+		for _, n := range h.Buckets {
+			sum += n
+		}
+		return sum
+	}
+	c := alone(t, Config{})
+	for earlier := range uint64(2) {
+		s, err := Open(c)
+		require.NoError(t, err)
+		c.Node.Listen = s.address()
+		lockThrough(t, s.address(), remote.Options{})
+		require.Eventually(t, "the hold is counted", func() bool { return count(s.node.Metrics().Holds) > 0 })
+		m := s.node.Metrics()
+		require.NoError(t, s.Close())
+		require.True(t, m.Commands[api.OpAcquire] > earlier, "the log was not replayed")
+		if count(m.Waits) != 1 || count(m.Holds) != 1 {
+			t.Errorf("after %d restarts: waits %v, holds %v", earlier, m.Waits, m.Holds)
+		}
+	}
+}
