@@ -1,6 +1,7 @@
 // JSON lines to and from one node, over TCP or TLS.
 'use strict';
 
+const { CertificateWatch } = require('./expiry.js');
 const { describeReadError, fs, isDenied, messageOf, net, timers, tls } = require('./runtime.js');
 const { MALFORMED, parseObject, parseUpgradeResponse, upgradeRequest } = require('./upgrade.js');
 
@@ -10,6 +11,7 @@ const { MALFORMED, parseObject, parseUpgradeResponse, upgradeRequest } = require
 
 // Deno sets no authorizationError, so this includes OpenSSL's codes for certificates.
 const TLS_ERROR_CODE = /^ERR_(SSL|TLS)_|^EPROTO$|^UNABLE_TO_|CERT/;
+const CERTIFICATE_INTERVAL = 60_000;
 
 /**
  * Returns the network of real nodes.
@@ -17,9 +19,54 @@ const TLS_ERROR_CODE = /^ERR_(SSL|TLS)_|^EPROTO$|^UNABLE_TO_|CERT/;
  * @returns {Network}
  */
 function socketNetwork(config) {
+  const watch = new CertificateWatch(config);
   return {
     endpoints: config.endpoints,
-    connect: (endpoint, handler) => new SocketConnection(config, endpoint, handler),
+    connect: (endpoint, handler) =>
+      config.usesTls
+        ? watchedConnection(config, endpoint, handler, watch)
+        : new SocketConnection(config, endpoint, handler),
+  };
+}
+
+/**
+ * Returns a connection that checks the certificate for as long as it lasts. It shows a renewed one
+ * to its node on a brief second connection, or the node would keep reporting the old one.
+ * @param {Config} config
+ * @param {Endpoint} endpoint
+ * @param {ConnectionHandler} handler
+ * @param {CertificateWatch} watch
+ * @returns {Connection}
+ */
+function watchedConnection(config, endpoint, handler, watch) {
+  let presented = watch.check();
+  const connection = new SocketConnection(config, endpoint, handler);
+  /** @type {SocketConnection | undefined} */
+  let second;
+  const timer = timers.setInterval(recheck, CERTIFICATE_INTERVAL).unref();
+
+  function recheck() {
+    second?.destroy();
+    const current = watch.check();
+    if (current === presented) {
+      return;
+    }
+    second = new SocketConnection(config, endpoint, {
+      upgraded() {
+        presented = current;
+        second?.destroy();
+      },
+      receive() {}, // the next check retries
+    });
+  }
+
+  return {
+    write: line => connection.write(line),
+    destroy() {
+      timers.clearInterval(timer);
+      second?.destroy();
+      connection.destroy();
+    },
   };
 }
 

@@ -1,10 +1,14 @@
 import assert from 'node:assert/strict';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { get } from 'node:https';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import test from 'node:test';
 import { inspect } from 'node:util';
 import { Client, ForbiddenError, InvalidError } from '../src/index.mjs';
-import { clientFor, directory, freeAddress, lockd, startNodes } from './world.js';
+import { timers } from '../src/runtime.js';
+import { clientFor, directory, freeAddress, lockd, startNodes, until } from './world.js';
 
 const dir = directory();
 const file = name => join(dir, name);
@@ -89,3 +93,44 @@ test('a token is not sent to another host without TLS', () => {
   }
   new Client(['localhost:1', '127.1.2.3:1', '[::1]:1'], { tokenFile: file('token') });
 });
+
+const DAY = 86_400_000;
+
+test('a running client warns about its certificate, and presents its renewal', async t => {
+  const flags = ['--ca', file('ca'), '--name', 'ending', '--endpoints', address];
+  await issue('client', 'ending', ...flags, '--days', '60');
+  await issue('client', 'renewed', ...flags);
+  const start = Date.now();
+  let age = 41;
+  t.mock.method(Date, 'now', () => start + age * DAY);
+  const warnings = t.mock.method(process, 'emitWarning', () => {}).mock;
+  const intervals = t.mock.method(timers, 'setInterval').mock;
+  const [cert, key] = [file('ending/cert.pem'), file('ending/key.pem')];
+  await clientFor(t, address, { ca, cert, key, tokenFile: file('token') })
+    .lock('app/d')
+    .acquire();
+  assert.match(warnings.calls[0].arguments[0], /^the certificate of this client expires at 20/);
+  const [recheck] = intervals.calls.findLast(call => call.arguments[1] === 60_000).arguments;
+  const countAt = days => {
+    age = days;
+    recheck();
+    return warnings.callCount();
+  };
+  assert.deepEqual([42, 54, 55, 59.5, 61, 39].map(countAt), [1, 2, 2, 3, 4, 4]);
+
+  cpSync(file('renewed'), file('ending'), { recursive: true });
+  assert.equal(countAt(334), 4);
+  await until(async () => (await earliestExpiry()) > start + 300 * DAY);
+
+  age = 3640;
+  await clientFor(t, address, { ca, tokenFile: file('token') })
+    .lock('app/e')
+    .acquire();
+  assert.ok(warnings.calls.some(call => /^the CA certificate .* expires/.test(call.arguments[0])));
+});
+
+async function earliestExpiry() {
+  const options = { ca: readFileSync(ca), headers: { authorization: `Bearer ${token}` } };
+  const [response] = await once(get(`https://${address}/metrics`, options), 'response');
+  return 1000 * /^lockd_client_certificate_expiry\S+ (.+)/m.exec(await text(response))[1];
+}

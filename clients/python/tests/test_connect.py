@@ -4,12 +4,20 @@ import json
 import os
 import pathlib
 import re
+import shutil
+import ssl
+import time
 import unittest
+from contextlib import closing
+from http.client import HTTPSConnection
 from unittest import mock
 
-from world import ROOT, Case, command, directory, free_address, lockd, start_nodes
+from world import ROOT, Case, command, directory, free_address, lockd, start_nodes, until
 
 from lockd import _config_file
+from lockd._protocol import expiry
+
+DAY = 86400
 
 
 class ConfigFileTest(unittest.TestCase):
@@ -48,7 +56,7 @@ class PrecedenceTest(unittest.TestCase):
         (self.dir / "client.yaml").write_text(text)
         with mock.patch.dict(os.environ, {"LOCKD_CONFIG": str(self.dir), **dict(variables)}):
             dialer = lockd.Client(**arguments)._engine.options.dialer
-        return {"endpoints": dialer.endpoints, **dialer._files}
+        return {"endpoints": dialer.endpoints, **dialer.files}
 
     def test_arguments_override_variables_override_the_file(self):
         text = "endpoints: a:1\nca: ca.pem\ntoken-file: 'my token'"
@@ -122,6 +130,52 @@ class SecurityTest(Case):
             self.assertRaises(lockd.Deadlock, client.lock("app/a").acquire)
             with client.all([f"app/{i:0500}" for i in range(64)]) as grant:  # several TLS records
                 self.assertEqual(len(grant.tokens), 64)
+
+    def test_expiry_rule(self):
+        start = time.time()
+
+        def warning(days, own):
+            return expiry._warning(expiry._read(own), expiry._read(self.ca), start + days * DAY)
+
+        ages = (334, 336, 359, 364.5, 366)
+        steps = [warning(days, self.dir / "app/cert.pem")[1] for days in ages]
+        self.assertEqual(steps, [0, 1, 2, 3, 4])
+        self.assertRegex(warning(3640, None)[0], "^the CA certificate of this client expires at 20")
+        for days in 3, 30000:  # dates from 2050 have another encoding
+            out = self.dir / f"ca{days}"
+            command("cert", "ca", "--out", out, f"--days={days}")
+            own = expiry._read(out / "ca.pem")
+            self.assertEqual(expiry._warning(own, [], start + days / 2 * DAY)[1], 0)
+            self.assertEqual(expiry._warning(own, [], start + (days - 0.5) * DAY)[1], 3)
+
+    def test_running_client_warns_and_presents_its_renewal(self):
+        ending, renewed = self.dir / "ending", self.dir / "renewed"
+        issue = ("cert", "client", "--ca", self.ca.parent, "--name=ending", "--out")
+        command(*issue, ending, "--days=60")
+        command(*issue, renewed)
+        files = {"ca": self.ca, "cert": ending / "cert.pem", "key": ending / "key.pem"}
+        start = time.time()
+        with (
+            mock.patch.object(expiry, "time", return_value=start + 41 * DAY) as clock,
+            self.assertLogs("lockd") as logs,
+        ):
+            client = self.client([self.node], token_file=self.dir / "token", **files)
+            with client.lock("app/c"), mock.patch.object(expiry, "CHECK_INTERVAL", 0.1):
+                self.assertIn("the certificate of this client expires", logs.output[0])
+                clock.return_value = start + 61 * DAY
+                until(lambda: "has expired" in logs.output[-1])
+                shutil.copytree(renewed, ending, dirs_exist_ok=True)
+                until(lambda: self.earliest_expiry() > start + 300 * DAY)
+        self.assertEqual(len(logs.output), 2)
+
+    def earliest_expiry(self):
+        time.sleep(0.3)  # scrapes are expensive, and the node caches this for seconds
+        context = ssl.create_default_context(cafile=self.ca)
+        context.load_cert_chain(self.dir / "app/cert.pem", self.dir / "app/key.pem")
+        with closing(HTTPSConnection(self.node, context=context)) as connection:
+            connection.request("GET", "/metrics")
+            metrics = connection.getresponse().read().decode()
+        return float(re.findall(r"\nlockd_client_certificate_expiry\S+ (.+)", metrics)[0])
 
     def test_token_is_read_for_each_connection(self):
         file = self.dir / "rotated"

@@ -49,8 +49,8 @@ class NetworkDialer:
 
     def __init__(self, settings: Settings) -> None:
         self.endpoints: Sequence[str] = settings.endpoints
-        self._files = settings.files
-        self._uses_tls = bool(self._files.keys() & {"ca", "cert", "key"})
+        self.files = settings.files
+        self._uses_tls = bool(self.files.keys() & {"ca", "cert", "key"})
         if self._uses_tls:
             # Not at the top, because gevent must patch ssl before its first import. And not on the
             # engine's thread, because a fork during an import leaves the module locked.
@@ -79,10 +79,10 @@ class NetworkDialer:
             raise Unavailable(f"{error}: is lockd running there?") from None
 
     def _read_token(self) -> str:
-        if "token-file" not in self._files:
+        if "token-file" not in self.files:
             return ""
         try:
-            words = Path(self._files["token-file"]).read_bytes().split()
+            words = Path(self.files["token-file"]).read_bytes().split()
         except OSError as error:
             raise Invalid(f"cannot read the token: {error}") from None
         if len(words) != 1 or not words[0].isascii():
@@ -95,10 +95,10 @@ class NetworkDialer:
         import ssl
 
         try:
-            context = ssl.create_default_context(cafile=self._files.get("ca"))
-            if "cert" in self._files:
+            context = ssl.create_default_context(cafile=self.files.get("ca"))
+            if "cert" in self.files:
                 # With a password, OpenSSL never prompts for one.
-                context.load_cert_chain(self._files["cert"], self._files.get("key"), password="")
+                context.load_cert_chain(self.files["cert"], self.files.get("key"), password="")
         except OSError as error:
             raise Invalid(f"cannot load the certificates: {error}") from None
         connection = TLSConnection(socket, context, host)

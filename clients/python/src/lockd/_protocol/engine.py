@@ -17,6 +17,7 @@ from .._native import Socket, new_mutex, now, socket_pair, start_thread, wait_fo
 from ..errors import Error, LockLost, Unavailable
 from .connection import Connection
 from .dialer import Dialer, TimedOut, find_leader, survey
+from .expiry import CertificateWatch
 from .failover import Failover
 from .lease import Hold
 from .messages import Message, error_for
@@ -70,6 +71,10 @@ class Engine:
         self._started = new_mutex()  # locked by the thread that runs the engine
         self._wakeup: tuple[Socket, Socket] | None = None
         self._asleep = False
+        notices = self.notices  # avoids a reference cycle
+        self._certificate = CertificateWatch(
+            options.dialer, lambda text: notices.append(Notice(logging.WARNING, text))
+        )
 
         # Only the engine's thread changes the fields below.
         self.failover = Failover(options.dialer.endpoints, options.session.ttl)
@@ -139,6 +144,7 @@ class Engine:
                 self._drain_inbox()
                 due = min(self._session.advance(), self._maintain_connection(), self._stop_at)
                 self._write()
+                self._certificate.poll(self._endpoint)
                 if not self.relay.run():
                     self._wait_and_read(wakeup[0], due)
             except (OSError, ValueError) as error:
@@ -281,6 +287,7 @@ class Engine:
     def _dial(self, endpoint: str, timeout: float) -> None:
         connection = None
         try:
+            self._certificate.before_dial()
             connection = self.options.dialer.dial(endpoint, timeout)
             if not self.cluster:
                 self.cluster = self._choose_cluster(endpoint, connection.cluster)

@@ -1,0 +1,86 @@
+// Warns before the client's certificate expires, by the rule of docs/operate/access.md.
+'use strict';
+
+const { crypto, fs, warn } = require('./runtime.js');
+
+/** @import { Config } from './config.js' */
+
+const DAY = 86_400_000;
+const NOTICE_MAX = 30 * DAY;
+/** The warning is repeated with this much time left. */
+const STEPS = [NOTICE_MAX, 7 * DAY, DAY, 0];
+const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+const REMEDY = "issue a new one and replace the client's files (lockd cert --help)";
+
+/** Remembers a client's last warning, for all its connections. */
+class CertificateWatch {
+  #config;
+  #warned = '';
+
+  /** @param {Config} config */
+  constructor(config) {
+    this.#config = config;
+  }
+
+  /**
+   * Reads the files, and warns if there is something new to say. It never throws.
+   * @returns {number | undefined} When the client's own certificate expires.
+   */
+  check() {
+    const own = readValidity(this.#config.cert);
+    // A file can contain CAs that are no longer used, so only the last to expire counts.
+    const trusted = readValidity(this.#config.ca).sort(byEnd).slice(-1);
+    const now = Date.now();
+    const [first] = [...own, ...trusted]
+      .filter(({ start, end }) => end - now <= Math.min(NOTICE_MAX, (end - start) / 3))
+      .sort(byEnd);
+    if (first) {
+      this.#warn(first === own[0] ? 'certificate' : 'CA certificate', first.end, now);
+    }
+    return own[0]?.end;
+  }
+
+  /**
+   * @param {string} what
+   * @param {number} end
+   * @param {number} now
+   */
+  #warn(what, end, now) {
+    const warning = `${end} ${STEPS.filter(left => end - now <= left).length}`;
+    if (warning === this.#warned) {
+      return;
+    }
+    this.#warned = warning;
+    const stamp = `${new Date(end).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
+    const when = now < end ? `expires at ${stamp}` : `has expired (at ${stamp})`;
+    warn(`the ${what} of this client ${when}: ${REMEDY}`);
+  }
+}
+
+/**
+ * @param {{ end: number }} a
+ * @param {{ end: number }} b
+ */
+function byEnd(a, b) {
+  return a.end - b.end;
+}
+
+/**
+ * Ignores errors, which connecting reports, and leaves a pipe unread.
+ * @param {string | undefined} file
+ */
+function readValidity(file) {
+  try {
+    if (file === undefined || !fs.statSync(file).isFile()) {
+      return [];
+    }
+    return Array.from(fs.readFileSync(file, 'utf8').matchAll(PEM), ([pem]) => {
+      const { validFrom, validTo } = new crypto.X509Certificate(pem);
+      return { start: Date.parse(validFrom), end: Date.parse(validTo) };
+    });
+  } catch {
+    return [];
+  }
+}
+
+module.exports = { CertificateWatch };
