@@ -3,12 +3,11 @@ package cluster
 import (
 	"context"
 	"net"
-	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/internal/expiry"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -79,17 +78,13 @@ func (n *Node) respond(ctx context.Context, who member.Ref, q peers.Request) (r 
 	return r
 }
 
-// certificateInterval is how often a node checks its certificate's expiry.
-const certificateInterval = time.Minute
-
 // watchCertificate logs a warning when the certificate nears expiry, each time the urgency
 // increases, and when it has expired. It runs until ctx ends.
 func (n *Node) watchCertificate(ctx context.Context) {
-	for last := 0; ctx.Err() == nil; wait.For(ctx, nil, certificateInterval) {
-		problem, step := n.port.Credentials().Expiring(time.Now())
-		if step > last {
+	run := expiry.Watch(ctx, n.port.Credentials().Expiring, func(problem string) {
+		if problem != "" {
 			n.cfg.Logger.Warn(problem)
 		}
-		last = step
-	}
+	})
+	run()
 }

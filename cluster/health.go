@@ -51,5 +51,6 @@ func (n *Node) ownHealth() *admin.NodeHealth {
 		ID: status.Node, Responded: true, Term: status.Term, Applied: status.AppliedIndex,
 		DiskFree: space.Free, DiskSize: space.Size, DiskLow: space.Low,
 		Waiting: status.Waiting, Condition: status.Condition, Links: links,
+		ClientCertificates: n.port.ClientCertificates(),
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/serving/clientcerts"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/wait"
 )
@@ -184,7 +185,8 @@ type conn struct {
 	level   descriptorLevel    // the process's level when it was accepted
 	sniffed [SniffSizeMax]byte // backing array for unread
 
-	closeOnce sync.Once
+	certificate clientcerts.Conn
+	closeOnce   sync.Once
 }
 
 // Usage returns the connection's share of its client's quotas.
@@ -209,6 +211,7 @@ func (c *conn) Close() error {
 	c.closeOnce.Do(func() {
 		c.port.pending.remove(c) // still pending if its protocol is unknown or its handshake failed
 		c.usage.Close()
+		c.port.certificates.Closed(&c.certificate)
 		err = c.Conn.Close()
 	})
 	return err
@@ -219,6 +222,7 @@ func (c *conn) Close() error {
 func (c *conn) evict() {
 	c.closeOnce.Do(func() {
 		c.usage.Close()
+		c.port.certificates.Closed(&c.certificate)
 		_ = c.socket.Close()
 	})
 }

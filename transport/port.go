@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
+	"github.com/lockd-io/lockd/internal/serving/clientcerts"
 	"github.com/lockd-io/lockd/internal/serving/contain"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/lockapi/certs"
@@ -49,6 +50,7 @@ type Port struct {
 
 	panics *contain.Panics // shared by all protocols
 
+	certificates    clientcerts.Table
 	handshakes      chan struct{} // semaphore for client TLS handshakes; see gatedConn
 	lastNodeWarning atomic.Int64  // Unix time in nanoseconds
 

@@ -29,6 +29,9 @@ func (p *Port) secure(c *conn) (alpn string, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), p.options.sniffTimeout)
 	defer cancel()
 	if err := inner.HandshakeContext(ctx); err != nil {
+		if !node {
+			p.recordExpired(c, err)
+		}
 		p.logFailedHandshake(c, node, err)
 		c.unread = nil
 		if ctx.Err() == nil && c.SetDeadline(time.Now().Add(lingerTimeout)) == nil {
@@ -37,7 +40,9 @@ func (p *Port) secure(c *conn) (alpn string, err error) {
 		return "", err
 	}
 	c.Conn, c.unread = inner, nil
-	return inner.ConnectionState().NegotiatedProtocol, nil
+	state := inner.ConnectionState()
+	p.recordAccepted(c, state.VerifiedChains)
+	return state.NegotiatedProtocol, nil
 }
 
 // logFailedHandshake logs why a peer was rejected, since the peer itself often learns less. Client

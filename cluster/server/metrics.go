@@ -28,6 +28,8 @@ type counts struct {
 	Port transport.Stats
 	// zero without TLS
 	Until time.Time `gauge:"lockd_certificate_expiry_timestamp_seconds" help:"Earliest expiry in this node's certificate chain."`
+	// zero if no client uses a certificate
+	ClientsUntil time.Time `gauge:"lockd_client_certificate_expiry_timestamp_seconds" help:"Earliest expiry among the certificates that the cluster's clients use."`
 
 	Findings []diagnose.Count `gauge:"lockd_findings,check severity" help:"Current findings of each check, as this node sees the cluster."`
 
@@ -44,7 +46,8 @@ type buildInfo struct {
 func (s *Server) counts(ctx context.Context) []any {
 	c := counts{Metrics: s.node.Metrics(), Port: s.port.Stats()}
 	// An unresponsive member must not delay a scrape, which then gets the previous poll.
-	c.Findings = diagnose.Counts(s.monitor.Survey(5*time.Second, 250*time.Millisecond).Findings())
+	survey := s.monitor.Survey(5*time.Second, 250*time.Millisecond)
+	c.Findings, c.ClientsUntil = diagnose.Counts(survey.Findings()), survey.ClientExpiry()
 	c.Jobs = s.host.Service.JobMetrics(ctx, access.From(ctx))
 	status, _ := s.node.Status(ctx) // never fails
 	c.Build = map[string]buildInfo{status.Condition.Build: {Running: true}}

@@ -23,7 +23,11 @@ func fromEnvironment(command *cobra.Command, _ []string) error {
 	for _, name := range unknown {
 		fmt.Fprintf(command.ErrOrStderr(), "lockd: warning: %s is set, but no command has a flag of that name\n", name)
 	}
-	return cli.Configure(command.Flags())
+	if err := cli.Configure(command.Flags()); err != nil {
+		return err
+	}
+	cli.WatchCertificate(command)
+	return nil
 }
 
 // completeRoot is newRoot with the subcommands that cobra adds when it executes.

@@ -60,7 +60,9 @@ func execute(args []string, stdout, stderr io.Writer) int {
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(queued)
-	command, err := root.ExecuteContextC(context.Background())
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	command, err := root.ExecuteContextC(ctx)
 	return cli.End(command.CommandPath(), cli.WithSource(command.Flags(), err), queued, child.ExitBySignal)
 }
 

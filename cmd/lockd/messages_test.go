@@ -26,6 +26,7 @@ import (
 func TestEmptyVariable(t *testing.T) {
 	t.Setenv("LOCKD_TTL", "")
 	command := run.Command()
+	command.SetContext(t.Context())
 	if err := fromEnvironment(command, nil); err != nil || command.Flags().Changed("ttl") {
 		t.Errorf("%v, changed %t", err, command.Flags().Changed("ttl"))
 	}

@@ -91,6 +91,24 @@ type NodeHealth struct {
 	Condition Condition `json:"condition"`
 	// Links has a voter's links to the other voters that respond to it, by ID.
 	Links map[string]Link `json:"links,omitempty"`
+	// ClientCertificates lists the certificates that the node's clients have used recently.
+	ClientCertificates []ClientCertificate `json:"client_certificates,omitempty"`
+}
+
+// A ClientCertificate describes how one host has used one certificate.
+type ClientCertificate struct {
+	Name   string    `json:"name"`   // in the certificate; a long one is truncated
+	Host   string    `json:"host"`   // the address from which it connects
+	Issued time.Time `json:"issued"` // when the certificate became valid
+	// Until is when the certificate expires, or a CA in its chain if CA is set. Due is when
+	// warnings about that begin.
+	Until time.Time `json:"until"`
+	Due   time.Time `json:"due"`
+	CA    bool      `json:"ca,omitempty"`
+
+	First time.Time `json:"first"` // the first handshake
+	Last  time.Time `json:"last"`  // the last handshake
+	Used  time.Time `json:"used"`  // Last, or later if a connection stayed open
 }
 
 // A Link describes the network between two voters.

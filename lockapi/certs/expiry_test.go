@@ -2,12 +2,15 @@ package certs
 
 import (
 	"log/slog"
+	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
+
+const day = 24 * time.Hour
 
 // Warnings escalate 30, 7 and 1 days before expiry, and at expiry. A one-day certificate warns only
 // in its last third.
@@ -42,5 +45,37 @@ func TestExpiring(t *testing.T) {
 		if step != c.step || !strings.Contains(text, c.says) || (text == "") != (c.says == "") {
 			t.Errorf("%v of %v left: %d, %q", c.left, c.life, step, text)
 		}
+		client, err := OpenClient(nil, files)
+		require.NoError(t, err)
+		t.Cleanup(client.Close)
+		if text, step := client.Expiring(now.Add(c.life - c.left)); step != c.step || !strings.Contains(text, c.says) {
+			t.Errorf("a client with %v of %v left: %d, %q", c.left, c.life, step, text)
+		}
 	}
+}
+
+// A CA is judged by its own lifetime, even if what it has issued is not due.
+func TestExpiringCA(t *testing.T) {
+	now := time.Now()
+	old, err := NewCA(Period{now.Add(-3000 * day), now.Add(20 * day)})
+	require.NoError(t, err)
+	pair, err := old.Node("n1", nil, Days(1))
+	require.NoError(t, err)
+	files, err := pair.Save(t.TempDir(), old)
+	require.NoError(t, err)
+	warns := func(c *Credentials, err error) bool {
+		require.NoError(t, err)
+		defer c.Close()
+		text, _ := c.Expiring(now)
+		return strings.HasPrefix(text, "the CA certificate")
+	}
+	require.True(t, warns(OpenNode(nil, files, "n1", "")), "a node does not warn")
+	require.True(t, warns(OpenClient(nil, files)), "a client does not warn")
+	require.True(t, warns(OpenClient(nil, Files{CA: files.CA})), "a client with a token does not warn")
+
+	next, err := NewCA(Days(3000))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(files.CA, append(next.Cert, old.Cert...), 0o600))
+	require.True(t, warns(OpenNode(nil, files, "n1", "")), "a node that depends on the old CA does not warn")
+	require.True(t, !warns(OpenClient(nil, Files{CA: files.CA})), "a client warns although it has the new CA")
 }

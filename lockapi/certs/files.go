@@ -36,6 +36,10 @@ type material struct {
 	clients *tls.Config      // a node's config for client connections
 	nodes   *tls.Config      // a node's config for node connections
 	until   time.Time        // when a node's certificate chain expires
+
+	own      []*x509.Certificate // the certificates of pair
+	trusted  []*x509.Certificate // the certificates of the CA file
+	verified []*x509.Certificate // a node's chain, including its root
 }
 
 // OpenNode loads the credentials of the node with the given ID. All three files are required.
@@ -121,7 +125,7 @@ func (f Files) read() (*material, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", f.CA, err)
 		}
-		m.roots = x509.NewCertPool()
+		m.roots, m.trusted = x509.NewCertPool(), authorities
 		for _, a := range authorities {
 			m.roots.AddCert(a)
 		}
@@ -137,6 +141,9 @@ func (f Files) read() (*material, error) {
 		return nil, fmt.Errorf("%s and %s: %w", f.Cert, f.Key, err)
 	}
 	m.pair = &pair
+	if m.own, err = x509.ParseCertificates(slices.Concat(pair.Certificate...)); err != nil {
+		return nil, fmt.Errorf("%s: %w", f.Cert, err)
+	}
 	return m, nil
 }
 
@@ -252,20 +259,13 @@ func (m *material) present(*tls.CertificateRequestInfo) (*tls.Certificate, error
 }
 
 // verify checks that chain[0] is currently valid for a use and chains to a trusted CA through the
-// remaining certificates. until is when the verified chain expires.
-func (m *material) verify(chain []*x509.Certificate, use x509.ExtKeyUsage) (until time.Time, err error) {
+// remaining certificates. It returns the verified chains.
+func (m *material) verify(chain []*x509.Certificate, use x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
 	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {
 		intermediates.AddCert(c)
 	}
-	chains, err := chain[0].Verify(x509.VerifyOptions{
+	return chain[0].Verify(x509.VerifyOptions{
 		Roots: m.roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{use},
 	})
-	for _, verified := range chains {
-		first := slices.MinFunc(verified, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
-		if first.NotAfter.After(until) {
-			until = first.NotAfter
-		}
-	}
-	return until, err
 }

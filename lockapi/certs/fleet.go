@@ -122,7 +122,7 @@ func (f Fleet) issue(certify func(*CA) (Pair, error)) (*material, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &material{roots: roots, pair: &pair}, nil
+	return &material{roots: roots, pair: &pair, own: []*x509.Certificate{pair.Leaf}}, nil
 }
 
 // deriveCA returns the CA of a fleet's key and name. Its subject and key are the same in every

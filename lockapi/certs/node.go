@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/expiry"
 )
 
 // nodeRole, followed by the node ID, is the URI that marks a node certificate.
@@ -32,14 +34,7 @@ func CheckNode(c *x509.Certificate, id string) error {
 
 // checkNode returns an error if peers or clients would reject this node's certificate.
 func (m *material) checkNode(id, host string) error {
-	chain := make([]*x509.Certificate, len(m.pair.Certificate))
-	for i, der := range m.pair.Certificate {
-		var err error
-		if chain[i], err = x509.ParseCertificate(der); err != nil {
-			return err
-		}
-	}
-	own, now := chain[0], time.Now()
+	own, now := m.own[0], time.Now()
 	switch {
 	case now.After(own.NotAfter):
 		return fmt.Errorf("it has expired (at %s): issue a new one", stamp(own.NotAfter))
@@ -50,8 +45,8 @@ func (m *material) checkNode(id, host string) error {
 		return err
 	}
 	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		var err error
-		m.until, err = m.verify(chain, use)
+		chains, err := m.verify(m.own, use)
+		m.verified, m.until = expiry.Longest(chains)
 		switch {
 		case errors.As(err, new(x509.UnknownAuthorityError)):
 			return errors.New("it was not signed by any CA in the CA file")
@@ -75,34 +70,21 @@ func nameOf(c *x509.Certificate) string {
 	return c.Subject.String()
 }
 
-const day = 24 * time.Hour
-
-// expirySteps lists the remaining lifetimes at which the warning escalates.
-var expirySteps = [...]time.Duration{30 * day, 7 * day, day, 0}
-
-// Expiring returns a warning if a node's certificate chain has expired or expires soon, and ""
-// otherwise. Soon means within 30 days and within the last third of its lifetime, since short-lived
-// certificates are renewed automatically. step increases with urgency.
+// Expiring returns a warning if the process's certificate or its CA has expired or expires soon, and
+// "" otherwise. Soon means within 30 days and within the last third of its lifetime, since
+// short-lived certificates are renewed automatically. step increases with urgency.
 func (c *Credentials) Expiring(now time.Time) (text string, step int) {
-	if c == nil || c.Until().IsZero() {
+	if c == nil {
 		return "", 0
 	}
-	until, left := c.Until(), c.Until().Sub(now)
-	if left > until.Sub(c.Certificate().Leaf.NotBefore)/3 {
-		return "", 0
+	m := c.current()
+	if m.verified == nil {
+		w := expiry.OfClient(m.own, m.trusted, now)
+		return w.Text, w.Step
 	}
-	for _, s := range expirySteps {
-		if left <= s {
-			step++
-		}
+	w := expiry.Of(m.verified, now).Warning("this node", now)
+	if !now.Before(m.until) {
+		w.Text += ": clients and nodes refuse it"
 	}
-	switch {
-	case step == 0:
-		return "", 0
-	case left <= 0:
-		return fmt.Sprintf("the certificate or its chain has expired (at %s): clients and nodes refuse this one",
-			stamp(until)), step
-	default:
-		return fmt.Sprintf("the certificate or its chain expires at %s", stamp(until)), step
-	}
+	return w.Text, w.Step
 }

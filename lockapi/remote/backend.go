@@ -76,6 +76,9 @@ func Open(endpoints []string, o Options) (*Backend, error) {
 	book := newAddressBook(endpoints)
 	book.forgetClusters(o.Cluster) // first, because newBackend starts to connect
 	b := newBackend(book, o)
+	if o.Credentials != nil {
+		b.watchCertificate()
+	}
 	if logger != nil {
 		b.work.Go(func() {
 			defer b.ReportOutages(logger)()

@@ -79,11 +79,16 @@ func (b *Backend) operate(ctx context.Context, what string, call func(lockdv1.Op
 // StatusAt returns the status of the node at address (HOST:PORT), regardless of which node the
 // backend is connected to.
 func (b *Backend) StatusAt(ctx context.Context, address string) (s admin.Status, err error) {
+	return b.statusAt(ctx, address, address)
+}
+
+// statusAt is StatusAt for one of the addresses of an endpoint.
+func (b *Backend) statusAt(ctx context.Context, endpoint, address string) (s admin.Status, err error) {
 	token, err := b.options.readToken()
 	if err != nil {
 		return s, err
 	}
-	conn, failed, err := b.newConn(address, address, token)
+	conn, failed, err := b.newConn(endpoint, address, token)
 	if err != nil {
 		return s, err
 	}

@@ -42,16 +42,20 @@ func openInMemory(t *testing.T, l *bufconn.Listener, o Options) *Backend {
 
 // standaloneNode returns a real server and its client, for virtual time.
 func standaloneNode(t *testing.T) (*node, *Backend) {
+	l := bufconn.Listen(1 << 16)
+	return serveAlone(t, l), openInMemory(t, l, Options{})
+}
+
+func serveAlone(t *testing.T, l net.Listener) *node {
 	n := &node{w: &world{}, Backend: mem.New()}
 	t.Cleanup(func() { _ = n.Close() })
 	var err error
 	n.service, err = service.New(n, service.Options{})
 	require.NoError(t, err)
 	n.server = rpc.New(&host.Host{Service: n.service}, rpc.Options{})
-	l := bufconn.Listen(1 << 16)
 	n.serving.Go(func() { assert.NoError(t, n.server.Serve(l)) })
 	t.Cleanup(n.stop)
-	return n, openInMemory(t, l, Options{})
+	return n
 }
 
 // A step handles one call to a scripted node.

@@ -156,7 +156,9 @@ var layers = []layer{
 	{23, "internal/testing/accesstest", nil},
 	// Resource usage per client.
 	{21, "internal/serving/usage", nil},
+	{21, "internal/serving/clientcerts", nil},
 	{10, "internal/reload", nil},
+	{10, "internal/expiry", nil},
 	// Keeps a panic from affecting other connections.
 	{10, "internal/serving/contain", nil},
 	{11, "internal/serving/contain/calls", []string{"google.golang.org/grpc"}},

@@ -25,8 +25,9 @@ const (
 // A Reporter logs one backend's outages. The zero value is ready to use, and it is safe for
 // concurrent use.
 type Reporter struct {
-	mu   sync.Mutex // guards logs and their fields
-	logs map[*slog.Logger]*subscription
+	mu      sync.Mutex // guards the fields below, and the subscriptions
+	logs    map[*slog.Logger]*subscription
+	warning string // see SetWarning
 }
 
 // A subscription is one logger. Thousands of clients can share a backend and a logger, which must
@@ -49,6 +50,9 @@ func (r *Reporter) Subscribe(l *slog.Logger) (stop func()) {
 	if s == nil {
 		s = &subscription{queued: logqueue.New(l)}
 		r.logs[l] = s
+		if r.warning != "" {
+			s.queued.Warn(r.warning)
+		}
 	}
 	s.users++
 	return func() {
@@ -62,6 +66,20 @@ func (r *Reporter) Subscribe(l *slog.Logger) (stop func()) {
 		if last {
 			logqueue.Flush(s.queued)
 		}
+	}
+}
+
+// SetWarning announces a coming outage to all loggers, including those that subscribe later. An
+// empty text withdraws it.
+func (r *Reporter) SetWarning(text string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.warning = text
+	if text == "" {
+		return
+	}
+	for _, s := range r.logs {
+		s.queued.Warn(text)
 	}
 }
 

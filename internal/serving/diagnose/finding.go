@@ -53,11 +53,12 @@ type Report struct {
 
 // Visible returns the findings that the caller is allowed to see. The result is never nil.
 // Findings about the cluster are visible to every caller, like its status. Advice requires read
-// access to all the locks involved or, if it names none, to every lock.
+// access to all the locks involved or, if it names none, to every lock. So do the findings that
+// name other clients.
 func Visible(all []Finding, caller *access.Caller) []Finding {
 	denied := func(name string) bool { return !caller.May(access.Read, name) }
 	return slices.DeleteFunc(append([]Finding{}, all...), func(f Finding) bool {
-		if f.Severity == Advice && len(f.Locks) == 0 {
+		if f.Severity == Advice && len(f.Locks) == 0 || f.Check == ClientCertificate {
 			return denied("")
 		}
 		return slices.ContainsFunc(f.Locks, denied)

@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/advice"
+	"github.com/lockd-io/lockd/internal/serving/clientcerts"
 	"github.com/lockd-io/lockd/internal/serving/contain"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
@@ -90,8 +91,10 @@ func (m *Monitor) poll(s Survey) {
 	for _, n := range status.Nodes {
 		if i := slices.IndexFunc(health, func(h admin.NodeHealth) bool { return h.ID == n.ID }); i >= 0 {
 			s.members = append(s.members, Member{n, health[i]})
+			s.certificates = append(s.certificates, health[i].ClientCertificates...)
 		}
 	}
+	s.certificates = clientcerts.InUse(s.certificates, time.Now())
 	if len(status.Nodes) == 0 { // not a member yet: the status says why
 		own := admin.NodeHealth{Responded: true, Waiting: status.Waiting, Condition: status.Condition}
 		s.members = []Member{{admin.NodeStatus{ID: status.Node}, own}}
@@ -106,6 +109,7 @@ type Survey struct {
 	members        []Member
 	earlierApplied api.Index // the leader's applied index at the previous poll
 	advice         advice.Advice
+	certificates   []admin.ClientCertificate // earliest expiry first
 }
 
 // A Member is a node's entry in the membership, together with its own report.

@@ -46,6 +46,9 @@ var urlUserinfo = regexp.MustCompile("^([^/?#]*//)[^/?#]*@")
 
 // A Service is the lock service that a command's flags select.
 type Service struct {
+	// ReportsExpiry is set by a command that calls Expiring itself, and wants no other warning.
+	ReportsExpiry bool
+
 	endpoints []string
 	tls       certs.Files // for the endpoints
 	backend   string      // a URL; "" means the cluster at the endpoints

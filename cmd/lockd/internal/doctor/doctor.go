@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
+	"github.com/lockd-io/lockd/internal/expiry"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -59,9 +61,19 @@ func (r *report) addFleet(probes []diagnose.Probe) {
 	}
 }
 
+// addOwnCertificate does not rely on the nodes' finding, which this client might lack the right to
+// see.
+func (r *report) addOwnCertificate(problem string) {
+	own := diagnose.Finding{
+		Check: diagnose.ClientCertificate, Severity: diagnose.Warning, Problem: problem, Remedy: expiry.Remedy,
+	}
+	r.Findings = diagnose.AddProbes(slices.Insert(r.Findings, 0, own), nil) // sorts them
+	r.Healthy = false
+}
+
 // Command returns lockd doctor.
 func Command() *cobra.Command {
-	var service cli.Service
+	service := cli.Service{ReportsExpiry: true}
 	var asJSON bool
 	command := &cobra.Command{
 		Use:   "doctor",
@@ -96,6 +108,9 @@ if no node responds.`,
 			if err != nil {
 				return err
 			}
+			if problem, _ := service.Expiring(time.Now()); problem != "" {
+				r.addOwnCertificate(problem)
+			}
 			return r.print(command.OutOrStdout(), asJSON)
 		},
 	}
@@ -116,7 +131,7 @@ func checksHelp(advice bool) string {
 	var text strings.Builder
 	for _, c := range diagnose.Checks() {
 		if (c.Severity == diagnose.Advice) == advice {
-			fmt.Fprintf(&text, "  %-12s %s\n", c.Name, c.About)
+			fmt.Fprintf(&text, "  %-18s %s\n", c.Name, c.About)
 		}
 	}
 	return text.String()

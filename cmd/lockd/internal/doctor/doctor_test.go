@@ -25,6 +25,7 @@ type fakeCluster struct {
 	admin.Status
 	began   time.Time
 	links   map[string]admin.Link          // of n1
+	clients []admin.ClientCertificate      // of n2
 	delay   time.Duration                  // of each response
 	silent  map[string]bool                // unreachable for the doctor
 	refuses string                         // denies the doctor access
@@ -107,6 +108,9 @@ func (a fakeBackend) Health(context.Context) (all []admin.NodeHealth) {
 		if n.ID == "n1" {
 			h.Links = a.links
 		}
+		if n.ID == "n2" {
+			h.ClientCertificates = a.clients
+		}
 		all = append(all, h)
 	}
 	return all
@@ -163,6 +167,14 @@ func TestChecks(t *testing.T) {
 				s.Waiting = s.Condition.Certificate
 			}
 		}, "certificate n3: it expires"},
+		{"old client certificates", func(w *fakeCluster) {
+			for i := range 12 {
+				w.clients = append(w.clients, admin.ClientCertificate{
+					Name: "jobs", Host: string(rune('a' + i)), Due: w.began, Used: time.Now(), Until: time.Now().Add(time.Hour),
+				})
+			}
+		}, `client-certificate : "jobs" expires at 2000-01-01 01:00:00 UTC; it connects from ` +
+			"a, b, c, d, e, f, g, h, i, j and 2 more"},
 		{"a policy became invalid", func(w *fakeCluster) {
 			w.says["n2"] = func(s *admin.Status) {
 				s.Condition.Files = "invalid policy file: p.yaml: line 3: unknown key"

@@ -1,0 +1,48 @@
+package main
+
+import (
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cluster/server"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/testing/logtest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/certs"
+)
+
+func TestCommandsWarnAboutTheirCertificate(t *testing.T) {
+	t.Parallel()
+	ca, err := certs.NewCA(certs.Days(999))
+	require.NoError(t, err)
+	save := func(pair certs.Pair, err error) certs.Files {
+		require.NoError(t, err)
+		files, err := pair.Save(t.TempDir(), ca)
+		require.NoError(t, err)
+		return files
+	}
+	own, err := certs.OpenNode(nil, save(ca.Node("n1", []string{"127.0.0.1"}, certs.Days(99))), "n1", "")
+	require.NoError(t, err)
+	defer own.Close()
+	s, err := server.Open(server.Config{Node: cluster.Config{
+		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true, Credentials: own,
+	}})
+	require.NoError(t, err)
+	defer s.Close()
+	require.NoError(t, s.Node().WaitReady(t.Context()))
+
+	const warning = "the certificate of this client expires"
+	f := save(ca.Client("jobs", certs.Period{From: time.Now().AddDate(-1, 0, 0), Until: time.Now().AddDate(0, 0, 5)}))
+	url := "--backend=lockd://" + s.Addr().String() + "?ca=" + f.CA + "&cert=" + f.Cert + "&key=" + f.Key
+	var output logtest.Buffer
+	code := execute([]string{"run", "--dry-run", url, "a", "--", "true"}, io.Discard, &output)
+	require.True(t, code == 0 && strings.Count(output.String(), warning) == 1, output.String())
+
+	output.Take()
+	code = execute([]string{"doctor", "--endpoints", s.Addr().String(), "--ca", f.CA, "--cert", f.Cert, "--key", f.Key},
+		&output, &output)
+	require.True(t, code == cli.ExitProblemsFound && strings.Count(output.String(), warning) == 1, output.String())
+}

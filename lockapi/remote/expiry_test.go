@@ -1,0 +1,66 @@
+package remote
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/lockd-io/lockd/internal/testing/logtest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/transport"
+)
+
+func TestLongRunningClientWarnsAndPresentsItsRenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca, err := certs.NewCA(certs.Days(999))
+		require.NoError(t, err)
+		save := func(pair certs.Pair, err error) certs.Files {
+			require.NoError(t, err)
+			files, err := pair.Save(t.TempDir(), ca)
+			require.NoError(t, err)
+			return files
+		}
+		own, err := certs.OpenNode(nil, save(ca.Node("n1", []string{"a"}, certs.Days(99))), "n1", "")
+		require.NoError(t, err)
+		defer own.Close()
+		pipe := bufconn.Listen(1 << 16)
+		port := transport.NewPort(pipe, transport.Options{Credentials: own})
+		t.Cleanup(func() { _ = port.Close() })
+		serveAlone(t, port.Listener(transport.GRPC))
+
+		until := time.Now().Add(30*24*time.Hour + time.Minute)
+		files := save(ca.Client("app", certs.Period{From: until.AddDate(-1, 0, 0), Until: until}))
+		b := openInMemory(t, pipe, Options{TLS: files})
+		newClient := func() (warnings func() int) {
+			var log logtest.Buffer
+			client, err := lockapi.New(b, lockapi.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+			require.NoError(t, err)
+			t.Cleanup(func() { _ = client.Close(context.Background()) })
+			synctest.Wait()
+			return func() int { return strings.Count(log.String(), "the certificate of this client expires") }
+		}
+		first := newClient()
+		wantEqual(t, first(), 0)
+		pass(3 * time.Minute)
+		wantEqual(t, first(), 1)
+		wantEqual(t, newClient()(), 1)
+
+		link, year := b.responsiveLink(), certs.Days(365)
+		renewed, err := ca.Client("app", year)
+		require.NoError(t, err)
+		replaceFile(t, files.Cert, string(renewed.Cert))
+		replaceFile(t, files.Key, string(renewed.Key))
+		pass(2 * time.Minute)
+		wantEqual(t, newClient()(), 0)
+		seen := port.ClientCertificates()
+		require.True(t, len(seen) == 1 && seen[0].Until.Equal(year.Until), "the node has not seen the renewal")
+		require.True(t, link != nil && b.responsiveLink() == link, "the link was replaced")
+	})
+}
