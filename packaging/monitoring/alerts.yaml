@@ -1,17 +1,41 @@
-# Prometheus alerts for a scrape job named lockd. See docs/reference/metrics.md for the metrics and docs/operate/runbook.md
-# for what to do.
+# Prometheus rules for any number of lockd clusters. Scrape each node once, and give each cluster its
+# own label `job` or `namespace`. See docs/reference/metrics.md for the metrics, and
+# docs/operate/runbook.md for what to do.
 groups:
   - name: lockd
     rules:
+      # `up` for the targets that are lockd nodes: those that have ever responded like one, and those
+      # whose job is named after lockd.
+      - record: lockd:up
+        expr: >-
+          up and on (namespace, job, instance)
+          (lockd_leader or last_over_time(lockd:up[1d]) or up{job=~"(.*[/-])?lockd"})
       - alert: LockdNoLeader
-        expr: sum(lockd_leader) != 1 or absent(lockd_leader)
+        # A cluster whose targets have all disappeared is missed for an hour.
+        expr: >-
+          group by (namespace, job) (last_over_time(lockd:up[1h]))
+          unless on (namespace, job) lockd_leader == 1
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: The cluster has no leader, so locks are neither granted nor expired
-          description: "Run `lockd status` to see which nodes are up. A quorum must be running and connected."
+          summary: "Prometheus sees no leader in {{ $labels.job }}"
+          description: "Without one, locks are neither granted nor expired. Run `lockd status` to see which nodes are up. A quorum must be running and connected."
+      - alert: LockdSeveralLeaders
+        expr: sum by (namespace, job) (lockd_leader) > 1
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.job }} has {{ $value }} leaders"
+          description: "Its nodes form separate clusters, which grant the same locks, or Prometheus scrapes a node twice."
+      - alert: LockdNotScraped
+        expr: absent(lockd:up)
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Prometheus has no lockd target"
+          description: "No other alert can fire. Check the scrape configuration."
       - alert: LockdNodeDown
-        expr: up{job="lockd"} == 0 or lockd_ready == 0
+        expr: lockd:up == 0 or lockd_ready == 0
         for: 2m
         labels: {severity: ticket}
         annotations:
@@ -25,14 +49,14 @@ groups:
           summary: "{{ $labels.instance }} is running out of disk space"
           description: Free up space or move the data directory before the node stops.
       - alert: LockdDiskSlow
-        expr: histogram_quantile(0.99, sum by (instance, le) (rate(lockd_log_write_seconds_bucket[5m]))) > 0.1
+        expr: histogram_quantile(0.99, sum by (namespace, job, instance, le) (rate(lockd_log_write_seconds_bucket[5m]))) > 0.1
         for: 10m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} takes {{ $value | humanizeDuration }} per disk write"
           description: Every lock operation waits for these writes, and a leader stops if one takes too long.
       - alert: LockdLeaderChanges
-        expr: increase(lockd_leader_changes_total[1h]) > 5
+        expr: max by (namespace, job) (increase(lockd_leader_changes_total[1h])) > 5
         labels: {severity: ticket}
         annotations:
           summary: The leader changed {{ $value | humanize }} times within an hour
@@ -51,39 +75,76 @@ groups:
         annotations:
           summary: Dead clients' locks are expiring late
           description: The leader is short of CPU time, or its disk is stalling.
+      - alert: LockdMirrorDown
+        expr: lockd_mirror_redis_up == 0 and on (namespace, job, instance) lockd_leader == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "The leader of {{ $labels.job }} cannot reach Redis"
+          description: "Guarded locks are not granted, and held ones are lost."
+  # Every node reports the findings of its whole cluster. A partitioned node would blame the others,
+  # so only ready nodes count. A fixed threshold for certificates would always fire for short-lived ones.
+  - name: lockd-findings
+    rules:
+      - record: lockd:findings
+        expr: >-
+          max by (namespace, job, check, severity)
+          (lockd_findings and on (namespace, job, instance) lockd_ready == 1)
       - alert: LockdCertificateEnds
-        expr: (lockd_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400
+        expr: lockd:findings{check="certificate"} > 0
+        for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: Peers will then reject the node. Issue a new certificate with `lockd cert node`; it is reloaded without a restart.
+          summary: "A node's certificate expires soon in {{ $labels.job }}"
+          description: "`lockd doctor` names the node and the date. Replace its files; they are reloaded without a restart."
+      - alert: LockdClientCertificateEnds
+        expr: lockd:findings{check="client-certificate"} > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A client's certificate expires soon in {{ $labels.job }}"
+          description: "`lockd doctor` names the client, its hosts and the date."
+      - alert: LockdCriticalFinding
+        expr: lockd:findings{severity="critical"} > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "The check {{ $labels.check }} fails in {{ $labels.job }}"
+          description: "`lockd doctor` has the details and the remedy."
+      - alert: LockdFinding
+        expr: lockd:findings{severity="warning", check!~"(client-)?certificate"} > 0
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The check {{ $labels.check }} warns in {{ $labels.job }}"
+          description: "`lockd doctor` has the details and the remedy."
   # Every node exports all jobs from its own state, which is old if the node is partitioned.
   - name: lockd-jobs
     rules:
       - alert: LockdJobLate
         # The highest deadline is from a node that has seen the latest success.
-        expr: time() - max by (name) (lockd_job_deadline_timestamp_seconds) > 0
+        expr: time() - max by (namespace, job, name) (lockd_job_deadline_timestamp_seconds) > 0
         for: 1m
         labels: {severity: ticket}
         annotations:
           summary: "The job {{ $labels.name }} is {{ $value | humanizeDuration }} late"
           description: "No run has succeeded in time. `lockd jobs NAME` shows the runs and their output. If the job is retired, run `lockd jobs forget NAME`."
       - alert: LockdJobHung
-        expr: max by (name) (lockd_job_hung and on (instance) lockd_ready == 1) == 1
+        expr: max by (namespace, job, name) (lockd_job_hung and on (namespace, job, instance) lockd_ready == 1) == 1
         for: 1m
         labels: {severity: ticket}
         annotations:
           summary: "The job {{ $labels.name }} is hung"
           description: "A run is blocking later ones, or has outlasted its time limit. `lockd jobs NAME` shows its host, and how to end it."
       - alert: LockdJobMisconfigured
-        expr: max by (name) (lockd_job_misconfigured and on (instance) lockd_ready == 1) == 1
+        expr: max by (namespace, job, name) (lockd_job_misconfigured and on (namespace, job, instance) lockd_ready == 1) == 1
         for: 1m
         labels: {severity: ticket}
         annotations:
           summary: "Ticks of the job {{ $labels.name }} are rejected"
           description: "It has two schedules, or a clock was wrong. `lockd jobs NAME` says which."
       - alert: LockdJobsHidden
-        expr: max(lockd_jobs_hidden) > 0
+        expr: max by (namespace, job) (lockd_jobs_hidden) > 0
         for: 10m
         labels: {severity: ticket}
         annotations:

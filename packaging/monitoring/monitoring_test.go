@@ -1,11 +1,12 @@
 // Package monitoring checks the alerts and the dashboard: Prometheus can parse every expression,
-// and lockd exports the metrics.
+// lockd exports the metrics, and the right alerts fire.
 package monitoring
 
 import (
 	"encoding/json"
 	"log/slog"
 	"os"
+	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -31,7 +32,7 @@ func check(t *testing.T, known, expression string) {
 			return nil
 		}
 		name := strings.TrimSuffix(selector.Name, "_bucket")
-		if !strings.Contains(known, "`"+name+"`") && !regexp.MustCompile(`^(up|process_)`).MatchString(name) {
+		if !strings.Contains(known, "`"+name+"`") && !regexp.MustCompile(`^(up|process_|lockd:)`).MatchString(name) {
 			t.Errorf("%s: there is no metric %s", expression, name)
 		}
 		return nil
@@ -49,6 +50,7 @@ func read(t *testing.T, path string) []byte {
 
 func TestAlerts(t *testing.T) {
 	known := string(read(t, "../../docs/reference/metrics.md"))
+	cases := string(read(t, "alerts_test.yaml"))
 	groups, errs := rulefmt.Parse(read(t, "alerts.yaml"), false, model.UTF8Validation, parser.NewParser(parser.Options{}),
 		slog.New(slog.DiscardHandler))
 	for _, err := range errs {
@@ -57,7 +59,20 @@ func TestAlerts(t *testing.T) {
 	for _, group := range groups.Groups {
 		for _, rule := range group.Rules {
 			check(t, known, rule.Expr)
+			if rule.Alert != "" && !strings.Contains(cases, `"`+rule.Alert+`"`) {
+				t.Errorf("no case in alerts_test.yaml fires %s", rule.Alert)
+			}
 		}
+	}
+}
+
+func TestAlertsFire(t *testing.T) {
+	promtool, err := exec.LookPath("promtool")
+	if err != nil {
+		t.Fatalf("%v: run .ci/deps prometheus, and add ~/.cache/lockd-clients/prometheus/usr/bin to PATH", err)
+	}
+	if out, err := exec.Command(promtool, "test", "rules", "alerts_test.yaml").CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
 	}
 }
 
@@ -75,6 +90,9 @@ func TestDashboard(t *testing.T) {
 	for _, panel := range dashboard.Panels {
 		for _, target := range panel.Targets {
 			check(t, known, target.Expr)
+			if !strings.Contains(target.Expr, `job="$job"`) {
+				t.Errorf("%s mixes all clusters", panel.Title)
+			}
 		}
 	}
 }
