@@ -154,7 +154,8 @@ func (t *Table) makeRoom(now time.Time) {
 	var victim client
 	var least *record
 	for key, r := range t.records {
-		if r.touch(now); isRetired(&r.newest, now) && isRetired(&r.older, now) {
+		r.touch(now)
+		if isRetired(&r.newest, now) && isRetired(&r.older, now) {
 			victim = key
 			break
 		}
