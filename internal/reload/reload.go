@@ -28,7 +28,7 @@ type Value[T any] struct {
 	logger   *slog.Logger
 	current  atomic.Pointer[T]
 	seen     []stamp // as of the last load attempt
-	again    bool    // the first load of this version failed; retry once
+	again    bool    // the first load of this version failed, which is not reported yet
 	failure  atomic.Pointer[error]
 	stop     context.CancelFunc
 	watching sync.WaitGroup
@@ -82,12 +82,14 @@ func (v *Value[T]) Close() {
 
 // check reloads the value if a file has changed. Related files are replaced one at a time and might
 // be inconsistent in between, so check reports a failure only if it persists at the next poll.
+// It keeps retrying, because a certificate that is not valid yet becomes valid without a change.
 func (v *Value[T]) check() {
 	now := v.stamps()
 	changed := !slices.Equal(now, v.seen)
-	if !changed && !v.again {
+	if !changed && !v.again && v.Failure() == nil {
 		return
 	}
+	unreported := v.again
 	v.seen, v.again = now, false
 	next, err := v.load()
 	switch {
@@ -97,7 +99,7 @@ func (v *Value[T]) check() {
 		v.logger.Info("loaded changed files", "files", v.files)
 	case changed:
 		v.again = true
-	default:
+	case unreported:
 		v.failure.Store(&err)
 		v.logger.Error("cannot load changed files: keeping the previous version", "files", v.files, "error", err)
 	}

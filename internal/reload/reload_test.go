@@ -71,6 +71,28 @@ func TestValue(t *testing.T) {
 	})
 }
 
+// Files can become valid without changing, as a certificate from an issuer whose clock is ahead does.
+func TestValidLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "f")
+		require.NoError(t, os.WriteFile(file, []byte("old"), 0o600))
+		notBefore := time.Now().Add(time.Minute)
+		v, err := Open(nil, func() (string, error) {
+			text, err := os.ReadFile(file)
+			if string(text) == "new" && time.Now().Before(notBefore) {
+				err = errors.New("not valid yet")
+			}
+			return string(text), err
+		}, file)
+		require.NoError(t, err)
+		defer v.Close()
+		require.NoError(t, os.WriteFile(file, []byte("new"), 0o600))
+		time.Sleep(time.Minute + 2*interval)
+		require.NoError(t, v.Failure())
+		require.True(t, v.Get() == "new", "the old version is still in use")
+	})
+}
+
 // replaceUnnoticed changes a file's content but keeps its size and mtime, as some deployment tools
 // do.
 func replaceUnnoticed(t *testing.T, file, text string) {
