@@ -264,8 +264,8 @@ func (i *Identity) allows(need *Need, names []string) (missing string, ok bool) 
 		}
 		return "", true
 	default:
-		if need.Rights == Admin {
-			return "", i.May(Admin, "")
+		if need.Rights&clusterRights != 0 {
+			return "", i.May(need.Rights, "")
 		}
 		return "all names", i.MayAll(need.Rights, "", afterAll)
 	}

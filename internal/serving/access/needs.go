@@ -106,9 +106,9 @@ func table() []row {
 		{"gRPC", 0, Known, []string{"/lockd.v1.Operator/Free"}}, // one's own lock, like HTTP's release
 		{"gRPC", Acquire | Release, Named, []string{"/lockd.v1.Operator/Free (other holder)"}},
 		{"gRPC", Admin, Everywhere, []string{
-			"/lockd.v1.Operator/ChangeMembers", "/lockd.v1.Operator/Finalize", "/lockd.v1.Operator/SaveSnapshot",
-			"/lockd.v1.Operator/RestoreSnapshot",
+			"/lockd.v1.Operator/ChangeMembers", "/lockd.v1.Operator/Finalize", "/lockd.v1.Operator/RestoreSnapshot",
 		}},
+		{"gRPC", Backup, Everywhere, []string{"/lockd.v1.Operator/SaveSnapshot"}},
 
 		{"HTTP", 0, Known, []string{"GET /"}},
 		// the last two are etcd's

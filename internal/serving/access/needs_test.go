@@ -61,7 +61,7 @@ func needed(n *Need) string {
 	case Everywhere:
 		// Described below.
 	}
-	if n.Rights != Admin {
+	if n.Rights&clusterRights == 0 {
 		text += ", on all names"
 	}
 	return text

@@ -200,7 +200,8 @@ func (c *checker) rules(texts []ruleText, anyone []rule) (all []rule) {
 			if right.value == noScript {
 				scripts = false
 			} else if parseRight(right.value) == 0 {
-				c.fail(right, "unknown right %q: there are acquire, read, release, script, no-script and admin", right.value)
+				c.fail(right, "unknown right %q: there are acquire, read, release, script, no-script, backup and admin",
+					right.value)
 			}
 			one.rights |= parseRight(right.value)
 		}
@@ -212,6 +213,8 @@ func (c *checker) rules(texts []ruleText, anyone []rule) (all []rule) {
 			c.fail(*t.Prefix, "a rule needs rights")
 		case one.rights&Admin != 0 && t.Prefix.value != "":
 			c.fail(*t.Prefix, `admin does not apply to names: grant it with the prefix ""`)
+		case one.rights&Backup != 0 && t.Prefix.value != "":
+			c.fail(*t.Prefix, `a backup contains all names: grant backup with the prefix ""`)
 		}
 		one.prefix = t.Prefix.value
 		if one.rights != 0 { // it might contain only no-script

@@ -118,12 +118,15 @@ const (
 	Release                    // release other clients' locks; implies Read
 	Admin                      // administer the cluster; not tied to names
 	Script                     // run Redis Lua scripts; implied by Acquire, but see noScript
+	Backup                     // save backups; not tied to names, and implied by Admin
 
-	allRights = Acquire | Read | Release | Admin | Script
+	allRights = Acquire | Read | Release | Admin | Script | Backup
+	// clusterRights are the rights that do not apply to names.
+	clusterRights = Admin | Backup
 )
 
 // rightNames holds the rights' policy names in bit order.
-var rightNames = [...]string{"acquire", "read", "release", "admin", "script"}
+var rightNames = [...]string{"acquire", "read", "release", "admin", "script", "backup"}
 
 // noScript removes Script from an identity, whichever rule grants it.
 const noScript = "no-script"
@@ -139,6 +142,9 @@ func (r Rights) String() string {
 	if r == Admin {
 		return "administer the cluster"
 	}
+	if r == Backup {
+		return "save backups"
+	}
 	return strings.Join(all, " and ")
 }
 
@@ -153,7 +159,9 @@ func parseRight(name string) Rights {
 	case "release":
 		return Release | Read
 	case "admin":
-		return Admin
+		return Admin | Backup
+	case "backup":
+		return Backup
 	case "script":
 		return Script
 	default:

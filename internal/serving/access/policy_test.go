@@ -40,7 +40,7 @@ func TestPolicy(t *testing.T) {
 		may    bool
 	}{
 		{app, Acquire, "app/x", true}, {app, Read, "app/x", true}, {app, Acquire | Release, "app/x", true},
-		{app, Admin, "app/x", false},
+		{app, Admin, "app/x", false}, {app, Backup, "", false}, {ops, Backup, "", true},
 		{app, Acquire, "app", true}, {app, Acquire, "ap", false}, {app, Acquire, "apple", false}, {app, Acquire, "", false},
 		{app, Read, "logs", true}, {app, Read, "logs2", true}, {app, Acquire, "logs", false}, {app, Read, "log", false},
 		{app, Read, "public/x", true}, {app, Acquire, "public/x", false}, {p.anyone, Read, "public/x", true},
@@ -103,6 +103,7 @@ func TestParseErrors(t *testing.T) {
 		{one(`rules: [{prefix: ""}]`), "line 4: a rule needs rights"},
 		{one(`rules: [{prefix: "", rights: [write]}]`), `line 4: unknown right "write"`},
 		{one(`rules: [{prefix: x, rights: [admin]}]`), "line 4: admin does not apply to names"},
+		{one(`rules: [{prefix: x, rights: [backup]}]`), "line 4: a backup contains all names"},
 		{one("rules: &r [*r]"), "line 4: expected a list"},
 		{"identities:\n  - name: a\n    tokens: lockd_SECRET\n", "line 3: expected a list"},
 		{"identities:\n  - name: a\n    tokens: {lockd_SECRET: 1}\n", "line 3: expected a list"},
@@ -207,6 +208,17 @@ func TestCallers(t *testing.T) {
 	// An attacker with a stolen secret can compute a.
 	if some.Caller("", nil, nil).Secret(a) == a {
 		t.Error("a client that is not known can use the session of one that is")
+	}
+}
+
+// The backup right allows one action that needs a particular right.
+func TestBackupRight(t *testing.T) {
+	saver := Identity{rules: []rule{{rights: parseRight("backup")}}}
+	for _, need := range Needs() {
+		want := need.Rights == 0 || need.Action == "/lockd.v1.Operator/SaveSnapshot"
+		if _, got := saver.allows(&need, nil); got != want {
+			t.Errorf("%s is allowed: %t", need.Action, got)
+		}
 	}
 }
 
