@@ -40,6 +40,7 @@ running clients move to the new cluster. See docs/operate/runbook.md.`,
 func newSnapshotSave() *cobra.Command {
 	var f operatorFlags
 	var dir string
+	var keep uint
 	command := &cobra.Command{
 		Use:   "save FILE",
 		Short: "Save a backup",
@@ -48,14 +49,24 @@ An earlier backup in FILE is replaced atomically; any other file is an error.
 FILE is readable only by its owner, because it contains the values of Redis
 locks. With -, the backup goes to standard output.
 
+With --keep N, FILE is a directory. The backup gets a name with the time in it.
+Once it is verified, all but this cluster's newest N such backups are deleted.
+
 If the cluster has permanently lost quorum, stop a surviving node and save from
 its disk with --data-dir, which only reads. Among several such backups, use the
 highest token, and then the highest entry.`,
 		Example: `  lockd snapshot save /var/backups/lockd-$(date +%F)
+  lockd snapshot save --keep 14 /var/backups/lockd
   lockd snapshot save --data-dir /var/lib/lockd last-disk`,
 		RunE: func(command *cobra.Command, args []string) error {
+			save := func(write func(io.Writer) error) error {
+				if keep > 0 {
+					return rotateBackups(command, args[0], keep, write)
+				}
+				return saveBackup(command, args[0], write)
+			}
 			if dir != "" {
-				return cli.WithExitCode(saveBackup(command, args[0], func(to io.Writer) error {
+				return cli.WithExitCode(save(func(to io.Writer) error {
 					damage, err := cluster.SaveDataDir(dir, to)
 					if damage != nil {
 						fmt.Fprintf(command.ErrOrStderr(),
@@ -65,13 +76,15 @@ highest token, and then the highest entry.`,
 				}))
 			}
 			return f.operate(command.Context(), func(ctx context.Context, nodes admin.Operator) error {
-				return saveBackup(command, args[0], func(to io.Writer) error { return nodes.SaveSnapshot(ctx, to) })
+				return save(func(to io.Writer) error { return nodes.SaveSnapshot(ctx, to) })
 			})
 		},
 	}
 	f.add(command, snapshotTimeout)
 	command.Flags().StringVar(&dir, "data-dir", "", "save from the data directory of a stopped node")
 	command.Flags().Lookup("data-dir").Annotations = map[string][]string{cli.TypedOnly: {}}
+	command.Flags().UintVar(&keep, "keep", 0, "save in the directory FILE, and keep this cluster's newest `N` backups")
+	command.Flags().Lookup("keep").Annotations = map[string][]string{cli.TypedOnly: {}}
 	return command
 }
 

@@ -1,0 +1,46 @@
+package operate
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// --keep deletes only this cluster's oldest dated backups, and only after it has saved a new one.
+func TestKeepBackups(t *testing.T) {
+	own, other, dir := serveNode(t), serveNode(t), t.TempDir()
+	dated := func(year int) string { return fmt.Sprintf("%s/lockd-%d0101T000000.000Z.backup", dir, year) }
+	foreign, oldest, older, corrupt, future := dated(2001), dated(2002), dated(2003), dated(2004), dated(2999)
+	manual := dir + "/before-upgrade.backup"
+	other.run("snapshot save "+foreign, 0, "")
+	for _, file := range []string{oldest, older, future, manual} {
+		own.run("snapshot save "+file, 0, "")
+	}
+	require.NoError(t, os.WriteFile(corrupt, []byte("lockd-backup"), 0o600))
+	remain := func(added int, want ...string) {
+		t.Helper()
+		files, err := filepath.Glob(dir + "/*")
+		require.NoError(t, err)
+		missing := func(file string) bool { return !slices.Contains(files, file) }
+		if len(files) != len(want)+added || slices.ContainsFunc(want, missing) {
+			t.Fatalf("%q, want %q and %d more", files, want, added)
+		}
+	}
+
+	err := rotateBackups(new(cobra.Command), dir, 1, func(io.Writer) error { return io.ErrClosedPipe })
+	require.ErrorIs(t, err, io.ErrClosedPipe)
+	remain(0, foreign, corrupt, manual, future, older, oldest)
+	own.run("snapshot save --keep 3 "+dir, 0, "deleted .*lockd-2002")
+	remain(1, foreign, corrupt, manual, future, older)
+	own.run("snapshot save --keep 1 "+dir, 0, "deleted .*lockd-2999")
+	remain(1, foreign, corrupt, manual)
+	own.run("snapshot save --keep 1 "+manual, cli.ExitUsage, "existing directory")
+}
