@@ -4,6 +4,7 @@ package kubernetes
 
 import (
 	"crypto/tls"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -68,7 +69,7 @@ func startAPIServer(t *testing.T) *apiServer {
 		"--service-account-issuer", "test", "--service-cluster-ip-range", "10.0.0.0/24")
 	api := &apiServer{url: "https://127.0.0.1" + port}
 	api.client.Transport = &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
-	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(5 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		problem := api.send(http.MethodGet, "/readyz", "")
 		if problem == "" {
 			return api
@@ -90,27 +91,42 @@ func background(t *testing.T, program string, args ...string) {
 	t.Cleanup(func() {
 		_ = cmd.Wait() // it was killed
 		if t.Failed() {
-			t.Log(log.String())
+			t.Logf("%s:\n%s", program, tail(log.String()))
 		}
 	})
 }
 
+// tail returns the end of a log.
+func tail(log string) string { return log[max(0, len(log)-2000):] }
+
 // send returns the error or the warnings that a request gets, or "".
 func (a *apiServer) send(method, path, yaml string) (problem string) {
-	request, err := http.NewRequest(method, a.url+path, strings.NewReader(yaml))
+	_, warnings, err := a.do(method, path, yaml)
 	if err != nil {
 		return err.Error()
+	}
+	return strings.Join(warnings, "\n")
+}
+
+// do sends YAML, or with PATCH a JSON merge patch.
+func (a *apiServer) do(method, path, text string) (body []byte, warnings []string, err error) {
+	request, err := http.NewRequest(method, a.url+path, strings.NewReader(text))
+	if err != nil {
+		return nil, nil, err
 	}
 	request.Header.Set("Authorization", "Bearer test")
 	request.Header.Set("Content-Type", "application/yaml")
+	if method == http.MethodPatch {
+		request.Header.Set("Content-Type", "application/merge-patch+json")
+	}
 	response, err := a.client.Do(request)
 	if err != nil {
-		return err.Error()
+		return nil, nil, err
 	}
 	defer response.Body.Close()
+	body, err = io.ReadAll(response.Body)
 	if response.StatusCode >= http.StatusBadRequest {
-		body, _ := io.ReadAll(response.Body)
-		return response.Status + ": " + string(body)
+		err = fmt.Errorf("%s: %s", response.Status, body)
 	}
-	return strings.Join(response.Header.Values("Warning"), "\n")
+	return body, response.Header.Values("Warning"), err
 }

@@ -1,9 +1,19 @@
-# Drain at most one lockd node at a time: a quorum is two of three.
+# Generated from packaging/helm/lockd by:
+# go test -C packaging/kubernetes -tags system -run TestManifestsAreCurrent -update
+---
+# Drain at most one lockd node at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: lockd
+  namespace: "lockd"
+  labels:
+    app.kubernetes.io/name: lockd
+    app.kubernetes.io/instance: "lockd"
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {app: lockd}
+    matchLabels:
+      app.kubernetes.io/name: lockd
+      app.kubernetes.io/instance: "lockd"
+      app.kubernetes.io/component: node

@@ -1,5 +1,5 @@
-# An example client that runs a command while holding the lock "hello". The secret contains the
-# files from `lockd cert client`.
+# An example client that runs a command while holding the lock "app/hello". The secret contains the
+# files from `lockd cert client`. cert-manager names them ca.crt, tls.crt and tls.key instead.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -8,14 +8,15 @@ spec:
   template:
     spec:
       restartPolicy: OnFailure
+      automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true
         fsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: hello
-          image: ghcr.io/lockd-io/lockd:1.0.0
-          args: [run, hello, --, lockd, version]
+          image: ghcr.io/lockd-io/lockd:0.1.0
+          args: [run, app/hello, --, lockd, version]
           env:
             - {name: LOCKD_ENDPOINTS, value: "lockd.lockd:7600"} # service.namespace
             - {name: LOCKD_CA, value: /secret/ca.pem}
@@ -29,4 +30,4 @@ spec:
             - {name: secret, mountPath: /secret, readOnly: true}
       volumes:
         - name: secret
-          secret: {secretName: hello, defaultMode: 0440}
+          secret: {secretName: lockd-client-app, defaultMode: 0440}

@@ -1,6 +1,7 @@
 // Package kubernetes checks the manifests: Kubernetes' types know every field, cross-references
 // match, and a node accepts the pods' arguments with the files that the commands in
-// docs/operate/kubernetes.md create.
+// docs/operate/kubernetes.md create. With the tag system, it generates them from the Helm chart, and
+// runs both on a real control plane.
 package kubernetes
 
 import (
@@ -12,6 +13,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -23,6 +25,8 @@ import (
 
 // manifests are what kubectl apply -k sends.
 type manifests struct {
+	all        [][]byte
+	config     *corev1.ConfigMap
 	nodes      *appsv1.StatefulSet
 	services   []*corev1.Service
 	disruption *policyv1.PodDisruptionBudget
@@ -36,7 +40,7 @@ func decode(t *testing.T, text []byte) runtime.Object {
 	t.Helper()
 	scheme := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{appsv1.AddToScheme, batchv1.AddToScheme, corev1.AddToScheme,
-		policyv1.AddToScheme} {
+		networkingv1.AddToScheme, policyv1.AddToScheme} {
 		if err := add(scheme); err != nil {
 			t.Fatal(err)
 		}
@@ -61,6 +65,7 @@ func read(t *testing.T) *manifests {
 		if err != nil {
 			t.Fatal(err)
 		}
+		m.all = append(m.all, text)
 		switch object := decode(t, text).(type) {
 		case *appsv1.StatefulSet:
 			m.nodes = object
@@ -68,11 +73,14 @@ func read(t *testing.T) *manifests {
 			m.services = append(m.services, object)
 		case *policyv1.PodDisruptionBudget:
 			m.disruption = object
+		case *corev1.ConfigMap:
+			m.config = object
+		case *batchv1.CronJob, *corev1.PersistentVolumeClaim, *networkingv1.NetworkPolicy:
 		default:
 			t.Errorf("%T is not expected", object)
 		}
 	}
-	if m.nodes == nil || len(m.services) != 2 || m.disruption == nil {
+	if m.nodes == nil || len(m.services) != 2 || m.disruption == nil || m.config == nil {
 		t.Fatalf("something is missing: %+v", m)
 	}
 	return m

@@ -1,8 +1,6 @@
-# Create the secret as in docs/operate/kubernetes.md, then run: kubectl apply -k packaging/kubernetes
+# Create the secrets as in docs/operate/kubernetes.md, then run: kubectl apply -k packaging/kubernetes
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-resources: [services.yaml, statefulset.yaml, disruption.yaml]
+resources: [config.yaml, services.yaml, statefulset.yaml, disruption.yaml, network.yaml, backup.yaml]
 images:
-  - {name: ghcr.io/lockd-io/lockd, newTag: 1.0.0}
-replicas:
-  - {name: lockd, count: 3}
+  - {name: ghcr.io/lockd-io/lockd, newName: ghcr.io/lockd-io/lockd}

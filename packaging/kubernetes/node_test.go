@@ -17,6 +17,8 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // kubectl is a fake that stores a secret's files in a directory named after it.
@@ -24,29 +26,33 @@ const kubectl = `#!/bin/sh
 case "$*" in "create secret generic "*) cp -r "${5#--from-file=}" "$SECRETS/$4" ;; esac
 `
 
-// follow runs the commands in docs/operate/kubernetes.md up to the first that needs a cluster, plus
-// those that create the client's secret. It returns the directory of secrets.
+// program returns the path of lockd. servers.Program would add all of lockd's dependencies here.
+func program(t *testing.T) string {
+	t.Helper()
+	path := os.Getenv("TEST_LOCKD")
+	if path == "" {
+		path = filepath.Join(t.TempDir(), "lockd")
+		require.Command(t, "go", "build", "-C", "../..", "-o", path, "./cmd/lockd")
+	}
+	return path
+}
+
+// follow runs the commands in docs/operate/kubernetes.md that create the secrets, and returns the
+// directory of secrets.
 func follow(t *testing.T) string {
 	t.Helper()
 	bin, secrets := t.TempDir(), t.TempDir()
-	if built := os.Getenv("TEST_LOCKD"); built != "" { // as in servers.Program, which is in another module
-		if err := os.Symlink(built, filepath.Join(bin, "lockd")); err != nil {
-			t.Fatal(err)
-		}
-	} else if out, err := exec.Command("go", "build", "-C", "../..", "-o", filepath.Join(bin, "lockd"),
-		"./cmd/lockd").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	require.NoError(t, os.Symlink(program(t), filepath.Join(bin, "lockd")))
 	if err := os.WriteFile(filepath.Join(bin, "kubectl"), []byte(kubectl), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	t.Setenv("SECRETS", secrets)
 	var script strings.Builder
-	for line := range strings.Lines(string(file(t, "../../docs/operate/kubernetes.md"))) {
-		command, is := strings.CutPrefix(line, "    ")
-		if is && (!strings.Contains(script.String(), "apply -k") || strings.Contains(command, "--name hello") ||
-			strings.Contains(command, "create secret")) {
+	_, section, _ := strings.Cut(string(file(t, "../../docs/operate/kubernetes.md")), "## Use your own certificates\n")
+	section, _, _ = strings.Cut(section, "\n#")
+	for line := range strings.Lines(section) {
+		if command, is := strings.CutPrefix(line, "    "); is {
 			script.WriteString(command)
 		}
 	}
@@ -68,10 +74,12 @@ func TestCommandsOfThePage(t *testing.T) {
 // not ready. Like the kubelet, the probes have no certificate.
 func checkNodes(t *testing.T, secrets string) {
 	m := read(t)
-	mounted := filepath.Join(secrets, m.pod().Volumes[0].Secret.SecretName) + "/"
-	port := freePort(t)
+	mounted := filepath.Join(secrets, m.pod().Volumes[1].Secret.SecretName) + "/"
+	port, config := freePort(t), t.TempDir()
+	require.NoError(t, os.WriteFile(config+"/policy.yaml", []byte(m.config.Data["policy.yaml"]), 0o600))
 	for i := range *m.nodes.Spec.Replicas {
 		values := strings.NewReplacer("$(POD_NAME)", fmt.Sprintf("%s-%d", m.nodes.Name, i), "$(POD_NAMESPACE)", "lockd",
+			"$(REPLICAS)", m.config.Data["replicas"], "=/config/", "="+config+"/",
 			"=/secret/", "="+mounted, "=/data/", "="+t.TempDir()+"/", "="+":7600", "="+port)
 		var args []string
 		for _, arg := range m.container().Args {

@@ -1,26 +1,41 @@
-# lockd routes clients to any ready node, from which they discover the other nodes.
+# Generated from packaging/helm/lockd by:
+# go test -C packaging/kubernetes -tags system -run TestManifestsAreCurrent -update
+---
+# Routes clients to any ready node, from which they discover the other nodes.
 apiVersion: v1
 kind: Service
 metadata:
   name: lockd
-  labels: {app: lockd}
+  namespace: "lockd"
+  labels:
+    app.kubernetes.io/name: lockd
+    app.kubernetes.io/instance: "lockd"
 spec:
-  selector: {app: lockd}
+  type: ClusterIP
+  selector:
+    app.kubernetes.io/name: lockd
+    app.kubernetes.io/instance: "lockd"
+    app.kubernetes.io/component: node
   ports:
     - {name: lockd, port: 7600, targetPort: lockd}
 ---
-# lockd-nodes gives each pod a stable DNS name. Nodes use these names to find each other before any
-# of them is ready.
+# Gives each pod a stable DNS name. Nodes use these names to find each other before any is ready.
 apiVersion: v1
 kind: Service
 metadata:
   name: lockd-nodes
-  labels: {app: lockd}
+  namespace: "lockd"
+  labels:
+    app.kubernetes.io/name: lockd
+    app.kubernetes.io/instance: "lockd"
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {app: lockd}
+  selector:
+    app.kubernetes.io/name: lockd
+    app.kubernetes.io/instance: "lockd"
+    app.kubernetes.io/component: node
   ports:
-    - {name: lockd, port: 7600, targetPort: lockd}
+    - {name: peer, port: 7600, targetPort: lockd}
     - {name: gossip, port: 7601, targetPort: gossip}
     - {name: gossip-udp, port: 7601, targetPort: gossip-udp, protocol: UDP}

@@ -1,58 +1,86 @@
+# Generated from packaging/helm/lockd by:
+# go test -C packaging/kubernetes -tags system -run TestManifestsAreCurrent -update
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: lockd
-  labels: {app: lockd}
+  namespace: "lockd"
+  labels:
+    app.kubernetes.io/name: lockd
+    app.kubernetes.io/instance: "lockd"
 spec:
+  replicas: 3
   serviceName: lockd-nodes
   # A node is ready only with a quorum, so the first pods must start in parallel. Updates still
   # replace one pod at a time.
   podManagementPolicy: Parallel
   selector:
-    matchLabels: {app: lockd}
+    matchLabels:
+      app.kubernetes.io/name: lockd
+      app.kubernetes.io/instance: "lockd"
+      app.kubernetes.io/component: node
   template:
     metadata:
-      labels: {app: lockd}
+      labels:
+        app.kubernetes.io/name: lockd
+        app.kubernetes.io/instance: "lockd"
+        app.kubernetes.io/component: node
     spec:
       # A stopping node transfers leadership within seconds; the rest allows for a slow disk.
       terminationGracePeriodSeconds: 30
       automountServiceAccountToken: false
+      enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
-      # At most one node per host, spread across all zones.
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
-                matchLabels: {app: lockd}
+                matchLabels:
+                  app.kubernetes.io/name: lockd
+                  app.kubernetes.io/instance: "lockd"
+                  app.kubernetes.io/component: node
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: {app: lockd}
+            matchLabels:
+              app.kubernetes.io/name: lockd
+              app.kubernetes.io/instance: "lockd"
+              app.kubernetes.io/component: node
       containers:
         - name: lockd
-          image: ghcr.io/lockd-io/lockd
+          image: ghcr.io/lockd-io/lockd:0.1.0
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           args:
             - serve
             - --node-id=$(POD_NAME)
             - --listen=:7600
             - --advertise=$(POD_NAME).lockd-nodes.$(POD_NAMESPACE).svc:7600
             - --join=lockd-0.lockd-nodes:7600,lockd-1.lockd-nodes:7600,lockd-2.lockd-nodes:7600
-            - --bootstrap-expect=3 # applies to the first start only; keep it when scaling up
+            - --bootstrap-expect=$(REPLICAS)
             - --data-dir=/data/node # not /data itself, whose mode Kubernetes controls
             - --gossip-key-file=/secret/key
             - --tls-ca=/secret/ca.pem
             - --tls-cert=/secret/$(POD_NAME).pem
             - --tls-key=/secret/$(POD_NAME)-key.pem
+            - --policy=/config/policy.yaml
           env:
+            - name: REPLICAS
+              valueFrom: {configMapKeyRef: {name: lockd, key: replicas}}
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
@@ -75,18 +103,20 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           resources:
-            requests: {cpu: 250m, memory: 256Mi}
-            limits: {memory: 2Gi} # no CPU limit: a throttled leader loses leadership
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 250m
+              memory: 256Mi
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: secret, mountPath: /secret, readOnly: true}
+            - {name: config, mountPath: /config, readOnly: true}
       volumes:
+        - name: config
+          configMap: {name: lockd}
         - name: secret
-          secret: {secretName: lockd, defaultMode: 0440}
+          secret: {secretName: "lockd", defaultMode: 0440}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -51,7 +51,10 @@ func startPods(t *testing.T) *pods {
 	p.dns = p.w.serveNames(dnsHost, "lockd.svc.cluster.local svc.cluster.local cluster.local")
 	require.Command(t, "mkdir", filepath.Join(p.dir, "secret"))
 	writeFile(t, filepath.Join(p.dir, "secret/key"), clusterKey)
-	pair, err := p.authority.Client("client", certs.Days(1))
+	var config struct{ Data map[string]string }
+	readManifest(t, "config.yaml", &config)
+	writeFile(t, filepath.Join(p.dir, "policy.yaml"), config.Data["policy.yaml"])
+	pair, err := p.authority.Client("admin@lockd.lockd", certs.Days(1))
 	p.files = savePair(t, p.authority, pair, err)
 	for range 3 {
 		p.add()
@@ -74,7 +77,7 @@ func (p *pods) add() *node {
 		require.Command(p.t, "cp", from, filepath.Join(p.dir, "secret", to))
 	}
 	values := strings.NewReplacer("$(POD_NAME)", name, "$(POD_NAMESPACE)", "lockd", "=/secret/", "="+p.dir+"/secret/",
-		"=/data/", "="+p.dir+"/"+name+"/")
+		"=/data/", "="+p.dir+"/"+name+"/", "=/config/", "="+p.dir+"/", "$(REPLICAS)", "3")
 	n := &node{Node: &launcher.Node{ID: name, Program: binary}, t: p.t}
 	for _, arg := range podArgs(p.t) {
 		n.Args = append(n.Args, values.Replace(arg))
@@ -83,11 +86,16 @@ func (p *pods) add() *node {
 	return n
 }
 
+func readManifest(t *testing.T, name string, into any) {
+	t.Helper()
+	text, err := os.ReadFile("../../packaging/kubernetes/" + name)
+	require.NoError(t, err)
+	require.NoError(t, yaml.Unmarshal(text, into))
+}
+
 // podArgs returns the container's arguments.
 func podArgs(t *testing.T) []string {
 	t.Helper()
-	text, err := os.ReadFile("../../packaging/kubernetes/statefulset.yaml")
-	require.NoError(t, err)
 	var set struct {
 		Spec struct {
 			Template struct {
@@ -95,7 +103,7 @@ func podArgs(t *testing.T) []string {
 			}
 		}
 	}
-	require.NoError(t, yaml.Unmarshal(text, &set))
+	readManifest(t, "statefulset.yaml", &set)
 	return set.Spec.Template.Spec.Containers[0].Args
 }
 

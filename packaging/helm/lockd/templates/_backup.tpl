@@ -1,0 +1,43 @@
+{{/* The spec of a Job that saves a backup. */}}
+{{- define "lockd.backupJob" -}}
+{{- $name := include "lockd.name" . -}}
+{{- $keys := include "lockd.clientKeys" . | fromYaml -}}
+activeDeadlineSeconds: 3600 # otherwise a pod that cannot start would block all later backups
+template:
+  metadata:
+    labels:
+      {{- include "lockd.labels" . | nindent 6 }}
+      app.kubernetes.io/component: backup
+  spec:
+    restartPolicy: Never
+    {{- include "lockd.pod" . | nindent 4 }}
+    containers:
+      - name: backup
+        {{- include "lockd.container" . | nindent 8 }}
+        args:
+          - snapshot
+          - save
+          - /backups
+          - --keep={{ int .Values.backup.keep }}
+          - --endpoints={{ include "lockd.host" . }}:7600
+          - --ca=/secret/ca.pem
+          - --cert=/secret/cert.pem
+          - --key=/secret/key.pem
+        resources:
+          {{- toYaml .Values.backup.resources | nindent 10 }}
+        volumeMounts:
+          - {name: backups, mountPath: /backups}
+          - {name: secret, mountPath: /secret, readOnly: true}
+    volumes:
+      - name: backups
+        persistentVolumeClaim:
+          claimName: {{ .Values.backup.existingClaim | default (print $name "-backups") | quote }}
+      - name: secret
+        projected:
+          defaultMode: 0440
+          sources:
+            {{- include "lockd.caSource" (list . (print $name "-client-backup")) | nindent 12 }}
+            - secret:
+                name: {{ $name }}-client-backup
+                items: [{key: {{ $keys.cert }}, path: cert.pem}, {key: {{ $keys.key }}, path: key.pem}]
+{{- end }}

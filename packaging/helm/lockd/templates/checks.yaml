@@ -1,0 +1,71 @@
+{{/* Rejects what values.schema.json cannot. This file renders nothing. */}}
+{{- $name := include "lockd.name" . }}
+{{- $replicas := int .Values.replicas }}
+{{- $certManager := .Values.tls.certManager }}
+
+{{- /* A CronJob's name is limited to 52 characters. */}}
+{{- if not (regexMatch "^[a-z]([-a-z0-9]{0,43}[a-z0-9])?$" $name) }}
+  {{- fail (print $name " cannot name the objects: set fullnameOverride to at most 45 lowercase letters, digits and "
+    "hyphens, beginning with a letter") }}
+{{- end }}
+
+{{- if .Values.tls.secretName }}
+  {{- range list "issuerRef" "caConfigMap" "dnsNames" "ipAddresses" }}
+    {{- if get $certManager . }}
+      {{- fail (print "tls.certManager." . " has no effect with tls.secretName: remove one of them") }}
+    {{- end }}
+  {{- end }}
+{{- else if not (.Capabilities.APIVersions.Has "cert-manager.io/v1") }}
+  {{- fail (print "cert-manager is not installed: install it, or set tls.secretName to a Secret with your own "
+    "certificates (docs/operate/kubernetes.md). With helm template, add --api-versions cert-manager.io/v1") }}
+{{- end }}
+
+{{- if and .Values.podMonitor.enabled (not (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1")) }}
+  {{- fail (print "the Prometheus operator is not installed: install it, or set podMonitor.enabled=false. "
+    "With helm template, add --api-versions monitoring.coreos.com/v1") }}
+{{- end }}
+
+{{- /* Running nodes ignore an invalid policy, and then fail at their next start, perhaps months later. */}}
+{{- range $client, $application := .Values.applications }}
+  {{- if and $application (has $client (list "admin" "backup" "prometheus")) }}
+    {{- fail (print "applications." $client " is the name of a built-in identity: choose another") }}
+  {{- end }}
+{{- end }}
+{{- $tokens := list }}
+{{- range $client, $identity := include "lockd.identities" . | fromYaml }}
+  {{- $subject := print $client "@" (include "lockd.host" $) }}
+  {{- if gt (len $subject) 64 }}
+    {{- fail (print "the certificate name " $subject " exceeds 64 characters: shorten the application's name, "
+      "fullnameOverride or the namespace") }}
+  {{- end }}
+  {{- if and $identity.secretAnnotations (or $identity.tokens $.Values.tls.secretName) }}
+    {{- fail (print "applications." $client " gets no Secret from cert-manager: remove its secretAnnotations") }}
+  {{- end }}
+  {{- range $identity.tokens }}
+    {{- if has . $tokens }}
+      {{- fail (print "applications." $client " repeats a token: create another with lockd token") }}
+    {{- end }}
+    {{- $tokens = append $tokens . }}
+  {{- end }}
+  {{- range $identity.rules }}
+    {{- if and .prefix (or (has "admin" .rights) (has "backup" .rights)) }}
+      {{- fail (print "applications." $client `: admin and backup do not apply to names: use the prefix ""`) }}
+    {{- end }}
+    {{- if or (gt (len .prefix) 512) (regexMatch `\p{Cc}` .prefix) }}
+      {{- fail (print "applications." $client ": use prefixes of at most 512 bytes, without control characters") }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+
+{{- if and .Values.scaleDownFrom (le (int .Values.scaleDownFrom) $replicas) }}
+  {{- fail "scaleDownFrom is left over from an earlier change, and would confirm the next one: set it to 0" }}
+{{- end }}
+
+{{- /* lookup finds nothing under helm template. */}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+  {{- $running := int .spec.replicas }}
+  {{- if and (gt $running $replicas) (ne $running (int $.Values.scaleDownFrom)) }}
+    {{- fail (print "stopped members still count toward the quorum: first run lockd members remove for " $name "-"
+      $replicas " and all higher nodes, and then set scaleDownFrom=" $running) }}
+  {{- end }}
+{{- end }}

@@ -1,0 +1,21 @@
+apiVersion: v1
+kind: ConfigMap
+{{ include "lockd.metadata" (list . "") }}
+data:
+  # How many nodes form a new cluster. It is not in the pod template, so that scaling restarts no pod.
+  replicas: {{ quote .Values.replicas }}
+  # The nodes reload the policy. A certificate's name includes the cluster, since a CA can be shared.
+  policy.yaml: |
+    identities:
+      {{- range $name, $identity := include "lockd.identities" . | fromYaml }}
+      - name: {{ quote $name }}
+        {{- with $identity.tokens }}
+        tokens: {{ toJson . }}
+        {{- else }}
+        certificates: [{{ $name }}@{{ include "lockd.host" $ }}]
+        {{- end }}
+        rules:
+          {{- range $identity.rules }}
+          - {prefix: {{ quote .prefix }}, rights: [{{ join ", " .rights }}]}
+          {{- end }}
+      {{- end }}

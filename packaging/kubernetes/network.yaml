@@ -1,0 +1,34 @@
+# Generated from packaging/helm/lockd by:
+# go test -C packaging/kubernetes -tags system -run TestManifestsAreCurrent -update
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: lockd
+  namespace: "lockd"
+  labels:
+    app.kubernetes.io/name: lockd
+    app.kubernetes.io/instance: "lockd"
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: lockd
+      app.kubernetes.io/instance: "lockd"
+      app.kubernetes.io/component: node
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 7601}, {port: 7601, protocol: UDP}] # gossip
+      from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: lockd
+              app.kubernetes.io/instance: "lockd"
+              app.kubernetes.io/component: node
+    - ports: [{port: 7600}]
+      from:
+        - podSelector: # nodes and backup jobs
+            matchLabels:
+              app.kubernetes.io/name: lockd
+              app.kubernetes.io/instance: "lockd"
+        # Clients:
+        - podSelector: {}
