@@ -31,6 +31,7 @@ spec:
   jobTemplate:
     spec:
       activeDeadlineSeconds: 3600 # otherwise a pod that cannot start would block all later backups
+      backoffLimit: 15 # keeps retrying for that hour, as while a new cluster starts
       template:
         metadata:
           labels:

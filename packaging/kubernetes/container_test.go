@@ -55,6 +55,7 @@ func (k *kubelet) start(c *container) {
 	script += fmt.Sprintf(`exec chroot --userspec=%d:%d "$0" /usr/bin/lockd "$@"`,
 		*cmp.Or(security.RunAsUser, new(imageUser)), *security.FSGroup)
 	env := []string{"PATH=/usr/bin:/usr/sbin", "LOCKD_CONFIG=/etc/lockd/lockd.yaml", "GODEBUG=netdns=go"}
+	env = append(env, "LOCKD_HEARTBEAT_TIMEOUT=5s") // eight nodes and a control plane can overload a host
 	var references []string
 	for _, v := range spec.Env {
 		value := k.variable(c.pod, v)

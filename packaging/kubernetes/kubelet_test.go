@@ -97,8 +97,12 @@ func (k *kubelet) sync() {
 		}
 	}
 	k.publish()
+	// Jobs wait for the nodes, since retries with their growing backoff would take minutes.
+	starting := slices.ContainsFunc(pods, func(p corev1.Pod) bool {
+		return k.containers[p.Name].host != k.clients && !k.containers[p.Name].ready
+	})
 	for _, c := range k.containers {
-		if k.project(c) {
+		if k.project(c) && (c.host != k.clients || !starting) {
 			k.supervise(c)
 		}
 	}

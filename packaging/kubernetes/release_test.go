@@ -205,8 +205,16 @@ func checkRestore(k *kubelet) {
 		require.NoError(k.t, os.RemoveAll(k.dir+"/data-"+node))
 	}
 	k.deploy(install + ",awaitBackup=true")
+	k.await("the nodes wait for the backup", func() bool {
+		return !slices.ContainsFunc(strings.Fields(three), func(name string) bool {
+			c, config := k.containers[name], &tls.Config{InsecureSkipVerify: true}
+			return c == nil || !strings.Contains(k.fetch(c.url("https", "lockd", "/readyz"), config), "snapshot restore")
+		})
+	})
+	// No node is ready, so the Service leads nowhere.
+	k.allowed("admin", "snapshot restore --endpoints lockd-0.lockd-nodes.lockd.svc:7600 --clients-stopped /backups/"+
+		filepath.Base(backups[1]))
 	k.rolledOut("lockd")
-	k.allowed("admin", "snapshot restore --clients-stopped /backups/"+filepath.Base(backups[1]))
 	k.deploy(upgrade + "awaitBackup=false")
 	k.rolledOut("lockd")
 	value := k.allowed("app", "run app/x -- lockd value app/x")

@@ -3,6 +3,7 @@
 {{- $name := include "lockd.name" . -}}
 {{- $keys := include "lockd.clientKeys" . | fromYaml -}}
 activeDeadlineSeconds: 3600 # otherwise a pod that cannot start would block all later backups
+backoffLimit: 15 # keeps retrying for that hour, as while a new cluster starts
 template:
   metadata:
     labels:
