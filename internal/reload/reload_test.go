@@ -71,7 +71,7 @@ func TestValue(t *testing.T) {
 	})
 }
 
-// Files can become valid without changing, as a certificate from an issuer whose clock is ahead does.
+// Files can become valid without changing, as a certificate does if its issuer's clock is ahead.
 func TestValidLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "f")

@@ -97,7 +97,7 @@ func mounts(pod corev1.Pod) map[string]corev1.Volume {
 	return all
 }
 
-// project updates the files from Secrets and ConfigMaps, and reports whether all required ones exist.
+// project updates the files from Secrets and ConfigMaps, and reports whether none is missing.
 func (k *kubelet) project(c *container) bool {
 	complete := true
 	for dir, volume := range mounts(c.pod) {

@@ -79,9 +79,10 @@ func (c *controlPlane) addDefinitions() {
 			require.NoError(c.t, err)
 		}
 	}
-	for _, path := range []string{certManager + "certificates", certManager + "issuers", monitoring + "podmonitors"} {
-		require.Eventually(c.t, path, func() bool { return c.send(http.MethodGet, path, "") == "" })
-	}
+	require.Eventually(c.t, "Helm discovers the definitions", func() bool {
+		_, err := c.tryHelm(install + " --dry-run=server")
+		return err == nil
+	})
 }
 
 // must sends YAML, or an object. A warning fails the test too.

@@ -46,7 +46,7 @@ func (k *kubelet) issueMissing() {
 	}
 }
 
-// renew replaces one certificate. Like cert-manager, it leaves those that a CA has signed unchanged.
+// renew replaces one certificate. Like cert-manager, it does not reissue what a CA has signed.
 func (k *kubelet) renew(name string) {
 	secret := k.issue(get[certificate](k.controlPlane, certManager+"certificates/"+name))
 	k.must(http.MethodPut, core+"secrets/"+secret.Name, secret)
