@@ -33,7 +33,7 @@ func TestLoginNeedsAToken(t *testing.T) {
 	}
 }
 
-// WATCH, LOCKD.FENCE and KEYS reveal nothing about an unreadable key.
+// WATCH, LOCKD.FENCE, KEYS and SCAN reveal nothing about an unreadable key.
 func TestHiddenKeys(t *testing.T) {
 	b := newBackend(t)
 	all, own := "{prefix: '', rights: [acquire, release]}", "{prefix: mine, rights: [acquire]}"
@@ -45,7 +45,8 @@ func TestHiddenKeys(t *testing.T) {
 	two.ask("AUTH me")
 	one.ask("SET theirs v")
 	for _, lines := range [][]string{{"LOCKD.FENCE theirs v"}, {"WATCH theirs", "MULTI", "SET mine v", "EXEC"},
-		{"EVAL \"return redis.call('get', 'theirs')\" 0"}, {"KEYS *"}} {
+		{"EVAL \"return redis.call('get', 'theirs')\" 0"}, {"KEYS *"}, {"SCAN 0"}, {"SCAN 0 MATCH min*"},
+		{"SCAN 0 MATCH [mt]*"}} {
 		got := ""
 		for _, line := range lines {
 			got = two.ask(line)
@@ -53,6 +54,12 @@ func TestHiddenKeys(t *testing.T) {
 		if !strings.HasPrefix(got, "-NOPERM") {
 			t.Errorf("%q: %s", lines, got)
 		}
+	}
+	one.ask("SET mine1 v")
+	two.want("SCAN 0 MATCH mine*", `*["0" *["mine1"]]`)
+	borrowed, _ := one.scan("0", "COUNT 1")
+	if got := two.ask("SCAN " + borrowed); !strings.HasPrefix(got, "-NOPERM") {
+		t.Errorf("with another identity's cursor: %s", got)
 	}
 	// A script can continue, and its effect on other keys depends only on those.
 	if got := two.ask("EVAL \"redis.pcall('get', 'theirs') redis.call('get', 'mine') return " +

@@ -88,6 +88,7 @@ func servedCommands() map[string]command {
 		"eval":        {arity: -3, plan: eval, batchable: true},
 		"evalsha":     {arity: -3, plan: evalsha, batchable: true},
 		"exec":        {arity: 1, plan: exec},
+		"scan":        {arity: -2, plan: scan},
 		"lockd.fence": {arity: 3, plan: fence, keys: [3]int{1, 1, 1}},
 		"blpop": {
 			arity: -3, plan: takeFirst("lpop"), waits: true, keys: [3]int{1, -2, 1},

@@ -136,4 +136,18 @@ const (
 	// to what one state machine response holds.
 	listsMax  = 16
 	listedMax = 1000
+	// scanCountDefault is ten times Redis's, because each page costs a round trip to a quorum.
+	scanCountDefault = 100
+	// A page grows to the names visited so far, divided by scanGrowthDivisor. An iteration with a low
+	// COUNT would otherwise never overtake clients that lock ever higher names, such as order numbers.
+	scanGrowthDivisor = 16
+	// scanSizeMax limits a page to what one DEL can delete.
+	scanSizeMax = roundSizeMax
+	// scanPatternSizeMax fits the longest name with every byte escaped.
+	scanPatternSizeMax = 2 * api.NameSizeMax
+	// scanCostMax limits the matching for one page, in units of pattern.cost. It exceeds the cost
+	// of any pattern.
+	scanCostMax = 10 * scanPatternSizeMax
+	// bookmarksMax limits a node's SCAN positions to 5 MiB. An unfinished iteration has two.
+	bookmarksMax = 1 << 12
 )

@@ -9,40 +9,58 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
-// list returns the names of the keys with a prefix. It always reads the latest state, because a
-// client that resets all locks would never come back for one that it missed. A key created between
-// the listing and the commit is ordered after the transaction.
+// list returns the names of the keys with a prefix.
 func (a *attempt) list(prefix string) ([]string, error) {
-	a.lists++
-	if a.lists > listsMax {
-		return nil, data.Error(fmt.Sprintf("LOCKD one command can call KEYS at most %d times", listsMax))
+	if err := a.beginListing(prefix); err != nil {
+		return nil, err
 	}
-	if prefix != "" && !api.ValidName(prefix) {
-		return nil, errNoName
-	}
-	if err := a.who.CheckPrefix(actionRead, prefix); err != nil {
-		return nil, data.Error("NOPERM " + err.Error())
-	}
-	if a.round.changes {
-		return nil, errUnsettled
-	}
-	v, err := a.inspect(backend.Query{Prefix: prefix, Limit: listedMax})
+	v, err := a.readPage(backend.Query{Prefix: prefix, Limit: listedMax})
 	if err != nil {
 		return nil, err
 	}
-	a.round.readAt(v.Index)
 	if v.More {
-		return nil, data.Error(fmt.Sprintf("LOCKD more than %d keys begin with '%.64s': lockd ls lists them",
-			listedMax, prefix))
+		return nil, data.Error(fmt.Sprintf("LOCKD more than %d keys begin with '%.64s': use SCAN", listedMax, prefix))
 	}
 	var names []string
 	for i := range v.Locks {
-		l := &v.Locks[i]
-		// in another database
-		other := strings.HasPrefix(l.Name, data.DatabasePrefix) && !strings.HasPrefix(prefix, data.DatabasePrefix)
-		if !other && l.AvailabilityFor(anyKey()).Taken() {
+		if l := &v.Locks[i]; isListed(l, prefix) {
 			names = append(names, l.Name)
 		}
 	}
 	return names, nil
+}
+
+// beginListing counts a listing, and returns an error reply if the client must not list a prefix.
+func (a *attempt) beginListing(prefix string) error {
+	a.lists++
+	if a.lists > listsMax {
+		return data.Error(fmt.Sprintf("LOCKD one command can call KEYS or SCAN at most %d times", listsMax))
+	}
+	if prefix != "" && !api.ValidName(prefix) {
+		return errNoName
+	}
+	if err := a.who.CheckPrefix(actionRead, prefix); err != nil {
+		return data.Error("NOPERM " + err.Error())
+	}
+	return nil
+}
+
+// readPage reads a page of locks. It always reads the latest state, because a client that resets
+// all locks would never come back for one that it missed. A key created between the listing and the
+// commit is ordered after the transaction.
+func (a *attempt) readPage(q backend.Query) (backend.View, error) {
+	if a.round.changes {
+		return backend.View{}, errUnsettled
+	}
+	v, err := a.inspect(q)
+	if err == nil {
+		a.round.readAt(v.Index)
+	}
+	return v, err
+}
+
+// isListed reports whether a listing of prefix shows a lock as a key.
+func isListed(l *api.LockView, prefix string) bool {
+	inOtherDatabase := strings.HasPrefix(l.Name, data.DatabasePrefix) && !strings.HasPrefix(prefix, data.DatabasePrefix)
+	return !inOtherDatabase && l.AvailabilityFor(anyKey()).Taken()
 }

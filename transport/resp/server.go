@@ -43,6 +43,7 @@ type server struct {
 	queue        queue
 	gatherer     gatherer
 	lateWrites   lateWrites
+	bookmarks    bookmarks
 	leaders      sync.Once // starts announceLeaders
 	lastID       atomic.Int64
 	ctx, work    context.Context // canceled when Shutdown starts, and when it times out

@@ -53,7 +53,7 @@ func TestTooManyKeys(t *testing.T) {
 	}
 	c.want("EVAL \"for i = 1, 1000 do redis.call('exists', i) end return 1\" 0", ":1")
 	if got := c.ask("EVAL \"for i = 1, 17 do redis.call('keys', '*') end return 1\" 0"); !strings.HasPrefix(got,
-		"-LOCKD one command can call KEYS at most 16 times") {
+		"-LOCKD one command can call KEYS or SCAN at most 16 times") {
 		t.Error(got)
 	}
 	for _, begins := range []string{"a", "b"} {

@@ -111,7 +111,8 @@ func Names() []string { return slices.Sorted(maps.Keys(commands)) }
 var readOnly = func() map[string]bool {
 	all := make(map[string]bool)
 	for _, name := range strings.Fields(
-		`keys get mget strlen getrange exists touch type ttl pttl expiretime pexpiretime hget hmget hgetall hkeys hvals hexists hlen
+		`keys scan get mget strlen getrange exists touch type ttl pttl expiretime pexpiretime
+		hget hmget hgetall hkeys hvals hexists hlen
 		llen lrange lindex smembers sismember scard zscore zcard zcount zrank zrevrank zrange zrevrange zrangebyscore zrevrangebyscore`) {
 		all[name] = true
 	}

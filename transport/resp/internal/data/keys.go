@@ -52,7 +52,7 @@ func rename(tx *Tx, a []string) any {
 func keys(tx *Tx, a []string) any {
 	begins, some := strings.CutSuffix(a[0], "*")
 	if !some || strings.ContainsAny(begins, `*?[\`) { // other patterns would need a full scan
-		fail(Error("LOCKD KEYS supports only patterns of the form PREFIX*"))
+		fail(Error("LOCKD KEYS supports only patterns of the form PREFIX*: use SCAN"))
 	}
 	names, err := tx.List(tx.Prefix + begins)
 	if err != nil {

@@ -121,6 +121,16 @@ func encode(v value) string {
 // IsList reports whether an encoded value is a list.
 func IsList(encoded string) bool { return strings.HasPrefix(encoded, mark+list.kind(nil)+" ") }
 
+// KindOf returns an encoded value's type, as TYPE names it.
+func KindOf(encoded string) string {
+	rest, marked := strings.CutPrefix(encoded, mark)
+	if !marked {
+		return text("").kind()
+	}
+	kind, _, _ := strings.Cut(rest, " ")
+	return kind
+}
+
 // decode is the inverse of encode.
 func decode(encoded string) (value, error) {
 	rest, marked := strings.CutPrefix(encoded, mark)
