@@ -9,6 +9,8 @@ const (
 	KeySizeMax = 1 << 10
 	// ValueSizeMax fits what an election's leader publishes about itself.
 	ValueSizeMax = 16 << 10
+	// SizeMax bounds the bytes of all keys and values.
+	SizeMax = quota.PairBytesMax
 	// LeasePairsMax bounds the keys of one lease, which are all deleted in one entry.
 	LeasePairsMax = 1 << 12
 	// RenewalsMax bounds the leases in one renewal.

@@ -4,12 +4,14 @@ import (
 	"math"
 
 	"github.com/lockd-io/lockd/fsm/internal/ordered"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
 // A View is an immutable snapshot of the keyspace after one entry. Any goroutine may read it.
 type View struct {
 	data
 	Revision Revision // the latest
+	Size     int      // bytes of keys and values that count toward SizeMax
 	now      int64
 
 	// Hides, if not nil, reports whether a lock has holders or waiters without placeholders: see
@@ -34,7 +36,7 @@ func (s *State) View(latest Revision, now int64) *View {
 // Peek returns a view that is valid only until the state changes. It is cheaper than View, which
 // makes later changes copy what they modify.
 func (s *State) Peek(latest Revision, now int64) View {
-	v := View{data: s.data, Revision: latest, now: now}
+	v := View{data: s.data, Revision: latest, Size: s.quotas.Total(quota.PairBytes), now: now}
 	v.probes = nil
 	return v
 }

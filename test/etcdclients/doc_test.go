@@ -9,6 +9,9 @@
 // testdata/answers.txt. To add a case, write a function, add it to the table in its file, and run
 // the test with -update.
 //
+// TestFields compares every field of every supported method's response with etcd 3.7's, over gRPC
+// and JSON. The function differences lists what may differ.
+//
 // TestClients has each client count under a lock while leaders are killed, take over a killed
 // process's lock, and run an election. A client program's second argument selects its action.
 // ADDRESSES is the HOST:PORT of every node, or of a load balancer for clients that accept only one.

@@ -141,12 +141,16 @@ func (s *server) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*
 	if r.Password == "" || s.service.Guard.CallerOf(ctx).With(r.Password).Check("login") != nil {
 		return nil, rpctypes.ErrGRPCAuthFailed
 	}
-	return &pb.AuthenticateResponse{Header: &pb.ResponseHeader{}, Token: r.Password}, nil
+	return &pb.AuthenticateResponse{Header: s.header(s.node.KeyspaceRevision()), Token: r.Password}, nil
 }
 
 // AuthStatus implements pb.AuthServer.
-func (s *server) AuthStatus(context.Context, *pb.AuthStatusRequest) (*pb.AuthStatusResponse, error) {
-	return &pb.AuthStatusResponse{Header: &pb.ResponseHeader{}, Enabled: s.service.Guard.HasPolicy()}, nil
+func (s *server) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*pb.AuthStatusResponse, error) {
+	a := &pb.AuthStatusResponse{Header: &pb.ResponseHeader{}, Enabled: s.service.Guard.HasPolicy(), AuthRevision: 1}
+	if s.service.Guard.CallerOf(ctx).Known() { // the method is public, but the header is not
+		a.Header = s.header(s.node.KeyspaceRevision())
+	}
+	return a, nil
 }
 
 // A request names its keys, but not always the locks that it changes: the key NAME/ID might be an

@@ -137,7 +137,7 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	case versionPath:
 		w.Header().Set("Content-Type", "application/json")
-		_, _ = io.WriteString(w, `{"etcdserver":"`+apiVersion+`","etcdcluster":"`+apiVersion+`"}`)
+		_, _ = fmt.Fprintf(w, `{"etcdserver":%[1]q,"etcdcluster":%[1]q,"storage":%[1]q}`, apiVersion)
 		return
 	}
 	url := *r.URL

@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -27,7 +28,7 @@ func TestMemberList(t *testing.T) {
 func TestMembersAndStatusOfALearner(t *testing.T) {
 	withFakeNode(t, func(t *testing.T, n *fakeNode, s *server) {
 		ctx := s.service.Guard.Caller("etcd", nil, nil).Context(t.Context())
-		h := &pb.ResponseHeader{ClusterId: numericID("cluster"), MemberId: numericID("a"), RaftTerm: 3, Revision: 1}
+		h := &pb.ResponseHeader{ClusterId: numericID("cluster"), MemberId: numericID("a"), RaftTerm: 3}
 		a, b := []string{"http://a:1"}, []string{"http://b:2"}
 		list, err := s.MemberList(ctx, &pb.MemberListRequest{})
 		require.NoError(t, err)
@@ -37,9 +38,11 @@ func TestMembersAndStatusOfALearner(t *testing.T) {
 		}})
 		require.True(t, numericID("a") != numericID("b"), "the members have the same ID")
 
+		h.Revision = 1
 		want := &pb.StatusResponse{
 			Header: h, Version: apiVersion, RaftIndex: 9, RaftAppliedIndex: 9, RaftTerm: 3,
-			Leader: numericID("b"), IsLearner: true,
+			Leader: numericID("b"), IsLearner: true, StorageVersion: apiVersion, DowngradeInfo: &pb.DowngradeInfo{},
+			DbSize: 4096, DbSizeInUse: 4096, DbSizeQuota: 64 << 20,
 		}
 		got, err := s.Status(ctx, nil)
 		require.NoError(t, err)
@@ -51,4 +54,17 @@ func TestMembersAndStatusOfALearner(t *testing.T) {
 		require.NoError(t, err)
 		wantMessage(t, got, want)
 	})
+}
+
+func TestStatusHasTheSizeOfTheKeys(t *testing.T) {
+	t.Parallel()
+	node := startNodes(t, 1)[0]
+	c, ctx := dial(t, node), contextOf(t)
+	_, err := c.Put(ctx, "key", strings.Repeat("v", 10_000))
+	require.NoError(t, err)
+	got, err := c.Status(ctx, node.address)
+	require.NoError(t, err)
+	if got.DbSize != 10_003 || got.DbSizeInUse != got.DbSize {
+		t.Errorf("size %d, in use %d", got.DbSize, got.DbSizeInUse)
+	}
 }

@@ -239,9 +239,24 @@ func TestLoginNeedsAToken(t *testing.T) {
 	for password, want := range map[string]error{
 		"me": nil, "wrong": rpctypes.ErrGRPCAuthFailed, "": rpctypes.ErrGRPCAuthFailed,
 	} {
-		if _, err := (&server{service: &service.Service{Guard: guard}}).Authenticate(anonymous,
-			&pb.AuthenticateRequest{Name: "x", Password: password}); !errors.Is(err, want) {
-			t.Errorf("%q: %v", password, err)
-		}
+		withFakeNode(t, func(t *testing.T, _ *fakeNode, s *server) {
+			s.service.Guard = guard
+			_, err := s.Authenticate(anonymous, &pb.AuthenticateRequest{Name: "x", Password: password})
+			if !errors.Is(err, want) {
+				t.Errorf("%q: %v", password, err)
+			}
+		})
 	}
+}
+
+func TestAuthStatusHidesTheClusterFromUnknownClients(t *testing.T) {
+	guard, _ := guardOf(t, "{prefix: a, rights: [acquire]}", "")
+	withFakeNode(t, func(t *testing.T, _ *fakeNode, s *server) {
+		s.service.Guard = guard
+		for token, header := range map[string]*pb.ResponseHeader{"me": s.header(1), "wrong": {}, "": {}} {
+			got, err := s.AuthStatus(guard.Caller("etcd", nil, nil).With(token).Context(t.Context()), nil)
+			require.NoError(t, err)
+			wantMessage(t, got, &pb.AuthStatusResponse{Header: header, Enabled: true, AuthRevision: 1})
+		}
+	})
 }
