@@ -102,7 +102,7 @@ func (p *Port) route(c *conn) {
 	if p.options.Credentials != nil && l != nil {
 		if l.protocol.Name != TLS.Name {
 			p.refused.Add(1)
-			refuse(c, l.protocol, l.protocol.PlaintextRefusal, codeFailedPrecondition)
+			refuse(c, l.protocol, l.protocol.PlaintextRefusal, codeFailedPrecondition, nil)
 			return
 		}
 		alpn, err := p.secure(c)
@@ -121,9 +121,10 @@ func (p *Port) route(c *conn) {
 		_ = c.Close()
 		return
 	}
+	starting := !l.isActive()
 	if !p.dispatch(c, l) {
 		p.refused.Add(1)
-		refuse(c, l.protocol, l.protocol.Refusal, codeUnavailable)
+		refuse(c, l.protocol, l.protocol.Refusal, codeUnavailable, func() bool { return starting && l.isActive() })
 	}
 }
 

@@ -247,6 +247,12 @@ func (l *protocolListener) activate() net.Listener {
 	return l
 }
 
+func (l *protocolListener) isActive() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.active
+}
+
 // enqueue passes c to Accept if claim returns true. It returns false, without calling claim, if the
 // listener is inactive, closed or full.
 func (l *protocolListener) enqueue(c *conn, claim func() bool) bool {

@@ -8,13 +8,13 @@ import (
 )
 
 // refuse sends text as a refusal in protocol p and closes c. code is the status code for gRPC
-// clients.
-func refuse(c *conn, p Protocol, text, code string) {
+// clients. outdated, if not nil, reports whether the reason for the refusal has ended.
+func refuse(c *conn, p Protocol, text, code string, outdated func() bool) {
 	defer c.Close()
 	switch {
 	case text == "":
 	case p.Name == GRPC.Name:
-		refuseCall(c, text, code)
+		refuseCall(c, text, code, outdated)
 	default:
 		sendLast(c, text)
 	}
@@ -41,7 +41,9 @@ func linger(c *conn) {
 // refuseCall fails the first call on a gRPC connection. A connection-level error such as GOAWAY is
 // never shown to the user, and makes the client reconnect hundreds of times a second, because it
 // retries calls that never started (grpc-go 1.85).
-func refuseCall(c *conn, text, code string) {
+//
+// That retry is right if the refusal is outdated when the call arrives, which can be seconds later.
+func refuseCall(c *conn, text, code string, outdated func() bool) {
 	// The call comes a round trip after the first bytes, so it gets as much time as they did.
 	if c.SetDeadline(time.Now().Add(c.port.options.sniffTimeout)) != nil {
 		return
@@ -61,11 +63,16 @@ func refuseCall(c *conn, text, code string) {
 		if _, err := in.Discard(int(binary.BigEndian.Uint32(header[:]) >> 8)); err != nil {
 			return
 		}
-		if header[3] == frameHeaders {
-			stream := binary.BigEndian.Uint32(header[5:])
-			sendLast(c, http2Frame(frameHeaders, flagsWhole, stream, callError(text, code)))
+		if header[3] != frameHeaders {
+			continue
+		}
+		if outdated != nil && outdated() {
+			sendLast(c, http2Frame(frameGoAway, 0, 0, nothingProcessed))
 			return
 		}
+		stream := binary.BigEndian.Uint32(header[5:])
+		sendLast(c, http2Frame(frameHeaders, flagsWhole, stream, callError(text, code)))
+		return
 	}
 }
 
@@ -73,7 +80,10 @@ func refuseCall(c *conn, text, code string) {
 const (
 	frameHeaders  = 1
 	frameSettings = 4
+	frameGoAway   = 7
 	flagsWhole    = 0x1 | 0x4 // END_STREAM and END_HEADERS
+	// nothingProcessed is a GOAWAY payload: last stream 0, and no error.
+	nothingProcessed = "\x00\x00\x00\x00\x00\x00\x00\x00"
 )
 
 // http2Frame encodes a frame whose payload is under 64 KiB.

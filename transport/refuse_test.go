@@ -1,10 +1,18 @@
 package transport
 
 import (
+	"context"
 	"io"
+	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/health"
+	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -26,5 +34,27 @@ func TestSlowCallIsRefusedWithReason(t *testing.T) {
 		response, err := io.ReadAll(client)
 		require.NoError(t, err)
 		require.True(t, strings.Contains(string(response), "needs TLS"), "the response has no reason")
+	})
+}
+
+// An etcd client reconnects to a starting node in the background, and sends its unlock later. It
+// does not retry that after an error, and its session would keep the lock alive.
+func TestCallAfterStartupIsServed(t *testing.T) {
+	withPipePort(t, Options{}, func(t *testing.T, p *Port, l *pipeListener) {
+		dial := func(context.Context, string) (net.Conn, error) { return l.dial(), nil }
+		client, err := grpc.NewClient("passthrough:///port", grpc.WithContextDialer(dial),
+			grpc.WithTransportCredentials(insecure.NewCredentials()))
+		require.NoError(t, err)
+		defer client.Close()
+		client.Connect()
+		synctest.Wait()
+		require.True(t, p.Stats().Refused == 1, "the client has not connected during startup")
+
+		server, listener := grpc.NewServer(), p.Listener(GRPC)
+		defer server.Stop()
+		grpc_health_v1.RegisterHealthServer(server, health.NewServer())
+		go func() { _ = server.Serve(listener) }()
+		_, err = grpc_health_v1.NewHealthClient(client).Check(t.Context(), &grpc_health_v1.HealthCheckRequest{})
+		require.NoError(t, err)
 	})
 }

@@ -212,7 +212,7 @@ func (c *pending) end() {
 	case err := <-c.done:
 		c.p.say(c.name, "is done", err)
 	case <-c.p.ctx.Done():
-		c.p.t.Fatalf("%s still waits", c.name)
+		c.p.t.Fatalf("%s still waits, after: %s", c.name, c.p.answer())
 	}
 }
 
