@@ -52,7 +52,8 @@ func failOver(t *testing.T, c knowing, cluster *servers.Lockd) outcome {
 	// allLock reports whether every process has locked and released since then.
 	allLock := func(since time.Time) bool {
 		for end := time.Now().Add(goesOnWithin); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-			if !slices.ContainsFunc(programs, func(p *servers.Process) bool { return !locksSince(p.Output(), since) }) {
+			isStuck := func(p *servers.Process) bool { return !locksSince(p.Stdout.String(), since) }
+			if !slices.ContainsFunc(programs, isStuck) {
 				return true
 			}
 		}
