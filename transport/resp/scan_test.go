@@ -113,7 +113,8 @@ func TestScanAtSeveralNodes(t *testing.T) {
 	at, _ := pool[0].scan("0", "COUNT 1")
 	node := 2
 	for range restartsMax*(missesMax+1) + missesMax {
-		if at, keys = pool[node].scan(at, "COUNT 1"); len(keys) > 0 {
+		at, keys = pool[node].scan(at, "COUNT 1")
+		if len(keys) > 0 {
 			node = 2 - node
 		}
 	}
