@@ -267,7 +267,10 @@ func (f *failStop) DeleteRange(low, high uint64) error {
 	return write("delete from the log", func() error { return f.log.DeleteRange(low, high) })
 }
 
-func (f *failStop) IsMonotonic() bool { return f.log.IsMonotonic() }
+func (f *failStop) IsMonotonic() bool {
+	//fault:raft-keeps-conflicting-log false
+	return f.log.IsMonotonic()
+}
 
 // writeVote waits until the log is synced, then writes; see asyncSync.
 func (f *failStop) writeVote(what string, op func() error) error {

@@ -33,6 +33,7 @@ func (l logView) GetLog(index uint64, entry *raft.Log) error {
 	if !errors.Is(err, raft.ErrLogNotFound) || index <= l.snapshotted() {
 		return err
 	}
+	//fault:raft-misses-removed-entries true
 	if last, failed := l.LastIndex(); last > 0 || failed != nil {
 		return errors.Join(err, failed)
 	}

@@ -17,6 +17,9 @@ import (
 
 // A node has entries 4 to 6 of term 1, which were never committed. The leader of term 2 sends it a
 // snapshot that ends with entry 3, and then entry 4.
+//
+//fault:raft-keeps-conflicting-log
+//fault:raft-misses-removed-entries
 func TestSnapshotReplacesALongerLog(t *testing.T) {
 	leader := writtenStorage(t, t.TempDir())
 	takeSnapshotOf(t, leader, 3, 2)

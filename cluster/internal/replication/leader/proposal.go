@@ -169,6 +169,7 @@ func (p *Proposer) retryRefused(refused error, seal func() []byte) (done machine
 			since = p.Now() // Raft is blocked on the disk; storage detects a hang
 		}
 		if lasts := p.Now() - since; lasts > refusedMax*p.HeartbeatTimeout {
+			//fault:raft-refuses-forever skip
 			p.Fail(fmt.Errorf("%w: refused for %v: %w", failure.ErrStuck, lasts, err))
 			return machine.Applied{}, err
 		}

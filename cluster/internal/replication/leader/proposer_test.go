@@ -387,6 +387,7 @@ func TestRefusedEntryGetsANewStamp(t *testing.T) {
 	})
 }
 
+//fault:raft-refuses-forever
 func TestProposerFailsIfRefusedForever(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())

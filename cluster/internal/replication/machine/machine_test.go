@@ -179,6 +179,8 @@ func TestMachineRefusesADamagedSnapshot(t *testing.T) {
 }
 
 // raft#697: a follower keeps installing snapshots and never gets an entry.
+//
+//fault:raft-installs-forever
 func TestMachineNoticesEndlessInstalls(t *testing.T) {
 	var b discard
 	require.NoError(t, (fsmSnapshot{fsm.New().View(), new(Machine)}).Persist(&b))

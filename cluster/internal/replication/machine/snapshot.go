@@ -69,6 +69,7 @@ func (m *Machine) Restore(r io.ReadCloser) error {
 		return ErrFailed
 	}
 	m.installs++
+	//fault:raft-installs-forever false
 	if m.installs > installsMax {
 		return m.failWith(m.stuck())
 	}
