@@ -38,10 +38,10 @@ func build(ctx context.Context, bin string, fakeClocks bool) error {
 		args       []string
 	}{
 		{".", "examples/", []string{"./examples/redis"}},
-		{".", "adapters/", []string{"./etcd", "./kubernetes", "./nats", "./redis"}},
+		{".", "adapters/", []string{"./consul", "./etcd", "./kubernetes", "./nats", "./redis"}},
 		{".", "adapters/", append(patch, "./lockd")}, // its host-local variant has no other process
 		{".", "", append(patch, "github.com/nats-io/nats-server/v2")},
-		{rootModule, "", append(patch, "./cmd/lockd")},
+		{rootModule, "", append(patch, "./cmd/lockd", "./examples/fleet")},
 		{etcdModule, "", append(patch, "./etcd", "./etcdctl", "go.etcd.io/etcd/etcdutl/v3")},
 	} {
 		fmt.Fprintln(os.Stderr, "building", strings.Join(b.args, " "))
@@ -51,6 +51,10 @@ func build(ctx context.Context, bin string, fakeClocks bool) error {
 		if err := cmd.Run(); err != nil {
 			return fmt.Errorf("%v: %w", cmd, err)
 		}
+	}
+	javac := exec.CommandContext(ctx, "curator/run.sh", filepath.Join(bin, "adapters", "curator"), "build")
+	if out, err := javac.CombinedOutput(); err != nil {
+		return fmt.Errorf("%v (.ci/deps others installs what it needs): %w\n%s", javac, err, out)
 	}
 	return nil
 }

@@ -32,7 +32,9 @@ type comparison struct {
 	only     *regexp.Regexp
 	seed     uint64
 	resume   bool
+	build    bool
 	parallel int
+	idleMin  float64
 	results  results
 }
 
@@ -43,6 +45,8 @@ func main() {
 	flag.Uint64Var(&c.seed, "seed", 1+rand.Uint64N(1e6), "seed of each cell's first run")
 	flag.BoolVar(&c.resume, "resume", false, "keep all results, and run only what is missing")
 	flag.IntVar(&c.parallel, "parallel", 32, "most trials at a time; fewer start while the CPUs are busy")
+	flag.Float64Var(&c.idleMin, "idle", idleMin, "`share` of CPU time that must be idle for another trial to start")
+	flag.BoolVar(&c.build, "build", true, "build all programs first; if false, use those in -bin")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	err := c.run(ctx)
@@ -67,15 +71,17 @@ func (c *comparison) run(ctx context.Context) (err error) {
 		}
 		c.bin = filepath.Join(cache, "lockd-clients", "adapters")
 	}
-	if err := build(ctx, c.bin, true); err != nil {
-		return err
+	if c.build {
+		if err := build(ctx, c.bin, true); err != nil {
+			return err
+		}
 	}
 	cells, err := c.plan(ctx)
 	if err != nil {
 		return err
 	}
 	if len(cells) > 0 {
-		c.results.put(record{Versions: serverVersions(ctx, c.bin)})
+		c.results.put(record{Versions: serverVersions(ctx, c.bin, c.results.get("", "").Versions)})
 	}
 	err = c.runCells(ctx, cells)
 	return errors.Join(err, writePages(c.results))
@@ -84,7 +90,8 @@ func (c *comparison) run(ctx context.Context) (err error) {
 // A cell is a trial to repeat, with its runs so far.
 type cell struct {
 	record
-	trial blackbox.Trial
+	trial    blackbox.Trial
+	discards int // runs during which the host was overloaded
 }
 
 // plan returns the cells to run, shuffled so that the expensive services do not all start together.
@@ -104,7 +111,7 @@ func (c *comparison) plan(ctx context.Context) (cells []cell, err error) {
 				}
 				t.Service = *service
 			}
-			next := cell{record{ID: a.id, Fault: t.Fault.Name}, t}
+			next := cell{record: record{ID: a.id, Fault: t.Fault.Name}, trial: t}
 			if c.resume {
 				next.record = c.results.get(a.id, t.Fault.Name)
 			}

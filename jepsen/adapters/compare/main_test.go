@@ -66,6 +66,22 @@ func TestSettled(t *testing.T) {
 	}
 }
 
+// A shell pauses this process, as a starved host would. A slow machine only lengthens the pause.
+func TestLagIsNoticed(t *testing.T) {
+	lag, err := lagDuring(exec.Command("sh", "-c", "kill -STOP $PPID; sleep 2; kill -CONT $PPID").Run)
+	require.NoError(t, err)
+	require.True(t, lag > lagMax, "the pause went unnoticed")
+}
+
+// A run of some services must not erase the versions with which the others were measured.
+func TestVersionsOfMissingServersStay(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	recorded := []string{"etcd 3.0.1", "Consul 1.0.2"}
+	if got := serverVersions(t.Context(), "/unused", recorded); !slices.Equal(got, recorded) {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestExamplesFitOnAPage(t *testing.T) {
 	for _, file := range []string{"sqlite.py", "flock.sh", "redis/main.go"} {
 		text, err := os.ReadFile(filepath.Join("examples", file))

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 )
 
 const (
@@ -32,7 +34,7 @@ func (c *comparison) runCells(ctx context.Context, queue []cell) (err error) {
 	for running, done := 0, 0; running > 0 || len(queue) > 0 && ctx.Err() == nil; {
 		select {
 		case <-ticker.C:
-			idle := cpu.idle() >= idleMin || running == 0
+			idle := cpu.idle() >= c.idleMin || running == 0
 			if idle && running < c.parallel && len(queue) > 0 && ctx.Err() == nil {
 				next := queue[0]
 				queue, running = queue[1:], running+1
@@ -40,6 +42,12 @@ func (c *comparison) runCells(ctx context.Context, queue []cell) (err error) {
 			}
 		case o := <-outcomes:
 			running--
+			if errors.Is(o.err, errOverloaded) && o.discards < discardsMax {
+				fmt.Fprintf(os.Stderr, "%s/%s discarded: %v\n", o.ID, o.Fault, o.err)
+				o.discards++
+				queue = append(queue, o.cell)
+				continue
+			}
 			if o.err != nil {
 				if ctx.Err() == nil {
 					fmt.Fprintf(os.Stderr, "%s/%s failed: %v\n", o.ID, o.Fault, o.err)
@@ -62,12 +70,19 @@ func (c *comparison) runCells(ctx context.Context, queue []cell) (err error) {
 	return errors.Join(err, ctx.Err())
 }
 
-// runOnce adds a run with the next seed.
+// runOnce adds a run with the next seed. It discards an overloaded run, whatever its verdict.
 func (c *cell) runOnce(ctx context.Context) error {
 	if len(c.Runs) > 0 {
 		c.trial.Seed = c.Runs[len(c.Runs)-1].Seed + 1
 	}
-	result, err := c.trial.Run(ctx)
+	var result blackbox.Result
+	lag, err := lagDuring(func() (err error) {
+		result, err = c.trial.Run(ctx)
+		return err
+	})
+	if err == nil && lag > lagMax {
+		return fmt.Errorf("%s, but with a lag of %v: %w", result.Verdict, lag.Round(time.Millisecond), errOverloaded)
+	}
 	if err == nil {
 		c.Runs = append(c.Runs, result)
 	}

@@ -1,13 +1,12 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/lockd-io/lockd/internal/harness/clientdriver"
@@ -19,29 +18,31 @@ type adapter struct {
 	command string // runs in jepsen/adapters
 }
 
-// adapters returns the rows in order. Go adapters are in the directory bin.
+// adapters returns the rows in order. Compiled adapters are in the directory bin.
 func adapters(bin string) (all []adapter) {
 	// Debian's Python libraries are not visible to other builds of Python.
 	python := func(file string) string { return "/usr/bin/python3 -B " + file }
-	goProgram := func(name string) string { return "'" + filepath.Join(bin, "adapters", name) + "'" }
+	built := func(name string) string { return "'" + filepath.Join(bin, "adapters", name) + "'" }
 	add := func(id, program string, variants ...string) {
 		for _, v := range variants {
 			all = append(all, adapter{strings.TrimSuffix(id+"-"+v, "-default"), program + " " + v})
 		}
 	}
-	add("lockd", goProgram("lockd"), "default", "recommended", "http")
+	add("lockd", built("lockd"), "default", "recommended", "fleet", "http")
 	add("lockd-python", python("lockd/lock.py"), "default")
-	all = append(all, adapter{"lockd-redis", goProgram("redis") + " lockd"},
-		adapter{"lockd-etcd", goProgram("etcd") + " lockd"})
-	add("etcd", goProgram("etcd"), "default", "recommended")
+	all = append(all, adapter{"lockd-redis", built("redis") + " lockd"},
+		adapter{"lockd-etcd", built("etcd") + " lockd"})
+	add("etcd", built("etcd"), "default", "recommended")
 	add("zookeeper", python("zookeeper/lock.py"), "default", "recommended")
-	add("nats", goProgram("nats"), "default", "recommended")
-	add("kubernetes", goProgram("kubernetes"), "default", "release")
-	add("redis", goProgram("redis"), "default", "recommended", "redlock", "redlock-recommended")
+	add("curator", "curator/run.sh "+built("curator"), "default", "recommended")
+	add("consul", built("consul"), "default", "recommended")
+	add("nats", built("nats"), "default", "recommended")
+	add("kubernetes", built("kubernetes"), "default", "release")
+	add("redis", built("redis"), "default", "recommended", "redlock", "redlock-recommended")
 	add("postgresql", python("postgresql/lock.py"),
 		"default", "recommended", "pgbouncer", "pgbouncer-recommended", "patroni")
 	add("mariadb", python("mariadb/lock.py"), "default", "recommended", "galera", "galera-one-node")
-	add("lockapi", goProgram("lockd"), "redis", "redlock", "etcd", "local")
+	add("lockapi", built("lockd"), "redis", "redlock", "etcd", "local")
 	return append(all, adapter{"sqlite", python("examples/sqlite.py")}, adapter{"flock", "bash examples/flock.sh"})
 }
 
@@ -52,17 +53,20 @@ func (a adapter) program(bin string) clientdriver.Options {
 	}
 }
 
-// path puts the patched builds first. `.ci/deps others` installs kube-apiserver next to bin.
+// path puts the patched builds first. `.ci/deps others` installs conda-forge's next to bin.
 func path(bin string) string {
-	return "PATH=" + bin + ":" + os.Getenv("PATH") + ":/usr/sbin:" + filepath.Join(bin, "../kubernetes/bin")
+	return "PATH=" + bin + ":" + os.Getenv("PATH") + ":/usr/sbin:" + filepath.Join(bin, "../kubernetes/bin") +
+		":" + filepath.Join(bin, "../consul/bin")
 }
 
-// serverVersions returns the versions of the installed servers.
-func serverVersions(ctx context.Context, bin string) (versions []string) {
+// serverVersions returns the versions of the installed servers. A server that is not installed keeps
+// its recorded version, as it keeps its results.
+func serverVersions(ctx context.Context, bin string, recorded []string) (versions []string) {
 	number := regexp.MustCompile(`\d+\.\d+(\.\d+)?`)
 	for _, server := range [][2]string{
 		{"etcd", "etcd --version"},
 		{"ZooKeeper", "dpkg-query -W -f '${Version}' zookeeper"},
+		{"Consul", "consul version"},
 		{"nats-server", "nats-server --version"},
 		{"kube-apiserver", "kube-apiserver --version"},
 		{"Redis", "redis-server --version"},
@@ -75,7 +79,13 @@ func serverVersions(ctx context.Context, bin string) (versions []string) {
 		cmd := exec.CommandContext(ctx, "sh", "-c", server[1])
 		cmd.Env = append(os.Environ(), path(bin))
 		out, _ := cmd.Output() // a run of other services does not need this one
-		versions = append(versions, fmt.Sprint(server[0], " ", cmp.Or(string(number.Find(out)), "(not installed)")))
+		prefix := server[0] + " "
+		old := slices.IndexFunc(recorded, func(v string) bool { return strings.HasPrefix(v, prefix) })
+		if found := number.Find(out); found != nil {
+			versions = append(versions, prefix+string(found))
+		} else if old >= 0 {
+			versions = append(versions, recorded[old])
+		}
 	}
 	return versions
 }

@@ -31,6 +31,10 @@ func main() {
 		"recommended": variant("lockd, recommended", "../operate/runbook.md#recover-from-quorum-loss", cluster,
 			"The same, but backups are restored with `lockd snapshot restore`.").
 			WithScript(3, script, "leader", "backup", "restore"),
+		"fleet": variant("lockd, fleet", "../guide/embedding.md#run-a-fleet", connectFleet,
+			"Five replicas of `examples/fleet`, which choose three voters and replace silent ones. They keep their "+
+				"addresses and disks. The Go clients are separate processes with the fleet's key.").
+			WithScript(5, "lockd/fleet.sh "+fleetKey, "leader"),
 		"patient": variant("lockd, patient", "guarantees.md", patient(cluster),
 			"Like the default, but an acquire waits for 30 s.").WithScript(3, script, "leader"),
 		"http": variant("lockd, HTTP", "http.md", connectHTTP, "A lock with `max_hold_ms` and an idempotency key, "+
@@ -45,6 +49,17 @@ func main() {
 		"etcd": variant("lockapi on etcd", "../guide/backends.md", open("etcd://", ":2379", ""),
 			"The same on three etcd members.").WithScript(3, "etcd/server.sh", "leader"),
 	})
+}
+
+const fleetKey = "only-for-the-comparison-0123456789abcdef"
+
+// connectFleet configures the client through its environment, because a URL cannot hold a key.
+func connectFleet(ctx context.Context, c adapter.Config) (adapter.Acquire, error) {
+	endpoints := strings.Join(c.Addresses("", ":7600"), ",")
+	if err := errors.Join(os.Setenv("LOCKD_FLEET_KEY", fleetKey), os.Setenv("LOCKD_ENDPOINTS", endpoints)); err != nil {
+		return nil, err
+	}
+	return open("", "", "")(ctx, adapter.Config{TTL: c.TTL})
 }
 
 // patient shows what a caller gets whose deadline outlasts a slow network's round trips. That is a
