@@ -35,6 +35,9 @@ type Delay struct {
 	// disconnected, lacks the key of a Guarded name, or needs other names too.
 	Availability api.Availability
 	Guarded      bool
+	// Patient means that the request is like a campaign in an election: it is for this one mutex,
+	// has no timeout, is not a job's run or a manual hold, and is not nested in another hold.
+	Patient bool
 }
 
 // FirstDelay explains the first wait in a name's queue. It returns false if there is none.
@@ -49,6 +52,9 @@ func (b BriefView) FirstDelay(name string) (Delay, bool) {
 		return api.IsBelow(name, o.Name) && o.Name != gate
 	})
 	d := Delay{Waiter: b.of.showWaiter(e, 1), Availability: l.Obstacle(l.Kind), Guarded: b.of.guardsSpec(e.spec)}
+	w := e.waiter
+	d.Patient = len(w.specs) == 1 && e.spec.Kind == api.KindLock && e.spec.Mode == api.Exclusive &&
+		w.deadline == 0 && !w.run.isScheduled() && w.manual == nil && len(w.within) == 0
 	if own.holds > 0 && !own.fits(e.spec.Mode, e.spec.Permits, e.spec.Limit) {
 		d.Availability = api.Availability{Reason: api.ReasonHeld, Name: name, Holder: &l.Holders[0]}
 	}

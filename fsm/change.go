@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
 // Watch turns the recording of changes on or off from the next entry. The setting is not
@@ -30,6 +31,22 @@ func (s *State) noteGrant(kind api.ChangeKind, g *grant, why api.Status) {
 			Mode: g.mode, Permits: g.permits, Grant: g.id, Token: g.token, Until: g.until,
 			Turn: g.turn(), Prefix: s.prefixes > 0 && s.holdsPrefix(g),
 		})
+		if g.session == api.ReservedSession {
+			last := &s.changes[len(s.changes)-1]
+			last.Identity, last.Alias = g.identity.Title(), s.aliasOf(g.holder())
+		}
+	}
+}
+
+// aliasOf returns api.Change.Alias. It takes no steps.
+func (s *State) aliasOf(h holder) string {
+	switch h.kind {
+	case holderKey:
+		return etcdLabel(s.space.LeaseOf(h.owner))
+	case holderNobody:
+		return codec.MinHoldLabel
+	default:
+		return ""
 	}
 }
 
@@ -97,8 +114,8 @@ func (s *State) noteWait(kind api.ChangeKind, w *waiter, why api.Status) {
 		spec := &w.specs[i]
 		s.changes = append(s.changes, api.Change{
 			Index: s.applied, At: s.now, Kind: kind, Reason: why, Name: spec.Name, Session: w.session, Label: label,
-			Owner: w.shown(),
-			Mode:  spec.Mode, Permits: spec.Permits, Turn: w.turn, Within: innermost(w.within),
+			Owner: w.shown(), Alias: s.aliasOf(w.holder),
+			Mode: spec.Mode, Permits: spec.Permits, Turn: w.turn, Within: innermost(w.within),
 			Prefix: spec.Kind == api.KindPrefix,
 		})
 	}

@@ -227,11 +227,7 @@ func sessionsOf(refs []api.GrantRef) (all []api.SessionID) {
 func (v *View) client(h *holder) (label string, ends api.Instant) {
 	if h.kind == holderKey {
 		lease, ends := v.space.LeaseOf(h.owner)
-		label = "etcd client"
-		if lease != 0 {
-			label += ", lease " + strconv.FormatInt(int64(lease), 16) // as etcdctl prints it
-		}
-		return label, api.Instant(ends)
+		return etcdLabel(lease), api.Instant(ends)
 	}
 	ss, open := v.sessions.Get(&session{id: h.session})
 	if !open {
@@ -241,6 +237,13 @@ func (v *View) client(h *holder) (label string, ends api.Instant) {
 		return codec.MinHoldLabel, ss.deadline
 	}
 	return ss.label, ss.deadline
+}
+
+func etcdLabel(lease keyspace.LeaseID) string {
+	if lease == 0 {
+		return "etcd client"
+	}
+	return "etcd client, lease " + strconv.FormatInt(int64(lease), 16) // as etcdctl prints it
 }
 
 // showListener adds the listener, which can be nil, of one of the hold's grants.

@@ -58,6 +58,10 @@ type Change struct {
 	// it. Unheld marks a change to the queue of a name that has no holder, other than a plain
 	// handoff, which can flip that name's. Remote clients do not receive these fields.
 	Prefix, Unheld bool
+	// Identity and Alias describe a party without a session. They are the Identity and the Label of
+	// its HolderView; an etcd client's lease is unknown once its key has been deleted. Remote
+	// clients do not receive these fields.
+	Identity, Alias string
 
 	Grant GrantID  // of a grant
 	Token Token    // of a cached grant: the first of its block, until OpKeep replaces it

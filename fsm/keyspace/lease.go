@@ -43,6 +43,15 @@ func (d *data) after(now, ttl int64) int64 {
 // ends returns a lease's expiry, which is at least its full TTL after the last election.
 func (d *data) ends(l *Lease) int64 { return max(l.End, d.after(d.Resumed, l.TTL)) }
 
+// LeaseOf returns a key's lease, or 0. It takes no steps and shares no probe, so a method of Locks
+// can call it.
+func (s *State) LeaseOf(key string) LeaseID {
+	if p, found := s.pairs.Get(&Pair{Key: key}); found {
+		return p.Lease
+	}
+	return 0
+}
+
 // LongestLease returns the longest lease TTL, including the grace, in nanoseconds.
 func (s *State) LongestLease() (longest int64) {
 	for l := range s.leases.Ascend {

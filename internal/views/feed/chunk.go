@@ -16,6 +16,7 @@ type record struct {
 	at       api.Instant
 	name     string
 	owner    string
+	identity string
 	grant    api.GrantID
 	token    api.Token
 	until    api.Instant
@@ -29,10 +30,12 @@ type record struct {
 	unheld   bool
 }
 
-// A detail is the rest of an api.Change. It is zero unless a session or a wait is involved.
+// A detail is the rest of an api.Change. It is zero unless a session, a wait or an alias
+// is involved.
 type detail struct {
 	session api.SessionID
 	label   string
+	alias   string
 	turn    api.WaiterID
 	within  api.GrantRef
 }
@@ -45,6 +48,7 @@ func (c *chunk) add(x *api.Change) {
 	r.at = x.At
 	r.name = x.Name
 	r.owner = x.Owner
+	r.identity = x.Identity
 	r.grant = x.Grant
 	r.token = x.Token
 	r.until = x.Until
@@ -55,13 +59,14 @@ func (c *chunk) add(x *api.Change) {
 	r.byValue = x.ByValue
 	r.optional = x.Optional
 	r.prefix, r.unheld = x.Prefix, x.Unheld
-	if x.Session != 0 || x.Label != "" || x.Turn != 0 || x.Within != (api.GrantRef{}) {
+	if x.Session != 0 || x.Label != "" || x.Alias != "" || x.Turn != 0 || x.Within != (api.GrantRef{}) {
 		if c.details == nil {
 			c.details = new([chunkSize]detail)
 		}
 		d := &c.details[c.size]
 		d.session = x.Session
 		d.label = x.Label
+		d.alias = x.Alias
 		d.turn = x.Turn
 		d.within = x.Within
 	}
@@ -74,12 +79,13 @@ func (c *chunk) change(i uint64) api.Change {
 	x := api.Change{
 		Index: r.index, At: r.at, Name: r.name, Owner: r.owner, Grant: r.grant, Token: r.token,
 		Until: r.until, Permits: r.permits, Kind: r.kind, Reason: r.why, Mode: r.mode,
-		ByValue: r.byValue, Optional: r.optional, Prefix: r.prefix, Unheld: r.unheld,
+		ByValue: r.byValue, Optional: r.optional, Prefix: r.prefix, Unheld: r.unheld, Identity: r.identity,
 	}
 	if c.details != nil {
 		d := &c.details[i]
 		x.Session = d.session
 		x.Label = d.label
+		x.Alias = d.alias
 		x.Turn = d.turn
 		x.Within = d.within
 	}

@@ -33,8 +33,9 @@ func (f *Feed) Add(at api.Index, changes []api.Change) {
 		c := f.room()
 		n, text := min(chunkSize-c.size, len(changes)), 0
 		for i := range changes[:n] {
-			c.add(&changes[i])
-			text += len(changes[i].Name) + len(changes[i].Owner) + len(changes[i].Label)
+			x := &changes[i]
+			c.add(x)
+			text += len(x.Name) + len(x.Owner) + len(x.Label) + len(x.Identity) + len(x.Alias)
 		}
 		c.text += text
 		f.text += text
