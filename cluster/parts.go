@@ -342,7 +342,9 @@ func (n *Node) committed(start time.Time, future raft.ApplyFuture) (machine.Appl
 		}
 		return machine.Applied{}, err
 	}
-	n.counters.proposals.observe(time.Since(start))
+	latency := time.Since(start)
+	n.counters.proposals.observe(latency)
+	n.machine.History.Committed(latency)
 	switch out := future.Response().(type) {
 	case *machine.Applied:
 		// Raft's log cache retains the future, and with it the response, as long as the entry. With

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/views/feed"
+	"github.com/lockd-io/lockd/internal/views/history"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -30,6 +31,14 @@ type Follower = feed.Follower
 func (n *Node) Follow(after api.Index) (*Follower, error) {
 	return n.machine.Changes.Follow(after)
 }
+
+// Past returns up to limit of one lock's changes, among those that Follow retains.
+func (n internalNode) Past(name string, limit int) feed.Past {
+	return n.machine.Changes.Past(name, limit)
+}
+
+// History returns the recent load and rejected deadlocks.
+func (n internalNode) History() *history.Recorder { return &n.machine.History }
 
 // Watch implements backend.Watcher. Like Follow, it reports local changes. An index beyond the end
 // of the cluster's log, such as one from before a restore, is a backend.TooLateError.

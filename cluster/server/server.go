@@ -118,15 +118,17 @@ func (s *Server) openHost(c *Config) error {
 	if err != nil {
 		return err
 	}
-	advisor := advice.New(advice.Node{Follow: node.Follow, Look: node.Look})
+	advisor := advice.New(advice.Node{Follow: node.Follow, Look: node.Look, History: node.History()})
 	s.monitor = diagnose.NewMonitor(diagnose.Node{Status: node.Status, Health: node.Health}, advisor, s.port.Panics())
 	s.host = host.Host{
 		Node: node, Service: svc, Logger: s.log, Metrics: metricsHandler(s.counts), Advice: advisor,
 		Overview: overview.Node{
-			Follow: func(after api.Index) (overview.Changes, error) { return node.Follow(after) },
-			Look:   node.Look,
-			Status: node.Status,
-			Survey: s.monitor.Survey,
+			Follow:  func(after api.Index) (overview.Changes, error) { return node.Follow(after) },
+			Look:    node.Look,
+			Past:    node.Past,
+			History: node.History(),
+			Status:  node.Status,
+			Survey:  s.monitor.Survey,
 		},
 	}
 	if c.Node.Voters > 0 {

@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/views/feed"
+	"github.com/lockd-io/lockd/internal/views/history"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -45,6 +46,8 @@ type Node interface {
 
 	// For diagnostics, notifications and the mirror.
 	Follow(after api.Index) (*feed.Follower, error)
+	Past(name string, limit int) feed.Past
+	History() *history.Recorder
 	Look(func(fsm.BriefView)) error
 	Health(context.Context) []admin.NodeHealth
 	CheckDataDir() error

@@ -91,6 +91,9 @@ type NodeHealth struct {
 	Condition Condition `json:"condition"`
 	// Links has a voter's links to the other voters that respond to it, by ID.
 	Links map[string]Link `json:"links,omitempty"`
+	// Commits is for the dashboard, if the node has led within the last minutes: a step of machine
+	// time, followed by the mean commit latency of each earlier step in microseconds, newest first.
+	Commits []int64 `json:"commits,omitempty"`
 	// ClientCertificates lists the certificates that the node's clients have used recently.
 	ClientCertificates []ClientCertificate `json:"client_certificates,omitempty"`
 }

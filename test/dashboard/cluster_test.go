@@ -4,6 +4,7 @@ package dashboard
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -63,19 +64,21 @@ func (c *testCluster) wait(client *lockapi.Client, name string) {
 	go func() { _, _ = client.Mutex(name).Acquire(ctx) }()
 }
 
-// work makes a client acquire and release a lock repeatedly until the test ends.
-func (c *testCluster) work(client *lockapi.Client, name string, pause time.Duration) {
-	ctx, cancel := context.WithCancel(context.Background())
-	c.t.Cleanup(cancel)
-	go func() {
-		for ctx.Err() == nil {
-			if grant, err := client.Mutex(name).Acquire(ctx); err == nil {
-				_ = grant.Release(ctx)
-			}
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
-			}
+// collide makes two clients acquire two locks in opposite orders, so that one is rejected.
+func (c *testCluster) collide(one, two *lockapi.Client, first, second string) {
+	c.t.Helper()
+	results := make(chan error)
+	nest := func(client *lockapi.Client, outer *lockapi.Grant, name string) {
+		inner, err := client.Mutex(name).Acquire(outer.Context())
+		if err == nil {
+			err = inner.Release(c.t.Context())
 		}
-	}()
+		results <- errors.Join(err, outer.Release(c.t.Context()))
+	}
+	a, b := c.hold(one, first), c.hold(two, second)
+	go nest(one, a, second)
+	go nest(two, b, first)
+	if err := errors.Join(<-results, <-results); !errors.Is(err, lockapi.ErrDeadlock) {
+		c.t.Fatalf("no deadlock: %v", err)
+	}
 }

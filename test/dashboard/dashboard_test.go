@@ -23,6 +23,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/lockd-io/lockd/internal/testing/installed"
+	"github.com/lockd-io/lockd/lockapi"
 )
 
 // markup is a lock name that would run a script if the page parsed it as HTML.
@@ -70,7 +71,8 @@ func TestDashboard(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.until("the next holder", `document.querySelector('#lock tbody').innerText.includes('img src')`)
-		b.until("what happened", `document.querySelector('#lock table:last-of-type').innerText.includes('released')`)
+		b.do(chromedp.Evaluate[chromedp.Void](`document.querySelector('#lock details').open = true`))
+		b.until("what happened", `document.querySelector('#lock details table').innerText.includes('released')`)
 		if !ask[bool](b, `document.activeElement === window.row && window.row.isConnected`) {
 			t.Error("the focus has gone")
 		}
@@ -281,4 +283,21 @@ func checkForeignPage(t *testing.T, b *browser, c *testCluster) {
 	if err := held.Release(context.Background()); err != nil {
 		t.Errorf("the lock was lost: %v", err)
 	}
+}
+
+// work makes a client acquire and release a lock repeatedly until the test ends.
+func (c *testCluster) work(client *lockapi.Client, name string, pause time.Duration) {
+	ctx, cancel := context.WithCancel(context.Background())
+	c.t.Cleanup(cancel)
+	go func() {
+		for ctx.Err() == nil {
+			if grant, err := client.Mutex(name).Acquire(ctx); err == nil {
+				_ = grant.Release(ctx)
+			}
+			select {
+			case <-time.After(pause):
+			case <-ctx.Done():
+			}
+		}
+	}()
 }

@@ -3,70 +3,79 @@
 package dashboard
 
 import (
+	"context"
 	"flag"
 	"fmt"
+	"math"
+	"math/rand/v2"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/chromedp/chromedp"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
 )
 
 var pictures = flag.String("pictures", "../../bin", "the directory for the pictures")
 
-// TestPictures takes screenshots of a small shop: steady traffic, a nightly job with 50 waiters,
-// and payments that wait for each other.
+// TestPictures takes screenshots of a small shop. It runs for five minutes first, to fill the graphs.
 func TestPictures(t *testing.T) {
 	c := start(t, 3)
-	for i, name := range []string{"orders/eu", "orders/us", "orders/asia", "stock/berlin", "stock/oslo", "mail/digest",
-		"search/index", "prices"} {
-		for k := range 2 {
-			c.work(c.client(fmt.Sprintf("web-%d/%d/shop", i%3+1, 2100+i*2+k)), name, time.Duration(5+i*i*6)*time.Millisecond)
-		}
+	openShop(c)
+	t.Log(c.url() + "/ui")
+	time.Sleep(220 * time.Second)
+	for i, host := range []string{"ci-1/812", "ci-2/377", "ci-3/940", "ci-4/165"} {
+		go visitOften(t.Context(), c.client(host+"/deploy"), "deploy/web", time.Duration(7+i)*time.Second, 18*time.Second)
 	}
-	c.hold(c.client("batch-1/731/report"), "reports/nightly")
-	for i := range 50 {
-		c.wait(c.client(fmt.Sprintf("batch-%d/%d/report", i%5+1, 900+7*i)), "reports/nightly")
-	}
-	ledger, billing, refunds := c.client("pay-1/412/ledger"), c.client("pay-2/388/billing"), c.client("pay-2/390/refunds")
-	c.hold(ledger, "accounts/7")
-	c.hold(billing, "payments")
-	c.hold(refunds, "refunds")
-	c.wait(billing, "accounts/7")
-	c.wait(refunds, "payments")
-	for i := range 3 {
-		c.wait(c.client(fmt.Sprintf("web-%d/%d/shop", i+1, 2200+i)), "refunds")
-	}
-	stock, prices := c.client("erp-1/77/stock"), c.client("erp-1/79/prices") // each waits for the other's lock
-	c.hold(stock, "stock/table")
-	c.hold(prices, "prices/table")
-	c.wait(stock, "prices/table")
-	c.wait(prices, "stock/table")
+	c.collide(c.client("erp-1/77/stock"), c.client("erp-2/79/prices"), "stock/table", "prices/table")
+	time.Sleep(90 * time.Second)
 	b := open(t)
-	b.look(1600, "light")
-	b.visit(c.url() + "/ui")
-	time.Sleep(11 * time.Second) // rates are averages over about ten seconds
-	for _, scheme := range []string{"light", "dark"} {
-		for _, width := range []int64{400, 1200, 1600} {
-			for _, of := range []struct{ name, hash string }{{"overview", ""}, {"queue", "#lock=reports%2Fnightly"}} {
-				name := fmt.Sprintf("%s-%s-%d", of.name, scheme, width)
-				t.Run(name, func(t *testing.T) {
-					b.look(width, scheme)
-					b.visit(c.url() + "/ui" + of.hash)
-					b.until("the graph", `document.querySelector('#waits svg') !== null`)
-					time.Sleep(7 * time.Second) // the rows have been sorted
-					picture, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(100))
-					if err == nil {
-						err = writeSmall(filepath.Join(*pictures, name+".png"), picture)
-					}
-					if err != nil {
-						t.Fatal(err)
-					}
-				})
+	for _, of := range []struct{ name, hash string }{{"lock", "#lock=deploy%2Fweb"}, {"overview", ""}} {
+		b.visit(c.url() + "/ui" + of.hash)
+		time.Sleep(15 * time.Second) // rates are averages over about ten seconds
+		for _, width := range []int64{1280, 1920, 390} {
+			for _, scheme := range []string{"light", "dark"} {
+				b.look(width, scheme)
+				b.save(fmt.Sprintf("%s-%s-%d", of.name, scheme, width))
 			}
 		}
 	}
 	for _, complaint := range b.said() {
 		t.Error(complaint)
+	}
+}
+
+func (b *browser) save(name string) {
+	picture, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(100))
+	require.NoError(b.t, err)
+	require.NoError(b.t, writeSmall(filepath.Join(*pictures, name+".png"), picture))
+}
+
+// openShop starts some traffic, and an election with a standby.
+func openShop(c *testCluster) {
+	for i, name := range []string{"orders/eu", "orders/us", "stock/berlin", "stock/oslo", "search/index", "mail"} {
+		for k := range 3 {
+			client := c.client(fmt.Sprintf("web-%d/%d/shop", k+1, 2100+i))
+			hold := time.Duration(30+i*i*25) * time.Millisecond
+			go visitOften(c.t.Context(), client, name, hold, 3*hold)
+		}
+	}
+	c.hold(c.client("pay-1/412/billing"), "billing/leader")
+	c.wait(c.client("pay-2/388/billing"), "billing/leader")
+}
+
+// visitOften holds a lock and pauses in turn, for about the given times. The demand comes in waves.
+func visitOften(ctx context.Context, client *lockapi.Client, name string, hold, pause time.Duration) {
+	for began := time.Now(); ctx.Err() == nil; {
+		wave := 1 + 0.7*math.Cos(time.Since(began).Seconds()/20)
+		time.Sleep(rand.N(time.Duration(2 * wave * float64(pause))))
+		patience, cancel := context.WithTimeout(ctx, 2*hold)
+		if grant, err := client.Mutex(name).Acquire(patience); err == nil {
+			time.Sleep(hold/2 + rand.N(hold))
+			_ = grant.Release(ctx)
+		}
+		cancel()
 	}
 }

@@ -124,6 +124,7 @@ var layers = []layer{
 		"google.golang.org/grpc"}},
 	// For backends with an in-process state machine.
 	{12, "internal/views/feed", nil},
+	{12, "internal/views/history", nil},
 	{12, "internal/views/query", nil},
 	{11, "internal/schedule", []string{"github.com/netresearch/go-cron"}},
 	{15, "lockapi/internal/delivery", nil},
@@ -171,6 +172,7 @@ var layers = []layer{
 	// Shared by the gRPC client and server.
 	{20, "internal/wire", []string{"google.golang.org/grpc", "google.golang.org/protobuf"}},
 
+	{10, "internal/views/display", nil},
 	{10, "internal/views/jsondoc", nil},
 	{10, "lockapi", nil},
 

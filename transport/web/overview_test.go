@@ -23,6 +23,7 @@ import (
 	"github.com/lockd-io/lockd/internal/serving/overview"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/views/history"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -70,6 +71,7 @@ func (n *operated) options() fixture {
 			f(n.state.Peek().Brief())
 			return nil
 		},
+		Past: n.changes.Past, History: new(history.Recorder),
 		Status: n.fakeNode.Status, Survey: func(_, _ time.Duration) *diagnose.Survey { return new(diagnose.Survey) },
 	}}
 }
@@ -263,12 +265,12 @@ func TestOverviewStream(t *testing.T) {
 func TestAdvice(t *testing.T) {
 	n := &operated{state: fsm.New()}
 	o := n.options()
-	o.Advice = advice.New(advice.Node{Follow: n.changes.Follow, Look: o.Overview.Look})
+	o.Advice = advice.New(advice.Node{Follow: n.changes.Follow, Look: o.Overview.Look, History: o.Overview.History})
 	defer o.Advice.Close()
 	s, err := newServer(n, o)
 	require.NoError(t, err)
 	if w := get(s.Handler(), "/v1/advice"); w.Code != http.StatusOK ||
-		strings.TrimSpace(w.Body.String()) != `{"orders":[],"waits":[],"renewals":[],"recalls":[]}` {
+		strings.TrimSpace(w.Body.String()) != `{"deadlocks":[],"orders":[],"waits":[],"renewals":[],"recalls":[]}` {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 	if w := get(s.Handler(), "/v1/findings"); w.Code != http.StatusOK ||

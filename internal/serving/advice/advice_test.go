@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/views/feed"
+	"github.com/lockd-io/lockd/internal/views/history"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -26,6 +27,7 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 type machine struct {
 	t       *testing.T
 	changes feed.Feed
+	history history.Recorder
 
 	mu    sync.Mutex // guards the fields below
 	state *fsm.State
@@ -38,7 +40,7 @@ func inBubble(t *testing.T, run func(m *machine, a *Advisor)) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &machine{t: t, state: fsm.New(), seqs: make(map[api.SessionID]api.Seq)}
 		m.state.Watch(true)
-		a := New(Node{Follow: m.changes.Follow, Look: m.look})
+		a := New(Node{Follow: m.changes.Follow, Look: m.look, History: &m.history})
 		defer a.Close()
 		synctest.Wait()
 		run(m, a)
@@ -68,9 +70,10 @@ func (m *machine) apply(c api.Command) api.Result {
 	c.Incarnation = 1
 	out := m.state.Apply(m.state.Applied()+1, 1, &fsm.Entry{Term: 1, Now: now(), Commands: []api.Command{c}})
 	m.changes.Add(m.state.Applied(), m.state.Changes())
+	m.history.Add(m.state, now(), out)
 	for i := range out {
 		if out[i].Kind == api.OutcomeResponse {
-			if s := out[i].Result.Status; s != api.StatusOK && s != api.StatusQueued {
+			if s := out[i].Result.Status; s != api.StatusOK && s != api.StatusQueued && !c.Detect {
 				m.t.Fatalf("%v: %v", c.Op, s)
 			}
 			return out[i].Result
@@ -93,7 +96,7 @@ func (m *machine) acquire(id api.SessionID, owner string, names ...string) api.G
 
 func (m *machine) acquireWithin(id api.SessionID, owner string, outer api.GrantRef, names ...string) api.GrantID {
 	m.t.Helper()
-	c := api.Command{Op: api.OpAcquire, Session: id, Owner: owner, Wait: api.Forever}
+	c := api.Command{Op: api.OpAcquire, Session: id, Owner: owner, Wait: api.Hour}
 	for _, name := range names {
 		if shared, reads := strings.CutPrefix(name, "r:"); reads {
 			c.Specs = append(c.Specs, backend.Shared(shared))
@@ -274,10 +277,10 @@ func TestWaits(t *testing.T) {
 		synctest.Wait()
 		waits := a.Advice(who).Waits
 		if len(waits) != 2 || waits[0].Name != "busy" || waits[0].Granted != 1 || waits[1].Name != "stuck" ||
-			waits[1].Holder != "one (o)" || waits[1].Granted != 0 {
+			waits[1].Holder != "one" || waits[1].Granted != 0 {
 			t.Fatalf("%+v", waits)
 		}
-		if want := `two (o) has waited for "stuck" for 1m20s, and one (o) has held it for 1m20s`; !strings.HasPrefix(
+		if want := `two has waited for "stuck" for 1m20s, and one has held it for 1m20s`; !strings.HasPrefix(
 			waits[1].Text, want) {
 			t.Errorf("%s", waits[1].Text)
 		}

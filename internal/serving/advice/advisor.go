@@ -9,14 +9,16 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/views/feed"
+	"github.com/lockd-io/lockd/internal/views/history"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Node is the part of a serving.Node that an Advisor needs.
 type Node struct {
-	Follow func(after api.Index) (*feed.Follower, error)
-	Look   func(func(fsm.BriefView)) error
+	Follow  func(after api.Index) (*feed.Follower, error)
+	Look    func(func(fsm.BriefView)) error
+	History *history.Recorder
 }
 
 // An Advisor watches a node. All methods are safe for concurrent use.

@@ -1,8 +1,8 @@
-// Package advice watches a node for risky lock usage: conflicting lock orders, which are potential
-// deadlocks; long waits; and sessions that are renewed late, or let recalls time out. Package
-// findings presents the results.
+// Package advice watches a node for risky lock usage: rejected deadlocks; conflicting lock orders,
+// which are potential deadlocks; long waits; and sessions that are renewed late, or let recalls
+// time out. Package diagnose presents the results.
 //
-//	advisor := advice.New(advice.Node{Follow: node.Follow, Look: node.Look})
+//	advisor := advice.New(advice.Node{Follow: node.Follow, Look: node.Look, History: node.History()})
 //	defer advisor.Close()
 //	...
 //	all := advisor.Advice(caller)

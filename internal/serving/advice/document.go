@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/views/display"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -17,10 +18,11 @@ import (
 // Advice is the response to GET /v1/advice, and the output of lockd advise --json. The lists are
 // never null.
 type Advice struct {
-	Orders   []Cycle   `json:"orders"`
-	Waits    []Wait    `json:"waits"`    // longest first
-	Renewals []Renewal `json:"renewals"` // empty unless the caller can read all locks
-	Recalls  []Recall  `json:"recalls"`  // likewise
+	Deadlocks []Deadlock `json:"deadlocks"` // newest first
+	Orders    []Cycle    `json:"orders"`
+	Waits     []Wait     `json:"waits"`    // longest first
+	Renewals  []Renewal  `json:"renewals"` // empty unless the caller can read all locks
+	Recalls   []Recall   `json:"recalls"`  // likewise
 }
 
 // An Explanation describes an item of advice in words.
@@ -98,6 +100,7 @@ func (a *Advisor) advice(may func(name string) bool, everything bool) Advice {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	all := Advice{Orders: []Cycle{}, Waits: []Wait{}, Renewals: []Renewal{}, Recalls: []Recall{}}
+	all.Deadlocks = a.deadlocks(may, now)
 	for _, table := range []map[string][]*order{a.orders.cycles.young, a.orders.cycles.old} {
 		for _, cycle := range table {
 			if isCurrent(cycle, now) && !slices.ContainsFunc(cycle, func(one *order) bool { return !may(one.first.name) }) {
@@ -124,6 +127,8 @@ func (a *Advisor) advice(may func(name string) bool, everything bool) Advice {
 	return all
 }
 
+const orderRemedy = "acquire these locks in the same order everywhere, or in one request"
+
 func cycleDocument(cycle []*order, now api.Instant) Cycle {
 	var d Cycle
 	var says []string
@@ -139,21 +144,17 @@ func cycleDocument(cycle []*order, now api.Instant) Cycle {
 	}
 	d.Explanation = explain(
 		strings.Join(says, "; ")+". If that happens concurrently, it is a deadlock on "+strings.Join(d.Locks, ", "),
-		"acquire these locks in the same order everywhere, or in one request")
+		orderRemedy)
 	return d
 }
 
 func (w *longWait) document() Wait {
 	d := Wait{Name: w.name, WaitingMS: millis(w.waits), Granted: w.granted}
-	d.Waiter = api.Party{
-		Session: w.Waiter.Session, Label: w.Waiter.Label, Owner: admin.ShownOwner(w.Waiter.Owner),
-	}.String()
+	d.Waiter = display.Holder(display.OfWaiter(&w.Waiter))
 	a := w.Availability
 	d.Reason = a.Reason.String()
 	if a.Holder != nil && a.Reason != api.ReasonUsedBelow { // the reader might have no right to that name
-		d.Holder = backend.ShownParty(api.Party{
-			Session: a.Holder.Session, Label: a.Holder.Label, Owner: a.Holder.Owner,
-		}).String()
+		d.Holder = display.Holder(a.Holder)
 		d.HeldMS = millis(a.Holder.Held)
 	}
 	waited := fmt.Sprintf("%s has waited for %q for %s", d.Waiter, w.name, duration(w.waits))
@@ -173,7 +174,7 @@ func (w *longWait) document() Wait {
 			"hold the lock for less time, or spread the work over several locks")
 	case a.Reason == api.ReasonHeld:
 		d.Explanation = explain(fmt.Sprintf("%s, and %s has held it for %s", waited, d.Holder, duration(a.Holder.Held)),
-			"unless this is a leader election, check that the holder is making progress")
+			"check that the holder is making progress")
 	case w.Guarded:
 		d.Explanation = explain(waited+"; the lock is guarded, and its key in Redis has not been acquired",
 			"check who holds that key, and that the mirror can reach Redis")

@@ -42,11 +42,16 @@ const (
 	// cycleLengthMax limits the length of a cycle, and searchMax the work to find one.
 	cycleLengthMax = 4
 	searchMax      = 1 << 14
-	// orderAge is how long an order counts after it was last seen.
+	// orderAge is how long an order or a rejected deadlock counts after it was last seen.
 	orderAge = 24 * api.Hour
 
 	// waitMin is the shortest wait that is reported.
 	waitMin = 60 * api.Second
+	// examinedMax is how many of the longest waits a scan examines. It exceeds listMax, because
+	// the longest ones tend to be standbys.
+	examinedMax = 1000
+	// standbysMax is the longest queue that passes for an election without named candidates.
+	standbysMax = 4
 	// timeoutAge is how long a session is reported after its last recall timeout.
 	timeoutAge = api.Hour
 	// listMax limits the length of each list.

@@ -52,7 +52,7 @@ func (q *queues) add(c *api.Change) {
 	}
 }
 
-// scan finds the queues whose first waiter has waited at least waitMin.
+// scan finds the queues whose first waiter has waited at least waitMin, and is not a standby.
 func (q *queues) scan(node *Node) error {
 	var long []longWait
 	for after, more := "", true; more; more = after != "" {
@@ -68,20 +68,28 @@ func (q *queues) scan(node *Node) error {
 		slices.SortFunc(long, func(a, b longWait) int {
 			return cmp.Or(cmp.Compare(b.waits, a.waits), cmp.Compare(a.name, b.name))
 		})
-		long = long[:min(len(long), listMax)]
+		long = long[:min(len(long), examinedMax)]
 	}
-	for i := range long {
-		if err := node.Look(func(v fsm.BriefView) { long[i].Delay, _ = v.FirstDelay(long[i].name) }); err != nil {
+	var listed []longWait
+	for i := 0; i < len(long) && len(listed) < listMax; i++ {
+		if err := node.Look(func(v fsm.BriefView) {
+			if w := &long[i]; q.examine(v, w) && !w.isStandby(v) {
+				listed = append(listed, *w)
+			}
+		}); err != nil {
 			return err
 		}
 	}
-	q.long = slices.DeleteFunc(long, func(w longWait) bool { return w.Waiter.Turn == 0 }) // the wait has ended
-	for i := range q.long {
-		w := &q.long[i]
-		if begun, known := q.begun.get(position{w.Waiter.Turn, w.name}); known {
-			granted, _ := q.granted.get(w.name)
-			w.granted = granted - min(begun, granted)
-		}
-	}
+	q.long = listed
 	return nil
+}
+
+// examine completes w. It returns false if the wait has ended.
+func (q *queues) examine(v fsm.BriefView, w *longWait) (waits bool) {
+	w.Delay, waits = v.FirstDelay(w.name)
+	if begun, known := q.begun.get(position{w.Waiter.Turn, w.name}); known {
+		granted, _ := q.granted.get(w.name)
+		w.granted = granted - min(begun, granted)
+	}
+	return waits
 }

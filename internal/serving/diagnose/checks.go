@@ -43,8 +43,9 @@ func Checks() []Check {
 		{"token-floor", Warning, "tokens could repeat if all disks were lost", ofNodes(floorTooLow), nil},
 		{"open-files", Warning, "a low open file limit restricts a node's clients", ofNodes(fewDescriptors), nil},
 		{"version", Warning, "an upgrade is unfinished", ofCluster(unfinishedUpgrade), nil},
+		{"deadlock", Advice, "an acquire was rejected as a deadlock within the last day", deadlocks, nil},
 		{"order", Advice, "locks are acquired in conflicting orders", lockOrders, nil},
-		{"wait", Advice, "a client has waited for a lock for over a minute", longWaits, nil},
+		{"wait", Advice, "a client other than a standby has waited for over a minute", longWaits, nil},
 		{"renewal", Advice, "a session is repeatedly renewed late", lateRenewals, nil},
 		{"recall", Advice, "a client has not returned a cached lock in time", recallTimeouts, nil},
 	}
@@ -209,6 +210,13 @@ func unfinishedUpgrade(s *Survey) (problem, remedy string) {
 			"once you no longer need to roll back, run lockd upgrade finalize"
 	}
 	return "", ""
+}
+
+func deadlocks(s *Survey) (all []Finding) {
+	for _, d := range s.advice.Deadlocks {
+		all = append(all, explained(d.Explanation, d.Locks...))
+	}
+	return all
 }
 
 func lockOrders(s *Survey) (all []Finding) {

@@ -12,6 +12,8 @@ import (
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/contain"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
+	"github.com/lockd-io/lockd/internal/views/feed"
+	"github.com/lockd-io/lockd/internal/views/history"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -19,9 +21,11 @@ import (
 // Node is the part of a serving.Node that a Board needs.
 type Node struct {
 	// Follow returns the changes after a log index, or from now on if the index is 0.
-	Follow func(after api.Index) (Changes, error)
-	Look   func(func(fsm.BriefView)) error
-	Status func(context.Context) (admin.Status, error)
+	Follow  func(after api.Index) (Changes, error)
+	Look    func(func(fsm.BriefView)) error
+	Past    func(name string, limit int) feed.Past
+	History *history.Recorder
+	Status  func(context.Context) (admin.Status, error)
 	// Survey is diagnose.Monitor.Survey.
 	Survey func(ageMax, waitMax time.Duration) *diagnose.Survey
 }

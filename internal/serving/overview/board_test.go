@@ -75,11 +75,11 @@ func TestPageFollowsChanges(t *testing.T) {
 		p := next(t, v)
 		a := lockOf(p, "a")
 		if a.Holders[0].Label != "one" || a.Holders[0].Token != grant.Token || a.WaiterCount != 1 ||
-			a.Waiters[0].Label != "two" || len(p.Chosen.Recent) != 0 {
+			a.Waiters[0].Label != "two" || len(p.Chosen.Recent) != 2 {
 			t.Errorf("at first: %+v, %+v", a, p.Chosen)
 		}
-		if diff := cmp.Diff([]Session{{two, "two", 1, 1, []string{"b"}, []string{"a"}},
-			{one, "one", 1, 0, []string{"a"}, []string{}}}, p.Sessions); diff != "" {
+		if diff := cmp.Diff([]Session{{"two", two, "two", 1, 1, []string{"b"}, []string{"a"}},
+			{"one", one, "one", 1, 0, []string{"a"}, []string{}}}, p.Sessions); diff != "" {
 			t.Error(diff)
 		}
 		if p.Totals != (Totals{Sessions: 2, Held: 2, Waiting: 1}) || p.Cluster.Leader != "b" || len(p.Nodes) != 3 {
@@ -96,7 +96,7 @@ func TestPageFollowsChanges(t *testing.T) {
 		for _, e := range p.Chosen.Recent {
 			happened = append(happened, e.Label+" "+e.What+" "+e.Why)
 		}
-		if diff := cmp.Diff([]string{"two granted ", "one ended ok"}, happened); diff != "" {
+		if diff := cmp.Diff([]string{"two granted ", "one ended ok", "two queued ", "one granted "}, happened); diff != "" {
 			t.Error(diff)
 		}
 		if n := p.Nodes[1]; !n.Known || n.Behind != 4 || p.Nodes[2].Known || p.Nodes[0].DiskFree != 3<<30 {
@@ -157,7 +157,7 @@ func TestPageHasOnlyWhatMayBeRead(t *testing.T) {
 			p.May.Transfer {
 			t.Errorf("%+v %+v", p, p.Chosen)
 		}
-		if diff := cmp.Diff([]Session{{app, "app", 1, 0, []string{"app/1"}, []string{}}}, p.Sessions); diff != "" {
+		if diff := cmp.Diff([]Session{{"app", app, "app", 1, 0, []string{"app/1"}, []string{}}}, p.Sessions); diff != "" {
 			t.Error(diff)
 		}
 		if p := next(t, chosen); p.Chosen != nil {
@@ -361,9 +361,6 @@ func TestTallyIsBounded(t *testing.T) {
 	if c.names["busy"].grants < 5*countedMax/100 || c.names["queue"].waits != 5 || c.sessions[2].waits != 5 {
 		t.Errorf("%+v %+v", c.names["busy"], c.names["queue"])
 	}
-	if n := c.names["busy"]; len(n.recent) > recentMax || cap(n.recent) > 2*recentMax {
-		t.Errorf("%d changes are kept", len(n.recent))
-	}
 }
 
 // A manual hold shows its holder and reason, not the raw key value.
@@ -374,12 +371,12 @@ func TestPageHasNotes(t *testing.T) {
 			Name: "x", Kind: api.KindLock, Holds: 1, Holders: []api.HolderView{{Owner: note.String(), Held: api.Second}},
 		},
 	}
-	if h := row.document(1, nil).Holders[0]; h.Label != "anna" || h.Owner != "release freeze" || h.Since != 59_000 {
+	if h := row.document(1, nil).Holders[0]; h.Client != "anna" || h.Owner != "release freeze" || h.Since != 59_000 {
 		t.Errorf("%+v", h)
 	}
-	var n nameCount
-	n.note(&api.Change{Kind: api.ChangeGranted, Name: "x", Owner: note.String()})
-	if n.recent[0].owner != "anna" {
-		t.Errorf("%+v", n.recent)
+	var p past
+	p.add(&api.Change{Kind: api.ChangeGranted, Name: "x", Owner: note.String()})
+	if p.events[0].Client != "anna" {
+		t.Errorf("%+v", p.events)
 	}
 }

@@ -13,5 +13,6 @@
 // All viewers share one summary, whose cost does not depend on the number of locks. A goroutine
 // that runs only while there are viewers counts changes per lock (tally.go), to decide which locks
 // to read from the state (summary.go). Each viewer's page contains only what that viewer can read
-// (page.go).
+// (page.go). What happened before the first viewer comes from the node's history (trends.go) and
+// its retained changes (timeline.go).
 package overview

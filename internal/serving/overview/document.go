@@ -15,6 +15,7 @@ type Page struct {
 	Cluster  Cluster   `json:"cluster"`
 	Nodes    []Member  `json:"nodes"`
 	Totals   Totals    `json:"totals"`
+	Trends   Trends    `json:"trends"`
 	Locks    []Lock    `json:"locks"`    // the busiest, the most contended, and those in wait chains
 	Sessions []Session `json:"sessions"` // those that hold and wait for the most locks
 	Chosen   *Detail   `json:"chosen"`   // the lock that ?lock= names, or null
@@ -66,11 +67,23 @@ type Totals struct {
 	Grants   float64 `json:"grants_per_s"`
 }
 
+// Trends has one value per step for the last five minutes, newest first. The lists are shorter if
+// the node has not seen all of that time.
+type Trends struct {
+	Step     int64     `json:"step_ms"`
+	Grants   []float64 `json:"grants_per_s"`
+	Sessions []int     `json:"sessions"`  // the peak
+	Held     []int     `json:"held"`      // likewise
+	Waiting  []int     `json:"waiting"`   // likewise
+	Commit   []float64 `json:"commit_ms"` // the leader's mean latency; 0 if unknown, or without entries
+}
+
 // A Who is a holder or a waiter.
 type Who struct {
+	Client  string        `json:"client"`         // its name, as in lockd ls
 	Session api.SessionID `json:"session,string"` // 0 if it has none
 	Label   string        `json:"label"`
-	Owner   string        `json:"owner"`
+	Owner   string        `json:"owner"` // or the reason, if it has a note
 	Mode    string        `json:"mode"`
 	Permits api.Permits   `json:"permits"`
 	Since   int64         `json:"since_ms"`
@@ -119,9 +132,20 @@ type Stopped struct {
 type Detail struct {
 	Lock
 	Recent     []Event `json:"recent"`      // newest first
+	Timeline   []Span  `json:"timeline"`    // in the order in which they began
+	Since      int64   `json:"since_ms"`    // the timeline lacks spans that ended earlier
 	MayRelease bool    `json:"may_release"` // the viewer can force-release it
 
 	Stopped []Stopped `json:"stopped,omitempty"` // the first waiters that a prefix lock keeps out
+}
+
+// A Span is a hold or a wait.
+type Span struct {
+	Client string `json:"client"`
+	Held   bool   `json:"held"`
+	From   int64  `json:"from_ms"` // Detail.Since if its start is no longer known
+	To     *int64 `json:"to_ms"`   // null while it lasts
+	Why    string `json:"why"`     // as in Event
 }
 
 // An Event is something that happened to a lock.
@@ -129,6 +153,7 @@ type Event struct {
 	At      int64         `json:"at_ms"`
 	What    string        `json:"what"` // granted, ended, extended, queued, left
 	Why     string        `json:"why"`  // for ended and left: a status, as in errors
+	Client  string        `json:"client"`
 	Session api.SessionID `json:"session,string"`
 	Label   string        `json:"label"`
 	Owner   string        `json:"owner"`
@@ -137,6 +162,7 @@ type Event struct {
 
 // A Session lists the first locks that a session holds and waits for, with their total counts.
 type Session struct {
+	Client    string        `json:"client"`
 	Session   api.SessionID `json:"session,string"`
 	Label     string        `json:"label"`
 	HoldCount int           `json:"hold_count"`

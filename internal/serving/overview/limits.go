@@ -34,13 +34,15 @@ const (
 	// chainsMax limits the locks that are read because the holder of a listed lock waits for them.
 	chainsMax = 50
 
-	// countedMax limits the locks, and the sessions, whose changes are counted. With their recent
-	// events they use at most 12 MB.
+	// countedMax limits the locks, and the sessions, whose changes are counted. They use at most 12
+	// MB.
 	countedMax = 1 << 14
-	// recentMax is how many events are kept per lock.
-	recentMax = 8
-	// recentChosenMax is how many are kept for a chosen lock.
-	recentChosenMax = 40
+	// eventsMax is how many events are kept for a chosen lock, in at most 400 kB.
+	eventsMax = 256
+	// recentMax is how many of them are listed.
+	recentMax = 40
+	// clientShownMax truncates a name that comes from a Redis value. All other names fit.
+	clientShownMax = 512
 	// ownerShownMax truncates long values and reasons. An owner, which can end in a URL, fits.
 	ownerShownMax = api.OwnerSizeMax
 	// readBatchSize is how many locks or sessions are read while blocking the state machine, for

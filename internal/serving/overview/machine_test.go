@@ -16,6 +16,8 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/views/feed"
+	"github.com/lockd-io/lockd/internal/views/history"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -24,7 +26,9 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // A machine is a node with a real state machine, to which the test applies entries.
 type machine struct {
-	t testing.TB
+	t       testing.TB
+	changes feed.Feed
+	history history.Recorder
 
 	mu        sync.Mutex // guards the fields below
 	state     *fsm.State
@@ -48,11 +52,14 @@ func (m *machine) node() Node {
 		Health: func(context.Context) []admin.NodeHealth {
 			return []admin.NodeHealth{{
 				ID: "a", Responded: true, Term: 7, DiskFree: 3 << 30, DiskSize: 9 << 30,
-			}, {ID: "b", Responded: true, Term: 7, Behind: 4}, {ID: "c"}}
+			}, {ID: "b", Responded: true, Term: 7, Behind: 4, Commits: m.history.Commits()}, {ID: "c"}}
 		},
 	}
 	monitor := diagnose.NewMonitor(polled, nil, contain.New(nil))
-	return Node{Follow: m.follow, Look: m.look, Status: polled.Status, Survey: monitor.Survey}
+	return Node{
+		Follow: m.follow, Look: m.look, Status: polled.Status, Survey: monitor.Survey,
+		Past: m.changes.Past, History: &m.history,
+	}
 }
 
 func (m *machine) look(f func(fsm.BriefView)) error {
@@ -79,8 +86,10 @@ func (m *machine) apply(commands ...api.Command) api.Result {
 	m.t.Helper()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.state.Watch(len(m.followers) > 0)
+	m.state.Watch(true)
 	outcomes := m.state.Apply(m.state.Applied()+1, 1, &fsm.Entry{Term: 1, Now: machineTime(), Commands: commands})
+	m.changes.Add(m.state.Applied(), m.state.Changes())
+	m.history.Add(m.state, machineTime(), outcomes)
 	for f := range m.followers {
 		f.changes = append(f.changes, m.state.Changes()...)
 	}

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
+	"github.com/lockd-io/lockd/internal/views/display"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -26,7 +28,7 @@ func (v *Viewer) seesAll() bool { return v.caller.May(access.Read, "") }
 // page returns the part of a summary that a viewer is allowed to see.
 func (s *summary) page(v *Viewer) *Page {
 	p := &Page{
-		Now: millis(s.at), Seconds: s.seconds, Problem: s.problem, Totals: s.totals,
+		Now: millis(s.at), Seconds: s.seconds, Problem: s.problem, Totals: s.totals, Trends: s.trends,
 		Cluster: Cluster{
 			ID: s.status.ClusterID, Node: s.status.Node, Leader: s.status.Leader, Term: s.status.Term, Waiting: s.status.Waiting,
 			Fleet: diagnose.FleetOf(&s.status),
@@ -111,7 +113,7 @@ func (s *summary) loads(all bool, may func(string) bool) []Session {
 	for _, row := range s.sessions {
 		d := Session{
 			Session: row.Session, Label: row.Label, HoldCount: row.holds, WaitCount: row.waits, Holds: []string{},
-			Waits: []string{},
+			Waits: []string{}, Client: display.Holder(&api.HolderView{Session: row.Session, Label: row.Label}),
 		}
 		for i := range row.Grants {
 			for _, held := range row.Grants[i].Names {
@@ -156,30 +158,33 @@ func (row *lockRow) document(listed int, may func(string) bool) Lock {
 	return l
 }
 
+// whoIs returns the fields of a Who that identify it.
+func whoIs(h *api.HolderView) Who {
+	return Who{
+		Client: truncate(display.Holder(h), clientShownMax), Session: h.Session, Label: h.Label,
+		Owner: truncate(display.Detail(h), ownerShownMax),
+	}
+}
+
+func truncate(text string, size int) string {
+	if len(text) <= size {
+		return text
+	}
+	return strings.ToValidUTF8(text[:size], "") + "…"
+}
+
 func (row *lockRow) holder(h *api.HolderView) Holder {
-	held := h.Held
-	label := h.Label
-	owner := admin.ShownOwner(h.Owner)
-	if n, ok := admin.NoteOf(h); ok && n.Operation != admin.NoteRun {
-		held = held + api.Duration(n.Before)
-		label = n.Holder()
-		owner = n.Why()
-	}
-	if h.IsMinHold() {
-		owner = "" // an opaque number
-	}
-	who := Who{
-		Session: h.Session, Label: label, Owner: truncateOwner(owner), Mode: backend.ModeName(h.Mode),
-		Permits: h.Permits, Since: millis(row.at - api.Instant(held)),
-	}
+	note, _ := admin.NoteOf(h)
+	who := whoIs(h)
+	who.Mode, who.Permits = backend.ModeName(h.Mode), h.Permits
+	who.Since = millis(row.at - api.Instant(h.Held) - api.Instant(note.Before))
 	return Holder{Who: who, Token: h.Token, Cached: h.Cached, Wanted: h.Recalled}
 }
 
 func (row *lockRow) waiter(w *api.WaiterView) Who {
-	who := Who{
-		Session: w.Session, Label: w.Label, Owner: truncateOwner(admin.ShownOwner(w.Owner)),
-		Mode: backend.ModeName(w.Mode), Permits: w.Permits, Since: millis(row.at - api.Instant(w.Waiting)),
-	}
+	who := whoIs(display.OfWaiter(w))
+	who.Mode, who.Permits = backend.ModeName(w.Mode), w.Permits
+	who.Since = millis(row.at - api.Instant(w.Waiting))
 	for _, outer := range w.Within {
 		who.Within = append(who.Within, outer.String())
 	}
@@ -208,7 +213,7 @@ func (row *lockRow) blocker(may func(string) bool) *Blocker {
 
 // detail describes a chosen lock.
 func (row *lockRow) detail(may func(string) bool) *Detail {
-	d := &Detail{Lock: row.document(detailMax, may), Recent: []Event{}}
+	d := &Detail{Lock: row.document(detailMax, may)}
 	for i := range row.stopped {
 		if w := &row.stopped[i]; may(w.Name) {
 			d.Stopped = append(d.Stopped, Stopped{row.waiter(&w.WaiterView), w.Name})
@@ -220,14 +225,7 @@ func (row *lockRow) detail(may func(string) bool) *Detail {
 			d.Holders[i].Ends = &ends
 		}
 	}
-	for _, e := range slices.Backward(row.recent) {
-		why := ""
-		if e.kind == api.ChangeEnded || e.kind == api.ChangeLeft {
-			why = e.why.String()
-		}
-		d.Recent = append(d.Recent,
-			Event{millis(e.at), e.kind.String(), why, e.session, e.label, e.owner, e.token})
-	}
+	row.past.describe(d)
 	return d
 }
 

@@ -19,12 +19,12 @@ import (
 func TestDetailHasEveryField(t *testing.T) {
 	const ms = api.Millisecond
 	waiter := api.WaiterView{Session: 2, Label: "w", Owner: "p", Mode: api.Counted, Permits: 1, Waiting: 30 * ms}
-	var n nameCount
-	n.note(&api.Change{
+	var p past
+	p.add(&api.Change{
 		At: api.Instant(ms), Kind: api.ChangeLeft, Reason: api.StatusTimeout, Session: 3, Label: "l", Owner: "q", Token: 4,
 	})
 	row := lockRow{
-		at: api.Instant(100 * ms), rate: 2, recent: n.recent,
+		at: api.Instant(100 * ms), rate: 2, past: p,
 		stopped: []fsm.StoppedWaiter{{WaiterView: waiter, Name: "x/a"}, {WaiterView: waiter, Name: "secret"}},
 		LockView: api.LockView{
 			Name: "x", Kind: api.KindSemaphore, Limit: 5, Holds: 1, Waits: 7, Waiters: []api.WaiterView{waiter},
@@ -34,12 +34,14 @@ func TestDetailHasEveryField(t *testing.T) {
 			}},
 		},
 	}
-	who := Who{2, "w", "p", "permits", 1, 70, nil}
-	holder := Holder{Who{1, "h", "o", "permits", 5, 90, nil}, 9, new(int64(120)), true, true}
+	who := Who{"w", 2, "w", "p", "permits", 1, 70, nil}
+	holder := Holder{Who{"h", 1, "h", "o", "permits", 5, 90, nil}, 9, new(int64(120)), true, true}
 	want := &Detail{
-		Lock:    Lock{"x", "semaphore", 5, 2, 1, 7, []Holder{holder}, []Who{who}, nil},
-		Recent:  []Event{{1, "left", "timeout", 3, "l", "q", 4}},
-		Stopped: []Stopped{{who, "x/a"}},
+		Lock:     Lock{"x", "semaphore", 5, 2, 1, 7, []Holder{holder}, []Who{who}, nil},
+		Recent:   []Event{{1, "left", "timeout", "l", 3, "l", "q", 4}},
+		Since:    1,
+		Timeline: []Span{{"l", false, 1, new(int64(1)), "timeout"}, {"w", false, 70, nil, ""}, {"h", true, 90, nil, ""}},
+		Stopped:  []Stopped{{who, "x/a"}},
 	}
 	if diff := cmp.Diff(want, row.detail(func(name string) bool { return name != "secret" })); diff != "" {
 		t.Error(diff)
@@ -65,30 +67,6 @@ func TestPageHidesWhatOtherViewersMayRead(t *testing.T) {
 		t.Error(diff)
 	}
 	require.True(t, s.page(&Viewer{caller: unrestricted(t), chosen: "secret"}).Chosen.MayRelease, "no right to release")
-}
-
-func TestChosenLockKeepsMoreEvents(t *testing.T) {
-	who := unrestricted(t)
-	bubble(t, func(t *testing.T, m *machine, b *Board) {
-		one := m.open("one")
-		for _, c := range []struct {
-			chosen string
-			want   int
-		}{{"a", recentChosenMax}, {"b", recentMax}} {
-			v := watch(t, b, who, c.chosen)
-			next(t, v)
-			for range recentChosenMax {
-				m.release(one, m.acquire(one, "a").Grant)
-			}
-			next(t, v)
-			v.Close()
-			v = watch(t, b, who, "a")
-			if got := len(next(t, v).Chosen.Recent); got != c.want {
-				t.Errorf("%d events of a while %s was chosen", got, c.chosen)
-			}
-			v.Close()
-		}
-	})
 }
 
 // After a panic or an idle period, the next viewer gets a current page.

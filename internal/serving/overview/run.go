@@ -64,6 +64,7 @@ func (w *summarizer) fetch() {
 		}
 		w.changes.Close()
 		w.changes = nil
+		w.choose(nil) // their timelines would have a gap
 	}
 	if changes, err := w.board.node.Follow(0); err == nil {
 		w.changes = changes

@@ -22,6 +22,7 @@ type summary struct {
 	findings []diagnose.Finding
 	problem  string // why the state is not shown, or ""
 	totals   Totals
+	trends   Trends
 	locks    map[string]*lockRow
 	sessions []*sessionRow // heaviest first
 	chains   []string      // locks in wait chains
@@ -33,10 +34,10 @@ type summary struct {
 // A lockRow is a snapshot of one lock.
 type lockRow struct {
 	api.LockView
-	at      api.Instant // when it was read
-	index   api.Index   // the applied index at that time
-	rate    float64     // grants per second
-	recent  []event
+	at      api.Instant         // when it was read
+	index   api.Index           // the applied index at that time
+	rate    float64             // grants per second
+	past    past                // if it is chosen
 	stopped []fsm.StoppedWaiter // if it is chosen
 }
 
@@ -71,20 +72,17 @@ func (w *summarizer) summarize(ctx context.Context) *summary {
 		}
 	}
 	chosen := chosenBy(viewers)
-	for _, n := range t.names {
-		n.chosen = false
-	}
-	for _, name := range chosen {
-		t.name(name).chosen = true
-	}
+	w.choose(chosen)
 	if err := w.board.node.Look(func(v fsm.BriefView) {
 		s.at = v.Now()
 		s.totals.Sessions, s.totals.Held, s.totals.Waiting = v.Sizes()
 	}); err != nil {
 		s.problem = err.Error()
+		s.trends = s.trendsOf(nil)
 		return s
 	}
 	s.totals.Grants = round(t.rate(t.grants))
+	s.trends = s.trendsOf(w.board.node.History.Samples(s.at))
 	names := append(w.namesFor(viewers), chosen...)
 	w.readLocks(s, names)
 	w.readSessions(s, viewers)
@@ -142,8 +140,8 @@ func (w *summarizer) readLocks(s *summary, names []string) {
 			n.held = max(n.held, int(row.Holds)) // one hold can have several grants
 		}
 		row.rate = round(w.tally.rate(n.grants))
-		if n.chosen {
-			row.recent = slices.Clone(n.recent)
+		if n.past != nil {
+			row.past = past{since: n.past.since, events: slices.Clone(n.past.events)}
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // A tally counts changes per lock and per session, in bounded memory. When it overflows, it keeps
@@ -25,8 +24,7 @@ type nameCount struct {
 	held   int     // grants at the last read, plus changes since
 	waits  int     // likewise for waiters
 	read   api.Index
-	chosen bool    // by a viewer, so never evicted
-	recent []event // oldest first
+	past   *past // nil unless a viewer has chosen the lock, which is then never evicted
 }
 
 // A load counts a session's holds and waits.
@@ -38,17 +36,6 @@ type load struct {
 
 // shown reports whether the session holds or waits for a lock.
 func (s *load) shown() bool { return s.holds+s.waits > 0 }
-
-// An event is one change of a lock.
-type event struct {
-	at      api.Instant
-	kind    api.ChangeKind
-	why     api.Status
-	session api.SessionID
-	token   api.Token
-	label   string
-	owner   string
-}
 
 func newTally() *tally {
 	return &tally{names: make(map[string]*nameCount), sessions: make(map[api.SessionID]*load)}
@@ -82,29 +69,13 @@ func (t *tally) add(c *api.Change) {
 		t.grants++
 		n.grants++
 	}
-	if c.Kind != api.ChangeLeft || c.Reason != api.StatusOK { // a successful wait is shown as its grant
-		n.note(c)
+	if n.past != nil && c.Index > n.past.read {
+		n.past.add(c)
 	}
 }
 
 // shown reports whether the lock is in use, or was recently.
 func (n *nameCount) shown() bool { return n.held > 0 || n.waits > 0 || n.grants > idleThreshold }
-
-// note records an event, evicting the oldest if necessary.
-func (n *nameCount) note(c *api.Change) {
-	most := recentMax
-	if n.chosen {
-		most = recentChosenMax
-	}
-	if len(n.recent) >= most {
-		n.recent = slices.Delete(n.recent, 0, len(n.recent)-most+1)
-	}
-	owner := admin.ShownOwner(c.Owner)
-	if by, ok := admin.NoteOf(&api.HolderView{Session: c.Session, Owner: c.Owner}); ok {
-		owner = by.Holder()
-	}
-	n.recent = append(n.recent, event{c.At, c.Kind, c.Reason, c.Session, c.Token, c.Label, truncateOwner(owner)})
-}
 
 // decay ages the counts by one second.
 func (t *tally) decay() {
@@ -144,7 +115,7 @@ func (t *tally) forgetNames() {
 		}
 	}
 	for _, n := range all {
-		if n.chosen {
+		if n.past != nil {
 			t.names[n.name] = n
 		}
 	}
@@ -184,12 +155,4 @@ func (t *tally) forgetSessions() {
 
 func byLoad(a, b *load) int {
 	return cmp.Or(cmp.Compare(b.holds+b.waits, a.holds+a.waits), cmp.Compare(a.id, b.id))
-}
-
-// truncateOwner truncates an owner.
-func truncateOwner(owner string) string {
-	if len(owner) <= ownerShownMax {
-		return owner
-	}
-	return strings.ToValidUTF8(strings.Clone(owner[:ownerShownMax]), "") + "…"
 }

@@ -111,6 +111,7 @@ func (m *Machine) applyEntry(log *raft.Log) (_ []api.Outcome, _ Facts, err error
 	}
 	m.freezeLocked(m.facts.Now)
 	m.publishLocked()
+	m.History.Add(m.state, m.facts.Now, outcomes)
 	m.counts.count(api.Index(log.Index), len(log.Data), m.entry.Commands, outcomes)
 	m.counts.Unchecked += m.state.Unchecked()
 	m.counts.StepsMax = max(m.counts.StepsMax, m.state.Steps())

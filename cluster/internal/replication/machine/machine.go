@@ -44,6 +44,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/views/feed"
+	"github.com/lockd-io/lockd/internal/views/history"
 )
 
 // A Machine implements raft.FSM on an fsm.State. Raft calls Apply, Snapshot and Restore from one
@@ -69,6 +70,8 @@ type Machine struct {
 	// Changes holds the changes made by recent entries. After a restart it starts at the snapshot
 	// from which the log is replayed.
 	Changes feed.Feed
+	// History holds the recent load and rejected deadlocks, likewise.
+	History history.Recorder
 
 	mismatch   atomic.Pointer[Mismatch] // written with mu held
 	mismatched chan struct{}            // capacity 1; signals a mismatch

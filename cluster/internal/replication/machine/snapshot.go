@@ -105,6 +105,7 @@ func (m *Machine) Restore(r io.ReadCloser) error {
 // replacedLocked notifies change readers that they have missed changes.
 func (m *Machine) replacedLocked() {
 	m.Changes.Reset(m.state.Applied())
+	m.History.Reset()
 	m.keysChanged.wake()
 }
 

@@ -1,30 +1,18 @@
 package cli
 
 import (
-	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/views/display"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // whyInListMax is the maximum length of a reason in a list, in characters.
 const whyInListMax = 60
 
-// Holder names a lock's holder: the session's label, the person or Terraform run in its note, or
-// both. A lock acquired by a Redis command or a single HTTP request has neither, so the client's
-// identity is used.
-func Holder(h *api.HolderView) string {
-	if n, ok := admin.NoteOf(h); n.Operation == admin.NoteRun && n.Who != "" {
-		return Printable(h.Label + " for " + n.Who)
-	} else if ok && n.Who != "" {
-		return Printable(n.Holder())
-	}
-	if h.Label == "" {
-		return Printable(strings.TrimSpace(h.Identity + " (no session)"))
-	}
-	return Printable(h.Label)
-}
+// Holder names a lock's holder, for a terminal.
+func Holder(h *api.HolderView) string { return Printable(display.Holder(h)) }
 
 // HeldFor returns how long a holder has held a lock.
 func HeldFor(h *api.HolderView) api.Duration {

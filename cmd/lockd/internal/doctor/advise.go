@@ -27,6 +27,9 @@ lockd run commands do. In Go, acquire with the first grant's context, or use the
 same owner. A node knows the history since the last snapshot before it started,
 and forgets an order that has not recurred for a day.
 
+Up to four clients that wait without a timeout for a live holder count as the
+standbys of an election. Give a wait a timeout to have it reported.
+
 The exit code is 0 with or without advice, and 69 if no node responds.`,
 		Example: `  lockd advise
   lockd advise --json | jq -r '.orders[].text'`,
@@ -48,7 +51,7 @@ The exit code is 0 with or without advice, and 69 if no node responds.`,
 				return cli.WithExitCode(err)
 			}
 			return printList(command.OutOrStdout(), filter(all, true),
-				"No advice: no conflicting lock orders, long waits, late renewals or recall timeouts.")
+				"No advice: no deadlocks, conflicting lock orders, long waits, late renewals or recall timeouts.")
 		},
 	}
 	service.AddFlags(command)

@@ -9,6 +9,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/internal/serving/overview"
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // nodesHeightMin is the minimum terminal height for showing the nodes.
@@ -111,19 +112,15 @@ func (m *model) drawNodes(limit int) []line {
 	if zones {
 		t.columns = append(t.columns, column{title: "ZONE", rank: 5})
 	}
+	status := admin.Status{Leader: m.page.Cluster.Leader}
+	if m.page.Cluster.Fleet != nil {
+		status.Fleet = new(admin.FleetStatus)
+	}
 	for _, n := range m.page.Nodes {
-		r := row{cells: []string{cli.Printable(n.ID), "follower", "-", "-", cli.Printable(n.Address)}}
-		switch {
-		case !n.Alive:
+		role := diagnose.Role(&status, admin.NodeStatus{ID: n.ID, Voter: n.Voter})
+		r := row{cells: []string{cli.Printable(n.ID), role, "-", "-", cli.Printable(n.Address)}}
+		if !n.Alive {
 			r.cells[1], r.style = "down", bad
-		case n.ID == m.page.Cluster.Leader:
-			r.cells[1] = "leader"
-		case m.page.Cluster.Fleet != nil && n.Voter:
-			r.cells[1] = "voter"
-		case m.page.Cluster.Fleet != nil:
-			r.cells[1] = "standby"
-		case !n.Voter:
-			r.cells[1] = "non-voter"
 		}
 		if n.Leaving {
 			r.cells[1] += ", leaving"

@@ -56,7 +56,7 @@ func (m *model) drawLock(at time.Time, limit int) []line {
 	switch recent := m.recent(l, now); {
 	case room < 3:
 	case len(recent.rows) == 0:
-		add(wrap(span{"No events since top started.", plain}, m.width, room-1))
+		add(wrap(span{"No recent events.", plain}, m.width, room-1))
 	default:
 		add(recent.drawLimited(m.width, room-1))
 	}
@@ -73,7 +73,7 @@ func (m *model) holders(l *overview.Detail, now int64) *table {
 			ends = duration(*h.Ends - now)
 		}
 		t.rows = append(t.rows,
-			row{cells: []string{holder(h), mode(h.Who), h.Token.String(), duration(now - h.Since), ends}})
+			row{cells: []string{holder(h) + detail(h.Who), mode(h.Who), h.Token.String(), duration(now - h.Since), ends}})
 	}
 	if l.HolderCount == 0 { // a placeholder row keeps the layout stable
 		t.rows = []row{{cells: []string{"none", "-", "-", "-", "-"}}}
@@ -86,7 +86,7 @@ func (m *model) queue(l *overview.Detail, now int64) *table {
 	t := &table{columns: []column{{right: true, rank: 4}, {title: "QUEUE"},
 		{title: "MODE", right: true, widthMin: modeWidth, rank: 2}, {title: "WAITS", right: true, rank: 1}}}
 	for i, w := range l.Waiters {
-		t.rows = append(t.rows, row{cells: []string{number(i + 1), who(w), mode(w), duration(now - w.Since)}})
+		t.rows = append(t.rows, row{cells: []string{number(i + 1), who(w) + detail(w), mode(w), duration(now - w.Since)}})
 	}
 	for _, w := range l.Stopped {
 		waiter := who(w.Who) + " for " + cli.Printable(w.Lock)
@@ -103,7 +103,7 @@ func (m *model) recent(l *overview.Detail, now int64) *table {
 	t := &table{columns: []column{{title: "AGO", right: true, rank: 2}, {title: "EVENT"}, {title: "BY", rank: 1}}}
 	for _, e := range l.Recent {
 		t.rows = append(t.rows, row{cells: []string{duration(now - e.At), what(e),
-			who(overview.Who{Session: e.Session, Label: e.Label, Owner: e.Owner})}})
+			who(overview.Who{Client: e.Client, Session: e.Session, Label: e.Label, Owner: e.Owner})}})
 	}
 	return t
 }

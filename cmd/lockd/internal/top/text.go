@@ -1,6 +1,7 @@
 package top
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 	"github.com/rivo/uniseg"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/overview"
 )
 
@@ -93,15 +95,15 @@ func size(bytes int64) string {
 	return fmt.Sprintf("%.0f %cB", n, units[unit])
 }
 
-// who names a holder or waiter by its label and owner, or else by its session.
+// who names a holder or waiter. A node of an earlier version sends no name.
 func who(w overview.Who) string {
-	switch {
-	case w.Label != "" && w.Owner != "":
-		return cli.Printable(w.Label + " (" + w.Owner + ")")
-	case w.Label != "" || w.Owner != "":
-		return cli.Printable(w.Label + w.Owner)
-	case w.Session == 0:
-		return "(no session)"
+	return cmp.Or(cli.Printable(w.Client), cli.Holder(&api.HolderView{Session: w.Session, Label: w.Label, Owner: w.Owner}))
+}
+
+// detail returns what follows a name in the view of one lock.
+func detail(w overview.Who) string {
+	if w.Owner == "" {
+		return ""
 	}
-	return "session " + w.Session.String()
+	return ": " + cli.Printable(w.Owner)
 }

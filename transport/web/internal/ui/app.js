@@ -1,8 +1,7 @@
 // The dashboard reads one stream of pages (see overview/document.go) and passes each to every section.
 import { setTime } from './clock.js';
-import { attribute, el, find, text } from './dom.js';
+import { attribute, find, text } from './dom.js';
 import { FindingList } from './findings.js';
-import { number, rate } from './format.js';
 import { token } from './api.js';
 import { JobsPage } from './jobs.js';
 import { LockView } from './lock.js';
@@ -11,9 +10,12 @@ import { LockList } from './locks.js';
 import { NodeList } from './nodes.js';
 import { SessionList } from './sessions.js';
 import { Stream } from './stream.js';
+import { Totals } from './totals.js';
 import { Waits } from './waits.js';
 
-const sections = [totals(), new NodeList(), new LockList(), new LockView(), new Waits(), new FindingList(), new SessionList()];
+const sections = [
+  new Totals(), new NodeList(), new LockList(), new LockView(), new Waits(), new FindingList(), new SessionList(),
+];
 const jobs = new JobsPage();
 
 const stream = new Stream({
@@ -71,20 +73,6 @@ function headline({ cluster, nodes }) {
   const alive = nodes.filter((node) => node.alive).length;
   const leads = cluster.leader ? `Leader ${cluster.leader}` : 'No leader: no locks are granted';
   return `${leads}, ${alive} of ${nodes.length} nodes alive`;
-}
-
-function totals() {
-  const list = find('#totals dl');
-  const values = ['Grants/s', 'Held', 'Waiting', 'Sessions'].map((title) => {
-    const value = el('dd');
-    list.append(el('div', {}, el('dt', {}, title), value));
-    return value;
-  });
-  return {
-    show({ totals: t }) {
-      [rate(t.grants_per_s), number(t.held), number(t.waiting), number(t.sessions)].forEach((n, i) => text(values[i], n));
-    },
-  };
 }
 
 addEventListener('hashchange', navigate);

@@ -10,7 +10,7 @@ export function setTime(ms) {
   receivedAt = performance.now();
 }
 
-const now = () => pageTime + performance.now() - receivedAt;
+export const now = () => pageTime + performance.now() - receivedAt;
 
 /** since makes a node show a running duration, or a dash if ms is null. */
 export function since(node, ms) {

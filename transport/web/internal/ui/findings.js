@@ -4,7 +4,7 @@ import { lockLinks } from './locks.js';
 import { Rows } from './rows.js';
 
 const columns = [
-  { title: 'Severity', value: (f) => f.severity, bad: (f) => f.severity === 'critical', class: 'word' },
+  { title: 'Severity', value: (f) => f.severity, bad: (f) => f.severity === 'critical', class: 'severity' },
   { title: 'Affects', header: true, value: (f) => (f.locks ? lockLinks(f.locks) : f.node || 'cluster') },
   { title: 'Problem', value: (f) => f.problem, note: (f) => f.remedy },
 ];

@@ -7,6 +7,9 @@ export const number = (n) => count.format(n);
 /** rate has no decimals, so that rates line up. */
 export const rate = (n) => (n > 0 && n < 1 ? '<1' : number(Math.round(n)));
 
+/** latency formats milliseconds with two digits or more. */
+export const latency = (ms) => `${ms < 10 ? ms.toFixed(1) : number(Math.round(ms))} ms`;
+
 /** duration rounds down to one unit: 59 s, 3 min, 5 h, 2 d. */
 export function duration(ms) {
   const s = Math.max(0, Math.floor(ms / 1000));
@@ -40,11 +43,8 @@ export function size(bytes) {
   return `${bytes < 10 ? bytes.toFixed(1) : Math.round(bytes)} ${units[i]}`;
 }
 
-/** who names a holder or waiter by its label and owner, or else by its session. */
-export function who(w) {
-  if (w.label && w.owner) return `${w.label} (${w.owner})`;
-  return w.label || w.owner || (w.session === '0' ? 'a client without a session' : `session ${w.session}`);
-}
+/** who names a holder, a waiter or a session. The node chooses the name, as for lockd ls. */
+export const who = (w) => w.client;
 
 /** holder is like who, and adds whether the hold is cached or has been recalled. */
 export function holder(h) {
@@ -59,3 +59,11 @@ export function firstOf(names, count = names.length) {
 
 /** plural formats a count with its noun. */
 export const plural = (n, noun, more = `${noun}s`) => `${number(n)} ${n === 1 ? noun : more}`;
+
+const reasons = {
+  ok: 'released', max_hold: 'expired', forced: 'released by force', session_gone: 'session ended', timeout: 'timed out',
+  abandoned: 'canceled', fenced: 'taken over by another process', recall_timeout: 'recall timed out',
+};
+
+/** reason says why a hold or a wait ended. */
+export const reason = (why) => reasons[why] || why;

@@ -35,7 +35,10 @@ function grow(queues, boxes, drawn, one, path) {
     const what = queue.lock + (queue.holders.length > 1 ? `, held by ${number(queue.holders.length)}` : '');
     const here = [...path, { key: one.key, row }];
     for (const waiter of queue.chained) grow(queues, boxes, drawn, { ...waiter, why: `waits for ${what}` }, here);
-    if (queue.others > 0) boxes.push({ name: `${number(queue.others)} waiting`, why: `for ${what}`, depth: here.length, above: row });
+    const rest = queue.only
+      ? { name: queue.only, why: `waits for ${what}` }
+      : { name: `${number(queue.others)} waiting`, why: `for ${what}` };
+    if (queue.others > 0) boxes.push({ ...rest, depth: here.length, above: row });
   }
 }
 

@@ -3,6 +3,7 @@
 import { request, Refused } from './api.js';
 import { attribute, el, find, text } from './dom.js';
 import { moment, number, plural, took } from './format.js';
+import { link } from './names.js';
 import { JobView, slotMarks, summary } from './job.js';
 import { Rows } from './rows.js';
 
@@ -13,7 +14,7 @@ const SLOTS = 10;
 const ofSuccess = (show) => (j) => (j.last_success ? show(j.last_success, j) : '–');
 
 const columns = [
-  { title: 'Job', header: true, value: (j) => el('a', { href: `#job=${encodeURIComponent(j.name)}` }, j.name) },
+  { title: 'Job', header: true, value: (j) => link('job', j.name) },
   { title: 'State', value: (j) => [...mark(j), summary(j)], bad: (j) => j.needs_attention },
   { title: 'Slots', value: (j) => (j.slots ? slotMarks(j.slots.slice(-SLOTS)) : '–'), tooltip: 'The recent scheduled times, latest last' },
   { title: 'Next', class: 'word wide', value: (j) => (j.next_slot ? moment(j.next_slot) : '–') },

@@ -1,11 +1,13 @@
-// One lock in detail: its holders, its queue and its recent events.
+// One lock in detail: its timeline, its holders, its queue and its recent events.
 import { change } from './api.js';
 import { ask } from './ask.js';
 import { until } from './clock.js';
 import { find, text } from './dom.js';
-import { holder, number, plural, rate, who } from './format.js';
+import { holder, number, plural, rate, reason, who } from './format.js';
 import { lockLinks } from './locks.js';
+import { showNames } from './names.js';
 import { REORDER_DELAY, Rows } from './rows.js';
+import { Timeline } from './timeline.js';
 
 const holderColumns = [
   { title: 'Client', header: true, value: holder, note: describeHold },
@@ -24,7 +26,7 @@ const holderColumns = [
 
 const waiterColumns = [
   { title: 'Position', class: 'number position', value: (w) => (w.lock ? '–' : number(w.position)) },
-  { title: 'Client', header: true, value: who, note: (w) => [w.lock && `for ${w.lock}`, mode(w)].filter(Boolean).join(', ') },
+  { title: 'Client', header: true, value: who, note: describeWait },
   { title: 'For', class: 'number', since: (w) => w.since_ms },
 ];
 
@@ -36,6 +38,7 @@ const eventColumns = [
 
 export class LockView {
   #section = find('#lock');
+  #timeline = new Timeline();
   #name = '';
   #recentShown = 0; // when the recent events were last updated
 
@@ -43,7 +46,7 @@ export class LockView {
     const [holders, queue, recent] = this.#section.querySelectorAll('table');
     this.holders = new Rows(holders, holderColumns, 'No holders.');
     this.queue = new Rows(queue, waiterColumns, 'No waiters.');
-    this.recent = new Rows(recent, eventColumns, 'No events since this page was opened.');
+    this.recent = new Rows(recent, eventColumns, 'No recent events.');
     find('.close', this.#section).addEventListener('click', () => {
       location.hash = '';
       find('#locks-title').focus({ preventScroll: true });
@@ -52,14 +55,15 @@ export class LockView {
 
   show({ chosen, wanted }) {
     this.#section.hidden = wanted === '';
+    this.#timeline.show(chosen);
     if (wanted === '') {
       this.#name = '';
       return;
     }
     const lock = chosen || { name: wanted, holders: [], waiters: [], recent: [] };
-    text(find('h2', this.#section), lock.name);
+    showNames(find('h2', this.#section), lock.name);
     text(find('.facts', this.#section), chosen ? facts(lock) : 'You are not allowed to read this lock.');
-    for (const part of this.#section.querySelectorAll('h3, h3 ~ *')) part.classList.toggle('off', !chosen);
+    for (const part of this.#section.querySelectorAll('.blocker ~ *')) part.classList.toggle('off', !chosen);
     if (this.#name !== lock.name) {
       for (const rows of [this.holders, this.queue, this.recent]) rows.reorder();
     }
@@ -107,9 +111,13 @@ function mode(w) {
   return { shared: 'shared', permits: plural(w.permits, 'permit') }[w.mode] || '';
 }
 
+function describeWait(w) {
+  return [w.owner, w.lock && `for ${w.lock}`, mode(w)].filter(Boolean).join(', ');
+}
+
 function describeHold(h) {
   const ends = h.session === '0' && h.ends_ms !== null && until(h.ends_ms); // sessions are renewed instead
-  return [ends, mode(h), h.via ? `holds all of ${h.via}` : `token ${h.token}`].filter(Boolean).join(', ');
+  return [h.owner, ends, mode(h), h.via ? `holds all of ${h.via}` : `token ${h.token}`].filter(Boolean).join(', ');
 }
 
 function askToRelease({ lock, session, token, ...hold }) {
@@ -128,12 +136,7 @@ function askToRelease({ lock, session, token, ...hold }) {
   });
 }
 
-const reasons = {
-  ok: 'released', max_hold: 'expired', forced: 'released by force', session_gone: 'session ended', timeout: 'timed out',
-  abandoned: 'canceled', fenced: 'taken over by another process', recall_timeout: 'recall timed out',
-};
-
 function describeEvent(e) {
-  const why = reasons[e.why] || e.why;
+  const why = reason(e.why);
   return { granted: `granted, token ${e.token}`, ended: why || 'released', left: why }[e.what] || e.what;
 }

@@ -1,6 +1,7 @@
 // The locks with the most traffic, or with the longest queues.
-import { el, find } from './dom.js';
+import { find } from './dom.js';
 import { firstOf, holder, number, rate, who } from './format.js';
+import { link } from './names.js';
 import { REORDER_DELAY, Rows } from './rows.js';
 
 const ROWS = 50;
@@ -50,6 +51,6 @@ export class LockList {
 
 /** lockLinks returns comma-separated links to locks, and says how many of count are not listed. */
 export function lockLinks(names, count = 0) {
-  const links = names.flatMap((name) => [', ', el('a', { href: `#lock=${encodeURIComponent(name)}` }, name)]).slice(1);
+  const links = names.flatMap((name) => [', ', link('lock', name)]).slice(1);
   return count > names.length ? [...links, ` and ${number(count - names.length)} more`] : links;
 }

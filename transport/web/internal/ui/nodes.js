@@ -6,7 +6,7 @@ import { number, size } from './format.js';
 import { Rows } from './rows.js';
 
 const columns = [
-  { title: 'Node', header: true, value: (n) => n.id, note: whereOf },
+  { title: 'Node', header: true, value: (n) => (n.connected ? `${n.id} (this node)` : n.id), note: whereOf },
   { title: 'Role', value: roleOf, note: (n) => (n.leaving ? 'leaving' : ''), bad: (n) => !n.alive },
   { title: 'Term', class: 'number wide', value: (n) => (n.known ? number(n.term) : '–') },
   {
@@ -48,7 +48,7 @@ export class NodeList {
 }
 
 function whereOf(node) {
-  return [node.address, node.zone && `zone ${node.zone}`, node.connected && 'this node'].filter(Boolean).join(', ');
+  return [node.address, node.zone && `zone ${node.zone}`].filter(Boolean).join(', ');
 }
 
 function roleOf(node) {

@@ -14,6 +14,7 @@
 // The items come from the page that overview/document.go defines, or from jsondoc/job.go.
 import { since } from './clock.js';
 import { attribute, el, text } from './dom.js';
+import { showNames } from './names.js';
 
 /** REORDER_DELAY is how long a busy list keeps its order, in milliseconds. */
 export const REORDER_DELAY = 5000;
@@ -44,10 +45,9 @@ function makeCell(column) {
     } else if (column.since) {
       since(content, column.since(item));
     } else {
-      const next = el('span', {}, ...[column.value(item)].flat());
-      if (!next.isEqualNode(content)) content.replaceChildren(...next.childNodes); // links keep the focus
+      showNames(content, column.value(item));
     }
-    if (column.note) text(note[0], column.note(item));
+    if (column.note) showNames(note[0], column.note(item));
     if (column.bad) cell.classList.toggle('bad', column.bad(item));
   };
   return { cell, show };

@@ -37,8 +37,9 @@ export class Waits {
 }
 
 /**
- * queuesOf returns {lock, holders, chained, others} for the longest queues. chained are the waiters
- * that block other waiters. A nested lockd run also waits on behalf of the outer one.
+ * queuesOf returns {lock, holders, chained, others, only} for the longest queues. only names a lone
+ * waiter. chained are the waiters that block other waiters.
+ * A nested lockd run also waits on behalf of the outer one.
  */
 function queuesOf({ locks, sessions, now_ms: now }) {
   const waited = locks.filter(({ waiter_count: n, waiters }) => n > SHORT || (n > 0 && now - waiters[0].since_ms >= MOMENT));
@@ -58,6 +59,7 @@ function queuesOf({ locks, sessions, now_ms: now }) {
       holders: blockersOf(lock).map((h) => ({ key: keyOf(h), name: who(h), verb: h.reason ? 'blocks' : 'holds' })),
       chained: [...chained.values()],
       others: Math.max(0, lock.waiter_count - known.size),
+      only: lock.waiter_count === 1 ? who(lock.waiters[0]) : '',
     };
   });
   const weight = (queue) => queue.chained.length * 1e6 + queue.others;
