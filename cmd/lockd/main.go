@@ -88,7 +88,7 @@ func rootWith(subcommands ...*cobra.Command) *cobra.Command {
 		Short: "A distributed lock service",
 		Long: `lockd is a distributed lock service and its command-line client.
 
-Every flag can also be set in the environment: --node-id is LOCKD_NODE_ID.
+Most flags can also be set in the environment: --node-id is LOCKD_NODE_ID.
 A flag on the command line takes precedence.
 
 Client commands read their endpoints and credentials from the first that exists

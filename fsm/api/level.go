@@ -18,10 +18,10 @@ const (
 	// backend runs its state at this level so that everything else is rejected. A cluster never
 	// does.
 	LevelBasic Level = 0
-	// LevelFirst is the level of the first release, and of a cluster before its first OpLevel.
+	// LevelFirst is the level of a cluster before its first OpLevel.
 	LevelFirst Level = 1
 	// LevelSecond adds jobs, prefix locks, hold keys, skipped waiters, deadlocks of tries, recalls
-	// and cached grants, and lengthens the grace of etcd leases.
+	// and cached grants, and lengthens the grace of etcd leases. Version 0.1.0 froze it.
 	LevelSecond Level = 2
 	// LevelLatest is the highest level that this build supports.
 	LevelLatest Level = LevelSecond

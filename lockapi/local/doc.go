@@ -12,7 +12,7 @@
 // regardless of the TTL. If the process dies, the lock is free within tens of milliseconds. If it
 // is paused (SIGSTOP), it keeps its locks, as with flock(2); set a MaxHold to bound that. Sessions
 // have a TTL of 24 hours and are renewed every 8, so a process may lose its locks if it is paused,
-// or the host is suspended, for more than 16 hours.
+// or the host is suspended, for more than 15 hours.
 //
 // All processes must reach the directory by the same path on the same mount: for kernel locks, an
 // overlayfs and its upper directory are distinct. Containers can share the directory if they have

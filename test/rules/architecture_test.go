@@ -207,6 +207,7 @@ var layers = []layer{
 	// Above lockapi: only the command and lockapi/remote read a configuration file.
 	{39, "internal/clientconfig", nil},
 	{0, "internal/wait", nil},
+	{0, "internal/version", nil},
 	{2, "fsm", nil},
 	{1, "fsm/keyspace", nil},
 	{1, "fsm/api", nil},

@@ -1,6 +1,6 @@
 // Command image builds a release's container image from its archives, one per platform:
 //
-//	image lockd_1.0.0_image.tar lockd_1.0.0_linux_amd64.tar.gz lockd_1.0.0_linux_arm64.tar.gz
+//	image lockd_0.1.0_image.tar lockd_0.1.0_linux_amd64.tar.gz lockd_0.1.0_linux_arm64.tar.gz
 //
 // The image contains only the binary, its licenses and lockd.yaml: no shell and no user database.
 // The output is reproducible.

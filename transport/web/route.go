@@ -80,7 +80,7 @@ func routes() []route {
 		{"POST /v1/identities/{identity}/end", "for operators: ends its sessions, locks and keys", endTimeout,
 			(*Server).endIdentity},
 		{"POST /v1/sessions", `{"ttl_ms","label"}`, changeTimeout, (*Server).openSession},
-		{"POST /v1/sessions/{id}/renew", `{"seen","wait_ms"}`, waitMax + changeTimeout, (*Server).renewSession},
+		{"POST /v1/sessions/{id}/renew", `{"seen","stamp","wait_ms"}`, waitMax + changeTimeout, (*Server).renewSession},
 		{"DELETE /v1/sessions/{id}", "", changeTimeout, (*Server).closeSession},
 		{openStream, "a session's requests and events, for client libraries: Upgrade: lockd", readTimeout, nil},
 		{overview.ForceRelease, `for operators: {"session","token"}`, changeTimeout, (*Server).forceRelease},

@@ -29,7 +29,7 @@ leader's address. The value outlives the holder that stored it.
 --set or --from replaces the value. Only the exclusive holder can do that: the
 command of "lockd run NAME -- COMMAND" and its children, which inherit
 LOCKD_WITHIN. That variable allows storing, but not releasing the lock. They
-must use the same service as lockd run, so set LOCKD_ENDPOINTS for both.
+must use the same service as lockd run, whose connection flags it inherits.
 
 A value is at most 4096 arbitrary bytes, and an empty one deletes it. Any client
 that may read the lock can read it, so do not store secrets. It is printed
