@@ -30,6 +30,5 @@ jobs:
         with:
           node-version: 22
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - if: matrix.group == 'adapters' || matrix.group == 'clients' || matrix.group == 'hosts' # programs from conda-forge
-        uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v2 # for programs from conda-forge
       - run: .ci/nightly ${{ matrix.group }}

@@ -20,6 +20,9 @@ jobs:
         with:
           fetch-depth: 0 # the trial upgrades from an earlier commit
           persist-credentials: false
+      - uses: actions/setup-node@v5 # the same npm as in the nightly trial
+        with:
+          node-version: 22
       - uses: mamba-org/setup-micromamba@v2
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/nightly release
