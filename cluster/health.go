@@ -47,14 +47,10 @@ func (n *Node) ownHealth() *admin.NodeHealth {
 	status, _ := n.Status(n.ctx) // never fails
 	space := n.storage.Space()
 	links, _ := n.links()
-	h := &admin.NodeHealth{
+	return &admin.NodeHealth{
 		ID: status.Node, Responded: true, Term: status.Term, Applied: status.AppliedIndex,
 		DiskFree: space.Free, DiskSize: space.Size, DiskLow: space.Low,
 		Waiting: status.Waiting, Condition: status.Condition, Links: links,
-		ClientCertificates: n.port.ClientCertificates(),
+		Commits: n.machine.History.Commits(), ClientCertificates: n.port.ClientCertificates(),
 	}
-	if h.Condition.Files == "" { // that error can fill most of the report, and matters more
-		h.Commits = n.machine.History.Commits()
-	}
-	return h
 }

@@ -81,7 +81,7 @@ func (r *Recorder) Committed(latency time.Duration) {
 	r.trend.samples[0].commitTime += latency
 }
 
-// Commits is admin.NodeHealth.Commits. It is compact, because a health report has at most 4 KiB.
+// Commits is admin.NodeHealth.Commits.
 type Commits []int64
 
 // Commits returns the latencies that this node has measured, or nil if there are none.
