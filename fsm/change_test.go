@@ -23,6 +23,7 @@ func newFollower() *follower {
 func (f *follower) apply(changes []api.Change) error {
 	for _, c := range changes {
 		c.Label = ""
+		c.Identity, c.Alias = "", "" // for display only, like the label
 		c.Within = api.GrantRef{}
 		c.Optional = false // covered by other tests
 		c.Prefix, c.Unheld = false, false
