@@ -55,7 +55,7 @@ func (p *Port) recordExpired(c *conn, err error) {
 	}
 }
 
-// host returns the peer's IP address. Unlike c.address, it tells apart the hosts of an IPv6 network.
+// host returns the peer's IP address. Unlike c.address, it separates the hosts of an IPv6 network.
 func (c *conn) host() string {
 	if tcp, is := c.socket.RemoteAddr().(*net.TCPAddr); is {
 		return tcp.IP.String()

@@ -42,13 +42,17 @@ type rightsClient struct {
 	all    bool // on all names
 }
 
+// adminRights are what a policy grants with "admin". They are not tied to names.
+const adminRights = access.Admin | access.Backup
+
 func rightsClients() []rightsClient {
 	return []rightsClient{
-		{name: "all", rights: access.Acquire | access.Read | access.Release | access.Admin | access.Script, all: true},
+		{name: "all", rights: access.Acquire | access.Read | access.Release | adminRights | access.Script, all: true},
 		{name: "acquire", rights: access.Acquire | access.Read | access.Script},
 		{name: "read", rights: access.Read},
 		{name: "release", rights: access.Release | access.Read},
-		{name: "admin", rights: access.Admin},
+		{name: "admin", rights: adminRights},
+		{name: "backup", rights: access.Backup},
 		{}, // without a token
 	}
 }
@@ -65,7 +69,7 @@ func (c *rightsClient) may(n *access.Need, name string) bool {
 	case access.Named:
 		return enough && (c.all || strings.HasPrefix(name, "mine/"))
 	default:
-		return enough && (c.all || n.Rights == access.Admin)
+		return enough && (c.all || n.Rights&adminRights != 0)
 	}
 }
 
@@ -109,7 +113,7 @@ func startGuarded(t *testing.T) *guardedServer {
 		prefix, rights := "mine/", c.name
 		if c.all {
 			prefix, rights = `""`, "acquire, read, release, admin"
-		} else if c.rights == access.Admin {
+		} else if c.rights&adminRights != 0 {
 			prefix = `""`
 		}
 		policy += fmt.Sprintf("  - name: %s\n    tokens: [%s]\n    rules: [{prefix: %s, rights: [%s]}]\n",

@@ -206,7 +206,8 @@ func number(v reflect.Value) float64 {
 }
 
 // histogramOf converts a histogram to cumulative buckets in seconds, for Prometheus.
-func histogramOf(d *prometheus.Desc, each []uint64, boundOf func(int) time.Duration, seconds float64) prometheus.Metric {
+func histogramOf(d *prometheus.Desc, each []uint64, boundOf func(int) time.Duration, seconds float64,
+) prometheus.Metric {
 	buckets, sum := make(map[float64]uint64), uint64(0)
 	for i, n := range each {
 		sum += n

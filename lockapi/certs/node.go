@@ -70,7 +70,7 @@ func nameOf(c *x509.Certificate) string {
 	return c.Subject.String()
 }
 
-// Expiring returns a warning if the process's certificate or its CA has expired or expires soon, and
+// Expiring returns a warning if the process's certificate or CA has expired or expires soon, and
 // "" otherwise. Soon means within 30 days and within the last third of its lifetime, since
 // short-lived certificates are renewed automatically. step increases with urgency.
 func (c *Credentials) Expiring(now time.Time) (text string, step int) {

@@ -138,8 +138,8 @@ const (
 	listedMax = 1000
 	// scanCountDefault is ten times Redis's, because each page costs a round trip to a quorum.
 	scanCountDefault = 100
-	// A page grows to the names visited so far, divided by scanGrowthDivisor. An iteration with a low
-	// COUNT would otherwise never overtake clients that lock ever higher names, such as order numbers.
+	// A page grows to the names visited so far, divided by scanGrowthDivisor. A scan with a low
+	// COUNT would otherwise never overtake clients that lock ever higher names, such as order IDs.
 	scanGrowthDivisor = 16
 	// scanSizeMax limits a page to what one DEL can delete.
 	scanSizeMax = roundSizeMax

@@ -13,10 +13,10 @@ import (
 // ClientCertificate is the name of the check for clients' certificates.
 const ClientCertificate = "client-certificate"
 
-// listedMax bounds the clients that are listed, and the hosts of each. When a CA expires, all are due.
+// listedMax bounds the listed clients, and the hosts of each. When a CA expires, all are due.
 const listedMax = 10
 
-// ClientExpiry returns the earliest expiry among the certificates that clients use at the nodes that
+// ClientExpiry returns the earliest expiry of the certificates that clients use at the nodes that
 // responded, or the zero time.
 func (s *Survey) ClientExpiry() time.Time {
 	if len(s.certificates) == 0 {
