@@ -74,6 +74,6 @@ func TestHealthHasTheNodesProblem(t *testing.T) {
 	_, err := n.storage.CheckSpace()
 	require.NoError(t, err)
 	w.until("the problem to be reported", func() bool { return n.ownHealth().Waiting == "bad file" })
-	wantAllSet(t, n.Internal().Health(w.ctx())[0], "Behind", "DiskLow")
+	wantAllSet(t, n.Internal().Health(w.ctx())[0], "Behind", "DiskLow", "ClientCertificates")
 	require.True(t, n.Metrics().DiskFree > 0, "the metrics lack the free space")
 }
