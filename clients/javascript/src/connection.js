@@ -43,12 +43,14 @@ function watchedConnection(config, endpoint, handler, watch) {
   const connection = new SocketConnection(config, endpoint, handler);
   /** @type {SocketConnection | undefined} */
   let second;
+  let isDestroyed = false;
   const timer = timers.setInterval(recheck, CERTIFICATE_INTERVAL).unref();
 
-  function recheck() {
-    second?.destroy();
+  async function recheck() {
     const current = watch.check();
-    if (current === presented) {
+    const isRenewed = (await current) !== (await presented);
+    second?.destroy();
+    if (!isRenewed || isDestroyed) {
       return;
     }
     second = new SocketConnection(config, endpoint, {
@@ -63,6 +65,7 @@ function watchedConnection(config, endpoint, handler, watch) {
   return {
     write: line => connection.write(line),
     destroy() {
+      isDestroyed = true;
       timers.clearInterval(timer);
       second?.destroy();
       connection.destroy();

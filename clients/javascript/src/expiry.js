@@ -16,6 +16,8 @@ const REMEDY = "issue a new one and replace the client's files (lockd cert --hel
 class CertificateWatch {
   #config;
   #warned = '';
+  /** @type {Promise<number | undefined> | undefined} */
+  #checking;
 
   /** @param {Config} config */
   constructor(config) {
@@ -23,13 +25,21 @@ class CertificateWatch {
   }
 
   /**
-   * Reads the files, and warns if there is something new to say. It never throws.
-   * @returns {number | undefined} When the client's own certificate expires.
+   * Reads the files, and warns if there is something new to say. It never rejects. Concurrent
+   * calls share one read, so a stalled disk blocks neither renewals nor the whole thread pool.
+   * @returns {Promise<number | undefined>} When the client's own certificate expires.
    */
   check() {
-    const own = readValidity(this.#config.cert);
+    this.#checking ??= this.#read().finally(() => {
+      this.#checking = undefined;
+    });
+    return this.#checking;
+  }
+
+  async #read() {
+    const own = await readValidity(this.#config.cert);
     // A file can contain CAs that are no longer used, so only the last to expire counts.
-    const trusted = readValidity(this.#config.ca).sort(byEnd).slice(-1);
+    const trusted = (await readValidity(this.#config.ca)).sort(byEnd).slice(-1);
     const now = Date.now();
     const [first] = [...own, ...trusted]
       .filter(({ start, end }) => end - now <= Math.min(NOTICE_MAX, (end - start) / 3))
@@ -69,12 +79,13 @@ function byEnd(a, b) {
  * Ignores errors, which connecting reports, and leaves a pipe unread.
  * @param {string | undefined} file
  */
-function readValidity(file) {
+async function readValidity(file) {
   try {
-    if (file === undefined || !fs.statSync(file).isFile()) {
+    if (file === undefined || !(await fs.promises.stat(file)).isFile()) {
       return [];
     }
-    return Array.from(fs.readFileSync(file, 'utf8').matchAll(PEM), ([pem]) => {
+    const text = await fs.promises.readFile(file, 'utf8');
+    return Array.from(text.matchAll(PEM), ([pem]) => {
       const { validFrom, validTo } = new crypto.X509Certificate(pem);
       return { start: Date.parse(validFrom), end: Date.parse(validTo) };
     });

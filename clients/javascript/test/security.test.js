@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers';
 import test from 'node:test';
 import { inspect } from 'node:util';
 import { Client, ForbiddenError, InvalidError } from '../src/index.mjs';
-import { timers } from '../src/runtime.js';
+import { fs, timers } from '../src/runtime.js';
 import { clientFor, directory, freeAddress, lockd, startNodes, until } from './world.js';
 
 const dir = directory();
@@ -109,24 +109,44 @@ test('a running client warns about its certificate, and presents its renewal', a
   await clientFor(t, address, { ca, cert, key, tokenFile: file('token') })
     .lock('app/d')
     .acquire();
+  await until(() => warnings.callCount() > 0);
   assert.match(warnings.calls[0].arguments[0], /^the certificate of this client expires at 20/);
   const [recheck] = intervals.calls.findLast(call => call.arguments[1] === 60_000).arguments;
-  const countAt = days => {
+  const countAt = async days => {
     age = days;
-    recheck();
+    await recheck();
     return warnings.callCount();
   };
-  assert.deepEqual([42, 54, 55, 59.5, 61, 39].map(countAt), [1, 2, 2, 3, 4, 4]);
+  const counts = [];
+  for (const days of [42, 54, 55, 59.5, 61, 39]) {
+    counts.push(await countAt(days));
+  }
+  assert.deepEqual(counts, [1, 2, 2, 3, 4, 4]);
 
   cpSync(file('renewed'), file('ending'), { recursive: true });
-  assert.equal(countAt(334), 4);
+  assert.equal(await countAt(334), 4);
   await until(async () => (await earliestExpiry()) > start + 300 * DAY);
 
   age = 3640;
   await clientFor(t, address, { ca, tokenFile: file('token') })
     .lock('app/e')
     .acquire();
-  assert.ok(warnings.calls.some(call => /^the CA certificate .* expires/.test(call.arguments[0])));
+  const isAboutCa = call => /^the CA certificate .* expires/.test(call.arguments[0]);
+  await until(() => warnings.calls.some(isAboutCa));
+});
+
+test('a stalled disk blocks only one check of the certificate', async t => {
+  const stalled = t.mock.method(fs.promises, 'stat', () => new Promise(() => {})).mock;
+  const intervals = t.mock.method(timers, 'setInterval').mock;
+  const client = clientFor(t, undefined, { config: file('app') });
+  const grant = await client.lock('app/f').acquire();
+  const blocking = t.mock.method(fs, 'readFileSync').mock;
+  const [recheck] = intervals.calls.findLast(call => call.arguments[1] === 60_000).arguments;
+  recheck();
+  recheck();
+  await grant.release();
+  assert.equal(blocking.callCount(), 0);
+  assert.equal(stalled.callCount(), 1);
 });
 
 async function earliestExpiry() {
