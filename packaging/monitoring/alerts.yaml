@@ -83,15 +83,17 @@ groups:
           summary: "The leader of {{ $labels.job }} cannot reach Redis"
           description: "Guarded locks are not granted, and held ones are lost."
   # Every node reports the findings of its whole cluster. A partitioned node would blame the others,
-  # so only ready nodes count. A fixed threshold for certificates would always fire for short-lived ones.
+  # so only ready nodes and the leader count. A fixed threshold for certificates would always fire for
+  # short-lived ones.
   - name: lockd-findings
     rules:
       - record: lockd:findings
         expr: >-
           max by (namespace, job, check, severity)
-          (lockd_findings and on (namespace, job, instance) lockd_ready == 1)
+          (lockd_findings and on (namespace, job, instance) (lockd_ready == 1 or lockd_leader == 1))
       - alert: LockdCertificateEnds
-        expr: lockd:findings{check="certificate"} > 0
+        # All nodes count, because none is ready once the certificates have expired.
+        expr: max by (namespace, job, check) (lockd_findings{check="certificate"}) > 0
         for: 10m
         labels: {severity: ticket}
         annotations:

@@ -113,6 +113,26 @@ tests:
         eval_time: 45m
         exp_samples:
           - {labels: '{alertname="LockdNodeDown", namespace="a", job="locks", instance="n1"}', value: 1}
+  - name: no node is ready, with a leader that awaits a backup or with expired certificates
+    interval: 1m
+    input_series:
+      - {series: 'up{namespace="a", job="locks", instance="n0"}', values: 1x60}
+      - {series: 'lockd_leader{namespace="a", job="locks", instance="n0"}', values: 1x60}
+      - {series: 'lockd_ready{namespace="a", job="locks", instance="n0"}', values: 0x60}
+      - {series: 'lockd_findings{namespace="a", job="locks", instance="n0", check="readiness", severity="critical"}', values: 1x60}
+      - {series: 'up{namespace="b", job="locks", instance="n0"}', values: 1x60}
+      - {series: 'lockd_leader{namespace="b", job="locks", instance="n0"}', values: 0x60}
+      - {series: 'lockd_ready{namespace="b", job="locks", instance="n0"}', values: 0x60}
+      - {series: 'lockd_findings{namespace="b", job="locks", instance="n0", check="certificate", severity="critical"}', values: 1x60}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="LockdNodeDown", namespace="a", job="locks", instance="n0"}', value: 1}
+          - {labels: '{alertname="LockdCriticalFinding", namespace="a", job="locks", check="readiness"}', value: 1}
+          - {labels: '{alertname="LockdNodeDown", namespace="b", job="locks", instance="n0"}', value: 1}
+          - {labels: '{alertname="LockdNoLeader", namespace="b", job="locks"}', value: 1}
+          - {labels: '{alertname="LockdCertificateEnds", namespace="b", job="locks", check="certificate"}', value: 1}
   - name: findings alert once per cluster
     interval: 1m
     input_series:
