@@ -47,6 +47,8 @@ func rotateBackups(command *cobra.Command, dir string, keep uint, write func(io.
 			fmt.Fprintf(command.ErrOrStderr(), "lockd: warning: %v; delete it if you do not need it\n", err)
 		case origin.ClusterID != own.ClusterID:
 			fmt.Fprintf(command.OutOrStdout(), "kept %s: it is from another cluster\n", path)
+		case path > newest: // counting it would displace newer backups until that date
+			fmt.Fprintf(command.ErrOrStderr(), "lockd: warning: kept %s, whose date is in the future; check the clock\n", path)
 		case kept < keep:
 			kept++
 		default:

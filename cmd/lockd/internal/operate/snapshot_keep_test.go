@@ -38,9 +38,9 @@ func TestKeepBackups(t *testing.T) {
 	err := rotateBackups(new(cobra.Command), dir, 1, func(io.Writer) error { return io.ErrClosedPipe })
 	require.ErrorIs(t, err, io.ErrClosedPipe)
 	remain(0, foreign, corrupt, manual, future, older, oldest)
-	own.run("snapshot save --keep 3 "+dir, 0, "deleted .*lockd-2002")
+	own.run("snapshot save --keep 2 "+dir, 0, "deleted .*lockd-2002")
 	remain(1, foreign, corrupt, manual, future, older)
-	own.run("snapshot save --keep 1 "+dir, 0, "deleted .*lockd-2999")
-	remain(1, foreign, corrupt, manual)
+	own.run("snapshot save --keep 1 "+dir, 0, "deleted .*lockd-2003")
+	remain(1, foreign, corrupt, manual, future)
 	own.run("snapshot save --keep 1 "+manual, cli.ExitUsage, "existing directory")
 }
