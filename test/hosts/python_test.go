@@ -12,6 +12,7 @@ const (
 )
 
 func pythonServers() []host {
+	const forkHooks = " --py-call-uwsgi-fork-hooks"
 	web := func(name, command string, traits trait) row {
 		return row{name: name, environment: "web", command: command, traits: traits}
 	}
@@ -22,13 +23,18 @@ func pythonServers() []host {
 	return []host{{
 		name: "uWSGI", title: "uWSGI: prefork, `--threads`, `--lazy-apps`",
 		packages: []string{"uwsgi", "uwsgi-core"},
-		setting:  "`--enable-threads` before 2.0.27",
+		setting:  "`--enable-threads` before 2.0.27; `--py-call-uwsgi-fork-hooks` or `--lazy-apps` to use a lock during import",
 		rows: []row{
-			web("prefork", "uwsgi"+uwsgi, preloads),
+			web("prefork", "uwsgi"+forkHooks+uwsgi, preloads),
 			web("prefork-unused", "uwsgi"+uwsgi, 0), // the master creates the client, but never connects
-			web("threads", "uwsgi --threads 4"+uwsgi, preloads),
+			web("threads", "uwsgi --threads 4"+forkHooks+uwsgi, preloads),
 			web("lazy-apps", "uwsgi --lazy-apps"+uwsgi, 0),
-			{name: "enable-threads", environment: debian, command: "uwsgi_python3 --enable-threads" + uwsgi, traits: preloads},
+			web("lazy-apps-import", "env LOCK_AT_IMPORT=1 uwsgi --lazy-apps"+uwsgi, 0),
+			{name: "no-fork-hooks", environment: "web", command: "uwsgi" + uwsgi, traits: preloads, refusal: forkHooks},
+			{
+				name: "enable-threads", environment: debian, traits: preloads,
+				command: "uwsgi_python3 --enable-threads" + forkHooks + uwsgi,
+			},
 			{name: "no-threads", environment: debian, command: "uwsgi_python3" + uwsgi, refusal: "--enable-threads"},
 		},
 	}, {

@@ -17,7 +17,7 @@ from collections.abc import Callable
 from contextvars import Context
 from typing import Any, Literal
 
-from .errors import Unsupported
+from ._uwsgi import require_threads
 
 Socket = _socket.socket
 """The C class beneath `socket.socket`, which neither library patches."""
@@ -83,9 +83,7 @@ def start_thread(function: Callable[[], object]) -> None:
         _this_thread.is_own = True
         function()
 
-    # Without that option, the thread would stop between requests.
-    if not getattr(sys.modules.get("uwsgi"), "has_threads", True):
-        raise Unsupported("lockd renews its locks on a thread: start uWSGI with --enable-threads")
+    require_threads()
     if green_library():
         _start_new_thread(run, ())
     else:

@@ -55,4 +55,4 @@ class BadTick(Invalid):
 
 
 class Unsupported(Error):
-    """The nodes are too old for this client, or do not support the request."""
+    """The nodes are too old or do not support the request, or uWSGI lacks a necessary option."""
