@@ -3,7 +3,9 @@
 package etcdclients
 
 import (
+	"errors"
 	"fmt"
+	"io"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/metadata"
@@ -52,10 +54,18 @@ func aloneTimeToLive(p *probe) {
 	p.say(p.LeaseTimeToLive(p.ctx, &pb.LeaseTimeToLiveRequest{ID: 7}))
 }
 
+// checkSend accepts io.EOF, which means that the server has already ended the stream. Recv then
+// returns the reason.
+func (p *probe) checkSend(err error) {
+	if !errors.Is(err, io.EOF) {
+		p.check(err)
+	}
+}
+
 func aloneKeepAlive(p *probe) {
 	stream, err := p.LeaseKeepAlive(p.ctx)
 	p.check(err)
-	p.check(stream.Send(&pb.LeaseKeepAliveRequest{ID: 7}))
+	p.checkSend(stream.Send(&pb.LeaseKeepAliveRequest{ID: 7}))
 	p.say(stream.Recv())
 }
 
@@ -67,7 +77,7 @@ func aloneKeepAliveLeader(p *probe) {
 func aloneWatch(p *probe) {
 	stream, err := p.Watch(p.ctx)
 	p.check(err)
-	p.check(stream.Send(
+	p.checkSend(stream.Send(
 		&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: p.k("a")}}}))
 	p.say(stream.Recv())
 }

@@ -170,8 +170,10 @@ func TestCachedLockInEveryProtocol(t *testing.T) {
 		used, err := client.Mutex(name + "-used").WithCache(time.Hour).Acquire(t.Context())
 		require.NoError(t, err)
 		all.Go(func() {
-			if try(used.Name) || !used.Valid() {
-				t.Errorf("%s acquires a lock that is in use", name)
+			if acquired := try(used.Name); !used.Valid() {
+				t.Errorf("after a try of %s, the holder has lost its lock: %v", name, context.Cause(used.Context()))
+			} else if acquired {
+				t.Errorf("two holders: %s acquires a lock that is in use", name)
 			}
 			began := time.Now()
 			if !try(name) {
