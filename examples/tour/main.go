@@ -78,7 +78,8 @@ func main() {
 	defer stop()
 	report("bob waits for 100 ms")(bob.Mutex("tour/mutex").Acquire(short))
 	release(ctx, held)
-	release(ctx, report("anna acquires again")(anna.Mutex("tour/mutex").TryAcquire(ctx)))
+	// A slow server might still be removing bob from the queue: his error then matches ErrUnknown.
+	release(ctx, report("anna acquires again")(anna.Mutex("tour/mutex").Acquire(ctx)))
 }
 
 func open(ctx context.Context) *lockapi.Client {

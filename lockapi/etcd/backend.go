@@ -168,7 +168,10 @@ func (b *Backend) decide(c *api.Command, valid bool, next int) (response api.Res
 	}
 	b.mu.Unlock()
 	b.await(done)
-	return response, nil
+	if c.Op == api.OpAbandon {
+		err = b.machine.AwaitRemovals(b.ctx)
+	}
+	return response, err
 }
 
 // Attach implements backend.Backend.

@@ -47,8 +47,7 @@ func (b *Backend) flush() <-chan struct{} {
 		}
 	}
 	b.leaving, b.ending = nil, nil
-	b.machine.Go(func() {
-		defer close(done)
+	b.machine.Remove(done, func() {
 		for s, some := range places {
 			b.delete(s, some)
 		}

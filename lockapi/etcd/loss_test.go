@@ -147,3 +147,8 @@ func TestLeadersAreKilled(t *testing.T) {
 		t.Errorf("left: %q", left)
 	}
 }
+
+func TestTimedOutWaiter(t *testing.T) {
+	s := startServers(t, 1)
+	storetest.TimedOutWaiter(t, "etcd", s.members[0].address, func() bool { return len(s.keys()) > 1 })
+}

@@ -48,7 +48,7 @@ func (b *Backend) publish(o *api.Outcome) {
 		b.late, b.caughtUp = append(b.late, *o), make(chan struct{})
 		b.machine.Go(b.catchUp)
 	default:
-		b.readers.Deliver(o)
+		b.machine.Deliver(b.ctx, o, &b.readers)
 	}
 }
 
@@ -60,7 +60,7 @@ func (b *Backend) catchUp() {
 		b.reached = max(b.reached, revision)
 		if b.reached >= b.issued {
 			for i := range b.late {
-				b.readers.Deliver(&b.late[i])
+				b.machine.Deliver(b.ctx, &b.late[i], &b.readers)
 			}
 			close(b.caughtUp)
 			b.late, b.caughtUp = nil, nil

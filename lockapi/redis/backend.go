@@ -95,6 +95,9 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 		return b.acquire(ctx, c, minHold)
 	}
 	response, released, err := b.execute(ctx, c.Session, c)
+	if err == nil && c.Op == api.OpAbandon && b.machine.AwaitRemovals(ctx) != nil {
+		return api.Result{}, fmt.Errorf("redis: %w: %w", backend.ErrUnknown, ctx.Err())
+	}
 	if err != nil || released == nil {
 		return response, err
 	}

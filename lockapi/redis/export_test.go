@@ -1,4 +1,13 @@
 package redis
 
+import "time"
+
 // PositionTTL and PollAfter expose positionTTL and pollAfter to tests.
 var PositionTTL, PollAfter = &positionTTL, &pollAfter
+
+// Stall occupies b's mutex for a moment.
+func Stall(b *Backend) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	time.Sleep(2 * time.Millisecond)
+}

@@ -48,7 +48,7 @@ func (b *Backend) apply(command ...api.Command) api.Result {
 				continue
 			}
 		}
-		b.readers.Deliver(o)
+		b.machine.Deliver(b.ctx, o, &b.readers)
 	}
 	for _, a := range left {
 		b.unblock(a)

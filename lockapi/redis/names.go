@@ -218,7 +218,9 @@ func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 				want: missing[i], id: id, session: a.session, owner: a.owner, count: 1, since: b.machine.State.Now(), renewed: sent,
 			})
 		}
-		if err != nil || b.sessions[a.session.id] == nil || a.entered == nil { // the keys may be set but are not needed
+		// The keys might be set but not needed. If a has ended meanwhile, leaveQueue might even have
+		// deleted its key, so there must be no hold that its owner could reenter.
+		if err != nil || b.sessions[a.session.id] == nil || a.entered == nil || a.isOver() {
 			b.releaseLater(got)
 			b.leave(a)
 		} else {

@@ -82,7 +82,7 @@ func (b *Backend) flush() <-chan struct{} {
 	b.returning = nil
 	b.returned = nil
 	b.ended = nil
-	b.machine.Go(func() {
+	b.machine.Remove(done, func() {
 		for b.masters.release(b.ctx, holds) != nil && b.ctx.Err() == nil {
 			// The keys may expire meanwhile and go to another holder, which is safe because a
 			// release compares ids.
@@ -100,7 +100,6 @@ func (b *Backend) flush() <-chan struct{} {
 		for i := range ended {
 			b.readers.Deliver(&ended[i])
 		}
-		close(done)
 	})
 	return done
 }
