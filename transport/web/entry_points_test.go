@@ -152,6 +152,8 @@ func TestFieldNearMisses(t *testing.T) {
 		`store {"grant":"GRANT","value":"LONGESTv"}`,
 		`force-release {"token":"0"}`,
 		`force-release {"token":"x"}`,
+		`force-release {"token":""}`,
+		`force-release {"session":""}`,
 		`force-release {"tokens":"7"}`,
 		`ask {"token":"7"}`,
 	} {

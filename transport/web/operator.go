@@ -16,18 +16,19 @@ import (
 // because an operator can take minutes to confirm.
 func (s *Server) forceRelease(w http.ResponseWriter, r *http.Request, name string) error {
 	var body struct {
-		Session string `json:"session"`
-		Token   string `json:"token"`
+		// An empty string is probably an unset variable in a script, and must not mean "all holds".
+		Session *string `json:"session"`
+		Token   *string `json:"token"`
 	}
 	if err := decode(r, &body); err != nil {
 		return err
 	}
-	session, given := parseID(body.Session)
-	if body.Session != "" && !given {
+	session, ok := parseOptionalID(body.Session)
+	if !ok {
 		return invalid("session must be a session ID")
 	}
-	token, known := parseID(body.Token)
-	if body.Token != "" && !known {
+	token, ok := parseOptionalID(body.Token)
+	if !ok {
 		return invalid("token must be a fencing token")
 	}
 	if !api.ValidName(name) {

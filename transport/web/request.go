@@ -138,6 +138,14 @@ func parseID(text string) (uint64, bool) {
 	return n, err == nil && n > 0
 }
 
+// parseOptionalID is like parseID, but returns 0 for a field that is absent.
+func parseOptionalID(text *string) (uint64, bool) {
+	if text == nil {
+		return 0, true
+	}
+	return parseID(*text)
+}
+
 // readSecret reads the session secret from its header. given is false if the header is absent.
 func readSecret(r *http.Request) (secret api.Secret, given bool, err error) {
 	text := r.Header.Get(headerSecret)
