@@ -45,7 +45,16 @@ func (r *Runner) worker(ctx context.Context, name, shared string) (*worker, erro
 
 // slotName returns shared if there is no room for the named slot. mu must be held.
 func (r *Runner) slotName(name, shared string) string {
-	if len(r.slots) > workersMax && r.slots[name] == nil {
+	if r.slots[name] != nil {
+		return name
+	}
+	dedicated := len(r.slots)
+	for _, common := range [...]string{sharedSlot, briefSlot, longSlot, slowSlot} {
+		if r.slots[common] != nil {
+			dedicated--
+		}
+	}
+	if dedicated >= workersMax {
 		return shared
 	}
 	return name
