@@ -99,8 +99,13 @@ func TestMismatchWithoutQuorum(t *testing.T) {
 	w.kill(decides)
 	w.diverge(wrong)
 	w.submit(right, p.acquire("m", 0))
-	w.submit(right, p.acquire("o", 0))
-	w.until("both to detect the mismatch", func() bool { return wrong.hasMismatch() && right.hasMismatch() })
+	last := w.submit(right, p.acquire("o", 0))
+	w.until("both to detect the mismatch", func() bool {
+		if len(last.responses()) > 0 { // only a later entry carries the leader's digest of this one
+			last = w.submit(right, p.acquire("o", 0))
+		}
+		return wrong.hasMismatch() && right.hasMismatch()
+	})
 	asked := []*submission{w.submit(right, p.acquire("x", 0)), w.submit(wrong, p.acquire("y", 0))}
 	for _, c := range []*testNode{wrong, right} {
 		if err := c.Ready(); !errors.Is(err, lockapi.ErrUnavailable) {

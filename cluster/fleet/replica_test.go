@@ -61,12 +61,16 @@ func TestLeaderKnowsThatSpareHasLeft(t *testing.T) {
 	members := f.start(5)
 	voters := f.awaitShape(members, 3, 2)
 	standby := slices.IndexFunc(members, func(r *testReplica) bool { return !slices.Contains(voters, r) })
-	first, second := f.start(1)[0], f.start(1)[0] // the leader prefers the one that has run longer
-	f.leave(first)
+	// The leader prefers spares that have run longer. There are several, because a periodic report
+	// might happen to announce one's departure.
+	first, second := f.start(5), f.start(1)[0]
+	f.leave(first...)
 	f.leave(members[standby])
 	members[standby] = second
 	f.awaitShape(members, 3, 2)
-	require.True(t, !strings.Contains(f.log.String(), first.config.ID+" joins"), "the leader tried to add it")
+	for _, r := range first {
+		require.True(t, !strings.Contains(f.log.String(), r.config.ID+" joins"), "the leader tried to add it")
+	}
 }
 
 // All voters leave together, right after their only successor has started.

@@ -178,13 +178,9 @@ func (c *leaseClient) hold(ctx context.Context, session uint64, lease Lease) (al
 	case n < 2: // a crash
 		return false
 	case n < 8 && lease.Renew != nil:
-		wait.For(ctx, nil, c.TTL*time.Duration(c.rng.IntN(120))/100)
-		renew := history.Op{Kind: history.Renew, Session: session}
-		if _, known := c.call(ctx, renew, history.NoSession,
-			func(ctx context.Context, _ *history.Op) error { return lease.Renew(ctx) }); !known {
+		if !c.renew(ctx, session, lease) {
 			return false
 		}
-		wait.For(ctx, nil, c.TTL*time.Duration(c.rng.IntN(120))/100)
 	case n < 12: // a late release
 		wait.For(ctx, nil, c.TTL*time.Duration(50+c.rng.IntN(150))/100)
 	}
@@ -197,6 +193,26 @@ func (c *leaseClient) hold(ctx context.Context, session uint64, lease Lease) (al
 		}
 		if err == nil {
 			lost = history.NotHeld // it was released
+		}
+	}
+	return true
+}
+
+// renew holds a lock across a few renewals, some of which are late. A single renewal is not enough:
+// if the service ignored it, a grace period after the TTL could hide that.
+func (c *leaseClient) renew(ctx context.Context, session uint64, lease Lease) (alive bool) {
+	pause := func() { wait.For(ctx, nil, c.TTL*time.Duration(c.rng.IntN(120))/100) }
+	pause()
+	for range 1 + c.rng.IntN(5) {
+		renew := history.Op{Kind: history.Renew, Session: session}
+		err, known := c.call(ctx, renew, history.NoSession,
+			func(ctx context.Context, _ *history.Op) error { return lease.Renew(ctx) })
+		if !known {
+			return false
+		}
+		pause()
+		if err != nil {
+			break
 		}
 	}
 	return true

@@ -108,14 +108,18 @@ func (c *cluster) bootAll() {
 func (c *cluster) start() {
 	c.t.Helper()
 	c.bootAll()
+	c.showLogsOnFailure()
+	for _, n := range c.nodes {
+		n.AwaitReady(c.t)
+	}
+}
+
+func (c *cluster) showLogsOnFailure() {
 	c.t.Cleanup(func() {
 		if c.t.Failed() {
 			c.t.Log(c.all().Logs())
 		}
 	})
-	for _, n := range c.nodes {
-		n.AwaitReady(c.t)
-	}
 }
 
 // all returns the current nodes, to act on all of them.

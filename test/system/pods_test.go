@@ -61,6 +61,7 @@ func startPods(t *testing.T) *pods {
 	}
 	p.place(1, 2, 3)
 	p.bootAll()
+	p.showLogsOnFailure()
 	time.Sleep(2 * time.Second) // a pod's DNS name appears a while after it starts
 	p.publish()
 	return p
