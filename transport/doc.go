@@ -13,7 +13,7 @@
 //	LKD1                            a node
 //	PRI * HTTP/2.0 ...              gRPC
 //	GET, POST, ... and a space      HTTP/1
-//	*                               RESP, the Redis protocol
+//	*, or PING, SET, ... inline     RESP, the Redis protocol
 //
 // It then passes the connection to that protocol's net.Listener:
 //

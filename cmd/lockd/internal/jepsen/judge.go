@@ -38,8 +38,8 @@ JSON operation per line, as jepsen --out saves it:
    "call":10,"return":25,"status":"ok"}
 
 (on one line; times are nanoseconds on a single clock). Omit what the service
-does not report: tokens, grant IDs, positions, TTLs. See jepsen/README.md for
-all fields. "-" is standard input.
+does not report: tokens, grant IDs, positions, TTLs. The Go type history.Op
+documents all fields. "-" is standard input.
 
 It exits with 0 if the history is linearizable, and with 1 if it is not, the
 search timed out, or FILE is not a history.`,

@@ -54,8 +54,10 @@ func newSessions() *cobra.Command {
 		Use:   "sessions",
 		Short: "List and end client sessions",
 		Long: `List each client's session, what it holds and waits for, and each identity's
-quota usage. An identity is a name in the policy or, without one, a client's
-address. Redis keys, etcd keys and leases, and HTTP locks without a session
+quota usage. An identity is a name in the policy or, without one, the name in a
+client's certificate, or its address.
+
+Redis keys, etcd keys and leases, and HTTP locks without a session
 count against their identity too. Those clients wait in their node's session
 ("node n1"), which has no identity (-).
 

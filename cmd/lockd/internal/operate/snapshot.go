@@ -306,7 +306,7 @@ Without any backup, pass --no-backup, and restart all clients.`,
 	f.add(command, snapshotTimeout)
 	command.Flags().Uint64Var((*uint64)(&o.MinToken), "min-token", 0, "make all new tokens higher than this `token`")
 	command.Flags().BoolVar(&o.ClientsStopped, "clients-stopped", false,
-		"assert that no client of the old cluster is running, and grant locks immediately")
+		"assert that no client of the old cluster is running, and wait only for --longest-ttl")
 	command.Flags().DurationVar(&o.LongestTTL, "longest-ttl", 0,
 		"longest TTL of any old client, if above 10s; nothing is granted for this long")
 	command.Flags().BoolVar(&o.NoBackup, "no-backup", false, "restore without a FILE, only waiting for the old leases")
