@@ -97,7 +97,7 @@ func (s *State) convert(r *request, specs []api.LockSpec) api.Result {
 		w := specs[slices.IndexFunc(specs, func(w api.LockSpec) bool { return w.Name == g.name })]
 		f.mode, f.token = w.Mode, g.token
 		if g.mode == api.Shared && w.Mode == api.Exclusive {
-			f.token = s.newToken(g.session) // higher than the other readers' tokens
+			f.token = s.newToken(g.session, g.name) // higher than the other readers' tokens
 		}
 		return f
 	}, r.key, specs[0].Mode == api.Exclusive)

@@ -190,7 +190,7 @@ func (s *State) addHold(w *api.LockSpec, r *request, token api.Token) *grant {
 	} else {
 		g.token = token
 		if token == 0 {
-			g.token = s.newToken(r.session)
+			g.token = s.newToken(r.session, l.name)
 		}
 		g.owner, g.since = r.keptOwner(), s.now
 		l.take(w.Mode, w.Permits, w.Limit)

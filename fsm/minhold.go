@@ -32,7 +32,7 @@ func (s *State) keepHold(l *lock, ended *grant, until api.Instant) {
 		era: s.era, id: s.lastGrant, session: api.ReservedSession, kind: holderNobody,
 		owner: "min hold of grant " + strconv.FormatUint(uint64(ended.id), 10),
 		name:  ended.name, mode: ended.mode, permits: ended.permits, limit: ended.limit,
-		token: s.newToken(api.ReservedSession),
+		token: s.newToken(api.ReservedSession, ended.name),
 		since: ended.since,
 		until: until, terms: terms{span: s.spanTo(until), identity: ended.identity}.keep(),
 		timer: s.timers.add(until, timerGrant, uint64(s.lastGrant), api.ReservedSession),

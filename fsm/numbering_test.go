@@ -62,6 +62,28 @@ func TestNumbering(t *testing.T) {
 	}
 }
 
+func TestTokenFloorsOfNames(t *testing.T) {
+	s := New()
+	want := func(name string, token api.Token) {
+		t.Helper()
+		if got := s.newToken(1, name); got != token {
+			t.Errorf("%s gets token %d, want %d", name, got, token)
+		}
+	}
+	s.UseTokens([]api.Token{30}, 2)
+	s.UseTokens([]api.Token{10, 20}, 2)
+	s.RaiseTokenFloor("a", 15)
+	s.RaiseTokenFloor("a", 5)
+	want("a", 20)
+	want("a", 30)
+	s.UseTokens([]api.Token{25}, 2)
+	want("a", 31)
+	s.RaiseTokenFloor("b", 50)
+	want("b", 51)
+	s.ForgetTokenFloor("b")
+	want("b", 25)
+}
+
 // Clients choose the seqs of their commands, and how often they resume a session. No choice wraps a
 // number around to 0, with which a node could neither continue nor start from a snapshot.
 func TestNumbersNeverWrapAround(t *testing.T) {

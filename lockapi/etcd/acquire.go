@@ -42,9 +42,7 @@ func (b *Backend) settle(a *acquire, t *turn) (response api.Result, err error) {
 		b.abandon(a.keys...)
 	}
 	b.pass(t)
-	done := b.flush()
-	b.mu.Unlock()
-	b.await(done)
+	b.conclude(&a.command, &response)
 	return response, err
 }
 
@@ -100,9 +98,9 @@ func (b *Backend) take(a *acquire) (acquireReply, error) {
 		}
 		t := b.parseReply(a, r)
 		if a.keys[0].created > 0 {
-			first := a.keys[0].created // by an attempt whose response was lost
-			if r.Succeeded {
-				first = r.Header.Revision
+			first := r.Header.Revision
+			if !r.Succeeded && first != a.keys[0].created { // by an attempt whose response was lost
+				first = b.drawOne()
 			}
 			t.tokens = b.draw(first, len(a.keys))
 			return t, nil

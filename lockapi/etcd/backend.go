@@ -47,9 +47,11 @@ type Backend struct {
 	issued   api.Token     // the highest token issued
 	reached  api.Token     // a revision that etcd has reached
 	late     []api.Outcome // events held back until reached catches up with issued
-	caughtUp chan struct{} // closed when late is delivered; nil if late is empty
+	caughtUp chan struct{} // closed when late is delivered; nil unless catchUp is running
 	leaving  []*queueKey   // to be deleted by flush
 	ending   []*session    // to be ended by flush
+
+	withdrawn machine.Withdrawals
 }
 
 var _ backend.Backend = (*Backend)(nil)
@@ -162,16 +164,21 @@ func (b *Backend) decide(c *api.Command, valid bool, next int) (response api.Res
 		a = &acquire{session: s, command: *c}
 	}
 	b.withTokens(tokens, func() { response = b.apply(a, *c) })
-	done := b.flush()
-	if response.Token > b.reached {
-		done = b.caughtUp
+	b.conclude(c, &response)
+	return response, nil
+}
+
+// conclude unlocks b.mu, and waits until etcd agrees with the response to c.
+func (b *Backend) conclude(c *api.Command, response *api.Result) {
+	flushed, withdrawn := b.flush(), b.withdrawn.Awaited(c)
+	var caughtUp <-chan struct{}
+	if c.Op == api.OpAcquire || response.Token > b.reached {
+		caughtUp = b.awaitedTokens()
 	}
 	b.mu.Unlock()
-	b.await(done)
-	if c.Op == api.OpAbandon {
-		err = b.machine.AwaitRemovals(b.ctx)
-	}
-	return response, err
+	b.await(flushed)
+	b.await(withdrawn)
+	b.await(caughtUp)
 }
 
 // Attach implements backend.Backend.

@@ -47,10 +47,15 @@ func (b *Backend) flush() <-chan struct{} {
 		}
 	}
 	b.leaving, b.ending = nil, nil
-	b.machine.Remove(done, func() {
+	confirm := b.withdrawn.Send(&b.readers)
+	b.machine.Go(func() {
+		defer close(done)
 		for s, some := range places {
 			b.delete(s, some)
 		}
+		b.mu.Lock()
+		confirm()
+		b.mu.Unlock()
 		for _, s := range sessions {
 			b.revoke(s)
 			b.mu.Lock()

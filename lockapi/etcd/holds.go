@@ -58,6 +58,7 @@ func (b *Backend) follow(a *acquire) {
 				continue
 			}
 			b.abandon(w.keyFor(c.Name))
+			b.withdrawn.Add(w.session.id, w.command.Seq)
 			delete(b.acquires, w.id())
 		case api.ChangeGranted:
 			b.accept(next)

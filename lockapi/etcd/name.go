@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"math"
 	"slices"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -56,6 +57,7 @@ func (b *Backend) tidy(names ...string) {
 			b.applyOwn(api.Command{Op: api.OpAbandon, Target: s.seq})
 		}
 		delete(b.names, of)
+		b.machine.State.ForgetTokenFloor(of)
 	}
 }
 
@@ -93,6 +95,11 @@ func (q *queueAt) createdOf(key string) int64 {
 // token for them. After an error (too many keys) nothing must be granted. b.mu is held.
 func (b *Backend) compare(q *queueAt, before int64, release bool) error {
 	n := b.nameOf(q.name)
+	if release || before != math.MaxInt64 {
+		// A holder that has left by now had a token below this revision, but perhaps above one that
+		// was drawn earlier and is still in flight.
+		b.machine.State.RaiseTokenFloor(q.name, api.Token(q.revision-1))
+	}
 	there := make(map[string]int64, len(q.keys))
 	for _, kv := range q.keys {
 		there[string(kv.Key)] = kv.CreateRevision
@@ -127,10 +134,9 @@ func (b *Backend) compare(q *queueAt, before int64, release bool) error {
 // blocks nothing: its process finds the same conflict and deletes the key.
 func (b *Backend) addOther(n *name, q *queueAt, kv *mvccpb.KeyValue) error {
 	c, ours := contentOf(kv)
-	owner := sha256.Sum256(fmt.Appendf(nil, "%d %s", kv.Lease, c.Owner)) // a reentering owner does not block itself
-	if !ours {
-		owner = sha256.Sum256(kv.Key)
-	}
+	// Each key has its own owner, so that none passes a local waiter. A reentry needs no priority:
+	// its process keeps the hold's first key until the last grant ends.
+	owner := sha256.Sum256(kv.Key)
 	s := &remoteWaiter{key: string(kv.Key), created: kv.CreateRevision, seen: q.revision}
 	want, r := enterAs(c.want(q.name), ours, func(w api.LockSpec) api.Result {
 		c := b.machine.Number(api.Command{

@@ -99,8 +99,19 @@ func (b *Backend) unique() uint64 {
 
 // lockFresh locks b.mu once the session's lease will live for another TTL, so that the state
 // machine may renew the session now. On error, b.mu is not locked.
+//
+// It also ends what is due. Machine time is frozen, so the caller's next command finds the state
+// that the caller has checked. Otherwise an acquire that needed no key, because it was blocked or a
+// reentry, could start a hold without one.
 func (b *Backend) lockFresh(ctx context.Context, id api.SessionID) error {
-	return machine.LockFresh(ctx, b.machine, b.sessions, id, b.renew)
+	if err := machine.LockFresh(ctx, b.machine, b.sessions, id, b.renew); err != nil {
+		return err
+	}
+	for b.machine.Due() {
+		b.apply(nil)
+	}
+	b.flush()
+	return nil
 }
 
 // renew renews the lease of a session.

@@ -42,14 +42,22 @@ func (b *Backend) withTokens(tokens []api.Token, do func()) {
 // gets a higher one. b.mu is held.
 func (b *Backend) publish(o *api.Outcome) {
 	switch {
-	case b.caughtUp != nil:
+	case b.withdrawn.HoldBack(o):
+	case b.awaitedTokens() != nil:
 		b.late = append(b.late, *o)
-	case b.issued > b.reached:
-		b.late, b.caughtUp = append(b.late, *o), make(chan struct{})
-		b.machine.Go(b.catchUp)
 	default:
-		b.machine.Deliver(b.ctx, o, &b.readers)
+		b.readers.Deliver(o)
 	}
+}
+
+// awaitedTokens returns a channel that is closed when etcd's revision reaches the last token, or
+// nil if it has. b.mu is held.
+func (b *Backend) awaitedTokens() <-chan struct{} {
+	if b.caughtUp == nil && b.issued > b.reached {
+		b.caughtUp = make(chan struct{})
+		b.machine.Go(b.catchUp)
+	}
+	return b.caughtUp
 }
 
 // catchUp writes to etcd until its revision reaches the last token.
@@ -60,7 +68,7 @@ func (b *Backend) catchUp() {
 		b.reached = max(b.reached, revision)
 		if b.reached >= b.issued {
 			for i := range b.late {
-				b.machine.Deliver(b.ctx, &b.late[i], &b.readers)
+				b.readers.Deliver(&b.late[i])
 			}
 			close(b.caughtUp)
 			b.late, b.caughtUp = nil, nil

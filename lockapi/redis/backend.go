@@ -35,6 +35,7 @@ type Backend struct {
 	mu        machine.Mutex // guards the fields below; never held during a request to Redis
 	machine   *machine.Machine
 	readers   delivery.Table
+	withdrawn machine.Withdrawals
 	sessions  map[api.SessionID]*session
 	names     map[string]*name
 	gates     map[string]*acquire
@@ -95,9 +96,6 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 		return b.acquire(ctx, c, minHold)
 	}
 	response, released, err := b.execute(ctx, c.Session, c)
-	if err == nil && c.Op == api.OpAbandon && b.machine.AwaitRemovals(ctx) != nil {
-		return api.Result{}, fmt.Errorf("redis: %w: %w", backend.ErrUnknown, ctx.Err())
-	}
 	if err != nil || released == nil {
 		return response, err
 	}
@@ -145,7 +143,11 @@ func (b *Backend) execute(
 		b.sessions[response.Session] = newSession(response.Session, &c)
 	}
 	b.prune(&c)
-	return response, b.flush(), nil
+	released = b.flush()
+	if withdrawn := b.withdrawn.Awaited(&c); withdrawn != nil {
+		released = withdrawn
+	}
+	return response, released, nil
 }
 
 // Attach implements backend.Backend.

@@ -48,7 +48,9 @@ func (b *Backend) apply(command ...api.Command) api.Result {
 				continue
 			}
 		}
-		b.machine.Deliver(b.ctx, o, &b.readers)
+		if !b.withdrawn.HoldBack(o) {
+			b.readers.Deliver(o)
+		}
 	}
 	for _, a := range left {
 		b.unblock(a)

@@ -87,7 +87,18 @@ func (m masters) take(
 
 // renew extends the holds and returns those that are no longer on a quorum.
 func (m masters) renew(ctx context.Context, holds []*hold, life time.Duration) (lost []*hold, err error) {
-	responses, err := broadcast(ctx, m,
+	lost, err = m.renewWithin(ctx, stragglerTimeout, holds, life)
+	if len(lost) > 0 && len(m) > 1 { // a slow server might complete their quorum
+		return m.renewWithin(ctx, max(stragglerTimeout, holds[0].session.spare/2), lost, life)
+	}
+	return lost, err
+}
+
+// renewWithin is one attempt of renew. A server that is later than grace counts as having no keys.
+func (m masters) renewWithin(
+	ctx context.Context, grace time.Duration, holds []*hold, life time.Duration,
+) (lost []*hold, err error) {
+	responses, err := broadcastWithin(ctx, m, grace,
 		func(ctx context.Context, s *server) ([]*hold, error) { return s.renew(ctx, holds, life) })
 	if err != nil {
 		return nil, err
@@ -140,6 +151,13 @@ func (m masters) release(ctx context.Context, holds []*hold) error {
 func broadcast[T any](
 	ctx context.Context, m masters, question func(context.Context, *server) (T, error),
 ) (map[*server]T, error) {
+	return broadcastWithin(ctx, m, stragglerTimeout, question)
+}
+
+// broadcastWithin is like broadcast, and waits up to grace for the servers beyond a quorum.
+func broadcastWithin[T any](
+	ctx context.Context, m masters, grace time.Duration, question func(context.Context, *server) (T, error),
+) (map[*server]T, error) {
 	if len(m) == 1 { // the common case: avoid a goroutine and its stack growth
 		value, err := question(ctx, m[0])
 		if err != nil {
@@ -173,7 +191,7 @@ func broadcast[T any](
 			}
 			responses[a.of] = a.value
 			if len(responses) == m.quorum() {
-				late = time.After(stragglerTimeout)
+				late = time.After(grace)
 			}
 		case <-late:
 			return responses, nil

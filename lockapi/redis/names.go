@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -184,6 +186,10 @@ func (b *Backend) request(
 		}
 		sent = b.now()
 		taken, err = b.masters.acquire(b.ctx, p.id, missing, a.session.life, who)
+		if err == nil && len(b.masters) > 1 && b.now()-sent > a.session.life-a.session.spare {
+			// The keys might have expired between the two rounds, and gone to a higher token.
+			return p.id, sent, acquireReply{}, context.DeadlineExceeded
+		}
 		if err != nil || taken.refusal.Status != api.StatusBusy || len(b.masters) == 1 || try == triesMax {
 			return p.id, sent, taken, err
 		}
@@ -218,17 +224,20 @@ func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 				want: missing[i], id: id, session: a.session, owner: a.owner, count: 1, since: b.machine.State.Now(), renewed: sent,
 			})
 		}
-		// The keys might be set but not needed. If a has ended meanwhile, leaveQueue might even have
-		// deleted its key, so there must be no hold that its owner could reenter.
-		if err != nil || b.sessions[a.session.id] == nil || a.entered == nil || a.isOver() {
+		switch {
+		case len(b.masters) == 1 && redis.HasErrorPrefix(err, "NOPERM"): // a release would be denied too
+			delete(b.positions, id)
+			b.leave(a)
+		case err != nil || b.sessions[a.session.id] == nil || a.entered == nil || a.isOver():
+			// The keys might be set, but are not needed. If a has ended meanwhile, leaveQueue might
+			// even have deleted its key, so there must be no hold that its owner could reenter.
 			b.releaseLater(got)
 			b.leave(a)
-		} else {
+		default:
 			for i, h := range got {
 				h.token = taken.tokens[i]
 				a.session.add(h)
-				n := b.names[h.want.Name]
-				n.holds = append(n.holds, h)
+				b.names[h.want.Name].add(h)
 			}
 			a.fill(got)
 		}
@@ -238,6 +247,16 @@ func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 		b.tidy(missing[i].Name)
 	}
 	return err
+}
+
+// add adds a hold, and wakes the waiters that can now reenter it.
+func (n *name) add(h *hold) {
+	n.holds = append(n.holds, h)
+	for _, a := range n.waits {
+		if a.session == h.session && a.owner == h.owner {
+			a.wakeUp()
+		}
+	}
 }
 
 // fill inserts the missing holds, in order, into the gaps of a.entered.

@@ -82,7 +82,8 @@ func (b *Backend) flush() <-chan struct{} {
 	b.returning = nil
 	b.returned = nil
 	b.ended = nil
-	b.machine.Remove(done, func() {
+	confirm := b.withdrawn.Send(&b.readers)
+	b.machine.Go(func() {
 		for b.masters.release(b.ctx, holds) != nil && b.ctx.Err() == nil {
 			// The keys may expire meanwhile and go to another holder, which is safe because a
 			// release compares ids.
@@ -97,9 +98,11 @@ func (b *Backend) flush() <-chan struct{} {
 			b.wake(h.want.Name)
 			b.tidy(h.want.Name)
 		}
+		confirm()
 		for i := range ended {
 			b.readers.Deliver(&ended[i])
 		}
+		close(done)
 	})
 	return done
 }

@@ -118,6 +118,9 @@ func (b *Backend) finish(a *acquire) {
 		return
 	}
 	close(a.over)
+	if a.position.id != "" {
+		b.withdrawn.Add(a.session.id, a.seq)
+	}
 	b.leaveQueue(a)
 	a.session.finished = append(a.session.finished, a)
 }

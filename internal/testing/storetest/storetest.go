@@ -189,3 +189,17 @@ func Queue(t *testing.T, l AsyncLock) *lockapi.Pending {
 	}
 	return p
 }
+
+// Hold acquires a lock.
+func Hold(t *testing.T, l AsyncLock) *lockapi.Grant {
+	t.Helper()
+	return Granted(t, l.AcquireAsync(Context(t)))
+}
+
+// Granted waits for an acquire that must succeed.
+func Granted(t *testing.T, p *lockapi.Pending) *lockapi.Grant {
+	t.Helper()
+	g, err := p.Result()
+	require.NoError(t, err)
+	return g
+}

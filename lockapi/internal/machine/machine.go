@@ -31,7 +31,6 @@ type Machine struct {
 	at      api.Instant // when the timer fires; 0 if it is not set
 
 	renewals map[api.SessionID]*renewal // see LockFresh
-	removals map[chan struct{}]struct{} // in progress; see Remove
 }
 
 // own is the backend's own session.
@@ -52,7 +51,6 @@ const Level = api.LevelBasic
 func New(mu *Mutex, now func() time.Duration, due func()) *Machine {
 	m := &Machine{
 		State: fsm.NewAt(Level), mu: mu, now: now, due: due, running: true, renewals: make(map[api.SessionID]*renewal),
-		removals: make(map[chan struct{}]struct{}),
 	}
 	m.entry.Term = fixedTerm
 	return m

@@ -1,0 +1,117 @@
+//go:build system
+
+package redis_test
+
+import (
+	"context"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/storetest"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+var longTTL = lockapi.Options{TTL: time.Minute}
+
+func redlockAt(addresses ...string) string {
+	return "redis://" + strings.Join(addresses, ",") + "?mode=redlock"
+}
+
+// An acquire that Redis denies leaves nothing behind for later ones to wait for.
+func TestAfterDeniedAcquire(t *testing.T) {
+	s, ctx := startServer(t), storetest.Context(t)
+	require.NoError(t, s.client.Do(ctx, "ACL", "SETUSER", "app", "on", ">secret", "~x", "~lockd:*", "&*", "+@all").Err())
+	u := storetest.User(t, "redis://app:secret@"+s.address, longTTL)
+	for range 2 {
+		if _, err := u.Mutex("denied").TryAcquire(ctx); err == nil || !strings.Contains(err.Error(), "NOPERM") {
+			t.Fatalf("got %v, want NOPERM", err)
+		}
+	}
+	s.client.Set(ctx, "x", "theirs", 0)
+	waiting := storetest.Queue(t, u.Mutex("x"))
+	waiting.Cancel()
+	_, err := waiting.Result()
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a canceled wait")
+}
+
+// The keys of Redlock's first round expire before its second, and another holder comes and goes.
+func TestRedlockRoundsFarApart(t *testing.T) {
+	all, ctx := startServers(t, 3), storetest.Context(t)
+	var lag storetest.Lag
+	var addresses []string
+	for _, s := range all {
+		addresses = append(addresses, lag.Proxy(t, s.address))
+	}
+	far := storetest.User(t, redlockAt(addresses...), lockapi.Options{TTL: time.Second})
+	_ = storetest.Hold(t, far.Mutex("x")).Release(ctx) // connects, and loads the scripts
+	lag.Set(2 * time.Second)
+	slow := far.Mutex("x").AcquireAsync(ctx)
+	time.Sleep(1500 * time.Millisecond)
+	lag.Set(0)
+	between := storetest.User(t, urlOf(all), longTTL).Mutex("x").AcquireAsync(ctx)
+	select {
+	case <-between.Done():
+	case <-slow.Done(): // a busy host has reversed the order
+		between, slow = slow, between
+	}
+	first := storetest.Granted(t, between)
+	_ = first.Release(ctx)
+	if second := storetest.Granted(t, slow); second.Token <= first.Token {
+		t.Errorf("token %v follows %v", second.Token, first.Token)
+	}
+}
+
+// A hold is on two of three servers, one of which is a little slower than the others.
+func TestRedlockWaitsForDecidingServer(t *testing.T) {
+	all, ctx := startServers(t, 3), storetest.Context(t)
+	const ttl = 10 * time.Second
+	var lag storetest.Lag
+	u := storetest.User(t, redlockAt(all[0].address, lag.Proxy(t, all[1].address), all[2].address),
+		lockapi.Options{TTL: ttl})
+	all[2].client.Set(ctx, "x", "a contender's", 0)
+	g := storetest.Hold(t, u.Mutex("x"))
+	lag.Set(100 * time.Millisecond)
+	renewed(t, ttl, g)
+	assert.NoError(t, context.Cause(g.Context()))
+}
+
+// An owner's second waiter reenters its hold, although another owner waits in between.
+func TestWaiterReenters(t *testing.T) {
+	s := startServer(t)
+	held := storetest.Hold(t, storetest.User(t, s.url(), longTTL).Mutex("x"))
+	u := storetest.User(t, s.url(), longTTL)
+	first := storetest.Queue(t, u.Mutex("x").WithOwner("worker"))
+	storetest.Queue(t, u.Mutex("x"))
+	second := storetest.Queue(t, u.Mutex("x").WithOwner("worker"))
+	require.NoError(t, held.Release(t.Context()))
+	storetest.Granted(t, first)
+	storetest.Granted(t, second)
+}
+
+// A resumed session reuses the sequence number of an acquire that is still in flight. That is not a
+// retry.
+func TestResumeDuringAcquire(t *testing.T) {
+	s, ctx := startServer(t), storetest.Context(t)
+	var lag storetest.Lag
+	b := storetest.Open(t, "redis://"+lag.Proxy(t, s.address))
+	o := lockapi.Options{TTL: time.Minute, SessionFile: filepath.Join(t.TempDir(), "session")}
+	old, err := lockapi.New(b, o)
+	require.NoError(t, err)
+	defer old.Close(ctx)
+	storetest.Hold(t, old.Mutex("z"))
+	s.client.Set(ctx, "x", "theirs", 0)
+	lag.Set(500 * time.Millisecond)
+	old.Mutex("y").AcquireAsync(ctx)
+	require.Eventually(t, "Redis has set y", func() bool { return s.client.Exists(ctx, "y").Val() == 1 })
+	resumed, err := lockapi.New(b, o)
+	require.NoError(t, err)
+	defer resumed.Close(ctx)
+	_, err = resumed.Resume(ctx)
+	require.NoError(t, err)
+	_, err = resumed.Mutex("x").TryAcquire(ctx)
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "while another client has the key")
+}
