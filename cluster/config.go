@@ -186,7 +186,7 @@ type Config struct {
 
 // Defaults and bounds of Config.
 const (
-	// heartbeatTimeoutDefault keeps a failover within 2.5 s, even after one split vote. If only
+	// heartbeatTimeoutDefault keeps a failover within 3.5 s, even with a second round. If only
 	// the packets to the leader are lost, it takes longer; see docs/reference/guarantees.md.
 	heartbeatTimeoutDefault = 700 * time.Millisecond
 	// heartbeatTimeoutMin is for loopback tests. Below it, scheduling delays on a busy host depose
