@@ -1,0 +1,42 @@
+package autopilot
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/transport"
+)
+
+// A spareNode has no log.
+type spareNode struct{ Node }
+
+func (spareNode) Facts() Facts { return Facts{} }
+
+func (spareNode) Retire(member.Retirement) error { return nil }
+
+// Run usually reports the departure too, but the process can exit before that report is sent.
+//
+//fault:spare-leaves-silently
+func TestLeaveCallsTheLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const leader = "leader:7600"
+		called := ""
+		p := New(Options{
+			Config: Config{Interval: time.Second}, Node: spareNode{}, Logger: slog.New(slog.DiscardHandler),
+			Dial: func(_ context.Context, address string) (*transport.Conn, error) {
+				called = address
+				return nil, net.ErrClosed
+			},
+		})
+		p.state.leader = leader
+		p.release()
+		require.NoError(t, p.Leave(t.Context()))
+		require.True(t, called == leader, "the spare left without calling the leader")
+	})
+}
