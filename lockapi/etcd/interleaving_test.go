@@ -111,3 +111,31 @@ func TestWaiterBetweenAnOwnersKeys(t *testing.T) {
 	require.NoError(t, held.Release(ctx))
 	assertHigher(t, storetest.Granted(t, waiting), held)
 }
+
+// A mutex conflicts with a semaphore when its key is created, but no longer when the response
+// arrives. Another process must not assume that it will be rejected.
+func TestConflictEndsInFlight(t *testing.T) {
+	far, near, lag := farAndNear(t)
+	ctx := storetest.Context(t)
+	first := storetest.Hold(t, far.All(lockapi.Permits("x", 1, 2)))
+	lag.Set(time.Second)
+	mutex := far.Mutex("x").AcquireAsync(ctx)
+	time.Sleep(200 * time.Millisecond)
+	lag.Set(0)
+	permit := near.Semaphore("x", 2).AcquireAsync(ctx, 1)
+	time.Sleep(200 * time.Millisecond)
+	require.NoError(t, first.Release(ctx))
+	held, err := mutex.Result()
+	if errors.Is(err, lockapi.ErrConflict) {
+		return // the semaphore was still held
+	}
+	require.NoError(t, err)
+	if isOver(permit) {
+		_, err = permit.Result()
+		assert.ErrorIs(t, err, lockapi.ErrConflict, "a permit, while another process holds the mutex")
+	}
+	require.NoError(t, held.Release(ctx))
+	if _, err := permit.Result(); !errors.Is(err, lockapi.ErrConflict) {
+		assert.NoError(t, err, "a permit, after the release")
+	}
+}

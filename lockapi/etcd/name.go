@@ -130,15 +130,14 @@ func (b *Backend) compare(q *queueAt, before int64, release bool) error {
 	return nil
 }
 
-// addOther appends a remoteWaiter to the state machine's queue. One that is rejected for a conflict
-// blocks nothing: its process finds the same conflict and deletes the key.
+// addOther appends a remoteWaiter to the state machine's queue.
 func (b *Backend) addOther(n *name, q *queueAt, kv *mvccpb.KeyValue) error {
-	c, ours := contentOf(kv)
+	c, _ := contentOf(kv)
 	// Each key has its own owner, so that none passes a local waiter. A reentry needs no priority:
 	// its process keeps the hold's first key until the last grant ends.
 	owner := sha256.Sum256(kv.Key)
 	s := &remoteWaiter{key: string(kv.Key), created: kv.CreateRevision, seen: q.revision}
-	want, r := enterAs(c.want(q.name), ours, func(w api.LockSpec) api.Result {
+	want, r := enterAs(c.want(q.name), func(w api.LockSpec) api.Result {
 		c := b.machine.Number(api.Command{
 			Op: api.OpAcquire, Specs: []api.LockSpec{w}, Owner: fmt.Sprintf("%x", owner), Wait: api.Forever,
 		})
@@ -151,7 +150,6 @@ func (b *Backend) addOther(n *name, q *queueAt, kv *mvccpb.KeyValue) error {
 		at, _ := slices.BinarySearchFunc(n.others, s.created,
 			func(other *remoteWaiter, created int64) int { return cmp.Compare(other.created, created) })
 		n.others = slices.Insert(n.others, at, s)
-	case api.StatusKindConflict, api.StatusLimitConflict:
 	default:
 		return backend.ErrorOf(r)
 	}

@@ -46,7 +46,7 @@ func (o *observer) add(name string, kv *mvccpb.KeyValue) {
 		token = api.Token(kv.ModRevision)
 	}
 	o.state.UseTokens([]api.Token{token}, 0)
-	enterAs(c.want(name), ours, func(w api.LockSpec) api.Result {
+	enterAs(c.want(name), func(w api.LockSpec) api.Result {
 		o.sessions[id]++
 		return o.apply(api.Command{
 			Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: o.sessions[id], Mark: o.sessions[id], Owner: c.Owner,
@@ -55,20 +55,22 @@ func (o *observer) add(name string, kv *mvccpb.KeyValue) {
 	})
 }
 
-// enterAs acquires a name on behalf of a queue key. Keys of non-lockd clients (ours is false) also
-// exclude semaphore holders, by requesting all permits.
-func enterAs(w api.LockSpec, ours bool, acquire func(api.LockSpec) api.Result) (api.LockSpec, api.Result) {
+// enterAs acquires a name on behalf of a queue key. If the name is in use as another kind or with
+// another limit, the key requests all of it. Its client might hold the name later: a plain etcd
+// client ignores conflicts, and a lockd process might find that the conflict has ended.
+func enterAs(w api.LockSpec, acquire func(api.LockSpec) api.Result) (api.LockSpec, api.Result) {
 	r := acquire(w)
-	if !ours && r.Status == api.StatusKindConflict {
-		w.Kind = api.KindSemaphore
-		w.Mode = api.Counted
-		w.Permits = 1
-		w.Limit = 1
-		r = acquire(w)
-		if r.Status == api.StatusLimitConflict {
-			w.Permits, w.Limit = r.SemaphoreLimit(), r.SemaphoreLimit()
-			r = acquire(w)
+	if r.Status == api.StatusKindConflict {
+		if w.Kind == api.KindSemaphore {
+			w = api.LockSpec{Name: w.Name, Kind: api.KindLock, Mode: api.Exclusive}
+		} else {
+			w = api.LockSpec{Name: w.Name, Kind: api.KindSemaphore, Mode: api.Counted, Permits: 1, Limit: 1}
 		}
+		r = acquire(w)
+	}
+	if r.Status == api.StatusLimitConflict {
+		w.Permits, w.Limit = r.SemaphoreLimit(), r.SemaphoreLimit()
+		r = acquire(w)
 	}
 	return w, r
 }
