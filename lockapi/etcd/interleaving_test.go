@@ -5,6 +5,7 @@ package etcd_test
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -138,4 +139,37 @@ func TestConflictEndsInFlight(t *testing.T) {
 	if _, err := permit.Result(); !errors.Is(err, lockapi.ErrConflict) {
 		assert.NoError(t, err, "a permit, after the release")
 	}
+}
+
+func resumable(t *testing.T, ttl time.Duration) lockapi.Options {
+	return lockapi.Options{TTL: ttl, SessionFile: filepath.Join(t.TempDir(), "session")}
+}
+
+func assertResumes(t *testing.T, c *lockapi.Client, grants int) {
+	t.Helper()
+	r, err := c.Resume(storetest.Context(t))
+	if err != nil {
+		t.Errorf("resume: %v", err)
+	} else if len(r.Grants) != grants {
+		t.Errorf("resumed %d grants, want %d", len(r.Grants), grants)
+	}
+}
+
+// The second acquire waits for its turn, so the third creates its key earlier.
+func TestResumeKeysOutOfOrder(t *testing.T) {
+	s, o := startServers(t, 1), resumable(t, time.Minute)
+	var lag storetest.Lag
+	old := storetest.User(t, "etcd://"+lag.Proxy(t, s.members[0].address), o)
+	storetest.Hold(t, old.Mutex("z"))
+	lag.Set(400 * time.Millisecond)
+	var all []*lockapi.Pending
+	for _, name := range []string{"x", "x", "y"} {
+		all = append(all, old.All(lockapi.Shared(name)).AcquireAsync(storetest.Context(t)))
+		time.Sleep(50 * time.Millisecond)
+	}
+	lag.Set(0)
+	for _, p := range all {
+		storetest.Granted(t, p)
+	}
+	assertResumes(t, storetest.User(t, s.url(), o), 4)
 }

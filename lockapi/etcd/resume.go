@@ -106,7 +106,7 @@ func (b *Backend) takeRecord(ctx context.Context, s *session) error {
 	return err
 }
 
-// sessionAcquires reads a session's holds and waits, in request order. Reentries are lost: only the
+// sessionAcquires reads a session's holds and waits, in queue order. Reentries are lost: only the
 // previous process knew about them.
 func (b *Backend) sessionAcquires(s *session) ([]*acquire, error) {
 	lease, err := try(b, func(ctx context.Context) (*pb.LeaseTimeToLiveResponse, error) {
@@ -115,7 +115,7 @@ func (b *Backend) sessionAcquires(s *session) ([]*acquire, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := make(map[api.Seq]*acquire)
+	all := make(map[int64]*acquire) // by create revision
 	for some := range slices.Chunk(lease.Keys, opsMax) {
 		var c change
 		for _, key := range some {
@@ -140,23 +140,37 @@ func (b *Backend) sessionAcquires(s *session) ([]*acquire, error) {
 		found = append(found, a)
 	}
 	slices.SortFunc(found, func(a, b *acquire) int { return cmp.Compare(a.keys[0].created, b.keys[0].created) })
+	renumber(found)
 	return found, nil
 }
 
+// renumber makes the acquires' sequence numbers increase, because the state machine rejects one
+// below the mark. Concurrent acquires create their keys in any order.
+func renumber(found []*acquire) {
+	var seq api.Seq
+	for _, a := range found {
+		seq = max(seq+1, a.command.Seq)
+		a.command.Seq, a.command.Mark = seq, seq
+		for _, p := range a.keys {
+			p.content.Seq = seq
+		}
+	}
+}
+
 // collect adds a queue key to the acquire that created it.
-func (b *Backend) collect(all map[api.Seq]*acquire, s *session, kv *mvccpb.KeyValue) {
+func (b *Backend) collect(all map[int64]*acquire, s *session, kv *mvccpb.KeyValue) {
 	name, queued := b.lockOf(string(kv.Key))
 	content, ours := contentOf(kv)
 	if !queued || !ours {
 		return // the record
 	}
-	a := all[content.Seq]
+	a := all[kv.CreateRevision]
 	if a == nil {
 		a = &acquire{session: s, command: api.Command{
-			Op: api.OpAcquire, Session: s.id, Incarnation: 1, Seq: content.Seq, Mark: content.Seq, Owner: content.Owner,
+			Op: api.OpAcquire, Session: s.id, Incarnation: 1, Seq: content.Seq, Owner: content.Owner,
 			Wait: api.Forever, MaxHold: content.MaxHold,
 		}}
-		all[content.Seq] = a
+		all[kv.CreateRevision] = a
 	}
 	content.Process = b.process
 	a.keys = append(a.keys, &queueKey{
