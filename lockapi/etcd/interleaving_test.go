@@ -173,3 +173,21 @@ func TestResumeKeysOutOfOrder(t *testing.T) {
 	}
 	assertResumes(t, storetest.User(t, s.url(), o), 4)
 }
+
+// The resuming process knows of a writer that waits for the session. The session stays ahead of it.
+func TestResumeAheadOfKnownWaiter(t *testing.T) {
+	s, o, ctx := startServers(t, 1), resumable(t, time.Minute), storetest.Context(t)
+	b := storetest.Open(t, s.url())
+	neighbor, err := lockapi.New(b, lockapi.Options{TTL: time.Minute})
+	require.NoError(t, err)
+	defer neighbor.Close(ctx)
+	storetest.Hold(t, neighbor.All(lockapi.Shared("x")))
+	storetest.Hold(t, storetest.User(t, s.url(), o).All(lockapi.Shared("x")))
+	storetest.Queue(t, storetest.User(t, s.url(), lockapi.Options{TTL: time.Minute}).Mutex("x"))
+	_, err = neighbor.Mutex("x").TryAcquire(ctx) // reads the whole queue
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a try")
+	resumed, err := lockapi.New(b, o)
+	require.NoError(t, err)
+	defer resumed.Close(ctx)
+	assertResumes(t, resumed, 1)
+}

@@ -200,8 +200,10 @@ func (b *Backend) recognize(found []*acquire) error {
 			b.keys[p.key] = p
 			if at := known(p); at >= 0 {
 				n := b.names[p.name]
-				b.applyOwn(api.Command{Op: api.OpAbandon, Target: n.others[at].seq})
-				n.others = slices.Delete(n.others, at, at+1)
+				for _, s := range n.others[at:] { // later keys would overtake p; compare adds them again
+					b.applyOwn(api.Command{Op: api.OpAbandon, Target: s.seq})
+				}
+				n.others = n.others[:at]
 			}
 		}
 	}
