@@ -11,7 +11,7 @@ import (
 // acquire executes an OpAcquire that may need queue keys: it creates them and applies the command.
 func (b *Backend) acquire(s *session, c *api.Command) (api.Result, error) {
 	b.mu.Lock()
-	t := b.enqueue(c)
+	t := b.enqueue(c.Specs)
 	b.mu.Unlock()
 	t.await()
 	b.mu.Lock()

@@ -191,3 +191,32 @@ func TestResumeAheadOfKnownWaiter(t *testing.T) {
 	defer resumed.Close(ctx)
 	assertResumes(t, resumed, 1)
 }
+
+// Another client of the resuming process must not get a lock that is about to be restored.
+func TestTryDuringResume(t *testing.T) {
+	s, o, ctx := startServers(t, 1), resumable(t, time.Minute), storetest.Context(t)
+	old := storetest.User(t, s.url(), o)
+	for _, name := range []string{"z", "y", "x"} {
+		storetest.Hold(t, old.Mutex(name))
+	}
+	var lag storetest.Lag
+	b := storetest.Open(t, "etcd://"+lag.Proxy(t, s.members[0].address))
+	resumed, err := lockapi.New(b, o)
+	require.NoError(t, err)
+	defer resumed.Close(ctx)
+	neighbor, err := lockapi.New(b, lockapi.Options{TTL: time.Minute})
+	require.NoError(t, err)
+	defer neighbor.Close(ctx)
+	lag.Set(50 * time.Millisecond)
+	resuming, stop := context.WithCancel(ctx)
+	var tries sync.WaitGroup
+	tries.Go(func() {
+		for resuming.Err() == nil {
+			_, err := neighbor.Mutex("x").TryAcquire(ctx)
+			assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a lock of the resumed session")
+		}
+	})
+	assertResumes(t, resumed, 3)
+	stop()
+	tries.Wait()
+}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -40,6 +41,7 @@ func (b *Backend) adopt(c *api.Command) (api.Result, error) {
 	if err != nil {
 		return api.Result{}, err
 	}
+	defer b.reserve(found)()
 	if err := b.lockFresh(b.ctx, 0); err != nil {
 		return api.Result{}, err
 	}
@@ -62,7 +64,7 @@ func (b *Backend) adopt(c *api.Command) (api.Result, error) {
 	b.keep(s, opened.Nonce)
 	b.mu.Unlock()
 	for _, a := range found {
-		if err := b.restore(a); err != nil {
+		if _, err := b.settle(a, newTurn()); err != nil { // its names are reserved
 			return api.Result{}, err
 		}
 	}
@@ -210,12 +212,23 @@ func (b *Backend) recognize(found []*acquire) error {
 	return nil
 }
 
-// restore reapplies an acquire whose keys already exist.
-func (b *Backend) restore(a *acquire) error {
+// reserve awaits one turn for all the acquires' names. Between recognize and settle the state
+// machine knows nothing of their keys, and would grant the names to other local clients.
+func (b *Backend) reserve(found []*acquire) (pass func()) {
+	specs := make(map[string]api.LockSpec)
+	for _, a := range found {
+		for _, w := range a.command.Specs {
+			specs[w.Name] = w
+		}
+	}
 	b.mu.Lock()
-	t := b.enqueue(&a.command)
+	t := b.enqueue(slices.Collect(maps.Values(specs)))
 	b.mu.Unlock()
 	t.await()
-	_, err := b.settle(a, t)
-	return err
+	return func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.pass(t)
+		b.flush()
+	}
 }

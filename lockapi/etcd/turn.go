@@ -10,10 +10,13 @@ type turn struct {
 	over  chan struct{} // closed when its successors may proceed
 }
 
-// enqueue takes a turn for the names of a command. b.mu is held.
-func (b *Backend) enqueue(c *api.Command) *turn {
-	t := &turn{over: make(chan struct{})}
-	for _, w := range c.Specs {
+// newTurn returns a turn for no names.
+func newTurn() *turn { return &turn{over: make(chan struct{})} }
+
+// enqueue takes a turn for distinct names. b.mu is held.
+func (b *Backend) enqueue(specs []api.LockSpec) *turn {
+	t := newTurn()
+	for _, w := range specs {
 		n := b.nameOf(w.Name)
 		t.names = append(t.names, w.Name)
 		if n.turn != nil {
