@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/storetest"
@@ -219,4 +221,26 @@ func TestTryDuringResume(t *testing.T) {
 	assertResumes(t, resumed, 3)
 	stop()
 	tries.Wait()
+}
+
+// A resume takes so long that it must renew the lease, and that renewal times out once.
+func TestRenewalDuringResume(t *testing.T) {
+	s, o, ctx := startServers(t, 1), resumable(t, 16*time.Second), storetest.Context(t)
+	old := storetest.User(t, s.url(), o)
+	storetest.Hold(t, old.Mutex("x"))
+	storetest.Hold(t, old.Mutex("y"))
+	var lag storetest.Lag
+	resumed := storetest.User(t, "etcd://"+lag.Proxy(t, s.members[0].address), o)
+	restored := s.client.Watch(ctx, "x/", clientv3.WithPrefix())
+	lag.Set(850 * time.Millisecond)
+	var resume sync.WaitGroup
+	resume.Go(func() { assertResumes(t, resumed, 2) })
+	select {
+	case <-restored:
+	case <-time.After(12 * time.Second): // on a busy host, this lag already causes timeouts
+	}
+	lag.Set(1200 * time.Millisecond) // a renewal takes two round trips
+	time.Sleep(3 * time.Second)
+	lag.Set(0)
+	resume.Wait()
 }
