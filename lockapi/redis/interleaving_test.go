@@ -115,3 +115,16 @@ func TestResumeDuringAcquire(t *testing.T) {
 	_, err = resumed.Mutex("x").TryAcquire(ctx)
 	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "while another client has the key")
 }
+
+// A key vanishes without a message, as when it expires. The name's first waiter also needs another
+// name, so its polls do not help the second.
+func TestWaiterBehindBlockedWaiter(t *testing.T) {
+	s, ctx := startServer(t), storetest.Context(t)
+	u := storetest.User(t, s.url(), longTTL)
+	s.client.MSet(ctx, "x", "theirs", "y", "theirs")
+	storetest.Queue(t, u.All(lockapi.Shared("x"), lockapi.Shared("y")))
+	reader := storetest.Queue(t, u.All(lockapi.Shared("x")))
+	time.Sleep(300 * time.Millisecond) // its first attempts fail
+	s.client.Del(ctx, "x")
+	storetest.Granted(t, reader)
+}

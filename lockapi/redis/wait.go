@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -94,15 +95,26 @@ func (b *Backend) hasPosition(a *acquire) bool {
 	return a.position.id != ""
 }
 
+// isFirst reports whether no earlier waiter polls for what a needs. One with other specs might stay
+// blocked when a is not. So might one with the same names, if a's owner holds some of them.
 func (b *Backend) isFirst(a *acquire) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, w := range a.wants {
-		if n := b.names[w.Name]; n == nil || len(n.waits) == 0 || n.waits[0] != a {
-			return false
-		}
+	n := b.names[a.wants[0].Name]
+	if n == nil {
+		return false
 	}
-	return true
+	first := slices.IndexFunc(n.waits, func(other *acquire) bool { return slices.Equal(other.wants, a.wants) })
+	return first >= 0 && (n.waits[first] == a || b.holdsAny(a))
+}
+
+// holdsAny reports whether a's owner holds one of the names that a waits for. b.mu is held.
+func (b *Backend) holdsAny(a *acquire) bool {
+	return slices.ContainsFunc(a.wants, func(w api.LockSpec) bool {
+		n := b.names[w.Name]
+		return n != nil &&
+			slices.ContainsFunc(n.holds, func(h *hold) bool { return h.session == a.session && h.owner == a.owner })
+	})
 }
 
 // wake wakes a name's waiters. b.mu is held.
