@@ -128,3 +128,17 @@ func TestWaiterBehindBlockedWaiter(t *testing.T) {
 	s.client.Del(ctx, "x")
 	storetest.Granted(t, reader)
 }
+
+// A denied acquire does not block the names in it that are allowed.
+func TestRedlockAfterDeniedAcquire(t *testing.T) {
+	all, ctx := startServers(t, 3), storetest.Context(t)
+	for _, s := range all {
+		require.NoError(t, s.client.Do(ctx, "ACL", "SETUSER", "default", "resetkeys", "~x", "~lockd:*").Err())
+	}
+	u := storetest.User(t, urlOf(all), longTTL)
+	_, err := u.All(lockapi.Exclusive("x"), lockapi.Exclusive("denied")).TryAcquire(ctx)
+	if err == nil || !strings.Contains(err.Error(), "NOPERM") {
+		t.Fatalf("got %v, want NOPERM", err)
+	}
+	storetest.Hold(t, u.Mutex("x"))
+}

@@ -1,11 +1,14 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/fsm/api"
 )
@@ -45,18 +48,22 @@ func (m masters) acquire(
 		// whose quorum overlaps this one, gets higher tokens.
 		t, err = m.take(ctx, id, wants, life, slices.Max(t.tokens), "")
 	}
-	if err != nil || t.refusal.Status == 0 {
+	if t.refusal.Status == 0 && !denied(err) {
 		return t, err
 	}
 	var some []*hold
 	for _, w := range wants {
 		some = append(some, &hold{want: w, id: id})
 	}
-	if err := m.release(ctx, some); err != nil {
+	// Even after a denial, a server with other permissions might have set the keys.
+	if err := cmp.Or(err, m.release(ctx, some)); err != nil {
 		return acquireReply{}, err
 	}
 	return t, nil
 }
+
+// denied reports whether an ACL has rejected a request.
+func denied(err error) bool { return redis.HasErrorPrefix(err, "NOPERM") }
 
 // take sends one request to every server and returns the highest tokens.
 func (m masters) take(

@@ -5,8 +5,6 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -225,7 +223,7 @@ func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 			})
 		}
 		switch {
-		case len(b.masters) == 1 && redis.HasErrorPrefix(err, "NOPERM"): // a release would be denied too
+		case denied(err): // a release would be denied too
 			delete(b.positions, id)
 			b.leave(a)
 		case err != nil || b.sessions[a.session.id] == nil || a.entered == nil || a.isOver():
