@@ -13,31 +13,24 @@ import (
 
 // A numbering holds the tokens that the external service has issued for the next holds.
 type numbering struct {
-	others api.SessionID // the session that stands for other processes; its holds get no tokens
-	next   []api.Token
-	spare  []api.Token // left over from earlier calls of UseTokens; sorted
-	floors map[string]api.Token
-	last   api.Token // the highest token or floor so far
+	others      api.SessionID // the session that stands for other processes; its holds get no tokens
+	next        []api.Token
+	floors      map[string]api.Token
+	provisional api.Token // how many provisional tokens have been assigned
 }
 
-// spareTokensMax bounds numbering.spare. Only the highest are likely to be above a floor.
-const spareTokensMax = 64
+// TokenProvisional is the first of the tokens that stand in for ones that the external service has
+// yet to issue. See UseTokens.
+const TokenProvisional api.Token = 1 << 63
 
-// UseTokens assigns these tokens to the next new holds, in order. Once they run out, further holds
-// get tokens that were left over earlier, and then tokens higher than all earlier ones. The session
-// others stands for other processes, and its holds get none.
+// UseTokens assigns these tokens to the next new holds, in order. If none is left above a name's
+// floor, its hold gets a provisional token, which the caller must replace before a client sees it.
+// The session others stands for other processes, and its holds get none.
 func (s *State) UseTokens(next []api.Token, others api.SessionID) {
 	if s.numbering == nil {
 		s.numbering = &numbering{floors: make(map[string]api.Token)}
 	}
-	n := s.numbering
-	n.spare = append(n.spare, n.next...)
-	slices.Sort(n.spare)
-	n.spare = n.spare[max(0, len(n.spare)-spareTokensMax):]
-	n.next, n.others = slices.Clone(next), others
-	for _, t := range next {
-		n.last = max(n.last, t)
-	}
+	s.numbering.next, s.numbering.others = slices.Clone(next), others
 }
 
 // RaiseTokenFloor makes each new hold of a name get a token above floor and above the previous
@@ -45,7 +38,6 @@ func (s *State) UseTokens(next []api.Token, others api.SessionID) {
 func (s *State) RaiseTokenFloor(name string, floor api.Token) {
 	n := s.numbering
 	n.floors[name] = max(n.floors[name], floor)
-	n.last = max(n.last, floor)
 }
 
 // ForgetTokenFloor undoes RaiseTokenFloor for a name that is no longer in use.
@@ -66,24 +58,17 @@ func (s *State) newToken(of api.SessionID, name string) api.Token {
 		return 0
 	}
 	floor, tracked := n.floors[name]
-	t := n.takeAbove(floor)
+	i := slices.IndexFunc(n.next, func(t api.Token) bool { return t > floor })
+	if i < 0 {
+		n.provisional++
+		return TokenProvisional + n.provisional - 1
+	}
+	t := n.next[i]
+	n.next = slices.Delete(n.next, i, i+1)
 	if tracked {
 		n.floors[name] = t
 	}
 	return t
-}
-
-// takeAbove returns an unused token that is higher than floor.
-func (n *numbering) takeAbove(floor api.Token) api.Token {
-	for _, from := range [...]*[]api.Token{&n.next, &n.spare} {
-		if i := slices.IndexFunc(*from, func(t api.Token) bool { return t > floor }); i >= 0 {
-			t := (*from)[i]
-			*from = slices.Delete(*from, i, i+1)
-			return t
-		}
-	}
-	n.last++
-	return n.last
 }
 
 // Lose makes the next entry end a grant, as if its MaxHold had expired.

@@ -8,7 +8,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// A state uses the IDs and tokens that it is given, and continues counting when they run out.
+// A state uses the IDs and tokens that it is given, and provisional tokens when they run out.
 func TestNumbering(t *testing.T) {
 	s := New()
 	apply := func(c api.Command) api.Result {
@@ -45,7 +45,8 @@ func TestNumbering(t *testing.T) {
 		t.Error("free names are not admitted")
 	}
 	r := apply(acquire)
-	if tokens := append([]api.Token{r.Token}, r.Rest.All()...); !slices.Equal(tokens, []api.Token{40, 60, 61}) {
+	tokens := append([]api.Token{r.Token}, r.Rest.All()...)
+	if !slices.Equal(tokens, []api.Token{40, 60, TokenProvisional}) {
 		t.Errorf("tokens %v", tokens)
 	}
 	for _, other := range [][]api.LockSpec{wants("d", "strange"),
@@ -70,16 +71,15 @@ func TestTokenFloorsOfNames(t *testing.T) {
 			t.Errorf("%s gets token %d, want %d", name, got, token)
 		}
 	}
-	s.UseTokens([]api.Token{30}, 2)
-	s.UseTokens([]api.Token{10, 20}, 2)
+	s.UseTokens([]api.Token{10, 20, 30}, 2)
 	s.RaiseTokenFloor("a", 15)
 	s.RaiseTokenFloor("a", 5)
 	want("a", 20)
 	want("a", 30)
 	s.UseTokens([]api.Token{25}, 2)
-	want("a", 31)
+	want("a", TokenProvisional)
 	s.RaiseTokenFloor("b", 50)
-	want("b", 51)
+	want("b", TokenProvisional+1)
 	s.ForgetTokenFloor("b")
 	want("b", 25)
 }

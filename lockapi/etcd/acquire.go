@@ -43,7 +43,7 @@ func (b *Backend) settle(a *acquire, t *turn) (response api.Result, err error) {
 		b.abandon(a.keys...)
 	}
 	b.pass(t)
-	b.conclude(&a.command, &response)
+	b.conclude(&a.command)
 	return response, err
 }
 

@@ -44,14 +44,11 @@ type Backend struct {
 	waits    map[api.WaiterID]*acquire
 	grants   map[api.GrantID]*acquire
 	holds    map[holdID]*hold
-	issued   api.Token     // the highest token issued
-	reached  api.Token     // a revision that etcd has reached
-	late     []api.Outcome // events held back until reached catches up with issued
-	caughtUp chan struct{} // closed when late is delivered; nil unless catchUp is running
-	leaving  []*queueKey   // to be deleted by flush
-	ending   []*session    // to be ended by flush
+	leaving  []*queueKey // to be deleted by flush
+	ending   []*session  // to be ended by flush
 
-	withdrawn machine.Withdrawals
+	withdrawn   machine.Withdrawals
+	provisional provisionalTokens
 }
 
 var _ backend.Backend = (*Backend)(nil)
@@ -68,6 +65,7 @@ func newBackend(client *clientv3.Client, prefix string) *Backend {
 		acquires: make(map[acquireID]*acquire), waits: make(map[api.WaiterID]*acquire),
 		grants: make(map[api.GrantID]*acquire), holds: make(map[holdID]*hold),
 	}
+	b.provisional.revisions = make(map[api.Token]api.Token)
 	b.machine = machine.New(&b.mu, b.now, b.expire)
 	b.machine.OpenOwn()
 	b.machine.State.Watch(true)
@@ -121,12 +119,15 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 // run executes a command.
 func (b *Backend) run(under *call, c *api.Command, work func() (api.Result, error)) {
 	response, err := work()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	under.result = response
 	if err != nil {
 		under.err = b.failure(err)
+	} else if err := b.awaitRevisions(b.ctx, func() bool { return b.provisional.replaceIn(&response) }); err != nil {
+		under.err = b.unknown(err)
+	} else {
+		under.result = response
 	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	delete(b.calls, c.Key())
 	close(under.done)
 }
@@ -164,21 +165,16 @@ func (b *Backend) decide(c *api.Command, valid bool, next int) (response api.Res
 		a = &acquire{session: s, command: *c}
 	}
 	b.withTokens(tokens, func() { response = b.apply(a, *c) })
-	b.conclude(c, &response)
+	b.conclude(c)
 	return response, nil
 }
 
-// conclude unlocks b.mu, and waits until etcd agrees with the response to c.
-func (b *Backend) conclude(c *api.Command, response *api.Result) {
+// conclude unlocks b.mu, and waits until etcd has deleted what c has ended.
+func (b *Backend) conclude(c *api.Command) {
 	flushed, withdrawn := b.flush(), b.withdrawn.Awaited(c)
-	var caughtUp <-chan struct{}
-	if c.Op == api.OpAcquire || response.Token > b.reached {
-		caughtUp = b.awaitedTokens()
-	}
 	b.mu.Unlock()
 	b.await(flushed)
 	b.await(withdrawn)
-	b.await(caughtUp)
 }
 
 // Attach implements backend.Backend.

@@ -73,6 +73,7 @@ func (b *Backend) forget(places []*queueKey) {
 		delete(b.keys, p.key)
 		b.tidy(p.name)
 	}
+	b.flush() // any entry can end what is due
 }
 
 // delete deletes queue keys of a session.

@@ -104,6 +104,7 @@ func (b *Backend) enter(a *acquire, c *api.Change) {
 	if h == nil {
 		h = &hold{mode: c.Mode}
 		b.holds[of] = h
+		b.track(c.Name, c.Token)
 		n := b.nameOf(c.Name)
 		n.holds++
 		n.permits += int64(c.Permits)
@@ -115,7 +116,6 @@ func (b *Backend) enter(a *acquire, c *api.Change) {
 		h.keys = append(h.keys, p)
 	}
 	b.grants[c.Grant] = a
-	b.issued = max(b.issued, c.Token)
 }
 
 // leave records the end of a grant.
@@ -131,6 +131,7 @@ func (b *Backend) leave(c *api.Change) {
 		return
 	}
 	delete(b.holds, of)
+	b.provisional.end(c.Token)
 	b.abandon(h.keys...)
 	n := b.nameOf(c.Name)
 	n.holds--

@@ -22,6 +22,18 @@ const listPageSize = 10000
 // Inspect implements backend.Backend. It is linearizable, even if q.Stale is set. A session is
 // visible only to the process that uses it.
 func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
+	v, err := b.inspect(ctx, q)
+	if err != nil {
+		return backend.View{}, err
+	}
+	if err := b.awaitRevisions(ctx, func() bool { return b.provisional.replaceInView(&v) }); err != nil {
+		return backend.View{}, b.failure(err)
+	}
+	return v, nil
+}
+
+// inspect is like Inspect, but its tokens can be provisional.
+func (b *Backend) inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if err := ctx.Err(); err != nil {
 		return backend.View{}, fmt.Errorf("etcd: %w: %w", backend.ErrUnavailable, err)
 	}

@@ -244,3 +244,35 @@ func TestRenewalDuringResume(t *testing.T) {
 	lag.Set(0)
 	resume.Wait()
 }
+
+// A timeout grants more readers than there are tokens. The extra ones must not get a revision that
+// is another process's token.
+func TestReadersGetDistinctTokens(t *testing.T) {
+	far, near, lag := farAndNear(t)
+	ctx := storetest.Context(t)
+	storetest.Hold(t, near.All(lockapi.Shared("x")))
+	short, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	far.Mutex("x").AcquireAsync(short)
+	time.Sleep(200 * time.Millisecond)
+	var readers []*lockapi.Pending
+	for range 12 {
+		readers = append(readers, far.All(lockapi.Shared("x")).AcquireAsync(ctx))
+	}
+	time.Sleep(400 * time.Millisecond)
+	readers = append(readers, near.All(lockapi.Shared("x")).AcquireAsync(ctx))
+	lag.Set(300 * time.Millisecond)
+	seen := make(map[lockapi.Token]bool)
+	for _, p := range readers {
+		token := storetest.Granted(t, p).Token
+		if seen[token] {
+			t.Errorf("two readers have token %v", token)
+		}
+		seen[token] = true
+	}
+}
+
+func TestRandomAcquires(t *testing.T) {
+	s := startServers(t, 1)
+	storetest.RandomAcquires(t, func(l *storetest.Lag) string { return "etcd://" + l.Proxy(t, s.members[0].address) })
+}

@@ -26,19 +26,8 @@ func (b *Backend) apply(a *acquire, command ...api.Command) api.Result {
 	return response.Result
 }
 
-// expire applies an empty entry when a deadline is due. That may grant a waiter, so it draws a
-// token first if there is one. b.mu is held.
+// expire applies an empty entry when a deadline is due. b.mu is held.
 func (b *Backend) expire() {
-	if len(b.waits) == 0 {
-		b.apply(nil)
-		b.flush()
-		return
-	}
-	b.machine.Go(func() {
-		token := api.Token(b.drawOne())
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		b.withTokens([]api.Token{token}, func() { b.apply(nil) })
-		b.flush()
-	})
+	b.apply(nil)
+	b.flush()
 }

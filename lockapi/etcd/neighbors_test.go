@@ -151,7 +151,10 @@ func TestReleaseOfAFencedSession(t *testing.T) {
 		}
 		defer close(done)
 		n.mu.Lock()
-		issued := n.issued
+		var waiting []*queueKey
+		for _, a := range n.waits {
+			waiting = append(waiting, a.keys...)
+		}
 		n.mu.Unlock()
 		theirs := record{Process: "another", TTL: 60 * api.Second}
 		if _, err := s.Put(t.Context(), n.recordOf(n.session), encodeValue(theirs)); err != nil {
@@ -168,8 +171,10 @@ func TestReleaseOfAFencedSession(t *testing.T) {
 		}
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		if n.issued != issued {
-			t.Error("a waiter briefly held the lock")
+		for _, p := range waiting {
+			if p.granted != 0 {
+				t.Error("a waiter briefly held the lock")
+			}
 		}
 		return false
 	}

@@ -74,6 +74,7 @@ func (b *Backend) open(c *api.Command) (api.Result, error) {
 	defer b.mu.Unlock()
 	b.machine.State.NextSession(s.id)
 	response := b.apply(nil, *c)
+	b.flush()
 	if response.Status != api.StatusOK {
 		b.machine.Go(func() { b.revoke(s) })
 		return response, nil

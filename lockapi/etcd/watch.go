@@ -35,6 +35,7 @@ func (b *Backend) watch(of string, n *name) {
 		if len(n.waits) == 0 || b.ctx.Err() != nil {
 			n.watched = false
 			b.tidy(of)
+			b.flush()
 			b.mu.Unlock()
 			return
 		}

@@ -142,3 +142,8 @@ func TestRedlockAfterDeniedAcquire(t *testing.T) {
 	}
 	storetest.Hold(t, u.Mutex("x"))
 }
+
+func TestRandomAcquires(t *testing.T) {
+	s := startServer(t)
+	storetest.RandomAcquires(t, func(l *storetest.Lag) string { return "redis://" + l.Proxy(t, s.address) })
+}

@@ -1,0 +1,175 @@
+package etcd
+
+import (
+	"context"
+	"slices"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// Tokens are usually drawn before a hold starts. If there are too few, or they have been overtaken,
+// the state machine assigns provisional ones. Their revisions are drawn afterwards, and replace
+// them in all that a client sees. A guessed revision could be another process's token.
+
+// endedTokensMax bounds how many ended holds keep their revision, for events and retried commands.
+const endedTokensMax = 1 << 14
+
+// provisionalTokens maps provisional tokens to revisions. Backend.mu guards it.
+type provisionalTokens struct {
+	revisions map[api.Token]api.Token // 0 until drawn
+	ended     []api.Token             // oldest first
+	undrawn   []undrawnToken
+	drawn     chan struct{} // closed when some of undrawn are drawn; nil if there are none
+	late      []api.Outcome // events that wait for a revision, and those behind them
+}
+
+type undrawnToken struct {
+	name  string
+	token api.Token
+}
+
+// track draws a revision for a new hold, if its token is provisional. b.mu is held.
+func (b *Backend) track(name string, token api.Token) {
+	if token < fsm.TokenProvisional {
+		return
+	}
+	p := &b.provisional
+	p.revisions[token] = 0
+	p.undrawn = append(p.undrawn, undrawnToken{name, token})
+	if p.drawn == nil {
+		p.drawn = make(chan struct{})
+		b.machine.Go(b.drawProvisional)
+	}
+}
+
+// end records the end of a hold.
+func (p *provisionalTokens) end(token api.Token) {
+	if token < fsm.TokenProvisional {
+		return
+	}
+	p.ended = append(p.ended, token)
+	for len(p.ended) > endedTokensMax && !p.isUndrawn(p.ended[0]) {
+		delete(p.revisions, p.ended[0])
+		p.ended = p.ended[1:]
+	}
+}
+
+// drawProvisional draws the revisions that are missing now, and delivers their events.
+func (b *Backend) drawProvisional() {
+	p := &b.provisional
+	b.mu.Lock()
+	count := len(p.undrawn)
+	b.mu.Unlock()
+	revisions := b.draw(b.drawOne(), count)
+	for n := 0; revisions[0] == 0; n++ {
+		if !wait.For(b.ctx, nil, backend.PauseAfter(nil, n)) {
+			return
+		}
+		revisions = b.draw(b.drawOne(), count)
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for i, u := range p.undrawn[:count] {
+		p.revisions[u.token] = revisions[i]
+		if b.names[u.name] != nil {
+			b.machine.State.RaiseTokenFloor(u.name, revisions[i])
+		}
+	}
+	late := p.late
+	p.undrawn, p.late = p.undrawn[count:], nil
+	for i := range late {
+		b.publish(&late[i])
+	}
+	close(p.drawn)
+	p.drawn = nil
+	if len(p.undrawn) > 0 {
+		p.drawn = make(chan struct{})
+		b.machine.Go(b.drawProvisional)
+	}
+}
+
+// publish delivers an event once etcd agrees with it. b.mu is held.
+func (b *Backend) publish(o *api.Outcome) {
+	switch p := &b.provisional; {
+	case b.withdrawn.HoldBack(o):
+	case len(p.late) == 0 && p.replaceIn(&o.Result):
+		b.readers.Deliver(o)
+	default:
+		p.late = append(p.late, *o)
+	}
+}
+
+func (p *provisionalTokens) isUndrawn(token api.Token) bool {
+	revision, tracked := p.revisions[token]
+	return tracked && revision == 0
+}
+
+// replace replaces a provisional token with its revision. It returns false if that is undrawn.
+func (p *provisionalTokens) replace(token *api.Token) bool {
+	if p.isUndrawn(*token) {
+		return false
+	}
+	if *token >= fsm.TokenProvisional {
+		*token = p.revisions[*token]
+	}
+	return true
+}
+
+// replaceIn is like replace, for all tokens of a result.
+func (p *provisionalTokens) replaceIn(r *api.Result) bool {
+	rest := r.Rest.All()
+	if !p.replace(&r.Token) || slices.ContainsFunc(rest, p.isUndrawn) {
+		return false
+	}
+	var encoded []byte
+	for _, token := range rest {
+		p.replace(&token)
+		encoded = token.AppendTo(encoded)
+	}
+	r.Rest = api.Tokens(encoded)
+	return true
+}
+
+// awaitRevisions calls replace with b.mu held, until it returns true.
+func (b *Backend) awaitRevisions(ctx context.Context, replace func() bool) error {
+	for {
+		b.mu.Lock()
+		done, drawn := replace(), b.provisional.drawn
+		b.mu.Unlock()
+		if done {
+			return nil
+		}
+		select {
+		case <-drawn:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-b.ctx.Done():
+			return backend.ErrClosed
+		}
+	}
+}
+
+// replaceInView is like replace, for all tokens of a view.
+func (p *provisionalTokens) replaceInView(v *backend.View) bool {
+	for _, l := range v.Locks {
+		for i := range l.Holders {
+			if !p.replace(&l.Holders[i].Token) {
+				return false
+			}
+		}
+	}
+	if v.Session == nil {
+		return true
+	}
+	for _, g := range v.Session.Grants {
+		for i := range g.Names {
+			if !p.replace(&g.Names[i].Token) {
+				return false
+			}
+		}
+	}
+	return true
+}
