@@ -78,7 +78,7 @@ func main() {
 	defer stop()
 	report("bob waits for 100 ms")(bob.Mutex("tour/mutex").Acquire(short))
 	release(ctx, held)
-	// A slow server might still be removing bob from the queue: his error then matches ErrUnknown.
+	// A slow server might still be removing bob from the queue: the error then matches ErrUnknown.
 	release(ctx, report("anna acquires again")(anna.Mutex("tour/mutex").Acquire(ctx)))
 }
 

@@ -52,7 +52,7 @@ func (b *Backend) settle(a *acquire, t *turn) (response api.Result, err error) {
 func (b *Backend) takeFresh(a *acquire) (acquireReply, error) {
 	taken, err := b.take(a)
 	if err == nil {
-		// An error deletes the keys, and those of a resumed session cannot be created again.
+		// An error deletes the keys, and a resumed session's keys cannot be created again.
 		_, err = try(b, func(context.Context) (any, error) { return nil, b.lockFresh(b.ctx, a.session.id) })
 	}
 	if err != nil {

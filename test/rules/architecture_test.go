@@ -128,7 +128,7 @@ var layers = []layer{
 	{12, "internal/views/query", nil},
 	{11, "internal/schedule", []string{"github.com/netresearch/go-cron"}},
 	{15, "lockapi/internal/delivery", nil},
-	{15, "lockapi/internal/machine", nil},
+	{16, "lockapi/internal/machine", nil},
 	{0, "lockapi/internal/tlsfile", nil},
 	{20, "lockapi/manager", nil},
 	{40, "lockapi/remote", []string{"google.golang.org/grpc", "google.golang.org/protobuf"}},
@@ -193,7 +193,7 @@ var layers = []layer{
 	{5, "internal/testing/porttest", nil},
 	{5, "internal/testing/pause", nil},
 	{45, "internal/testing/sessiontest", nil},
-	{45, "internal/testing/storetest", nil},
+	{46, "internal/testing/storetest", nil},
 	{5, "internal/testing/leaktest", []string{"go.uber.org/goleak"}},
 	{5, "internal/testing/story", []string{"github.com/cockroachdb/datadriven"}},
 	// For cluster operators.
