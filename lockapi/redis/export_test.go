@@ -11,3 +11,6 @@ func Stall(b *Backend) {
 	defer b.mu.Unlock()
 	time.Sleep(2 * time.Millisecond)
 }
+
+// AcquireScript exposes acquireScript to tests.
+const AcquireScript = acquireScript

@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/storetest"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/redis"
 )
 
 var longTTL = lockapi.Options{TTL: time.Minute}
@@ -146,4 +147,18 @@ func TestRedlockAfterDeniedAcquire(t *testing.T) {
 func TestRandomAcquires(t *testing.T) {
 	s := startServer(t)
 	storetest.RandomAcquires(t, func(l *storetest.Lag) string { return "redis://" + l.Proxy(t, s.address) })
+}
+
+// A key is lost, another holder comes and goes, and a delayed duplicate of the first request sets
+// the key again. It has the same id, but the grant's token is stale.
+func TestKeyIsRecreated(t *testing.T) {
+	s, ctx := startServer(t), storetest.Context(t)
+	g := storetest.Hold(t, storetest.User(t, s.url(), lockapi.Options{TTL: 5 * time.Second}).Mutex("x"))
+	value := s.client.Get(ctx, "x").Val()
+	s.client.Del(ctx, "x")
+	require.NoError(t, storetest.Hold(t, storetest.User(t, s.url(), longTTL).Mutex("x")).Release(ctx))
+	id := value[:strings.LastIndexByte(value, ':')+1]
+	require.NoError(t, s.client.Eval(ctx, redis.AcquireScript, []string{"x", "lockd:queue:x", "lockd:token"},
+		id, 60000, 0, id, 3000, -1, 1).Err())
+	storetest.AwaitLost(t, g)
 }

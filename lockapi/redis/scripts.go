@@ -107,17 +107,17 @@ redis.call('SET', KEYS[#KEYS], string.format('%.0f', last))
 return response`
 
 	// renewScript extends holds and returns the indexes of the keys that their ids no longer hold.
-	// ARGV: the TTL in ms, then the ids. It never shortens a TTL, which a MinHold may have
-	// extended.
+	// ARGV: the TTL in ms, the ids, then their tokens. A key with another token was lost, and set
+	// again by a delayed request. The script never shortens a TTL, which a MinHold may have extended.
 	renewScript = times + `
 look()
 local lost = {}
 for i, key in ipairs(KEYS) do
-  local id, value = ARGV[i + 1], redis.pcall('GET', key)
+  local id, token, value = ARGV[i + 1], ARGV[#KEYS + i + 1], redis.pcall('GET', key)
   local part = type(value) ~= 'string' and redis.pcall('HGET', key, id)
-  if type(value) == 'string' and string.sub(value, 1, #id) == id then
+  if value == id .. token then
     live(key, ARGV[1])
-  elseif type(part) == 'string' then
+  elseif type(part) == 'string' and string.match(part, '%d+$') == token then
     local ends, rest = string.match(part, '^(%d+)( .*)')
     redis.call('HSET', key, id, string.format('%.0f', math.max(ends, now + ARGV[1])) .. rest)
     live(key, ARGV[1])

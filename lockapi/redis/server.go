@@ -137,7 +137,13 @@ func (s *server) addOwn(c *call) {
 // renew extends the holds and returns those that are lost.
 func (s *server) renew(ctx context.Context, holds []*hold, life time.Duration) (lost []*hold, err error) {
 	batches := s.batches(holds)
-	replies, err := s.run(ctx, s.renewing, batchCalls(s.prefix, batches, life.Milliseconds())...)
+	calls := batchCalls(s.prefix, batches, life.Milliseconds())
+	for i := range calls {
+		for _, h := range batches[i] {
+			calls[i].arguments = append(calls[i].arguments, uint64(h.token))
+		}
+	}
+	replies, err := s.run(ctx, s.renewing, calls...)
 	if err != nil {
 		return nil, err
 	}
