@@ -162,3 +162,24 @@ func TestKeyIsRecreated(t *testing.T) {
 		id, 60000, 0, id, 3000, -1, 1).Err())
 	storetest.AwaitLost(t, g)
 }
+
+// Two readers reach different quorums, whose highest counters are equal.
+func TestRedlockReadersGetDistinctTokens(t *testing.T) {
+	all, ctx := startServers(t, 3), storetest.Context(t)
+	var lag storetest.Lag
+	unreachable := "127.0.0.1:" + freePort(t)
+	far := storetest.User(t, redlockAt(lag.Proxy(t, all[0].address), all[1].address, unreachable), longTTL)
+	near := storetest.User(t, redlockAt(unreachable, all[1].address, all[2].address), longTTL)
+	storetest.Hold(t, far.Mutex("z")) // connects, and loads the script
+	ahead := time.Now().Add(time.Hour).UnixMicro()
+	all[0].client.Set(ctx, "lockd:token", ahead, 0)
+	all[2].client.Set(ctx, "lockd:token", ahead, 0)
+	lag.Set(time.Second)
+	slow := far.All(lockapi.Shared("x")).AcquireAsync(ctx)
+	time.Sleep(200 * time.Millisecond)
+	lag.Set(0)
+	first := storetest.Hold(t, near.All(lockapi.Shared("x")))
+	if storetest.Granted(t, slow).Token == first.Token {
+		t.Errorf("two readers have token %v", first.Token)
+	}
+}

@@ -56,6 +56,8 @@ local function obstacle(i)
       tokens[i] = token
     elseif tonumber(ends) <= now then
       redis.call('HDEL', key, fields[k])
+    elseif ARGV[3] ~= '0' and tonumber(token) == ARGV[3] + i - 1 then
+      return 'busy' -- another Redlock reader has chosen the same token
     else
       taken = taken + of
     end
