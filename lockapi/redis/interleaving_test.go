@@ -183,3 +183,18 @@ func TestRedlockReadersGetDistinctTokens(t *testing.T) {
 		t.Errorf("two readers have token %v", first.Token)
 	}
 }
+
+// A reentry with a short MinHold restores a lost key, which must last as long as the others.
+func TestRedlockRestoresDuringMinHold(t *testing.T) {
+	all, ctx := startServers(t, 3), storetest.Context(t)
+	m := storetest.User(t, urlOf(all), lockapi.Options{TTL: time.Hour}).Mutex("x").WithOwner("worker")
+	storetest.Hold(t, m)
+	all[0].client.Del(ctx, "x")
+	require.Eventually(t, "the key is restored", func() bool {
+		storetest.Hold(t, m.WithMinHold(time.Minute))
+		return all[0].client.Exists(ctx, "x").Val() == 1
+	})
+	if left := all[0].client.PTTL(ctx, "x").Val(); left <= time.Minute {
+		t.Errorf("the restored key expires in %v", left)
+	}
+}

@@ -44,7 +44,7 @@ func (b *Backend) extendKeys(a *acquire) error {
 	if a.minHold == 0 || len(holds) == 0 {
 		return nil
 	}
-	lost, err := b.masters.renew(b.ctx, holds, a.minHold)
+	lost, err := b.masters.renew(b.ctx, holds, max(a.minHold, a.session.life)) // it might restore a key
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(lost) > 0 {
