@@ -95,6 +95,8 @@ func (b *Backend) drawProvisional() {
 func (b *Backend) publish(o *api.Outcome) {
 	switch p := &b.provisional; {
 	case b.withdrawn.HoldBack(o):
+	case o.Kind == api.OutcomeEnded: // its locks might already have other holders
+		b.readers.Deliver(o)
 	case len(p.late) == 0 && p.replaceIn(&o.Result):
 		b.readers.Deliver(o)
 	default:

@@ -1,0 +1,67 @@
+package etcd
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/storetest"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+// delayDraws delays the requests for revisions until arrive is called. The first one closes sent.
+func delayDraws(t *testing.T, s *store) (sent chan struct{}, arrive func()) {
+	sent, arrived := make(chan struct{}), make(chan struct{})
+	send, arrive := sync.OnceFunc(func() { close(sent) }), sync.OnceFunc(func() { close(arrived) })
+	t.Cleanup(arrive)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lost = func(r *transaction) bool {
+		if string(r.then[0].KeyBytes()) == tokenKey {
+			send()
+			<-arrived
+		}
+		return false
+	}
+	return sent, arrive
+}
+
+// holdUndrawn makes a lock of b hold x with a provisional token. The request for its revision
+// reaches etcd when arrive is called.
+func holdUndrawn(t *testing.T, s *store, b *Backend, l storetest.AsyncLock) (p *lockapi.Pending, arrive func()) {
+	t.Helper()
+	storetest.Hold(t, join(t, b, lockapi.Options{}).Mutex("x"))
+	p = storetest.Queue(t, l)
+	sent, arrive := delayDraws(t, s)
+	b.mu.Lock()
+	for grant, a := range b.grants {
+		if a.command.Specs[0].Name == "x" {
+			b.machine.State.Lose(a.session.id, grant)
+		}
+	}
+	b.expire()
+	b.mu.Unlock()
+	<-sent
+	return p, arrive
+}
+
+// A client learns that its session is lost while another client's event waits for a revision.
+func TestSessionEndsDuringDraw(t *testing.T) {
+	s := newStore()
+	b := s.open(t)
+	held := storetest.Hold(t, join(t, b, lockapi.Options{TTL: time.Hour}).Mutex("y"))
+	var lost *session
+	b.mu.Lock()
+	for _, only := range b.sessions {
+		lost = only
+	}
+	b.mu.Unlock()
+	holdUndrawn(t, s, b, join(t, b, lockapi.Options{}).Mutex("x"))
+	_, err := s.LeaseRevoke(t.Context(), &pb.LeaseRevokeRequest{ID: int64(lost.id)})
+	require.NoError(t, err)
+	storetest.Hold(t, s.client(t).Mutex("y"))
+	storetest.AwaitLost(t, held)
+}
