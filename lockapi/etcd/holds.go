@@ -104,7 +104,7 @@ func (b *Backend) enter(a *acquire, c *api.Change) {
 	if h == nil {
 		h = &hold{mode: c.Mode}
 		b.holds[of] = h
-		b.track(c.Name, c.Token)
+		b.track(a.keyFor(c.Name), c.Token)
 		n := b.nameOf(c.Name)
 		n.holds++
 		n.permits += int64(c.Permits)

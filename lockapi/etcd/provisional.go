@@ -3,10 +3,10 @@ package etcd
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -27,18 +27,18 @@ type provisionalTokens struct {
 }
 
 type undrawnToken struct {
-	name  string
+	key   *queueKey
 	token api.Token
 }
 
 // track draws a revision for a new hold, if its token is provisional. b.mu is held.
-func (b *Backend) track(name string, token api.Token) {
+func (b *Backend) track(key *queueKey, token api.Token) {
 	if token < fsm.TokenProvisional {
 		return
 	}
 	p := &b.provisional
 	p.revisions[token] = 0
-	p.undrawn = append(p.undrawn, undrawnToken{name, token})
+	p.undrawn = append(p.undrawn, undrawnToken{key, token})
 	if p.drawn == nil {
 		p.drawn = make(chan struct{})
 		b.machine.Go(b.drawProvisional)
@@ -61,25 +61,25 @@ func (p *provisionalTokens) end(token api.Token) {
 func (b *Backend) drawProvisional() {
 	p := &b.provisional
 	b.mu.Lock()
-	count := len(p.undrawn)
+	undrawn := p.undrawn
 	b.mu.Unlock()
-	revisions := b.draw(b.drawOne(), count)
-	for n := 0; revisions[0] == 0; n++ {
-		if !wait.For(b.ctx, nil, backend.PauseAfter(nil, n)) {
-			return
-		}
-		revisions = b.draw(b.drawOne(), count)
+	revisions := b.drawInOrder(undrawn)
+	if b.ctx.Err() != nil {
+		return
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for i, u := range p.undrawn[:count] {
+	for i, u := range undrawn {
+		if revisions[i] == 0 || u.key.ended > 0 { // the hold has ended, and must stay below its successors
+			revisions[i] = api.Token(u.key.created)
+		}
 		p.revisions[u.token] = revisions[i]
-		if b.names[u.name] != nil {
-			b.machine.State.RaiseTokenFloor(u.name, revisions[i])
+		if b.names[u.key.name] != nil {
+			b.machine.State.RaiseTokenFloor(u.key.name, revisions[i])
 		}
 	}
 	late := p.late
-	p.undrawn, p.late = p.undrawn[count:], nil
+	p.undrawn, p.late = p.undrawn[len(undrawn):], nil
 	for i := range late {
 		b.publish(&late[i])
 	}
@@ -89,6 +89,35 @@ func (b *Backend) drawProvisional() {
 		p.drawn = make(chan struct{})
 		b.machine.Go(b.drawProvisional)
 	}
+}
+
+// drawInOrder is like drawEach, but the revisions increase.
+func (b *Backend) drawInOrder(undrawn []undrawnToken) []api.Token {
+	first := b.drawEach(undrawn)
+	if slices.IsSorted(first) {
+		return first
+	}
+	// A hold may take another's revision only if its key outlasts them all. A second draw proves that.
+	revisions := b.drawEach(undrawn)
+	slices.Sort(first)
+	first = slices.DeleteFunc(first, func(t api.Token) bool { return t == 0 })
+	for i := range revisions {
+		if revisions[i] != 0 && len(first) > 0 {
+			revisions[i], first = first[0], first[1:]
+		}
+	}
+	return revisions
+}
+
+// drawEach calls drawFor concurrently.
+func (b *Backend) drawEach(undrawn []undrawnToken) []api.Token {
+	revisions := make([]api.Token, len(undrawn))
+	var all sync.WaitGroup
+	for i, u := range undrawn {
+		all.Go(func() { revisions[i] = b.drawFor(u.key) })
+	}
+	all.Wait()
+	return revisions
 }
 
 // publish delivers an event once etcd agrees with it. b.mu is held.

@@ -65,3 +65,31 @@ func TestSessionEndsDuringDraw(t *testing.T) {
 	storetest.Hold(t, s.client(t).Mutex("y"))
 	storetest.AwaitLost(t, held)
 }
+
+// assertFenced has another process acquire x before a draw for the stale holder arrives.
+func assertFenced(t *testing.T, s *store, stale *lockapi.Pending, arrive func()) {
+	t.Helper()
+	next := storetest.Hold(t, s.client(t).Mutex("x"))
+	arrive()
+	if g, err := stale.Result(); err == nil && (g.TokenOf("x") == 0 || g.TokenOf("x") >= next.Token) {
+		t.Errorf("token %v precedes %v", g.TokenOf("x"), next.Token)
+	}
+}
+
+func (s *store) deleteRange(from, to string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.revision++
+	for _, kv := range s.find([]byte(from), []byte(to)) {
+		s.delete(string(kv.Key))
+	}
+}
+
+// A hold loses its key before its revision is drawn. Its token must not fence its successor.
+func TestDrawAfterKeyIsLost(t *testing.T) {
+	s := newStore()
+	b := s.open(t)
+	stale, arrive := holdUndrawn(t, s, b, join(t, b, lockapi.Options{TTL: time.Hour}).Mutex("x"))
+	s.deleteRange(b.queueRange("x"))
+	assertFenced(t, s, stale, arrive)
+}

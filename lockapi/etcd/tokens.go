@@ -2,12 +2,15 @@ package etcd
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // tokenKey is the key that is written to draw a token, after the prefix. It is in no queue.
@@ -43,4 +46,27 @@ func (b *Backend) drawOne() int64 {
 		return 0
 	}
 	return r.Header.Revision
+}
+
+// drawFor returns a new revision at which a holder's key existed and this process owned its
+// session. It returns 0 if that is no longer possible, or b is closed.
+func (b *Backend) drawFor(p *queueKey) api.Token {
+	for n := 0; ; n++ {
+		r, err := b.write(p.session, change{
+			conditions: []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(p.key), "=", p.created)},
+			do:         []clientv3.Op{clientv3.OpPut(b.prefix+tokenKey, "")},
+		})
+		switch {
+		case err == nil && r.Succeeded:
+			return api.Token(r.Header.Revision)
+		case err == nil:
+			b.miss(p)
+			return 0
+		case errors.Is(err, errGone), errors.Is(err, errFenced):
+			b.check(p.session, err)
+			return 0
+		case !wait.For(b.ctx, nil, backend.PauseAfter(nil, n)):
+			return 0
+		}
+	}
 }
