@@ -19,7 +19,7 @@ func (b *Backend) acquire(s *session, c *api.Command) (api.Result, error) {
 	if b.reenters(c) { // its owner got all the names while it waited for its turn
 		b.pass(t)
 		b.mu.Unlock()
-		return b.decide(c, true, 0)
+		return b.decide(c, true)
 	}
 	a := &acquire{session: s, command: *c, keys: b.newQueueKeys(s, c)}
 	for _, p := range a.keys {
@@ -76,8 +76,7 @@ func (p *queueKey) before() int64 {
 	return p.created
 }
 
-// An acquireReply is etcd's response to an acquire: the queues and, if its keys now exist, a token
-// per name.
+// An acquireReply is etcd's response to an acquire: the queues and, if it wrote the keys, one token.
 type acquireReply struct {
 	queues []queueAt
 	tokens []api.Token
@@ -100,11 +99,9 @@ func (b *Backend) take(a *acquire) (acquireReply, error) {
 		}
 		t := b.parseReply(a, r)
 		if a.keys[0].created > 0 {
-			first := r.Header.Revision
-			if !r.Succeeded && first != a.keys[0].created { // by an attempt whose response was lost
-				first = b.drawOne()
+			if r.Succeeded || r.Header.Revision == a.keys[0].created { // or by an attempt whose response was lost
+				t.tokens = []api.Token{api.Token(r.Header.Revision)}
 			}
-			t.tokens = b.draw(first, len(a.keys))
 			return t, nil
 		}
 		if free, err := b.admits(a, &t); err != nil || !free {

@@ -142,17 +142,11 @@ func (b *Backend) plan(c *api.Command) func() (api.Result, error) {
 	case valid && c.Op == api.OpResume && (s == nil || s.over):
 		return func() (api.Result, error) { return b.adopt(c) }
 	}
-	next := b.grantsAfter(c)
-	return func() (api.Result, error) { return b.decide(c, valid, next) }
+	return func() (api.Result, error) { return b.decide(c, valid) }
 }
 
-// decide applies a command that may start up to next holds. An acquire needs queue keys unless its
-// owner holds all the names.
-func (b *Backend) decide(c *api.Command, valid bool, next int) (response api.Result, err error) {
-	var tokens []api.Token
-	if next > 0 {
-		tokens = b.draw(b.drawOne(), next)
-	}
+// decide applies a command. An acquire needs queue keys unless its owner holds all the names.
+func (b *Backend) decide(c *api.Command, valid bool) (api.Result, error) {
 	if err := b.lockFresh(b.ctx, c.Session); err != nil {
 		return api.Result{}, err
 	}
@@ -164,7 +158,7 @@ func (b *Backend) decide(c *api.Command, valid bool, next int) (response api.Res
 		}
 		a = &acquire{session: s, command: *c}
 	}
-	b.withTokens(tokens, func() { response = b.apply(a, *c) })
+	response := b.apply(a, *c)
 	b.conclude(c)
 	return response, nil
 }

@@ -10,9 +10,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Tokens are usually drawn before a hold starts. If there are too few, or they have been overtaken,
-// the state machine assigns provisional ones. Their revisions are drawn afterwards, and replace
-// them in all that a client sees. A guessed revision could be another process's token.
+// A token is the revision of a write by this process. An acquire or a handoff yields one. If more
+// holds start, or it has been overtaken, the state machine assigns provisional tokens. Their
+// revisions are drawn afterwards, and replace them in all that a client sees. A guessed revision
+// could be another process's token.
 
 // endedTokensMax bounds how many ended holds keep their revision, for events and retried commands.
 const endedTokensMax = 1 << 14

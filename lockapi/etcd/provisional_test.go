@@ -93,3 +93,17 @@ func TestDrawAfterKeyIsLost(t *testing.T) {
 	s.deleteRange(b.queueRange("x"))
 	assertFenced(t, s, stale, arrive)
 }
+
+// A handoff yields one revision. The key for the second name is lost before that name gets its own.
+func TestSecondDrawAfterKeyIsLost(t *testing.T) {
+	s := newStore()
+	b := s.open(t)
+	first := storetest.Hold(t, s.client(t).Mutex("x"))
+	c := join(t, b, lockapi.Options{TTL: time.Hour})
+	stale := storetest.Queue(t, c.All(lockapi.Exclusive("a"), lockapi.Exclusive("x")))
+	sent, arrive := delayDraws(t, s)
+	require.NoError(t, first.Release(t.Context()))
+	<-sent
+	s.deleteRange(b.queueRange("x"))
+	assertFenced(t, s, stale, arrive)
+}

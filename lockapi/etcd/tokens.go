@@ -1,10 +1,7 @@
 package etcd
 
 import (
-	"context"
 	"errors"
-	"slices"
-	"sync"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -16,36 +13,11 @@ import (
 // tokenKey is the key that is written to draw a token, after the prefix. It is in no queue.
 const tokenKey = "lockd:token"
 
-// draw returns n tokens, starting with revision. A token is the etcd revision of a write by this
-// process, so it is unique and higher than all earlier ones.
-func (b *Backend) draw(revision int64, n int) []api.Token {
-	tokens := make([]api.Token, max(n, 1))
-	tokens[0] = api.Token(revision)
-	var all sync.WaitGroup
-	for i := range tokens[1:] {
-		all.Go(func() { tokens[i+1] = api.Token(b.drawOne()) })
-	}
-	all.Wait()
-	slices.Sort(tokens)
-	return tokens
-}
-
 // withTokens has the state machine assign these tokens to the holds that start in do. b.mu is held.
 func (b *Backend) withTokens(tokens []api.Token, do func()) {
 	b.machine.State.UseTokens(tokens, b.machine.Own())
 	do()
 	b.machine.State.UseTokens(nil, b.machine.Own())
-}
-
-// drawOne returns a new revision, or 0 if b is closed.
-func (b *Backend) drawOne() int64 {
-	r, err := try(b, func(ctx context.Context) (*clientv3.PutResponse, error) {
-		return b.client.Put(ctx, b.prefix+tokenKey, "")
-	})
-	if err != nil {
-		return 0
-	}
-	return r.Header.Revision
 }
 
 // drawFor returns a new revision at which a holder's key existed and this process owned its

@@ -125,13 +125,6 @@ func (b *Backend) handOver(a *acquire, of string) {
 		return
 	}
 	b.mu.Lock()
-	grants := b.nameOf(of).nextGrants()
-	b.mu.Unlock()
-	var tokens []api.Token
-	if r.Succeeded {
-		tokens = b.draw(r.Header.Revision, grants)
-	}
-	b.mu.Lock()
 	defer b.mu.Unlock()
 	if p.ended > 0 || !r.Succeeded { // a stopped waiting, or another client deleted its key
 		if p.ended == 0 {
@@ -140,6 +133,7 @@ func (b *Backend) handOver(a *acquire, of string) {
 		return
 	}
 	q := b.seenQueue(of, r.Header.Revision, r.Responses[1].GetResponseRange().Kvs)
+	tokens := []api.Token{api.Token(r.Header.Revision)}
 	b.withTokens(tokens, func() { _ = b.compare(&q, 0, true) }) // adds no keys, so it cannot fail
 	b.flush()
 }
