@@ -76,7 +76,7 @@ func (p *queueKey) before() int64 {
 	return p.created
 }
 
-// An acquireReply is etcd's response to an acquire: the queues and, if it wrote the keys, one token.
+// An acquireReply is etcd's response to an acquire: the queues and, if it wrote keys, a token.
 type acquireReply struct {
 	queues []queueAt
 	tokens []api.Token

@@ -44,7 +44,8 @@
 //
 //   - MinHold is not supported, because all of a client's keys end with its lease.
 //   - A resumed session holds its locks with new, higher tokens, which fences the previous process.
-//     Reentry counts reset to one, and MaxHold and wait timeouts restart.
+//     Reentry counts reset to one, and MaxHold and wait timeouts restart. A semaphore wait behind
+//     a plain etcd client's key is not resumed.
 //   - Other etcd clients treat the lock a and the locks under a/ as one: etcdctl lock a waits for
 //     them all. To lockd they are independent.
 //   - Inspect does not show how long other processes have been holding or waiting. A list reads all

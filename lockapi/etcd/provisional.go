@@ -98,7 +98,8 @@ func (b *Backend) drawInOrder(undrawn []undrawnToken) []api.Token {
 	if slices.IsSorted(first) {
 		return first
 	}
-	// A hold may take another's revision only if its key outlasts them all. A second draw proves that.
+	// A hold may take another's revision only if its key outlasts them all. A second draw proves
+	// that.
 	revisions := b.drawEach(undrawn)
 	slices.Sort(first)
 	first = slices.DeleteFunc(first, func(t api.Token) bool { return t == 0 })
@@ -125,7 +126,12 @@ func (b *Backend) drawEach(undrawn []undrawnToken) []api.Token {
 func (b *Backend) publish(o *api.Outcome) {
 	switch p := &b.provisional; {
 	case b.withdrawn.HoldBack(o):
-	case o.Kind == api.OutcomeEnded: // its locks might already have other holders
+	case o.Kind == api.OutcomeEnded, o.Kind == api.OutcomeLoss:
+		// The locks might already have other holders. A loss that overtakes its grant also keeps
+		// the client from using that grant.
+		if !p.replace(&o.Result.Token) {
+			o.Result.Token = 0
+		}
 		b.readers.Deliver(o)
 	case len(p.late) == 0 && p.replaceIn(&o.Result):
 		b.readers.Deliver(o)

@@ -71,8 +71,8 @@ func assertFenced(t *testing.T, s *store, stale *lockapi.Pending, arrive func())
 	t.Helper()
 	next := storetest.Hold(t, s.client(t).Mutex("x"))
 	arrive()
-	if g, err := stale.Result(); err == nil && (g.TokenOf("x") == 0 || g.TokenOf("x") >= next.Token) {
-		t.Errorf("token %v precedes %v", g.TokenOf("x"), next.Token)
+	if g, err := stale.Result(); err == nil {
+		t.Errorf("granted with token %v, while the holder has %v", g.TokenOf("x"), next.Token)
 	}
 }
 
@@ -106,4 +106,20 @@ func TestSecondDrawAfterKeyIsLost(t *testing.T) {
 	<-sent
 	s.deleteRange(b.queueRange("x"))
 	assertFenced(t, s, stale, arrive)
+}
+
+// A client learns that a grant is lost while another client's event waits for a revision.
+func TestGrantIsLostDuringDraw(t *testing.T) {
+	s := newStore()
+	b := s.open(t)
+	held := storetest.Hold(t, join(t, b, lockapi.Options{TTL: time.Hour}).Mutex("y"))
+	var key *queueKey
+	b.mu.Lock()
+	for _, only := range b.keys {
+		key = only
+	}
+	b.mu.Unlock()
+	holdUndrawn(t, s, b, join(t, b, lockapi.Options{}).Mutex("x"))
+	b.miss(key)
+	storetest.AwaitLost(t, held)
 }

@@ -28,7 +28,7 @@
 //   - Locks exclude each other, and clients that lock with SET name value NX PX. Any other key with
 //     a lock's name counts as a held lock.
 //   - Fencing tokens increase. They do so even after data loss, unless the server's clock goes
-//     back.
+//     back. With Redlock, two readers whose acquires overlap can get the same token.
 //   - Keys outlive the client's local lease. If a process dies, its locks are free within 1.25
 //     times its TTL, or when a longer MinHold expires.
 //   - Processes that wait for a single exclusive lock get it in FIFO order, except with Redlock.

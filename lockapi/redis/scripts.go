@@ -110,7 +110,7 @@ return response`
 
 	// renewScript extends holds and returns the indexes of the keys that their ids no longer hold.
 	// ARGV: the TTL in ms, the ids, then their tokens. A key with another token was lost, and set
-	// again by a delayed request. The script never shortens a TTL, which a MinHold may have extended.
+	// again by a delayed request. It never shortens a TTL, which a MinHold may have extended.
 	renewScript = times + `
 look()
 local lost = {}
