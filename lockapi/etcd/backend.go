@@ -121,7 +121,7 @@ func (b *Backend) run(under *call, c *api.Command, work func() (api.Result, erro
 	response, err := work()
 	if err != nil {
 		under.err = b.failure(err)
-	} else if err := b.awaitRevisions(b.ctx, func() bool { return b.provisional.replaceIn(&response) }); err != nil {
+	} else if err := b.awaitRevisions(b.ctx, func() bool { return b.provisional.complete(&response) }); err != nil {
 		under.err = b.unknown(err)
 	} else {
 		under.result = response

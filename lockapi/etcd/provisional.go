@@ -171,6 +171,13 @@ func (p *provisionalTokens) replaceIn(r *api.Result) bool {
 	return true
 }
 
+// complete is like replaceIn for a response. That also waits for the other holds that its entry has
+// started, so that their tokens are lower than any that its client can get next.
+func (p *provisionalTokens) complete(r *api.Result) bool {
+	started := func(u undrawnToken) bool { return u.key.granted == r.Index }
+	return !slices.ContainsFunc(p.undrawn, started) && p.replaceIn(r)
+}
+
 // awaitRevisions calls replace with b.mu held, until it returns true.
 func (b *Backend) awaitRevisions(ctx context.Context, replace func() bool) error {
 	for {
