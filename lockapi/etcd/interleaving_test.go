@@ -61,8 +61,8 @@ func TestTryDuringTimeout(t *testing.T) {
 	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a writer, while another process reads")
 }
 
-// While an acquire draws its second token, another holder comes and goes with a token above its
-// first.
+// While an acquire of two names is in flight, another holder comes and goes with a token above the
+// revision of its keys.
 func TestTokenIsOvertaken(t *testing.T) {
 	far, _, lag := farAndNear(t)
 	ctx := storetest.Context(t)
@@ -79,8 +79,8 @@ func TestTokenIsOvertaken(t *testing.T) {
 	assertHigher(t, storetest.Granted(t, both), second)
 }
 
-// An unrelated command ends a wait that is due, and so grants the next waiter, for which it has
-// drawn no token.
+// A timeout grants the next waiter without a write to etcd, and so without a revision for its
+// token.
 func TestTokenAfterTimeout(t *testing.T) {
 	far, near, lag := farAndNear(t)
 	ctx := storetest.Context(t)
