@@ -24,7 +24,7 @@ const (
 
 // running bounds the fleets that run at once. Their replicas share this process's CPU time, and on
 // a busy host fifty of them would spend it all on TLS handshakes that time out.
-var running = make(chan struct{}, 3)
+var running = make(chan struct{}, fleetsMax)
 
 // A testFleet runs replicas in this process, with a discovery that the test controls.
 type testFleet struct {
