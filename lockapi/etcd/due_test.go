@@ -1,0 +1,29 @@
+package etcd
+
+import (
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/storetest"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+// A hold is due to end, but the timer has not fired. Its owner's next acquire is not a reentry, and
+// needs a key.
+func TestAcquireWhileHoldIsDue(t *testing.T) {
+	s := newStore()
+	b := s.open(t)
+	mutex := join(t, b, lockapi.Options{TTL: time.Hour}).Mutex("x").WithOwner("worker")
+	first := storetest.Hold(t, mutex)
+	b.mu.Lock()
+	for grant, a := range b.grants {
+		b.machine.State.Lose(a.session.id, grant)
+	}
+	b.mu.Unlock()
+	second := storetest.Hold(t, mutex)
+	require.True(t, second.Token > first.Token, "the token did not rise")
+	_, err := s.client(t).Mutex("x").TryAcquire(t.Context())
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "another process's try")
+}
