@@ -38,6 +38,10 @@ func (m *Machine) RequestSnapshot() {
 // that Raft considers applied. Nor does a node with a mismatch, because other nodes could install
 // it.
 func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
+	select {
+	case <-m.SnapshotDue: // this snapshot satisfies every request so far
+	default:
+	}
 	if m.Failed() {
 		return nil, ErrFailed
 	}

@@ -33,6 +33,18 @@ func TestSnapshotRestartsTheByteCount(t *testing.T) {
 	}
 }
 
+// On a busy node, Raft applies more entries before it takes the requested snapshot. They must not
+// cause a second one, which would truncate the log under a follower that is installing the first.
+func TestSnapshotSatisfiesEarlierRequests(t *testing.T) {
+	m := newTestMachine(t)
+	m.addLogBytes(int(m.SnapshotBytes))
+	<-m.SnapshotDue
+	m.run(fsm.Check{}, openCommand(1))
+	_, err := m.Snapshot()
+	require.NoError(t, err)
+	require.True(t, len(m.SnapshotDue) == 0, "a second snapshot is due")
+}
+
 // A snapshot completes waiting commands, and the term of the entry before it no longer counts.
 func TestEntryAfterASnapshot(t *testing.T) {
 	m, ahead := newTestMachine(t), newTestMachine(t)
