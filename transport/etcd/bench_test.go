@@ -13,6 +13,8 @@ func BenchmarkMutex(b *testing.B) {
 	ctx := contextOf(b)
 	b.SetParallelism(32)
 	c := dial(b, nodes[0])
+	session(b, c, 60) // waits for the election
+	b.ResetTimer()
 	b.RunParallel(func(pb *testing.PB) {
 		s := session(b, c, 60)
 		m := concurrency.NewMutex(s, fmt.Sprint("n", s.Lease()))
