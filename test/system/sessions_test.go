@@ -18,8 +18,10 @@ import (
 
 // One process concurrently opens tens of thousands of clients on one backend, with contexts that
 // never end. Each gets its session and its lock.
+//
+// It runs alone, because its goroutines would delay the other tests' DNS servers and proxies, which
+// share this process, by seconds.
 func TestManySessionsOfOneProcess(t *testing.T) {
-	t.Parallel()
 	n := testsize.Pick(34_000, 3_000)
 	c := startCluster(t)
 	backend, err := remote.Open(strings.Split(c.endpoints(), ","), remote.Options{})
