@@ -17,6 +17,8 @@ import (
 const (
 	etcdStreams = 8    // connections that the clients share, each to all three servers
 	idleTTL     = 3600 // seconds; no lease expires during a memory measurement
+
+	keysPerLease = 2500 // lockd allows 4,096
 )
 
 var cyclesColumn = []harness.Column{{Name: "cycles/s", Ratio: true}}
@@ -93,7 +95,7 @@ func bytesPerItem(e *harness.Env, s harness.Service, items int, keys bool) func(
 			return nil, err
 		}
 		defer client.Close()
-		var leases [8]*clientv3.LeaseGrantResponse
+		leases := make([]*clientv3.LeaseGrantResponse, 1+items/keysPerLease)
 		for i := range leases {
 			if leases[i], err = client.Grant(ctx, idleTTL); err != nil {
 				return nil, err

@@ -20,6 +20,9 @@ import (
 
 func main() { harness.Main(compare, os.Args[1:]) }
 
+// connectionsPerAddress is below one identity's quota, which is about half of a node's connections.
+const connectionsPerAddress = 4096
+
 type tables struct {
 	*harness.Env
 	idle int
@@ -73,7 +76,8 @@ func (t tables) idleMemory(ctx context.Context) ([]harness.Case, error) {
 	node := harness.Processes{leader.Latest().PID()}
 	before := node.ResidentMemory()
 	for i := range t.idle {
-		r, err := harness.DialRedis(ctx, leader.Address, "")
+		from := fmt.Sprint("127.0.0.", 1+i/connectionsPerAddress)
+		r, err := harness.DialRedis(ctx, leader.Address, from)
 		if err != nil {
 			return nil, err
 		}
