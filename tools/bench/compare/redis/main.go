@@ -20,9 +20,6 @@ import (
 
 func main() { harness.Main(compare, os.Args[1:]) }
 
-// connectionsPerAddress is below one identity's quota, which is about half of a node's connections.
-const connectionsPerAddress = 4096
-
 type tables struct {
 	*harness.Env
 	idle int
@@ -31,7 +28,7 @@ type tables struct {
 func compare(ctx context.Context, e *harness.Env) error {
 	t := tables{Env: e}
 	e.BenchFlags(2 * time.Second)
-	e.Flags.IntVar(&t.idle, "idle", 10_000, "number of idle connections")
+	e.Flags.IntVar(&t.idle, "idle", 8000, "number of idle connections; all of loopback has one quota of 8,064")
 	if err := e.Parse("tables: protocol, idle, library"); err != nil {
 		return err
 	}
@@ -76,8 +73,7 @@ func (t tables) idleMemory(ctx context.Context) ([]harness.Case, error) {
 	node := harness.Processes{leader.Latest().PID()}
 	before := node.ResidentMemory()
 	for i := range t.idle {
-		from := fmt.Sprint("127.0.0.", 1+i/connectionsPerAddress)
-		r, err := harness.DialRedis(ctx, leader.Address, from)
+		r, err := harness.DialRedis(ctx, leader.Address, "")
 		if err != nil {
 			return nil, err
 		}
