@@ -16,7 +16,7 @@ bootstrap-expect: 3
 # The cluster's shared secret. Create it once, copy it to every node, and make it readable only by
 # the lockd user:
 #   (umask 077; openssl rand -base64 32 > /etc/lockd/key)
-gossip-key-file: /etc/lockd/key
+cluster-key-file: /etc/lockd/key
 
 # TLS for nodes and clients, with files from `lockd cert node` that the lockd user can read. On a
 # trusted network, `insecure: true` disables TLS.

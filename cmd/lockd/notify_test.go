@@ -83,9 +83,9 @@ func TestServeRefusesBadAddresses(t *testing.T) {
 // serve accepts the configuration in packaging/, and the systemd unit starts serve with it.
 func TestPackaging(t *testing.T) {
 	command := serve.Command()
-	command.SetArgs([]string{"--config", "../../packaging/lockd.yaml", "--check", "--gossip-key-file", "missing"})
+	command.SetArgs([]string{"--config", "../../packaging/lockd.yaml", "--check", "--cluster-key-file", "missing"})
 	command.SilenceErrors, command.SilenceUsage = true, true
-	if err := command.Execute(); err == nil || !strings.HasPrefix(err.Error(), "--gossip-key-file: open missing") {
+	if err := command.Execute(); err == nil || !strings.HasPrefix(err.Error(), "--cluster-key-file: open missing") {
 		t.Errorf("only the key should be missing: %v", err)
 	}
 	set := 0

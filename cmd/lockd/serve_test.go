@@ -49,7 +49,7 @@ func TestServeLog(t *testing.T) {
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		var log bytes.Buffer
 		node, lines := lockdTo(t, &log, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
-			"--advertise", "a.example:7600", "--bootstrap-expect", "1", "--gossip-key-file", key, "--insecure",
+			"--advertise", "a.example:7600", "--bootstrap-expect", "1", "--cluster-key-file", key, "--insecure",
 			"--external-url", "https://proxy.example")
 		address := awaitLine(t, lines, "ready node=a listen=")
 		for host, want := range map[string]int{

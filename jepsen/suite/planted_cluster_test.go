@@ -47,7 +47,7 @@ type loopbackNodes struct{ launcher.Cluster }
 // startLoopback puts each node's log and journal where the rig would.
 func startLoopback(t *testing.T, dir, binary string) *loopbackNodes {
 	t.Helper()
-	nodes := launcher.NewCluster(binary, dir, porttest.Addresses(t, 3), "--gossip-key-file", servers.KeyFile(t))
+	nodes := launcher.NewCluster(binary, dir, porttest.Addresses(t, 3), "--cluster-key-file", servers.KeyFile(t))
 	for _, n := range nodes {
 		at := filepath.Join(dir, n.ID)
 		require.NoError(t, os.Mkdir(at, 0o700))

@@ -73,7 +73,7 @@ spec:
             - --join=lockd-0.lockd-nodes:7600,lockd-1.lockd-nodes:7600,lockd-2.lockd-nodes:7600
             - --bootstrap-expect=$(REPLICAS)
             - --data-dir=/data/node # not /data itself, whose mode Kubernetes controls
-            - --gossip-key-file=/secret/key
+            - --cluster-key-file=/secret/key
             - --tls-ca=/secret/ca.pem
             - --tls-cert=/secret/$(POD_NAME).pem
             - --tls-key=/secret/$(POD_NAME)-key.pem

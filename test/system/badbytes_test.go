@@ -132,7 +132,7 @@ func (c *cluster) rejectedNode(key string) func(*testing.T) (string, string) {
 		if key != "" {
 			file := filepath.Join(t.TempDir(), "secret")
 			writeFile(t, file, key)
-			args = append(args, "--gossip-key-file", file)
+			args = append(args, "--cluster-key-file", file)
 		}
 		p := start(t, exec.Command(binary, args...))
 		line := awaitLine(t, p, "not a member yet", "the peer has a different cluster key")

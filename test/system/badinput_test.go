@@ -34,7 +34,7 @@ func TestBadInput(t *testing.T) {
 	t.Parallel()
 	key := filepath.Join(t.TempDir(), "secret")
 	writeFile(t, key, "this cluster's, 0123456789")
-	c := startCluster(t, "--gossip-key-file", key)
+	c := startCluster(t, "--cluster-key-file", key)
 	h := c.holdBefore(t)
 	var table strings.Builder
 	w := tabwriter.NewWriter(&table, 0, 8, 2, ' ', 0)

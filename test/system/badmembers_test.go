@@ -16,7 +16,7 @@ func badMembers(t *testing.T, c *cluster, key string) []refusal {
 	}
 	follower := c.followers()[0]
 	others := porttest.Addresses(t, 3)
-	startSingleNode(t, others[0], "--gossip-key-file", key)
+	startSingleNode(t, others[0], "--cluster-key-file", key)
 	startSingleNode(t, others[1])
 	return []refusal{
 		{"removing an unknown id", members("remove", "n9"), "exit 1", `no member is named "n9": the members are n1, n2, n3`},
@@ -28,7 +28,7 @@ func badMembers(t *testing.T, c *cluster, key string) []refusal {
 		{"replacing a node by itself while it lives", members("replace", "n1", "n1", c.nodes[0].Address), "exit 1",
 			"is alive: stop it"},
 		{"adding a node of another cluster", members("add", "n1x", others[0]), "exit 1", "belongs to another cluster"},
-		{"adding a node with another key", members("add", "n1x", others[1]), "exit 1", "--gossip-key-file"},
+		{"adding a node with another key", members("add", "n1x", others[1]), "exit 1", "--cluster-key-file"},
 		{"an address without a port", members("add", "n4", "10.0.0.4"), "exit 64", "not HOST:PORT"},
 		{"an id with a space", members("add", "n 4", others[2]), "exit 64", "are allowed"},
 		{"a node without a leader", withoutLeader(others[2]), "exit 1", "refused: no leader is known"},

@@ -32,7 +32,7 @@ type node struct {
 // newNode returns a node that is not started. It has an empty data directory and, unless the flags
 // name one, a cluster key of its own.
 func newNode(t *testing.T, id, address string, flags ...string) *node {
-	flags = append([]string{"--gossip-key-file", servers.KeyFile(t)}, flags...)
+	flags = append([]string{"--cluster-key-file", servers.KeyFile(t)}, flags...)
 	return &node{Node: launcher.NewNode(binary, id, address, filepath.Join(t.TempDir(), id), flags...), t: t}
 }
 

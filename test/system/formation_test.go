@@ -154,7 +154,7 @@ func TestBootstrapNodeAloneGrantsNothing(t *testing.T) {
 func (w *network) node(host int, flags ...string) *node {
 	key := filepath.Join(w.t.TempDir(), "key")
 	writeFile(w.t, key, clusterKey+"\n")
-	flags = append(flags, "--insecure", "--gossip-key-file", key, "--bootstrap-expect", "3")
+	flags = append(flags, "--insecure", "--cluster-key-file", key, "--bootstrap-expect", "3")
 	n := newNode(w.t, fmt.Sprint("n", host), w.address(host)+":7600", flags...)
 	n.Prefix = w.in(host)
 	return n

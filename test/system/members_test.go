@@ -20,8 +20,8 @@ const membersRoundsDefault = 1
 // prepare returns an unstarted node that will find the cluster and wait to be added.
 func (c *cluster) prepare(id string) *node {
 	c.t.Helper()
-	key := c.nodes[0].Flag("--gossip-key-file")
-	return newNode(c.t, id, porttest.Address(c.t), "--join", c.endpoints(), "--gossip-key-file", key)
+	key := c.nodes[0].Flag("--cluster-key-file")
+	return newNode(c.t, id, porttest.Address(c.t), "--join", c.endpoints(), "--cluster-key-file", key)
 }
 
 // members runs lockd members against all nodes and checks that it succeeds.

@@ -108,7 +108,7 @@ func startTokenNode(t *testing.T, dir string) *node {
 	writeFile(t, key, clusterKey)
 	const identities = `identities: [{name: app, tokens: ["%s"], rules: [{prefix: "", rights: [acquire]}]}]` + "\n"
 	writeFile(t, policy, fmt.Sprintf(identities, newToken(t, filepath.Join(dir, "app.token"))))
-	return startNode(t, append(tlsArgs(files), "--gossip-key-file", key, "--policy", policy)...)
+	return startNode(t, append(tlsArgs(files), "--cluster-key-file", key, "--policy", policy)...)
 }
 
 // Every sample in docs/guide/tasks.md, and the Python and JavaScript samples in the READMEs, run

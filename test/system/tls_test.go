@@ -44,7 +44,7 @@ func startSecureCluster(t *testing.T) *secureCluster {
 	t.Helper()
 	c := &secureCluster{authority: newCA(t), key: filepath.Join(t.TempDir(), "key"), files: map[string]certs.Files{}}
 	writeFile(t, c.key, clusterKey)
-	c.cluster = prepareCluster(t, "--gossip-key-file", c.key)
+	c.cluster = prepareCluster(t, "--cluster-key-file", c.key)
 	for _, n := range c.nodes {
 		c.files[n.ID] = c.issueNode(t, c.authority, n.ID, certs.Days(1))
 		n.Args = append(n.Args, tlsArgs(c.files[n.ID])...)
@@ -121,14 +121,14 @@ func TestTLSRefusesNodes(t *testing.T) {
 			CA: bothCAs(t, c.authority, another), Cert: foreign.Cert, Key: foreign.Key,
 		}), true, "unknown certificate authority"},
 		{"plain text", nil, true, "the peer requires TLS"},
-		{"another cluster key", append(tlsArgs(right), "--gossip-key-file", wrongKey), true, "different cluster key"},
+		{"another cluster key", append(tlsArgs(right), "--cluster-key-file", wrongKey), true, "different cluster key"},
 		{"all is right", tlsArgs(right), true, "is in cluster"},
 	}
 	var all []*process // run concurrently, because they mostly wait
 	for _, row := range rows {
 		args := append([]string{"serve", "--node-id", "n4", "--data-dir", filepath.Join(t.TempDir(), "n4"), "--listen",
 			"127.0.0.1:0",
-			"--join", c.endpoints(), "--gossip-key-file", c.key}, row.flags...)
+			"--join", c.endpoints(), "--cluster-key-file", c.key}, row.flags...)
 		all = append(all, start(t, exec.Command(binary, args...)))
 	}
 	for i, row := range rows {

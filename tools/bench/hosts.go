@@ -45,7 +45,7 @@ func newHostedCluster(e *harness.Env, binary string, nodes, clients int) (c *hos
 	for _, h := range c.network.Hosts[:nodes] {
 		addresses = append(addresses, h.Address.String()+":7600")
 	}
-	c.nodes = launcher.NewCluster(binary, c.dir, addresses, "--gossip-key-file", key, "--insecure")
+	c.nodes = launcher.NewCluster(binary, c.dir, addresses, "--cluster-key-file", key, "--insecure")
 	for i, n := range c.nodes {
 		n.Prefix = c.network.Hosts[i].Command()
 		n.Get = getOnHost(c.network.Hosts[i], n.Address)

@@ -20,7 +20,7 @@ x-node: &node
 x-settings: &settings
   LOCKD_JOIN: n1:7600,n2:7600,n3:7600
   LOCKD_BOOTSTRAP_EXPECT: "3"
-  LOCKD_GOSSIP_KEY_FILE: /key/key
+  LOCKD_CLUSTER_KEY_FILE: /key/key
   LOCKD_INSECURE: "true"
 
 services:

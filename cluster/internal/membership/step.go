@@ -165,7 +165,7 @@ func (m *Manager) join(ctx context.Context, s planner.Step) (peers.Refusal, erro
 	case errors.Is(err, transport.ErrCluster), errors.As(err, &other):
 		return refusedStep("the node at %s belongs to another cluster: %v", s.Address, err), nil
 	case errors.Is(err, transport.ErrKey):
-		return refusedStep("the node at %s has a different cluster key (--gossip-key-file)", s.Address), nil
+		return refusedStep("the node at %s has a different cluster key (--cluster-key-file)", s.Address), nil
 	case errors.Is(err, transport.ErrSelf):
 		return refusedStep("%s is the leader's own address", s.Address), nil
 	case err != nil:

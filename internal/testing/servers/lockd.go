@@ -38,7 +38,7 @@ func KeyFile(t *testing.T) string {
 // directories and cluster key.
 func NewCluster(t *testing.T, size int, flags ...string) launcher.Cluster {
 	t.Helper()
-	flags = append([]string{"--gossip-key-file", KeyFile(t)}, flags...)
+	flags = append([]string{"--cluster-key-file", KeyFile(t)}, flags...)
 	return launcher.NewCluster(Program(t), t.TempDir(), porttest.Addresses(t, size), flags...)
 }
 

@@ -12,7 +12,7 @@ case $1 in
     fi
     [[ -s $DATA/key ]] || (umask 077 && echo 0123456789abcdef0123456789abcdef >"$DATA/key")
     exec lockd serve --node-id "n$NUMBER" --data-dir "$DATA/lockd" --listen "$ADDRESS:7600" --join "${nodes%,}" \
-      --bootstrap-expect 3 --gossip-key-file "$DATA/key" --insecure ;;
+      --bootstrap-expect 3 --cluster-key-file "$DATA/key" --insecure ;;
   ready) curl -sfm 2 -o /dev/null "$LOCKD_ENDPOINTS/readyz" ;;
   leader) curl -sm 2 "$LOCKD_ENDPOINTS/v1/status" | grep -q "\"leader\": *\"n$NUMBER\"" ;;
   backup) rm -f "$BACKUP" && lockd snapshot save "$BACKUP" ;;

@@ -60,7 +60,7 @@ func New(dir, binary string, nodes int, flags ...string) (_ *Rig, err error) {
 	for i := 1; i <= nodes; i++ {
 		addresses = append(addresses, r.net.Hosts[i].Address.String()+":"+port)
 	}
-	flags = append([]string{"--gossip-key-file", key, "--insecure"}, flags...)
+	flags = append([]string{"--cluster-key-file", key, "--insecure"}, flags...)
 	r.servers = launcher.NewCluster(binary, dir, addresses, flags...)
 	for i, server := range r.servers {
 		n := newNode(server, nil)

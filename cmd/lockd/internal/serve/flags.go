@@ -19,24 +19,24 @@ import (
 )
 
 type serveFlags struct {
-	config       cluster.Config
-	keyFile      string
-	insecure     bool
-	tls          certs.Files
-	fleet        clientconfig.Fleet // instead of tls
-	fleetKeys    certs.Fleet        // loaded from fleet
-	pprof        string             // address; "" serves no profiles
-	journal      string             // file; "" writes none
-	log          logFlags
-	mirror       mirrorFlags
-	passwordFile string // for Redis clients; "" requires none
-	externalURLs []string
-	access       accessFlags
-	leaveOnStop  bool
-	temporary    bool              // the data directory is the default one
-	probeOnly    bool              // check a running node's readiness instead of starting one
-	checkOnly    bool              // validate the settings instead of starting a node
-	given        map[string]string // see readConfig
+	config         cluster.Config
+	clusterKeyFile string
+	insecure       bool
+	tls            certs.Files
+	fleet          clientconfig.Fleet // instead of tls
+	fleetKeys      certs.Fleet        // loaded from fleet
+	pprof          string             // address; "" serves no profiles
+	journal        string             // file; "" writes none
+	log            logFlags
+	mirror         mirrorFlags
+	passwordFile   string // for Redis clients; "" requires none
+	externalURLs   []string
+	access         accessFlags
+	leaveOnStop    bool
+	temporary      bool              // the data directory is the default one
+	probeOnly      bool              // check a running node's readiness instead of starting one
+	checkOnly      bool              // validate the settings instead of starting a node
+	given          map[string]string // see readConfig
 }
 
 const serveHelp = `Run one node. Three nodes tolerate one failure, and five tolerate two.
@@ -49,13 +49,13 @@ from a terminal, and is otherwise ignored. If the node fails, it logs why and
 exits with 70.
 
 Off loopback, a node needs two things:
-  - --gossip-key-file, with a key that all nodes share (at least 16 random
+  - --cluster-key-file, with a key that all nodes share (at least 16 random
     bytes, for example from "openssl rand -base64 32");
   - --tls-ca, --tls-cert and --tls-key, from "lockd cert" or your own CA, which
     are reloaded when they change. On a trusted network, --insecure skips TLS.
 Alternatively, --fleet-key-file or LOCKD_FLEET_KEY replaces both. Nodes and
 clients then derive their certificates from that key (at least 32 random bytes),
-and gossip is off unless --gossip-key-file is given too.
+and gossip is off unless --cluster-key-file is given too.
 
 A member is bound to the address that it advertises. To change that address,
 start it once with --moved, but only if the process at the old address is
@@ -81,7 +81,7 @@ func Command() *cobra.Command {
 		Example: `  # on each of three hosts, with its own ID and address
   lockd serve --node-id n1 --data-dir /var/lib/lockd --listen 10.0.0.1:7600 \
     --join 10.0.0.1:7600,10.0.0.2:7600,10.0.0.3:7600 --bootstrap-expect 3 \
-    --gossip-key-file /etc/lockd/key --tls-ca /etc/lockd/ca.pem \
+    --cluster-key-file /etc/lockd/key --tls-ca /etc/lockd/ca.pem \
     --tls-cert /etc/lockd/cert.pem --tls-key /etc/lockd/key.pem
 
   # on any number of identical hosts, which one DNS name lists
@@ -132,7 +132,7 @@ func (f *serveFlags) add(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.config.Moved, "moved", false,
 		"confirm that this member has moved, and will never run at its old address again")
 	f.addVoters(flags)
-	flags.StringVar(&f.keyFile, "gossip-key-file", "", "file with the cluster key, which all nodes share")
+	flags.StringVar(&f.clusterKeyFile, "cluster-key-file", "", "file with the cluster key, which all nodes share")
 	f.addTLS(flags)
 	flags.BoolVar(&f.config.NoGossip, "no-gossip", false, "disable gossip (on PORT+1), and find nodes only through --join")
 	flags.StringVar(&f.pprof, "pprof", "", "serve Go profiles on `HOST:PORT`, which must be loopback")
@@ -193,10 +193,10 @@ func (f *serveFlags) check() error {
 	if insideDir(f.journal, f.config.DataDir) {
 		return cli.Usagef("--journal %s: must be outside --data-dir", f.journal)
 	}
-	if f.keyFile != "" {
-		key, err := readKey(f.keyFile, f.config.Logger)
+	if f.clusterKeyFile != "" {
+		key, err := readKey(f.clusterKeyFile, f.config.Logger)
 		if err != nil {
-			return cli.Usagef("--gossip-key-file: %w", err)
+			return cli.Usagef("--cluster-key-file: %w", err)
 		}
 		f.config.ClusterKey = key
 	}
@@ -238,7 +238,7 @@ func flagName(field string) string {
 	case "AuditFile":
 		return "audit-log"
 	case "ClusterKey":
-		return "gossip-key-file"
+		return "cluster-key-file"
 	}
 	var flag strings.Builder
 	for i, r := range field {

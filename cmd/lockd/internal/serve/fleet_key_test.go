@@ -28,7 +28,7 @@ func TestFleetKeyIsEnoughOffLoopback(t *testing.T) {
 	inKeyDir(t)
 	c := validated(t, "--listen 192.0.2.1:7600 --fleet-key-file a").config
 	require.True(t, c.Credentials != nil && c.NoGossip, "the node is unprotected")
-	c = validated(t, "--listen 192.0.2.1:7600 --fleet-key-file a --gossip-key-file b").config
+	c = validated(t, "--listen 192.0.2.1:7600 --fleet-key-file a --cluster-key-file b").config
 	require.True(t, c.Credentials != nil && !c.NoGossip && c.ClusterKey[0] == 'b', "gossip does not use its key")
 	for line, want := range map[string]string{
 		"--fleet-name prod":                         "but not its key",

@@ -43,7 +43,7 @@ func (n *nextStart) problem() error {
 // the caller must not wait for it.
 func (n *nextStart) watch(ctx context.Context, s *server.Supervisor) {
 	f := n.running
-	files := []string{f.given["config"], f.keyFile, f.passwordFile, f.fleet.KeyFile, f.fleet.OtherKeyFile}
+	files := []string{f.given["config"], f.clusterKeyFile, f.passwordFile, f.fleet.KeyFile, f.fleet.OtherKeyFile}
 	if slices.ContainsFunc(files, isPipe) {
 		return // its content is gone, and the next start will get a new one
 	}
@@ -91,7 +91,7 @@ func (f *serveFlags) breakingChange(next *serveFlags) string {
 		return "use a fleet key or name that cannot connect to nodes with the current one: " +
 			"rotate the key in steps (docs/operate/access.md)"
 	case !bytes.Equal(now.ClusterKey, was.ClusterKey):
-		return "use another cluster key (--gossip-key-file), which nodes with the current key reject"
+		return "use another cluster key (--cluster-key-file), which nodes with the current key reject"
 	case next.tls.Given() != f.tls.Given():
 		return "turn TLS on or off, and nodes with and without TLS cannot connect to each other"
 	}

@@ -13,7 +13,7 @@ import (
 
 // Each edit of a running node's files is judged as its next start would judge it.
 func TestNextStart(t *testing.T) {
-	const base = "node-id: n1\ndata-dir: data\nlisten: 127.0.0.1:7600\ngossip-key-file: key\n"
+	const base = "node-id: n1\ndata-dir: data\nlisten: 127.0.0.1:7600\ncluster-key-file: key\n"
 	replaced := func(old, now string) string { return strings.Replace(base, old, now, 1) }
 	for _, c := range []struct{ file, text, want string }{
 		{"lockd.yaml", base, "<nil>"},
@@ -33,8 +33,8 @@ func TestNextStart(t *testing.T) {
 		{"lockd.yaml", replaced(": data", ": other"), "use --data-dir other"},
 		{"lockd.yaml", replaced("7600", "7700"), "needs --moved"},
 		{"lockd.yaml", replaced("7600", "7700") + "moved: true", "<nil>"},
-		{"key", "", "fail: --gossip-key-file: key is empty"},
-		{"key", "short", "fail: --gossip-key-file: 5 bytes"},
+		{"key", "", "fail: --cluster-key-file: key is empty"},
+		{"key", "short", "fail: --cluster-key-file: 5 bytes"},
 		{"key", "another key of enough bytes", "use another cluster key"},
 	} {
 		t.Chdir(t.TempDir())

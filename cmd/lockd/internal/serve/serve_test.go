@@ -34,7 +34,7 @@ func TestOffLoopback(t *testing.T) {
 				flags.config.ID, flags.config.DataDir, flags.config.Logger = "a", "data", slog.New(slog.DiscardHandler)
 				err, wanted := flags.check(), "--insecure"
 				if flags.insecure || flags.tls.Given() {
-					wanted = "--gossip-key-file"
+					wanted = "--cluster-key-file"
 				}
 				if loopback && err != nil || !loopback && (err == nil || !strings.Contains(err.Error(), wanted)) {
 					t.Errorf("%+v: %v", flags.config, err)

@@ -36,7 +36,7 @@ func TestFlagsReachTheNode(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("key", []byte(" secret\n"), 0o600))
 	require.NoError(t, os.WriteFile("yaml", []byte("join: [a:1, b:1]\nnode-id: other"), 0o600))
-	f := parsed(t, `--config yaml --gossip-key-file key --advertise localhost:2 --bootstrap-expect 3 --bootstrap-alone
+	f := parsed(t, `--config yaml --cluster-key-file key --advertise localhost:2 --bootstrap-expect 3 --bootstrap-alone
 		--await-backup --auto-finalize --moved --no-gossip --heartbeat-timeout 5ns
 		--snapshot-bytes 6 --snapshot-interval 7ns --trailing-logs 8 --mirror redis://r --guard g/ --publish p/`)
 	require.NoError(t, f.check())

@@ -65,8 +65,8 @@ func (f *serveFlags) checkOffLoopback() error {
 			return cli.Usagef("%s is not on loopback, and traffic would be unencrypted. Use --tls-ca, --tls-cert and --tls-key "+
 				"(see lockd cert --help), --fleet-key-file, or --insecure to accept that", address)
 		}
-		if f.keyFile == "" {
-			return cli.Usagef("%s is not on loopback: --gossip-key-file is required, so that only your nodes can join", address)
+		if f.clusterKeyFile == "" {
+			return cli.Usagef("%s is not on loopback: --cluster-key-file is required, so that only your nodes can join", address)
 		}
 	}
 	return nil

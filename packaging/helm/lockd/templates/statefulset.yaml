@@ -60,7 +60,7 @@ spec:
             - --join={{ join "," $join }}
             - --bootstrap-expect=$(REPLICAS)
             - --data-dir=/data/node # not /data itself, whose mode Kubernetes controls
-            - --gossip-key-file=/secret/key
+            - --cluster-key-file=/secret/key
             - --tls-ca=/secret/ca.pem
             - --tls-cert=/secret/$(POD_NAME).pem
             - --tls-key=/secret/$(POD_NAME)-key.pem
