@@ -72,7 +72,7 @@ func TestHandlerInEveryRole(t *testing.T) {
 				return got.Code == http.StatusOK && strings.Contains(got.Body.String(), want)
 			})
 		}
-		for _, path := range []string{"v1/fleet/recover", "v1/locks/invoice/force-release"} {
+		for _, path := range []string{"v1/fleet/recover", "v1/locks/invoice/revoke"} {
 			require.True(t, send(t, r, http.MethodPost, path).Code == http.StatusForbidden, path+" is allowed")
 		}
 		f.awaitPage(r, func(p *overview.Page) bool {

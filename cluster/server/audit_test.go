@@ -31,7 +31,7 @@ func TestAuditLines(t *testing.T) {
 	s.post(t, "a", "/v1/locks/x/ask", "", "{}", http.StatusOK)
 	_, err := s.backend(t, "a").ForceRelease(t.Context(), "x", 0, 5)
 	require.NoError(t, err)
-	s.post(t, "a", "/v1/locks/x/force-release", "", "{}", http.StatusOK)
+	s.post(t, "a", "/v1/locks/x/revoke", "", "{}", http.StatusOK)
 	s.post(t, "a", "/v1/identities/unknown/end", "", "{}", http.StatusOK)
 
 	conn, err := net.Dial("tcp", s.address())

@@ -179,7 +179,7 @@ func TestHandlerRights(t *testing.T) {
 	}{
 		{open, "GET", "http://localhost/metrics", "", 200},
 		{open, "GET", "http://localhost/v1/stream", "", 403},
-		{open, "POST", "http://localhost/v1/locks/x/force-release", "", 403},
+		{open, "POST", "http://localhost/v1/locks/x/revoke", "", 403},
 		{secure, "GET", "http://localhost/healthz", "", 200},
 		{secure, "GET", "http://localhost/v1/status", "", 401},
 		{secure, "GET", "http://localhost/ui", "", 403},

@@ -16,7 +16,7 @@ func groupCommands(root *cobra.Command) {
 		{"use", "Use locks:", []string{"ask", "free", "hold", "run", "value"}},
 		{"inspect", "Inspect locks and jobs:", []string{"advise", "jobs", "ls", "show", "top", "watch"}},
 		{"operate", "Operate a cluster:", []string{
-			"doctor", "fleet", "members", "release", "sessions", "snapshot", "status", "upgrade",
+			"doctor", "fleet", "members", "revoke", "sessions", "snapshot", "status", "upgrade",
 		}},
 		{"secure", "Create credentials:", []string{"cert", "token"}},
 		{"test", "Test a cluster:", []string{"bench", "jepsen"}},

@@ -84,7 +84,7 @@ func checkRights(k *kubelet) {
 	for _, identity := range []string{"app", "backup", "prometheus"} {
 		k.denied(identity, "run other -- lockd version")
 		k.denied(identity, "members transfer")
-		k.denied(identity, "release --force app/x")
+		k.denied(identity, "revoke --force app/x")
 	}
 	k.denied("app", "snapshot save -")
 	k.denied("prometheus", "snapshot save -")

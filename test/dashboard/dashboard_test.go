@@ -254,9 +254,9 @@ func checkForeignPage(t *testing.T, b *browser, c *testCluster) {
 		for _, attempt := range []string{
 			`fetch(node + '/v1/overview').then((r) => r.text())`,
 			`fetch(node + '/v1/overview', {mode: 'no-cors'}).then((r) => r.text())`,
-			`fetch(node + '/v1/locks/victim/force-release', {method: 'POST', body: '{}'}).then((r) => r.text())`,
-			`fetch(node + '/v1/locks/victim/force-release', {method: 'POST', mode: 'no-cors', body: '{}'}).then((r) => r.text())`,
-			`fetch(node + '/v1/locks/victim/force-release', {method: 'POST', headers: {'Content-Type': 'application/json'}, body: '{}'}).then((r) => r.text())`,
+			`fetch(node + '/v1/locks/victim/revoke', {method: 'POST', body: '{}'}).then((r) => r.text())`,
+			`fetch(node + '/v1/locks/victim/revoke', {method: 'POST', mode: 'no-cors', body: '{}'}).then((r) => r.text())`,
+			`fetch(node + '/v1/locks/victim/revoke', {method: 'POST', headers: {'Content-Type': 'application/json'}, body: '{}'}).then((r) => r.text())`,
 			`fetch(node + '/v1/leader', {method: 'POST', mode: 'no-cors', body: '{}'}).then((r) => r.text())`,
 		} {
 			if read := ask[string](b, fmt.Sprintf(`((node) => %s)(%q).catch(() => '')`, attempt, c.url())); read != "" {

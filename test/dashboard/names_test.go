@@ -90,7 +90,7 @@ func TestOneName(t *testing.T) {
 		}
 		b.visit(c.url() + "/ui#lock=" + lock)
 		b.until("the holder", fmt.Sprintf(`document.querySelector('#lock tbody span').textContent === %q`, name))
-		post("/v1/locks/"+lock+"/force-release", "{}")
+		post("/v1/locks/"+lock+"/revoke", "{}")
 		b.until("the former holder",
 			fmt.Sprintf(`document.querySelector('.lanes .cut').closest('svg').previousSibling.textContent === %q`, name))
 	}

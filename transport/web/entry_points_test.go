@@ -27,7 +27,7 @@ var routeBodies = map[string]string{
 	releaseLock:                           `{"grant":"GRANT"}`,
 	"POST /v1/locks/{name}/extend":        `{"grant":"GRANT","max_hold_ms":60000}`,
 	"POST /v1/locks/{name}/store":         `{"grant":"GRANT","value":"v"}`,
-	"POST /v1/locks/{name}/force-release": `{}`,
+	"POST /v1/locks/{name}/revoke": `{}`,
 	"POST /v1/locks/{name}/ask":           `{}`,
 	"LOCK /v1/terraform/{name}":           `{"ID":"x"}`,
 	"UNLOCK /v1/terraform/{name}":         `{"ID":"x"}`,
@@ -127,7 +127,7 @@ func TestEveryEntryPointChecksTheQuota(t *testing.T) {
 		s.service.Usage.Of(identity).Add(usage.Commands, usage.CommandsMax)
 	}
 	for entry, send := range requests {
-		hasReserve := strings.HasSuffix(entry, "/force-release") || strings.HasSuffix(entry, "/ask")
+		hasReserve := strings.HasSuffix(entry, "/revoke") || strings.HasSuffix(entry, "/ask")
 		if code := send("mine/a"); (code == "limit" || code == statusRetry) == hasReserve {
 			t.Errorf("%s: code %q beyond the quota", entry, code)
 		}
@@ -150,11 +150,11 @@ func TestFieldNearMisses(t *testing.T) {
 		`extend {"grant":"GRANT","max_hold_ms":1,"value_base64":"dg=="}`,
 		`store {"grant":"GRANT"}`,
 		`store {"grant":"GRANT","value":"LONGESTv"}`,
-		`force-release {"token":"0"}`,
-		`force-release {"token":"x"}`,
-		`force-release {"token":""}`,
-		`force-release {"session":""}`,
-		`force-release {"tokens":"7"}`,
+		`revoke {"token":"0"}`,
+		`revoke {"token":"x"}`,
+		`revoke {"token":""}`,
+		`revoke {"session":""}`,
+		`revoke {"tokens":"7"}`,
 		`ask {"token":"7"}`,
 	} {
 		verb, body, _ := strings.Cut(fill(request), " ")

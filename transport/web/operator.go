@@ -12,9 +12,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// forceRelease is the equivalent of lockd release --force. Given a token, it ends only that hold,
+// revoke is the equivalent of lockd revoke --force. Given a token, it ends only that hold,
 // because an operator can take minutes to confirm.
-func (s *Server) forceRelease(w http.ResponseWriter, r *http.Request, name string) error {
+func (s *Server) revoke(w http.ResponseWriter, r *http.Request, name string) error {
 	var body struct {
 		// An empty string is probably an unset variable in a script, and must not mean "all holds".
 		Session *string `json:"session"`

@@ -144,24 +144,24 @@ func TestOperatorsOverHTTP(t *testing.T) {
 		code               int
 		says, did          string
 	}{
-		{path: "locks/a%2Fb/force-release", body: "{}", code: 200, says: `{"grants":1,"token":"5"}`, did: "release a/b of 0"},
-		{path: "locks/a/force-release", body: `{"session":"7"}`, code: 200, says: `"grants":1`, did: "release a of 7"},
+		{path: "locks/a%2Fb/revoke", body: "{}", code: 200, says: `{"grants":1,"token":"5"}`, did: "release a/b of 0"},
+		{path: "locks/a/revoke", body: `{"session":"7"}`, code: 200, says: `"grants":1`, did: "release a of 7"},
 		{
-			path: "locks/a/force-release", body: `{"token":"5"}`, code: 200, says: `"grants":1`,
+			path: "locks/a/revoke", body: `{"token":"5"}`, code: 200, says: `"grants":1`,
 			did: "release a of 0 with token 5",
 		},
 		{
-			path: "locks/a/force-release", body: `{"session":"7","token":"4"}`, code: 200, says: `"grants":1`,
+			path: "locks/a/revoke", body: `{"session":"7","token":"4"}`, code: 200, says: `"grants":1`,
 			did: "release a of 7 with token 4",
 		},
-		{path: "locks/a/force-release", body: `{"session":"x"}`, code: 400, says: "session ID"},
-		{path: "locks/a/force-release", body: "{}", origin: "http://evil.example", code: 403, says: "foreign_origin"},
+		{path: "locks/a/revoke", body: `{"session":"x"}`, code: 400, says: "session ID"},
+		{path: "locks/a/revoke", body: "{}", origin: "http://evil.example", code: 403, says: "foreign_origin"},
 		{
-			path: "locks/a/force-release", body: "{}", fails: lockapi.ErrUnknown, code: 504,
+			path: "locks/a/revoke", body: "{}", fails: lockapi.ErrUnknown, code: 504,
 			says: "check the cluster before retrying", did: "release a of 0",
 		},
 		{
-			path: "locks/a/force-release", body: "{}", fails: errors.Join(lockapi.ErrUnavailable, context.DeadlineExceeded),
+			path: "locks/a/revoke", body: "{}", fails: errors.Join(lockapi.ErrUnavailable, context.DeadlineExceeded),
 			code: 503, says: "not executed", did: "release a of 0",
 		},
 		{path: "leader", body: `{"node":"b"}`, code: 200, says: `{"steps":["b leads"]}`, did: "transfer b"},

@@ -83,7 +83,7 @@ func routes() []route {
 		{"POST /v1/sessions/{id}/renew", `{"seen","stamp","wait_ms"}`, waitMax + changeTimeout, (*Server).renewSession},
 		{"DELETE /v1/sessions/{id}", "", changeTimeout, (*Server).closeSession},
 		{openStream, "a session's requests and events, for client libraries: Upgrade: lockd", readTimeout, nil},
-		{overview.ForceRelease, `for operators: {"session","token"}`, changeTimeout, (*Server).forceRelease},
+		{overview.Revoke, `for operators: {"session","token"}`, changeTimeout, (*Server).revoke},
 		{"POST /v1/locks/{name}/ask", "asks the holders to release the lock", changeTimeout, (*Server).ask},
 		{overview.Transfer, `for operators: {"node"}`, transferTimeout, (*Server).transfer},
 		{"POST /v1/fleet/recover", "for operators: replaces a fleet's cluster after quorum loss", changeTimeout,

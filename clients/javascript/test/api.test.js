@@ -17,7 +17,7 @@ const [{ address }] = await startNodes([freeAddress()]);
 function realCluster(t) {
   return {
     client: options => clientFor(t, address, options),
-    revoke: name => post(address, `locks/${encodeURIComponent(name)}/force-release`),
+    revoke: name => post(address, `locks/${encodeURIComponent(name)}/revoke`),
     waiters: async name => (await show(address, name)).waiters.length,
   };
 }

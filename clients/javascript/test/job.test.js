@@ -41,7 +41,7 @@ function both(name, results, run) {
   test(`real: ${name}`, t =>
     check({
       client: () => clientFor(t, address),
-      revoke: () => post(address, `locks/${encodeURIComponent(name)}/force-release`),
+      revoke: () => post(address, `locks/${encodeURIComponent(name)}/revoke`),
       waiters: async () => (await show(address, name)).waiters.length,
       runs: runsOf,
     }));

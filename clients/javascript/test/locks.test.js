@@ -177,7 +177,7 @@ test('a manager acquires all or nothing, and counts', async t => {
     InvalidError,
   );
   await manager.acquireAll(['m/c']);
-  await post(address, 'locks/m%2Fc/force-release');
+  await post(address, 'locks/m%2Fc/revoke');
   await until(() => manager.stats.lost);
   await assert.rejects(manager.releaseAll(), LockLostError);
   assert.deepEqual(manager.stats, {
@@ -202,7 +202,7 @@ test('listings show a note, and equal notes do not re-enter the lock', async t =
 test('a forced release is a loss', async t => {
   const grant = await clientFor(t, address).lock('forced').acquire();
   const { signal } = grant;
-  await post(address, 'locks/forced/force-release');
+  await post(address, 'locks/forced/revoke');
   await until(() => signal.aborted);
   assert.ok(signal.reason instanceof LockLostError);
   await assert.rejects(grant.extend(60_000), LockLostError);

@@ -140,7 +140,7 @@ class Case(unittest.TestCase):
         return json.loads(until(attempt))
 
     def revoke(self, name=None):
-        self.http(name or self.name, "/force-release")
+        self.http(name or self.name, "/revoke")
 
     def until_lock_has(self, holders, waiters, name=None):
         def matches():

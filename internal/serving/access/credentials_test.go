@@ -68,7 +68,7 @@ func TestAuditLinesAreComplete(t *testing.T) {
 		expect := func(action, name, outcome, reason string) {
 			want = append(want, auditLine{time.Now(), "app", "10.0.0.7:1", "gRPC", action, []string{name}, outcome, reason})
 		}
-		for _, action := range []string{"POST /v1/locks/{name}/force-release", "POST /v1/locks/{name}/ask"} {
+		for _, action := range []string{"POST /v1/locks/{name}/revoke", "POST /v1/locks/{name}/ask"} {
 			done, err := who.Begin(action, "app/x")
 			require.NoError(t, err)
 			done("effect", nil)

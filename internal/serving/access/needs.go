@@ -59,7 +59,7 @@ func Needs() []Need {
 
 // httpActs returns the HTTP operator actions.
 func httpActs() []string {
-	return []string{"POST /v1/locks/{name}/force-release", "POST /v1/leader", "POST /v1/sessions/{id}/end",
+	return []string{"POST /v1/locks/{name}/revoke", "POST /v1/leader", "POST /v1/sessions/{id}/end",
 		"POST /v1/identities/{identity}/end", "POST /v1/locks/{name}/ask", "POST /v1/fleet/recover"}
 }
 
@@ -126,7 +126,7 @@ func table() []row {
 		// a client that lost its right to a name can still release
 		{"HTTP", 0, Known, []string{"POST /v1/locks/{name}/release", "UNLOCK /v1/terraform/{name}"}},
 		{"HTTP", Acquire | Release, Named, []string{"UNLOCK /v1/terraform/{name} (other holder)"}},
-		{"HTTP", Release, Named, []string{"POST /v1/locks/{name}/force-release"}},
+		{"HTTP", Release, Named, []string{"POST /v1/locks/{name}/revoke"}},
 		{"HTTP", Admin, Everywhere, []string{"POST /v1/leader", "GET /v1/sessions", "POST /v1/sessions/{id}/end",
 			"POST /v1/identities/{identity}/end", "POST /v1/fleet/recover"}},
 		{"HTTP", Acquire, Somewhere, []string{"POST /v1/sessions"}},

@@ -134,7 +134,7 @@ type Detail struct {
 	Recent     []Event `json:"recent"`      // newest first
 	Timeline   []Span  `json:"timeline"`    // in the order in which they began
 	Since      int64   `json:"since_ms"`    // the timeline lacks spans that ended earlier
-	MayRelease bool    `json:"may_release"` // the viewer can force-release it
+	MayRelease bool    `json:"may_release"` // the viewer can revoke it
 
 	Stopped []Stopped `json:"stopped,omitempty"` // the first waiters that a prefix lock keeps out
 }

@@ -16,8 +16,8 @@ import (
 
 // The actions, as named in package access, for which a page reports the viewer's rights.
 const (
-	// ForceRelease is checked per lock.
-	ForceRelease = "POST /v1/locks/{name}/force-release"
+	// Revoke is checked per lock.
+	Revoke = "POST /v1/locks/{name}/revoke"
 	// Transfer transfers leadership.
 	Transfer = "POST /v1/leader"
 )
@@ -42,7 +42,7 @@ func (s *summary) page(v *Viewer) *Page {
 	p.Locks, p.Sessions = s.lists(may), s.loads(p.May.All, may)
 	if row := s.locks[v.chosen]; v.chosen != "" && row != nil && may(v.chosen) {
 		p.Chosen = row.detail(may)
-		p.Chosen.MayRelease = v.caller.MayDo(ForceRelease, v.chosen)
+		p.Chosen.MayRelease = v.caller.MayDo(Revoke, v.chosen)
 	}
 	return p
 }

@@ -158,7 +158,7 @@ func (s *subject) inspect(r clientdriver.Request) {
 }
 
 func (s *subject) revoke(name string) bool {
-	path := "/v1/locks/" + url.PathEscape(name) + "/force-release"
+	path := "/v1/locks/" + url.PathEscape(name) + "/revoke"
 	response, err := http.Post("http://"+s.endpoints[0]+path, "application/json", strings.NewReader("{}"))
 	return err == nil && response.Body.Close() == nil
 }

@@ -27,7 +27,7 @@ func newAsk() *cobra.Command {
 		Use:   "ask NAME",
 		Short: "Ask a lock's holders to release it",
 		Long: `Ask the holders of NAME to release it when convenient. Unlike a waiter, ask does
-not join the queue, and unlike "lockd release --force", it leaves the decision
+not join the queue, and unlike "lockd revoke --force", it leaves the decision
 to the holder. It does not wait for the release.
 
 Only a holder that listens can be asked: "lockd run --on-wanted SIGNAL", a Go
@@ -56,7 +56,7 @@ NAME. It is recorded in the audit log.`,
 			})
 		},
 	}
-	f.add(command, releaseTimeout)
+	f.add(command, revokeTimeout)
 	command.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
 	return command
 }
@@ -76,7 +76,7 @@ func reportAsked(out io.Writer, lock *api.LockView, asJSON bool) (err error) {
 		return notHeld(lock)
 	case len(d.NotListening) > 0:
 		return cli.Error(cli.ExitFailure, fmt.Errorf(
-			"%q has a holder that does not listen: wait for it, or revoke the lock with lockd release --force", lock.Name))
+			"%q has a holder that does not listen: wait for it, or revoke the lock with lockd revoke --force", lock.Name))
 	}
 	return nil
 }

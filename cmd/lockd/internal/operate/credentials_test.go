@@ -58,7 +58,7 @@ func TestTokenFileIsPrivateAndKept(t *testing.T) {
 func TestFlagsThatIgnoreVariables(t *testing.T) {
 	t.Setenv("LOCKD_CONFIG", os.DevNull)
 	for flag, command := range map[string]*cobra.Command{
-		"token": newRelease(), "why": newShow(), "set": newValue(), "from": newValue(), "data-dir": newSnapshotSave(),
+		"token": newRevoke(), "why": newShow(), "set": newValue(), "from": newValue(), "data-dir": newSnapshotSave(),
 	} {
 		t.Setenv(cli.Variable(flag), "1")
 		require.NoError(t, cli.Configure(command.Flags()))

@@ -29,7 +29,7 @@ immediately, or when a command that runs under the hold has exited.
 
 free presents the key that hold saved, or --hold-key. Without the key it needs
 --force and, if a policy says that the hold is another identity's, the right
-"release". To take a lock from a process, use "lockd release".
+"release". To take a lock from a process, use "lockd revoke".
 
 Exits with 66 if the lock is not held, and with 75 if another client holds it.
 In both cases nothing changes.`,
@@ -93,5 +93,5 @@ func instead(lock *api.LockView) string {
 	if n, ok := admin.NoteOf(&lock.Holders[0]); ok && n.Operation == admin.NoteByHand {
 		return "; you do not have its key: use --force to free it anyway"
 	}
-	return "; to revoke it, use lockd release --force"
+	return "; to revoke it, use lockd revoke --force"
 }

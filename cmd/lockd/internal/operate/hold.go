@@ -45,7 +45,7 @@ func (f *holdFlags) use(ctx context.Context, wait time.Duration, do func(context
 	if err := f.by.Check(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, wait+releaseTimeout, errors.New("the cluster did not respond in time"))
+	ctx, cancel := context.WithTimeoutCause(ctx, wait+revokeTimeout, errors.New("the cluster did not respond in time"))
 	defer cancel()
 	return f.Use(ctx, func(ctx context.Context, b backend.Backend) error {
 		cluster, ok := b.(manualHolder)

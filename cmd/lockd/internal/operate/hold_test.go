@@ -39,7 +39,7 @@ func TestHoldBelongsToItsKey(t *testing.T) {
 	term.run("hold x --as ben --hold-key k --for 1h", 0, "until")
 	term.acquire(term.client.Mutex("x").WithHoldKey("k"))
 	term.run("free x --force", 0, "It is still held by worker")
-	term.run("free x --force", cli.ExitNotAcquired, "use lockd release --force")
+	term.run("free x --force", cli.ExitNotAcquired, "use lockd revoke --force")
 }
 
 func TestHoldWaitsInTheQueue(t *testing.T) {
@@ -74,7 +74,7 @@ func TestFlagNearMisses(t *testing.T) {
 	term := serveBackend(t, mem.New())
 	for _, line := range []string{
 		"hold x --for 999ms", "hold x --wait -1s", "hold x --for 0 --until 16:00", "hold x --recursive",
-		"release x", "release x --force --session 0", "release x --force --token 0",
+		"revoke x", "revoke x --force --session 0", "revoke x --force --token 0",
 		"value x --set v --from -", "value x --set v --json", "jobs x --prefix x", "jobs expect x 401d",
 		"sessions end", "sessions end 7 --client x", "sessions end --client= --identity x --yes",
 		"snapshot restore", "snapshot restore file --no-backup",

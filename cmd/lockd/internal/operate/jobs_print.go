@@ -99,7 +99,7 @@ func headline(all []job.Job) string {
 }
 
 func hungHint(j *job.Job) string {
-	return fmt.Sprintf("End a hung run: lockd release --force %s\n", shellWord(cmp.Or(j.Lock, j.Name)))
+	return fmt.Sprintf("End a hung run: lockd revoke --force %s\n", shellWord(cmp.Or(j.Lock, j.Name)))
 }
 
 // shellWord quotes another client's name for a command that the user might paste.

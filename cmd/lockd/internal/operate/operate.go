@@ -32,7 +32,7 @@ func Commands() []*cobra.Command {
 	return []*cobra.Command{
 		newList(), newShow(), newStatus(), newMembers(), // read-only
 		newValue(), newJobs(),
-		newHold(), newFree(), newAsk(), newRelease(), newSessions(), newSnapshot(), newUpgrade(), newFleet(),
+		newHold(), newFree(), newAsk(), newRevoke(), newSessions(), newSnapshot(), newUpgrade(), newFleet(),
 		newCert(), newToken(),
 	}
 }

@@ -102,10 +102,10 @@ func TestRevocationNearMisses(t *testing.T) {
 	term.acquire(term.client.Mutex("y"))
 	session := term.client.Session()
 	term.run("ls a/", 0, `^.*\na/x .*worker.*\n$`)
-	term.run(fmt.Sprint("release a/x --force --token ", token-1), cli.ExitFailure, "no such hold")
-	term.run(fmt.Sprint("release a/x --force --session ", session+1), cli.ExitFailure, "no such hold")
-	term.run("release a/ --force", cli.ExitFailure, "not held")
-	term.run(fmt.Sprint("release a/x --force --token ", token), 0, fmt.Sprint("tokens up to ", token))
+	term.run(fmt.Sprint("revoke a/x --force --token ", token-1), cli.ExitFailure, "no such hold")
+	term.run(fmt.Sprint("revoke a/x --force --session ", session+1), cli.ExitFailure, "no such hold")
+	term.run("revoke a/ --force", cli.ExitFailure, "not held")
+	term.run(fmt.Sprint("revoke a/x --force --token ", token), 0, fmt.Sprint("tokens up to ", token))
 	term.run("sessions --client worker", 0, fmt.Sprint(session))
 	term.run("sessions end --client worker", cli.ExitUsage, "--yes")
 	term.run("sessions end --client other --identity 127.0.0.1 --yes", cli.ExitFailure, "")
@@ -114,8 +114,8 @@ func TestRevocationNearMisses(t *testing.T) {
 	term.run(fmt.Sprint("sessions end ", session+1000), cli.ExitFailure, "")
 	term.run("show y", 0, "worker")
 	term.run("sessions end --client worker --yes", 0, "")
-	term.run("release y --force", cli.ExitFailure, "not held")
-	term.run("release y --force --json", cli.ExitFailure, "^{")
+	term.run("revoke y --force", cli.ExitFailure, "not held")
+	term.run("revoke y --force --json", cli.ExitFailure, "^{")
 }
 
 func TestBackupRoundTrip(t *testing.T) {

@@ -77,7 +77,7 @@ func TestJobOutput(t *testing.T) {
 		Runs:        []job.Run{{End: job.End{Result: job.Running}, Took: time.Hour, Hung: true}, r},
 		LastSuccess: &r,
 	}
-	const hint = `release --force -- '-it'\''s'`
+	const hint = `revoke --force -- '-it'\''s'`
 	wantPrinted(t, out, printJob(out, &j, false, zone), hint,
 		"01:00:00 today 01:00:05 ok 1m h? 7 u? (by hand): fix", "01:00:00 on h? (ok): a b")
 	wantPrinted(t, out, printJobs(out, []job.Job{j, j}, false, zone), hint, "All 2 jobs", "01:00 Z", "1m 1h h?")

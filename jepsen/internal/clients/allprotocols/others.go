@@ -57,7 +57,7 @@ func (w *world) operate(ctx context.Context, rng *rand.Rand) {
 			What: "an operator force-releases it", Name: names[rng.IntN(len(names))], Kind: history.Forced,
 			From: history.HostClock(),
 		}
-		command := exec.CommandContext(ctx, w.lockd, "release", "--force", a.Name, "--endpoints",
+		command := exec.CommandContext(ctx, w.lockd, "revoke", "--force", a.Name, "--endpoints",
 			strings.Join(w.nodes.addresses, ","))
 		_ = command.Run() // fails if the lock is free
 		a.To = history.HostClock()

@@ -15,11 +15,11 @@ const holderColumns = [
   {
     title: 'Actions',
     action: {
-      label: 'Release…',
+      label: 'Revoke…',
       class: 'danger',
-      describe: (h) => `Force-release the lock held by ${who(h)}`,
+      describe: (h) => `Revoke the lock held by ${who(h)}`,
       allowed: (h) => h.lock.may_release && !h.via,
-      run: askToRelease,
+      run: askToRevoke,
     },
   },
 ];
@@ -120,18 +120,18 @@ function describeHold(h) {
   return [h.owner, ends, mode(h), h.via ? `holds all of ${h.via}` : `token ${h.token}`].filter(Boolean).join(', ');
 }
 
-function askToRelease({ lock, session, token, ...hold }) {
+function askToRevoke({ lock, session, token, ...hold }) {
   const all = session === '0' && lock.holder_count > 1;
   const whose = all ? `all ${number(lock.holder_count)} holds` : `the hold of ${who({ session, ...hold })}`;
   ask({
-    title: `Release ${lock.name} by force?`,
+    title: `Revoke ${lock.name}?`,
     explanation: `This ends ${whose}, and the next waiter gets the lock. The holder is notified, but may still be writing: `
       + 'only a resource that checks fencing tokens rejects those writes.',
-    yes: 'Release',
+    yes: 'Revoke',
     act: async () => {
-      const what = session === '0' ? { token } : { session, token }; // never release a later holder
-      const done = await change(`v1/locks/${encodeURIComponent(lock.name)}/force-release`, what);
-      if (done.grants === 0) throw new Error('That hold has already ended. Nothing was released.');
+      const what = session === '0' ? { token } : { session, token }; // never revoke a later holder
+      const done = await change(`v1/locks/${encodeURIComponent(lock.name)}/revoke`, what);
+      if (done.grants === 0) throw new Error('That hold has already ended. Nothing was revoked.');
     },
   });
 }

@@ -14,14 +14,14 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
-// releaseTimeout is longer than an election.
-const releaseTimeout = 10 * time.Second
+// revokeTimeout is longer than an election.
+const revokeTimeout = 10 * time.Second
 
 func ownHoldHint(name string) string {
 	return "To end your own manual hold, use lockd free " + cli.Printable(name)
 }
 
-const releaseHelp = `Revoke a lock from its holder. The next waiter gets it immediately.
+const revokeHelp = `Revoke a lock from its holder. The next waiter gets it immediately.
 
 A holder with a session is notified: its grant's context is canceled, and
 "lockd run" kills its command. An etcd client's next lease renewal fails. Redis
@@ -33,28 +33,28 @@ A holder that acquired several names in one request loses all of them. To end
 your own manual hold, use "lockd free".
 To let the holder finish its current step, try "lockd ask" first.
 
-Exits with 1 if the lock is not held. The release is recorded in the audit log.`
+Exits with 1 if the lock is not held. The revocation is recorded in the audit log.`
 
-func newRelease() *cobra.Command {
+func newRevoke() *cobra.Command {
 	var f operatorFlags
 	var force, asJSON bool
 	var session, token uint64
 	command := &cobra.Command{
-		Use:   "release --force NAME",
+		Use:   "revoke --force NAME",
 		Short: "Revoke a lock from its holder",
-		Long:  releaseHelp,
+		Long:  revokeHelp,
 		Example: `  lockd show backup                     # who holds it, and since when
-  lockd release --force backup
-  lockd release --force backup --session 12686403372843
-  lockd release --force backup --token 811929815861657`,
+  lockd revoke --force backup
+  lockd revoke --force backup --session 12686403372843
+  lockd revoke --force backup --token 811929815861657`,
 		ValidArgsFunction: f.CompleteNames,
 		RunE: func(command *cobra.Command, args []string) error {
 			name := args[0]
 			switch {
 			case !force:
-				return cli.Usagef("only the holder can release a lock. To revoke it, use --force. %s", ownHoldHint(name))
+				return cli.Usagef("the holder might still be working: confirm with --force. %s", ownHoldHint(name))
 			case session == 0 && command.Flags().Changed("session"):
-				return cli.Usagef("--session 0: not a session ID; omit --session to release %q regardless of its holder", name)
+				return cli.Usagef("--session 0: not a session ID; omit --session to revoke %q regardless of its holder", name)
 			}
 			if token == 0 && command.Flags().Changed("token") {
 				return cli.Usagef("--token 0: not a valid token (see lockd show)")
@@ -78,13 +78,13 @@ func newRelease() *cobra.Command {
 				case ended.Grants == 0:
 					return cli.Error(cli.ExitFailure, fmt.Errorf("%q is not held, so nothing was changed", name))
 				case !asJSON:
-					fmt.Fprintf(command.OutOrStdout(), "released %s: tokens up to %s are dead\n", name, ended.Token)
+					fmt.Fprintf(command.OutOrStdout(), "revoked %s: tokens up to %s are dead\n", name, ended.Token)
 				}
 				return nil
 			})
 		},
 	}
-	f.add(command, releaseTimeout)
+	f.add(command, revokeTimeout)
 	flags := command.Flags()
 	flags.BoolVar(&force, "force", false, "confirm that the holder is to lose the lock")
 	flags.Uint64Var(&session, "session", 0, "only if the session with this `ID` holds it (see lockd show)")
