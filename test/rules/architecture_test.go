@@ -56,7 +56,7 @@ var layers = []layer{
 		[]string{"github.com/gdamore/tcell/v2", "github.com/rivo/uniseg", "github.com/spf13/cobra"}},
 	{45, "cmd/lockd/internal/watch", []string{"github.com/spf13/cobra"}},
 	{44, "cmd/lockd/internal/nodes", nil},
-	{43, "cmd/lockd/internal/cli", []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/term"}},
+	{43, "cmd/internal/cli", []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/term"}},
 	{42, "cmd/lockd/internal/child", []string{"golang.org/x/sys/unix"}},
 
 	// The checkers are part of lockd jepsen. The rig for lockd's own clusters is above it.

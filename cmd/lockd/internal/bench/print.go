@@ -7,7 +7,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/harness/loadgen"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/cluster/server"
-	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/server"
-	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/wait"
 )

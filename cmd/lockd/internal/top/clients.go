@@ -3,7 +3,7 @@ package top
 import (
 	"cmp"
 
-	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/serving/overview"
 )
 
