@@ -1,6 +1,5 @@
-// Package rules tests the source tree itself: its import graph, its documentation, and the
-// dependencies of a program that embeds a node. Start with architecture_test.go, which maps the
-// layers.
+// Package rules tests the source tree itself: the purity of the state machine, the documentation,
+// and what each program links. The rules of style and of imports are in .golangci.yaml.
 package rules
 
 import (
