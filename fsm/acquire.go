@@ -167,7 +167,7 @@ func (s *State) checkSpec(r *request, w *api.LockSpec) (admitted bool, refusal a
 	if l == nil {
 		return s.clearsPrefixes(r, w), api.Result{}
 	}
-	if refusal := l.conflict(w, s.level); refusal.Status != 0 {
+	if refusal := l.conflict(w, s.externalStore); refusal.Status != 0 {
 		return false, refusal
 	}
 	if g := s.ownHold(l, &r.holder); g != nil {

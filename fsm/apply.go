@@ -89,11 +89,21 @@ func (s *State) Ran() int { return len(s.costs) }
 // Apply.
 func (s *State) Costs() []int { return s.costs }
 
+// Validate returns the rejection of a command that is malformed or that this state does not
+// support, and otherwise a zero Result. It reads only what never changes in a state that
+// shadows an external store, so that backend needs no lock for it.
+func (s *State) Validate(c *api.Command) api.Result {
+	if s.externalStore && !c.FitsExternalStore() {
+		return api.Result{Status: api.StatusLevel}
+	}
+	return c.Validate(s.level)
+}
+
 // run executes the command at pos. Its response precedes its consequences (handoffs, losses).
 func (s *State) run(c *api.Command, pos int) {
 	slot, key := len(s.out), c.Key()
 	s.out = append(s.out, api.Outcome{Kind: api.OutcomeResponse, Key: key, Pos: pos})
-	refusal := c.Validate(s.level)
+	refusal := s.Validate(c)
 	if c.Op == api.OpRecover && refusal.Status == 0 && !validRecoveryBody(c.Body) {
 		refusal = api.Result{Status: api.StatusInvalid, Limit: api.LimitKeyspace}
 	}

@@ -218,7 +218,7 @@ func (s *sender) assignSeq(t *rapid.T, c *api.Command) {
 func (h *harness) randomOp(s *sender, c *api.Command) {
 	t := h.t
 	ops := 90
-	if h.s.Level() == api.LevelBasic {
+	if h.s.externalStore {
 		ops = 64
 	}
 	switch kind := pick(t, "op", ops); {
@@ -268,13 +268,13 @@ func (h *harness) randomAcquire(c *api.Command) {
 	c.Owner = choose(t, "owner", "", "", "o")
 	c.Wait = choose(t, "wait", api.Forever, api.Forever, api.Forever, 4*api.Second, 4*api.Second, api.Second, 1, 0)
 	c.MaxHold = choose(t, "max", 0, 0, 0, 4*api.Second, api.Second, 1)
-	if h.s.Level() > api.LevelBasic && rare(t, "has a min", 4) {
+	if !h.s.externalStore && rare(t, "has a min", 4) {
 		c.MinHold = choose(t, "min", api.Second, api.Second, 4*api.Second, 10*api.Second)
 	}
-	if h.s.Level() > api.LevelBasic && rare(t, "enough", 6) {
+	if !h.s.externalStore && rare(t, "enough", 6) {
 		c.Need = 1 + uint32(pick(t, "need", len(c.Specs)))
 	}
-	if n := len(h.model.grants); n > 0 && h.s.Level() > api.LevelBasic && rare(t, "convert", 4) {
+	if n := len(h.model.grants); n > 0 && !h.s.externalStore && rare(t, "convert", 4) {
 		h.randomConversion(c)
 	}
 	if h.nesting {

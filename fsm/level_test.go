@@ -7,44 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"pgregory.net/rapid"
-
 	"github.com/lockd-io/lockd/fsm/api"
 )
-
-// TestRaise: a state only takes the commands of its level. OpLevel raises the level for the entries
-// after it, and for the commands after it in its own; it never lowers it.
-func TestRaise(t *testing.T) {
-	s := NewAt(api.LevelBasic)
-	open := api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.Second}
-	write := api.Command{
-		Op: api.OpWrite, Session: 1, Incarnation: 1, Seq: 1, Mark: 1, Writes: []api.Write{{Name: "a", Kind: api.WritePut}},
-	}
-	next := write
-	next.Seq = 2
-	before := s.View()
-	for i, step := range []struct {
-		command api.Command
-		status  api.Status
-		level   api.Level
-	}{
-		{open, api.StatusOK, api.LevelBasic},
-		{write, api.StatusLevel, api.LevelBasic},
-		{api.Command{Op: api.OpLevel, Nonce: api.Nonce{Lo: 3}, Level: api.LevelFirst}, api.StatusOK, api.LevelFirst},
-		{write, api.StatusLevel, api.LevelFirst}, // a retry gets the first response
-		{next, api.StatusOK, api.LevelFirst},
-		{api.Command{Op: api.OpLevel, Nonce: api.Nonce{Lo: 4}, Level: api.LevelLatest}, api.StatusOK, api.LevelLatest},
-		{api.Command{Op: api.OpLevel, Nonce: api.Nonce{Lo: 5}, Level: api.LevelFirst}, api.StatusOK, api.LevelLatest},
-	} {
-		out := s.Apply(api.Index(i+1), 1, &Entry{Commands: []api.Command{step.command}})
-		if out[0].Result.Status != step.status || s.Level() != step.level {
-			t.Errorf("step %d: %v at level %d", i, out[0].Result.Status, s.Level())
-		}
-	}
-	if before.Level() != api.LevelBasic || restored(t, s).Level() != api.LevelLatest {
-		t.Errorf("level %d in the earlier view, %d after a restore", before.Level(), restored(t, s).Level())
-	}
-}
 
 // A node of the previous release would not recall anything.
 func TestFirstLevelRejectsRecalls(t *testing.T) {
@@ -83,24 +47,4 @@ func TestLaterLevel(t *testing.T) {
 	s.level = api.LevelLatest + 1
 	_, err := Restore(bytes.NewReader(snapshot(t, s)))
 	check("snapshot", err)
-}
-
-// TestRaiseInUse raises the level of a state that already has locks, semaphores and waits. Both it
-// and a restored copy continue as the model predicts.
-func TestRaiseInUse(t *testing.T) {
-	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
-		h := newHarnessAt(t, api.LevelBasic)
-		for range 1 + pick(t, "entries before", 30) {
-			h.step()
-		}
-		h.index++
-		raise := &Entry{Term: h.term, Commands: []api.Command{{Op: api.OpLevel, Level: api.LevelLatest}}}
-		h.s.Apply(h.index, h.term, raise)
-		h.replica.Apply(h.index, h.term, raise)
-		h.model.level = api.LevelLatest
-		for range 1 + pick(t, "entries after", 30) {
-			h.step()
-		}
-	})
 }

@@ -91,14 +91,6 @@ func TestStoredValueCountsOnce(t *testing.T) {
 	wantPrinted(t, "103", charged())
 }
 
-// A semaphore's clients must agree on its limit at LevelBasic.
-func TestBasicLevelHasOneLimit(t *testing.T) {
-	s := NewAt(api.LevelBasic)
-	play(t, s, "open a", "s1#1 acquire x permits=1 limit=3")
-	wantPrinted(t, "ok limit_conflict",
-		play(t, s, "s1#2 acquire x permits=1 limit=3").Status, play(t, s, "s1#3 acquire x permits=1 limit=4").Status)
-}
-
 // Restore accepts each counter's highest value, and nothing beyond its range.
 func TestRestoreAtLimits(t *testing.T) {
 	for name, set := range map[string]func(s *State, beyond uint8){

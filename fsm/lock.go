@@ -124,15 +124,15 @@ func (l *lock) countLimit(limit api.Permits, more int) {
 	}
 }
 
-// conflict returns a rejection if a spec does not match the name's kind or, at LevelBasic, its
-// limit.
-func (l *lock) conflict(w *api.LockSpec, level api.Level) api.Result {
+// conflict returns a rejection if a spec does not match the name's kind or, in an external store,
+// its limit.
+func (l *lock) conflict(w *api.LockSpec, externalStore bool) api.Result {
 	switch {
 	case l.isIdle():
 		return api.Result{}
 	case l.kind != w.Kind:
 		return api.Result{Status: api.StatusKindConflict}
-	case l.limit != w.Limit && level == api.LevelBasic:
+	case l.limit != w.Limit && externalStore:
 		return api.Result{Status: api.StatusLimitConflict, Value: uint64(l.limit)}
 	}
 	return api.Result{}

@@ -208,7 +208,7 @@ func (m *model) conflict(to api.SessionID, owner string, w *api.LockSpec) api.Re
 		return api.Result{}
 	case is.Kind != w.Kind:
 		return api.Result{Status: api.StatusKindConflict}
-	case m.level == api.LevelBasic && is.Limit != w.Limit:
+	case m.external && is.Limit != w.Limit:
 		return api.Result{Status: api.StatusLimitConflict, Value: uint64(is.Limit)}
 	case len(own) > 0 && own[0].named(w.Name).Mode != w.Mode:
 		return api.Result{Status: api.StatusModeConflict}

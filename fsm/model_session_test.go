@@ -36,7 +36,7 @@ func (m *model) open(c *api.Command) api.Result {
 
 // endCopied ends a session that has reused a seq, or only fences it if it holds a lock.
 func (m *model) endCopied(ss *modelSession) {
-	if m.level < api.LevelSecond || !slices.ContainsFunc(m.grants, func(g *modelGrant) bool {
+	if m.external || !slices.ContainsFunc(m.grants, func(g *modelGrant) bool {
 		return g.session == ss.id
 	}) {
 		m.endSession(ss, api.StatusSeqReused)
@@ -170,7 +170,7 @@ func (m *model) grantOfAcquire(ss *modelSession, seq api.Seq) *modelGrant {
 
 // endSession withdraws the session's waits, and those of others on its behalf, and ends its grants.
 func (m *model) endSession(ss *modelSession, why api.Status) {
-	if m.level >= api.LevelSecond && ss.identity != "" {
+	if ss.identity != "" {
 		ss.deadline = m.now.Add(TombstoneTTL)
 		m.remembered = append(m.remembered, ss)
 	}

@@ -118,6 +118,6 @@ func (m *model) yields(w *modelWaiter, want *api.LockSpec) bool {
 		}
 	}
 	waited := m.now - w.since
-	return m.level >= api.LevelSecond && want.Kind == api.KindSemaphore && len(w.wants) == 1 && !m.compatible(want) &&
+	return want.Kind == api.KindSemaphore && len(w.wants) == 1 && !m.compatible(want) &&
 		waited < api.Instant(YieldMax) && (w.deadline == 0 || waited < (w.deadline-w.since)/2)
 }

@@ -13,7 +13,7 @@ import (
 // rules of the documentation in the simplest way, with lists that are searched from end to end,
 // and it keeps all responses.
 type model struct {
-	level       api.Level
+	external    bool            // see NewForExternalStore
 	remembered  []*modelSession // ended sessions, each with its tombstone's deadline
 	now         api.Instant
 	sessions    map[api.SessionID]*modelSession
@@ -108,10 +108,10 @@ type modelWaiter struct {
 	gates       map[string]string // by name: the prefix at which it is stopped
 }
 
-func newModel(level api.Level) *model {
+func newModel(external bool) *model {
 	return &model{
-		level: level, sessions: map[api.SessionID]*modelSession{}, values: map[string]modelValue{}, lastToken: tokenStart,
-		inUse: map[string]bool{},
+		external: external, sessions: map[api.SessionID]*modelSession{}, values: map[string]modelValue{},
+		lastToken: tokenStart, inUse: map[string]bool{},
 	}
 }
 
@@ -255,7 +255,7 @@ func (m *model) applyCommand(c *api.Command, pos int) {
 	if ss.disconnected && c.Op != api.OpResume {
 		m.setPresence(ss, false)
 	}
-	if c.Op == api.OpAttach && m.level >= api.LevelSecond {
+	if c.Op == api.OpAttach {
 		ss.attachment = c.Nonce.Lo
 	}
 	switch c.Op {

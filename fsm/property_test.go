@@ -65,17 +65,18 @@ type savedView struct {
 	bytes []byte
 }
 
-func newHarness(t *rapid.T) *harness { return newHarnessAt(t, api.LevelLatest) }
+func newHarness(t *rapid.T) *harness { return newHarnessOf(t, New) }
 
-// newHarnessAt is newHarness for a feature level: there are only commands that it has.
-func newHarnessAt(t *rapid.T, level api.Level) *harness {
+// newHarnessOf is newHarness for a kind of state: there are only commands that it supports.
+func newHarnessOf(t *rapid.T, newState func() *State) *harness {
+	s := newState()
 	h := &harness{
-		t: t, s: NewAt(level), replica: NewAt(level), model: newModel(level), term: 1, holds: map[api.Token]string{},
+		t: t, s: s, replica: newState(), model: newModel(s.externalStore), term: 1, holds: map[api.Token]string{},
 		follower: newFollower(),
 	}
-	h.guarding = level > api.LevelBasic && rare(t, "guarding", 2)
-	h.nesting = level >= api.LevelSecond && rare(t, "nesting", 2)
-	h.disconnecting = level >= api.LevelSecond && rare(t, "disconnecting", 2)
+	h.guarding = !s.externalStore && rare(t, "guarding", 2)
+	h.nesting = !s.externalStore && rare(t, "nesting", 2)
+	h.disconnecting = !s.externalStore && rare(t, "disconnecting", 2)
 	h.s.Watch(true) // but not the replica: watching must not change the state
 	for i := range 1 + pick(t, "senders", 5) {
 		h.senders = append(h.senders, &sender{nonce: api.Nonce{Lo: uint64(i + 1)}, incarnation: 1, next: 1, mark: 1})
@@ -169,6 +170,7 @@ func (h *harness) checkTokens() {
 func (h *harness) replicate(e *Entry, out []api.Outcome) {
 	if rare(h.t, "restore", 5) {
 		h.replica = restored(h.t, h.replica)
+		h.replica.externalStore = h.s.externalStore
 	}
 	if err := DecodeEntry(encodeEntry(e), &h.scratch); err != nil {
 		h.t.Fatalf("decode %+v: %v", e, err)

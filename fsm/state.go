@@ -40,7 +40,7 @@ type State struct {
 	found       found
 	granted     [recentGrants]*lock // see recentLock
 	lastUsed    *session            // the last session that was looked up
-	numbering   *numbering          // nil unless an external service issues the tokens
+	numbering   *numbering          // nil unless an external store issues the tokens
 
 	// Scratch space for one Apply.
 	out     []api.Outcome
@@ -70,6 +70,8 @@ type State struct {
 
 // content is the part of a State that a View shares.
 type content struct {
+	externalStore bool // see NewForExternalStore; not in snapshots
+
 	level   api.Level
 	applied api.Index
 	term    api.Term

@@ -13,11 +13,6 @@ import (
 // result, a bug fix) therefore takes effect only at a new level. OpLevel raises the level of a
 // state once every node supports it.
 const (
-	// LevelBasic is the subset of LevelFirst that a backend on an external store can support:
-	// sessions, locks, semaphores with a single limit, and acquires on behalf of others. Such a
-	// backend runs its state at this level so that everything else is rejected. A cluster never
-	// does.
-	LevelBasic Level = 0
 	// LevelFirst is the level of a cluster before its first OpLevel.
 	LevelFirst Level = 1
 	// LevelSecond adds jobs, prefix locks, hold keys, skipped waiters, deadlocks of tries, recalls
@@ -34,9 +29,6 @@ var ErrLevel = errors.New("a newer build of lockd is required")
 // Level returns the lowest feature level that supports the op. OpLevel is valid at every level: its
 // proposer must check that all nodes support the new one.
 func (o Op) Level() Level {
-	if o <= OpResume || o == OpLevel {
-		return LevelBasic
-	}
 	if o > OpStore {
 		return LevelSecond
 	}
@@ -49,9 +41,6 @@ func (c *Command) Needs() Level {
 	case c.extensions() != 0, c.Op == OpRecover && strings.HasPrefix(c.Body, codec.JobsMark),
 		c.Op == OpAcquire && slices.ContainsFunc(c.Specs, isPrefix), c.Op == OpWrite && c.hasPass():
 		return LevelSecond
-	case c.MinHold != 0,
-		c.Op == OpAcquire && (c.Detect || len(c.Within) > 0 || c.MaxWaiters > 0 || c.Need > 0 || c.Converts > 0):
-		return LevelFirst
 	}
 	return c.Op.Level()
 }

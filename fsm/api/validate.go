@@ -49,9 +49,6 @@ func (c *Command) validate(level Level) flaw {
 		return flaw{Status: StatusLevel}
 	}
 	if level < LevelLatest && c.Needs() > level {
-		if level == LevelBasic {
-			return flaw{Status: StatusLevel} // no upgrade would help
-		}
 		return flaw{Status: StatusLevel, Value: uint64(c.Needs())}
 	}
 	if c.Op.BySession() && (c.Session == 0 || c.Incarnation == 0) {

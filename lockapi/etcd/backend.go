@@ -134,7 +134,7 @@ func (b *Backend) run(under *call, c *api.Command, work func() (api.Result, erro
 
 // plan returns the function that executes a command, including any requests to etcd. b.mu is held.
 func (b *Backend) plan(c *api.Command) func() (api.Result, error) {
-	valid, s := c.Validate(machine.Level).Status == 0, b.sessions[c.Session]
+	valid, s := b.machine.State.Validate(c).Status == 0, b.sessions[c.Session]
 	_, opened := b.opened[c.Nonce]
 	switch {
 	case valid && c.Op == api.OpOpen && !opened:

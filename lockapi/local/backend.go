@@ -99,7 +99,7 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (r api.Result, _ error)
 		}
 		return refusal, nil // it could not be decoded from the log
 	}
-	if c.Op.Level() > api.LevelBasic && !c.Op.ClientMaySend() { // only nodes may send it
+	if !c.Op.ClientMaySend() && c.Op != api.OpRead { // only nodes may send it
 		return api.Result{Status: api.StatusLevel}, nil
 	}
 	backend.Admit(&c)

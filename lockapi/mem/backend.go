@@ -29,7 +29,7 @@ type machine struct {
 func newMachine() *machine {
 	start, m := time.Now(), &machine{users: make(map[*Backend]struct{})}
 	m.inner = inner.New(&m.mu, func() time.Duration { return time.Since(start) }, func() { m.apply() })
-	m.inner.State = fsm.New() // unlike external stores, mem supports every feature level
+	m.inner.State = fsm.New() // no other process shares it, so it supports everything
 	m.inner.State.Watch(true)
 	return m
 }

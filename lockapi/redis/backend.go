@@ -86,7 +86,7 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 		}
 		c.MinHold = 0
 	}
-	valid := c.Validate(machine.Level).Status == 0
+	valid := b.machine.State.Validate(&c).Status == 0
 	switch {
 	case c.Session == b.machine.Own():
 		return api.Result{Status: api.StatusSessionGone}, nil

@@ -85,7 +85,7 @@ func refuses(t *testing.T, b backend.Backend, needs need) {
 	if needs&caches != 0 && !has.Caching {
 		u.refused(u.Mutex(n).WithCache(time.Second), lockapi.ErrUnsupported)
 	}
-	if needs&detects != 0 { // both come with the same feature level
+	if needs&detects != 0 { // an external store supports neither
 		u.refused(u.Mutex(n).WithMaxWaiters(1), lockapi.ErrUnsupported)
 	}
 	if needs&streams != 0 {

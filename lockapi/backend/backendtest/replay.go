@@ -29,12 +29,12 @@ type replay struct {
 }
 
 func newReplay(t *testing.T, b backend.Backend) *replay {
-	level := api.LevelLatest
+	machine := fsm.New()
 	if !b.Capabilities().Resizing {
-		level = api.LevelBasic // rejects a different limit
+		machine = fsm.NewForExternalStore() // rejects a different limit
 	}
 	return &replay{
-		session: &session{t: t, b: retrying{b}, ctx: testContext(t)}, machine: fsm.NewAt(level),
+		session: &session{t: t, b: retrying{b}, ctx: testContext(t)}, machine: machine,
 		prefix: name("story") + "/", nonces: nonce().Hi, actors: make(map[api.SessionID]*actor),
 		results:  make(map[api.Key]api.Result),
 		sessions: numbers[api.SessionID]{0: 0}, grants: numbers[api.GrantID]{0: 0}, tokens: numbers[api.Token]{0: 0},

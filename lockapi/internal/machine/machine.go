@@ -41,16 +41,13 @@ type own struct {
 	seen    api.EventID
 }
 
-// Level is the state's feature level. The external stores support no more, so the state must reject
-// everything else; otherwise it would grant locks that other processes cannot see.
-const Level = api.LevelBasic
-
 // New returns a Machine that is guarded by the backend's mutex mu. now is its clock, which may go
 // back by a millisecond; the state keeps the latest time. due is called with mu held when a
 // deadline has passed, and must apply an entry soon.
 func New(mu *Mutex, now func() time.Duration, due func()) *Machine {
 	m := &Machine{
-		State: fsm.NewAt(Level), mu: mu, now: now, due: due, running: true, renewals: make(map[api.SessionID]*renewal),
+		State: fsm.NewForExternalStore(), mu: mu, now: now, due: due, running: true,
+		renewals: make(map[api.SessionID]*renewal),
 	}
 	m.entry.Term = fixedTerm
 	return m

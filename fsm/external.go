@@ -6,12 +6,25 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// A state machine can shadow an external service that decides who holds what, as in lockapi/etcd.
-// Users then see that service's IDs and tokens, which are unique across processes. The methods in
-// this file are only for such a state, between entries. It is not replicated, so it need not equal
-// any other.
+// A state machine can shadow an external store that decides who holds what, as in lockapi/redis and
+// lockapi/etcd. Such a state is not replicated and has no snapshots, so it need not equal any other.
+// The exported methods in this file are only for it, between entries. With them, users see the
+// store's IDs and tokens, which are unique across processes.
 
-// A numbering holds the tokens that the external service has issued for the next holds.
+// NewForExternalStore returns a state that shadows an external store. Unlike other states:
+//
+//   - It rejects a command with StatusLevel unless the command FitsExternalStore.
+//   - A semaphore has one limit at a time, as in the store.
+//   - A session that reuses a seq ends immediately. A copy of the process has a state of its own,
+//     so no copy relies on this one's grants.
+//   - A view of a name that ends in a slash shows no locks below it, since no prefix can be locked.
+func NewForExternalStore() *State {
+	s := New()
+	s.externalStore = true
+	return s
+}
+
+// A numbering holds the tokens that the external store has issued for the next holds.
 type numbering struct {
 	others      api.SessionID // the session that stands for other processes; its holds get no tokens
 	next        []api.Token
@@ -19,7 +32,7 @@ type numbering struct {
 	provisional api.Token // how many provisional tokens have been assigned
 }
 
-// TokenProvisional is the first of the tokens that stand in for ones that the external service has
+// TokenProvisional is the first of the tokens that stand in for ones that the external store has
 // yet to issue. See UseTokens.
 const TokenProvisional api.Token = 1 << 63
 
