@@ -17,20 +17,21 @@ CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/.
 .PHONY: build run install test test-full test-race test-system jepsen faults fuzz bench nightly
 .PHONY: compile-race lint lint-adapters apidiff fmt proto deps package release clean help
 
-build: ## build bin/lockd
-	@.ci/build bin/lockd ./cmd/lockd
+build: ## build bin/lockd and bin/lockd-jepsen
+	@.ci/build ./cmd/lockd ./cmd/lockd-jepsen
 
 run: build ## run a three-node cluster in this terminal until Ctrl-C
 	@exec bin/lockd dev
 
-install: ## install lockd in Go's bin directory
-	go install ./cmd/lockd
+install: ## install both programs in Go's bin directory
+	go install ./cmd/lockd ./cmd/lockd-jepsen
 
 test test-full test-race test-system jepsen: export TEST_LOCKD = $(CURDIR)/bin/lockd
 # The compiler, the linter and the tests are faster with more memory.
 test test-full test-race compile-race lint deps: export GOGC ?= 400
 
-test: build ## unit and in-process tests; needs no root and no other servers
+test: ## unit and in-process tests; needs no root and no other servers
+	@.ci/build ./cmd/lockd
 	$(GOTESTSUM) -- -short $(TESTFLAGS) ./... $(ARGS)
 	@python3 -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null || \
 		echo 'WARNING: THE PYTHON CLIENT WAS NOT TESTED: install Python 3.9 or later'
@@ -99,8 +100,8 @@ deps: ## install what test-system, jepsen and release need (Debian)
 	.ci/deps system
 	.ci/deps etcd
 
-package: build ## package lockd for this host in bin/package
-	packaging/package bin/lockd bin/package
+package: build ## package both programs for this host in bin/package
+	packaging/package bin bin/package
 
 release: ## build the archives and packages for all platforms in bin/release
 	packaging/release

@@ -22,7 +22,7 @@ const (
 	Undecided Verdict = "undecided" // the check timed out, or there was nothing to check
 )
 
-// A Result describes a checked history. As JSON, it is the output of lockd jepsen --json.
+// A Result describes a checked history. As JSON, it is the output of lockd-jepsen --json.
 type Result struct {
 	Verdict    Verdict        `json:"verdict"`
 	Seed       uint64         `json:"seed,omitzero"`  // unknown for a recorded history

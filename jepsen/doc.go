@@ -1,6 +1,6 @@
 // Package jepsen tests lock services in the style of Jepsen: clients record every call and
 // response, and checkers decide whether a correct service could have produced that history. It is
-// the library behind `lockd jepsen`, and most of it works with any lock service.
+// the library behind `lockd-jepsen`, and most of it works with any lock service.
 //
 //   - [Check] checks a recorded history. Package history defines the format, and package workload
 //     has clients that record one.

@@ -8,7 +8,10 @@ before:
   hooks: [packaging/texts]
 
 builds:
-  - main: ./cmd/lockd
+  - &build
+    id: lockd
+    main: ./cmd/lockd
+    binary: lockd
     env: [CGO_ENABLED=0]
     flags: [-trimpath, -buildvcs=true]
     tags: [grpcnotrace] # gRPC's trace pages would link 10 MB of unused methods
@@ -17,6 +20,10 @@ builds:
     goos: [linux, darwin, freebsd, windows]
     goarch: [amd64, arm64]
     ignore: [{goos: windows, goarch: arm64}]
+  - <<: *build
+    id: lockd-jepsen
+    main: ./cmd/lockd-jepsen
+    binary: lockd-jepsen
 
 archives:
   - formats: [tar.gz]
@@ -25,7 +32,7 @@ archives:
     wrap_in_directory: true
     builds_info: {owner: root, group: root, mode: 0755, mtime: "{{ .CommitDate }}"}
     files:
-      - src: "{LICENSE,README.md,CHANGELOG.md,packaging/lockd.{yaml,service},bin/texts/{LICENSES,lockd.1}}"
+      - src: "{LICENSE,README.md,CHANGELOG.md,packaging/lockd.{yaml,service},bin/texts/{LICENSES,lockd.1,lockd-jepsen.1}}"
         strip_parent: true
         info: &text {owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}"}
       - src: bin/texts/completion/*
@@ -43,9 +50,10 @@ nfpms:
     section: net
     description: |-
       distributed lock service
-      A single binary that is both a node of a replicated lock service and its
-      command-line client. It provides mutexes, read-write locks and semaphores with
-      fencing tokens to shell scripts, Go programs, and Redis and etcd clients.
+      lockd is both a node of a replicated lock service and its command-line client.
+      It provides mutexes, read-write locks and semaphores with fencing tokens to
+      shell scripts, Go programs, and Redis and etcd clients. lockd-jepsen tests
+      whether it, or any other lock service, keeps its guarantees.
     mtime: "{{ .CommitDate }}"
     recommends: [systemd]
     rpm: {buildhost: reproducible} # instead of the host name
@@ -61,6 +69,11 @@ nfpms:
       - {src: bin/texts/completion/lockd.fish, dst: /usr/share/fish/vendor_completions.d/lockd.fish}
       - {src: bin/texts/completion/lockd.zsh, dst: /usr/share/zsh/vendor-completions/_lockd, packager: deb}
       - {src: bin/texts/completion/lockd.zsh, dst: /usr/share/zsh/site-functions/_lockd, packager: rpm}
+      - {src: bin/texts/lockd-jepsen.1.gz, dst: /usr/share/man/man1/lockd-jepsen.1.gz}
+      - {src: bin/texts/completion/lockd-jepsen.bash, dst: /usr/share/bash-completion/completions/lockd-jepsen}
+      - {src: bin/texts/completion/lockd-jepsen.fish, dst: /usr/share/fish/vendor_completions.d/lockd-jepsen.fish}
+      - {src: bin/texts/completion/lockd-jepsen.zsh, dst: /usr/share/zsh/vendor-completions/_lockd-jepsen, packager: deb}
+      - {src: bin/texts/completion/lockd-jepsen.zsh, dst: /usr/share/zsh/site-functions/_lockd-jepsen, packager: rpm}
     scripts:
       postinstall: packaging/scripts/postinstall
       preremove: packaging/scripts/preremove
@@ -73,11 +86,18 @@ checksum:
   name_template: SHA256SUMS
 
 sboms:
-  - documents: ["lockd_{{ .Version }}_sbom.cdx.json"]
+  - id: lockd
+    documents: ["lockd_{{ .Version }}_sbom.cdx.json"]
     artifacts: any
     env: [GOFLAGS=-tags=grpcnotrace]
     cmd: go
     args: [tool, -C, ../.., -modfile=.ci/release/go.mod, cyclonedx-gomod, app, -json, -licenses, -std, -noserial, -notimestamp, -main, cmd/lockd, -output, "bin/release/$document", .]
+  - id: lockd-jepsen
+    documents: ["lockd-jepsen_{{ .Version }}_sbom.cdx.json"]
+    artifacts: any
+    env: [GOFLAGS=-tags=grpcnotrace]
+    cmd: go
+    args: [tool, -C, ../.., -modfile=.ci/release/go.mod, cyclonedx-gomod, app, -json, -licenses, -std, -noserial, -notimestamp, -main, cmd/lockd-jepsen, -output, "bin/release/$document", .]
 
 release:
   disable: true

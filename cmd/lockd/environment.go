@@ -48,7 +48,7 @@ func unknownVariables(root *cobra.Command, environment []string) []string {
 	for _, name := range run.Variables() {
 		known[name] = true
 	}
-	walk(root, func(command *cobra.Command) {
+	cli.Walk(root, func(command *cobra.Command) {
 		command.LocalFlags().VisitAll(func(f *pflag.Flag) { known[cli.Variable(f.Name)] = true })
 	})
 	var unknown []string

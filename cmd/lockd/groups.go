@@ -19,7 +19,7 @@ func groupCommands(root *cobra.Command) {
 			"doctor", "fleet", "members", "revoke", "sessions", "snapshot", "status", "upgrade",
 		}},
 		{"secure", "Create credentials:", []string{"cert", "token"}},
-		{"test", "Test a cluster:", []string{"bench", "jepsen"}},
+		{"test", "Measure a cluster:", []string{"bench"}},
 		{"other", "Other commands:", []string{"manual", "version"}},
 	}
 	for _, group := range groups {

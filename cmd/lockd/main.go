@@ -15,13 +15,11 @@
 //	lockd advise                           find lock-order inversions and long waits
 //	lockd cert                             issue certificates for nodes and clients
 //	lockd bench                            measure throughput and latency
-//	lockd jepsen                           check a cluster's guarantees
 //
 // Each subcommand is implemented in its own package. This package only registers them.
 package main
 
 import (
-	"context"
 	"io"
 	"os"
 
@@ -32,13 +30,13 @@ import (
 	"github.com/lockd-io/lockd/cmd/lockd/internal/bench"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/doctor"
-	"github.com/lockd-io/lockd/cmd/lockd/internal/jepsen"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/operate"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/run"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/serve"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/top"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/watch"
-	"github.com/lockd-io/lockd/internal/logging/logqueue"
+	_ "github.com/lockd-io/lockd/lockapi/etcd"  // for --backend etcd://
+	_ "github.com/lockd-io/lockd/lockapi/redis" // for --backend redis://
 	"github.com/lockd-io/lockd/transport/resp/worker"
 )
 
@@ -53,17 +51,7 @@ func main() {
 }
 
 func execute(args []string, stdout, stderr io.Writer) int {
-	// A blocked stderr must not keep a node from stopping, or run from terminating its command.
-	queued := logqueue.NewWriter(stderr)
-	defer queued.Flush()
-	root := rootFor(args)
-	root.SetArgs(args)
-	root.SetOut(stdout)
-	root.SetErr(queued)
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	command, err := root.ExecuteContextC(ctx)
-	return cli.End(command.CommandPath(), cli.WithSource(command.Flags(), err), queued, child.ExitBySignal)
+	return cli.Execute(rootFor(args), args, stdout, stderr, child.ExitBySignal)
 }
 
 // rootFor returns a root that can execute args. Scripts call run in loops, so it does not pay for
@@ -78,8 +66,7 @@ func rootFor(args []string) *cobra.Command {
 // newRoot returns the root with all subcommands.
 func newRoot() *cobra.Command {
 	return rootWith(append(operate.Commands(), serve.Command(), serve.Dev(), run.Command(), top.Command(),
-		watch.Command(), doctor.Advise(), bench.Command(), jepsen.Command(), doctor.Command(), newVersion(),
-		newManual())...)
+		watch.Command(), doctor.Advise(), bench.Command(), doctor.Command(), cli.Version(), cli.Manual())...)
 }
 
 func rootWith(subcommands ...*cobra.Command) *cobra.Command {
@@ -94,7 +81,9 @@ A flag on the command line takes precedence.
 Client commands read their endpoints and credentials from the first that exists
 of --config, LOCKD_CONFIG, ~/.config/lockd/client.yaml and
 /etc/lockd/client.yaml, unless flags or variables override them.
-"lockd cert client --endpoints" writes such a file.`,
+"lockd cert client --endpoints" writes such a file.
+
+A second program, lockd-jepsen, tests whether a cluster keeps its guarantees.`,
 		Example: `  lockd dev                        # a cluster in this terminal
   lockd run demo -- sleep 10       # in another: hold "demo" for ten seconds
   lockd ls                         # who holds what
@@ -102,22 +91,9 @@ of --config, LOCKD_CONFIG, ~/.config/lockd/client.yaml and
   lockd hold demo --for 2h         # manually, without a process; lockd free demo
   lockd doctor                     # diagnose the cluster
   source <(lockd completion bash)  # or zsh, fish, powershell: see its --help`,
-		Version:           thisBuild().String(),
-		SilenceErrors:     true,
-		SilenceUsage:      true,
 		PersistentPreRunE: fromEnvironment,
 	}
 	root.AddCommand(subcommands...)
 	groupCommands(root)
-	root.SetFlagErrorFunc(cli.FlagError)
-	walk(root, cli.CheckArguments)
-	return root
-}
-
-// walk calls visit for a command and all its subcommands.
-func walk(command *cobra.Command, visit func(*cobra.Command)) {
-	visit(command)
-	for _, sub := range command.Commands() {
-		walk(sub, visit)
-	}
+	return cli.Program(root)
 }

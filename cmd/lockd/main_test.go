@@ -22,6 +22,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 	_ "github.com/lockd-io/lockd/lockapi/mem" // for --backend mem://
 )
@@ -96,15 +97,18 @@ func stopProgram(t *testing.T, cmd *exec.Cmd, sig syscall.Signal) {
 	}
 }
 
-// TestScripts runs testdata/*.txtar against one shared cluster.
+// TestScripts runs testdata/*.txtar against one shared cluster. They cover lockd-jepsen too.
 func TestScripts(t *testing.T) {
 	testsize.Large(t)
+	jepsenDir := filepath.Dir(servers.Jepsen(t))
 	t.Setenv("TMPDIR", t.TempDir())
 	dev, lines := lockd(t, "dev", "--listen", "127.0.0.1:0", "--log-level", "error")
 	endpoints := awaitLine(t, lines, "ready endpoints=")
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata",
 		Setup: func(e *testscript.Env) error {
+			ours, others, _ := strings.Cut(e.Getenv("PATH"), ":") // this test's lockd stays first
+			e.Setenv("PATH", ours+":"+jepsenDir+":"+others)
 			e.Setenv("LOCKD_ENDPOINTS", endpoints)
 			e.Setenv("XDG_STATE_HOME", filepath.Join(e.WorkDir, "state"))
 			e.Setenv("LOCKD_CONFIG", os.DevNull)

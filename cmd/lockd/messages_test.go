@@ -36,7 +36,7 @@ func TestEmptyVariable(t *testing.T) {
 // it.
 func TestInvalidFlagValues(t *testing.T) {
 	checked := 0
-	walk(newRoot(), func(command *cobra.Command) {
+	cli.Walk(newRoot(), func(command *cobra.Command) {
 		command.LocalFlags().VisitAll(func(f *pflag.Flag) {
 			for _, value := range []string{"no value\"", "-99999999999999999999", ""} {
 				err := command.ParseFlags([]string{"--" + f.Name + "=" + value})

@@ -18,6 +18,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
 	"github.com/lockd-io/lockd/jepsen/workload"
@@ -84,8 +85,8 @@ func (p *pausedClients) start(place int) {
 	p.t.Helper()
 	c := &clientProcess{firstClient: 1 + len(p.all)*clientsPerProcess, done: make(chan error, 1)}
 	c.dir = filepath.Join(p.dir, fmt.Sprintf("clients-%d", c.firstClient))
-	c.cmd = p.r.Lockd(context.Background(), "jepsen", "--endpoints", p.r.Endpoints(), "--workload", "engine",
-		"--prefix", "pauses/",
+	c.cmd = p.r.Command(context.Background(), servers.Jepsen(p.t), "--endpoints", p.r.Endpoints(),
+		"--workload", "engine", "--prefix", "pauses/",
 		"--resource", p.resource, "--first-client", fmt.Sprint(c.firstClient), "--clients", fmt.Sprint(clientsPerProcess),
 		"--ttl", pausedTTL.String(),
 		"--time", time.Until(p.end).String(), "--seed", fmt.Sprint(*seed), "--out", c.dir, "--json")

@@ -122,7 +122,7 @@ func firstViolation(trace *history.Trace) string {
 	return ""
 }
 
-// A clientRun is a running `lockd jepsen`.
+// A clientRun is a running `lockd-jepsen`.
 type clientRun struct {
 	cmd            *exec.Cmd
 	stdout, stderr bytes.Buffer
@@ -134,12 +134,12 @@ func (e *experiment) startClients(t *testing.T, lasts time.Duration, more ...str
 	if e.timeout > 0 {
 		timeout = e.timeout
 	}
-	args := append([]string{e.clients, "jepsen", "--endpoints", e.nodes.Endpoints(), "--workload", e.workload,
+	args := append([]string{e.clients, "--endpoints", e.nodes.Endpoints(), "--workload", e.workload,
 		"--seed", fmt.Sprint(e.seed*100 + e.runs), "--time", lasts.String(), "--clients", "12", "--ttl", sessionTTL.String(),
 		"--timeout", timeout.String(), "--search-time", searchMax, "--json"}, more...)
 	if p := protocolOf(e.workload); p != nil {
 		clients := p.command(t, e.nodes.Endpoints(), uint64(e.seed*100+e.runs), lasts)
-		args = []string{"sh", "-c", strings.Join(clients, " ") + " | " + e.clients + " jepsen judge --search-time " +
+		args = []string{"sh", "-c", strings.Join(clients, " ") + " | " + e.clients + " judge --search-time " +
 			searchMax + " --json -"}
 	}
 	c := &clientRun{cmd: e.nodes.Command(context.Background(), args...)}

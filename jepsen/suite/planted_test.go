@@ -31,7 +31,7 @@ func (p *plantedFault) isTraced() bool { return p.workload == together || p.work
 
 // command returns the equivalent shell command.
 func (p *plantedFault) command() string {
-	text := "lockd jepsen --workload " + p.workload
+	text := "lockd-jepsen --workload " + p.workload
 	if p.isLocal() {
 		text = "make jepsen WORKLOAD=local/" + p.workload
 	}
@@ -89,24 +89,7 @@ func TestPlanted(t *testing.T) {
 	}
 	build := planter(t, all, "./cmd/lockd")
 	unchanged := build(t, overlay.None)
-	buildTogether := build
-	if slices.ContainsFunc(all, func(p plantedFault) bool { return p.isTraced() }) {
-		buildTogether = planter(t, all, "./jepsen/internal/clients/allprotocols")
-	}
-	unchangedTogether := buildTogether(t, overlay.None)
-	// clients returns the program that runs p's workload, with a fault or none.
-	clients := func(t *testing.T, p plantedFault, fault int) string {
-		switch {
-		case p.isTraced() && fault == overlay.None:
-			return unchangedTogether
-		case p.isTraced():
-			return buildTogether(t, fault)
-		case fault == overlay.None:
-			return unchanged
-		default:
-			return build(t, fault)
-		}
-	}
+	clients := plantClients(t, all)
 	checked := make(map[string]bool)
 	for _, p := range all {
 		if what := p.command(); !checked[what] {
@@ -131,6 +114,32 @@ func TestPlanted(t *testing.T) {
 			t.Parallel() // after the build, so that builds do not overlap
 			checkCaught(t, p, server, client)
 		})
+	}
+}
+
+// plantClients builds the programs that run the workloads of these faults. It returns a function
+// that returns the program for p's workload, with a fault or none.
+func plantClients(t *testing.T, all []plantedFault) func(t *testing.T, p plantedFault, fault int) string {
+	t.Helper()
+	program := func(p plantedFault) string {
+		if p.isTraced() {
+			return "./jepsen/internal/clients/allprotocols"
+		}
+		return "./cmd/lockd-jepsen"
+	}
+	builds := make(map[string]func(*testing.T, int) string)
+	unchanged := make(map[string]string)
+	for _, p := range all {
+		if name := program(p); builds[name] == nil {
+			builds[name] = planter(t, all, name)
+			unchanged[name] = builds[name](t, overlay.None)
+		}
+	}
+	return func(t *testing.T, p plantedFault, fault int) string {
+		if fault == overlay.None {
+			return unchanged[program(p)]
+		}
+		return builds[program(p)](t, fault)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 )
 
 // startProtocolClients is startClients for a protocol workload.
@@ -36,8 +37,8 @@ func (run *trial) startProtocolClients(p *protocol) func(context.Context) client
 		if err := cmd.Wait(); err != nil {
 			t.Errorf("the clients: %v\n%s", err, stderr.String())
 		}
-		judge := run.rig.Lockd(context.Background(), "jepsen", "judge", "--json", "--out", filepath.Join(run.dir, "history"),
-			recorded.Name())
+		judge := run.rig.Command(context.Background(), servers.Jepsen(t), "judge", "--json",
+			"--out", filepath.Join(run.dir, "history"), recorded.Name())
 		out, err := judge.Output()
 		if failed := json.Unmarshal(out, &got); failed != nil {
 			t.Fatalf("the verdict: %v (%v): %s", failed, err, out)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
 )
@@ -41,7 +42,7 @@ const trialClients = 20
 // quietTime is how long clients keep running after the last fault.
 const quietTime = 15 * time.Second
 
-// A clientResult is the output of `lockd jepsen --json`.
+// A clientResult is the output of `lockd-jepsen --json`.
 type clientResult struct {
 	Verdict    string
 	Began      time.Time
@@ -148,8 +149,8 @@ func (run *trial) startClients() func(context.Context) clientResult {
 		limit += time.Hour // they are interrupted below
 	}
 	var stdout, stderr bytes.Buffer
-	cmd := run.rig.Lockd(context.Background(), "jepsen", "--endpoints", run.rig.Endpoints(), "--workload", load, "--seed",
-		fmt.Sprint(*seed),
+	cmd := run.rig.Command(context.Background(), servers.Jepsen(t), "--endpoints", run.rig.Endpoints(),
+		"--workload", load, "--seed", fmt.Sprint(*seed),
 		"--time", limit.String(), "--clients", fmt.Sprint(trialClients), "--ttl", ttl, "--wait", "100ms", "--timeout", "2s",
 		"--out", filepath.Join(run.dir, "history"), "--json")
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr

@@ -72,7 +72,7 @@ func TestHistoryUnderFaults(t *testing.T) {
 	}
 }
 
-// saved writes a history to a file that outlives the test, for lockd jepsen judge.
+// saved writes a history to a file that outlives the test, for lockd-jepsen judge.
 func saved(t *testing.T, h history.History) (name string) {
 	t.Helper()
 	file, err := os.CreateTemp("", "history-*.jsonl")

@@ -116,6 +116,18 @@ func TestProtocolsAreOptional(t *testing.T) {
 	}
 }
 
+// lockd links none of the checkers, harnesses and test helpers, except what lockd bench needs.
+func TestLaboratoryIsNotInTheProduct(t *testing.T) {
+	laboratory := []string{module + "/jepsen", module + "/internal/harness", module + "/internal/testing",
+		"github.com/anishathalye/porcupine"}
+	forBench := []string{module + "/internal/harness/loadgen", module + "/internal/harness/overlap"}
+	for linked := range strings.FieldsSeq(run(t, ".", "list", "-deps", "./cmd/lockd")) {
+		if under(linked, laboratory) && !under(linked, forBench) {
+			t.Errorf("lockd links %s, which belongs in lockd-jepsen or in tests", linked)
+		}
+	}
+}
+
 // droppedPackage is missing from go-metrics 0.7.0.
 const droppedPackage = "github.com/hashicorp/go-metrics/compat"
 

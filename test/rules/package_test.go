@@ -12,20 +12,19 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
-// make package wraps the given program in every format that this host can build, with the same
+// make package wraps the given programs in every format that this host can build, with the same
 // files as a release.
 func TestPackage(t *testing.T) {
 	testsize.Large(t)
-	program := filepath.Join(writeFiles(t, map[string]string{
-		"lockd": "#!/bin/sh\necho 'lockd version v1.2.3-rc-1 (go1.26.0 linux/amd64)'\n",
-	}), "lockd")
-	require.NoError(t, os.Chmod(program, 0o700))
+	const program = "#!/bin/sh\necho 'lockd version v1.2.3-rc-1 (go1.26.0 linux/amd64)'\n"
+	from := writeFiles(t, map[string]string{"lockd": program, "lockd-jepsen": program})
+	require.Command(t, "chmod", "-R", "u+x", from)
 	dir := t.TempDir()
-	require.Command(t, "packaging/package", program, dir)
+	require.Command(t, "packaging/package", from, dir)
 	config, err := os.ReadFile("packaging/goreleaser.yaml")
 	require.NoError(t, err)
 	installed := func(format string) []string {
-		paths := []string{"/usr/bin/lockd"}
+		paths := []string{"/usr/bin/lockd", "/usr/bin/lockd-jepsen"}
 		for _, m := range regexp.MustCompile(`dst: (/[^,}]+)(?:, packager: (\w+))?`).FindAllSubmatch(config, -1) {
 			if only := string(m[2]); only == "" || only == format {
 				paths = append(paths, string(m[1]))
@@ -38,7 +37,8 @@ func TestPackage(t *testing.T) {
 		want []string
 	}{
 		"tar": {"tar tzf lockd_1.2.3~rc.1_linux_amd64.tar.gz",
-			[]string{"/lockd", "/lockd.service", "/lockd.yaml", "/LICENSES", "/lockd.1", "/completion/lockd.zsh"}},
+			[]string{"/lockd", "/lockd.service", "/lockd.yaml", "/LICENSES", "/lockd.1", "/completion/lockd.zsh",
+				"/lockd-jepsen", "/lockd-jepsen.1", "/completion/lockd-jepsen.zsh"}},
 		"dpkg-deb": {"dpkg-deb -c lockd_1.2.3~rc.1_amd64.deb", installed("deb")},
 		"rpmbuild": {"rpm -qlp lockd-1.2.3~rc.1-1.*.rpm", installed("rpm")},
 	} {

@@ -15,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/redistest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -24,7 +25,7 @@ const debianPython = "/usr/bin/python3 -B "
 // The packages in clients pass the conformance suite. It starts many processes, so they run one at
 // a time, and not next to the tests that need the CPU for elections.
 func TestLanguages(t *testing.T) {
-	const conformance = `"$LOCKD" jepsen --client `
+	const conformance = `"$JEPSEN" --client `
 	for _, run := range []struct{ name, dir, command string }{
 		{"Python conforms", "python/tests", conformance + "'" + debianPython + "driver.py'"},
 		{"asyncio conforms", "python/tests", conformance + "'" + debianPython + "driver.py --asyncio'"},
@@ -39,7 +40,7 @@ func TestLanguages(t *testing.T) {
 			}
 			// After a hang, timeout ends the nodes too, and the output shows how far the run got.
 			cmd := exec.Command("timeout", "--kill-after=30s", "10m", "sh", "-c", run.command)
-			cmd.Dir, cmd.Env = "../../clients/"+run.dir, append(os.Environ(), "LOCKD="+binary)
+			cmd.Dir, cmd.Env = "../../clients/"+run.dir, append(os.Environ(), "JEPSEN="+servers.Jepsen(t))
 			out, err := cmd.CombinedOutput()
 			if err != nil {
 				t.Fatalf("%s: %v\n%s", run.command, err, out)

@@ -56,7 +56,7 @@ func listFlags(t *testing.T, program string) (names []string) {
 			return
 		}
 		for _, match := range subcommand.FindAllStringSubmatch(commands, -1) {
-			if name := match[1]; name != "bench" && name != "jepsen" {
+			if name := match[1]; name != "bench" {
 				visit(command + " " + name)
 			}
 		}

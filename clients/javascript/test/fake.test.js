@@ -1,4 +1,4 @@
-// What only the fake does. api.test.js and `lockd jepsen --fake` compare it with a real cluster.
+// What only the fake does. api.test.js and `lockd-jepsen --fake` compare it with a real cluster.
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { setImmediate as settle } from 'node:timers/promises';

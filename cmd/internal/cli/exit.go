@@ -137,7 +137,8 @@ func End(command string, err error, stderr *logqueue.Writer, raise func(sig sysc
 		}
 		return exit.code
 	}
-	fmt.Fprintln(stderr, "lockd:", PrintableLines(plain(err.Error())))
+	program, _, _ := strings.Cut(command, " ")
+	fmt.Fprintln(stderr, program+":", PrintableLines(plain(err.Error())))
 	if ExitCode(err) == ExitUsage {
 		fmt.Fprintf(stderr, "See '%s --help'.\n", command)
 	}

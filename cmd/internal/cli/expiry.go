@@ -37,7 +37,7 @@ func WatchCertificate(command *cobra.Command) {
 	stderr := command.ErrOrStderr()
 	run := expiry.Watch(command.Context(), file.service.Expiring, func(problem string) {
 		if problem != "" {
-			fmt.Fprintf(stderr, "lockd: warning: %s: %s\n", problem, expiry.Remedy)
+			fmt.Fprintf(stderr, "%s: warning: %s: %s\n", command.Root().Name(), problem, expiry.Remedy)
 		}
 	})
 	go run()

@@ -1,5 +1,5 @@
-// Package cli provides what lockd's commands share: the flags that select a lock service, exit
-// codes, signal handling and terminal output.
+// Package cli provides what the commands of lockd and lockd-jepsen share: the flags that select a
+// lock service, exit codes, signal handling and terminal output.
 //
 // An error without an exit code is treated as a usage error, so a command must pass other errors
 // through WithExitCode. Service.Use does that.
@@ -23,9 +23,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
-	_ "github.com/lockd-io/lockd/lockapi/etcd" // for --backend etcd://
 	"github.com/lockd-io/lockd/lockapi/local"
-	_ "github.com/lockd-io/lockd/lockapi/redis" // for --backend redis://
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 

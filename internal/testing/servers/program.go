@@ -21,13 +21,26 @@ func Program(t testing.TB) string {
 	return program
 }
 
+// Jepsen returns the absolute path of the lockd-jepsen under test, which is next to Program.
+func Jepsen(t testing.TB) string {
+	t.Helper()
+	program := filepath.Join(filepath.Dir(Program(t)), "lockd-jepsen")
+	if os.Getenv("TEST_LOCKD") == "" {
+		_, err := buildJepsen()
+		require.NoError(t, err, "build lockd-jepsen")
+	}
+	_, err := os.Stat(program) // makes the file an input of the cached result
+	require.NoError(t, err, "want lockd-jepsen next to $TEST_LOCKD: run make build")
+	return program
+}
+
 // FindProgram is Program for TestMain. The test cache records only what happens during m.Run, so a
 // test must also call Program if its cached result is to expire when lockd changes.
 func FindProgram() (string, error) {
 	program := os.Getenv("TEST_LOCKD")
 	if program == "" {
 		var err error
-		if program, err = buildOnce(); err != nil {
+		if program, err = buildLockd(); err != nil {
 			return "", fmt.Errorf("build lockd: %w", err)
 		}
 	}
@@ -37,17 +50,22 @@ func FindProgram() (string, error) {
 	return filepath.Abs(program)
 }
 
-// buildOnce builds into bin, because no test could remove a temporary directory that all share.
-var buildOnce = sync.OnceValues(func() (string, error) {
+var (
+	buildLockd  = sync.OnceValues(func() (string, error) { return build("lockd") })
+	buildJepsen = sync.OnceValues(func() (string, error) { return build("lockd-jepsen") })
+)
+
+// build builds into bin, because no test could remove a temporary directory that all share.
+func build(name string) (string, error) {
 	out, err := exec.Command("go", "list", "-m", "-f={{.Dir}}", "github.com/lockd-io/lockd").Output()
 	if err != nil {
 		return "", fmt.Errorf("find the module: %w", err)
 	}
 	root := strings.TrimSpace(string(out))
-	program := filepath.Join(root, "bin", "test", "lockd")
+	program := filepath.Join(root, "bin", "test", name)
 	partial := fmt.Sprint(program, ".", os.Getpid()) // another test process might be running program
-	if out, err := exec.Command("go", "build", "-C", root, "-o", partial, "./cmd/lockd").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-C", root, "-o", partial, "./cmd/"+name).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w\n%s", err, out)
 	}
 	return program, os.Rename(partial, program)
-})
+}

@@ -1,4 +1,4 @@
-package jepsen
+package main
 
 import (
 	"bufio"
@@ -31,7 +31,7 @@ service.
 
 FILE can be EDN, as Jepsen records it: maps with :process, :type and :f
 (:acquire, :release), and optionally :client and :fence. Otherwise FILE has one
-JSON operation per line, as jepsen --out saves it:
+JSON operation per line, as lockd-jepsen --out saves it:
 
   {"client":1,"kind":"acquire","session":7,
    "wants":[{"name":"x","mode":"exclusive"}],
@@ -43,9 +43,9 @@ documents all fields. "-" is standard input.
 
 It exits with 0 if the history is linearizable, and with 1 if it is not, the
 search timed out, or FILE is not a history.`,
-		Example: `  lockd jepsen --out /tmp/history; lockd jepsen judge /tmp/history/history.jsonl
-  lockd jepsen judge store/latest/history.edn --reentrant
-  lockd jepsen judge --permits 2 --out /tmp/picture semaphore.edn`,
+		Example: `  lockd-jepsen --out /tmp/history; lockd-jepsen judge /tmp/history/history.jsonl
+  lockd-jepsen judge store/latest/history.edn --reentrant
+  lockd-jepsen judge --permits 2 --out /tmp/picture semaphore.edn`,
 		RunE: func(command *cobra.Command, args []string) error {
 			return cli.WithExitCode(f.run(args[0], command.InOrStdin(), command.OutOrStdout()))
 		},

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"fmt"
@@ -7,11 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/version"
 )
 
-func newVersion() *cobra.Command {
+// Version returns the subcommand that prints the program's version.
+func Version() *cobra.Command {
 	var asJSON bool
 	command := &cobra.Command{
 		Use:   "version",
@@ -20,11 +20,11 @@ func newVersion() *cobra.Command {
   lockd version --json | jq -r .version`,
 		RunE: func(command *cobra.Command, _ []string) error {
 			if asJSON {
-				return cli.WithExitCode(cli.PrintJSON(command.OutOrStdout(), thisBuild()))
+				return WithExitCode(PrintJSON(command.OutOrStdout(), thisBuild()))
 			}
 			// as --version does
 			_, err := fmt.Fprintf(command.OutOrStdout(), "%s version %s\n", command.Root().Name(), thisBuild())
-			return cli.WithExitCode(err)
+			return WithExitCode(err)
 		},
 	}
 	command.Flags().BoolVar(&asJSON, "json", false, "print a JSON object")

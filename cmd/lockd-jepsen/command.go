@@ -1,8 +1,4 @@
-// Package jepsen implements "lockd jepsen", which tests whether a running cluster keeps its
-// guarantees.
-//
-// It parses flags and prints results. The tests themselves are in the top-level package jepsen.
-package jepsen
+package main
 
 import (
 	"context"
@@ -43,8 +39,8 @@ type jepsenFlags struct {
 	fake       bool
 }
 
-const jepsenHelp = `jepsen tests a running cluster or, with --client, a client library or your own
-lock service.
+const jepsenHelp = `lockd-jepsen tests a running cluster or, with --client, a client library or your
+own lock service.
 
 By default, its clients contend for a few names, abandon locks, disappear, send
 duplicate commands through two nodes, and let their sessions expire. It records
@@ -73,35 +69,46 @@ stdout, one JSON object per line.
   > {"id":2,"op":"acquire","locks":[{"name":"a"}],"wait_ms":500}
   < {"id":2,"ok":true,"tokens":["281474976710668"]}
 
-If PROGRAM describes a service, it is an adapter, and jepsen tests that lock
-service. It starts the servers, and injects pauses, crashes, packet loss, clock
-jumps and disk faults, most of which need root. The exit code is 1 if a fault
+If PROGRAM describes a service, it is an adapter, and that lock service is
+tested. The suite starts the servers, and injects pauses, crashes, packet loss,
+clock jumps and disk faults, most of which need root. The exit code is 1 if a fault
 breaks or stalls the lock. --ttl (here 2s) sets the pace, and --out keeps the
 logs. docs/reference/jepsen-adapters.md shows how to write an adapter in one page.
 
-Otherwise PROGRAM drives a lockd client, which jepsen tests against
+Otherwise PROGRAM drives a lockd client, which is tested against
 docs/reference/client-protocol.md. Each case starts it behind proxies that delay responses, break
 connections and partition it, while a rival competes for its locks. A failure
 names the rule and shows the exchange, and the exit code is 1. Unless --endpoints
-is given, the suite starts a private cluster. docs/reference/client-protocol.md lists the cases.
+is given, the suite starts a private cluster, with the lockd that is next to this
+program or in PATH. docs/reference/client-protocol.md lists the cases.
 
 With --fake, PROGRAM drives its library's in-memory fake instead. No cluster is
 used, the rival is a second client of the fake, and the cases that need a
-network are reported as not applicable.`
+network are reported as not applicable.
 
-// Command returns the jepsen subcommand.
-func Command() *cobra.Command {
+Flags can also be set in the environment, and connection settings in the client
+configuration file, as for lockd.`
+
+// newRoot returns the program's command, with its subcommands.
+func newRoot() *cobra.Command {
 	var f jepsenFlags
 	command := &cobra.Command{
-		Use:   "jepsen",
+		Use:   "lockd-jepsen",
 		Short: "Test a running cluster, a client library or any other lock service",
 		Long:  jepsenHelp,
-		Example: `  lockd jepsen
-  lockd jepsen --endpoints 10.0.0.1:7600,10.0.0.2:7600 --workload rwlock --time 5m --out /tmp/history
-  lockd jepsen --json | jq .verdict
-  sudo lockd jepsen --client 'python3 adapter.py'
-  lockd jepsen --client 'ruby driver.rb' --only 'partition|pause'
-  lockd jepsen --client 'ruby driver.rb' --fake`,
+		Example: `  lockd-jepsen
+  lockd-jepsen --endpoints 10.0.0.1:7600,10.0.0.2:7600 --workload rwlock --time 5m --out /tmp/history
+  lockd-jepsen --json | jq .verdict
+  sudo lockd-jepsen --client 'python3 adapter.py'
+  lockd-jepsen --client 'ruby driver.rb' --only 'partition|pause'
+  lockd-jepsen --client 'ruby driver.rb' --fake`,
+		PersistentPreRunE: func(command *cobra.Command, _ []string) error {
+			if err := cli.Configure(command.Flags()); err != nil {
+				return err
+			}
+			cli.WatchCertificate(command)
+			return nil
+		},
 		RunE: func(command *cobra.Command, _ []string) error {
 			ctx := command.Context()
 			stdout := command.OutOrStdout()
@@ -131,7 +138,7 @@ func Command() *cobra.Command {
 	flags.StringVar(&f.prefix, "prefix", "", "prefix of the lock names (default: jepsen/ and a random string)")
 	f.addCheckFlags(flags)
 	flags.StringVar(&f.resource, "resource", "", "with --workload engine, use the resource at `ADDRESS`, which several "+
-		"processes can share (see lockd jepsen resource)")
+		"processes can share (see lockd-jepsen resource)")
 	flags.IntVar(&f.first, "first-client", 1,
 		"number of the first client; processes that share a resource need different numbers")
 	flags.StringVar(&f.client, "client", "", "test the lock service or the lockd client that `PROGRAM` wraps")
@@ -141,8 +148,8 @@ func Command() *cobra.Command {
 		flags.Lookup(name).Annotations = map[string][]string{cli.TypedOnly: {}}
 	}
 	f.AddFlags(command)
-	command.AddCommand(newJudge(), newJepsenResource())
-	return command
+	command.AddCommand(newJudge(), newResource(), cli.Version(), cli.Manual())
+	return cli.Program(command)
 }
 
 // addCheckFlags adds the flags of all commands that check a history.

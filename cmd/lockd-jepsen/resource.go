@@ -1,4 +1,4 @@
-package jepsen
+package main
 
 import (
 	"context"
@@ -11,20 +11,20 @@ import (
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
 
-func newJepsenResource() *cobra.Command {
+func newResource() *cobra.Command {
 	return &cobra.Command{
 		Use:   "resource ADDRESS",
-		Short: "Serve a resource for several jepsen --workload engine",
-		Long: `resource serves a resource that several "lockd jepsen --workload engine
+		Short: "Serve a resource for several processes with --workload engine",
+		Long: `resource serves a resource that several "lockd-jepsen --workload engine
 --resource ADDRESS" processes share, so that you can pause or kill one while it
 holds the lock. They need the same --prefix and distinct --first-client numbers.
 
 The resource checks fencing tokens; its twin does not. When interrupted, the
 command prints how many updates each has lost, and exits with 1 if the fenced
 one has lost any.`,
-		Example: `  lockd jepsen resource /tmp/resource &
-  lockd jepsen --workload engine --resource /tmp/resource --prefix try/ --first-client 1 --ttl 2s &
-  lockd jepsen --workload engine --resource /tmp/resource --prefix try/ --first-client 101 --ttl 2s &
+		Example: `  lockd-jepsen resource /tmp/resource &
+  lockd-jepsen --workload engine --resource /tmp/resource --prefix try/ --first-client 1 --ttl 2s &
+  lockd-jepsen --workload engine --resource /tmp/resource --prefix try/ --first-client 101 --ttl 2s &
   kill -STOP %2; sleep 5; kill -CONT %2`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(command *cobra.Command, args []string) error {

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"fmt"
@@ -8,17 +8,18 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// newManual returns the hidden command that prints lockd(1), built from every command's help.
-func newManual() *cobra.Command {
+// Manual returns the hidden subcommand that prints the program's manual page, built from every
+// command's help.
+func Manual() *cobra.Command {
 	return &cobra.Command{
 		Use: "manual", Short: "Print the manual page", Hidden: true,
 		RunE: func(command *cobra.Command, _ []string) error {
 			out, root := command.OutOrStdout(), command.Root()
-			fmt.Fprintf(out, ".TH LOCKD 1 \"\" \"lockd %s\"\n.SH NAME\nlockd \\- %s\n",
-				thisBuild().Version, roff(strings.ToLower(root.Short)))
+			fmt.Fprintf(out, ".TH %s 1 \"\" \"lockd %s\"\n.SH NAME\n%s \\- %s\n",
+				strings.ToUpper(root.Name()), thisBuild().Version, roff(root.Name()), roff(strings.ToLower(root.Short)))
 			fmt.Fprintln(out, ".SH DESCRIPTION")
 			printHelp(out, root)
-			walk(root, func(one *cobra.Command) {
+			Walk(root, func(one *cobra.Command) {
 				if one.HasParent() && one.IsAvailableCommand() {
 					fmt.Fprintf(out, ".SH %s\n", roff(one.CommandPath()))
 					printHelp(out, one)

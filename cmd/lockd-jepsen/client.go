@@ -1,4 +1,4 @@
-package jepsen
+package main
 
 import (
 	"bufio"
@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"slices"
@@ -141,12 +142,12 @@ func (f *jepsenFlags) openGiven(ctx context.Context, s *jepsen.Conformance) (fun
 // openPrivate runs lockd dev for the suite. This host's settings are for another cluster, so
 // neither the nodes nor the client get them.
 func openPrivate(ctx context.Context, s *jepsen.Conformance, stderr io.Writer) (stop func(), err error) {
-	self, err := os.Executable()
+	lockd, err := findLockd()
 	if err != nil {
-		return nil, err
+		return nil, cli.Error(cli.ExitUnavailable, err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	dev := exec.CommandContext(ctx, self, "dev", "--listen", "127.0.0.1:0")
+	dev := exec.CommandContext(ctx, lockd, "dev", "--listen", "127.0.0.1:0")
 	dev.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "LOCKD_") })
 	dev.Stderr, dev.WaitDelay = stderr, stopTimeout
 	if runtime.GOOS != "windows" {
@@ -177,6 +178,21 @@ func openPrivate(ctx context.Context, s *jepsen.Conformance, stderr io.Writer) (
 	s.Cluster = b
 	s.Env = withoutHostSettings()
 	return func() { b.Close(); stopNodes() }, nil
+}
+
+// findLockd returns the path of lockd. It prefers the one next to this program, which is the most
+// likely to be of the same version.
+func findLockd() (string, error) {
+	if self, err := os.Executable(); err == nil {
+		if path, err := exec.LookPath(filepath.Join(filepath.Dir(self), "lockd")); err == nil {
+			return path, nil
+		}
+	}
+	if path, err := exec.LookPath("lockd"); err == nil {
+		return path, nil
+	}
+	return "", errors.New("a private cluster needs lockd: install it next to lockd-jepsen or in PATH, " +
+		"or test against a running cluster with --endpoints")
 }
 
 // withoutHostSettings returns the variables that hide this host's client configuration.
