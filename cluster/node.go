@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/links/probe"
-	"github.com/lockd-io/lockd/cluster/internal/links/rafttransport"
+	"github.com/lockd-io/lockd/cluster/internal/links/raftpatch"
 	"github.com/lockd-io/lockd/cluster/internal/membership"
 	"github.com/lockd-io/lockd/cluster/internal/membership/autopilot"
 	"github.com/lockd-io/lockd/cluster/internal/membership/bootstrap"
@@ -49,7 +49,7 @@ type Node struct {
 	port          *transport.Port
 	closers       []func() error // in the order of opening
 	peers         *peers.Peers
-	raftTransport *rafttransport.Transport
+	raftTransport *raftpatch.Transport
 	raft          *raft.Raft
 	started       atomic.Pointer[raft.Raft] // same as raft, for callbacks made during its startup
 	members       *membership.Manager

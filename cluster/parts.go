@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
-	"github.com/lockd-io/lockd/cluster/internal/links/rafttransport"
+	"github.com/lockd-io/lockd/cluster/internal/links/raftpatch"
 	"github.com/lockd-io/lockd/cluster/internal/membership"
 	"github.com/lockd-io/lockd/cluster/internal/membership/bootstrap"
 	"github.com/lockd-io/lockd/cluster/internal/membership/gossip"
@@ -97,7 +97,7 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 		CloseStreams: func(of member.Ref, except api.Nonce) { n.raftTransport.CloseStreams(of, except) }, Fail: n.refused,
 		Logger: n.cfg.Logger,
 	})
-	n.raftTransport = rafttransport.New(rafttransport.Options{
+	n.raftTransport = raftpatch.New(raftpatch.Options{
 		Self: member.ServerAddress{Ref: self, Address: n.address}, Locate: n.locate, Configuration: table.Configuration,
 		Dial: func(ctx context.Context, to member.ServerAddress) (*transport.Conn, error) {
 			return n.peers.DialAt(ctx, transport.KindRaft, to)
@@ -219,7 +219,7 @@ func (n *Node) lastIndex() uint64 {
 }
 
 // leads reports whether this node is the leader in term. The state must be read before the term:
-// see rafttransport/leading.go.
+// see raftpatch/leading.go.
 func (n *Node) leads(term uint64) bool {
 	r := n.started.Load()
 	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term

@@ -2,7 +2,7 @@
 //
 //   - peers opens and accepts streams, and verifies that the other end is the member it claims
 //     to be.
-//   - rafttransport carries Raft's RPCs over those streams.
+//   - raftpatch corrects and extends hashicorp/raft, whose messages it carries over those streams.
 //   - probe measures the links between voters.
 //   - hashilog adapts the log output of the Raft and gossip libraries to slog.
 //

@@ -13,7 +13,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/links/probe"
-	"github.com/lockd-io/lockd/cluster/internal/links/rafttransport"
+	"github.com/lockd-io/lockd/cluster/internal/links/raftpatch"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
@@ -32,7 +32,7 @@ type Options struct {
 	Table
 	Identity   *datadir.Identity
 	Peers      *peers.Peers
-	Transport  *rafttransport.Transport
+	Transport  *raftpatch.Transport
 	Prober     *probe.Prober
 	Leadership *leader.Leadership
 	Server     *forward.Server // on the leader, knows which nodes are alive

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockd-io/lockd/cluster/internal/links/rafttransport"
+	"github.com/lockd-io/lockd/cluster/internal/links/raftpatch"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -15,7 +15,7 @@ import (
 func TestTransferEndsItsHurry(t *testing.T) {
 	m := newTestManager(t, "C -D")
 	var ended atomic.Bool
-	m.Transport = rafttransport.New(rafttransport.Options{
+	m.Transport = raftpatch.New(raftpatch.Options{
 		HeartbeatTimeout: heartbeat, Logger: m.Logger,
 		Leader: func() (uint64, raft.ServerID, raft.ServerAddress) { return 1, "", "" },
 		LastIndex: func() uint64 {

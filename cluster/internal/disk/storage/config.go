@@ -43,7 +43,7 @@ func (o *RaftOptions) config() *raft.Config {
 	c.Logger = hashilog.New(o.Logger)
 
 	// All three timeouts are equal. Heartbeats queue behind a follower's fsync (see
-	// rafttransport.Transport), so a lease shorter than the election timeout would depose leaders
+	// raftpatch.Transport), so a lease shorter than the election timeout would depose leaders
 	// that their followers still accept.
 	c.HeartbeatTimeout = o.HeartbeatTimeout
 	c.ElectionTimeout = o.HeartbeatTimeout

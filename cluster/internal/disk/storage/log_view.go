@@ -26,7 +26,7 @@ type logView struct {
 }
 
 // GetLog reads an entry. Placeholders are meant only for comparison in Raft's main loop. A
-// goroutine from an earlier leadership could also read one, but rafttransport/leading.go never
+// goroutine from an earlier leadership could also read one, but raftpatch/leading.go never
 // sends it.
 func (l logView) GetLog(index uint64, entry *raft.Log) error {
 	err := l.failStop.GetLog(index, entry)

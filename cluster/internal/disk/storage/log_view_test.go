@@ -43,7 +43,7 @@ func TestSnapshotReplacesALongerLog(t *testing.T) {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n2"), Addr: []byte(address)}
 	store := func(term uint64, entries []*raft.Log) {
 		t.Helper()
-		// There is no previous entry, as after skipSnapshot in package rafttransport.
+		// There is no previous entry, as after skipSnapshot in package raftpatch.
 		q, a := raft.AppendEntriesRequest{RPCHeader: header, Term: term, Entries: entries}, raft.AppendEntriesResponse{}
 		if err := from.AppendEntries("n1", "n1", &q, &a); err != nil || !a.Success {
 			t.Fatalf("the node refuses entry %d: %+v, %v", entries[0].Index, a, err)

@@ -10,7 +10,7 @@ import (
 // A model of Raft on this package's files: a power failure loses everything that was not fsynced.
 // Steps, crashes, and delayed or duplicated messages occur in random order. The model differs from
 // the paper where lockd does: terms are persisted only with votes and entries (voteStore), and a
-// leader applies entries before its own fsync (asyncSync, rafttransport/stored.go). It also
+// leader applies entries before its own fsync (asyncSync, raftpatch/stored.go). It also
 // includes hashicorp/raft's deviations: a repeated vote request is granted without checking the
 // log.
 

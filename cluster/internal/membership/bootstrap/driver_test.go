@@ -23,7 +23,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
-	"github.com/lockd-io/lockd/cluster/internal/links/rafttransport"
+	"github.com/lockd-io/lockd/cluster/internal/links/raftpatch"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -43,7 +43,7 @@ type testNode struct {
 	storage   *storage.Storage
 	port      *transport.Port
 	peers     *peers.Peers
-	transport *rafttransport.Transport
+	transport *raftpatch.Transport
 	raft      atomic.Pointer[raft.Raft]
 	driver    *Driver
 	level     atomic.Uint32 // the level to which it has raised the cluster
@@ -124,7 +124,7 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 		Identity: n.me, Address: address, Key: cfg.ClusterKey, Member: n.member, MaxLevel: tweaks.knows, Fail: fail,
 		Logger: logger,
 	})
-	n.transport = rafttransport.New(rafttransport.Options{
+	n.transport = raftpatch.New(raftpatch.Options{
 		Self: member.ServerAddress{Ref: n.me.Record().Ref, Address: address}, Logger: logger,
 		Locate: func(id raft.ServerID) (member.ServerAddress, bool) {
 			return n.peers.Locate(member.ParseRef(string(id)).ID)

@@ -1,0 +1,108 @@
+package raftpatch
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/internal/wait"
+)
+
+// A leader that serves a read from its own state must know that it has not been deposed. After the
+// read begins, it sends a heartbeat to the other voters. A voter that responds with success has not
+// yet voted in a later term. If a quorum does so, no other leader was elected before the read began
+// (read index: Ongaro's thesis, 6.4). Raft's VerifyLeader is unsuitable because it also counts
+// responses to earlier heartbeats (findings/raft-verifyleader-old-answer.sh).
+
+// confirmPause is the delay before an unreachable voter is retried.
+const confirmPause = 50 * time.Millisecond
+
+// confirms is the state of the latest Confirm call.
+type confirms struct {
+	mu     sync.Mutex             // guards the fields below
+	asking map[raft.ServerID]bool // at most one heartbeat in flight per voter
+	number uint64                 // sequence number of the round
+	among  raft.Configuration     // the configuration whose voters count
+	term   uint64
+	left   int           // confirmations still needed
+	agreed chan struct{} // closed when left reaches 0
+}
+
+// Confirm returns true once a quorum has confirmed that this node is still the leader of term, and
+// false if ctx is done first. A later call supersedes an earlier one.
+func (t *Transport) Confirm(ctx context.Context, term uint64) bool {
+	among, voters := t.layer.Configuration(), 0
+	for _, s := range among.Servers {
+		if s.Suffrage == raft.Voter {
+			voters++
+		}
+	}
+	c := &t.confirms
+	c.mu.Lock()
+	c.number++
+	c.among = among
+	c.term = term
+	c.left = voters / 2
+	c.agreed = make(chan struct{})
+	agreed := c.agreed
+	if c.asking == nil {
+		c.asking = make(map[raft.ServerID]bool)
+	}
+	for _, s := range among.Servers {
+		if s.Suffrage == raft.Voter && s.ID != t.layer.Self.Server() && !c.asking[s.ID] {
+			c.asking[s.ID] = true
+			go t.askVoter(s)
+		}
+	}
+	alone := c.left == 0
+	c.mu.Unlock()
+	if alone {
+		return t.layer.Leads(term)
+	}
+	select {
+	case <-agreed:
+		return true
+	case <-ctx.Done():
+	case <-t.layer.ctx.Done():
+	}
+	return false
+}
+
+// askVoter sends heartbeats to a voter until it has responded in the latest round or is no longer a
+// voter.
+func (t *Transport) askVoter(s raft.Server) {
+	c, self := &t.confirms, t.layer.Self
+	for {
+		c.mu.Lock()
+		number, term := c.number, c.term
+		c.mu.Unlock()
+		header := raft.RPCHeader{
+			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self.Server()), Addr: []byte(self.Raft()),
+		}
+		q := raft.AppendEntriesRequest{RPCHeader: header, Term: term}
+		var a raft.AppendEntriesResponse
+		err := t.sender.AppendEntries(s.ID, s.Address, &q, &a)
+		agrees := err == nil && a.Success && a.Term == term
+		busy := err == nil && !a.Success && a.Term == term // it can confirm after its write; see writing.go
+		if err != nil || busy {
+			wait.For(t.layer.ctx, nil, confirmPause)
+		}
+
+		c.mu.Lock()
+		latest := number == c.number
+		if agrees && latest && c.left > 0 {
+			c.left--
+			if c.left == 0 {
+				close(c.agreed)
+			}
+		}
+		over := latest && !busy || !votes(s.ID, c.among)
+		c.asking[s.ID] = !over
+		c.mu.Unlock()
+		if over {
+			return
+		}
+	}
+}

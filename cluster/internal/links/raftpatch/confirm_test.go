@@ -1,0 +1,91 @@
+package raftpatch
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/transport"
+)
+
+// voteFor makes two nodes the voters that the first one knows.
+func voteFor(a, b *Transport) {
+	servers := []raft.Server{{ID: testAddress("a").Server(), Address: a.LocalAddr()},
+		{ID: testAddress("b").Server(), Address: b.LocalAddr()}}
+	a.layer.Configuration = func() raft.Configuration { return raft.Configuration{Servers: servers} }
+}
+
+// A leader is confirmed only by responses to heartbeats sent after the call, from voters that
+// follow it in its term.
+func TestOnlyLaterResponsesConfirm(t *testing.T) {
+	two := newTransports(t, "a", "b")
+	a, b := two[0], two[1]
+	voteFor(a, b)
+	a.layer.Leads = func(term uint64) bool { return term == 7 }
+	follows := &raft.AppendEntriesResponse{Term: 7, Success: true}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	ask := func(term uint64) <-chan bool {
+		before, confirmed := a.confirms.number, make(chan bool, 1)
+		go func() { confirmed <- a.Confirm(ctx, term) }()
+		clustertest.Eventually(t, "the question is open", func() bool {
+			a.confirms.mu.Lock()
+			defer a.confirms.mu.Unlock()
+			return a.confirms.number > before
+		})
+		return confirmed
+	}
+
+	ask(7)
+	earlier := <-b.Consumer()
+	second := ask(7)
+	earlier.Respond(follows, nil)
+	later := <-b.Consumer()
+	if len(second) > 0 {
+		t.Error("confirmed by an answer that was asked for before")
+	}
+	later.Respond(follows, nil)
+	if !<-second {
+		t.Error("not confirmed")
+	}
+
+	third := ask(7)
+	refused := <-b.Consumer()
+	refused.Respond(&raft.AppendEntriesResponse{Term: 8}, nil)
+	fourth := ask(6) // it does not lead there
+	cancel()
+	if <-third || <-fourth {
+		t.Error("confirmed, though another leader may have been elected")
+	}
+}
+
+// An unreachable voter is not retried for every read.
+func TestDeadVoterIsRateLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		two := newTransports(t, "a", "b")
+		a := two[0]
+		voteFor(a, two[1])
+		var calls atomic.Int32
+		a.layer.Options.Dial = func(context.Context, member.ServerAddress) (*transport.Conn, error) {
+			calls.Add(1)
+			return nil, errors.New("connection refused")
+		}
+		for range 100 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+			if a.Confirm(ctx, 7) {
+				t.Error("confirmed without a response")
+			}
+			cancel()
+		}
+		if n := calls.Load(); n < 1 || n > 4 {
+			t.Errorf("called %d times in 100 ms", n)
+		}
+	})
+}

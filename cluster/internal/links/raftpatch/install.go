@@ -1,0 +1,178 @@
+package raftpatch
+
+import (
+	"io"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// A follower receives a snapshot, writes it to disk and restores its state in Raft's main loop,
+// which handles nothing else in the meantime. In a three-voter cluster with one node down, the
+// leader would lose contact with a quorum and step down, and no node could replace it, since the
+// installing follower does not vote. So the transport itself responds to heartbeats from the leader
+// whose snapshot is being installed.
+//
+// Unlike raft#695 (see Transport), this bypass is safe: the response changes nothing on this node,
+// and reveals nothing about its term, vote or log. The leader treats any heartbeat response as
+// contact, which extends its lease. The lease only determines when the leader steps down; entries
+// are committed by the nodes that store them. The Success field only determines whether the
+// response confirms leadership for reads (confirm.go), and it is false here, because this node has
+// not checked its term. Heartbeats from another term or leader would change this node's state, so
+// they wait for the main loop.
+//
+// The response also tells the leader's transport that the installation is still in progress, so it
+// keeps waiting. Raft's own deadline depends only on the snapshot's size, so if restoring took
+// longer, Raft would resend the same snapshot indefinitely.
+
+// dispatch forwards peers' requests to Raft's main loop in arrival order.
+func (t *Transport) dispatch() {
+	var waiting []raft.RPC // requests that arrived while Raft was busy
+	for {
+		var rpc raft.RPC
+		waiting, t.arrived = append(waiting, t.arrived...), nil
+		if len(waiting) > 0 {
+			rpc, waiting = waiting[0], waiting[1:]
+		} else {
+			select {
+			case rpc = <-t.incoming:
+			case <-t.learned.notify:
+				t.notifyRaft()
+				continue
+			case <-t.layer.ctx.Done():
+				return
+			}
+		}
+		if snapshot, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
+			waiting = append(waiting, t.install(snapshot, rpc)...)
+			continue
+		}
+		t.presentAsVoter(rpc)
+		switch q := rpc.Command.(type) {
+		case *raft.TimeoutNowRequest:
+			t.takeOver(t.pauses.threshold/2, rpc)
+			continue
+		case *raft.AppendEntriesRequest:
+			t.layer.elections.settle()
+			t.learned.learnFrom(q)
+			boundCommit(q)
+			skipSnapshot(q, t.layer.SnapshotIndex())
+			t.writing = t.writing || len(q.Entries) > 0
+		}
+		if !t.forwardOrRespond(rpc, true) {
+			return
+		}
+		if _, vote := rpc.Command.(*raft.RequestVoteRequest); vote {
+			t.asked.Store(false)
+		}
+	}
+}
+
+// install forwards a snapshot, waits until it is installed, and returns the requests that arrived
+// in the meantime.
+//
+// It acknowledges a duplicate of a snapshot that this node already has without forwarding it. Raft
+// would install it, however old, and discard the log. If a leader abandons a connection and resends
+// the snapshot on another, the network might deliver the first attempt after entries that this node
+// has since acknowledged, and those would no longer be on a quorum.
+func (t *Transport) install(snapshot *raft.InstallSnapshotRequest, rpc raft.RPC) (waiting []raft.RPC) {
+	reply, installed := rpc.RespChan, make(chan raft.RPCResponse, 1)
+	rpc.Reader = timeoutReader{rpc.Reader, t.layer, raft.ServerID(snapshot.ID)}
+	if !t.awaitWritten() {
+		return nil
+	}
+	if t.layer.HasEntry(snapshot.LastLogIndex, snapshot.LastLogTerm) {
+		go func() {
+			_, err := io.Copy(io.Discard, rpc.Reader) // the next request follows it on the stream
+			rpc.Respond(&raft.InstallSnapshotResponse{Term: snapshot.Term, Success: err == nil}, err)
+		}()
+		return nil
+	}
+	rpc.RespChan = installed
+	if !t.forward(rpc) {
+		return nil
+	}
+	return t.respondToHeartbeats(snapshot, installed, reply)
+}
+
+// awaitWritten waits until Raft has written the entries that it has accepted, since the snapshot
+// might cover them. Raft accepts the next request only then, and responds to an empty one with an
+// error. awaitWritten returns false if the transport was closed.
+func (t *Transport) awaitWritten() bool {
+	if !t.writing {
+		return true
+	}
+	t.writing = false
+	return t.forward(raft.RPC{RespChan: make(chan raft.RPCResponse, 1)})
+}
+
+// respondToHeartbeats responds to the leader's heartbeats until its snapshot is installed. It
+// returns the other requests that arrived in the meantime.
+func (t *Transport) respondToHeartbeats(
+	snapshot *raft.InstallSnapshotRequest, installed <-chan raft.RPCResponse, reply chan<- raft.RPCResponse,
+) (waiting []raft.RPC) {
+	leader := writer{snapshot.Term, snapshot.ID}
+	waiting, t.arrived = t.arrived, nil
+	for {
+		select {
+		case rpc := <-t.incoming:
+			if !leader.respond(rpc) {
+				waiting = append(waiting, rpc)
+			}
+		case response := <-installed:
+			reply <- response
+			return waiting
+		case <-t.layer.ctx.Done():
+			return nil
+		}
+	}
+}
+
+func isHeartbeat(q *raft.AppendEntriesRequest) bool {
+	return q.PrevLogEntry == 0 && len(q.Entries) == 0 && q.LeaderCommitIndex == 0
+}
+
+// InstallSnapshot implements raft.Transport.
+func (t *Transport) InstallSnapshot(
+	id raft.ServerID, at raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse,
+	data io.Reader,
+) error {
+	err := t.replicate(id, q.Term, func() error { return t.sender.InstallSnapshot(id, at, q, a, data) })
+	if err == nil && a.Success {
+		t.layer.update(id, func(c *followerState) { c.matched = q.LastLogIndex })
+	}
+	return err
+}
+
+// AppendEntries implements raft.Transport. It records when a member is installing a snapshot. Such
+// a member responds to heartbeats with Success false in the same term, whereas a main loop rejects
+// only heartbeats from earlier terms.
+func (t *Transport) AppendEntries(
+	id raft.ServerID, at raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
+) error {
+	t.boundSent(q)
+	if t.withholds(id, q) {
+		return errWithheld
+	}
+	if !isHeartbeat(q) {
+		return t.appendEntries(id, at, q, a)
+	}
+	return t.heartbeat(id, at, q, a)
+}
+
+// A timeoutReader reads a leader's snapshot. Like each write at the other end, each read must make
+// progress within the timeout, or the leader's streams are closed: while this node waits for a
+// leader that has vanished, it cannot vote for another.
+type timeoutReader struct {
+	io.Reader
+	layer  *streamLayer
+	leader raft.ServerID
+}
+
+func (r timeoutReader) Read(b []byte) (int, error) {
+	late := time.AfterFunc(r.layer.Timeout, func() {
+		r.layer.closeStreams(func(s *raftStream) bool { return s.peer == r.leader })
+	})
+	defer late.Stop()
+	return r.Reader.Read(b)
+}

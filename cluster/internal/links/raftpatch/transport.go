@@ -1,0 +1,338 @@
+package raftpatch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/transport"
+)
+
+const (
+	// raftPool is the number of idle connections kept per peer: one each for entries, heartbeats
+	// and votes.
+	raftPool = 3
+	// raftTimeoutMin is the minimum request timeout.
+	raftTimeoutMin = 2 * time.Second
+	// raftBacklog is the number of incoming connections that can wait for Raft to accept them.
+	raftBacklog = 16
+)
+
+// Transport carries Raft's RPCs over Raft streams, and applies this package's corrections to them.
+//
+// It routes every heartbeat through Raft's main loop. Raft's own transport handles heartbeats on
+// the connection's goroutine, so the term can change after the main loop has checked that this node
+// leads and before it stamps an entry with the term. The entry then gets another leader's term. If
+// that leader has its own entry at the same index, the two are considered equal, and nodes apply
+// different entries (hashicorp/raft#695; docs/internals/track-record.md shows how to reproduce it).
+// The cost is that heartbeats queue behind a follower's fsync, which the election timeout allows
+// for. They must not queue behind a snapshot installation; see install.go.
+type Transport struct {
+	*raft.NetworkTransport
+	sender   leaderSender // sends all of this node's messages as leader
+	layer    *streamLayer
+	incoming <-chan raft.RPC // from peers
+	requests chan raft.RPC   // to Raft's main loop
+	pauses   *pauseDetector
+	confirms confirms
+	learned  learned
+	stored   storedEntries
+	writing  bool // Raft might still be writing forwarded entries; owned by dispatch
+	writer   writer
+	busy     *time.Timer
+	arrived  []raft.RPC  // see writing.go; dispatch also owns these three
+	asked    atomic.Bool // a vote request is waiting for Raft's write
+}
+
+var (
+	_ raft.Transport   = (*Transport)(nil)
+	_ raft.WithPreVote = (*Transport)(nil)
+	_ raft.WithClose   = (*Transport)(nil)
+)
+
+// Options configure a Transport. All fields are required.
+type Options struct {
+	Self member.ServerAddress // this node's Raft address
+	// Dial opens a Raft stream to a member.
+	Dial func(ctx context.Context, to member.ServerAddress) (*transport.Conn, error)
+	// Locate returns a member's current address. It must not block.
+	Locate func(id raft.ServerID) (member.ServerAddress, bool)
+	// Configuration returns this node's latest Raft configuration; see votes.go.
+	Configuration func() raft.Configuration
+	// LastIndex returns the Raft log's last index, and Entry reads an entry up to it; see fill.
+	LastIndex func() uint64
+	Entry     func(index uint64, entry *raft.Log) error
+	// HasEntry reports whether this node has a committed entry on disk, in the log or in a
+	// snapshot; see install.
+	HasEntry func(index, term uint64) bool
+	// SnapshotIndex returns the last index that a local snapshot covers; see entries.go.
+	SnapshotIndex func() uint64
+	// CommitIndex returns the last entry that is committed and durable on a quorum, or 0 if
+	// unknown.
+	CommitIndex func() uint64
+	// StoredByOthers is called on the leader when a quorum has stored a term's entries up to index
+	// without it; see stored.go.
+	StoredByOthers func(term, index uint64)
+	// Leads reports whether this node is the leader of term. It must read Raft's state before the
+	// term; see leading.go.
+	Leads func(term uint64) bool
+	// Leader returns the current term and its leader, or "" if the leader is unknown.
+	Leader func() (term uint64, id raft.ServerID, at raft.ServerAddress)
+	// DiskLow reports whether this node should not lead, and DiskFull whether it cannot.
+	DiskLow, DiskFull func() bool
+	// DiskStalled reports whether a write to this node's disk is so slow that another node should
+	// lead; see leading.go.
+	DiskStalled func() bool
+	// Misplaced reports whether this node's address differs from the one in its own log, without an
+	// operator's confirmation that it has moved.
+	Misplaced func() bool
+	// Lost is called when a stream to or from a member ends. It must not block.
+	Lost func(with raft.ServerID)
+	// Timeout limits a request's round trip; the minimum is two seconds. It should exceed all but a
+	// follower's slowest writes, yet be short enough that connections broken by a partition are
+	// abandoned soon after it heals.
+	Timeout          time.Duration
+	HeartbeatTimeout time.Duration // Raft's heartbeat timeout
+	// VoteTimeout is how long a voter can take to persist its vote. SetElectionTimeout sets Raft's
+	// election timeout; see election.go.
+	VoteTimeout        time.Duration
+	SetElectionTimeout func(time.Duration)
+	Logger             *slog.Logger
+}
+
+// New creates a node's transport. Incoming connections must be passed to Offer.
+func New(o Options) *Transport {
+	o.Timeout = max(o.Timeout, raftTimeoutMin)
+	layer := newStreamLayer(o)
+	t := &Transport{
+		layer: layer, requests: make(chan raft.RPC), learned: learned{notify: make(chan struct{}, 1)},
+		pauses: newPauseDetector(o.HeartbeatTimeout),
+		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+			Stream: layer, MaxPool: raftPool, Timeout: o.Timeout, ServerAddressProvider: layer,
+			Logger: hashilog.New(o.Logger), MsgpackUseNewTimeFormat: true, MaxRPCsInFlight: requestsInFlightMax,
+		}),
+	}
+	t.sender = leaderSender{t.NetworkTransport, layer}
+	t.incoming = t.NetworkTransport.Consumer()
+	go t.dispatch()
+	go t.pauses.watch(layer.ctx)
+	return t
+}
+
+// Consumer implements raft.Transport.
+func (t *Transport) Consumer() <-chan raft.RPC { return t.requests }
+
+// EncodePeer encodes an address unchanged, even if the member has since moved, because Raft records
+// its vote by that address (see member.ServerAddress).
+func (*Transport) EncodePeer(_ raft.ServerID, at raft.ServerAddress) []byte { return []byte(at) }
+
+// SetHeartbeatHandler does nothing; see Transport.
+func (*Transport) SetHeartbeatHandler(func(raft.RPC)) {}
+
+// Ordered marks a transport that does not let heartbeats bypass the main loop; see Transport.
+func (*Transport) Ordered() {}
+
+// Offer passes an incoming stream to Raft. It does not block; if the backlog is full, it closes the
+// stream.
+func (t *Transport) Offer(c *transport.Conn) { t.layer.offer(c) }
+
+// CloseStreams closes the streams to and from a member. If except is not zero, it keeps those of
+// the process with that boot ID.
+func (t *Transport) CloseStreams(of member.Ref, except api.Nonce) {
+	t.layer.closeStreams(func(s *raftStream) bool {
+		return s.peer == of.Server() && (except == api.Nonce{} || s.boot != except)
+	})
+}
+
+// Close closes all streams in both directions without waiting. Afterwards this node sends no Raft
+// messages.
+func (t *Transport) Close() error {
+	err := t.NetworkTransport.Close()
+	t.layer.Close()
+	return err
+}
+
+// streamLayer is Raft's StreamLayer. It tracks all streams in order to close them: on shutdown Raft
+// leaks idle streams, and serves incoming ones until they end.
+type streamLayer struct {
+	Options
+	incoming chan net.Conn
+	ctx      context.Context // canceled by Close
+	cancel   context.CancelFunc
+
+	elections *elections
+
+	start   time.Time
+	stalled atomic.Int64 // when the disk last stalled, in nanoseconds since start
+
+	mu        sync.Mutex // guards the fields below
+	open      map[*raftStream]struct{}
+	followers map[raft.ServerID]followerState
+	resting   map[raft.ServerID]chan struct{} // closed to end a pipeline's rest; see rest.go
+	appending uint64                          // the last entry that this node has begun to append
+}
+
+var _ raft.StreamLayer = (*streamLayer)(nil)
+
+func newStreamLayer(o Options) *streamLayer {
+	l := &streamLayer{
+		Options: o, start: time.Now(), incoming: make(chan net.Conn, raftBacklog), open: make(map[*raftStream]struct{}),
+		followers: make(map[raft.ServerID]followerState), resting: make(map[raft.ServerID]chan struct{}),
+	}
+	l.elections = newElections(o.HeartbeatTimeout, o.VoteTimeout, o.SetElectionTimeout)
+	l.ctx, l.cancel = context.WithCancel(context.Background())
+	return l
+}
+
+// ServerAddr implements raft.ServerAddressProvider. A member that has moved is found at its new
+// address even before that is committed.
+func (l *streamLayer) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
+	at, known := l.Locate(id)
+	if !known {
+		return "", fmt.Errorf("%s is not a member", id)
+	}
+	return at.Raft(), nil
+}
+
+// Dial implements raft.StreamLayer.
+func (l *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(l.ctx, timeout)
+	defer cancel()
+	c, err := l.Options.Dial(ctx, member.ParseServerAddress(to))
+	if err != nil {
+		return nil, err
+	}
+	s := l.add(c)
+	if s == nil {
+		return nil, net.ErrClosed
+	}
+	return s, nil
+}
+
+func (l *streamLayer) offer(c *transport.Conn) {
+	s := l.add(c)
+	if s == nil {
+		return
+	}
+	select {
+	case l.incoming <- s:
+	default:
+		s.Close()
+	}
+}
+
+// add registers a stream. If the layer is closed, it closes the stream and returns nil.
+func (l *streamLayer) add(c *transport.Conn) *raftStream {
+	s := &raftStream{Conn: c, peer: member.RefOf(c.Peer).Server(), boot: c.Boot, layer: l}
+	l.mu.Lock()
+	l.open[s] = struct{}{}
+	l.mu.Unlock()
+	if l.ctx.Err() != nil { // Close might have missed this stream
+		s.Close()
+		return nil
+	}
+	return s
+}
+
+// Accept implements net.Listener.
+func (l *streamLayer) Accept() (net.Conn, error) {
+	if l.ctx.Err() != nil {
+		return nil, net.ErrClosed // streams queued in incoming are closed too
+	}
+	select {
+	case c := <-l.incoming:
+		return c, nil
+	case <-l.ctx.Done():
+		return nil, net.ErrClosed
+	}
+}
+
+// Close implements net.Listener. It also closes all streams.
+func (l *streamLayer) Close() error {
+	l.cancel()
+	l.closeStreams(func(*raftStream) bool { return true })
+	return nil
+}
+
+// closeStreams closes the streams for which match returns true.
+func (l *streamLayer) closeStreams(match func(*raftStream) bool) {
+	l.mu.Lock()
+	open := slices.Collect(maps.Keys(l.open))
+	l.mu.Unlock()
+	for _, s := range open {
+		if match(s) {
+			s.Close()
+		}
+	}
+}
+
+// Addr implements net.Listener. It returns this node's Raft address.
+func (l *streamLayer) Addr() net.Addr {
+	return advertisedAddr(l.Self.Raft())
+}
+
+type advertisedAddr raft.ServerAddress
+
+func (advertisedAddr) Network() string  { return "tcp" }
+func (a advertisedAddr) String() string { return string(a) }
+
+// A raftStream is one Raft connection. Raft sets a single deadline for a whole snapshot, which is
+// too long if the peer has vanished and too short if it is slow. Here each write must make progress
+// within the timeout, and a read waits as long as the peer is installing a snapshot or writing what
+// it was sent.
+type raftStream struct {
+	net.Conn
+	peer  raft.ServerID
+	boot  api.Nonce // the peer's boot ID
+	layer *streamLayer
+}
+
+func (s *raftStream) Write(b []byte) (written int, err error) {
+	for {
+		if err := s.Conn.SetWriteDeadline(time.Now().Add(s.layer.Timeout)); err != nil {
+			return written, err
+		}
+		n, err := s.Conn.Write(b[written:])
+		written += n
+		if n == 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
+			return written, err
+		}
+	}
+}
+
+func (s *raftStream) Read(b []byte) (int, error) {
+	for {
+		n, err := s.Conn.Read(b)
+		if !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(s.layer.follower(s.peer).installing) >= s.layer.Timeout &&
+			!s.layer.elections.awaits(s.peer) {
+			if err != nil {
+				s.layer.Lost(s.peer)
+			}
+			return n, err
+		}
+		if err := s.Conn.SetReadDeadline(time.Now().Add(s.layer.Timeout)); err != nil {
+			return 0, err
+		}
+	}
+}
+
+// Close closes and unregisters the stream.
+func (s *raftStream) Close() error {
+	s.layer.mu.Lock()
+	delete(s.layer.open, s)
+	s.layer.mu.Unlock()
+	return s.Conn.Close()
+}
