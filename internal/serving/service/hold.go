@@ -64,7 +64,7 @@ func (s *Service) Hold(
 			err = checkScope(&h, &lock) // another request with this key might have taken it
 			return err == nil, lock, err
 		case status == api.StatusBusy && (q.Manual.Replaces != 0 || time.Now().Before(end)):
-			// the key or the claim has changed in the meantime
+			// the key has changed in the meantime
 		case status == api.StatusNotHeld, token == 0:
 			return status == api.StatusOK, lock, nil
 		}
@@ -74,9 +74,6 @@ func (s *Service) Hold(
 // sendHold returns StatusOK, a status that means that the lock was not acquired, or an error.
 func (s *Service) sendHold(ctx context.Context, q agent.Request) (api.Status, error) {
 	r, err := s.Agent.Acquire(ctx, q)
-	if err == nil && r.Status == api.StatusLevel {
-		r, err = s.holdAtFirstLevel(ctx, q)
-	}
 	if err != nil || r.Status == api.StatusBusy || r.Status == api.StatusTimeout || r.Status == api.StatusNotHeld {
 		return r.Status, err
 	}

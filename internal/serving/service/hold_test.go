@@ -27,7 +27,6 @@ type interrupting struct {
 	before  atomic.Pointer[func()]
 	timeout api.Duration // request timeout; 0 means none
 	reject  api.Status   // if not 0, the status of every write
-	first   bool         // it has no api.ManualHold, like a cluster at the first feature level
 }
 
 // Expiry behaves like a node's.
@@ -42,9 +41,6 @@ func (b *interrupting) Expiry() api.Instant {
 func (b *interrupting) interrupt(f func()) { b.before.Store(&f) }
 
 func (b *interrupting) Do(ctx context.Context, c api.Command) (api.Result, error) {
-	if c.Manual != nil && b.first {
-		return api.Result{Status: api.StatusLevel}, nil
-	}
 	if c.Op == api.OpWrite || c.Manual != nil {
 		if before := b.before.Swap(nil); before != nil {
 			(*before)()
@@ -334,11 +330,10 @@ func TestHoldShowsNoOtherNames(t *testing.T) {
 	})
 }
 
-// If a write is rejected, Hold gives up its claim immediately, and an existing hold stays.
+// A rejected request takes no lock, and an existing hold stays.
 func TestRejectedWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPeople(t, nil)
-		p.backend.first = true
 		p.backend.reject = api.StatusInvalid
 		p.want(p.hold("anna", "", 0, 0), "invalid")
 		p.backend.reject = 0
@@ -350,17 +345,11 @@ func TestRejectedWrite(t *testing.T) {
 	})
 }
 
-// A claim keeps others out while the note is being written, but not for long.
-func TestClaimExpires(t *testing.T) {
+func TestHolderNameIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPeople(t, nil)
-		p.backend.first = true
 		longest := strings.Repeat("a", personSizeMax)
 		p.want(p.hold(longest+"a", "", 0, 0), "needs a name")
-		p.backend.interrupt(func() {
-			p.want(p.hold("ben", "", 0, 4*time.Second), ", by hand")
-			p.want(p.hold("ben", "", 0, 2*time.Second), "ben: ")
-		})
-		p.want(p.hold(longest, "", 0, 0), "ben: ")
+		p.want(p.hold(longest, "", 0, 0), longest)
 	})
 }
