@@ -7,10 +7,6 @@ import (
 	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
-// Backups of the first draft must stay readable. Where its records had an interval, later ones have
-// withSlots, which was too short to be one, and then further fields at their end.
-const withSlots api.Duration = 1
-
 func codeStamp[T string | []byte](x *codec.Coder[T], t *api.Stamp) {
 	codec.Signed(x, &t.Wall)
 	codec.Number(x, &t.At)
@@ -19,8 +15,6 @@ func codeStamp[T string | []byte](x *codec.Coder[T], t *api.Stamp) {
 func codeJob[T string | []byte](x *codec.Coder[T], j *jobRecord) {
 	x.Text(&j.Name, api.NameSizeMax)
 	x.Text(&j.Lock, api.NameSizeMax)
-	format := withSlots
-	codec.Number(x, &format)
 	codec.Number(x, &j.Expect)
 	codeStamp(x, &j.Since)
 	codec.Number(x, &j.Failures)
@@ -32,11 +26,7 @@ func codeJob[T string | []byte](x *codec.Coder[T], j *jobRecord) {
 		}
 		codeRun(x, j.Runs[i])
 	}
-	if format == withSlots {
-		codeCalendar(x, &j.Calendar)
-	} else if j.Expect == 0 {
-		j.Expect = min(format, api.JobIntervalMax) / 8 * 9 // the interval's alarm stays on
-	}
+	codeCalendar(x, &j.Calendar)
 	x.Check(api.ValidName(j.Name) && j.used > 0)
 }
 
@@ -56,24 +46,13 @@ func codeRun[T string | []byte](x *codec.Coder[T], r *runRecord) {
 	codec.Number(x, &r.Token)
 	api.CodeOrigin(x, &r.Origin)
 	api.CodeRunEnd(x, &r.RunEnd)
-	const withProof, withSlot = 2, 4 // only the first draft omitted them, and used 1
-	flags := uint8(withProof | withSlot)
-	var unused uint64
-	codec.Number(x, &flags)
 	codec.Number(x, &r.MaxRun)
 	codeStamp(x, &r.Started)
 	codeStamp(x, &r.Ended)
-	codec.Number(x, &unused)
 	codec.Number(x, &r.grant.Session)
 	codec.Number(x, &r.grant.Grant)
-	codec.Number(x, &unused)
-	if flags&withProof != 0 {
-		codec.Fixed(x, &r.proof)
-	}
-	if flags&withSlot != 0 {
-		codeSlotAndTerms(x, &r.Slot, &r.RunTerms)
-	}
-	x.Check(flags <= withProof|withSlot)
+	codec.Fixed(x, &r.proof)
+	codeSlotAndTerms(x, &r.Slot, &r.RunTerms)
 	x.Check(r.Result > 0 && r.Result <= api.RunRepeated && r.Running() == (r.grant.Grant != 0))
 }
 
@@ -99,14 +78,10 @@ func codeWaitingRun(x *codec.Coder[[]byte], w *waitingRun) {
 	codec.Number(x, &w.seq)
 	x.Text(&w.name, api.NameSizeMax)
 	api.CodeOrigin(x, &w.Origin)
-	format := withSlots
-	codec.Number(x, &format)
 	codec.Number(x, &w.MaxRun)
 	codeStamp(x, &w.asked)
-	if format == withSlots {
-		codeSlotAndTerms(x, &w.slot, &w.RunTerms)
-		x.Flag(&w.force)
-	}
+	codeSlotAndTerms(x, &w.slot, &w.RunTerms)
+	x.Flag(&w.force)
 	x.Check(api.ValidName(w.name))
 }
 

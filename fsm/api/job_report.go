@@ -12,8 +12,6 @@ type JobReport struct {
 	RunTerms
 	// Tick, if not nil, starts the run only if its slot is due. JobSchedule needs it too.
 	Tick *Tick
-	// Every must be 0. Clients of the first draft sent an interval instead of a Tick.
-	Every Duration
 
 	End    RunEnd   // OpRelease, OpClose, JobEnded and JobNotStarted
 	Run    Token    // OpClose and JobEnded
@@ -54,7 +52,7 @@ func (c *Command) validateJob() flaw {
 	case c.Op != OpAcquire && c.Op != OpRelease && c.Op != OpClose && c.Op != OpJob,
 		c.Behalf != BehalfSelf, c.Converts != 0, c.MinHold < 0,
 		(c.Op == OpJob) != (j.Action != 0), j.Action >= jobActionEnd,
-		ends != (j.End.Result != 0), ends && !j.End.Result.Reportable(), j.End.Took < 0, j.Every != 0,
+		ends != (j.End.Result != 0), ends && !j.End.Result.Reportable(), j.End.Took < 0,
 		j.Tick == nil && j.Action == JobSchedule, j.Tick != nil && j.HistoryOnly,
 		j.Tick != nil && c.Op != OpAcquire && j.Action != JobNotStarted && j.Action != JobSchedule,
 		j.Action == JobNotStarted && j.End.Result != RunNotStarted:
@@ -76,7 +74,6 @@ func (j *JobReport) code(x *codec.Coder[string]) {
 	x.Text(&j.Name, NameSizeMax)
 	codec.Number(x, &j.Action)
 	CodeOrigin(x, &j.Origin)
-	codec.Number(x, &j.Every)
 	codec.Number(x, &j.MaxRun)
 	CodeRunEnd(x, &j.End)
 	codec.Number(x, &j.Run)
