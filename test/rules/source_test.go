@@ -28,7 +28,6 @@ var mutableVariables = map[string]string{
 	"porttest.tried":       "ports that tests of one process have used",
 	"clustertest.parallel": "tests that run in parallel, which package testing does not report",
 	"backend.schemes":      "the scheme table of Open, as in database/sql",
-	"oldbuild.building":    "serializes builds among the tests of one process",
 	"bench.pythonWorkload": "a file that go:embed includes",
 	"story.books":          "files that go:embed includes",
 	"ui.files":             "files that go:embed includes",

@@ -74,32 +74,6 @@ func acquireIn(t *testing.T, p *clientdriver.Process, name string, waitMillis in
 	return p.Acquire(t.Context(), clientdriver.Request{Locks: []clientdriver.Lock{{Name: name}}, WaitMillis: waitMillis})
 }
 
-// The frozen build has no session stream. Once a node is upgraded, the same clients work, even
-// before the feature level is raised.
-func TestLanguagesAndOlderNode(t *testing.T) {
-	n := newNode(t, "n1", porttest.Address(t), "--bootstrap-expect", "1")
-	n.Program = oldbuild.Frozen(t, api.LevelFirst)
-	t.Parallel()
-	n.start()
-	clients := startLanguages(t, n.Address)
-	for language, p := range clients {
-		if _, err := acquireIn(t, p, language, clientdriver.Forever); clientdriver.Code(err) != "unsupported" {
-			t.Errorf("%s: %v", language, err)
-		}
-	}
-	n.change(binary)
-	for language, p := range clients {
-		g, err := acquireIn(t, p, language, clientdriver.Forever)
-		require.NoError(t, err, language)
-		_, err = p.Acquire(t.Context(), clientdriver.Request{
-			Locks: []clientdriver.Lock{{Name: language}}, WaitMillis: clientdriver.Forever, Within: []clientdriver.ID{g.ID},
-		})
-		if clientdriver.Code(err) != "deadlock" {
-			t.Errorf("%s waits for itself: %v", language, err)
-		}
-	}
-}
-
 // A try gets a lock that a Go client has only cached. A guarded name is rejected and left free,
 // because these clients would not notice when its key expires.
 func TestLanguagesAndOtherLocks(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/oldbuild"
 	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
@@ -61,7 +60,7 @@ func before(ctx context.Context, e *harness.Env) error {
 		return fmt.Errorf("%s: %w", *file, err)
 	}
 	*commit = cmp.Or(*commit, base.commit)
-	binary, err := oldbuild.Commit(ctx, *commit)
+	binary, err := buildCommit(ctx, *commit)
 	if err != nil {
 		return err
 	}

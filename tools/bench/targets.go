@@ -8,7 +8,6 @@ import (
 
 	"github.com/lockd-io/lockd/internal/harness/loadgen"
 	"github.com/lockd-io/lockd/internal/testing/installed"
-	"github.com/lockd-io/lockd/internal/testing/oldbuild"
 	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
@@ -23,7 +22,7 @@ func targets(ctx context.Context, e *harness.Env) error {
 	sessions := e.Flags.Int("sessions", 100_000, "number of idle sessions in the sessions table")
 	err := e.Parse("tables, such as redis or etcd")
 	if err == nil && *binary == "" {
-		*binary, err = oldbuild.Commit(ctx, *commit)
+		*binary, err = buildCommit(ctx, *commit)
 	}
 	if err != nil {
 		return err

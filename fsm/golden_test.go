@@ -12,17 +12,17 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/fsm/internal/codec"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
+	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
 // These tests pin what storybooks do not print, but two builds in one cluster must agree on:
-// encodings, the hash chain, and the steps, which decide where an entry stops. Use -rewrite only if
-// a test's input has changed. Any other difference needs a feature level.
+// encodings, the hash chain, and the steps, which decide where an entry stops. They run at
+// LevelFirst, which a later level must leave as it is.
 
-// frozen compares what print writes with a file.
-func frozen(t *testing.T, name string, print func(w io.Writer)) {
-	datadriven.RunTest(t, "testdata/frozen/"+name+".txt", func(*testing.T, *datadriven.TestData) string {
+// golden compares what print writes with a file.
+func golden(t *testing.T, name string, print func(w io.Writer)) {
+	datadriven.RunTest(t, "testdata/golden/"+name+".txt", func(*testing.T, *datadriven.TestData) string {
 		var b strings.Builder
 		print(&b)
 		return b.String()
@@ -30,22 +30,13 @@ func frozen(t *testing.T, name string, print func(w io.Writer)) {
 }
 
 // Each storybook also runs with budgets so small that most work is deferred.
-func TestStoriesAreFrozen(t *testing.T) { freezeStories(t, "stories", api.LevelFirst) }
-
-func TestStoriesAreFrozenAtSecondLevel(t *testing.T) { freezeStories(t, "stories_2", api.LevelSecond) }
-
-func freezeStories(t *testing.T, file string, level api.Level) {
+func TestGoldenStories(t *testing.T) {
 	small := stepLimits{entry: 60, commands: 15, expiry: 23, backlog: 22, command: 11, waits: 1}
-	frozen(t, file, func(w io.Writer) {
+	golden(t, "stories", func(w io.Writer) {
 		for _, book := range storybooks(t) {
 			name := strings.TrimSuffix(filepath.Base(book), ".txt")
-			// The first level keeps the old input of storybooks that changed for a later one.
-			if old, _ := filepath.Glob("testdata/frozen/first/" + name + ".txt"); level == api.LevelFirst && old != nil {
-				book = old[0]
-			}
 			if name != "limits_of_sessions" && name != "pages" && name != "sweep_limit" { // too large
-				fmt.Fprintf(w, "%-16s %s; deferred: %s\n", name, digest(t, book, level, nodeSteps),
-					digest(t, book, level, small))
+				fmt.Fprintf(w, "%-16s %s; deferred: %s\n", name, digest(t, book, nodeSteps), digest(t, book, small))
 			}
 		}
 	})
@@ -53,8 +44,8 @@ func freezeStories(t *testing.T, file string, level api.Level) {
 
 // digest applies a storybook's entries, and returns their steps and a checksum of all bytes that
 // nodes exchange. It also checks that an entry changes no earlier View.
-func digest(t *testing.T, book string, level api.Level, budget stepLimits) string {
-	s := NewAt(level)
+func digest(t *testing.T, book string, budget stepLimits) string {
+	s := NewAt(api.LevelFirst)
 	term := api.Term(1)
 	steps := 0
 	sum := crc32.NewIEEE()
@@ -63,9 +54,6 @@ func digest(t *testing.T, book string, level api.Level, budget stepLimits) strin
 	datadriven.RunTest(t, book, func(t *testing.T, d *datadriven.TestData) string {
 		if d.Cmd != "entry" {
 			return d.Expected
-		}
-		if level == api.LevelFirst { // its checksums were recorded before hold keys were hashed
-			d.Input = strings.ReplaceAll(d.Input, "holdkey=", "rawkey=")
 		}
 		var e Entry
 		e, term, _ = parseEntry(t, d, s.Now(), term)
@@ -91,8 +79,8 @@ func digest(t *testing.T, book string, level api.Level, budget stepLimits) strin
 
 // A deadlock search can run out of budget at any visit. All nodes must then stop at the same one,
 // and none may report a deadlock that a complete search does not find.
-func TestSearchesAreFrozen(t *testing.T) {
-	frozen(t, "searches", func(w io.Writer) {
+func TestGoldenSearches(t *testing.T) {
+	golden(t, "searches", func(w io.Writer) {
 		sum, deadlocks := crc32.NewIEEE(), 0
 		for seed := range uint64(60) {
 			p := newLockers(t, seed)
@@ -133,12 +121,11 @@ func searchWithEachBudget(t *testing.T, s *State, c *api.Command, w io.Writer) {
 }
 
 // Random mixes reach combinations of features that no storybook has.
-func TestBlendsAreFrozen(t *testing.T) {
-	frozen(t, "blends_2", func(w io.Writer) {
+func TestGoldenBlends(t *testing.T) {
+	golden(t, "blends", func(w io.Writer) {
 		for seed := range uint64(24) {
 			b := newBlend(t, seed)
-			b.s.level = api.LevelSecond
-			b.s.configureKeyspace()
+			b.s.level = api.LevelFirst
 			b.s.jobBytesMax = anyOf(b, 2500, JobBytesMax)
 			b.caching = b.oneIn(2)
 			b.guarding = b.oneIn(4)
@@ -154,8 +141,8 @@ func TestBlendsAreFrozen(t *testing.T) {
 	})
 }
 
-func TestLimitsAreFrozenAtSecondLevel(t *testing.T) {
-	frozen(t, "limits_2", func(w io.Writer) {
+func TestGoldenLimits(t *testing.T) {
+	golden(t, "limits", func(w io.Writer) {
 		fmt.Fprintln(w, "jobs:", JobBytesMax, JobRunsKept, JobOutputsKept, JobRunningMax, quota.JobsMax,
 			jobOverhead, runOverhead, slotOverhead, api.RunOutputSizeMax, api.RunWhySizeMax,
 			api.ExpressionSizeMax, api.ZoneSizeMax, api.SlotsKept)
@@ -165,13 +152,8 @@ func TestLimitsAreFrozenAtSecondLevel(t *testing.T) {
 			sendBackVisitsMax, tryScanMax, triesReviewedMax, disconnectedWaitsMax, yieldingMax)
 		fmt.Fprintf(w, "time: %d\n", []api.Duration{
 			auditPeriod, DisconnectGrace, YieldMax, tryWait, tokenInterval, tokenIntervalWithFloor,
-			api.RecallTimeout, api.JobIntervalMax, api.TickSkewMax, api.Duration(leaseGrace(api.LevelSecond)),
+			api.RecallTimeout, api.JobIntervalMax, api.TickSkewMax, keyspace.LeaseGrace,
 		})
-	})
-}
-
-func TestLimitsAreFrozen(t *testing.T) {
-	frozen(t, "limits", func(w io.Writer) {
 		fmt.Fprintf(w, "steps: %+v\n", nodeSteps)
 		fmt.Fprintln(w, "bytes:", api.NameSizeMax, api.ChannelSizeMax, api.OwnerSizeMax, api.ValueSizeMax,
 			api.StoredSizeMax, api.LabelSizeMax,
@@ -180,11 +162,10 @@ func TestLimitsAreFrozen(t *testing.T) {
 			freeSlots, ResumesKept)
 		fmt.Fprintln(w, "state:", api.ReentryMax, api.SessionHoldsMax, api.SessionWaitersMax, api.NameWaitersMax,
 			api.OwnerWaitersMax,
-			WaitersMax, EventsMax, ReservationsMax, LimitsMax, TombstonesMax, api.EpochMax,
-			uint64(api.TokenExact>>codec.EpochBits-1))
+			WaitersMax, EventsMax, ReservationsMax, LimitsMax, TombstonesMax)
 		fmt.Fprintln(w, "work:", positionVisitsMax, EventsResentMax, ownGrantsMax, deadlockVisitsMax,
 			deadlockVisitsShare, forcedMax, api.LinksMax, SweepMax)
-		fmt.Fprint(w, "time:")
+		fmt.Fprint(w, "durations:")
 		for _, d := range []api.Duration{
 			api.Forever, ReservationTime, GuardWait, api.GuardHoldMax, TombstoneTTL, api.TTLMin, api.TTLMax,
 			api.WaitMax, api.MaxHoldMax,
