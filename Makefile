@@ -57,7 +57,9 @@ test-race: build ## the concurrent packages under the race detector; needs a C c
 compile-race:
 	go list -race -test -deps -export ./fsm $(CONCURRENT) >/dev/null
 
-test-system: build ## real processes under kills, pauses and partitions (root; make deps)
+test-system: build ## upgrades, and real processes under kills, pauses and partitions (root; make deps)
+	$(GOTESTSUM) -- -tags=nextlevel $(TESTFLAGS) -run='Upgrade|Golden|InitialLevel' \
+		./fsm ./cluster ./cluster/internal/disk/datadir ./cluster/internal/membership/bootstrap ./lockapi/local
 	$(GOTESTSUM) -- -tags=system -vet=off -count=1 -parallel=8 -timeout=40m \
 		./test/system ./internal/harness/netns ./jepsen/internal/volume ./jepsen/internal/blackbox $(ARGS)
 

@@ -82,7 +82,7 @@ func (n *Node) reattach(a backend.Attachment, nonce api.Nonce) func() {
 
 // reportDisconnect sends an OpDisconnect, at the expense of the client's identity. There is at most
 // one per successful attach. It is sent even if the session has no waits here, since this node
-// might lag. If it is lost, or the feature level is too low, the session just expires.
+// might lag. If it is lost, the session just expires.
 func (n *Node) reportDisconnect(id api.SessionID, attach uint64, identity string) {
 	c := api.Command{Op: api.OpDisconnect, Nonce: backend.NewNonce(), For: id, Proof: attach, Identity: identity}
 	n.submitOrFail(&c, func(api.Key, api.Result, error) {})

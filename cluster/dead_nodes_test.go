@@ -84,24 +84,6 @@ func TestUnreachableNodesWaitersReturn(t *testing.T) {
 	}
 }
 
-func TestWaiterFromBeforeAnUpgradeIsSkipped(t *testing.T) {
-	w := newTestClusterWith(t, 1, nil, func(w *testCluster) { w.knows = api.LevelFirst })
-	only := w.leader()
-	w.do(only, w.open(only, time.Hour).acquire("n", 0))
-	p := w.open(only, time.Hour)
-	disconnect := p.connect(only)
-	w.want(only, p.acquire("n", api.Forever), api.StatusQueued)
-	require.NoError(t, only.raise(w.ctx(), api.LevelSecond))
-	w.until("its connection to be on record", func() bool {
-		for range only.machine.View().WaitingAttachments {
-			return true
-		}
-		return false
-	})
-	disconnect()
-	w.awaitWaiters(only, 0, 1)
-}
-
 // A leader has no stream to itself, but must not report its own waiters.
 func TestLeaderCountsItselfAsLive(t *testing.T) {
 	only := newTestCluster(t, 1, nil).leader()

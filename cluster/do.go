@@ -98,9 +98,6 @@ func (n *Node) submitOrFail(c *api.Command, respond pending.Func) {
 func (n *Node) submit(
 	client caller.Caller, c *api.Command, view **fsm.View, respond pending.Func,
 ) (pending.Ticket, error) {
-	if c.Observed != 0 && n.machine.Level() < api.LevelSecond {
-		c.Observed = 0 // the attach works without it
-	}
 	if refusal := c.Validate(n.machine.Level()); refusal.Status != 0 {
 		respond(c.Key(), refusal, nil)
 		return pending.Ticket{}, nil

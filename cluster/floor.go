@@ -48,15 +48,6 @@ func (n *Node) clockOf(id string) (now api.WallTime, known bool) {
 	return n.peers.Clock(id)
 }
 
-// takeoverFloor is like tokenFloor, but returns 0 if the cluster might have members that cannot
-// decode a floor.
-func (n *Node) takeoverFloor() api.Token {
-	if n.machine.Level() < api.LevelSecond {
-		return 0
-	}
-	return n.tokenFloor()
-}
-
 // tokenLead returns how long the floor takes to reach the token last, or 0 if it is already there
 // or the clock is not plausible.
 func tokenLead(last api.Token, now api.WallTime) time.Duration {

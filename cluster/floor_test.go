@@ -11,7 +11,6 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -133,22 +132,5 @@ func TestRestoreNeedsClockOrToken(t *testing.T) {
 	_, err := newClusterIn(t, 2060).leader().RestoreSnapshot(t.Context(), nil, admin.Restore{NoBackup: true})
 	if !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), "--min-token") {
 		t.Error(err)
-	}
-}
-
-// A new client's attach works before an upgrade, and the upgrade brings the floor.
-func TestFloorBeginsWithSecondLevel(t *testing.T) {
-	w := newTestClusterWith(t, 1, nil, func(w *testCluster) { w.knows = api.LevelFirst })
-	attachment := w.open(w.leader(), lockapi.DefaultTTL).attachment(1)
-	attachment.Observed = 1
-	_, err := w.leader().Attach(t.Context(), attachment)
-	require.NoError(t, err)
-	w.knows = 0
-	w.whileStopped(func() error { return nil })
-	before := w.grant("x").Token
-	_, err = w.leader().Finalize(t.Context(), false)
-	require.NoError(t, err)
-	if after := w.grant("y").Token; before != fsm.New().LastToken()+1 || after < fsm.FloorAt(startOf(2026)) {
-		t.Errorf("token %v before the upgrade, and %v after it", before, after)
 	}
 }

@@ -182,9 +182,6 @@ func (n *Node) takeSnapshots(ctx context.Context) {
 // now returns the monotonic time since the node was opened.
 func (n *Node) now() time.Duration { return time.Since(n.startedAt) }
 
-// Level implements backend.Leveled.
-func (n *Node) Level() api.Level { return n.machine.Level() }
-
 // Capabilities implements backend.Backend.
 func (n *Node) Capabilities() backend.Capabilities {
 	return backend.Capabilities{

@@ -73,19 +73,17 @@ func (n *Node) upgrade(ctx context.Context) admin.Upgrade {
 	return u
 }
 
-// raise raises the cluster's feature level, and then the token floor, which the leader's takeover
-// could not carry at a lower level. The caller must have checked that all members support it.
+// raise raises the cluster's feature level. The caller must have checked that all members support
+// it.
 func (n *Node) raise(ctx context.Context, to api.Level) error {
-	if n.machine.Level() < to {
-		if err := n.commitLevel(ctx, to, 0); err != nil {
-			return err
-		}
-		n.cfg.Logger.Info("raised the feature level", "level", to)
-	}
-	if to < api.LevelSecond {
+	if n.machine.Level() >= to {
 		return nil
 	}
-	return n.commitLevel(ctx, to, n.tokenFloor())
+	if err := n.commitLevel(ctx, to, 0); err != nil {
+		return err
+	}
+	n.cfg.Logger.Info("raised the feature level", "level", to)
+	return nil
 }
 
 func (n *Node) commitLevel(ctx context.Context, to api.Level, floor api.Token) error {

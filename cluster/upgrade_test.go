@@ -1,144 +1,15 @@
 package cluster
 
 import (
-	"errors"
-	"fmt"
-	"slices"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
-
-// acquireAtLatest returns a command that requires LevelLatest.
-func (p *testSession) acquireAtLatest() api.Command {
-	c := p.acquire("nightly", 0)
-	c.Specs[0].Mode, c.Job = api.Shared, &api.JobReport{Name: "nightly"}
-	return c
-}
-
-// newOlderCluster starts a cluster whose nodes announce only level 1.
-func newOlderCluster(t *testing.T, n int, tune func(*Config)) *testCluster {
-	return newTestClusterWith(t, n, tune, func(w *testCluster) { w.knows = api.LevelFirst })
-}
-
-// upgradeNodes restarts nodes with this build.
-func (w *testCluster) upgradeNodes(all ...*testNode) {
-	w.t.Helper()
-	w.knows = api.LevelLatest
-	for _, c := range all {
-		w.kill(c)
-		w.restart(c)
-		w.ready(c)
-	}
-}
-
-// finalize asks a node to finalize the upgrade. It retries if a running node did not respond in
-// time.
-func (w *testCluster) finalize(at *testNode, dryRun bool) (u admin.Upgrade, err error) {
-	w.t.Helper()
-	w.until("all that run to answer", func() bool {
-		u, err = at.Finalize(w.ctx(), dryRun)
-		return !slices.ContainsFunc(u.Nodes, func(n admin.NodeLevel) bool {
-			return n.Latest == 0 && w.nodes[n.ID].Node != nil
-		})
-	})
-	return u, err
-}
-
-// A new cluster starts at the latest level and has nothing to finalize.
-func TestNewClusterHasLatestLevel(t *testing.T) {
-	w := newTestCluster(t, 1, nil)
-	a := w.leader()
-	w.want(a, w.open(a, time.Minute).acquireAtLatest(), api.StatusOK)
-	if u, err := w.finalize(a, false); err != nil || u.Level != api.LevelLatest {
-		t.Errorf("%+v, %v", u, err)
-	}
-}
-
-// The level is raised only when every member, voter or not, is running and supports it. Until then,
-// commands that need it are rejected with advice. Afterwards a node with the older build is
-// rejected and stops.
-func TestFinalize(t *testing.T) {
-	w := newOlderCluster(t, 3, nil)
-	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]
-	refused := func(at *testNode, why string) {
-		t.Helper()
-		if u, err := w.finalize(at, false); !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), why) ||
-			u.Level != api.LevelFirst {
-			t.Errorf("%+v, %v, want %q", u, err, why)
-		}
-		r := w.do(at, w.open(at, time.Minute).acquireAtLatest())
-		if err := backend.ErrorOf(r); r.Status != api.StatusLevel ||
-			!strings.Contains(err.Error(), "lockd upgrade finalize") {
-			t.Errorf("%+v, %v", r, err)
-		}
-	}
-	w.upgradeNodes(a, b)
-	refused(a, "c runs a build that only supports level 1")
-	refused(c, "c runs a build that only supports level 1")
-	w.kill(c)
-	refused(b, "c does not respond")
-	w.restart(c)
-	w.ready(c)
-	if u, err := w.finalize(b, true); err != nil || u.Level != api.LevelFirst || len(u.Missing()) != 0 {
-		t.Errorf("dry run: %+v, %v", u, err)
-	}
-	if u, err := w.finalize(b, false); err != nil || u.Level != api.LevelLatest {
-		t.Fatalf("%+v, %v", u, err)
-	}
-	for _, at := range w.all() {
-		w.want(at, w.open(at, time.Minute).acquireAtLatest(), api.StatusOK)
-	}
-	w.kill(c)
-	w.knows = api.LevelFirst
-	w.restart(c)
-	w.wantStoppedBecause(c, fmt.Sprintf("feature level %d, and this build of lockd only supports level 1: install",
-		api.LevelLatest))
-}
-
-// AutoFinalize needs no operator.
-func TestAutoFinalize(t *testing.T) {
-	w := newOlderCluster(t, 2, func(c *Config) { c.AutoFinalize = true })
-	w.upgradeNodes(w.all()...)
-	w.until("the level to be raised", func() bool { return w.nodes["a"].machine.Level() == api.LevelLatest })
-}
-
-// A follower that has not yet applied the new level does not reject a command that needs it,
-// because its client would treat that as final.
-func TestNodeAtStaleLevelDoesNotReject(t *testing.T) {
-	testsize.Large(t)
-	w := newOlderCluster(t, 3, nil)
-	w.upgradeNodes(w.all()...)
-	leader, behind := w.leaderAndFollower()
-	one, two := w.open(leader, time.Minute), w.open(leader, time.Minute)
-	behind.stateMachine.mu.Lock()
-	_, err := w.finalize(leader, false)
-	submitted := w.submit(behind, one.acquireAtLatest())
-	done := make(chan api.Result, 1)
-	go func() {
-		r, _ := behind.Do(t.Context(), two.acquireAtLatest())
-		done <- r
-	}()
-	level := behind.machine.Level()
-	behind.stateMachine.mu.Unlock()
-	if err != nil || level != api.LevelFirst {
-		t.Fatalf("%v; the follower is at level %d", err, level)
-	}
-	if got := submitted.response(); got.err != nil || got.result.Status != api.StatusOK {
-		t.Errorf("Submit: %+v", got)
-	}
-	if r := <-done; r.Status != api.StatusOK {
-		t.Errorf("Do: %+v", r)
-	}
-}
 
 // A node that responds at an absent member's address says nothing about that member's build.
 func TestAnotherNodeDoesNotRespondForAMember(t *testing.T) {
@@ -154,29 +25,4 @@ func TestAnotherNodeDoesNotRespondForAMember(t *testing.T) {
 	wantEqual(t, "health", a.Internal().Health(w.ctx())[1], admin.NodeHealth{ID: "absent"})
 	wantEqual(t, "voters", a.Metrics().Voters, 1)
 	wantEqual(t, "who decides a mismatch", a.voterIDs(), []string{"a"})
-}
-
-// A node that has not caught up with a leader cannot know that the cluster lacks a feature.
-func TestLevelIsLearnedBeforeARejection(t *testing.T) {
-	n := openEmpty(t, Config{})
-	require.NoError(t, n.Close())
-	c := (&testSession{id: 1}).acquireAtLatest()
-	_, err := n.Do(t.Context(), c)
-	assert.ErrorIs(t, err, backend.ErrUnavailable, "Do")
-	submitted := make(chan error, 1)
-	n.Internal().Submit(c, func(key api.Key, _ api.Result, err error) {
-		wantEqual(t, "key", key, c.Key())
-		submitted <- err
-	})
-	assert.ErrorIs(t, <-submitted, backend.ErrUnavailable, "Submit")
-	_, err = n.Finalize(t.Context(), true)
-	assert.ErrorIs(t, err, backend.ErrClosed, "Finalize")
-}
-
-func TestNewerClientAttachesBeforeAnUpgrade(t *testing.T) {
-	w := newOlderCluster(t, 1, nil)
-	a := w.open(w.leader(), time.Hour).attachment(1)
-	a.Observed = 1
-	_, err := w.leader().Attach(w.ctx(), a)
-	require.NoError(t, err)
 }

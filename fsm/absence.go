@@ -145,10 +145,10 @@ func (v *View) WaitingAttachments(yield func(api.SessionID, uint64) bool) {
 }
 
 // NeedsAttach reports whether a session is open but has no connection on record: that was reported
-// as ended, or began before LevelSecond.
+// as ended.
 func (s *State) NeedsAttach(id api.SessionID) bool {
 	ss := s.session(id)
-	return s.level >= api.LevelSecond && ss != nil && ss.attachment == 0
+	return ss != nil && ss.attachment == 0
 }
 
 // attachedSessions visits the sessions that have a codeAttachment record.
@@ -156,7 +156,7 @@ func (v *View) attachedSessions(visit func(*session) bool) {
 	v.sessions.Ascend(func(ss *session) bool { return ss.attachment == 0 && ss.lastInterrupted == 0 || visit(ss) })
 }
 
-// codeAttachment codes what a session's record, whose format is frozen, has no room for.
+// codeAttachment codes what a session's record omits, since few need it.
 func codeAttachment(x *codec.Coder[[]byte], ss *session) {
 	codec.Number(x, &ss.id)
 	codec.Fixed(x, &ss.attachment)
@@ -165,7 +165,7 @@ func codeAttachment(x *codec.Coder[[]byte], ss *session) {
 
 func (s *State) loadAttachment(record *session) bool {
 	ss := s.session(record.id)
-	if ss == nil || ss.id == api.ReservedSession || s.level < api.LevelSecond {
+	if ss == nil || ss.id == api.ReservedSession {
 		return false
 	}
 	ss.attachment, ss.lastInterrupted = record.attachment, record.lastInterrupted

@@ -25,7 +25,7 @@ type request struct {
 	converts api.GrantID
 	keyHash  string // see Command.HoldKey
 	notify   bool   // Command.Notify
-	detect   bool   // Command.Detect, from LevelSecond on: see deadlock_audit.go
+	detect   bool   // Command.Detect: see deadlock_audit.go
 	spared   bool   // no later freeze holds it back: see freeze.go
 	// awaitsRecall marks an acquire that waits only for the responses to recalls: see try.go.
 	awaitsRecall bool
@@ -134,7 +134,7 @@ func (s *State) admit(ss, to *session, r *request, c *api.Command, hash uint64) 
 	if refusal := s.checkWait(ss, r, c, blocked); refusal.Status != 0 {
 		return refusal
 	}
-	r.detect = c.Detect && s.level >= api.LevelSecond
+	r.detect = c.Detect
 	if r.manual != nil && c.Specs[0].Kind == api.KindPrefix {
 		r.detect, r.spared = true, true // see freeze.go
 	}

@@ -197,7 +197,7 @@ func (s *State) execute(ss *session, c *api.Command, hash uint64) api.Result {
 	case api.OpAttach, api.OpRenew:
 		return s.renew(c)
 	case api.OpOpen:
-		return s.open(c)
+		return s.upgrade.amendOpen(s.level, s.open(c))
 	case api.OpResume:
 		return s.resume(c)
 	case api.OpClose:

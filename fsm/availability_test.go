@@ -94,8 +94,4 @@ func TestWritesPassGates(t *testing.T) {
 	write(api.Write{Name: "a/signal", Kind: api.WriteDelete, Token: signal}, api.StatusOK)
 	write(api.Write{Name: "a/signal", Kind: api.WritePut, Pass: api.PassAwaited}, api.StatusBusy)
 	write(api.Write{Name: "a/tokens", Kind: api.WritePut, Pass: api.PassHeld}, api.StatusOK)
-
-	s, client = NewAt(api.LevelFirst), native{id: 1}
-	do(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.Hour})
-	write(api.Write{Name: "a/tokens", Kind: api.WritePut, Pass: api.PassHeld}, api.StatusLevel)
 }

@@ -16,7 +16,7 @@ import "github.com/lockd-io/lockd/fsm/api"
 // lease has.
 func (s *State) endCopied(ss *session) {
 	//fault:copied-session-frees-its-locks true
-	if s.externalStore || s.level < api.LevelSecond || ss.grants == 0 {
+	if s.externalStore || ss.grants == 0 {
 		s.endSession(ss, api.StatusSeqReused)
 		return
 	}

@@ -71,13 +71,6 @@ func TestCopyDoesNotGetTheGrantOfAnEvent(t *testing.T) {
 	l.at(0, saltedAcquire(1, 1, "x", api.Forever, 8), api.StatusOldSeq)
 }
 
-func TestSaltRevealsACopyAtTheFirstLevel(t *testing.T) {
-	l := timeline{t, NewAt(api.LevelFirst)}
-	l.at(0, clientOpen(1, api.Hour), api.StatusOK)
-	l.at(0, saltedAcquire(1, 1, "x", 0, 7), api.StatusOK)
-	l.at(0, saltedAcquire(1, 1, "x", 0, 8), api.StatusSeqReused)
-}
-
 //fault:ended-session-opens-again
 func TestEndedSessionDoesNotOpenAgain(t *testing.T) {
 	l := timeline{t, New()}

@@ -71,7 +71,7 @@ func (s *State) deadlock(r *request, c *api.Command, blocked bool) (cycle []api.
 // same name: a job would be skipped because its own wrapper has the lock. Such a request gets the
 // same result as if it waited. Other cycles do not count, since trying is the way to avoid them.
 func (s *State) refuseTry(r *request, c *api.Command, blocked int) api.Result {
-	if c.Detect && s.level >= api.LevelSecond && s.encloses(r.within, c.Specs) {
+	if c.Detect && s.encloses(r.within, c.Specs) {
 		if cycle, closes := s.closesCycle(*r, c.Specs); closes {
 			return api.Result{Status: api.StatusDeadlock, Position: uint32(blocked), Body: api.EncodeLinks(cycle)}
 		}

@@ -12,20 +12,13 @@ import (
 //
 //fault:etcd-lease-grace-too-short
 func TestEtcdLeaseOutlastsItsClient(t *testing.T) {
-	raised := NewAt(api.LevelFirst)
-	raised.raise(&api.Command{Level: api.LevelSecond})
-	for name, c := range map[string]struct {
-		state *State
-		want  api.Duration
-	}{
-		"new":                  {New(), 3 * api.Second / 2},
-		"raised":               {raised, 3 * api.Second / 2},
-		"restored":             {restored(t, New()), 3 * api.Second / 2},
-		"first level":          {NewAt(api.LevelFirst), api.Second / 2},
-		"first level restored": {restored(t, NewAt(api.LevelFirst)), api.Second / 2},
-	} {
-		if got := api.Duration(c.state.space.Grace); got != c.want {
-			t.Errorf("%s: a lease outlives its TTL by %v, want %v", name, got, c.want)
+	s := New()
+	play(t, s, "open a ttl=1h", "s1#1 keyspace grant 1 ttl=5")
+	const end = api.Instant(6500 * api.Millisecond)
+	for _, now := range []api.Instant{end - 1, end} {
+		s.Apply(s.applied+1, s.term, &Entry{Term: s.term, Now: now})
+		if _, leases := s.space.Sizes(); (leases == 1) != (now < end) {
+			t.Errorf("%d leases at %d ns, want the lease to end 1.5 s after its TTL of 5 s", leases, now)
 		}
 	}
 }

@@ -95,14 +95,6 @@ func TestFloorIssuesNoTokens(t *testing.T) {
 	wantPrinted(t, "false true true", unused, used, s.HasIssuedTokens())
 }
 
-// A node that replays a restore of the first level, and one that loads a later snapshot, must write
-// the same gaps after an upgrade.
-func TestGapOfFirstLevelRestore(t *testing.T) {
-	s := NewAt(api.LevelFirst)
-	play(t, s, "open a", "s1#1 acquire x", "s1#2 release g1", "recover r epoch=3 max=0s")
-	wantPrinted(t, "[{0 844424930131968}] [{0 844424930131968}]", s.Gaps(), restored(t, s).Gaps())
-}
-
 func TestFloorAfterBackup(t *testing.T) {
 	const last = floorMin + 1000
 	for name, c := range map[string]struct{ saved, now, want api.Token }{

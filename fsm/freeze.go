@@ -138,8 +138,7 @@ func (v *View) sparedWaiters(visit func(*waiter) bool) {
 	v.parked.Ascend(func(w *waiter) bool { return !w.spared || visit(w) })
 }
 
-// codeWaiterRef identifies a waiter with a flag for which its record, whose format is frozen, has
-// no room.
+// codeWaiterRef identifies a waiter with a flag that its record omits, since few need it.
 func codeWaiterRef(x *codec.Coder[[]byte], w *waiter) {
 	codec.Number(x, &w.sender)
 	codec.Number(x, &w.seq)
@@ -147,7 +146,7 @@ func codeWaiterRef(x *codec.Coder[[]byte], w *waiter) {
 
 func (s *State) loadSparedWaiter(record *waiter) bool {
 	w := s.waiter(record.sender, record.seq)
-	if w == nil || w.spared || s.level < api.LevelSecond {
+	if w == nil || w.spared {
 		return false
 	}
 	w.spared = true

@@ -144,7 +144,7 @@ func (v *View) waitingGuests(visit func(*waiter) bool) {
 	v.parked.Ascend(func(w *waiter) bool { return w.keyHash == "" || visit(w) })
 }
 
-// codeGuest codes what a waiter's record, whose format is frozen, has no room for.
+// codeGuest codes what a waiter's record omits, since few need it.
 func codeGuest(x *codec.Coder[[]byte], w *waiter) {
 	codec.Number(x, &w.sender)
 	codec.Number(x, &w.seq)
@@ -154,7 +154,7 @@ func codeGuest(x *codec.Coder[[]byte], w *waiter) {
 
 func (s *State) loadGuest(record *waiter) bool {
 	w := s.waiter(record.sender, record.seq)
-	if w == nil || w.keyHash != "" || s.level < api.LevelSecond {
+	if w == nil || w.keyHash != "" {
 		return false
 	}
 	w.keyHash = record.keyHash

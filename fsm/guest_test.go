@@ -70,28 +70,9 @@ func (m *mixture) guest(n *native) api.Command {
 	return c
 }
 
-// Nodes of the first level must agree with this build until the upgrade is finalized.
-func TestHolderRuleNeedsLevelSecond(t *testing.T) {
-	s, x := NewAt(api.LevelFirst), []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}}
-	apply(s, api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.Hour})
-	c := api.Command{Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Specs: x}
-	held := apply(s, c)
-	c.Seq = 2
-	c.Owner = "nested"
-	c.Detect = true
-	c.Within = []api.GrantRef{{Session: 1, Grant: held.Grant}}
-	if r := apply(s, c); r.Status != api.StatusBusy {
-		t.Errorf("a nested try: %v", r.Status)
-	}
-	c.Seq, c.HoldKey = 3, api.HashHoldKey("k")
-	if r := apply(s, c); r.Status != api.StatusLevel {
-		t.Errorf("a hold key: %v", r.Status)
-	}
-}
-
 // A backend that failed to hash a hold key must not make the state's snapshots unreadable.
 func TestWaiterWithUnhashedKeyRestores(t *testing.T) {
-	s, x := NewAt(api.LevelSecond), []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}}
+	s, x := New(), []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}}
 	apply(s, api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.Hour})
 	c := api.Command{Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Specs: x}
 	apply(s, c)

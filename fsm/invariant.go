@@ -122,7 +122,7 @@ func (c *checker) depth(g *grant, counted uint32) bool {
 func (c *checker) held(counted *lock, g, last *grant) bool {
 	l := counted
 	again := last != nil && l.kind != api.KindSemaphore && sameHold(last, g)
-	guest := last.keyHash() != "" && g.kind != holderValue && g.mode == api.Exclusive && c.s.level >= api.LevelSecond
+	guest := last.keyHash() != "" && g.kind != holderValue && g.mode == api.Exclusive
 	spec := api.LockSpec{Name: g.name, Kind: l.kind, Mode: g.mode, Permits: g.permits, Limit: g.limit}
 	switch {
 	case spec.Validate(nil).Status != 0 || g.name != l.name:

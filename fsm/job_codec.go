@@ -86,7 +86,7 @@ func codeWaitingRun(x *codec.Coder[[]byte], w *waitingRun) {
 }
 
 func (s *State) loadJob(j *jobRecord) bool {
-	if s.level < api.LevelSecond || s.job(j.Name) != nil {
+	if s.job(j.Name) != nil {
 		return false
 	}
 	s.insertJob(j)
@@ -95,7 +95,7 @@ func (s *State) loadJob(j *jobRecord) bool {
 
 func (s *State) loadWaitingRun(r *waitingRun) bool {
 	w := s.waiter(r.sender, r.seq)
-	if s.level < api.LevelSecond || w == nil || w.run != nil {
+	if w == nil || w.run != nil {
 		return false
 	}
 	w.run = &r.runRequest

@@ -188,7 +188,7 @@ func TestJobsSurviveRecovery(t *testing.T) {
 			Op: api.OpRecover, Nonce: api.Nonce{Hi: 1, Lo: uint64(i)}, Past: &api.Past{Epoch: 2}, Body: body,
 			MaxHold: api.Forever,
 		}
-		wantPrinted(t, "level ok", c.Validate(api.LevelFirst).Status, h.do(c).Status)
+		wantPrinted(t, "ok", h.do(c).Status)
 	}
 	h.do(api.Command{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1, Lo: h.s.recovery.next}, Past: &api.Past{Epoch: 2}})
 	wantPrinted(t, "102 l F not_due ok <nil>", h.s.jobs.Len(), h.results("running"), h.results("failed/99"),
@@ -217,7 +217,6 @@ func TestJobReportValidation(t *testing.T) {
 		"user":              func(_ *api.Command, j *api.JobReport) { j.User = long(api.LabelSizeMax) },
 		"why":               func(_ *api.Command, j *api.JobReport) { j.Why = long(api.RunWhySizeMax) },
 		"output":            func(_ *api.Command, j *api.JobReport) { j.End.Output = long(api.RunOutputSizeMax) },
-		"old interval":      func(_ *api.Command, j *api.JobReport) { j.Every = api.Hour },
 		"empty schedule":    func(_ *api.Command, j *api.JobReport) { j.Tick = new(api.Tick) },
 		"negative interval": func(_ *api.Command, j *api.JobReport) { j.MaxRun = -1 },
 		"action":            func(_ *api.Command, j *api.JobReport) { j.Action = api.JobForget },
@@ -242,10 +241,10 @@ func TestJobReportValidation(t *testing.T) {
 			Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Job: &api.JobReport{Name: "x"},
 			Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 		}
-		wantPrinted(t, "level true", c.Validate(api.LevelFirst).Status, c.Validate(api.LevelSecond).Status == 0)
+		wantPrinted(t, "true", c.Validate(api.LevelLatest).Status == 0)
 		set(&c, c.Job)
-		if c.Validate(api.LevelSecond).Status != api.StatusInvalid {
-			t.Errorf("%s: %v", name, c.Validate(api.LevelSecond).Status)
+		if c.Validate(api.LevelLatest).Status != api.StatusInvalid {
+			t.Errorf("%s: %v", name, c.Validate(api.LevelLatest).Status)
 		}
 	}
 }

@@ -142,7 +142,7 @@ func codeListener(x *codec.Coder[[]byte], n *listener) {
 
 func (s *State) loadListener(n *listener) bool {
 	rows := s.namesOf(n.Session, n.Grant)
-	if len(rows) == 0 || s.listeners.Has(n) || s.level < api.LevelSecond {
+	if len(rows) == 0 || s.listeners.Has(n) {
 		return false
 	}
 	s.addListener(n, rows)
@@ -154,7 +154,7 @@ func (v *View) listeningWaiters(visit func(*waiter) bool) {
 	v.parked.Ascend(func(w *waiter) bool { return !w.notify && w.cache == 0 && !w.awaitsRecall || visit(w) })
 }
 
-// codeListeningWaiter codes what a waiter's record, whose format is frozen, has no room for.
+// codeListeningWaiter codes what a waiter's record omits, since few need it.
 func codeListeningWaiter(x *codec.Coder[[]byte], w *waiter) {
 	codec.Number(x, &w.sender)
 	codec.Number(x, &w.seq)
@@ -166,7 +166,7 @@ func codeListeningWaiter(x *codec.Coder[[]byte], w *waiter) {
 
 func (s *State) loadListeningWaiter(record *waiter) bool {
 	w := s.waiter(record.sender, record.seq)
-	if w == nil || w.awaitsRecall || s.level < api.LevelSecond ||
+	if w == nil || w.awaitsRecall ||
 		(record.notify || record.cache > 0) && (w.session == api.ReservedSession || w.converts != 0) ||
 		record.cache > 0 && (len(w.specs) > 1 || w.specs[0].Kind != api.KindLock) {
 		return false

@@ -128,7 +128,7 @@ func (v *View) manualWaiters(visit func(*waiter) bool) {
 	v.parked.Ascend(func(w *waiter) bool { return w.manual == nil || visit(w) })
 }
 
-// codeManualWaiter codes what a waiter's record, whose format is frozen, has no room for.
+// codeManualWaiter codes what a waiter's record omits, since few need it.
 func codeManualWaiter(x *codec.Coder[[]byte], w *waiter) {
 	codec.Number(x, &w.sender)
 	codec.Number(x, &w.seq)
@@ -140,7 +140,7 @@ func codeManualWaiter(x *codec.Coder[[]byte], w *waiter) {
 
 func (s *State) loadManualWaiter(record *waiter) bool {
 	w := s.waiter(record.sender, record.seq)
-	if s.level < api.LevelSecond || w == nil || w.kind != holderPending || w.manual != nil {
+	if w == nil || w.kind != holderPending || w.manual != nil {
 		return false
 	}
 	w.manual = record.manual

@@ -63,7 +63,7 @@ func (p *etcdLocks) ShowQueue(name string, most int) (shown int) {
 // A hold keeps its placeholder. Observers would take the deletion for a release, and so would a
 // candidate whose own key has just expired: it would consider itself elected alongside the holder.
 func (s *State) mayHide(l *lock) bool {
-	return l.shown && l.holds == 0 && l.waiting <= keyspace.ShownMax && s.level >= api.LevelSecond && !s.guards(l.name)
+	return l.shown && l.holds == 0 && l.waiting <= keyspace.ShownMax && !s.guards(l.name)
 }
 
 // hideQueue undoes ShowQueue unless an etcd client waits, so that absent waiters are skipped again.

@@ -103,15 +103,6 @@ func TestValidPrefix(t *testing.T) {
 	}
 }
 
-func TestPrefixNeedsLevelSecond(t *testing.T) {
-	c := api.Command{
-		Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Specs: append(nameBelow(0), prefixSpec("q/")...),
-	}
-	if r := c.Validate(api.LevelFirst); r.Status != api.StatusLevel || r.Value != uint64(api.LevelSecond) {
-		t.Errorf("%v, for level %d", r.Status, r.Value)
-	}
-}
-
 // In random programs with prefix locks, a request that is rejected would never be granted, and
 // nearly all that would wait forever for their own holder are rejected.
 func TestDeadlocksThroughPrefixes(t *testing.T) {

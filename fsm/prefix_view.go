@@ -21,7 +21,7 @@ func (v *View) prefixesAbove(name string) (all []api.LockView) {
 // overlaps returns LockView.Overlaps for a name of this kind.
 func (v *View) overlaps(name string, kind api.Kind) []api.LockView {
 	all := v.prefixesAbove(name)
-	if kind == api.KindPrefix || kind == 0 && !v.externalStore && v.level >= api.LevelSecond && api.ValidPrefix(name) {
+	if kind == api.KindPrefix || kind == 0 && !v.externalStore && api.ValidPrefix(name) {
 		if l := v.locks.firstActiveBelow(name); l != nil && !l.isIdle() {
 			all = append(all, v.showLock(l, overlapsListed, briefGrants))
 		}

@@ -9,7 +9,7 @@ func (s *State) proves(ref api.GrantRef) bool {
 		return false
 	}
 	own := api.GrantRef{Session: ref.Session, Grant: ref.Grant, Proof: ss.secret.Proof()}
-	return ref == own || s.level >= api.LevelSecond && ref == own.Narrow()
+	return ref == own || ref == own.Narrow()
 }
 
 // proven returns the references whose proofs are valid, with the proofs removed.

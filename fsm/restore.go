@@ -118,15 +118,10 @@ func (s *State) load(kind byte, x *codec.Coder[[]byte]) bool {
 	switch kind {
 	case recordHeader:
 		codeContent(x, &s.content)
-		s.configureKeyspace()
-		if s.recovery.id != 0 { // LevelFirst has no recordGaps
-			epoch, _ := s.lastToken.Split()
-			s.gaps = []Gap{{To: epoch.Token(0)}}
-		}
 		return true
 	case recordGaps:
 		s.gaps = *read(x, codeGaps)
-		return s.level >= api.LevelSecond && len(s.gaps) > 0 && s.gaps[len(s.gaps)-1].To <= s.lastToken
+		return len(s.gaps) > 0 && s.gaps[len(s.gaps)-1].To <= s.lastToken
 	case recordSession:
 		return s.loadSession(read(x, codeSession))
 	case recordAccount:
@@ -155,12 +150,12 @@ func (s *State) load(kind byte, x *codec.Coder[[]byte]) bool {
 		return s.loadListener(read(x, codeListener))
 	case recordReserved:
 		codec.Number(x, &s.reservedUntil)
-		return s.level >= api.LevelSecond
+		return true
 	case recordAuditedWaiter:
 		return s.loadAuditedWaiter(read(x, codeWaiterRef))
 	case recordAudit:
 		codeAudit(x, &s.audit)
-		return s.level >= api.LevelSecond
+		return true
 	case recordTombstone:
 		return s.loadTombstone(read(x, codeTombstone))
 	case recordEnded:
@@ -170,7 +165,7 @@ func (s *State) load(kind byte, x *codec.Coder[[]byte]) bool {
 	case recordAttachment:
 		return s.loadAttachment(read(x, codeAttachment))
 	case recordDisconnection:
-		return s.level >= api.LevelSecond && !s.addDisconnection(read(x, codeDisconnection))
+		return !s.addDisconnection(read(x, codeDisconnection))
 	case recordPostponed:
 		p := read(x, codePostponed)
 		return !s.addPostponed(p)

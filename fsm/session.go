@@ -129,7 +129,7 @@ func (s *State) open(c *api.Command) api.Result {
 		if ss.secret != c.Secret {
 			return api.Result{Status: api.StatusBadSecret}
 		}
-		if s.level >= api.LevelSecond && ss.fenced() == api.StatusSessionGone {
+		if ss.fenced() == api.StatusSessionGone {
 			return api.Result{Status: api.StatusSessionGone} // further copies must not keep it alive
 		}
 		// The client counts a full TTL from the response, even for a retry.
@@ -168,7 +168,7 @@ func (s *State) renew(c *api.Command) api.Result {
 	}
 	s.reconnect(ss.id)
 	ss = s.own(ss)
-	if c.Op == api.OpAttach && s.level >= api.LevelSecond {
+	if c.Op == api.OpAttach {
 		ss.attachment = c.Nonce.Lo
 	}
 	ss.mark = max(ss.mark, min(c.Mark, ss.lastSeq+1))

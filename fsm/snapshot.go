@@ -44,7 +44,6 @@ const (
 	recordAccount
 	recordEnded
 	recordPostponed
-	// LevelSecond.
 	recordJob
 	recordWaitingRun
 	recordDormantLock
@@ -107,7 +106,7 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 		writeAll(sw, recordAuditedWaiter, v.auditedWaiters, codeWaiterRef)
 		write(sw, recordAudit, &v.audit, codeAudit)
 	}
-	if len(v.gaps) > 0 && v.level >= api.LevelSecond {
+	if len(v.gaps) > 0 {
 		write(sw, recordGaps, &v.gaps, codeGaps)
 	}
 	writeAll(sw, recordPostponed, v.backlog.Ascend, codePostponed)
@@ -187,6 +186,7 @@ func codeContent(x *codec.Coder[[]byte], c *content) {
 	codec.Texts(x, &c.guarded, api.SpecsMax, api.NameSizeMax)
 	c.recovery.code(x)
 	codeReservations(x, &c.reservations)
+	c.upgrade.code(x, c.level)
 }
 
 func codeSession(x *codec.Coder[[]byte], ss *session) {

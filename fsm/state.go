@@ -73,6 +73,7 @@ type content struct {
 	externalStore bool // see NewForExternalStore; not in snapshots
 
 	level   api.Level
+	upgrade nextLevel
 	applied api.Index
 	term    api.Term
 	now     api.Instant
@@ -188,7 +189,6 @@ func NewAt(level api.Level) *State {
 		audited:     ordered.New(turnLess),
 	}
 	s.space = keyspace.NewWith(s.quotas)
-	s.configureKeyspace()
 	s.searched.by = make(map[*identity]int)
 	s.seqIndexes = make(map[api.SessionID]*seqIndex)
 	s.putSession(&session{id: api.ReservedSession, incarnation: 1, mark: 1, deadline: api.InstantMax})

@@ -50,7 +50,7 @@ func (s *State) remember(of idempotencyKey) {
 // process that runs the backend, and sends nothing before it knows its ID. It needs no tombstone,
 // which every process that uses lockapi/local would have to load.
 func (s *State) rememberOpen(ss *session) {
-	if s.level >= api.LevelSecond && ss.identity != nil {
+	if ss.identity != nil {
 		s.remember(openKey(ss.nonce, &ss.secret))
 	}
 }

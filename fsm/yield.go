@@ -17,7 +17,7 @@ import "github.com/lockd-io/lockd/fsm/api"
 
 // yields reports whether a waiter lets later requests for a semaphore go first.
 func (c *content) yields(l *lock, e *queueEntry) bool {
-	if l.taken == 0 || e.spec.Limit > l.limit/2 || c.level < api.LevelSecond {
+	if l.taken == 0 || e.spec.Limit > l.limit/2 {
 		return false
 	}
 	w, patience := e.waiter, YieldMax
@@ -25,14 +25,4 @@ func (c *content) yields(l *lock, e *queueEntry) bool {
 		patience = min(patience, w.deadline.Sub(w.since)/2) // the other half is for the drain
 	}
 	return len(w.specs) == 1 && c.now < w.since.Add(patience) && !l.fits(api.Counted, e.spec.Permits, e.spec.Limit)
-}
-
-// startYielding wakes the queues of the waiters that yield because the level has been raised (I2).
-func (s *State) startYielding() {
-	s.steps += s.parked.Len()
-	for w := range s.parked.Ascend {
-		if s.yields(s.lock(w.specs[0].Name), &w.entries[0]) {
-			s.wakeQueues(w)
-		}
-	}
 }

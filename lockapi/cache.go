@@ -19,8 +19,7 @@ import "time"
 // Caching is an optimization that the client skips for names that others often want. Acquires
 // return ErrInvalid for a prefix lock, with Options.SessionFile, and together with WithOwner,
 // WithHoldKey, WithMinHold, WithMaxHold or WithJob. They return ErrUnsupported without
-// Capabilities.Caching, and on a cluster below feature level 2. docs/guide/caching.md has the
-// details.
+// Capabilities.Caching. docs/guide/caching.md has the details.
 func (m *Mutex) WithCache(d time.Duration) *Mutex { return &Mutex{m.q.withCache(d)} }
 
 // WithCache returns a copy of m whose read and write locks the client keeps for up to d after

@@ -97,8 +97,7 @@ func (g *Grant) ValidUntil() time.Time { return g.state.ValidUntil() }
 // waiters need.
 //
 // The first call subscribes in the background, and also reports a request that is already waiting.
-// Without Capabilities.Recalls, the channel is never closed. Neither is it on a cluster below
-// feature level 2, which the client logs.
+// Without Capabilities.Recalls, the channel is never closed.
 func (g *Grant) Wanted() <-chan struct{} { return g.state.Wanted() }
 
 // Extend moves the end of the grant's max hold to d from now, but never earlier. It does nothing if

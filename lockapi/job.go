@@ -24,8 +24,8 @@ var ErrNotDue = backend.ErrNotDue
 type TickError = backend.TickError
 
 // WithJob returns a copy of m whose grants are recorded as runs of a job: see package job. End them
-// with Grant.Finish; they cannot be upgraded or downgraded. Without Capabilities.Jobs, or before
-// the cluster's upgrade to feature level 2 is finalized, acquires return ErrUnsupported.
+// with Grant.Finish; they cannot be upgraded or downgraded. Without Capabilities.Jobs, acquires
+// return ErrUnsupported.
 func (m *Mutex) WithJob(s job.Spec) *Mutex { return &Mutex{m.q.withJob(s)} }
 
 // WithJob returns a copy of a whose grants are runs of a job: see Mutex.WithJob.

@@ -93,7 +93,7 @@ func (m *Mutex) WithMaxWaiters(n int) *Mutex { return &Mutex{m.q.withMaxWaiters(
 // If the hold is a prefix lock, the key opens the names below it, in any mode. Without such a hold,
 // the key has no effect. The empty string restores the default.
 //
-// Acquires return ErrUnsupported with redis://, etcd://, and a cluster below feature level 2.
+// Acquires return ErrUnsupported with redis:// and etcd://.
 func (m *Mutex) WithHoldKey(key string) *Mutex { return &Mutex{m.q.withHoldKey(key)} }
 
 // Holders lists the lock's holders. The result can be stale by the time it arrives: never use it to

@@ -55,8 +55,8 @@ type Command struct {
 
 	Behalf Behalf // OpAcquire, OpRelease, OpExtend
 	// Detect makes an OpAcquire fail with StatusDeadlock if it would wait forever because others
-	// wait for what its owner holds. See fsm/deadlock.go. From LevelSecond, it also applies to an
-	// acquire that does not wait, if a grant in Within holds one of its names.
+	// wait for what its owner holds. See fsm/deadlock.go. It also applies to an acquire that does
+	// not wait, if a grant in Within holds one of its names.
 	Detect bool
 	// Void marks an OpRelease of a grant that the client never received, so that MinHold does not
 	// apply.
@@ -68,7 +68,7 @@ type Command struct {
 	// it has priority over other sessions for fsm.ReservationTime.
 	Reserve bool
 	// Notify makes an OpAcquire's grant, which must belong to a session, accept recalls: see
-	// fsm/recall.go. For OpRecall, it includes such grants. It needs LevelSecond.
+	// fsm/recall.go. For OpRecall, it includes such grants.
 	Notify bool
 	Level  Level // OpLevel
 	// Need is how many of an OpAcquire's Specs suffice, in order of preference. 0 means all.
@@ -77,7 +77,7 @@ type Command struct {
 	// than this. 0 means no limit. See also Salt.
 	MaxWaiters uint32
 	// Cache asks for an OpAcquire's grant to be cached, with a block of this many tokens: BlockMin
-	// to BlockMax, or 0 for an ordinary grant. See fsm/cache.go. It needs LevelSecond.
+	// to BlockMax, or 0 for an ordinary grant. See fsm/cache.go.
 	Cache uint32
 
 	Session     SessionID
@@ -152,8 +152,6 @@ type Command struct {
 
 	Turn  WaiterID // OpConfirm: the waiter, or the hold's former waiter
 	Since Instant  // OpConfirm
-
-	// The remaining fields need LevelSecond: see extension.go.
 
 	Job *JobReport // OpJob; with OpAcquire it starts a run, and with OpRelease or OpClose it ends one
 	// Clock is the wall-clock time at which a backend received a command with a Job. The backend

@@ -12,7 +12,6 @@
 //   - [LockView], [SessionView] and [JobView] describe the state at one time. A [Change] is what
 //     one log entry did to one name.
 //   - [AppendCommand] and [AppendOutcome] write the encoding that the network and the log share.
-//     It is frozen: later builds read the same bytes.
 //
 // An [Instant] is machine time: the leader's clock, as the log records it. The comment of package
 // fsm defines the other terms.

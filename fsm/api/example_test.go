@@ -19,10 +19,9 @@ func Example() {
 		return
 	}
 	fmt.Println(c.Op, c.Specs[0].Name)
-	if refusal := c.Validate(api.LevelFirst); refusal.Status == api.StatusLevel {
-		fmt.Println("needs feature level", refusal.Level())
-	}
+	c.Specs[0].Name = "deploy"
+	fmt.Println("without a slash:", c.Validate(api.LevelLatest).Status)
 	// Output:
 	// acquire deploy/
-	// needs feature level 2
+	// without a slash: invalid
 }

@@ -20,7 +20,7 @@ type GrantRef struct {
 func (s Secret) Proof() uint64 { return binary.LittleEndian.Uint64(s[:8]) }
 
 // Narrow replaces the session's proof with one for this grant only, which can be given to another
-// process. It needs LevelSecond.
+// process.
 func (r GrantRef) Narrow() GrantRef {
 	var text [24]byte
 	binary.LittleEndian.PutUint64(text[:], r.Proof)

@@ -151,7 +151,7 @@ const (
 // passShift is the position of the Pass in a Write's kind byte.
 const passShift = 4
 
-// codeKind codes Kind and Pass. A Write without a Pass has the bytes of LevelFirst.
+// codeKind codes Kind and Pass.
 func (w *Write) codeKind(x *codec.Coder[string]) {
 	both := w.Kind | WriteKind(w.Pass)<<passShift
 	codec.Number(x, &both)
@@ -159,14 +159,4 @@ func (w *Write) codeKind(x *codec.Coder[string]) {
 		w.Kind, w.Pass = both&(1<<passShift-1), Pass(both>>passShift)
 	}
 	x.Check(w.Kind < writeEnd && w.Pass < passEnd)
-}
-
-// hasPass reports whether any of the command's writes has a Pass.
-func (c *Command) hasPass() bool {
-	for i := range c.Writes {
-		if c.Writes[i].Pass != 0 {
-			return true
-		}
-	}
-	return false
 }

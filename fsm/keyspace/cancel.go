@@ -20,7 +20,7 @@ func (s *State) Evict(key string, at Revision) {
 // Cancel cancels a lease, and reports whether that changed it.
 func (s *State) Cancel(id LeaseID) bool {
 	l := s.lease(id)
-	if !s.Cancels || !l.isLive() {
+	if !l.isLive() {
 		return false
 	}
 	later := *l

@@ -32,16 +32,19 @@ type deadline struct {
 
 func (d deadline) before(e deadline) bool { return d.at < e.at || d.at == e.at && d.id < e.id }
 
-// after returns the expiry of a lease that is renewed now.
-func (d *data) after(now, ttl int64) int64 {
-	if span := ttl*1e9 + d.Grace; span < math.MaxInt64-now {
+// expiryAfter returns the expiry of a lease that is renewed now.
+func expiryAfter(now, ttl int64) int64 {
+	span := ttl * 1e9
+	//fault:etcd-lease-grace-too-short skip
+	span += LeaseGrace
+	if span < math.MaxInt64-now {
 		return now + span
 	}
 	return math.MaxInt64
 }
 
 // ends returns a lease's expiry, which is at least its full TTL after the last election.
-func (d *data) ends(l *Lease) int64 { return max(l.End, d.after(d.Resumed, l.TTL)) }
+func (d *data) ends(l *Lease) int64 { return max(l.End, expiryAfter(d.Resumed, l.TTL)) }
 
 // LeaseOf returns a key's lease, or 0. It takes no steps and shares no probe, so a method of Locks
 // can call it.
@@ -55,7 +58,7 @@ func (s *State) LeaseOf(key string) LeaseID {
 // LongestLease returns the longest lease TTL, including the grace, in nanoseconds.
 func (s *State) LongestLease() (longest int64) {
 	for l := range s.leases.Ascend {
-		longest = max(longest, l.TTL*1e9+LeaseGrace) // clients are as late at any level
+		longest = max(longest, l.TTL*1e9+LeaseGrace)
 	}
 	return longest
 }
@@ -98,7 +101,7 @@ func (s *State) grant(r *Request, now int64, locks Locks) Response {
 			l.ID = id
 		}
 	}
-	l.End = s.after(now, l.TTL)
+	l.End = expiryAfter(now, l.TTL)
 	l.Noted = l.End
 	s.probes.steps += changeSteps
 	s.addLease(l)
@@ -117,7 +120,7 @@ func (s *State) renew(all []Renewal, now int64) Response {
 	for i, one := range all {
 		r.Leases[i].ID = one.Lease
 		if l := s.leaseOf(one.By, one.Lease); l.isLive() {
-			if end := s.after(now, l.TTL); end != l.End { // it might already be renewed: see fsm.State.renewLeases
+			if end := expiryAfter(now, l.TTL); end != l.End { // it might already be renewed: see fsm.State.renewLeases
 				later := *l
 				//fault:keepalive-ignored skip
 				later.End = end
@@ -135,7 +138,7 @@ func (d *data) timeToLive(id LeaseID, now int64) LeaseView {
 	if !l.isLive() {
 		return LeaseView{ID: id}
 	}
-	return LeaseView{ID: id, TTL: l.TTL, Left: max(0, d.ends(l)-d.Grace-now) / 1e9}
+	return LeaseView{ID: id, TTL: l.TTL, Left: max(0, d.ends(l)-LeaseGrace-now) / 1e9}
 }
 
 func (s *State) revoke(by Identity, id LeaseID, locks Locks) Response {

@@ -102,10 +102,9 @@ func TestKeysOfOneLease(t *testing.T) {
 }
 
 // A cluster that replaces a lost one waits for the longest lease, which is neither the first nor
-// the last. It waits for the full grace even if the backup's feature level had less.
+// the last.
 func TestLongestLease(t *testing.T) {
 	s, c := New(), new(counter)
-	s.Grace = LeaseGrace / 3
 	for i, ttl := range []int64{20, 60, 30} {
 		want(t, s, c, &Request{Kind: Grant, Lease: LeaseID(i + 1), TTL: ttl}, OK, "")
 	}

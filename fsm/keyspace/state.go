@@ -36,8 +36,6 @@ type State struct {
 	quotas *Quotas
 	// Asking is the identity charged for the next request; nil is the reserved one.
 	Asking *Owner
-	// Cancels enables the cancellation of leases, which an older feature level lacks.
-	Cancels bool
 
 	changes []*Event // since the last Reset; not part of the state
 }
@@ -52,9 +50,6 @@ type data struct {
 
 	Header
 	eventBytes int
-	// Grace is LeaseGrace, or less at an older feature level. It must not decrease while there are
-	// leases. After an increase, a lease is sure to have all of it only once it is renewed.
-	Grace int64
 
 	probes *probes // nil in a View, which has concurrent readers
 }
@@ -93,7 +88,6 @@ func NewWith(quotas *Quotas) *State {
 				return a.Revision < b.Revision || a.Revision == b.Revision && a.Order < b.Order
 			}),
 			created: ordered.New(creation.before),
-			Grace:   LeaseGrace,
 			probes:  new(probes),
 		},
 		due: ordered.New(deadline.before), large: make(map[LeaseID]int),

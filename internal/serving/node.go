@@ -22,7 +22,6 @@ import (
 // A Node is what cluster.Node.Internal returns. Package cluster documents the methods.
 type Node interface {
 	backend.Backend
-	backend.Leveled
 	backend.Watcher
 	admin.Operator
 	admin.ClientOperator

@@ -35,7 +35,6 @@ type Client struct {
 	caching       atomic.Pointer[Session] // the latest session that has cached a grant
 	localAcquires atomic.Uint64           // of the grants that have left the cache
 	recalls       atomic.Uint64
-	noRecalls     sync.Once // logs that the service does not support recalls
 
 	mu          sync.Mutex // guards the fields below; never held across a backend call
 	current     *Session   // nil before the first acquire

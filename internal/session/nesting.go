@@ -57,7 +57,7 @@ func (c chain) refs(to *Client) (all []api.GrantRef) {
 		case g.session.client == to:
 			all = append(all, l.ref)
 		default:
-			all = append(all, g.export())
+			all = append(all, g.ref().Narrow())
 		}
 	}
 	return all
@@ -72,12 +72,7 @@ func chainOf(ctx context.Context) chain {
 func ChainOf(ctx context.Context) []api.GrantRef { return chainOf(ctx).refs(nil) }
 
 // Chain returns references to the grants in which g is nested, followed by one to g.
-func (g *Grant) Chain() []api.GrantRef { return append(g.within.refs(nil), g.export()) }
-
-// export returns a reference that proves only g.
-func (g *Grant) export() api.GrantRef {
-	return backend.Export(g.ref(), backend.LevelOf(g.session.client.backend))
-}
+func (g *Grant) Chain() []api.GrantRef { return append(g.within.refs(nil), g.ref().Narrow()) }
 
 func (g *Grant) ref() api.GrantRef { return backend.Ref(g.session.id, g.session.secret, g.id) }
 

@@ -143,11 +143,6 @@ func (g *Grant) kept(r *api.Result) {
 		s.expireGrant(g, fmt.Errorf("%w: the service no longer has the grant", backend.ErrLost))
 	}
 	s.unlock()
-	if r.Status == api.StatusLevel {
-		s.client.noRecalls.Do(func() {
-			s.client.config.Logger.Warn("holders are not notified when their locks are wanted", "cause", backend.ErrorOf(*r))
-		})
-	}
 }
 
 // awaitKept makes a cached grant an ordinary one. It returns nil once that is so or the grant has

@@ -5,8 +5,7 @@ package suite_test
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/oldbuild"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
 )
 
@@ -20,7 +19,7 @@ type setting struct {
 var settings = []setting{
 	{"certificates", func(_ *testing.T, r *testbed.Rig, _ string) error { return r.Encrypt() }},
 	{"versions", func(t *testing.T, r *testbed.Rig, _ string) error {
-		r.BootstrapWith(oldbuild.Frozen(t, api.LevelFirst))
+		r.SwitchTo(servers.NextLevel(t))
 		return nil
 	}},
 	{together, prepareTogether},

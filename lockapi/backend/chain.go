@@ -32,30 +32,7 @@ func ParseChain(text string) (chain []api.GrantRef) {
 func TrimChain(chain []api.GrantRef) []api.GrantRef { return chain[max(0, len(chain)-api.WithinMax):] }
 
 // Ref returns a reference to a grant of the session with the given ID and secret. It proves all of
-// the session's grants: see Export.
+// the session's grants: see GrantRef.Narrow.
 func Ref(id api.SessionID, secret api.Secret, g api.GrantID) api.GrantRef {
 	return api.GrantRef{Session: id, Grant: g, Proof: HashSecret(secret).Proof()}
-}
-
-// A Leveled backend's state can be at an earlier feature level than this build's.
-type Leveled interface {
-	// Level returns the highest level that the state is known to have reached. It does not block.
-	Level() api.Level
-}
-
-// LevelOf returns a backend's feature level, which is the latest unless it is Leveled.
-func LevelOf(b Backend) api.Level {
-	if l, ok := b.(Leveled); ok {
-		return l.Level()
-	}
-	return api.LevelLatest
-}
-
-// Export returns the result of Ref as it is given to another process: it then proves only its own
-// grant. The first feature level accepts no such proof, so there it stays as it is.
-func Export(ref api.GrantRef, level api.Level) api.GrantRef {
-	if level < api.LevelSecond {
-		return ref
-	}
-	return ref.Narrow()
 }

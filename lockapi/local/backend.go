@@ -226,9 +226,6 @@ func (b *Backend) checkDeleted() {
 	}
 }
 
-// Level implements backend.Leveled.
-func (b *Backend) Level() api.Level { return b.level }
-
 // Capabilities implements backend.Backend.
 func (b *Backend) Capabilities() backend.Capabilities {
 	return backend.Capabilities{

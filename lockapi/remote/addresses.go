@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 )
 
@@ -23,7 +22,6 @@ type addressBook struct {
 	cluster         string           // the client's cluster ID; empty until a node reports it
 	clusterEndpoint string           // the endpoint that reported cluster
 	predecessors    []string         // lost clusters that it replaces
-	level           api.Level        // the highest that its nodes have reported
 
 	clusterKnown map[string]bool        // endpoints that have reported their cluster
 	foreign      map[string]foreignNode // other clusters' nodes, by address
@@ -131,7 +129,6 @@ func (b *addressBook) learn(address string, h *lockdv1.Hello) bool {
 		}
 		b.predecessors = h.GetPredecessors()
 	}
-	b.level = max(b.level, api.Level(h.GetLevel()))
 	b.forgetNode(address)
 	if h.GetNode() != "" {
 		b.nodes[h.GetNode()] = address

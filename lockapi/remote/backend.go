@@ -110,13 +110,6 @@ func newBackend(known *addressBook, o Options) *Backend {
 	return b
 }
 
-// Level implements backend.Leveled.
-func (b *Backend) Level() api.Level {
-	b.book.mu.Lock()
-	defer b.book.mu.Unlock()
-	return max(b.book.level, api.LevelFirst)
-}
-
 // Capabilities implements backend.Backend.
 func (b *Backend) Capabilities() backend.Capabilities {
 	return backend.Capabilities{
@@ -165,9 +158,6 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 		v = wire.ViewOf(reply)
 		return err
 	})
-	if err == nil && q.Jobs && v.Clock == 0 { // it has responded with locks
-		return backend.View{}, backend.ErrorOf(api.Result{Status: api.StatusLevel, Value: uint64(api.LevelSecond)})
-	}
 	return v, err
 }
 

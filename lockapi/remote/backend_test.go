@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wire"
@@ -54,21 +53,18 @@ func TestRepliesExceedDefaultSizeOfGRPC(t *testing.T) {
 	})
 }
 
-func TestLaterHellosUpdateLevelAndDiagnosis(t *testing.T) {
+func TestLaterHellosUpdateDiagnosis(t *testing.T) {
 	scripted(t, func(t *testing.T, s *script, b *Backend) {
 		require.NoError(t, b.Diagnose())
-		wantEqual(t, b.Level(), api.LevelFirst)
-		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1", Level: uint32(api.LevelSecond)}
+		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1"}
 		pass(time.Minute)
 		require.True(t, strings.Contains(s.log.String(), "run lockd status --endpoints a:1"), s.log.String())
 		require.True(t, s.links.Load() == 1, "a link without sessions needs no leader")
 		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1", AwaitsBackup: true}
 		synctest.Wait()
 		assert.ErrorIs(t, b.Diagnose(), errAwaitsBackup)
-		wantEqual(t, b.Level(), api.LevelSecond)
 		s.hellos <- &lockdv1.Hello{ClusterId: "c2", Node: "n1", Predecessors: []string{"c1"}}
 		synctest.Wait()
-		wantEqual(t, b.Level(), api.LevelFirst)
 		require.NoError(t, b.Close())
 		assert.NoError(t, b.Diagnose())
 	})

@@ -14,8 +14,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-var errNoPrefixes = fmt.Errorf("%w: the node has no prefix locks: upgrade the cluster", backend.ErrUnsupported)
-
 // Hold acquires a lock manually, without a session. held is false if another client holds the lock
 // or is waiting for it. lock is its state afterwards.
 //
@@ -35,29 +33,13 @@ func (b *Backend) Hold(ctx context.Context, h admin.Hold) (held bool, lock api.L
 			held, lock = r.GetHeld(), wire.LockOf(r.GetLock())
 			return err
 		})
-		if held && h.Recursive && lock.Kind == api.KindLock { // an earlier version ignores the field
-			_, _, err = b.Free(ctx, admin.Free{Name: h.Name, By: h.By})
-			return false, api.LockView{}, errors.Join(errNoPrefixes, err)
-		}
-		if n > 0 && !held && !errors.Is(err, backend.ErrUnknown) {
-			return false, lock, b.failedRetry(ctx, h.Name, err)
+		if n > 0 && err != nil && !errors.Is(err, backend.ErrUnknown) { // only a refusal ends the earlier attempts
+			return false, lock, fmt.Errorf("%w: the retry failed: %w", backend.ErrUnknown, err)
 		}
 		if !errors.Is(err, backend.ErrUnknown) || !wait.For(ctx, nil, backend.PauseAfter(err, n)) {
 			return held, lock, err
 		}
 	}
-}
-
-// failedRetry returns the error of a Hold whose retry has failed with err, or was refused the lock
-// if that is nil. Only a refusal ends the earlier attempts, and only from feature level 2.
-func (b *Backend) failedRetry(ctx context.Context, name string, err error) error {
-	if err != nil {
-		return fmt.Errorf("%w: the retry failed: %w", backend.ErrUnknown, err)
-	}
-	if s, err := b.Status(ctx); err == nil && s.Level >= api.LevelSecond {
-		return nil
-	}
-	return fmt.Errorf("hold %s: %w: an earlier attempt might still be waiting", name, backend.ErrUnknown)
 }
 
 // Free releases a lock acquired with Hold. If freed is false, nothing changed: the lock is not held
@@ -73,9 +55,8 @@ func (b *Backend) Free(ctx context.Context, f admin.Free) (freed bool, lock api.
 }
 
 // Ask notifies a lock's holders that it is wanted, without joining its queue. It returns the lock
-// as it was just before: the holders with Listens were asked, and the others cannot be. The error
-// is ErrUnsupported below feature level 2. Ask is safe to retry, because no grant is notified
-// twice.
+// as it was just before: the holders with Listens were asked, and the others cannot be. Ask is safe
+// to retry, because no grant is notified twice.
 func (b *Backend) Ask(ctx context.Context, name string) (lock api.LockView, err error) {
 	err = b.operate(ctx, "ask "+name, func(node lockdv1.OperatorClient) error {
 		r, err := node.Ask(ctx, &lockdv1.AskRequest{Name: name})

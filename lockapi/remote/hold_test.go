@@ -40,18 +40,6 @@ func TestManualCallsKeepEveryField(t *testing.T) {
 	})
 }
 
-// An older node locks only the name itself, which must not pass for its whole prefix.
-func TestRecursiveHoldOnOlderNode(t *testing.T) {
-	scripted(t, func(t *testing.T, s *script, b *Backend) {
-		s.expect(&lockdv1.HoldRequest{Name: "x", By: aliceMessage, Recursive: true, Request: 1},
-			&lockdv1.HoldResponse{Held: true, Lock: &lockdv1.Lock{Kind: lockdv1.Kind_KIND_LOCK}})
-		s.expect(&lockdv1.FreeRequest{Name: "x", By: aliceMessage}, &lockdv1.FreeResponse{})
-		held, _, err := b.Hold(t.Context(), admin.Hold{Name: "x", By: alice, Recursive: true, Request: 1})
-		assert.ErrorIs(t, err, backend.ErrUnsupported)
-		wantEqual(t, held, false)
-	})
-}
-
 func TestHoldRetriesWithSameRequestAndDeadline(t *testing.T) {
 	scripted(t, func(t *testing.T, s *script, b *Backend) {
 		first, end := make(chan uint64, 1), time.Now().Add(time.Minute)
@@ -73,17 +61,14 @@ func TestHoldRetriesWithSameRequestAndDeadline(t *testing.T) {
 	})
 }
 
-// Only a refusal at level 2 proves that an interrupted attempt will not get the lock.
+// Only a refusal proves that an interrupted attempt will not get the lock.
 func TestHoldAfterFailedRetry(t *testing.T) {
 	scripted(t, func(t *testing.T, s *script, b *Backend) {
 		hold := admin.Hold{By: alice, Request: 1}
-		for level, want := range map[api.Level]error{api.LevelFirst: backend.ErrUnknown, api.LevelSecond: nil} {
-			s.fail(backend.ErrUnavailable)
-			s.expect(&lockdv1.HoldRequest{By: aliceMessage, Request: 1}, &lockdv1.HoldResponse{})
-			s.expect(&lockdv1.StatusRequest{}, &lockdv1.StatusResponse{Level: uint32(level)})
-			_, _, err := b.Hold(t.Context(), hold)
-			assert.ErrorIs(t, err, want)
-		}
+		s.fail(backend.ErrUnavailable)
+		s.expect(&lockdv1.HoldRequest{By: aliceMessage, Request: 1}, &lockdv1.HoldResponse{})
+		_, _, err := b.Hold(t.Context(), hold)
+		assert.NoError(t, err)
 		s.fail(backend.ErrUnavailable)
 		s.fail(backend.ErrForbidden)
 		if _, _, err := b.Hold(t.Context(), hold); !is(err, backend.ErrUnknown, backend.ErrForbidden) {

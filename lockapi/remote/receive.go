@@ -57,8 +57,6 @@ func (b *Backend) handleResponse(l *link, a *call, r *api.Result, out *pending.R
 		s.observed = max(s.observed, r.At)
 	}
 	switch {
-	case r.Status == api.StatusLevel && r.Level() == 0 && a.Op == api.OpAcquire: // an older node cannot decode it
-		r.Value, r.Body = uint64(api.LevelLatest), "upgrade the nodes, and run `lockd upgrade finalize`"
 	case r.Status != api.StatusOK:
 	case a.Op == api.OpClose:
 		a.State.session.ended = true // the readers also get an event

@@ -42,15 +42,13 @@ func (b *Backend) exchange(t *testing.T, c api.Command, r api.Result) api.Result
 // An attach reports the latest time of any response or event, if the node can decode that.
 func TestAttachesReportObservedTime(t *testing.T) {
 	for _, c := range []struct {
-		detects               bool
 		status                api.Status
 		event, response, want api.Instant
 	}{
-		{true, api.StatusOK, 10, 20, 20},
-		{true, api.StatusQueued, 10, 20, 20},
-		{true, api.StatusOK, 30, 20, 30},
-		{true, api.StatusBusy, 10, 20, 10},
-		{false, api.StatusOK, 10, 20, 0},
+		{api.StatusOK, 10, 20, 20},
+		{api.StatusQueued, 10, 20, 20},
+		{api.StatusOK, 30, 20, 30},
+		{api.StatusBusy, 10, 20, 10},
 	} {
 		b, _ := idleBackend()
 		attach := b.attachCommand(backend.Attachment{Session: 7, Incarnation: 2, Renewal: 3, Seen: 4, Secret: api.Secret{5}})
@@ -60,7 +58,6 @@ func TestAttachesReportObservedTime(t *testing.T) {
 		b.exchange(t, release, api.Result{Status: c.status, At: c.response})
 
 		_, b.link = idleBackend()
-		b.link.hello.Store(&lockdv1.Hello{DetectsRollback: c.detects})
 		b.reattach(b.sessions[7], b.link)
 		b.exchange(t, attach, api.Result{Status: api.StatusOK})
 		sent := b.takeSent(t)
@@ -143,11 +140,4 @@ func TestResumeEndsEarlierReaders(t *testing.T) {
 	b.confirmSession(l, 7, 1, &resume, r)
 	b.exchange(t, resume, api.Result{Status: api.StatusOK, Session: 7, Incarnation: 2})
 	require.True(t, isClosed(r) && !b.sessions[7].inUse(), "the fenced incarnation still has a reader")
-}
-
-func TestAcquireThatOlderNodeCannotDecode(t *testing.T) {
-	b, _ := idleBackend()
-	r := b.exchange(t, (&user{id: 7}).acquire("x"), api.Result{Status: api.StatusLevel})
-	wantEqual(t, r.Level(), api.LevelLatest)
-	require.True(t, strings.Contains(r.Body, "upgrade finalize"), "no advice")
 }

@@ -110,7 +110,7 @@ func (b *Backend) reattach(s *session, l *link) {
 // sendAttach sends an attach with what the session has observed by now, so that the cluster notices
 // if its disks were rolled back.
 func (b *Backend) sendAttach(c *api.Command, l *link) {
-	if s := b.sessions[c.Session]; s != nil && l.hello.Load().GetDetectsRollback() {
+	if s := b.sessions[c.Session]; s != nil {
 		c.Observed = s.observed
 	}
 	l.out.Command(b.encode(c))

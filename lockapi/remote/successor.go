@@ -23,7 +23,6 @@ func clusterOf(h *lockdv1.Hello) string {
 // follow makes cluster the client's cluster. mu is held.
 func (b *addressBook) follow(cluster string) {
 	b.cluster, b.clusterEndpoint = cluster, ""
-	b.level = 0
 	clear(b.nodes)
 	maps.DeleteFunc(b.foreign, func(_ string, n foreignNode) bool { return n.cluster == cluster })
 }

@@ -3,7 +3,6 @@
 package system
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/oldbuild"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -63,8 +62,9 @@ func workers(t *testing.T, url string, programs ...string) (runs func() int, sto
 	}
 }
 
-// useSecondLevel runs a command that needs api.LevelSecond, and returns the rejection or nil.
-func useSecondLevel(t *testing.T, url string) error {
+// useNextLevel runs a command that needs the level of servers.NextLevel, and returns the rejection
+// or nil. All nodes must run that build.
+func useNextLevel(t *testing.T, url string) error {
 	b, err := backend.Open(t.Context(), url)
 	require.NoError(t, err)
 	defer b.Close()
@@ -74,22 +74,21 @@ func useSecondLevel(t *testing.T, url string) error {
 	require.NoError(t, err)
 	r, err := b.Do(t.Context(), api.Command{
 		Op: api.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: 1,
-		Specs: []api.LockSpec{backend.Exclusive("nightly")}, Job: &api.JobReport{Name: "nightly"},
+		Specs: []api.LockSpec{backend.Exclusive("next-level")},
 	})
 	require.NoError(t, err)
+	require.True(t, (opened.Value > 0) == (r.Status != api.StatusLevel),
+		"want the result of an open to change exactly when the new command is accepted")
 	return backend.ErrorOf(r)
 }
 
-// A cluster of the frozen build is upgraded to this one node by node, rolled back, upgraded again,
+// A cluster of this build is upgraded to the next level node by node, rolled back, upgraded again,
 // and finalized, while old and new clients work. No client fails, and one lock stays held
-// throughout. Afterwards the frozen build is rejected, and says why.
+// throughout. Afterwards the old build is rejected, and says why.
 func TestRollingUpgrade(t *testing.T) {
-	first, next := oldbuild.Frozen(t, api.LevelFirst), binary
+	first, next := binary, servers.NextLevel(t)
 	t.Parallel()
 	c := prepareCluster(t, "--snapshot-interval", "1s", "--trailing-logs", "16")
-	for _, n := range c.nodes {
-		n.Program = first
-	}
 	c.start()
 	holder, token, release := c.holdingRun("kept", "30s")
 	url := "lockd://" + c.endpoints()
@@ -102,13 +101,13 @@ func TestRollingUpgrade(t *testing.T) {
 				func() bool { return runs() > before+4 })
 		}
 	}
-	if err := useSecondLevel(t, url); !strings.Contains(fmt.Sprint(err), "lockd upgrade finalize") {
+	if err := useNextLevel(t, url); !strings.Contains(fmt.Sprint(err), "lockd upgrade finalize") {
 		t.Errorf("a feature of the new level, before finalize: %v", err)
 	}
 	last := c.nodes[2]
 	last.change(first)
 	if out, err := lockd(t.Context(), "upgrade", "finalize", "--endpoints", c.nodes[0].Address); err == nil ||
-		!strings.Contains(err.Error(), fmt.Sprintf("n3 runs a build that only supports level %d", api.LevelFirst)) {
+		!strings.Contains(err.Error(), fmt.Sprintf("n3 runs a build that only supports level %d", api.LevelLatest)) {
 		t.Errorf("finalize with an older node: %v\n%s", err, out)
 	}
 	if out, _ := lockd(t.Context(), "doctor", "--endpoints", c.endpoints()); !strings.Contains(out,
@@ -121,10 +120,10 @@ func TestRollingUpgrade(t *testing.T) {
 		t.Errorf("the doctor does not say that the upgrade is not finished:\n%s", out)
 	}
 	out, err := lockd(t.Context(), "upgrade", "finalize", "--endpoints", c.endpoints())
-	if err != nil || !strings.Contains(out, fmt.Sprintf("at feature level %d", api.LevelLatest)) {
+	if err != nil || !strings.Contains(out, fmt.Sprintf("at feature level %d", api.LevelLatest+1)) {
 		t.Fatalf("finalize: %v\n%s", err, out)
 	}
-	if err := useSecondLevel(t, url); err != nil {
+	if err := useNextLevel(t, url); err != nil {
 		t.Errorf("a feature of the new level, after finalize: %v", err)
 	}
 	last.Signal(syscall.SIGTERM)
@@ -140,7 +139,7 @@ func TestRollingUpgrade(t *testing.T) {
 	empty.Program = first
 	empty.boot()
 	if code := empty.wait(t); code != 70 || !strings.Contains(empty.Stderr.String(),
-		fmt.Sprintf("this build of lockd only supports level %d: install", api.LevelFirst)) {
+		fmt.Sprintf("this build of lockd only supports level %d: install", api.LevelLatest)) {
 		t.Errorf("a new node of the first build exits %d:\n%s", code, tail(empty.Stderr.String(), 30))
 	}
 	stop()
@@ -151,44 +150,40 @@ func TestRollingUpgrade(t *testing.T) {
 	holder.assertExit(t, 0)
 }
 
-// The first release and this build form one cluster at level 2, whichever of them leads, and serve
-// each other's clients.
+// Two builds form one cluster at the lower level, whichever of them leads, and serve each other's
+// clients.
 func TestClusterOfTwoBuilds(t *testing.T) {
-	released := oldbuild.Frozen(t, api.LevelSecond)
+	next := servers.NextLevel(t)
 	t.Parallel()
 	c := prepareCluster(t, "--snapshot-interval", "1s", "--trailing-logs", "16")
-	c.nodes[0].Program = released
+	c.nodes[0].Program = next
 	c.start()
 	url := "lockd://" + c.endpoints()
-	runs, stop := workers(t, url, binary, released)
+	runs, stop := workers(t, url, binary, next)
 	for _, n := range c.nodes[:2] {
 		mustLockd(t, "members", "transfer", "--to", n.ID, "--endpoints", c.endpoints())
 		c.nodes[2].change(n.Program) // on the other build's data directory
 		before := runs()
 		require.Eventually(t, "work continues", func() bool { return runs() > before+4 })
 	}
-	require.NoError(t, useSecondLevel(t, url))
 	stop()
 	for _, n := range c.nodes {
 		require.True(t, n.Running(), n.ID+" has stopped")
 	}
 }
 
-// A cluster of this build restores a backup that the frozen build saved from its own cluster.
-func TestRestoreBackupOfFrozenBuild(t *testing.T) {
-	first, c := oldbuild.Frozen(t, api.LevelFirst), prepareCluster(t)
+// A cluster of the next level restores a backup that this build saved from its own cluster.
+func TestRestoreBackupOfOlderBuild(t *testing.T) {
+	next, c := servers.NextLevel(t), prepareCluster(t)
 	t.Parallel()
-	for _, n := range c.nodes {
-		n.Program = first
-	}
 	c.start()
 	holder, before, _ := c.holdingRun("x", "30s")
 	backup := filepath.Join(t.TempDir(), "backup")
-	require.Command(t, first, "snapshot", "save", backup, "--endpoints", c.endpoints())
+	mustLockd(t, "snapshot", "save", backup, "--endpoints", c.endpoints())
 	holder.Kill()
 	for _, n := range c.nodes {
 		n.Kill()
-		n.Program = binary
+		n.Program = next
 		require.NoError(t, os.RemoveAll(n.DataDir()))
 	}
 	c.awaitBackup()
@@ -197,27 +192,28 @@ func TestRestoreBackupOfFrozenBuild(t *testing.T) {
 	if _, token, _ := c.holdingRun("x", "30s"); token <= before {
 		t.Errorf("token %d after %d", token, before)
 	}
-	require.NoError(t, useSecondLevel(t, "lockd://"+c.endpoints()))
+	require.NoError(t, useNextLevel(t, "lockd://"+c.endpoints()))
 }
 
-// Both builds share a local:// directory that the frozen build has started. The frozen build stays
-// out of one that this build has started, and does not damage it.
+// Both builds share a local:// directory that the older one has started. The older one stays
+// out of one that the newer has started, and does not damage it.
 func TestLocalDirectoryOfTwoBuilds(t *testing.T) {
-	first, url := oldbuild.Frozen(t, api.LevelFirst), "local://"+t.TempDir()
+	first, next, url := binary, servers.NextLevel(t), "local://"+t.TempDir()
 	t.Parallel()
 	require.Command(t, first, "run", "--backend", url, "x", "--", "true")
-	runs, stop := workers(t, url, binary, first)
+	runs, stop := workers(t, url, next, first)
 	require.Eventually(t, "both builds to work", func() bool { return runs() > 20 })
-	if err := useSecondLevel(t, url); !errors.Is(err, backend.ErrUnsupported) {
-		t.Errorf("a feature of the new level: %v", err)
+	out, err := exec.Command(next, "run", "--backend", url, "next-level", "--", "true").CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "delete it") {
+		t.Errorf("a feature of the new level: %v, want advice to delete the directory\n%s", err, out)
 	}
 	stop()
 
 	url = "local://" + t.TempDir()
-	mustLockd(t, "run", "--backend", url, "x", "--", "true")
-	out, err := exec.Command(first, "run", "--backend", url, "x", "--", "true").CombinedOutput()
+	require.Command(t, next, "run", "--backend", url, "x", "--", "true")
+	out, err = exec.Command(first, "run", "--backend", url, "x", "--", "true").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), api.ErrLevel.Error()) {
-		t.Errorf("the frozen build: %v\n%s", err, out)
+		t.Errorf("the older build: %v, want a refusal\n%s", err, out)
 	}
-	require.NoError(t, useSecondLevel(t, url))
+	require.Command(t, next, "run", "--backend", url, "next-level", "--", "true")
 }

@@ -15,8 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/oldbuild"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/views/jsondoc"
 )
@@ -80,7 +78,7 @@ func (w *week) startOf(day int) time.Time { return w.began.Add(time.Duration(day
 func (w *week) sleepUntil(day int, at time.Duration) { time.Sleep(time.Until(w.startOf(day).Add(at))) }
 
 // TestWeek has Debian's cron tick jobs of lockd run, Go, Python and JavaScript on three hosts for a
-// shortened week. Jobs fail, hang, are killed and run long, while a newly upgraded cluster is
+// shortened week. Jobs fail, hang, are killed and run long, while the cluster is
 // repaired, restarted and frozen. No slot succeeds twice, and lockd jobs agrees with the jobs' own
 // ledgers.
 func TestWeek(t *testing.T) {
@@ -92,7 +90,7 @@ func TestWeek(t *testing.T) {
 	}
 	w := &week{cluster: prepareCluster(t), dir: t.TempDir(), day: (*weekLasts / 7).Truncate(time.Minute)}
 	w.install()
-	w.startUpgraded()
+	w.start()
 	w.startCron()
 	w.ctl("jobs", "schedule", "uninstalled", w.schedule(7), "--tz", "UTC", "--within", w.window().String())
 	for day := 1; day <= 7; day++ {
@@ -111,22 +109,6 @@ func TestWeek(t *testing.T) {
 
 func (w *week) ctl(args ...string) string {
 	return mustLockd(w.t, append(args, "--endpoints", w.endpoints())...)
-}
-
-// startUpgraded upgrades before the first day, because the frozen build has no schedules.
-func (w *week) startUpgraded() {
-	for _, n := range w.nodes {
-		n.Program = oldbuild.Frozen(w.t, api.LevelFirst)
-	}
-	w.start()
-	for _, n := range w.nodes {
-		n.change(binary)
-		mustLockd(w.t, "run", "--endpoints", w.endpoints(), "steady", "--", "true")
-	}
-	poll(w.t, "the upgrade is finalized", func() bool {
-		_, err := lockd(w.t.Context(), "upgrade", "finalize", "--endpoints", w.endpoints())
-		return err == nil
-	})
 }
 
 // operate does the day's work on the cluster. It is called just before the day's slot.

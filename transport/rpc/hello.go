@@ -56,16 +56,16 @@ func (s *Server) awaitRefresh(changed <-chan struct{}) bool {
 }
 
 // refreshForStream is refreshStatus for a new stream, whose first hello must name the current
-// leader and level. The cached hello does, unless they have just changed. Rereading the status
-// would cost more than the rest of the stream's setup.
+// leader. The cached hello does, unless that has just changed. Rereading the status would
+// cost more than the rest of the stream's setup.
 func (s *Server) refreshForStream(ctx context.Context) {
 	s.mu.Lock()
-	changed, level := s.changed, s.hello.GetLevel()
+	changed := s.changed
 	s.mu.Unlock()
 	select {
 	case <-changed:
 	default:
-		if changed != nil && level == uint32(s.service.Level()) {
+		if changed != nil {
 			return
 		}
 	}
@@ -86,7 +86,6 @@ func (s *Server) refreshStatus(ctx context.Context) {
 	defer s.mu.Unlock()
 	s.changed = changed
 	h := helloOf(now)
-	h.Level = uint32(s.service.Level())
 	if err != nil {
 		h.Node, h.ClusterId = s.hello.GetNode(), s.hello.GetClusterId()
 		h.Predecessors, h.AwaitsBackup = s.hello.GetPredecessors(), s.hello.GetAwaitsBackup()
@@ -118,7 +117,6 @@ func (s *Server) broadcast(h *lockdv1.Hello) {
 func helloOf(s admin.Status) *lockdv1.Hello {
 	h := &lockdv1.Hello{
 		ClusterId: s.ClusterID, Node: s.Node, Leader: s.Leader, Predecessors: s.Predecessors, AwaitsBackup: s.AwaitsBackup,
-		DetectsRollback: true,
 	}
 	for _, n := range s.Nodes {
 		if n.Address == "" {

@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/grpc/health/grpc_health_v1"
 
-	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
@@ -15,29 +14,26 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// An upgradingNode reports leader changes, and its level can rise.
-type upgradingNode struct {
+// A changingNode reports leader changes.
+type changingNode struct {
 	*machine
-	level   api.Level
 	changed chan struct{}
 	now     admin.Status
 	err     error
 }
 
-func (n *upgradingNode) Level() api.Level                             { return n.level }
-func (n *upgradingNode) LeaderChanges() <-chan struct{}               { return n.changed }
-func (n *upgradingNode) Status(context.Context) (admin.Status, error) { return n.now, n.err }
+func (n *changingNode) LeaderChanges() <-chan struct{}               { return n.changed }
+func (n *changingNode) Status(context.Context) (admin.Status, error) { return n.now, n.err }
 
 // A new stream's hello does not wait for the next poll, and always identifies the cluster.
 func TestHelloIsCurrent(t *testing.T) {
-	n := &upgradingNode{machine: newMachine(), level: 1, changed: make(chan struct{}), now: admin.Status{
+	n := &changingNode{machine: newMachine(), changed: make(chan struct{}), now: admin.Status{
 		ClusterID: "c", Node: "a", Leader: "b", Predecessors: []string{"lost"}, AwaitsBackup: true,
 	}}
 	s := newServer(t, n, service.Options{})
 	defer s.Close()
 	want := &lockdv1.Hello{
-		ClusterId: "c", Node: "a", Leader: "b", Predecessors: []string{"lost"}, AwaitsBackup: true, DetectsRollback: true,
-		Level: 1,
+		ClusterId: "c", Node: "a", Leader: "b", Predecessors: []string{"lost"}, AwaitsBackup: true,
 	}
 	check := func(serving bool) {
 		t.Helper()
@@ -47,8 +43,6 @@ func TestHelloIsCurrent(t *testing.T) {
 		require.NoError(t, err)
 		wantEqual(t, r.GetStatus() == grpc_health_v1.HealthCheckResponse_SERVING, serving)
 	}
-	check(true)
-	n.level, want.Level = 2, 2
 	check(true)
 	close(n.changed)
 	n.err, want.Leader = backend.ErrUnavailable, ""

@@ -247,7 +247,7 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 	a := newGrantResponse(name, request.For, result)
 	a.Mode, a.Permits = q.Mode, q.Permits
 	if to.Session != api.ReservedSession {
-		own := backend.Export(to.Ref(result.Grant), s.service.Level())
+		own := to.Ref(result.Grant).Narrow()
 		a.Within = backend.FormatChain(append(request.Within, own))
 	}
 	return respond(w, a)

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/host"
@@ -18,7 +17,6 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/views/jsondoc"
-	"github.com/lockd-io/lockd/internal/views/query"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
@@ -127,10 +125,10 @@ func TestJobsAreUnavailable(t *testing.T) {
 	s, err := newServer(n, fixture{})
 	require.NoError(t, err)
 	for _, path := range []string{"/v1/jobs", "/v1/jobs/x"} {
-		n.inspect = func(q backend.Query) (backend.View, error) { return query.Run(q, fsm.NewAt(api.LevelFirst).View()) }
+		n.inspect = func(backend.Query) (backend.View, error) { return backend.View{}, backend.ErrUnsupported }
 		w := get(s.Handler(), path)
-		if w.Code != http.StatusNotImplemented || !strings.Contains(w.Body.String(), "lockd upgrade finalize") {
-			t.Errorf("%s at feature level 1: %d %s", path, w.Code, w.Body)
+		if w.Code != http.StatusNotImplemented {
+			t.Errorf("%s without jobs: %d %s, want 501", path, w.Code, w.Body)
 		}
 		n.inspect = func(q backend.Query) (backend.View, error) {
 			if !q.Stale {

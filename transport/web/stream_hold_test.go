@@ -4,9 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 const tryA = `"op":"acquire","locks":[{"name":"a"}]`
@@ -105,12 +102,4 @@ func TestStreamStoresValues(t *testing.T) {
 	c.call(13, releaseOf(grant), "ok")
 	c.call(14, store(`"name":"a","value":"v"`), "not_held")
 	wantStored(15, "value", "last")
-}
-
-func TestStreamWatchNeedsTheSecondLevel(t *testing.T) {
-	c, err := (&streamRequest{Op: "watch", ID: 1, Grant: 1}).command(7, 8)
-	require.NoError(t, err)
-	r := c.Validate(api.LevelFirst)
-	m := newResultMessage(1, &r)
-	require.True(t, m.Status == "level" && strings.Contains(m.Error, "feature level 2"), m.Status+": "+m.Error)
 }

@@ -13,7 +13,6 @@ import (
 // that stays cached causes no advice.
 func TestRecallTimeouts(t *testing.T) {
 	inBubble(t, func(m *machine, a *Advisor) {
-		m.apply(api.Command{Op: api.OpLevel, Nonce: backend.NewNonce(), Level: api.LevelSecond})
 		cache := func(name string) api.SessionID {
 			id := m.open(name, 24*api.Hour)
 			m.apply(api.Command{

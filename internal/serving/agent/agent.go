@@ -74,7 +74,7 @@ type Request struct {
 	// leaves the queue when ctx ends. The error is then ErrUnknown.
 	Manual *api.ManualHold
 	// Notify makes the grant accept recalls, which go to the beneficiary's session. It requires
-	// one, and api.LevelSecond. Converts must be 0.
+	// one. Converts must be 0.
 	Notify bool
 	// Key, if set, is the beneficiary's idempotency key. A request with the same key, even through
 	// another agent, gets the first request's grant while that is held. A keyed request therefore

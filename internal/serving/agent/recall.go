@@ -9,7 +9,7 @@ import (
 
 // Recall recalls a lock's cached grants without joining its queue. With notify, it also notifies
 // the other holders that accept recalls. It does not wait for their responses. The status is
-// StatusNotHeld if the lock has no holders, and StatusLevel below api.LevelSecond.
+// StatusNotHeld if the lock has no holders.
 //
 // It is safe to retry after any error: no grant is recalled twice.
 func (a *Agent) Recall(ctx context.Context, name string, notify bool) (api.Result, error) {

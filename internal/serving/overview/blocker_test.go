@@ -10,7 +10,6 @@ import (
 func TestPageHasBlockers(t *testing.T) {
 	all, restricted := unrestricted(t), only(t, "deploy/web")
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
-		m.apply(api.Command{Op: api.OpLevel, Level: api.LevelLatest})
 		prefix := []api.LockSpec{{Name: "deploy/", Kind: api.KindPrefix, Mode: api.Exclusive}}
 		m.apply(m.numbered(m.open("anna"), api.Command{Op: api.OpAcquire, Specs: prefix}))
 		m.acquire(m.open("ben"), "deploy/web")

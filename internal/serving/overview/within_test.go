@@ -12,7 +12,6 @@ import (
 func TestPageHasWhatIsNested(t *testing.T) {
 	who := unrestricted(t)
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
-		m.apply(api.Command{Op: api.OpLevel, Level: api.LevelLatest})
 		outer, inner, other := m.open("outer"), m.open("inner"), m.open("other")
 		grant := m.acquire(outer, "a")
 		m.acquire(other, "b")

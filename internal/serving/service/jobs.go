@@ -157,7 +157,7 @@ type JobGauges struct {
 }
 
 // JobMetrics returns the metrics that a client can read. They are as recent as Jobs, and zero if
-// Jobs would fail, as it does at feature level 1.
+// Jobs would fail.
 func (s *Service) JobMetrics(ctx context.Context, who *access.Caller) JobMetrics {
 	scan, err := s.scanJobs(ctx)
 	if err != nil {

@@ -170,9 +170,6 @@ func (s *Service) Close(ctx context.Context) error {
 	return err
 }
 
-// Level returns the backend's feature level.
-func (s *Service) Level() api.Level { return backend.LevelOf(s.backend) }
-
 // Inspect calls the backend's Inspect.
 func (s *Service) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	return s.backend.Inspect(ctx, q)

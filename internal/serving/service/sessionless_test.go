@@ -45,13 +45,10 @@ func withLog(t *testing.T, test func(*people, *loggingBackend)) {
 
 func TestSessionlessCommandsHaveAnIdentityAndAnExpiry(t *testing.T) {
 	withLog(t, func(p *people, b *loggingBackend) {
-		b.first = true
 		p.want(p.hold("anna", "one", api.Hour, 0), "anna for 1h0m0s: one")
-		replacesClaim := len(b.sent) - 1
 		p.want(p.hold("anna", "two", 2*api.Hour, 0), "anna for 2h0m0s: two")
 		p.want(p.free("anna", false), "true anna")
 
-		b.first = false
 		ctx, identity := p.Context(), p.as("").IdentityOrAddress()
 		claim, err := p.ClaimCached(ctx, identity, "x", b.Expiry())
 		require.True(p, err == nil && claim.Token != 0, fmt.Sprint(claim, err))

@@ -1,6 +1,6 @@
 // Package launcher runs clusters of real lockd processes for tests, jepsen runs and benchmarks. It
 // builds their arguments, starts, pauses and kills them, and finds out which are ready and which
-// leads. It uses only flags and endpoints that the frozen build has too.
+// leads. It uses only flags and endpoints that the commit in .ci/baseline has too.
 //
 // Callers supply addresses and directories. Package servers does that for tests on loopback.
 package launcher

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -34,6 +35,15 @@ func Jepsen(t testing.TB) string {
 	return program
 }
 
+// NextLevel returns the absolute path of this tree's lockd with one more feature level, for upgrade
+// tests: see fsm/level_next.go. It recompiles nearly everything, so -short tests must not call it.
+func NextLevel(t testing.TB) string {
+	t.Helper()
+	program, err := buildNextLevel()
+	require.NoError(t, err, "build lockd with -tags=nextlevel")
+	return program
+}
+
 // FindProgram is Program for TestMain. The test cache records only what happens during m.Run, so a
 // test must also call Program if its cached result is to expire when lockd changes.
 func FindProgram() (string, error) {
@@ -51,12 +61,14 @@ func FindProgram() (string, error) {
 }
 
 var (
-	buildLockd  = sync.OnceValues(func() (string, error) { return build("lockd") })
-	buildJepsen = sync.OnceValues(func() (string, error) { return build("lockd-jepsen") })
+	buildLockd  = sync.OnceValues(func() (string, error) { return build("lockd", "lockd") })
+	buildJepsen = sync.OnceValues(func() (string, error) { return build("lockd-jepsen", "lockd-jepsen") })
+
+	buildNextLevel = sync.OnceValues(func() (string, error) { return build("lockd-next", "lockd", "-tags=nextlevel") })
 )
 
 // build builds into bin, because no test could remove a temporary directory that all share.
-func build(name string) (string, error) {
+func build(name, command string, flags ...string) (string, error) {
 	out, err := exec.Command("go", "list", "-m", "-f={{.Dir}}", "github.com/lockd-io/lockd").Output()
 	if err != nil {
 		return "", fmt.Errorf("find the module: %w", err)
@@ -64,7 +76,8 @@ func build(name string) (string, error) {
 	root := strings.TrimSpace(string(out))
 	program := filepath.Join(root, "bin", "test", name)
 	partial := fmt.Sprint(program, ".", os.Getpid()) // another test process might be running program
-	if out, err := exec.Command("go", "build", "-C", root, "-o", partial, "./cmd/"+name).CombinedOutput(); err != nil {
+	args := slices.Concat([]string{"build", "-C", root}, flags, []string{"-o", partial, "./cmd/" + command})
+	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w\n%s", err, out)
 	}
 	return program, os.Rename(partial, program)

@@ -14,8 +14,6 @@ func parseJobOption(t testing.TB, c *api.Command, key, value string) {
 	switch j := c.Job; key {
 	case "job":
 		j.Name = parseText(t, value)
-	case "every":
-		j.Every = parseDuration(t, value)
 	case "clock":
 		c.Clock = api.WallTime(parseDuration(t, value))
 	case "host":

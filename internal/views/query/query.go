@@ -51,9 +51,6 @@ func RunBrief(q backend.Query, v fsm.BriefView) backend.View {
 
 // jobs runs a query for jobs.
 func jobs(q backend.Query, v *fsm.View, limit int) (backend.View, error) {
-	if v.Level() < api.LevelSecond {
-		return backend.View{}, backend.ErrorOf(api.Result{Status: api.StatusLevel, Value: uint64(api.LevelSecond)})
-	}
 	found := backend.View{Index: v.Applied(), At: v.Now(), Clock: api.WallTime(time.Now().UnixNano())}
 	if q.Name == "" {
 		found.Jobs, found.More = v.Jobs(q.Prefix, q.After, limit)

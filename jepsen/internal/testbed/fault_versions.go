@@ -12,19 +12,14 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// BootstrapWith bootstraps the cluster with an older build of lockd. Nodes can then switch between
-// that build and the current one, because the upgrade is never finalized. Call it before Start.
-func (r *Rig) BootstrapWith(older string) {
-	r.older = older
-	for _, n := range r.Nodes {
-		n.Program = older
-	}
-}
+// SwitchTo names a build of lockd with a higher feature level. Nodes can switch between that build
+// and the one that forms the cluster, because the upgrade is never finalized. Call it before Start.
+func (r *Rig) SwitchTo(newer string) { r.newer = newer }
 
 func versionFaults() []Fault {
 	possible := func(r *Rig) error {
-		if r.older == "" {
-			return errors.New("an earlier build must bootstrap the cluster: WORKLOAD=versions")
+		if r.newer == "" {
+			return errors.New("a second build is needed: WORKLOAD=versions")
 		}
 		return nil
 	}
@@ -37,7 +32,7 @@ func versionFaults() []Fault {
 	}
 }
 
-// changeVersions switches nodes between the older and the current build until it is undone, using
+// changeVersions switches nodes between the current and the newer build until it is undone, using
 // SIGKILL half of the time. Each node keeps its last version, so that later faults hit a
 // mixed-version cluster.
 func changeVersions(who selector) func(context.Context, *Rig, *rand.Rand) (func() error, string, error) {
@@ -66,10 +61,10 @@ func changeVersions(who selector) func(context.Context, *Rig, *rand.Rand) (func(
 func (r *Rig) changeVersion(ctx context.Context, n *Node, end syscall.Signal) error {
 	n.stop(end, stopTimeout)
 	n.mu.Lock()
-	if n.Program == r.older {
+	if n.Program == r.newer {
 		n.Program = r.binary
 	} else {
-		n.Program = r.older
+		n.Program = r.newer
 	}
 	n.mu.Unlock()
 	if err := n.start(); err != nil {

@@ -29,7 +29,7 @@ type Rig struct {
 	dir        string
 	binary     string
 	net        *netns.Network // host 0 runs the clients
-	older      string         // an earlier build of lockd: see BootstrapWith
+	newer      string         // a build of lockd with a higher feature level: see SwitchTo
 	trust      *trust         // see Encrypt; nil without TLS
 	mayRestore bool           // see AllowRestore
 	// OnLost, if not nil, is called after all of the rig's nodes are lost and before they bootstrap

@@ -17,7 +17,6 @@ func TestEndOfWaitIsAwaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		r.Inbox.PutAll(new(remoteNode), encoded(api.Command{Op: api.OpLevel, Level: api.LevelLatest}))
 		r.openSessions(1, 10*api.Second)
 		seq := api.Seq(0)
 		awaitedAfter := func(q keyspace.Request) int {

@@ -91,8 +91,7 @@ type Options struct {
 	// Suspended reports whether machine time must stop, so that no lock expires and passes to
 	// a waiter. Forming must then be true too. Nil means never.
 	Suspended func() bool
-	// Floor returns the token floor for a takeover, or 0 if there is none at the feature level that
-	// this node has applied. Nil means always 0.
+	// Floor returns the token floor for a takeover, or 0 if there is none. Nil means always 0.
 	Floor func() api.Token
 	// InboxBytes limits the bytes of commands in the inbox. The default is 64 MiB.
 	InboxBytes int
@@ -162,13 +161,6 @@ func (p *Proposer) takeover() error {
 	command := api.Command{Op: api.OpTakeover, Nonce: backend.NewNonce(), Floor: p.Floor()}
 	p.progress.begin()
 	done, err := p.commitTakeover(&command)
-	if err == nil && command.Floor == 0 {
-		// A node that has just started learns the feature level only by applying its log.
-		command.Floor = p.Floor()
-		if command.Floor > 0 {
-			done, err = p.commitTakeover(&command)
-		}
-	}
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,6 @@ func TestCostlyCommandsDoNotDelayOthers(t *testing.T) {
 		const costly, cheap = 500, 50
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		r.Inbox.putCommand(&api.Command{Op: api.OpLevel, Nonce: api.Nonce{Hi: 2}, Level: api.LevelLatest})
 		r.openSessions(2, api.Hour)
 		first := r.machine.View().LastToken()
 		before := len(r.committed())

@@ -16,7 +16,7 @@ import (
 // report that if it has not applied the revision in question, or if it knows an older key.
 func TestNoneCreatedUntil(t *testing.T) {
 	m, queue := newTestMachine(t), keyspace.Interval{Key: "n/", End: "n0"}
-	m.run(fsm.Check{}, api.Command{Op: api.OpLevel, Level: api.LevelLatest}, openCommand(1))
+	m.run(fsm.Check{}, openCommand(1))
 	change := func(o keyspace.Op) keyspace.Revision {
 		r := keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{o}}}
 		seq := api.Seq(m.index)
@@ -56,7 +56,7 @@ func TestNoneCreatedUntil(t *testing.T) {
 // not split a transaction.
 func TestKeyspaceEventsOfOneRevision(t *testing.T) {
 	m := newTestMachine(t)
-	m.run(fsm.Check{}, api.Command{Op: api.OpLevel, Level: api.LevelLatest}, openCommand(1))
+	m.run(fsm.Check{}, openCommand(1))
 	put := func(keys ...string) {
 		r := keyspace.Request{Kind: keyspace.Transact}
 		for _, key := range keys {

@@ -213,12 +213,6 @@ func (s *Subscriptions) reported(m *Machine, commands []api.Command) {
 			s.mu.Lock()
 			s.bySession[c.For].reportIfDetached(m, c.For)
 			s.mu.Unlock()
-		case api.OpLevel:
-			s.mu.Lock()
-			for id, all := range s.bySession {
-				all.reportIfDetached(m, id)
-			}
-			s.mu.Unlock()
 		default:
 		}
 	}

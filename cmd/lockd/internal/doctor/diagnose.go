@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -60,11 +59,8 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	var reachable, unchecked []string
+	var reachable []string
 	for _, p := range probes {
-		if p.Err == nil && p.Second.Condition.Latest < api.LevelSecond {
-			unchecked = append(unchecked, p.ID)
-		}
 		switch {
 		case p.Err != nil:
 		case p.ID == status.Node:
@@ -79,7 +75,7 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 	}
 	all := filter(diagnose.AddProbes(fromNode, probes), false)
 	r := &report{
-		Healthy: len(all) == 0, Nodes: max(1, len(reachable)), Findings: all, Unchecked: unchecked, status: status,
+		Healthy: len(all) == 0, Nodes: max(1, len(reachable)), Findings: all, status: status,
 	}
 	r.addFleet(probes)
 	return r, nil

@@ -27,8 +27,6 @@ type report struct {
 	Healthy  bool               `json:"healthy"`
 	Nodes    int                `json:"nodes"`    // how many responded
 	Findings []diagnose.Finding `json:"findings"` // most severe first; never null
-	// Unchecked lists the nodes whose version does not validate its configuration file.
-	Unchecked []string `json:"unchecked,omitempty"`
 	// Fleet is set if the nodes manage their own membership.
 	Fleet *fleet `json:"fleet,omitempty"`
 
@@ -169,12 +167,7 @@ func (r *report) printText(out io.Writer) error {
 			return err
 		}
 	}
-	err := printList(out, r.Findings, fmt.Sprintf("All is well. Nodes: %d. Leader: %s.", r.Nodes, r.status.Leader))
-	if err == nil && r.Unchecked != nil {
-		_, err = fmt.Fprintf(out, "Not checked: the configuration of %s (older version). Run lockd serve --check there.\n",
-			cli.Printable(strings.Join(r.Unchecked, ", ")))
-	}
-	return err
+	return printList(out, r.Findings, fmt.Sprintf("All is well. Nodes: %d. Leader: %s.", r.Nodes, r.status.Leader))
 }
 
 func printList(out io.Writer, all []diagnose.Finding, ifEmpty string) error {

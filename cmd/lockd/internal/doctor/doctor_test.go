@@ -266,19 +266,6 @@ func TestEmptiedNode(t *testing.T) {
 	})
 }
 
-// The doctor does not vouch for files that a node's version does not validate.
-func TestOlderNodes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newFakeCluster()
-		w.says["n2"] = func(s *admin.Status) { s.Condition.Latest = 1 }
-		var out strings.Builder
-		_ = w.examine(t).print(&out, false)
-		if !strings.Contains(out.String(), "Not checked: the configuration of n2 (") {
-			t.Error(&out)
-		}
-	})
-}
-
 // Findings are sorted by severity.
 func TestOrderOfFindings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

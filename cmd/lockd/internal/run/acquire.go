@@ -70,7 +70,7 @@ func (f *runFlags) acquireLocks(
 	if err := f.contact(ctx, b, client); err != nil {
 		return nil, err
 	}
-	if err := f.checkRecalls(ctx, b); err != nil {
+	if err := f.checkRecalls(b); err != nil {
 		return nil, err
 	}
 	if err := f.findHoldKey(ctx, b); err != nil {

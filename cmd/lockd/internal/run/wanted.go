@@ -1,14 +1,11 @@
 package run
 
 import (
-	"context"
 	"syscall"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
-	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -27,27 +24,13 @@ func (s *signalFlag) Set(text string) (err error) {
 func (s *signalFlag) String() string { return s.text }
 func (s *signalFlag) Type() string   { return "signal" }
 
-// checkRecalls rejects --on-wanted if the signal would never be sent. It must follow a linearizable
-// read, so that the node knows the cluster's feature level.
-func (f *runFlags) checkRecalls(ctx context.Context, b backend.Backend) error {
+// checkRecalls rejects --on-wanted if the signal would never be sent.
+func (f *runFlags) checkRecalls(b backend.Backend) error {
 	if f.onWanted.signal == 0 {
 		return nil
 	}
 	if !b.Capabilities().Recalls {
 		return cli.Usagef("--on-wanted: %s does not notify holders; use a cluster or local://", f)
-	}
-	cluster, ok := b.(interface {
-		Status(context.Context) (admin.Status, error)
-	})
-	if !ok {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, f.contactLimit())
-	defer cancel()
-	// If the node has just failed, the acquire can still succeed through another.
-	if s, err := cluster.Status(ctx); err == nil && s.Level > 0 && s.Level < api.LevelSecond {
-		return cli.Usagef("--on-wanted needs feature level %d, and the cluster is at %d: "+
-			"run lockd upgrade finalize once all nodes run this version", api.LevelSecond, s.Level)
 	}
 	return nil
 }

@@ -8,37 +8,23 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A leveled is a backend that only describes itself.
-type leveled struct {
-	backend.Backend
-	recalls bool
-	level   api.Level
-}
+// A withoutRecalls is a backend that only says that it has no capabilities.
+type withoutRecalls struct{ backend.Backend }
 
-func (b leveled) Capabilities() backend.Capabilities { return backend.Capabilities{Recalls: b.recalls} }
+func (withoutRecalls) Capabilities() backend.Capabilities { return backend.Capabilities{} }
 
-func (b leveled) Status(context.Context) (admin.Status, error) {
-	return admin.Status{Level: b.level}, nil
-}
-
-// --on-wanted is a usage error wherever the signal would never be sent.
+// --on-wanted is a usage error if the signal would never be sent.
 func TestOnWantedNeedsRecalls(t *testing.T) {
 	f := runFlags{onWanted: signalFlag{signal: 1}}
-	for b, want := range map[leveled]string{
-		{level: api.LevelSecond}:               "does not notify holders",
-		{recalls: true, level: api.LevelFirst}: "lockd upgrade finalize",
-	} {
-		err := f.checkRecalls(t.Context(), b)
-		if err == nil || cli.ExitCode(err) != cli.ExitUsage || !strings.Contains(err.Error(), want) {
-			t.Errorf("%+v: %v", b, err)
-		}
-		if err := new(runFlags).checkRecalls(t.Context(), b); err != nil {
-			t.Errorf("%+v, without the flag: %v", b, err)
-		}
+	err := f.checkRecalls(withoutRecalls{})
+	if err == nil || cli.ExitCode(err) != cli.ExitUsage || !strings.Contains(err.Error(), "does not notify holders") {
+		t.Errorf("%v, want a usage error", err)
+	}
+	if err := new(runFlags).checkRecalls(withoutRecalls{}); err != nil {
+		t.Errorf("without the flag: %v", err)
 	}
 }
 

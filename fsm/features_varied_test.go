@@ -2,30 +2,23 @@ package fsm
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
-// TestFeaturesAcrossUpgrade is like TestFeaturesTogether, but raises the feature level while
-// requests wait. It adds floors, manual holds, passes and copied sessions. No session that presents
-// what it has received may be taken for rolled back.
-func TestFeaturesAcrossUpgrade(t *testing.T) {
+// TestVariedFeatures is like TestFeaturesTogether, but adds floors, manual holds, passes and copied
+// sessions. No session that presents what it has received may be taken for rolled back.
+func TestVariedFeatures(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(*blendSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			b, observed := newBlend(t, seed), make(map[api.SessionID]api.Instant)
-			b.s.level = api.LevelFirst
-			b.s.configureKeyspace()
 			b.caching = b.oneIn(2)
 			b.guarding = b.oneIn(4)
 			b.etcd = b.oneIn(2)
-			for i := range 120 {
-				if i == 25 {
-					b.apply(0, api.Command{Op: api.OpLevel, Nonce: b.nonce(), Level: api.LevelSecond})
-				}
+			for range 120 {
 				b.apply(anyOf(b, 0, 0, 1, 300*api.Millisecond, api.Second), b.variedCommands()...)
 				b.checkObserved(observed)
 			}
@@ -34,17 +27,11 @@ func TestFeaturesAcrossUpgrade(t *testing.T) {
 	}
 }
 
-// variedCommands returns commands that are valid at the state's level.
+// variedCommands returns the next entry's commands.
 func (b *blend) variedCommands() []api.Command {
 	all := b.commands()
 	for i := range all {
 		switch c := &all[i]; {
-		case b.s.level == api.LevelFirst:
-			c.HoldKey = ""
-			c.Job = nil
-			c.Clock = 0
-			c.Notify = false
-			c.Cache = 0
 		case c.Op == api.OpWrite:
 			c.Writes[0].Pass = anyOf(b, 0, api.PassAwaited, api.PassHeld)
 		case c.Op == api.OpAcquire && b.oneIn(4):
@@ -58,7 +45,7 @@ func (b *blend) variedCommands() []api.Command {
 	if b.oneIn(20) {
 		all = append(all, api.Command{Op: api.OpTakeover, Nonce: b.nonce(), Floor: b.s.lastToken + 100})
 	}
-	return slices.DeleteFunc(all, func(c api.Command) bool { return c.Needs() > b.s.level })
+	return all
 }
 
 // manualHold returns a request for a manual hold that takes another command's place.
