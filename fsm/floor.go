@@ -15,7 +15,7 @@ import (
 // A floor never lowers a counter, so a cluster that keeps its disks does not depend on the clock.
 
 // tokenStart is the token counter of a new state.
-const tokenStart api.Token = 1 << codec.EpochBits
+const tokenStart api.Token = 1 << 48
 
 const (
 	// floorStart is 2026-01-01, and floorMin is the floor at that time. It exceeds the tokens of a

@@ -29,7 +29,7 @@ func TestImplausibleClocksHaveNoFloor(t *testing.T) {
 }
 
 // Each year's cluster starts empty. Its numbers exceed the previous one's, a float64 represents
-// them, and caching and snapshots work wherever the floor falls in the old format's epochs.
+// them, and caching and snapshots work at every floor.
 //
 //fault:floor-ignored
 //fault:floor-spares-sessions
@@ -51,14 +51,6 @@ func TestFloorInEveryYear(t *testing.T) {
 		}
 		old = restored(t, s)
 	}
-}
-
-func TestTokensCrossAnEpoch(t *testing.T) {
-	s := New()
-	takeOver(s, api.Epoch(4).Token(0)-1)
-	session := openSession(t, s)
-	play(t, s, session+"#1 acquire x,y")
-	wantPrinted(t, "t2 of epoch 4", token(play(t, restored(t, s), session+"#2 acquire z").Token))
 }
 
 // A client asks for the largest block every millisecond.

@@ -185,12 +185,12 @@ func TestJobsSurviveRecovery(t *testing.T) {
 	h := newJobHost(New(), "web")
 	for i, body := range old.s.Inheritance() {
 		c := api.Command{
-			Op: api.OpRecover, Nonce: api.Nonce{Hi: 1, Lo: uint64(i)}, Past: &api.Past{Epoch: 2}, Body: body,
+			Op: api.OpRecover, Nonce: api.Nonce{Hi: 1, Lo: uint64(i)}, Floor: 1 << 49, Body: body,
 			MaxHold: api.Forever,
 		}
 		wantPrinted(t, "ok", h.do(c).Status)
 	}
-	h.do(api.Command{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1, Lo: h.s.recovery.next}, Past: &api.Past{Epoch: 2}})
+	h.do(api.Command{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1, Lo: h.s.recovery.next}, Floor: 1 << 49})
 	wantPrinted(t, "102 l F not_due ok <nil>", h.s.jobs.Len(), h.results("running"), h.results("failed/99"),
 		h.start("done", api.Hour, api.Exclusive).Status, h.start("running", api.Hour, api.Exclusive).Status, h.s.Check())
 }

@@ -89,22 +89,20 @@ func TestPastNumbers(t *testing.T) {
 	}
 	old := New()
 	old.Apply(1, 1, &Entry{Term: 1, Commands: []api.Command{open(1), open(2), acquire(1), acquire(2)}})
-	past := api.Past{Epoch: 2}
-	past.Session = old.lastSession
-	past.Grant = old.lastGrant
-	past.Waiter = old.lastWaiter
+	floor := old.FloorAfter(0, 0)
+	first := api.SessionID(floor/tokensPerSession) + 1
 	s := New()
 	s.Apply(1, 1, &Entry{
 		Term: 1,
-		Commands: []api.Command{{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Past: &past}, open(1), open(2), acquire(3),
-			acquire(4)},
+		Commands: []api.Command{{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Floor: floor}, open(1), open(2),
+			acquire(first), acquire(first + 1)},
 	})
 	before, after := old.View().Lock("x"), s.View().Lock("x")
 	if len(after.Waiters) != 1 || after.Waiters[0].Turn <= before.Waiters[0].Turn ||
 		after.Holders[0].Token <= before.Holders[0].Token {
 		t.Errorf("%+v after %+v", after, before)
 	}
-	if id := s.grantsOf(3)[0].id; id <= old.grantsOf(1)[0].id {
+	if id := s.grantsOf(first)[0].id; id <= old.grantsOf(1)[0].id {
 		t.Errorf("grant %v comes again", id)
 	}
 }
@@ -115,7 +113,7 @@ func TestPartsOfOneBackup(t *testing.T) {
 	s := New()
 	part := func(backup, n uint64) api.Status {
 		s.Apply(s.applied+1, 1, &Entry{Term: 1, Commands: []api.Command{
-			{Op: api.OpRecover, Nonce: api.Nonce{Hi: backup, Lo: n}, Past: &api.Past{Epoch: 7}, MaxHold: api.Forever},
+			{Op: api.OpRecover, Nonce: api.Nonce{Hi: backup, Lo: n}, Floor: 1 << 49, MaxHold: api.Forever},
 		}})
 		return s.out[0].Result.Status
 	}
@@ -180,7 +178,7 @@ func TestRecoveryNeedsUnusedState(t *testing.T) {
 	} {
 		s := New()
 		play(t, s, append([]string{"open a"}, use...)...)
-		if got := play(t, s, "recover r epoch=2").Status; got != api.StatusBusy {
+		if got := play(t, s, "recover r floor=t9").Status; got != api.StatusBusy {
 			t.Errorf("after %q: %v", use, got)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
 // printState prints the whole state, one line for each session and lock.
@@ -27,7 +26,7 @@ func printState(b *strings.Builder, s *State) {
 		if len(r.clusters) > 0 {
 			b.WriteByte('\n')
 		}
-		fmt.Fprintf(b, "recovered, epoch %d, sessions after %d", s.lastToken>>codec.EpochBits, s.lastSession)
+		fmt.Fprintf(b, "recovered, sessions after %d", s.lastSession)
 		if r.graceEnd == api.InstantMax {
 			fmt.Fprintf(b, ", waits for part %d", r.next)
 		} else if r.graceEnd > 0 {
@@ -353,11 +352,10 @@ func (h holder) print() string {
 }
 
 func token(t api.Token) string {
-	epoch, counter := t.Split()
-	if epoch == 1 {
-		return fmt.Sprintf("t%d", counter)
+	if t < tokenStart {
+		return t.String()
 	}
-	return fmt.Sprintf("t%d of epoch %d", counter, epoch)
+	return fmt.Sprintf("t%d", t-tokenStart)
 }
 
 func tokens(list api.Tokens) string {

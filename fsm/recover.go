@@ -52,10 +52,10 @@ func (s *State) isUnused() bool {
 }
 
 // recover runs one step of a recovery. It changes nothing and returns StatusBusy if the state is in
-// use or another recovery has begun, or StatusInvalid if an epoch does not increase.
+// use or another recovery has begun.
 func (s *State) recover(c *api.Command) api.Result {
 	r := &s.recovery
-	begins, past := c.Nonce.Lo == 0, c.PastOrZero()
+	begins := c.Nonce.Lo == 0
 	switch {
 	case r.id == c.Nonce.Hi && c.Nonce.Lo < r.next:
 		return api.Result{Status: api.StatusOK} // a duplicate
@@ -65,8 +65,6 @@ func (s *State) recover(c *api.Command) api.Result {
 	case c.AwaitsBackup():
 		r.graceEnd = api.InstantMax
 		return api.Result{Status: api.StatusOK}
-	case begins && past.Epoch > 0 && past.Epoch.Token(0) <= s.lastToken:
-		return api.Result{Status: api.StatusInvalid}
 	}
 	if begins {
 		s.beginRecovery(c)
@@ -87,20 +85,10 @@ func (s *State) recover(c *api.Command) api.Result {
 
 // beginRecovery moves all counters past the lost cluster's (I3).
 func (s *State) beginRecovery(c *api.Command) {
-	past := c.PastOrZero()
 	s.raiseCounters(c.Floor)
-	lostUntil := s.lastToken
-	if past.Epoch > 0 {
-		_, counter := s.lastToken.Split()
-		lostUntil = past.Epoch.Token(0)
-		s.lastToken = max(s.lastToken, past.Epoch.Token(counter))
-	}
-	s.gaps = []Gap{{To: lostUntil}}
-	s.lastSession = max(s.lastSession, past.Session)
-	s.lastGrant = max(s.lastGrant, past.Grant)
-	s.lastWaiter = max(s.lastWaiter, past.Waiter)
+	s.gaps = []Gap{{To: s.lastToken}}
 	s.recovery.id, s.recovery.clusters = c.Nonce.Hi, nil
-	for _, id := range past.Clusters {
+	for _, id := range c.PastOrZero().Clusters {
 		s.recovery.clusters = append(s.recovery.clusters, strings.Clone(id)) // do not pin the entry
 	}
 	s.space.Forget((*etcdLocks)(s).Latest())

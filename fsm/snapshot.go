@@ -164,20 +164,15 @@ func (sw *snapshotWriter) flush() {
 // codeContent codes the fields outside the tables. The level comes first, since the rest can depend
 // on it.
 func codeContent(x *codec.Coder[[]byte], c *content) {
-	epoch, counter := c.lastToken.Split()
 	codec.Number(x, &c.level)
-	codec.Number(x, &epoch)
 	codec.Number(x, &c.applied)
 	codec.Number(x, &c.term)
 	codec.Number(x, &c.now)
 	codec.Number(x, &c.lastSession)
 	codec.Number(x, &c.lastGrant)
 	codec.Number(x, &c.lastWaiter)
-	codec.Number(x, &counter)
-	x.Check(epoch <= api.EpochMax && counter < 1<<codec.EpochBits)
-	if x.Reads {
-		c.lastToken = epoch.Token(counter)
-	}
+	codec.Number(x, &c.lastToken)
+	x.Check(c.lastToken <= math.MaxInt64)
 	codec.Fixed(x, &c.chain)
 	for i := range c.recent {
 		codec.Number(x, &c.recent[i].Index)

@@ -354,7 +354,7 @@ var costly = []struct {
 			}
 			next.Nonce.Lo, next.Body = uint64(n), string(AppendKeyspaceRequest(nil, thenRequest(ops...)))
 		}
-		return api.Command{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Past: &api.Past{Epoch: 2}, MaxHold: api.Forever}
+		return api.Command{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Floor: 1 << 49, MaxHold: api.Forever}
 	}},
 	{api.OpKeyspace, "first of 2,000 large values, as often as possible", func(c *costs) api.Command {
 		c.large(2000)

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
 // TestViewBesideApply reads Views in other goroutines while Apply changes the state.
@@ -289,7 +288,7 @@ func TestDeadlineAtGreatestInstant(t *testing.T) {
 
 // TestToken: a token is positive as an int64.
 func TestToken(t *testing.T) {
-	wantPrinted(t, "281474976710657 9223372036854775807", tokenStart+1, api.EpochMax.Token(1<<codec.EpochBits-1))
+	wantPrinted(t, "281474976710657 9223372036854775807", tokenStart+1, api.Token(1<<63-1))
 	if api.SessionID(1<<63).String() != "9223372036854775808" || api.GrantID(7).String() != "7" {
 		t.Error("numbers are decimal")
 	}

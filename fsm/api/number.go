@@ -3,8 +3,6 @@ package api
 import (
 	"math"
 	"strconv"
-
-	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
 // Each kind of number has its own type, so that they cannot be confused.
@@ -91,20 +89,6 @@ const (
 	// FloorLimit is the highest Command.Floor. It leaves half of all tokens.
 	FloorLimit Token = 1 << 62
 )
-
-// An Epoch is the high 15 bits of a token, as the formats of LevelFirst encode them.
-type Epoch uint16
-
-// EpochMax is the last epoch whose tokens are positive as an int64.
-const EpochMax Epoch = 1<<15 - 1
-
-// Token returns the epoch's token with these low bits.
-func (e Epoch) Token(counter uint64) Token { return Token(uint64(e)<<codec.EpochBits | counter) }
-
-// Split is the inverse of Epoch.Token.
-func (t Token) Split() (e Epoch, counter uint64) {
-	return Epoch(t >> codec.EpochBits), uint64(t) & (1<<codec.EpochBits - 1)
-}
 
 // String returns the decimal form. JSON uses it too, since tokens can exceed TokenExact.
 func (t Token) String() string { return strconv.FormatUint(uint64(t), 10) }

@@ -4,11 +4,6 @@ import "github.com/lockd-io/lockd/fsm/internal/codec"
 
 // A Past describes the clusters that were lost.
 type Past struct {
-	// These fields are in logs of LevelFirst, which has no Command.Floor.
-	Epoch   Epoch
-	Session SessionID
-	Grant   GrantID
-	Waiter  WaiterID
 	// Clusters lists the lost clusters' IDs, most recent first. Their clients may use this cluster
 	// instead.
 	Clusters []string
@@ -23,14 +18,10 @@ func (c *Command) PastOrZero() (p Past) {
 }
 
 // AwaitsBackup reports whether an OpRecover only stops the cluster until a recovery.
-func (c *Command) AwaitsBackup() bool { return c.Floor == 0 && c.PastOrZero().Epoch == 0 }
+func (c *Command) AwaitsBackup() bool { return c.Floor == 0 }
 
 func (c *Command) codePast(x *codec.Coder[string]) {
 	p := c.PastOrZero()
-	codec.Number(x, &p.Epoch)
-	codec.Number(x, &p.Session)
-	codec.Number(x, &p.Grant)
-	codec.Number(x, &p.Waiter)
 	codec.Texts(x, &p.Clusters, codec.ClustersMax, codec.ClusterSizeMax)
 	if x.Reads {
 		c.Past = &p

@@ -253,7 +253,7 @@ func (c *Command) validateNames() flaw {
 func (c *Command) validateRecover() flaw {
 	past := c.PastOrZero()
 	switch {
-	case c.Nonce.Hi == 0, past.Epoch > EpochMax, len(past.Clusters) > codec.ClustersMax, c.AwaitsBackup() &&
+	case c.Nonce.Hi == 0, len(past.Clusters) > codec.ClustersMax, c.AwaitsBackup() &&
 		(c.Nonce.Lo > 0 || c.Body != "" || c.MaxHold != Forever):
 		return flaw{Status: StatusInvalid}
 	case slices.ContainsFunc(past.Clusters, func(id string) bool { return len(id) > codec.ClusterSizeMax }):

@@ -26,7 +26,7 @@ func TestValidateAtLimits(t *testing.T) {
 			c.Writes = append(c.Writes, api.Write{Name: strconv.Itoa(i), Kind: api.WritePut})
 		}
 	}
-	const acquire, write, recover = "s1#1 acquire x", "s1#1 write x put=v", "recover r epoch=2"
+	const acquire, write, recover = "s1#1 acquire x", "s1#1 write x put=v", "recover r floor=t9"
 	for _, row := range []struct {
 		command string
 		limit   int
@@ -58,7 +58,6 @@ func TestValidateAtLimits(t *testing.T) {
 		{"s1#1 store x", api.NameSizeMax, func(c *api.Command, n int) { c.Specs[0].Name = text(n) }},
 		{"s1#1 write x say=v y put=v", api.NameSizeMax, func(c *api.Command, n int) { c.Writes[1].Name = text(n) }},
 		{"guard x", api.SpecsMax, func(c *api.Command, n int) { c.Specs = names(n, 0) }},
-		{recover, int(api.EpochMax), func(c *api.Command, n int) { c.Past.Epoch = api.Epoch(n) }},
 		{recover, codec.ClustersMax, func(c *api.Command, n int) { c.Past.Clusters = make([]string, n) }},
 		{recover, codec.ClusterSizeMax, func(c *api.Command, n int) { c.Past.Clusters = []string{text(n)} }},
 		{recover, 0, func(c *api.Command, n int) { c.MaxHold = api.MaxHoldMax + api.Duration(n) }},

@@ -5,9 +5,6 @@ package local
 import "time"
 
 const (
-	// tokensPerEpoch is the size of an epoch. Older builds, which can share the directory, count
-	// tokens within one and must not reach its end.
-	tokensPerEpoch = 1 << 48
 	// tokensPerSecond scales wall-clock time to the first token, so that tokens increase even if
 	// the directory was deleted or was in memory. It allows one token per nanosecond, more than a
 	// host can use.
@@ -21,17 +18,12 @@ const (
 func tokenAt(now time.Time) uint64 {
 	since := max(0, now.Sub(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)))
 	seconds, rest := uint64(since/time.Second), uint64(since%time.Second)
-	const unit = tokensPerEpoch / tokensPerSecond / 2 // each epoch begins in its lower half
-	return seconds/unit*tokensPerEpoch + seconds%unit*tokensPerSecond + rest
+	return seconds*tokensPerSecond + rest
 }
 
 // tokenAfter returns the token after which a new boot starts. last is the highest token in the
 // control file. It matters only if the clock went back: otherwise tokens would run ahead of the
 // clock, and a recreated directory would start with lower ones.
 func tokenAfter(last uint64, now time.Time) uint64 {
-	next := last + tokensUnsaved
-	if next%tokensPerEpoch >= tokensPerEpoch/2 {
-		next = (next/tokensPerEpoch + 1) * tokensPerEpoch
-	}
-	return max(next, tokenAt(now))
+	return max(last+tokensUnsaved, tokenAt(now))
 }

@@ -139,9 +139,8 @@ func (s *operatorServer) RestoreSnapshot(
 	if err != nil {
 		return err
 	}
-	epoch := api.Epoch(min(first.GetEpoch(), 1<<16-1))
 	done, err := o.RestoreSnapshot(from.Context(), &partReader{from: from, rest: first.GetData()}, admin.Restore{
-		MinToken: max(api.Token(first.GetMinToken()), epoch.Token(0)), ClientsStopped: first.GetClientsStopped(),
+		MinToken: api.Token(first.GetMinToken()), ClientsStopped: first.GetClientsStopped(),
 		NoBackup: first.GetNoBackup(), LongestTTL: time.Duration(first.GetLongestTtlNanos()),
 	})
 	if err != nil {

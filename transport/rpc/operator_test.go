@@ -121,7 +121,7 @@ func TestSnapshotsTravelInParts(t *testing.T) {
 
 	for want, first := range map[admin.Restore]*lockdv1.RestoreSnapshotRequest{
 		{MinToken: 3, ClientsStopped: true, LongestTTL: 4}: {MinToken: 3, ClientsStopped: true, LongestTtlNanos: 4},
-		{MinToken: api.Epoch(2).Token(0), NoBackup: true}:  {MinToken: 3, Epoch: 2, NoBackup: true},
+		{MinToken: 3, NoBackup: true}:                      {MinToken: 3, NoBackup: true},
 	} {
 		restore, err := client.RestoreSnapshot(t.Context())
 		require.NoError(t, err)

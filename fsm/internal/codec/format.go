@@ -13,9 +13,6 @@ const KeyHashSize = 32
 // beginning of a list of values.
 const StoredMark, JobsMark = "\x00", "\x00\x00"
 
-// EpochBits is how many of a token's bits are below its epoch.
-const EpochBits = 48
-
 const (
 	// ClustersMax is how many lost clusters are remembered. A client that knows none of them must
 	// restart.

@@ -38,7 +38,7 @@ func parseJobOption(t testing.TB, c *api.Command, key, value string) {
 	case "output":
 		j.End.Output = parseText(t, value)
 	case "run":
-		j.Run = api.Token(1<<48 + Number(t, value, "t")) // of the first epoch
+		j.Run = api.Token(1<<48 + Number(t, value, "t"))
 		if c.Op == api.OpJob {
 			j.Action = api.JobEnded
 		}

@@ -105,7 +105,7 @@ func parseWrites(t testing.TB, c *api.Command, words []string) {
 		w := &c.Writes[len(c.Writes)-1]
 		switch key {
 		case "token":
-			w.Token = api.Token(1<<48 + Number(t, value, "t")) // of the first epoch
+			w.Token = api.Token(1<<48 + Number(t, value, "t"))
 		case "until":
 			w.Timed, w.Until = true, api.Instant(parseDuration(t, value))
 		case "put":
@@ -267,7 +267,7 @@ func parseRareOption(t testing.TB, c *api.Command, key, value string) {
 	case "proof":
 		c.Proof = Number(t, value, "")
 	case "token":
-		c.Token = api.Token(1<<48 + Number(t, value, "t")) // of the first epoch
+		c.Token = api.Token(1<<48 + Number(t, value, "t"))
 	case "last":
 		c.LastToken = api.Token(1<<48 + Number(t, value, "t"))
 	case "part":
@@ -276,10 +276,6 @@ func parseRareOption(t testing.TB, c *api.Command, key, value string) {
 		c.Floor = api.Token(1<<48 + Number(t, value, "t"))
 	case "observed":
 		c.Observed = api.Instant(parseDuration(t, value))
-	case "epoch":
-		c.Past.Epoch = api.Epoch(Number(t, value, ""))
-	case "sessions":
-		c.Past.Session = api.SessionID(Number(t, value, ""))
 	case "expires":
 		c.Expires = api.Instant(parseDuration(t, value))
 	case "kept":

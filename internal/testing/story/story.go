@@ -56,7 +56,7 @@
 //	takeover NONCE [floor=TOKEN]
 //	guard nothing|PREFIX[,PREFIX...]
 //	confirm NAME turn=N since=INSTANT [max=D]
-//	recover NONCE[/CLUSTER,...] [part=N] [floor=TOKEN | epoch=N sessions=N] [put=KEY[=VALUE]] [max=D]
+//	recover NONCE[/CLUSTER,...] [part=N] [floor=TOKEN] [put=KEY[=VALUE]] [max=D]
 //
 // With "prefix", an acquire's only name, or each that ends with a slash, is a prefix lock.
 //
@@ -77,7 +77,7 @@
 // {2..9} is repeated for each of these numbers; {n} in the rest of the line is the number.
 //
 // In the output, s1 is a session, s1#2 the command of s1 with seq 2, g1 a grant, and t1
-// the first token of epoch 1. "=>" marks an outcome that is not a response. "as of entry 5"
+// the first token of a new state. "=>" marks an outcome that is not a response. "as of entry 5"
 // marks a response that was first produced in entry 5.
 package story
 

@@ -95,7 +95,7 @@ func TestKeyspaceWatcherWakes(t *testing.T) {
 			Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: 1, Mark: 1,
 			Body: string(fsm.AppendKeyspaceRequest(nil, &put)),
 		}, 1, nil},
-		{api.Command{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Past: &api.Past{Epoch: 9}}, 0, keyspace.ErrCompacted},
+		{api.Command{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Floor: 1 << 49}, 0, keyspace.ErrCompacted},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m := newTestMachine(t)
@@ -120,7 +120,7 @@ func TestKeyspaceWatcherWakes(t *testing.T) {
 // While a lost cluster's clients might still hold locks, no etcd client is first in its queue.
 func TestGracePeriod(t *testing.T) {
 	m := newTestMachine(t)
-	m.run(fsm.Check{}, api.Command{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Past: &api.Past{Epoch: 9}, MaxHold: 2})
+	m.run(fsm.Check{}, api.Command{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Floor: 1 << 49, MaxHold: 2})
 	for _, want := range []bool{true, true, false} { // each entry takes one unit of time
 		_, _, none := m.NoneCreatedUntil(m.KeyspaceRevision(), keyspace.Interval{Key: "n/", End: "n0"})
 		if m.InGracePeriod() != want || none == want {
