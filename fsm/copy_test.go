@@ -36,7 +36,7 @@ func saltedAcquire(id api.SessionID, seq api.Seq, name string, wait api.Duration
 		Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Wait: wait,
 		Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 	}
-	c.Salt(salt)
+	c.Salt = salt + 1
 	return c
 }
 

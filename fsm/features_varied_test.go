@@ -38,7 +38,7 @@ func (b *blend) variedCommands() []api.Command {
 			*c = b.manualHold(c)
 		case c.Op == api.OpAcquire && b.oneIn(30):
 			twin := *c
-			twin.Salt(1)
+			twin.Salt = 1
 			all = append(all, twin)
 		}
 	}

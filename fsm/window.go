@@ -193,7 +193,7 @@ func (s *State) earlierResponse(ss *session, c *api.Command, hash uint64) (api.R
 		return api.Result{Status: api.StatusSeqReused}, true
 	case !found && ss.isSettled(c.Seq),
 		// An event has no hash to compare, so its grant might be for a copy of the sender.
-		a.hash == hashAbandoned && c.IsSalted() && ss.isSettled(c.Seq):
+		a.hash == hashAbandoned && c.Salt != 0 && ss.isSettled(c.Seq):
 		return api.Result{Status: api.StatusOldSeq, At: s.now, Index: s.applied}, true
 	default:
 		return a.result, found

@@ -24,10 +24,10 @@ func AppendCommand(dst []byte, c *Command) []byte {
 // a plain acquire or release. Otherwise it returns false. It reuses the array of dst.Specs. c must
 // pass Validate.
 //
-// An assignment would not do: a field that is not encoded can still change the command's Hash. The
-// lists here are final, because new fields are extensions.
+// An assignment would not do: a field that is not encoded can still change the command's Hash.
 func (c *Command) CopyIfPlain(dst *Command) bool {
-	if c.Op != OpAcquire && c.Op != OpRelease || c.Behalf != BehalfSelf || len(c.Within) > 0 || c.extensions() != 0 {
+	const plain = withSalt | withDetect | withVoid | withOwn
+	if c.Op != OpAcquire && c.Op != OpRelease || c.Behalf != BehalfSelf || c.optional()&^plain != 0 {
 		return false
 	}
 	specs := dst.Specs[:0]
@@ -43,10 +43,9 @@ func (c *Command) CopyIfPlain(dst *Command) bool {
 		return true
 	}
 	dst.Specs = append(dst.Specs, c.Specs...)
-	dst.Owner, dst.Need = c.Owner, c.Need
-	dst.Wait, dst.MaxWaiters = c.Wait, c.MaxWaiters
-	dst.MaxHold, dst.MinHold = c.MaxHold, c.MinHold
-	dst.Converts, dst.Detect = c.Converts, c.Detect
+	dst.Owner = c.Owner
+	dst.Wait, dst.MaxHold = c.Wait, c.MaxHold
+	dst.Salt, dst.Detect = c.Salt, c.Detect
 	return true
 }
 
@@ -56,21 +55,19 @@ func (c *Command) CopyIfPlain(dst *Command) bool {
 func DecodeClientCommand(src string, c *Command) error {
 	*c = Command{Specs: c.Specs[:0]}
 	x := codec.Coder[string]{In: src, Reads: true}
-	c.codeOp(&x)
-	if !c.Op.ClientMaySend() {
-		c.codeSender(&x)
-		if x.Bad {
-			return ErrCorrupt
-		}
-		return ErrLevel
-	}
-	x.In = src
-	CodeCommand(&x, c)
+	codec.Number(&x, &c.Op)
+	c.codeSender(&x)
+	has := c.codeFields(&x)
 	switch {
 	case x.Bad:
 		return ErrCorrupt
-	case x.In != "":
-		return ErrLevel // fields that a later build has added
+	case !c.Op.ClientMaySend(), has&^c.Op.optional() != 0: // a later build might have added them
+		return ErrLevel
+	}
+	c.codeOperands(&x)
+	c.codeOptional(&x, has)
+	if x.Bad || x.In != "" {
+		return ErrCorrupt
 	}
 	return nil
 }
@@ -105,8 +102,6 @@ func (c *Command) codeOperands(x *codec.Coder[string]) {
 		c.codeAcquire(x)
 	case OpRelease:
 		codec.Number(x, &c.Grant)
-		x.Flag(&c.Void)
-		x.Flag(&c.Own)
 		c.codeBehalf(x)
 	case OpExtend:
 		codec.Number(x, &c.Grant)
@@ -147,8 +142,6 @@ func (c *Command) codeOperands(x *codec.Coder[string]) {
 		c.codeWrites(x)
 	case OpStore:
 		c.codeStore(x)
-	case OpJob:
-		codec.Number(x, &c.MinHold)
 	default: // no operands
 	}
 }
@@ -160,13 +153,7 @@ func (c *Command) codeAcquire(x *codec.Coder[string]) {
 	x.Text(&c.Owner, OwnerSizeMax)
 	codec.Signed(x, &c.Wait)
 	codec.Number(x, &c.MaxHold)
-	codec.Number(x, &c.MinHold)
 	c.codeBehalf(x)
-	codec.Number(x, &c.MaxWaiters)
-	codec.Number(x, &c.Need)
-	codec.Number(x, &c.Converts)
-	x.Flag(&c.Detect)
-	c.codeWithin(x)
 }
 
 func (c *Command) codeWithin(x *codec.Coder[string]) {
@@ -216,10 +203,7 @@ func Sum(raw []byte) uint32 {
 		return sum // it cannot be decoded either
 	}
 	rest := raw[1+n+int(size):]
-	if Op(raw[0])&opExtended != 0 {
-		rest = rest[:max(len(rest)-clockSize, 0)]
-	}
-	if !(Op(raw[0]) &^ opExtended).BySession() {
+	if !Op(raw[0]).BySession() { // such a command has no job
 		return crc32.Update(sum, codec.Castagnoli, rest)
 	}
 	at := 0
@@ -230,7 +214,11 @@ func Sum(raw []byte) uint32 {
 	for range 2 { // mark, seen
 		at = afterUvarint(rest, at)
 	}
-	return crc32.Update(sum, codec.Castagnoli, rest[at:])
+	rest = rest[at:]
+	if has, _ := binary.Uvarint(rest); fields(has)&withJob != 0 {
+		rest = rest[:max(len(rest)-clockSize, 0)]
+	}
+	return crc32.Update(sum, codec.Castagnoli, rest)
 }
 
 // afterUvarint returns the end offset of the uvarint at b[at:].

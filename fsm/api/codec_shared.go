@@ -11,12 +11,13 @@ import (
 
 // CodeCommand codes a command. It is for package fsm.
 func CodeCommand(x *codec.Coder[string], c *Command) {
-	extended := c.codeOp(x)
+	codec.Number(x, &c.Op)
 	x.Check(c.Op > 0 && c.Op < opEnd)
 	c.codeSender(x)
+	has := c.codeFields(x)
 	c.codeOperands(x)
-	if extended {
-		c.codeExtension(x)
+	if has != 0 {
+		c.codeOptional(x, has)
 	}
 }
 

@@ -86,11 +86,13 @@ func TestDecodeClientCommand(t *testing.T) {
 		return string(api.AppendCommand(nil, &c))
 	}
 	release := encoded("s1#2 release g3")
+	sender, operands := release[:len(release)-3], release[len(release)-2:] // with the set of fields between them
 	for src, want := range map[string]error{
-		release: nil, release + "\x00": api.ErrLevel, encoded("s1#2 force x"): api.ErrLevel,
+		release: nil, release + "\x00": api.ErrCorrupt, encoded("s1#2 force x"): api.ErrLevel,
 		"\x7f" + release[1:]:     api.ErrLevel,
 		release[:len(release)-1]: api.ErrCorrupt, "\x7f": api.ErrCorrupt,
-		release[:len(release)-3] + "\x02\x00\x00": api.ErrCorrupt, // a flag is 0 or 1
+		sender + "\x80\x80\x40" + operands + "new": api.ErrLevel, // an unknown field
+		sender + "\x02" + operands:                 api.ErrLevel, // a field of another op
 	} {
 		var c api.Command
 		if err := api.DecodeClientCommand(src, &c); !errors.Is(err, want) || want != api.ErrCorrupt && c.Key().Seq != 2 {
@@ -111,5 +113,16 @@ func TestDecodeClientCommand(t *testing.T) {
 		if _, _, err := fsm.DecodeCommands(api.AppendCommand(nil, &c), nil, nil); !errors.Is(err, api.ErrCorrupt) {
 			t.Errorf("%+v: %v", c, err)
 		}
+	}
+}
+
+// An optional field that is zero must be absent, or one command would have two checksums.
+func TestCommandHasOneForm(t *testing.T) {
+	for _, c := range []api.Command{{Salt: 1}, {Need: 1}, {Converts: 1}, {MaxWaiters: 1}, {MinHold: 1}, {Cache: 1}} {
+		c.Op = api.OpAcquire
+		b := api.AppendCommand(nil, &c)
+		assert.NoError(t, api.DecodeClientCommand(string(b), new(api.Command)))
+		b[len(b)-1] = 0
+		assert.ErrorIs(t, api.DecodeClientCommand(string(b), new(api.Command)), api.ErrCorrupt, "a field that is zero")
 	}
 }

@@ -74,7 +74,7 @@ type Command struct {
 	// Need is how many of an OpAcquire's Specs suffice, in order of preference. 0 means all.
 	Need uint32
 	// MaxWaiters makes an OpAcquire fail instead of wait if one of its queues would become longer
-	// than this. 0 means no limit. See also Salt.
+	// than this. 0 means no limit.
 	MaxWaiters uint32
 	// Cache asks for an OpAcquire's grant to be cached, with a block of this many tokens: BlockMin
 	// to BlockMax, or 0 for an ordinary grant. See fsm/cache.go.
@@ -82,6 +82,9 @@ type Command struct {
 
 	Session     SessionID
 	Incarnation Incarnation
+	// Salt makes an OpAcquire differ from the same acquire by a copy of its sender. A retry must
+	// have the same salt. 0 means none. See fsm/copy.go.
+	Salt uint32
 	// Seq is the command's sequence number in its session. OpRenew and OpAttach use a separate
 	// sequence of renewal numbers.
 	Seq Seq

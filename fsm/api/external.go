@@ -6,15 +6,14 @@ import "slices"
 // enforce the command: sessions, locks and semaphores, also on behalf of others. For anything else,
 // its state would grant what other processes cannot see.
 func (c *Command) FitsExternalStore() bool {
-	if c.extensions() != 0 || c.MinHold != 0 {
+	if c.optional()&^(withVoid|withOwn) != 0 {
 		return false
 	}
 	switch c.Op {
 	case OpOpen, OpAttach, OpRenew, OpClose, OpRelease, OpExtend, OpAbandon, OpRead, OpTakeover, OpResume:
 		return true
 	case OpAcquire:
-		return !c.Detect && len(c.Within) == 0 && c.MaxWaiters == 0 && c.Need == 0 && c.Converts == 0 &&
-			!slices.ContainsFunc(c.Specs, isPrefix)
+		return !slices.ContainsFunc(c.Specs, isPrefix)
 	default:
 		return false
 	}

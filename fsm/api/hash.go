@@ -45,6 +45,14 @@ func (c *Command) Hash() uint64 {
 	if c.Reserve {
 		h = codec.Mix(h, 3)
 	}
+	return max(c.hashOptional(h), 1) // a session's window marks an abandoned seq with 0
+}
+
+// hashOptional adds the optional fields that say what the command asks for.
+func (c *Command) hashOptional(h uint64) uint64 {
+	if c.Salt != 0 {
+		h = codec.Mix(h, uint64(c.Salt)<<32|5)
+	}
 	if c.MinHold != 0 {
 		h = codec.Mix(h, uint64(c.MinHold))
 	}
@@ -63,13 +71,6 @@ func (c *Command) Hash() uint64 {
 	if c.Own {
 		h = codec.Mix(h, 2)
 	}
-	if c.extensions() != 0 {
-		h = c.hashExtensions(h)
-	}
-	return max(h, 1) // a session's window marks an abandoned seq with 0
-}
-
-func (c *Command) hashExtensions(h uint64) uint64 {
 	if c.Job != nil {
 		h = c.Job.hash(h)
 	}

@@ -70,34 +70,32 @@ func (c *Command) validateJob() flaw {
 	return flaw{}
 }
 
-func (j *JobReport) code(x *codec.Coder[string]) {
+// codeRequest codes all but the tick.
+func (j *JobReport) codeRequest(x *codec.Coder[string]) {
 	x.Text(&j.Name, NameSizeMax)
 	codec.Number(x, &j.Action)
 	CodeOrigin(x, &j.Origin)
 	codec.Number(x, &j.MaxRun)
+	codec.Number(x, &j.Grace)
+	x.Flag(&j.HistoryOnly)
 	CodeRunEnd(x, &j.End)
 	codec.Number(x, &j.Run)
 	codec.Number(x, &j.Expect)
+	codec.Number(x, &j.Proof)
 }
 
-func (j *JobReport) hasTerms() bool { return j.Grace != 0 || j.HistoryOnly }
-
-func (j *JobReport) codeTerms(x *codec.Coder[string]) {
-	codec.Number(x, &j.Grace)
-	x.Flag(&j.HistoryOnly)
+func (j *JobReport) code(x *codec.Coder[string]) {
+	j.codeRequest(x)
+	if codec.Optional(x, &j.Tick) {
+		j.Tick.code(x)
+	}
 }
 
 func (j *JobReport) hash(h uint64) uint64 {
 	var x codec.Coder[string]
-	j.code(&x)
-	if j.hasTerms() {
-		j.codeTerms(&x)
-	}
+	j.codeRequest(&x)
 	if j.Tick != nil {
 		j.Tick.codeRequest(&x)
-	}
-	if j.Proof != 0 {
-		h = codec.Mix(h, j.Proof)
 	}
 	return codec.MixString(h, string(x.Out))
 }

@@ -17,7 +17,6 @@ func (c *Command) validateStore() flaw {
 func (c *Command) codeStore(x *codec.Coder[string]) {
 	c.codeNames(x)
 	x.Text(&c.Body, StoredSizeMax)
-	c.codeWithin(x)
 	codec.Number(x, &c.Expires)
 }
 

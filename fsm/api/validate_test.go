@@ -58,6 +58,7 @@ func TestValidateAtLimits(t *testing.T) {
 		{"s1#1 store x", api.NameSizeMax, func(c *api.Command, n int) { c.Specs[0].Name = text(n) }},
 		{"s1#1 write x say=v y put=v", api.NameSizeMax, func(c *api.Command, n int) { c.Writes[1].Name = text(n) }},
 		{"guard x", api.SpecsMax, func(c *api.Command, n int) { c.Specs = names(n, 0) }},
+		{recover, int(api.FloorLimit), func(c *api.Command, n int) { c.Floor = api.Token(n) }},
 		{recover, codec.ClustersMax, func(c *api.Command, n int) { c.Past.Clusters = make([]string, n) }},
 		{recover, codec.ClusterSizeMax, func(c *api.Command, n int) { c.Past.Clusters = []string{text(n)} }},
 		{recover, 0, func(c *api.Command, n int) { c.MaxHold = api.MaxHoldMax + api.Duration(n) }},

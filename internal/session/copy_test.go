@@ -26,8 +26,8 @@ func (b *copiedBackend) Do(ctx context.Context, c api.Command) (api.Result, erro
 	if c.Op == api.OpAcquire && !b.copied {
 		b.copied = true
 		other := c
-		if other.MaxWaiters != 0 { // it has a salt
-			other.MaxWaiters ^= 1
+		if other.Salt != 0 {
+			other.Salt++
 		}
 		_, _ = b.Backend.Do(ctx, other)
 		if b.ahead {

@@ -61,7 +61,7 @@ func (s *Session) issue(ctx context.Context, c *api.Command, a *pendingAcquire, 
 			c.Owner = s.generatedOwner(c)
 		}
 		if a.awaitsResponse {
-			c.Salt(uint32(now)) // see Client.saltsAcquires
+			c.Salt = max(uint32(now), 1) // see Client.saltsAcquires
 		}
 		s.acquires[c.Seq] = a
 		s.delegate = s.delegate || c.Behalf != api.BehalfSelf

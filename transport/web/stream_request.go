@@ -108,9 +108,7 @@ func (q *streamRequest) command(session api.SessionID, proof uint64) (api.Comman
 		c.Op = api.OpAcquire
 		c.MaxHold, c.MinHold = api.Duration(hold), api.Duration(least)
 		err = cmp.Or(err, leastErr, q.addLocks(&c), q.addOwner(&c), q.addWait(&c, proof), q.addJob(&c))
-		if q.Salt != 0 {
-			c.Salt(q.Salt)
-		}
+		c.Salt = q.Salt
 	case "release":
 		c.Op, c.Grant = api.OpRelease, q.Grant
 		c.Void = q.Void

@@ -57,7 +57,7 @@ func TestSessionlessCommandsHaveAnIdentityAndAnExpiry(t *testing.T) {
 		require.NoError(p, err)
 		p.want(p.free("anna", false), "value")
 		for i, c := range b.sent {
-			if c.Identity != identity || (c.Expires == 0) != (i == replacesClaim) {
+			if c.Identity != identity || c.Expires == 0 {
 				p.Errorf("command %d is for %q, and expires at %v", i, c.Identity, c.Expires)
 			}
 		}

@@ -1,0 +1,161 @@
+package api
+
+import "github.com/lockd-io/lockd/fsm/internal/codec"
+
+// A command is encoded as:
+//
+//	op | sender | fields uvarint | operands | the optional fields, lowest bit first
+//
+// An optional field is present if and only if it is not zero, so a command has only one encoding.
+// To add one, add a bit to fields, and a line to Op.optional, Command.optional and
+// Command.codeOptional.
+
+// fields is a set of optional fields. The seven most common ones fit in the first byte.
+type fields uint32
+
+const (
+	withSalt fields = 1 << iota
+	withDetect
+	withNotify
+	withWithin
+	withVoid
+	withOwn
+	withCache
+	withMinHold
+	withMaxWaiters
+	withNeed
+	withConverts
+	withHoldKey
+	withManual
+	withFloor
+	withObserved
+	withJob // is encoded last, so that Sum can find its clock
+
+	// flagFields have no bytes of their own.
+	flagFields = withDetect | withNotify | withVoid | withOwn
+)
+
+// clockSize is the size of Command.Clock, which follows a job.
+const clockSize = 8
+
+// optional returns the optional fields that the op can have.
+func (o Op) optional() fields {
+	switch o {
+	case OpAcquire:
+		return withSalt | withDetect | withNotify | withWithin | withCache | withMinHold | withMaxWaiters |
+			withNeed | withConverts | withHoldKey | withManual | withJob
+	case OpRelease:
+		return withVoid | withOwn | withJob
+	case OpClose:
+		return withJob
+	case OpJob:
+		return withMinHold | withJob
+	case OpStore:
+		return withWithin
+	case OpRecall:
+		return withNotify
+	case OpAttach:
+		return withObserved
+	case OpTakeover, OpLevel, OpRecover:
+		return withFloor
+	default:
+		return 0
+	}
+}
+
+func (f fields) when(present bool) fields {
+	if present {
+		return f
+	}
+	return 0
+}
+
+// optional returns the optional fields that are set, even if the op cannot have them.
+func (c *Command) optional() fields {
+	return withSalt.when(c.Salt != 0) |
+		withDetect.when(c.Detect) |
+		withNotify.when(c.Notify) |
+		withWithin.when(len(c.Within) > 0) |
+		withVoid.when(c.Void) |
+		withOwn.when(c.Own) |
+		withCache.when(c.Cache != 0) |
+		withMinHold.when(c.MinHold != 0) |
+		withMaxWaiters.when(c.MaxWaiters != 0) |
+		withNeed.when(c.Need != 0) |
+		withConverts.when(c.Converts != 0) |
+		withHoldKey.when(c.HoldKey != "") |
+		withManual.when(c.Manual != nil) |
+		withFloor.when(c.Floor != 0) |
+		withObserved.when(c.Observed != 0) |
+		withJob.when(c.Job != nil)
+}
+
+// codeFields codes which optional fields follow the operands.
+func (c *Command) codeFields(x *codec.Coder[string]) (has fields) {
+	if !x.Reads {
+		has = c.optional() & c.Op.optional()
+	}
+	codec.Number(x, &has)
+	return has
+}
+
+// codeOptional codes the fields in has.
+func (c *Command) codeOptional(x *codec.Coder[string], has fields) {
+	if x.Reads {
+		c.Detect, c.Notify = has&withDetect != 0, has&withNotify != 0
+		c.Void, c.Own = has&withVoid != 0, has&withOwn != 0
+	}
+	if has&withSalt != 0 {
+		codec.Number(x, &c.Salt)
+		x.Check(c.Salt != 0)
+	}
+	if has&^(flagFields|withSalt) != 0 {
+		c.codeRare(x, has)
+		x.Check(has&^c.optional() == 0)
+	}
+	x.Check(has&^c.Op.optional() == 0)
+}
+
+// codeRare codes the optional fields that a plain acquire or release lacks.
+func (c *Command) codeRare(x *codec.Coder[string], has fields) {
+	if has&withWithin != 0 {
+		c.codeWithin(x)
+	}
+	if has&withCache != 0 {
+		codec.Number(x, &c.Cache)
+	}
+	if has&withMinHold != 0 {
+		codec.Number(x, &c.MinHold)
+	}
+	if has&withMaxWaiters != 0 {
+		codec.Number(x, &c.MaxWaiters)
+	}
+	if has&withNeed != 0 {
+		codec.Number(x, &c.Need)
+	}
+	if has&withConverts != 0 {
+		codec.Number(x, &c.Converts)
+	}
+	if has&withHoldKey != 0 {
+		x.Text(&c.HoldKey, HoldKeySizeMax)
+	}
+	if has&withManual != 0 {
+		if x.Reads {
+			c.Manual = new(ManualHold)
+		}
+		CodeManualHold(x, c.Manual)
+	}
+	if has&withFloor != 0 {
+		codec.Number(x, &c.Floor)
+	}
+	if has&withObserved != 0 {
+		codec.Number(x, &c.Observed)
+	}
+	if has&withJob != 0 {
+		if x.Reads {
+			c.Job = new(JobReport)
+		}
+		c.Job.code(x)
+		codec.Fixed(x, &c.Clock)
+	}
+}
