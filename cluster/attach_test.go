@@ -151,26 +151,6 @@ func TestAttachEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// Another process resumes a session while the previous one is still listening. The previous one's
-// subscription ends, so that it reattaches and learns that it has been replaced.
-func TestAttachEndsTheEarlierProcess(t *testing.T) {
-	w := newTestCluster(t, 1, nil)
-	ctx := w.ctx()
-	p := w.open(w.leader(), time.Minute)
-	earlier := p.attach(w.leader(), ctx, 1)
-	resumed := w.do(w.leader(), api.Command{Op: api.OpResume, Session: p.id, Secret: p.secret, Nonce: backend.NewNonce()})
-	now := p.attachment(1)
-	now.Incarnation = resumed.Incarnation
-	events, err := w.leader().Attach(ctx, now)
-	require.NoError(t, err)
-	w.closed(earlier)
-	select {
-	case o, open := <-events:
-		t.Errorf("the present process is cut off, too: %+v, %t", o, open)
-	default:
-	}
-}
-
 // A client reattaches after its node has stopped. Like any other command, the attach fails
 // permanently: ErrUnavailable would invite a retry.
 func TestAttachToAStoppedNode(t *testing.T) {

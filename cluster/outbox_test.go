@@ -31,7 +31,7 @@ func (a *submission) wantStatus(what string, status api.Status) api.Result {
 // A node with pending commands is partitioned, and their clients continue through other nodes. When
 // it returns, it sends all of them late. They must have no unexpected effect: what was withdrawn
 // stays withdrawn, and what was refused stays refused, though it would succeed now. Commands from
-// an ended session or a replaced client process have no effect.
+// an ended or a fenced session have no effect.
 func TestDelayedCommandsOfAPartitionedNode(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, cutOff := w.leaderAndFollower()
@@ -54,18 +54,11 @@ func TestDelayedCommandsOfAPartitionedNode(t *testing.T) {
 	w.want(leader, p.next(api.Command{Op: api.OpAbandon, Target: withdrawn.Seq}), api.StatusOK)
 	w.want(leader, refused, api.StatusBusy)
 	w.do(leader, q.release(held.Grant))
-	resume := api.Command{Op: api.OpResume, Session: taken.id, Secret: taken.secret, Nonce: backend.NewNonce()}
-	resumed := w.do(leader, resume)
-	heir := taken.acquire("heir", 0)
-	heir.Seq, heir.Incarnation, heir.Mark = api.Seq(resumed.Value), resumed.Incarnation, api.Seq(resumed.Value)
-	if heir.Seq != fenced.Seq {
-		t.Errorf("the heir's numbers begin at %d; %d would be another's as well", heir.Seq, fenced.Seq)
-	}
-	given := w.do(leader, heir)
-	w.until("the short session to end", func() bool {
-		r := w.do(leader, api.Command{Op: api.OpRenew, Session: short.id, Incarnation: 2, Seq: 1}) // has no effect
-		return r.Status == api.StatusSessionGone
-	})
+	kept := taken.acquire("kept", 0)
+	given := w.do(leader, kept)
+	kept.Owner = "a copy of the process"
+	w.want(leader, kept, api.StatusSeqReused)
+	w.until("the short session to end", func() bool { return leader.Metrics().Sessions == 3 })
 
 	w.partition()
 	late[0].wantStatus("withdrawn", api.StatusAbandoned)
@@ -74,14 +67,14 @@ func TestDelayedCommandsOfAPartitionedNode(t *testing.T) {
 		t.Errorf("a late open gave session %d, after %d", another, short.id)
 	}
 	late[3].wantStatus("of an ended session", api.StatusSessionGone)
-	late[4].wantStatus("of the process before", api.StatusFenced)
+	late[4].wantStatus("of a fenced session", api.StatusSessionGone)
 	for _, name := range []string{"withdrawn", "refused", "ended", "fenced"} {
 		if v := w.inspect(name); len(v.Holders)+len(v.Waiters) != 0 {
 			t.Errorf("%q: %+v", name, v)
 		}
 	}
-	if v := w.inspect("heir"); len(v.Holders) != 1 || v.Holders[0].Token != given.Token {
-		t.Errorf("what the heir holds: %+v", v)
+	if v := w.inspect("kept"); len(v.Holders) != 1 || v.Holders[0].Token != given.Token {
+		t.Errorf("the fenced session must keep its lock: %+v", v)
 	}
 	w.until("the abandoned session to end", func() bool { return leader.Metrics().Sessions == 3 })
 }

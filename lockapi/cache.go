@@ -17,7 +17,7 @@ import "time"
 //     is less than three seconds old is lost after 4.5 s without a response, whatever the TTL.
 //
 // Caching is an optimization that the client skips for names that others often want. Acquires
-// return ErrInvalid for a prefix lock, with Options.SessionFile, and together with WithOwner,
+// return ErrInvalid for a prefix lock, and together with WithOwner,
 // WithHoldKey, WithMinHold, WithMaxHold or WithJob. They return ErrUnsupported without
 // Capabilities.Caching. docs/guide/caching.md has the details.
 func (m *Mutex) WithCache(d time.Duration) *Mutex { return &Mutex{m.q.withCache(d)} }

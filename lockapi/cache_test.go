@@ -1,7 +1,6 @@
 package lockapi_test
 
 import (
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -16,14 +15,13 @@ import (
 func TestCacheCombinations(t *testing.T) {
 	sessiontest.InWorld(t, func(t *testing.T, w *sessiontest.World) {
 		client, _ := w.Client(lockapi.Options{})
-		resumable, _ := w.Client(lockapi.Options{SessionFile: filepath.Join(t.TempDir(), "session")})
 		m := client.Mutex("x").WithCache(time.Hour)
 		w.Release(w.Acquire(m))
 		for what, invalid := range map[string]*lockapi.Mutex{
 			"owner": m.WithOwner("o"), "hold key": m.WithHoldKey("k"), "job": m.WithJob(job.Spec{}),
 			"min hold": m.WithMinHold(time.Second), "max hold": m.WithMaxHold(time.Hour),
 			"negative time": m.WithCache(-1), "short time": m.WithCache(time.Millisecond),
-			"prefix": client.Prefix("x/").WithCache(time.Hour), "session file": resumable.Mutex("x").WithCache(time.Hour),
+			"prefix": client.Prefix("x/").WithCache(time.Hour),
 		} {
 			_, err := invalid.Acquire(w.Ctx)
 			assert.ErrorIs(t, err, lockapi.ErrInvalid, what)

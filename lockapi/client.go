@@ -71,9 +71,9 @@ func (c *Client) Connect(ctx context.Context) error {
 // when a session is lost.
 func (c *Client) Session() uint64 { return uint64(c.engine.SessionID()) }
 
-// Close closes the session, which releases its locks and withdraws its waiting acquires, and
-// removes the session file. All grants end before the command is sent, and waiting acquires return
-// ErrClosed. Close does not wait for functions that run under Do: call Drain first.
+// Close closes the session, which releases its locks and withdraws its waiting acquires. All grants
+// end before the command is sent, and waiting acquires return ErrClosed. Close does not wait for
+// functions that run under Do: call Drain first.
 //
 // If ctx ends first, or the service does not respond for a TTL, the error matches ErrUnknown and a
 // context error. The client is closed regardless, and the session expires with its TTL. Close

@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -53,10 +52,6 @@ var (
 	// session for the next acquire.
 	ErrSessionGone = backend.ErrSessionGone
 
-	// ErrFenced means another process has resumed this session (Client.Resume). All grants are
-	// lost, and this process must stop.
-	ErrFenced = backend.ErrFenced
-
 	// ErrDenied means the session's secret is wrong.
 	ErrDenied = backend.ErrDenied
 
@@ -64,10 +59,6 @@ var (
 	// client. Nothing changed. If the policy denies renewals until the session expires, the session
 	// and its waiting acquires end with this error.
 	ErrForbidden = backend.ErrForbidden
-
-	// ErrSessionFile means Options.SessionFile is inaccessible, is corrupt, or belongs to another
-	// process. The file is unchanged, and the message says what to do.
-	ErrSessionFile = session.ErrSessionFile
 
 	// ErrTooLate means the service has discarded the events that Client.Watch needs.
 	ErrTooLate = backend.ErrTooLate

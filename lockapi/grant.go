@@ -110,8 +110,8 @@ func (g *Grant) Extend(ctx context.Context, d time.Duration) error {
 	return g.wrapError("extend", g.state.Extend(ctx, d))
 }
 
-// Held lists the grant's locks with their tokens: in the order of the acquire, or sorted by name if
-// the grant was resumed. The list stays the same after the grant has ended.
+// Held lists the grant's locks with their tokens, in the order of the acquire. The list stays the
+// same after the grant has ended.
 func (g *Grant) Held() []HeldLock { return convertAll(g.state.Held(), publicHeld) }
 
 // TokenOf returns the fencing token for one of the grant's locks, or 0 for any other name.

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"sync"
 	"time"
-
-	"github.com/lockd-io/lockd/internal/session"
 )
 
 // unlockTimeout is how long Unlock waits for a response.
@@ -17,9 +15,8 @@ const unlockTimeout = time.Second
 //
 // Lock waits until the lock is granted, even while the service is unreachable. It must not return
 // without the lock, so it panics on a permanent error (ErrInvalid, ErrConflict, ErrLimit,
-// ErrUnsupported, ErrFenced, ErrClosed and so on). Close the client only when its Lockers are no
-// longer in use. After Client.Resume, Lock takes over the lock or the queue position that a Locker
-// had in the earlier process.
+// ErrUnsupported, ErrClosed and so on). Close the client only when its Lockers are no longer in
+// use.
 //
 // The lock can be lost before Unlock, and the code in between cannot tell. So lost is called as
 // soon as the client finds out, with ErrLost, or ErrClosed if the client was closed. It must stop
@@ -64,10 +61,9 @@ func newLocker(q *request, lost func(error)) *locker {
 
 // Lock implements sync.Locker.
 func (l *locker) Lock() {
-	reclaiming := session.Reclaiming(context.Background(), "")
-	g, err := l.request.acquire(reclaiming, true)
+	g, err := l.request.acquire(context.Background(), true)
 	for errors.Is(err, ErrLost) { // lost before it could be used
-		g, err = l.request.acquire(reclaiming, true)
+		g, err = l.request.acquire(context.Background(), true)
 	}
 	if err != nil {
 		panic(err)

@@ -45,7 +45,7 @@ func (c *Client) Prefix(prefix string) *Mutex { return &Mutex{c.request(Prefix(p
 // backend, in which case the acquire ends when the session expires.
 //
 // Other errors are ErrDeadlock, ErrInvalid, ErrLimit, ErrConflict, ErrUnsupported, ErrForbidden,
-// ErrFenced, ErrClosed, and ErrLost if the max hold expired before the grant could be used.
+// ErrClosed, and ErrLost if the max hold expired before the grant could be used.
 func (m *Mutex) Acquire(ctx context.Context) (*Grant, error) { return m.q.acquire(ctx, true) }
 
 // TryAcquire is like Acquire but does not queue: if another owner holds the lock or waits for it,
@@ -72,8 +72,8 @@ func (m *Mutex) AcquireAsync(ctx context.Context) *Pending { return m.q.acquireA
 func (m *Mutex) WithOwner(owner string) *Mutex { return &Mutex{m.q.withOwner(owner)} }
 
 // WithMaxHold returns a copy of m whose grants are lost d after they were granted, even if the
-// session is renewed. d must exceed the session's safety margin (see Options.TTL; a resumed session
-// keeps its original TTL). 0 means no limit.
+// session is renewed. d must exceed the session's safety margin (see Options.TTL). 0 means no
+// limit.
 func (m *Mutex) WithMaxHold(d time.Duration) *Mutex { return &Mutex{m.q.withMaxHold(d)} }
 
 // WithMinHold returns a copy of m whose lock stays unavailable for d after it was granted, even if

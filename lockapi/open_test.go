@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"io/fs"
 	"log/slog"
 	"net/url"
 	"os"
@@ -116,13 +115,11 @@ func TestLog(t *testing.T) {
 	}
 }
 
-// A session's end event can arrive before the response to its close. No warning is logged, and the
-// session file is removed.
+// A session's end event can arrive before the response to its close. No warning is logged.
 func TestEndEventBeforeCloseResponse(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "session")
 	var log bytes.Buffer
 	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.Client(lockapi.Options{SessionFile: path, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		c, l := w.Client(lockapi.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		w.Acquire(c.Mutex("x"))
 		l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			r, err := pass()
@@ -134,8 +131,6 @@ func TestEndEventBeforeCloseResponse(t *testing.T) {
 		}, nil)
 		assert.NoError(t, c.Close(t.Context()))
 	})
-	_, err := os.Stat(path)
-	assert.ErrorIs(t, err, fs.ErrNotExist, "the session's file is still there")
 	if strings.Contains(log.String(), "WARN") {
 		t.Errorf("warned of:\n%s", log.String())
 	}

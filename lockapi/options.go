@@ -33,13 +33,6 @@ type Options struct {
 	// tokens run without them.
 	Require Capabilities
 
-	// SessionFile, if set, is where the client saves its session before the first acquire, so that
-	// the next process can take it over after a crash: see Client.Resume. Each process needs its
-	// own file, on a disk that survives the crash. If that disk stalls, only the first acquire and
-	// Close wait for it. The file has mode 0600, because its contents suffice to act for the
-	// session. Close removes it.
-	SessionFile string
-
 	// WaitInDeadlocks disables ErrDeadlock: an acquire that completes a cycle waits until its
 	// context, or another acquire's in the cycle, ends.
 	WaitInDeadlocks bool
@@ -66,8 +59,8 @@ type Options struct {
 	//
 	// An acquire calls it just before returning, so it delays only that acquire (and Close, which
 	// waits for AcquireAsync). A loss is reported on another goroutine, possibly after Release or
-	// Close has returned, with a context that is never canceled. Upgrades, downgrades and resumed
-	// waits do not count as acquires, but the loss of their grants is reported.
+	// Close has returned, with a context that is never canceled. Upgrades and downgrades do
+	// not count as acquires, but the loss of their grants is reported.
 	OnReport func(context.Context, Report)
 
 	// Logger receives the start and end of sessions, lost grants, and a cluster's outages: within
@@ -83,7 +76,7 @@ type Options struct {
 
 func (o *Options) config() session.Config {
 	c := session.Config{
-		TTL: o.TTL, Label: o.Label, Require: o.Require, SessionFile: o.SessionFile,
+		TTL: o.TTL, Label: o.Label, Require: o.Require,
 		WaitInDeadlocks: o.WaitInDeadlocks, WarnBefore: o.WarnBefore, Logger: o.Logger,
 		OutageLogger: cmp.Or(o.Logger, slog.Default()), NewGrant: newGrant, NewHold: newHold,
 		OnReport: engineHook(o.OnReport),

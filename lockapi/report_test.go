@@ -3,7 +3,6 @@ package lockapi_test
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -158,20 +157,6 @@ func TestOnlyTheCurrentHoldOfACachedLockIsLost(t *testing.T) {
 		w.Release(w.Acquire(m))
 		w.forceRelease("a")
 		got.want(t, "acquired a")
-	})
-}
-
-func TestTheLossOfAResumedGrantIsReported(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "session")
-	inWorld(t, func(t *testing.T, w *world) {
-		earlier, _ := w.Client(lockapi.Options{SessionFile: file})
-		w.Acquire(earlier.Mutex("a"))
-		var got reports
-		c, _ := w.Client(lockapi.Options{SessionFile: file, OnReport: got.add})
-		_, err := c.Resume(w.Ctx)
-		require.NoError(t, err)
-		w.forceRelease("a")
-		got.want(t, "lost a")
 	})
 }
 

@@ -36,16 +36,6 @@ func TestSessionsBelongToIdentities(t *testing.T) {
 	attachment := backend.Attachment{Session: r.Session, Incarnation: 1, Renewal: 1, Secret: secret}
 	_, err = thief.Attach(t.Context(), attachment)
 	assert.ErrorIs(t, err, lockapi.ErrDenied, "attach")
-	resume := api.Command{Op: api.OpResume, Session: r.Session, Nonce: api.Nonce{Hi: 2, Lo: 2}, Secret: secret}
-	if r, err := thief.Do(t.Context(), resume); err != nil || r.Status != api.StatusBadSecret {
-		t.Errorf("resume: %+v, %v", r, err)
-	}
-	if _, err := thief.Inspect(t.Context(), backend.Query{Session: r.Session, Secret: secret}); !errors.Is(err,
-		lockapi.ErrDenied) {
-		t.Errorf("inspect: %v", err)
-	}
-	_, err = owner.Inspect(t.Context(), backend.Query{Session: r.Session, Secret: secret})
-	assert.NoError(t, err, "the owner inspects")
 	_, err = owner.Attach(t.Context(), attachment)
 	assert.NoError(t, err, "the owner attaches")
 

@@ -119,7 +119,7 @@ func (s *Session) withdrawUnanswered(ctx context.Context) {
 	for _, a := range s.acquires {
 		if a.cmd.MinHold != 0 && a.cmd.Behalf == api.BehalfSelf && !a.abandoned {
 			// Withdraw a copy, because a caller is still using a.
-			duplicate := &pendingAcquire{cmd: a.cmd, resumed: a.resumed}
+			duplicate := &pendingAcquire{cmd: a.cmd}
 			all = append(all, duplicate)
 			s.forget(duplicate)
 		}
@@ -178,7 +178,7 @@ func (s *Session) abandon(a *pendingAcquire) {
 	// Identity is used only for the window; it is not sent.
 	c := api.Command{Op: api.OpAbandon, Target: a.cmd.Seq, Identity: a.cmd.Identity}
 	sent, ok := s.tryIssue(&c)
-	if !ok && !a.resumed {
+	if !ok {
 		// The window is full, possibly with acquires like this one. If they all waited for a slot,
 		// none would ever become free. The response to this acquire frees one.
 		r, err := s.doHedged(s.ctx, &a.cmd)

@@ -25,7 +25,6 @@ type pendingAcquire struct {
 	keepFor time.Duration
 
 	keyed   bool // carries its client's idempotency key: see AcquireFor
-	resumed bool // sent by an earlier process
 	queued  bool // has joined the queue
 	settled bool // has its final result
 
@@ -91,21 +90,7 @@ func waitLimit(ctx context.Context, wait bool) api.Duration {
 // acquire runs one attempt in this session. After ErrSessionGone, retry in the next. It returns
 // neither a grant nor an error if a cached grant was recalled and ended before it arrived.
 func (s *Session) acquire(ctx context.Context, q *Request, wait bool, queued *bool) (*Grant, error) {
-	if q.MaxHold != 0 {
-		if err := checkMaxHold(q.MaxHold, s.ttl); err != nil {
-			return nil, err
-		}
-	}
-	reclaims := reclaimOf(ctx, q)
-	if reclaims != nil {
-		if g, err := s.reclaim(ctx, reclaims, wait); g != nil || err != nil {
-			return g, err
-		}
-	}
 	a := newPendingAcquire(ctx, s.client, q, wait)
-	if reclaims != nil && q.Owner == "" {
-		a.cmd.Owner = reclaimableOwner()
-	}
 	if q.Cache > 0 {
 		a.cmd.Cache, a.keepFor = s.blockFor(q.Spec.Name), q.Cache
 	}
@@ -178,14 +163,13 @@ func (s *Session) submit(ctx context.Context, a *pendingAcquire, retry retryPoli
 	}
 }
 
-// generatedOwner returns an owner that is unique among the session's acquires, including those of
-// other incarnations and of agents.
+// generatedOwner returns an owner that is unique among the session's acquires, including those
+// that agents send for it.
 func (s *Session) generatedOwner(c *api.Command) string {
-	owner, by := append(make([]byte, 0, 48), admin.OwnerPrefix...), uint64(c.Incarnation)
+	owner := append(make([]byte, 0, 48), admin.OwnerPrefix...)
 	if c.Behalf != api.BehalfSelf {
-		owner, by = append(owner, 'a'), uint64(c.Session)
+		owner = append(strconv.AppendUint(append(owner, 'a'), uint64(c.Session), 10), '.')
 	}
-	owner = append(strconv.AppendUint(owner, by, 10), '.')
 	return string(strconv.AppendUint(owner, uint64(c.Seq), 10))
 }
 

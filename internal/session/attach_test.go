@@ -49,7 +49,7 @@ func TestAttachContinuesTheStream(t *testing.T) {
 
 func TestAttachThatCannotSucceedEndsTheSession(t *testing.T) {
 	for _, want := range []error{
-		backend.ErrSessionGone, backend.ErrFenced, backend.ErrDenied, backend.ErrClosed,
+		backend.ErrSessionGone, backend.ErrDenied, backend.ErrClosed,
 		backend.ErrInvalid, backend.ErrLimit, backend.ErrUnsupported,
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -40,21 +40,6 @@ func TestMinHoldAfterABackgroundRelease(t *testing.T) {
 	}
 }
 
-// Within the margin, the service still has a grant that the client must not use.
-func TestResumeReleasesAGrantWithinItsMargin(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		path := sessionFile(t)
-		old, l := w.Client(filed(path))
-		w.Acquire(old.Mutex("x").WithMaxHold(3 * time.Second))
-		l.Cut()
-		time.Sleep(2500 * time.Millisecond)
-		c, l := w.Client(filed(path))
-		require.True(t, len(w.resume(c).Grants) == 0, "the grant was resumed")
-		w.WantIdle("x")
-		require.True(t, !l.Sent(api.OpRelease)[0].Void, "a used grant was voided")
-	})
-}
-
 func TestAcquireReleasesAGrantWithinItsMargin(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})

@@ -138,11 +138,9 @@ func TestEveryResponseCanEndTheSession(t *testing.T) {
 		status    api.Status
 		err, want error
 	}{
-		{api.StatusFenced, nil, lockapi.ErrFenced},
 		{api.StatusSessionGone, nil, lockapi.ErrSessionGone},
 		{api.StatusBadSecret, nil, lockapi.ErrDenied},
 		{api.StatusSeqReused, nil, lockapi.ErrLost},
-		{0, lockapi.ErrFenced, lockapi.ErrFenced},
 		{0, lockapi.ErrSessionGone, lockapi.ErrSessionGone},
 		{0, lockapi.ErrDenied, lockapi.ErrDenied},
 		{0, lockapi.ErrClosed, lockapi.ErrClosed},

@@ -34,7 +34,7 @@ func (c *Client) Validate(q *Request) error {
 	case q.MaxWaiters < 0 || int64(q.MaxWaiters) > math.MaxUint32:
 		return fmt.Errorf("%w: at most %d waiters", backend.ErrInvalid, q.MaxWaiters)
 	case q.MaxHold != 0:
-		if err := checkMaxHold(q.MaxHold, c.ttlMin()); err != nil {
+		if err := checkMaxHold(q.MaxHold, c.config.TTL); err != nil {
 			return err
 		}
 	}
@@ -82,9 +82,6 @@ func (c *Client) checkCache(q *Request) error {
 	case q.cacheConflict() != "":
 		return fmt.Errorf("%w: a lock with %s cannot be cached, because the service must see each of its holds",
 			backend.ErrInvalid, q.cacheConflict())
-	case c.config.SessionFile != "":
-		return fmt.Errorf("%w: a client with a session file cannot cache locks: "+
-			"the next process could not know which tokens were used", backend.ErrInvalid)
 	case !c.capabilities.Caching:
 		return c.unsupported("cached locks")
 	}
@@ -185,15 +182,4 @@ func checkMaxHold(d, ttl time.Duration) error {
 			backend.ErrInvalid, margin, d)
 	}
 	return nil
-}
-
-// ttlMin returns a lower bound for the TTL of the next acquire's session. A resumed session keeps
-// the TTL of the earlier process.
-func (c *Client) ttlMin() time.Duration {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.current != nil {
-		return 0
-	}
-	return c.config.TTL
 }

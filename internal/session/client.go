@@ -36,14 +36,12 @@ type Client struct {
 	localAcquires atomic.Uint64           // of the grants that have left the cache
 	recalls       atomic.Uint64
 
-	mu          sync.Mutex // guards the fields below; never held across a backend call
-	current     *Session   // nil before the first acquire
-	savedRecord record     // what this client last wrote to or read from its session file
-	resumeNonce api.Nonce  // the same for every attempt to resume
-	closing     bool
-	closed      chan struct{} // closed when Close is done
-	err         error         // result of Close; read only after closed
-	tasks       sync.WaitGroup
+	mu      sync.Mutex // guards the fields below; never held across a backend call
+	current *Session   // nil before the first acquire
+	closing bool
+	closed  chan struct{} // closed when Close is done
+	err     error         // result of Close; read only after closed
+	tasks   sync.WaitGroup
 }
 
 // NewClient returns a client that uses b. It sends nothing. The error is ErrInvalid, or
@@ -93,7 +91,7 @@ func (c *Client) SessionID() api.SessionID {
 	return s.currentID()
 }
 
-// Close ends all grants, closes the session and removes the session file. See lockapi.Client.Close.
+// Close ends all grants and closes the session. See lockapi.Client.Close.
 func (c *Client) Close(ctx context.Context) error {
 	c.mu.Lock()
 	first := !c.closing
@@ -177,13 +175,8 @@ func (c *Client) currentSession(byConnect bool) (*Session, error) {
 	if c.closing {
 		return nil, backend.ErrClosed
 	}
-	if c.current != nil {
-		switch cause := c.current.cause(); { // read once, because it can change
-		case cause == nil:
-			return c.current, nil
-		case errors.Is(cause, backend.ErrFenced):
-			return nil, backend.ErrFenced
-		}
+	if c.current != nil && c.current.cause() == nil {
+		return c.current, nil
 	}
 	rest := time.Duration(0)
 	if last := c.current; last != nil && (byConnect || !last.byConnect) {
@@ -194,14 +187,8 @@ func (c *Client) currentSession(byConnect bool) (*Session, error) {
 	c.current = newSession(c)
 	s := c.current
 	s.byConnect = byConnect
-	c.launch(s, func() { s.run(rest) })
+	c.launch(s, rest)
 	return s, nil
-}
-
-// fenced reports whether another process has resumed the session. It consults the session so that
-// it is true as soon as the grants end. mu must be held.
-func (c *Client) fenced() bool {
-	return c.current != nil && errors.Is(c.current.cause(), backend.ErrFenced)
 }
 
 // withGracePeriod returns a context that ends withdrawTimeout after ctx, with ctx's error as its

@@ -21,7 +21,6 @@ type Config struct {
 	TTL             time.Duration
 	Label           string
 	Require         backend.Capabilities
-	SessionFile     string
 	WaitInDeadlocks bool
 	OnWarning       func(Warning)
 	WarnBefore      time.Duration

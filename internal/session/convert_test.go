@@ -3,7 +3,6 @@ package session_test
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -158,40 +157,6 @@ func TestExtendDuringUpgrade(t *testing.T) {
 		if err != nil || !next.Valid() || errors.Is(context.Cause(work), lockapi.ErrLost) {
 			t.Errorf("%v, %v", err, context.Cause(work))
 		}
-	})
-}
-
-// A process resumes a session with a pending upgrade, which is granted just as it is abandoned.
-func TestResumeDuringUpgrade(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		saved := lockapi.Options{SessionFile: filepath.Join(t.TempDir(), "session")}
-		c, l := w.Client(saved)
-		other, _ := w.Client(lockapi.Options{})
-		g, err := c.RWMutex("x").RAcquire(w.Ctx)
-		require.NoError(t, err)
-		reads, err := other.RWMutex("x").RAcquire(w.Ctx)
-		require.NoError(t, err)
-		ctx, cancel := context.WithCancel(w.Ctx)
-		defer cancel()
-		go func() { _, _ = g.Upgrade(ctx) }()
-		synctest.Wait()
-		l.Cut()
-		next, line := w.Client(saved)
-		line.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
-			if c.Op == api.OpAbandon {
-				w.Release(reads)
-				time.Sleep(time.Second)
-			}
-			return pass()
-		}, func(api.Outcome) bool { return false })
-		found, err := next.Resume(w.Ctx)
-		if err != nil || len(found.Grants) != 1 || len(found.Waits) != 0 {
-			t.Fatalf("%+v, %v", found, err)
-		}
-		time.Sleep(500 * time.Millisecond) // the upgrade is granted by then, but not yet abandoned
-		w.Release(found.Grants[0])
-		time.Sleep(2 * time.Second)
-		w.WantIdle("x")
 	})
 }
 

@@ -16,7 +16,6 @@
 //	expire.go    ends grants when that time has passed
 //	recall.go    notifies holders that their lock is wanted
 //	cache.go     reuses released grants (cache_slot.go, cache_lease.go), one hold.go at a time
-//	resume.go    takes over the session of a crashed process (session_file.go, takeover.go)
 //	delegate.go  sends commands on behalf of clients that have no session engine
 //
 // The engine never waits for a backend under a mutex, and never has more commands in flight

@@ -47,7 +47,7 @@ func TestEarlyLossIsRemembered(t *testing.T) {
 		{"an event is missing", 1, true, true},
 		{"nothing is missing", 3, true, false},
 	} {
-		s := &Session{window: newWindow(1), lostEarly: make(map[api.GrantID]earlyLoss)}
+		s := &Session{window: newWindow(), lostEarly: make(map[api.GrantID]earlyLoss)}
 		acquire := s.window.take("")
 		s.handleLoss(loss(7, 3))
 		s.seen = c.seen

@@ -66,7 +66,7 @@ func (s *Session) attachOnce() (subscription, error) {
 
 // isPermanent reports whether retrying after err is pointless.
 func isPermanent(err error) bool {
-	for _, kind := range [...]error{backend.ErrSessionGone, backend.ErrFenced, backend.ErrDenied, backend.ErrClosed,
+	for _, kind := range [...]error{backend.ErrSessionGone, backend.ErrDenied, backend.ErrClosed,
 		backend.ErrInvalid, backend.ErrLimit, backend.ErrUnsupported} {
 		if errors.Is(err, kind) {
 			return true
@@ -163,16 +163,12 @@ func (s *Session) recordEvent(e api.EventID) (fresh, gap bool) {
 // A grant without a pending acquire is released. The state machine should have done that when the
 // acquire was abandoned; this ensures that the lock does not stay held until the session ends.
 //
-// There are three exceptions: a grant that a response has already delivered, a grant for another
-// party, and a grant from before the session was resumed, which was adopted then, has ended, or is
-// of a kind that this version does not know.
+// There are two exceptions: a grant that a response has already delivered, and a grant for another
+// party.
 func (s *Session) handleGranted(o *api.Outcome) {
 	if a := s.acquires[o.Key.Seq]; a != nil {
 		a.endedByEvent = true
 		s.settle(a, &o.Result)
-		return
-	}
-	if o.Result.Index <= s.foundAt {
 		return
 	}
 	if o.Result.Status == api.StatusOK && s.grants[o.Result.Grant] == nil && !s.delegate {

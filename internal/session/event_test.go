@@ -43,18 +43,6 @@ func TestFullEventChannelRequestsARenewal(t *testing.T) {
 	}
 }
 
-// An unknown grant is released, unless the session already had it when it was resumed.
-func TestGrantBeforeResume(t *testing.T) {
-	s := &Session{foundAt: 7, releasers: backgroundReleasesMax}
-	for index, want := range map[api.Index]int{7: 0, 8: 1} {
-		s.releases = nil
-		s.handleGranted(&api.Outcome{Result: api.Result{Status: api.StatusOK, Index: index}})
-		if len(s.releases) != want {
-			t.Errorf("index %d: %d releases", index, len(s.releases))
-		}
-	}
-}
-
 // The cause of a loss says what happened. The grant lacks a token, as from a faulty backend.
 func TestCauseOfALoss(t *testing.T) {
 	s := testSession(t, silent{})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -205,29 +204,4 @@ type noAttach struct{ backend.Backend }
 
 func (noAttach) Attach(context.Context, backend.Attachment) (<-chan api.Outcome, error) {
 	return nil, lockapi.ErrForbidden
-}
-
-// A resume that the policy denies fails immediately and can be retried.
-func TestForbiddenResume(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		path := sessionFile(t)
-		old, dead := w.Client(filed(path))
-		w.Acquire(old.Mutex("x"))
-		dead.Cut()
-		c, l := w.Client(filed(path))
-		forbid(l)
-		if _, err := c.Resume(w.Ctx); !errors.Is(err, lockapi.ErrForbidden) {
-			t.Errorf("%v", err)
-		}
-		l.Behave(func(context.Context, api.Command, sessiontest.Pass) (api.Result, error) {
-			return api.Result{Status: api.StatusBadSecret}, nil
-		}, nil)
-		if _, err := c.Resume(w.Timeout(time.Second)); !strings.Contains(fmt.Sprint(err), "belongs to another cluster") {
-			t.Errorf("with the wrong secret: %v", err)
-		}
-		l.Heal()
-		if found := w.resume(c); len(found.Grants) != 1 {
-			t.Errorf("%+v", found)
-		}
-	})
 }

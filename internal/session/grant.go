@@ -120,3 +120,12 @@ func (g *Grant) endedError() error {
 	}
 	return g.cause
 }
+
+// specs returns the grant's locks.
+func (g *Grant) specs() []api.LockSpec {
+	all := []api.LockSpec{g.spec}
+	for i := range g.rest {
+		all = append(all, g.rest[i].LockSpec)
+	}
+	return all
+}

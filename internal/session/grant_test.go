@@ -11,7 +11,6 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/job"
 )
 
 func TestGrantKeepsItsEnclosingGrants(t *testing.T) {
@@ -91,33 +90,5 @@ func TestCacheTimesRestart(t *testing.T) {
 			time.Sleep(3 * time.Second)
 		}
 		w.wantSent(api.OpAcquire, 1)
-	})
-}
-
-func TestResumedRunCountsItsWholeDuration(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		c, found := w.restart(func(old *lockapi.Client) {
-			w.Acquire(old.Mutex("x").WithJob(job.Spec{}))
-			time.Sleep(5 * time.Second)
-		})
-		time.Sleep(2 * time.Second)
-		require.NoError(t, found.Grants[0].Finish(w.Ctx, job.EndOf(nil)))
-		j, err := c.Job(w.Ctx, "x")
-		require.NoError(t, err)
-		require.True(t, near(j.Runs[0].Took, 7*time.Second), "it took "+j.Runs[0].Took.String())
-	})
-}
-
-func TestResumedPermitsAreNotReentries(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		_, found := w.restart(func(old *lockapi.Client) {
-			for _, owner := range []string{"a", "b"} {
-				w.Take(old.All(lockapi.Permits("s", 1, 2)).WithOwner("me").Acquire)
-				w.Take(old.RWMutex("x").WithOwner(owner).RAcquire)
-			}
-		})
-		for i := range 4 {
-			require.True(t, found.Grants[i].Count() == 1, found.Grants[i].Name+" counts as reentered")
-		}
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // A grant of a guarded name expires unless a mirror keeps confirming that the name's key still
@@ -94,29 +93,7 @@ func (g *Grant) pollDeadline() {
 		case <-s.ctx.Done():
 		}
 		timer.Stop()
-		g.queryDeadline()
+		// 1 ns extends nothing. After an error the grant has ended, or will expire on time.
+		_ = g.extend(s.ctx, 1)
 	}
-}
-
-// queryDeadline fetches the grant's deadline. Errors need no handling: the grant has ended, or will
-// expire on time.
-func (g *Grant) queryDeadline() { _ = g.extend(g.session.ctx, 1) } // 1 ns extends nothing
-
-// awaitDeadlines waits until the deadlines of resumed grants are known. The client measures them
-// from its own commands, so each must have been confirmed since the session was resumed.
-func (s *Session) awaitDeadlines(grants []*Grant) {
-	for _, g := range grants {
-		for s.deadlineUnknown(g) {
-			g.queryDeadline()
-			if s.deadlineUnknown(g) && !wait.For(s.ctx, nil, min(s.ttl/hedgeDivisor, pollIntervalMin)) {
-				return
-			}
-		}
-	}
-}
-
-func (s *Session) deadlineUnknown(g *Grant) bool {
-	s.mu.Lock()
-	defer s.unlock()
-	return g.cause == nil && g.since != 0 && g.ends == 0
 }

@@ -3,7 +3,6 @@ package session_test
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -226,29 +225,6 @@ func TestGuardedWaitEnds(t *testing.T) {
 			t.Errorf("another client has the key: %v", err)
 		}
 		w.WantIdle("x")
-	})
-}
-
-// A process that resumes a session has no command from before the key was written. It waits for the
-// next confirmation, and keeps the grant from then on.
-func TestResumeGuarded(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		m := w.guard("x")
-		defer m.stop()
-		o := lockapi.Options{SessionFile: filepath.Join(t.TempDir(), "session")}
-		c, l := w.Client(o)
-		token := w.Acquire(c.Mutex("x")).Token
-		l.Cut()
-		next, _ := w.Client(o)
-		found, err := next.Resume(w.Ctx)
-		if err != nil || len(found.Grants) != 1 || found.Grants[0].Token != token {
-			t.Fatalf("%+v, %v", found, err)
-		}
-		time.Sleep(5 * time.Minute)
-		if !found.Grants[0].Valid() {
-			t.Error("lost although it was confirmed")
-		}
-		w.Release(found.Grants[0])
 	})
 }
 

@@ -14,7 +14,7 @@ import (
 // A jobRun is the run that a grant is for.
 type jobRun struct {
 	name  string
-	token api.Token      // not necessarily Grant.token after a resume, which sorts the names
+	token api.Token
 	slot  api.Slot       // zero without a schedule
 	began time.Duration  // on the lease clock
 	end   *api.JobReport // for the release; nil until Finish. Session.mu guards it.
@@ -64,7 +64,7 @@ func (s *Session) tick(ctx context.Context, q *Request, wait bool, queued *bool)
 		(e.Verdict == api.TickSkewed || e.Verdict == api.TickFuture) {
 		return nil, nil // the clocks might be right: tick again
 	}
-	if g == nil || g.run == nil || g.run.slot.Deadline == 0 || q.Job.Tick.Force { // a resumed run has already started
+	if g == nil || g.run == nil || g.run.slot.Deadline == 0 || q.Job.Tick.Force {
 		return g, err
 	}
 	//fault:late-tick-runs true

@@ -165,7 +165,7 @@ func TestMargin(t *testing.T) {
 }
 
 func TestWindowIsFull(t *testing.T) {
-	w := newWindow(1)
+	w := newWindow()
 	n := 0
 	for ; w.free(0) > 0 && n < 2*api.WindowSize; n++ {
 		if reserved := w.free(reservedNumbers) == 0; reserved != (n >= api.WindowSize-reservedNumbers) {
@@ -192,7 +192,7 @@ func TestWindowIsFull(t *testing.T) {
 // TestWindow compares the window with a simple implementation.
 func TestWindow(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := newWindow(1)
+		w := newWindow()
 		open := map[api.Seq]string{}
 		used := map[api.Seq]api.Seq{} // the last number of each slot
 		for range rapid.IntRange(1, 4*api.WindowSize).Draw(t, "steps") {

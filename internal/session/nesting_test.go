@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
@@ -55,5 +56,22 @@ func TestDeadlockDetectionIsRequested(t *testing.T) {
 		if !slices.Equal(got, []string{"owner", "nested"}) {
 			t.Errorf("requested for %q", got)
 		}
+	})
+}
+
+// A try learns that the holder is a grant in which it is nested. Another client's stays busy.
+func TestNestedTry(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		parent, _ := w.Client(lockapi.Options{})
+		child, _ := w.Client(lockapi.Options{})
+		background, _ := w.Client(lockapi.Options{WaitInDeadlocks: true})
+		within := lockapi.Within(w.Ctx, w.Acquire(parent.Mutex("x")).Chain())
+		w.Acquire(parent.Mutex("y"))
+		_, err := child.Mutex("x").TryAcquire(within)
+		assert.ErrorIs(t, err, lockapi.ErrDeadlock, "the enclosing lock")
+		_, err = child.Mutex("y").TryAcquire(within)
+		assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "another lock")
+		_, err = background.Mutex("x").TryAcquire(within)
+		assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "without detection")
 	})
 }

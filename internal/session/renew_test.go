@@ -3,7 +3,6 @@ package session
 import (
 	"container/heap"
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"testing"
@@ -14,6 +13,11 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
+
+// silent is a Backend that never responds.
+type silent struct{ backend.Backend }
+
+func (silent) Capabilities() backend.Capabilities { return backend.Capabilities{Expiry: true} }
 
 // testSession returns a session that is not running, with the default TTL. Its clock starts at one
 // hour.
@@ -128,16 +132,4 @@ func TestRetryDelay(t *testing.T) {
 	if d := s.retryDelay(&api.Command{Op: api.OpRenew}, full, 0); d != s.ttl/hedgeDivisor {
 		t.Errorf("a renewal waits for %v", d)
 	}
-}
-
-// Resume renews a lease that has just ended, and stops if the session is gone.
-func TestRefresh(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := &renewing{status: api.StatusSessionGone}
-		s := testSession(t, b)
-		s.lease = localLease{offset: s.now()}
-		if err := s.refresh(); !errors.Is(err, backend.ErrSessionGone) || len(b.sent) != 1 || s.renewals.last != 1 {
-			t.Errorf("%v after %d renewals", err, s.renewals.last)
-		}
-	})
 }

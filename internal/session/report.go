@@ -73,7 +73,7 @@ type lossWatch struct {
 }
 
 // ReportLoss has Config.OnReport report the loss of a grant that Acquire did not return, such as a
-// resumed or converted one. g can be nil.
+// converted one. g can be nil.
 func (g *Grant) ReportLoss(ctx context.Context) {
 	if g != nil && g.session.client.config.OnReport != nil {
 		g.watchLoss(ctx, g.session.client.config.OnReport, g.session.now())
@@ -85,9 +85,8 @@ func (g *Grant) watchLoss(ctx context.Context, hook Hook, since time.Duration) {
 	w := &lossWatch{context.WithoutCancel(ctx), hook, g.token, since}
 	g.session.mu.Lock()
 	defer g.session.unlock()
-	watched := g.watch != nil && g.watch.token == w.token // a resumed grant that is reclaimed
 	g.watch = w
-	if !watched && errors.Is(g.cause, backend.ErrLost) {
+	if errors.Is(g.cause, backend.ErrLost) {
 		g.lost(g.cause)
 	}
 }

@@ -29,7 +29,7 @@ type Session struct {
 	secret  api.Secret
 	// byConnect says that Client.Connect has created it.
 	byConnect bool
-	// ttl, life and incarnation are immutable once opened is closed.
+	// ttl and life are immutable.
 	ttl         time.Duration
 	life        time.Duration // how long the session lasts without a renewal
 	incarnation api.Incarnation
@@ -57,7 +57,6 @@ type Session struct {
 
 	acquires map[api.Seq]*pendingAcquire // in flight, queued, or being withdrawn
 	grants   map[api.GrantID]*Grant      // those that have not ended
-	resumed  Resumed                     // what Resume found, and no acquire has reclaimed
 	storing  map[string]chan struct{}    // names with a Store in flight; closed when it finishes
 	held     int                         // grants that the application holds, or has left in the cache
 	warned   bool                        // OnWarning was called with WarnEndangered
@@ -72,7 +71,6 @@ type Session struct {
 	seen      api.EventID               // every event up to this one has arrived
 	ahead     map[api.EventID]struct{}  // later events that have arrived
 	lostEarly map[api.GrantID]earlyLoss // losses that overtook their grant
-	foundAt   api.Index                 // index of the state read on resume, or 0
 	renewals  renewals
 	credited  chan struct{} // closed at the next credit; nil until a caller waits
 	// creditedSent is the latest first-send time of a credited command.
@@ -89,7 +87,7 @@ func newSession(c *Client) *Session {
 		opened:    make(chan struct{}),
 		life:      c.lifetime(c.config.TTL),
 		lease:     localLease{margin: marginOf(c.config.TTL)},
-		window:    newWindow(1),
+		window:    newWindow(),
 		acquires:  make(map[api.Seq]*pendingAcquire),
 		grants:    make(map[api.GrantID]*Grant),
 		storing:   make(map[string]chan struct{}),
@@ -110,11 +108,11 @@ func (c *Client) lifetime(ttl time.Duration) time.Duration {
 	return time.Duration(api.TTLMax)
 }
 
-// launch runs the function that opens or resumes s in the background. Close waits for the session's
-// end and for all its goroutines. mu must be held.
-func (c *Client) launch(s *Session, run func()) {
+// launch opens s in the background, after rest. Close waits for the session's end and for all its
+// goroutines. mu must be held.
+func (c *Client) launch(s *Session, rest time.Duration) {
 	c.tasks.Add(1)
-	s.tasks.Go(run)
+	s.tasks.Go(func() { s.run(rest) })
 	context.AfterFunc(s.ctx, func() {
 		defer c.tasks.Done()
 		s.tasks.Wait()
@@ -135,16 +133,9 @@ func (s *Session) run(rest time.Duration) {
 	s.beginRenewals()
 }
 
-// begin opens the session, saves it in the session file, and attaches to its events.
+// begin opens the session and attaches to its events.
 func (s *Session) begin() error {
-	if err := s.client.checkSessionFile(); err != nil {
-		return err
-	}
 	if err := s.open(); err != nil {
-		return err
-	}
-	if err := s.client.writeSessionFile(s); err != nil {
-		s.closeUnused()
 		return err
 	}
 	if !s.byConnect {
@@ -175,17 +166,6 @@ func (s *Session) follow() error {
 	s.spawn(func() { s.listen(events.channel) })
 	s.unlock()
 	return nil
-}
-
-// closeUnused closes a session that cannot be used. If that fails, the session expires.
-func (s *Session) closeUnused() {
-	ctx, cancel := context.WithTimeout(s.ctx, s.ttl)
-	defer cancel()
-	s.mu.Lock()
-	c := api.Command{Op: api.OpClose}
-	s.stamp(&c, s.window.take(""))
-	s.unlock()
-	_, _ = s.do(ctx, &c, retryUnavailable)
 }
 
 // open sends OpOpen until there is a response.
@@ -335,12 +315,8 @@ func (s *Session) close(ctx context.Context, report *api.JobReport) (reported bo
 		}
 		done()
 	}
-	switch over := s.cause(); {
-	case over == nil && err != nil:
+	if err != nil && s.cause() == nil {
 		return false, fmt.Errorf("%w: %w", backend.ErrUnknown, context.Cause(ctx))
-	case over == nil, errors.Is(over, backend.ErrSessionGone): // from the response or an earlier event
-		return reported, s.client.removeSessionFile(s)
-	default:
-		return reported, nil
 	}
+	return reported, nil
 }

@@ -468,25 +468,6 @@ func TestBackendCloses(t *testing.T) {
 	})
 }
 
-// Another process took the session over: this one must stop for good.
-func TestFenced(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.Client(lockapi.Options{})
-		g := w.Acquire(c.Mutex("x"))
-		l.Behave(func(context.Context, api.Command, sessiontest.Pass) (api.Result, error) {
-			return api.Result{Status: api.StatusFenced}, nil
-		}, nil)
-		<-g.Context().Done()
-		if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrFenced) || !errors.Is(cause, lockapi.ErrLost) {
-			t.Errorf("cause %v", cause)
-		}
-		l.Heal()
-		if _, err := c.Mutex("y").Acquire(t.Context()); !errors.Is(err, lockapi.ErrFenced) {
-			t.Errorf("acquire: %v", err)
-		}
-	})
-}
-
 // The engine holds no locks when it calls the backend or the logger, so both may call back into it.
 func TestNoLockIsHeldOutside(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {

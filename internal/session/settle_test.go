@@ -202,32 +202,3 @@ func TestGrantWhileClosing(t *testing.T) {
 		w.Release(next)
 	})
 }
-
-// Another process has resumed the session. Its grants do not belong to this process, even if their
-// IDs match a wait here.
-func TestEventOfAnotherIncarnation(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		other, _ := w.Client(lockapi.Options{})
-		held := w.Acquire(other.Mutex("x"))
-		c, l := w.Client(lockapi.Options{})
-		ctx, cancel := context.WithCancel(w.Ctx)
-		got := make(chan *lockapi.Grant)
-		go func() {
-			g, _ := c.Mutex("x").Acquire(ctx)
-			got <- g
-		}()
-		synctest.Wait()
-		asked := l.Executed(api.OpAcquire)[0]
-		l.Inject(api.Outcome{
-			Kind: api.OutcomeGranted, Pos: -1, Event: 1,
-			Key:    api.Key{Class: api.ClassSeq, Session: api.SessionID(c.Session()), Incarnation: 2, Seq: asked.Seq},
-			Result: api.Result{Status: api.StatusOK, Grant: 77, Token: 1 << 50, Count: 1},
-		})
-		synctest.Wait()
-		cancel()
-		if g := <-got; g != nil {
-			t.Errorf("it has another's grant: %+v", g)
-		}
-		w.Release(held)
-	})
-}

@@ -17,7 +17,7 @@ import (
 func TestIdentitiesTakeTurns(t *testing.T) {
 	for _, flood := range []Priority{Ordinary, Urgent} {
 		for _, modest := range []Priority{Ordinary, Urgent} {
-			s := &Session{window: newWindow(1)}
+			s := &Session{window: newWindow()}
 			var sent []api.Seq
 			for s.canIssue(Urgent) {
 				sent = append(sent, s.take(Urgent, ""))
@@ -80,7 +80,7 @@ func TestUrgentCommandsGoFirst(t *testing.T) {
 // An identity may use reserved slots only for urgent commands, and they count toward its share.
 func TestShareOfAnIdentity(t *testing.T) {
 	for p, slots := range map[Priority]int{Ordinary: api.WindowSize - reservedNumbers, Urgent: api.WindowSize} {
-		s := &Session{window: newWindow(1)}
+		s := &Session{window: newWindow()}
 		for s.canIssueTo("a", p) {
 			s.take(p, "a")
 		}

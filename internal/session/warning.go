@@ -35,11 +35,10 @@ func warnBeforeMax(ttl time.Duration) time.Duration {
 
 // warnBefore returns how long before the end of a session with this TTL to warn.
 func (o *Config) warnBefore(ttl time.Duration) time.Duration {
-	before := o.WarnBefore
-	if before == 0 {
-		before = (ttl - marginOf(ttl)) / warnDivisor
+	if o.WarnBefore != 0 {
+		return o.WarnBefore
 	}
-	return min(before, warnBeforeMax(ttl)) // a resumed session can have another TTL
+	return min((ttl-marginOf(ttl))/warnDivisor, warnBeforeMax(ttl))
 }
 
 // warnAt returns when to warn, or false if nothing is held or the warning was already sent. mu must

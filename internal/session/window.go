@@ -24,7 +24,7 @@ type slot struct {
 }
 
 // newWindow returns a window whose first number is first.
-func newWindow(first api.Seq) window { return window{next: first, mark: first} }
+func newWindow() window { return window{next: 1, mark: 1} }
 
 // free returns how many slots are available if reserve slots must stay free.
 func (w *window) free(reserve int) int { return max(0, api.WindowSize-reserve-w.inUse) }

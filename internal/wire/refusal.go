@@ -31,8 +31,6 @@ func convertError(err error) (api.Result, *lockdv1.Refused) {
 		return api.Result{Status: api.StatusBadSecret}, nil
 	case errors.Is(err, backend.ErrSessionGone):
 		return api.Result{Status: api.StatusSessionGone}, nil
-	case errors.Is(err, backend.ErrFenced):
-		return api.Result{Status: api.StatusFenced}, nil
 	case errors.As(err, &limit):
 		return limit.Result(), nil
 	case errors.Is(err, backend.ErrInvalid):

@@ -47,7 +47,6 @@ func TestCommandErrorsRoundTrip(t *testing.T) {
 	for sent, want := range map[error]Outcome{
 		backend.ErrDenied:      result(api.StatusBadSecret),
 		backend.ErrSessionGone: result(api.StatusSessionGone),
-		backend.ErrFenced:      result(api.StatusFenced),
 		backend.ErrInvalid:     result(api.StatusInvalid),
 		backend.ErrUnsupported: result(api.StatusLevel),
 		backend.ErrClosed:      {Refusal: lockdv1.Refusal_REFUSAL_UNAVAILABLE},

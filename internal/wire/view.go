@@ -10,37 +10,25 @@ import (
 
 // QueryRequest converts q to a message.
 func QueryRequest(q backend.Query) *lockdv1.InspectRequest {
-	r := &lockdv1.InspectRequest{
+	return &lockdv1.InspectRequest{
 		Name: q.Name, Prefix: q.Prefix, After: q.After,
 		PageSize: uint32(max(0, min(q.Limit, 1<<31-1))), Stale: q.Stale, Jobs: q.Jobs,
 	}
-	if q.Session != 0 {
-		r.Session, r.Secret = uint64(q.Session), q.Secret[:]
-		r.AfterGrant, r.AfterWait = uint64(q.AfterGrant), uint64(q.AfterWait)
-	}
-	return r
+
 }
 
 // QueryOf converts a message to a query.
 func QueryOf(r *lockdv1.InspectRequest) backend.Query {
-	q := backend.Query{
+	return backend.Query{
 		Name: r.GetName(), Prefix: r.GetPrefix(), After: r.GetAfter(),
 		Limit: int(min(r.GetPageSize(), 1<<31-1)), Stale: r.GetStale(), Jobs: r.GetJobs(),
-		Session: api.SessionID(r.GetSession()), AfterGrant: api.GrantID(r.GetAfterGrant()),
-		AfterWait: api.Seq(r.GetAfterWait()),
 	}
-	copy(q.Secret[:], r.GetSecret()) // a secret of the wrong length matches no session
-	return q
 }
 
 // ViewResponse converts v to a message. After pageSizeCutoff bytes it omits the remaining locks and
 // sets More.
 func ViewResponse(v backend.View) *lockdv1.InspectResponse {
 	m := &lockdv1.InspectResponse{Index: uint64(v.Index), AtNanos: int64(v.At), More: v.More}
-	if v.Session != nil {
-		m.Session, m.More = sessionMessage(v.Session, m.GetMore())
-		return m
-	}
 	size := 0
 	for i := range v.Locks {
 		if size >= pageSizeCutoff {
@@ -98,9 +86,6 @@ func ViewOf(m *lockdv1.InspectResponse) backend.View {
 	v.Clock = api.WallTime(m.GetJobs().GetClockUnixNanos())
 	for _, j := range m.GetJobs().GetJobs() {
 		v.Jobs = append(v.Jobs, jobOf(j))
-	}
-	if s := m.GetSession(); s != nil {
-		v.Session = sessionOf(s)
 	}
 	return v
 }

@@ -74,11 +74,7 @@ func TestMessagesKeepEveryField(t *testing.T) {
 		return ViewOf(ViewResponse(*v))
 	})
 	roundTrip(t, func(v *backend.View) backend.View {
-		*v = backend.View{Index: v.Index, At: v.At, More: v.More, Session: v.Session}
-		return ViewOf(ViewResponse(*v))
-	})
-	roundTrip(t, func(v *backend.View) backend.View {
-		v.Locks, v.Session = nil, nil
+		v.Locks = nil
 		return ViewOf(JobsResponse(backend.Query{Name: "x"}, *v))
 	})
 	roundTrip(t, func(all *[]api.Change) []api.Change {
@@ -94,13 +90,10 @@ func TestJobListOmitsOutput(t *testing.T) {
 
 func TestLargePagesAreCut(t *testing.T) {
 	half := strings.Repeat("x", pageSizeCutoff/2)
-	session := func(v api.SessionView) *lockdv1.InspectResponse { return ViewResponse(backend.View{Session: &v}) }
 	jobs := slices.Repeat([]api.JobView{{Job: &api.Job{Name: half}}}, 3)
 	for name, m := range map[string]*lockdv1.InspectResponse{
-		"locks":  ViewResponse(backend.View{Locks: slices.Repeat([]api.LockView{{Name: half}}, 3)}),
-		"jobs":   JobsResponse(backend.Query{}, backend.View{Jobs: jobs}),
-		"grants": session(api.SessionView{Grants: slices.Repeat([]api.GrantView{{Owner: half}}, 3)}),
-		"waits":  session(api.SessionView{Waits: slices.Repeat([]api.WaitView{{Owner: half}}, 3)}),
+		"locks": ViewResponse(backend.View{Locks: slices.Repeat([]api.LockView{{Name: half}}, 3)}),
+		"jobs":  JobsResponse(backend.Query{}, backend.View{Jobs: jobs}),
 	} {
 		if items := proto.Size(m) / len(half); items != 2 || !m.GetMore() {
 			t.Errorf("%d %s, more: %t", items, name, m.GetMore())

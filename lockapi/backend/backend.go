@@ -45,7 +45,7 @@ type Backend interface {
 	// If the state machine rejects the attach, the error is ErrorOf the result.
 	Attach(ctx context.Context, a Attachment) (<-chan api.Outcome, error)
 
-	// Inspect reads locks or a session. Unless q.Stale is set, it is linearizable: it reflects
+	// Inspect reads locks or jobs. Unless q.Stale is set, it is linearizable: it reflects
 	// every change acknowledged before the call.
 	Inspect(ctx context.Context, q Query) (View, error)
 
@@ -72,7 +72,7 @@ type Attachment struct {
 	Identity string
 }
 
-// A Query asks for one lock, a page of locks, or a page of a session's contents.
+// A Query asks for one lock or job, or a page of them.
 type Query struct {
 	// Name selects one lock. If it is empty, Prefix, After and Limit select a page of locks, sorted
 	// by name.
@@ -82,14 +82,6 @@ type Query struct {
 	Limit  int    // 0 means 100; at most PageMax
 	// Jobs selects jobs instead of locks. Without Capabilities.Jobs, the error is ErrUnsupported.
 	Jobs bool
-	// Session, if nonzero, selects that session's contents: its grants after AfterGrant, sorted by
-	// ID, then its waits after AfterWait, up to Limit in total. Secret must be the session's, or
-	// the error is ErrDenied: holders are public, but grant IDs are not. The error is
-	// ErrSessionGone if there is no such session.
-	Session    api.SessionID
-	Secret     api.Secret
-	AfterGrant api.GrantID
-	AfterWait  api.Seq
 	// Stale reads the responding node's state without asking the leader. It still reflects every
 	// earlier response from that node.
 	Stale bool
@@ -107,8 +99,6 @@ type View struct {
 	At    api.Instant // machine time
 	Locks []api.LockView
 	More  bool // another page follows
-	// Session is set only for a query by session.
-	Session *api.SessionView
 	// Jobs and Clock, the responding node's wall-clock time, are set only for a query for jobs.
 	Jobs  []api.JobView
 	Clock api.WallTime

@@ -26,8 +26,6 @@ var (
 	ErrNotHeld = errors.New("not held: no such grant; nothing was changed")
 	// ErrSessionGone: the session has ended, and its grants with it.
 	ErrSessionGone = errors.New("session gone: it expired, was closed, or was ended by an operator")
-	// ErrFenced: another process has resumed the session.
-	ErrFenced = errors.New("fenced: another process has taken over the session")
 	// ErrDenied: the session's secret is wrong. For a command on behalf of another session, it can
 	// also mean that the session does not exist.
 	ErrDenied = errors.New("denied: wrong secret for the session")
@@ -120,10 +118,8 @@ func ErrorOf(r api.Result) error {
 		return ErrNotHeld
 	case api.StatusMaxHold, api.StatusForced, api.StatusRecallTimeout:
 		return ErrLost
-	case api.StatusSessionGone, api.StatusSeqReused:
+	case api.StatusFenced, api.StatusSessionGone, api.StatusSeqReused:
 		return ErrSessionGone
-	case api.StatusFenced:
-		return ErrFenced
 	case api.StatusBadSecret, api.StatusBadBeneficiary:
 		return ErrDenied
 	case api.StatusLimit:

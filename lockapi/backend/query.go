@@ -24,10 +24,8 @@ func (q Query) Validate() error {
 	case q.Name != "" && !api.ValidName(q.Name),
 		!api.ValidText(q.Prefix, api.NameSizeMax), !api.ValidText(q.After, api.NameSizeMax):
 		return fmt.Errorf("%w (%s)", ErrInvalid, api.LimitName)
-	case q.Session != 0 && (q.Name != "" || q.Prefix != "" || q.After != ""):
-		return fmt.Errorf("%w: query either names or a session, not both", ErrInvalid)
-	case q.Jobs && (q.Session != 0 || q.Brief):
-		return fmt.Errorf("%w: a query for jobs has no session, and is not brief", ErrInvalid)
+	case q.Jobs && q.Brief:
+		return fmt.Errorf("%w: a query for jobs cannot be brief", ErrInvalid)
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -32,14 +31,11 @@ func New(client *lockapi.Client, name, candidate string) *Election {
 
 // Campaign waits until this candidate is elected or ctx is done. On error it neither leads nor
 // waits. It returns the errors of lockapi.Mutex.Acquire, or ErrLeading.
-//
-// After lockapi.Client.Resume, the candidate continues where the earlier process was: a leader
-// leads again with the same token, and a waiting candidate keeps its position.
 func (e *Election) Campaign(ctx context.Context) (*Leadership, error) {
 	if e.candidate == "" {
 		return nil, e.wrapError(fmt.Errorf("%w: the candidate has no name", lockapi.ErrInvalid))
 	}
-	grant, err := e.client.Mutex(e.name).WithOwner(e.candidate).Acquire(session.Reclaiming(ctx, ""))
+	grant, err := e.client.Mutex(e.name).WithOwner(e.candidate).Acquire(ctx)
 	if err != nil {
 		return nil, e.wrapError(err)
 	}

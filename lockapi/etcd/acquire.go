@@ -1,7 +1,6 @@
 package etcd
 
 import (
-	"context"
 	"math"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -52,8 +51,7 @@ func (b *Backend) settle(a *acquire, t *turn) (response api.Result, err error) {
 func (b *Backend) takeFresh(a *acquire) (acquireReply, error) {
 	taken, err := b.take(a)
 	if err == nil {
-		// An error deletes the keys, and a resumed session's keys cannot be created again.
-		_, err = try(b, func(context.Context) (any, error) { return nil, b.lockFresh(b.ctx, a.session.id) })
+		err = b.lockFresh(b.ctx, a.session.id)
 	}
 	if err != nil {
 		b.check(a.session, err)

@@ -24,7 +24,7 @@ type Backend struct {
 	client  *clientv3.Client
 	leases  pb.LeaseClient
 	prefix  string
-	process string               // random ID, stored in its session records
+	process string               // random ID, stored in its queue keys
 	now     func() time.Duration // includes system suspend
 	ctx     context.Context      // canceled by Close
 	cancel  func()
@@ -36,8 +36,7 @@ type Backend struct {
 	calls    map[api.Key]*call
 	opened   map[api.Nonce]api.SessionID
 	sessions map[api.SessionID]*session
-	fenced   map[api.SessionID]bool // resumed by other processes
-	last     uint64                 // see unique
+	last     uint64 // see unique
 	names    map[string]*name
 	keys     map[string]*queueKey // by key
 	acquires map[acquireID]*acquire
@@ -60,7 +59,7 @@ func newBackend(client *clientv3.Client, prefix string) *Backend {
 		now: bootclock.System(),
 		ctx: ctx, cancel: cancel,
 		calls: make(map[api.Key]*call), opened: make(map[api.Nonce]api.SessionID),
-		sessions: make(map[api.SessionID]*session), fenced: make(map[api.SessionID]bool), names: make(map[string]*name),
+		sessions: make(map[api.SessionID]*session), names: make(map[string]*name),
 		keys:     make(map[string]*queueKey),
 		acquires: make(map[acquireID]*acquire), waits: make(map[api.WaiterID]*acquire),
 		grants: make(map[api.GrantID]*acquire), holds: make(map[holdID]*hold),
@@ -134,13 +133,9 @@ func (b *Backend) run(under *call, c *api.Command, work func() (api.Result, erro
 
 // plan returns the function that executes a command, including any requests to etcd. b.mu is held.
 func (b *Backend) plan(c *api.Command) func() (api.Result, error) {
-	valid, s := b.machine.State.Validate(c).Status == 0, b.sessions[c.Session]
-	_, opened := b.opened[c.Nonce]
-	switch {
-	case valid && c.Op == api.OpOpen && !opened:
+	valid := b.machine.State.Validate(c).Status == 0
+	if _, opened := b.opened[c.Nonce]; valid && c.Op == api.OpOpen && !opened {
 		return func() (api.Result, error) { return b.open(c) }
-	case valid && c.Op == api.OpResume && (s == nil || s.over):
-		return func() (api.Result, error) { return b.adopt(c) }
 	}
 	return func() (api.Result, error) { return b.decide(c, valid) }
 }

@@ -36,16 +36,10 @@
 //     holders.
 //   - etcd is restored from a backup: locks and tokens revert to the backup's revision. Stop all
 //     clients first.
-//   - Client.Resume is called while the previous process is still running: both consider the locks
-//     valid until that process notices. If another of its clients is waiting for one of these locks
-//     or has just got it, that client loses its session and all its locks.
 //
 // # Limitations
 //
 //   - MinHold is not supported, because all of a client's keys end with its lease.
-//   - A resumed session holds its locks with new, higher tokens, which fences the previous process.
-//     Reentry counts reset to one, and MaxHold and wait timeouts restart. A semaphore wait behind
-//     a plain etcd client's key is not resumed.
 //   - Other etcd clients treat the lock a and the locks under a/ as one: etcdctl lock a waits for
 //     them all. To lockd they are independent.
 //   - Inspect does not show how long other processes have been holding or waiting. A list reads all

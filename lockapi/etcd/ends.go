@@ -1,7 +1,6 @@
 package etcd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // opsMax is etcd's default limit of operations per transaction.
@@ -37,12 +35,9 @@ func (b *Backend) flush() <-chan struct{} {
 	done := make(chan struct{})
 	places, sessions := make(map[*session][]*queueKey), b.ending
 	for _, p := range b.leaving {
-		switch s := p.session; {
-		case s.end != nil:
+		if s := p.session; s.end != nil {
 			s.left = append(s.left, p)
-		case s.over: // another process owns it
-			delete(b.keys, p.key)
-		default:
+		} else {
 			places[s] = append(places[s], p)
 		}
 	}
@@ -112,9 +107,6 @@ func (b *Backend) retire(o *api.Outcome) bool {
 	}
 	delete(b.sessions, s.id)
 	delete(b.opened, s.nonce)
-	if s.over {
-		return false
-	}
 	end := *o
 	s.over, s.end = true, &end
 	if s.lost {
@@ -131,39 +123,11 @@ func (b *Backend) retire(o *api.Outcome) bool {
 	return true
 }
 
-// revoke revokes a session's lease, and with it all its keys, unless another process has resumed
-// the session.
+// revoke revokes a session's lease, and with it all its keys. If that fails, the lease expires.
 func (b *Backend) revoke(s *session) {
-	_, err := try(b, func(ctx context.Context) (any, error) {
-		err := b.deleteRecord(ctx, s)
-		if err == nil {
-			_, err = b.leases.LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: int64(s.id)})
-		}
-		return nil, err
+	_, _ = try(b, func(ctx context.Context) (*pb.LeaseRevokeResponse, error) {
+		return b.leases.LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: int64(s.id)})
 	})
-	if errors.Is(err, errFenced) {
-		b.check(s, err)
-	}
-}
-
-// deleteRecord deletes a session's record, so that it can no longer be resumed.
-func (b *Backend) deleteRecord(ctx context.Context, s *session) error {
-	key := b.recordOf(s.id)
-	for {
-		b.mu.Lock()
-		seen := s.seen
-		b.mu.Unlock()
-		r, err := b.client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=",
-			seen)).Then(clientv3.OpDelete(key)).Else(clientv3.OpGet(key)).Commit()
-		if err != nil || r.Succeeded {
-			return err
-		}
-		if err := b.checkRecord(s, r.Responses[0].GetResponseRange().Kvs); errors.Is(err, errGone) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-	}
 }
 
 // lose ends a session whose client can no longer rely on its keys. b.mu is held.
@@ -175,61 +139,11 @@ func (b *Backend) lose(s *session) {
 	}
 }
 
-// fence ends the local grants and waits of a session that another process has resumed. The state
-// machine reports that to its client. b.mu is held.
-func (b *Backend) fence(s *session) {
-	b.fenced[s.id] = true
-	b.yield(s)
-	c, open := b.machine.State.CloseCommand(s.id)
-	if !open || s.over {
-		return
-	}
-	s.over = true
-	c.Incarnation = b.apply(nil, api.Command{
-		Op: api.OpResume, Session: s.id, Secret: s.secret, Nonce: backend.NewNonce(),
-	}).Incarnation
-	c.Op = api.OpAbandon
-	for of := range b.acquires {
-		if of.session == s.id {
-			c.Target = of.seq
-			b.apply(nil, c)
-			c.Seq++
-		}
-	}
-	b.flush()
-	b.readers.EndBefore(s.id, c.Incarnation)
-}
-
-// yield ends the local sessions that have overtaken s, or would: another process now owns s, and
-// its keys are still queued in etcd. Their clients retry with new sessions. Sessions are ended from
-// the back of the queue, so that none gets the name from its predecessor. b.mu is held.
-func (b *Backend) yield(s *session) {
-	theirs := make(map[string][]*queueKey)
-	for _, p := range b.keys {
-		if p.session == s && p.created > 0 {
-			theirs[p.name] = append(theirs[p.name], p)
-		}
-	}
-	var wrong []*queueKey
-	for _, p := range b.keys {
-		if p.session != s && p.ended == 0 && slices.ContainsFunc(theirs[p.name], p.passes) {
-			wrong = append(wrong, p)
-		}
-	}
-	slices.SortFunc(wrong, func(p, q *queueKey) int { return cmp.Compare(q.created, p.created) })
-	for _, p := range wrong {
-		b.lose(p.session)
-	}
-}
-
 // check ends a session locally if the error from write requires it.
 func (b *Backend) check(s *session, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	switch {
-	case errors.Is(err, errFenced):
-		b.fence(s)
-	case errors.Is(err, errGone), errors.Is(err, rpctypes.ErrLeaseNotFound):
+	if errors.Is(err, errGone) || errors.Is(err, rpctypes.ErrLeaseNotFound) {
 		b.lose(s)
 	}
 }

@@ -44,7 +44,7 @@ func (b *Backend) failure(err error) error {
 	switch {
 	case errors.Is(err, backend.ErrClosed) || b.ctx.Err() != nil:
 		return fmt.Errorf("etcd: %w", backend.ErrClosed)
-	case errors.Is(err, errGone) || errors.Is(err, errFenced) || errors.Is(err, rpctypes.ErrLeaseNotFound):
+	case errors.Is(err, errGone) || errors.Is(err, rpctypes.ErrLeaseNotFound):
 		return fmt.Errorf("etcd: %w: %w", backend.ErrUnknown, err) // the state machine will report it to the retry
 	case badCertificate(err):
 		return fmt.Errorf("etcd: %w; check ca, cert and key in the URL", err)

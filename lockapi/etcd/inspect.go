@@ -12,7 +12,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/views/query"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -42,13 +41,6 @@ func (b *Backend) inspect(ctx context.Context, q backend.Query) (backend.View, e
 	}
 	if q.Jobs {
 		return backend.View{}, fmt.Errorf("etcd: %w: jobs need a lockd cluster, or local://", backend.ErrUnsupported)
-	}
-	if q.Session != 0 {
-		view, err := b.read(ctx)
-		if err != nil {
-			return backend.View{}, err
-		}
-		return query.Run(q, view)
 	}
 	names, more, err := b.page(ctx, q)
 	if err != nil {

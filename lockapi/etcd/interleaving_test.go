@@ -5,12 +5,9 @@ package etcd_test
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"sync"
 	"testing"
 	"time"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -141,108 +138,6 @@ func TestConflictEndsInFlight(t *testing.T) {
 	if _, err := permit.Result(); !errors.Is(err, lockapi.ErrConflict) {
 		assert.NoError(t, err, "a permit, after the release")
 	}
-}
-
-func resumable(t *testing.T, ttl time.Duration) lockapi.Options {
-	return lockapi.Options{TTL: ttl, SessionFile: filepath.Join(t.TempDir(), "session")}
-}
-
-func assertResumes(t *testing.T, c *lockapi.Client, grants int) {
-	t.Helper()
-	r, err := c.Resume(storetest.Context(t))
-	if err != nil {
-		t.Errorf("resume: %v", err)
-	} else if len(r.Grants) != grants {
-		t.Errorf("resumed %d grants, want %d", len(r.Grants), grants)
-	}
-}
-
-// The second acquire waits for its turn, so the third creates its key earlier.
-func TestResumeKeysOutOfOrder(t *testing.T) {
-	s, o := startServers(t, 1), resumable(t, time.Minute)
-	var lag storetest.Lag
-	old := storetest.User(t, "etcd://"+lag.Proxy(t, s.members[0].address), o)
-	storetest.Hold(t, old.Mutex("z"))
-	lag.Set(400 * time.Millisecond)
-	var all []*lockapi.Pending
-	for _, name := range []string{"x", "x", "y"} {
-		all = append(all, old.All(lockapi.Shared(name)).AcquireAsync(storetest.Context(t)))
-		time.Sleep(50 * time.Millisecond)
-	}
-	lag.Set(0)
-	for _, p := range all {
-		storetest.Granted(t, p)
-	}
-	assertResumes(t, storetest.User(t, s.url(), o), 4)
-}
-
-// The resuming process knows of a writer that waits for the session. The session stays ahead of it.
-func TestResumeAheadOfKnownWaiter(t *testing.T) {
-	s, o, ctx := startServers(t, 1), resumable(t, time.Minute), storetest.Context(t)
-	b := storetest.Open(t, s.url())
-	neighbor, err := lockapi.New(b, lockapi.Options{TTL: time.Minute})
-	require.NoError(t, err)
-	defer neighbor.Close(ctx)
-	storetest.Hold(t, neighbor.All(lockapi.Shared("x")))
-	storetest.Hold(t, storetest.User(t, s.url(), o).All(lockapi.Shared("x")))
-	storetest.Queue(t, storetest.User(t, s.url(), lockapi.Options{TTL: time.Minute}).Mutex("x"))
-	_, err = neighbor.Mutex("x").TryAcquire(ctx) // reads the whole queue
-	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a try")
-	resumed, err := lockapi.New(b, o)
-	require.NoError(t, err)
-	defer resumed.Close(ctx)
-	assertResumes(t, resumed, 1)
-}
-
-// Another client of the resuming process must not get a lock that is about to be restored.
-func TestTryDuringResume(t *testing.T) {
-	s, o, ctx := startServers(t, 1), resumable(t, time.Minute), storetest.Context(t)
-	old := storetest.User(t, s.url(), o)
-	for _, name := range []string{"z", "y", "x"} {
-		storetest.Hold(t, old.Mutex(name))
-	}
-	var lag storetest.Lag
-	b := storetest.Open(t, "etcd://"+lag.Proxy(t, s.members[0].address))
-	resumed, err := lockapi.New(b, o)
-	require.NoError(t, err)
-	defer resumed.Close(ctx)
-	neighbor, err := lockapi.New(b, lockapi.Options{TTL: time.Minute})
-	require.NoError(t, err)
-	defer neighbor.Close(ctx)
-	lag.Set(50 * time.Millisecond)
-	resuming, stop := context.WithCancel(ctx)
-	var tries sync.WaitGroup
-	tries.Go(func() {
-		for resuming.Err() == nil {
-			_, err := neighbor.Mutex("x").TryAcquire(ctx)
-			assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a lock of the resumed session")
-		}
-	})
-	assertResumes(t, resumed, 3)
-	stop()
-	tries.Wait()
-}
-
-// A resume takes so long that it must renew the lease, and that renewal times out once.
-func TestRenewalDuringResume(t *testing.T) {
-	s, o, ctx := startServers(t, 1), resumable(t, 16*time.Second), storetest.Context(t)
-	old := storetest.User(t, s.url(), o)
-	storetest.Hold(t, old.Mutex("x"))
-	storetest.Hold(t, old.Mutex("y"))
-	var lag storetest.Lag
-	resumed := storetest.User(t, "etcd://"+lag.Proxy(t, s.members[0].address), o)
-	restored := s.client.Watch(ctx, "x/", clientv3.WithPrefix())
-	lag.Set(850 * time.Millisecond)
-	var resume sync.WaitGroup
-	resume.Go(func() { assertResumes(t, resumed, 2) })
-	select {
-	case <-restored:
-	case <-time.After(12 * time.Second): // on a busy host, this lag already causes timeouts
-	}
-	lag.Set(1200 * time.Millisecond) // a renewal takes two round trips
-	time.Sleep(3 * time.Second)
-	lag.Set(0)
-	resume.Wait()
 }
 
 // A timeout grants more readers than there are tokens. The extra ones must not get a revision that

@@ -114,24 +114,6 @@ func TestRenewalDuringAnElection(t *testing.T) {
 	}
 }
 
-// Another process has resumed the session, and this one finds out when its client closes. The locks
-// stay with the other process.
-func TestCloseAfterAnotherHasResumed(t *testing.T) {
-	s := newStore()
-	b := s.open(t)
-	own := openSession(t, b)
-	b.mu.Lock()
-	own.over = true // disables the record's watch
-	b.mu.Unlock()
-	theirs := record{Process: "another", Secret: own.secret, TTL: 60 * api.Second}
-	_, err := s.Put(t.Context(), b.recordOf(own.id), encodeValue(theirs))
-	require.NoError(t, err)
-	b.revoke(own)
-	if r, _ := s.Get(t.Context(), b.recordOf(own.id)); r.Count == 0 {
-		t.Error("the session has ended for the other process")
-	}
-}
-
 // A waiter's key is deleted. The next renewal detects that and ends the session, because other
 // waiters may have overtaken it.
 func TestWaiterKeyDeleted(t *testing.T) {

@@ -206,15 +206,5 @@ func (p *provisionalTokens) replaceInView(v *backend.View) bool {
 			}
 		}
 	}
-	if v.Session == nil {
-		return true
-	}
-	for _, g := range v.Session.Grants {
-		for i := range g.Names {
-			if !p.replace(&g.Names[i].Token) {
-				return false
-			}
-		}
-	}
 	return true
 }

@@ -123,3 +123,12 @@ func TestGrantIsLostDuringDraw(t *testing.T) {
 	b.miss(key)
 	storetest.AwaitLost(t, held)
 }
+
+// join adds a client to a process.
+func join(t *testing.T, b *Backend, o lockapi.Options) *lockapi.Client {
+	t.Helper()
+	c, err := lockapi.New(b, o)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = c.Close(t.Context()) })
+	return c
+}

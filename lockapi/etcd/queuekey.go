@@ -27,17 +27,9 @@ type queueKey struct {
 	ended   api.Index // the entry after which it is deleted, or 0
 }
 
-// passes reports whether p, which is behind q in the queue, was or may be granted because q has
-// ended locally. A key that held the name alongside q does not pass it.
-func (p *queueKey) passes(q *queueKey) bool {
-	return q.created < p.created && (p.granted == 0 || q.ended > 0 && q.ended <= p.granted)
-}
-
 // A content is the value of a queue key, which other processes read.
 type content struct {
 	Process string      `json:"process"`         // the process that uses the session
-	Seq     api.Seq     `json:"seq"`             // of the acquire
-	Number  int         `json:"number"`          // index of the name in the acquire
 	Names   int         `json:"names"`           // number of names in the acquire
 	Owner   string      `json:"owner,omitempty"` // within the session, whose ID is the key's lease
 	Label   string      `json:"label,omitempty"` // of the session
@@ -45,8 +37,7 @@ type content struct {
 	Permits api.Permits `json:"permits,omitempty"`
 	Limit   api.Permits `json:"limit,omitempty"`
 
-	MaxHold api.Duration `json:"max_hold,omitempty"`
-	Token   api.Token    `json:"token,omitempty"` // if held, and different from the key's mod revision
+	Token api.Token `json:"token,omitempty"` // if held, and different from the key's mod revision
 }
 
 // want returns the spec that the key requests.
@@ -65,8 +56,8 @@ func (b *Backend) newQueueKeys(s *session, c *api.Command) []*queueKey {
 		all[i] = &queueKey{
 			name: w.Name, key: fmt.Sprintf("%s%s/%x.%x", b.prefix, w.Name, uint64(s.id), number), session: s,
 			content: content{
-				Process: b.process, Seq: c.Seq, Number: i, Names: len(c.Specs), Owner: c.Owner, Label: s.label, Mode: w.Mode,
-				Permits: w.Permits, Limit: w.Limit, MaxHold: c.MaxHold,
+				Process: b.process, Names: len(c.Specs), Owner: c.Owner, Label: s.label, Mode: w.Mode,
+				Permits: w.Permits, Limit: w.Limit,
 			},
 		}
 	}
@@ -89,10 +80,10 @@ func (b *Backend) queueRange(name string) (from, to string) {
 	return b.prefix + name + "/", b.prefix + name + "0" // the byte after the slash
 }
 
-// isOurs reports whether a key belongs to this process, or did when it was read. b.mu is held.
+// isOurs reports whether a key belongs to this process. b.mu is held.
 func (b *Backend) isOurs(kv *mvccpb.KeyValue) bool {
 	c, _ := contentOf(kv)
-	return !b.fenced[api.SessionID(kv.Lease)] && (c.Process == b.process || b.keys[string(kv.Key)] != nil)
+	return c.Process == b.process || b.keys[string(kv.Key)] != nil
 }
 
 // contentOf parses a key's value. Any other value comes from a plain etcd client, whose locks are

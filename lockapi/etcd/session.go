@@ -21,15 +21,14 @@ import (
 // A command gets a response only if the lease will live for another TTL. A response extends the
 // client's local lease by one TTL, so the etcd lease outlives it.
 type session struct {
-	id     api.SessionID
-	secret api.Secret // hashed
-	label  string
-	nonce  api.Nonce // of its OpOpen
-	ttl    time.Duration
+	id    api.SessionID
+	label string
+	nonce api.Nonce // of its OpOpen
+	ttl   time.Duration
 
 	// b.mu guards the fields below.
 	seen    int64         // the last revision of its record
-	over    bool          // ended, or resumed by another process
+	over    bool          // it has ended
 	lost    bool          // ended without the client's request
 	life    time.Duration // the lease's TTL
 	renewed time.Duration // a time just before the last renewal
@@ -49,7 +48,7 @@ func (b *Backend) open(c *api.Command) (api.Result, error) {
 	b.mu.Lock()
 	id := api.SessionID(b.unique())
 	b.mu.Unlock()
-	s := &session{id: id, secret: c.Secret, label: c.Label, ttl: time.Duration(c.TTL)}
+	s := &session{id: id, label: c.Label, ttl: time.Duration(c.TTL)}
 	seconds := int64((s.ttl + spare(s.ttl) + time.Second - 1) / time.Second)
 	lease, err := try(b, func(ctx context.Context) (*pb.LeaseGrantResponse, error) {
 		s.renewed = b.now()
@@ -63,8 +62,7 @@ func (b *Backend) open(c *api.Command) (api.Result, error) {
 	}
 	s.life = time.Duration(lease.TTL) * time.Second
 	written, err := try(b, func(ctx context.Context) (*clientv3.PutResponse, error) {
-		r := record{Process: b.process, Secret: s.secret, Label: s.label, TTL: api.Duration(s.ttl)}
-		return b.client.Put(ctx, b.recordOf(s.id), encodeValue(r), clientv3.WithLease(clientv3.LeaseID(s.id)))
+		return b.client.Put(ctx, b.recordOf(s.id), "", clientv3.WithLease(clientv3.LeaseID(s.id)))
 	})
 	if err != nil {
 		return api.Result{}, err
@@ -79,15 +77,10 @@ func (b *Backend) open(c *api.Command) (api.Result, error) {
 		b.machine.Go(func() { b.revoke(s) })
 		return response, nil
 	}
-	b.keep(s, c.Nonce)
-	return response, nil
-}
-
-// keep adds a session that the state machine has opened for a nonce. b.mu is held.
-func (b *Backend) keep(s *session, nonce api.Nonce) {
-	s.nonce = nonce
-	b.sessions[s.id], b.opened[nonce] = s, s.id
+	s.nonce = c.Nonce
+	b.sessions[s.id], b.opened[s.nonce] = s, s.id
 	b.machine.Go(func() { b.watchSession(s) })
+	return response, nil
 }
 
 // unique returns a number for a session or a queue key that no process has used. It starts with a

@@ -20,8 +20,8 @@ func (b *Backend) withTokens(tokens []api.Token, do func()) {
 	b.machine.State.UseTokens(nil, b.machine.Own())
 }
 
-// drawFor returns a new revision at which a holder's key existed and this process owned its
-// session. It returns 0 if that is no longer possible, or b is closed.
+// drawFor returns a new revision at which a holder's key existed and its session was
+// open. It returns 0 if that is no longer possible, or b is closed.
 func (b *Backend) drawFor(p *queueKey) api.Token {
 	for n := 0; ; n++ {
 		r, err := b.write(p.session, change{
@@ -34,7 +34,7 @@ func (b *Backend) drawFor(p *queueKey) api.Token {
 		case err == nil:
 			b.miss(p)
 			return 0
-		case errors.Is(err, errGone), errors.Is(err, errFenced):
+		case errors.Is(err, errGone):
 			b.check(p.session, err)
 			return 0
 		case !wait.For(b.ctx, nil, backend.PauseAfter(nil, n)):

@@ -10,12 +10,9 @@ type turn struct {
 	over  chan struct{} // closed when its successors may proceed
 }
 
-// newTurn returns a turn for no names.
-func newTurn() *turn { return &turn{over: make(chan struct{})} }
-
 // enqueue takes a turn for distinct names. b.mu is held.
 func (b *Backend) enqueue(specs []api.LockSpec) *turn {
-	t := newTurn()
+	t := &turn{over: make(chan struct{})}
 	for _, w := range specs {
 		n := b.nameOf(w.Name)
 		t.names = append(t.names, w.Name)

@@ -2,7 +2,6 @@ package etcd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"time"
@@ -18,16 +17,8 @@ import (
 // or it is partitioned, in which case another server may respond.
 const tryTimeout = 2 * time.Second
 
-// A permanentError means that this process cannot use the session, so a retry is pointless.
-type permanentError string
-
-const (
-	errGone   permanentError = "the session has ended" // in etcd or locally
-	errFenced permanentError = "another process has resumed the session"
-	errSecret permanentError = "wrong secret"
-)
-
-func (o permanentError) Error() string { return string(o) }
+// errGone means that a session has ended, in etcd or locally, so a retry is pointless.
+var errGone = errors.New("the session has ended")
 
 // A change is a transaction for a session.
 type change struct {
@@ -36,8 +27,8 @@ type change struct {
 	otherwise  []clientv3.Op
 }
 
-// write runs a transaction, retrying until a server responds or this process no longer owns the
-// session. The transaction may run more than once, but no attempt can take effect after write
+// write runs a transaction, retrying until a server responds or the session has
+// ended. The transaction may run more than once, but no attempt can take effect after write
 // returns.
 func (b *Backend) write(s *session, c change) (*clientv3.TxnResponse, error) {
 	for n := 0; ; n++ {
@@ -77,18 +68,10 @@ func (b *Backend) write(s *session, c change) (*clientv3.TxnResponse, error) {
 	}
 }
 
-// checkRecord checks that the session's record exists and names this process, and records its
-// revision.
+// checkRecord checks that the session's record exists, and notes its revision.
 func (b *Backend) checkRecord(s *session, found []*mvccpb.KeyValue) error {
 	if len(found) == 0 {
 		return errGone
-	}
-	var r record
-	if err := json.Unmarshal(found[0].Value, &r); err != nil {
-		return err
-	}
-	if r.Process != b.process {
-		return errFenced
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -133,7 +116,7 @@ func (b *Backend) retry(err error, n int) error {
 	if b.ctx.Err() != nil {
 		return backend.ErrClosed
 	}
-	if _, useless := errors.AsType[permanentError](err); useless || refused(err) {
+	if errors.Is(err, errGone) || refused(err) {
 		return err
 	}
 	b.lastErr.Store(&err)

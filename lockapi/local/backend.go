@@ -69,7 +69,7 @@ func Open(ctx context.Context, dir string) (*Backend, error) {
 	b := &Backend{control: c, woken: make(map[uint32]struct{})}
 	b.queue.direct[0] = new(call)
 	b.replica = &replica{
-		dir: dir, control: c, applied: b.deliver, resumed: b.fence, restored: b.deliverMissed, background: b.work.Go,
+		dir: dir, control: c, applied: b.deliver, restored: b.deliverMissed, background: b.work.Go,
 	}
 	if err := b.replica.catchUp(); err != nil {
 		c.close()

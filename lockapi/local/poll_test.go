@@ -32,7 +32,7 @@ func (b *Backend) wakes(action func()) uint32 {
 
 var onlyX = []api.LockSpec{backend.Exclusive("x")}
 
-// A process that loses something is woken both before the append and after it.
+// A process is woken only by entries that affect it.
 func TestAffectedProcessesAreWoken(t *testing.T) {
 	dir := t.TempDir()
 	active, asleep := openUnwatched(t, dir), openUnwatched(t, dir)
@@ -45,14 +45,23 @@ func TestAffectedProcessesAreWoken(t *testing.T) {
 	}{
 		{api.Command{Op: api.OpClose, Session: holder, Seq: 2}, 1},
 		{api.Command{Op: api.OpRead}, 0},
-		{api.Command{Op: api.OpResume, Session: waiter, Nonce: api.Nonce{Lo: 3}}, 2},
 	} {
 		if got := asleep.wakes(func() { ask(t, active, c.command) }); got != c.want {
 			t.Errorf("%v: woken %d times, want %d", c.command.Op, got, c.want)
 		}
 	}
-	require.NoError(t, asleep.Close())
-	require.True(t, take(t, active, "x", 4).Status == api.StatusBusy, "a resumed session ended with its former owner")
+}
+
+// A holder does not follow the log, and a process that takes its locks away may die right after the
+// append. The holder is therefore woken first.
+func TestLosersAreWokenFirst(t *testing.T) {
+	dir := t.TempDir()
+	active, asleep := openUnwatched(t, dir), openUnwatched(t, dir)
+	ask(t, asleep, api.Command{Op: api.OpAcquire, Session: newSession(t, asleep, 1), Seq: 1, Specs: onlyX})
+	ask(t, active, api.Command{Op: api.OpRead})
+	force := newCall(&api.Command{Op: api.OpForce, Specs: onlyX})
+	woken := asleep.wakes(func() { active.wakeLosers([]*call{force}) })
+	require.True(t, woken == 1, "the holder must be woken before its lock is released by force")
 }
 
 func TestCommandsThatNeedAnEarlierPoll(t *testing.T) {

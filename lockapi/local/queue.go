@@ -27,7 +27,6 @@ type call struct {
 
 	// The needed fields of the command. Copying all of it would cost as much as encoding it.
 	op            api.Op
-	session       api.SessionID
 	wants         []api.LockSpec
 	wait, maxHold api.Duration
 }
@@ -43,7 +42,6 @@ func newCall(c *api.Command) *call {
 
 func (a *call) set(c *api.Command) {
 	a.op = c.Op
-	a.session = c.Session
 	a.wants = c.Specs
 	a.wait = c.Wait
 	a.maxHold = c.MaxHold

@@ -28,10 +28,8 @@ type replica struct {
 	entry   fsm.Entry // reused
 	own     fsm.Entry // the entry in body; without commands if it must be decoded
 	body    []byte    // reused
-	// applied receives each entry's outcomes. resumed is called before a session changes owner, and
-	// restored after entries were skipped.
+	// applied receives each entry's outcomes. restored is called after entries were skipped.
 	applied  func(by writer, outcomes []api.Outcome)
-	resumed  func(by writer, id api.SessionID, i api.Incarnation)
 	restored func()
 	// background runs a function asynchronously.
 	background func(func())
@@ -157,16 +155,8 @@ func (r *replica) applyDecoded(by writer, e *fsm.Entry, size uint64) {
 	r.at += size
 	for i := range outcomes {
 		o := &outcomes[i]
-		if o.Kind != api.OutcomeResponse || o.Result.Status != api.StatusOK {
-			continue
-		}
-		switch c := &e.Commands[o.Pos]; c.Op {
-		case api.OpOpen:
+		if o.Kind == api.OutcomeResponse && o.Result.Status == api.StatusOK && e.Commands[o.Pos].Op == api.OpOpen {
 			r.owners[o.Result.Session] = by
-		case api.OpResume:
-			r.resumed(by, c.Session, o.Result.Incarnation)
-			r.owners[c.Session] = by
-		default: // the session's owner stays the same
 		}
 	}
 	r.applied(by, outcomes)

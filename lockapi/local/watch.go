@@ -37,26 +37,16 @@ func (b *Backend) deliver(by writer, outcomes []api.Outcome) {
 	}
 }
 
-// fence ends the readers of a session's earlier incarnations, so that their clients learn that
-// another process has resumed it. mu is held.
-func (b *Backend) fence(by writer, id api.SessionID, i api.Incarnation) {
-	b.readers.EndBefore(id, i)
-	if owner := b.replica.owners[id]; by == b.control.me && owner != by {
-		b.woken[owner.slot()] = struct{}{}
-	}
-}
-
 // deliverMissed runs after entries were skipped. It redelivers the events that readers may have
-// missed, and ends the readers of sessions that another process has resumed.
+// missed, and ends the readers of sessions that have ended.
 func (b *Backend) deliverMissed() {
 	for _, id := range b.readers.Sessions() {
-		b.readers.EndBefore(id, b.replica.state.Incarnation(id))
 		events, open := b.replica.state.Undelivered(id, math.MaxInt)
 		for i := range events {
 			b.readers.Deliver(&events[i])
 		}
 		if !open {
-			b.readers.EndBefore(id, math.MaxUint32) // the next attach reports why
+			b.readers.EndSession(id) // the next attach reports why
 		}
 	}
 }
@@ -66,19 +56,14 @@ func (b *Backend) deliverMissed() {
 // after appending. They poll once they get the order lock, which is held.
 func (b *Backend) wakeLosers(batch []*call) {
 	for _, a := range batch {
-		var losers []api.SessionID
-		switch a.op {
-		case api.OpResume:
-			losers = append(losers, a.session)
-		case api.OpForce:
-			for _, w := range a.wants {
-				losers = append(losers, b.replica.state.Users(w.Name)...)
-			}
-		default: // no other command takes locks from another process
+		if a.op != api.OpForce { // no other command takes locks from another process
+			continue
 		}
-		for _, id := range losers {
-			if owner, known := b.replica.owners[id]; known && owner != b.control.me {
-				b.control.wake(owner.slot())
+		for _, w := range a.wants {
+			for _, id := range b.replica.state.Users(w.Name) {
+				if owner, known := b.replica.owners[id]; known && owner != b.control.me {
+					b.control.wake(owner.slot())
+				}
 			}
 		}
 	}

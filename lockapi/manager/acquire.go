@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -46,8 +45,7 @@ func (m *Manager) TryAcquireAll(ctx context.Context, names ...string) (*Hold, er
 	return m.acquire(ctx, names, false)
 }
 
-// ownerPrefix begins the owner of an acquire from several services, so that a manager recognizes
-// its grants in a resumed session.
+// ownerPrefix begins the owner of an acquire from several services.
 const ownerPrefix = "manager-"
 
 // A step is the part of an acquire that goes to one service.
@@ -174,7 +172,7 @@ func (m *Manager) take(ctx context.Context, h *Hold, s *step, wait bool) error {
 	if wait {
 		acquire = all.Acquire
 	}
-	granted, err := acquire(session.Reclaiming(ctx, ownerPrefix))
+	granted, err := acquire(ctx)
 	if err == nil {
 		h.grants = append(h.grants, m.watch(granted, s.locks))
 	}
@@ -184,8 +182,7 @@ func (m *Manager) take(ctx context.Context, h *Hold, s *step, wait bool) error {
 // checkOthers inspects, on the next service, the locks that h holds on other services. If it shows
 // a hold by h's owner, the services are the same, and h could deadlock. A pair is checked until it
 // is proven distinct. The proof requires that the hold's own service still shows it afterwards;
-// otherwise it may have been lost without its client knowing yet. A resumed grant has an earlier
-// owner, and proves nothing.
+// otherwise it may have been lost without its client knowing yet.
 func (m *Manager) checkOthers(ctx context.Context, h *Hold, next *service) error {
 	for _, g := range h.grants {
 		held := g.locks[0]

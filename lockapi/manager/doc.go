@@ -34,12 +34,6 @@
 // While AcquireAll waits for one service, it holds the locks of the preceding ones. Use ctx to
 // bound the wait.
 //
-// # Restarts
-//
-// After lockapi.Client.Resume, an acquire of the same names returns the locks that the earlier
-// process held, or continues its wait. With several services, resume all their clients first. If
-// one fails, release what the others found, or AcquireAll would hold locks out of order.
-//
 // # Statistics
 //
 // Manager.Stats counts each lock's activity on its service. If AcquireAll fails on its second

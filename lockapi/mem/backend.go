@@ -96,13 +96,7 @@ func (b *Backend) do(c api.Command) (api.Result, error) {
 	if _, open := m.users[b]; !open {
 		return api.Result{}, fmt.Errorf("mem: %w", backend.ErrClosed)
 	}
-	response := m.apply(c)
-	if c.Op == api.OpAttach && response.Status == api.StatusOK {
-		for other := range m.users {
-			other.readers.EndBefore(c.Session, c.Incarnation)
-		}
-	}
-	return response, nil
+	return m.apply(c), nil
 }
 
 // Attach implements backend.Backend.

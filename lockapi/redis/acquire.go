@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -98,27 +97,12 @@ func (b *Backend) acquire(ctx context.Context, c api.Command, minHold time.Durat
 		if first || a.err != nil {
 			return a.result, a.err
 		}
-		if b.dropUnrecorded(a, &c) {
-			return b.acquire(ctx, c, minHold)
-		}
 		if a.definite {
 			inner.Wait = 0 // as in the first attempt
 		}
 	}
 	response, _, err := b.execute(ctx, c.Session, inner) // a retry, or no session: the state machine responds
 	return response, err
-}
-
-// dropUnrecorded drops a, which has c's sequence number, if the state machine would not take c for
-// its retry, and so would grant c without Redis. That happens if a was fenced by a resume.
-func (b *Backend) dropUnrecorded(a *acquire, c *api.Command) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if _, found := b.machine.State.Lookup(c.Key()); a.accepted || found != fsm.NotFound {
-		return false
-	}
-	b.drop(a)
-	return true
 }
 
 func (b *Backend) newAcquire(s *session, c *api.Command, gate []api.LockSpec, minHold time.Duration) *acquire {

@@ -53,7 +53,6 @@
 //   - Redlock does not support semaphores.
 //   - In a Redis Cluster, names that are acquired together must share a {TAG}. A tag in the prefix
 //     puts all names on one server.
-//   - Sessions end with their process. Client.Resume in another process finds no session.
 //   - Inspect shows all holders, but only this process's waiters.
 //   - go-redis logs connection failures to stderr. Disable in its logging package turns that off
 //     for the whole program.

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/views/query"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -24,9 +23,6 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 	}
 	if q.Jobs {
 		return backend.View{}, fmt.Errorf("redis: %w: jobs need a lockd cluster, or local://", backend.ErrUnsupported)
-	}
-	if q.Session != 0 {
-		return b.inspectSession(ctx, q)
 	}
 	names, more, err := b.page(ctx, q)
 	if err != nil {
@@ -50,20 +46,6 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 		}
 	}
 	return v, nil
-}
-
-func (b *Backend) inspectSession(ctx context.Context, q backend.Query) (backend.View, error) {
-	if err := b.lockFresh(ctx, 0); err != nil {
-		return backend.View{}, b.failure(err)
-	}
-	defer b.mu.Unlock()
-	b.apply()
-	b.flush()
-	v, err := query.Run(q, b.machine.State.View())
-	if err == nil {
-		b.show(v.Session)
-	}
-	return v, err
 }
 
 // page returns one page of names, sorted.

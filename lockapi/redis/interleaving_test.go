@@ -4,7 +4,6 @@ package redis_test
 
 import (
 	"context"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -91,30 +90,6 @@ func TestWaiterReenters(t *testing.T) {
 	require.NoError(t, held.Release(t.Context()))
 	storetest.Granted(t, first)
 	storetest.Granted(t, second)
-}
-
-// A resumed session reuses the sequence number of an acquire that is still in flight. That is not a
-// retry.
-func TestResumeDuringAcquire(t *testing.T) {
-	s, ctx := startServer(t), storetest.Context(t)
-	var lag storetest.Lag
-	b := storetest.Open(t, "redis://"+lag.Proxy(t, s.address))
-	o := lockapi.Options{TTL: time.Minute, SessionFile: filepath.Join(t.TempDir(), "session")}
-	old, err := lockapi.New(b, o)
-	require.NoError(t, err)
-	defer old.Close(ctx)
-	storetest.Hold(t, old.Mutex("z"))
-	s.client.Set(ctx, "x", "theirs", 0)
-	lag.Set(500 * time.Millisecond)
-	old.Mutex("y").AcquireAsync(ctx)
-	require.Eventually(t, "Redis has set y", func() bool { return s.client.Exists(ctx, "y").Val() == 1 })
-	resumed, err := lockapi.New(b, o)
-	require.NoError(t, err)
-	defer resumed.Close(ctx)
-	_, err = resumed.Resume(ctx)
-	require.NoError(t, err)
-	_, err = resumed.Mutex("x").TryAcquire(ctx)
-	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "while another client has the key")
 }
 
 // A key vanishes without a message, as when it expires. The name's first waiter also needs another

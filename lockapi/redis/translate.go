@@ -60,18 +60,3 @@ func (a *acquire) sorted() []api.HeldView {
 	slices.SortFunc(all, func(a, b api.HeldView) int { return cmp.Compare(a.Name, b.Name) })
 	return all
 }
-
-// show replaces the gates in a session's grants and waits with the names behind them.
-func (b *Backend) show(v *api.SessionView) {
-	for i := range v.Grants {
-		if a := b.grants[v.Grants[i].Grant]; a != nil {
-			v.Grants[i].Names = a.sorted()
-		}
-	}
-	s := b.sessions[v.Session]
-	for i := range v.Waits {
-		if a := s.acquires[v.Waits[i].Seq]; a != nil {
-			v.Waits[i].Specs = a.wants
-		}
-	}
-}

@@ -66,8 +66,8 @@ var _ backend.Backend = (*Backend)(nil)
 // addresses are tried.
 //
 // Open does not wait for a connection; the first call does. The error is ErrInvalid. If the
-// endpoints turn out to belong to different clusters, reads and calls that open or resume a session
-// fail with a *ClustersError.
+// endpoints turn out to belong to different clusters, reads and calls that open a session fail with
+// a *ClustersError.
 func Open(endpoints []string, o Options) (*Backend, error) {
 	logger := o.Logger // before prepare wraps it: a client might subscribe the same one
 	if err := o.prepare(endpoints); err != nil {

@@ -16,7 +16,7 @@ import (
 type call = pending.Command[callState]
 
 type callState struct {
-	session    *session         // nil for an open, resume or attach
+	session    *session         // nil for an open or an attach
 	prev, next *call            // in the session's list
 	reader     *mailbox.Mailbox // receives the session's events if the command is an attach
 
@@ -71,7 +71,7 @@ func (b *Backend) submit(c *api.Command, r *mailbox.Mailbox, respond pending.Fun
 	if b.closed {
 		return pending.Ticket{}, backend.ErrClosed
 	}
-	if conflict := b.book.clusterConflict(); conflict != nil && opensOrResumes(c.Op) {
+	if conflict := b.book.clusterConflict(); conflict != nil && c.Op == api.OpOpen {
 		return pending.Ticket{}, conflict
 	}
 	a, ticket, err := b.pending.Add(c.Key(), c.Op, b.encode(c), respond)
@@ -86,7 +86,7 @@ func (b *Backend) submit(c *api.Command, r *mailbox.Mailbox, respond pending.Fun
 		return ticket, nil
 	}
 	state.reader = r
-	if c.Op != api.OpAttach && !opensOrResumes(c.Op) {
+	if c.Op != api.OpAttach && c.Op != api.OpOpen {
 		b.addCall(a)
 	}
 	b.send(a)

@@ -50,7 +50,7 @@ func TestOpenDuringClusterConflict(t *testing.T) {
 // session is reattached before the command is resent.
 func TestAttachAfterRefusal(t *testing.T) {
 	b, l := idleBackend()
-	b.confirmSession(l, 7, 1, &api.Command{Op: api.OpAttach, Session: 7, Incarnation: 1, Secret: api.Secret{1}}, nil)
+	b.confirmSession(l, 7, &api.Command{Op: api.OpAttach, Session: 7, Incarnation: 1, Secret: api.Secret{1}}, nil)
 	c := api.Command{Op: api.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
 	a, err := b.start(&c)
 	if err != nil || a.State.sentOn != l || len(l.attaches) != 0 {
@@ -116,14 +116,14 @@ func TestEarlyRetryIsUrgent(t *testing.T) {
 func TestSentOncePerLink(t *testing.T) {
 	b, l := idleBackend()
 	attach := api.Command{Op: api.OpAttach, Session: 7, Incarnation: 1, Secret: api.Secret{1}}
-	b.confirmSession(l, 7, 1, &attach, nil)
+	b.confirmSession(l, 7, &attach, nil)
 	c := api.Command{Op: api.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
 	a, err := b.start(&c)
 	sent := l.out.Size()
 	if err != nil || a.State.sentOn != l || sent == 0 {
 		t.Fatalf("%+v, %v", a, err)
 	}
-	b.confirmSession(l, 7, 1, &attach, nil)
+	b.confirmSession(l, 7, &attach, nil)
 	if l.out.Size() != sent {
 		t.Error("the command is sent twice")
 	}

@@ -164,8 +164,8 @@ func (b *addressBook) forgetClusters(configured string) {
 }
 
 // checkClusters returns a *ClustersError if the endpoints belong to different clusters. Until that
-// changes, reads and calls that open or resume a session fail with it. Existing sessions continue
-// in their cluster.
+// changes, reads and calls that open a session fail with it. Existing sessions continue in their
+// cluster.
 func (b *Backend) checkClusters() error {
 	b.leaveOutside()
 	err, before := b.book.clustersError(), b.book.clusterConflict()
@@ -177,7 +177,7 @@ func (b *Backend) checkClusters() error {
 	b.mu.Lock()
 	var out pending.Responses
 	for a := range b.pending.All() {
-		if opensOrResumes(a.Op) && !a.State.mayHaveEffect() {
+		if a.Op == api.OpOpen && !a.State.mayHaveEffect() {
 			b.fail(a, err, &out)
 		}
 	}
@@ -198,8 +198,6 @@ func (b *addressBook) clusterConflict() error {
 	}
 	return nil
 }
-
-func opensOrResumes(op api.Op) bool { return op == api.OpOpen || op == api.OpResume }
 
 // pollEndpoints polls, with backoff, the endpoints whose cluster is unknown or differs from the
 // client's.

@@ -103,12 +103,8 @@ func TestLateEndpointOfAnotherCluster(t *testing.T) {
 			t.Errorf("another session is opened: %v", err)
 		}
 	}
-	resume := api.Command{Op: api.OpResume, Session: u.id, Secret: u.secret, Nonce: api.Nonce{Lo: 1}}
-	if _, err := b.Do(context.Background(), resume); !is(err, lockapi.ErrInvalid) {
-		t.Errorf("a session is resumed: %v", err)
-	}
 	if w.nodes[0].commands() != before {
-		t.Error("an open or a resume was sent")
+		t.Error("an open was sent")
 	}
 	for i := range 3 {
 		if r := u.do(u.acquire(fmt.Sprint(i))); r.Status != api.StatusOK {

@@ -96,7 +96,7 @@ func TestOnlyLinksWithSessionsArePinged(t *testing.T) {
 		pass(time.Minute)
 		wantEqual(t, s.pings.Load(), 0)
 		b.mu.Lock()
-		b.addSession(7, 1)
+		b.addSession(7)
 		b.mu.Unlock()
 		pass(10 * (idleChecks + 1) * checkInterval)
 		wantEqual(t, s.pings.Load(), 10)

@@ -88,35 +88,10 @@ func TestNoBehalf(t *testing.T) {
 	c.Behalf, c.MaxHold = api.BehalfNobody, api.Hour
 	_, err := b.Do(context.Background(), c)
 	assert.ErrorIs(t, err, lockapi.ErrUnsupported)
-	for _, op := range []api.Op{api.OpRead, api.OpTakeover, api.OpLevel, api.OpResume + 1} {
+	for _, op := range []api.Op{api.OpRead, api.OpTakeover, api.OpLevel, api.OpGuard} {
 		if _, err := b.Do(context.Background(), api.Command{Op: op}); !errors.Is(err, lockapi.ErrUnsupported) {
 			t.Errorf("op %d: %v", op, err)
 		}
-	}
-}
-
-// TestResumedSessionIsReattached: after a resume, the new incarnation is attached on the next
-// link.
-func TestResumedSessionIsReattached(t *testing.T) {
-	w := newWorld(t, 1)
-	u := w.user(w.open(Options{}, 0), 1)
-	g := u.do(u.acquire("x"))
-	b := w.open(Options{}, 0)
-	r, err := b.Do(context.Background(), api.Command{
-		Op: api.OpResume, Session: u.id, Secret: u.secret, Nonce: api.Nonce{Hi: 3},
-	})
-	if err != nil || r.Incarnation != 2 {
-		t.Fatalf("%+v, %v", r, err)
-	}
-	release := api.Command{
-		Op: api.OpRelease, Session: u.id, Incarnation: 2, Seq: api.Seq(r.Value), Mark: api.Seq(r.Value), Grant: g.Grant,
-	}
-	w.nodes[0].proxy.Reset()
-	if r, err := b.Do(context.Background(), release); err != nil || r.Status != api.StatusOK {
-		t.Errorf("on the next link: %+v, %v", r, err)
-	}
-	if r := u.do(u.acquire("y")); r.Status != api.StatusFenced {
-		t.Errorf("the earlier incarnation: %+v", r)
 	}
 }
 

@@ -41,7 +41,7 @@ func (b *Backend) receive(l *link, outcomes []wire.Outcome, out *pending.Respons
 // handleEvent delivers an event to its session's readers.
 func (b *Backend) handleEvent(o *api.Outcome) {
 	s := b.sessions[o.Key.Session]
-	if s == nil || s.incarnation != o.Key.Incarnation {
+	if s == nil {
 		return
 	}
 	s.observed = max(s.observed, o.Result.At)
@@ -63,13 +63,10 @@ func (b *Backend) handleResponse(l *link, a *call, r *api.Result, out *pending.R
 	case a.State.session == nil:
 		var c api.Command
 		_ = api.DecodeClientCommand(string(a.Raw), &c) // this package encoded it
-		switch a.Op {
-		case api.OpOpen:
-			b.confirmSession(l, r.Session, 1, &c, nil)
-		case api.OpResume:
-			b.confirmSession(l, r.Session, r.Incarnation, &c, nil)
-		default:
-			b.confirmSession(l, c.Session, c.Incarnation, &c, a.State.reader)
+		if a.Op == api.OpOpen {
+			b.confirmSession(l, r.Session, &c, nil)
+		} else {
+			b.confirmSession(l, c.Session, &c, a.State.reader)
 		}
 	}
 	b.complete(a, r, out)
@@ -95,8 +92,6 @@ func (b *Backend) handleReattach(l *link, sent pendingAttach, o *wire.Outcome, o
 		}
 	case o.Refusal != 0:
 		l.markSuspect()
-	case sent.incarnation != s.incarnation: // resumed since; only the old incarnation is fenced
-		b.reattachIfNeeded(s, l)
 	case status == api.StatusOK:
 		l.responded.Store(true)
 		b.markAttached(s, l)

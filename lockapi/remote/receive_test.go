@@ -51,9 +51,9 @@ func TestAttachesReportObservedTime(t *testing.T) {
 		{api.StatusBusy, 10, 20, 10},
 	} {
 		b, _ := idleBackend()
-		attach := b.attachCommand(backend.Attachment{Session: 7, Incarnation: 2, Renewal: 3, Seen: 4, Secret: api.Secret{5}})
+		attach := b.attachCommand(backend.Attachment{Session: 7, Incarnation: 1, Renewal: 3, Seen: 4, Secret: api.Secret{5}})
 		b.exchange(t, attach, api.Result{Status: api.StatusOK})
-		release := api.Command{Op: api.OpRelease, Session: 7, Incarnation: 2, Seq: 1}
+		release := api.Command{Op: api.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
 		b.handleEvent(&api.Outcome{Kind: api.OutcomeGranted, Key: release.Key(), Result: api.Result{At: c.event}})
 		b.exchange(t, release, api.Result{Status: c.status, At: c.response})
 
@@ -64,7 +64,7 @@ func TestAttachesReportObservedTime(t *testing.T) {
 		require.True(t, len(sent) == 2 && sent[0].Key() != sent[1].Key(), "want two distinct attaches")
 		for i, seen := range []api.EventID{0, 4} {
 			wantEqual(t, fmt.Sprint(sent[i]), fmt.Sprint(api.Command{
-				Op: api.OpAttach, Session: 7, Incarnation: 2, Seq: 3, Seen: seen, Secret: api.Secret{5},
+				Op: api.OpAttach, Session: 7, Incarnation: 1, Seq: 3, Seen: seen, Secret: api.Secret{5},
 				Nonce: sent[i].Nonce, Observed: c.want,
 			}))
 		}
@@ -121,7 +121,7 @@ func TestEndedSessionsAreForgotten(t *testing.T) {
 		"reattach": func(b *Backend) { b.endSession(b.sessions[7], &api.Result{Status: api.StatusSessionGone}, nil) },
 		"last reader": func(b *Backend) {
 			r := mailbox.New(&b.work)
-			b.confirmSession(b.link, 7, 1, &api.Command{Secret: api.Secret{1}}, r)
+			b.confirmSession(b.link, 7, &api.Command{Secret: api.Secret{1}}, r)
 			b.exchange(t, closing, ok)
 			b.unsubscribe(7, r)
 		},
@@ -132,12 +132,4 @@ func TestEndedSessionsAreForgotten(t *testing.T) {
 		end(b)
 		require.True(t, len(b.sessions) == 0, name)
 	}
-}
-
-func TestResumeEndsEarlierReaders(t *testing.T) {
-	b, l := idleBackend()
-	r, resume := mailbox.New(&b.work), api.Command{Op: api.OpResume, Session: 7, Secret: api.Secret{1}}
-	b.confirmSession(l, 7, 1, &resume, r)
-	b.exchange(t, resume, api.Result{Status: api.StatusOK, Session: 7, Incarnation: 2})
-	require.True(t, isClosed(r) && !b.sessions[7].inUse(), "the fenced incarnation still has a reader")
 }

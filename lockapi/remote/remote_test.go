@@ -373,10 +373,6 @@ func TestSessionOfAnotherClient(t *testing.T) {
 			t.Errorf("session %v: %+v, %v", id, r, err)
 		}
 	}
-	r, err := others.Do(context.Background(), api.Command{Op: api.OpRenew, Session: u.id, Incarnation: 3, Seq: 1})
-	if err != nil || r.Status != api.StatusFenced {
-		t.Errorf("another incarnation: %+v, %v", r, err)
-	}
 	for secret, kind := range map[api.Secret]error{{1}: lockapi.ErrDenied, u.secret: nil} {
 		_, err := others.Attach(context.Background(), backend.Attachment{Session: u.id, Incarnation: 1, Secret: secret})
 		assert.ErrorIs(t, err, kind, "attach")

@@ -13,11 +13,10 @@ import (
 // A session is the backend's record of one session: what it needs to reattach it on a new link, its
 // pending commands, and its event readers.
 type session struct {
-	id          api.SessionID
-	incarnation api.Incarnation
-	renewal     api.Seq     // used by the last attach
-	secret      api.Secret  // zero if unknown
-	observed    api.Instant // see api.Command.Observed
+	id       api.SessionID
+	renewal  api.Seq     // used by the last attach
+	secret   api.Secret  // zero if unknown
+	observed api.Instant // see api.Command.Observed
 
 	attachedOn  *link              // commands may be sent on this link
 	attachingOn *link              // an attach is in flight on this link
@@ -34,7 +33,7 @@ func (s *session) inUse() bool { return len(s.readers) > 0 || s.calls != nil }
 func (b *Backend) addCall(a *call) {
 	s := b.sessions[a.Key.Session]
 	if s == nil {
-		s = b.addSession(a.Key.Session, a.Key.Incarnation)
+		s = b.addSession(a.Key.Session)
 	}
 	a.State.session, a.State.next = s, s.calls
 	if s.calls != nil {
@@ -64,7 +63,7 @@ func (b *Backend) removeCall(a *call) {
 
 // addSession adds a session. If there are many, it first removes the unused ones. That scans all
 // sessions, so it happens again only once their number has doubled.
-func (b *Backend) addSession(id api.SessionID, i api.Incarnation) *session {
+func (b *Backend) addSession(id api.SessionID) *session {
 	if len(b.sessions) >= b.pruneAt {
 		for id, s := range b.sessions {
 			if !s.inUse() && (b.link == nil || s.attachedOn != b.link) {
@@ -73,7 +72,7 @@ func (b *Backend) addSession(id api.SessionID, i api.Incarnation) *session {
 		}
 		b.pruneAt = max(sessionsKept, 2*len(b.sessions))
 	}
-	s := &session{id: id, incarnation: i}
+	s := &session{id: id}
 	b.sessions[id] = s
 	return s
 }
@@ -86,12 +85,10 @@ func (b *Backend) removeIfDone(s *session) {
 }
 
 // A pendingAttach is an attach in flight that the backend sent on its own. It records what was
-// sent, because the right secret may become known, or the session may be resumed, before the
-// response.
+// sent, because the right secret may become known before the response.
 type pendingAttach struct {
-	session     *session
-	incarnation api.Incarnation
-	secret      api.Secret
+	session *session
+	secret  api.Secret
 }
 
 // reattach attaches s on l, unless an attach is already in flight there.
@@ -101,9 +98,9 @@ func (b *Backend) reattach(s *session, l *link) {
 	}
 	s.attachingOn = l
 	c := b.attachCommand(backend.Attachment{
-		Session: s.id, Incarnation: s.incarnation, Renewal: s.renewal, Secret: s.secret,
+		Session: s.id, Incarnation: 1, Renewal: s.renewal, Secret: s.secret,
 	})
-	l.attaches[c.Key()] = pendingAttach{s, s.incarnation, s.secret}
+	l.attaches[c.Key()] = pendingAttach{s, s.secret}
 	b.sendAttach(&c, l)
 }
 
@@ -166,22 +163,12 @@ func (b *Backend) unsubscribe(id api.SessionID, r *mailbox.Mailbox) {
 	}
 }
 
-// confirmSession records that c, which carries the session's secret, succeeded on l for incarnation
-// i. r is the reader for an attach, or nil.
-func (b *Backend) confirmSession(l *link, id api.SessionID, i api.Incarnation, c *api.Command, r *mailbox.Mailbox) {
+// confirmSession records that c, which carries the session's secret, succeeded on l. r is the
+// reader for an attach, or nil.
+func (b *Backend) confirmSession(l *link, id api.SessionID, c *api.Command, r *mailbox.Mailbox) {
 	s := b.sessions[id]
 	if s == nil {
-		s = b.addSession(id, 0)
-	}
-	switch {
-	case i < s.incarnation: // the session has been resumed since
-		if r != nil {
-			r.Close()
-		}
-		return
-	case i > s.incarnation, s.secret == api.Secret{}:
-		s.incarnation, s.renewal = i, 0 // each incarnation numbers its own renewals
-		s.closeReaders()
+		s = b.addSession(id)
 	}
 	s.secret = c.Secret
 	if c.Op == api.OpAttach {
@@ -204,8 +191,7 @@ func (b *Backend) markAttached(s *session, l *link) {
 	}
 }
 
-// closeReaders closes all readers' channels because the session was resumed or the backend is
-// closed. Readers find out which when they reattach.
+// closeReaders closes all readers' channels because the backend is closed.
 func (s *session) closeReaders() {
 	for _, r := range s.readers {
 		r.Close()
@@ -228,7 +214,7 @@ func (s *session) deliver(o *api.Outcome) {
 func (b *Backend) endSession(s *session, r *api.Result, out *pending.Responses) {
 	s.deliver(&api.Outcome{
 		Kind: api.OutcomeEnded, Pos: -1, Result: *r,
-		Key: api.Key{Class: api.ClassSeq, Session: s.id, Incarnation: s.incarnation},
+		Key: api.Key{Class: api.ClassSeq, Session: s.id, Incarnation: 1},
 	})
 	for s.calls != nil {
 		b.complete(s.calls, r, out)

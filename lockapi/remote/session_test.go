@@ -239,7 +239,7 @@ func TestSecretBecomesKnown(t *testing.T) {
 		t.Fatalf("%+v, %v", a, err)
 	}
 	b.mu.Lock()
-	b.confirmSession(l, 7, 1, &api.Command{Op: api.OpAttach, Session: 7, Incarnation: 1, Secret: api.Secret{1}}, nil)
+	b.confirmSession(l, 7, &api.Command{Op: api.OpAttach, Session: 7, Incarnation: 1, Secret: api.Secret{1}}, nil)
 	b.mu.Unlock()
 	for key := range l.attaches {
 		b.deliver(l, wire.Outcome{Outcome: api.Outcome{

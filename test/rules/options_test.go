@@ -15,7 +15,7 @@ var reviewedOptions = map[string]string{
 	"cluster.Config": "ID DataDir Listen Advertise Join Moved AutoFinalize NoGossip BootstrapExpect BootstrapAlone " +
 		"AwaitBackup Guard Voters StandbysMax Zone Discover RecoverAfter ClusterKey Credentials Port Logger Policy " +
 		"NextStart HeartbeatTimeout LeaderPriority SnapshotBytes SnapshotInterval TrailingLogs Journal",
-	"lockapi.Options": "TTL Label Require SessionFile WaitInDeadlocks OnWarning WarnBefore " +
+	"lockapi.Options": "TTL Label Require WaitInDeadlocks OnWarning WarnBefore " +
 		"OnReport Logger",
 	"cluster/fleet.Config": "Peers Discover Key OtherKeys Name Zone LeaderPriority Voters MinReplicas RecoverAfter " +
 		"Listen Advertise DataDir ID HeartbeatTimeout ExternalURLs Client Logger",

@@ -55,7 +55,6 @@ func TestSecretsAreNotExposed(t *testing.T) {
 	})
 	for _, n := range s.nodes {
 		show(n.Inspect(s.ctx, backend.Query{Name: "x"}))
-		show(n.Inspect(s.ctx, backend.Query{Session: holder.id, Secret: holder.secret}))
 		show(n.Status(s.ctx))
 	}
 	denied := backend.Attachment{Session: holder.id, Incarnation: 1, Secret: waiter.secret}

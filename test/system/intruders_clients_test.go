@@ -153,8 +153,8 @@ func (i *intruder) redis(at string) string {
 	return string(text)
 }
 
-// openSession opens a session and returns a function with which another client tries to resume it.
-func (i *intruder) openSession(t *testing.T, at string) (resume func(by *intruder) string) {
+// openSession opens a session and returns a function with which a client tries to attach to it.
+func (i *intruder) openSession(t *testing.T, at string) (attach func(by *intruder) string) {
 	t.Helper()
 	secret := api.Secret{1, 2, 3}
 	opened, err := i.command(at, api.Command{
@@ -165,7 +165,7 @@ func (i *intruder) openSession(t *testing.T, at string) (resume func(by *intrude
 	}
 	return func(by *intruder) string {
 		r, err := by.command(at, api.Command{
-			Op: api.OpResume, Session: opened.Session, Nonce: api.Nonce{Hi: 2, Lo: 2}, Secret: secret,
+			Op: api.OpAttach, Session: opened.Session, Incarnation: 1, Seq: 1, Nonce: api.Nonce{Hi: 2, Lo: 2}, Secret: secret,
 		})
 		switch {
 		case err != nil:

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 			signal.Notify(make(chan os.Signal, 1), sig)
 		}
 	}
-	if os.Getenv(holderEnv) != "" || os.Getenv(resumerEnv) != "" { // a helper program, which needs no lockd build
+	if os.Getenv(holderEnv) != "" { // a helper program, which needs no lockd build
 		os.Exit(m.Run())
 	}
 	if err := installAndRun(m); err != nil {

@@ -20,7 +20,7 @@ func (s *Server) allow(ctx context.Context, method string, request any) (access.
 		}
 	}
 	who := s.service.Guard.CallerOf(ctx)
-	if r, ok := request.(*lockdv1.InspectRequest); ok && r.GetSession() == 0 && r.GetName() == "" {
+	if r, ok := request.(*lockdv1.InspectRequest); ok && r.GetName() == "" {
 		return nil, wire.StatusError(who.CheckPrefix(method, r.GetPrefix()))
 	}
 	done, err := who.Begin(method, subjects(request)...)
@@ -41,9 +41,6 @@ func (s *Server) checkCluster(ctx context.Context) error {
 func subjects(request any) []string {
 	switch r := request.(type) {
 	case *lockdv1.InspectRequest:
-		if r.GetSession() != 0 {
-			return nil // the secret is enough to see the session
-		}
 		return []string{r.GetName()}
 	case *lockdv1.ForceReleaseRequest:
 		return []string{r.GetName()}

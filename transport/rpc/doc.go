@@ -44,7 +44,7 @@ package rpc
 //
 // # Session access
 //
-// A stream can use a session once an Open, Attach or Resume for it has succeeded on that stream.
+// A stream can use a session once an Open or an Attach for it has succeeded on that stream.
 // These commands carry the session's secret. Until then, the node rejects the session's other
 // commands with REFUSAL_NOT_ATTACHED. The session ID is not enough, because listings reveal it.
 // Events go to the stream that attached last.

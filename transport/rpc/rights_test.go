@@ -45,8 +45,7 @@ func TestCallRights(t *testing.T) {
 		{inspect, &lockdv1.InspectRequest{Name: "other"}, false},
 		{inspect, &lockdv1.InspectRequest{Prefix: "mine/x"}, true},
 		{inspect, &lockdv1.InspectRequest{Prefix: "min"}, false},
-		{inspect, &lockdv1.InspectRequest{}, false},          // all locks
-		{inspect, &lockdv1.InspectRequest{Session: 7}, true}, // the secret is enough
+		{inspect, &lockdv1.InspectRequest{}, false}, // all locks
 		{"/lockd.v1.Operator/ChangeMembers", &lockdv1.ChangeMembersRequest{}, false},
 		{"/lockd.v1.Operator/SaveSnapshot", &lockdv1.SaveSnapshotRequest{}, false},
 	} {

@@ -154,9 +154,6 @@ func (s *Server) Close() {
 // Inspect implements lockdv1.LockdServer.
 func (s *lockdServer) Inspect(ctx context.Context, r *lockdv1.InspectRequest) (*lockdv1.InspectResponse, error) {
 	q := wire.QueryOf(r)
-	if q.Session != 0 {
-		q.Secret = s.service.Guard.CallerOf(ctx).Secret(q.Secret)
-	}
 	v, err := s.service.Inspect(ctx, q)
 	if err != nil {
 		return nil, wire.StatusError(err)

@@ -370,7 +370,6 @@ func TestRefusals(t *testing.T) {
 			{lockapi.ErrUnavailable, lockdv1.Refusal_REFUSAL_UNAVAILABLE, api.Result{}},
 			{lockapi.ErrClosed, lockdv1.Refusal_REFUSAL_UNAVAILABLE, api.Result{}},
 			{lockapi.ErrSessionGone, 0, api.Result{Status: api.StatusSessionGone}},
-			{lockapi.ErrFenced, 0, api.Result{Status: api.StatusFenced}},
 			{lockapi.ErrDenied, 0, api.Result{Status: api.StatusBadSecret}},
 			{lockapi.ErrInvalid, 0, api.Result{Status: api.StatusInvalid}},
 			{lockapi.ErrUnsupported, 0, api.Result{Status: api.StatusLevel}},
@@ -700,7 +699,7 @@ func TestOpenNeedsASecret(t *testing.T) {
 	}
 }
 
-// An open or resume that fails gives no access, neither to the requested session nor to the
+// An open or attach that fails gives no access, neither to the requested session nor to the
 // reserved session 0, which the failed response contains.
 func TestFailedOpenGivesNoAccess(t *testing.T) {
 	withBothBackends(t, func(t *testing.T, m *machine, b backend.Backend) {
@@ -708,7 +707,7 @@ func TestFailedOpenGivesNoAccess(t *testing.T) {
 		owner, c := dial(t, conn), dial(t, conn)
 		id := owner.open(1)
 		for _, command := range []api.Command{
-			{Op: api.OpResume, Session: id, Nonce: api.Nonce{Hi: 3, Lo: 3}, Secret: secretOf(9)},
+			attach(id, 3, secretOf(9)),
 			{Op: api.OpOpen, Nonce: api.Nonce{Hi: 3, Lo: 4}, Secret: secretOf(9), TTL: 1},
 		} {
 			if o := c.do(command); o.Result.Status == api.StatusOK {

@@ -108,7 +108,7 @@ func (s *Server) attach(ctx context.Context, b agent.Beneficiary, q renewRequest
 		Session: b.Session, Incarnation: firstIncarnation, Renewal: randomSeq(), Secret: b.Secret, Identity: b.Identity,
 		Seen: api.EventID(q.Seen), Observed: api.Instant(q.Stamp),
 	})
-	if errors.Is(err, backend.ErrSessionGone) || errors.Is(err, backend.ErrDenied) || errors.Is(err, backend.ErrFenced) {
+	if errors.Is(err, backend.ErrSessionGone) || errors.Is(err, backend.ErrDenied) {
 		return nil, errNoSession
 	}
 	return events, outcome(nil, api.Result{Status: api.StatusOK}, err)

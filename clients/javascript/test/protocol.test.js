@@ -4,7 +4,7 @@ import { scripted, track } from './script.js';
 
 const WINDOW = 1024;
 
-scripted('a reconnect resumes the session, and repeats its requests unchanged', async node => {
+scripted('a reconnect reattaches the session, and repeats its requests unchanged', async node => {
   await node.hold({ stamp: '02' });
   await node.send({ event: 'other', seen: 3, stamp: '01' });
   const [line] = await node.acquire({ timeout: 5000 });

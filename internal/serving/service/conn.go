@@ -35,8 +35,8 @@ type Receiver interface {
 const protocol = "gRPC"
 
 // A Conn is a connection from a client with sessions. It only accepts commands for sessions whose
-// secret the client has presented on this connection, in an open, attach or resume. The session ID
-// is not enough, because listings reveal it.
+// secret the client has presented on this connection, in an open or an attach. The session ID is
+// not enough, because listings reveal it.
 type Conn struct {
 	service  *Service
 	who      *access.Caller
@@ -107,7 +107,7 @@ func (conn *Conn) Submit(c *api.Command) {
 	switch op := c.Op; op {
 	case api.OpAttach:
 		conn.attach(c, addsSession)
-	case api.OpOpen, api.OpResume, api.OpClose:
+	case api.OpOpen, api.OpClose:
 		conn.submit(c, func(k api.Key, r api.Result, err error) { conn.handleResponse(op, addsSession, k, &r, err) })
 	default:
 		conn.submit(c, conn.respond)
@@ -201,7 +201,7 @@ func (conn *Conn) handleResponse(op api.Op, addsSession bool, k api.Key, r *api.
 	}
 	if r.Status == api.StatusOK && err == nil {
 		switch op {
-		case api.OpOpen, api.OpResume:
+		case api.OpOpen:
 			if conn.sessions[r.Session] == nil {
 				conn.sessions[r.Session] = &attachedSession{}
 			}

@@ -85,11 +85,11 @@ func TestCommandsThatAConnRejects(t *testing.T) {
 	require.ErrorIs(t, errors.Join(l.errs...), backend.ErrForbidden)
 }
 
-func TestOnlyASuccessfulResumeAddsItsSession(t *testing.T) {
+func TestOnlyASuccessfulOpenAddsItsSession(t *testing.T) {
 	for status, want := range map[api.Status]error{api.StatusOK: nil, api.StatusInvalid: ErrNotAttached} {
 		conn, b, l := scriptedConn(t)
 		b.result = api.Result{Status: status, Session: 2}
-		conn.Submit(&api.Command{Op: api.OpResume, Session: 2, Secret: secret})
+		conn.Submit(openCommand(1))
 		conn.Submit(acquireCommand(2, 1))
 		require.ErrorIs(t, errors.Join(l.errs...), want)
 	}
@@ -111,7 +111,7 @@ func TestOverloadSparesWhatAClientHolds(t *testing.T) {
 	conn.service.Usage.WithLimit(usage.Commands, 8)
 	conn.account.Add(usage.Commands, 2)
 	for _, op := range []api.Op{
-		api.OpRenew, api.OpAttach, api.OpResume, api.OpClose, api.OpRelease, api.OpExtend, api.OpAbandon,
+		api.OpRenew, api.OpAttach, api.OpClose, api.OpRelease, api.OpExtend, api.OpAbandon,
 	} {
 		conn.Submit(&api.Command{Op: op, Session: 1})
 		require.NoError(t, errors.Join(l.errs...), op.String())

@@ -18,7 +18,7 @@ const attachesMax = 8
 // rejected like acquires, new clients could make existing sessions expire.
 func rankOf(op api.Op) usage.Rank {
 	switch op {
-	case api.OpRenew, api.OpAttach, api.OpResume, api.OpClose, api.OpRelease, api.OpExtend, api.OpAbandon:
+	case api.OpRenew, api.OpAttach, api.OpClose, api.OpRelease, api.OpExtend, api.OpAbandon:
 		return usage.Urgent
 	default:
 		return usage.Ordinary
@@ -27,7 +27,7 @@ func rankOf(op api.Op) usage.Rank {
 
 // showsSecret reports whether a command carries a session's secret, so that the connection may use
 // the session if it succeeds.
-func showsSecret(op api.Op) bool { return op == api.OpOpen || op == api.OpAttach || op == api.OpResume }
+func showsSecret(op api.Op) bool { return op == api.OpOpen || op == api.OpAttach }
 
 const (
 	// smallCommand is the size up to which a command counts only by number. Its entry in the node's

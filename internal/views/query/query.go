@@ -11,8 +11,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Run runs the query against a view of the state machine. The error is backend.ErrInvalid or, for a
-// session, backend.ErrSessionGone or backend.ErrDenied.
+// Run runs the query against a view of the state machine. The error is backend.ErrInvalid.
 func Run(q backend.Query, v *fsm.View) (backend.View, error) {
 	if err := q.Validate(); err != nil {
 		return backend.View{}, err
@@ -27,17 +26,6 @@ func Run(q backend.Query, v *fsm.View) (backend.View, error) {
 	}
 	if q.Name != "" {
 		found.Locks = []api.LockView{v.Lock(q.Name)}
-		return found, nil
-	}
-	if q.Session != 0 {
-		page, more, exists := v.Session(q.Session, q.AfterGrant, q.AfterWait, limit)
-		switch {
-		case !exists:
-			return backend.View{}, backend.ErrSessionGone
-		case !v.Proves(q.Session, backend.HashSecret(q.Secret)):
-			return backend.View{}, backend.ErrDenied
-		}
-		found.Session, found.More = &page, more
 		return found, nil
 	}
 	found.Locks, found.More = v.Locks(q.Prefix, q.After, limit)

@@ -461,7 +461,7 @@ func (RunResult) EnumDescriptor() ([]byte, []int) {
 type ClientFrame struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Encoded commands, each preceded by its length as a uvarint. The node rejects commands other than
-	// open, attach and resume with REFUSAL_NOT_ATTACHED until one of these three has succeeded for
+	// open and attach with REFUSAL_NOT_ATTACHED until one of these two has succeeded for
 	// their session on the same stream.
 	Commands      []byte `protobuf:"bytes,1,opt,name=commands,proto3" json:"commands,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -686,83 +686,6 @@ func (x *Hello) GetLevel() uint32 {
 	return 0
 }
 
-// Want is one name of an acquire, with the mode to hold it.
-type Want struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Kind          Kind                   `protobuf:"varint,2,opt,name=kind,proto3,enum=lockd.v1.Kind" json:"kind,omitempty"`
-	Mode          Mode                   `protobuf:"varint,3,opt,name=mode,proto3,enum=lockd.v1.Mode" json:"mode,omitempty"`
-	Permits       uint32                 `protobuf:"varint,4,opt,name=permits,proto3" json:"permits,omitempty"` // for a semaphore, otherwise 0
-	Limit         uint32                 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`     // the semaphore's number of permits; otherwise 0
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Want) Reset() {
-	*x = Want{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[3]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Want) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Want) ProtoMessage() {}
-
-func (x *Want) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[3]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Want.ProtoReflect.Descriptor instead.
-func (*Want) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *Want) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *Want) GetKind() Kind {
-	if x != nil {
-		return x.Kind
-	}
-	return Kind_KIND_UNSPECIFIED
-}
-
-func (x *Want) GetMode() Mode {
-	if x != nil {
-		return x.Mode
-	}
-	return Mode_MODE_UNSPECIFIED
-}
-
-func (x *Want) GetPermits() uint32 {
-	if x != nil {
-		return x.Permits
-	}
-	return 0
-}
-
-func (x *Want) GetLimit() uint32 {
-	if x != nil {
-		return x.Limit
-	}
-	return 0
-}
-
 // GrantRef identifies a grant.
 type GrantRef struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -774,7 +697,7 @@ type GrantRef struct {
 
 func (x *GrantRef) Reset() {
 	*x = GrantRef{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[4]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -786,7 +709,7 @@ func (x *GrantRef) String() string {
 func (*GrantRef) ProtoMessage() {}
 
 func (x *GrantRef) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[4]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -799,7 +722,7 @@ func (x *GrantRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantRef.ProtoReflect.Descriptor instead.
 func (*GrantRef) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{4}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *GrantRef) GetSession() uint64 {
@@ -828,7 +751,7 @@ type Overload struct {
 
 func (x *Overload) Reset() {
 	*x = Overload{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[5]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -840,7 +763,7 @@ func (x *Overload) String() string {
 func (*Overload) ProtoMessage() {}
 
 func (x *Overload) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[5]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -853,7 +776,7 @@ func (x *Overload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overload.ProtoReflect.Descriptor instead.
 func (*Overload) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{5}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Overload) GetWhat() string {
@@ -887,7 +810,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[6]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -899,7 +822,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[6]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -912,7 +835,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{6}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Refused) GetClass() uint32 {
@@ -982,7 +905,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[7]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -994,7 +917,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[7]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1007,7 +930,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{7}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Link) GetName() string {
@@ -1071,7 +994,7 @@ type Party struct {
 
 func (x *Party) Reset() {
 	*x = Party{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[8]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1083,7 +1006,7 @@ func (x *Party) String() string {
 func (*Party) ProtoMessage() {}
 
 func (x *Party) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[8]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1096,7 +1019,7 @@ func (x *Party) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Party.ProtoReflect.Descriptor instead.
 func (*Party) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{8}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Party) GetSession() uint64 {
@@ -1131,7 +1054,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[9]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1143,7 +1066,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[9]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1156,7 +1079,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{9}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *WatchRequest) GetPrefix() string {
@@ -1185,7 +1108,7 @@ type Events struct {
 
 func (x *Events) Reset() {
 	*x = Events{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[10]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1197,7 +1120,7 @@ func (x *Events) String() string {
 func (*Events) ProtoMessage() {}
 
 func (x *Events) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[10]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1210,7 +1133,7 @@ func (x *Events) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Events.ProtoReflect.Descriptor instead.
 func (*Events) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{10}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Events) GetIndex() uint64 {
@@ -1259,7 +1182,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[11]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1271,7 +1194,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[11]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1284,7 +1207,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{11}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Event) GetIndex() uint64 {
@@ -1399,8 +1322,8 @@ func (x *Event) GetWithin() *GrantRef {
 	return nil
 }
 
-// InspectRequest selects one lock by name, one session, or, if both are empty, a page of locks in
-// the order of names.
+// InspectRequest selects one lock by name or, if that is empty, a page of locks in the order
+// of names.
 type InspectRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1408,18 +1331,14 @@ type InspectRequest struct {
 	After         string                 `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`                        // names greater than this one
 	PageSize      uint32                 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"` // at most 1000; 0 means 100
 	Stale         bool                   `protobuf:"varint,5,opt,name=stale,proto3" json:"stale,omitempty"`                       // read this node's state without contacting the leader
-	Session       uint64                 `protobuf:"varint,6,opt,name=session,proto3" json:"session,omitempty"`
-	Secret        []byte                 `protobuf:"bytes,7,opt,name=secret,proto3" json:"secret,omitempty"`                            // the secret of the session, which is required
-	AfterGrant    uint64                 `protobuf:"varint,8,opt,name=after_grant,json=afterGrant,proto3" json:"after_grant,omitempty"` // only grants with higher IDs
-	AfterWait     uint64                 `protobuf:"varint,9,opt,name=after_wait,json=afterWait,proto3" json:"after_wait,omitempty"`    // only waits with higher sequence numbers
-	Jobs          bool                   `protobuf:"varint,10,opt,name=jobs,proto3" json:"jobs,omitempty"`                              // select jobs instead of locks
+	Jobs          bool                   `protobuf:"varint,6,opt,name=jobs,proto3" json:"jobs,omitempty"`                         // select jobs instead of locks
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[12]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1431,7 +1350,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[12]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1444,7 +1363,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{12}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *InspectRequest) GetName() string {
@@ -1482,34 +1401,6 @@ func (x *InspectRequest) GetStale() bool {
 	return false
 }
 
-func (x *InspectRequest) GetSession() uint64 {
-	if x != nil {
-		return x.Session
-	}
-	return 0
-}
-
-func (x *InspectRequest) GetSecret() []byte {
-	if x != nil {
-		return x.Secret
-	}
-	return nil
-}
-
-func (x *InspectRequest) GetAfterGrant() uint64 {
-	if x != nil {
-		return x.AfterGrant
-	}
-	return 0
-}
-
-func (x *InspectRequest) GetAfterWait() uint64 {
-	if x != nil {
-		return x.AfterWait
-	}
-	return 0
-}
-
 func (x *InspectRequest) GetJobs() bool {
 	if x != nil {
 		return x.Jobs
@@ -1524,16 +1415,15 @@ type InspectResponse struct {
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`                    // index of the last log entry that it contains
 	AtNanos       int64                  `protobuf:"varint,2,opt,name=at_nanos,json=atNanos,proto3" json:"at_nanos,omitempty"` // machine time of the state
 	Locks         []*Lock                `protobuf:"bytes,3,rep,name=locks,proto3" json:"locks,omitempty"`
-	More          bool                   `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`      // there are more; call again with after set to the last one
-	Session       *Session               `protobuf:"bytes,5,opt,name=session,proto3" json:"session,omitempty"` // if the request has a session
-	Jobs          *JobPage               `protobuf:"bytes,6,opt,name=jobs,proto3" json:"jobs,omitempty"`       // if the request is for jobs, unless the node is too old to know them
+	More          bool                   `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"` // there are more; call again with after set to the last one
+	Jobs          *JobPage               `protobuf:"bytes,5,opt,name=jobs,proto3" json:"jobs,omitempty"`  // if the request is for jobs, unless the node is too old to know them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InspectResponse) Reset() {
 	*x = InspectResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[13]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1545,7 +1435,7 @@ func (x *InspectResponse) String() string {
 func (*InspectResponse) ProtoMessage() {}
 
 func (x *InspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[13]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1558,7 +1448,7 @@ func (x *InspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectResponse.ProtoReflect.Descriptor instead.
 func (*InspectResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{13}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *InspectResponse) GetIndex() uint64 {
@@ -1589,13 +1479,6 @@ func (x *InspectResponse) GetMore() bool {
 	return false
 }
 
-func (x *InspectResponse) GetSession() *Session {
-	if x != nil {
-		return x.Session
-	}
-	return nil
-}
-
 func (x *InspectResponse) GetJobs() *JobPage {
 	if x != nil {
 		return x.Jobs
@@ -1614,7 +1497,7 @@ type JobPage struct {
 
 func (x *JobPage) Reset() {
 	*x = JobPage{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[14]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1626,7 +1509,7 @@ func (x *JobPage) String() string {
 func (*JobPage) ProtoMessage() {}
 
 func (x *JobPage) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[14]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1639,7 +1522,7 @@ func (x *JobPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPage.ProtoReflect.Descriptor instead.
 func (*JobPage) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{14}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *JobPage) GetJobs() []*Job {
@@ -1679,7 +1562,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[15]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1691,7 +1574,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[15]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1704,7 +1587,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{15}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Job) GetName() string {
@@ -1817,7 +1700,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1829,7 +1712,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1842,7 +1725,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{16}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Schedule) GetExpression() string {
@@ -1878,7 +1761,7 @@ type Slot struct {
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1890,7 +1773,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1903,7 +1786,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{17}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Slot) GetAtUnixNanos() int64 {
@@ -1938,7 +1821,7 @@ type SlotResult struct {
 
 func (x *SlotResult) Reset() {
 	*x = SlotResult{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1950,7 +1833,7 @@ func (x *SlotResult) String() string {
 func (*SlotResult) ProtoMessage() {}
 
 func (x *SlotResult) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1963,7 +1846,7 @@ func (x *SlotResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotResult.ProtoReflect.Descriptor instead.
 func (*SlotResult) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{18}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SlotResult) GetAtUnixNanos() int64 {
@@ -2004,7 +1887,7 @@ type Run struct {
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2016,7 +1899,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2029,7 +1912,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{19}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Run) GetToken() uint64 {
@@ -2149,7 +2032,7 @@ type Stamp struct {
 
 func (x *Stamp) Reset() {
 	*x = Stamp{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2161,7 +2044,7 @@ func (x *Stamp) String() string {
 func (*Stamp) ProtoMessage() {}
 
 func (x *Stamp) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2174,7 +2057,7 @@ func (x *Stamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stamp.ProtoReflect.Descriptor instead.
 func (*Stamp) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{20}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Stamp) GetUnixNanos() int64 {
@@ -2189,394 +2072,6 @@ func (x *Stamp) GetAtNanos() int64 {
 		return x.AtNanos
 	}
 	return 0
-}
-
-// Session describes a session, with what it holds and waits for.
-type Session struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Session       uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
-	Incarnation   uint32                 `protobuf:"varint,2,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	Seen          uint64                 `protobuf:"varint,3,opt,name=seen,proto3" json:"seen,omitempty"` // the last event that the client has acknowledged
-	Label         string                 `protobuf:"bytes,4,opt,name=label,proto3" json:"label,omitempty"`
-	TtlNanos      int64                  `protobuf:"varint,5,opt,name=ttl_nanos,json=ttlNanos,proto3" json:"ttl_nanos,omitempty"`
-	ExpiresNanos  int64                  `protobuf:"varint,6,opt,name=expires_nanos,json=expiresNanos,proto3" json:"expires_nanos,omitempty"` // remaining time until it ends if it is not renewed
-	Grants        []*SessionGrant        `protobuf:"bytes,7,rep,name=grants,proto3" json:"grants,omitempty"`                                  // ordered by grant
-	Waits         []*SessionWait         `protobuf:"bytes,8,rep,name=waits,proto3" json:"waits,omitempty"`                                    // ordered by seq; listed after the last grant
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Session) Reset() {
-	*x = Session{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Session) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Session) ProtoMessage() {}
-
-func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Session.ProtoReflect.Descriptor instead.
-func (*Session) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{21}
-}
-
-func (x *Session) GetSession() uint64 {
-	if x != nil {
-		return x.Session
-	}
-	return 0
-}
-
-func (x *Session) GetIncarnation() uint32 {
-	if x != nil {
-		return x.Incarnation
-	}
-	return 0
-}
-
-func (x *Session) GetSeen() uint64 {
-	if x != nil {
-		return x.Seen
-	}
-	return 0
-}
-
-func (x *Session) GetLabel() string {
-	if x != nil {
-		return x.Label
-	}
-	return ""
-}
-
-func (x *Session) GetTtlNanos() int64 {
-	if x != nil {
-		return x.TtlNanos
-	}
-	return 0
-}
-
-func (x *Session) GetExpiresNanos() int64 {
-	if x != nil {
-		return x.ExpiresNanos
-	}
-	return 0
-}
-
-func (x *Session) GetGrants() []*SessionGrant {
-	if x != nil {
-		return x.Grants
-	}
-	return nil
-}
-
-func (x *Session) GetWaits() []*SessionWait {
-	if x != nil {
-		return x.Waits
-	}
-	return nil
-}
-
-// SessionGrant is one grant, which may cover several names.
-type SessionGrant struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Grant         uint64                 `protobuf:"varint,1,opt,name=grant,proto3" json:"grant,omitempty"`
-	Seq           uint64                 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"` // seq of the acquire; 0 if another session has sent it on behalf of this one
-	Owner         string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
-	UntilNanos    int64                  `protobuf:"varint,4,opt,name=until_nanos,json=untilNanos,proto3" json:"until_nanos,omitempty"`             // when max_hold ends it; 0 means never
-	Names         []*Held                `protobuf:"bytes,5,rep,name=names,proto3" json:"names,omitempty"`                                          // in the order of names
-	SinceNanos    int64                  `protobuf:"varint,6,opt,name=since_nanos,json=sinceNanos,proto3" json:"since_nanos,omitempty"`             // for a guarded name: the machine time from which until_nanos counts in real time
-	Job           string                 `protobuf:"bytes,7,opt,name=job,proto3" json:"job,omitempty"`                                              // the job that the grant runs, if any
-	Run           uint64                 `protobuf:"varint,8,opt,name=run,proto3" json:"run,omitempty"`                                             // the token of that run
-	RunningNanos  int64                  `protobuf:"varint,9,opt,name=running_nanos,json=runningNanos,proto3" json:"running_nanos,omitempty"`       // how long it has been running
-	SlotUnixNanos int64                  `protobuf:"varint,10,opt,name=slot_unix_nanos,json=slotUnixNanos,proto3" json:"slot_unix_nanos,omitempty"` // its slot, if any
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *SessionGrant) Reset() {
-	*x = SessionGrant{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *SessionGrant) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*SessionGrant) ProtoMessage() {}
-
-func (x *SessionGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use SessionGrant.ProtoReflect.Descriptor instead.
-func (*SessionGrant) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{22}
-}
-
-func (x *SessionGrant) GetGrant() uint64 {
-	if x != nil {
-		return x.Grant
-	}
-	return 0
-}
-
-func (x *SessionGrant) GetSeq() uint64 {
-	if x != nil {
-		return x.Seq
-	}
-	return 0
-}
-
-func (x *SessionGrant) GetOwner() string {
-	if x != nil {
-		return x.Owner
-	}
-	return ""
-}
-
-func (x *SessionGrant) GetUntilNanos() int64 {
-	if x != nil {
-		return x.UntilNanos
-	}
-	return 0
-}
-
-func (x *SessionGrant) GetNames() []*Held {
-	if x != nil {
-		return x.Names
-	}
-	return nil
-}
-
-func (x *SessionGrant) GetSinceNanos() int64 {
-	if x != nil {
-		return x.SinceNanos
-	}
-	return 0
-}
-
-func (x *SessionGrant) GetJob() string {
-	if x != nil {
-		return x.Job
-	}
-	return ""
-}
-
-func (x *SessionGrant) GetRun() uint64 {
-	if x != nil {
-		return x.Run
-	}
-	return 0
-}
-
-func (x *SessionGrant) GetRunningNanos() int64 {
-	if x != nil {
-		return x.RunningNanos
-	}
-	return 0
-}
-
-func (x *SessionGrant) GetSlotUnixNanos() int64 {
-	if x != nil {
-		return x.SlotUnixNanos
-	}
-	return 0
-}
-
-// Held is one name of a grant.
-type Held struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Want          *Want                  `protobuf:"bytes,1,opt,name=want,proto3" json:"want,omitempty"`
-	Token         uint64                 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Held) Reset() {
-	*x = Held{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Held) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Held) ProtoMessage() {}
-
-func (x *Held) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Held.ProtoReflect.Descriptor instead.
-func (*Held) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{23}
-}
-
-func (x *Held) GetWant() *Want {
-	if x != nil {
-		return x.Want
-	}
-	return nil
-}
-
-func (x *Held) GetToken() uint64 {
-	if x != nil {
-		return x.Token
-	}
-	return 0
-}
-
-// SessionWait is an acquire that waits.
-type SessionWait struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
-	Owner         string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
-	Wants         []*Want                `protobuf:"bytes,3,rep,name=wants,proto3" json:"wants,omitempty"`
-	MaxHoldNanos  int64                  `protobuf:"varint,4,opt,name=max_hold_nanos,json=maxHoldNanos,proto3" json:"max_hold_nanos,omitempty"`
-	WaitingNanos  int64                  `protobuf:"varint,5,opt,name=waiting_nanos,json=waitingNanos,proto3" json:"waiting_nanos,omitempty"`
-	DeadlineNanos int64                  `protobuf:"varint,6,opt,name=deadline_nanos,json=deadlineNanos,proto3" json:"deadline_nanos,omitempty"` // when the wait ends; 0 means never
-	MinHoldNanos  int64                  `protobuf:"varint,7,opt,name=min_hold_nanos,json=minHoldNanos,proto3" json:"min_hold_nanos,omitempty"`
-	Need          uint32                 `protobuf:"varint,8,opt,name=need,proto3" json:"need,omitempty"`         // how many of the wants suffice; 0 means all
-	Converts      uint64                 `protobuf:"varint,9,opt,name=converts,proto3" json:"converts,omitempty"` // the grant that an upgrade replaces; otherwise 0
-	Job           string                 `protobuf:"bytes,10,opt,name=job,proto3" json:"job,omitempty"`           // the job that the grant will run, if any
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *SessionWait) Reset() {
-	*x = SessionWait{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *SessionWait) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*SessionWait) ProtoMessage() {}
-
-func (x *SessionWait) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use SessionWait.ProtoReflect.Descriptor instead.
-func (*SessionWait) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{24}
-}
-
-func (x *SessionWait) GetSeq() uint64 {
-	if x != nil {
-		return x.Seq
-	}
-	return 0
-}
-
-func (x *SessionWait) GetOwner() string {
-	if x != nil {
-		return x.Owner
-	}
-	return ""
-}
-
-func (x *SessionWait) GetWants() []*Want {
-	if x != nil {
-		return x.Wants
-	}
-	return nil
-}
-
-func (x *SessionWait) GetMaxHoldNanos() int64 {
-	if x != nil {
-		return x.MaxHoldNanos
-	}
-	return 0
-}
-
-func (x *SessionWait) GetWaitingNanos() int64 {
-	if x != nil {
-		return x.WaitingNanos
-	}
-	return 0
-}
-
-func (x *SessionWait) GetDeadlineNanos() int64 {
-	if x != nil {
-		return x.DeadlineNanos
-	}
-	return 0
-}
-
-func (x *SessionWait) GetMinHoldNanos() int64 {
-	if x != nil {
-		return x.MinHoldNanos
-	}
-	return 0
-}
-
-func (x *SessionWait) GetNeed() uint32 {
-	if x != nil {
-		return x.Need
-	}
-	return 0
-}
-
-func (x *SessionWait) GetConverts() uint64 {
-	if x != nil {
-		return x.Converts
-	}
-	return 0
-}
-
-func (x *SessionWait) GetJob() string {
-	if x != nil {
-		return x.Job
-	}
-	return ""
 }
 
 // Lock is one name with its holders and waiters.
@@ -2603,7 +2098,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2615,7 +2110,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2628,7 +2123,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{25}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Lock) GetName() string {
@@ -2720,7 +2215,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[26]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2732,7 +2227,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[26]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2745,7 +2240,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{26}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Stored) GetValue() []byte {
@@ -2793,7 +2288,7 @@ type Holder struct {
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[27]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2805,7 +2300,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[27]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2818,7 +2313,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{27}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Holder) GetSession() uint64 {
@@ -2930,7 +2425,7 @@ type Waiter struct {
 
 func (x *Waiter) Reset() {
 	*x = Waiter{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[28]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2942,7 +2437,7 @@ func (x *Waiter) String() string {
 func (*Waiter) ProtoMessage() {}
 
 func (x *Waiter) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[28]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2955,7 +2450,7 @@ func (x *Waiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiter.ProtoReflect.Descriptor instead.
 func (*Waiter) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{28}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Waiter) GetSession() uint64 {
@@ -3030,7 +2525,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[29]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3042,7 +2537,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[29]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3055,7 +2550,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{29}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{24}
 }
 
 // StatusResponse is the state of the cluster as one node sees it.
@@ -3079,7 +2574,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[30]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3091,7 +2586,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[30]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3104,7 +2599,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{30}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *StatusResponse) GetClusterId() string {
@@ -3203,7 +2698,7 @@ type Fleet struct {
 
 func (x *Fleet) Reset() {
 	*x = Fleet{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[31]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3215,7 +2710,7 @@ func (x *Fleet) String() string {
 func (*Fleet) ProtoMessage() {}
 
 func (x *Fleet) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[31]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3228,7 +2723,7 @@ func (x *Fleet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fleet.ProtoReflect.Descriptor instead.
 func (*Fleet) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{31}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Fleet) GetSpare() bool {
@@ -3273,7 +2768,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[32]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3285,7 +2780,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[32]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3298,7 +2793,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{32}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Condition) GetBuild() string {
@@ -3400,7 +2895,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[33]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3412,7 +2907,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[33]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3425,7 +2920,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{33}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Member) GetId() string {
@@ -3485,7 +2980,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3497,7 +2992,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3510,7 +3005,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{34}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ChangeMembersRequest) GetAction() string {
@@ -3565,7 +3060,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3577,7 +3072,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3590,7 +3085,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{35}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Progress) GetText() string {
@@ -3612,7 +3107,7 @@ type ForceReleaseRequest struct {
 
 func (x *ForceReleaseRequest) Reset() {
 	*x = ForceReleaseRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3624,7 +3119,7 @@ func (x *ForceReleaseRequest) String() string {
 func (*ForceReleaseRequest) ProtoMessage() {}
 
 func (x *ForceReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3637,7 +3132,7 @@ func (x *ForceReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForceReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ForceReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{36}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ForceReleaseRequest) GetName() string {
@@ -3672,7 +3167,7 @@ type ForceReleaseResponse struct {
 
 func (x *ForceReleaseResponse) Reset() {
 	*x = ForceReleaseResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3684,7 +3179,7 @@ func (x *ForceReleaseResponse) String() string {
 func (*ForceReleaseResponse) ProtoMessage() {}
 
 func (x *ForceReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3697,7 +3192,7 @@ func (x *ForceReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForceReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ForceReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{37}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ForceReleaseResponse) GetGrants() uint32 {
@@ -3724,7 +3219,7 @@ type AskRequest struct {
 
 func (x *AskRequest) Reset() {
 	*x = AskRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3736,7 +3231,7 @@ func (x *AskRequest) String() string {
 func (*AskRequest) ProtoMessage() {}
 
 func (x *AskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3749,7 +3244,7 @@ func (x *AskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskRequest.ProtoReflect.Descriptor instead.
 func (*AskRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{38}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AskRequest) GetName() string {
@@ -3769,7 +3264,7 @@ type AskResponse struct {
 
 func (x *AskResponse) Reset() {
 	*x = AskResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3781,7 +3276,7 @@ func (x *AskResponse) String() string {
 func (*AskResponse) ProtoMessage() {}
 
 func (x *AskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3794,7 +3289,7 @@ func (x *AskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskResponse.ProtoReflect.Descriptor instead.
 func (*AskResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{39}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AskResponse) GetLock() *Lock {
@@ -3816,7 +3311,7 @@ type Person struct {
 
 func (x *Person) Reset() {
 	*x = Person{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3828,7 +3323,7 @@ func (x *Person) String() string {
 func (*Person) ProtoMessage() {}
 
 func (x *Person) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3841,7 +3336,7 @@ func (x *Person) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Person.ProtoReflect.Descriptor instead.
 func (*Person) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{40}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Person) GetAs() string {
@@ -3881,7 +3376,7 @@ type HoldRequest struct {
 
 func (x *HoldRequest) Reset() {
 	*x = HoldRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3893,7 +3388,7 @@ func (x *HoldRequest) String() string {
 func (*HoldRequest) ProtoMessage() {}
 
 func (x *HoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3906,7 +3401,7 @@ func (x *HoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldRequest.ProtoReflect.Descriptor instead.
 func (*HoldRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{41}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *HoldRequest) GetName() string {
@@ -3969,7 +3464,7 @@ type HoldResponse struct {
 
 func (x *HoldResponse) Reset() {
 	*x = HoldResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[42]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3981,7 +3476,7 @@ func (x *HoldResponse) String() string {
 func (*HoldResponse) ProtoMessage() {}
 
 func (x *HoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[42]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3994,7 +3489,7 @@ func (x *HoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldResponse.ProtoReflect.Descriptor instead.
 func (*HoldResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{42}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *HoldResponse) GetHeld() bool {
@@ -4023,7 +3518,7 @@ type FreeRequest struct {
 
 func (x *FreeRequest) Reset() {
 	*x = FreeRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[43]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4035,7 +3530,7 @@ func (x *FreeRequest) String() string {
 func (*FreeRequest) ProtoMessage() {}
 
 func (x *FreeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[43]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4048,7 +3543,7 @@ func (x *FreeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeRequest.ProtoReflect.Descriptor instead.
 func (*FreeRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{43}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *FreeRequest) GetName() string {
@@ -4083,7 +3578,7 @@ type FreeResponse struct {
 
 func (x *FreeResponse) Reset() {
 	*x = FreeResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[44]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4095,7 +3590,7 @@ func (x *FreeResponse) String() string {
 func (*FreeResponse) ProtoMessage() {}
 
 func (x *FreeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[44]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4108,7 +3603,7 @@ func (x *FreeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeResponse.ProtoReflect.Descriptor instead.
 func (*FreeResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{44}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *FreeResponse) GetFreed() bool {
@@ -4135,7 +3630,7 @@ type FinalizeRequest struct {
 
 func (x *FinalizeRequest) Reset() {
 	*x = FinalizeRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[45]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4147,7 +3642,7 @@ func (x *FinalizeRequest) String() string {
 func (*FinalizeRequest) ProtoMessage() {}
 
 func (x *FinalizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[45]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4160,7 +3655,7 @@ func (x *FinalizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalizeRequest.ProtoReflect.Descriptor instead.
 func (*FinalizeRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{45}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *FinalizeRequest) GetDryRun() bool {
@@ -4182,7 +3677,7 @@ type FinalizeResponse struct {
 
 func (x *FinalizeResponse) Reset() {
 	*x = FinalizeResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[46]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4194,7 +3689,7 @@ func (x *FinalizeResponse) String() string {
 func (*FinalizeResponse) ProtoMessage() {}
 
 func (x *FinalizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[46]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4207,7 +3702,7 @@ func (x *FinalizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalizeResponse.ProtoReflect.Descriptor instead.
 func (*FinalizeResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{46}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *FinalizeResponse) GetLevel() uint32 {
@@ -4242,7 +3737,7 @@ type NodeLevel struct {
 
 func (x *NodeLevel) Reset() {
 	*x = NodeLevel{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[47]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4254,7 +3749,7 @@ func (x *NodeLevel) String() string {
 func (*NodeLevel) ProtoMessage() {}
 
 func (x *NodeLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[47]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4267,7 +3762,7 @@ func (x *NodeLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLevel.ProtoReflect.Descriptor instead.
 func (*NodeLevel) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{47}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *NodeLevel) GetId() string {
@@ -4293,7 +3788,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[48]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4305,7 +3800,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[48]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4318,7 +3813,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{48}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{43}
 }
 
 // SnapshotPart is the next part of a backup.
@@ -4331,7 +3826,7 @@ type SnapshotPart struct {
 
 func (x *SnapshotPart) Reset() {
 	*x = SnapshotPart{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[49]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4343,7 +3838,7 @@ func (x *SnapshotPart) String() string {
 func (*SnapshotPart) ProtoMessage() {}
 
 func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[49]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4356,7 +3851,7 @@ func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotPart.ProtoReflect.Descriptor instead.
 func (*SnapshotPart) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{49}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SnapshotPart) GetData() []byte {
@@ -4381,7 +3876,7 @@ type RestoreSnapshotRequest struct {
 
 func (x *RestoreSnapshotRequest) Reset() {
 	*x = RestoreSnapshotRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[50]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4393,7 +3888,7 @@ func (x *RestoreSnapshotRequest) String() string {
 func (*RestoreSnapshotRequest) ProtoMessage() {}
 
 func (x *RestoreSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[50]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4406,7 +3901,7 @@ func (x *RestoreSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{50}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RestoreSnapshotRequest) GetEpoch() uint32 {
@@ -4463,7 +3958,7 @@ type RestoreSnapshotResponse struct {
 
 func (x *RestoreSnapshotResponse) Reset() {
 	*x = RestoreSnapshotResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[51]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4475,7 +3970,7 @@ func (x *RestoreSnapshotResponse) String() string {
 func (*RestoreSnapshotResponse) ProtoMessage() {}
 
 func (x *RestoreSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[51]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4488,7 +3983,7 @@ func (x *RestoreSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{51}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RestoreSnapshotResponse) GetQuietNanos() int64 {
@@ -4535,13 +4030,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\rawaits_backup\x18\b \x01(\bR\fawaitsBackup\x12)\n" +
 	"\x10detects_rollback\x18\t \x01(\bR\x0fdetectsRollback\x12\x14\n" +
 	"\x05level\x18\n" +
-	" \x01(\rR\x05level\"\x92\x01\n" +
-	"\x04Want\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
-	"\x04kind\x18\x02 \x01(\x0e2\x0e.lockd.v1.KindR\x04kind\x12\"\n" +
-	"\x04mode\x18\x03 \x01(\x0e2\x0e.lockd.v1.ModeR\x04mode\x12\x18\n" +
-	"\apermits\x18\x04 \x01(\rR\apermits\x12\x14\n" +
-	"\x05limit\x18\x05 \x01(\rR\x05limit\":\n" +
+	" \x01(\rR\x05level\":\n" +
 	"\bGrantRef\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05grant\x18\x02 \x01(\x04R\x05grant\"D\n" +
@@ -4594,28 +4083,20 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"untilNanos\x12\x12\n" +
 	"\x04turn\x18\x0e \x01(\x04R\x04turn\x12\x19\n" +
 	"\bby_value\x18\x0f \x01(\bR\abyValue\x12*\n" +
-	"\x06within\x18\x10 \x01(\v2\x12.lockd.v1.GrantRefR\x06within\"\x90\x02\n" +
+	"\x06within\x18\x10 \x01(\v2\x12.lockd.v1.GrantRefR\x06within\"\x99\x01\n" +
 	"\x0eInspectRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\tR\x05after\x12\x1b\n" +
 	"\tpage_size\x18\x04 \x01(\rR\bpageSize\x12\x14\n" +
-	"\x05stale\x18\x05 \x01(\bR\x05stale\x12\x18\n" +
-	"\asession\x18\x06 \x01(\x04R\asession\x12\x1b\n" +
-	"\x06secret\x18\a \x01(\fB\x03\x80\x01\x01R\x06secret\x12\x1f\n" +
-	"\vafter_grant\x18\b \x01(\x04R\n" +
-	"afterGrant\x12\x1d\n" +
-	"\n" +
-	"after_wait\x18\t \x01(\x04R\tafterWait\x12\x12\n" +
-	"\x04jobs\x18\n" +
-	" \x01(\bR\x04jobs\"\xd0\x01\n" +
+	"\x05stale\x18\x05 \x01(\bR\x05stale\x12\x12\n" +
+	"\x04jobs\x18\x06 \x01(\bR\x04jobs\"\xa3\x01\n" +
 	"\x0fInspectResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x19\n" +
 	"\bat_nanos\x18\x02 \x01(\x03R\aatNanos\x12$\n" +
 	"\x05locks\x18\x03 \x03(\v2\x0e.lockd.v1.LockR\x05locks\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\x12+\n" +
-	"\asession\x18\x05 \x01(\v2\x11.lockd.v1.SessionR\asession\x12%\n" +
-	"\x04jobs\x18\x06 \x01(\v2\x11.lockd.v1.JobPageR\x04jobs\"V\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\x12%\n" +
+	"\x04jobs\x18\x05 \x01(\v2\x11.lockd.v1.JobPageR\x04jobs\"V\n" +
 	"\aJobPage\x12!\n" +
 	"\x04jobs\x18\x01 \x03(\v2\r.lockd.v1.JobR\x04jobs\x12(\n" +
 	"\x10clock_unix_nanos\x18\x02 \x01(\x03R\x0eclockUnixNanos\"\xa7\x04\n" +
@@ -4671,45 +4152,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x05Stamp\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x19\n" +
-	"\bat_nanos\x18\x02 \x01(\x03R\aatNanos\"\x8e\x02\n" +
-	"\aSession\x12\x18\n" +
-	"\asession\x18\x01 \x01(\x04R\asession\x12 \n" +
-	"\vincarnation\x18\x02 \x01(\rR\vincarnation\x12\x12\n" +
-	"\x04seen\x18\x03 \x01(\x04R\x04seen\x12\x14\n" +
-	"\x05label\x18\x04 \x01(\tR\x05label\x12\x1b\n" +
-	"\tttl_nanos\x18\x05 \x01(\x03R\bttlNanos\x12#\n" +
-	"\rexpires_nanos\x18\x06 \x01(\x03R\fexpiresNanos\x12.\n" +
-	"\x06grants\x18\a \x03(\v2\x16.lockd.v1.SessionGrantR\x06grants\x12+\n" +
-	"\x05waits\x18\b \x03(\v2\x15.lockd.v1.SessionWaitR\x05waits\"\xa5\x02\n" +
-	"\fSessionGrant\x12\x14\n" +
-	"\x05grant\x18\x01 \x01(\x04R\x05grant\x12\x10\n" +
-	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x14\n" +
-	"\x05owner\x18\x03 \x01(\tR\x05owner\x12\x1f\n" +
-	"\vuntil_nanos\x18\x04 \x01(\x03R\n" +
-	"untilNanos\x12$\n" +
-	"\x05names\x18\x05 \x03(\v2\x0e.lockd.v1.HeldR\x05names\x12\x1f\n" +
-	"\vsince_nanos\x18\x06 \x01(\x03R\n" +
-	"sinceNanos\x12\x10\n" +
-	"\x03job\x18\a \x01(\tR\x03job\x12\x10\n" +
-	"\x03run\x18\b \x01(\x04R\x03run\x12#\n" +
-	"\rrunning_nanos\x18\t \x01(\x03R\frunningNanos\x12&\n" +
-	"\x0fslot_unix_nanos\x18\n" +
-	" \x01(\x03R\rslotUnixNanos\"@\n" +
-	"\x04Held\x12\"\n" +
-	"\x04want\x18\x01 \x01(\v2\x0e.lockd.v1.WantR\x04want\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\x04R\x05token\"\xb5\x02\n" +
-	"\vSessionWait\x12\x10\n" +
-	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x14\n" +
-	"\x05owner\x18\x02 \x01(\tR\x05owner\x12$\n" +
-	"\x05wants\x18\x03 \x03(\v2\x0e.lockd.v1.WantR\x05wants\x12$\n" +
-	"\x0emax_hold_nanos\x18\x04 \x01(\x03R\fmaxHoldNanos\x12#\n" +
-	"\rwaiting_nanos\x18\x05 \x01(\x03R\fwaitingNanos\x12%\n" +
-	"\x0edeadline_nanos\x18\x06 \x01(\x03R\rdeadlineNanos\x12$\n" +
-	"\x0emin_hold_nanos\x18\a \x01(\x03R\fminHoldNanos\x12\x12\n" +
-	"\x04need\x18\b \x01(\rR\x04need\x12\x1a\n" +
-	"\bconverts\x18\t \x01(\x04R\bconverts\x12\x10\n" +
-	"\x03job\x18\n" +
-	" \x01(\tR\x03job\"\xe8\x02\n" +
+	"\bat_nanos\x18\x02 \x01(\x03R\aatNanos\"\xe8\x02\n" +
 	"\x04Lock\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x0e.lockd.v1.KindR\x04kind\x12\x14\n" +
@@ -4958,7 +4401,7 @@ func file_lockd_v1_lockd_proto_rawDescGZIP() []byte {
 }
 
 var file_lockd_v1_lockd_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_lockd_v1_lockd_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
+var file_lockd_v1_lockd_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
 var file_lockd_v1_lockd_proto_goTypes = []any{
 	(Kind)(0),                       // 0: lockd.v1.Kind
 	(Mode)(0),                       // 1: lockd.v1.Mode
@@ -4969,139 +4412,126 @@ var file_lockd_v1_lockd_proto_goTypes = []any{
 	(*ClientFrame)(nil),             // 6: lockd.v1.ClientFrame
 	(*ServerFrame)(nil),             // 7: lockd.v1.ServerFrame
 	(*Hello)(nil),                   // 8: lockd.v1.Hello
-	(*Want)(nil),                    // 9: lockd.v1.Want
-	(*GrantRef)(nil),                // 10: lockd.v1.GrantRef
-	(*Overload)(nil),                // 11: lockd.v1.Overload
-	(*Refused)(nil),                 // 12: lockd.v1.Refused
-	(*Link)(nil),                    // 13: lockd.v1.Link
-	(*Party)(nil),                   // 14: lockd.v1.Party
-	(*WatchRequest)(nil),            // 15: lockd.v1.WatchRequest
-	(*Events)(nil),                  // 16: lockd.v1.Events
-	(*Event)(nil),                   // 17: lockd.v1.Event
-	(*InspectRequest)(nil),          // 18: lockd.v1.InspectRequest
-	(*InspectResponse)(nil),         // 19: lockd.v1.InspectResponse
-	(*JobPage)(nil),                 // 20: lockd.v1.JobPage
-	(*Job)(nil),                     // 21: lockd.v1.Job
-	(*Schedule)(nil),                // 22: lockd.v1.Schedule
-	(*Slot)(nil),                    // 23: lockd.v1.Slot
-	(*SlotResult)(nil),              // 24: lockd.v1.SlotResult
-	(*Run)(nil),                     // 25: lockd.v1.Run
-	(*Stamp)(nil),                   // 26: lockd.v1.Stamp
-	(*Session)(nil),                 // 27: lockd.v1.Session
-	(*SessionGrant)(nil),            // 28: lockd.v1.SessionGrant
-	(*Held)(nil),                    // 29: lockd.v1.Held
-	(*SessionWait)(nil),             // 30: lockd.v1.SessionWait
-	(*Lock)(nil),                    // 31: lockd.v1.Lock
-	(*Stored)(nil),                  // 32: lockd.v1.Stored
-	(*Holder)(nil),                  // 33: lockd.v1.Holder
-	(*Waiter)(nil),                  // 34: lockd.v1.Waiter
-	(*StatusRequest)(nil),           // 35: lockd.v1.StatusRequest
-	(*StatusResponse)(nil),          // 36: lockd.v1.StatusResponse
-	(*Fleet)(nil),                   // 37: lockd.v1.Fleet
-	(*Condition)(nil),               // 38: lockd.v1.Condition
-	(*Member)(nil),                  // 39: lockd.v1.Member
-	(*ChangeMembersRequest)(nil),    // 40: lockd.v1.ChangeMembersRequest
-	(*Progress)(nil),                // 41: lockd.v1.Progress
-	(*ForceReleaseRequest)(nil),     // 42: lockd.v1.ForceReleaseRequest
-	(*ForceReleaseResponse)(nil),    // 43: lockd.v1.ForceReleaseResponse
-	(*AskRequest)(nil),              // 44: lockd.v1.AskRequest
-	(*AskResponse)(nil),             // 45: lockd.v1.AskResponse
-	(*Person)(nil),                  // 46: lockd.v1.Person
-	(*HoldRequest)(nil),             // 47: lockd.v1.HoldRequest
-	(*HoldResponse)(nil),            // 48: lockd.v1.HoldResponse
-	(*FreeRequest)(nil),             // 49: lockd.v1.FreeRequest
-	(*FreeResponse)(nil),            // 50: lockd.v1.FreeResponse
-	(*FinalizeRequest)(nil),         // 51: lockd.v1.FinalizeRequest
-	(*FinalizeResponse)(nil),        // 52: lockd.v1.FinalizeResponse
-	(*NodeLevel)(nil),               // 53: lockd.v1.NodeLevel
-	(*SaveSnapshotRequest)(nil),     // 54: lockd.v1.SaveSnapshotRequest
-	(*SnapshotPart)(nil),            // 55: lockd.v1.SnapshotPart
-	(*RestoreSnapshotRequest)(nil),  // 56: lockd.v1.RestoreSnapshotRequest
-	(*RestoreSnapshotResponse)(nil), // 57: lockd.v1.RestoreSnapshotResponse
+	(*GrantRef)(nil),                // 9: lockd.v1.GrantRef
+	(*Overload)(nil),                // 10: lockd.v1.Overload
+	(*Refused)(nil),                 // 11: lockd.v1.Refused
+	(*Link)(nil),                    // 12: lockd.v1.Link
+	(*Party)(nil),                   // 13: lockd.v1.Party
+	(*WatchRequest)(nil),            // 14: lockd.v1.WatchRequest
+	(*Events)(nil),                  // 15: lockd.v1.Events
+	(*Event)(nil),                   // 16: lockd.v1.Event
+	(*InspectRequest)(nil),          // 17: lockd.v1.InspectRequest
+	(*InspectResponse)(nil),         // 18: lockd.v1.InspectResponse
+	(*JobPage)(nil),                 // 19: lockd.v1.JobPage
+	(*Job)(nil),                     // 20: lockd.v1.Job
+	(*Schedule)(nil),                // 21: lockd.v1.Schedule
+	(*Slot)(nil),                    // 22: lockd.v1.Slot
+	(*SlotResult)(nil),              // 23: lockd.v1.SlotResult
+	(*Run)(nil),                     // 24: lockd.v1.Run
+	(*Stamp)(nil),                   // 25: lockd.v1.Stamp
+	(*Lock)(nil),                    // 26: lockd.v1.Lock
+	(*Stored)(nil),                  // 27: lockd.v1.Stored
+	(*Holder)(nil),                  // 28: lockd.v1.Holder
+	(*Waiter)(nil),                  // 29: lockd.v1.Waiter
+	(*StatusRequest)(nil),           // 30: lockd.v1.StatusRequest
+	(*StatusResponse)(nil),          // 31: lockd.v1.StatusResponse
+	(*Fleet)(nil),                   // 32: lockd.v1.Fleet
+	(*Condition)(nil),               // 33: lockd.v1.Condition
+	(*Member)(nil),                  // 34: lockd.v1.Member
+	(*ChangeMembersRequest)(nil),    // 35: lockd.v1.ChangeMembersRequest
+	(*Progress)(nil),                // 36: lockd.v1.Progress
+	(*ForceReleaseRequest)(nil),     // 37: lockd.v1.ForceReleaseRequest
+	(*ForceReleaseResponse)(nil),    // 38: lockd.v1.ForceReleaseResponse
+	(*AskRequest)(nil),              // 39: lockd.v1.AskRequest
+	(*AskResponse)(nil),             // 40: lockd.v1.AskResponse
+	(*Person)(nil),                  // 41: lockd.v1.Person
+	(*HoldRequest)(nil),             // 42: lockd.v1.HoldRequest
+	(*HoldResponse)(nil),            // 43: lockd.v1.HoldResponse
+	(*FreeRequest)(nil),             // 44: lockd.v1.FreeRequest
+	(*FreeResponse)(nil),            // 45: lockd.v1.FreeResponse
+	(*FinalizeRequest)(nil),         // 46: lockd.v1.FinalizeRequest
+	(*FinalizeResponse)(nil),        // 47: lockd.v1.FinalizeResponse
+	(*NodeLevel)(nil),               // 48: lockd.v1.NodeLevel
+	(*SaveSnapshotRequest)(nil),     // 49: lockd.v1.SaveSnapshotRequest
+	(*SnapshotPart)(nil),            // 50: lockd.v1.SnapshotPart
+	(*RestoreSnapshotRequest)(nil),  // 51: lockd.v1.RestoreSnapshotRequest
+	(*RestoreSnapshotResponse)(nil), // 52: lockd.v1.RestoreSnapshotResponse
 }
 var file_lockd_v1_lockd_proto_depIdxs = []int32{
 	8,  // 0: lockd.v1.ServerFrame.hello:type_name -> lockd.v1.Hello
-	12, // 1: lockd.v1.ServerFrame.refused:type_name -> lockd.v1.Refused
-	0,  // 2: lockd.v1.Want.kind:type_name -> lockd.v1.Kind
-	1,  // 3: lockd.v1.Want.mode:type_name -> lockd.v1.Mode
-	3,  // 4: lockd.v1.Refused.refusal:type_name -> lockd.v1.Refusal
-	11, // 5: lockd.v1.Refused.overload:type_name -> lockd.v1.Overload
-	1,  // 6: lockd.v1.Link.mode:type_name -> lockd.v1.Mode
-	14, // 7: lockd.v1.Link.waiter:type_name -> lockd.v1.Party
-	14, // 8: lockd.v1.Link.blocker:type_name -> lockd.v1.Party
-	1,  // 9: lockd.v1.Link.has:type_name -> lockd.v1.Mode
-	17, // 10: lockd.v1.Events.events:type_name -> lockd.v1.Event
-	4,  // 11: lockd.v1.Event.kind:type_name -> lockd.v1.EventKind
-	2,  // 12: lockd.v1.Event.why:type_name -> lockd.v1.Status
-	1,  // 13: lockd.v1.Event.mode:type_name -> lockd.v1.Mode
-	10, // 14: lockd.v1.Event.within:type_name -> lockd.v1.GrantRef
-	31, // 15: lockd.v1.InspectResponse.locks:type_name -> lockd.v1.Lock
-	27, // 16: lockd.v1.InspectResponse.session:type_name -> lockd.v1.Session
-	20, // 17: lockd.v1.InspectResponse.jobs:type_name -> lockd.v1.JobPage
-	21, // 18: lockd.v1.JobPage.jobs:type_name -> lockd.v1.Job
-	26, // 19: lockd.v1.Job.since:type_name -> lockd.v1.Stamp
-	25, // 20: lockd.v1.Job.runs:type_name -> lockd.v1.Run
-	31, // 21: lockd.v1.Job.lock_now:type_name -> lockd.v1.Lock
-	22, // 22: lockd.v1.Job.schedule:type_name -> lockd.v1.Schedule
-	24, // 23: lockd.v1.Job.results:type_name -> lockd.v1.SlotResult
-	22, // 24: lockd.v1.Job.rival:type_name -> lockd.v1.Schedule
-	23, // 25: lockd.v1.Job.slots:type_name -> lockd.v1.Slot
-	5,  // 26: lockd.v1.SlotResult.result:type_name -> lockd.v1.RunResult
-	5,  // 27: lockd.v1.Run.result:type_name -> lockd.v1.RunResult
-	26, // 28: lockd.v1.Run.started:type_name -> lockd.v1.Stamp
-	26, // 29: lockd.v1.Run.ended:type_name -> lockd.v1.Stamp
-	23, // 30: lockd.v1.Run.slot:type_name -> lockd.v1.Slot
-	28, // 31: lockd.v1.Session.grants:type_name -> lockd.v1.SessionGrant
-	30, // 32: lockd.v1.Session.waits:type_name -> lockd.v1.SessionWait
-	29, // 33: lockd.v1.SessionGrant.names:type_name -> lockd.v1.Held
-	9,  // 34: lockd.v1.Held.want:type_name -> lockd.v1.Want
-	9,  // 35: lockd.v1.SessionWait.wants:type_name -> lockd.v1.Want
-	0,  // 36: lockd.v1.Lock.kind:type_name -> lockd.v1.Kind
-	33, // 37: lockd.v1.Lock.holders:type_name -> lockd.v1.Holder
-	34, // 38: lockd.v1.Lock.waiters:type_name -> lockd.v1.Waiter
-	13, // 39: lockd.v1.Lock.why:type_name -> lockd.v1.Link
-	32, // 40: lockd.v1.Lock.stored:type_name -> lockd.v1.Stored
-	31, // 41: lockd.v1.Lock.overlaps:type_name -> lockd.v1.Lock
-	1,  // 42: lockd.v1.Holder.mode:type_name -> lockd.v1.Mode
-	1,  // 43: lockd.v1.Waiter.mode:type_name -> lockd.v1.Mode
-	39, // 44: lockd.v1.StatusResponse.members:type_name -> lockd.v1.Member
-	38, // 45: lockd.v1.StatusResponse.condition:type_name -> lockd.v1.Condition
-	37, // 46: lockd.v1.StatusResponse.fleet:type_name -> lockd.v1.Fleet
-	31, // 47: lockd.v1.AskResponse.lock:type_name -> lockd.v1.Lock
-	46, // 48: lockd.v1.HoldRequest.by:type_name -> lockd.v1.Person
-	31, // 49: lockd.v1.HoldResponse.lock:type_name -> lockd.v1.Lock
-	46, // 50: lockd.v1.FreeRequest.by:type_name -> lockd.v1.Person
-	31, // 51: lockd.v1.FreeResponse.lock:type_name -> lockd.v1.Lock
-	53, // 52: lockd.v1.FinalizeResponse.nodes:type_name -> lockd.v1.NodeLevel
-	6,  // 53: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
-	18, // 54: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
-	15, // 55: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
-	35, // 56: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
-	40, // 57: lockd.v1.Operator.ChangeMembers:input_type -> lockd.v1.ChangeMembersRequest
-	42, // 58: lockd.v1.Operator.ForceRelease:input_type -> lockd.v1.ForceReleaseRequest
-	44, // 59: lockd.v1.Operator.Ask:input_type -> lockd.v1.AskRequest
-	47, // 60: lockd.v1.Operator.Hold:input_type -> lockd.v1.HoldRequest
-	49, // 61: lockd.v1.Operator.Free:input_type -> lockd.v1.FreeRequest
-	51, // 62: lockd.v1.Operator.Finalize:input_type -> lockd.v1.FinalizeRequest
-	54, // 63: lockd.v1.Operator.SaveSnapshot:input_type -> lockd.v1.SaveSnapshotRequest
-	56, // 64: lockd.v1.Operator.RestoreSnapshot:input_type -> lockd.v1.RestoreSnapshotRequest
-	7,  // 65: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
-	19, // 66: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
-	16, // 67: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
-	36, // 68: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
-	41, // 69: lockd.v1.Operator.ChangeMembers:output_type -> lockd.v1.Progress
-	43, // 70: lockd.v1.Operator.ForceRelease:output_type -> lockd.v1.ForceReleaseResponse
-	45, // 71: lockd.v1.Operator.Ask:output_type -> lockd.v1.AskResponse
-	48, // 72: lockd.v1.Operator.Hold:output_type -> lockd.v1.HoldResponse
-	50, // 73: lockd.v1.Operator.Free:output_type -> lockd.v1.FreeResponse
-	52, // 74: lockd.v1.Operator.Finalize:output_type -> lockd.v1.FinalizeResponse
-	55, // 75: lockd.v1.Operator.SaveSnapshot:output_type -> lockd.v1.SnapshotPart
-	57, // 76: lockd.v1.Operator.RestoreSnapshot:output_type -> lockd.v1.RestoreSnapshotResponse
-	65, // [65:77] is the sub-list for method output_type
-	53, // [53:65] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	11, // 1: lockd.v1.ServerFrame.refused:type_name -> lockd.v1.Refused
+	3,  // 2: lockd.v1.Refused.refusal:type_name -> lockd.v1.Refusal
+	10, // 3: lockd.v1.Refused.overload:type_name -> lockd.v1.Overload
+	1,  // 4: lockd.v1.Link.mode:type_name -> lockd.v1.Mode
+	13, // 5: lockd.v1.Link.waiter:type_name -> lockd.v1.Party
+	13, // 6: lockd.v1.Link.blocker:type_name -> lockd.v1.Party
+	1,  // 7: lockd.v1.Link.has:type_name -> lockd.v1.Mode
+	16, // 8: lockd.v1.Events.events:type_name -> lockd.v1.Event
+	4,  // 9: lockd.v1.Event.kind:type_name -> lockd.v1.EventKind
+	2,  // 10: lockd.v1.Event.why:type_name -> lockd.v1.Status
+	1,  // 11: lockd.v1.Event.mode:type_name -> lockd.v1.Mode
+	9,  // 12: lockd.v1.Event.within:type_name -> lockd.v1.GrantRef
+	26, // 13: lockd.v1.InspectResponse.locks:type_name -> lockd.v1.Lock
+	19, // 14: lockd.v1.InspectResponse.jobs:type_name -> lockd.v1.JobPage
+	20, // 15: lockd.v1.JobPage.jobs:type_name -> lockd.v1.Job
+	25, // 16: lockd.v1.Job.since:type_name -> lockd.v1.Stamp
+	24, // 17: lockd.v1.Job.runs:type_name -> lockd.v1.Run
+	26, // 18: lockd.v1.Job.lock_now:type_name -> lockd.v1.Lock
+	21, // 19: lockd.v1.Job.schedule:type_name -> lockd.v1.Schedule
+	23, // 20: lockd.v1.Job.results:type_name -> lockd.v1.SlotResult
+	21, // 21: lockd.v1.Job.rival:type_name -> lockd.v1.Schedule
+	22, // 22: lockd.v1.Job.slots:type_name -> lockd.v1.Slot
+	5,  // 23: lockd.v1.SlotResult.result:type_name -> lockd.v1.RunResult
+	5,  // 24: lockd.v1.Run.result:type_name -> lockd.v1.RunResult
+	25, // 25: lockd.v1.Run.started:type_name -> lockd.v1.Stamp
+	25, // 26: lockd.v1.Run.ended:type_name -> lockd.v1.Stamp
+	22, // 27: lockd.v1.Run.slot:type_name -> lockd.v1.Slot
+	0,  // 28: lockd.v1.Lock.kind:type_name -> lockd.v1.Kind
+	28, // 29: lockd.v1.Lock.holders:type_name -> lockd.v1.Holder
+	29, // 30: lockd.v1.Lock.waiters:type_name -> lockd.v1.Waiter
+	12, // 31: lockd.v1.Lock.why:type_name -> lockd.v1.Link
+	27, // 32: lockd.v1.Lock.stored:type_name -> lockd.v1.Stored
+	26, // 33: lockd.v1.Lock.overlaps:type_name -> lockd.v1.Lock
+	1,  // 34: lockd.v1.Holder.mode:type_name -> lockd.v1.Mode
+	1,  // 35: lockd.v1.Waiter.mode:type_name -> lockd.v1.Mode
+	34, // 36: lockd.v1.StatusResponse.members:type_name -> lockd.v1.Member
+	33, // 37: lockd.v1.StatusResponse.condition:type_name -> lockd.v1.Condition
+	32, // 38: lockd.v1.StatusResponse.fleet:type_name -> lockd.v1.Fleet
+	26, // 39: lockd.v1.AskResponse.lock:type_name -> lockd.v1.Lock
+	41, // 40: lockd.v1.HoldRequest.by:type_name -> lockd.v1.Person
+	26, // 41: lockd.v1.HoldResponse.lock:type_name -> lockd.v1.Lock
+	41, // 42: lockd.v1.FreeRequest.by:type_name -> lockd.v1.Person
+	26, // 43: lockd.v1.FreeResponse.lock:type_name -> lockd.v1.Lock
+	48, // 44: lockd.v1.FinalizeResponse.nodes:type_name -> lockd.v1.NodeLevel
+	6,  // 45: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
+	17, // 46: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
+	14, // 47: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
+	30, // 48: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
+	35, // 49: lockd.v1.Operator.ChangeMembers:input_type -> lockd.v1.ChangeMembersRequest
+	37, // 50: lockd.v1.Operator.ForceRelease:input_type -> lockd.v1.ForceReleaseRequest
+	39, // 51: lockd.v1.Operator.Ask:input_type -> lockd.v1.AskRequest
+	42, // 52: lockd.v1.Operator.Hold:input_type -> lockd.v1.HoldRequest
+	44, // 53: lockd.v1.Operator.Free:input_type -> lockd.v1.FreeRequest
+	46, // 54: lockd.v1.Operator.Finalize:input_type -> lockd.v1.FinalizeRequest
+	49, // 55: lockd.v1.Operator.SaveSnapshot:input_type -> lockd.v1.SaveSnapshotRequest
+	51, // 56: lockd.v1.Operator.RestoreSnapshot:input_type -> lockd.v1.RestoreSnapshotRequest
+	7,  // 57: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
+	18, // 58: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
+	15, // 59: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
+	31, // 60: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
+	36, // 61: lockd.v1.Operator.ChangeMembers:output_type -> lockd.v1.Progress
+	38, // 62: lockd.v1.Operator.ForceRelease:output_type -> lockd.v1.ForceReleaseResponse
+	40, // 63: lockd.v1.Operator.Ask:output_type -> lockd.v1.AskResponse
+	43, // 64: lockd.v1.Operator.Hold:output_type -> lockd.v1.HoldResponse
+	45, // 65: lockd.v1.Operator.Free:output_type -> lockd.v1.FreeResponse
+	47, // 66: lockd.v1.Operator.Finalize:output_type -> lockd.v1.FinalizeResponse
+	50, // 67: lockd.v1.Operator.SaveSnapshot:output_type -> lockd.v1.SnapshotPart
+	52, // 68: lockd.v1.Operator.RestoreSnapshot:output_type -> lockd.v1.RestoreSnapshotResponse
+	57, // [57:69] is the sub-list for method output_type
+	45, // [45:57] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_lockd_v1_lockd_proto_init() }
@@ -5115,7 +4545,7 @@ func file_lockd_v1_lockd_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_lockd_v1_lockd_proto_rawDesc), len(file_lockd_v1_lockd_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   52,
+			NumMessages:   47,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -54,7 +54,7 @@ type LockdClient interface {
 	// can ignore it, unless the grant is cached: then it must send release or keep within 5 seconds.
 	// Recalls need feature level 2.
 	Stream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ClientFrame, ServerFrame], error)
-	// Inspect reads one lock, a page of locks, or a session.
+	// Inspect reads one lock or job, or a page of them.
 	Inspect(ctx context.Context, in *InspectRequest, opts ...grpc.CallOption) (*InspectResponse, error)
 	// Watch streams the events for locks whose names start with a prefix, in log order. The first
 	// message has no events and confirms the watch; later ones arrive at least every 10 seconds. If
@@ -145,7 +145,7 @@ type LockdServer interface {
 	// can ignore it, unless the grant is cached: then it must send release or keep within 5 seconds.
 	// Recalls need feature level 2.
 	Stream(grpc.BidiStreamingServer[ClientFrame, ServerFrame]) error
-	// Inspect reads one lock, a page of locks, or a session.
+	// Inspect reads one lock or job, or a page of them.
 	Inspect(context.Context, *InspectRequest) (*InspectResponse, error)
 	// Watch streams the events for locks whose names start with a prefix, in log order. The first
 	// message has no events and confirms the watch; later ones arrive at least every 10 seconds. If

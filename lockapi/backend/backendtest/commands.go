@@ -100,9 +100,6 @@ func refusals(t *testing.T, b backend.Backend) {
 	s.want(s.do(c), api.StatusInvalid)
 	other.want(other.do(other.acquire(n, 0, 0)), api.StatusBusy)
 	other.want(other.do(other.release(g.Grant)), api.StatusNotHeld)
-	fenced := s.renew()
-	fenced.Incarnation++
-	s.want(s.do(fenced), api.StatusFenced)
 	gone := s.renew()
 	gone.Session = 1 << 60
 	s.want(s.do(gone), api.StatusSessionGone)

@@ -70,11 +70,6 @@ func attachSecret(t *testing.T, b backend.Backend) {
 	if _, err := s.b.Attach(s.ctx, a); !errors.Is(err, lockapi.ErrSessionGone) {
 		t.Errorf("attach to no session: %v", err)
 	}
-	a = s.attachment()
-	a.Incarnation++
-	if _, err := s.b.Attach(s.ctx, a); !errors.Is(err, lockapi.ErrFenced) {
-		t.Errorf("attach as another incarnation: %v", err)
-	}
 	// The rejected attaches did not end the first reader.
 	s.want(s.do(s.acquire(name("secret"), 0, api.Millisecond)), api.StatusOK)
 	s.nextIs(events, api.OutcomeLoss, api.StatusMaxHold)
@@ -91,13 +86,6 @@ func attachTwice(t *testing.T, b backend.Backend) {
 	s.want(s.do(s.acquire(name("twice"), 0, api.Millisecond)), api.StatusOK)
 	s.nextIs(first, api.OutcomeLoss, api.StatusMaxHold)
 	s.nextIs(third, api.OutcomeLoss, api.StatusMaxHold)
-
-	// An attach of a later incarnation ends the readers of the earlier one.
-	r := s.want(s.do(api.Command{Op: api.OpResume, Session: s.id, Secret: s.secret, Nonce: nonce()}), api.StatusOK)
-	next := s.resumed(r)
-	next.attach(next.ctx)
-	s.wantEnd(first)
-	s.wantEnd(third)
 }
 
 func attachContext(t *testing.T, b backend.Backend) {

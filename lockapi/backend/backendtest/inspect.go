@@ -11,7 +11,6 @@ import (
 
 func inspectClauses() []clause {
 	return []clause{
-		{"a session is shown only with its secret", semaphores | shared | atomically, inspectSession},
 		{"inspect shows what was acknowledged", 0, inspectOne},
 		{"inspect pages through names", 0, inspectPages},
 		{"waiters are shown in their order", fair, inspectWaiters},
@@ -94,80 +93,6 @@ func inspectPages(t *testing.T, b backend.Backend) {
 			t.Fatal(err)
 		}
 		stale = len(v.Locks)
-	}
-}
-
-// page returns a page of what the session holds and waits for.
-func (s *session) page(q backend.Query) api.SessionView {
-	s.t.Helper()
-	q.Session, q.Secret = s.id, s.secret
-	v, err := s.b.Inspect(s.ctx, q)
-	if err != nil || v.Session == nil {
-		s.t.Fatalf("%+v, %v", v, err)
-	}
-	return *v.Session
-}
-
-func inspectSession(t *testing.T, b backend.Backend) {
-	s, other := openSession(t, b, api.Hour), openSession(t, b, api.Hour)
-	prefix := name("session")
-	var grants []api.GrantID
-	for _, n := range []string{"/a", "/b", "/c"} {
-		grants = append(grants, s.hold(prefix+n).Grant)
-	}
-	both := s.want(s.do(s.acquireAs("two", 0, backend.Permits(prefix+"/p", 2, 3), backend.Shared(prefix+"/d"))),
-		api.StatusOK)
-	grants = append(grants, both.Grant)
-	other.hold(prefix + "/e")
-	wait := s.acquire(prefix+"/e", api.Hour, api.Hour)
-	s.want(s.do(wait), api.StatusQueued)
-
-	var shown api.SessionView
-	q := backend.Query{Session: s.id, Secret: s.secret, Limit: 2}
-	for more := true; more; {
-		v, err := s.b.Inspect(s.ctx, q)
-		if err != nil || v.Session == nil {
-			t.Fatalf("%+v, %v", v, err)
-		}
-		more = v.More
-		shown.Grants, shown.Waits = append(shown.Grants, v.Session.Grants...), append(shown.Waits, v.Session.Waits...)
-		for _, g := range v.Session.Grants {
-			q.AfterGrant = g.Grant
-		}
-		for _, w := range v.Session.Waits {
-			q.AfterWait = w.Seq
-		}
-	}
-	if len(shown.Grants) != len(grants) || len(shown.Waits) != 1 {
-		t.Fatalf("%+v", shown)
-	}
-	for i, g := range shown.Grants {
-		if g.Grant != grants[i] {
-			t.Errorf("grant %d is %d, want %d", i, g.Grant, grants[i])
-		}
-	}
-	want := api.HeldView{LockSpec: backend.Permits(prefix+"/p", 2, 3), Token: both.Token}
-	if last := shown.Grants[3]; last.Owner != "two" || len(last.Names) != 2 || last.Names[1] != want {
-		t.Errorf("%+v, want %+v", last, want)
-	}
-	if w := shown.Waits[0]; w.Seq != wait.Seq || w.Owner != "o" || w.MaxHold != api.Hour || w.Deadline == 0 ||
-		w.Specs[0] != wait.Specs[0] {
-		t.Errorf("%+v", w)
-	}
-	if page := s.page(backend.Query{}); page.Label != "backendtest" || page.TTL < api.Hour || page.Incarnation != 1 ||
-		page.Session != s.id || page.Expires <= 0 {
-		t.Errorf("%+v", page)
-	}
-	for q, kind := range map[backend.Query]error{
-		{Session: s.id, Secret: other.secret}:            lockapi.ErrDenied,
-		{Session: s.id}:                                  lockapi.ErrDenied,
-		{Session: 1 << 60, Secret: s.secret}:             lockapi.ErrSessionGone,
-		{Session: s.id, Secret: s.secret, Name: "x"}:     lockapi.ErrInvalid,
-		{Session: s.id, Secret: s.secret, Limit: 100000}: lockapi.ErrInvalid,
-	} {
-		if v, err := s.b.Inspect(s.ctx, q); !errors.Is(err, kind) {
-			t.Errorf("%+v: %+v, %v", q, v, err)
-		}
 	}
 }
 

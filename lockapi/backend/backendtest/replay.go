@@ -140,7 +140,7 @@ func (r *replay) send(c *api.Command, want api.Result) {
 	if a := r.actors[c.Session]; a != nil && c.Key().Class == api.ClassSeq && got.Status != api.StatusFenced {
 		a.last = max(a.last, c.Seq)
 	}
-	if (c.Op == api.OpOpen || c.Op == api.OpResume) && want.Status == api.StatusOK {
+	if c.Op == api.OpOpen && want.Status == api.StatusOK {
 		r.listen(want.Session, max(want.Incarnation, 1), c.Secret)
 	}
 }
@@ -151,11 +151,8 @@ func (r *replay) sameResult(c *api.Command, want, got api.Result) bool {
 	if want.Status == api.StatusTimeout {
 		want.Status = api.StatusAbandoned // see expire
 	}
-	switch a := r.actors[c.Session]; {
-	case a != nil && c.Op == api.OpRenew:
+	if a := r.actors[c.Session]; a != nil && c.Op == api.OpRenew {
 		want.Value = uint64(a.eventHere(want.LastEvent()))
-	case a != nil && c.Op == api.OpResume:
-		want.Value = uint64(a.seqHere(want.NextSeq()))
 	}
 	rest, restHere := want.Rest.All(), got.Rest.All()
 	same := want.Status == got.Status && want.Incarnation == got.Incarnation && want.Count == got.Count &&

@@ -1,9 +1,7 @@
 package backendtest
 
 import (
-	"context"
 	"errors"
-	"path/filepath"
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -18,8 +16,6 @@ func sessionClauses() []clause {
 		{"a session that is renewed stays open", expires, renewal},
 		{"close ends a session", 0, closeSession},
 		{"a session ID is never reused", 0, sessionNumbers},
-		{"a session is resumed", 0, resume},
-		{"a client resumes the session of another", semaphores | atomically | fencing, clientsResume},
 	}
 }
 
@@ -119,147 +115,6 @@ func closeSession(t *testing.T, b backend.Backend) {
 		t.Errorf("held by a closed session: %+v", v)
 	}
 	s.want(s.do(s.renew()), api.StatusSessionGone)
-}
-
-// resumed returns the session as the resuming process sees it. r is the response to its OpResume.
-func (s *session) resumed(r api.Result) *session {
-	return &session{
-		t: s.t, b: s.b, ctx: s.ctx, id: s.id, secret: s.secret, seen: s.seen,
-		incarnation: r.Incarnation, seq: r.NextSeq() - 1,
-	}
-}
-
-func resume(t *testing.T, b backend.Backend) {
-	holder, s := openSession(t, b, api.Hour), openSession(t, b, api.Hour)
-	kept := name("kept")
-	lost := name("lost")
-	waited := name("waited")
-	granted := name("granted")
-	g := s.hold(kept)
-	s.want(s.do(s.acquire(lost, 0, 50*api.Millisecond)), api.StatusOK)
-	mine, theirs := holder.hold(granted), holder.hold(waited)
-	first, second := s.acquire(granted, api.Forever, 0), s.acquire(waited, api.Forever, 0)
-	s.want(s.do(first), api.StatusQueued)
-	s.want(s.do(second), api.StatusQueued)
-
-	c := api.Command{Op: api.OpResume, Session: s.id, Secret: s.secret, Nonce: nonce()}
-	wrong := c
-	wrong.Secret[0]++
-	s.want(s.do(wrong), api.StatusBadSecret)
-	r := s.want(s.do(c), api.StatusOK)
-	if r.Session != s.id || r.Incarnation != 2 || r.NextSeq() != second.Seq+1 {
-		t.Fatalf("%+v after seq %d", r, second.Seq)
-	}
-	if again := s.want(s.do(c), api.StatusOK); again.Incarnation != 2 {
-		t.Errorf("the same resume again: %+v", again)
-	}
-	s.want(s.do(s.renew()), api.StatusFenced)
-	if _, err := s.b.Attach(s.ctx, s.attachment()); !errors.Is(err, lockapi.ErrFenced) {
-		t.Errorf("attach of the earlier incarnation: %v", err)
-	}
-
-	// The resuming process gets the later events, with the earlier process's sequence numbers.
-	next := s.resumed(r)
-	holder.want(holder.do(holder.release(mine.Grant)), api.StatusOK)
-	events := next.attach(next.ctx)
-	received := map[api.OutcomeKind]api.Outcome{}
-	for len(received) < 2 {
-		o := next.next(events)
-		received[o.Kind], next.seen = o, max(next.seen, o.Event)
-		if o.Key.Incarnation != 2 {
-			t.Errorf("an event of incarnation %d", o.Key.Incarnation)
-		}
-	}
-	if o := received[api.OutcomeGranted]; o.Key.Seq != first.Seq || o.Result.Status != api.StatusOK {
-		t.Errorf("%+v, want the end of wait %d", o, first.Seq)
-	}
-	if o := received[api.OutcomeLoss]; o.Result.Status != api.StatusMaxHold {
-		t.Errorf("%+v, want a loss", o)
-	}
-	page := next.page(backend.Query{})
-	if len(page.Grants) != 2 || page.Grants[0].Grant != g.Grant || page.Grants[1].Seq != first.Seq ||
-		len(page.Waits) != 1 || page.Waits[0].Seq != second.Seq {
-		t.Errorf("%+v", page)
-	}
-	holder.want(holder.do(holder.release(theirs.Grant)), api.StatusOK)
-	if o := next.nextIs(events, api.OutcomeGranted, api.StatusOK); o.Key.Seq != second.Seq {
-		t.Errorf("%+v", o)
-	}
-	next.want(next.do(next.renew()), api.StatusOK)
-	next.want(next.do(next.release(g.Grant)), api.StatusOK)
-	next.hold(kept)
-
-	c.Session, c.Nonce = 1<<60, nonce()
-	s.want(s.do(c), api.StatusSessionGone)
-}
-
-func clientsResume(t *testing.T, b backend.Backend) {
-	ctx := testContext(t)
-	held, wanted := name("resumed"), name("wanted")
-	o := lockapi.Options{Label: "backendtest", SessionFile: filepath.Join(t.TempDir(), "session")}
-	open := func() *lockapi.Client {
-		c, err := lockapi.New(b, o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return c
-	}
-	other, old := newUser(t, b), open()
-	blocking, err := other.Mutex(wanted).Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	g, err := old.All(lockapi.Permits(held, 1, 2), lockapi.Exclusive(held+"/b")).Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	failed := make(chan error, 1)
-	go func() {
-		_, err := old.Mutex(wanted).Acquire(ctx)
-		failed <- err
-	}()
-	for waiting := 0; waiting == 0; {
-		v, err := other.Inspect(ctx, wanted)
-		if err != nil {
-			t.Fatal(err)
-		}
-		waiting = len(v.Waiters)
-	}
-	next := open()
-	found, err := next.Resume(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(found.Grants) != 1 || len(found.Waits) != 1 || found.Grants[0].TokenOf(held) != g.TokenOf(held) ||
-		!found.Grants[0].Valid() {
-		t.Fatalf("%+v", found)
-	}
-	// The earlier client is fenced.
-	if err := <-failed; !errors.Is(err, lockapi.ErrFenced) {
-		t.Errorf("the acquire of the earlier client: %v", err)
-	}
-	<-g.Context().Done()
-	if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrFenced) {
-		t.Errorf("cause %v", cause)
-	}
-	if err := old.Close(ctx); err != nil {
-		t.Errorf("close of the earlier client: %v", err)
-	}
-	if err := blocking.Release(ctx); err != nil {
-		t.Fatal(err)
-	}
-	late, err := found.Waits[0].Acquire(ctx)
-	if err != nil || late.Token <= blocking.Token {
-		t.Errorf("the resumed wait: %+v, %v", late, err)
-	}
-	if err := next.Close(ctx); err != nil {
-		t.Errorf("close: %v", err)
-	}
-	for _, n := range []string{held, held + "/b", wanted} {
-		if v, err := other.Inspect(ctx, n); err != nil || v.HolderCount+v.WaiterCount != 0 {
-			t.Errorf("%q is still in use: %+v, %v", n, v, err)
-		}
-	}
 }
 
 func expiryWithdraws(t *testing.T, b backend.Backend) {

@@ -28,11 +28,10 @@ type Table struct {
 
 // A reader receives the events of one Attach.
 type reader struct {
-	incarnation api.Incarnation
-	ctx         context.Context // canceled when the reader ends
-	end         func()
-	events      []api.Outcome // not yet received
-	more        chan struct{} // capacity 1: there may be events
+	ctx    context.Context // canceled when the reader ends
+	end    func()
+	events []api.Outcome // not yet received
+	more   chan struct{} // capacity 1: there may be events
 }
 
 // Attach attaches to a session by calling do, and returns the event channel. The reader is
@@ -41,7 +40,7 @@ type reader struct {
 func (t *Table) Attach(
 	ctx context.Context, a backend.Attachment, do func(context.Context, api.Command) (api.Result, error),
 ) (<-chan api.Outcome, error) {
-	r, events := t.add(ctx, &a)
+	r, events := t.add(ctx, a.Session)
 	response, err := do(ctx, api.Command{
 		Op: api.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal,
 		Seen: a.Seen, Secret: a.Secret,
@@ -54,12 +53,11 @@ func (t *Table) Attach(
 		r.end()
 		return nil, err
 	}
-	t.EndBefore(a.Session, a.Incarnation)
 	return events, nil
 }
 
-func (t *Table) add(ctx context.Context, a *backend.Attachment) (*reader, <-chan api.Outcome) {
-	r, events := &reader{incarnation: a.Incarnation, more: make(chan struct{}, 1)}, make(chan api.Outcome)
+func (t *Table) add(ctx context.Context, id api.SessionID) (*reader, <-chan api.Outcome) {
+	r, events := &reader{more: make(chan struct{}, 1)}, make(chan api.Outcome)
 	r.ctx, r.end = context.WithCancel(ctx)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -70,11 +68,11 @@ func (t *Table) add(ctx context.Context, a *backend.Attachment) (*reader, <-chan
 	if t.readers == nil {
 		t.readers = make(map[api.SessionID][]*reader)
 	}
-	t.readers[a.Session] = append(t.readers[a.Session], r)
+	t.readers[id] = append(t.readers[id], r)
 	t.running.Go(func() {
 		defer close(events)
 		t.send(r, events)
-		t.remove(a.Session, r)
+		t.remove(id, r)
 	})
 	return r, events
 }
@@ -134,15 +132,12 @@ func (t *Table) Deliver(o *api.Outcome) {
 	}
 }
 
-// EndBefore ends the readers of incarnations before i. They get StatusFenced when they attach
-// again.
-func (t *Table) EndBefore(id api.SessionID, i api.Incarnation) {
+// EndSession ends a session's readers without a last event.
+func (t *Table) EndSession(id api.SessionID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, r := range t.readers[id] {
-		if r.incarnation < i {
-			r.end()
-		}
+		r.end()
 	}
 }
 

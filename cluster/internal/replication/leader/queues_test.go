@@ -138,7 +138,7 @@ func testQueues() queues {
 // flood of them does not delay the session's owner.
 func TestCommandsAreChargedToTheirSender(t *testing.T) {
 	l := testQueues()
-	for _, op := range []api.Op{api.OpAttach, api.OpResume, api.OpRenew, api.OpAcquire, api.OpRelease, api.OpClose} {
+	for _, op := range []api.Op{api.OpAttach, api.OpRenew, api.OpAcquire, api.OpRelease, api.OpClose} {
 		from := func(identity string, id api.SessionID) *queue {
 			return l.of(api.AppendCommand(nil, &api.Command{Op: op, Session: id, Incarnation: 1, Seq: 1, Identity: identity}))
 		}

@@ -145,8 +145,6 @@ func reason(why string) string {
 		return "timed out"
 	case api.StatusAbandoned.String():
 		return "canceled"
-	case api.StatusFenced.String():
-		return "taken over by another process"
 	}
 	return cli.Printable(why)
 }

@@ -62,7 +62,7 @@ export const plural = (n, noun, more = `${noun}s`) => `${number(n)} ${n === 1 ? 
 
 const reasons = {
   ok: 'released', max_hold: 'expired', forced: 'released by force', session_gone: 'session ended', timeout: 'timed out',
-  abandoned: 'canceled', fenced: 'taken over by another process', recall_timeout: 'recall timed out',
+  abandoned: 'canceled', recall_timeout: 'recall timed out',
 };
 
 /** reason says why a hold or a wait ended. */
