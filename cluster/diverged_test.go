@@ -216,3 +216,5 @@ func TestSilentDifference(t *testing.T) {
 	w.wantStopped(wrong, failure.ErrDiverged)
 	w.want(right, p.acquire("n", 0), api.StatusOK)
 }
+
+func (n *Node) hasMismatch() bool { return n.machine.Mismatch() != nil }

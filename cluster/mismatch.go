@@ -21,8 +21,6 @@ func errMismatch(d *machine.Mismatch) error {
 	return fmt.Errorf("cluster: %w: this node %s%w", backend.ErrUnavailable, mismatchPrefix, d.Why)
 }
 
-func (n *Node) hasMismatch() bool { return n.machine.Mismatch() != nil }
-
 // awaitResolution blocks while this node has an unresolved mismatch. If there was one, it returns
 // an error, so that a leader starts over with a new takeover.
 func (n *Node) awaitResolution() error {

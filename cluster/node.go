@@ -51,7 +51,7 @@ type Node struct {
 	peers         *peers.Peers
 	raftTransport *raftpatch.Transport
 	raft          *raft.Raft
-	started       atomic.Pointer[raft.Raft] // same as raft, for callbacks made during its startup
+	table         member.Table // also has raft, for callbacks made during its startup
 	members       *membership.Manager
 	prober        *probe.Prober
 	driver        *bootstrap.Driver

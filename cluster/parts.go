@@ -80,7 +80,7 @@ func (n *Node) openDisk(writeTimeout time.Duration) (err error) {
 }
 
 func (n *Node) createParts(writeTimeout time.Duration) {
-	table, self := membership.Table{Raft: n.started.Load}, n.identity.Record().Ref
+	self := n.identity.Record().Ref
 	n.pending = forward.New(n.now)
 	n.subs = machine.NewSubscriptions()
 	n.machine = machine.New(machine.Options{
@@ -90,49 +90,41 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 	n.peers = peers.New(peers.Options{
 		Identity: n.identity, Address: n.address, Key: n.cfg.ClusterKey, Credentials: n.port.Credentials(),
 		MaxLevel: n.hooks.knows, Level: n.machine.Level, OldAddressTimeout: n.hooks.oldAddressTimeout,
-		Member: func(id string) (member.ServerAddress, bool) {
-			m, known := table.Member(id)
-			return m.ServerAddress, known
-		}, Moved: n.cfg.Moved, WallClock: n.hooks.wallClock,
+		Members: &n.table, Moved: n.cfg.Moved, WallClock: n.hooks.wallClock,
 		CloseStreams: func(of member.Ref, except api.Nonce) { n.raftTransport.CloseStreams(of, except) }, Fail: n.refused,
 		Logger: n.cfg.Logger,
 	})
 	n.raftTransport = raftpatch.New(raftpatch.Options{
-		Self: member.ServerAddress{Ref: self, Address: n.address}, Locate: n.locate, Configuration: table.Configuration,
+		Self: member.ServerAddress{Ref: self, Address: n.address}, Locate: n.locate, Members: &n.table,
 		Dial: func(ctx context.Context, to member.ServerAddress) (*transport.Conn, error) {
 			return n.peers.DialAt(ctx, transport.KindRaft, to)
 		},
-		DiskLow: func() bool { return n.storage.Space().Low }, DiskFull: func() bool { return n.storage.Space().Full },
-		DiskStalled: n.storage.Stalled,
-		Misplaced:   func() bool { return n.members.Misplaced() },
-		Lost:        func(id raft.ServerID) { n.members.StreamLost(id) },
-		HasEntry:    n.storage.HasEntry, Leader: n.leaderOfTerm, SnapshotIndex: n.storage.SnapshotIndex,
-		CommitIndex: n.commitIndex, Leads: n.leads,
-		LastIndex: n.lastIndex, Entry: n.storage.Entry, StoredByOthers: n.storage.StoredByOthers,
+		Misplaced: func() bool { return n.members.Misplaced() },
+		Lost:      func(id raft.ServerID) { n.members.StreamLost(id) },
+		Storage:   n.storage, Leader: n.leaderOfTerm, Leads: n.leads, CommitIndex: n.commitIndex, LastIndex: n.lastIndex,
 		Timeout: writeTimeout + n.cfg.HeartbeatTimeout, HeartbeatTimeout: n.cfg.HeartbeatTimeout, Logger: n.cfg.Logger,
-		VoteTimeout: storage.HangTimeout(writeTimeout) + n.cfg.HeartbeatTimeout, SetElectionTimeout: n.setElectionTimeout,
+		VoteTimeout: storage.HangTimeout(writeTimeout) + n.cfg.HeartbeatTimeout,
 	})
 	n.closers = append(n.closers, n.raftTransport.Close)
 	n.leadership = leader.NewLeadership(n.ctx, n.cfg.ID, n.address, n.raftLeader)
 	n.server = forward.NewServer(forward.ServerOptions{
-		Self: n.cfg.ID, Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout, IsMember: table.IsServer, Propose: n.proposeFor,
-		Level: n.machine.Level, Time: n.leadingTime, Read: n.readIndex, OwnApplied: n.machine.AppliedIndex,
+		Self: n.cfg.ID, Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout, Members: &n.table, Propose: n.proposeFor,
+		Machine: n.machine, Time: n.leadingTime, Read: n.readIndex,
 	})
 	n.leadership.NewProposer, n.leadership.OnEnd = n.newProposer, n.leadershipLost
 	n.link = forward.NewLink(forward.Options{
 		Pending: n.pending, OnEvents: n.subs.FromLeader, OnTime: n.recordLeaderTime, OnCommitted: n.learnCommitted,
-		Mute: n.hasMismatch, Applied: n.machine.AppliedIndex,
-		WriteTime: n.writeTime,
+		Machine: n.machine, WriteTime: n.writeTime,
 		Dial: func(ctx context.Context, address string) (*transport.Conn, error) {
 			return n.peers.Dial(ctx, transport.KindForward, address)
 		},
-		Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout, Log: n.cfg.Logger.Info,
+		Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout, Logger: n.cfg.Logger,
 	})
-	n.prober = n.newProber(table)
+	n.prober = n.newProber()
 	n.members = membership.New(n.ctx, membership.Options{
 		ID: n.cfg.ID, Address: n.address, Join: n.seeds(), Moved: n.cfg.Moved, HeartbeatTimeout: n.cfg.HeartbeatTimeout,
-		Table: table, Identity: n.identity, Peers: n.peers, Transport: n.raftTransport, Prober: n.prober,
-		Leadership: n.leadership, Server: n.server, Link: n.link, Hints: n.hints, Applied: n.machine.AppliedIndex,
+		Table: &n.table, Identity: n.identity, Peers: n.peers, Transport: n.raftTransport, Prober: n.prober,
+		Leadership: n.leadership, Server: n.server, Link: n.link, Hints: n.hints, Machine: n.machine,
 		Barrier: func(ctx context.Context) error { _, err := n.readThroughLog(ctx); return err },
 		Now:     n.now, Fail: n.fail, Logger: n.cfg.Logger,
 	})
@@ -151,7 +143,7 @@ func (n *Node) startRaft() (err error) {
 		return err
 	}
 	n.machine.SetLogged(n.raft.LastIndex()) // no other node is connected yet
-	n.started.Store(n.raft)
+	n.table.SetRaft(n.raft)
 	n.watcher.Go(func() { n.leadership.Watch(n.leadershipChanges, observations, n.raftStopped) })
 	n.raft.RegisterObserver(raft.NewObserver(observations, false, func(o *raft.Observation) bool {
 		_, leader := o.Data.(raft.LeaderObservation)
@@ -163,7 +155,7 @@ func (n *Node) startRaft() (err error) {
 		Identity: n.identity, Peers: n.peers, Hints: n.hints, Logger: n.cfg.Logger,
 		Hooks: bootstrap.Hooks{
 			Bootstrap: n.members.Bootstrap, Begin: n.begin, AskLeader: n.members.AskLeader,
-			Member: n.members.IsMember, IsVoter: n.members.IsVoter, Respond: n.respond,
+			Member: n.members.IsMember, Respond: n.respond,
 		},
 	})
 	if err := n.members.RejectDuplicate(); err != nil {
@@ -176,7 +168,7 @@ func (n *Node) startRaft() (err error) {
 
 // leaderOfTerm returns Raft's term and its leader, if known.
 func (n *Node) leaderOfTerm() (term uint64, id raft.ServerID, at raft.ServerAddress) {
-	r := n.started.Load()
+	r := n.table.Raft()
 	if r == nil {
 		return 0, "", ""
 	}
@@ -204,7 +196,7 @@ func (n *Node) hints() []string {
 }
 
 func (n *Node) commitIndex() uint64 {
-	if r := n.started.Load(); r != nil {
+	if r := n.table.Raft(); r != nil {
 		return n.storage.Committed(r.CommitIndex())
 	}
 	return 0
@@ -212,7 +204,7 @@ func (n *Node) commitIndex() uint64 {
 
 // lastIndex returns the index of the last log entry.
 func (n *Node) lastIndex() uint64 {
-	if r := n.started.Load(); r != nil {
+	if r := n.table.Raft(); r != nil {
 		return r.LastIndex()
 	}
 	return 0
@@ -221,7 +213,7 @@ func (n *Node) lastIndex() uint64 {
 // leads reports whether this node is the leader in term. The state must be read before the term:
 // see raftpatch/leading.go.
 func (n *Node) leads(term uint64) bool {
-	r := n.started.Load()
+	r := n.table.Raft()
 	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term
 }
 
@@ -230,13 +222,6 @@ func (n *Node) observeWrite(took time.Duration) {
 	n.counters.logWrites.observe(took)
 	n.writes.add(took, n.now())
 	n.raftTransport.Wrote(took)
-}
-
-// setElectionTimeout sets how long this node waits for votes.
-func (n *Node) setElectionTimeout(d time.Duration) {
-	if err := n.storage.SetElectionTimeout(d); err != nil {
-		n.cfg.Logger.Error("cannot change the election timeout", "to", d, "error", err)
-	}
 }
 
 func (n *Node) raftOptions() storage.RaftOptions {
@@ -365,7 +350,7 @@ func (n *Node) raftLeader() (id, address string) {
 	if at := n.probedLeader.Load(); at != nil {
 		return at.ID, at.Address
 	}
-	r := n.started.Load()
+	r := n.table.Raft()
 	if r == nil {
 		return "", ""
 	}

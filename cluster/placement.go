@@ -7,25 +7,18 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/links/probe"
-	"github.com/lockd-io/lockd/cluster/internal/membership"
-	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/transport"
 )
 
 // This file connects the node to package placement, which decides which voter should lead.
 
-func (n *Node) newProber(table membership.Table) *probe.Prober {
+func (n *Node) newProber() *probe.Prober {
 	return probe.New(probe.Options{
-		Self: n.identity.Record().Ref, Voters: table.Voters, Complete: n.completeReport, Now: n.now,
+		Self: n.identity.Record().Ref, Members: &n.table, Peers: n.peers, Complete: n.completeReport, Now: n.now,
 		LeadingTerm: n.leadingTerm, OnLeader: n.followProbes, Active: func() bool { return n.writes.frequent(n.now()) },
-		Dial: func(ctx context.Context, who member.Ref) (*transport.Conn, error) {
-			at, _ := n.peers.Locate(who.ID) // without an address, the dial fails
-			return n.peers.DialAt(ctx, transport.KindProbe, at)
-		},
 	})
 }
 

@@ -64,7 +64,7 @@ func TestDocumentsNameTests(t *testing.T) {
 				}
 			}
 		}
-	}, ".md")
+	}, ".md", "raftpatch/doc.go")
 }
 
 // Every source file or directory that a document names exists. A file's directory may be omitted.

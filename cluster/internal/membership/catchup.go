@@ -30,7 +30,7 @@ func (m *Manager) catchUpStatus(id string) peers.Refusal {
 	}
 	reason := fmt.Sprintf("waiting for node %s", id)
 	if applied, alive := m.Server.Applied()[id]; alive {
-		reason = fmt.Sprintf("node %s has %d of %d entries", id, applied, m.Applied())
+		reason = fmt.Sprintf("node %s has %d of %d entries", id, applied, m.Machine.AppliedIndex())
 	}
 	return peers.Refusal{Code: peers.RefusedUnavailable, Reason: reason}
 }

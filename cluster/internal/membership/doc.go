@@ -1,7 +1,8 @@
 // Package membership decides which nodes belong to the cluster, at which addresses, and which of
 // them should take over from the leader.
 //
-// Raft's configuration is the only record of the members; [Table] reads it. A [Manager] changes it:
+// Raft's configuration is the only record of the members; [member.Table] reads it. A [Manager]
+// changes it:
 //
 //   - change.go runs an operator's change as a series of steps, on the node that received it.
 //   - step.go executes one step on the leader.

@@ -21,7 +21,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
-	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -60,13 +60,13 @@ func newTestManager(t *testing.T, members string) *testManager {
 		}
 	}
 	_, m.network = raft.NewInmemTransportWithTimeout("c", heartbeat)
-	r := m.idleRaft(t, own.Identity.Record().Server(), configuration)
+	own.Members.SetRaft(m.idleRaft(t, own.Identity.Record().Server(), configuration))
 	now := func() time.Duration { return m.clock() }
 	m.Manager = New(t.Context(), Options{
 		ID: "c", Address: own.Address, HeartbeatTimeout: heartbeat, Identity: own.Identity, Peers: own, Now: now,
-		Table: Table{Raft: func() *raft.Raft { return r }}, Logger: slog.New(slog.DiscardHandler),
+		Table: own.Members, Logger: slog.New(slog.DiscardHandler),
 		Link: forward.NewLink(forward.Options{}), Server: forward.NewServer(forward.ServerOptions{Now: now}),
-		Hints: func() []string { return nil }, Applied: func() api.Index { return 1 },
+		Hints: func() []string { return nil }, Machine: machine.New(machine.Options{}),
 		Prober:  probe.New(probe.Options{Now: now, Complete: func(*placement.Report) {}}),
 		Barrier: func(context.Context) error { return nil },
 		Leadership: leader.NewLeadership(t.Context(), "c", own.Address, func() (id, address string) {
@@ -74,10 +74,6 @@ func newTestManager(t *testing.T, members string) *testManager {
 			return m.leaderID, at.Address
 		}),
 	})
-	own.Member = func(id string) (member.ServerAddress, bool) {
-		node, known := m.Member(id)
-		return node.ServerAddress, known
-	}
 	return m
 }
 
@@ -100,7 +96,7 @@ func (m *testManager) startPeer(t *testing.T, id string, alive bool) *peers.Peer
 	t.Cleanup(func() { identity.Close() })
 	p := peers.New(peers.Options{
 		Identity: identity, Address: "127.0.0.1:1", Key: []byte("0123456789abcdef"),
-		Member: func(string) (_ member.ServerAddress, known bool) { return }, OldAddressTimeout: heartbeat,
+		Members: new(member.Table), OldAddressTimeout: heartbeat,
 	})
 	if !alive {
 		return p

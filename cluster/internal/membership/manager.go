@@ -18,7 +18,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
-	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 )
 
 // Options connect a Manager to its node.
@@ -29,17 +29,17 @@ type Options struct {
 	Moved            bool
 	HeartbeatTimeout time.Duration
 
-	Table
+	*member.Table
 	Identity   *datadir.Identity
 	Peers      *peers.Peers
+	Machine    *machine.Machine
 	Transport  *raftpatch.Transport
 	Prober     *probe.Prober
 	Leadership *leader.Leadership
 	Server     *forward.Server // on the leader, knows which nodes are alive
 	Link       *forward.Link   // on a follower, has the liveness that the leader reported
 
-	Hints   func() []string  // addresses learned by gossip
-	Applied func() api.Index // the last entry that this node has applied
+	Hints func() []string // addresses learned by gossip
 	// Barrier commits an entry and waits until this node has applied it. After it succeeds, every
 	// earlier configuration change is committed and in the Table.
 	Barrier func(context.Context) error

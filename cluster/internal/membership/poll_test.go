@@ -57,9 +57,8 @@ func TestFollowersReplyDoesNotHideARemoval(t *testing.T) {
 // A removed node keeps polling, but a joining one must not start.
 func TestWasMember(t *testing.T) {
 	m := newTestManager(t, "C")
-	listed, unlisted := m.Raft, func() *raft.Raft { return nil }
-	for i, configuration := range []func() *raft.Raft{unlisted, listed, unlisted} {
-		m.Raft = configuration
+	for i, r := range []*raft.Raft{nil, m.Raft(), nil} {
+		m.SetRaft(r)
 		if got := m.wasMember(); got != (i > 0) {
 			t.Errorf("configuration %d: %t", i, got)
 		}

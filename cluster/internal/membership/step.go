@@ -88,7 +88,7 @@ func (m *Manager) checkStep(ctx context.Context, s planner.Step) peers.Refusal {
 func (m *Manager) checkWritable(ctx context.Context, s planner.Step) error {
 	ctx, cancel := context.WithTimeout(ctx, m.HeartbeatTimeout)
 	defer cancel()
-	for last := m.Applied(); ; {
+	for last := m.Machine.AppliedIndex(); ; {
 		stored := m.Nodes()
 		if s.Address != "" || s.Action == planner.CatchUp { // these steps need only contact
 			return s.Check(stored)

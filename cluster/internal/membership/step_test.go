@@ -9,8 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
@@ -80,16 +78,16 @@ func TestPollingRates(t *testing.T) {
 			t.Errorf("%d requests in a second: %v", polls, err)
 		}
 	})
-	m = newTestManager(t, "C")
-	m.Raft = func() *raft.Raft { polls++; return nil }
+	m = newTestManager(t, "C -D")
 	m.inBubble(t, time.Second, func(ctx context.Context, m *Manager) {
-		polls = 0
-		m.lastPoll.Store(&memberPoll{during: m.Leadership.Current()})
+		began := m.Now()
 		ctx, done := m.WithQuorum(ctx)
+		defer done()
+		time.Sleep(250 * time.Millisecond)
+		m.lastPoll.Store(&memberPoll{during: m.Leadership.Current()})
 		<-ctx.Done()
-		done()
-		if polls != 10 {
-			t.Errorf("%d quorum checks in a second", polls)
+		if took := m.Now() - began; took != 300*time.Millisecond {
+			t.Errorf("quorum loss was noticed after %v of virtual time, want the check at 300ms", took)
 		}
 	})
 	m.inBubble(t, time.Second, func(_ context.Context, m *Manager) {

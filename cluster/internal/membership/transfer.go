@@ -34,7 +34,7 @@ var ErrNoSuccessor = errors.New("no other voter is reachable and caught up")
 // only voter. After an error this node might still be the leader.
 func (m *Manager) Transfer(ctx context.Context, to string) error {
 	var last error = ErrNoSuccessor
-	for start, applied := m.Now(), m.Applied(); ctx.Err() == nil; {
+	for start, applied := m.Now(), m.Machine.AppliedIndex(); ctx.Err() == nil; {
 		successors := slices.DeleteFunc(m.Successors(), func(node member.Member) bool {
 			return to != "" && node.ID != to || !m.hasStored(node.Ref, applied)
 		})

@@ -20,7 +20,7 @@ import (
 
 // Each rule in turn, given what the acceptor knows about b.
 func TestCheckMove(t *testing.T) {
-	known := newMemberList()
+	known := newMemberList(t)
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	old := porttest.Address(t)
@@ -83,7 +83,7 @@ func TestCheckMove(t *testing.T) {
 //
 //fault:disk-copy-votes
 func TestNameOfAnotherProcess(t *testing.T) {
-	known := newMemberList()
+	known := newMemberList(t)
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	known.set(b.serverAddress())
@@ -112,7 +112,7 @@ func TestNameOfAnotherProcess(t *testing.T) {
 // After a restart, b's DNS name briefly resolves to another member, or to the checking node. b is
 // refused until the name is correct, but does not stop.
 func TestNameOfAnotherMember(t *testing.T) {
-	known := newMemberList()
+	known := newMemberList(t)
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	c := startPeer(t, t.TempDir(), "c", member.ClusterID{1}, known)
@@ -132,7 +132,7 @@ func TestNameOfAnotherMember(t *testing.T) {
 
 // A stream to one member never counts as a stream to another.
 func TestStreamIsToAMember(t *testing.T) {
-	known := newMemberList()
+	known := newMemberList(t)
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	_, err := a.DialAt(t.Context(), transport.KindRaft, member.ServerAddress{Ref: member.Ref{ID: "c"}, Address: b.Address})
@@ -146,11 +146,11 @@ func TestStreamIsToAMember(t *testing.T) {
 // its log lead to the original's address, not its own. Nodes that do not know of those moves must
 // not treat them as a confirmation.
 func TestCopyOfAMovedMember(t *testing.T) {
-	known := newMemberList()
+	known := newMemberList(t)
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
-	a.knows(member.ServerAddress{Ref: b.serverAddress().Ref, Address: porttest.Address(t)})
-	b.knows(member.ServerAddress{Ref: b.serverAddress().Ref, Move: 1, Address: porttest.Address(t)})
+	a.knows(t, member.ServerAddress{Ref: b.serverAddress().Ref, Address: porttest.Address(t)})
+	b.knows(t, member.ServerAddress{Ref: b.serverAddress().Ref, Move: 1, Address: porttest.Address(t)})
 	clustertest.WantError(t, b.open(t, a), "--moved")
 	clustertest.WantError(t, <-b.failed, "permanently refused")
 }
@@ -158,7 +158,7 @@ func TestCopyOfAMovedMember(t *testing.T) {
 // b has moved with a correct confirmation and was accepted. It moves back before its new address
 // was committed, because there is no leader. The confirmation at the old address counts, too.
 func TestMoveTakenBack(t *testing.T) {
-	known := newMemberList()
+	known := newMemberList(t)
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	known.set(b.serverAddress())
@@ -173,11 +173,11 @@ func TestMoveTakenBack(t *testing.T) {
 // committed "b is at Y after its first move". b, at Y, contacts a before a has caught up. It is
 // refused, but not permanently.
 func TestUncommittedMoveStopsNoNode(t *testing.T) {
-	known := newMemberList()
+	known := newMemberList(t)
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
-	a.knows(member.ServerAddress{Ref: b.serverAddress().Ref, Move: 1, Address: porttest.Address(t)})
-	b.knows(member.ServerAddress{Ref: b.serverAddress().Ref, Move: 1, Address: b.Address})
+	a.knows(t, member.ServerAddress{Ref: b.serverAddress().Ref, Move: 1, Address: porttest.Address(t)})
+	b.knows(t, member.ServerAddress{Ref: b.serverAddress().Ref, Move: 1, Address: b.Address})
 	_ = b.open(t, a)
 	select {
 	case err := <-b.failed:
@@ -228,7 +228,7 @@ func TestStateAboutPeersIsBounded(t *testing.T) {
 
 // Only the member itself, in this cluster, can vouch for a state.
 func TestQueryChecksWhoResponds(t *testing.T) {
-	known := newMemberList()
+	known := newMemberList(t)
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	known.set(b.serverAddress())

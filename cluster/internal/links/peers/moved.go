@@ -85,7 +85,7 @@ func (p *Peers) AskOldAddress(ctx context.Context, address string) (Reply, error
 // MoveState returns this node's move state.
 func (p *Peers) MoveState() MoveState {
 	own := p.Identity.Record().Ref
-	switch at, known := p.Member(own.ID); {
+	switch at, known := p.configured(own.ID); {
 	case !known || at.Ref != own:
 		return MoveState{}
 	case at.Address == p.Address:
@@ -95,9 +95,15 @@ func (p *Peers) MoveState() MoveState {
 	}
 }
 
+// configured returns a member's address in Raft's latest configuration.
+func (p *Peers) configured(id string) (at member.ServerAddress, known bool) {
+	m, known := p.Members.Member(id)
+	return m.ServerAddress, known
+}
+
 // Locate returns a member's current address: the configured one, unless the member has since moved.
 func (p *Peers) Locate(id string) (at member.ServerAddress, known bool) {
-	at, known = p.Member(id)
+	at, known = p.configured(id)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if v, moved := p.moves[id]; moved {
@@ -111,7 +117,7 @@ func (p *Peers) Locate(id string) (at member.ServerAddress, known bool) {
 
 // checkMove decides whether to accept a member that announces an address other than at.
 func (p *Peers) checkMove(ctx context.Context, at member.ServerAddress, announced Report) Refusal {
-	committed, _ := p.Member(announced.ID)
+	committed, _ := p.configured(announced.ID)
 	if !announced.Moved && announced.Move <= at.Move && !(announced.MovedBack && committed.Address == announced.Address) {
 		code := refusedMoved
 		if announced.Move > 0 && announced.Move == at.Move {
@@ -134,7 +140,7 @@ func (p *Peers) checkMove(ctx context.Context, at member.ServerAddress, announce
 	if atOld != (Refusal{}) {
 		return atOld
 	}
-	committed, _ = p.Member(announced.ID)
+	committed, _ = p.configured(announced.ID)
 	to := member.ServerAddress{
 		Ref: at.Ref, Move: max(at.Move, committed.Move+1, announced.Move), Address: announced.Address,
 	}

@@ -59,9 +59,8 @@ type Options struct {
 	Key      []byte // the cluster key
 	// Credentials encrypt the streams to other nodes. Nil disables TLS.
 	Credentials *certs.Credentials
-	// Member returns a member's address and data directory according to Raft's latest
-	// configuration. It is called for every Raft message, and must not block.
-	Member func(id string) (member.ServerAddress, bool)
+	// Members has each member's configured address and data directory.
+	Members *member.Table
 	// Moved is the operator's confirmation that no process still runs at this node's old address.
 	Moved bool
 	// OldAddressTimeout limits the probe of a moved member's old address. The default is 1 s.

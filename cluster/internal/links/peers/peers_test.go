@@ -7,12 +7,16 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
@@ -38,24 +42,19 @@ type testPeer struct {
 
 // A memberList is the membership that all peers in a test share.
 type memberList struct {
-	mu      sync.Mutex
-	members map[string]member.ServerAddress
+	member.Table
+	t       *testing.T
+	servers map[string]raft.Server
 }
 
 func (r *memberList) set(at member.ServerAddress) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.members[at.ID] = at
+	r.servers[at.ID] = raft.Server{ID: at.Server(), Address: at.Raft()}
+	r.SetRaft(clustertest.StoppedRaft(r.t, slices.Collect(maps.Values(r.servers))...))
 }
 
-func (r *memberList) get(id string) (member.ServerAddress, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	at, ok := r.members[id]
-	return at, ok
+func newMemberList(t *testing.T) *memberList {
+	return &memberList{t: t, servers: map[string]raft.Server{}}
 }
-
-func newMemberList() *memberList { return &memberList{members: map[string]member.ServerAddress{}} }
 
 // serverAddress returns the peer's address as a member.
 func (p *testPeer) serverAddress() member.ServerAddress {
@@ -63,8 +62,10 @@ func (p *testPeer) serverAddress() member.ServerAddress {
 }
 
 // knows gives a peer its own view of one member.
-func (p *testPeer) knows(at member.ServerAddress) {
-	p.Member = func(id string) (member.ServerAddress, bool) { return at, id == at.ID }
+func (p *testPeer) knows(t *testing.T, at member.ServerAddress) {
+	own := newMemberList(t)
+	own.set(at)
+	p.Members = &own.Table
 }
 
 // startPeer starts a peer of a cluster ({} for none) with the data directory dir.
@@ -83,7 +84,7 @@ func startPeer(t *testing.T, dir, id string, cluster member.ClusterID, known *me
 		log: new(bytes.Buffer),
 	}
 	p.Peers = New(Options{
-		Identity: me, Address: port.Addr().String(), Key: []byte("0123456789abcdef"), Member: known.get,
+		Identity: me, Address: port.Addr().String(), Key: []byte("0123456789abcdef"), Members: &known.Table,
 		Fail: func(err error) { p.failed <- err }, Logger: slog.New(slog.NewTextHandler(p.log, nil)),
 	})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -136,7 +137,7 @@ func (p *testPeer) open(t *testing.T, to *testPeer) error {
 }
 
 func TestPeersOfOneCluster(t *testing.T) {
-	known := newMemberList()
+	known := newMemberList(t)
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	if err := a.open(t, b); err != nil { // neither is in the member list yet
@@ -162,7 +163,7 @@ func TestPeersOfOneCluster(t *testing.T) {
 // A node outside a peer's configuration is accepted, since that peer might be behind. But its data
 // directory is never mistaken for the one configured under its ID.
 func TestReplacedPeer(t *testing.T) {
-	known := newMemberList()
+	known := newMemberList(t)
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	other := b.serverAddress()
@@ -178,7 +179,7 @@ func TestReplacedPeer(t *testing.T) {
 }
 
 func TestPeersOfNoCluster(t *testing.T) {
-	known := newMemberList()
+	known := newMemberList(t)
 	inside := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	empty := startPeer(t, t.TempDir(), "b", member.ClusterID{}, known)
 	clustertest.WantError(t, inside.open(t, empty), "it is not a member of a cluster yet")
@@ -193,7 +194,7 @@ func TestPeersOfNoCluster(t *testing.T) {
 
 // An acceptor that cannot dial back refuses the peer, but might accept it later.
 func TestPeersDialBack(t *testing.T) {
-	known := newMemberList()
+	known := newMemberList(t)
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	right := b.Address
@@ -220,7 +221,7 @@ func TestPeersDialBack(t *testing.T) {
 
 // A restarted node is a new process, and is dialed back again.
 func TestPeersRestart(t *testing.T) {
-	known := newMemberList()
+	known := newMemberList(t)
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	require.NoError(t, b.open(t, a))
@@ -236,7 +237,7 @@ func TestPeersRestart(t *testing.T) {
 }
 
 func TestPeersWithAnotherKey(t *testing.T) {
-	known := newMemberList()
+	known := newMemberList(t)
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	b.key = transport.NewKey([]byte("fedcba9876543210"))
@@ -278,7 +279,7 @@ func TestPreambles(t *testing.T) {
 
 // After the handshake, a peer sends nothing, or garbage.
 func TestPeersThatDoNotAnnounce(t *testing.T) {
-	known := newMemberList()
+	known := newMemberList(t)
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	for _, nonsense := range []string{"", "\x02\x00[]", "\xff\xff"} {
@@ -314,7 +315,7 @@ func TestPeersThatDoNotAnnounce(t *testing.T) {
 // An announcement applies only to the data directory in the handshake. A peer cannot impersonate
 // another node by announcing that node's instance and address.
 func TestAnnouncementIsBoundToHandshake(t *testing.T) {
-	known := newMemberList()
+	known := newMemberList(t)
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	for _, c := range []struct {

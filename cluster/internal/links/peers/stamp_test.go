@@ -14,7 +14,7 @@ import (
 // A build without stamps is accepted if it has only the frozen level. With the latest one, it would
 // apply the same entries differently.
 func TestOtherDraftIsRefused(t *testing.T) {
-	cluster, known := member.ClusterID{1}, newMemberList()
+	cluster, known := member.ClusterID{1}, newMemberList(t)
 	a, b := startPeer(t, t.TempDir(), "a", cluster, known), startPeer(t, t.TempDir(), "b", cluster, known)
 	for level, accepted := range map[api.Level]bool{api.LevelFirst: true, api.LevelLatest: false} {
 		report := b.SelfReport()

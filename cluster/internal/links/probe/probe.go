@@ -13,21 +13,21 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/transport"
 )
 
 // freshFor is how long a voter's report counts, and how long its stream may be silent. It covers
 // idleTicks, and three retransmissions of one packet.
 const freshFor = 5 * time.Second
 
-// Options connect a Prober to its node. No function but Dial may block.
+// Options connect a Prober to its node. No function may block.
 type Options struct {
-	Self   member.Ref
-	Voters func() []member.Member
-	Dial   func(context.Context, member.Ref) (*transport.Conn, error)
+	Self    member.Ref
+	Members *member.Table
+	Peers   *peers.Peers
 	// Complete fills in the fields of this node's report that the Prober does not measure.
 	Complete func(*placement.Report)
 	Now      func() time.Duration // monotonic
@@ -84,7 +84,7 @@ func (p *Prober) Run(ctx context.Context) {
 // tick records a scheduling delay, follows the membership, and starts the probes.
 func (p *Prober) tick(ctx context.Context, late time.Duration, dialers *sync.WaitGroup) {
 	var voters []member.Ref
-	for _, m := range p.Voters() {
+	for _, m := range p.Members.Voters() {
 		voters = append(voters, m.Ref)
 	}
 	if !slices.Contains(voters, p.Self) {

@@ -103,7 +103,8 @@ func (p *Prober) Serve(ctx context.Context, conn *transport.Conn) {
 func (p *Prober) maintain(ctx context.Context, who member.Ref, due <-chan struct{}) {
 	var trips placement.RoundTrips
 	for failures := 0; ctx.Err() == nil; failures++ {
-		if conn, err := p.Dial(ctx, who); err == nil {
+		at, _ := p.Peers.Locate(who.ID) // without an address, the dial fails
+		if conn, err := p.Peers.DialAt(ctx, transport.KindProbe, at); err == nil {
 			failures = 0
 			p.measure(ctx, conn, due, &trips)
 		}

@@ -33,7 +33,7 @@ type confirms struct {
 // Confirm returns true once a quorum has confirmed that this node is still the leader of term, and
 // false if ctx is done first. A later call supersedes an earlier one.
 func (t *Transport) Confirm(ctx context.Context, term uint64) bool {
-	among, voters := t.layer.Configuration(), 0
+	among, voters := t.layer.Members.Configuration(), 0
 	for _, s := range among.Servers {
 		if s.Suffrage == raft.Voter {
 			voters++

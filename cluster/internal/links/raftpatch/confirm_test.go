@@ -16,10 +16,11 @@ import (
 )
 
 // voteFor makes two nodes the voters that the first one knows.
-func voteFor(a, b *Transport) {
+func voteFor(t *testing.T, a, b *Transport) {
+	t.Helper()
 	servers := []raft.Server{{ID: testAddress("a").Server(), Address: a.LocalAddr()},
 		{ID: testAddress("b").Server(), Address: b.LocalAddr()}}
-	a.layer.Configuration = func() raft.Configuration { return raft.Configuration{Servers: servers} }
+	setMembers(t, a, servers...)
 }
 
 // A leader is confirmed only by responses to heartbeats sent after the call, from voters that
@@ -27,7 +28,7 @@ func voteFor(a, b *Transport) {
 func TestOnlyLaterResponsesConfirm(t *testing.T) {
 	two := newTransports(t, "a", "b")
 	a, b := two[0], two[1]
-	voteFor(a, b)
+	voteFor(t, a, b)
 	a.layer.Leads = func(term uint64) bool { return term == 7 }
 	follows := &raft.AppendEntriesResponse{Term: 7, Success: true}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -71,7 +72,7 @@ func TestDeadVoterIsRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		two := newTransports(t, "a", "b")
 		a := two[0]
-		voteFor(a, two[1])
+		voteFor(t, a, two[1])
 		var calls atomic.Int32
 		a.layer.Options.Dial = func(context.Context, member.ServerAddress) (*transport.Conn, error) {
 			calls.Add(1)

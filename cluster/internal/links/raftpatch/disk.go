@@ -22,7 +22,7 @@ var (
 func (t *Transport) RequestPreVote(
 	id raft.ServerID, at raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse,
 ) error {
-	if t.layer.DiskFull() {
+	if t.layer.Storage.Space().Full {
 		return errDiskFull
 	}
 	if t.layer.Misplaced() {

@@ -15,7 +15,7 @@ func TestNodeWithoutSpaceDoesNotLead(t *testing.T) {
 	two := newTransports(t, "a", "b")
 	a, b := two[0], two[1]
 	yes, no := func() bool { return true }, func() bool { return false }
-	b.layer.DiskLow = yes
+	diskOf(b).space.Low = true
 	err := a.TimeoutNow(testAddress("b").Server(), b.LocalAddr(), &raft.TimeoutNowRequest{}, new(raft.TimeoutNowResponse))
 	if err == nil || !strings.Contains(err.Error(), errDiskLow.Error()) {
 		t.Fatal(err)
@@ -25,12 +25,12 @@ func TestNodeWithoutSpaceDoesNotLead(t *testing.T) {
 		asked <- a.RequestPreVote(testAddress("b").Server(), b.LocalAddr(), &raft.RequestPreVoteRequest{},
 			new(raft.RequestPreVoteResponse))
 	}
-	a.layer.DiskFull = yes
+	diskOf(a).space.Full = true
 	ask()
 	if <-asked != errDiskFull {
 		t.Fatal("it campaigns")
 	}
-	a.layer.DiskFull, a.layer.Misplaced = no, yes
+	diskOf(a).space.Full, a.layer.Misplaced = false, yes
 	ask()
 	if <-asked != errMisplaced {
 		t.Fatal("it campaigns")

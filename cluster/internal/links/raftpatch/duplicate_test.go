@@ -30,7 +30,7 @@ func sendSnapshot(from, b *Transport, index uint64) <-chan raft.InstallSnapshotR
 func TestDuplicateSnapshot(t *testing.T) {
 	two := newTransports(t, "a", "b")
 	a, b := two[0], two[1]
-	b.layer.HasEntry = func(index, term uint64) bool { return index <= 5 && term == 7 }
+	diskOf(b).hasEntry = func(index, term uint64) bool { return index <= 5 && term == 7 }
 	select {
 	case got := <-sendSnapshot(a, b, 5):
 		if !got.Success || got.Term != 7 {
@@ -56,7 +56,7 @@ func TestDuplicateSnapshot(t *testing.T) {
 func TestRequestsKeepTheirOrder(t *testing.T) {
 	incoming := make(chan raft.RPC)
 	b := &Transport{
-		layer: newStreamLayer(Options{HasEntry: func(uint64, uint64) bool { return false }}), incoming: incoming,
+		layer: newStreamLayer(Options{Storage: new(testStorage)}), incoming: incoming,
 		requests: make(chan raft.RPC),
 	}
 	defer b.layer.Close()
@@ -88,8 +88,7 @@ func TestSnapshotOfWhatIsBeingWritten(t *testing.T) {
 		var written atomic.Uint64
 		incoming := make(chan raft.RPC)
 		b := &Transport{incoming: incoming, requests: make(chan raft.RPC), layer: newStreamLayer(Options{
-			HasEntry:      func(index, _ uint64) bool { return index <= written.Load() },
-			SnapshotIndex: func() uint64 { return 0 },
+			Storage: &testStorage{hasEntry: func(index, _ uint64) bool { return index <= written.Load() }},
 		})}
 		defer b.layer.Close()
 		go b.dispatch()

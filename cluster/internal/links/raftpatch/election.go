@@ -52,9 +52,6 @@ type elections struct {
 const lostMax = 2
 
 func newElections(normal, most time.Duration, set func(time.Duration)) *elections {
-	if set == nil {
-		set = func(time.Duration) {}
-	}
 	return &elections{
 		normal: normal, limit: max(most, normal), set: set, timeout: normal,
 		preVotes: make(map[raft.ServerID]uint64), asked: make(map[raft.ServerID]time.Time),
@@ -165,7 +162,7 @@ func (t *Transport) RequestVote(
 	id raft.ServerID, at raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse,
 ) error {
 	voters := 0
-	for _, s := range t.layer.Configuration().Servers {
+	for _, s := range t.layer.Members.Configuration().Servers {
 		if s.Suffrage == raft.Voter {
 			voters++
 		}

@@ -60,7 +60,7 @@ func TestCommitEndsWithTheRequest(t *testing.T) {
 // only the new entries.
 func TestEntriesOfASnapshotAreSkipped(t *testing.T) {
 	two := newTransports(t, "a", "b")
-	two[1].layer.SnapshotIndex = func() uint64 { return 7 }
+	diskOf(two[1]).snapshotIndex = 7
 	for _, c := range []struct {
 		before      uint64
 		entries     []*raft.Log

@@ -53,7 +53,7 @@ func (t *Transport) fillUpTo(last uint64, q *raft.AppendEntriesRequest) {
 	for next := q.PrevLogEntry + uint64(len(q.Entries)) + 1; next <= last && size < fillBytes &&
 		len(q.Entries) < fillEntries; next++ {
 		e := new(raft.Log)
-		if t.layer.Entry(next, e) != nil || e.Type == raft.LogConfiguration {
+		if t.layer.Storage.Entry(next, e) != nil || e.Type == raft.LogConfiguration {
 			return
 		}
 		q.Entries, size = append(q.Entries, e), size+len(e.Data)

@@ -20,7 +20,7 @@ func TestMessagesAreFilled(t *testing.T) {
 		e.Data = make([]byte, fillBytes/4)
 	}
 	a.layer.LastIndex = func() uint64 { return uint64(len(log)) }
-	a.layer.Entry = func(index uint64, e *raft.Log) error { *e = *log[index-1]; return nil }
+	diskOf(a).entry = func(index uint64, e *raft.Log) error { *e = *log[index-1]; return nil }
 	for _, c := range []struct{ before, own, want uint64 }{
 		{100, 16, 16},           // it is not known yet whether its log matches
 		{116, 16, fillEntries},  // now it is
@@ -75,7 +75,7 @@ func TestFollowerWritesOnceAfterAnElection(t *testing.T) {
 			}
 			return 102
 		}
-		a.layer.Entry = func(index uint64, e *raft.Log) error { *e = *log[index-1]; return nil }
+		diskOf(a).entry = func(index uint64, e *raft.Log) error { *e = *log[index-1]; return nil }
 		q := raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 100, PrevLogTerm: 1}
 		if _, err := sendEntries(t, a, b, q,
 			raft.AppendEntriesResponse{Term: 3, LastLog: 20, NoRetryBackoff: true}); err != nil {

@@ -56,7 +56,7 @@ func (t *Transport) dispatch() {
 			t.layer.elections.settle()
 			t.learned.learnFrom(q)
 			boundCommit(q)
-			skipSnapshot(q, t.layer.SnapshotIndex())
+			skipSnapshot(q, t.layer.Storage.SnapshotIndex())
 			t.writing = t.writing || len(q.Entries) > 0
 		}
 		if !t.forwardOrRespond(rpc, true) {
@@ -81,7 +81,7 @@ func (t *Transport) install(snapshot *raft.InstallSnapshotRequest, rpc raft.RPC)
 	if !t.awaitWritten() {
 		return nil
 	}
-	if t.layer.HasEntry(snapshot.LastLogIndex, snapshot.LastLogTerm) {
+	if t.layer.Storage.HasEntry(snapshot.LastLogIndex, snapshot.LastLogTerm) {
 		go func() {
 			_, err := io.Copy(io.Discard, rpc.Reader) // the next request follows it on the stream
 			rpc.Respond(&raft.InstallSnapshotResponse{Term: snapshot.Term, Success: err == nil}, err)

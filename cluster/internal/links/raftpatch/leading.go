@@ -56,7 +56,7 @@ const (
 
 // silent reports whether this node's disk is stalled or was stalled recently.
 func (l *streamLayer) silent() bool {
-	if l.DiskStalled() {
+	if l.Storage.Stalled() {
 		l.stalled.Store(int64(time.Since(l.start)))
 		return true
 	}

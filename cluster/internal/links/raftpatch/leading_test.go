@@ -104,8 +104,7 @@ func TestLeaderIsSilentWhileItsDiskStalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		two := newTransports(t, "a", "b")
 		a, b := two[0], two[1]
-		var stalled atomic.Bool
-		a.layer.DiskStalled = stalled.Load
+		stalled := &diskOf(a).stalled
 		var received atomic.Int32
 		go func() {
 			for {

@@ -66,10 +66,10 @@ func (t *Transport) notifyRaft() {
 		q.Term = now
 		return t.forward(raft.RPC{RespChan: make(chan raft.RPCResponse, 1), Command: &q})
 	}
-	here := t.layer.HasEntry(index, term)
+	here := t.layer.Storage.HasEntry(index, term)
 	if !here && t.writing {
 		t.writing = !tell(raft.AppendEntriesRequest{}) // Raft accepts a heartbeat once it has written
-		here = t.layer.HasEntry(index, term)
+		here = t.layer.Storage.HasEntry(index, term)
 	}
 	if here {
 		tell(raft.AppendEntriesRequest{PrevLogEntry: index, PrevLogTerm: term, LeaderCommitIndex: index})

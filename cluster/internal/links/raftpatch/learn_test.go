@@ -24,7 +24,7 @@ func TestLearn(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newTransports(t, "f")[0]
 				f.layer.CommitIndex = func() uint64 { return 2 }
-				f.layer.HasEntry = func(index, term uint64) bool { return index <= 5 && term == 3 }
+				diskOf(f).hasEntry = func(index, term uint64) bool { return index <= 5 && term == 3 }
 				f.layer.Leader = func() (uint64, raft.ServerID, raft.ServerAddress) { return 4, "l", "l:1" }
 				f.Learn(test.index, test.term)
 				f.Learn(1, 3) // an earlier one arrives late

@@ -81,7 +81,7 @@ func (t *Transport) Campaign() bool {
 func (t *Transport) takeOver(within time.Duration, rpc raft.RPC) bool {
 	why := errStaleTakeover
 	switch {
-	case t.layer.DiskLow():
+	case t.layer.Storage.Space().Low:
 		why = errDiskLow
 	case t.layer.Misplaced():
 		why = errMisplaced

@@ -98,10 +98,10 @@ func startRaftsWith(t *testing.T, adjust func(*Options), ids ...string) *testRaf
 			}
 			return dial(ctx, to)
 		}
-		o.Configuration = func() raft.Configuration { return members }
-		o.HasEntry = func(index, term uint64) bool { return n.termAt(index) == term }
+		setMembers(t, trans, members.Servers...)
+		diskOf(trans).hasEntry = func(index, term uint64) bool { return n.termAt(index) == term }
 		o.CommitIndex, o.LastIndex = n.read((*raft.Raft).CommitIndex), n.read((*raft.Raft).LastIndex)
-		o.Entry = n.log.GetLog
+		diskOf(trans).entry = n.log.GetLog
 		o.Leads = func(term uint64) bool { // as in cluster/parts.go
 			r := n.started.Load()
 			return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term

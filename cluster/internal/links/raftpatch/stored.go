@@ -42,8 +42,8 @@ func (t *Transport) recordStored(id raft.ServerID, q *raft.AppendEntriesRequest)
 		s.term, s.last = q.Term, make(map[raft.ServerID]uint64)
 	}
 	s.last[id] = max(s.last[id], q.Entries[len(q.Entries)-1].Index)
-	if index := s.byOthers(t.layer.Configuration(), t.layer.Self.Server()); index > 0 {
-		t.layer.StoredByOthers(s.term, index)
+	if index := s.byOthers(t.layer.Members.Configuration(), t.layer.Self.Server()); index > 0 {
+		t.layer.Storage.StoredByOthers(s.term, index)
 	}
 }
 

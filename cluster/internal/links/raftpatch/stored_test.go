@@ -12,14 +12,14 @@ func TestStoredByOthers(t *testing.T) {
 	type stored struct{ term, index uint64 }
 	var got stored
 	a := newTransports(t, "a")[0]
-	a.layer.StoredByOthers = func(term, index uint64) { got = stored{term, index} }
+	diskOf(a).storedByOthers = func(term, index uint64) { got = stored{term, index} }
 	voters := func(ids ...string) {
 		var all raft.Configuration
 		for _, id := range ids {
 			all.Servers = append(all.Servers, raft.Server{ID: testAddress(id).Server()})
 		}
 		all.Servers = append(all.Servers, raft.Server{ID: testAddress("spare").Server(), Suffrage: raft.Nonvoter})
-		a.layer.Configuration = func() raft.Configuration { return all }
+		setMembers(t, a, all.Servers...)
 	}
 	for _, c := range []struct {
 		by   string

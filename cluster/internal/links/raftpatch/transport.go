@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
 	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -63,39 +64,38 @@ var (
 	_ raft.WithClose   = (*Transport)(nil)
 )
 
-// Options configure a Transport. All fields are required.
+// A Storage is the node's *storage.Storage, whose methods document these. It is an interface so
+// that a disk can be simulated in virtual time.
+type Storage interface {
+	Entry(index uint64, entry *raft.Log) error
+	HasEntry(index, term uint64) bool
+	SnapshotIndex() uint64
+	StoredByOthers(term, index uint64)
+	Space() storage.Space
+	Stalled() bool
+	SetElectionTimeout(time.Duration) error
+}
+
+// Options configure a Transport. All fields are required. Most functions lead to parts that need
+// the transport in turn: Raft, the peers and the membership.
 type Options struct {
-	Self member.ServerAddress // this node's Raft address
+	Self    member.ServerAddress // this node's Raft address
+	Members *member.Table
+	Storage Storage
 	// Dial opens a Raft stream to a member.
 	Dial func(ctx context.Context, to member.ServerAddress) (*transport.Conn, error)
 	// Locate returns a member's current address. It must not block.
 	Locate func(id raft.ServerID) (member.ServerAddress, bool)
-	// Configuration returns this node's latest Raft configuration; see votes.go.
-	Configuration func() raft.Configuration
-	// LastIndex returns the Raft log's last index, and Entry reads an entry up to it; see fill.
+	// LastIndex returns the Raft log's last index.
 	LastIndex func() uint64
-	Entry     func(index uint64, entry *raft.Log) error
-	// HasEntry reports whether this node has a committed entry on disk, in the log or in a
-	// snapshot; see install.
-	HasEntry func(index, term uint64) bool
-	// SnapshotIndex returns the last index that a local snapshot covers; see entries.go.
-	SnapshotIndex func() uint64
 	// CommitIndex returns the last entry that is committed and durable on a quorum, or 0 if
 	// unknown.
 	CommitIndex func() uint64
-	// StoredByOthers is called on the leader when a quorum has stored a term's entries up to index
-	// without it; see stored.go.
-	StoredByOthers func(term, index uint64)
 	// Leads reports whether this node is the leader of term. It must read Raft's state before the
 	// term; see leading.go.
 	Leads func(term uint64) bool
 	// Leader returns the current term and its leader, or "" if the leader is unknown.
 	Leader func() (term uint64, id raft.ServerID, at raft.ServerAddress)
-	// DiskLow reports whether this node should not lead, and DiskFull whether it cannot.
-	DiskLow, DiskFull func() bool
-	// DiskStalled reports whether a write to this node's disk is so slow that another node should
-	// lead; see leading.go.
-	DiskStalled func() bool
 	// Misplaced reports whether this node's address differs from the one in its own log, without an
 	// operator's confirmation that it has moved.
 	Misplaced func() bool
@@ -106,11 +106,9 @@ type Options struct {
 	// abandoned soon after it heals.
 	Timeout          time.Duration
 	HeartbeatTimeout time.Duration // Raft's heartbeat timeout
-	// VoteTimeout is how long a voter can take to persist its vote. SetElectionTimeout sets Raft's
-	// election timeout; see election.go.
-	VoteTimeout        time.Duration
-	SetElectionTimeout func(time.Duration)
-	Logger             *slog.Logger
+	// VoteTimeout is how long a voter can take to persist its vote; see election.go.
+	VoteTimeout time.Duration
+	Logger      *slog.Logger
 }
 
 // New creates a node's transport. Incoming connections must be passed to Offer.
@@ -192,9 +190,16 @@ func newStreamLayer(o Options) *streamLayer {
 		Options: o, start: time.Now(), incoming: make(chan net.Conn, raftBacklog), open: make(map[*raftStream]struct{}),
 		followers: make(map[raft.ServerID]followerState), resting: make(map[raft.ServerID]chan struct{}),
 	}
-	l.elections = newElections(o.HeartbeatTimeout, o.VoteTimeout, o.SetElectionTimeout)
+	l.elections = newElections(o.HeartbeatTimeout, o.VoteTimeout, l.setElectionTimeout)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
+}
+
+// setElectionTimeout sets how long this node waits for votes.
+func (l *streamLayer) setElectionTimeout(d time.Duration) {
+	if err := l.Storage.SetElectionTimeout(d); err != nil {
+		l.Logger.Error("cannot change the election timeout", "to", d, "error", err)
+	}
 }
 
 // ServerAddr implements raft.ServerAddressProvider. A member that has moved is found at its new

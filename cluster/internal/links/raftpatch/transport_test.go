@@ -33,21 +33,19 @@ func newTransports(t *testing.T, ids ...string) (all []*Transport) {
 			Locate: func(id raft.ServerID) (member.ServerAddress, bool) {
 				return member.ServerAddress{Ref: member.ParseRef(string(id)), Address: "10.0.0.1:7600"}, true
 			},
-			Configuration: func() raft.Configuration {
-				return raft.Configuration{Servers: []raft.Server{{ID: testAddress(ids[len(ids)-1]).Server()}}}
-			},
+			Members: new(member.Table), Storage: new(testStorage),
 			Dial: func(_ context.Context, to member.ServerAddress) (*transport.Conn, error) {
 				here, there := net.Pipe()
 				byID[to.ID].Offer(&transport.Conn{Conn: there, Kind: transport.KindRaft, Peer: transport.Identity{ID: id}})
 				return &transport.Conn{Conn: here, Kind: transport.KindRaft, Peer: transport.Identity{ID: to.ID}}, nil
 			},
-			HasEntry: func(uint64, uint64) bool { return false }, SnapshotIndex: unknown, CommitIndex: unknown,
-			LastIndex: unknown, StoredByOthers: func(uint64, uint64) {},
-			Leads:   func(uint64) bool { return true },
-			Leader:  func() (uint64, raft.ServerID, raft.ServerAddress) { return 0, "", "" },
-			DiskLow: no, DiskFull: no, DiskStalled: no, Misplaced: no, Lost: func(raft.ServerID) {},
+			CommitIndex: unknown, LastIndex: unknown,
+			Leads:     func(uint64) bool { return true },
+			Leader:    func() (uint64, raft.ServerID, raft.ServerAddress) { return 0, "", "" },
+			Misplaced: no, Lost: func(raft.ServerID) {},
 			Timeout: clustertest.Timeout, HeartbeatTimeout: clustertest.Timeout, Logger: slog.New(slog.DiscardHandler),
 		})
+		setMembers(t, byID[id], raft.Server{ID: testAddress(ids[len(ids)-1]).Server()})
 		all = append(all, byID[id])
 		t.Cleanup(func() { byID[id].Close() })
 	}

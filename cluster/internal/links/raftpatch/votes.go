@@ -29,7 +29,7 @@ func (t *Transport) presentAsVoter(rpc raft.RPC) {
 }
 
 func (t *Transport) anyVoter() []byte {
-	for _, s := range t.layer.Configuration().Servers {
+	for _, s := range t.layer.Members.Configuration().Servers {
 		if s.Suffrage == raft.Voter {
 			return []byte(s.ID)
 		}

@@ -27,7 +27,7 @@ const errWithheld = hashilog.Expected("the change that demotes or removes this m
 func (t *Transport) withholds(id raft.ServerID, q *raft.AppendEntriesRequest) bool {
 	return slices.ContainsFunc(q.Entries, func(e *raft.Log) bool {
 		return e.Type == raft.LogConfiguration && e.Index > q.LeaderCommitIndex &&
-			!votes(id, raft.DecodeConfiguration(e.Data)) && (e.Term == q.Term || !votes(id, t.layer.Configuration()))
+			!votes(id, raft.DecodeConfiguration(e.Data)) && (e.Term == q.Term || !votes(id, t.layer.Members.Configuration()))
 	})
 }
 

@@ -2,7 +2,6 @@ package raftpatch
 
 import (
 	"errors"
-	"sync/atomic"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -27,8 +26,6 @@ func TestLostVoteIsWithheld(t *testing.T) {
 		}
 	}()
 	to := testAddress("b").Server()
-	var latest atomic.Pointer[raft.Configuration]
-	a.layer.Configuration = func() raft.Configuration { return *latest.Load() }
 	member := func(id raft.ServerID, s raft.ServerSuffrage) raft.Server {
 		return raft.Server{ID: id, Address: "x", Suffrage: s}
 	}
@@ -46,9 +43,9 @@ func TestLostVoteIsWithheld(t *testing.T) {
 		{"it has its vote back, and all entries are of an earlier term", []raft.Server{member("a", raft.Voter)}, 8,
 			true, true},
 	} {
-		latest.Store(new(raft.Configuration))
+		setMembers(t, a)
 		if c.voter {
-			latest.Store(&raft.Configuration{Servers: []raft.Server{member(to, raft.Voter)}})
+			setMembers(t, a, member(to, raft.Voter))
 		}
 		q, written := heartbeatOf("a", 7), uint64(7)
 		if c.voter {
@@ -73,7 +70,7 @@ func TestLostVoteIsWithheld(t *testing.T) {
 			<-received
 			<-received
 		} else {
-			latest.Store(&raft.Configuration{Servers: []raft.Server{member(to, raft.Voter)}})
+			setMembers(t, a, member(to, raft.Voter))
 			if !a.withholds(to, q) {
 				t.Errorf("%s: it is sent before the leader's configuration has that", c.what)
 			} else if !errors.Is(single, errWithheld) || !errors.Is(piped, errWithheld) || len(received) > 0 {

@@ -40,8 +40,6 @@ type Hooks struct {
 	// Member reports whether a node, with its data directory, is in this node's latest
 	// configuration.
 	Member func(who member.Ref) bool
-	// IsVoter reports whether a member is a voter in that configuration.
-	IsVoter func(who member.Ref) bool
 	// Respond handles the requests that the driver does not: membership changes, state queries, and
 	// whether the leader is down.
 	Respond func(ctx context.Context, who member.Ref, q peers.Request) peers.Reply

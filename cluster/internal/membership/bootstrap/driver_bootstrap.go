@@ -100,9 +100,9 @@ func (d *Driver) setAddStatus(why string) {
 // success, either a committed entry has made it a member or another data directory has replaced it;
 // one of the two is a voter, unless the cluster had already formed. It can be retried.
 func (d *Driver) AddInitialMember(ctx context.Context, p datadir.InitialMember) error {
-	if at, known := d.Peers.Member(p.ID); known {
+	if at, known := d.Peers.Members.Member(p.ID); known {
 		// an operator added it, and it does not count toward a quorum yet
-		if !d.Identity.Record().Formed() && !d.Hooks.IsVoter(at.Ref) {
+		if !d.Identity.Record().Formed() && !at.Voter {
 			return errors.New("it is a member, but not a voter yet")
 		}
 		if at.Ref != p.Ref { // its disk was lost, and an operator has added the replacement

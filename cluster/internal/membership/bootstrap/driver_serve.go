@@ -124,7 +124,7 @@ func (d *Driver) respond(q peers.Request) peers.Refusal {
 // or restored from before it became a member.
 func (d *Driver) checkIdentity(peer transport.Identity) peers.Refusal {
 	own, who := d.Identity.ClusterID(), member.RefOf(peer)
-	at, known := d.Peers.Member(peer.ID)
+	at, known := d.Peers.Members.Member(peer.ID)
 	other := fmt.Sprintf("knows the member %s at %s with another data directory", at.ID, at.Address)
 	switch inside := member.ClusterID(peer.Cluster) == own; {
 	case !own.Known() || !known || inside && at.Ref == who:

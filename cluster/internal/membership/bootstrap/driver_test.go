@@ -44,7 +44,7 @@ type testNode struct {
 	port      *transport.Port
 	peers     *peers.Peers
 	transport *raftpatch.Transport
-	raft      atomic.Pointer[raft.Raft]
+	table     member.Table
 	driver    *Driver
 	level     atomic.Uint32 // the level to which it has raised the cluster
 	failed    chan error    // errors of peers, storage and driver
@@ -121,7 +121,7 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 	}, func() string { return err.Error() })
 	address := cmp.Or(cfg.Advertise, n.port.Addr().String())
 	n.peers = peers.New(peers.Options{
-		Identity: n.me, Address: address, Key: cfg.ClusterKey, Member: n.member, MaxLevel: tweaks.knows, Fail: fail,
+		Identity: n.me, Address: address, Key: cfg.ClusterKey, Members: &n.table, MaxLevel: tweaks.knows, Fail: fail,
 		Logger: logger,
 	})
 	n.transport = raftpatch.New(raftpatch.Options{
@@ -129,23 +129,15 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 		Locate: func(id raft.ServerID) (member.ServerAddress, bool) {
 			return n.peers.Locate(member.ParseRef(string(id)).ID)
 		},
-		Configuration: func() raft.Configuration {
-			if r := n.raft.Load(); r != nil {
-				return r.GetConfiguration().Configuration()
-			}
-			return raft.Configuration{}
-		},
+		Members: &n.table, Storage: n.storage,
 		Dial: func(ctx context.Context, to member.ServerAddress) (*transport.Conn, error) {
 			return n.peers.DialAt(ctx, transport.KindRaft, to)
 		},
-		HasEntry:       func(uint64, uint64) bool { return false },
-		SnapshotIndex:  func() uint64 { return 0 },
-		LastIndex:      func() uint64 { return 0 },
-		StoredByOthers: func(uint64, uint64) {}, SetElectionTimeout: func(time.Duration) {},
-		CommitIndex: func() uint64 { return 0 },
-		Leads:       func(uint64) bool { return true },
-		Leader:      func() (uint64, raft.ServerID, raft.ServerAddress) { return 0, "", "" },
-		DiskLow:     never, DiskFull: never, DiskStalled: never, Misplaced: never,
+		LastIndex:        func() uint64 { return 0 },
+		CommitIndex:      func() uint64 { return 0 },
+		Leads:            func(uint64) bool { return true },
+		Leader:           func() (uint64, raft.ServerID, raft.ServerAddress) { return 0, "", "" },
+		Misplaced:        never,
 		Lost:             func(raft.ServerID) {},
 		Timeout:          clustertest.Timeout,
 		HeartbeatTimeout: testHeartbeat,
@@ -154,7 +146,7 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 		Self: n.me.Record().Server(), HeartbeatTimeout: testHeartbeat, TrailingLogs: 1024, Logger: logger,
 	}, noState{}, n.transport)
 	must(err)
-	n.raft.Store(r)
+	n.table.SetRaft(r)
 	n.driver = New(Options{ID: cfg.ID, Seeds: cfg.Join, Expect: cfg.BootstrapExpect, Alone: cfg.BootstrapAlone,
 		Identity: n.me, Peers: n.peers, Hints: tweaks.hints, Logger: logger, Hooks: Hooks{
 			Bootstrap: func() error {
@@ -170,7 +162,7 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 				return nil
 			},
 			AskLeader: func(ctx context.Context, q peers.Request) peers.Refusal {
-				at, leader := n.raft.Load().LeaderWithID()
+				at, leader := n.table.Raft().LeaderWithID()
 				if leader == n.me.Record().Server() {
 					return n.found(tweaks, q)
 				}
@@ -190,9 +182,6 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 			Member: func(who member.Ref) bool {
 				at, known := n.member(who.ID)
 				return known && at.Ref == who || tweaks.member != nil && tweaks.member(who.ID)
-			},
-			IsVoter: func(who member.Ref) bool {
-				return slices.ContainsFunc(n.members(), func(m member.Member) bool { return m.Voter && m.Ref == who })
 			},
 		}})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -234,14 +223,14 @@ func (n *testNode) stop() {
 		n.transport.Close()
 		n.port.Close()
 		n.parts.Wait()
-		_ = n.raft.Load().Shutdown().Error()
+		_ = n.table.Raft().Shutdown().Error()
 		n.storage.Close()
 		n.me.Close()
 	})
 }
 
 func (n *testNode) members() []member.Member {
-	r := n.raft.Load()
+	r := n.table.Raft()
 	if r == nil {
 		return nil
 	}
@@ -259,7 +248,7 @@ func (n *testNode) member(id string) (member.ServerAddress, bool) {
 
 func (n *testNode) bootstrap() error {
 	at := member.ServerAddress{Ref: n.me.Record().Ref, Address: n.peers.Address}
-	err := n.raft.Load().BootstrapCluster(
+	err := n.table.Raft().BootstrapCluster(
 		raft.Configuration{Servers: []raft.Server{{ID: at.Server(), Address: at.Raft()}}}).Error()
 	if errors.Is(err, raft.ErrCantBootstrap) {
 		return nil
@@ -268,7 +257,7 @@ func (n *testNode) bootstrap() error {
 }
 
 func (n *testNode) addMember(at member.ServerAddress) error {
-	return n.raft.Load().AddVoter(at.Server(), at.Raft(), 0, time.Second).Error()
+	return n.table.Raft().AddVoter(at.Server(), at.Raft(), 0, time.Second).Error()
 }
 
 // found applies a step that makes an initial member a voter.
@@ -582,7 +571,7 @@ func TestReplacedInitialMemberMustBeVoter(t *testing.T) {
 	disk := member.ServerAddress{
 		Ref: member.Ref{ID: lost.ID, Instance: member.Instance{Hi: 1, Lo: 1}}, Address: lost.Address,
 	}
-	require.NoError(t, bootstrapper.raft.Load().AddNonvoter(disk.Server(), disk.Raft(), 0, time.Second).Error())
+	require.NoError(t, bootstrapper.table.Raft().AddNonvoter(disk.Server(), disk.Raft(), 0, time.Second).Error())
 	if err := bootstrapper.driver.AddInitialMember(t.Context(), lost); err == nil ||
 		!strings.Contains(err.Error(), "not a voter yet") {
 		t.Error(err)
@@ -599,7 +588,7 @@ func TestBootstrapNodeThatDoesNotLead(t *testing.T) {
 			return nil
 		}
 		defer n.transport.Hurry(n.me.Record().InitialMembers[1].Server())()
-		if err := n.raft.Load().LeadershipTransfer().Error(); err != nil {
+		if err := n.table.Raft().LeadershipTransfer().Error(); err != nil {
 			t.Log(err)
 		}
 		return raft.ErrNotLeader
@@ -685,7 +674,7 @@ func TestCopiedDirectoryIsRefused(t *testing.T) {
 	})
 	t.Run("the original stays", func(t *testing.T) {
 		wantFormed(t, nodes[2])
-		if err := nodes[0].raft.Load().VerifyLeader().Error(); err != nil && !errors.Is(err, raft.ErrNotLeader) {
+		if err := nodes[0].table.Raft().VerifyLeader().Error(); err != nil && !errors.Is(err, raft.ErrNotLeader) {
 			t.Fatal(err)
 		}
 		if len(nodes[2].failed) != 0 {
@@ -755,7 +744,7 @@ func TestDriverRefusesStrangers(t *testing.T) {
 	defer stranger.Close()
 	p := peers.New(peers.Options{
 		Identity: stranger, Address: "127.0.0.1:1", Key: configs[0].ClusterKey,
-		Member: func(string) (member.ServerAddress, bool) { return member.ServerAddress{}, false },
+		Members: new(member.Table),
 	})
 	for _, tc := range []struct {
 		q    peers.Request
@@ -849,7 +838,7 @@ func TestEmptyNodeChangesNoMembers(t *testing.T) {
 	defer stranger.Close()
 	p := peers.New(peers.Options{
 		Identity: stranger, Address: "127.0.0.1:1", Key: empty.cfg.ClusterKey,
-		Member: func(string) (member.ServerAddress, bool) { return member.ServerAddress{}, false },
+		Members: new(member.Table),
 	})
 	for _, of := range []member.ClusterID{{}, {1}} {
 		next := stranger.Record()

@@ -1,5 +1,5 @@
 // Package member defines the IDs and addresses of members, and the IDs of clusters and data
-// directories.
+// directories. A [Table] reads the current members from Raft.
 package member
 
 import (

@@ -37,7 +37,7 @@ func (f *Server) noteContact(who member.Ref) {
 
 // notePing records a node's applied index.
 func (f *Server) notePing(who member.Ref, applied api.Index) {
-	own := f.OwnApplied()
+	own := f.Machine.AppliedIndex()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	c := f.contacts[who]
@@ -61,7 +61,7 @@ func (f *Server) eachAlive(do func(id string, c contact)) {
 	for who, s := range f.contacts {
 		if now-s.at > forgetAfter*f.HeartbeatTimeout {
 			delete(f.contacts, who)
-		} else if now-s.at <= f.HeartbeatTimeout && f.IsMember(who.String()) {
+		} else if now-s.at <= f.HeartbeatTimeout && f.Members.IsMember(who) {
 			do(who.ID, s)
 		}
 	}

@@ -3,9 +3,11 @@ package forward
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session/pending"
 	"github.com/lockd-io/lockd/internal/wait"
@@ -52,15 +54,14 @@ type Options struct {
 	OnTime func(api.Term, api.Instant)
 	// OnCommitted receives the leader's commit notices. It must not block.
 	OnCommitted func(Committed)
-	// Mute reports whether this node must withhold responses. The leader's outcomes are then
-	// dropped, and their commands stay pending.
-	Mute             func() bool
+	// Machine is this node's. While it has a mismatch, the leader's outcomes are dropped, and their
+	// commands stay pending.
+	Machine          *machine.Machine
 	Dial             func(ctx context.Context, address string) (*transport.Conn, error)
-	Applied          func() api.Index     // the last entry that this node has applied
 	WriteTime        func() time.Duration // current log write latency; 0 if unknown
 	Now              func() time.Duration
 	HeartbeatTimeout time.Duration
-	Log              func(msg string, args ...any)
+	Logger           *slog.Logger
 }
 
 // A Destination is a leader to send commands to.
@@ -96,13 +97,13 @@ func (l *Link) streamTo(ctx context.Context, at Destination) bool {
 	conn, err := l.Dial(ctx, at.Address)
 	if err != nil {
 		if ctx.Err() == nil {
-			l.Log("cannot reach the leader", "leader", at.ID, "address", at.Address, "error", err)
+			l.Logger.Info("cannot reach the leader", "leader", at.ID, "address", at.Address, "error", err)
 		}
 		return false
 	}
 	if conn.Peer.ID != at.ID {
 		conn.Close()
-		l.Log("another node has the leader's address", "leader", at.ID, "address", at.Address, "found", conn.Peer.ID)
+		l.Logger.Info("another node has the leader's address", "leader", at.ID, "address", at.Address, "found", conn.Peer.ID)
 		return false
 	}
 	s := newStream(conn, l.Now)
@@ -116,7 +117,7 @@ func (l *Link) streamTo(ctx context.Context, at Destination) bool {
 	l.stream.Store(nil)
 	l.alive.Store(nil)
 	if ctx.Err() == nil {
-		l.Log("stream to the leader broke", "leader", at.ID, "error", err)
+		l.Logger.Info("stream to the leader broke", "leader", at.ID, "error", err)
 	}
 	return true
 }
@@ -134,14 +135,14 @@ func (l *Link) Alive() []string {
 
 // ping sends this node's applied index and write latency to the leader.
 func (l *Link) ping(s *Stream) {
-	s.sendFrame(framePing, appendNumbers(nil, uint64(l.Applied()), uint64(l.WriteTime().Microseconds())))
+	s.sendFrame(framePing, appendNumbers(nil, uint64(l.Machine.AppliedIndex()), uint64(l.WriteTime().Microseconds())))
 }
 
 // handleFrame handles a frame from the leader.
 func (l *Link) handleFrame(kind transport.FrameType, body []byte) error {
 	switch kind {
 	case frameOutcomes:
-		if l.Mute() {
+		if l.Machine.Mismatch() != nil {
 			return nil
 		}
 		l.outcomes, l.tags = l.outcomes[:0], l.tags[:0]

@@ -3,6 +3,7 @@ package forward
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"slices"
 	"strings"
@@ -11,7 +12,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -30,7 +34,6 @@ type testLeader struct {
 	err   error  // returned by the next dials
 	peer  string // ID of the responding node
 
-	mute   bool
 	known  []Committed // commit notices that the link received
 	events []api.Outcome
 	term   api.Term
@@ -43,6 +46,21 @@ type acceptedStream struct {
 	pings    int
 }
 
+// appliedUpTo returns a machine whose last entry has that index.
+func appliedUpTo(index uint64) *machine.Machine {
+	m := machine.New(machine.Options{
+		Callers: New(clustertest.Clock()), Subs: machine.NewSubscriptions(), SnapshotBytes: 1 << 30,
+		Failed: func() bool { return false }, Journal: func(fsm.Check) {}, Logger: slog.New(slog.DiscardHandler),
+	})
+	applyEmpty(m, index, fsm.Check{})
+	return m
+}
+
+// applyEmpty applies an entry without commands, which carries the leader's check of an earlier one.
+func applyEmpty(m *machine.Machine, index uint64, check fsm.Check) {
+	m.Apply(&raft.Log{Index: index, Term: 1, Data: fsm.SealEntry(fsm.AppendEntryHeader(nil), 1, 0, check, 0)})
+}
+
 func newTestLeader(heartbeatTimeout time.Duration) *testLeader {
 	f := &testLeader{over: make(chan struct{})}
 	f.elect("l")
@@ -51,9 +69,8 @@ func newTestLeader(heartbeatTimeout time.Duration) *testLeader {
 		Pending: New(now), OnEvents: func(all []api.Outcome) { f.events = append(f.events, all...) },
 		OnTime: func(term api.Term, now api.Instant) { f.term, f.time = term, now }, Dial: f.respond,
 		OnCommitted: func(c Committed) { f.known = append(f.known, c) },
-		Log:         func(string, ...any) {}, Now: now, HeartbeatTimeout: heartbeatTimeout,
-		Applied: func() api.Index { return 7 }, WriteTime: func() time.Duration { return 0 },
-		Mute: func() bool { return f.mute },
+		Logger:      slog.New(slog.DiscardHandler), Now: now, HeartbeatTimeout: heartbeatTimeout,
+		Machine: appliedUpTo(7), WriteTime: func() time.Duration { return 0 },
 	})
 	return f
 }
@@ -345,7 +362,8 @@ func TestLinkTakesOutcomes(t *testing.T) {
 func TestMuteLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newTestLeader(time.Second)
-		f.mute = true
+		applyEmpty(f.Machine, 8, fsm.Check{Index: 7, Hash: 1})
+		require.True(t, f.Machine.Mismatch() != nil, "want a mismatch after an entry with a wrong hash")
 		defer f.start()()
 		c := clustertest.Release(1, 1)
 		l := f.submitted(c)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session/caller"
@@ -18,19 +19,17 @@ type ServerOptions struct {
 	Self             string // this node's ID
 	Now              func() time.Duration
 	HeartbeatTimeout time.Duration
-	// IsMember reports whether who, a member.Ref in string form, is a member. Non-members are not
-	// served, even on open streams.
-	IsMember func(who string) bool
+	// Members are the only nodes that are served, even on open streams.
+	Members *member.Table
+	// Machine is this node's. Commands above its feature level are refused.
+	Machine *machine.Machine
 	// Propose passes one frame's commands to the proposer atomically. It returns false if they will
 	// not be proposed.
 	Propose func(from *Stream, commands []fsm.Encoded) bool
-	Level   func() api.Level               // commands of a higher feature level are refused
 	Time    func() (api.Term, api.Instant) // term and machine time; zeros if this node is not the leader
 	// Read returns an entry that covers everything acknowledged before the call, or zero if this
 	// node is not the leader.
 	Read func() Committed
-	// OwnApplied returns the last entry that this node has applied.
-	OwnApplied func() api.Index
 }
 
 // A Server accepts commands from other nodes while this node is the leader. Otherwise their streams
@@ -65,7 +64,7 @@ func (f *Server) Serve(ctx context.Context, conn *transport.Conn) error {
 	peer := member.RefOf(conn.Peer)
 	who, previous := peer.String(), f.Now()
 	return s.serve(func(kind transport.FrameType, body []byte) (err error) {
-		if !f.IsMember(who) {
+		if !f.Members.IsServer(who) {
 			return fmt.Errorf("node %s is not a member", who)
 		}
 		read := time.Duration(s.lastRead.Load())
@@ -130,7 +129,7 @@ func (f *Server) handleCommands(s *Stream, in *incoming) {
 		s.sendFrame(frameRefused, nil)
 		return
 	}
-	level := f.Level()
+	level := f.Machine.Level()
 	start := 0
 	behind := false
 	in.encoded = in.encoded[:0]

@@ -10,10 +10,11 @@ import (
 	"net"
 	"reflect"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
@@ -87,13 +88,12 @@ func serving(
 	t *testing.T, propose func(*Stream, []fsm.Encoded) bool,
 ) (f *Server, send *transport.FrameWriter, receive *transport.FrameReader, end func() error) {
 	f = NewServer(ServerOptions{
-		Self: "self", Now: clustertest.Clock(), HeartbeatTimeout: time.Second, IsMember: func(string) bool { return true },
+		Self: "self", Now: clustertest.Clock(), HeartbeatTimeout: time.Second, Members: new(member.Table),
 		Propose: propose,
-		Level:   func() api.Level { return 1 }, Time: func() (api.Term, api.Instant) { return 3, 7 },
+		Machine: appliedUpTo(7), Time: func() (api.Term, api.Instant) { return 3, 7 },
 		Read: func() Committed { return Committed{Index: 9, Term: 3, Now: 7} },
-
-		OwnApplied: func() api.Index { return 7 },
 	})
+	f.Members.SetRaft(clustertest.StoppedRaft(t, raft.Server{ID: member.Ref{ID: "peer"}.Server()}))
 	here, there := net.Pipe()
 	over := make(chan error, 1)
 	go func() {
@@ -109,8 +109,6 @@ func serving(
 func TestOnlyMembersAreServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, send, receive, end := serving(t, func(*Stream, []fsm.Encoded) bool { return true })
-		var removed atomic.Bool
-		f.IsMember = func(who string) bool { return !removed.Load() && who == (member.Ref{ID: "peer"}).String() }
 		_ = send.Write(framePing, appendNumbers(nil, 7, 20_000))
 		if _, _, err := receive.Read(); err != nil || f.Applied()["peer"] != 7 ||
 			len(f.Alive()) != 1 {
@@ -119,7 +117,7 @@ func TestOnlyMembersAreServed(t *testing.T) {
 		if !f.CaughtUp("peer") || f.CaughtUp("other") {
 			t.Error("the wrong node is caught up")
 		}
-		removed.Store(true)
+		f.Members.SetRaft(clustertest.StoppedRaft(t))
 		if len(f.Applied())+len(f.Alive()) > 0 || f.CaughtUp("peer") {
 			t.Error("it counts as alive")
 		}
