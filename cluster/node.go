@@ -30,6 +30,7 @@ import (
 	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/session/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -183,12 +184,12 @@ func (n *Node) takeSnapshots(ctx context.Context) {
 func (n *Node) now() time.Duration { return time.Since(n.startedAt) }
 
 // Capabilities implements backend.Backend.
-func (n *Node) Capabilities() backend.Capabilities {
-	return backend.Capabilities{
+func (n *Node) Capabilities() capability.Set {
+	return capability.Set{
 		Backend: "cluster", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true,
 		MinHold: true, Deadlocks: true,
 		Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Jobs: true, Events: true,
 		Recalls: true, Caching: true,
-		Survives: backend.SurvivesMinority,
+		Survives: capability.SurvivesMinority,
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
 // A read at any node shows everything that was acknowledged before the read began.
@@ -121,7 +122,7 @@ func TestStatus(t *testing.T) {
 			return true
 		})
 	}
-	if got := w.leader().Capabilities(); got.Survives != lockapi.SurvivesMinority || got.Backend == "" {
+	if got := w.leader().Capabilities(); got.Survives != capability.SurvivesMinority || got.Backend == "" {
 		t.Errorf("%+v", got)
 	}
 }

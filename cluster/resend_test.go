@@ -176,7 +176,7 @@ func TestResendWhenTheInboxIsFull(t *testing.T) {
 	}
 	a, b := w.submit(follower, p.acquire("n", 0)), w.submit(leader, p.acquire("m", 0))
 	// The leader itself knows for certain that the command was not proposed.
-	full := new(lockapi.OverloadError)
+	full := new(backend.OverloadError)
 	if got := b.response(); !errors.As(got.err, &full) || full.RetryAfter == 0 || errors.Is(got.err, lockapi.ErrUnknown) ||
 		!strings.Contains(got.err.Error(), "1048576") {
 		t.Errorf("at the leader: %+v", got)

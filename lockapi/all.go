@@ -35,7 +35,7 @@ func (c *Client) All(specs ...LockSpec) *All {
 // Grant.Held reports which it got.
 //
 // While it waits for more than one lock, it blocks later acquires of free locks, as All does.
-// Without Capabilities.Choice, acquires return ErrUnsupported.
+// Without capability.Set.Choice, acquires return ErrUnsupported.
 func (c *Client) Some(n int, specs ...LockSpec) *All {
 	a := c.All(specs...)
 	a.q.Need = cmp.Or(n, -1) // 0 would mean all; -1 is rejected

@@ -19,7 +19,7 @@ import "time"
 // Caching is an optimization that the client skips for names that others often want. Acquires
 // return ErrInvalid for a prefix lock, and together with WithOwner,
 // WithHoldKey, WithMinHold, WithMaxHold or WithJob. They return ErrUnsupported without
-// Capabilities.Caching. docs/guide/caching.md has the details.
+// capability.Set.Caching. docs/guide/caching.md has the details.
 func (m *Mutex) WithCache(d time.Duration) *Mutex { return &Mutex{m.q.withCache(d)} }
 
 // WithCache returns a copy of m whose read and write locks the client keeps for up to d after

@@ -11,33 +11,34 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
 // Each capability that is required and missing is an error that names it.
 func TestRequiredCapabilities(t *testing.T) {
-	all := lockapi.Capabilities{
+	all := capability.Set{
 		Backend: "most", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true,
-		Survives: lockapi.SurvivesProcess,
+		Survives: capability.SurvivesProcess,
 	}
 	machine := mem.New()
 	defer machine.Close()
 	for _, test := range []struct {
-		require lockapi.Capabilities
+		require capability.Set
 		says    string
 	}{
-		{lockapi.Capabilities{Fair: true}, "fair queues"},
-		{lockapi.Capabilities{Fencing: true}, "fencing tokens"},
-		{lockapi.Capabilities{Shared: true}, "shared locks"},
-		{lockapi.Capabilities{Semaphores: true}, "semaphores"},
-		{lockapi.Capabilities{Atomic: true}, "several names"},
-		{lockapi.Capabilities{Expiry: true}, "lease expiry"},
-		{lockapi.Capabilities{Survives: lockapi.SurvivesProcess}, "survive the end of a process"},
-		{lockapi.Capabilities{Backend: "most"}, `being "most"`},
+		{capability.Set{Fair: true}, "fair queues"},
+		{capability.Set{Fencing: true}, "fencing tokens"},
+		{capability.Set{Shared: true}, "shared locks"},
+		{capability.Set{Semaphores: true}, "semaphores"},
+		{capability.Set{Atomic: true}, "several names"},
+		{capability.Set{Expiry: true}, "lease expiry"},
+		{capability.Set{Survives: capability.SurvivesProcess}, "survive the end of a process"},
+		{capability.Set{Backend: "most"}, `being "most"`},
 	} {
 		o := lockapi.Options{Require: test.require}
 		_, err := lockapi.New(&sessiontest.Limited{
-			Backend: machine, Has: lockapi.Capabilities{Backend: "little", Survives: lockapi.SurvivesClient},
+			Backend: machine, Has: capability.Set{Backend: "little", Survives: capability.SurvivesClient},
 		}, o)
 		if !errors.Is(err, lockapi.ErrUnsupported) || !strings.Contains(err.Error(), test.says) ||
 			!strings.Contains(err.Error(), `"little"`) {
@@ -47,12 +48,12 @@ func TestRequiredCapabilities(t *testing.T) {
 			t.Errorf("%+v: %v", test.require, err)
 		}
 	}
-	_, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: lockapi.Capabilities{}},
+	_, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: capability.Set{}},
 		lockapi.Options{Require: all})
 	if err == nil || strings.Count(err.Error(), ", ") != 7 {
 		t.Errorf("not all that is missing: %v", err)
 	}
-	if _, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: lockapi.Capabilities{}},
+	if _, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: capability.Set{}},
 		lockapi.Options{}); err != nil {
 		t.Errorf("nothing is required: %v", err)
 	}
@@ -61,7 +62,7 @@ func TestRequiredCapabilities(t *testing.T) {
 // A backend that Open rejects is closed.
 func TestOpenWithoutRequiredCapability(t *testing.T) {
 	before := closes.Load()
-	o := lockapi.Options{Require: lockapi.Capabilities{Survives: lockapi.SurvivesMinority}}
+	o := lockapi.Options{Require: capability.Set{Survives: capability.SurvivesMinority}}
 	if _, err := lockapi.Open(t.Context(), "counting://x", o); !errors.Is(err, lockapi.ErrUnsupported) {
 		t.Error(err)
 	}
@@ -73,7 +74,7 @@ func TestOpenWithoutRequiredCapability(t *testing.T) {
 // A backend's caveat is logged.
 func TestCaveatIsLogged(t *testing.T) {
 	var log strings.Builder
-	c, err := lockapi.New(&sessiontest.Limited{Has: lockapi.Capabilities{Caveat: "other hosts do not see it"}},
+	c, err := lockapi.New(&sessiontest.Limited{Has: capability.Set{Caveat: "other hosts do not see it"}},
 		lockapi.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	if err != nil {
 		t.Fatal(err)
@@ -92,7 +93,7 @@ type asked struct {
 	times atomic.Int32
 }
 
-func (a *asked) Capabilities() lockapi.Capabilities {
+func (a *asked) Capabilities() capability.Set {
 	a.times.Add(1)
 	return a.Backend.Capabilities()
 }

@@ -98,7 +98,7 @@ func TestDoReleasesAndReportsTheRunHoweverItEnds(t *testing.T) {
 				require.True(t, work.Err() != nil, "the context outlives the grant")
 				recorded, err := client.Job(w.Ctx, "a")
 				require.NoError(t, err)
-				require.True(t, recorded.Runs[0].Result == c.recorded, "recorded as "+recorded.Runs[0].Result.String())
+				require.True(t, recorded.Runs[0].Result == c.recorded, "recorded as "+string(recorded.Runs[0].Result))
 			})
 		})
 	}

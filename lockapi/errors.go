@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/job"
 )
 
 // Test for these errors with errors.Is.
@@ -74,7 +76,13 @@ var (
 )
 
 // An OverloadError is the detail of ErrOverloaded: which queue is full, and when to retry.
-type OverloadError = backend.OverloadError
+type OverloadError struct {
+	What string // names the full queue and its limit
+	// RetryAfter is how long the node asked to wait, or 0 if unknown. The client has done that for
+	// as long as the call's context allowed.
+	RetryAfter time.Duration
+	detail
+}
 
 // A ConflictError is the detail of ErrConflict. Extract it with errors.As.
 type ConflictError struct {
@@ -160,6 +168,18 @@ func (e opError) As(target any) bool {
 		l, ok := errors.AsType[*backend.LimitError](e.err)
 		if ok {
 			*target = &LimitError{l.Limit.String(), l.Value, l.Identity, l.Allowed, detail{l}}
+		}
+		return ok
+	case **OverloadError:
+		o, ok := errors.AsType[*backend.OverloadError](e.err)
+		if ok {
+			*target = &OverloadError{o.What, o.RetryAfter, detail{o}}
+		}
+		return ok
+	case **TickError:
+		t, ok := errors.AsType[*backend.TickError](e.err)
+		if ok {
+			*target = &TickError{job.Verdict(t.Verdict.String()), t.Slot, t.Deadline, t.Next, detail{t}}
 		}
 		return ok
 	case **DeadlockError:

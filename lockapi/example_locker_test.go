@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
 // Code that requires a sync.Locker must learn of a lost lock through the callback.
@@ -25,7 +26,7 @@ func ExampleMutex_Locker() {
 
 // A program whose locks must survive the loss of a host says so, whatever URL it is given.
 func ExampleOptions_require() {
-	need := lockapi.Capabilities{Fencing: true, Survives: lockapi.SurvivesMinority}
+	need := capability.Set{Fencing: true, Survives: capability.SurvivesMinority}
 	_, err := lockapi.Open(context.Background(), "mem://examples", lockapi.Options{Require: need})
 	fmt.Println(errors.Is(err, lockapi.ErrUnsupported))
 	fmt.Println(err)

@@ -97,7 +97,7 @@ func (g *Grant) ValidUntil() time.Time { return g.state.ValidUntil() }
 // waiters need.
 //
 // The first call subscribes in the background, and also reports a request that is already waiting.
-// Without Capabilities.Recalls, the channel is never closed.
+// Without capability.Set.Recalls, the channel is never closed.
 func (g *Grant) Wanted() <-chan struct{} { return g.state.Wanted() }
 
 // Extend moves the end of the grant's max hold to d from now, but never earlier. It does nothing if
@@ -128,8 +128,8 @@ func (g *Grant) Count() int { return g.state.Count() }
 // returns a new grant with the same tokens, and g ends immediately, as if released.
 //
 // g is released even if Downgrade fails, except with ErrInvalid (g holds permits) or ErrUnsupported
-// (see Capabilities.Conversions). The other errors are those of Mutex.Acquire, ErrNotHeld if g has
-// ended, and ErrConflict if the owner holds one of the locks more than once.
+// (see capability.Set.Conversions). The other errors are those of Mutex.Acquire, ErrNotHeld if g
+// has ended, and ErrConflict if the owner holds one of the locks more than once.
 func (g *Grant) Downgrade(ctx context.Context) (*Grant, error) {
 	next, err := g.state.Downgrade(ctx)
 	next.ReportLoss(ctx)

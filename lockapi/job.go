@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session"
+	"github.com/lockd-io/lockd/internal/views/jobview"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
 )
@@ -21,10 +22,16 @@ var ErrNotDue = backend.ErrNotDue
 // ErrNotDue, ErrNotAcquired if the slot was due but could not start in time, ErrConflict if the job
 // has another schedule, or ErrInvalid if the schedule or a clock is wrong. Report all but the
 // first.
-type TickError = backend.TickError
+type TickError struct {
+	Verdict job.Verdict
+	// Slot is the tick's slot, Deadline the end of its window, and Next the following slot. They
+	// are zero if the schedule is invalid.
+	Slot, Deadline, Next time.Time
+	detail
+}
 
 // WithJob returns a copy of m whose grants are recorded as runs of a job: see package job. End them
-// with Grant.Finish; they cannot be upgraded or downgraded. Without Capabilities.Jobs, acquires
+// with Grant.Finish; they cannot be upgraded or downgraded. Without capability.Set.Jobs, acquires
 // return ErrUnsupported.
 func (m *Mutex) WithJob(s job.Spec) *Mutex { return &Mutex{m.q.withJob(s)} }
 
@@ -67,7 +74,7 @@ func tickOf(s job.Spec) *api.Tick {
 		return nil
 	}
 	if t.Zone == "" {
-		t.Zone = job.LocalZone()
+		t.Zone = jobview.LocalZone()
 	}
 	return &t
 }
@@ -78,13 +85,14 @@ func (g *Grant) Slot() time.Time { return g.state.Slot() }
 
 // endOf never returns an invalid end, which would make the state machine reject the release.
 func endOf(e job.End) api.RunEnd {
-	if !e.Result.Reportable() {
-		e.Result = job.Failed
+	result := api.RunResultNamed(string(e.Result))
+	if !result.Reportable() {
+		result = api.RunFailed
 	}
-	if !e.Result.IsFailure() {
+	if !result.IsFailure() {
 		e.Output = ""
 	}
-	return api.RunEnd{Result: e.Result, Code: uint8(e.Code), Output: e.Output[max(0, len(e.Output)-api.RunOutputSizeMax):]}
+	return api.RunEnd{Result: result, Code: uint8(e.Code), Output: e.Output[max(0, len(e.Output)-api.RunOutputSizeMax):]}
 }
 
 // Finish is Release with the result of the job's run, in the same command. A run whose grant ends
@@ -98,18 +106,11 @@ func (g *Grant) Finish(ctx context.Context, end job.End) error {
 	return wrapError("release", g.Name, g.state.Finish(ctx, endOf(end)))
 }
 
-// FinishAndClose is Finish followed by Close, in a single command, for a process that runs one job.
-// g must be one of the client's grants. The errors are those of Close; ErrUnknown also means that
-// the result might not have been reported.
-func (c *Client) FinishAndClose(ctx context.Context, g *Grant, end job.End) error {
-	return wrapError("close", "", c.engine.FinishAndClose(ctx, g.state, endOf(end)))
-}
-
 // Jobs returns the jobs whose names start with prefix: those that need attention first, and
 // otherwise sorted by name. It reads them page by page, so a long list is not an atomic snapshot.
 // The errors are ErrUnsupported and those of Inspect.
 func (c *Client) Jobs(ctx context.Context, prefix string) ([]job.Job, error) {
-	all, err := job.List(ctx, c.engine.Inspect, backend.Query{Prefix: prefix})
+	all, err := jobview.List(ctx, c.engine.Inspect, backend.Query{Prefix: prefix})
 	return all, wrapError("list jobs", prefix, err)
 }
 
@@ -119,7 +120,7 @@ func (c *Client) Job(ctx context.Context, name string) (*job.Job, error) {
 	if err := session.CheckName(name); err != nil { // an empty name would query all jobs
 		return nil, wrapError("read job", name, err)
 	}
-	all, err := job.List(ctx, c.engine.Inspect, backend.Query{Name: name})
+	all, err := jobview.List(ctx, c.engine.Inspect, backend.Query{Name: name})
 	if len(all) == 0 {
 		return nil, wrapError("read job", name, err)
 	}
@@ -153,14 +154,4 @@ func (c *Client) ExpectJob(ctx context.Context, name string, d time.Duration) er
 // ExpectJob.
 func (c *Client) ForgetJob(ctx context.Context, name string) error {
 	return wrapError("forget job", name, c.engine.ChangeJob(ctx, &api.JobReport{Name: name, Action: api.JobForget}))
-}
-
-// ReportNotStarted records a run of the job s.Name that failed before it requested its lock, such
-// as a command that does not exist on this host. The error is ErrNotDue, and nothing is recorded,
-// if the job is not due or, without a schedule, another run has started in the last two minutes and
-// has not failed. The other errors are those of ScheduleJob.
-func (c *Client) ReportNotStarted(ctx context.Context, s job.Spec, cause error) error {
-	report := startOf(s, "")
-	report.Action, report.End = api.JobNotStarted, endOf(job.End{Result: job.NotStarted, Output: cause.Error()})
-	return wrapError("report job", s.Name, c.engine.ChangeJob(ctx, report))
 }

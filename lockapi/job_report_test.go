@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/session/oneshot"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
@@ -29,10 +30,10 @@ func TestJobReportsCarryEveryField(t *testing.T) {
 
 		time.Sleep(time.Second)
 		require.NoError(t, g.Finish(w.Ctx, job.End{Result: job.OK, Output: "kept only for a failure"}))
-		wantEqual(t, l.Sent(api.OpRelease)[0].Job.End, api.RunEnd{Result: job.OK, Took: api.Second})
+		wantEqual(t, l.Sent(api.OpRelease)[0].Job.End, api.RunEnd{Result: api.RunOK, Took: api.Second})
 
-		require.ErrorIs(t, c.ReportNotStarted(w.Ctx, spec, errors.New("not found")), lockapi.ErrNotDue)
-		want.Action, want.End = api.JobNotStarted, api.RunEnd{Result: job.NotStarted, Output: "not found"}
+		require.ErrorIs(t, oneshot.Of(c).ReportNotStarted(w.Ctx, spec, errors.New("not found")), lockapi.ErrNotDue)
+		want.Action, want.End = api.JobNotStarted, api.RunEnd{Result: api.RunNotStarted, Output: "not found"}
 		wantEqual(t, *l.Sent(api.OpJob)[0].Job, want)
 
 		for prefix, n := range map[string]int{"j": 1, "k": 0} {
@@ -50,7 +51,7 @@ func TestFinishAndCloseClosesTheClient(t *testing.T) {
 		for c, m := range map[*lockapi.Client]*lockapi.Mutex{
 			plain: plain.Mutex("x"), runner: runner.Mutex("x").WithJob(job.Spec{}),
 		} {
-			require.NoError(t, c.FinishAndClose(w.Ctx, w.Acquire(m), job.EndOf(nil)))
+			require.NoError(t, oneshot.Of(c).FinishAndClose(w.Ctx, w.Acquire(m), job.EndOf(nil)))
 			w.WantIdle("x")
 			require.ErrorIs(t, errorOf(m.Acquire(w.Ctx)), lockapi.ErrClosed)
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/session/oneshot"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
@@ -28,7 +29,7 @@ func jobClients(t *testing.T) (a, b *lockapi.Client, history func() string) {
 		for _, j := range all {
 			text += fmt.Sprintf("%s (%s):", j.Name, j.Lock)
 			for _, r := range j.Runs {
-				text += " " + r.Result.String()
+				text += " " + string(r.Result)
 			}
 			text += "; "
 		}
@@ -52,7 +53,7 @@ func TestJobRuns(t *testing.T) {
 	require.NoError(t, twice.Finish(ctx, job.EndOf(errors.New("no disk"))))
 	require.NoError(t, twice.Finish(ctx, job.EndOf(nil)))
 	last := start(both.WithJob(job.Spec{Name: "named"}))
-	require.NoError(t, a.FinishAndClose(ctx, last, job.EndOf(nil)))
+	require.NoError(t, oneshot.Of(a).FinishAndClose(ctx, last, job.EndOf(nil)))
 	if got := history(); got != "y (y): failed lost; named (y): ok; " || last.Valid() {
 		t.Error(got)
 	}
@@ -63,12 +64,12 @@ func TestReportNotStarted(t *testing.T) {
 	a, b, history := jobClients(t)
 	yearly := job.Spec{Name: "x", Schedule: "@yearly", Within: 400 * 24 * time.Hour}
 	ctx, missing := t.Context(), errors.New("not found")
-	require.NoError(t, a.ReportNotStarted(ctx, yearly, missing))
+	require.NoError(t, oneshot.Of(a).ReportNotStarted(ctx, yearly, missing))
 	g, err := b.Mutex("x").WithJob(yearly).TryAcquire(ctx)
 	require.NoError(t, err)
-	require.ErrorIs(t, a.ReportNotStarted(ctx, yearly, missing), lockapi.ErrNotDue)
+	require.ErrorIs(t, oneshot.Of(a).ReportNotStarted(ctx, yearly, missing), lockapi.ErrNotDue)
 	require.NoError(t, g.Finish(ctx, job.EndOf(nil)))
-	require.ErrorIs(t, a.ReportNotStarted(ctx, yearly, missing), lockapi.ErrNotDue)
+	require.ErrorIs(t, oneshot.Of(a).ReportNotStarted(ctx, yearly, missing), lockapi.ErrNotDue)
 	j, err := a.Job(ctx, "x")
 	require.NoError(t, err)
 	if got := history(); got != "x (x): ok not_started; " || j.Runs[1].Output != "not found" {
@@ -92,7 +93,7 @@ func TestJobErrors(t *testing.T) {
 	require.ErrorIs(t, a.ExpectJob(ctx, "x", 401*24*time.Hour), lockapi.ErrInvalid)
 	require.ErrorIs(t, a.ExpectJob(ctx, "x", 0), lockapi.ErrNotHeld)
 	require.ErrorIs(t, a.ForgetJob(ctx, "x"), lockapi.ErrNotHeld)
-	require.ErrorIs(t, a.ReportNotStarted(ctx, job.Spec{}, err), lockapi.ErrInvalid)
+	require.ErrorIs(t, oneshot.Of(a).ReportNotStarted(ctx, job.Spec{}, err), lockapi.ErrInvalid)
 	if got := history(); got != "" {
 		t.Error(got)
 	}

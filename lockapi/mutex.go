@@ -18,7 +18,7 @@ type Mutex struct{ q request }
 func (c *Client) Mutex(name string) *Mutex { return &Mutex{c.request(Exclusive(name))} }
 
 // Prefix returns the lock on all names that begin with prefix, such as "deploy/". The prefix must
-// end with a slash or a colon, and contain at most eight of them. Without Capabilities.Prefixes,
+// end with a slash or a colon, and contain at most eight of them. Without capability.Set.Prefixes,
 // acquires return ErrUnsupported. With an access policy, they need the right to acquire all those
 // names.
 //
@@ -79,7 +79,7 @@ func (m *Mutex) WithMaxHold(d time.Duration) *Mutex { return &Mutex{m.q.withMaxH
 // WithMinHold returns a copy of m whose lock stays unavailable for d after it was granted, even if
 // the holder releases it or dies. Only an operator can free it earlier. A job that several hosts
 // start by their own clocks therefore runs once, provided that d exceeds the clock skew. d must not
-// exceed the max hold, if any. Without Capabilities.MinHold, acquires return ErrUnsupported.
+// exceed the max hold, if any. Without capability.Set.MinHold, acquires return ErrUnsupported.
 func (m *Mutex) WithMinHold(d time.Duration) *Mutex { return &Mutex{m.q.withMinHold(d)} }
 
 // WithMaxWaiters returns a copy of m whose Acquire fails immediately with ErrNotAcquired if it

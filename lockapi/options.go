@@ -8,10 +8,11 @@ import (
 
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
 // DefaultTTL is 10 seconds, which outlasts a leader election.
-const DefaultTTL = backend.DefaultTTL
+const DefaultTTL time.Duration = backend.DefaultTTL
 
 // Options configure a Client. The zero value is ready to use.
 //
@@ -21,7 +22,7 @@ type Options struct {
 	// TTL is how long after the last renewal the service releases this client's locks: 500 ms to
 	// 24 h, or 0 for DefaultTTL. Below about 4 s, a leader election can cost grants. The client
 	// considers its grants lost earlier, by a safety margin of TTL/10 and at least 200 ms. local://
-	// ignores the TTL: see Capabilities.Expiry.
+	// ignores the TTL: see capability.Set.Expiry.
 	TTL time.Duration
 
 	// Label identifies this client in listings: at most 128 bytes of UTF-8. The default is
@@ -31,7 +32,7 @@ type Options struct {
 	// Require lists what the application needs from the backend. If anything is missing, Open and
 	// New fail and name it. A wrong URL therefore cannot make a program that relies on fencing
 	// tokens run without them.
-	Require Capabilities
+	Require capability.Set
 
 	// WaitInDeadlocks disables ErrDeadlock: an acquire that completes a cycle waits until its
 	// context, or another acquire's in the cycle, ends.
@@ -88,16 +89,6 @@ func (o *Options) config() session.Config {
 	}
 	return c
 }
-
-// Capabilities lists the guarantees of a backend: see Options.Require.
-type Capabilities = backend.Capabilities
-
-// Values for Capabilities.Survives, in increasing order of strength.
-const (
-	SurvivesClient   = backend.SurvivesClient   // grants survive their client, but not the process
-	SurvivesProcess  = backend.SurvivesProcess  // grants survive any process, but not the host
-	SurvivesMinority = backend.SurvivesMinority // grants survive the loss of a minority of nodes
-)
 
 // A Warning notifies an application that it might soon lose its locks, so that it can finish its
 // work, stop accepting more, or hand it off. See Options.OnWarning.

@@ -17,7 +17,7 @@ import (
 // Every acquire states the limit. Up to eight different limits can be in use at once, for example
 // during a rolling upgrade, and the lowest limit among the holders applies. A waiter whose limit is
 // at most half of that lets later requests go first for ten minutes, because serving it idles most
-// permits. Without Capabilities.Resizing, a different limit fails with ErrConflict while the
+// permits. Without capability.Set.Resizing, a different limit fails with ErrConflict while the
 // semaphore is in use.
 type Semaphore struct {
 	q     request

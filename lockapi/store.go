@@ -20,9 +20,9 @@ type Stored struct {
 // Only the exclusive holder can store, so a delayed Store never overwrites a later holder's value.
 //
 // The error is ErrLost or ErrNotHeld if the grant has ended, ErrConflict if it is not exclusive,
-// ErrLimit if the space for values is exhausted, and ErrUnsupported without Capabilities.Values. If
-// it also matches ErrUnknown, the lock has either the old value or the new one. Values take effect
-// in the order of the calls even then.
+// ErrLimit if the space for values is exhausted, and ErrUnsupported without capability.Set.Values.
+// If it also matches ErrUnknown, the lock has either the old value or the new one. Values take
+// effect in the order of the calls even then.
 func (g *Grant) Store(ctx context.Context, value string) error {
 	return g.wrapError("store the value of", g.state.Store(ctx, value))
 }

@@ -59,7 +59,7 @@ type Events struct {
 //
 // The last pair carries the error that ended the watch. ErrTooLate means that the service has
 // discarded the next events, or was restored from a backup: read the locks again and watch from now
-// on. ErrUnsupported means that the backend lacks Capabilities.Events, and ErrForbidden that the
+// on. ErrUnsupported means that the backend lacks capability.Set.Events, and ErrForbidden that the
 // client has no right to read the whole prefix. Other errors are ErrClosed, ErrInvalid and ctx's.
 func (c *Client) Watch(ctx context.Context, prefix string, after uint64) iter.Seq2[Events, error] {
 	return func(yield func(Events, error) bool) {

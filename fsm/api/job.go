@@ -100,6 +100,16 @@ func (r RunResult) String() string {
 	}[r]
 }
 
+// RunResultNamed returns the result whose String is name, or 0.
+func RunResultNamed(name string) RunResult {
+	for r := RunOK; r < runResultEnd; r++ {
+		if r.String() == name {
+			return r
+		}
+	}
+	return 0
+}
+
 // Reportable reports whether a client can end a run with this result.
 func (r RunResult) Reportable() bool { return r >= RunOK && r <= RunInterrupted || r == RunStopped }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
@@ -74,7 +75,7 @@ func respondOnce(l *sessiontest.Line, status api.Status, err error) {
 
 func TestEveryCallIsRetriedUnchanged(t *testing.T) {
 	const all = "Acquire TryAcquire Release Finish Extend Store Client.Store Upgrade Downgrade ExpectJob Close"
-	for _, failure := range []error{&lockapi.OverloadError{}, lockapi.ErrUnavailable, lockapi.ErrUnknown} {
+	for _, failure := range []error{&backend.OverloadError{}, lockapi.ErrUnavailable, lockapi.ErrUnknown} {
 		forCalls(t, all, func(t *testing.T, h holder, call func() error) {
 			respondOnce(h.line, 0, failure)
 			require.NoError(t, call())

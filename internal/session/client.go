@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/internal/session/async"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
 // A Client opens a session on first use, and a new one whenever the last has ended. It is safe for
@@ -22,7 +23,7 @@ type Client struct {
 	async        *async.Backend       // nil if the backend has none
 	config       Config               // with defaults
 	now          func() time.Duration // monotonic; should keep running while the host sleeps
-	capabilities backend.Capabilities // read once
+	capabilities capability.Set       // read once
 	warnings     warningQueue
 	diagnoser    backend.Diagnoser // nil if the backend is none, or without Config.OutageLogger
 	stopReports  func()            // ends the logging of outages
@@ -51,7 +52,7 @@ func NewClient(b backend.Backend, o Config) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{backend: b, capabilities: b.Capabilities(), closed: make(chan struct{}), stopReports: func() {}}
-	if err := c.capabilities.Check(o.Require); err != nil {
+	if err := backend.CheckCapabilities(c.capabilities, o.Require); err != nil {
 		return nil, err
 	}
 	if clocked, ok := b.(Clocked); ok {
@@ -71,7 +72,7 @@ func NewClient(b backend.Backend, o Config) (*Client, error) {
 }
 
 // Capabilities returns the backend's capabilities.
-func (c *Client) Capabilities() backend.Capabilities { return c.capabilities }
+func (c *Client) Capabilities() capability.Set { return c.capabilities }
 
 // Now reads the monotonic clock by which the client measures leases.
 func (c *Client) Now() time.Duration { return c.now() }

@@ -14,13 +14,14 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
 // Config configures a Client. lockapi.Options documents the fields that the two share.
 type Config struct {
 	TTL             time.Duration
 	Label           string
-	Require         backend.Capabilities
+	Require         capability.Set
 	WaitInDeadlocks bool
 	OnWarning       func(Warning)
 	WarnBefore      time.Duration

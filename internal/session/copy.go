@@ -5,6 +5,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
 // errCopied ends a session that a copy of this process uses too: see fsm/copy.go. The client sends
@@ -15,7 +16,7 @@ var errCopied = fmt.Errorf("%w: a copy of this process uses the same session", b
 // The salt is the clock reading that an acquire needs anyway, in nanoseconds. It costs nothing,
 // unlike the kernel's random numbers, and a generator in memory would be copied too.
 func (c *Client) saltsAcquires() bool {
-	return c.capabilities.Survives == backend.SurvivesMinority && c.capabilities.Deadlocks
+	return c.capabilities.Survives == capability.SurvivesMinority && c.capabilities.Deadlocks
 }
 
 // endIfCopied checks the response to a command whose seq this process has not settled. If the state

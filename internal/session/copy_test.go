@@ -7,6 +7,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
 // A copiedBackend is a cluster in which a copy of the client sends its first acquire before it.
@@ -16,9 +17,9 @@ type copiedBackend struct {
 	ahead  bool // the copy also settles that acquire
 }
 
-func (b *copiedBackend) Capabilities() backend.Capabilities {
+func (b *copiedBackend) Capabilities() capability.Set {
 	has := b.Backend.Capabilities()
-	has.Survives = backend.SurvivesMinority
+	has.Survives = capability.SurvivesMinority
 	return has
 }
 

@@ -12,12 +12,13 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
 // The chain can pass through a lock of another service that has no deadlock detection.
 func TestDeadlockThroughAnotherService(t *testing.T) {
-	client := func(has lockapi.Capabilities) *lockapi.Client {
+	client := func(has capability.Set) *lockapi.Client {
 		b := mem.New()
 		t.Cleanup(func() { _ = b.Close() })
 		c, err := lockapi.New(&sessiontest.Limited{Backend: b, Has: has}, lockapi.Options{})
@@ -25,7 +26,7 @@ func TestDeadlockThroughAnotherService(t *testing.T) {
 		t.Cleanup(func() { _ = c.Close(t.Context()) })
 		return c
 	}
-	here, there := client(lockapi.Capabilities{Deadlocks: true}), client(lockapi.Capabilities{})
+	here, there := client(capability.Set{Deadlocks: true}), client(capability.Set{})
 	outer, err := here.Mutex("a").Acquire(t.Context())
 	require.NoError(t, err)
 	between, err := there.Mutex("b").Acquire(outer.Context())

@@ -14,7 +14,7 @@ import (
 )
 
 func TestOverloadErrorKinds(t *testing.T) {
-	err := fmt.Errorf("node n1: %w", &lockapi.OverloadError{What: "streams of one node: 4096", RetryAfter: time.Second})
+	err := fmt.Errorf("node n1: %w", &backend.OverloadError{What: "streams of one node: 4096", RetryAfter: time.Second})
 	if !errors.Is(err, lockapi.ErrOverloaded) || !errors.Is(err, lockapi.ErrUnavailable) ||
 		errors.Is(err, lockapi.ErrUnknown) ||
 		errors.Is(err, lockapi.ErrLimit) {
@@ -36,7 +36,7 @@ func TestPauseAfter(t *testing.T) {
 	} {
 		seen := map[time.Duration]bool{}
 		for range 50 {
-			d := backend.PauseAfter(&lockapi.OverloadError{RetryAfter: c.asked}, 0)
+			d := backend.PauseAfter(&backend.OverloadError{RetryAfter: c.asked}, 0)
 			if d < c.least || d > c.most {
 				t.Errorf("asked for %v, paused for %v", c.asked, d)
 			}
@@ -57,7 +57,7 @@ func TestOverloadDelaysRetries(t *testing.T) {
 		full := time.Now().Add(8 * time.Second)
 		l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			if c.Op == api.OpAcquire && time.Now().Before(full) {
-				return api.Result{}, &lockapi.OverloadError{What: "a queue", RetryAfter: 3 * time.Second}
+				return api.Result{}, &backend.OverloadError{What: "a queue", RetryAfter: 3 * time.Second}
 			}
 			return pass()
 		}, nil)
@@ -76,7 +76,7 @@ func TestOverloadDelaysRetries(t *testing.T) {
 		full = time.Now().Add(ttl / 2)
 		l.Behave(func(_ context.Context, _ api.Command, pass sessiontest.Pass) (api.Result, error) {
 			if time.Now().Before(full) {
-				return api.Result{}, &lockapi.OverloadError{What: "a queue", RetryAfter: time.Hour}
+				return api.Result{}, &backend.OverloadError{What: "a queue", RetryAfter: time.Hour}
 			}
 			return pass()
 		}, nil)

@@ -12,12 +12,13 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
 // silent is a Backend that never responds.
 type silent struct{ backend.Backend }
 
-func (silent) Capabilities() backend.Capabilities { return backend.Capabilities{Expiry: true} }
+func (silent) Capabilities() capability.Set { return capability.Set{Expiry: true} }
 
 // testSession returns a session that is not running, with the default TTL. Its clock starts at one
 // hour.

@@ -96,7 +96,7 @@ func TestRetriesBackOff(t *testing.T) {
 		{"acquire", lockapi.ErrSessionGone, 12, 12, 0}, // each one opens a session
 		{"release", lockapi.ErrUnknown, 12, 30, pauseMax},
 		{"attach", lockapi.ErrUnavailable, 12, 30, pauseMax},
-		{"attach", &lockapi.OverloadError{RetryAfter: time.Hour}, 2, 2, ttl / 3},
+		{"attach", &backend.OverloadError{RetryAfter: time.Hour}, 2, 2, ttl / 3},
 		{"attach", nil, 2, 2, ttl / 3},
 		{"events", lockapi.ErrUnavailable, 12, 30, pauseMax},
 		{"inspect", lockapi.ErrUnknown, 12, 30, pauseMax},

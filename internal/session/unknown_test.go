@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // One node receives an acquire and then fails. The other nodes reject it without effect. The first
@@ -17,7 +18,7 @@ import (
 func TestRejectionAfterUnknownOutcome(t *testing.T) {
 	for name, refusal := range map[string]error{
 		"unavailable": lockapi.ErrUnavailable,
-		"overloaded":  &lockapi.OverloadError{What: "a queue", RetryAfter: 10 * time.Millisecond},
+		"overloaded":  &backend.OverloadError{What: "a queue", RetryAfter: 10 * time.Millisecond},
 		"for good":    lockapi.ErrUnsupported,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
 // A Backend puts commands in order and returns their results. All methods must be safe for
@@ -50,7 +51,7 @@ type Backend interface {
 	Inspect(ctx context.Context, q Query) (View, error)
 
 	// Capabilities returns what the backend guarantees. The result must not change.
-	Capabilities() Capabilities
+	Capabilities() capability.Set
 
 	// Close stops the backend. Sessions stay open until they expire.
 	Close() error
@@ -80,7 +81,7 @@ type Query struct {
 	Prefix string
 	After  string // only names that sort after this one
 	Limit  int    // 0 means 100; at most PageMax
-	// Jobs selects jobs instead of locks. Without Capabilities.Jobs, the error is ErrUnsupported.
+	// Jobs selects jobs instead of locks. Without capability.Set.Jobs, the error is ErrUnsupported.
 	Jobs bool
 	// Stale reads the responding node's state without asking the leader. It still reflects every
 	// earlier response from that node.

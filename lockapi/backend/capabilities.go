@@ -3,79 +3,13 @@ package backend
 import (
 	"fmt"
 	"strings"
+
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
-// Capabilities lists the guarantees of a backend. In lockapi.Options.Require, it lists those
-// without which an application must not start.
-type Capabilities struct {
-	Backend    string // the URL scheme that opens it
-	Fair       bool   // waiters are served in FIFO order
-	Fencing    bool   // tokens always increase
-	Shared     bool   // readers can share a lock: RWMutex
-	Semaphores bool   // locks can have permits: Semaphore
-	Atomic     bool   // several locks can be acquired atomically: All
-	// Expiry: a client that stops renewing loses its locks after its TTL. Without it, locks last as
-	// long as the client's process, even while that is paused.
-	Expiry bool
-	// MinHold: a lock can stay unavailable after its holder has released it or died.
-	MinHold bool
-	// Deadlocks: an acquire that would complete a cycle fails immediately with ErrDeadlock.
-	Deadlocks bool
-	// Conversions: Grant.Upgrade and Grant.Downgrade are supported.
-	Conversions bool
-	// Choice: Client.Some is supported.
-	Choice bool
-	// Resizing: a semaphore's users can state different limits at the same time.
-	Resizing bool
-	// Prefixes: Client.Prefix is supported.
-	Prefixes bool
-	// Values: Grant.Store and Client.Load are supported.
-	Values bool
-	// Jobs: Mutex.WithJob and Client.Jobs are supported.
-	Jobs bool
-	// Recalls: Grant.Wanted is supported.
-	Recalls bool
-	// Caching: Mutex.WithCache is supported.
-	Caching bool
-	// Events: Client.Watch is supported.
-	Events bool
-	// Survives is the worst failure that grants survive.
-	Survives Survival
-	// Caveat, if set, is a reason why this particular service might provide weaker mutual exclusion
-	// than its users expect. lockapi.New logs it. It is ignored in Options.Require.
-	Caveat string
-}
-
-// A Survival is a class of failures that grants survive. Each value includes the lower ones.
-type Survival uint8
-
-const (
-	_ Survival = iota
-	// SurvivesClient: grants live in one process's memory. They survive their client until their
-	// TTL, and end with that process.
-	SurvivesClient
-	// SurvivesProcess: the processes of one host share the locks. Grants survive the exit of any of
-	// them, and end with the host.
-	SurvivesProcess
-	// SurvivesMinority: grants survive the failure of any minority of the service's nodes.
-	SurvivesMinority
-)
-
-// String describes the failure.
-func (s Survival) String() string {
-	switch s {
-	case SurvivesClient:
-		return "the end of a client"
-	case SurvivesProcess:
-		return "the end of a process"
-	case SurvivesMinority:
-		return "the failure of a minority of the nodes"
-	}
-	return fmt.Sprintf("Survival(%d)", uint8(s))
-}
-
-// Check returns an ErrUnsupported that lists every required capability that c lacks, or nil.
-func (c Capabilities) Check(required Capabilities) error {
+// CheckCapabilities returns an ErrUnsupported that lists every required capability that c lacks, or
+// nil.
+func CheckCapabilities(c, required capability.Set) error {
 	var lacks []string
 	for _, feature := range []struct {
 		name           string

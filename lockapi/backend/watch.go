@@ -30,7 +30,7 @@ func (*TooLateError) Error() string { return ErrTooLate.Error() }
 // Unwrap returns ErrTooLate.
 func (*TooLateError) Unwrap() error { return ErrTooLate }
 
-// A Watcher is a Backend with Capabilities.Events.
+// A Watcher is a Backend with capability.Set.Events.
 type Watcher interface {
 	// Watch yields the changes to names with the prefix after the given entry, or from now on if
 	// that is 0. The first batch is empty and arrives as soon as the watch has started; later ones

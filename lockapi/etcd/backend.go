@@ -15,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
 )
@@ -172,10 +173,10 @@ func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan api.
 }
 
 // Capabilities implements backend.Backend.
-func (b *Backend) Capabilities() backend.Capabilities {
-	return backend.Capabilities{
+func (b *Backend) Capabilities() capability.Set {
+	return capability.Set{
 		Backend: "etcd", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true,
-		Survives: backend.SurvivesMinority,
+		Survives: capability.SurvivesMinority,
 	}
 }
 

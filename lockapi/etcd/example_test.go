@@ -7,6 +7,7 @@ import (
 	"log"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/capability"
 	_ "github.com/lockd-io/lockd/lockapi/etcd"
 )
 
@@ -30,7 +31,7 @@ func Example() {
 // etcd cannot keep a lock beyond its holder's session. A program that requires it fails at startup,
 // whether or not the servers are reachable.
 func Example_require() {
-	need := lockapi.Capabilities{Fencing: true, MinHold: true}
+	need := capability.Set{Fencing: true, MinHold: true}
 	_, err := lockapi.Open(context.Background(), "etcd://127.0.0.1:2379", lockapi.Options{Require: need})
 	fmt.Println("unsupported:", errors.Is(err, lockapi.ErrUnsupported))
 	// Output:

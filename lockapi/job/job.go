@@ -31,7 +31,7 @@ type Spec struct {
 	// slot that fails stays due, and one without a success makes the job late. See
 	// docs/guide/cron.md.
 	Schedule string
-	// Zone is the schedule's IANA time zone. The default is LocalZone.
+	// Zone is the schedule's IANA time zone. The default is this process's.
 	Zone string
 	// Within is how long after its time a slot can start, at most until the next one. The default
 	// is half of that, but two minutes to three hours. With Every, it is the whole interval.
@@ -58,30 +58,36 @@ type Spec struct {
 // seconds and divide a day.
 func Every(interval time.Duration) string { return "@every " + interval.String() }
 
-// The values of TickError.Verdict that match ErrNotDue.
+// A Verdict says why a tick did not start its job: see lockapi.TickError.
+type Verdict string
+
+// The verdicts that match ErrNotDue. The others name a problem, which the error's message explains.
 const (
-	TickDone    = api.TickDone    // the slot has succeeded
-	TickClaimed = api.TickClaimed // another tick runs it, or waits for its lock
-	TickClosed  = api.TickClosed  // its window has ended without a success
+	TickDone    Verdict = "done"    // the slot has succeeded
+	TickClaimed Verdict = "claimed" // another tick runs it, or waits for its lock
+	TickClosed  Verdict = "closed"  // its window has ended without a success
 )
 
-// A Result is the state of a run. Its String is the name in JSON.
-type Result = api.RunResult
+// A Result is the state of a run, by its name in JSON.
+type Result string
 
 // A client can report the results from OK to Stopped.
 const (
-	OK          = api.RunOK
-	Failed      = api.RunFailed      // End.Code is the exit code
-	Signaled    = api.RunSignaled    // End.Code is the signal that killed it
-	TimedOut    = api.RunTimedOut    // its client ended it after Spec.MaxRun
-	NotStarted  = api.RunNotStarted  // its command could not be executed
-	Interrupted = api.RunInterrupted // its client ended it because the lock was lost
-	Stopped     = api.RunStopped     // it ended early on request: neither a success nor a failure
-	Repeated    = api.RunRepeated    // it succeeded, but so had another run of its slot
-	Forced      = api.RunForced      // an operator released its lock
-	Lost        = api.RunLost        // its grant ended without a report, so it might have succeeded
-	Running     = api.RunRunning
+	OK          Result = "ok"
+	Failed      Result = "failed"      // End.Code is the exit code
+	Signaled    Result = "signaled"    // End.Code is the signal that killed it
+	TimedOut    Result = "timed_out"   // its client ended it after Spec.MaxRun
+	NotStarted  Result = "not_started" // its command could not be executed
+	Interrupted Result = "interrupted" // its client ended it because the lock was lost
+	Stopped     Result = "stopped"     // it ended early on request: neither a success nor a failure
+	Repeated    Result = "repeated"    // it succeeded, but so had another run of its slot
+	Forced      Result = "forced"      // an operator released its lock
+	Lost        Result = "lost"        // its grant ended without a report, so it might have succeeded
+	Running     Result = "running"
 )
+
+// IsFailure reports whether a run with this result has ended, neither successfully nor on request.
+func (r Result) IsFailure() bool { return api.RunResultNamed(string(r)).IsFailure() }
 
 // An End says how a run ended.
 type End struct {
@@ -175,26 +181,3 @@ type Pause struct {
 
 // Late reports whether the deadline has passed.
 func (j *Job) Late() bool { return !j.Deadline.IsZero() && !j.Now.Before(j.Deadline) }
-
-// Running returns the run that has been running longest, or nil.
-func (j *Job) Running() (oldest *Run) {
-	for i := range j.Runs {
-		if r := &j.Runs[i]; j.counts(r) && r.Result == Running {
-			oldest = r
-		}
-	}
-	return oldest
-}
-
-// LastFailure returns the run that most recently failed, or nil.
-func (j *Job) LastFailure() (last *Run) {
-	for i := range j.Runs {
-		if r := &j.Runs[i]; j.counts(r) && r.Result.IsFailure() && (last == nil || r.Ended.After(last.Ended)) {
-			last = r
-		}
-	}
-	return last
-}
-
-// counts reports whether a run decides the state. A job's lock can have other uses, which do not.
-func (j *Job) counts(r *Run) bool { return !r.HistoryOnly || !j.Judged || j.Expect > 0 }

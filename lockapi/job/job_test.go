@@ -12,7 +12,9 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session"
+	"github.com/lockd-io/lockd/internal/session/oneshot"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/views/jobview"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
@@ -34,7 +36,7 @@ func Example() {
 		}
 		_ = grant.Finish(ctx, job.EndOf(result))
 		j, _ := client.Job(ctx, "report")
-		fmt.Println(j.Summary(time.UTC))
+		fmt.Println(jobview.Summary(j, time.UTC))
 	}
 	// Output:
 	// failed on web1: exit 1
@@ -112,7 +114,7 @@ func (h *host) want(want string) {
 	h.t.Helper()
 	j, err := h.Job(h.t.Context(), "x")
 	require.NoError(h.t, err)
-	got := fmt.Sprintf("%s (%s)", j.State, j.Summary(time.UTC))
+	got := fmt.Sprintf("%s (%s)", j.State, jobview.Summary(j, time.UTC))
 	if j.NeedsAttention {
 		got = "!" + got
 	}
@@ -311,7 +313,9 @@ func TestExpectation(t *testing.T) {
 func TestLateReport(t *testing.T) {
 	for name, finish := range map[string]func(*host, *lockapi.Grant) bool{
 		"release": func(h *host, g *lockapi.Grant) bool { return errors.Is(g.Finish(h.t.Context(), ok), lockapi.ErrLost) },
-		"close":   func(h *host, g *lockapi.Grant) bool { return h.FinishAndClose(h.t.Context(), g, ok) == nil },
+		"close": func(h *host, g *lockapi.Grant) bool {
+			return oneshot.Of(h.Client).FinishAndClose(h.t.Context(), g, ok) == nil
+		},
 	} {
 		withHosts(t, func(t *testing.T, a, b *host) {
 			g := a.start(nightly)
@@ -336,7 +340,8 @@ func TestRunTakesNoExtraCommands(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
 		long := strings.Repeat("é\x00", 5000)
 		g := a.start(job.Spec{User: long, Why: long})
-		require.NoError(t, a.FinishAndClose(t.Context(), g, job.End{Result: job.Failed, Code: 2, Output: long + "end"}))
+		end := job.End{Result: job.Failed, Code: 2, Output: long + "end"}
+		require.NoError(t, oneshot.Of(a.Client).FinishAndClose(t.Context(), g, end))
 		j, err := b.Job(t.Context(), "x")
 		require.NoError(t, err)
 		if out := j.Runs[0].Output; a.commands.Load() != 3 || len(out) != 4096 || !strings.HasSuffix(out, "end") {
@@ -364,7 +369,7 @@ func TestFormats(t *testing.T) {
 		-1: "0s", 1500 * time.Microsecond: "1ms", 59900 * time.Millisecond: "59s", 90 * time.Second: "1m30s",
 		200 * time.Second: "3m", 2 * time.Hour: "2h", 47*time.Hour + time.Minute: "47h", 75 * time.Hour: "3d3h",
 	} {
-		if got := job.FormatDuration(d); got != want {
+		if got := jobview.FormatDuration(d); got != want {
 			t.Errorf("%v: %s, want %s", d, got, want)
 		}
 	}
@@ -372,7 +377,7 @@ func TestFormats(t *testing.T) {
 	for ago, want := range map[time.Duration]string{
 		10 * time.Minute: "today 00:04", time.Hour: "Mon 23:14", 7 * day: "15 Dec 00:14", 365 * day: "22 Dec 2025 00:14",
 	} {
-		if got := job.FormatTime(now.Add(-ago).UTC(), now); got != want {
+		if got := jobview.FormatTime(now.Add(-ago).UTC(), now); got != want {
 			t.Errorf("%v ago: %s, want %s", ago, got, want)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/schedule"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/internal/views/jobview"
 )
 
 // A yearJob is a schedule, and its meaning in code that shares nothing with package schedule.
@@ -182,7 +182,7 @@ func (y *year) finishRuns() {
 			j.successes = map[int64]int{}
 		}
 		j.successes[int64(tick.Slot.At)]++
-		end := &api.JobReport{End: api.RunEnd{Result: job.OK}}
+		end := &api.JobReport{End: api.RunEnd{Result: api.RunOK}}
 		y.apply(api.Command{Op: api.OpRelease, Session: o.Key.Session, Grant: o.Result.Grant, Job: end})
 	}
 }
@@ -227,8 +227,8 @@ func (y *year) check(jobs []*yearJob, settled bool) {
 			v.FirstSlot = max(v.FirstSlot, api.WallTime(j.slots[older].UnixNano()))
 		}
 		v.Slots = schedule.Slots(v.Job, now.Wall)
-		if shown := job.FromView(v, now, false); shown.NeedsAttention != late {
-			y.t.Fatalf("%v: %s is %s", y.now, j.name, shown.Summary(y.zone))
+		if shown := jobview.FromView(v, now, false); shown.NeedsAttention != late {
+			y.t.Fatalf("%v: %s is %s", y.now, j.name, jobview.Summary(&shown, y.zone))
 		}
 	}
 }

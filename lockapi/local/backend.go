@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/internal/schedule"
 	"github.com/lockd-io/lockd/internal/views/query"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
 )
 
@@ -32,7 +33,7 @@ import (
 // Backend is this process's handle on a lock directory. It implements backend.Backend.
 type Backend struct {
 	control *control
-	caveat  string // see backend.Capabilities
+	caveat  string // see capability.Set
 	queue   queue
 	work    sync.WaitGroup
 
@@ -227,10 +228,10 @@ func (b *Backend) checkDeleted() {
 }
 
 // Capabilities implements backend.Backend.
-func (b *Backend) Capabilities() backend.Capabilities {
-	return backend.Capabilities{
+func (b *Backend) Capabilities() capability.Set {
+	return capability.Set{
 		Backend: "local", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, MinHold: true,
-		Survives:  backend.SurvivesProcess,
+		Survives:  capability.SurvivesProcess,
 		Deadlocks: true, Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Jobs: true,
 		Recalls: true, Caching: true,
 		Caveat: b.caveat,

@@ -17,12 +17,13 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
 func TestCapabilities(t *testing.T) {
 	c := (&Backend{caveat: "private"}).Capabilities()
 	if c.Expiry || c.Events || strings.Count(fmt.Sprint(c), "false") != 2 || c.Caveat != "private" ||
-		c.Survives != backend.SurvivesProcess {
+		c.Survives != capability.SurvivesProcess {
 		t.Errorf("%+v", c)
 	}
 }

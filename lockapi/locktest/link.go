@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
@@ -83,7 +84,7 @@ func (l *link) Watch(ctx context.Context, prefix string, after api.Index) iter.S
 }
 
 // Capabilities implements backend.Backend.
-func (l *link) Capabilities() backend.Capabilities { return l.machine.Capabilities() }
+func (l *link) Capabilities() capability.Set { return l.machine.Capabilities() }
 
 // Close implements backend.Backend. The service closes the state machine.
 func (l *link) Close() error { return nil }

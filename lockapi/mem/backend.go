@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/internal/views/feed"
 	"github.com/lockd-io/lockd/internal/views/query"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
 	inner "github.com/lockd-io/lockd/lockapi/internal/machine"
 )
@@ -115,13 +116,13 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 }
 
 // Capabilities implements backend.Backend.
-func (b *Backend) Capabilities() backend.Capabilities {
-	return backend.Capabilities{
+func (b *Backend) Capabilities() capability.Set {
+	return capability.Set{
 		Backend: "mem", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true, MinHold: true,
 		Deadlocks:   true,
 		Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Jobs: true, Events: true,
 		Recalls: true, Caching: true,
-		Survives: backend.SurvivesClient,
+		Survives: capability.SurvivesClient,
 	}
 }
 

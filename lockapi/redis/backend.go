@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
 )
@@ -157,9 +158,9 @@ func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan api.
 
 // Capabilities implements backend.Backend. Grants are lost with Redis's memory and may be lost in a
 // failover: see the package comment.
-func (b *Backend) Capabilities() backend.Capabilities {
-	c := backend.Capabilities{
-		Backend: "redis", Fencing: true, Shared: true, Expiry: true, MinHold: true, Survives: backend.SurvivesClient,
+func (b *Backend) Capabilities() capability.Set {
+	c := capability.Set{
+		Backend: "redis", Fencing: true, Shared: true, Expiry: true, MinHold: true, Survives: capability.SurvivesClient,
 	}
 	c.Semaphores = len(b.masters) == 1 // three holders could each get one of two permits on a quorum
 	c.Atomic = !b.masters[0].spread

@@ -7,6 +7,7 @@ import (
 	"log"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/capability"
 	_ "github.com/lockd-io/lockd/lockapi/redis"
 )
 
@@ -30,7 +31,7 @@ func Example() {
 // Redis does not serve all waiters in FIFO order. A program that requires it fails at startup,
 // whether or not the server is reachable.
 func Example_require() {
-	need := lockapi.Capabilities{Fencing: true, Fair: true}
+	need := capability.Set{Fencing: true, Fair: true}
 	_, err := lockapi.Open(context.Background(), "redis://localhost:6379", lockapi.Options{Require: need})
 	fmt.Println("unsupported:", errors.Is(err, lockapi.ErrUnsupported))
 	// Output:

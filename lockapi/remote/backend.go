@@ -21,6 +21,7 @@ import (
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
 // A Backend has one gRPC stream to one node, shared by all its goroutines and sessions. Do encodes
@@ -111,13 +112,13 @@ func newBackend(known *addressBook, o Options) *Backend {
 }
 
 // Capabilities implements backend.Backend.
-func (b *Backend) Capabilities() backend.Capabilities {
-	return backend.Capabilities{
+func (b *Backend) Capabilities() capability.Set {
+	return capability.Set{
 		Backend: Scheme, Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true, MinHold: true,
 		Deadlocks:   true,
 		Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Jobs: true, Events: true,
 		Recalls: true, Caching: true,
-		Survives: backend.SurvivesMinority,
+		Survives: capability.SurvivesMinority,
 	}
 }
 

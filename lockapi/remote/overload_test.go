@@ -100,7 +100,7 @@ func TestNoBehalf(t *testing.T) {
 // nothing.
 func TestRefusalAfterUnknown(t *testing.T) {
 	for _, refusal := range []error{lockapi.ErrUnavailable,
-		&lockapi.OverloadError{What: "a queue: 1", RetryAfter: time.Minute}} {
+		&backend.OverloadError{What: "a queue: 1", RetryAfter: time.Minute}} {
 		w := newWorld(t, 2)
 		b := w.open(Options{}, 0, 1)
 		u := w.user(b, 1)

@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
 func TestAcquireAndRelease(t *testing.T) {
@@ -45,7 +46,7 @@ func TestAcquireAndRelease(t *testing.T) {
 	if r := two.do(two.acquire("x")); r.Status != api.StatusSessionGone {
 		t.Errorf("after the end: %+v", r)
 	}
-	if c := b.Capabilities(); c.Survives != lockapi.SurvivesMinority || c.Backend != "lockd" {
+	if c := b.Capabilities(); c.Survives != capability.SurvivesMinority || c.Backend != "lockd" {
 		t.Errorf("%+v", c)
 	}
 }

@@ -5,9 +5,9 @@
 //	http.Handle("/files/", http.StripPrefix("/files/", tusdlockd.Guard(uploads)))
 //
 // When a client resumes an upload at another server, the request that holds the lock is
-// interrupted. That needs a backend with Capabilities.Recalls, such as a cluster. A request is also
-// interrupted when its lock is lost. tusd's stores check no fencing tokens, so they can still write
-// the data that they had read by then.
+// interrupted. That needs a backend with capability.Set.Recalls, such as a cluster. A request is
+// also interrupted when its lock is lost. tusd's stores check no fencing tokens, so they can still
+// write the data that they had read by then.
 package tusdlockd
 
 import (

@@ -16,8 +16,8 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/servers"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 	_ "github.com/lockd-io/lockd/lockapi/etcd"
 	_ "github.com/lockd-io/lockd/lockapi/local"
 	_ "github.com/lockd-io/lockd/lockapi/mem"
@@ -68,7 +68,7 @@ func TestBackends(t *testing.T) {
 }
 
 // row returns a backend's row of the table.
-func row(url string, c lockapi.Capabilities) string {
+func row(url string, c capability.Set) string {
 	scheme, _, _ := strings.Cut(url, "://")
 	cells := []string{"`" + scheme + "://`"}
 	for _, has := range []bool{c.Fair, c.Fencing, c.Shared, c.Semaphores, c.Atomic} {

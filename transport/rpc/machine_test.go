@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -161,10 +162,10 @@ func (m *machine) Inspect(_ context.Context, q backend.Query) (backend.View, err
 	return found, nil
 }
 
-func (m *machine) Capabilities() lockapi.Capabilities {
-	return lockapi.Capabilities{
+func (m *machine) Capabilities() capability.Set {
+	return capability.Set{
 		Backend: "machine", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true,
-		Survives: lockapi.SurvivesClient,
+		Survives: capability.SurvivesClient,
 	}
 }
 func (m *machine) Close() error { return nil }

@@ -13,7 +13,6 @@ import (
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -23,7 +22,7 @@ func TestBackendOverload(t *testing.T) {
 	_, conn := serve(t, m, service.Options{})
 	c := dial(t, conn)
 	id := c.open(1)
-	want := lockapi.OverloadError{What: "a queue: 7", RetryAfter: 2 * time.Second}
+	want := backend.OverloadError{What: "a queue: 7", RetryAfter: 2 * time.Second}
 	m.mu.Lock()
 	m.fault = func(*api.Command) error { return &want }
 	m.mu.Unlock()
@@ -33,7 +32,7 @@ func TestBackendOverload(t *testing.T) {
 		}
 	}
 	_, err := lockdv1.NewLockdClient(conn).Inspect(context.Background(), &lockdv1.InspectRequest{})
-	full := new(lockapi.OverloadError)
+	full := new(backend.OverloadError)
 	if status.Code(err) != codes.ResourceExhausted || !errors.As(wire.ErrorOf(err), &full) || *full != want {
 		t.Errorf("%v, %+v", err, full)
 	}

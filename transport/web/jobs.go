@@ -7,9 +7,9 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/views/jobview"
 	"github.com/lockd-io/lockd/internal/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/job"
 )
 
 var errNoJob = &httpError{http.StatusNotFound, codeNoJob, "no such job: GET /v1/jobs lists them"}
@@ -33,7 +33,7 @@ func (s *Server) job(w http.ResponseWriter, r *http.Request, name string) error 
 		return errNoJob
 	}
 	access.From(r.Context()).RedactJobs(view.Jobs)
-	found := job.FromView(view.Jobs[0], api.Stamp{Wall: view.Clock, At: view.At}, true)
+	found := jobview.FromView(view.Jobs[0], api.Stamp{Wall: view.Clock, At: view.At}, true)
 	setAsOfHeaders(w, &view)
 	return respond(w, jsondoc.NewJobWithRuns(&found))
 }

@@ -82,7 +82,7 @@ func TestOverload(t *testing.T) {
 		says  string
 	}{{0, "1"}, {time.Millisecond, "1"}, {2500 * time.Millisecond, "3"}} {
 		ts, _ := newFailingServer(t,
-			fmt.Errorf("do: %w", &lockapi.OverloadError{What: "commands in flight: 8192", RetryAfter: c.after}))
+			fmt.Errorf("do: %w", &backend.OverloadError{What: "commands in flight: 8192", RetryAfter: c.after}))
 		r := httptest.NewRequest("POST", "/v1/locks/x/acquire", strings.NewReader(`{"max_hold_ms":60000}`))
 		r.Host = "localhost"
 		r.Header.Set("Content-Type", "application/json")

@@ -59,7 +59,7 @@ func TestUnknownOutcome(t *testing.T) {
 
 // An error can be both: the outcome of the first attempt is unknown, and the second was refused.
 func TestUnknownIsNotOverloaded(t *testing.T) {
-	both := fmt.Errorf("%w: %w", lockapi.ErrUnknown, &lockapi.OverloadError{What: "commands in flight: 8192"})
+	both := fmt.Errorf("%w: %w", lockapi.ErrUnknown, &backend.OverloadError{What: "commands in flight: 8192"})
 	b, refused := newBackend(t), make(chan struct{})
 	ts := newTestServerWith(t, b, failingBackend{b, both, refused})
 	ts.refused = refused

@@ -36,6 +36,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -65,7 +66,7 @@ type fakeNode struct {
 	asked backend.Query
 }
 
-func (*fakeNode) Capabilities() lockapi.Capabilities { return lockapi.Capabilities{} }
+func (*fakeNode) Capabilities() capability.Set { return capability.Set{} }
 
 func (n *fakeNode) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if n.block {

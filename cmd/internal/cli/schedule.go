@@ -9,7 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/schedule"
-	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/internal/views/jobview"
 )
 
 // A Schedule is a job's schedule on the command line.
@@ -32,7 +32,7 @@ func (s *Schedule) AddFlags(command *cobra.Command) {
 // Check sets the default zone, and returns a usage error that says more than a node's would.
 func (s *Schedule) Check() error {
 	if s.Zone == "" {
-		s.Zone = job.LocalZone()
+		s.Zone = jobview.LocalZone()
 	}
 	tick := api.Tick{Schedule: api.Schedule{Expression: s.Expression, Zone: s.Zone, Within: api.Duration(s.Within)}}
 	switch {
@@ -60,5 +60,5 @@ func (s *Schedule) Format(t time.Time) string {
 	if zone, err := time.LoadLocation(s.Zone); err == nil {
 		t = t.In(zone)
 	}
-	return job.FormatSlot(t, time.Now().In(t.Location())) + t.Format(" MST")
+	return jobview.FormatSlot(t, time.Now().In(t.Location())) + t.Format(" MST")
 }

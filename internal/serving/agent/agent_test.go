@@ -329,7 +329,7 @@ func TestAgentErrors(t *testing.T) {
 		a, l := w.Agent()
 		held := w.Gets(a, sessiontest.Request(sessiontest.NoSession, "warm", 0), api.StatusOK)
 		l.Behave(func(context.Context, api.Command, sessiontest.Pass) (api.Result, error) {
-			return api.Result{}, &lockapi.OverloadError{What: "a queue", RetryAfter: time.Second}
+			return api.Result{}, &backend.OverloadError{What: "a queue", RetryAfter: time.Second}
 		}, nil)
 		began := time.Now()
 		_, err := a.Acquire(w.Ctx, sessiontest.Request(sessiontest.NoSession, "x", 0))

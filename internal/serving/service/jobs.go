@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/views/jobview"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
 )
@@ -74,7 +75,7 @@ func (s *Service) scanJobs(ctx context.Context) (*jobScan, error) {
 }
 
 func (scan *jobScan) add(v scannedJob) {
-	j := job.FromView(v.JobView, v.at, false)
+	j := jobview.FromView(v.JobView, v.at, false)
 	if j.NeedsAttention {
 		scan.trouble = append(scan.trouble, v)
 	} else {
@@ -84,7 +85,7 @@ func (scan *jobScan) add(v scannedJob) {
 		return
 	}
 	g := JobGauges{
-		Deadline: j.Deadline, Failures: j.Failures, Running: j.Running() != nil, Hung: j.State == job.StateHung,
+		Deadline: j.Deadline, Failures: j.Failures, Running: jobview.Running(&j) != nil, Hung: j.State == job.StateHung,
 		Misconfigured: j.Problem != "",
 	}
 	if j.LastSuccess != nil {
@@ -128,7 +129,7 @@ func (s *Service) Jobs(ctx context.Context, who *access.Caller, prefix string, o
 		for _, j := range chosen {
 			own := []api.JobView{j.JobView} // a copy, because other clients share the scan
 			who.RedactJobs(own)
-			if !yield(job.FromView(own[0], j.at, false)) {
+			if !yield(jobview.FromView(own[0], j.at, false)) {
 				return
 			}
 		}

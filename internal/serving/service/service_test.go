@@ -152,7 +152,7 @@ func TestOverload(t *testing.T) {
 	other.Submit(acquireCommand(id, 2))
 	for _, c := range []*api.Command{acquireCommand(id, 3), openCommand(2)} {
 		a.Submit(c)
-		full := new(lockapi.OverloadError)
+		full := new(backend.OverloadError)
 		if n := len(one.errs); n == 0 || !errors.As(one.errs[n-1], &full) || full.RetryAfter <= 0 ||
 			!strings.Contains(full.What, "commands without a response at this node: unknown address has reached its quota, 2") {
 			t.Fatalf("%v", one.errs)
@@ -187,7 +187,7 @@ func TestSessionLimit(t *testing.T) {
 	for n := range uint64(3) {
 		sp.Submit(openCommand(n + 2))
 	}
-	full := new(lockapi.OverloadError)
+	full := new(backend.OverloadError)
 	if len(b.delayed) != 1 || len(l.errs) != 2 || !errors.As(l.errs[0], &full) ||
 		full.What != "sessions of one stream: 2" {
 		t.Errorf("%d of three commands were sent, 1 is allowed: %v", len(b.delayed), l.errs)
@@ -309,7 +309,7 @@ func TestAttachesAreLimited(t *testing.T) {
 	for n := range api.Seq(attachesMax + 1) {
 		conn.Submit(attachCommand(id, n+1))
 	}
-	if full := new(lockapi.OverloadError); len(b.delayed) != attachesMax || len(l.errs) != 1 ||
+	if full := new(backend.OverloadError); len(b.delayed) != attachesMax || len(l.errs) != 1 ||
 		!errors.As(l.errs[0], &full) {
 		t.Errorf("%d attaches were sent: %v", len(b.delayed), l.errs)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
 func (w *World) WantPosition(p *lockapi.Pending, want int) {
@@ -22,10 +23,10 @@ func (w *World) WantPosition(p *lockapi.Pending, want int) {
 // Limited is a backend with reduced capabilities.
 type Limited struct {
 	backend.Backend
-	Has lockapi.Capabilities
+	Has capability.Set
 }
 
-func (l *Limited) Capabilities() lockapi.Capabilities { return l.Has }
+func (l *Limited) Capabilities() capability.Set { return l.Has }
 
 func (w *World) Timeout(d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(w.Ctx, d)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/views/jobview"
 	"github.com/lockd-io/lockd/internal/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/job"
@@ -83,11 +84,12 @@ func TestJobKeepsEveryField(t *testing.T) {
 		Host: "h", User: "u", Why: "w", Manual: true, Slot: start,
 	}}
 	for i := range runs {
-		runs[i].Outcome = j.Runs[i].Outcome()
+		runs[i].Outcome = jobview.Outcome(&j.Runs[i])
 	}
 	want := jsondoc.Job{
-		Name: "j", Lock: "l", State: job.StateHung, NeedsAttention: true, Summary: j.Summary(time.UTC), Deadline: start,
-		Judged: true, Schedule: "s", Zone: "z", Next: end, Slots: []jsondoc.Slot{{At: start, State: job.SlotOK}},
+		Name: "j", Lock: "l", State: job.StateHung, NeedsAttention: true, Summary: jobview.Summary(j, time.UTC),
+		Deadline: start,
+		Judged:   true, Schedule: "s", Zone: "z", Next: end, Slots: []jsondoc.Slot{{At: start, State: job.SlotOK}},
 		Late: true, Failures: 4, ExpectMS: 2000, UsuallyMS: 3000, Pause: &jsondoc.Pause{By: "anna"},
 		Running: &runs[0], LastSuccess: &runs[1], LastFailure: &runs[2], Runs: runs,
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/views/jobview"
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
@@ -73,11 +74,11 @@ func NewJob(j *job.Job) Job {
 		slots = append(slots, Slot(slot))
 	}
 	return Job{
-		Name: j.Name, Lock: j.Lock, State: j.State, NeedsAttention: j.NeedsAttention, Summary: j.Summary(time.UTC),
+		Name: j.Name, Lock: j.Lock, State: j.State, NeedsAttention: j.NeedsAttention, Summary: jobview.Summary(j, time.UTC),
 		Judged: j.Judged, Schedule: j.Schedule, Zone: j.Zone, Slots: slots, Next: j.Next,
 		ExpectMS: j.Expect.Milliseconds(), Deadline: j.Deadline, Late: j.Late(),
 		Failures: j.Failures, UsuallyMS: j.Usually.Milliseconds(), LastSuccess: newRun(j.LastSuccess),
-		LastFailure: newRun(j.LastFailure()), Running: newRun(j.Running()), Pause: (*Pause)(j.Pause),
+		LastFailure: newRun(jobview.LastFailure(j)), Running: newRun(jobview.Running(j)), Pause: (*Pause)(j.Pause),
 	}
 }
 
@@ -95,7 +96,8 @@ func newRun(r *job.Run) *Run {
 		return nil
 	}
 	return &Run{
-		Token: r.Token, Result: r.Result.String(), Outcome: r.Outcome(), Code: r.Code, Started: r.Started, Ended: r.Ended,
+		Token: r.Token, Result: string(r.Result), Outcome: jobview.Outcome(r), Code: r.Code,
+		Started: r.Started, Ended: r.Ended,
 		TookMS: r.Took.Milliseconds(), Host: r.Host, User: r.User, Why: r.Why, Manual: r.Manual, Slot: r.Slot,
 		Judged: !r.HistoryOnly, Output: strings.ToValidUTF8(r.Output, "\uFFFD"),
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
 // A clause is one case of the contract. Each subject's file starts with a table of them. Some send
@@ -39,8 +40,8 @@ const (
 	caches
 )
 
-func (n need) capabilities() lockapi.Capabilities {
-	return lockapi.Capabilities{
+func (n need) capabilities() capability.Set {
+	return capability.Set{
 		Fair: n&fair != 0, Fencing: n&fencing != 0, Shared: n&shared != 0,
 		Semaphores: n&semaphores != 0, Atomic: n&atomically != 0, Expiry: n&expires != 0, MinHold: n&keeps != 0,
 		Deadlocks:   n&detects != 0,

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/backend/backendtest"
+	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
@@ -15,8 +15,8 @@ import (
 // closed.
 type simple struct{ backend.Backend }
 
-func (simple) Capabilities() lockapi.Capabilities {
-	return lockapi.Capabilities{Backend: "simple", Survives: lockapi.SurvivesClient}
+func (simple) Capabilities() capability.Set {
+	return capability.Set{Backend: "simple", Survives: capability.SurvivesClient}
 }
 
 func (b simple) Do(ctx context.Context, c api.Command) (api.Result, error) {

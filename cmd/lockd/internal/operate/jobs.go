@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session"
+	"github.com/lockd-io/lockd/internal/views/jobview"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
@@ -111,7 +112,7 @@ even if it has never run. A DURATION of 0 removes the expectation.`,
 			if err != nil || d < 0 || api.Duration(d) > api.JobIntervalMax {
 				return cli.Usagef("DURATION %s: must be 0 to 400d, such as 26h or 8d", args[1])
 			}
-			done := "will be late after " + job.FormatDuration(d) + " without a success"
+			done := "will be late after " + jobview.FormatDuration(d) + " without a success"
 			if d == 0 {
 				done = "has no expectation"
 			}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/views/jobview"
 	"github.com/lockd-io/lockd/internal/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi/job"
 )
@@ -43,15 +44,15 @@ func printJobs(out io.Writer, all []job.Job, asJSON bool, zone *time.Location) e
 			mark = "!"
 		}
 		if r := j.LastSuccess; r != nil {
-			success = fmt.Sprintf("%s\t%s\t%s\t%s", job.FormatTime(r.Started, now), job.FormatDuration(r.Took),
-				job.FormatDuration(j.Usually), cli.Printable(r.Host))
+			success = fmt.Sprintf("%s\t%s\t%s\t%s", jobview.FormatTime(r.Started, now), jobview.FormatDuration(r.Took),
+				jobview.FormatDuration(j.Usually), cli.Printable(r.Host))
 		}
 		next := "-"
 		if !j.Next.IsZero() {
-			next = job.FormatSlot(j.Next, now)
+			next = jobview.FormatSlot(j.Next, now)
 		}
 		recent := marks(j.Slots[max(0, len(j.Slots)-slotsListed):])
-		fmt.Fprintf(w, "%s %s\t%s\t%s\t%s\t%s\n", mark, cli.Printable(j.Name), cli.Printable(j.Summary(zone)),
+		fmt.Fprintf(w, "%s %s\t%s\t%s\t%s\t%s\n", mark, cli.Printable(j.Name), cli.Printable(jobview.Summary(j, zone)),
 			cmp.Or(recent, "-"), next, success)
 	}
 	if slices.ContainsFunc(all, func(j job.Job) bool { return len(j.Slots) > 0 }) {
@@ -120,10 +121,10 @@ func printJob(out io.Writer, j *job.Job, asJSON bool, zone *time.Location) error
 		return cli.PrintJSON(out, jsondoc.NewJobWithRuns(j))
 	}
 	now, w := j.Now.In(zone), table(out)
-	fmt.Fprintf(w, "%s: %s\n", cli.Printable(j.Name), cli.Printable(j.Summary(zone)))
+	fmt.Fprintf(w, "%s: %s\n", cli.Printable(j.Name), cli.Printable(jobview.Summary(j, zone)))
 	printSchedule(w, j, now)
 	if !j.Deadline.IsZero() && !j.Late() {
-		fmt.Fprintf(w, "Late without a success by %s %s.\n", job.FormatSlot(j.Deadline, now),
+		fmt.Fprintf(w, "Late without a success by %s %s.\n", jobview.FormatSlot(j.Deadline, now),
 			j.Deadline.In(zone).Format("MST"))
 	}
 	if j.State == job.StateHung {
@@ -142,10 +143,10 @@ func printJob(out io.Writer, j *job.Job, asJSON bool, zone *time.Location) error
 		if r.Output != "" {
 			lines := cli.PrintableLines(strings.TrimRight(strings.ReplaceAll(r.Output, "\r\n", "\n"), "\n"))
 			fmt.Fprintf(out, "\nEnd of the output of %s on %s (%s):\n  %s\n", r.Started.In(zone).Format(time.DateTime),
-				cli.Printable(r.Host), r.Outcome(), strings.ReplaceAll(lines, "\n", "\n  "))
+				cli.Printable(r.Host), jobview.Outcome(&r), strings.ReplaceAll(lines, "\n", "\n  "))
 		}
 	}
-	if last := j.LastFailure(); j.State == job.StateFailed && last != nil &&
+	if last := jobview.LastFailure(j); j.State == job.StateFailed && last != nil &&
 		last.Result == job.Failed && last.Output == "" {
 		fmt.Fprintln(out, "\nThe last failure has no output. To keep it, use lockd run --keep-output.")
 	}
@@ -158,7 +159,7 @@ func printSchedule(w io.Writer, j *job.Job, now time.Time) {
 	}
 	if !j.Next.IsZero() {
 		fmt.Fprintf(w, "Schedule: %q in %s. Next: %s %s.\n", j.Schedule, cli.Printable(j.Zone),
-			job.FormatSlot(j.Next, now), j.Next.In(now.Location()).Format("MST"))
+			jobview.FormatSlot(j.Next, now), j.Next.In(now.Location()).Format("MST"))
 	}
 	if len(j.Slots) > 0 {
 		fmt.Fprintf(w, "Slots: %s  (%s)\n", marks(j.Slots), legend)
@@ -174,7 +175,7 @@ func printRun(w io.Writer, r *job.Run, now time.Time) {
 	token := "-"
 	by := r.User
 	if !r.Slot.IsZero() {
-		slot = job.FormatSlot(r.Slot, now)
+		slot = jobview.FormatSlot(r.Slot, now)
 	}
 	if r.Token != 0 {
 		token = fmt.Sprint(r.Token)
@@ -185,6 +186,7 @@ func printRun(w io.Writer, r *job.Run, now time.Time) {
 	if r.Why != "" {
 		by += ": " + r.Why
 	}
-	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Started.In(now.Location()).Format(time.DateTime), slot, r.Outcome(),
-		job.FormatDuration(r.Took), cli.Printable(r.Host), token, cli.Printable(cmp.Or(by, "-")))
+	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Started.In(now.Location()).Format(time.DateTime), slot,
+		jobview.Outcome(r), jobview.FormatDuration(r.Took), cli.Printable(r.Host), token,
+		cli.Printable(cmp.Or(by, "-")))
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
@@ -86,7 +87,7 @@ func (s *fakeService) Inspect(ctx context.Context, q backend.Query) (backend.Vie
 	return s.Backend.Inspect(ctx, q)
 }
 
-func (s *fakeService) Capabilities() backend.Capabilities {
+func (s *fakeService) Capabilities() capability.Set {
 	c := s.Backend.Capabilities()
 	c.Caveat = s.caveat
 	return c

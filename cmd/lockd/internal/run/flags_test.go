@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
@@ -72,7 +73,7 @@ func TestFlagsAgainstReader(t *testing.T) {
 // A plainService has neither jobs nor recalls.
 type plainService struct{ backend.Backend }
 
-func (s plainService) Capabilities() backend.Capabilities {
+func (s plainService) Capabilities() capability.Set {
 	c := s.Backend.Capabilities()
 	c.Jobs, c.Recalls = false, false
 	return c

@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/session/oneshot"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
 )
@@ -98,7 +99,7 @@ func (f *runFlags) reportNotStarted(ctx context.Context, cause error) {
 	}
 	defer b.Close()
 	if client, err := f.newClient(b); err == nil {
-		_ = client.ReportNotStarted(ctx, f.jobSpec(), cause) // the cause is printed either way
+		_ = oneshot.Of(client).ReportNotStarted(ctx, f.jobSpec(), cause) // the cause is printed either way
 		_ = closeClient(client, closeTimeoutLost, nil)
 	}
 }
@@ -132,5 +133,7 @@ func (f *runFlags) finish(client *lockapi.Client, grant *lockapi.Grant, end job.
 	case f.schedule.isSet(): // without the report, the job would run again
 		timeout += f.contactLimit()
 	}
-	return withTimeout(timeout, signals, func(ctx context.Context) error { return client.FinishAndClose(ctx, grant, end) })
+	return withTimeout(timeout, signals, func(ctx context.Context) error {
+		return oneshot.Of(client).FinishAndClose(ctx, grant, end)
+	})
 }

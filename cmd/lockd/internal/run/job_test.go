@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/views/jobview"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
@@ -110,7 +111,7 @@ func TestEveryEndIsRecorded(t *testing.T) {
 			s.run(c.line, c.script, c.code, "")
 			got := ""
 			for _, r := range s.runs("j") {
-				got += r.Outcome()
+				got += jobview.Outcome(&r)
 			}
 			if got != c.outcome {
 				t.Errorf("recorded %q, want %q", got, c.outcome)

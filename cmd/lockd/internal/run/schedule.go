@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/views/jobview"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
@@ -81,9 +82,10 @@ func (f *runFlags) tickError(
 	switch j, _ := client.Job(ctx, name); {
 	case j != nil && j.Pause != nil && f.quiet && !f.job.manual: // an operator wants it skipped
 		return cli.Error(int(f.busyExit), nil)
-	case j != nil && j.Running() != nil:
-		r := j.Running()
-		why = fmt.Sprintf("an earlier run has been running for %s on %s", job.FormatDuration(r.Took), cli.Printable(r.Host))
+	case j != nil && jobview.Running(j) != nil:
+		r := jobview.Running(j)
+		why = fmt.Sprintf("an earlier run has been running for %s on %s",
+			jobview.FormatDuration(r.Took), cli.Printable(r.Host))
 	default:
 		if lock, by, _, _ := f.heldBy(ctx, b); by != "" {
 			why = fmt.Sprintf("%q is held by %s", lock, strings.TrimPrefix(by, "held by "))

@@ -9,12 +9,13 @@ import (
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
 // A withoutRecalls is a backend that only says that it has no capabilities.
 type withoutRecalls struct{ backend.Backend }
 
-func (withoutRecalls) Capabilities() backend.Capabilities { return backend.Capabilities{} }
+func (withoutRecalls) Capabilities() capability.Set { return capability.Set{} }
 
 // --on-wanted is a usage error if the signal would never be sent.
 func TestOnWantedNeedsRecalls(t *testing.T) {

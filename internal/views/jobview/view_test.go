@@ -1,4 +1,4 @@
-package job
+package jobview
 
 import (
 	"errors"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/job"
 )
 
 func wantEqual[T any](t *testing.T, got, want T) {
@@ -30,23 +31,23 @@ func TestViewIsTranslated(t *testing.T) {
 			Name: "j", Lock: "x", Expect: 200 * api.Second, Failures: 1, Since: stampAt(5),
 			Runs: []*api.Run{{
 				Token: 1, Origin: api.Origin{Host: "h", User: "u", Why: "w", Manual: true}, RunTerms: api.RunTerms{MaxRun: 4},
-				RunEnd:  api.RunEnd{Result: Failed, Code: 2, Took: 3, Output: "o"},
+				RunEnd:  api.RunEnd{Result: api.RunFailed, Code: 2, Took: 3, Output: "o"},
 				Started: stampAt(10), Ended: stampAt(20),
-			}, {Token: 6, RunEnd: api.RunEnd{Result: Running}, Started: stampAt(40)}},
+			}, {Token: 6, RunEnd: api.RunEnd{Result: api.RunRunning}, Started: stampAt(40)}},
 		},
 		LockNow: api.LockView{Holders: []api.HolderView{
 			{Owner: note.String(), Expires: 50 * api.Second},
 			{Session: 1, Label: "a run is no pause", Owner: admin.RunOwner("ben", "")},
 		}},
 	}
-	wantEqual(t, FromView(view, stampAt(100), true), Job{
-		Name: "j", Lock: "x", State: StateFailed, NeedsAttention: true, Now: timeAt(100),
+	wantEqual(t, FromView(view, stampAt(100), true), job.Job{
+		Name: "j", Lock: "x", State: job.StateFailed, NeedsAttention: true, Now: timeAt(100),
 		Judged: true, Expect: 200 * time.Second, Deadline: timeAt(205), Failures: 1,
-		Runs: []Run{{Token: 6, End: End{Result: Running}, Started: timeAt(40), Took: time.Minute}, {
+		Runs: []job.Run{{Token: 6, End: job.End{Result: job.Running}, Started: timeAt(40), Took: time.Minute}, {
 			Token: 1, Host: "h", User: "u", Why: "w", Manual: true, MaxRun: 4,
-			End: End{Failed, 2, "o"}, Took: 3, Started: timeAt(10), Ended: timeAt(20),
+			End: job.End{job.Failed, 2, "o"}, Took: 3, Started: timeAt(10), Ended: timeAt(20),
 		}},
-		Pause: &Pause{By: "anna (ops)", Why: "freeze", Until: timeAt(150)},
+		Pause: &job.Pause{By: "anna (ops)", Why: "freeze", Until: timeAt(150)},
 	})
 	view.LockNow.Holders[0].Expires = api.KeyTTLMax
 	wantEqual(t, FromView(view, stampAt(100), true).Pause.Until, time.Time{})
@@ -55,7 +56,8 @@ func TestViewIsTranslated(t *testing.T) {
 func TestViewSummarizesTheHistory(t *testing.T) {
 	view := api.JobView{Job: &api.Job{Failures: 1}}
 	for i, end := range []api.RunEnd{
-		{Result: Failed}, {Result: OK, Took: 5}, {Result: OK, Took: 9}, {Result: OK, Took: 1}, {Result: Failed},
+		{Result: api.RunFailed}, {Result: api.RunOK, Took: 5}, {Result: api.RunOK, Took: 9},
+		{Result: api.RunOK, Took: 1}, {Result: api.RunFailed},
 	} {
 		view.Runs = append(view.Runs, &api.Run{RunEnd: end, Ended: stampAt(int64(i))})
 	}
@@ -63,25 +65,25 @@ func TestViewSummarizesTheHistory(t *testing.T) {
 	j := FromView(view, stampAt(100), false)
 	wantEqual(t, j.Usually, 5)
 	wantEqual(t, j.LastSuccess.Ended, timeAt(3))
-	wantEqual(t, j.LastFailure().Ended, timeAt(4))
+	wantEqual(t, LastFailure(&j).Ended, timeAt(4))
 	wantEqual(t, j.NeedsAttention, false) // only a manual run has failed since the last success
 	view.Expect = api.Hour
 	wantEqual(t, FromView(view, stampAt(100), false).NeedsAttention, true)
 }
 
 func TestSummaryPicksItsRunAndZone(t *testing.T) {
-	j := Job{Now: timeAt(0), Pause: &Pause{By: "anna", Until: timeAt(60)}, Runs: []Run{
-		{End: End{Result: Running}, Host: "new"}, {End: End{Result: Running}, Host: "old"},
+	j := job.Job{Now: timeAt(0), Pause: &job.Pause{By: "anna", Until: timeAt(60)}, Runs: []job.Run{
+		{End: job.End{Result: job.Running}, Host: "new"}, {End: job.End{Result: job.Running}, Host: "old"},
 	}}
-	wantEqual(t, j.Summary(time.FixedZone("", 3600)), "paused by anna until 01:01; running for 0s on old")
+	wantEqual(t, Summary(&j, time.FixedZone("", 3600)), "paused by anna until 01:01; running for 0s on old")
 	j.Runs[0].Hung = true
-	j.State, j.Pause = StateHung, nil
-	wantEqual(t, j.Summary(time.UTC), "hung: running for 0s on new")
-	for result, want := range map[Result]string{
-		NotStarted: "could not start", Interrupted: "interrupted, lock lost",
-		Forced: "released by an operator", OK: "ok",
+	j.State, j.Pause = job.StateHung, nil
+	wantEqual(t, Summary(&j, time.UTC), "hung: running for 0s on new")
+	for result, want := range map[job.Result]string{
+		job.NotStarted: "could not start", job.Interrupted: "interrupted, lock lost",
+		job.Forced: "released by an operator", job.OK: "ok",
 	} {
-		wantEqual(t, (&Run{End: End{Result: result}}).Outcome(), want)
+		wantEqual(t, Outcome(&job.Run{End: job.End{Result: result}}), want)
 	}
-	wantEqual(t, EndOf(errors.New("no disk")), End{Failed, 1, "no disk"})
+	wantEqual(t, job.EndOf(errors.New("no disk")), job.End{job.Failed, 1, "no disk"})
 }

@@ -1,4 +1,7 @@
-package job
+// Package jobview derives what package lockapi/job describes from the state machine's view of a
+// job, and puts it into words. Clients, nodes and the command line share it, so that they judge
+// alike.
+package jobview
 
 import (
 	"cmp"
@@ -9,17 +12,17 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/job"
 )
 
 // overrunMax is how long a client gets to report a run that it has ended at its time limit.
 const overrunMax = time.Minute
 
 // List returns the jobs that a query selects, those that need attention first, and otherwise sorted
-// by name. It calls inspect for each page, and returns its first error. It is for servers and
-// tools: applications use Client.Jobs.
+// by name. It calls inspect for each page, and returns its first error.
 func List(
 	ctx context.Context, inspect func(context.Context, backend.Query) (backend.View, error), q backend.Query,
-) (all []Job, err error) {
+) (all []job.Job, err error) {
 	q.Jobs, q.Limit = true, backend.PageMax
 	for more := true; more; {
 		page, err := inspect(ctx, q)
@@ -32,22 +35,24 @@ func List(
 		more = page.More && len(page.Jobs) > 0
 	}
 	rank := map[bool]int{false: 1}
-	slices.SortStableFunc(all, func(a, b Job) int { return cmp.Compare(rank[a.NeedsAttention], rank[b.NeedsAttention]) })
+	slices.SortStableFunc(all, func(a, b job.Job) int {
+		return cmp.Compare(rank[a.NeedsAttention], rank[b.NeedsAttention])
+	})
 	return all, nil
 }
 
 func wallTime(t api.Stamp) time.Time { return time.Unix(0, int64(t.Wall)).UTC() }
 
-// FromView returns a job's state at the moment when it was read. Like List, it is for servers.
-func FromView(v api.JobView, now api.Stamp, withOutput bool) Job {
-	j := Job{
+// FromView returns a job's state at the moment when it was read.
+func FromView(v api.JobView, now api.Stamp, withOutput bool) job.Job {
+	j := &job.Job{
 		Name: v.Name, Lock: v.Lock, Now: wallTime(now), Schedule: v.Schedule.Expression, Zone: v.Schedule.Zone,
 		Expect: time.Duration(v.Expect), Failures: int(v.Failures),
 	}
 	j.Judged = j.Schedule != "" || j.Expect > 0 || v.Last(func(r *api.Run) bool { return !r.HistoryOnly }) != nil
-	j.addRuns(v.Runs, now, withOutput)
+	addRuns(j, v.Runs, now, withOutput)
 	if j.Schedule != "" {
-		j.addSlots(&v, now.Wall)
+		addSlots(j, &v, now.Wall)
 	}
 	if since := v.Since; v.Expect > 0 {
 		if last := v.Last((*api.Run).Succeeded); last != nil {
@@ -60,20 +65,20 @@ func FromView(v api.JobView, now api.Stamp, withOutput bool) Job {
 	for i := range v.LockNow.Holders {
 		h := &v.LockNow.Holders[i]
 		if n, ok := admin.NoteOf(h); ok && h.Session == api.ReservedSession {
-			j.Pause = (&Pause{By: n.Holder(), Why: n.Why()})
+			j.Pause = &job.Pause{By: n.Holder(), Why: n.Why()}
 			if h.Ends() {
 				j.Pause.Until = j.Now.Add(time.Duration(h.Expires))
 			}
 		}
 	}
-	j.State = j.state()
-	j.NeedsAttention = j.State == StateHung || j.Problem != "" || j.Late() ||
-		j.Judged && j.State == StateFailed && !j.failedByHand()
-	return j
+	j.State = stateOf(j)
+	j.NeedsAttention = j.State == job.StateHung || j.Problem != "" || j.Late() ||
+		j.Judged && j.State == job.StateFailed && !failedByHand(j)
+	return *j
 }
 
-func (j *Job) addRuns(runs []*api.Run, now api.Stamp, withOutput bool) {
-	j.Runs = make([]Run, len(runs))
+func addRuns(j *job.Job, runs []*api.Run, now api.Stamp, withOutput bool) {
+	j.Runs = make([]job.Run, len(runs))
 	var took []time.Duration
 	failures := 0
 	for i, r := range runs {
@@ -82,7 +87,7 @@ func (j *Job) addRuns(runs []*api.Run, now api.Stamp, withOutput bool) {
 		if !withOutput {
 			run.Output = ""
 		}
-		if r.Succeeded() && j.counts(run) {
+		if r.Succeeded() && counts(j, run) {
 			j.LastSuccess, took = run, append(took, run.Took)
 		}
 		if r.Failed() {
@@ -100,10 +105,11 @@ func (j *Job) addRuns(runs []*api.Run, now api.Stamp, withOutput bool) {
 	}
 }
 
-func runOf(r *api.Run, now api.Stamp) Run {
-	run := Run{
-		Token: uint64(r.Token), End: End{r.Result, int(r.Code), r.Output}, Started: wallTime(r.Started),
-		Ended: wallTime(r.Ended), Took: time.Duration(r.Took), Host: r.Host, User: r.User, Why: r.Why, Manual: r.Manual,
+func runOf(r *api.Run, now api.Stamp) job.Run {
+	run := job.Run{
+		Token: uint64(r.Token), End: job.End{Result: job.Result(r.Result.String()), Code: int(r.Code), Output: r.Output},
+		Started: wallTime(r.Started),
+		Ended:   wallTime(r.Ended), Took: time.Duration(r.Took), Host: r.Host, User: r.User, Why: r.Why, Manual: r.Manual,
 		Slot: backend.TimeOf(r.Slot.At), MaxRun: time.Duration(r.MaxRun), HistoryOnly: r.HistoryOnly,
 	}
 	if r.Running() {
@@ -130,40 +136,40 @@ func isHung(r *api.Run, now api.Stamp) bool {
 }
 
 // latest returns the latest run that decides the state, or nil.
-func (j *Job) latest() *Run {
+func latest(j *job.Job) *job.Run {
 	for i := range j.Runs {
-		if j.counts(&j.Runs[i]) {
+		if counts(j, &j.Runs[i]) {
 			return &j.Runs[i]
 		}
 	}
 	return nil
 }
 
-func (j *Job) state() State {
-	running := j.Running() != nil
+func stateOf(j *job.Job) job.State {
+	running := Running(j) != nil
 	switch {
-	case j.hung() != nil:
-		return StateHung
+	case hungRun(j) != nil:
+		return job.StateHung
 	case j.Problem != "":
-		return StateMisconfigured
+		return job.StateMisconfigured
 	case j.Failures > 0 && (!running || !j.Deadline.IsZero()):
-		return StateFailed
-	case j.Late() && j.latest() != nil:
-		return StateLate
+		return job.StateFailed
+	case j.Late() && latest(j) != nil:
+		return job.StateLate
 	case j.Pause != nil && !running:
-		return StatePaused
+		return job.StatePaused
 	case running:
-		return StateRunning
-	case j.latest() == nil:
-		return StateNeverRan
-	case j.latest().Result == Stopped:
-		return StateStopped
+		return job.StateRunning
+	case latest(j) == nil:
+		return job.StateNeverRan
+	case latest(j).Result == job.Stopped:
+		return job.StateStopped
 	}
-	return StateOK
+	return job.StateOK
 }
 
-// hung returns a run that is hung, or nil.
-func (j *Job) hung() *Run {
+// hungRun returns a run that is hung, or nil.
+func hungRun(j *job.Job) *job.Run {
 	for i := range j.Runs {
 		if r := &j.Runs[i]; r.Hung {
 			return r
@@ -173,9 +179,32 @@ func (j *Job) hung() *Run {
 }
 
 // failedByHand reports whether the job has no deadline, and people saw all of its recent failures.
-func (j *Job) failedByHand() bool {
-	return j.Deadline.IsZero() && !slices.ContainsFunc(j.Runs, func(r Run) bool {
+func failedByHand(j *job.Job) bool {
+	return j.Deadline.IsZero() && !slices.ContainsFunc(j.Runs, func(r job.Run) bool {
 		return !r.Manual && !r.HistoryOnly && r.Result.IsFailure() &&
 			(j.LastSuccess == nil || r.Ended.After(j.LastSuccess.Ended))
 	})
 }
+
+// Running returns the run that has been running longest, or nil.
+func Running(j *job.Job) (oldest *job.Run) {
+	for i := range j.Runs {
+		if r := &j.Runs[i]; counts(j, r) && r.Result == job.Running {
+			oldest = r
+		}
+	}
+	return oldest
+}
+
+// LastFailure returns the run that most recently failed, or nil.
+func LastFailure(j *job.Job) (last *job.Run) {
+	for i := range j.Runs {
+		if r := &j.Runs[i]; counts(j, r) && r.Result.IsFailure() && (last == nil || r.Ended.After(last.Ended)) {
+			last = r
+		}
+	}
+	return last
+}
+
+// counts reports whether a run decides the state. A job's lock can have other uses, which do not.
+func counts(j *job.Job, r *job.Run) bool { return !r.HistoryOnly || !j.Judged || j.Expect > 0 }

@@ -1,4 +1,4 @@
-package job
+package jobview
 
 import (
 	"cmp"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/job"
 )
 
 // A success is unusually short if it took less than a quarter of the usual time, as when a backup
@@ -16,31 +17,31 @@ const shortParts, usuallyMin = 4, 4 * time.Second
 // Summary describes the job's state in one line, such as "failed 3 times in a row, last with exit 1
 // on web2". Times are in the given zone. It contains texts from other clients, which can have
 // control characters.
-func (j *Job) Summary(zone *time.Location) string {
+func Summary(j *job.Job, zone *time.Location) string {
 	var parts []string
-	running := cmp.Or(j.hung(), j.Running())
-	if j.State == StateHung {
-		parts = append(parts, "hung: "+running.progress())
+	running := cmp.Or(hungRun(j), Running(j))
+	if j.State == job.StateHung {
+		parts = append(parts, "hung: "+progress(running))
 	}
 	if j.Problem != "" {
 		parts = append(parts, j.Problem)
 	}
-	if last := j.LastFailure(); j.Failures > 0 && last != nil && j.State != StateRunning {
-		parts = append(parts, last.failure(j.Failures))
+	if last := LastFailure(j); j.Failures > 0 && last != nil && j.State != job.StateRunning {
+		parts = append(parts, failure(last, j.Failures))
 	}
-	if (j.Late() || j.latest() == nil) && (j.Schedule == "" || !j.Next.IsZero()) {
-		parts = append(parts, j.lateness())
+	if (j.Late() || latest(j) == nil) && (j.Schedule == "" || !j.Next.IsZero()) {
+		parts = append(parts, lateness(j))
 	}
 	if j.Pause != nil {
-		parts = append(parts, j.Pause.describe(j.Now.In(zone)))
+		parts = append(parts, describePause(j.Pause, j.Now.In(zone)))
 	}
-	if running != nil && j.State != StateHung {
-		parts = append(parts, running.progress())
+	if running != nil && j.State != job.StateHung {
+		parts = append(parts, progress(running))
 	}
 	switch {
 	case len(parts) > 0:
 		return strings.Join(parts, "; ")
-	case j.State == StateStopped:
+	case j.State == job.StateStopped:
 		return "stopped on request"
 	case j.LastSuccess != nil && j.Usually >= usuallyMin && j.LastSuccess.Took < j.Usually/shortParts:
 		return "ok, but unusually short"
@@ -48,46 +49,46 @@ func (j *Job) Summary(zone *time.Location) string {
 	return "ok"
 }
 
-func (r *Run) progress() string {
+func progress(r *job.Run) string {
 	return fmt.Sprintf("running for %s on %s", FormatDuration(r.Took), r.Host)
 }
 
-func (r *Run) failure(inARow int) string {
+func failure(r *job.Run, inARow int) string {
 	if inARow > 1 {
-		return fmt.Sprintf("failed %d times in a row, last on %s: %s", inARow, r.Host, r.Outcome())
+		return fmt.Sprintf("failed %d times in a row, last on %s: %s", inARow, r.Host, Outcome(r))
 	}
-	return fmt.Sprintf("failed on %s: %s", r.Host, r.Outcome())
+	return fmt.Sprintf("failed on %s: %s", r.Host, Outcome(r))
 }
 
 // Outcome describes the run's result in a few words, such as "exit 1".
-func (r *Run) Outcome() string {
+func Outcome(r *job.Run) string {
 	switch r.Result {
-	case Failed:
+	case job.Failed:
 		return fmt.Sprintf("exit %d", r.Code)
-	case Signaled:
+	case job.Signaled:
 		return fmt.Sprintf("killed by signal %d", r.Code)
-	case TimedOut:
+	case job.TimedOut:
 		return "time limit of " + FormatDuration(r.MaxRun)
-	case NotStarted:
+	case job.NotStarted:
 		return "could not start"
-	case Interrupted:
+	case job.Interrupted:
 		return "interrupted, lock lost"
-	case Stopped:
+	case job.Stopped:
 		return "stopped on request"
-	case Repeated:
+	case job.Repeated:
 		return "ok, repeated"
-	case Forced:
+	case job.Forced:
 		return "released by an operator"
-	case Lost:
+	case job.Lost:
 		return "lost, result unknown"
 	default:
-		return r.Result.String()
+		return string(r.Result)
 	}
 }
 
-func (j *Job) lateness() string {
+func lateness(j *job.Job) string {
 	expected := "expected within " + FormatDuration(j.Expect)
-	switch missed := j.missed(); {
+	switch missed := missedSlots(j); {
 	case len(j.Slots) == api.SlotsKept && len(missed) > 0 && missed[0] == j.Slots[0]:
 		return "late: missed all recent slots"
 	case len(missed) > 1:
@@ -106,7 +107,7 @@ func (j *Job) lateness() string {
 	return fmt.Sprintf("late: no success for %s, %s", FormatDuration(j.Now.Sub(j.LastSuccess.Ended)), expected)
 }
 
-func (p *Pause) describe(now time.Time) string {
+func describePause(p *job.Pause, now time.Time) string {
 	text := "paused by " + p.By
 	if !p.Until.IsZero() {
 		text += " until " + strings.TrimPrefix(FormatTime(p.Until, now), "today ")

@@ -1,0 +1,25 @@
+package lockapi
+
+import (
+	"context"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/job"
+)
+
+// Internal is for lockd's own packages. What it returns can change in any release.
+func (c *Client) Internal() any { return oneShot{c} }
+
+// A oneShot has the methods that only `lockd run` needs. Package internal/session/oneshot documents
+// them.
+type oneShot struct{ *Client }
+
+func (c oneShot) FinishAndClose(ctx context.Context, g *Grant, end job.End) error {
+	return wrapError("close", "", c.engine.FinishAndClose(ctx, g.state, endOf(end)))
+}
+
+func (c oneShot) ReportNotStarted(ctx context.Context, s job.Spec, cause error) error {
+	report := startOf(s, "")
+	report.Action, report.End = api.JobNotStarted, endOf(job.End{Result: job.NotStarted, Output: cause.Error()})
+	return wrapError("report job", s.Name, c.engine.ChangeJob(ctx, report))
+}
