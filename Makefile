@@ -5,7 +5,6 @@
 export GOFLAGS := $(shell go env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 
 GOLANGCI_LINT ?= go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.2
-GOTESTSUM ?= go tool -modfile=.ci/gotestsum/go.mod gotestsum --format-hide-empty-pkg --hide-summary=skipped
 FUZZTIME ?= 1m
 
 # Most tests wait, so more of them run at a time than there are CPUs. make lint runs go vet.
@@ -32,17 +31,17 @@ test test-full test-race compile-race lint deps: export GOGC ?= 400
 
 test: ## unit and in-process tests; needs no root and no other servers
 	@.ci/build ./cmd/lockd
-	$(GOTESTSUM) -- -short $(TESTFLAGS) ./... $(ARGS)
+	go test -short $(TESTFLAGS) ./... $(ARGS)
 	@python3 -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null || \
 		echo 'WARNING: THE PYTHON CLIENT WAS NOT TESTED: install Python 3.9 or later'
 	@node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' 2>/dev/null || \
 		echo 'WARNING: THE JAVASCRIPT CLIENT WAS NOT TESTED: install Node.js 20 or later'
 
 test-full: build ## those tests at full size and the large ones, with the coverage gate
-	$(GOTESTSUM) -- $(TESTFLAGS) -coverprofile=bin/fsm.out -coverpkg=./fsm,./fsm/api ./fsm ./fsm/api $(ARGS)
-	$(GOTESTSUM) -- $(TESTFLAGS) -coverprofile=bin/core.out $(CORE) $(ARGS)
-	$(GOTESTSUM) -- $(TESTFLAGS) -coverprofile=bin/fleet.out -coverpkg=./cluster ./cluster/fleet $(ARGS)
-	$(GOTESTSUM) -- $(TESTFLAGS) \
+	go test $(TESTFLAGS) -coverprofile=bin/fsm.out -coverpkg=./fsm,./fsm/api ./fsm ./fsm/api $(ARGS)
+	go test $(TESTFLAGS) -coverprofile=bin/core.out $(CORE) $(ARGS)
+	go test $(TESTFLAGS) -coverprofile=bin/fleet.out -coverpkg=./cluster ./cluster/fleet $(ARGS)
+	go test $(TESTFLAGS) \
 		$$(go list ./... | grep -vxF "$$(go list ./fsm ./fsm/api ./cluster/fleet $(CORE))") $(ARGS)
 	for adapter in $(ADAPTERS); do go test -C $$adapter || exit; done
 	.ci/coverage bin/fsm.out bin/core.out bin/fleet.out
@@ -50,17 +49,17 @@ test-full: build ## those tests at full size and the large ones, with the covera
 # By default, the race detector sleeps for a second whenever a process exits.
 test-race: export GORACE = atexit_sleep_ms=10 suppressions=$(CURDIR)/.ci/races
 test-race: build ## the concurrent packages under the race detector; needs a C compiler
-	$(GOTESTSUM) -- -race -vet=off -run=Beside ./fsm $(ARGS)
-	$(GOTESTSUM) -- -race -vet=off -p=3 -parallel=6 -timeout=30m $(CONCURRENT) $(ARGS)
+	go test -race -vet=off -run=Beside ./fsm $(ARGS)
+	go test -race -vet=off -p=3 -parallel=6 -timeout=30m $(CONCURRENT) $(ARGS)
 
 # Only compiles, so that CI can do that while other tests wait.
 compile-race:
 	go list -race -test -deps -export ./fsm $(CONCURRENT) >/dev/null
 
 test-system: build ## upgrades, and real processes under kills, pauses and partitions (root; make deps)
-	$(GOTESTSUM) -- -tags=nextlevel $(TESTFLAGS) -run='Upgrade|Golden|InitialLevel' \
+	go test -tags=nextlevel $(TESTFLAGS) -run='Upgrade|Golden|InitialLevel' \
 		./fsm ./cluster ./cluster/internal/disk/datadir ./cluster/internal/membership/bootstrap ./lockapi/local
-	$(GOTESTSUM) -- -tags=system -vet=off -count=1 -parallel=8 -timeout=40m \
+	go test -tags=system -vet=off -count=1 -parallel=8 -timeout=40m \
 		./test/system ./internal/harness/netns ./jepsen/internal/volume ./jepsen/internal/blackbox $(ARGS)
 
 jepsen: build ## check histories under real faults (root; make deps): WORKLOAD=mixed ARGS=-duration=1m

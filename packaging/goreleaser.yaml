@@ -91,13 +91,13 @@ sboms:
     artifacts: any
     env: [GOFLAGS=-tags=grpcnotrace]
     cmd: go
-    args: [tool, -C, ../.., -modfile=.ci/release/go.mod, cyclonedx-gomod, app, -json, -licenses, -std, -noserial, -notimestamp, -main, cmd/lockd, -output, "bin/release/$document", .]
+    args: [run, -C, ../.., &cyclonedx github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0, app, -json, -licenses, -std, -noserial, -notimestamp, -main, cmd/lockd, -output, "bin/release/$document", .]
   - id: lockd-jepsen
     documents: ["lockd-jepsen_{{ .Version }}_sbom.cdx.json"]
     artifacts: any
     env: [GOFLAGS=-tags=grpcnotrace]
     cmd: go
-    args: [tool, -C, ../.., -modfile=.ci/release/go.mod, cyclonedx-gomod, app, -json, -licenses, -std, -noserial, -notimestamp, -main, cmd/lockd-jepsen, -output, "bin/release/$document", .]
+    args: [run, -C, ../.., *cyclonedx, app, -json, -licenses, -std, -noserial, -notimestamp, -main, cmd/lockd-jepsen, -output, "bin/release/$document", .]
 
 release:
   disable: true

@@ -126,7 +126,7 @@ func TestPackaging(t *testing.T) {
 // A node exits with 0 when its host shuts down, so no container may restart only after a failure.
 func TestContainersRestartAfterReboot(t *testing.T) {
 	policy := regexp.MustCompile(`(?m)(?:docker run .*--restart|^ *restart:) (\S+)`)
-	for _, path := range []string{"../../docs/operate/install.md", "../../tools/image/compose.yaml"} {
+	for _, path := range []string{"../../docs/operate/install.md", "../../packaging/image/compose.yaml"} {
 		text, err := os.ReadFile(path)
 		require.NoError(t, err)
 		all := policy.FindAllSubmatch(text, -1)

@@ -38,10 +38,10 @@ func protocolOf(workload string) *protocol {
 	return &protocols[at]
 }
 
-// command builds the client program, which is a separate module, and returns its command line.
+// command builds the client program, and returns its command line.
 func (p *protocol) command(t *testing.T, endpoints string, seed uint64, lasts time.Duration) []string {
 	t.Helper()
-	binary := require.Build(t, "../thirdparty", "-C", "../internal/clients/thirdparty")
+	binary := require.Build(t, "../internal/clients/thirdparty")
 	return append([]string{binary, "-protocol", p.workload, "-addresses", endpoints, "-seed", fmt.Sprint(seed),
 		"-time", lasts.String(), "-clients", fmt.Sprint(protocolClients)}, p.arguments...)
 }

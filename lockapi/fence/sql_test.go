@@ -16,8 +16,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/fence"
 )
 
-// A database is a scripted SQL driver that records its statements. The module sqlitetest runs them
-// against a real one.
+// A database is a scripted SQL driver that records its statements. test/integration/sqlite
+// runs them against a real one.
 type database struct {
 	driver.Conn
 	driver.Tx

@@ -45,7 +45,7 @@ func (k *kubelet) start(c *container) {
 	const imageUser = int64(65532)
 	spec, security := c.pod.Spec.Containers[0], c.pod.Spec.SecurityContext
 	script := bind + fmt.Sprintf("bind %q /usr/bin/lockd\nbind %q /etc/hosts\n", k.program, k.dir+"/hosts") +
-		"bind ../../tools/image/lockd.yaml /etc/lockd/lockd.yaml\n"
+		"bind ../../packaging/image/lockd.yaml /etc/lockd/lockd.yaml\n"
 	for path, volume := range mounts(c.pod) {
 		if claim := volume.PersistentVolumeClaim; claim != nil {
 			dir := filepath.Join(k.dir, claim.ClaimName)

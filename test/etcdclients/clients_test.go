@@ -59,7 +59,7 @@ func clients(t *testing.T) []client {
 		return program("/usr/bin/python3", "-B", "python/"+file)
 	}
 	golang := filepath.Join(t.TempDir(), "concurrency")
-	servers.Build(t, golang, "etcd", "./concurrency")
+	servers.Build(t, golang, "../upstream", "./concurrency")
 	return []client{
 		{name: "etcdctl" + known(installed.DebianVersion("etcd-client")), command: etcdctl("etcdctl"), elects: true},
 		{

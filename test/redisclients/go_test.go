@@ -10,10 +10,10 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/servers"
 )
 
-// goClients share one program in go/, whose first argument selects the client.
+// goClients share one program, whose first argument selects the client.
 func goClients(t *testing.T) []client {
 	binary := filepath.Join(t.TempDir(), "client")
-	servers.Build(t, binary, "go", ".")
+	servers.Build(t, binary, "../upstream", "./redislocks")
 	program := func(name string, libraries ...library) client {
 		return client{name, libraries, installed.GoVersion(binary), []string{binary, name}}
 	}

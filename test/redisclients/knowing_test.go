@@ -21,7 +21,7 @@ type knowing struct {
 // severalNodes are each language's failover programs, whose first argument selects the client.
 func severalNodes(t *testing.T) []knowing {
 	binary := filepath.Join(t.TempDir(), "failover")
-	servers.Build(t, binary, "go", "./failover")
+	servers.Build(t, binary, "../upstream", "./redisfailover")
 	modules, err := installed.Cached("node", "node_modules")
 	require.NoError(t, err)
 	made := func(name, by, why string, l library, version func(string) (string, error), command ...string) knowing {

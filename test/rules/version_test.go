@@ -20,7 +20,7 @@ func TestVersionsAgree(t *testing.T) {
 		{"clients/javascript/src/index.js", "const version = '%s'"},
 		{"packaging/helm/lockd/Chart.yaml", "\nversion: %s\n"},
 		{"packaging/helm/lockd/Chart.yaml", `appVersion: "%s"`},
-		{"tools/image/compose.yaml", "LOCKD_VERSION:-%s}"},
+		{"packaging/image/compose.yaml", "LOCKD_VERSION:-%s}"},
 		{"packaging/kubernetes/job.yaml", "lockd:%s\n"},
 		{"lockapi/gocronlockd/go.mod", requirement},
 		{"lockapi/kubelockd/go.mod", requirement},

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
+	"github.com/lockd-io/lockd/internal/harness/bench"
 )
 
 // attemptsMax is how often a figure must be too low in a row to fail. On a busy host, a single
@@ -36,7 +36,7 @@ type row struct {
 // before builds an earlier commit and alternates it with this tree. Native clients come from each
 // build's own lockd bench, so the two builds need not share a wire protocol. Redis and etcd clients
 // are the same for both.
-func before(ctx context.Context, e *harness.Env) error {
+func before(ctx context.Context, e *bench.Env) error {
 	e.BenchFlags(2 * time.Second)
 	below := e.Flags.Float64("below", 0.7, "fail if a ratio is below this, unless the baseline accepts it")
 	asJSON := e.Flags.Bool("json", false, "print one JSON object per figure")
@@ -79,7 +79,7 @@ func before(ctx context.Context, e *harness.Env) error {
 		}
 		for _, r := range rows {
 			if !*asJSON {
-				fmt.Fprintf(e.Out, format, r.Figure, harness.Format(r.Before), harness.Format(r.Now),
+				fmt.Fprintf(e.Out, format, r.Figure, bench.Format(r.Before), bench.Format(r.Now),
 					fmt.Sprintf("%.2f", r.Ratio))
 			} else if err := json.NewEncoder(e.Out).Encode(r); err != nil {
 				return err
@@ -97,14 +97,14 @@ func before(ctx context.Context, e *harness.Env) error {
 // compare alternates the two builds, starting and ending with the earlier one. It returns a row per
 // figure, and the figures that are still too low on the last attempt.
 func (g *gate) compare(
-	ctx context.Context, figures []string, rounds int, earlier, now harness.Contender,
+	ctx context.Context, figures []string, rounds int, earlier, now bench.Contender,
 ) (rows []row, low []string, err error) {
 	for attempt := 0; attempt == 0 || low != nil && attempt < attemptsMax; attempt++ {
-		samples, err := harness.Alternate(ctx, rounds, earlier, now)
+		samples, err := bench.Alternate(ctx, rounds, earlier, now)
 		if err != nil {
 			return nil, nil, err
 		}
-		last, err := harness.Alternate(ctx, 1, earlier)
+		last, err := bench.Alternate(ctx, 1, earlier)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -127,7 +127,7 @@ func (g *gate) row(figure string, before, now []float64) row {
 	for i := range now {
 		adjacent[i] = math.Sqrt(before[i] * before[i+1])
 	}
-	r := row{figure, harness.Median(before), harness.Median(now), harness.Ratio(now, adjacent), g.below}
+	r := row{figure, bench.Median(before), bench.Median(now), bench.Ratio(now, adjacent), g.below}
 	if !strings.HasSuffix(figure, "/s") { // a cost: lower is better
 		r.Ratio = 1 / r.Ratio
 	}

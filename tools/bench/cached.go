@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 const (
@@ -24,26 +24,26 @@ const (
 )
 
 // cached compares cached locks with ordinary ones on one cluster.
-func cached(ctx context.Context, e *harness.Env) error {
+func cached(ctx context.Context, e *bench.Env) error {
 	e.BenchFlags(3 * time.Second)
 	if err := e.Parse("tables: cycles, readers"); err != nil {
 		return err
 	}
 	var endpoints string
-	table := func(name string, columns []harness.Column, cases ...harness.Case) harness.Table {
-		return harness.Table{Name: name, Columns: columns, Cases: func(ctx context.Context) ([]harness.Case, error) {
-			nodes, err := e.Start(ctx, harness.Lockd(e.Lockd, nil))
+	table := func(name string, columns []bench.Column, cases ...bench.Case) bench.Table {
+		return bench.Table{Name: name, Columns: columns, Cases: func(ctx context.Context) ([]bench.Case, error) {
+			nodes, err := e.Start(ctx, bench.Lockd(e.Lockd, nil))
 			endpoints = nodes.Endpoints()
 			return cases, err
 		}}
 	}
-	both := func(name string, measure func(ctx context.Context, cache time.Duration) ([]float64, error)) harness.Case {
-		return harness.Case{Name: name, Contenders: []harness.Contender{
+	both := func(name string, measure func(ctx context.Context, cache time.Duration) ([]float64, error)) bench.Case {
+		return bench.Case{Name: name, Contenders: []bench.Contender{
 			{Name: "cached", Measure: func(ctx context.Context) ([]float64, error) { return measure(ctx, time.Minute) }},
 			{Name: "ordinary", Measure: func(ctx context.Context) ([]float64, error) { return measure(ctx, 0) }},
 		}}
 	}
-	cycles := func(name string, flags ...string) harness.Case {
+	cycles := func(name string, flags ...string) bench.Case {
 		return both(name, func(ctx context.Context, cache time.Duration) ([]float64, error) {
 			r, err := bench(ctx, e.Lockd, e.Duration, slices.Concat(flags,
 				[]string{"--warmup", "500ms", "--endpoints", endpoints, "--cached=" + strconv.FormatBool(cache > 0)})...)
@@ -51,11 +51,11 @@ func cached(ctx context.Context, e *harness.Env) error {
 		})
 	}
 	return e.Print(ctx,
-		table("cycles", []harness.Column{{Name: "cycles/s", Ratio: true}, {Name: "median cycle, us"}, {Name: "most/fewest"}},
+		table("cycles", []bench.Column{{Name: "cycles/s", Ratio: true}, {Name: "median cycle, us"}, {Name: "most/fewest"}},
 			cycles("1 client", "--clients", "1"),
 			cycles("64 goroutines, a name each", "--clients", "64"),
 			cycles("16 clients, one name", "--clients", "16", "--streams", "16", "--contended")),
-		table("readers", []harness.Column{{Name: "writer's median wait, ms", Ratio: true}, {Name: "reads/s", Ratio: true}},
+		table("readers", []bench.Column{{Name: "writer's median wait, ms", Ratio: true}, {Name: "reads/s", Ratio: true}},
 			both(fmt.Sprint(readerClients*readersEach, " readers"),
 				func(ctx context.Context, cache time.Duration) ([]float64, error) {
 					return readersAndWriter(ctx, "lockd://"+endpoints, cache, max(1, int(e.Duration/writeInterval)))
@@ -97,7 +97,7 @@ func readersAndWriter(ctx context.Context, url string, cache time.Duration, writ
 		}
 		waits = append(waits, waited.Seconds()*1000)
 	}
-	return []float64{harness.Median(waits), float64(reads.Load()) / time.Since(began).Seconds()}, nil
+	return []float64{bench.Median(waits), float64(reads.Load()) / time.Since(began).Seconds()}, nil
 }
 
 // holdFor holds a lock for d, and returns how long it waited for it.

@@ -6,24 +6,24 @@ import (
 	"os"
 	"slices"
 
+	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/internal/harness/loadgen"
 	"github.com/lockd-io/lockd/internal/testing/installed"
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 // etcdBudgetTable shows which process spends the CPU time of a concurrency.Mutex cycle.
-func etcdBudgetTable(e *harness.Env, now, before *build) harness.Table {
-	cases := func(ctx context.Context) (all []harness.Case, _ error) {
+func etcdBudgetTable(e *bench.Env, now, before *build) bench.Table {
+	cases := func(ctx context.Context) (all []bench.Case, _ error) {
 		if err := restart(ctx, now, before); err != nil {
 			return nil, err
 		}
-		members, err := e.Start(ctx, harness.Etcd(installed.Etcd("etcd")))
+		members, err := e.Start(ctx, bench.Etcd(installed.Etcd("etcd")))
 		if err != nil {
 			return nil, err
 		}
 		floor, err := e.Start(ctx, etcdFloor())
 		for _, n := range []int{1, 64, 256} {
-			all = append(all, harness.Case{Name: fmt.Sprint(n, " clients"), Contenders: []harness.Contender{
+			all = append(all, bench.Case{Name: fmt.Sprint(n, " clients"), Contenders: []bench.Contender{
 				etcdBudget(e, now.name, n, now.nodes),
 				etcdBudget(e, before.name, n, before.nodes),
 				etcdBudget(e, "etcd", n, members),
@@ -32,21 +32,21 @@ func etcdBudgetTable(e *harness.Env, now, before *build) harness.Table {
 		}
 		return all, err
 	}
-	columns := []harness.Column{
+	columns := []bench.Column{
 		{Name: "cycles/s", Ratio: true}, {Name: "client"}, {Name: "busiest server"}, {Name: "other two"},
 	}
-	return harness.Table{Name: "etcd-budget", Title: "etcd port, us per cycle", Columns: columns, Cases: cases}
+	return bench.Table{Name: "etcd-budget", Title: "etcd port, us per cycle", Columns: columns, Cases: cases}
 }
 
 // etcdBudget measures one row. If the servers have a leader, it is the busiest.
-func etcdBudget(e *harness.Env, name string, clients int, servers harness.Cluster) harness.Contender {
-	return harness.Contender{Name: name, Measure: func(ctx context.Context) ([]float64, error) {
-		groups := []harness.Processes{{os.Getpid()}}
+func etcdBudget(e *bench.Env, name string, clients int, servers bench.Cluster) bench.Contender {
+	return bench.Contender{Name: name, Measure: func(ctx context.Context) ([]float64, error) {
+		groups := []bench.Processes{{os.Getpid()}}
 		for _, pid := range servers.Processes() {
-			groups = append(groups, harness.Processes{pid})
+			groups = append(groups, bench.Processes{pid})
 		}
 		plan := loadgen.Plan{Clients: clients, Streams: etcdStreams}
-		figures, err := e.Budget(ctx, plan, etcdMutex(servers), func() []harness.Processes { return groups })
+		figures, err := e.Budget(ctx, plan, etcdMutex(servers), func() []bench.Processes { return groups })
 		if err != nil {
 			return nil, err
 		}

@@ -11,12 +11,12 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
 
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
+	"github.com/lockd-io/lockd/internal/harness/bench"
 )
 
 // etcdFloor is three processes that run serveEtcdFloor.
-func etcdFloor() harness.Service {
-	configure := func(s *harness.Server, _ harness.Cluster) (err error) {
+func etcdFloor() bench.Service {
+	configure := func(s *bench.Server, _ bench.Cluster) (err error) {
 		s.Args = []string{"etcd-floor", "-listen", s.Address}
 		s.Program, err = os.Executable()
 		return err
@@ -28,12 +28,12 @@ func etcdFloor() harness.Service {
 		}
 		return conn.Close()
 	}
-	return harness.Service{Servers: 3, Configure: configure, Ready: ready}
+	return bench.Service{Servers: 3, Configure: configure, Ready: ready}
 }
 
 // serveEtcdFloor grants every concurrency.Mutex immediately, and stores nothing. That shows what
 // etcd's client and gRPC cost on their own.
-func serveEtcdFloor(ctx context.Context, e *harness.Env) error {
+func serveEtcdFloor(ctx context.Context, e *bench.Env) error {
 	address := e.Flags.String("listen", "", "`address` to serve")
 	if err := e.ParseFlags(); err != nil {
 		return err

@@ -6,15 +6,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 // A short run: both clusters start, the clients can lock, and no lock has two holders.
 func TestEtcd(t *testing.T) {
 	var out strings.Builder
 	args := strings.Fields("-lockd ../../bin/lockd -rounds 1 -time 100ms -items 100")
-	require.NoError(t, harness.Run(t.Context(), etcd, args, &out))
+	require.NoError(t, bench.Run(t.Context(), etcd, args, &out))
 	for _, row := range []string{"256 clients", "one name", "held key", "idle lease", "lockapi/etcd"} {
 		if !strings.Contains(out.String(), row) {
 			t.Errorf("no row %q", row)

@@ -11,12 +11,12 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/internal/harness/loadgen"
 	"github.com/lockd-io/lockd/internal/harness/netns"
 	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 // A hostedCluster has each node and each client on a host of its own, so that rules can delay or
@@ -29,7 +29,7 @@ type hostedCluster struct {
 }
 
 // newHostedCluster creates the hosts, and starts nothing. The caller must call close.
-func newHostedCluster(e *harness.Env, binary string, nodes, clients int) (c *hostedCluster, err error) {
+func newHostedCluster(e *bench.Env, binary string, nodes, clients int) (c *hostedCluster, err error) {
 	c = new(hostedCluster)
 	if c.dir, err = os.MkdirTemp(e.Dir, "hosts-"); err != nil {
 		return nil, err
@@ -85,7 +85,7 @@ func (c *hostedCluster) close() {
 	}
 	c.nodes.Kill()
 	_ = c.network.Close()
-	_ = os.RemoveAll(c.dir) // harness.Run reports what cannot be removed
+	_ = os.RemoveAll(c.dir) // bench.Run reports what cannot be removed
 }
 
 // getOnHost returns a launcher.Node.Get that runs on the node's own host, where no rule applies.
@@ -131,5 +131,5 @@ func measurePace(ctx context.Context, mutex loadgen.Mutex, duration time.Duratio
 			return pace{}, err
 		}
 	}
-	return pace{harness.Median(acquires), float64(len(acquires)) / time.Since(began).Seconds()}, nil
+	return pace{bench.Median(acquires), float64(len(acquires)) / time.Since(began).Seconds()}, nil
 }

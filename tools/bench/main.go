@@ -20,12 +20,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/internal/harness/loadgen"
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 func main() {
-	programs := map[string]harness.Program{
+	programs := map[string]bench.Program{
 		"before": before, "cached": cached, "etcd": etcd, "python": python, "secure": secure,
 		"sites":   sites,
 		"targets": targets, "echo": echo,
@@ -35,7 +35,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: bench before|cached|etcd|python|secure|sites|targets [FLAG...]")
 		os.Exit(2)
 	}
-	harness.Main(programs[os.Args[1]], os.Args[2:])
+	bench.Main(programs[os.Args[1]], os.Args[2:])
 }
 
 // A benchResult is the output of lockd bench, and the CPU time of that process in seconds.

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/internal/harness/loadgen"
 	"github.com/lockd-io/lockd/internal/harness/netns"
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 const (
@@ -39,14 +39,14 @@ var leaderFaults = []leaderFault{
 
 // networkTable compares a client's speed some time after its leader's network has degraded with
 // its speed just before. If leadership does not move, the time until it did is +Inf.
-func networkTable(e *harness.Env, now, before *build) harness.Table {
-	return harness.Table{
+func networkTable(e *bench.Env, now, before *build) bench.Table {
+	return bench.Table{
 		Name: "network", Title: "Bad network, 1 client",
-		Columns: []harness.Column{
+		Columns: []bench.Column{
 			{Name: "acquire, ms"}, {Name: "over baseline"}, {Name: "cycles/s"}, {Name: "over baseline"},
 			{Name: "leader moved after, s"},
 		},
-		Cases: func(ctx context.Context) (cases []harness.Case, _ error) {
+		Cases: func(ctx context.Context) (cases []bench.Case, _ error) {
 			if err := netns.Supported(); err != nil {
 				return nil, fmt.Errorf("NOT MEASURED: %w; use sudo, or select the other tables with -only", err)
 			}
@@ -63,33 +63,33 @@ func networkTable(e *harness.Env, now, before *build) harness.Table {
 }
 
 // compare runs all rounds in advance, so that their waits overlap. The contenders replay them.
-func (f leaderFault) compare(ctx context.Context, e *harness.Env, builds ...*build) (harness.Case, error) {
-	samples := map[*build]harness.Samples{}
+func (f leaderFault) compare(ctx context.Context, e *bench.Env, builds ...*build) (bench.Case, error) {
+	samples := map[*build]bench.Samples{}
 	// A batch's last baseline must end before its first cluster has settled.
 	batchSize := max(1, int(f.settle/(e.Duration+measurementGap)))
 	for batch := range slices.Chunk(slices.Repeat(builds, e.Rounds), batchSize) {
 		figures, err := f.runBatch(ctx, e, batch)
 		if err != nil {
-			return harness.Case{}, err
+			return bench.Case{}, err
 		}
 		for i, b := range batch {
 			samples[b] = append(samples[b], figures[i])
 		}
 	}
-	c := harness.Case{Name: f.name}
+	c := bench.Case{Name: f.name}
 	for _, b := range builds {
 		replay := func(context.Context) ([]float64, error) {
 			next := samples[b][0]
 			samples[b] = samples[b][1:]
 			return next, nil
 		}
-		c.Contenders = append(c.Contenders, harness.Contender{Name: b.name, Measure: replay})
+		c.Contenders = append(c.Contenders, bench.Contender{Name: b.name, Measure: replay})
 	}
 	return c, nil
 }
 
 // runBatch runs a cluster of each build, staggered so that only one at a time is being measured.
-func (f leaderFault) runBatch(ctx context.Context, e *harness.Env, builds []*build) ([][]float64, error) {
+func (f leaderFault) runBatch(ctx context.Context, e *bench.Env, builds []*build) ([][]float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute+2*e.Duration) // an acquire can wait forever
 	defer cancel()
 	var clusters []*hostedCluster

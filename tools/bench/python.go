@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
+	"github.com/lockd-io/lockd/internal/harness/bench"
 )
 
 //go:embed python.py
@@ -20,7 +20,7 @@ var pythonWorkload string
 
 // A pythonBench runs python.py.
 type pythonBench struct {
-	*harness.Env
+	*bench.Env
 	interpreter string
 	source      string // the directory that contains the package lockd
 }
@@ -33,7 +33,7 @@ type pythonResult struct {
 
 // python compares the Python client on three nodes with redis-py's Lock on one redis-server that
 // fsyncs every write.
-func python(ctx context.Context, e *harness.Env) error {
+func python(ctx context.Context, e *bench.Env) error {
 	b := &pythonBench{Env: e}
 	e.BenchFlags(3 * time.Second)
 	e.Flags.StringVar(&b.interpreter, "python", "/usr/bin/python3", "`path` of a Python that has redis-py")
@@ -48,29 +48,29 @@ func python(ctx context.Context, e *harness.Env) error {
 	}
 	fmt.Fprintf(e.Out, "%s\n", versions)
 	return e.Print(ctx,
-		harness.Table{Name: "cycles", Columns: []harness.Column{{Name: "cycles/s", Ratio: true}}, Cases: b.uncontended},
-		harness.Table{Name: "handoffs", Cases: b.contended, Columns: []harness.Column{
+		bench.Table{Name: "cycles", Columns: []bench.Column{{Name: "cycles/s", Ratio: true}}, Cases: b.uncontended},
+		bench.Table{Name: "handoffs", Cases: b.contended, Columns: []bench.Column{
 			{Name: "cycles/s", Ratio: true}, {Name: "handoffs/s", Ratio: true}, {Name: "fairness (fewest/most)"},
 		}})
 }
 
 // start starts both services, whose data is on the same disk, and returns their endpoints.
 func (b *pythonBench) start(ctx context.Context) (lockd, redis string, err error) {
-	nodes, err := b.Start(ctx, harness.Lockd(b.Lockd, nil))
+	nodes, err := b.Start(ctx, bench.Lockd(b.Lockd, nil))
 	if err != nil {
 		return "", "", err
 	}
-	server, err := b.Start(ctx, harness.Redis(1, "--appendonly", "yes", "--appendfsync", "always"))
+	server, err := b.Start(ctx, bench.Redis(1, "--appendonly", "yes", "--appendfsync", "always"))
 	return nodes.Endpoints(), server.Endpoints(), err
 }
 
-func (b *pythonBench) uncontended(ctx context.Context) (cases []harness.Case, err error) {
+func (b *pythonBench) uncontended(ctx context.Context) (cases []bench.Case, err error) {
 	lockd, redis, err := b.start(ctx)
 	for _, c := range []struct {
 		name    string
 		threads int
 	}{{"1 thread", 1}, {"16 threads, a name each", 16}} {
-		cases = append(cases, harness.Case{Name: c.name, Contenders: []harness.Contender{
+		cases = append(cases, bench.Case{Name: c.name, Contenders: []bench.Contender{
 			b.contender("lockd", c.threads, c.threads, "lockd", lockd),
 			b.contender("redis-py", c.threads, c.threads, "redis-py", redis),
 		}})
@@ -80,9 +80,9 @@ func (b *pythonBench) uncontended(ctx context.Context) (cases []harness.Case, er
 
 // contended also runs redis-py with a short sleep. It polls, so with its default a thread that
 // releases the lock usually takes it again before another wakes up.
-func (b *pythonBench) contended(ctx context.Context) ([]harness.Case, error) {
+func (b *pythonBench) contended(ctx context.Context) ([]bench.Case, error) {
 	lockd, redis, err := b.start(ctx)
-	return []harness.Case{{Name: "16 threads, one name", Contenders: []harness.Contender{
+	return []bench.Case{{Name: "16 threads, one name", Contenders: []bench.Contender{
 		b.contender("lockd", 16, 1, "lockd", lockd),
 		b.contender("redis-py, sleep=0.1 (default)", 16, 1, "redis-py", redis),
 		b.contender("redis-py, sleep=0.001", 16, 1, "redis-py", redis, "--sleep", "0.001"),
@@ -90,10 +90,10 @@ func (b *pythonBench) contended(ctx context.Context) ([]harness.Case, error) {
 }
 
 // contender measures cycles per second, handoffs per second, and fairness from 0 to 1.
-func (b *pythonBench) contender(name string, threads, names int, args ...string) harness.Contender {
+func (b *pythonBench) contender(name string, threads, names int, args ...string) bench.Contender {
 	args = append(args, "--threads", strconv.Itoa(threads), "--names", strconv.Itoa(names),
 		"--seconds", fmt.Sprint(b.Duration.Seconds()))
-	return harness.Contender{Name: name, Measure: func(ctx context.Context) ([]float64, error) {
+	return bench.Contender{Name: name, Measure: func(ctx context.Context) ([]float64, error) {
 		out, err := b.run(ctx, pythonWorkload, args...)
 		if err != nil {
 			return nil, err

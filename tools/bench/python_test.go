@@ -6,15 +6,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 // A short run: both services start, and both libraries can lock.
 func TestPython(t *testing.T) {
 	var out strings.Builder
 	args := strings.Fields("-lockd ../../bin/lockd -source ../../clients/python/src -rounds 1 -time 200ms")
-	require.NoError(t, harness.Run(t.Context(), python, args, &out))
+	require.NoError(t, bench.Run(t.Context(), python, args, &out))
 	for _, row := range []string{"1 thread", "a name each", "sleep=0.001"} {
 		if !strings.Contains(out.String(), row) {
 			t.Errorf("no row %q", row)

@@ -8,23 +8,23 @@ import (
 	"os"
 	"slices"
 
+	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/internal/harness/loadgen"
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 // redisTable is the Redis port's budget: the throughput, and each process's CPU time per cycle.
-func redisTable(e *harness.Env, now, before *build) harness.Table {
-	cases := func(ctx context.Context) (all []harness.Case, _ error) {
+func redisTable(e *bench.Env, now, before *build) bench.Table {
+	cases := func(ctx context.Context) (all []bench.Case, _ error) {
 		if err := restart(ctx, now, before); err != nil {
 			return nil, err
 		}
-		redis, err := e.Start(ctx, harness.Redis(1, "--appendonly", "yes", "--appendfsync", "always"))
+		redis, err := e.Start(ctx, bench.Redis(1, "--appendonly", "yes", "--appendfsync", "always"))
 		if err != nil {
 			return nil, err
 		}
 		floor, err := e.Start(ctx, echoService())
 		for _, n := range []int{1, 64, 1024} {
-			all = append(all, harness.Case{Name: fmt.Sprint(n, " connections"), Contenders: []harness.Contender{
+			all = append(all, bench.Case{Name: fmt.Sprint(n, " connections"), Contenders: []bench.Contender{
 				redisBudget(e, now.name, now.nodes, n),
 				redisBudget(e, before.name, before.nodes, n),
 				redisBudget(e, "redis-server", redis, n),
@@ -34,46 +34,46 @@ func redisTable(e *harness.Env, now, before *build) harness.Table {
 		return all, err
 	}
 	columns := append(slices.Clone(cyclesColumn),
-		harness.Column{Name: "us: server"},
-		harness.Column{Name: "followers"},
-		harness.Column{Name: "scripts"},
-		harness.Column{Name: "client"})
-	return harness.Table{Name: "redis", Title: "Redis port", Columns: columns, Cases: cases}
+		bench.Column{Name: "us: server"},
+		bench.Column{Name: "followers"},
+		bench.Column{Name: "scripts"},
+		bench.Column{Name: "client"})
+	return bench.Table{Name: "redis", Title: "Redis port", Columns: columns, Cases: cases}
 }
 
 // redisBudget connects to the only server, or to the leader.
-func redisBudget(e *harness.Env, name string, servers harness.Cluster, connections int) harness.Contender {
-	return harness.Contender{Name: name, Measure: func(ctx context.Context) (_ []float64, err error) {
+func redisBudget(e *bench.Env, name string, servers bench.Cluster, connections int) bench.Contender {
+	return bench.Contender{Name: name, Measure: func(ctx context.Context) (_ []float64, err error) {
 		server := servers[0]
 		if len(servers) > 1 {
 			if server, err = servers.Leader(ctx); err != nil {
 				return nil, err
 			}
 		}
-		own := harness.Cluster{server}.Processes()
+		own := bench.Cluster{server}.Processes()
 		followers := slices.DeleteFunc(servers.Processes(), func(pid int) bool { return pid == own[0] })
 		plan := loadgen.Plan{Clients: connections, Streams: connections}
-		return e.Budget(ctx, plan, harness.RedisSetNX(server.Address), func() []harness.Processes {
-			return []harness.Processes{own, followers, own.Children(), {os.Getpid()}}
+		return e.Budget(ctx, plan, bench.RedisSetNX(server.Address), func() []bench.Processes {
+			return []bench.Processes{own, followers, own.Children(), {os.Getpid()}}
 		})
 	}}
 }
 
 // echoService runs echo in a process of its own.
-func echoService() harness.Service {
-	return harness.Service{
+func echoService() bench.Service {
+	return bench.Service{
 		Servers: 1,
-		Configure: func(s *harness.Server, _ harness.Cluster) (err error) {
+		Configure: func(s *bench.Server, _ bench.Cluster) (err error) {
 			s.Args = []string{"echo", s.Address}
 			s.Program, err = os.Executable()
 			return err
 		},
-		Ready: func(ctx context.Context, address string) error { return harness.RedisOnce(ctx, address, "OK", "PING") },
+		Ready: func(ctx context.Context, address string) error { return bench.RedisOnce(ctx, address, "OK", "PING") },
 	}
 }
 
 // echo is the floor for a Redis server in Go: it reads each command, and writes a constant.
-func echo(ctx context.Context, e *harness.Env) error {
+func echo(ctx context.Context, e *bench.Env) error {
 	if err := e.ParseFlags(); err != nil {
 		return err
 	}

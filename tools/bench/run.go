@@ -6,26 +6,26 @@ import (
 	"os/exec"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/internal/testing/installed"
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 // executionsMin keeps a median meaningful when -time is short or the host is slow.
 const executionsMin = 5
 
 // runTable compares lockd run with etcdctl lock, which uses the nodes of this tree.
-func runTable(e *harness.Env, now, before *build) harness.Table {
-	etcdctl := harness.Contender{Name: "etcdctl lock", Measure: func(ctx context.Context) ([]float64, error) {
+func runTable(e *bench.Env, now, before *build) bench.Table {
+	etcdctl := bench.Contender{Name: "etcdctl lock", Measure: func(ctx context.Context) ([]float64, error) {
 		return timeCommand(ctx, e.Duration,
 			installed.Etcd("etcdctl"), "lock", "--endpoints", now.nodes.Endpoints(), "y", "--", "true")
 	}}
-	cases := func(ctx context.Context) ([]harness.Case, error) {
+	cases := func(ctx context.Context) ([]bench.Case, error) {
 		t := trial{measure: lockdRun}
-		contenders := []harness.Contender{t.on(now), t.on(before), etcdctl}
-		return []harness.Case{{Name: "true", Contenders: contenders}}, restart(ctx, now, before)
+		contenders := []bench.Contender{t.on(now), t.on(before), etcdctl}
+		return []bench.Case{{Name: "true", Contenders: contenders}}, restart(ctx, now, before)
 	}
-	columns := []harness.Column{{Name: "ms", Ratio: true}, {Name: "CPU ms", Ratio: true}}
-	return harness.Table{Name: "run", Title: "lockd run", Columns: columns, Cases: cases}
+	columns := []bench.Column{{Name: "ms", Ratio: true}, {Name: "CPU ms", Ratio: true}}
+	return bench.Table{Name: "run", Title: "lockd run", Columns: columns, Cases: cases}
 }
 
 // lockdRun times lockd run with a command that does nothing.
@@ -50,5 +50,5 @@ func timeCommand(ctx context.Context, duration time.Duration, program string, ar
 		// Linux divides the time by ticks, but the sum is exact.
 		used = append(used, 1000*(command.ProcessState.UserTime()+command.ProcessState.SystemTime()).Seconds())
 	}
-	return []float64{harness.Median(elapsed), harness.Median(used)}, nil
+	return []float64{bench.Median(elapsed), bench.Median(used)}, nil
 }

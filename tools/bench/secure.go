@@ -10,12 +10,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
+	"github.com/lockd-io/lockd/internal/harness/bench"
 )
 
 // secure compares a plaintext cluster with one that uses TLS, and one that also checks every
 // command against a policy.
-func secure(ctx context.Context, e *harness.Env) error {
+func secure(ctx context.Context, e *bench.Env) error {
 	e.BenchFlags(5 * time.Second)
 	clients := e.Flags.String("clients", "256", "number of clients")
 	if err := e.Parse("tables: secure"); err != nil {
@@ -26,15 +26,15 @@ func secure(ctx context.Context, e *harness.Env) error {
 		return []string{prefix + "ca", path(owner, "ca.pem"), prefix + "cert", path(owner, "cert.pem"),
 			prefix + "key", path(owner, "key.pem")}
 	}
-	withTLS := func(s *harness.Server) []string { return tlsFlags("--tls-", s.ID) }
-	withPolicy := func(s *harness.Server) []string { return append(withTLS(s), "--policy", path("policy.yaml")) }
-	cases := func(context.Context) ([]harness.Case, error) {
+	withTLS := func(s *bench.Server) []string { return tlsFlags("--tls-", s.ID) }
+	withPolicy := func(s *bench.Server) []string { return append(withTLS(s), "--policy", path("policy.yaml")) }
+	cases := func(context.Context) ([]bench.Case, error) {
 		if err := writeCredentials(e.Lockd, e.Dir); err != nil {
 			return nil, err
 		}
-		c := harness.Case{Name: *clients + " clients"}
-		for i, serveFlags := range []func(*harness.Server) []string{nil, withTLS, withPolicy} {
-			nodes, err := e.Launch(harness.Lockd(e.Lockd, serveFlags)) // lockd bench waits for them
+		c := bench.Case{Name: *clients + " clients"}
+		for i, serveFlags := range []func(*bench.Server) []string{nil, withTLS, withPolicy} {
+			nodes, err := e.Launch(bench.Lockd(e.Lockd, serveFlags)) // lockd bench waits for them
 			if err != nil {
 				return nil, err
 			}
@@ -43,15 +43,15 @@ func secure(ctx context.Context, e *harness.Env) error {
 				flags = append(flags, tlsFlags("--", "bench")...)
 			}
 			name := []string{"plaintext", "TLS", "TLS and a policy"}[i]
-			c.Contenders = append(c.Contenders, harness.Contender{Name: name,
+			c.Contenders = append(c.Contenders, bench.Contender{Name: name,
 				Measure: func(ctx context.Context) ([]float64, error) {
 					r, err := bench(ctx, e.Lockd, e.Duration, flags...)
 					return []float64{r.CyclesPerSecond}, err
 				}})
 		}
-		return []harness.Case{c}, nil
+		return []bench.Case{c}, nil
 	}
-	return e.Print(ctx, harness.Table{Name: "secure", Columns: cyclesColumn, Cases: cases})
+	return e.Print(ctx, bench.Table{Name: "secure", Columns: cyclesColumn, Cases: cases})
 }
 
 // writeCredentials issues certificates for three nodes and a client, and writes a policy of 21

@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/internal/harness/loadgen"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 const (
@@ -31,29 +31,29 @@ const (
 	renewalPeriod = lockapi.DefaultTTL / 3
 )
 
-var sessionsColumns = []harness.Column{
+var sessionsColumns = []bench.Column{
 	{Name: "leader, peak MB"}, {Name: "cores"}, {Name: "both followers, cores"}, {Name: "clients, MB"}, {Name: "cores"},
 	{Name: "speed of 64 active clients"}, {Name: "locks lost"},
 }
 
 // sessionsTable measures what idle sessions with a lock each cost. Both builds serve this tree's
 // client.
-func sessionsTable(sessions int, now, before *build) harness.Table {
-	cases := func(context.Context) ([]harness.Case, error) {
+func sessionsTable(sessions int, now, before *build) bench.Table {
+	cases := func(context.Context) ([]bench.Case, error) {
 		name := fmt.Sprintf("%d on %d connections", sessions, idleConnections)
-		return []harness.Case{{Name: name, Contenders: []harness.Contender{
+		return []bench.Case{{Name: name, Contenders: []bench.Contender{
 			idleContender(now, sessions, false), idleContender(before, sessions, true),
 		}}}, nil
 	}
-	return harness.Table{Name: "sessions", Title: "idle sessions", Columns: sessionsColumns, Cases: cases}
+	return bench.Table{Name: "sessions", Title: "idle sessions", Columns: sessionsColumns, Cases: cases}
 }
 
 // idleContender measures all its rounds when it is asked for the first. The builds cannot
 // alternate: opening the sessions takes half a minute, and they would expire during the other
 // build's turn. If mayFail is set, a build that cannot carry the load gets a row of NaNs.
-func idleContender(b *build, sessions int, mayFail bool) harness.Contender {
-	var rounds harness.Samples
-	return harness.Contender{Name: b.name, Measure: func(ctx context.Context) (figures []float64, err error) {
+func idleContender(b *build, sessions int, mayFail bool) bench.Contender {
+	var rounds bench.Samples
+	return bench.Contender{Name: b.name, Measure: func(ctx context.Context) (figures []float64, err error) {
 		if len(rounds) == 0 {
 			rounds, err = idleRounds(ctx, b, sessions)
 		}
@@ -63,7 +63,7 @@ func idleContender(b *build, sessions int, mayFail bool) harness.Contender {
 			}
 			fmt.Fprintf(b.Out, "%s failed with %d idle sessions: %v\n", b.name, sessions, err)
 			row := slices.Repeat([]float64{math.NaN()}, len(sessionsColumns))
-			rounds = slices.Repeat(harness.Samples{row}, b.Rounds)
+			rounds = slices.Repeat(bench.Samples{row}, b.Rounds)
 		}
 		figures, rounds = rounds[0], rounds[1:]
 		return figures, nil
@@ -71,7 +71,7 @@ func idleContender(b *build, sessions int, mayFail bool) harness.Contender {
 }
 
 // idleRounds measures the active clients alone on a new cluster, and then among the idle sessions.
-func idleRounds(ctx context.Context, b *build, sessions int) (rounds harness.Samples, err error) {
+func idleRounds(ctx context.Context, b *build, sessions int) (rounds bench.Samples, err error) {
 	ctx, cancel := context.WithTimeout(ctx, openingMax+time.Duration(b.Rounds)*3*renewalPeriod)
 	defer cancel()
 	if err := restart(ctx, b); err != nil {
@@ -94,7 +94,7 @@ func idleRounds(ctx context.Context, b *build, sessions int) (rounds harness.Sam
 	if err != nil {
 		return nil, cmp.Or(err, stop())
 	}
-	leader := harness.Cluster{server}.Processes()
+	leader := bench.Cluster{server}.Processes()
 	for i := range alone {
 		cores := coresUsed(ctx, leader, b.nodes.Processes(), holders)
 		among, err := bench(ctx, b.binary, renewalPeriod, active...)
@@ -115,7 +115,7 @@ func idleRounds(ctx context.Context, b *build, sessions int) (rounds harness.Sam
 }
 
 // coresUsed returns each group's CPU time per second, over the next renewal period.
-func coresUsed(ctx context.Context, groups ...harness.Processes) (cores []float64) {
+func coresUsed(ctx context.Context, groups ...bench.Processes) (cores []float64) {
 	began := time.Now()
 	for _, g := range groups {
 		cores = append(cores, g.CPUTime())
@@ -129,8 +129,8 @@ func coresUsed(ctx context.Context, groups ...harness.Processes) (cores []float6
 
 // startHolders is startHolder for idleProcesses processes, one at a time.
 func startHolders(
-	ctx context.Context, nodes harness.Cluster, sessions int, lost *atomic.Int64,
-) (holders harness.Processes, stop func() error, err error) {
+	ctx context.Context, nodes bench.Cluster, sessions int, lost *atomic.Int64,
+) (holders bench.Processes, stop func() error, err error) {
 	var stops []func() error
 	stop = func() error { return loadgen.Parallel(len(stops), func(i int) error { return stops[i]() }) }
 	for i := range idleProcesses {
@@ -147,8 +147,8 @@ func startHolders(
 // startHolder runs holdSessions in a new process, and waits until it holds its locks. stop ends the
 // process, and adds the locks that it has lost to lost.
 func startHolder(
-	ctx context.Context, nodes harness.Cluster, sessions int, lost *atomic.Int64,
-) (holder harness.Processes, stop func() error, err error) {
+	ctx context.Context, nodes bench.Cluster, sessions int, lost *atomic.Int64,
+) (holder bench.Processes, stop func() error, err error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, nil, err
@@ -174,5 +174,5 @@ func startHolder(
 	if _, err := fmt.Fscanln(out, new(string)); err != nil {
 		return nil, nil, fmt.Errorf("opening %d sessions: %w", sessions, cmp.Or(stop(), err))
 	}
-	return harness.Processes{command.Process.Pid}, stop, nil
+	return bench.Processes{command.Process.Pid}, stop, nil
 }

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 // sessionOpeners is how many sessions are opened at a time.
@@ -21,7 +21,7 @@ const sessionOpeners = 500
 
 // holdSessions opens clients with the default TTL that hold a lock each, and then prints a line.
 // When its input ends, it prints how many were lost. It leaves the sessions to expire.
-func holdSessions(ctx context.Context, e *harness.Env) error {
+func holdSessions(ctx context.Context, e *bench.Env) error {
 	endpoints := e.Flags.String("endpoints", "", "the nodes' `addresses`, separated by commas")
 	sessions := e.Flags.Int("sessions", 1, "number of sessions")
 	connections := e.Flags.Int("connections", 1, "number of connections that they share")

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/internal/harness/loadgen"
 	"github.com/lockd-io/lockd/internal/harness/netns"
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 const (
@@ -41,34 +41,34 @@ type siteTrial struct {
 }
 
 // sites measures the figures in docs/operate/sites.md.
-func sites(ctx context.Context, e *harness.Env) error {
+func sites(ctx context.Context, e *bench.Env) error {
 	e.BenchFlags(time.Second)
 	heartbeat := e.Flags.Duration("heartbeat-timeout", 0, "the nodes' heartbeat timeout (default: lockd's)")
 	if err := errors.Join(e.Parse("layouts: AAC or AABBC"), netns.Supported()); err != nil {
 		return err
 	}
-	table := func(nodes string, leaderAndLost ...string) harness.Table {
-		c := harness.Case{Name: nodes}
+	table := func(nodes string, leaderAndLost ...string) bench.Table {
+		c := bench.Case{Name: nodes}
 		for _, pair := range leaderAndLost {
 			t := siteTrial{nodes: nodes, leader: pair[0], lost: pair[1]}
-			c.Contenders = append(c.Contenders, harness.Contender{
+			c.Contenders = append(c.Contenders, bench.Contender{
 				Name:    fmt.Sprintf("%c leads, %c is lost", t.leader, t.lost),
 				Measure: func(ctx context.Context) ([]float64, error) { return t.run(ctx, e, *heartbeat) },
 			})
 		}
-		return harness.Table{
+		return bench.Table{
 			Name: nodes, Title: "Sites",
-			Columns: []harness.Column{
+			Columns: []bench.Column{
 				{Name: "acquire from A, ms"}, {Name: "from B"}, {Name: "from C"}, {Name: "no grant after the loss, s"},
 			},
-			Cases: func(context.Context) ([]harness.Case, error) { return []harness.Case{c}, nil },
+			Cases: func(context.Context) ([]bench.Case, error) { return []bench.Case{c}, nil },
 		}
 	}
 	return e.Print(ctx, table("AAC", "AC", "CC"), table("AABBC", "AA", "AB", "BB", "CC"))
 }
 
 // run returns each client's latency in a new cluster, and then the outage after the loss.
-func (t siteTrial) run(ctx context.Context, e *harness.Env, heartbeat time.Duration) (figures []float64, _ error) {
+func (t siteTrial) run(ctx context.Context, e *bench.Env, heartbeat time.Duration) (figures []float64, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute) // an acquire can wait forever
 	defer cancel()
 	c, err := newHostedCluster(e, e.Lockd, len(t.nodes), len(clientSites))

@@ -5,14 +5,14 @@ import (
 	"os"
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 // replay returns a contender that reports these costs in rotation.
-func replay(costs []float64) harness.Contender {
+func replay(costs []float64) bench.Contender {
 	n := 0
-	return harness.Contender{Measure: func(context.Context) ([]float64, error) {
+	return bench.Contender{Measure: func(context.Context) ([]float64, error) {
 		n++
 		return []float64{costs[(n-1)%len(costs)]}, nil
 	}}

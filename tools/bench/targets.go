@@ -6,16 +6,16 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/internal/harness/loadgen"
 	"github.com/lockd-io/lockd/internal/testing/installed"
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 // targetsCommit is the build for which the targets in docs/reference/performance.md were set.
 const targetsCommit = "c497c91ae4e6a432362396529ce180b97e259f48"
 
 // targets measures every way to reach lockd, alternating with an earlier build and with the peers.
-func targets(ctx context.Context, e *harness.Env) error {
+func targets(ctx context.Context, e *bench.Env) error {
 	e.BenchFlags(2 * time.Second)
 	commit := e.Flags.String("before", targetsCommit, "the earlier `commit`")
 	binary := e.Flags.String("before-lockd", "", "`path` of an earlier lockd binary, instead of building -before")
@@ -52,15 +52,15 @@ func restart(ctx context.Context, builds ...*build) error {
 	return nil
 }
 
-func etcdTable(e *harness.Env, now, before *build) harness.Table {
-	cases := func(ctx context.Context) (all []harness.Case, _ error) {
+func etcdTable(e *bench.Env, now, before *build) bench.Table {
+	cases := func(ctx context.Context) (all []bench.Case, _ error) {
 		if err := restart(ctx, now, before); err != nil {
 			return nil, err
 		}
-		members, err := e.Start(ctx, harness.Etcd(installed.Etcd("etcd")))
+		members, err := e.Start(ctx, bench.Etcd(installed.Etcd("etcd")))
 		for _, n := range []int{1, 64, 256} {
 			plan := loadgen.Plan{Clients: n, Streams: etcdStreams}
-			all = append(all, harness.Case{Name: fmt.Sprint(n, " clients"), Contenders: []harness.Contender{
+			all = append(all, bench.Case{Name: fmt.Sprint(n, " clients"), Contenders: []bench.Contender{
 				e.Cycles(now.name, plan, etcdMutex(now.nodes)),
 				e.Cycles(before.name, plan, etcdMutex(before.nodes)),
 				e.Cycles("etcd", plan, etcdMutex(members)),
@@ -68,19 +68,19 @@ func etcdTable(e *harness.Env, now, before *build) harness.Table {
 		}
 		return all, err
 	}
-	return harness.Table{Name: "etcd", Title: "etcd port", Columns: cyclesColumn, Cases: cases}
+	return bench.Table{Name: "etcd", Title: "etcd port", Columns: cyclesColumn, Cases: cases}
 }
 
-func goTable(now, before *build) harness.Table {
-	cases := func(ctx context.Context) (all []harness.Case, _ error) {
+func goTable(now, before *build) bench.Table {
+	cases := func(ctx context.Context) (all []bench.Case, _ error) {
 		for _, n := range []int{1, 64, 1024} {
 			t := trial{measure: native(false, "--clients", strconv.Itoa(n))}
-			all = append(all, harness.Case{
+			all = append(all, bench.Case{
 				Name:       fmt.Sprint(n, " clients"),
-				Contenders: []harness.Contender{t.on(now), t.on(before)},
+				Contenders: []bench.Contender{t.on(now), t.on(before)},
 			})
 		}
 		return all, restart(ctx, now, before)
 	}
-	return harness.Table{Name: "go", Title: "Go client", Columns: cyclesColumn, Cases: cases}
+	return bench.Table{Name: "go", Title: "Go client", Columns: cyclesColumn, Cases: cases}
 }

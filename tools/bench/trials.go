@@ -8,17 +8,17 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/internal/harness/loadgen"
 	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 // A build is one of the two lockd binaries that before compares.
 type build struct {
-	*harness.Env
+	*bench.Env
 	name, binary string
-	nodes        harness.Cluster // started on first use
+	nodes        bench.Cluster // started on first use
 }
 
 // A trial measures some figures of a build in one run.
@@ -49,16 +49,16 @@ var trials = []trial{
 	{[]string{"100,000 locks held: memory of a node, MB"}, heldMemory, 1},
 }
 
-func (t *trial) on(b *build) harness.Contender {
-	return harness.Contender{Name: b.name, Measure: func(ctx context.Context) ([]float64, error) {
+func (t *trial) on(b *build) bench.Contender {
+	return bench.Contender{Name: b.name, Measure: func(ctx context.Context) ([]float64, error) {
 		return t.measure(ctx, b)
 	}}
 }
 
 // leader starts b.nodes if necessary and returns their leader.
-func (b *build) leader(ctx context.Context) (_ *harness.Server, err error) {
+func (b *build) leader(ctx context.Context) (_ *bench.Server, err error) {
 	if b.nodes == nil {
-		if b.nodes, err = b.Start(ctx, harness.Lockd(b.binary, nil)); err != nil {
+		if b.nodes, err = b.Start(ctx, bench.Lockd(b.binary, nil)); err != nil {
 			return nil, err
 		}
 	}
@@ -114,7 +114,7 @@ func redisPort(connections int) measureFunc {
 			return nil, err
 		}
 		plan := loadgen.Plan{Clients: connections, Streams: connections}
-		return b.Cycles(b.name, plan, harness.RedisSetNX(leader.Address)).Measure(ctx)
+		return b.Cycles(b.name, plan, bench.RedisSetNX(leader.Address)).Measure(ctx)
 	}
 }
 
@@ -128,13 +128,13 @@ func etcdPort(ctx context.Context, b *build) ([]float64, error) {
 // firstLock measures the time from starting the nodes until a client holds a lock.
 func firstLock(ctx context.Context, b *build) ([]float64, error) {
 	began := time.Now()
-	nodes, err := b.Launch(harness.Lockd(b.binary, nil))
+	nodes, err := b.Launch(bench.Lockd(b.binary, nil))
 	if err != nil {
 		return nil, err
 	}
 	defer nodes.Stop()
-	err = harness.Retry(ctx, func(ctx context.Context) error {
-		return harness.RedisOnce(ctx, nodes[0].Address, "OK", "SET", "first", "v", "NX", "PX", "1000")
+	err = bench.Retry(ctx, func(ctx context.Context) error {
+		return bench.RedisOnce(ctx, nodes[0].Address, "OK", "SET", "first", "v", "NX", "PX", "1000")
 	})
 	return []float64{time.Since(began).Seconds()}, err
 }
@@ -148,8 +148,8 @@ const (
 // heldMemory measures the leader's heap after a garbage collection; resident memory would depend on
 // when the last one ran. The locks are Redis keys, which every build understands.
 func heldMemory(ctx context.Context, b *build) ([]float64, error) {
-	pprof := func(s *harness.Server) []string { return []string{"--pprof", s.Spare} }
-	nodes, err := b.Start(ctx, harness.Lockd(b.binary, pprof))
+	pprof := func(s *bench.Server) []string { return []string{"--pprof", s.Spare} }
+	nodes, err := b.Start(ctx, bench.Lockd(b.binary, pprof))
 	if err != nil {
 		return nil, err
 	}
@@ -174,13 +174,13 @@ func heldMemory(ctx context.Context, b *build) ([]float64, error) {
 // hold acquires one client's share of the locks. It retries a batch that an overloaded node rejects
 // in part; SET NX leaves the keys of an earlier attempt as they are.
 func hold(ctx context.Context, address string, client int) error {
-	r, err := harness.DialRedis(ctx, address, fmt.Sprint("127.0.1.", client+1))
+	r, err := bench.DialRedis(ctx, address, fmt.Sprint("127.0.1.", client+1))
 	if err != nil {
 		return err
 	}
 	defer r.Close()
 	for first := 0; first < heldLocks/heldClients && err == nil; first += heldBatch {
-		err = harness.Retry(ctx, func(context.Context) error {
+		err = bench.Retry(ctx, func(context.Context) error {
 			for i := range heldBatch {
 				name := fmt.Sprintf("held/%d/%d", client, first+i)
 				r.Queue("SET", name, name, "NX", "PX", "3600000") // distinct values are distinct holders

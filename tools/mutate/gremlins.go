@@ -54,22 +54,22 @@ func command(ctx context.Context, dir, name string, args ...string) (string, err
 	return strings.TrimSpace(string(out)), nil
 }
 
+const gremlins = "github.com/go-gremlins/gremlins/cmd/gremlins@v0.6.0"
+
 // generate returns gremlins' mutants of the files, in source order. With more, it also enables the
 // mutation types that are off by default.
 //
 // Gremlins only lists them: it would compile and test the whole package for each mutant. Even a dry
 // run tests all packages, so it gets a module with the files in testdata, which go ignores.
 func (r *runner) generate(ctx context.Context, files []string, more bool) ([]mutant, error) {
-	gremlins, err := command(ctx, r.root, "go", "tool", "-modfile=.ci/gremlins/go.mod", "-n", "gremlins")
-	if err != nil {
-		return nil, err
-	}
 	module := filepath.Join(r.scratch, "gremlins")
 	texts := map[string][]byte{"go.mod": []byte("module empty\n"), "empty.go": []byte("package empty\n")}
 	for _, name := range files {
-		if texts["testdata/"+name], err = os.ReadFile(filepath.Join(r.root, name)); err != nil {
+		text, err := os.ReadFile(filepath.Join(r.root, name))
+		if err != nil {
 			return nil, err
 		}
+		texts["testdata/"+name] = text
 	}
 	for name, text := range texts {
 		name = filepath.Join(module, name)
@@ -77,11 +77,11 @@ func (r *runner) generate(ctx context.Context, files []string, more bool) ([]mut
 			return nil, err
 		}
 	}
-	args := []string{"unleash", "--dry-run", "--workers=1", "--output=report.json"}
+	args := []string{"run", gremlins, "unleash", "--dry-run", "--workers=1", "--output=report.json"}
 	if more {
 		args = append(args, "--invert-assignments", "--invert-logical", "--invert-loopctrl")
 	}
-	out, err := command(ctx, module, gremlins, args...)
+	out, err := command(ctx, module, "go", args...)
 	if err != nil || strings.Contains(out, "No results to report") {
 		return nil, err
 	}

@@ -16,8 +16,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/lockapi/certs"
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 // settleTime passes before the first measurement, so that it excludes the work of starting.
@@ -25,20 +25,20 @@ const settleTime = 10 * time.Second
 
 func main() {
 	if len(os.Args) > 1 && os.Args[1] == "replica" {
-		harness.Main(replica, os.Args[2:])
+		bench.Main(replica, os.Args[2:])
 		return
 	}
-	harness.Main(compare, os.Args[1:])
+	bench.Main(compare, os.Args[1:])
 }
 
 // A subject is one process, and its measurements per second.
 type subject struct {
 	name             string
-	process          harness.Processes
+	process          bench.Processes
 	cpuTime, wakeups []float64
 }
 
-func compare(ctx context.Context, e *harness.Env) error {
+func compare(ctx context.Context, e *bench.Env) error {
 	before := e.Flags.String("before", "", "this `program`, built in another source tree")
 	duration := e.Flags.Duration("time", 10*time.Second, "duration of each measurement")
 	rounds := e.Flags.Int("rounds", 3, "number of measurements")
@@ -69,7 +69,7 @@ func compare(ctx context.Context, e *harness.Env) error {
 	slices.SortFunc(subjects, func(a, b *subject) int { return strings.Compare(a.name, b.name) })
 	fmt.Fprintf(e.Out, "%-36s %11s %10s\n", "", "% OF A CORE", "WAKEUPS/S")
 	for _, s := range subjects {
-		fmt.Fprintf(e.Out, "%-36s %11.2f %10.0f\n", s.name, 100*harness.Median(s.cpuTime), harness.Median(s.wakeups))
+		fmt.Fprintf(e.Out, "%-36s %11.2f %10.0f\n", s.name, 100*bench.Median(s.cpuTime), bench.Median(s.wakeups))
 	}
 	return ctx.Err()
 }
@@ -89,12 +89,12 @@ func measure(subjects []*subject, d time.Duration) {
 }
 
 // start starts one replica per role, and returns once each holds its lock.
-func start(ctx context.Context, e *harness.Env, build, program string, roles []string) (all []*subject, err error) {
+func start(ctx context.Context, e *bench.Env, build, program string, roles []string) (all []*subject, err error) {
 	ca, err := certs.NewCA(certs.Days(3650))
 	if err != nil {
 		return nil, err
 	}
-	configure := func(s *harness.Server, servers harness.Cluster) error {
+	configure := func(s *bench.Server, servers bench.Cluster) error {
 		pair, err := ca.Node(s.ID, []string{"127.0.0.1"}, certs.Days(365))
 		if err != nil {
 			return err
@@ -107,13 +107,13 @@ func start(ctx context.Context, e *harness.Env, build, program string, roles []s
 		}
 		return err
 	}
-	servers, err := e.Launch(harness.Service{Servers: len(roles), Configure: configure})
+	servers, err := e.Launch(bench.Service{Servers: len(roles), Configure: configure})
 	if err != nil {
 		return nil, err
 	}
 	for i, s := range servers {
 		var role []byte
-		if err := harness.Retry(ctx, func(context.Context) (err error) {
+		if err := bench.Retry(ctx, func(context.Context) (err error) {
 			role, err = os.ReadFile(filepath.Join(s.Dir, readyFile))
 			return err
 		}); err != nil {

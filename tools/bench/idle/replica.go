@@ -10,11 +10,11 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/server"
+	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 // The roles of a replica's node. An empty node is no member, and looks for no cluster.
@@ -27,7 +27,7 @@ const (
 )
 
 // replica runs one replica until ctx ends.
-func replica(ctx context.Context, e *harness.Env) (err error) {
+func replica(ctx context.Context, e *bench.Env) (err error) {
 	node := cluster.Config{NoGossip: true, ClusterKey: []byte("the key of an idle benchmark cluster")}
 	var files certs.Files
 	role := e.Flags.String("role", voter, "voter, non-voter or empty")
@@ -66,7 +66,7 @@ func replica(ctx context.Context, e *harness.Env) (err error) {
 	grant, err := client.Mutex(node.ID).Acquire(ctx)
 	if err == nil && *role == nonVoter {
 		join := admin.MemberChange{Action: admin.AddMember, ID: node.ID, Address: node.Listen, NonVoter: true}
-		err = harness.Retry(ctx, func(ctx context.Context) error {
+		err = bench.Retry(ctx, func(ctx context.Context) error {
 			return connection.ChangeMembers(ctx, join, func(string) {})
 		})
 	}
