@@ -1,4 +1,5 @@
-package main
+// Package image tests the container image that the script build writes.
+package image
 
 import (
 	"bytes"
@@ -6,9 +7,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 
-	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/layout"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 )
@@ -16,22 +17,16 @@ import (
 // TestImage builds the image from the source, as a release does, and runs it. It needs root, crun,
 // skopeo and ip (.ci/deps image).
 func TestImage(t *testing.T) {
-	archives := []string{pack(t, runtime.GOARCH, "../..", "./cmd/lockd")}
-	for _, other := range []string{"amd64", "arm64"} {
-		if other != runtime.GOARCH { // never runs here, so any program will do
-			archives = append(archives, pack(t, other, ".", "."))
-		}
+	archive := pack(t, runtime.GOARCH, "./cmd/lockd")
+	file := build(t, archive)
+	if command(t, "sha256sum", file)[:64] != command(t, "sha256sum", build(t, archive))[:64] {
+		t.Error("the same archive has given two different images")
 	}
-	file, again := filepath.Join(t.TempDir(), "image.tar"), filepath.Join(t.TempDir(), "image.tar")
-	for _, to := range []string{file, again} {
-		if err := build(to, archives); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if command(t, "sha256sum", file)[:64] != command(t, "sha256sum", again)[:64] {
-		t.Error("the same archives have given two images")
-	}
-	t.Run("skopeo", func(t *testing.T) { testFormats(t, file) })
+	t.Run("formats", func(t *testing.T) { testFormats(t, file, runtime.GOARCH) })
+	t.Run("other platform", func(t *testing.T) {
+		other := map[string]string{"amd64": "arm64", "arm64": "amd64"}[runtime.GOARCH]
+		testFormats(t, build(t, pack(t, other, "./packaging/image/testdata/empty.go")), other)
+	})
 
 	i := unpack(t, file)
 	t.Run("alone", i.testAlone)
@@ -43,10 +38,10 @@ func TestImage(t *testing.T) {
 }
 
 // pack builds a program and returns an archive laid out like a release's.
-func pack(t *testing.T, architecture, module, program string) string {
+func pack(t *testing.T, architecture, program string) string {
 	t.Helper()
 	dir, name := t.TempDir(), "lockd_0.0.0_linux_"+architecture
-	build := exec.Command("go", "build", "-C", module, "-trimpath", "-tags=grpcnotrace", "-ldflags=-s -w", "-o",
+	build := exec.Command("go", "build", "-C", "../..", "-trimpath", "-tags=grpcnotrace", "-ldflags=-s -w", "-o",
 		filepath.Join(dir, name, "lockd"), program)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+architecture)
 	if out, err := build.CombinedOutput(); err != nil {
@@ -59,18 +54,28 @@ func pack(t *testing.T, architecture, module, program string) string {
 	return filepath.Join(dir, name+".tar.gz")
 }
 
-// testFormats has Podman's library read both manifests for each platform.
-func testFormats(t *testing.T, file string) {
-	for _, architecture := range []string{"amd64", "arm64"} {
-		for _, from := range []string{"oci-archive:" + file, "docker-archive:" + file + ":localhost/lockd:0.0.0-" +
-			architecture} {
-			command(t, "skopeo", "copy", "--insecure-policy", "--override-arch="+architecture, from,
-				"docker-archive:"+filepath.Join(t.TempDir(), "copy.tar")+":lockd:copy")
+// build returns the path of a new image.
+func build(t *testing.T, archive string) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "image.tar")
+	command(t, "./build", archive, file)
+	return file
+}
+
+// testFormats has Podman's library read the image as an OCI layout, and as Docker's classic image
+// store does.
+func testFormats(t *testing.T, file, architecture string) {
+	for _, from := range []string{"oci-archive:" + file, "docker-archive:" + file + ":localhost/lockd:0.0.0"} {
+		got := strings.TrimSpace(command(t, "skopeo", "inspect", "--format={{.Os}}/{{.Architecture}}", from))
+		if want := "linux/" + architecture; got != want {
+			t.Errorf("%s is for %s, want %s", from, got, want)
 		}
+		command(t, "skopeo", "copy", "--insecure-policy", from,
+			"docker-archive:"+filepath.Join(t.TempDir(), "copy.tar")+":lockd:copy")
 	}
 }
 
-// unpack unpacks the image for the host's platform.
+// unpack unpacks an image's files and configuration.
 func unpack(t *testing.T, file string) *unpacked {
 	t.Helper()
 	dir := t.TempDir()
@@ -79,27 +84,13 @@ func unpack(t *testing.T, file string) *unpacked {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The only entry is the list of platforms.
 	all, err := index.IndexManifest()
 	if err != nil {
 		t.Fatal(err)
 	}
-	platforms, err := index.ImageIndex(all.Manifests[0].Digest)
+	image, err := index.Image(all.Manifests[0].Digest)
 	if err != nil {
 		t.Fatal(err)
-	}
-	list, err := platforms.IndexManifest()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var image v1.Image
-	for _, m := range list.Manifests {
-		if m.Platform.Architecture == runtime.GOARCH {
-			image, err = platforms.Image(m.Digest)
-		}
-	}
-	if err != nil || image == nil {
-		t.Fatalf("no image for %s: %v", runtime.GOARCH, err)
 	}
 	config, err := image.ConfigFile()
 	if err != nil {

@@ -1,0 +1,4 @@
+// This program stands in for lockd on a platform that the test cannot run.
+package main
+
+func main() {}
