@@ -69,18 +69,18 @@ stdout, one JSON object per line.
   > {"id":2,"op":"acquire","locks":[{"name":"a"}],"wait_ms":500}
   < {"id":2,"ok":true,"tokens":["281474976710668"]}
 
-If PROGRAM describes a service, it is an adapter, and that lock service is
-tested. The suite starts the servers, and injects pauses, crashes, packet loss,
-clock jumps and disk faults, most of which need root. The exit code is 1 if a fault
+If PROGRAM describes a service, it is an adapter, and the suite tests that lock
+service. It starts the servers, and injects pauses, crashes, packet loss, clock
+jumps and disk faults, most of which need root. The exit code is 1 if a fault
 breaks or stalls the lock. --ttl (here 2s) sets the pace, and --out keeps the
-logs. docs/reference/jepsen-adapters.md shows how to write an adapter in one page.
+logs. docs/reference/jepsen-adapters.md shows how to write an adapter.
 
-Otherwise PROGRAM drives a lockd client, which is tested against
-docs/reference/client-protocol.md. Each case starts it behind proxies that delay responses, break
-connections and partition it, while a rival competes for its locks. A failure
-names the rule and shows the exchange, and the exit code is 1. Unless --endpoints
-is given, the suite starts a private cluster, with the lockd that is next to this
-program or in PATH. docs/reference/client-protocol.md lists the cases.
+Otherwise PROGRAM drives a lockd client, which the suite tests against the rules
+and cases of docs/reference/client-protocol.md. Each case starts it behind
+proxies that delay responses, break connections and partition it, while a rival
+competes for its locks. A failure names the rule and shows the exchange, and the
+exit code is 1. Unless --endpoints is given, the suite starts a private cluster,
+with the lockd that is next to this program or in PATH.
 
 With --fake, PROGRAM drives its library's in-memory fake instead. No cluster is
 used, the rival is a second client of the fake, and the cases that need a
