@@ -1,7 +1,7 @@
 # The configuration of `make lint`. .ci/phrases has the phrases that it rejects.
 version: "2"
 run:
-  build-tags: [system, week, jepsen, clients, planted, placement, soak]
+  build-tags: [root, external, long]
 linters:
   default: none
   enable: [errcheck, exhaustive, govet, lll, misspell, revive, staticcheck, unused]

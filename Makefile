@@ -59,11 +59,11 @@ compile-race:
 test-system: build ## upgrades, and real processes under kills, pauses and partitions (root; make deps)
 	go test -tags=nextlevel $(TESTFLAGS) -run='Upgrade|Golden|InitialLevel' \
 		./fsm ./cluster ./cluster/internal/disk/datadir ./cluster/internal/membership/bootstrap ./lockapi/local
-	go test -tags=system -vet=off -count=1 -parallel=8 -timeout=40m \
+	go test -tags=root -vet=off -count=1 -parallel=8 -timeout=40m \
 		./test/system ./internal/harness/netns ./jepsen/internal/volume ./jepsen/internal/blackbox $(ARGS)
 
 jepsen: build ## check histories under real faults (root; make deps): WORKLOAD=mixed ARGS=-duration=1m
-	go test -tags=jepsen -vet=off -count=1 -timeout=0 -v ./jepsen/suite \
+	go test -tags=root -vet=off -count=1 -timeout=0 -v ./jepsen/suite \
 		-run='Test(Suite|Pauses|Local|Fleet)/$(WORKLOAD)' \
 		$(if $(WORKLOAD)$(filter -only% -duration%,$(ARGS)),,-enough) $(ARGS)
 

@@ -1,4 +1,4 @@
-//go:build jepsen
+//go:build root
 
 package suite_test
 

@@ -1,4 +1,4 @@
-//go:build planted
+//go:build root && long
 
 package suite_test
 

@@ -1,4 +1,4 @@
-//go:build system
+//go:build external
 
 package redis_test
 

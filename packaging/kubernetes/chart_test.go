@@ -1,4 +1,4 @@
-//go:build system
+//go:build external
 
 package kubernetes
 
@@ -24,7 +24,7 @@ func render(flags string) (string, error) {
 // The plain manifests are the chart's, for certificates in a Secret.
 func TestManifestsAreCurrent(t *testing.T) {
 	const header = "# Generated from packaging/helm/lockd by:\n" +
-		"# go test -C packaging/kubernetes -tags system -run TestManifestsAreCurrent -update\n"
+		"# go test -C packaging/kubernetes -tags external -run TestManifestsAreCurrent -update\n"
 	for _, name := range strings.Fields("config services statefulset disruption network backup") {
 		name += ".yaml"
 		text, err := render("--set tls.secretName=lockd --show-only templates/" + name)

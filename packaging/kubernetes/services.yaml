@@ -1,5 +1,5 @@
 # Generated from packaging/helm/lockd by:
-# go test -C packaging/kubernetes -tags system -run TestManifestsAreCurrent -update
+# go test -C packaging/kubernetes -tags external -run TestManifestsAreCurrent -update
 ---
 # Routes clients to any ready node, from which they discover the other nodes.
 apiVersion: v1

@@ -1,5 +1,5 @@
 # Generated from packaging/helm/lockd by:
-# go test -C packaging/kubernetes -tags system -run TestManifestsAreCurrent -update
+# go test -C packaging/kubernetes -tags external -run TestManifestsAreCurrent -update
 ---
 apiVersion: apps/v1
 kind: StatefulSet

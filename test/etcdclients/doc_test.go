@@ -1,9 +1,11 @@
+//go:build external
+
 // Package etcdclients runs unmodified etcd lock clients against etcd 3.4, etcd 3.7 and a lockd
 // cluster. Install them and run the tests with:
 //
 //	.ci/deps clients
 //	.ci/deps vault
-//	go test -tags clients -timeout 0 ./test/etcdclients
+//	go test -tags external -timeout 0 ./test/etcdclients
 //
 // TestAnswers sends the same edge cases to each server and compares the responses with
 // testdata/answers.txt. To add a case, write a function, add it to the table in its file, and run

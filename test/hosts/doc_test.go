@@ -2,8 +2,8 @@
 // tools. Install those and run all rows, or some, with:
 //
 //	.ci/deps hosts
-//	go test -tags clients -timeout 0 -parallel 4 ./test/hosts
-//	go test -tags clients ./test/hosts -run TestHosts/Gunicorn/gevent
+//	go test -tags external -timeout 0 -parallel 4 ./test/hosts
+//	go test -tags external ./test/hosts -run TestHosts/Gunicorn/gevent
 //
 // Every row is the same trial. Several processes of an application contend for one lock on a real
 // cluster. The test orders one of them to hang while it holds the lock, kills it, and waits until

@@ -1,4 +1,4 @@
-//go:build placement && unix
+//go:build long && unix
 
 package placement
 

@@ -1,4 +1,4 @@
-//go:build placement
+//go:build long
 
 package placement
 

@@ -2,7 +2,7 @@
 // and compares what their callers see. Install the clients and run the tests with:
 //
 //	.ci/deps clients
-//	go test -tags clients -timeout 0 ./test/redisclients -run TestClients
+//	go test -tags external -timeout 0 ./test/redisclients -run TestClients
 //
 // Each client has a program that uses it as its README shows. To add one, write the program, add a
 // row to a table (go_test.go, python_test.go, php_test.go, npm_test.go), and run the test with

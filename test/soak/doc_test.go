@@ -3,9 +3,9 @@
 // rotated, and two of three nodes restart. The third node is never restarted, and is measured.
 //
 // The first half of a run fills the node's bounded histories. The test fails if a measurement is
-// higher in the last quarter than in the third. It takes two hours, so it needs the build tag soak:
+// higher in the last quarter than in the third. It takes two hours, so it needs the build tag long:
 //
-//	go test -tags soak -timeout 0 -v ./test/soak
+//	go test -tags long -timeout 0 -v ./test/soak
 //	gnuplot -c test/soak/graphs.gnuplot bin/soak/samples.csv >soak.svg
 //
 // bin/soak also gets the nodes' logs, and heap profiles for `go tool pprof -diff_base`.

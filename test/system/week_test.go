@@ -1,4 +1,4 @@
-//go:build system && week
+//go:build root && long
 
 package system
 

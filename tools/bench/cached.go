@@ -45,7 +45,7 @@ func cached(ctx context.Context, e *bench.Env) error {
 	}
 	cycles := func(name string, flags ...string) bench.Case {
 		return both(name, func(ctx context.Context, cache time.Duration) ([]float64, error) {
-			r, err := bench(ctx, e.Lockd, e.Duration, slices.Concat(flags,
+			r, err := runBench(ctx, e.Lockd, e.Duration, slices.Concat(flags,
 				[]string{"--warmup", "500ms", "--endpoints", endpoints, "--cached=" + strconv.FormatBool(cache > 0)})...)
 			return []float64{r.CyclesPerSecond, r.Cycle.P50 * 1000, float64(r.Fairness.Most) / float64(r.Fairness.Fewest)}, err
 		})

@@ -44,8 +44,8 @@ type benchResult struct {
 	cpuTime float64
 }
 
-// bench runs the bench subcommand of a lockd binary, without a warm-up unless flags ask for one.
-func bench(ctx context.Context, lockd string, duration time.Duration, flags ...string) (r benchResult, err error) {
+// runBench runs the bench subcommand of a lockd binary, without a warm-up unless flags ask for one.
+func runBench(ctx context.Context, lockd string, duration time.Duration, flags ...string) (r benchResult, err error) {
 	args := append([]string{"bench", "--json", "--warmup", "0s", "--duration", duration.String()}, flags...)
 	command := exec.CommandContext(ctx, lockd, args...)
 	var stderr strings.Builder

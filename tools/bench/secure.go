@@ -45,7 +45,7 @@ func secure(ctx context.Context, e *bench.Env) error {
 			name := []string{"plaintext", "TLS", "TLS and a policy"}[i]
 			c.Contenders = append(c.Contenders, bench.Contender{Name: name,
 				Measure: func(ctx context.Context) ([]float64, error) {
-					r, err := bench(ctx, e.Lockd, e.Duration, flags...)
+					r, err := runBench(ctx, e.Lockd, e.Duration, flags...)
 					return []float64{r.CyclesPerSecond}, err
 				}})
 		}

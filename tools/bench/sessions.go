@@ -81,7 +81,7 @@ func idleRounds(ctx context.Context, b *build, sessions int) (rounds bench.Sampl
 	active := []string{"--endpoints", b.nodes.Endpoints(), "--clients", "64"}
 	alone := make([]benchResult, b.Rounds)
 	for i := range alone {
-		if alone[i], err = bench(ctx, b.binary, renewalPeriod, active...); err != nil {
+		if alone[i], err = runBench(ctx, b.binary, renewalPeriod, active...); err != nil {
 			return nil, err
 		}
 	}
@@ -97,7 +97,7 @@ func idleRounds(ctx context.Context, b *build, sessions int) (rounds bench.Sampl
 	leader := bench.Cluster{server}.Processes()
 	for i := range alone {
 		cores := coresUsed(ctx, leader, b.nodes.Processes(), holders)
-		among, err := bench(ctx, b.binary, renewalPeriod, active...)
+		among, err := runBench(ctx, b.binary, renewalPeriod, active...)
 		if err != nil {
 			return nil, cmp.Or(err, stop())
 		}

@@ -72,7 +72,7 @@ func hostLocal(ctx context.Context, b *build) ([]float64, error) {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
-	r, err := bench(ctx, b.binary, b.Duration, "--clients", "1", "--backend", "local://"+dir)
+	r, err := runBench(ctx, b.binary, b.Duration, "--clients", "1", "--backend", "local://"+dir)
 	return []float64{r.CyclesPerSecond, r.Cycle.P50 * 1000}, err
 }
 
@@ -98,7 +98,7 @@ func native(withClient bool, flags ...string) measureFunc {
 			return nil, err
 		}
 		began := b.nodes.Processes().CPUTime()
-		r, err := bench(ctx, b.binary, b.Duration, append([]string{"--endpoints", b.nodes.Endpoints()}, flags...)...)
+		r, err := runBench(ctx, b.binary, b.Duration, append([]string{"--endpoints", b.nodes.Endpoints()}, flags...)...)
 		cpuTime := b.nodes.Processes().CPUTime() - began
 		if withClient {
 			cpuTime += r.cpuTime

@@ -2,5 +2,5 @@
 // screenshots for the documentation. Run it with:
 //
 //	.ci/deps browser
-//	go test -C test/integration/dashboard -tags browser
+//	go test -C test/integration/dashboard -tags external
 package dashboard

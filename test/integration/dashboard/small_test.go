@@ -1,4 +1,4 @@
-//go:build pictures
+//go:build external && long
 
 package dashboard
 
