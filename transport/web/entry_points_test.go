@@ -21,16 +21,16 @@ type namedRequest func(name string) (code string)
 
 // routeBodies has a valid body for each route with a name in its path. GRANT is a grant's handle.
 var routeBodies = map[string]string{
-	showLock:                              "",
-	"GET /v1/jobs/{name}":                 "",
-	acquireLock:                           `{"max_hold_ms":60000}`,
-	releaseLock:                           `{"grant":"GRANT"}`,
-	"POST /v1/locks/{name}/extend":        `{"grant":"GRANT","max_hold_ms":60000}`,
-	"POST /v1/locks/{name}/store":         `{"grant":"GRANT","value":"v"}`,
+	showLock:                       "",
+	"GET /v1/jobs/{name}":          "",
+	acquireLock:                    `{"max_hold_ms":60000}`,
+	releaseLock:                    `{"grant":"GRANT"}`,
+	"POST /v1/locks/{name}/extend": `{"grant":"GRANT","max_hold_ms":60000}`,
+	"POST /v1/locks/{name}/store":  `{"grant":"GRANT","value":"v"}`,
 	"POST /v1/locks/{name}/revoke": `{}`,
-	"POST /v1/locks/{name}/ask":           `{}`,
-	"LOCK /v1/terraform/{name}":           `{"ID":"x"}`,
-	"UNLOCK /v1/terraform/{name}":         `{"ID":"x"}`,
+	"POST /v1/locks/{name}/ask":    `{}`,
+	"LOCK /v1/terraform/{name}":    `{"ID":"x"}`,
+	"UNLOCK /v1/terraform/{name}":  `{"ID":"x"}`,
 }
 
 // streamFields has the fields of each op of a stream, in all the ways in which it can carry a name.
