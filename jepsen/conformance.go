@@ -7,7 +7,10 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/harness/clientdriver"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/jepsen/internal/conformance"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
 // Unsupported is the outcome of a Case that needs a feature which the client does not declare.
@@ -19,20 +22,18 @@ const NotApplicable Verdict = "not applicable"
 // Conformance tests whether a lockd client follows docs/reference/client-protocol.md. Each case
 // starts the client behind proxies that inject faults, while a rival competes for its locks.
 type Conformance struct {
-	Command   []string // a program that drives the client through JSON lines
-	Env       []string // added to its environment
-	Cluster   Cluster  // the rival's connection
-	Endpoints []string // the cluster's addresses; the proxies cannot use TLS
-	Prefix    string   // of every lock name
-	Fake      bool     // test the client library's in-memory fake, without Cluster and Endpoints
+	Command   []string        // a program that drives the client through JSON lines
+	Env       []string        // added to its environment
+	Cluster   backend.Backend // the rival's connection
+	Endpoints []string        // the cluster's addresses; the proxies cannot use TLS
+	TokenFile string          // has a token that may revoke locks, if the cluster has a policy
+	Prefix    string          // of every lock name
+	Fake      bool            // test the client library's in-memory fake, without Cluster and Endpoints
 
 	Only *regexp.Regexp // selects cases by name; nil selects all
 	Seed uint64         // for the case "random"
 	Time time.Duration  // of the case "random"; 0 means 4 s
 }
-
-// A Cluster is a backend.Backend that also has the method ForceRelease, such as a *remote.Backend.
-type Cluster = conformance.Cluster
 
 // A Case describes how the test of one rule ended.
 type Case struct {
@@ -71,6 +72,14 @@ func (c *Conformance) Run(ctx context.Context, progress func(Case)) (Conformance
 	suite := conformance.Suite{
 		Program: clientdriver.Options{Command: c.Command, Env: c.Env}, Cluster: c.Cluster, Endpoints: c.Endpoints,
 		Prefix: c.Prefix, Fake: c.Fake, Only: c.Only, Seed: c.Seed, Time: c.Time,
+	}
+	if !c.Fake {
+		nodes, err := operator.Open(c.Endpoints, remote.Options{TokenFile: c.TokenFile})
+		if err != nil {
+			return ConformanceResult{}, err
+		}
+		defer nodes.Close()
+		suite.Operator = nodes
 	}
 	if progress != nil {
 		suite.Progress = func(r conformance.Result) { progress(caseOf(r)) }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/internal/serving/overview"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
@@ -108,7 +109,7 @@ func TestHandlerUnderAHostName(t *testing.T) {
 func (f *testFleet) requireNeedsKey(spare *testReplica) {
 	own, err := certs.Fleet{Key: []byte(testKey)}.Client("operator")
 	require.NoError(f.t, err)
-	web, err := remote.OpenWeb([]string{spare.config.Listen}, remote.Options{Credentials: own})
+	web, err := operator.Open([]string{spare.config.Listen}, remote.Options{Credentials: own})
 	require.NoError(f.t, err)
 	defer web.Close()
 	response, err := web.Get(f.context(), spare.config.Listen, "/v1/locks", http.Header{})

@@ -181,7 +181,7 @@ func (s *guardedServer) command(t *testing.T, n *access.Need, token, name string
 // endsOwn reports whether an action releases the client's own hold. It reveals a lock's state to
 // other clients.
 func endsOwn(action string) bool {
-	return action == "/lockd.v1.Operator/Free" || action == "UNLOCK /v1/terraform/{name}"
+	return action == "POST /v1/locks/{name}/free" || action == "UNLOCK /v1/terraform/{name}"
 }
 
 // call calls a method with only a name in the request, and returns the reason if it is denied.
@@ -201,14 +201,8 @@ func (s *guardedServer) call(t *testing.T, n *access.Need, token, name string) s
 	if ofRange {
 		request.Set(input.Fields().ByName("range_end"), protoreflect.ValueOfBytes([]byte(name+"0")))
 	}
-	if ofAnother && n.Protocol == "etcd" {
+	if ofAnother {
 		setName(request, fmt.Sprintf("%s/%x", name, s.lease(t, name+"/")))
-	} else if ofAnother {
-		held := &lockdv1.HoldRequest{Name: name, By: &lockdv1.Person{As: "anna"}}
-		if _, err := lockdv1.NewOperatorClient(s.conn).Hold(with(t, "all"), held); err != nil {
-			t.Fatal(err)
-		}
-		request.Set(input.Fields().ByName("force"), protoreflect.ValueOfBool(true))
 	}
 	if strings.HasSuffix(method, "/LeaseRevoke") || strings.HasSuffix(method, "/LeaseTimeToLive") {
 		s.setLease(t, request, name)
@@ -322,12 +316,19 @@ func (s *guardedServer) request(t *testing.T, n *access.Need, token, name string
 		path += "?prefix=" + url.QueryEscape(name)
 	}
 	body := io.Reader(nil)
-	if strings.HasSuffix(method, "LOCK") && !ofAnother {
+	contentType := "application/json"
+	switch {
+	case strings.HasSuffix(method, "LOCK") && !ofAnother:
 		body = strings.NewReader(`{"ID": "x"}`)
+	case strings.HasSuffix(path, "/free") && ofAnother:
+		s.post(t, "all", strings.TrimSuffix(path, "free")+"hold", "", `{"key":"anna's"}`, http.StatusOK)
+		body = strings.NewReader(`{"force":true}`)
+	case path == "/v1/restore":
+		contentType = "application/octet-stream"
 	}
 	r, err := http.NewRequestWithContext(t.Context(), method, "http://"+s.address()+path, body)
 	require.NoError(t, err)
-	r.Header.Set("Content-Type", "application/json")
+	r.Header.Set("Content-Type", contentType)
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}

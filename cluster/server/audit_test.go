@@ -29,8 +29,13 @@ func TestAuditLines(t *testing.T) {
 	grant := fmt.Sprintf(`{"grant":%q}`, held["grant"])
 	s.post(t, "c", "/v1/locks/x/release", "", grant, http.StatusForbidden)
 	s.post(t, "a", "/v1/locks/x/ask", "", "{}", http.StatusOK)
-	_, err := s.backend(t, "a").ForceRelease(t.Context(), "x", 0, 5)
-	require.NoError(t, err)
+	s.post(t, "a", "/v1/locks/x/revoke", "", `{"token":"5"}`, http.StatusOK)
+	s.post(t, "a", "/v1/locks/y/hold", "", `{"key":"secret"}`, http.StatusOK)
+	s.post(t, "a", "/v1/locks/y/free", "", `{"key":"secret"}`, http.StatusOK)
+	s.post(t, "a", "/v1/members", "", `{"action":"remove","id":"n9"}`, http.StatusConflict)
+	s.post(t, "b", "/v1/members", "", `{"action":"remove","id":"n8"}`, http.StatusForbidden)
+	s.post(t, "a", "/v1/upgrade/finalize", "", `{"dry_run":true}`, http.StatusOK)
+	s.post(t, "b", "/v1/backup", "", "{}", http.StatusForbidden)
 	s.post(t, "a", "/v1/locks/x/revoke", "", "{}", http.StatusOK)
 	s.post(t, "a", "/v1/identities/unknown/end", "", "{}", http.StatusOK)
 
@@ -58,6 +63,12 @@ func TestAuditLines(t *testing.T) {
 		`"POST /v1/locks/{name}/release","names":["x"],"outcome":"denied"`,
 		`"done","reason":"holds ended: 0, only with token 5"`,
 		`"done","reason":"holds ended: 1"`,
+		`/hold","names":["y"],"outcome":"done"`,
+		`/free","names":["y"],"outcome":"done"`,
+		`"POST /v1/members","names":["remove n9"],"outcome":"failed"`,
+		`"POST /v1/members","names":["remove n8"],"outcome":"denied"`,
+		`"POST /v1/upgrade/finalize","outcome":"done","reason":"dry run"`,
+		`"POST /v1/backup","outcome":"denied"`,
 		`"done","reason":"holders asked: 0 of 1"`,
 		`"done","reason":"sessions, locks, keys and leases ended: 0"`,
 		`"delete or expire another client's key"`,

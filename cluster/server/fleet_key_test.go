@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -63,7 +64,7 @@ func lockThrough(t *testing.T, endpoint string, o remote.Options) {
 // fetch returns the body of a successful response.
 func fetch(t *testing.T, endpoint, path string, o remote.Options) (string, error) {
 	t.Helper()
-	web, err := remote.OpenWeb([]string{endpoint}, o)
+	web, err := operator.Open([]string{endpoint}, o)
 	require.NoError(t, err)
 	defer web.Close()
 	response, err := web.Get(t.Context(), endpoint, path, http.Header{})

@@ -128,12 +128,12 @@ func (f *jepsenFlags) openGiven(ctx context.Context, s *jepsen.Conformance) (fun
 	if err != nil {
 		return nil, err
 	}
-	cluster, ok := b.(jepsen.Cluster)
-	if !ok || f.Endpoints() == nil {
+	if f.Endpoints() == nil {
 		b.Close()
 		return nil, cli.Usagef("--client needs a cluster, and %s is not one", &f.Service)
 	}
-	s.Cluster = cluster
+	s.Cluster = b
+	s.TokenFile = f.TokenFile()
 	s.Endpoints = f.Endpoints()
 	s.Env = f.Inherit(nil)
 	return func() { b.Close() }, nil

@@ -18,9 +18,7 @@ const (
 	// InspectSizeMax is the maximum size of a page of locks. No lock is added after pageSizeCutoff
 	// bytes, but the last one may have 65,536 waiters.
 	InspectSizeMax = 64 << 20
-	// SnapshotPartMax is the size of one part of a backup.
-	SnapshotPartMax = 64 << 10
-	pageSizeCutoff  = 4 << 20
+	pageSizeCutoff = 4 << 20
 	// eventsPerMessage keeps typical messages below 100 KB, and messages with Redis values below
 	// WatchSizeMax.
 	eventsPerMessage = 500

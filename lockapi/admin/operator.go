@@ -2,8 +2,9 @@
 // forced releases. Applications that only take locks do not need it. Its errors are defined in
 // package lockapi.
 //
-// The Backend that remote.Open returns is an [Operator], and so is an embedded cluster.Node. Both
-// also report the cluster's [Status].
+// An embedded cluster.Node is an [Operator]. Any other program uses the HTTP API, which
+// docs/reference/http.md describes. A node and the Backend that remote.Open returns also report the
+// cluster's [Status].
 package admin
 
 import (
@@ -15,8 +16,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// An Operator administers a cluster. Every node implements it, leader or not, and so does a client
-// that is connected to one.
+// An Operator administers a cluster. Every node implements it, leader or not.
 //
 // The error is ErrRefused if the cluster does not currently allow the change, and ErrInvalid if the
 // change is invalid. After ErrUnknown the change may still take effect: check before retrying.

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/dial"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/internal/logging/outage"
 	"github.com/lockd-io/lockd/internal/session/async"
@@ -102,7 +103,7 @@ func newBackend(known *addressBook, o Options) *Backend {
 		if b.options.lookup == nil {
 			b.options.lookup = net.DefaultResolver.LookupHost
 		}
-		b.options.Dial = dialTCP
+		b.options.Dial = dial.TCP
 	}
 	b.async = async.Backend{Owner: b, Renew: b.renewAsync, Attach: b.attachAsync}
 	b.attachNonce.Hi = rand.Uint64()
@@ -165,8 +166,8 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 // Status returns the cluster's state as seen by the connected node. It works without a leader. It
 // fails like Inspect, or with ErrUnsupported if the node is not part of a cluster.
 func (b *Backend) Status(ctx context.Context) (admin.Status, error) {
-	if l, _, address, err := b.operatorNode(ctx); err == nil && l == nil {
-		return b.StatusAt(ctx, address)
+	if endpoint := b.fullNode(ctx); endpoint != "" {
+		return b.statusAt(ctx, endpoint, endpoint)
 	}
 	var s admin.Status
 	err := b.callNode(ctx, "status", func(ctx context.Context, node lockdv1.LockdClient) error {

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/dial"
 	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
@@ -41,14 +41,6 @@ func TestTokenIsNotSentToDistantName(t *testing.T) {
 		return distantConn{near}, far.Close()
 	}}
 	replaceFile(t, o.TokenFile, "secret")
-	_, err := (&Backend{options: o}).StatusAt(t.Context(), "a:1")
-	assert.ErrorIs(t, err, errClear, "gRPC")
-	w, err := OpenWeb([]string{"a:1"}, o)
-	require.NoError(t, err)
-	defer w.Close()
-	response, err := w.Post(t.Context(), "a:1", "/")
-	if err == nil {
-		_ = response.Body.Close()
-	}
-	assert.ErrorIs(t, err, errClear, "HTTP")
+	_, err := (&Backend{options: o}).statusAt(t.Context(), "a:1", "a:1")
+	assert.ErrorIs(t, err, dial.ErrClear)
 }

@@ -1,7 +1,9 @@
 package remote
 
 import (
+	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -33,4 +35,11 @@ func TestConfiguredCredentialsAreUsed(t *testing.T) {
 	t.Setenv("LOCKD_ENDPOINTS", "")
 	t.Setenv("LOCKD_BACKEND", "lockd://127.0.0.1:1?spread=1")
 	wantEqual(t, options(), []any{certs.Files{}, token, true})
+}
+
+func TestFilesAndCredentialsConflict(t *testing.T) {
+	own, err := certs.Fleet{Key: []byte(strings.Repeat("a", 32))}.Client("me")
+	require.NoError(t, err)
+	_, err = Open([]string{"127.0.0.1:1"}, Options{TLS: certs.Files{CA: "ca.pem"}, Credentials: own})
+	require.True(t, err != nil && strings.Contains(err.Error(), "either TLS or Credentials"), fmt.Sprint(err))
 }

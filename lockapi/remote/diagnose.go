@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/lockd-io/lockd/internal/dial"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
@@ -90,7 +91,7 @@ func (e *UnreachedError) likelyCause() (problem, remedy string) {
 		return "no node accepts this client", "retry later"
 	case !e.Failed():
 		return "no node with a leader was found", "run lockd status --endpoints " + e.responder()
-	case some(needsTLS), some(is(errClear)):
+	case some(needsTLS), some(is(dial.ErrClear)):
 		return insecure, "specify the cluster's CA: --ca FILE, ?ca=FILE in a URL, or ca in client.yaml. " +
 			"For a fleet, set LOCKD_FLEET_KEY or --fleet-key-file instead"
 	case some(is(certs.ErrFleetKey)):

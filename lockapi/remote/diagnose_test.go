@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/lockd-io/lockd/internal/dial"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -35,7 +36,7 @@ func TestLikelyCause(t *testing.T) {
 		{syscall.ECONNREFUSED, "is it running?"},
 		{plaintext, "?ca=FILE in a URL"},
 		{plaintext, "LOCKD_FLEET_KEY"},
-		{errClear, "?ca=FILE in a URL"},
+		{dial.ErrClear, "?ca=FILE in a URL"},
 		{certs.Explain(errors.New("remote error: tls: expired certificate")), "check --ca, --cert and --key"},
 		{status.Error(codes.Unimplemented, "unknown service lockd.v1.Lockd"), "etcd://b:1"},
 		{status.Error(codes.Unavailable, "error reading server preface: EOF"), "not the gossip port"},
@@ -43,7 +44,7 @@ func TestLikelyCause(t *testing.T) {
 		{&net.OpError{Err: &net.DNSError{Err: "no such host"}}, "check the host name"},
 		{context.DeadlineExceeded, "firewall"},
 	} {
-		e := &UnreachedError{Endpoints: []EndpointError{{"a:1", errSilent}, {"b:1", reason(c.err)}}}
+		e := &UnreachedError{Endpoints: []EndpointError{{"a:1", dial.ErrSilent}, {"b:1", reason(c.err)}}}
 		if text := e.Error(); !strings.Contains(text, c.want) || !strings.Contains(text, "a:1 (no response), b:1 (") {
 			t.Errorf("%v: %s", c.err, text)
 		}

@@ -8,8 +8,7 @@
 // the client uses any node rather than the leader. ?ca=FILE enables TLS, and &cert=FILE&key=FILE
 // adds a client certificate. The files are reloaded when they change.
 //
-// To set [Options] in code, or to administer the cluster (see package admin), call [Open] and pass
-// its Backend to lockapi.New.
+// To set [Options] in code, call [Open] and pass its Backend to lockapi.New.
 //
 // With this package imported, the empty URL selects the cluster that the lockd command would use:
 // see lockapi.Open.

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net"
 	"strings"
 	"syscall"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/lockd-io/lockd/internal/dial"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
@@ -86,42 +86,26 @@ func (b *Backend) unreachedError(cause error) error {
 		return e
 	}
 	for i := range e.Endpoints {
-		e.Endpoints[i].Err = cmp.Or(e.Endpoints[i].Err, errSilent) // a dial or a request is still pending
+		e.Endpoints[i].Err = cmp.Or(e.Endpoints[i].Err, dial.ErrSilent) // a dial or a request is still pending
 	}
 	return e
 }
 
 // reason returns the useful part of a connection error, without the address and operation.
 func reason(err error) error {
-	var errno syscall.Errno
-	var op *net.OpError
-	var problem *certs.Problem
-	var overload *backend.OverloadError
-	switch {
-	case errors.As(err, &problem):
-		return problem
-	case errors.As(err, &overload):
-		return overload
-	case errors.As(err, &errno):
-		return errno
-	case errors.As(err, &op):
-		return op.Err
-	case errors.Is(err, context.DeadlineExceeded):
-		return errSilent
+	if cause := dial.Cause(err); cause != nil {
+		return cause
 	}
 	s, ok := status.FromError(err)
 	switch {
 	case !ok:
 		return err
 	case s.Code() == codes.Canceled: // by the timeout of the dial
-		return errSilent
+		return dial.ErrSilent
 	case strings.Contains(s.Message(), "server preface"):
 		return errOtherProtocol
 	}
 	return errors.New(s.Message())
 }
 
-var (
-	errSilent        = errors.New("no response")
-	errOtherProtocol = errors.New("the server closed the connection, or uses another protocol")
-)
+var errOtherProtocol = errors.New("the server closed the connection, or uses another protocol")

@@ -5,8 +5,6 @@ import "time"
 const (
 	// endpointsMax limits the given and learned addresses. A cluster has at most 64 members.
 	endpointsMax = 128
-	// resolvedMax limits the addresses tried for one host name.
-	resolvedMax = 32
 	// pollMin and pollMax bound the backoff for polling endpoints whose cluster is unknown.
 	pollMin = 5 * time.Second
 	pollMax = time.Minute

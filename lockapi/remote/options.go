@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/dial"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/internal/urlquery"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -140,22 +141,10 @@ func (o *Options) closeFiles() {
 // dialClear connects to an address. It fails if the token would be sent unencrypted to another
 // host.
 func (o *Options) dialClear(ctx context.Context, address string) (net.Conn, error) {
-	c, err := o.Dial(ctx, address)
-	if err != nil {
-		return nil, err
+	if o.TokenFile != "" && !o.encrypted() {
+		return dial.Loopback(ctx, o.Dial, address)
 	}
-	if to, ok := c.RemoteAddr().(*net.TCPAddr); ok {
-		if err := o.checkClear(to.IP); err != nil {
-			_ = c.Close()
-			return nil, err
-		}
-	}
-	return c, nil
-}
-
-func dialTCP(ctx context.Context, address string) (net.Conn, error) {
-	var d net.Dialer
-	return d.DialContext(ctx, "tcp", address)
+	return o.Dial(ctx, address)
 }
 
 // checkEndpoints reports all invalid endpoints in one error.

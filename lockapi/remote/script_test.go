@@ -100,7 +100,7 @@ func (s *script) serve(_ any, stream grpc.ServerStream) error {
 			return hang(stream)
 		}
 		return status.Error(codes.Unimplemented, "even an error is a sign of life")
-	case lockdv1.Lockd_Status_FullMethodName: // StatusAt works for any cluster's node
+	case lockdv1.Lockd_Status_FullMethodName: // statusAt works for any cluster's node
 	default:
 		wantEqual(s.t, metadata.ValueFromIncomingContext(ctx, wire.ClusterKey), []string{"c1"})
 	}

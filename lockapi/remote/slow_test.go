@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/dial"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wait"
 )
@@ -16,7 +17,7 @@ func TestEveryHandshakeExceedsTheTimeout(t *testing.T) {
 	const timeout = 50 * time.Millisecond
 	slowDial := func(ctx context.Context, address string) (net.Conn, error) {
 		wait.For(ctx, nil, 3*timeout)
-		return dialTCP(ctx, address)
+		return dial.TCP(ctx, address)
 	}
 	b := newWorld(t, 1).open(Options{helloTimeout: timeout, Dial: slowDial}, 0)
 	ctx, cancel := context.WithTimeout(t.Context(), require.Timeout)
@@ -38,7 +39,7 @@ func TestLinkThatCatchesUpIsKept(t *testing.T) {
 				gate.RLock()
 			}
 			gate.RUnlock()
-			return dialTCP(ctx, address)
+			return dial.TCP(ctx, address)
 		}
 		b := w.open(o, 0)
 		l, err := b.currentLink(t.Context())

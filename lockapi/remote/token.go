@@ -1,23 +1,16 @@
 package remote
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net"
-	"os"
 
 	"google.golang.org/grpc/credentials"
 
+	"github.com/lockd-io/lockd/internal/dial"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
-
-// errClear prevents an eavesdropper from stealing the token.
-var errClear = errors.New("refusing to send the token over an unencrypted connection: use TLS, or a node on this host")
-
-// tokenSizeMax is below the node's limit on request headers.
-const tokenSizeMax = 4096
 
 // A bearer sends a token with each call.
 type bearer string
@@ -36,20 +29,8 @@ var _ credentials.PerRPCCredentials = bearer("")
 // readToken returns the token in TokenFile, or "" if there is no file. It is read for each
 // connection, so that it can be rotated.
 func (o *Options) readToken() (bearer, error) {
-	if o.TokenFile == "" {
-		return "", nil
-	}
-	text, err := os.ReadFile(o.TokenFile)
-	if err != nil {
-		return "", err
-	}
-	token := bytes.TrimSpace(text)
-	if len(token) == 0 || len(token) > tokenSizeMax ||
-		bytes.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return "", fmt.Errorf("%s contains no token: expected one word of at most %d letters and digits",
-			o.TokenFile, tokenSizeMax)
-	}
-	return bearer(token), nil
+	token, err := dial.ReadToken(o.TokenFile)
+	return bearer(token), err
 }
 
 // checkClear fails if the token would be sent unencrypted to another host.
@@ -57,7 +38,7 @@ func (o *Options) checkClear(to net.IP) error {
 	if o.TokenFile == "" || o.encrypted() || to == nil || to.IsLoopback() {
 		return nil
 	}
-	return errClear
+	return dial.ErrClear
 }
 
 // encrypted reports whether connections use TLS.

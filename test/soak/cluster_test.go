@@ -107,7 +107,8 @@ const faultInterval = 20 * time.Second
 func (c *cluster) faults(t *testing.T) []func() {
 	second, third := c.nodes[1], c.nodes[2]
 	transfer := func(to *launcher.Node) {
-		_, err := c.request(t.Context(), c.oldest, "POST", "/v1/leader", fmt.Sprintf(`{"node":%q}`, to.ID), nil)
+		transfer := fmt.Sprintf(`{"action":"transfer","id":%q}`, to.ID)
+		_, err := c.request(t.Context(), c.oldest, "POST", "/v1/members", transfer, nil)
 		if err != nil {
 			t.Log(err) // the next round tries again
 		}

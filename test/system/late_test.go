@@ -11,11 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 )
 
 // isLate reports whether a response rejects a request as late. TRYAGAIN or status 503 alone would
@@ -61,24 +57,10 @@ func sends(t *testing.T, address, text string) (answer func() string) {
 	}
 }
 
-// operates connects to a node and returns a function that sends it a force-release.
-func operates(t *testing.T, address, name string) (send func() (answer func() string)) {
-	t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	require.NoError(t, err)
-	t.Cleanup(func() { conn.Close() })
-	operator := lockdv1.NewOperatorClient(conn)
-	if _, err := operator.ForceRelease(t.Context(), &lockdv1.ForceReleaseRequest{Name: "unused"}); err != nil {
-		t.Fatal(err)
-	}
-	return func() func() string {
-		said := make(chan string, 1)
-		go func() {
-			_, err := operator.ForceRelease(t.Context(), &lockdv1.ForceReleaseRequest{Name: name})
-			said <- fmt.Sprint(err)
-		}()
-		return func() string { return <-said }
-	}
+// postRequest returns the text of an HTTP request with a JSON body.
+func postRequest(address, path, body string) string {
+	return fmt.Sprintf("POST %s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",
+		path, address, len(body), body)
 }
 
 // A node is paused with pending client requests, and the clients retry on another node. When the
@@ -101,16 +83,13 @@ func TestStoppedNodeExecutesNothingLate(t *testing.T) {
 			if a := redis(lock); a != "+OK" {
 				t.Fatal(a)
 			}
-			force := operates(t, slow.Address, "k")
 			slow.stop(t)
-			body := `{"max_hold_ms":600000}`
 			late := map[string]func() string{
 				"unlock": sends(t, slow.Address,
 					fmt.Sprintf("*5\r\n$4\r\neval\r\n$%d\r\n%s\r\n$1\r\n1\r\n$1\r\nk\r\n$7\r\nprogram\r\n", len(script), script)),
-				"lock":  sends(t, slow.Address, "set gone v nx px 600000\r\n"),
-				"force": force(),
-				"acquire": sends(t, slow.Address, fmt.Sprintf("POST /v1/locks/gone/acquire HTTP/1.1\r\nHost: %s\r\nContent-Type: "+
-					"application/json\r\nContent-Length: %d\r\n\r\n%s", slow.Address, len(body), body)),
+				"lock":    sends(t, slow.Address, "set gone v nx px 600000\r\n"),
+				"revoke":  sends(t, slow.Address, postRequest(slow.Address, "/v1/locks/k/revoke", "{}")),
+				"acquire": sends(t, slow.Address, postRequest(slow.Address, "/v1/locks/gone/acquire", `{"max_hold_ms":600000}`)),
 			}
 			time.Sleep(redisClientTimeout)
 			if a := redis(unlock); a != ":1" {

@@ -32,14 +32,14 @@ const (
 )
 
 // allow is the server's access.Gate. Watches are checked individually when they start.
-func (s *server) allow(ctx context.Context, method string, request any) (access.Done, error) {
+func (s *server) allow(ctx context.Context, method string, request any) error {
 	err := check(s.service.Guard.CallerOf(ctx), method, request)
 	if errors.Is(err, backend.ErrUnsupported) {
-		return nil, status.Errorf(codes.Unimplemented,
+		return status.Errorf(codes.Unimplemented,
 			"lockd: %s is not supported: only keys, leases, watches, locks and elections are",
 			method[strings.LastIndexByte(method, '/')+1:])
 	}
-	return nil, denied(err)
+	return denied(err)
 }
 
 // check authorizes a request by its content. Checks that depend on state travel with the command;

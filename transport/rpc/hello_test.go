@@ -5,7 +5,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/google/go-cmp/cmp"
 	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -64,4 +66,11 @@ func TestDrainingNodeIsUnhealthy(t *testing.T) {
 		require.NoError(t, err)
 		wantEqual(t, r.GetStatus(), grpc_health_v1.HealthCheckResponse_NOT_SERVING)
 	})
+}
+
+func wantEqual[T any](t *testing.T, got, want T) {
+	t.Helper()
+	if diff := cmp.Diff(want, got, cmp.Comparer(proto.Equal)); diff != "" {
+		t.Errorf("-want +got:\n%s", diff)
+	}
 }

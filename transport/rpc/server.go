@@ -84,13 +84,8 @@ func New(h *host.Host, o Options) *Server {
 		grpc.NumStreamWorkers(workers),
 	)
 	to := &calls.Server{Server: s.grpc, Panics: svc.Panics, Begin: s.begin}
-	for service, with := range map[*grpc.ServiceDesc]any{
-		&lockdv1.Lockd_ServiceDesc:    &lockdServer{Server: s},
-		&lockdv1.Operator_ServiceDesc: &operatorServer{service: svc},
-	} {
-		guarded := access.Guarded(*service, s.allow)
-		to.RegisterService(&guarded, with)
-	}
+	guarded := access.Guarded(lockdv1.Lockd_ServiceDesc, s.allow)
+	to.RegisterService(&guarded, &lockdServer{Server: s})
 	grpc_health_v1.RegisterHealthServer(to, s.health)
 	for _, e := range h.Extensions {
 		if e.Register != nil {

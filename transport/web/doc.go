@@ -1,6 +1,6 @@
 // Package web serves a node over HTTP/1: locks for scripts and for the Python and JavaScript
-// clients, /healthz and /readyz for probes, /metrics for Prometheus, and the dashboard at /ui.
-// GET / lists the paths, and docs/reference/http.md describes them.
+// clients, every operator action, /healthz and /readyz for probes, /metrics for Prometheus, and the
+// dashboard at /ui. GET / lists the paths, and docs/reference/http.md describes them.
 //
 // Every node of package [github.com/lockd-io/lockd/cluster/server] serves it. A program needs this
 // package only for [Options]. To keep other web pages out, a node rejects browsers that use a host

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"path"
+	"slices"
 	"strings"
 	"testing"
 
@@ -29,6 +31,8 @@ var routeBodies = map[string]string{
 	"POST /v1/locks/{name}/store":  `{"grant":"GRANT","value":"v"}`,
 	"POST /v1/locks/{name}/revoke": `{}`,
 	"POST /v1/locks/{name}/ask":    `{}`,
+	"POST /v1/locks/{name}/hold":   `{"key":"k"}`,
+	"POST /v1/locks/{name}/free":   `{"key":"k"}`,
 	"LOCK /v1/terraform/{name}":    `{"ID":"x"}`,
 	"UNLOCK /v1/terraform/{name}":  `{"ID":"x"}`,
 }
@@ -127,7 +131,7 @@ func TestEveryEntryPointChecksTheQuota(t *testing.T) {
 		s.service.Usage.Of(identity).Add(usage.Commands, usage.CommandsMax)
 	}
 	for entry, send := range requests {
-		hasReserve := strings.HasSuffix(entry, "/revoke") || strings.HasSuffix(entry, "/ask")
+		hasReserve := slices.Contains([]string{"revoke", "ask", "free"}, path.Base(entry))
 		if code := send("mine/a"); (code == "limit" || code == statusRetry) == hasReserve {
 			t.Errorf("%s: code %q beyond the quota", entry, code)
 		}
@@ -156,6 +160,12 @@ func TestFieldNearMisses(t *testing.T) {
 		`revoke {"session":""}`,
 		`revoke {"tokens":"7"}`,
 		`ask {"token":"7"}`,
+		`hold {}`,
+		`hold {"key":""}`,
+		`hold {"key":"k","max_hold_ms":-1}`,
+		`hold {"key":"k","wait_ms":-1}`,
+		`hold {"key":"k","force":true}`,
+		`free {"key":"k","why":"done"}`,
 	} {
 		verb, body, _ := strings.Cut(fill(request), " ")
 		ts.expect(400, "invalid", "POST", "/v1/locks/a/"+verb, body)

@@ -41,6 +41,18 @@ const (
 	changeTimeout = 10 * time.Second
 	// transferTimeout is the limit for a leadership transfer, which may try several nodes.
 	transferTimeout = 20 * time.Second
+	// copyTimeout is the limit for a membership change, a backup and a restore, each of which might
+	// copy gigabytes.
+	copyTimeout = 10 * time.Minute
+	// finalizeTimeout outlasts both an election and the wait for an unresponsive node.
+	finalizeTimeout = 15 * time.Second
+	// actionTimeoutMax is the most that an operator can ask for, and how long a manual hold can
+	// wait. Only its quota bounds what a waiting request costs.
+	actionTimeoutMax = 365 * 24 * time.Hour
+	// backupPartMax is how much of a backup is written at a time.
+	backupPartMax = 64 << 10
+	// uploadTimeout is how long the upload of a backup may stall.
+	uploadTimeout = 30 * time.Second
 	// endTimeout is the limit for ending an identity, which can hold 100,000 locks. Retrying is
 	// safe.
 	endTimeout = time.Minute

@@ -4,22 +4,19 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/views/jsondoc"
-	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // revoke is the equivalent of lockd revoke --force. Given a token, it ends only that hold,
 // because an operator can take minutes to confirm.
 func (s *Server) revoke(w http.ResponseWriter, r *http.Request, name string) error {
-	var body struct {
-		// An empty string is probably an unset variable in a script, and must not mean "all holds".
-		Session *string `json:"session"`
-		Token   *string `json:"token"`
-	}
+	var body jsondoc.Revoke
 	if err := decode(r, &body); err != nil {
 		return err
 	}
@@ -59,11 +56,9 @@ func (s *Server) ask(w http.ResponseWriter, r *http.Request, name string) error 
 	return respond(w, jsondoc.NewAsked(lock))
 }
 
-// transfer transfers leadership to another node.
-func (s *Server) transfer(w http.ResponseWriter, r *http.Request, _ string) error {
-	var body struct {
-		Node string `json:"node"`
-	}
+// finalize is the equivalent of lockd upgrade finalize.
+func (s *Server) finalize(w http.ResponseWriter, r *http.Request, _ string) error {
+	var body jsondoc.Finalize
 	if err := decode(r, &body); err != nil {
 		return err
 	}
@@ -71,12 +66,20 @@ func (s *Server) transfer(w http.ResponseWriter, r *http.Request, _ string) erro
 	if err != nil {
 		return err
 	}
-	steps := []string{}
-	change := admin.MemberChange{Action: admin.TransferLeadership, ID: body.Node}
-	if err := operator.ChangeMembers(r.Context(), change, func(step string) { steps = append(steps, step) }); err != nil {
-		return operatorError(err)
+	upgrade, err := operator.Finalize(r.Context(), body.DryRun)
+	if err != nil {
+		return stepsError(err)
 	}
-	return respond(w, map[string][]string{"steps": steps})
+	access.SetEffect(r.Context(), dryRunEffect(body.DryRun))
+	return respond(w, upgrade)
+}
+
+// dryRunEffect tells a dry run from a change in the audit log.
+func dryRunEffect(dryRun bool) string {
+	if dryRun {
+		return "dry run"
+	}
+	return ""
 }
 
 // recoverFleet is the equivalent of lockd fleet recover.
@@ -100,15 +103,55 @@ func (s *Server) recoverFleet(w http.ResponseWriter, r *http.Request, _ string) 
 	return respond(w, map[string]string{"lost": before})
 }
 
-// operatorError tells the client whether a cluster change might have taken effect.
-func operatorError(err error) error {
-	switch {
-	case errors.Is(err, backend.ErrRefused): // first: nothing changed, even if the deadline has passed too
-		return &httpError{http.StatusConflict, "refused", err.Error()}
-	case errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, backend.ErrUnknown):
-		return outcome(nil, api.Result{}, err)
-	case errors.Is(err, backend.ErrUnknown), errors.Is(err, context.DeadlineExceeded):
-		return newHTTPError(http.StatusGatewayTimeout, "outcome unknown: check the cluster before retrying: "+err.Error())
+// headerTimeoutMillis replaces the time limit of an operator's action. A client that sets it just
+// below its own timeout learns whether the action had an effect.
+const headerTimeoutMillis = "Lockd-Timeout-Ms"
+
+// actionTimeout returns the time limit that a request asks for, or else the default.
+func actionTimeout(r *http.Request, byDefault time.Duration) (time.Duration, error) {
+	text := r.Header.Get(headerTimeoutMillis)
+	if text == "" {
+		return byDefault, nil
 	}
-	return err
+	millis, valid := parseID(text)
+	if !valid {
+		return 0, invalid(headerTimeoutMillis + " must be a positive number of milliseconds")
+	}
+	return time.Duration(min(millis, uint64(actionTimeoutMax.Milliseconds()))) * time.Millisecond, nil
+}
+
+// untilShutdown returns a context for a long action, which must not delay Shutdown.
+func (s *Server) untilShutdown(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(s.stopping, cancel)
+	return ctx, func() {
+		stop()
+		cancel()
+	}
+}
+
+// operatorError tells the client whether an action might have taken effect.
+func operatorError(err error) error {
+	is := func(kinds ...error) bool {
+		return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
+	}
+	switch {
+	case is(backend.ErrUnknown): // first: err may also wrap the rejection of a retry
+	case is(backend.ErrRefused, backend.ErrConflict, backend.ErrLimit): // even if the deadline has passed too
+		return &httpError{http.StatusConflict, codeRefused, err.Error()}
+	case is(backend.ErrUnavailable):
+		return outcome(nil, api.Result{}, err)
+	case err == nil, is(backend.ErrInvalid, backend.ErrUnsupported, backend.ErrForbidden):
+		return err
+	}
+	return newHTTPError(http.StatusGatewayTimeout, "outcome unknown: check the cluster before retrying: "+err.Error())
+}
+
+// stepsError is operatorError for an action of several commands. If one was not executed, the
+// earlier ones might have been.
+func stepsError(err error) error {
+	if errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, backend.ErrRefused) {
+		err = errors.New(err.Error())
+	}
+	return operatorError(err)
 }

@@ -15,7 +15,8 @@ import (
 // Any web page can make a browser POST to any address, but for JSON the browser sends a preflight
 // request and adds the page's origin. A DELETE without a body needs no content type, because it is
 // always preflighted.
-func (s *Server) check(w http.ResponseWriter, r *http.Request, method string) error {
+func (s *Server) check(w http.ResponseWriter, r *http.Request, action string) error {
+	method, _, _ := strings.Cut(action, " ")
 	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	read := method == http.MethodGet
 	switch {
@@ -31,6 +32,9 @@ func (s *Server) check(w http.ResponseWriter, r *http.Request, method string) er
 		return nil
 	case !s.sameOrigin(r):
 		return errOrigin
+	case action == restoreBackup && kind != typeBackup: // a browser preflights this type too
+		return newHTTPError(http.StatusUnsupportedMediaType, "the body must be a backup, with Content-Type: "+typeBackup)
+	case action == restoreBackup:
 	case (method == http.MethodPost || r.ContentLength != 0) && kind != typeJSON:
 		return newHTTPError(http.StatusUnsupportedMediaType, "the body must be JSON, with Content-Type: "+typeJSON)
 	case r.URL.RawQuery != "": // ignoring it would mislead, and secrets in URLs end up in logs

@@ -164,8 +164,18 @@ func TestOperatorsOverHTTP(t *testing.T) {
 			path: "locks/a/revoke", body: "{}", fails: errors.Join(lockapi.ErrUnavailable, context.DeadlineExceeded),
 			code: 503, says: "not executed", did: "release a of 0",
 		},
-		{path: "leader", body: `{"node":"b"}`, code: 200, says: `{"steps":["b leads"]}`, did: "transfer b"},
-		{path: "leader", body: "{}", fails: backend.ErrRefused, code: 409, says: "refused", did: "transfer "},
+		{
+			path: "members", body: `{"action":"transfer","id":"b"}`, code: 200, says: `{"steps":["b leads"]}`,
+			did: "transfer b",
+		},
+		{
+			path: "members", body: `{"action":"transfer"}`, fails: backend.ErrRefused, code: 409, says: "refused",
+			did: "transfer ",
+		},
+		{path: "members", body: `{"action":"transfer","address":"b:1"}`, code: 400, says: "address is only"},
+		{path: "members", body: `{"action":"remove","id":"a","old":"b"}`, code: 400, says: "old is only"},
+		{path: "members", body: `{"action":"promote","id":"a","non_voter":true}`, code: 400, says: "non_voter is only"},
+		{path: "members", body: `{"action":"remove","id":"a","dryrun":true}`, code: 400, says: "unknown field"},
 	} {
 		n.did, n.fails = nil, c.fails
 		w := httptest.NewRecorder()

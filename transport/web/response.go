@@ -12,12 +12,14 @@ import (
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/serving/usage"
+	"github.com/lockd-io/lockd/internal/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 const (
-	typeJSON = "application/json"
-	typeText = "text/plain; charset=utf-8"
+	typeJSON   = "application/json"
+	typeBackup = "application/octet-stream"
+	typeText   = "text/plain; charset=utf-8"
 )
 
 // Error codes that derive from neither an HTTP status nor a state machine status.
@@ -25,6 +27,7 @@ const (
 	codeOverloaded   = "overloaded"
 	codeNoSession    = "no_session"
 	codeWrongCluster = "wrong_cluster"
+	codeRefused      = "refused"
 	codeNoJob        = "no_job"
 )
 
@@ -76,17 +79,29 @@ func defaultCode(status int) string {
 
 // errorBody is the body of every error under /v1.
 type errorBody struct {
-	Error string `json:"error"`
-	Code  string `json:"code"`
+	Error string        `json:"error"`
+	Code  string        `json:"code"`
+	Lock  *jsondoc.Lock `json:"lock,omitempty"` // see lockError
 }
+
+// A reportedError is the failure of a request whose response has begun. Its handler has already
+// told the client.
+type reportedError struct{ error }
 
 // fail writes an error response.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
+	if errors.As(err, new(reportedError)) {
+		return
+	}
 	a := s.toHTTPError(w.Header(), r.URL.Path, err)
 	if a.status == http.StatusServiceUnavailable && w.Header().Get("Retry-After") == "" {
 		w.Header().Set("Retry-After", "1")
 	}
-	writeJSON(w, a.status, errorBody{a.text, a.code})
+	body := errorBody{Error: a.text, Code: a.code}
+	if about, ok := errors.AsType[*lockError](err); ok {
+		body.Lock = &about.lock
+	}
+	writeJSON(w, a.status, body)
 }
 
 // toHTTPError maps an error to its response and sets the headers. Internal errors are logged, and

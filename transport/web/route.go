@@ -47,6 +47,8 @@ const (
 	// openStream takes over the connection.
 	openStream        = "GET " + sessionStreamPath
 	sessionStreamPath = "/v1/stream"
+	// restoreBackup is the only route whose body is not a small JSON object.
+	restoreBackup = "POST /v1/restore"
 )
 
 // routes returns all routes, in the order in which GET / lists them.
@@ -85,7 +87,15 @@ func routes() []route {
 		{openStream, "a session's requests and events, for client libraries: Upgrade: lockd", readTimeout, nil},
 		{overview.Revoke, `for operators: {"session","token"}`, changeTimeout, (*Server).revoke},
 		{"POST /v1/locks/{name}/ask", "asks the holders to release the lock", changeTimeout, (*Server).ask},
-		{overview.Transfer, `for operators: {"node"}`, transferTimeout, (*Server).transfer},
+		{"POST /v1/locks/{name}/hold", `a manual hold: {"key","as","user","why","max_hold_ms","wait_ms","recursive"}`,
+			actionTimeoutMax + changeTimeout, (*Server).hold},
+		{"POST /v1/locks/{name}/free", `ends a manual hold: {"key","force"}`, changeTimeout, (*Server).free},
+		{overview.ChangeMembers, `for operators: {"action","id","address","old","non_voter","dry_run"}`, copyTimeout,
+			(*Server).changeMembers},
+		{"POST /v1/upgrade/finalize", `for operators: {"dry_run"}`, finalizeTimeout, (*Server).finalize},
+		{"POST /v1/backup", "for operators: returns a backup", copyTimeout, (*Server).saveBackup},
+		{restoreBackup, "for operators: the body is a backup: ?clients_stopped= &longest_ttl_ms= &min_token= &no_backup=",
+			copyTimeout, (*Server).restore},
 		{"POST /v1/fleet/recover", "for operators: replaces a fleet's cluster after quorum loss", changeTimeout,
 			(*Server).recoverFleet},
 		{"LOCK /v1/terraform/{name}", "state locking for the http backend of Terraform and OpenTofu", changeTimeout,
@@ -154,8 +164,7 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 		return noRoute(r.Method, path)
 	}
 	to := &s.routes[at]
-	method, _, _ := strings.Cut(to.action, " ")
-	if err := s.check(w, r, method); err != nil {
+	if err := s.check(w, r, to.action); err != nil {
 		w.Header().Set("Connection", "close") // the body is not read
 		return err
 	}
@@ -163,9 +172,8 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 	if err != nil {
 		return invalid(err.Error())
 	}
-	who := access.From(r.Context())
-	rank := s.service.Guard.Rank(to.action)
-	end, err := s.begin(w, r, who, rank)
+	// A backup is as large as the state, and is read only after its sender's rights are checked.
+	end, err := s.begin(w, r, s.service.Guard.Rank(to.action), to.action != restoreBackup)
 	if err != nil {
 		return err
 	}
@@ -174,8 +182,8 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 	if strings.Contains(to.action, "{") {
 		names = append(names, subject)
 	}
-	if to.action != listLocks && to.action != followEvents {
-		done, err := who.Begin(to.action, names...)
+	if to.action != listLocks && to.action != followEvents && to.action != overview.ChangeMembers {
+		done, err := access.From(r.Context()).Begin(to.action, names...)
 		if err != nil {
 			return err
 		}
@@ -203,7 +211,14 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 // serve handles a request that is not a stream.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, to *route, subject string) error {
 	who, rank := access.From(r.Context()), s.service.Guard.Rank(to.action)
-	if to.limit > 0 {
+	limit := to.limit
+	if s.service.Guard.IsAct(to.action) {
+		var err error
+		if limit, err = actionTimeout(r, limit); err != nil {
+			return err
+		}
+	}
+	if limit > 0 {
 		if r.Method == http.MethodGet || r.Method == http.MethodHead {
 			free, err := s.service.Take(who, usage.UnreadBytes, pageMemory, rank)
 			if err != nil {
@@ -211,13 +226,15 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, to *route, subjec
 			}
 			defer free()
 		}
-		ctx, cancel := context.WithTimeout(r.Context(), to.limit)
+		ctx, cancel := context.WithTimeout(r.Context(), limit)
 		defer cancel()
 		r = r.WithContext(ctx)
 		// The server's default deadline is too short for some routes.
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(to.limit + writeTimeout))
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(limit + writeTimeout))
 	}
-	r.Body = http.MaxBytesReader(w, r.Body, bodySizeMax)
+	if to.action != restoreBackup {
+		r.Body = http.MaxBytesReader(w, r.Body, bodySizeMax)
+	}
 	if rank == usage.Urgent && to.action != acquireLock {
 		body, err := readBody(r)
 		if err != nil {
@@ -268,7 +285,8 @@ func noRoute(method, path string) error {
 	if method == http.MethodPost { // otherwise a mistyped action would be taken for part of the name
 		end := max(strings.LastIndexByte(name, '/'), 0)
 		name, verb = name[:end], name[end:]
-		isLock = isLock && name != "" && slices.Contains([]string{"/acquire", "/release", "/extend", "/store", "/ask"}, verb)
+		verbs := []string{"/acquire", "/release", "/extend", "/store", "/ask", "/revoke", "/hold", "/free"}
+		isLock = isLock && name != "" && slices.Contains(verbs, verb)
 	}
 	if !isLock {
 		return newHTTPError(http.StatusNotFound, "unknown path; GET / lists all paths")

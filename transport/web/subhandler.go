@@ -32,7 +32,7 @@ func (s *Server) serveSubHandler(w http.ResponseWriter, r *http.Request, sub hos
 	if sub.Waits(r.URL.Path) {
 		rank = usage.Ordinary
 	}
-	end, err := s.begin(w, r, who, rank)
+	end, err := s.begin(w, r, rank, true)
 	if err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ type deadlineWriter struct {
 	http.ResponseWriter
 	conn  *http.ResponseController
 	usage *usage.Conn // if nil, writes do not count against a quota
-	ended bool        // the client has exceeded its quota of unread bytes
+	ended bool        // abort has been called
 }
 
 // newStream returns the writer for a response that can last indefinitely. It asks proxies to pass
@@ -74,6 +74,12 @@ func newStream(w http.ResponseWriter, unread *usage.Conn) *deadlineWriter {
 
 func (w *deadlineWriter) extend() { _ = w.conn.SetWriteDeadline(time.Now().Add(writeTimeout)) }
 
+// abort makes the server close the connection without completing the response.
+func (w *deadlineWriter) abort() {
+	w.ended = true
+	_ = w.conn.SetWriteDeadline(time.Unix(1, 0))
+}
+
 // Write implements http.ResponseWriter. If b exceeds the client's quota, Write aborts the
 // connection, because part of the response may already have been sent.
 func (w *deadlineWriter) Write(b []byte) (int, error) {
@@ -83,8 +89,7 @@ func (w *deadlineWriter) Write(b []byte) (int, error) {
 	w.extend()
 	if w.usage != nil {
 		if err := service.TakeUnread(w.usage, len(b)); err != nil {
-			w.ended = true
-			_ = w.conn.SetWriteDeadline(time.Unix(1, 0))
+			w.abort()
 			return 0, err
 		}
 		defer w.usage.Add(usage.UnreadBytes, -len(b))

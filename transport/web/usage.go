@@ -10,7 +10,8 @@ import (
 
 // begin admits a request, and counts it and its body against the client's quota until the returned
 // function is called.
-func (s *Server) begin(w http.ResponseWriter, r *http.Request, who *access.Caller, by usage.Rank) (func(), error) {
+func (s *Server) begin(w http.ResponseWriter, r *http.Request, by usage.Rank, meterBody bool) (func(), error) {
+	who := access.From(r.Context())
 	if err := s.checkCluster(r); err != nil {
 		return nil, err
 	}
@@ -19,7 +20,7 @@ func (s *Server) begin(w http.ResponseWriter, r *http.Request, who *access.Calle
 		w.Header().Set("Connection", "close") // the connection itself may exceed the quota
 		return nil, err
 	}
-	if r.ContentLength >= 0 && r.ContentLength <= usage.SmallRequest {
+	if !meterBody || r.ContentLength >= 0 && r.ContentLength <= usage.SmallRequest {
 		return end, nil
 	}
 	meter := s.service.Meter(who, by)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/clientconfig"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
@@ -152,26 +153,31 @@ func (s *Service) dial(at []string) (backend.Backend, error) {
 	return b, nil
 }
 
-// Web returns an HTTP client for the cluster's nodes.
-func (s *Service) Web() (*remote.Web, error) {
+// IsCluster reports whether the flags select a lockd cluster.
+func (s *Service) IsCluster() bool {
+	return s.backend == "" || strings.HasPrefix(strings.ToLower(s.backend), remote.Scheme+":")
+}
+
+// Operator returns a client of the cluster's HTTP API, which the caller must close.
+func (s *Service) Operator() (*operator.Client, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
 	}
 	endpoints, o := s.endpoints, s.options()
 	if s.backend != "" {
 		u, err := url.Parse(s.url())
-		if err != nil || u.Scheme != remote.Scheme {
+		if err != nil || !s.IsCluster() {
 			return nil, Usagef("%s has no nodes: this command needs a cluster. To list its locks, use lockd ls", s)
 		}
 		if endpoints, o, err = remote.ParseURL(u); err != nil {
 			return nil, Usagef("--backend: %w", err)
 		}
 	}
-	web, err := remote.OpenWeb(endpoints, o)
+	nodes, err := operator.Open(endpoints, o)
 	if err != nil {
 		return nil, Usagef("%w", err)
 	}
-	return web, nil
+	return nodes, nil
 }
 
 // checkExists is like Check, but also fails for a directory that has never been used for locks.
@@ -241,33 +247,6 @@ func reach(ctx context.Context, b backend.Backend) error {
 	return nil
 }
 
-// AwaitNode returns an error if no node responds within ten seconds, however long ctx lasts. A node
-// that has no room for another client counts, since it still serves operators.
-func AwaitNode(ctx context.Context, b backend.Backend) error {
-	cluster, ok := b.(interface{ Reach(context.Context) error })
-	if !ok {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	for {
-		attempt, done := context.WithTimeout(ctx, time.Second)
-		unreached, is := errors.AsType[*remote.UnreachedError](cluster.Reach(attempt))
-		done()
-		if !is {
-			return nil // the request reports any other error
-		}
-		for _, e := range unreached.Endpoints {
-			if errors.Is(e.Err, backend.ErrOverloaded) {
-				return nil
-			}
-		}
-		if ctx.Err() != nil {
-			return unreachedError(unreached)
-		}
-	}
-}
-
 // Endpoints returns the cluster's endpoints, or nil if --backend is set.
 func (s *Service) Endpoints() []string {
 	if s.backend != "" {
@@ -275,6 +254,9 @@ func (s *Service) Endpoints() []string {
 	}
 	return s.endpoints
 }
+
+// TokenFile returns the value of --token-file.
+func (s *Service) TokenFile() string { return s.tokenFile }
 
 // UsesTLS reports whether connections to the endpoints use TLS.
 func (s *Service) UsesTLS() bool { return s.tls.Given() || s.fleetClient != nil }

@@ -56,12 +56,12 @@ func TestWebSendsToken(t *testing.T) {
 	}))
 	defer node.Close()
 	for _, flag := range []string{"--endpoints ", "--backend lockd://"} {
-		web, err := configured(t, flag+node.Listener.Addr().String()+" --token-file "+file).Web()
+		nodes, err := configured(t, flag+node.Listener.Addr().String()+" --token-file "+file).Operator()
 		require.NoError(t, err)
-		response, err := web.Get(t.Context(), web.Endpoints()[0], "/", http.Header{})
+		response, err := nodes.Get(t.Context(), nodes.Endpoints()[0], "/", http.Header{})
 		require.NoError(t, err)
 		require.NoError(t, response.Body.Close())
-		web.Close()
+		nodes.Close()
 		require.True(t, response.Header.Get("Received") == "Bearer secret", flag+" sends no token")
 	}
 }

@@ -2,14 +2,12 @@ package access
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
-	"google.golang.org/grpc/status"
 )
 
 type contextKey struct{}
@@ -66,9 +64,8 @@ func BearerToken(header string) string {
 }
 
 // A Gate authorizes a gRPC call before it runs. method is the full name, /package.Service/Method.
-// request is nil for a client stream, whose messages the service must check itself. The returned
-// Done can be nil.
-type Gate func(ctx context.Context, method string, request any) (Done, error)
+// request is nil for a client stream, whose messages the service must check itself.
+type Gate func(ctx context.Context, method string, request any) error
 
 // Guarded wraps every method of a gRPC service in a gate.
 func Guarded(service grpc.ServiceDesc, allow Gate) grpc.ServiceDesc {
@@ -77,62 +74,41 @@ func Guarded(service grpc.ServiceDesc, allow Gate) grpc.ServiceDesc {
 		m := &service.Methods[i]
 		name, serve := "/"+service.ServiceName+"/"+m.MethodName, m.Handler
 		m.Handler = func(with any, ctx context.Context, decode func(any) error, i grpc.UnaryServerInterceptor) (any, error) {
-			var done Done
-			ctx, effect := WithEffect(ctx)
-			response, err := serve(with, ctx, func(request any) (err error) {
-				if err = decode(request); err == nil {
-					done, err = allow(ctx, name, request)
+			return serve(with, ctx, func(request any) error {
+				if err := decode(request); err != nil {
+					return err
 				}
-				return err
+				return allow(ctx, name, request)
 			}, i)
-			done.with(*effect, err)
-			return response, err
 		}
 	}
 	for i := range service.Streams {
 		m := &service.Streams[i]
 		name, serve := "/"+service.ServiceName+"/"+m.StreamName, m.Handler
-		m.Handler = func(with any, stream grpc.ServerStream) (err error) {
-			guarded := &guardedStream{ServerStream: stream, method: name, allow: allow}
-			if m.ClientStreams {
-				guarded.allow = nil
-				if guarded.done, err = allow(stream.Context(), name, nil); err != nil {
-					return err
-				}
+		m.Handler = func(with any, stream grpc.ServerStream) error {
+			if !m.ClientStreams {
+				return serve(with, &guardedStream{ServerStream: stream, method: name, allow: allow})
 			}
-			err = serve(with, guarded)
-			guarded.done.with("", err)
-			return err
+			if err := allow(stream.Context(), name, nil); err != nil {
+				return err
+			}
+			return serve(with, stream)
 		}
 	}
 	return service
-}
-
-// with reports a call's outcome, with the error as its client sees it.
-func (done Done) with(effect string, err error) {
-	switch {
-	case done == nil:
-	case err == nil:
-		done(effect, nil)
-	default:
-		done(effect, errors.New(status.Convert(err).Message()))
-	}
 }
 
 // A guardedStream checks a server-streaming call's request when it is received.
 type guardedStream struct {
 	grpc.ServerStream
 	method string
-	allow  Gate // nil if the call was already checked
-	done   Done
+	allow  Gate
 }
 
 // RecvMsg implements grpc.ServerStream.
 func (s *guardedStream) RecvMsg(request any) error {
-	err := s.ServerStream.RecvMsg(request)
-	if err != nil || s.allow == nil {
+	if err := s.ServerStream.RecvMsg(request); err != nil {
 		return err
 	}
-	s.done, err = s.allow(s.Context(), s.method, request)
-	return err
+	return s.allow(s.Context(), s.method, request)
 }

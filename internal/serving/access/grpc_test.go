@@ -42,45 +42,39 @@ type fakeStream struct {
 func (fakeStream) Context() context.Context { return context.Background() }
 func (s fakeStream) RecvMsg(any) error      { return s.err }
 
-// Each kind of call passes the gate once before it runs, and reports its outcome afterwards.
+// Each kind of call passes the gate once before it runs.
 func TestGuarded(t *testing.T) {
 	failure := status.Error(codes.Internal, "failed")
 	for _, c := range []struct {
 		decode, gate, handler error
-		audited               bool
 		unary, server, client string
 	}{
-		{nil, nil, nil, false, "/S/U(r) run", "/S/S(r) run", "/S/C(<nil>) run"},
-		{nil, nil, nil, true, "/S/U(r) run effect:<nil>", "/S/S(r) run :<nil>", "/S/C(<nil>) run :<nil>"},
-		{nil, nil, failure, true, "/S/U(r) run effect:failed", "/S/S(r) run :failed", "/S/C(<nil>) run :failed"},
-		{nil, failure, nil, false, "/S/U(r)", "/S/S(r)", "/S/C(<nil>)"},
-		{failure, nil, nil, false, "", "", "/S/C(<nil>)"},
+		{nil, nil, nil, "/S/U(r) run", "/S/S(r) run", "/S/C(<nil>) run"},
+		{nil, nil, failure, "/S/U(r) run", "/S/S(r) run", "/S/C(<nil>) run"},
+		{nil, failure, nil, "/S/U(r)", "/S/S(r)", "/S/C(<nil>)"},
+		{failure, nil, nil, "", "", "/S/C(<nil>)"},
 	} {
 		var steps []string
-		serve := func(ctx context.Context, decode func(any) error) error {
+		serve := func(decode func(any) error) error {
 			if err := decode("r"); err != nil {
 				return err
 			}
 			steps = append(steps, "run")
-			SetEffect(ctx, "effect")
 			return c.handler
 		}
-		unary := func(_ any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
-			return nil, serve(ctx, decode)
+		unary := func(_ any, _ context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
+			return nil, serve(decode)
 		}
-		streaming := func(_ any, s grpc.ServerStream) error { return serve(s.Context(), s.RecvMsg) }
+		streaming := func(_ any, s grpc.ServerStream) error { return serve(s.RecvMsg) }
 		service := Guarded(grpc.ServiceDesc{
 			ServiceName: "S",
 			Methods:     []grpc.MethodDesc{{MethodName: "U", Handler: unary}},
 			Streams: []grpc.StreamDesc{
 				{StreamName: "S", Handler: streaming}, {StreamName: "C", Handler: streaming, ClientStreams: true},
 			},
-		}, func(_ context.Context, method string, request any) (done Done, _ error) {
+		}, func(_ context.Context, method string, request any) error {
 			steps = append(steps, fmt.Sprintf("%s(%v)", method, request))
-			if c.audited {
-				done = func(effect string, err error) { steps = append(steps, fmt.Sprint(effect, ":", err)) }
-			}
-			return done, c.gate
+			return c.gate
 		})
 		check := func(err error, want string) {
 			t.Helper()

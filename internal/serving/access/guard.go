@@ -68,6 +68,12 @@ func (g *Guard) Failure() error {
 	return g.policy.Failure()
 }
 
+// IsAct reports whether an action is an operator's: see Need.Act.
+func (g *Guard) IsAct(action string) bool {
+	need := g.needs[action]
+	return need != nil && need.Act
+}
+
 // Rank returns how much of its per-node quotas a client may use for an action.
 func (g *Guard) Rank(action string) usage.Rank {
 	if need := g.needs[action]; need != nil {

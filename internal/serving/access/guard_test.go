@@ -83,7 +83,7 @@ func TestRank(t *testing.T) {
 	g := openGuard(t, "")
 	for action, want := range map[string]usage.Rank{
 		"renew": usage.Urgent, "GET /v1/events": usage.Ordinary, "unknown": usage.Ordinary,
-		"POST /v1/leader": usage.Operator, "GET /metrics": usage.Operator,
+		"POST /v1/members": usage.Operator, "GET /metrics": usage.Operator,
 	} {
 		if got := g.Rank(action); got != want {
 			t.Errorf("%s has rank %v, want %v", action, got, want)
@@ -116,7 +116,7 @@ func TestAudit(t *testing.T) {
 		require.NoError(t, err)
 		defer g.Close()
 		ops := g.Caller("test", nil, nil).With("ops")
-		done, err := ops.Begin("/lockd.v1.Operator/Finalize")
+		done, err := ops.Begin("POST /v1/upgrade/finalize")
 		require.NoError(t, err)
 		done("", nil)
 		done("", fmt.Errorf("no leader"))
@@ -133,7 +133,7 @@ func TestAudit(t *testing.T) {
 		for _, l := range append(auditLines(t, first), auditLines(t, second)...) {
 			got = append(got, fmt.Sprintf("%s %s %v %s", l.Identity, l.Action, l.Names, l.Outcome))
 		}
-		want := "ops /lockd.v1.Operator/Finalize [] done; ops /lockd.v1.Operator/Finalize [] failed; ops acquire [x] " +
+		want := "ops POST /v1/upgrade/finalize [] done; ops POST /v1/upgrade/finalize [] failed; ops acquire [x] " +
 			"denied;  GET /v1/status [] denied"
 		if strings.Join(got, "; ") != want || bytes.Contains(second, []byte("wrong")) {
 			t.Errorf("%q\nwant %q", got, want)

@@ -2,7 +2,6 @@ package access
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/lockd-io/lockd/internal/serving/usage"
 )
@@ -41,7 +40,7 @@ func Needs() []Need {
 	var all []Need
 	for _, row := range table() {
 		for _, action := range row.actions {
-			act := strings.HasPrefix(action, "/lockd.v1.Operator/") || slices.Contains(httpActs(), action)
+			act := slices.Contains(acts(), action)
 			need := Need{
 				Protocol: row.protocol, Action: action, Rights: row.rights, Scope: row.scope, Act: act, Rank: usage.Urgent,
 			}
@@ -57,10 +56,13 @@ func Needs() []Need {
 	return all
 }
 
-// httpActs returns the HTTP operator actions.
-func httpActs() []string {
-	return []string{"POST /v1/locks/{name}/revoke", "POST /v1/leader", "POST /v1/sessions/{id}/end",
-		"POST /v1/identities/{identity}/end", "POST /v1/locks/{name}/ask", "POST /v1/fleet/recover"}
+// acts returns the operator actions.
+func acts() []string {
+	return []string{
+		"POST /v1/locks/{name}/revoke", "POST /v1/locks/{name}/ask", "POST /v1/locks/{name}/hold",
+		"POST /v1/locks/{name}/free", "POST /v1/members", "POST /v1/upgrade/finalize", "POST /v1/backup",
+		"POST /v1/restore", "POST /v1/sessions/{id}/end", "POST /v1/identities/{identity}/end", "POST /v1/fleet/recover",
+	}
 }
 
 // forOperators returns further actions that operators need when clients have exhausted their
@@ -73,8 +75,8 @@ func forOperators() []string {
 // waiting returns the actions that can block indefinitely.
 func waiting() []string {
 	return []string{
-		"/lockd.v1.Lockd/Watch", "/lockd.v1.Operator/Hold", "GET /v1/events", "GET /v1/overview", "/etcdserverpb.Watch/Watch",
-		"/v3lockpb.Lock/Lock",
+		"/lockd.v1.Lockd/Watch", "POST /v1/locks/{name}/hold", "GET /v1/events", "GET /v1/overview",
+		"/etcdserverpb.Watch/Watch", "/v3lockpb.Lock/Lock",
 		"/v3electionpb.Election/Campaign", "/v3electionpb.Election/Observe",
 	}
 }
@@ -100,15 +102,6 @@ func table() []row {
 		{"gRPC", 0, Public, []string{"/lockd.v1.Lockd/Stream"}},
 		{"gRPC", Read, Named, []string{"/lockd.v1.Lockd/Inspect", "/lockd.v1.Lockd/Watch"}},
 		{"gRPC", 0, Known, []string{"/lockd.v1.Lockd/Status"}},
-		{"gRPC", Release, Named, []string{"/lockd.v1.Operator/ForceRelease"}},
-		// Asking does to a holder what waiting for its lock does.
-		{"gRPC", Acquire, Named, []string{"/lockd.v1.Operator/Hold", "/lockd.v1.Operator/Ask"}},
-		{"gRPC", 0, Known, []string{"/lockd.v1.Operator/Free"}}, // one's own lock, like HTTP's release
-		{"gRPC", Acquire | Release, Named, []string{"/lockd.v1.Operator/Free (other holder)"}},
-		{"gRPC", Admin, Everywhere, []string{
-			"/lockd.v1.Operator/ChangeMembers", "/lockd.v1.Operator/Finalize", "/lockd.v1.Operator/RestoreSnapshot",
-		}},
-		{"gRPC", Backup, Everywhere, []string{"/lockd.v1.Operator/SaveSnapshot"}},
 
 		{"HTTP", 0, Known, []string{"GET /"}},
 		// the last two are etcd's
@@ -120,15 +113,19 @@ func table() []row {
 			"GET /v1/findings"}},
 		{"HTTP", Read, Named, []string{"GET /v1/locks", "GET /v1/locks/{name}", "GET /v1/events", "GET /v1/jobs/{name}"}},
 		{"HTTP", Read, Somewhere, []string{"GET /v1/jobs"}}, // omits names that the client cannot read
+		// Asking does to a holder what waiting for its lock does.
 		{"HTTP", Acquire, Named, []string{"POST /v1/locks/{name}/acquire", "POST /v1/locks/{name}/extend",
-			"POST /v1/locks/{name}/store", "POST /v1/locks/{name}/ask"}},
+			"POST /v1/locks/{name}/store", "POST /v1/locks/{name}/ask", "POST /v1/locks/{name}/hold"}},
 		{"HTTP", Acquire, Named, []string{"LOCK /v1/terraform/{name}"}},
 		// a client that lost its right to a name can still release
-		{"HTTP", 0, Known, []string{"POST /v1/locks/{name}/release", "UNLOCK /v1/terraform/{name}"}},
-		{"HTTP", Acquire | Release, Named, []string{"UNLOCK /v1/terraform/{name} (other holder)"}},
+		{"HTTP", 0, Known, []string{"POST /v1/locks/{name}/release", "POST /v1/locks/{name}/free",
+			"UNLOCK /v1/terraform/{name}"}},
+		{"HTTP", Acquire | Release, Named, []string{"POST /v1/locks/{name}/free (other holder)",
+			"UNLOCK /v1/terraform/{name} (other holder)"}},
 		{"HTTP", Release, Named, []string{"POST /v1/locks/{name}/revoke"}},
-		{"HTTP", Admin, Everywhere, []string{"POST /v1/leader", "GET /v1/sessions", "POST /v1/sessions/{id}/end",
-			"POST /v1/identities/{identity}/end", "POST /v1/fleet/recover"}},
+		{"HTTP", Admin, Everywhere, []string{"POST /v1/members", "POST /v1/upgrade/finalize", "POST /v1/restore",
+			"GET /v1/sessions", "POST /v1/sessions/{id}/end", "POST /v1/identities/{identity}/end", "POST /v1/fleet/recover"}},
+		{"HTTP", Backup, Everywhere, []string{"POST /v1/backup"}},
 		{"HTTP", Acquire, Somewhere, []string{"POST /v1/sessions"}},
 		{"HTTP", 0, Known, []string{"POST /v1/sessions/{id}/renew"}},
 		{"HTTP", 0, Known, []string{"GET /v1/stream"}}, // plus what its session commands need

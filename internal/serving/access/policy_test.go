@@ -215,7 +215,7 @@ func TestCallers(t *testing.T) {
 func TestBackupRight(t *testing.T) {
 	saver := Identity{rules: []rule{{rights: parseRight("backup")}}}
 	for _, need := range Needs() {
-		want := need.Rights == 0 || need.Action == "/lockd.v1.Operator/SaveSnapshot"
+		want := need.Rights == 0 || need.Action == "POST /v1/backup"
 		if _, got := saver.allows(&need, nil); got != want {
 			t.Errorf("%s is allowed: %t", need.Action, got)
 		}

@@ -18,8 +18,8 @@ import (
 const (
 	// Revoke is checked per lock.
 	Revoke = "POST /v1/locks/{name}/revoke"
-	// Transfer transfers leadership.
-	Transfer = "POST /v1/leader"
+	// ChangeMembers includes transferring leadership.
+	ChangeMembers = "POST /v1/members"
 )
 
 // seesAll reports whether the viewer can read all locks.
@@ -34,7 +34,7 @@ func (s *summary) page(v *Viewer) *Page {
 			Fleet: diagnose.FleetOf(&s.status),
 		},
 		Nodes: s.members(),
-		May:   Rights{Who: v.caller.Identity(), Transfer: v.caller.MayDo(Transfer, ""), All: v.seesAll()},
+		May:   Rights{Who: v.caller.Identity(), Transfer: v.caller.MayDo(ChangeMembers, ""), All: v.seesAll()},
 	}
 	p.Findings = diagnose.Visible(s.findings, v.caller)
 	p.Findings = p.Findings[:min(len(p.Findings), rowsMax)]

@@ -15,8 +15,8 @@ import (
 
 const (
 	// These are the actions in the rights table for Hold, and for Free on another person's lock.
-	holdByHand  = "/lockd.v1.Operator/Hold"
-	freeAnother = "/lockd.v1.Operator/Free (other holder)"
+	holdByHand  = "POST /v1/locks/{name}/hold"
+	freeAnother = "POST /v1/locks/{name}/free (other holder)"
 
 	// noteTextMax keeps a note short enough for a listing.
 	noteTextMax = 1024

@@ -2,13 +2,16 @@ package jsondoc_test
 
 import (
 	"encoding/json"
+	"reflect"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/views/jsondoc"
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // TestLockJSON checks the JSON that users' scripts depend on.
@@ -61,5 +64,28 @@ func TestLockJSON(t *testing.T) {
 		if diff := cmp.Diff(document, back); diff != "" {
 			t.Error(diff)
 		}
+	}
+}
+
+func TestViewKeepsWhatTheDocumentShows(t *testing.T) {
+	const ms = api.Millisecond
+	note := admin.Note{Who: "anna", Operation: admin.NoteByHand, Before: time.Second}
+	want := api.LockView{
+		Name: "a/x", Kind: api.KindSemaphore, Limit: 9, Holds: 3, Cached: 1, Waits: 2,
+		Holders: []api.HolderView{
+			{
+				Session: 1, Label: "l", Identity: "i", Owner: "o", Mode: api.Counted, Permits: 2, Count: 3, Token: 4,
+				Held: 5 * ms, Expires: 6 * ms, Cached: true, Listens: true, Recalled: true,
+			},
+			{Owner: note.String(), Mode: api.Exclusive, Held: 7 * ms, Expires: api.KeyTTLMax},
+		},
+		Waiters: []api.WaiterView{{
+			Session: 2, Label: "w", Owner: "p", Mode: api.Shared, Permits: 1, Position: 1, Waiting: 8 * ms,
+			Disconnected: true, Skipped: true,
+		}},
+		Overlaps: []api.LockView{{Name: "a/", Kind: api.KindPrefix}, {Name: "b", Kind: api.KindLock}},
+	}
+	if got := new(jsondoc.NewLock(want)).View(); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -38,19 +38,19 @@ const (
 	longTTL = 2 * time.Minute
 )
 
-// A Cluster is the suite's own connection to the cluster.
-type Cluster interface {
-	backend.Backend
+// An Operator revokes locks.
+type Operator interface {
 	ForceRelease(ctx context.Context, name string, session api.SessionID, token api.Token) (admin.Forced, error)
 }
 
 // A Suite tests one client program against one cluster, or tests its fake.
 type Suite struct {
 	Program   clientdriver.Options
-	Cluster   Cluster
+	Cluster   backend.Backend // the suite's own connection
+	Operator  Operator
 	Endpoints []string // the cluster's; the proxies read the protocol, so they cannot use TLS
 	Prefix    string   // of every lock name
-	Fake      bool     // test the program's fake, without Cluster and Endpoints
+	Fake      bool     // test the program's fake, without Cluster, Operator and Endpoints
 
 	Only     *regexp.Regexp // selects cases by name; nil selects all
 	Seed     uint64         // for the case "random"

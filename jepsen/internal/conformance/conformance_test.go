@@ -46,7 +46,9 @@ func startNode(t *testing.T) Suite {
 	t.Cleanup(func() { assert.NoError(t, s.Stop(context.Background())) })
 	node := s.Node()
 	require.NoError(t, node.WaitReady(t.Context()))
-	return Suite{Cluster: node, Endpoints: []string{s.Addr().String()}, Seed: 1, Time: time.Second, Locks: 1500}
+	return Suite{
+		Cluster: node, Operator: node, Endpoints: []string{s.Addr().String()}, Seed: 1, Time: time.Second, Locks: 1500,
+	}
 }
 
 // run runs some cases against a subject with a bug, and returns their results.

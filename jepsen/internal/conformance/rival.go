@@ -130,7 +130,7 @@ func (r *goRival) granted(g *lockapi.Grant, err error) *rivalGrant {
 func (r *goRival) revoke(name string) {
 	ctx, cancel := r.t.step()
 	defer cancel()
-	_, err := r.t.suite.Cluster.ForceRelease(ctx, r.t.prefix+name, 0, 0)
+	_, err := r.t.suite.Operator.ForceRelease(ctx, r.t.prefix+name, 0, 0)
 	r.t.must(err)
 }
 

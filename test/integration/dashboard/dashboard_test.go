@@ -257,7 +257,7 @@ func checkForeignPage(t *testing.T, b *browser, c *testCluster) {
 			`fetch(node + '/v1/locks/victim/revoke', {method: 'POST', body: '{}'}).then((r) => r.text())`,
 			`fetch(node + '/v1/locks/victim/revoke', {method: 'POST', mode: 'no-cors', body: '{}'}).then((r) => r.text())`,
 			`fetch(node + '/v1/locks/victim/revoke', {method: 'POST', headers: {'Content-Type': 'application/json'}, body: '{}'}).then((r) => r.text())`,
-			`fetch(node + '/v1/leader', {method: 'POST', mode: 'no-cors', body: '{}'}).then((r) => r.text())`,
+			`fetch(node + '/v1/members', {method: 'POST', mode: 'no-cors', body: '{}'}).then((r) => r.text())`,
 		} {
 			if read := ask[string](b, fmt.Sprintf(`((node) => %s)(%q).catch(() => '')`, attempt, c.url())); read != "" {
 				t.Errorf("%s: %s reads %q", host, attempt, read)

@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/internal/harness/bench"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/certs"
@@ -65,10 +66,7 @@ func replica(ctx context.Context, e *bench.Env) (err error) {
 	}
 	grant, err := client.Mutex(node.ID).Acquire(ctx)
 	if err == nil && *role == nonVoter {
-		join := admin.MemberChange{Action: admin.AddMember, ID: node.ID, Address: node.Listen, NonVoter: true}
-		err = bench.Retry(ctx, func(ctx context.Context) error {
-			return connection.ChangeMembers(ctx, join, func(string) {})
-		})
+		err = join(ctx, endpoints, files, node)
 	}
 	if err != nil {
 		return err
@@ -82,4 +80,15 @@ func replica(ctx context.Context, e *bench.Env) (err error) {
 	err = os.Rename(filepath.Join(*dir, "role"), filepath.Join(*dir, readyFile))
 	<-ctx.Done()
 	return errors.Join(err, grant.Release(context.WithoutCancel(ctx)))
+}
+
+// join adds a node to the cluster as a non-voter.
+func join(ctx context.Context, endpoints []string, files certs.Files, node cluster.Config) error {
+	nodes, err := operator.Open(endpoints, remote.Options{TLS: files})
+	if err != nil {
+		return err
+	}
+	defer nodes.Close()
+	add := admin.MemberChange{Action: admin.AddMember, ID: node.ID, Address: node.Listen, NonVoter: true}
+	return bench.Retry(ctx, func(ctx context.Context) error { return nodes.ChangeMembers(ctx, add, func(string) {}) })
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
+	"github.com/lockd-io/lockd/internal/operator"
 )
 
 // Advise returns lockd advise.
@@ -34,19 +34,19 @@ The exit code is 0 with or without advice, and 69 if no node responds.`,
 		Example: `  lockd advise
   lockd advise --json | jq -r '.orders[].text'`,
 		RunE: func(command *cobra.Command, _ []string) error {
-			web, err := service.Web()
+			nodes, err := service.Operator()
 			if err != nil {
 				return err
 			}
-			defer web.Close()
+			defer nodes.Close()
 			if asJSON {
-				evidence, _, err := nodes.Fetch[json.RawMessage](command.Context(), web, "/v1/advice", "orders")
+				evidence, _, err := operator.Fetch[json.RawMessage](command.Context(), nodes, "/v1/advice", "orders")
 				if err != nil {
 					return cli.WithExitCode(err)
 				}
 				return cli.PrintJSON(command.OutOrStdout(), evidence)
 			}
-			all, err := fetchFrom(command.Context(), web)()
+			all, err := fetchFrom(command.Context(), nodes)()
 			if err != nil {
 				return cli.WithExitCode(err)
 			}

@@ -12,6 +12,8 @@ import (
 )
 
 const (
+	// examineTimeout allows for finding a node, and for both samples.
+	examineTimeout = 20 * time.Second
 	// probeTimeout is how long a node has to return its status.
 	probeTimeout = 2 * time.Second
 	// probeInterval separates the two samples. It is long enough to reveal lag and a 1% clock
@@ -19,10 +21,9 @@ const (
 	probeInterval = 2 * time.Second
 )
 
-// A cluster is a backend whose nodes can be queried individually.
+// A cluster is what doctor needs of an *operator.Client.
 type cluster interface {
-	// Status queries the node that the backend is connected to, which is the leader if there is
-	// one.
+	// Status queries the leader, if there is one.
 	Status(context.Context) (admin.Status, error)
 	StatusAt(ctx context.Context, address string) (admin.Status, error)
 }

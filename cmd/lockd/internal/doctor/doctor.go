@@ -14,12 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
 	"github.com/lockd-io/lockd/internal/expiry"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
 // A report is the output of lockd doctor --json.
@@ -93,18 +91,16 @@ if no node responds.`,
   lockd doctor --json | jq -r '.findings[] | .node + ": " + .problem'
   lockd doctor > /dev/null || mail -s "lockd needs attention" ops@example.com < /dev/null`,
 		RunE: func(command *cobra.Command, _ []string) error {
-			web, err := service.Web()
+			nodes, err := service.Operator()
 			if err != nil {
 				return err
 			}
-			defer web.Close()
-			var r *report
-			err = service.Read(command.Context(), func(ctx context.Context, b backend.Backend) (err error) {
-				r, err = examine(ctx, b.(cluster), fetchFrom(command.Context(), web)) // Web rejects other backends
-				return err
-			})
+			defer nodes.Close()
+			ctx, cancel := context.WithTimeout(command.Context(), examineTimeout)
+			defer cancel()
+			r, err := examine(ctx, nodes, fetchFrom(command.Context(), nodes))
 			if err != nil {
-				return err
+				return cli.WithExitCode(err)
 			}
 			if problem, _ := service.Expiring(time.Now()); problem != "" {
 				r.addOwnCertificate(problem)
@@ -117,9 +113,9 @@ if no node responds.`,
 	return command
 }
 
-func fetchFrom(ctx context.Context, web *remote.Web) fetcher {
+func fetchFrom(ctx context.Context, nodes *operator.Client) fetcher {
 	return func(preferred ...string) ([]diagnose.Finding, error) {
-		r, _, err := nodes.Fetch[diagnose.Report](ctx, web, "/v1/findings", "findings", preferred...)
+		r, _, err := operator.Fetch[diagnose.Report](ctx, nodes, "/v1/findings", "findings", preferred...)
 		return r.Findings, err
 	}
 }

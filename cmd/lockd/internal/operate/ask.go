@@ -4,21 +4,16 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/internal/views/jsondoc"
-	"github.com/lockd-io/lockd/lockapi/admin"
 )
-
-// An asker is a cluster that can ask a lock's holders to release it.
-type asker interface {
-	Ask(ctx context.Context, name string) (api.LockView, error)
-}
 
 func newAsk() *cobra.Command {
 	var f operatorFlags
@@ -43,16 +38,17 @@ NAME. It is recorded in the audit log.`,
   lockd ask reindex --json | jq -r '.not_listening[].label'`,
 		ValidArgsFunction: f.CompleteNames,
 		RunE: func(command *cobra.Command, args []string) error {
-			return f.operate(command.Context(), func(ctx context.Context, o admin.Operator) error {
-				cluster, ok := o.(asker)
-				if !ok {
-					return cli.Usagef("%s: this command needs a cluster (lockd://HOST:PORT,...)", &f)
+			return f.operate(command.Context(), func(ctx context.Context, cluster *operator.Client) error {
+				asked, err := cluster.Ask(ctx, args[0])
+				if err == nil {
+					err = reportAsked(command.OutOrStdout(), &asked, asJSON)
 				}
-				lock, err := cluster.Ask(ctx, args[0])
-				if err != nil {
+				if err != nil || asked.HolderCount > 0 {
 					return err
 				}
-				return reportAsked(command.OutOrStdout(), &lock, asJSON)
+				lock, _ := cluster.Lock(ctx, asked.Name) // only to name a prefix lock above it
+				lock.Name = asked.Name
+				return notHeld(new(lock.View()))
 			})
 		},
 	}
@@ -61,39 +57,34 @@ NAME. It is recorded in the audit log.`,
 	return command
 }
 
-// reportAsked prints who was asked. It returns an error unless that is every holder.
-func reportAsked(out io.Writer, lock *api.LockView, asJSON bool) (err error) {
-	d := jsondoc.NewAsked(*lock)
+// reportAsked prints who was asked. It returns an error if a holder does not listen.
+func reportAsked(out io.Writer, asked *jsondoc.Asked, asJSON bool) (err error) {
 	if asJSON {
-		err = cli.PrintJSON(out, d)
+		err = cli.PrintJSON(out, asked)
 	} else {
-		_, err = io.WriteString(out, describeAsked(lock, time.Now()))
+		_, err = io.WriteString(out, describeAsked(asked, time.Now()))
 	}
-	switch {
-	case err != nil:
-		return err
-	case lock.Holds == 0:
-		return notHeld(lock)
-	case len(d.NotListening) > 0:
+	if err == nil && len(asked.NotListening) > 0 {
 		return cli.Error(cli.ExitFailure, fmt.Errorf(
-			"%q has a holder that does not listen: wait for it, or revoke the lock with lockd revoke --force", lock.Name))
+			"%q has a holder that does not listen: wait for it, or use lockd revoke --force", asked.Name))
 	}
-	return nil
+	return err
 }
 
 // describeAsked returns one line per holder.
-func describeAsked(lock *api.LockView, now time.Time) string {
+func describeAsked(asked *jsondoc.Asked, now time.Time) string {
 	var text strings.Builder
-	for i := range lock.Holders {
-		h, what := &lock.Holders[i], "asked"
+	holders := slices.Concat(asked.Asked, asked.NotListening)
+	for i := range holders {
+		h, what := holders[i].View(), "asked"
 		if h.Recalled {
 			what = "already asked"
 		} else if !h.Listens {
 			what = "does not listen"
 		}
-		fmt.Fprintf(&text, "%s: %s\n", what, cli.Holding(h, now))
+		fmt.Fprintf(&text, "%s: %s\n", what, cli.Holding(&h, now))
 	}
-	if more := int(lock.Holds) - len(lock.Holders); more > 0 {
+	if more := int(asked.HolderCount) - len(holders); more > 0 {
 		fmt.Fprintf(&text, "and %d more, which were asked if they listen\n", more)
 	}
 	return text.String()

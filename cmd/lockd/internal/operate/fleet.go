@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/remote"
@@ -67,12 +67,12 @@ exceed that half.`,
   lockd fleet recover --dry-run   # which voters are missing?
   lockd fleet recover`,
 		RunE: func(command *cobra.Command, _ []string) error {
-			web, err := service.Web()
+			nodes, err := service.Operator()
 			if err != nil {
 				return err
 			}
-			defer web.Close()
-			return cli.WithExitCode(recoverFleet(command.Context(), web, command.OutOrStdout(), dryRun))
+			defer nodes.Close()
+			return cli.WithExitCode(recoverFleet(command.Context(), nodes, command.OutOrStdout(), dryRun))
 		},
 	}
 	service.AddFlags(command)
@@ -80,12 +80,12 @@ exceed that half.`,
 	return command
 }
 
-func recoverFleet(ctx context.Context, web *remote.Web, out io.Writer, dryRun bool) error {
-	endpoint, status, err := firstStatus(ctx, web)
+func recoverFleet(ctx context.Context, nodes *operator.Client, out io.Writer, dryRun bool) error {
+	endpoint, status, err := firstStatus(ctx, nodes)
 	if err != nil {
 		return err
 	}
-	missing, err := missingVoters(status, pollMembers(ctx, web, status.Nodes))
+	missing, err := missingVoters(status, pollMembers(ctx, nodes, status.Nodes))
 	if err != nil {
 		return cli.Error(cli.ExitFailure, fmt.Errorf("refused: %w", err))
 	}
@@ -95,45 +95,43 @@ func recoverFleet(ctx context.Context, web *remote.Web, out io.Writer, dryRun bo
 	if dryRun {
 		return nil
 	}
-	body, err := nodes.Post(ctx, web, endpoint, "/v1/fleet/recover")
+	err = nodes.DeclareLost(ctx, endpoint, status.ClusterID)
 	switch {
 	case errors.Is(err, lockapi.ErrForbidden):
 		return err
 	case err != nil:
 		return cli.Error(cli.ExitFailure, fmt.Errorf("%s: %w (check lockd status before retrying)", endpoint, err))
 	}
-	defer body.Close()
 	_, err = fmt.Fprintf(out, "declared cluster %s lost; the survivors now form a new one: see lockd status\n",
 		cli.Printable(status.ClusterID))
 	return err
 }
 
 // firstStatus returns the first endpoint that responds, and its own view.
-func firstStatus(ctx context.Context, web *remote.Web) (string, admin.Status, error) {
+func firstStatus(ctx context.Context, nodes *operator.Client) (string, admin.Status, error) {
 	var failed []remote.EndpointError
-	for _, endpoint := range web.Endpoints() {
-		status, err := statusAt(ctx, web, endpoint)
+	for _, endpoint := range nodes.Endpoints() {
+		status, err := statusAt(ctx, nodes, endpoint)
 		if err == nil {
 			return endpoint, status, nil
 		}
 		failed = append(failed, remote.EndpointError{Endpoint: endpoint, Err: err})
 	}
-	return "", admin.Status{}, nodes.AllFailed(failed)
+	return "", admin.Status{}, operator.AllFailed(failed)
 }
 
-func statusAt(ctx context.Context, web *remote.Web, address string) (admin.Status, error) {
+func statusAt(ctx context.Context, nodes *operator.Client, address string) (admin.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	status, _, err := nodes.FetchFrom[admin.Status](ctx, web, address, "/v1/status", "nodes")
-	return status, err
+	return nodes.StatusAt(ctx, address)
 }
 
 // pollMembers returns the status at each member's address, or the zero value without a response.
-func pollMembers(ctx context.Context, web *remote.Web, members []admin.NodeStatus) []admin.Status {
+func pollMembers(ctx context.Context, nodes *operator.Client, members []admin.NodeStatus) []admin.Status {
 	all := make([]admin.Status, len(members))
 	var polls sync.WaitGroup
 	for i, n := range members {
-		polls.Go(func() { all[i], _ = statusAt(ctx, web, n.Address) })
+		polls.Go(func() { all[i], _ = statusAt(ctx, nodes, n.Address) })
 	}
 	polls.Wait()
 	return all

@@ -12,7 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/views/jsondoc"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -37,7 +37,7 @@ In both cases nothing changes.`,
   lockd free deploy --force   # another user's hold, or yours from another host`,
 		ValidArgsFunction: f.CompleteNames,
 		RunE: func(command *cobra.Command, args []string) error {
-			return f.use(command.Context(), 0, func(ctx context.Context, cluster manualHolder) error {
+			return f.use(command.Context(), 0, func(ctx context.Context, cluster *operator.Client) error {
 				return f.free(ctx, cluster, admin.Free{Name: args[0], Force: force}, command.OutOrStdout())
 			})
 		},
@@ -48,13 +48,19 @@ In both cases nothing changes.`,
 	return command
 }
 
-func (f *holdFlags) free(ctx context.Context, cluster manualHolder, q admin.Free, out io.Writer) error {
-	key, err := f.by.FindKey(ctx, cluster, q.Name)
-	if err != nil && !errors.Is(err, lockapi.ErrForbidden) { // freeing one's own hold needs no right
+func (f *holdFlags) free(ctx context.Context, cluster *operator.Client, q admin.Free, out io.Writer) error {
+	// Freeing one's own hold needs no right to read it, and works beyond the quotas.
+	before, err := cluster.Lock(ctx, q.Name)
+	if err != nil && !errors.Is(err, lockapi.ErrForbidden) && !errors.Is(err, lockapi.ErrOverloaded) {
 		return err
 	}
+	key := f.by.KeyOf(new(before.View()))
+	if errors.Is(err, lockapi.ErrOverloaded) && f.by.Key == "" && !q.Force {
+		return fmt.Errorf("cannot look up the hold's saved key, so use --force: %w", err)
+	}
 	q.By = f.by.Person(cmp.Or(key, f.by.Key))
-	freed, lock, err := cluster.Free(ctx, q)
+	freed, document, err := cluster.Free(ctx, q)
+	lock := document.View()
 	switch {
 	case errors.Is(err, lockapi.ErrUnknown):
 		return fmt.Errorf("%w. The lock might be free: check with lockd show %s", err, q.Name)
@@ -69,7 +75,7 @@ func (f *holdFlags) free(ctx context.Context, cluster manualHolder, q admin.Free
 		f.by.RemoveKey(key)
 	}
 	if f.asJSON {
-		return cli.PrintJSON(out, jsondoc.NewLock(lock))
+		return cli.PrintJSON(out, document)
 	}
 	text := fmt.Sprintf("freed %s, which was held by %s\n",
 		cli.Printable(lock.Name), cli.Holding(&lock.Holders[0], time.Now()))

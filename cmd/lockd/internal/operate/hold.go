@@ -13,7 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/internal/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -33,32 +33,40 @@ func (f *holdFlags) add(command *cobra.Command) {
 	command.Flags().BoolVar(&f.asJSON, "json", false, "print one JSON object, as from lockd show")
 }
 
-// manualHolder is a backend that supports manual holds. Only a cluster does.
+// A manualHolder is what hold needs of an *operator.Client.
 type manualHolder interface {
-	backend.Backend
-	Hold(context.Context, admin.Hold) (held bool, lock api.LockView, err error)
-	Free(context.Context, admin.Free) (freed bool, lock api.LockView, err error)
+	Lock(ctx context.Context, name string) (jsondoc.Lock, error)
+	Hold(context.Context, admin.Hold) (held bool, lock jsondoc.Lock, err error)
 }
 
-// use calls do with a backend that supports manual holds, and a timeout that outlasts an election.
-func (f *holdFlags) use(ctx context.Context, wait time.Duration, do func(context.Context, manualHolder) error) error {
+// use calls do with a client of the cluster, and a timeout that outlasts an election.
+func (f *holdFlags) use(
+	ctx context.Context, wait time.Duration, do func(context.Context, *operator.Client) error,
+) error {
 	if err := f.by.Check(); err != nil {
 		return err
 	}
+	if !f.IsCluster() {
+		return f.Use(ctx, func(_ context.Context, b backend.Backend) error { return f.needsCluster(b) })
+	}
+	cluster, err := f.Operator()
+	if err != nil {
+		return err
+	}
+	defer cluster.Close()
 	ctx, cancel := context.WithTimeoutCause(ctx, wait+revokeTimeout, errors.New("the cluster did not respond in time"))
 	defer cancel()
-	return f.Use(ctx, func(ctx context.Context, b backend.Backend) error {
-		cluster, ok := b.(manualHolder)
-		if !ok {
-			instead := "lockd run NAME -- sleep 2h holds a lock while it runs"
-			if b.Capabilities().MinHold {
-				instead += ", and lockd run --at-least 2h NAME -- true holds it for exactly two hours"
-			}
-			return cli.Usagef("%s: locks there end with their process; manual holds need a cluster (--endpoints). Instead, %s",
-				f, instead)
-		}
-		return do(ctx, cluster)
-	})
+	return cli.WithExitCode(do(ctx, cluster))
+}
+
+// needsCluster returns the error for a backend without manual holds, with what it offers instead.
+func (f *holdFlags) needsCluster(b backend.Backend) error {
+	instead := "lockd run NAME -- sleep 2h holds a lock while it runs"
+	if b.Capabilities().MinHold {
+		instead += ", and lockd run --at-least 2h NAME -- true holds it for exactly two hours"
+	}
+	return cli.Usagef("%s: locks there end with their process; manual holds need a cluster (--endpoints). Instead, %s",
+		f, instead)
 }
 
 // holdMin is the shortest manual hold. A shorter one would expire before the command could report
@@ -117,7 +125,7 @@ func newHold() *cobra.Command {
 			if err := h.setExpiry(command.Flags().Changed("for")); err != nil {
 				return err
 			}
-			return h.use(command.Context(), h.Wait, func(ctx context.Context, cluster manualHolder) error {
+			return h.use(command.Context(), h.Wait, func(ctx context.Context, cluster *operator.Client) error {
 				return h.hold(ctx, cluster, command.OutOrStdout(), command.ErrOrStderr())
 			})
 		},
@@ -165,15 +173,16 @@ func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stder
 	if generated { // before the request, whose outcome can be unknown
 		unsaved = h.by.SaveKey(h.By.Key)
 	}
-	held, lock, err := cluster.Hold(ctx, h.Hold)
+	held, document, err := cluster.Hold(ctx, h.Hold)
 	if held && err == nil && !h.end.IsZero() && h.Life-h.lifeLeft() > api.Duration(holdMin) {
 		h.Life, h.Wait = h.lifeLeft(), 0 // the life counts from the grant, so the wait has moved the expiry
 		if still, updated, failed := cluster.Hold(ctx, h.Hold); failed == nil {
-			held, lock = still, updated
+			held, document = still, updated
 		} else { // the lock is held all the same
 			fmt.Fprintf(stderr, "lockd: warning: the hold might outlast --until %s: %v\n", h.until, failed)
 		}
 	}
+	lock := document.View()
 	switch {
 	case errors.Is(err, lockapi.ErrUnknown):
 		return fmt.Errorf("%w. You might hold the lock: check with lockd show %s, and end it with lockd free", err, h.Name)
@@ -193,7 +202,7 @@ func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stder
 			"lockd: warning: this holds only %q itself: for the names below it, free it and use --recursive\n", h.Name)
 	}
 	if h.asJSON {
-		return cli.PrintJSON(out, jsondoc.NewLock(lock))
+		return cli.PrintJSON(out, document)
 	}
 	return printHeld(out, &lock)
 }
@@ -204,11 +213,11 @@ func (h *holdCommand) chooseKey(ctx context.Context, cluster manualHolder) (gene
 		h.By, h.Why = h.by.Person(rand.Text()), h.by.Why()
 		return true, nil
 	}
-	view, err := session.Inspect(ctx, cluster, backend.Query{Name: h.Name})
+	document, err := cluster.Lock(ctx, h.Name)
 	if err != nil {
 		return false, err
 	}
-	switch lock := &view.Locks[0]; {
+	switch lock := new(document.View()); {
 	case h.by.KeyOf(lock) != "":
 		h.By, h.Why = h.by.Person(h.by.KeyOf(lock)), h.by.GivenWhy() // a default would replace the reason
 	case !h.by.Mine:

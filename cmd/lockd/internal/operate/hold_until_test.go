@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -23,14 +23,14 @@ type slowHolder struct {
 	err      error
 }
 
-func (s *slowHolder) Hold(_ context.Context, h admin.Hold) (bool, api.LockView, error) {
+func (s *slowHolder) Hold(_ context.Context, h admin.Hold) (bool, jsondoc.Lock, error) {
 	s.requests = append(s.requests, fmt.Sprint(time.Duration(h.Life), h.Wait))
 	if len(s.requests) == 1 {
 		time.Sleep(10 * time.Minute)
 	} else if s.err != nil {
-		return false, api.LockView{}, s.err
+		return false, jsondoc.Lock{}, s.err
 	}
-	return true, api.LockView{Name: "x", Holders: []api.HolderView{{}}}, nil
+	return true, jsondoc.Lock{Name: "x", Holders: []jsondoc.Holder{{}}}, nil
 }
 
 // The time in the queue does not move --until. What fails after the grant only causes a warning.

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
@@ -88,7 +89,7 @@ func newMembersChange(use, short, long, example string) *cobra.Command {
 			for i, arg := range args {
 				*meanings[words[i+1]] = arg
 			}
-			return f.operate(command.Context(), func(ctx context.Context, cluster admin.Operator) error {
+			return f.operate(command.Context(), func(ctx context.Context, cluster *operator.Client) error {
 				err := cluster.ChangeMembers(ctx, c, func(step string) {
 					fmt.Fprintln(command.OutOrStdout(), cli.PrintableLines(step))
 				})

@@ -4,7 +4,6 @@ package operate
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"text/tabwriter"
@@ -13,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -79,24 +79,16 @@ func (f *operatorFlags) add(command *cobra.Command, timeout time.Duration) {
 		"give up after this time; a started change might still complete")
 }
 
-// operate calls do once the cluster is reachable.
-func (f *operatorFlags) operate(ctx context.Context, do func(context.Context, admin.Operator) error) error {
+// operate calls do with a client of the cluster. The error has an exit code.
+func (f *operatorFlags) operate(ctx context.Context, do func(context.Context, *operator.Client) error) error {
+	cluster, err := f.Operator()
+	if err != nil {
+		return err
+	}
+	defer cluster.Close()
 	ctx, cancel := context.WithTimeoutCause(ctx, f.timeout, fmt.Errorf("timed out after %v (--timeout)", f.timeout))
 	defer cancel()
-	return f.Use(ctx, func(ctx context.Context, b backend.Backend) error {
-		cluster, ok := b.(admin.Operator)
-		if !ok {
-			return cli.Usagef("%s has no nodes: this command needs a cluster (lockd://HOST:PORT,...)", f)
-		}
-		if err := cli.AwaitNode(ctx, b); err != nil {
-			return err
-		}
-		err := do(ctx, cluster)
-		if errors.Is(err, backend.ErrRefused) {
-			return cli.Error(cli.ExitFailure, err)
-		}
-		return err
-	})
+	return cli.WithExitCode(do(ctx, cluster))
 }
 
 // table aligns columns that are separated by tabs. It must be flushed.

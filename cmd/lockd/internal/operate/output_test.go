@@ -9,6 +9,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
@@ -47,7 +48,7 @@ func TestLockOutput(t *testing.T) {
 	wantPrinted(t, out, showWhy(out, &lock), "a?/ is held by h?", "is a prefix lock")
 	wantPrinted(t, out, printHeld(out, &lock), "a?/ is held by h?")
 	printLock(out, lock)
-	out.WriteString(describeAsked(&lock, time.Now()))
+	out.WriteString(describeAsked(new(jsondoc.NewAsked(lock)), time.Now()))
 	wantPrinted(t, out, nil, "a?/ (recursive) h? (wanted) and 1 more 7 1s 1", "already asked: h?", "1 more, which")
 }
 

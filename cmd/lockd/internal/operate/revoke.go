@@ -10,8 +10,8 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // revokeTimeout is longer than an election.
@@ -59,7 +59,7 @@ func newRevoke() *cobra.Command {
 			if token == 0 && command.Flags().Changed("token") {
 				return cli.Usagef("--token 0: not a valid token (see lockd show)")
 			}
-			return f.operate(command.Context(), func(ctx context.Context, cluster admin.Operator) error {
+			return f.operate(command.Context(), func(ctx context.Context, cluster *operator.Client) error {
 				ended, err := cluster.ForceRelease(ctx, name, api.SessionID(session), api.Token(token))
 				if err == nil && asJSON {
 					err = cli.PrintJSON(command.OutOrStdout(), ended)

@@ -3,7 +3,6 @@ package operate
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,10 +15,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/internal/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
 // sessionFlags select sessions.
@@ -69,7 +68,7 @@ count against their identity too. Those clients wait in their node's session
 			if err := f.validate(command); err != nil {
 				return err
 			}
-			return f.each(func(w *remote.Web) error {
+			return f.each(func(w *operator.Client) error {
 				all, err := f.list(command.Context(), w)
 				if err != nil {
 					return cli.WithExitCode(err)
@@ -114,9 +113,9 @@ Exits with 1 if there was nothing to end. The action is audited.`,
 			if (len(args) == 0) == (f.client == "" && f.identity == "") {
 				return cli.Usagef("specify session IDs, --client or --identity (see lockd sessions)")
 			}
-			return f.each(func(w *remote.Web) error {
+			return f.each(func(w *operator.Client) error {
 				ctx := command.Context()
-				paths, err := endsOf(args)
+				ids, err := parseSessions(args)
 				if err != nil {
 					return err
 				}
@@ -128,16 +127,13 @@ Exits with 1 if there was nothing to end. The action is audited.`,
 					if !yes {
 						return f.preview(command.OutOrStdout(), all)
 					}
-					paths = f.ends(all)
-				}
-				ended := 0
-				for _, path := range paths {
-					n, err := end(ctx, w, path)
-					// a listed session can end on its own
-					if err != nil && (len(args) > 0 || !errors.Is(err, lockapi.ErrSessionGone)) {
-						return cli.Error(cli.ExitFailure, fmt.Errorf("%s: %w", what(path), err))
+					for _, s := range all.Sessions {
+						ids = append(ids, s.Session)
 					}
-					ended += n
+				}
+				ended, err := f.end(ctx, w, ids)
+				if err != nil {
+					return cli.Error(cli.ExitFailure, err)
 				}
 				return f.report(command.OutOrStdout(), ended)
 			})
@@ -152,7 +148,7 @@ var errNothingToEnd = errors.New("there was nothing to end")
 
 // listToEnd lists what the filters would end. That never includes a node's session, in which the
 // node's HTTP, Redis and etcd clients wait.
-func (f *sessionFlags) listToEnd(ctx context.Context, w *remote.Web) (jsondoc.Clients, error) {
+func (f *sessionFlags) listToEnd(ctx context.Context, w *operator.Client) (jsondoc.Clients, error) {
 	all, err := f.list(ctx, w)
 	all.Sessions = slices.DeleteFunc(all.Sessions, func(s jsondoc.ClientSession) bool {
 		return s.Identity == "" && strings.HasPrefix(s.Label, "node ")
@@ -191,35 +187,19 @@ func (f *sessionFlags) report(out io.Writer, ended int) (err error) {
 	return err
 }
 
-// what describes the subject of a path from endsOf or ends, such as "session 17".
-func what(path string) string {
-	return strings.NewReplacer("/v1/sessions/", "session ", "/v1/identities/", "identity ", "/end", "").Replace(path)
-}
-
-// endsOf returns the paths that end the sessions with these IDs.
-func endsOf(ids []string) (paths []string, err error) {
-	for _, id := range ids {
-		if n, err := strconv.ParseUint(id, 10, 64); err != nil || n == 0 {
-			return nil, cli.Usagef("%q is not a session ID: see lockd sessions", id)
+func parseSessions(args []string) (ids []api.SessionID, err error) {
+	for _, arg := range args {
+		id, err := strconv.ParseUint(arg, 10, 64)
+		if err != nil || id == 0 {
+			return nil, cli.Usagef("%q is not a session ID: see lockd sessions", arg)
 		}
-		paths = append(paths, "/v1/sessions/"+id+"/end")
+		ids = append(ids, api.SessionID(id))
 	}
-	return paths, nil
+	return ids, nil
 }
 
-// ends returns the paths that end everything in all.
-func (f *sessionFlags) ends(all jsondoc.Clients) (paths []string) {
-	if f.client == "" {
-		return []string{"/v1/identities/" + url.PathEscape(f.identity) + "/end"}
-	}
-	for _, s := range all.Sessions {
-		paths = append(paths, "/v1/sessions/"+s.Session.String()+"/end")
-	}
-	return paths
-}
-
-func (f *sessionFlags) each(do func(*remote.Web) error) error {
-	w, err := f.Web()
+func (f *sessionFlags) each(do func(*operator.Client) error) error {
+	w, err := f.Operator()
 	if err != nil {
 		return err
 	}
@@ -228,7 +208,7 @@ func (f *sessionFlags) each(do func(*remote.Web) error) error {
 }
 
 // list reads all pages.
-func (f *sessionFlags) list(ctx context.Context, w *remote.Web) (all jsondoc.Clients, err error) {
+func (f *sessionFlags) list(ctx context.Context, w *operator.Client) (all jsondoc.Clients, err error) {
 	all = jsondoc.Clients{Sessions: []jsondoc.ClientSession{}, Identities: []jsondoc.ClientIdentity{}}
 	const limit = 1000
 	for after, afterIdentity := "", ""; ; {
@@ -236,7 +216,7 @@ func (f *sessionFlags) list(ctx context.Context, w *remote.Web) (all jsondoc.Cli
 			"limit": {fmt.Sprint(limit)}, "after": {after}, "after_identity": {afterIdentity}, "client": {f.client},
 			"identity": {f.identity},
 		}
-		page, _, err := nodes.Fetch[jsondoc.Clients](ctx, w, "/v1/sessions?"+query.Encode(), "sessions")
+		page, _, err := operator.Fetch[jsondoc.Clients](ctx, w, "/v1/sessions?"+query.Encode(), "sessions")
 		if err != nil {
 			return all, err
 		}
@@ -257,25 +237,21 @@ func (f *sessionFlags) list(ctx context.Context, w *remote.Web) (all jsondoc.Cli
 	}
 }
 
-// end posts to the first node that responds, and returns how many things were ended.
-func end(ctx context.Context, w *remote.Web, path string) (int, error) {
-	var failed []remote.EndpointError
-	for _, endpoint := range w.Endpoints() {
-		body, err := nodes.Post(ctx, w, endpoint, path)
-		if err == nil {
-			var ended jsondoc.Ended
-			err = json.NewDecoder(io.LimitReader(body, nodes.SizeMax)).Decode(&ended)
-			_ = body.Close()
-			if err == nil {
-				return ended.Ended, nil
-			}
-		}
-		if errors.Is(err, lockapi.ErrSessionGone) {
-			return 0, err
-		}
-		failed = append(failed, remote.EndpointError{Endpoint: endpoint, Err: err})
+// end ends sessions or, with only --identity, all that the identity has. It returns how many things
+// were ended.
+func (f *sessionFlags) end(ctx context.Context, w *operator.Client, ids []api.SessionID) (ended int, err error) {
+	if f.client == "" && f.identity != "" {
+		return w.EndIdentity(ctx, f.identity)
 	}
-	return 0, nodes.AllFailed(failed)
+	for _, id := range ids {
+		switch err := w.EndSession(ctx, id); {
+		case err == nil:
+			ended++
+		case f.client == "" || !errors.Is(err, lockapi.ErrSessionGone): // a listed session can end on its own
+			return ended, err
+		}
+	}
+	return ended, nil
 }
 
 func printSessions(out io.Writer, all jsondoc.Clients) error {

@@ -17,6 +17,8 @@ func TestSessionsAcrossPagesAndNodes(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		switch r.URL.EscapedPath() + r.FormValue("after") {
+		case "/v1/status":
+			fmt.Fprint(w, `{"nodes":[]}`)
 		case "/v1/sessions":
 			fmt.Fprint(w, `{"sessions":[{"session":"1","label":"node n1"},{"session":"2"}],"more":"2"}`)
 		case "/v1/sessions2":

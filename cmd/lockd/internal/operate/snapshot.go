@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/backup"
 	"github.com/lockd-io/lockd/internal/durable"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -75,7 +76,7 @@ highest token, and then the highest entry.`,
 					return err
 				}))
 			}
-			return f.operate(command.Context(), func(ctx context.Context, nodes admin.Operator) error {
+			return f.operate(command.Context(), func(ctx context.Context, nodes *operator.Client) error {
 				return save(func(to io.Writer) error { return nodes.SaveSnapshot(ctx, to) })
 			})
 		},
@@ -294,7 +295,7 @@ Without any backup, pass --no-backup, and restart all clients.`,
 				return err
 			}
 			defer file.Close()
-			return f.operate(command.Context(), func(ctx context.Context, cluster admin.Operator) error {
+			return f.operate(command.Context(), func(ctx context.Context, cluster *operator.Client) error {
 				done, err := cluster.RestoreSnapshot(ctx, file, o)
 				if err == nil {
 					printRestored(command.OutOrStdout(), origin, done)

@@ -3,10 +3,10 @@ package operate
 import (
 	"context"
 	"log/slog"
-	"net"
 	"os"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -21,7 +21,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
+	"github.com/lockd-io/lockd/transport/web"
 )
 
 // A terminal runs commands in this process, as a user types them, against a server on loopback.
@@ -49,18 +51,24 @@ func newTerminal(t *testing.T, endpoint string) *terminal {
 func serveBackend(t *testing.T, b backend.Backend) *terminal {
 	svc, err := service.New(b, service.Options{})
 	require.NoError(t, err)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
 	require.NoError(t, err)
-	s := rpc.New(&host.Host{Service: svc}, rpc.Options{})
-	served := make(chan error, 1)
-	go func() { served <- s.Serve(l) }()
+	sessions := rpc.New(&host.Host{Service: svc}, rpc.Options{})
+	pages, err := web.New(&host.Host{Service: svc}, web.Options{})
+	require.NoError(t, err)
+	calls, requests := port.Listener(transport.GRPC), port.Listener(transport.HTTP)
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = sessions.Serve(calls) })
+	serving.Go(func() { _ = pages.Serve(requests) })
 	t.Cleanup(func() {
-		s.Close()
-		<-served
+		sessions.Close()
 		_ = svc.Close(context.Background())
+		_ = pages.Shutdown(context.Background())
+		_ = port.Close()
+		serving.Wait()
 		_ = b.Close()
 	})
-	return newTerminal(t, l.Addr().String())
+	return newTerminal(t, port.Addr().String())
 }
 
 // serveNode returns a terminal for a cluster of one node.

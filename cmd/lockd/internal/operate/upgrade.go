@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -46,7 +47,7 @@ func upgradeCommand(command *cobra.Command, readOnly bool) *cobra.Command {
 		command.Flags().BoolVar(&dryRun, "dry-run", false, "only print the upgrade's status")
 	}
 	command.RunE = func(command *cobra.Command, _ []string) error {
-		return f.operate(command.Context(), func(ctx context.Context, cluster admin.Operator) error {
+		return f.operate(command.Context(), func(ctx context.Context, cluster *operator.Client) error {
 			u, err := cluster.Finalize(ctx, dryRun)
 			if err != nil {
 				return err

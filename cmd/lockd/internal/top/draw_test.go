@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/gdamore/tcell/v2"
 
-	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/internal/serving/overview"
 )
 
@@ -28,7 +28,7 @@ func TestDraw(t *testing.T) {
 				}
 				m.apply(update{page: page, lock: m.opened}, now)
 			case "lost":
-				m.apply(update{err: nodes.AllFailed(nil)}, now)
+				m.apply(update{err: operator.AllFailed(nil)}, now)
 			case "after":
 				var s int
 				d.ScanArgs(t, "s", &s)
@@ -79,7 +79,7 @@ func TestEverySize(t *testing.T) {
 	for _, keys := range [][]string{{}, {"end"}, {"/", "x"}, {"down", "enter"}} {
 		var m model
 		m.apply(update{page: page}, now)
-		m.apply(update{err: nodes.AllFailed(nil)}, now)
+		m.apply(update{err: operator.AllFailed(nil)}, now)
 		for _, k := range keys {
 			m.press(keyEvent(k), now)
 		}

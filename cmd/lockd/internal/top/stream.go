@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/internal/serving/overview"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
@@ -24,7 +24,7 @@ type update struct {
 
 // A stream delivers pages from one node at a time, and fails over to the next.
 type stream struct {
-	web      *remote.Web
+	nodes    *operator.Client
 	endpoint atomic.Int64 // index of the last endpoint that responded
 
 	lock    string
@@ -51,7 +51,7 @@ func (s *stream) follow(ctx context.Context, lock string) {
 		return nil
 	}
 	read := func(i int, endpoint string) (received bool, err error) {
-		err = nodes.Read(ctx, s.web, endpoint, path+"?lock="+url.QueryEscape(lock), func(e nodes.Event) error {
+		err = s.nodes.Read(ctx, endpoint, path+"?lock="+url.QueryEscape(lock), func(e operator.Event) error {
 			page, err := parse(e.Data)
 			if err != nil {
 				return err
@@ -63,15 +63,17 @@ func (s *stream) follow(ctx context.Context, lock string) {
 		return received, err
 	}
 	go func() { // Each fails only when ctx ends
-		_ = nodes.Each(ctx, s.web, int(s.endpoint.Load()), read, func(err error) error { return send(update{err: err}) })
+		_ = s.nodes.Each(ctx, int(s.endpoint.Load()), read, func(err error) error { return send(update{err: err}) })
 	}()
 }
 
-func fetch(ctx context.Context, web *remote.Web) (*overview.Page, []byte, error) {
-	return nodes.Fetch[*overview.Page](ctx, web, path, "cluster")
+func fetch(ctx context.Context, nodes *operator.Client) (*overview.Page, []byte, error) {
+	return operator.Fetch[*overview.Page](ctx, nodes, path, "cluster")
 }
 
-func parse(raw []byte) (*overview.Page, error) { return nodes.Decode[*overview.Page](raw, "cluster") }
+func parse(raw []byte) (*overview.Page, error) {
+	return operator.Decode[*overview.Page](raw, "cluster")
+}
 
 // reasons lists why each endpoint failed.
 func reasons(err error) string {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -43,10 +43,10 @@ func respondWith(status int, form, body string) http.HandlerFunc {
 }
 
 func open(t *testing.T, endpoints ...string) *stream {
-	web, err := remote.OpenWeb(endpoints, remote.Options{})
+	nodes, err := operator.Open(endpoints, remote.Options{})
 	require.NoError(t, err)
-	t.Cleanup(web.Close)
-	return &stream{web: web}
+	t.Cleanup(nodes.Close)
+	return &stream{nodes: nodes}
 }
 
 // The stream fails over to the next node. When none is left, it reports each endpoint's error.
@@ -76,7 +76,7 @@ func TestNodesDie(t *testing.T) {
 	if n.err == nil || !errors.Is(n.err, lockapi.ErrUnavailable) {
 		t.Fatalf("%+v", n)
 	}
-	for _, want := range []string{first + ": connection refused", foreign + ": " + nodes.ErrNotLockd.Error(),
+	for _, want := range []string{first + ": connection refused", foreign + ": " + operator.ErrNotLockd.Error(),
 		second + ": "} {
 		if !strings.Contains(reasons(n.err), want) {
 			t.Errorf("no %q in %q", want, reasons(n.err))
@@ -90,18 +90,18 @@ func TestUnexpectedResponses(t *testing.T) {
 		answer http.HandlerFunc
 		want   string
 	}{
-		"another page": {respondWith(200, "text/html", "<html>"), nodes.ErrNotLockd.Error()},
-		"other JSON":   {respondWith(200, "application/json", `{"cluster":"mine"}`), nodes.ErrNotLockd.Error()},
-		"empty JSON":   {respondWith(200, "application/json", `{}`), nodes.ErrNotLockd.Error()},
+		"another page": {respondWith(200, "text/html", "<html>"), operator.ErrNotLockd.Error()},
+		"other JSON":   {respondWith(200, "application/json", `{"cluster":"mine"}`), operator.ErrNotLockd.Error()},
+		"empty JSON":   {respondWith(200, "application/json", `{}`), operator.ErrNotLockd.Error()},
 		"an older node": {respondWith(404, "application/json", `{"error":"no such path","code":"no_such_path"}`),
-			nodes.ErrNotLockd.Error()},
-		"a redirection": {respondWith(302, "text/html", ""), nodes.ErrNotLockd.Error()},
+			operator.ErrNotLockd.Error()},
+		"a redirection": {respondWith(302, "text/html", ""), operator.ErrNotLockd.Error()},
 		"a node that refuses": {respondWith(403, "application/json", `{"error":"say who you are","code":"forbidden"}`),
 			"say who you are"},
 		"a busy node": {respondWith(503, "application/json", `{"error":"too many","code":"overloaded"}`), "too many"},
 	} {
 		endpoint, _ := serve(t, c.answer)
-		_, _, err := fetch(t.Context(), open(t, endpoint).web)
+		_, _, err := fetch(t.Context(), open(t, endpoint).nodes)
 		if err == nil || !strings.Contains(reasons(err), c.want) ||
 			errors.Is(err, lockapi.ErrForbidden) != (name == "a node that refuses") {
 			t.Errorf("%s: %v", name, err)
@@ -124,7 +124,7 @@ func TestEndlessResponse(t *testing.T) {
 	s.follow(t.Context(), "")
 	got := (<-s.updates).err
 	if got == nil || !strings.Contains(reasons(got), "too long") ||
-		!strings.Contains(reasons(got), nodes.ErrNotLockd.Error()) {
+		!strings.Contains(reasons(got), operator.ErrNotLockd.Error()) {
 		t.Error(got)
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/internal/operator"
 )
 
 // firstResponseTimeout is how long top retries at startup. It covers a node's restart.
@@ -40,16 +40,16 @@ exits. It respects NO_COLOR. The exit code is 69 if no node responds.`,
   lockd top --endpoints 10.0.0.1:7600,10.0.0.2:7600
   lockd top --json | jq '.locks[] | select(.waiter_count > 10) | .name'`,
 		RunE: func(command *cobra.Command, _ []string) error {
-			web, err := service.Web()
+			nodes, err := service.Operator()
 			if err != nil {
 				return err
 			}
-			defer web.Close()
+			defer nodes.Close()
 			out := command.OutOrStdout()
 			if kind := os.Getenv("TERM"); !asJSON && cli.IsTerminal(out) && kind != "" && kind != "dumb" {
-				return cli.WithExitCode(watch(command.Context(), web))
+				return cli.WithExitCode(watch(command.Context(), nodes))
 			}
-			return cli.WithExitCode(printOnce(command.Context(), web, out, asJSON))
+			return cli.WithExitCode(printOnce(command.Context(), nodes, out, asJSON))
 		},
 	}
 	service.AddFlags(command)
@@ -57,8 +57,8 @@ exits. It respects NO_COLOR. The exit code is 69 if no node responds.`,
 	return command
 }
 
-func printOnce(ctx context.Context, web *remote.Web, out io.Writer, asJSON bool) error {
-	page, document, err := fetch(ctx, web)
+func printOnce(ctx context.Context, nodes *operator.Client, out io.Writer, asJSON bool) error {
+	page, document, err := fetch(ctx, nodes)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func printOnce(ctx context.Context, web *remote.Web, out io.Writer, asJSON bool)
 }
 
 // watch runs the interactive display until the user quits.
-func watch(ctx context.Context, web *remote.Web) error {
+func watch(ctx context.Context, nodes *operator.Client) error {
 	ctx, came := cli.Interruptible(ctx)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -90,7 +90,7 @@ func watch(ctx context.Context, web *remote.Web) error {
 		}
 		return ctx.Err()
 	}
-	stream := stream{web: web}
+	stream := stream{nodes: nodes}
 	stream.follow(ctx, "")
 	var m model
 	for begun := time.Now(); m.page == nil; {

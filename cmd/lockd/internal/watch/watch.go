@@ -16,11 +16,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/internal/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
 type flags struct {
@@ -47,9 +46,9 @@ func (c *clock) time(atMS int64) time.Time {
 
 // setClock reads a node's machine time, and returns its applied index. On failure it returns 0, and
 // all events are treated as live.
-func (f *flags) setClock(ctx context.Context, web *remote.Web, endpoint string) (last uint64) {
+func (f *flags) setClock(ctx context.Context, nodes *operator.Client, endpoint string) (last uint64) {
 	f.clock = clock{}
-	response, err := web.Get(ctx, endpoint, "/v1/locks?limit=1&prefix="+url.QueryEscape(f.prefix), http.Header{})
+	response, err := nodes.Get(ctx, endpoint, "/v1/locks?limit=1&prefix="+url.QueryEscape(f.prefix), http.Header{})
 	if err != nil {
 		return 0
 	}
@@ -61,12 +60,12 @@ func (f *flags) setClock(ctx context.Context, web *remote.Web, endpoint string) 
 }
 
 // checkAfter rejects an --after beyond the applied index of the first node that reports one.
-func (f *flags) checkAfter(ctx context.Context, web *remote.Web) error {
+func (f *flags) checkAfter(ctx context.Context, nodes *operator.Client) error {
 	if f.after == 0 {
 		return nil
 	}
-	for _, endpoint := range web.Endpoints() {
-		if last := f.setClock(ctx, web, endpoint); last >= f.after {
+	for _, endpoint := range nodes.Endpoints() {
+		if last := f.setClock(ctx, nodes, endpoint); last >= f.after {
 			return nil
 		} else if last > 0 {
 			return cli.Usagef("--after %d: no such event yet (the last index is %d); "+
@@ -105,12 +104,12 @@ continues with the oldest event that any node has. So does --after 1.`,
 }
 
 func (f *flags) watch(ctx context.Context, out, stderr io.Writer) error {
-	web, err := f.Web()
+	nodes, err := f.Operator()
 	if err != nil {
 		return err
 	}
-	defer web.Close()
-	if err := f.checkAfter(ctx, web); err != nil {
+	defer nodes.Close()
+	if err := f.checkAfter(ctx, nodes); err != nil {
 		return err
 	}
 	ctx, came := cli.Interruptible(ctx)
@@ -118,12 +117,12 @@ func (f *flags) watch(ctx context.Context, out, stderr io.Writer) error {
 	defer stop()
 	responded := false // whether any node has responded
 	var broken error
-	err = nodes.Each(ctx, web, 0, func(_ int, endpoint string) (heard bool, err error) {
+	err = nodes.Each(ctx, 0, func(_ int, endpoint string) (heard bool, err error) {
 		if f.after > 0 && !f.asJSON {
-			f.setClock(ctx, web, endpoint)
+			f.setClock(ctx, nodes, endpoint)
 		}
 		path := fmt.Sprintf("/v1/events?prefix=%s&after=%d", url.QueryEscape(f.prefix), f.after)
-		err = nodes.Read(ctx, web, endpoint, path, func(e nodes.Event) error {
+		err = nodes.Read(ctx, endpoint, path, func(e operator.Event) error {
 			heard, responded = true, true
 			if err := f.enter(e.Cluster, stderr); err != nil {
 				return err
@@ -140,7 +139,7 @@ func (f *flags) watch(ctx context.Context, out, stderr io.Writer) error {
 		switch {
 		case errors.Is(err, lockapi.ErrForbidden):
 			return err
-		case f.skipGap(len(web.Endpoints()), stderr), errors.Is(f.last, errOtherCluster):
+		case f.skipGap(len(nodes.Endpoints()), stderr), errors.Is(f.last, errOtherCluster):
 			return nil
 		case !responded:
 			return err
@@ -158,7 +157,7 @@ func (f *flags) watch(ctx context.Context, out, stderr io.Writer) error {
 }
 
 // event prints one event, or records the index to resume from.
-func (f *flags) event(out io.Writer, e nodes.Event) error {
+func (f *flags) event(out io.Writer, e operator.Event) error {
 	if e.ID != "" {
 		_, err := fmt.Sscan(e.ID, &f.after)
 		return err
@@ -169,7 +168,7 @@ func (f *flags) event(out io.Writer, e nodes.Event) error {
 	}
 	var d jsondoc.Event
 	if err := json.Unmarshal(e.Data, &d); err != nil {
-		return nodes.ErrNotLockd
+		return operator.ErrNotLockd
 	}
 	if text := describe(&d); text != "" {
 		_, err := fmt.Fprintln(out, formatTime(f.clock.time(d.AtMS)), cli.Printable(text))

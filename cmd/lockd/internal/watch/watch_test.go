@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -126,7 +126,7 @@ func (u *until) Write(b []byte) (int, error) {
 func TestEvents(t *testing.T) {
 	var f flags
 	var out strings.Builder
-	for _, e := range []nodes.Event{
+	for _, e := range []operator.Event{
 		{Data: []byte(`{"index":7,"what":"queued","name":"a\u001b[2J","session":"3","label":"ci/1/x","mode":"shared"}`)},
 		{Data: []byte(`{"index":7,"what":"left","name":"a","session":"3","label":"ci/1/x","mode":"shared"}`)},
 		{Data: []byte(`{"index":7,"what":"granted","name":"a","session":"3","label":"ci/1/x","owner":"o","mode":"permits","permits":2,"token":"9"}`)},
@@ -144,7 +144,7 @@ func TestEvents(t *testing.T) {
 	if strings.Join(got, "") != want || f.after != 7 {
 		t.Errorf("%q, then after %d", got, f.after)
 	}
-	assert.ErrorIs(t, f.event(&out, nodes.Event{Data: []byte("<html>")}), nodes.ErrNotLockd)
+	assert.ErrorIs(t, f.event(&out, operator.Event{Data: []byte("<html>")}), operator.ErrNotLockd)
 }
 
 // Replayed events show their original time.

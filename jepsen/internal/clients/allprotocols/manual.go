@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -37,9 +38,9 @@ func manually(life time.Duration) locker {
 		if life > 0 {
 			h.until = c.current.Requested + int64(life)
 		}
-		held, err := c.settle(ctx, func(ctx context.Context, b *remote.Backend) (bool, error) {
+		held, err := c.settle(ctx, func(ctx context.Context, b *operator.Client) (bool, error) {
 			held, lock, err := b.Hold(ctx, request)
-			h.token = tokenOf(&lock, request.By.As)
+			h.token = tokenOf(new(lock.View()), request.By.As)
 			return held, err
 		})
 		if err != nil {
@@ -50,7 +51,7 @@ func manually(life time.Duration) locker {
 			return nil, errTaken
 		}
 		h.release = func(ctx context.Context) {
-			_, err := c.settle(ctx, func(ctx context.Context, b *remote.Backend) (bool, error) {
+			_, err := c.settle(ctx, func(ctx context.Context, b *operator.Client) (bool, error) {
 				freed, _, err := b.Free(ctx, admin.Free{Name: name, By: request.By})
 				return freed, err
 			})
@@ -70,27 +71,22 @@ func tokenOf(lock *api.LockView, person string) uint64 {
 	return 0
 }
 
-// settle repeats a request until it gets a response, even after the run has ended. It reconnects
-// after a failure, because the cluster might be a new one.
-func (c *client) settle(ctx context.Context, send func(context.Context, *remote.Backend) (bool, error)) (bool, error) {
+// settle repeats a request until it gets a response, even after the run has ended.
+func (c *client) settle(ctx context.Context, send func(context.Context, *operator.Client) (bool, error)) (bool, error) {
 	ctx, done := context.WithTimeout(context.WithoutCancel(ctx), settleMax)
 	defer done()
+	nodes, err := operator.Open(c.nodes.addresses, remote.Options{TLS: c.nodes.files})
+	if err != nil {
+		return false, err
+	}
+	defer nodes.Close()
 	for {
-		if c.backend == nil {
-			b, err := remote.Open(c.nodes.addresses, remote.Options{TLS: c.nodes.files})
-			if err != nil {
-				return false, err
-			}
-			c.backend = b
-		}
 		trying, cancel := context.WithTimeout(ctx, manualTimeout)
-		ok, err := send(trying, c.backend)
+		ok, err := send(trying, nodes)
 		cancel()
 		if err == nil {
 			return ok, nil
 		}
-		_ = c.backend.Close()
-		c.backend = nil
 		if !wait.For(ctx, nil, resendAfter/12) {
 			return false, err
 		}

@@ -73,6 +73,6 @@ function askToLead(id) {
     title: `Make ${id} the leader?`,
     explanation: 'Locks stay held. Requests pause briefly while the new leader takes over.',
     yes: 'Make leader',
-    act: () => change('v1/leader', { node: id }),
+    act: () => change('v1/members', { action: 'transfer', id }),
   });
 }

@@ -1,9 +1,8 @@
-package remote
+package operator
 
 import (
 	"context"
 	"crypto/tls"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -12,16 +11,16 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
+	"github.com/lockd-io/lockd/internal/dial"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
 // HTTP requests carry the client's certificate and token, and never follow a redirect elsewhere.
-func TestWebUsesClientCredentials(t *testing.T) {
+func TestRequestsUseClientCredentials(t *testing.T) {
 	authority, err := certs.NewCA(certs.Days(2))
 	require.NoError(t, err)
 	save := func(p certs.Pair, err error) certs.Files {
@@ -51,10 +50,10 @@ func TestWebUsesClientCredentials(t *testing.T) {
 	token := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(token, []byte("secret\n"), 0o600))
 	endpoint := server.Listener.Addr().String()
-	web, err := OpenWeb([]string{endpoint}, Options{TLS: client, TokenFile: token})
+	c, err := Open([]string{endpoint}, remote.Options{TLS: client, TokenFile: token})
 	require.NoError(t, err)
-	defer web.Close()
-	answer, err := web.Get(t.Context(), endpoint, "/v1/x?a=b", http.Header{"Accept": {"text/plain"}})
+	defer c.Close()
+	answer, err := c.Get(t.Context(), endpoint, "/v1/x?a=b", http.Header{"Accept": {"text/plain"}})
 	require.NoError(t, err)
 	defer answer.Body.Close()
 	if got, err := io.ReadAll(answer.Body); err != nil || string(got) != "/v1/x?a=b ops Bearer secret text/plain" {
@@ -62,37 +61,22 @@ func TestWebUsesClientCredentials(t *testing.T) {
 	}
 }
 
-func TestWebWaitsLongerForMutations(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		requests := make(chan []byte)
-		w, err := OpenWeb([]string{"a:1"}, Options{Dial: func(context.Context, string) (net.Conn, error) {
-			near, far := net.Pipe()
-			go func() {
-				request, _ := io.ReadAll(far)
-				requests <- request
-			}()
-			return near, nil
-		}})
-		require.NoError(t, err)
-		defer w.Close()
-		began := time.Now()
-		_, err = w.Post(t.Context(), "a:1", "/x")
-		assert.ErrorIs(t, err, errSilent)
-		wantEqual(t, time.Since(began), changeTimeout)
-		request := string(<-requests)
-		for _, want := range []string{"POST /x ", "Content-Type: application/json", "Connection: close"} {
-			require.True(t, strings.Contains(request, want), request)
-		}
-		_, err = w.Get(t.Context(), "a:1", "/x", http.Header{})
-		assert.ErrorIs(t, err, errSilent)
-		wantEqual(t, time.Since(began), changeTimeout+webTimeout)
-		<-requests
-	})
-}
+// A distantConn appears to lead to another host.
+type distantConn struct{ net.Conn }
 
-func TestFilesAndCredentialsConflict(t *testing.T) {
-	own, err := certs.Fleet{Key: []byte(strings.Repeat("a", 32))}.Client("me")
+func (distantConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)} }
+
+// Where a host name leads is known only after dialing it.
+func TestTokenIsNotSentToDistantName(t *testing.T) {
+	token := filepath.Join(t.TempDir(), "token")
+	require.NoError(t, os.WriteFile(token, []byte("secret"), 0o600))
+	distant := func(context.Context, string) (net.Conn, error) {
+		near, far := net.Pipe()
+		return distantConn{near}, far.Close()
+	}
+	c, err := Open([]string{"a:1"}, remote.Options{TokenFile: token, Dial: distant})
 	require.NoError(t, err)
-	_, err = Open([]string{"127.0.0.1:1"}, Options{TLS: certs.Files{CA: "ca.pem"}, Credentials: own})
-	require.True(t, err != nil && strings.Contains(err.Error(), "either TLS or Credentials"), fmt.Sprint(err))
+	defer c.Close()
+	_, err = c.StatusAt(t.Context(), "a:1")
+	assert.ErrorIs(t, err, dial.ErrClear)
 }

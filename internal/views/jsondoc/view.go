@@ -1,0 +1,63 @@
+package jsondoc
+
+import (
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// View converts a lock back, so that a client can describe it and ask about its availability. The
+// result has no wait chain and no stored value, and its times are whole milliseconds.
+func (d *Lock) View() api.LockView {
+	v := api.LockView{
+		Name: d.Name, Kind: named(d.Kind, backend.KindName, api.KindLock, api.KindSemaphore, api.KindPrefix),
+		Limit: d.Limit, Holds: d.HolderCount, Waits: d.WaiterCount,
+	}
+	for i := range d.Holders {
+		v.Holders = append(v.Holders, d.Holders[i].View())
+		if d.Holders[i].Cached {
+			v.Cached++
+		}
+	}
+	for _, w := range d.Waiters {
+		v.Waiters = append(v.Waiters, api.WaiterView{
+			Session: w.Session, Label: w.Label, Owner: w.Owner, Mode: modeOf(w.Mode), Permits: w.Permits,
+			Position: w.Position, Waiting: duration(w.WaitingMS), Disconnected: w.Disconnected, Skipped: w.Skipped,
+		})
+	}
+	for i := range d.Overlaps {
+		v.Overlaps = append(v.Overlaps, d.Overlaps[i].View())
+	}
+	return v
+}
+
+// View converts a holder back: see Lock.View.
+func (d *Holder) View() api.HolderView {
+	h := api.HolderView{
+		Session: d.Session, Label: d.Label, Identity: d.Identity, Owner: d.Owner, Mode: modeOf(d.Mode),
+		Permits: d.Permits, Count: d.Count, Token: d.Token, Expires: api.KeyTTLMax,
+		Cached: d.Cached, Listens: d.Listens, Recalled: d.Wanted,
+	}
+	n, _ := admin.NoteOf(&h)
+	h.Held = duration(d.HeldMS) - api.Duration(n.Before)
+	if d.ExpiresInMS != nil {
+		h.Expires = duration(*d.ExpiresInMS)
+	}
+	return h
+}
+
+func modeOf(name string) api.Mode {
+	return named(name, backend.ModeName, api.Exclusive, api.Shared, api.Counted)
+}
+
+// named returns the value that has a name, or the zero value.
+func named[T any](name string, nameOf func(T) string, values ...T) (none T) {
+	for _, v := range values {
+		if nameOf(v) == name {
+			return v
+		}
+	}
+	return none
+}
+
+func duration(millis int64) api.Duration { return api.Duration(millis) * api.Millisecond }

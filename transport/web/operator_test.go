@@ -1,0 +1,191 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/serving/usage"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// A backedUp node sends a backup and then fails as told, and reports what it is asked to restore.
+type backedUp struct {
+	fakeNode
+	admin.Operator
+	backup   []byte
+	fails    error
+	restored chan string
+}
+
+func (n *backedUp) SaveSnapshot(_ context.Context, to io.Writer) error {
+	_, err := to.Write(n.backup)
+	return cmp.Or(err, n.fails)
+}
+
+func (n *backedUp) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Restore) (admin.Restored, error) {
+	size, err := io.Copy(io.Discard, from)
+	deadline, _ := ctx.Deadline()
+	n.restored <- fmt.Sprintf("%d %+v %v", size, o, time.Until(deadline).Round(time.Minute))
+	return admin.Restored{Floor: 5, Quiet: 6 * time.Millisecond, Keys: 7}, cmp.Or(err, n.fails)
+}
+
+func (n *backedUp) ChangeMembers(_ context.Context, c admin.MemberChange, progress func(string)) error {
+	if c.ID != "" {
+		progress("added " + c.ID)
+	}
+	return n.fails
+}
+
+// postTo serves one request over a real connection, and returns the response's status and body.
+func postTo(t *testing.T, n *backedUp, path, body string, headers ...string) (status int, text string, err error) {
+	t.Helper()
+	s, err := newServer(n, fixture{})
+	require.NoError(t, err)
+	server := httptest.NewServer(s.Handler())
+	defer server.Close()
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, server.URL+path, strings.NewReader(body))
+	require.NoError(t, err)
+	r.Header.Set("Content-Type", typeJSON)
+	for header := range slices.Chunk(headers, 2) {
+		r.Header.Set(header[0], header[1])
+	}
+	response, err := server.Client().Do(r)
+	if err != nil {
+		return 0, "", err
+	}
+	defer response.Body.Close()
+	got, err := io.ReadAll(response.Body)
+	return response.StatusCode, string(got), err
+}
+
+func TestBackupIsCompleteOrFails(t *testing.T) {
+	for _, size := range []int{1, 3*backupPartMax + 1} {
+		n := &backedUp{backup: make([]byte, size)}
+		if status, text, err := postTo(t, n, "/v1/backup", ""); status != 200 || len(text) != size || err != nil {
+			t.Errorf("status %d, %d bytes, %v; want all %d bytes", status, len(text), err, size)
+		}
+		n.fails = io.ErrClosedPipe
+		if _, text, err := postTo(t, n, "/v1/backup", ""); err == nil {
+			t.Errorf("a failure after %d bytes looks like a backup of %d; want a broken response", size, len(text))
+		}
+	}
+	for fails, want := range map[error]int{backend.ErrRefused: 409, backend.ErrUnavailable: 503, backend.ErrUnknown: 503} {
+		if status, text, _ := postTo(t, &backedUp{fails: fails}, "/v1/backup", ""); status != want {
+			t.Errorf("%v before the first byte: %d %s, want %d", fails, status, text, want)
+		}
+	}
+}
+
+// The end of an HTTP/1.0 response is the end of its connection, which a failure also causes.
+func TestBackupNeedsChunks(t *testing.T) {
+	s, err := newServer(&backedUp{backup: []byte("x")}, fixture{})
+	require.NoError(t, err)
+	r, w := httptest.NewRequest(http.MethodPost, "/v1/backup", nil), httptest.NewRecorder()
+	r.Header.Set("Content-Type", typeJSON)
+	r.ProtoMinor = 0
+	s.Handler().ServeHTTP(w, r)
+	require.True(t, w.Code == 400 && strings.Contains(w.Body.String(), "HTTP/1.1"), "want a rejection: "+w.Body.String())
+}
+
+func TestRestore(t *testing.T) {
+	large := strings.Repeat("x", usage.RequestBytesMax+usage.RequestBytesMax/8)
+	const defaults = "{MinToken:0 ClientsStopped:false LongestTTL:0s NoBackup:false}"
+	for _, c := range []struct {
+		query, body string
+		headers     []string
+		fails       error
+		status      int
+		restored    string
+	}{
+		{body: large, status: 200, restored: fmt.Sprint(len(large), " ", defaults, " 10m0s")},
+		{
+			query: "min_token=3&clients_stopped=true&longest_ttl_ms=4&no_backup=true", status: 200,
+			headers:  []string{headerTimeoutMillis, "3600000"},
+			restored: "0 {MinToken:3 ClientsStopped:true LongestTTL:4ms NoBackup:true} 1h0m0s",
+		},
+		{fails: backend.ErrUnavailable, status: 504, restored: "0 " + defaults + " 10m0s"}, // after some commands
+		{query: "longest_ttl=4", status: 400},
+		{query: "longest_ttl_ms=", status: 400},
+		{query: "longest_ttl_ms=4&longest_ttl_ms=5", status: 400},
+		{query: "clients_stopped=no", status: 400},
+		{query: "no_backup=true", body: "x", status: 400},
+		{headers: []string{headerTimeoutMillis, "0"}, status: 400},
+		{headers: []string{"Content-Type", "text/plain"}, status: 415},
+		{headers: []string{"Origin", "http://evil.example"}, status: 403},
+	} {
+		n := &backedUp{fails: c.fails, restored: make(chan string, 1)}
+		headers := append([]string{"Content-Type", typeBackup}, c.headers...)
+		status, text, err := postTo(t, n, "/v1/restore?"+c.query, c.body, headers...)
+		close(n.restored)
+		if restored := <-n.restored; err != nil || status != c.status || restored != c.restored ||
+			status == 200 && text != `{"floor":"5","grace_ms":6,"keys":7}`+"\n" {
+			t.Errorf("%s %q: %d %s %v, restored %q; want %d and %q",
+				c.query, c.headers, status, text, err, restored, c.status, c.restored)
+		}
+	}
+}
+
+func TestProgressEndsWithTheOutcome(t *testing.T) {
+	const step = `data: {"step":"added d"}` + "\n\n"
+	for _, c := range []struct {
+		id     string
+		fails  error
+		status int
+		want   string
+	}{
+		{"d", nil, 200, step + `data: {"done":true}` + "\n\n"},
+		{"d", backend.ErrRefused, 200, step + `data: {"error":"refused","code":"refused"}` + "\n\n"},
+		{"", backend.ErrRefused, 409, `{"error":"refused","code":"refused"}` + "\n"},
+	} {
+		body := fmt.Sprintf(`{"action":"add","id":%q}`, c.id)
+		status, text, err := postTo(t, &backedUp{fails: c.fails}, "/v1/members", body, "Accept", typeEvents)
+		if err != nil || status != c.status || text != c.want {
+			t.Errorf("%v: %d %q %v, want %d %q", c.fails, status, text, err, c.status, c.want)
+		}
+	}
+}
+
+// An operator learns whether a change may have taken effect, even if its retry was rejected.
+func TestOutcomeOfAChange(t *testing.T) {
+	for err, want := range map[error]string{
+		backend.ErrRefused: "refused", backend.ErrConflict: "refused", &backend.LimitError{}: "refused",
+		backend.ErrUnknown: "unknown", errors.Join(backend.ErrUnknown, backend.ErrRefused): "unknown",
+		context.Canceled: "unknown", backend.ErrUnavailable: "unavailable",
+	} {
+		if got, is := errors.AsType[*httpError](operatorError(err)); !is || got.code != want {
+			t.Errorf("%v: %+v, want %s", err, got, want)
+		}
+	}
+}
+
+func TestManualHoldsKeepTheirFields(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ts := newTestServer(t, newBackend(t))
+		const hold, free = "/v1/locks/a%2Fx/hold", "/v1/locks/a%2Fx/free"
+		lock := fmt.Sprint(ts.expect(200, "", "POST", "/v1/locks/a%2F/hold",
+			`{"key":"k","as":"anna","why":"repairs","recursive":true,"max_hold_ms":60000}`))
+		require.True(t, strings.Contains(lock, "who:anna why:repairs"), "want the holder and the reason in "+lock)
+		busy := fmt.Sprint(ts.expect(409, "busy", "POST", hold, `{"key":"ben's"}`)["lock"])
+		require.True(t, strings.Contains(busy, "prefix_held"), "want the blocker in "+busy)
+		const waits = `{"key":"ben's","user":"ben","wait_ms":3600000}`
+		ts.expect(200, "", "POST", hold, waits, headerKey+": request")
+		ts.expect(409, "busy", "POST", free, `{"user":"ben"}`)
+		ts.expect(200, "", "POST", free, `{"force":true}`)
+		ts.expect(404, "not_held", "POST", free, `{"key":"ben's"}`)
+		ts.expect(409, "busy", "POST", hold, waits, headerKey+": request") // a delayed duplicate
+		ts.expect(200, "", "POST", hold, waits, headerKey+": another request")
+		ts.expect(200, "", "POST", free, `{"key":"ben's"}`)
+	})
+}
