@@ -18,7 +18,6 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -70,7 +69,7 @@ func (n *Node) newPilot() *autopilot.Pilot {
 	return autopilot.New(autopilot.Options{
 		Config: autopilot.Config{
 			Self: record.Ref, Address: n.address, Zone: n.cfg.Zone,
-			Build:       autopilot.Build{Level: n.peers.MaxLevel, Draft: cmp.Or(n.hooks.draft, fsm.Draft)},
+			Build:       autopilot.Build{Level: n.peers.MaxLevel},
 			Goal:        autopilot.Goal{Voters: n.cfg.Voters, Standbys: cmp.Or(n.cfg.StandbysMax, member.Max)},
 			MinReplicas: max(1, n.cfg.BootstrapExpect), RecoverAfter: n.cfg.RecoverAfter,
 			Interval: n.cfg.HeartbeatTimeout * 3 / 2, Alone: n.cfg.isAlone(),

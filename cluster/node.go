@@ -128,8 +128,6 @@ type testHooks struct {
 	alterReport func(*placement.Report)
 	// knows is the highest feature level that the node advertises. 0 is api.LevelLatest.
 	knows api.Level
-	// draft is the draft that the autopilot reports. 0 is fsm.Draft.
-	draft int
 	// wallClock replaces the clock from which the token floor is derived.
 	wallClock func() api.WallTime
 	// digestEvery is the machine time between state digests. 0 is the default.

@@ -6,10 +6,6 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// Draft numbers the versions of LevelLatest until a release freezes it. Raise it with any change
-// to what that level does with the same bytes. Nodes with different drafts refuse each other.
-const Draft = 2
-
 func errLevel(l api.Level) error {
 	return fmt.Errorf("written at feature level %d, this build supports %d: "+
 		"install the version of lockd that the other nodes run: %w", l, api.LevelLatest, api.ErrLevel)

@@ -18,7 +18,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
@@ -105,10 +104,7 @@ func (i *intruder) dial(at string, kind transport.Kind) (*transport.Conn, error)
 
 // announce performs the handshake of raft and forward streams: length-prefixed JSON each way.
 func (i *intruder) announce(c *transport.Conn) (why refused, err error) {
-	text, err := json.Marshal(struct {
-		report
-		Draft int `json:"draft"`
-	}{i.report(), fsm.Draft})
+	text, err := json.Marshal(i.report())
 	if err != nil {
 		return why, err
 	}
@@ -130,7 +126,6 @@ func (i *intruder) announce(c *transport.Conn) (why refused, err error) {
 func (i *intruder) ask(c *transport.Conn, kind string) (from report, why refused, err error) {
 	text, err := json.Marshal(map[string]any{
 		"kind": kind, "from": i.report(), "step": map[string]string{"action": "demote", "id": "unknown"},
-		"draft": fsm.Draft,
 	})
 	if err != nil {
 		return from, why, err

@@ -44,7 +44,8 @@ func (p *Peers) announce(ctx context.Context, c *transport.Conn) error {
 		return fmt.Errorf("rejected node %s, which runs an older build: this node %s", c.Peer.ID, older.Reason)
 	}
 	c.Boot = api.Nonce(got.Boot)
-	return p.checkStamp(c.Peer.ID, got.Level, got.stamp)
+	p.noteStamp(c.Peer.ID, got.stamp)
+	return nil
 }
 
 // HandleRefusal converts a refusal to an error, or returns nil for the zero Refusal. It stops this
@@ -76,9 +77,7 @@ func (p *Peers) checkAnnouncement(ctx context.Context, c *transport.Conn) error 
 		}
 		announced.Ref = member.RefOf(c.Peer)
 		c.Boot = api.Nonce(announced.Boot)
-		if err := p.checkStamp(c.Peer.ID, announced.Level, announced.stamp); err != nil {
-			return err
-		}
+		p.noteStamp(c.Peer.ID, announced.stamp)
 		refusal = p.Check(ctx, announced.Report)
 		return writePreamble(c, welcome{p.stamp(), refusal, p.MaxLevel, p.Boot})
 	})

@@ -219,7 +219,7 @@ func TestStateAboutPeersIsBounded(t *testing.T) {
 		id := fmt.Sprint(i)
 		p.Changed(id, transport.ErrKey)
 		p.rememberPeer(Report{Ref: member.Ref{ID: id}})
-		require.NoError(t, p.checkStamp(id, api.LevelFirst, stamp{Clock: 1}))
+		p.noteStamp(id, stamp{Clock: 1})
 	}
 	if max(len(p.lastRefusals), len(p.verified), len(p.clocks)) > rememberedMax {
 		t.Errorf("%d refusals, %d processes, %d clocks", len(p.lastRefusals), len(p.verified), len(p.clocks))

@@ -162,7 +162,8 @@ func (p *Peers) exchange(ctx context.Context, c *transport.Conn, q Request) (r R
 		if err := r.From.check(c); err != nil {
 			return err
 		}
-		return p.checkStamp(c.Peer.ID, r.From.Level, r.stamp)
+		p.noteStamp(c.Peer.ID, r.stamp)
+		return nil
 	})
 	return r, err
 }
@@ -178,9 +179,7 @@ func (p *Peers) Respond(ctx context.Context, c *transport.Conn, handle func(Requ
 		if err := q.From.check(c); err != nil {
 			return err
 		}
-		if err := p.checkStamp(c.Peer.ID, q.From.Level, q.stamp); err != nil {
-			return err
-		}
+		p.noteStamp(c.Peer.ID, q.stamp)
 		r := handle(q)
 		r.stamp = p.stamp()
 		return writeJSON(c, frameReply, r)

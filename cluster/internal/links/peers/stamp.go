@@ -1,17 +1,14 @@
 package peers
 
 import (
-	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// A stamp is part of the first message in each direction of every stream. Older builds omit it.
+// A stamp is part of the first message in each direction of every stream.
 type stamp struct {
 	Clock api.WallTime `json:"clock,omitempty"`
-	Draft int          `json:"draft,omitempty"` // see fsm.Draft
 }
 
 // A clockReading is a peer's wall clock, and when this node received it.
@@ -20,20 +17,12 @@ type clockReading struct {
 	received time.Time // only its monotonic part is used
 }
 
-func (p *Peers) stamp() stamp { return stamp{Clock: p.WallClock(), Draft: fsm.Draft} }
+func (p *Peers) stamp() stamp { return stamp{Clock: p.WallClock()} }
 
-// checkStamp records a peer's clock. It returns an error if the peer's build, which supports
-// feature levels up to level, would apply the log differently. Neither node stops, since neither
-// knows which build the operator wants.
-func (p *Peers) checkStamp(id string, level api.Level, s stamp) error {
-	if level == api.LevelLatest && s.Draft != fsm.Draft {
-		err := fmt.Errorf("node %s has draft %d of feature level %d, and this node has draft %d: "+
-			"run the same build on all nodes", id, s.Draft, level, fsm.Draft)
-		p.LogRefusal(id, err)
-		return err
-	}
+// noteStamp records a peer's clock.
+func (p *Peers) noteStamp(id string, s stamp) {
 	if s.Clock == 0 {
-		return nil
+		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -41,7 +30,6 @@ func (p *Peers) checkStamp(id string, level api.Level, s stamp) error {
 		clear(p.clocks)
 	}
 	p.clocks[id] = clockReading{clock: s.Clock, received: time.Now()}
-	return nil
 }
 
 // Clock returns a peer's wall clock, extrapolated from the latest stream that either node opened.

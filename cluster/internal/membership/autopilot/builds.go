@@ -9,30 +9,26 @@ import (
 // A deployment can start replicas whose build cannot apply the cluster's log. They still exchange
 // reports, so that they form no second cluster (A1), and learn of the first one's end (A4). But
 // they must not become ready: the deployment would go on to stop every replica that can vote.
+//
+// A replica with another format version exchanges nothing. F2 keeps it from forming a cluster.
 
 // A Build says which logs a replica can apply.
 type Build struct {
-	Level api.Level `json:"level"`           // the highest feature level that it supports
-	Draft int       `json:"draft,omitempty"` // of that level: see fsm.Draft
+	Level api.Level `json:"level"` // the highest feature level that it supports
 }
 
-// conflict says why this build cannot follow a leader in a cluster of that level, or returns "".
-func (b Build) conflict(leader Build, level api.Level) string {
-	const remedy = "deploy the leader's build of lockd; or stop all of its replicas, which ends the cluster " +
-		"with its stored values and jobs"
-	switch {
-	case b.Level < level:
-		return fmt.Sprintf("the replica's build supports feature level %d, and the cluster is at level %d: %s",
-			b.Level, level, remedy)
-	case b.Level == leader.Level && b.Draft != leader.Draft:
-		return fmt.Sprintf("the replica's build has draft %d of feature level %d, and the leader's has draft %d: %s",
-			b.Draft, b.Level, leader.Draft, remedy)
+// conflict says why this build cannot join a cluster of that level, or returns "".
+func (b Build) conflict(level api.Level) string {
+	if b.Level >= level {
+		return ""
 	}
-	return ""
+	return fmt.Sprintf("the replica's build supports feature level %d, and the cluster is at level %d: deploy the "+
+		"leader's build of lockd; or stop all of its replicas, which ends the cluster with its stored values and jobs",
+		b.Level, level)
 }
 
 // canFollow reports whether a replica's build can apply this leader's log.
-func (s *State) canFollow(c *contact) bool { return c.conflict(s.Build, s.facts.Level) == "" }
+func (s *State) canFollow(c *contact) bool { return c.conflict(s.facts.Level) == "" }
 
 // isPresent reports whether a replica is running, and not about to exit.
 func (s *State) isPresent(c *contact) bool { return c.Leaving == staying && s.within(c.at, freshFor) }
@@ -51,7 +47,7 @@ func (s *State) refusal() (first refusal) {
 	}
 	for _, c := range s.contacts {
 		if s.isPresent(c) && !s.canFollow(c) && (first.id == "" || c.ID < first.id) {
-			first = refusal{c.ID, c.conflict(s.Build, s.facts.Level)}
+			first = refusal{c.ID, c.conflict(s.facts.Level)}
 		}
 	}
 	return first

@@ -251,7 +251,7 @@ func (s *State) learnCluster(r *Report) {
 	if leads && r.Cluster == s.cluster {
 		s.leader, s.roster = r.Address, r.Roster
 		s.rosterAt, s.leaderAt = s.now, s.now
-		s.incompatible = s.conflict(r.Build, r.Roster.Level)
+		s.incompatible = s.conflict(r.Roster.Level)
 	} else if r.Address == s.leader {
 		s.rosterAt = never
 	}
