@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -143,7 +142,7 @@ var (
 	ErrLevel = api.ErrLevel
 	// ErrFormat means that another build wrote the data directory in a format that this build
 	// cannot read. Open returns it without modifying the directory.
-	ErrFormat = fsm.ErrFormat
+	ErrFormat = api.ErrFormat
 	// ErrStorage means that a log write failed or hung, so this node cannot safely acknowledge
 	// entries.
 	ErrStorage = failure.ErrStorage

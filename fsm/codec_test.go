@@ -285,8 +285,8 @@ func TestSnapshotsRoundTrip(t *testing.T) {
 			damaged := slices.Clone(b)
 			damaged[i] ^= 1 << (i % 8)
 			want := api.ErrCorrupt
-			if i == len(snapshotMagic) {
-				want = ErrFormat
+			if i >= len(snapshotMagic) && i < len(snapshotMagic)+api.FormatSize {
+				want = api.ErrFormat
 			}
 			if _, err := Restore(bytes.NewReader(damaged)); !errors.Is(err, want) {
 				t.Fatalf("byte %d of %d changed: %v", i, len(b), err)
@@ -297,7 +297,7 @@ func TestSnapshotsRoundTrip(t *testing.T) {
 
 // rewriteRecords splits a snapshot into its records, and joins what change makes of them.
 func rewriteRecords(b []byte, change func([][]byte) [][]byte) []byte {
-	head := len(snapshotMagic) + 1
+	head := len(snapshotMagic) + api.FormatSize
 	var all [][]byte
 	for rest := b[head : len(b)-4]; len(rest) > 0; {
 		n := binary.LittleEndian.Uint32(rest)

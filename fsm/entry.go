@@ -31,7 +31,7 @@ type Entry struct {
 
 // An entry is a fixed-size header, its commands, and a CRC-32C of both:
 //
-//	magic 0xE1 | version u8 | term u64 | now i64 | check index u64 | check hash u64 |
+//	magic 0xE1 | format number u8 | term u64 | now i64 | check index u64 | check hash u64 |
 //	count u32 | commands | crc u32
 //
 // The header is written last, because the clock must be read after the last command is added.
@@ -52,7 +52,7 @@ func AppendEntryHeader(b []byte) []byte {
 // SealEntry completes an entry of count commands: it writes the header and appends the
 // checksum.
 func SealEntry(b []byte, term api.Term, now api.Instant, check Check, count int) []byte {
-	h := append(b[:0], entryMagic, FormatVersion)
+	h := append(b[:0], entryMagic, api.FormatNumber)
 	h = binary.LittleEndian.AppendUint64(h, uint64(term))
 	h = binary.LittleEndian.AppendUint64(h, uint64(now))
 	h = binary.LittleEndian.AppendUint64(h, uint64(check.Index))
@@ -72,8 +72,8 @@ func DecodeEntry(b []byte, e *Entry) error {
 	if binary.LittleEndian.Uint32(b[len(body):]) != crc32.Checksum(body, codec.Castagnoli) {
 		return api.ErrCorrupt
 	}
-	if err := CheckFormat(uint64(b[1])); err != nil {
-		return err
+	if b[1] != api.FormatNumber {
+		return api.CheckFormat(uint64(b[1]))
 	}
 	h := codec.Coder[[]byte]{In: body[2:entryHeaderSize], Reads: true}
 	codec.Fixed(&h, &e.Term)

@@ -57,14 +57,14 @@ func (sr *snapshotReader) record() (kind byte, body []byte, err error) {
 // ErrLevel, or the reader's.
 func Restore(from io.Reader) (*State, error) {
 	sr := &snapshotReader{r: bufio.NewReaderSize(from, 64<<10)}
-	magic := make([]byte, len(snapshotMagic)+1)
+	magic := make([]byte, len(snapshotMagic)+api.FormatSize)
 	if err := sr.read(magic); err != nil {
 		return nil, err
 	}
 	if string(magic[:len(snapshotMagic)]) != snapshotMagic {
 		return nil, fmt.Errorf("%w: not a snapshot", api.ErrCorrupt)
 	}
-	if err := CheckFormat(uint64(magic[len(snapshotMagic)])); err != nil {
+	if err := api.CheckEncodedFormat(magic[len(snapshotMagic):]); err != nil {
 		return nil, err
 	}
 	s, known := New(), new(identityTable)

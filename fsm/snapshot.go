@@ -15,7 +15,7 @@ import (
 // counts the preceding ones, and is followed by a CRC-32C of everything before it. Tables are in
 // key order and derived state is omitted, so equal states produce equal bytes.
 const (
-	snapshotMagic = "lockdsnp" // FormatVersion follows
+	snapshotMagic = "lockdsnp" // api.FormatVersion follows
 	// recordSizeMax fits the largest record: a session with a full window of keyspace responses,
 	// each encoded in less than twice ResponseSizeMax. Its events take less than 64 MiB, even if
 	// all WaitersMax waits were on its behalf and all were granted and lost. Such a
@@ -75,7 +75,7 @@ type snapshotWriter struct {
 // WriteTo writes the canonical snapshot of the view.
 func (v *View) WriteTo(w io.Writer) (int64, error) {
 	sw := &snapshotWriter{w: w}
-	sw.Out = append(append(sw.Out, snapshotMagic...), FormatVersion)
+	sw.Out = api.AppendFormat(append(sw.Out, snapshotMagic...))
 	write(sw, recordHeader, &v.content, codeContent)
 	positions := make(map[*identity]uint64, v.accounts.Len())
 	for a := range v.accounts.Ascend {

@@ -13,7 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -479,21 +478,21 @@ func TestNoKey(t *testing.T) {
 	}
 }
 
-// Both sides learn that the other has another version.
+// Both sides learn that the other has another version, even if only its hash differs.
 func TestVersions(t *testing.T) {
 	x, y := net.Pipe()
 	go func() {
 		h := appendHello(nil, &hello{identity: nodeA})
-		h[0] = fsm.FormatVersion + 1
+		h[api.FormatSize-1]++
 		_ = writeMessage(x, nodeMagic+"R", h)
 		answer, _ := readMessage(x)
-		if len(answer) == 0 || answer[0] != fsm.FormatVersion {
-			t.Errorf("answered %x", answer)
+		if err := api.CheckEncodedFormat(answer); err != nil {
+			t.Errorf("answered %x, want this build's version first", answer)
 		}
 	}()
 	_, err := Accept(context.Background(), y, fixedIdentity(nodeB), someKey, nil)
-	if !errors.Is(err, ErrHandshake) || !strings.Contains(err.Error(), fmt.Sprint("version ", fsm.FormatVersion+1)) {
-		t.Error(err)
+	if !errors.Is(err, ErrHandshake) || !errors.Is(err, api.ErrFormat) || !strings.Contains(err.Error(), "same build") {
+		t.Errorf("%v, want a refusal of the format version, with advice", err)
 	}
 	_ = x.Close()
 }

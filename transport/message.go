@@ -3,21 +3,21 @@ package transport
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Each handshake message is a little-endian u16 length followed by that many bytes;
 // docs/internals/formats.md gives their order. Every message except the proof starts with
-// fsm.FormatVersion, which is checked first, so that nodes with different formats never exchange
+// api.FormatVersion, which is checked first, so that nodes with different formats never exchange
 // anything else.
 
 const (
-	// versionTLS replaces the version in the response to a dialer that does not use TLS.
+	// versionTLS is the whole message in the response to a dialer that does not use TLS.
 	versionTLS = 0
 	randomSize = 32
 	proofSize  = sha256.Size
@@ -63,19 +63,19 @@ func appendIdentity(b []byte, id Identity) []byte {
 }
 
 func appendHello(b []byte, h *hello) []byte {
-	b = append(b, fsm.FormatVersion)
+	b = api.AppendFormat(b)
 	b = append(b, h.random[:]...)
 	return appendIdentity(b, h.identity)
 }
 
 func appendChallenge(b []byte, c *challenge) []byte {
-	b = append(b, fsm.FormatVersion)
+	b = api.AppendFormat(b)
 	return append(b, c.random[:]...)
 }
 
 // appendAdmission encodes v without the proof, which is computed from the encoded bytes.
 func appendAdmission(b []byte, v *admission) []byte {
-	b = append(b, fsm.FormatVersion, byte(v.code))
+	b = append(api.AppendFormat(b), byte(v.code))
 	if v.code == admissionWrongKey {
 		return b
 	}
@@ -120,11 +120,13 @@ func decodeAdmission(b []byte) (v admission, covered []byte, err error) {
 // decoder reads a message. Its first error is sticky, and all later values are zero.
 type decoder struct {
 	rest    []byte
-	problem string
+	problem error
 }
 
-func (d *decoder) fail(why string) {
-	if d.problem == "" {
+func (d *decoder) fail(why string) { d.failWith(errors.New(why)) }
+
+func (d *decoder) failWith(why error) {
+	if d.problem == nil {
 		d.problem = why
 	}
 	d.rest = nil
@@ -145,15 +147,11 @@ func (d *decoder) byte() byte    { return d.take(1)[0] }
 func (d *decoder) copy(b []byte) { copy(b, d.take(len(b))) }
 
 func (d *decoder) version() {
-	v := d.byte()
-	switch {
-	case d.problem != "":
-	case v == versionTLS:
+	if len(d.rest) == 1 && d.rest[0] == versionTLS {
 		d.fail("the peer requires TLS: give this node a certificate")
-	default:
-		if err := fsm.CheckFormat(uint64(v)); err != nil {
-			d.fail(err.Error() + ": run the same build on all nodes")
-		}
+	}
+	if err := api.CheckEncodedFormat(d.take(api.FormatSize)); err != nil {
+		d.failWith(fmt.Errorf("%w: run the same build on all nodes", err))
 	}
 }
 
@@ -162,7 +160,7 @@ func (d *decoder) identity() (id Identity) {
 	id.Instance.Hi = binary.LittleEndian.Uint64(d.take(8))
 	id.Instance.Lo = binary.LittleEndian.Uint64(d.take(8))
 	id.ID = d.text(int(d.byte()), MemberSizeMax)
-	if d.problem == "" && id.ID == "" {
+	if d.problem == nil && id.ID == "" {
 		d.fail("no node id")
 	}
 	return id
@@ -174,18 +172,18 @@ func (d *decoder) text(size, limit int) string {
 		return ""
 	}
 	text := string(d.take(size))
-	if d.problem == "" && !api.ValidText(text, limit) {
+	if d.problem == nil && !api.ValidText(text, limit) {
 		d.fail("text is not UTF-8")
 	}
 	return text
 }
 
 func (d *decoder) end(message string) error {
-	if d.problem == "" && len(d.rest) > 0 {
+	if d.problem == nil && len(d.rest) > 0 {
 		d.fail("too long")
 	}
-	if d.problem != "" {
-		return fmt.Errorf("%w: %s: %s", ErrHandshake, message, d.problem)
+	if d.problem != nil {
+		return fmt.Errorf("%w: %s: %w", ErrHandshake, message, d.problem)
 	}
 	return nil
 }

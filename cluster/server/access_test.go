@@ -149,6 +149,8 @@ func with(t *testing.T, token string) context.Context {
 func (s *guardedServer) command(t *testing.T, n *access.Need, token, name string) string {
 	ctx, cancel := context.WithCancel(with(t, token))
 	defer cancel()
+	md, _ := metadata.FromOutgoingContext(ctx)
+	ctx = metadata.NewOutgoingContext(ctx, metadata.Join(md, wire.Format()))
 	stream, err := lockdv1.NewLockdClient(s.conn).Stream(ctx)
 	require.NoError(t, err)
 	// A node rejects an open without a secret before it checks rights.

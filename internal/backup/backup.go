@@ -4,7 +4,7 @@
 //	lockd-backup VERSION CRC {"cluster_id":"...","node":"...","saved_at":"..."}
 //	lockdsnp...
 //
-// VERSION is fsm.FormatVersion. CRC is the hexadecimal CRC-32C of the JSON; the snapshot has its
+// VERSION is api.FormatVersion. CRC is the hexadecimal CRC-32C of the JSON; the snapshot has its
 // own checksum. `head -1 FILE` prints the header.
 package backup
 
@@ -47,7 +47,7 @@ func Write(to io.Writer, o Origin, state *fsm.View) error {
 	if err != nil {
 		return err
 	}
-	if _, err := fmt.Fprintf(to, "%s %d %08x %s\n", magic, fsm.FormatVersion, crc32.Checksum(line, castagnoli),
+	if _, err := fmt.Fprintf(to, "%s %d %08x %s\n", magic, uint32(api.FormatVersion), crc32.Checksum(line, castagnoli),
 		line); err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func Write(to io.Writer, o Origin, state *fsm.View) error {
 }
 
 // Read reads and verifies a whole backup. The error wraps api.ErrCorrupt if the file is corrupt,
-// truncated or not a backup, and fsm.ErrFormat if it requires a different build of lockd.
+// truncated or not a backup, and api.ErrFormat if it requires a different build of lockd.
 func Read(from io.Reader) (o Origin, state *fsm.State, err error) {
 	r := bufio.NewReaderSize(from, originSizeMax)
 	line, err := r.ReadSlice('\n')
@@ -69,11 +69,11 @@ func Read(from io.Reader) (o Origin, state *fsm.State, err error) {
 	if n, _ := fmt.Sscanf(text, magic+" %d %x {", &format, &sum); n < 1 {
 		return o, nil, fmt.Errorf("not a lockd backup (%w)", api.ErrCorrupt)
 	}
-	if err := fsm.CheckFormat(format); err != nil {
+	if err := api.CheckFormat(format); err != nil {
 		return o, nil, fmt.Errorf("backup: %w: restore it with the build that saved it", err)
 	}
 	content, exact := strings.CutPrefix(strings.TrimSuffix(text, "\n"), fmt.Sprintf("%s %d %08x ",
-		magic, fsm.FormatVersion, sum))
+		magic, uint32(api.FormatVersion), sum))
 	if !exact || crc32.Checksum([]byte(content), castagnoli) != sum || json.Unmarshal([]byte(content), &o) != nil {
 		return o, nil, fmt.Errorf("the first line of the backup is damaged (%w)", api.ErrCorrupt)
 	}

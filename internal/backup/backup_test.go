@@ -76,11 +76,11 @@ func TestRead(t *testing.T) {
 			t.Errorf("cut after %d of %d bytes: %v", i, len(file), err)
 		}
 	}
-	for _, version := range []string{"1", "99"} {
-		other := bytes.Replace(file, fmt.Appendf(nil, "lockd-backup %d ", fsm.FormatVersion),
+	for _, version := range []string{"2", "99"} {
+		other := bytes.Replace(file, fmt.Appendf(nil, "lockd-backup %d ", uint32(api.FormatVersion)),
 			[]byte("lockd-backup "+version+" "), 1)
 		_, _, err := Read(bytes.NewReader(other))
-		if !errors.Is(err, fsm.ErrFormat) || errors.Is(err, api.ErrCorrupt) ||
+		if !errors.Is(err, api.ErrFormat) || errors.Is(err, api.ErrCorrupt) ||
 			!strings.Contains(err.Error(), "format version "+version+",") {
 			t.Errorf("format version %s: %v", version, err)
 		}

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -43,12 +43,13 @@ type controlFile struct {
 }
 
 const (
-	// controlMagic ends with fsm's format version, because the logs contain fsm entries.
-	controlMagic = "lockd-l" + string(rune('0'+fsm.FormatVersion))
-	controlSize  = int(unsafe.Sizeof(controlFile{}))
+	controlSize = int(unsafe.Sizeof(controlFile{}))
 	// openingPause is the delay between attempts to take the opening lock.
 	openingPause = time.Millisecond
 )
+
+// controlMagic ends with the format version: all processes apply the same log.
+func controlMagic() [8]byte { return [8]byte(api.AppendFormat([]byte("lkdl"))) }
 
 // A control is a mapped control file, and this process's slot in it.
 type control struct {
@@ -95,11 +96,10 @@ func openControl(ctx context.Context, dir string, reset func(*control) error) (_
 	if !c.intact() {
 		return nil, errDeleted
 	}
-	magic := make([]byte, 8)
-	if n, _ := c.file.ReadAt(magic, 0); n > 0 && string(magic) != controlMagic &&
-		string(magic) != string(make([]byte, 8)) {
-		return nil, fmt.Errorf("%w: %s is not a control file of this lockd build: delete %s once no process uses it",
-			backend.ErrInvalid, c.path, dir)
+	var magic [8]byte
+	if _, _ = c.file.ReadAt(magic[:], 0); magic != controlMagic() && magic != [8]byte{} {
+		return nil, fmt.Errorf("%w: %s is from %w, or from another program: use one build for all programs, "+
+			"and delete %s once no process uses it", backend.ErrInvalid, c.path, api.ErrFormat, dir)
 	}
 	if err := allocate(c.file, int64(controlSize)); err != nil {
 		return nil, fmt.Errorf("%w: no space for %s: %w", backend.ErrUnavailable, c.path, err)
@@ -113,7 +113,7 @@ func openControl(ctx context.Context, dir string, reset func(*control) error) (_
 	if err != nil {
 		return nil, err
 	}
-	known := string(c.magic[:]) == controlMagic && c.boot == boot
+	known := c.magic == controlMagic() && c.boot == boot
 	if known && !c.logged() && c.inUse() { // make its users stop, then create a new control file
 		if err := os.Remove(c.path); err != nil {
 			return nil, err
@@ -151,7 +151,7 @@ func (c *control) reset(boot [32]byte, createLog func(*control) error) error {
 		return err
 	}
 	c.boot = boot
-	copy(c.magic[:], controlMagic)
+	c.magic = controlMagic()
 	return nil
 }
 

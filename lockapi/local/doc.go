@@ -29,8 +29,8 @@
 //     rest continue. The control file must never be truncated.
 //   - The host reboots: all locks are free. Tokens keep increasing, even in a new directory, unless
 //     the clock has gone back.
-//   - The directory is from a newer version: Open fails. Upgrade, or delete the directory once no
-//     process uses it.
+//   - The directory is from a newer version, or has another format version: Open fails. Upgrade, or
+//     delete the directory once no process uses it.
 //   - The directory is from an older version: it keeps its feature level until it is deleted or the
 //     host reboots, so that older programs can still use it. Newer features are rejected.
 package local

@@ -31,3 +31,13 @@ func TestDirectoryOfNewerBuild(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
+
+// A build whose state machine differs would derive other holders from the same log.
+func TestDirectoryOfAnotherFormat(t *testing.T) {
+	dir := t.TempDir()
+	mustOpen(t, dir).control.magic[7]++
+	_, err := Open(t.Context(), dir)
+	if !errors.Is(err, api.ErrFormat) || !errors.Is(err, backend.ErrInvalid) {
+		t.Errorf("%v, want a refusal of the format version", err)
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/dial"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
@@ -91,6 +92,8 @@ func (e *UnreachedError) likelyCause() (problem, remedy string) {
 		return "no node accepts this client", "retry later"
 	case !e.Failed():
 		return "no node with a leader was found", "run lockd status --endpoints " + e.responder()
+	case some(is(api.ErrFormat)):
+		return "no node of this build was found", "build the client and the nodes from the same version of lockd"
 	case some(needsTLS), some(is(dial.ErrClear)):
 		return insecure, "specify the cluster's CA: --ca FILE, ?ca=FILE in a URL, or ca in client.yaml. " +
 			"For a fleet, set LOCKD_FLEET_KEY or --fleet-key-file instead"

@@ -3,12 +3,14 @@ package remote
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -108,6 +110,8 @@ func (b *Backend) newConn(
 func (b *Backend) refusalOf(err error) error {
 	overload := new(backend.OverloadError)
 	switch {
+	case errors.Is(err, api.ErrFormat):
+		return err
 	case errors.As(wire.ErrorOf(err), &overload):
 		return overload
 	case status.Code(err) == codes.FailedPrecondition:
@@ -118,10 +122,16 @@ func (b *Backend) refusalOf(err error) error {
 
 // handshake opens the stream and receives the node's first frame, which must contain a Hello.
 func (l *link) handshake() (err error) {
-	if l.stream, err = l.node.Stream(l.ctx); err != nil {
+	if l.stream, err = l.node.Stream(metadata.NewOutgoingContext(l.ctx, wire.Format())); err != nil {
 		return err
 	}
 	f, err := l.stream.Recv()
+	// Only a node sends the key. Any other server's error says more than its absence.
+	if header, _ := l.stream.Header(); err == nil || len(header.Get(wire.FormatKey)) > 0 {
+		if other := wire.CheckFormat(header); other != nil {
+			return fmt.Errorf("the node is %w", other)
+		}
+	}
 	if err != nil {
 		return err
 	}

@@ -115,6 +115,7 @@ func (s *script) serve(_ any, stream grpc.ServerStream) error {
 
 func (s *script) greet(stream grpc.ServerStream) error {
 	s.links.Add(1)
+	_ = stream.SetHeader(wire.Format()) // it fails only if the stream has ended
 	hello := &lockdv1.Hello{ClusterId: "c1", Node: "n1", Leader: "n1"}
 	for stream.SendMsg(&lockdv1.ServerFrame{Hello: hello}) == nil {
 		select {

@@ -3,7 +3,10 @@ package rpc
 import (
 	"context"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
@@ -26,6 +29,19 @@ func (s *Server) allow(ctx context.Context, method string, request any) error {
 	default:
 		return wire.StatusError(who.Check(method, r.GetName()))
 	}
+}
+
+// exchangeFormats sends this build's format version, and rejects a client with another.
+func (s *Server) exchangeFormats(stream grpc.ServerStream) error {
+	if err := stream.SetHeader(wire.Format()); err != nil {
+		return err
+	}
+	sent, _ := metadata.FromIncomingContext(stream.Context())
+	if err := wire.CheckFormat(sent); err != nil {
+		s.log.Info("rpc: refused a client", "error", err)
+		return status.Errorf(codes.Unimplemented, "the node refuses a client %v: use the node's build of lockd", err)
+	}
+	return nil
 }
 
 // checkCluster rejects a call from a client of another cluster. The status is Unavailable, so that

@@ -172,6 +172,9 @@ func (s *lockdServer) Status(ctx context.Context, _ *lockdv1.StatusRequest) (*lo
 
 // Stream implements lockdv1.LockdServer.
 func (s *lockdServer) Stream(rpc grpc.BidiStreamingServer[lockdv1.ClientFrame, lockdv1.ServerFrame]) error {
+	if err := s.exchangeFormats(rpc); err != nil {
+		return err
+	}
 	s.refreshForStream(rpc.Context())
 	st, err := s.add(rpc)
 	if err != nil {

@@ -83,7 +83,7 @@ func dial(t *testing.T, conn *grpc.ClientConn) *client {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
-	stream, err := lockdv1.NewLockdClient(conn).Stream(ctx)
+	stream, err := lockdv1.NewLockdClient(conn).Stream(withFormat(ctx))
 	require.NoError(t, err)
 	c := &client{t: t, stream: stream, cancel: cancel}
 	c.receive()
@@ -480,7 +480,7 @@ func TestMalformedStreams(t *testing.T) {
 	_, conn := serve(t, asyncMachine{m}, service.Options{Logger: slog.New(slog.DiscardHandler)})
 	good := dial(t, conn)
 	for _, data := range [][]byte{{0xff}, {1<<3 | 2, 2, 1, byte(api.OpClose)}, make([]byte, wire.FrameSizeMax+1)} {
-		bad, err := lockdv1.NewLockdClient(conn).Stream(t.Context(), grpc.ForceCodecV2(rawCodec{wire.Codec()}))
+		bad, err := lockdv1.NewLockdClient(conn).Stream(withFormat(t.Context()), grpc.ForceCodecV2(rawCodec{wire.Codec()}))
 		require.NoError(t, err)
 		require.NoError(t, bad.SendMsg(data))
 		var f lockdv1.ServerFrame
@@ -649,7 +649,7 @@ func TestShutdownTimeout(t *testing.T) {
 	for !c.hello.GetDraining() {
 		c.receive()
 	}
-	late, err := lockdv1.NewLockdClient(conn).Stream(context.Background())
+	late, err := lockdv1.NewLockdClient(conn).Stream(withFormat(context.Background()))
 	if err == nil {
 		err = late.RecvMsg(&lockdv1.ServerFrame{})
 	}

@@ -56,7 +56,7 @@ func TestStreamsBeginInTurn(t *testing.T) {
 	defer stop()
 	open := func() grpc.BidiStreamingClient[lockdv1.ClientFrame, lockdv1.ServerFrame] {
 		t.Helper()
-		stream, err := lockdv1.NewLockdClient(conn).Stream(ctx)
+		stream, err := lockdv1.NewLockdClient(conn).Stream(withFormat(ctx))
 		require.NoError(t, err)
 		return stream
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
@@ -47,7 +46,7 @@ type InitialMember struct {
 
 // A Record is the durable identity of a node. Every update replaces the whole record.
 type Record struct {
-	Version uint64 `json:"version"` // fsm.FormatVersion, for the whole directory
+	Version uint64 `json:"version"` // api.FormatVersion, for the whole directory
 	member.Ref
 	Cluster  member.ClusterID `json:"cluster_id"`
 	Promised member.Ref       `json:"promised_to"` // zero if there is no promise
@@ -180,7 +179,7 @@ func (i *Identity) syncDir() error {
 // create writes a new identity. checkDir has verified that the directory has no other node files.
 func (i *Identity) create(id string) error {
 	return i.Save(Record{
-		Version: fsm.FormatVersion, Ref: member.Ref{ID: id, Instance: member.Instance(backend.NewNonce())},
+		Version: api.FormatVersion, Ref: member.Ref{ID: id, Instance: member.Instance(backend.NewNonce())},
 	})
 }
 
@@ -285,8 +284,9 @@ func checkVersion(identity []byte) error {
 		Version uint64 `json:"version"`
 	}
 	_ = json.Unmarshal(identity, &found) // a missing version is 0
-	if err := fsm.CheckFormat(found.Version); err != nil {
-		return fmt.Errorf("%w: nothing was changed: install the build that the node ran before", err)
+	if err := api.CheckFormat(found.Version); err != nil {
+		return fmt.Errorf("%w: nothing was changed: install the build that the node ran before, "+
+			"or form a new cluster in empty directories", err)
 	}
 	return nil
 }

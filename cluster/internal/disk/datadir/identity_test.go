@@ -11,7 +11,6 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -161,15 +160,15 @@ func TestIdentityRefusesDamage(t *testing.T) {
 		"other promise": {func(s string) string { return strings.Replace(s, `"id":""`, `"id":"n7"`, 1) }, "checksum"},
 		"no json":       {func(s string) string { return s[1:] }, "damaged"},
 		"version": {func(string) string {
-			data, _ := encodeIdentity(Record{Version: fsm.FormatVersion + 1, Ref: member.Ref{ID: "n1"}})
+			data, _ := encodeIdentity(Record{Version: api.FormatVersion ^ 1<<8, Ref: member.Ref{ID: "n1"}})
 			return string(data)
-		}, "written by another build"},
+		}, "from another build"},
 		"no id": {func(string) string {
-			data, _ := encodeIdentity(Record{Version: fsm.FormatVersion})
+			data, _ := encodeIdentity(Record{Version: api.FormatVersion})
 			return string(data)
 		}, "node id"},
 		"short instance": {func(string) string {
-			body := `{"version":` + strconv.Itoa(fsm.FormatVersion) + `,"id":"n1","instance":"00"}`
+			body := `{"version":` + strconv.FormatUint(api.FormatVersion, 10) + `,"id":"n1","instance":"00"}`
 			return `{"identity":` + body + `,"crc32c":"` + identityCheck([]byte(body)) + `"}`
 		}, "hexadecimal"},
 	} {

@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -37,7 +37,7 @@ func (i *Identity) StartOver() error {
 	if err := errors.Join(discard(), raftlog.SyncDir(i.dir)); err != nil {
 		return fmt.Errorf("cluster: empty the data directory %s: %w", i.dir, failure.Advise(err))
 	}
-	next := Record{Version: fsm.FormatVersion, Ref: member.Ref{ID: old.ID, Instance: member.Instance(backend.NewNonce())}}
+	next := Record{Version: api.FormatVersion, Ref: member.Ref{ID: old.ID, Instance: member.Instance(backend.NewNonce())}}
 	next.Previous = *old.Retired
 	if !old.Retired.Ended {
 		next.Seen.Cluster = old.Retired.Cluster

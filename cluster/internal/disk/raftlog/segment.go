@@ -11,14 +11,14 @@ import (
 	"path/filepath"
 	"runtime"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Segment header layout, little-endian:
 //
 //	 0 "lockdlog"
 //	 8 u32 CRC-32C of the rest of the header
-//	12 u32 fsm.FormatVersion
+//	12 u32 api.FormatVersion
 //	16 u64 segment number, from 1
 //	24 u64 sequence number of the first write
 //	32 owner, 16 bytes
@@ -52,7 +52,7 @@ func segmentName(number uint64) string { return fmt.Sprintf("%016x%s", number, s
 func encodeHeader(owner Owner, number, first uint64, size int64) []byte {
 	header := make([]byte, segmentHeader)
 	copy(header, segmentMagic)
-	binary.LittleEndian.PutUint32(header[12:], fsm.FormatVersion)
+	binary.LittleEndian.PutUint32(header[12:], api.FormatVersion)
 	binary.LittleEndian.PutUint64(header[16:], number)
 	binary.LittleEndian.PutUint64(header[24:], first)
 	copy(header[32:], owner[:])
@@ -148,7 +148,7 @@ func readSegment(dir string, owner Owner, number uint64) (*segment, error) {
 		binary.LittleEndian.Uint32(header[8:]) != crc32.Checksum(header[12:], castagnoli) {
 		return nil, damagedf("%s has no valid header", name)
 	}
-	if err := fsm.CheckFormat(uint64(binary.LittleEndian.Uint32(header[12:]))); err != nil {
+	if err := api.CheckFormat(uint64(binary.LittleEndian.Uint32(header[12:]))); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	if !bytes.Equal(header[32:48], owner[:]) {

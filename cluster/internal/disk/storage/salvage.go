@@ -44,7 +44,7 @@ func Salvage(dir string, identity datadir.Record) (*fsm.State, error) {
 	if len(list) == 0 || s.last.index < list[0].index { // otherwise the log replaces a corrupt snapshot
 		damage = errors.Join(unreadable, damage)
 	}
-	if s.last.index == 0 || errors.Is(damage, api.ErrLevel) || errors.Is(damage, fsm.ErrFormat) {
+	if s.last.index == 0 || errors.Is(damage, api.ErrLevel) || errors.Is(damage, api.ErrFormat) {
 		return nil, cmp.Or(damage, errors.New("it has no entries"))
 	}
 	return s.state, damage

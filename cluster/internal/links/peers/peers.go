@@ -169,10 +169,13 @@ func (p *Peers) dialOne(
 func (p *Peers) Accept(ctx context.Context, nc net.Conn) (*transport.Conn, error) {
 	c, err := transport.Accept(ctx, nc, p.Identity.Transport, p.key, p.admit)
 	host, _, _ := net.SplitHostPort(nc.RemoteAddr().String()) // drop the ephemeral port
-	for _, kind := range []error{transport.ErrKey, transport.ErrHandshake} {
-		if errors.Is(err, kind) {
-			p.LogRefusal(host, kind)
-		}
+	switch {                                                  // without the details, with which an unauthenticated peer could flood the log
+	case errors.Is(err, api.ErrFormat):
+		p.LogRefusal(host, fmt.Errorf("it runs %w: run the same build on all nodes", api.ErrFormat))
+	case errors.Is(err, transport.ErrKey):
+		p.LogRefusal(host, transport.ErrKey)
+	case errors.Is(err, transport.ErrHandshake):
+		p.LogRefusal(host, transport.ErrHandshake)
 	}
 	if errors.Is(err, transport.ErrCluster) {
 		if why := errors.Unwrap(err); p.Changed(host, why) {

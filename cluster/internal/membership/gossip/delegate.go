@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // delegate implements memberlist's callbacks, which must not block.
@@ -66,30 +66,32 @@ func (d delegate) NotifyLeave(n *memberlist.Node) {
 // A nodeMeta is what gossip says about a node. Any holder of the cluster key can forge it, so it is
 // used only to discover nodes. Its encoding fits in memberlist's limit of 512 bytes:
 //
-//	fsm.FormatVersion u8, ID length u8, ID, advertised address
+//	api.FormatVersion u32, ID length u8, ID, advertised address
 type nodeMeta struct {
 	id      string
 	address string // advertised address; also the node's name in memberlist
 }
 
 func (g nodeMeta) encode() []byte {
-	b := make([]byte, 0, 2+len(g.id)+len(g.address))
-	b = append(b, fsm.FormatVersion, byte(len(g.id))) // at most transport.MemberSizeMax
+	b := make([]byte, 0, api.FormatSize+1+len(g.id)+len(g.address))
+	b = append(api.AppendFormat(b), byte(len(g.id))) // at most transport.MemberSizeMax
 	b = append(b, g.id...)
 	return append(b, g.address...)
 }
 
 // decodeMeta is the inverse of encode, and rejects any other input.
 func decodeMeta(b []byte) (g nodeMeta, err error) {
-	switch {
-	case len(b) < 2:
+	if len(b) <= api.FormatSize {
 		return g, errors.New("too short")
-	case b[0] != fsm.FormatVersion:
-		return g, fmt.Errorf("%w: run the same build on all nodes", fsm.CheckFormat(uint64(b[0])))
-	case len(b) < 2+int(b[1]):
+	}
+	if err := api.CheckEncodedFormat(b); err != nil {
+		return g, fmt.Errorf("%w: run the same build on all nodes", err)
+	}
+	size, b := int(b[api.FormatSize]), b[api.FormatSize+1:]
+	if len(b) < size {
 		return g, errors.New("too short for its id")
 	}
-	g.id, g.address = string(b[2:2+int(b[1])]), string(b[2+int(b[1]):])
+	g.id, g.address = string(b[:size]), string(b[size:])
 	if err := member.ValidID(g.id); err != nil {
 		return nodeMeta{}, fmt.Errorf("id: %w", err)
 	}

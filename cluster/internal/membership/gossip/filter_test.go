@@ -16,7 +16,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -170,7 +170,7 @@ func FuzzGossipFilter(f *testing.F) {
 
 func FuzzGossipMeta(f *testing.F) {
 	f.Add(nodeMeta{"a", "127.0.0.1:7600"}.encode())
-	f.Add([]byte{fsm.FormatVersion, 200, 'a'})
+	f.Add(append(api.AppendFormat(nil), 200, 'a'))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		g, err := decodeMeta(b)
 		if err != nil {

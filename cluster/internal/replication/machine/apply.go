@@ -122,7 +122,7 @@ func (m *Machine) applyEntry(log *raft.Log) (_ []api.Outcome, _ Facts, err error
 // unreadable returns the fatal error for an entry or snapshot that cannot be decoded. Data from
 // another build is not reported as corrupt.
 func unreadable(what string, err error) error {
-	if errors.Is(err, api.ErrLevel) || errors.Is(err, fsm.ErrFormat) {
+	if errors.Is(err, api.ErrLevel) || errors.Is(err, api.ErrFormat) {
 		return fmt.Errorf("%s: %w", what, err)
 	}
 	return fmt.Errorf("%w: %s: %w", failure.ErrCorrupt, what, err)

@@ -105,7 +105,7 @@ func TestSlowRestoreIsReported(t *testing.T) {
 
 // An operator would wipe a directory that is reported as corrupt.
 func TestDataOfAnotherBuildIsNotCorrupt(t *testing.T) {
-	for cause, corrupt := range map[error]bool{api.ErrLevel: false, fsm.ErrFormat: false, io.ErrUnexpectedEOF: true} {
+	for cause, corrupt := range map[error]bool{api.ErrLevel: false, api.ErrFormat: false, io.ErrUnexpectedEOF: true} {
 		err := unreadable("snapshot", cause)
 		if !errors.Is(err, cause) || errors.Is(err, failure.ErrCorrupt) != corrupt {
 			t.Error(err)

@@ -1,0 +1,59 @@
+package api
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+)
+
+// FormatVersion is the single version of everything that lockd stores or sends in its own
+// encodings: data directories, backups, local:// directories, streams between nodes, and the Go
+// client's commands. A reader checks it before it decodes anything else, and accepts only its own.
+//
+// Its low byte is FormatNumber. The other three are a hash of the state machine's storybooks and
+// golden files, so two builds that apply the same bytes differently refuse each other. The first
+// release fixes the version for good. Later changes use a feature level instead: see LevelFirst.
+const FormatVersion = FormatNumber | formatHash<<8
+
+const (
+	// FormatNumber must be raised for a change of format that no golden file shows, such as one in
+	// the Raft log's segments. A log entry carries only this byte.
+	FormatNumber = 1
+	// FormatSize is the size of the encoded FormatVersion.
+	FormatSize = 4
+)
+
+// ErrFormat is wrapped by the errors of all readers if the data has a different FormatVersion. The
+// data is not corrupt: the build that wrote it can read it.
+var ErrFormat = errors.New("another build of lockd")
+
+// AppendFormat appends FormatVersion to b as a little-endian u32.
+func AppendFormat(b []byte) []byte { return binary.LittleEndian.AppendUint32(b, FormatVersion) }
+
+// CheckEncodedFormat is CheckFormat for the version at the start of b. Missing bytes count as zero.
+func CheckEncodedFormat(b []byte) error {
+	var version [FormatSize]byte
+	copy(version[:], b)
+	return CheckFormat(uint64(binary.LittleEndian.Uint32(version[:])))
+}
+
+// CheckFormat returns an error that wraps ErrFormat unless found is FormatVersion. Callers add what
+// to do about it.
+func CheckFormat(found uint64) error {
+	if found == FormatVersion {
+		return nil
+	}
+	return fmt.Errorf("from %w: format version %s, but this build has %s",
+		ErrFormat, formatName(found), formatName(FormatVersion))
+}
+
+func formatName(version uint64) string {
+	switch number := byte(version); number {
+	case 0:
+		return "unknown"
+	case FormatNumber:
+		return fmt.Sprintf("%d-%06x", number, version>>8)
+	default: // the number decides what follows it
+		return fmt.Sprint(number)
+	}
+}
