@@ -58,7 +58,8 @@ compile-race:
 
 test-system: build ## upgrades, and real processes under kills, pauses and partitions (root; make deps)
 	go test -tags=nextlevel $(TESTFLAGS) -run='Upgrade|Golden|InitialLevel' \
-		./fsm ./cluster ./cluster/internal/disk/datadir ./cluster/internal/membership/bootstrap ./lockapi/local
+		./fsm ./cluster ./cluster/internal/disk/datadir ./cluster/internal/membership/bootstrap \
+		./cluster/internal/replication/forward ./lockapi/local
 	go test -tags=root -vet=off -count=1 -parallel=8 -timeout=40m \
 		./test/system ./internal/harness/netns ./jepsen/internal/volume ./jepsen/internal/blackbox $(ARGS)
 

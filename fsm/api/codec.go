@@ -66,8 +66,11 @@ func DecodeClientCommand(src string, c *Command) error {
 	}
 	c.codeOperands(&x)
 	c.codeOptional(&x, has)
-	if x.Bad || x.In != "" {
+	switch {
+	case x.Bad:
 		return ErrCorrupt
+	case x.In != "":
+		return ErrLevel
 	}
 	return nil
 }

@@ -88,7 +88,7 @@ func TestDecodeClientCommand(t *testing.T) {
 	release := encoded("s1#2 release g3")
 	sender, operands := release[:len(release)-3], release[len(release)-2:] // with the set of fields between them
 	for src, want := range map[string]error{
-		release: nil, release + "\x00": api.ErrCorrupt, encoded("s1#2 force x"): api.ErrLevel,
+		release: nil, release + "\x00": api.ErrLevel, encoded("s1#2 force x"): api.ErrLevel,
 		"\x7f" + release[1:]:     api.ErrLevel,
 		release[:len(release)-1]: api.ErrCorrupt, "\x7f": api.ErrCorrupt,
 		sender + "\x80\x80\x40" + operands + "new": api.ErrLevel, // an unknown field

@@ -57,7 +57,7 @@ func TestDirectories(t *testing.T) {
 		{"local://", "local:///DIRECTORY"},
 		{"local://" + file, "is a file"},
 		{"local://" + file + "/below", file + " is a file"},
-		{"local://" + other, "not a control file"},
+		{"local://" + other, "or from another program"},
 		{"local://" + filepath.Dir(file), "has other files, such as file"},
 		{"local:///proc/locks", ""},
 	} {

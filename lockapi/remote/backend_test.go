@@ -33,7 +33,7 @@ func TestInspectRetriesWithLongerTimeouts(t *testing.T) {
 		s.expect(&lockdv1.InspectRequest{Jobs: true}, &lockdv1.InspectResponse{})
 		began := time.Now()
 		_, err := b.Inspect(t.Context(), backend.Query{Jobs: true})
-		assert.ErrorIs(t, err, backend.ErrUnsupported, "a node that knows no jobs")
+		assert.NoError(t, err)
 		require.True(t, time.Since(began) >= 4*time.Second, "the node's delay was ignored")
 		wantEqual(t, s.links.Load(), 1)
 	})

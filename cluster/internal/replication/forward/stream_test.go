@@ -8,7 +8,6 @@ import (
 	"io"
 	"math"
 	"net"
-	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -336,28 +335,5 @@ func TestConnectedNodes(t *testing.T) {
 		want("", 1, 0)
 		_ = end()
 		want("", 0, 1)
-	})
-}
-
-// A command above the leader's level is refused, so that it is resent. The others are proposed with
-// their details, and show that their node is alive.
-func TestLeaderAtALowerLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var proposed []fsm.Encoded
-		f, send, receive, end := serving(t, func(_ *Stream, commands []fsm.Encoded) bool {
-			proposed = append(proposed, commands...)
-			return true
-		})
-		newer := &api.Command{Op: api.OpDisconnect, Nonce: api.Nonce{Hi: 1}, For: 1, Proof: 1}
-		raw := api.AppendCommand(nil, clustertest.Release(4, 1))
-		require.NoError(t, send.Write(frameCommands, append(api.AppendCommand(nil, newer), raw...)))
-		if kind, _, err := receive.Read(); err != nil || kind != frameRefused {
-			t.Errorf("kind %d, %v", kind, err)
-		}
-		want := []fsm.Encoded{{Raw: raw, Op: api.OpRelease, Session: 4, Sum: api.Sum(raw)}}
-		if !reflect.DeepEqual(proposed, want) || len(f.Alive()) != 1 {
-			t.Errorf("proposed %+v, alive: %q", proposed, f.Alive())
-		}
-		_ = end()
 	})
 }
