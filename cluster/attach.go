@@ -11,7 +11,7 @@ import (
 )
 
 // Attach implements backend.Backend.
-func (n *Node) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
+func (n internalNode) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
 	events, ended := mailbox.New(new(sync.WaitGroup)), false // its goroutine ends with ctx at the latest
 	c := attachCommand(a, n.attachNonce())
 	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{

@@ -160,7 +160,7 @@ func TestAttachToAStoppedNode(t *testing.T) {
 	require.NoError(t, node.Close())
 	_, err := node.Attach(t.Context(), p.attachment(1))
 	later := make(chan error, 1)
-	node.Internal().Subscribe(p.attachment(2), nil, func(err error) { later <- err })
+	node.internal().Subscribe(p.attachment(2), nil, func(err error) { later <- err })
 	for _, err := range []error{err, <-later} {
 		if !errors.Is(err, lockapi.ErrClosed) || errors.Is(err, lockapi.ErrUnavailable) {
 			t.Error(err)

@@ -133,7 +133,8 @@ func (n *Node) restoreRetired(ctx context.Context) {
 		n.alarm("some or all of the lost cluster's stored values and jobs are unreadable", "dir", dir,
 			"error", errors.Join(err, damage))
 	}
-	if _, err := n.RestoreSnapshot(ctx, &saved, admin.Restore{NoBackup: err != nil}); err != nil && ctx.Err() == nil {
+	restore := admin.Restore{NoBackup: err != nil}
+	if _, err := n.internal().RestoreSnapshot(ctx, &saved, restore); err != nil && ctx.Err() == nil {
 		// The status omits the cause, which can name locks.
 		remedy := fmt.Errorf("the lost cluster's state must be restored by hand: on node %s, run "+
 			"lockd snapshot save --data-dir %s FILE, and then lockd snapshot restore FILE", n.cfg.ID, dir)

@@ -14,7 +14,7 @@ import (
 
 // agentAt returns an agent whose session is open.
 func (w *testCluster) agentAt(at *testNode) *agent.Agent {
-	a, err := agent.New(at.Node, agent.Options{TTL: time.Hour})
+	a, err := agent.New(at.internal(), agent.Options{TTL: time.Hour})
 	require.NoError(w.t, err)
 	w.t.Cleanup(func() { _ = a.Close(w.ctx()) })
 	_, err = a.Acquire(w.ctx(), sessionless("first", 0))
@@ -58,7 +58,7 @@ func TestLastTokenAt(t *testing.T) {
 
 func TestNodeSamplesTokens(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
-	n, before := w.leader().Internal(), time.Now()
+	n, before := w.leader().internal(), time.Now()
 	token := w.grant("x").Token
 	w.until("the token to be sampled", func() bool { return n.LastTokenAt(time.Now()) == token })
 	require.True(t, n.LastTokenAt(before) < token, "the token counts as issued before its grant")

@@ -33,7 +33,7 @@ func (s *chaosClient) anyNode() *testNode {
 	s.w.mu.Lock()
 	defer s.w.mu.Unlock()
 	c := s.w.nodes[string(rune('a'+s.random.IntN(len(s.w.nodes))))]
-	return &testNode{Node: c.Node, id: c.id}
+	return &testNode{internalNode: c.internalNode, id: c.id}
 }
 
 // tryOnce submits c and waits for the response; false means that the outcome is unknown. Sometimes

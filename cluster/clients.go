@@ -51,7 +51,7 @@ func (n internalNode) Clients(ctx context.Context, q admin.ClientQuery) (all adm
 
 // asOperator calls do with an agent whose session counts against no client's quota.
 func (n *Node) asOperator(ctx context.Context, do func(*agent.Agent) error) error {
-	delegate, err := agent.New(n, agent.Options{Label: "operator", Logger: n.cfg.Logger})
+	delegate, err := agent.New(n.internal(), agent.Options{Label: "operator", Logger: n.cfg.Logger})
 	if err != nil {
 		return err
 	}

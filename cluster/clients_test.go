@@ -58,7 +58,7 @@ func TestClients(t *testing.T) {
 	}
 	find := func(f api.ClientFilter) admin.Clients {
 		t.Helper()
-		all, err := n.Internal().Clients(ctx, admin.ClientQuery{ClientFilter: f})
+		all, err := n.internal().Clients(ctx, admin.ClientQuery{ClientFilter: f})
 		require.NoError(t, err)
 		return all
 	}
@@ -70,10 +70,10 @@ func TestClients(t *testing.T) {
 	if all := find(api.ClientFilter{Identity: "mallory", Label: "web-2"}); len(all.Sessions) > 0 {
 		t.Errorf("another client: %+v", all.Sessions)
 	}
-	if ended, err := n.Internal().EndSession(ctx, opened); !ended || err != nil {
+	if ended, err := n.internal().EndSession(ctx, opened); !ended || err != nil {
 		t.Errorf("a session: %v, %v", ended, err)
 	}
-	if ended, err := n.Internal().EndSession(ctx, opened); ended || err != nil {
+	if ended, err := n.internal().EndSession(ctx, opened); ended || err != nil {
 		t.Errorf("a session that has ended: %v, %v", ended, err)
 	}
 	waiting := func(name string) int {
@@ -100,10 +100,10 @@ func TestClients(t *testing.T) {
 		t.Errorf("held without a session: %q", names)
 	}
 	open()
-	if _, err := n.Internal().EndIdentity(ctx, ""); !errors.Is(err, backend.ErrRefused) {
+	if _, err := n.internal().EndIdentity(ctx, ""); !errors.Is(err, backend.ErrRefused) {
 		t.Errorf("no identity: %v", err)
 	}
-	if ended, err := n.Internal().EndIdentity(ctx, "mallory"); ended < 6 || err != nil {
+	if ended, err := n.internal().EndIdentity(ctx, "mallory"); ended < 6 || err != nil {
 		t.Errorf("%d, %v", ended, err)
 	}
 	if left := find(api.ClientFilter{Identity: "mallory"}); len(left.Sessions) > 0 {
@@ -131,7 +131,7 @@ func TestSeveralIdentities(t *testing.T) {
 	}
 	q := admin.ClientQuery{Limit: 1}
 	for _, name := range names {
-		page, err := n.Internal().Clients(w.ctx(), q)
+		page, err := n.internal().Clients(w.ctx(), q)
 		require.NoError(t, err)
 		if len(page.Sessions) != 1 || page.Sessions[0].Identity != name ||
 			len(page.Identities) != 1 || page.Identities[0].Name != name {
@@ -139,10 +139,10 @@ func TestSeveralIdentities(t *testing.T) {
 		}
 		q.After, q.AfterIdentity = page.More, name
 	}
-	ended, err := n.Internal().EndIdentity(w.ctx(), "bob")
+	ended, err := n.internal().EndIdentity(w.ctx(), "bob")
 	require.NoError(t, err)
 	wantEqual(t, "ended", ended, 1)
-	left, err := n.Internal().Clients(w.ctx(), admin.ClientQuery{Limit: -1})
+	left, err := n.internal().Clients(w.ctx(), admin.ClientQuery{Limit: -1})
 	require.NoError(t, err)
 	wantEqual(t, "sessions, after the operator's has closed", len(left.Sessions), 2)
 }

@@ -27,12 +27,13 @@ func (n *Node) condition() admin.Condition {
 	}
 	c.Certificate, _ = n.port.Credentials().Expiring(time.Now())
 	c.Descriptors, c.DescriptorsWanted = n.port.Descriptors()
-	if n.cfg.Policy != nil {
-		hash, err := n.cfg.Policy()
+	wiring := n.cfg.wiring()
+	if wiring.Policy != nil {
+		hash, err := wiring.Policy()
 		c.Policy, c.Files = hash, cmp.Or(fileProblem("policy", err), c.Files)
 	}
-	if n.cfg.NextStart != nil && c.Files == "" {
-		c.Files = oneLine(n.cfg.NextStart())
+	if wiring.NextStart != nil && c.Files == "" {
+		c.Files = oneLine(wiring.NextStart())
 	}
 	return c
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -23,8 +24,10 @@ func TestSizeProblem(t *testing.T) {
 // An invalid policy file is reported before a problem that only the next start would have.
 func TestPolicyIsReported(t *testing.T) {
 	n := openEmpty(t, Config{
-		Policy:    func() (string, error) { return "hash", errors.New("one\ntwo\xff") },
-		NextStart: func() error { return errors.New("later") },
+		Internal: serving.Wiring{
+			Policy:    func() (string, error) { return "hash", errors.New("one\ntwo\xff") },
+			NextStart: func() error { return errors.New("later") },
+		},
 	})
 	h := n.ownHealth()
 	wantEqual(t, "policy", h.Condition.Policy, "hash")

@@ -12,11 +12,10 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/lockapi/certs"
-	"github.com/lockd-io/lockd/transport"
 )
 
 // Config configures a node. The zero value is valid for every field that is not marked as required.
@@ -32,7 +31,7 @@ type Config struct {
 	// processes cannot share it. Required.
 	DataDir string
 
-	// Listen is the HOST:PORT to listen on. Required unless Port is set. Port 0 picks a free port;
+	// Listen is the HOST:PORT to listen on. Required. Port 0 picks a free port;
 	// if Advertise names the port, it must not change across restarts. Gossip listens on the next
 	// port, over TCP and UDP (see NoGossip).
 	Listen string
@@ -56,8 +55,8 @@ type Config struct {
 	// now resolves to the new host.
 	Moved bool
 
-	// AutoFinalize finalizes an upgrade as soon as all members run the new version (see
-	// Node.Finalize). Otherwise an operator finalizes it, and can roll back until then.
+	// AutoFinalize finalizes an upgrade as soon as all members run the new version. Otherwise an
+	// operator runs `lockd upgrade finalize`, and can roll back until then.
 	AutoFinalize bool
 
 	// NoGossip disables gossip. The node then knows only the addresses in Join, those it learns
@@ -79,7 +78,7 @@ type Config struct {
 	BootstrapAlone bool
 
 	// AwaitBackup is for nodes that bootstrap a replacement for a lost cluster. The new cluster
-	// grants nothing until a backup is restored (Node.RestoreSnapshot), because the lost cluster's
+	// grants nothing until a backup is restored, because the lost cluster's
 	// clients may still be using their locks. Setting it on one bootstrap node is enough, but a
 	// node that has met the lost cluster takes part only if it is set there. It requires
 	// BootstrapExpect. A node that is already a member logs a warning.
@@ -126,31 +125,15 @@ type Config struct {
 	ClusterKey []byte
 
 	// Credentials enable TLS with nodes and clients; nil disables encryption. The caller retains
-	// ownership. Either all nodes of a cluster have credentials or none does. With a Port, pass
-	// them to transport.Listen: Open rejects credentials that are not the Port's.
+	// ownership. Either all nodes of a cluster have credentials or none does.
 	Credentials *certs.Credentials
-
-	// Port accepts connections from other nodes. If nil, the node opens a port on Listen and closes
-	// it in Close. Otherwise the caller owns the port and must keep it open while the node runs.
-	// Listen must then be empty or name the same address.
-	Port *transport.Port
 
 	// Logger receives state changes, not routine activity. If it is nil, only WaitReady and the
 	// node's clients log, and only why they have to wait. Its handler is called in order on a
-	// separate goroutine. If it blocks, lines are dropped and counted (Metrics.LogDropped). Close
-	// waits up to a second for the last lines. Without a Logger, warnings about fields that have no
-	// effect go to slog.Default.
+	// separate goroutine. If it blocks, lines are dropped and counted (lockd_log_dropped_total).
+	// Close waits up to a second for the last lines. Without a Logger, warnings about fields that
+	// have no effect go to slog.Default.
 	Logger *slog.Logger
-
-	// Policy, if not nil, returns the hash of the active access policy and the error of its last
-	// reload. The node only reports them, in Status and to lockd doctor. Package cluster/server
-	// sets it.
-	Policy func() (hash string, reloadErr error)
-
-	// NextStart, if not nil, returns what would go wrong if the program were restarted now, such as
-	// an invalid configuration file, or nil. It must not block. The node only reports the error, in
-	// Status and to lockd doctor.
-	NextStart func() error
 
 	// HeartbeatTimeout is how long a follower waits for the leader before starting an election, and
 	// how long an election may take. A leader without contact with a quorum steps down after about
@@ -175,11 +158,8 @@ type Config struct {
 	// follower can catch up from the log. The default is 1,024 and the maximum 65,536.
 	TrailingLogs uint64
 
-	// Journal is called in order after each entry and each restored snapshot, with the index and
-	// the hash of all outcomes up to it. The hash at an index is the same on all nodes and across
-	// restarts unless they have diverged. Journal delays the next entry, so it must not call the
-	// node or block: a blocked leader would keep its leadership but serve no requests.
-	Journal func(fsm.Check)
+	// Internal is for lockd's own packages. Leave it nil.
+	Internal any
 
 	withoutLogger bool // Logger was nil before withDefaults
 }
@@ -243,7 +223,9 @@ func (c *Config) Validate() error {
 	err := member.ValidID(c.ID)
 	refuse(err != nil, "ID", "", "%v", err)
 	refuse(c.DataDir == "", "DataDir", "", "required")
-	refuse(c.Port == nil && c.Listen == "", "Listen", "", "required without a Port")
+	refuse(c.wiring().Port == nil && c.Listen == "", "Listen", "", "required")
+	_, wired := c.Internal.(serving.Wiring)
+	refuse(c.Internal != nil && !wired, "Internal", "", "must be nil")
 	if c.Listen != "" {
 		address("Listen", c.Listen, member.ValidAddress(c.Listen, member.Listenable))
 	}
@@ -288,16 +270,15 @@ func (c Config) withDefaults() Config {
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, snapshotBytesDefault)
 	c.TrailingLogs = cmp.Or(c.TrailingLogs, trailingLogsDefault)
 	c.NoGossip = c.NoGossip || c.Voters > 0
-	if c.Journal == nil {
-		c.Journal = func(fsm.Check) {}
-	}
 	return c
 }
 
+func (c *Config) wiring() serving.Wiring { return serving.WiringOf(c.Internal) }
+
 // bound returns the node's listen address, or "" if Listen is missing.
 func (c *Config) bound() string {
-	if c.Port != nil {
-		return c.Port.Addr().String()
+	if c.wiring().Port != nil {
+		return c.wiring().Port.Addr().String()
 	}
 	return c.Listen
 }

@@ -29,8 +29,8 @@ func (c *Config) conflicts() (wrong []FieldError) {
 	refuse(c.Voters == 0 && c.Discover != nil, "Discover", "requires Voters")
 	refuse(c.Voters == 0 && c.RecoverAfter != 0, "RecoverAfter", "requires Voters")
 	refuse(c.Discover != nil && len(c.Join) > 0, "Discover", "cannot be used with Join")
-	if c.Port != nil {
-		refuse(c.Credentials != nil && c.Credentials != c.Port.Credentials(), "Credentials",
+	if c.wiring().Port != nil {
+		refuse(c.Credentials != nil && c.Credentials != c.wiring().Port.Credentials(), "Credentials",
 			"the Port does not use them: pass them to transport.Listen, in transport.Options")
 		refuse(c.Listen != "" && !canBind(c.Listen, c.bound()), "Listen",
 			"the Port listens on "+c.bound()+": set only one of the two")
@@ -70,7 +70,7 @@ func (n *Node) warnOfDirectory() {
 
 // warnOfGuard reports a Config.Guard that the cluster was not bootstrapped with.
 func (n *Node) warnOfGuard(ctx context.Context) {
-	unguarded := func(prefix string) bool { return !slices.Contains(n.Internal().Guarded(), prefix) }
+	unguarded := func(prefix string) bool { return !slices.Contains(n.internal().Guarded(), prefix) }
 	if len(n.cfg.Guard) > 0 && n.awaitCaughtUp(ctx) && slices.ContainsFunc(n.cfg.Guard, unguarded) {
 		n.warnOfConfig("guard has no effect until the leader runs a mirror with the same prefixes")
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
@@ -28,7 +29,7 @@ func TestOverriddenFieldsAreRejected(t *testing.T) {
 		{Config{Listen: "localhost:0"}, ""},
 		{Config{Listen: port.Addr().String()}, ""},
 	} {
-		c.ID, c.DataDir, c.Port = "a", "data", port
+		c.ID, c.DataDir, c.Internal = "a", "data", serving.Wiring{Port: port}
 		if err := c.Validate(); (err == nil) != (c.field == "") || err != nil && !strings.Contains(err.Error(), c.field) {
 			t.Errorf("%s %s: %v", c.field, c.Listen, err)
 		}

@@ -12,7 +12,7 @@ import (
 func TestBackend(t *testing.T) {
 	testsize.Large(t)
 	backendtest.Run(t, func(t *testing.T) backend.Backend {
-		return newTestCluster(t, 1, nil).leader().Internal()
+		return newTestCluster(t, 1, nil).leader().internal()
 	})
 }
 
@@ -20,6 +20,6 @@ func TestBackend(t *testing.T) {
 func TestBackendAtAFollower(t *testing.T) {
 	testsize.Large(t)
 	backendtest.Run(t, func(t *testing.T) backend.Backend {
-		return newTestCluster(t, 3, nil).follower().Internal()
+		return newTestCluster(t, 3, nil).follower().internal()
 	})
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-var _ backend.Diagnoser = (*Node)(nil)
+var _ backend.Diagnoser = internalNode{}
 
 // Diagnose implements backend.Diagnoser. It describes the error of Ready, with the addresses at
 // which a node without a leader looks for the other members.
-func (n *Node) Diagnose() error {
+func (n internalNode) Diagnose() error {
 	err := n.Ready()
 	if err == nil || errors.Is(err, backend.ErrClosed) {
 		return nil
@@ -33,4 +33,4 @@ func (n *Node) Diagnose() error {
 }
 
 // ReportOutages implements backend.Diagnoser.
-func (n *Node) ReportOutages(l *slog.Logger) (stop func()) { return n.outages.Subscribe(l) }
+func (n internalNode) ReportOutages(l *slog.Logger) (stop func()) { return n.outages.Subscribe(l) }

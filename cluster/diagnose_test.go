@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -28,7 +29,7 @@ func TestEmbeddedClientExplainsWait(t *testing.T) {
 	require.NoError(t, err)
 	defer client.Close(t.Context())
 	const want = "found 1 of 3 empty nodes to form a cluster (no response from 127.0.0.1:2"
-	require.Eventually(t, "a diagnosis", func() bool { return strings.Contains(n.Diagnose().Error(), want) })
+	require.Eventually(t, "a diagnosis", func() bool { return strings.Contains(n.internal().Diagnose().Error(), want) })
 	require.Eventually(t, "a warning", func() bool { return strings.Contains(log.String(), "found 1 of 3") })
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
@@ -44,16 +45,18 @@ func TestNextStartIsReported(t *testing.T) {
 	dir := t.TempDir()
 	n, err := Open(Config{
 		ID: "a", DataDir: dir, Listen: "127.0.0.1:0", NoGossip: true,
-		NextStart: func() error { return errors.New(strings.Repeat("line\n", problemSizeMax)) },
+		Internal: serving.Wiring{
+			NextStart: func() error { return errors.New(strings.Repeat("line\n", problemSizeMax)) },
+		},
 	})
 	require.NoError(t, err)
 	defer n.Close()
 	if text := n.condition().Files; !strings.HasPrefix(text, "line; line") || len(text) > problemSizeMax+len("...") {
 		t.Error(text)
 	}
-	require.NoError(t, n.Internal().CheckDataDir())
+	require.NoError(t, n.internal().CheckDataDir())
 	require.NoError(t, os.RemoveAll(dir))
-	if err := n.Internal().CheckDataDir(); err == nil || !strings.Contains(err.Error(), "lockd members replace a a ") {
+	if err := n.internal().CheckDataDir(); err == nil || !strings.Contains(err.Error(), "lockd members replace a a ") {
 		t.Error(err)
 	}
 }

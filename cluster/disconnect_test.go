@@ -12,7 +12,7 @@ import (
 func (p *testSession) connect(at *testNode) (disconnect func()) {
 	attached := make(chan error, 1)
 	ignore := func(*api.Outcome) bool { return true }
-	disconnect = at.Internal().Subscribe(p.attachment(1), ignore, func(err error) { attached <- err })
+	disconnect = at.internal().Subscribe(p.attachment(1), ignore, func(err error) { attached <- err })
 	require.NoError(p.w.t, <-attached)
 	return disconnect
 }

@@ -25,7 +25,7 @@ func isInternal(o api.Op) bool {
 // ends first, the error wraps its cause, and ErrUnknown if c was sent or ErrUnavailable if not. If
 // the node has stopped or failed, the error is ErrClosed, along with ErrUnknown if this call sent
 // c. A malformed command is rejected locally, with a Result that has no Index.
-func (n *Node) Do(ctx context.Context, c api.Command) (api.Result, error) {
+func (n internalNode) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if isInternal(c.Op) {
 		return api.Result{}, errInternalCommand
 	}
@@ -111,4 +111,4 @@ func (n *Node) submit(
 	return n.pending.Submit(client, c, view, respond)
 }
 
-var _ backend.Backend = (*Node)(nil)
+var _ backend.Backend = internalNode{}

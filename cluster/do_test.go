@@ -14,7 +14,7 @@ func TestClientsCannotSendInternalCommands(t *testing.T) {
 	n := openEmpty(t, Config{})
 	require.NoError(t, n.Close()) // so that no command waits for a leader
 	for _, op := range []api.Op{api.OpTakeover, api.OpRecover, api.OpLevel, api.OpDisconnect} {
-		_, err := n.Do(t.Context(), api.Command{Op: op, Nonce: backend.NewNonce()})
+		_, err := n.internal().Do(t.Context(), api.Command{Op: op, Nonce: backend.NewNonce()})
 		assert.ErrorIs(t, err, errInternalCommand, op.String())
 	}
 }
@@ -23,7 +23,7 @@ func TestSubmitToAStoppedNodeResponds(t *testing.T) {
 	n := openEmpty(t, Config{})
 	require.NoError(t, n.Close())
 	var got error
-	n.Internal().Submit(*clustertest.Release(1, 1), func(_ api.Key, _ api.Result, err error) { got = err })
+	n.internal().Submit(*clustertest.Release(1, 1), func(_ api.Key, _ api.Result, err error) { got = err })
 	assert.ErrorIs(t, got, backend.ErrClosed)
 }
 

@@ -26,12 +26,10 @@
 // Either way the node remains a member, and rejoins when its data directory is opened again. With
 // [Config.Voters], [Node.Leave] ends its membership.
 //
-// # The other methods
+// # Operating a node
 //
-//   - To monitor the cluster: Status, Leader, Metrics and Follow.
-//   - To operate it, as the lockd command does: ChangeMembers, Transfer, ForceRelease,
-//     SaveSnapshot, RestoreSnapshot, Finalize and DeclareLost.
-//   - The rest are for packages lockapi, whose backend a node is, and cluster/server.
+// admin.Of(node) has what the lockd command does over HTTP: status, metrics, membership changes,
+// backups and upgrades. See package [github.com/lockd-io/lockd/lockapi/admin], which is not stable.
 //
 // # Security
 //

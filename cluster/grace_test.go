@@ -123,8 +123,8 @@ func TestBootstrapWithGuardedNames(t *testing.T) {
 	w.kill(a)
 	w.restart(a)
 	w.ready(a)
-	if err := a.begin(t.Context(), datadir.Record{}); err != nil || !slices.Equal(a.Internal().Guarded(), []string{"g/"}) {
-		t.Errorf("it guards %q, %v", a.Internal().Guarded(), err)
+	if err := a.begin(t.Context(), datadir.Record{}); err != nil || !slices.Equal(a.internal().Guarded(), []string{"g/"}) {
+		t.Errorf("it guards %q, %v", a.internal().Guarded(), err)
 	}
 }
 

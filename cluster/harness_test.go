@@ -23,6 +23,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
@@ -59,7 +60,7 @@ type testCluster struct {
 
 // A testNode is a node with its directory and address, which it keeps when it is restarted.
 type testNode struct {
-	*Node
+	internalNode
 	id           string
 	address      string
 	gate         *gate
@@ -251,7 +252,7 @@ func (w *testCluster) start(id string) {
 	w.t.Helper()
 	c := w.nodes[id]
 	cfg := Config{
-		ID: id, DataDir: filepath.Join(w.dir, id), Port: c.port, ClusterKey: w.key,
+		ID: id, DataDir: filepath.Join(w.dir, id), Internal: serving.Wiring{Port: c.port}, ClusterKey: w.key,
 		BootstrapExpect: w.expect, HeartbeatTimeout: testHeartbeatTimeout, NoGossip: true,
 	}
 	if os.Getenv("LOCKD_TEST_LOG") != "" {
@@ -468,7 +469,7 @@ type submission struct {
 
 func (w *testCluster) submit(at *testNode, c api.Command) *submission {
 	a := &submission{w: w}
-	at.Internal().Submit(c, func(_ api.Key, r api.Result, err error) {
+	at.internal().Submit(c, func(_ api.Key, r api.Result, err error) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.received = append(a.received, response{r, err})

@@ -44,7 +44,7 @@ func (n internalNode) Health(ctx context.Context) []admin.NodeHealth {
 }
 
 func (n *Node) ownHealth() *admin.NodeHealth {
-	status, _ := n.Status(n.ctx) // never fails
+	status, _ := n.internal().Status(n.ctx) // never fails
 	space := n.storage.Space()
 	links, _ := n.links()
 	return &admin.NodeHealth{

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
@@ -31,7 +32,7 @@ func TestHealth(t *testing.T) {
 	})
 	for _, c := range []*testNode{leader, follower} {
 		answers := 0
-		for _, h := range c.Internal().Health(context.Background()) {
+		for _, h := range c.internal().Health(context.Background()) {
 			if h.Responded {
 				answers++
 				if h.Term == 0 || h.DiskSize == 0 || h.Applied == 0 || h.Condition.Build == "" || h.Behind > 0 {
@@ -55,7 +56,7 @@ func TestLook(t *testing.T) {
 	for _, c := range w.all() {
 		w.until("the lock to be held for a while", func() bool {
 			var held api.Duration
-			if err := c.Internal().Look(func(v fsm.BriefView) {
+			if err := c.internal().Look(func(v fsm.BriefView) {
 				for _, h := range v.Summary("a", 1).Holders {
 					held = h.Held
 				}
@@ -69,11 +70,15 @@ func TestLook(t *testing.T) {
 
 // A node that serves clients still reports a problem as its reason to wait.
 func TestHealthHasTheNodesProblem(t *testing.T) {
-	w := newTestCluster(t, 1, func(c *Config) { c.NextStart = func() error { return errors.New("bad file") } })
+	w := newTestCluster(t, 1, func(c *Config) {
+		serving.Rewire(&c.Internal, func(w *serving.Wiring) {
+			w.NextStart = func() error { return errors.New("bad file") }
+		})
+	})
 	n := w.leader()
 	_, err := n.storage.CheckSpace()
 	require.NoError(t, err)
 	w.until("the problem to be reported", func() bool { return n.ownHealth().Waiting == "bad file" })
-	wantAllSet(t, n.Internal().Health(w.ctx())[0], "Behind", "DiskLow", "ClientCertificates")
+	wantAllSet(t, n.internal().Health(w.ctx())[0], "Behind", "DiskLow", "ClientCertificates")
 	require.True(t, n.Metrics().DiskFree > 0, "the metrics lack the free space")
 }

@@ -38,7 +38,7 @@ type round struct {
 }
 
 // Inspect implements backend.Backend.
-func (n *Node) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
+func (n internalNode) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if err := q.Validate(); err != nil {
 		return backend.View{}, fmt.Errorf("cluster: %w", err)
 	}

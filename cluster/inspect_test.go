@@ -22,12 +22,12 @@ func TestUntrustedStateIsNotRead(t *testing.T) {
 	require.NoError(t, n.Close()) // so that the mismatch is not resolved
 	wantReads := func(want error) {
 		t.Helper()
-		assert.ErrorIs(t, n.Internal().Look(func(fsm.BriefView) {}), want, "Look")
+		assert.ErrorIs(t, n.internal().Look(func(fsm.BriefView) {}), want, "Look")
 		for _, brief := range []bool{false, true} {
 			_, err := n.Inspect(w.ctx(), backend.Query{Name: "x", Stale: true, Brief: brief})
 			assert.ErrorIs(t, err, want, "Inspect")
 		}
-		_, err := n.Internal().ReadKeyspace(w.ctx(), true)
+		_, err := n.internal().ReadKeyspace(w.ctx(), true)
 		assert.ErrorIs(t, err, want, "ReadKeyspace")
 	}
 	wantReads(nil)
@@ -56,11 +56,11 @@ func TestCurrentReadsNeedALeader(t *testing.T) {
 	cancel()
 	errorOf := func(_ any, err error) error { return err }
 	for what, err := range map[string]error{
-		"Inspect":      errorOf(n.Inspect(ctx, backend.Query{Name: "x", Brief: true})),
-		"ReadKeyspace": errorOf(n.Internal().ReadKeyspace(ctx, false)),
-		"Clients":      errorOf(n.Internal().Clients(ctx, admin.ClientQuery{})),
-		"EndIdentity":  errorOf(n.Internal().EndIdentity(ctx, "alice")),
-		"SaveSnapshot": n.SaveSnapshot(ctx, io.Discard),
+		"Inspect":      errorOf(n.internal().Inspect(ctx, backend.Query{Name: "x", Brief: true})),
+		"ReadKeyspace": errorOf(n.internal().ReadKeyspace(ctx, false)),
+		"Clients":      errorOf(n.internal().Clients(ctx, admin.ClientQuery{})),
+		"EndIdentity":  errorOf(n.internal().EndIdentity(ctx, "alice")),
+		"SaveSnapshot": n.internal().SaveSnapshot(ctx, io.Discard),
 	} {
 		assert.ErrorIs(t, err, backend.ErrUnavailable, what)
 		assert.ErrorIs(t, err, context.Canceled, what)

@@ -20,7 +20,7 @@ var errManual = fmt.Errorf("cluster: %w: membership is manual, because Voters is
 // as it does without a quorum, the error says why, and the node remains a member. The node is
 // closed in any case.
 func (n *Node) Leave(ctx context.Context) error {
-	err := n.Internal().Resign(ctx)
+	err := n.internal().Resign(ctx)
 	return errors.Join(err, n.Stop(ctx))
 }
 
@@ -49,7 +49,7 @@ func (n internalNode) Resign(ctx context.Context) error {
 // The caller asserts that most voters are permanently gone. If they are only partitioned, they keep
 // granting locks next to the new cluster. The error is ErrRefused if this node has recently had a
 // leader.
-func (n *Node) DeclareLost() error {
+func (n internalNode) DeclareLost() error {
 	if n.pilot == nil {
 		return errManual
 	}

@@ -30,7 +30,7 @@ func TestJoinAtADeadMembersAddress(t *testing.T) {
 		})
 		old, known := at.members.Nodes().Find(dead.id)
 		require.True(t, known && !old.Alive, "the dead member is unknown or alive")
-		for _, h := range at.Internal().Health(w.ctx()) {
+		for _, h := range at.internal().Health(w.ctx()) {
 			require.True(t, h.ID != dead.id || !h.Responded, "the dead member has responded")
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 func TestHistogram(t *testing.T) {
@@ -28,14 +29,14 @@ func TestHistogram(t *testing.T) {
 			t.Errorf("%v is not in the bucket up to %v", d, bound)
 		}
 	}
-	if h.read().Bound(histogramBuckets) != 0 || h.read().Bound(-1) != 0 {
+	if h.read().Bound(len(h.read().Buckets)-1) != 0 || h.read().Bound(-1) != 0 {
 		t.Error("a bound of what has none")
 	}
 	(*histogram)(nil).observe(time.Second)
 }
 
 // resent returns how many commands a node has resent, for any reason.
-func resent(m Metrics) uint64 {
+func resent(m admin.Metrics) uint64 {
 	return m.ResentRoute + m.ResentRefused + m.ResentSilence + m.ResentSnapshot
 }
 
@@ -143,8 +144,8 @@ func TestAttachedSessionsAreCounted(t *testing.T) {
 
 func TestPendingCommandsAreCounted(t *testing.T) {
 	n := openEmpty(t, Config{})
-	n.Internal().Submit(*clustertest.Release(1, 1), func(api.Key, api.Result, error) {})
-	if m := n.Metrics(); m.Pending != 1 || m.Ready || m.Leader {
+	n.internal().Submit(*clustertest.Release(1, 1), func(api.Key, api.Result, error) {})
+	if m := n.internal().Metrics(); m.Pending != 1 || m.Ready || m.Leader {
 		t.Errorf("%+v", m)
 	}
 }

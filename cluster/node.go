@@ -29,17 +29,14 @@ import (
 	"github.com/lockd-io/lockd/internal/logging/outage"
 	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/session/pending"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/transport"
 )
 
-// A Node is one cluster member, running in this process. It implements backend.Backend, so
-// lockapi.New(node, lockapi.Options{}) returns an in-process client. All methods are safe for
-// concurrent use.
-//
-// Most programs need only [Node.WaitReady], [Node.Done], [Node.Err] and [Node.Stop], and take locks
-// through the client. The package comment groups the other methods.
+// A Node is one cluster member, running in this process. lockapi.New(node, lockapi.Options{})
+// returns an in-process client. All methods are safe for concurrent use.
 type Node struct {
 	cfg           Config
 	hooks         testHooks
@@ -103,12 +100,18 @@ type Node struct {
 // (see WaitReady). On error, nothing is left open.
 func Open(cfg Config) (*Node, error) { return openNode(cfg, testHooks{}) }
 
-// Internal returns the methods that only lockd's protocols and diagnostics need. They can change in
-// any release: to serve clients, use package cluster/server.
-func (n *Node) Internal() serving.Node { return internalNode{n} }
+// Internal is for lockd's own packages. What it returns can change in any release.
+func (n *Node) Internal() any { return n.internal() }
 
-// An internalNode has the methods of serving.Node that are not part of the public API.
+// An internalNode has the methods that are not part of the stable API.
 type internalNode struct{ *Node }
+
+var (
+	_ serving.Node = internalNode{}
+	_ admin.Node   = internalNode{}
+)
+
+func (n *Node) internal() internalNode { return internalNode{n} }
 
 // testHooks let tests inject faults into a node. The zero value changes nothing.
 type testHooks struct {
@@ -142,7 +145,7 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 	}
 	cfg = cfg.withDefaults()
 	n := &Node{
-		cfg: cfg, hooks: hooks, startedAt: time.Now(), port: cfg.Port,
+		cfg: cfg, hooks: hooks, startedAt: time.Now(), port: cfg.wiring().Port,
 		leadershipChanges: make(chan bool), opened: make(chan struct{}), raftStopped: make(chan struct{}),
 		done: make(chan struct{}), firstCaughtUp: make(chan struct{}), boot: backend.NewNonce().Hi,
 	}
@@ -181,7 +184,7 @@ func (n *Node) takeSnapshots(ctx context.Context) {
 // now returns the monotonic time since the node was opened.
 func (n *Node) now() time.Duration { return time.Since(n.startedAt) }
 
-// Capabilities implements backend.Backend.
+// Capabilities returns what a cluster guarantees.
 func (n *Node) Capabilities() capability.Set {
 	return capability.Set{
 		Backend: "cluster", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true,

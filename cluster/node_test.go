@@ -134,7 +134,7 @@ func TestTransferMovesTheLeadership(t *testing.T) {
 	var changes <-chan struct{}
 	w.until("a leader that knows it", func() bool {
 		old = w.leader()
-		changes = old.Internal().LeaderChanges()
+		changes = old.internal().LeaderChanges()
 		id, _ := old.Leader()
 		return id == old.id // so only changes after its election count
 	})
@@ -280,7 +280,7 @@ func TestOpenReportsMistakes(t *testing.T) {
 	assert.NoError(t, n.Close())
 	assert.NoError(t, n.Err(), "closed in order")
 	assert.ErrorIs(t, n.WaitReady(ctx), lockapi.ErrClosed)
-	_, err = n.Do(ctx, *clustertest.Release(1, 1))
+	_, err = n.internal().Do(ctx, *clustertest.Release(1, 1))
 	assert.ErrorIs(t, err, lockapi.ErrClosed)
 }
 

@@ -20,21 +20,25 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-var _ admin.Operator = (*Node)(nil)
+var _ admin.Operator = internalNode{}
 
 // ChangeMembers implements admin.Operator. It works on any node, leader or not.
-func (n *Node) ChangeMembers(ctx context.Context, c admin.MemberChange, progress func(string)) error {
+func (n internalNode) ChangeMembers(ctx context.Context, c admin.MemberChange, progress func(string)) error {
 	return n.members.Change(ctx, c, progress)
 }
 
 // Transfer transfers leadership to the best-placed other voter if this node leads, which spares the
 // cluster an election timeout. It returns nil once another node leads, or immediately if this node
 // is a follower or the only voter. After an error this node might still be the leader.
-func (n *Node) Transfer(ctx context.Context) error { return n.members.TransferOnRequest(ctx, "") }
+func (n *Node) Transfer(ctx context.Context) error {
+	return n.members.TransferOnRequest(ctx, "")
+}
 
 // ForceRelease implements admin.Operator.
-func (n *Node) ForceRelease(ctx context.Context, name string, of api.SessionID, token api.Token) (admin.Forced, error) {
-	expires, r := n.Internal().Expiry(), api.Result{}
+func (n internalNode) ForceRelease(
+	ctx context.Context, name string, of api.SessionID, token api.Token,
+) (admin.Forced, error) {
+	expires, r := n.internal().Expiry(), api.Result{}
 	err := n.asOperator(ctx, func(a *agent.Agent) (err error) {
 		r, err = a.Force(ctx, name, of, token, expires)
 		return err
@@ -49,7 +53,7 @@ func (n *Node) ForceRelease(ctx context.Context, name string, of api.SessionID, 
 }
 
 // SaveSnapshot implements admin.Operator.
-func (n *Node) SaveSnapshot(ctx context.Context, to io.Writer) error {
+func (n internalNode) SaveSnapshot(ctx context.Context, to io.Writer) error {
 	reading, done := n.members.WithQuorum(ctx)
 	state, err := n.readThroughLog(reading)
 	done()
@@ -65,7 +69,7 @@ func (n *Node) SaveSnapshot(ctx context.Context, to io.Writer) error {
 }
 
 // SaveDataDir writes a backup from a stopped node's data directory. Use it on a surviving disk
-// after quorum loss, when Node.SaveSnapshot cannot work. It does not modify the directory, which
+// after quorum loss, when no node can take a backup. It does not modify the directory, which
 // may be a read-only copy. The backup lacks entries that were committed without this node; the
 // token floor keeps their tokens from being reissued.
 //
@@ -92,7 +96,7 @@ func SaveDataDir(dir string, to io.Writer) (damage, err error) {
 }
 
 // RestoreSnapshot implements admin.Operator. It reads the whole backup before changing anything.
-func (n *Node) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Restore) (admin.Restored, error) {
+func (n internalNode) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Restore) (admin.Restored, error) {
 	origin, old := backup.Origin{}, fsm.New()
 	if !o.NoBackup {
 		var err error

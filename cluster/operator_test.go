@@ -57,7 +57,7 @@ func TestInvalidRestoresAreNotSent(t *testing.T) {
 		"negative TTL": {NoBackup: true, LongestTTL: -1},
 		"long TTL":     {NoBackup: true, LongestTTL: graceMax + 1},
 	} {
-		_, err := n.RestoreSnapshot(t.Context(), strings.NewReader("text"), o)
+		_, err := n.internal().RestoreSnapshot(t.Context(), strings.NewReader("text"), o)
 		assert.ErrorIs(t, err, backend.ErrInvalid, what)
 	}
 }

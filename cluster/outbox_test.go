@@ -102,7 +102,7 @@ func TestLossIsReportedAfterAttach(t *testing.T) {
 		w.want(leader, c, api.StatusQueued)
 	}
 	w.partition(cutOff)
-	operator, err := agent.New(leader.Node, agent.Options{})
+	operator, err := agent.New(leader.internal(), agent.Options{})
 	require.NoError(t, err)
 	defer operator.Close(ctx)
 	for name, p := range map[string]*testSession{"a": moves, "b": stays} {

@@ -81,11 +81,15 @@ func (n *Node) openDisk(writeTimeout time.Duration) (err error) {
 
 func (n *Node) createParts(writeTimeout time.Duration) {
 	self := n.identity.Record().Ref
+	journal := n.cfg.wiring().Journal
+	if journal == nil {
+		journal = func(fsm.Check) {}
+	}
 	n.pending = forward.New(n.now)
 	n.subs = machine.NewSubscriptions()
 	n.machine = machine.New(machine.Options{
 		Callers: n.pending, Subs: n.subs, SnapshotBytes: n.cfg.SnapshotBytes, DigestEvery: n.hooks.digestEvery,
-		Fail: n.fail, Failed: n.hasFailed, Journal: n.cfg.Journal, Logger: n.cfg.Logger,
+		Fail: n.fail, Failed: n.hasFailed, Journal: journal, Logger: n.cfg.Logger,
 	})
 	n.peers = peers.New(peers.Options{
 		Identity: n.identity, Address: n.address, Key: n.cfg.ClusterKey, Credentials: n.port.Credentials(),
@@ -246,7 +250,7 @@ func (n *Node) start() {
 	n.background.Go(func() { n.watchDisk(n.ctx) })
 	n.background.Go(func() { n.prober.Run(n.ctx) })
 	n.background.Go(func() { n.watchCertificate(n.ctx) })
-	n.background.Go(func() { n.outages.Run(n.ctx, n.Diagnose) })
+	n.background.Go(func() { n.outages.Run(n.ctx, n.internal().Diagnose) })
 	n.background.Go(func() { n.members.CampaignOnLeaderExit(n.ctx) })
 	n.background.Go(func() { n.reportEarlierRuns(n.ctx) })
 	n.background.Go(func() { n.warnOfGuard(n.ctx) })

@@ -94,7 +94,7 @@ func TestRefusedProposalsAreMarkedAndCounted(t *testing.T) {
 		assert.ErrorIs(t, err, cause)
 		wantEqual(t, cause.Error(), errors.Is(err, leader.ErrRefused), refused)
 	}
-	wantEqual(t, "refused proposals", n.Metrics().ProposalsRefused, 1)
+	wantEqual(t, "refused proposals", n.internal().Metrics().ProposalsRefused, 1)
 }
 
 func TestWriteTimeIsReported(t *testing.T) {
@@ -102,6 +102,6 @@ func TestWriteTimeIsReported(t *testing.T) {
 	for range writesMeasured {
 		n.observeWrite(time.Millisecond)
 	}
-	wantEqual(t, "the metric", n.Metrics().WriteTime, time.Millisecond)
+	wantEqual(t, "the metric", n.internal().Metrics().WriteTime, time.Millisecond)
 	wantEqual(t, "the condition", n.condition().WriteTime, time.Millisecond)
 }

@@ -134,7 +134,7 @@ func (n *Node) waitReason() string {
 // Config.Logger, a long wait is explained to slog.Default.
 func (n *Node) WaitReady(ctx context.Context) error {
 	if n.cfg.withoutLogger {
-		defer n.ReportOutages(slog.Default())()
+		defer n.internal().ReportOutages(slog.Default())()
 	}
 	for pause := readyMin; ; pause = min(2*pause, readyMax) {
 		err := n.Ready()
@@ -172,7 +172,7 @@ func (n internalNode) LeaderChanges() <-chan struct{} {
 
 // Status returns this node's view of the cluster. Only the leader and the nodes it reaches know
 // which other nodes are alive.
-func (n *Node) Status(context.Context) (admin.Status, error) {
+func (n internalNode) Status(context.Context) (admin.Status, error) {
 	current, facts := n.leadership.Current(), n.machine.Facts()
 	s := admin.Status{
 		Node: n.cfg.ID, Leader: current.ID, Term: api.Term(n.raft.CurrentTerm()),

@@ -162,7 +162,7 @@ type servedNode struct {
 }
 
 func (w *testCluster) serve(id string) *servedNode {
-	over, err := service.New(w.nodes[id].Internal(), service.Options{})
+	over, err := service.New(w.nodes[id].internal(), service.Options{})
 	require.NoError(w.t, err)
 	s := &servedNode{testNode: w.nodes[id], service: over, rpc: rpc.New(&host.Host{Service: over}, rpc.Options{})}
 	go s.rpc.Serve(s.port.Listener(transport.GRPC))
@@ -285,7 +285,7 @@ func oneRound(m *lockapi.Mutex) error {
 
 func TestCloseEndsReadersOfChanges(t *testing.T) {
 	n := openEmpty(t, Config{})
-	changes, err := n.Follow(0)
+	changes, err := n.internal().Follow(0)
 	require.NoError(t, err)
 	defer changes.Close()
 	require.NoError(t, n.Close())
@@ -293,7 +293,7 @@ func TestCloseEndsReadersOfChanges(t *testing.T) {
 	cancel() // so that no read blocks
 	_, err = changes.Next(now, nil)
 	assert.ErrorIs(t, err, backend.ErrClosed, "locks")
-	_, err = n.Internal().KeyspaceEvents(now, 1<<40, nil)
+	_, err = n.internal().KeyspaceEvents(now, 1<<40, nil)
 	assert.ErrorIs(t, err, backend.ErrClosed, "keys")
-	assert.NoError(t, n.Diagnose(), "a closed node has no outage")
+	assert.NoError(t, n.internal().Diagnose(), "a closed node has no outage")
 }

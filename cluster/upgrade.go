@@ -25,7 +25,7 @@ const autoFinalizeInterval = 5 * time.Second
 
 // Finalize implements admin.Operator. It works on any node. It polls every member instead of
 // trusting earlier reports, because a member may have been rolled back since.
-func (n *Node) Finalize(ctx context.Context, dryRun bool) (admin.Upgrade, error) {
+func (n internalNode) Finalize(ctx context.Context, dryRun bool) (admin.Upgrade, error) {
 	if _, err := n.readThroughLog(ctx); err != nil { // this node might not know the current level yet
 		return admin.Upgrade{}, err
 	}
@@ -131,7 +131,7 @@ func (n *Node) guard(ctx context.Context) error {
 func (n *Node) autoFinalize(ctx context.Context) {
 	for ctx.Err() == nil {
 		if n.leadership.Current().Proposer != nil && n.machine.Level() < n.peers.MaxLevel {
-			if _, err := n.Finalize(ctx, false); err != nil {
+			if _, err := n.internal().Finalize(ctx, false); err != nil {
 				n.cfg.Logger.Debug("the upgrade is not complete", "why", err)
 			}
 		}

@@ -144,15 +144,15 @@ func TestUpgradeIsLearnedBeforeARejection(t *testing.T) {
 	n := openEmpty(t, Config{})
 	require.NoError(t, n.Close())
 	c := (&testSession{id: 1}).acquireAtLatest()
-	_, err := n.Do(t.Context(), c)
+	_, err := n.internal().Do(t.Context(), c)
 	assert.ErrorIs(t, err, backend.ErrUnavailable, "Do")
 	submitted := make(chan error, 1)
-	n.Internal().Submit(c, func(key api.Key, _ api.Result, err error) {
+	n.internal().Submit(c, func(key api.Key, _ api.Result, err error) {
 		wantEqual(t, "key", key, c.Key())
 		submitted <- err
 	})
 	assert.ErrorIs(t, <-submitted, backend.ErrUnavailable, "Submit")
-	_, err = n.Finalize(t.Context(), true)
+	_, err = n.internal().Finalize(t.Context(), true)
 	assert.ErrorIs(t, err, backend.ErrClosed, "Finalize")
 }
 
@@ -171,12 +171,12 @@ func TestUpgradeWaitsForSpares(t *testing.T) {
 	})
 	spare := startReplica(t, "spare", testHooks{knows: api.LevelFirst}, next)
 	require.Eventually(t, "the spare to be in the way", func() bool {
-		u, _ := next.Finalize(t.Context(), true)
+		u, _ := next.internal().Finalize(t.Context(), true)
 		return strings.Contains(strings.Join(u.Missing(), " "), "spare")
 	})
 	require.NoError(t, spare.Leave(t.Context()))
 	require.Eventually(t, "the upgrade to be finalized", func() bool {
-		u, err := next.Finalize(t.Context(), false)
+		u, err := next.internal().Finalize(t.Context(), false)
 		return err == nil && u.Level == api.LevelLatest
 	})
 }

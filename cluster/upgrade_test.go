@@ -22,7 +22,7 @@ func TestAnotherNodeDoesNotRespondForAMember(t *testing.T) {
 	u, err := a.Finalize(w.ctx(), false)
 	assert.ErrorIs(t, err, backend.ErrRefused)
 	wantEqual(t, "levels", u.Nodes, []admin.NodeLevel{{ID: "a", Latest: api.LevelLatest}, {ID: "absent"}})
-	wantEqual(t, "health", a.Internal().Health(w.ctx())[1], admin.NodeHealth{ID: "absent"})
+	wantEqual(t, "health", a.internal().Health(w.ctx())[1], admin.NodeHealth{ID: "absent"})
 	wantEqual(t, "voters", a.Metrics().Voters, 1)
 	wantEqual(t, "who decides a mismatch", a.voterIDs(), []string{"a"})
 }

@@ -15,11 +15,7 @@ import (
 // is enough for an election. After that the client is better off with another node.
 const watchStartHeartbeats = 4
 
-var _ backend.Watcher = (*Node)(nil)
-
-// A Follower reads the changes of [Node.Follow]. Its method Next(ctx, dst) waits for changes and
-// appends them to dst. Call Close when it is no longer needed.
-type Follower = feed.Follower
+var _ backend.Watcher = internalNode{}
 
 // Follow returns a reader of changes: grants, releases and queued acquires. It starts after the
 // given entry, or now if after is 0. It returns backend.ErrTooLate if that entry is too old. A node
@@ -28,7 +24,7 @@ type Follower = feed.Follower
 //
 // To track all held locks, call Follow(0), then Inspect, and skip changes whose Index is at most
 // View.Index. The changes are local; other nodes may be ahead or behind.
-func (n *Node) Follow(after api.Index) (*Follower, error) {
+func (n internalNode) Follow(after api.Index) (*feed.Follower, error) {
 	return n.machine.Changes.Follow(after)
 }
 
@@ -42,7 +38,7 @@ func (n internalNode) History() *history.Recorder { return &n.machine.History }
 
 // Watch implements backend.Watcher. Like Follow, it reports local changes. An index beyond the end
 // of the cluster's log, such as one from before a restore, is a backend.TooLateError.
-func (n *Node) Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[backend.Events, error] {
+func (n internalNode) Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
 		if err := n.checkWatchStart(ctx, after); err != nil {
 			yield(backend.Events{}, err)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
 // A Client holds locks through a session with the service, which it renews in the background. It
@@ -46,10 +47,21 @@ func Open(ctx context.Context, rawURL string, o Options) (*Client, error) {
 	return c, err
 }
 
-// New returns a client that uses b, such as an embedded cluster.Node. It sends nothing, and Close
-// leaves b open. The error is ErrInvalid, listing every invalid option, or ErrUnsupported if b
-// does not meet Options.Require.
-func New(b backend.Backend, o Options) (*Client, error) { return newClient(b, o.config()) }
+// A Backend keeps locks: an embedded *cluster.Node, or an implementation of the interface in
+// package lockapi/backend, which has further methods.
+type Backend interface {
+	Capabilities() capability.Set
+}
+
+// New returns a client that uses b. It sends nothing, and Close leaves b open. The error is
+// ErrInvalid, listing every invalid option, or ErrUnsupported if b does not meet Options.Require.
+func New(b Backend, o Options) (*Client, error) {
+	full := backend.Of(b)
+	if full == nil {
+		return nil, fmt.Errorf("lockapi: %w: %T does not implement backend.Backend", ErrInvalid, b)
+	}
+	return newClient(full, o.config())
+}
 
 func newClient(b backend.Backend, config session.Config) (*Client, error) {
 	engine, err := session.NewClient(b, config)

@@ -1,9 +1,7 @@
 // Package transport provides the single TCP port on which a node serves every protocol. Its
 // subpackages are the client protocols.
 //
-// Packages cluster and cluster/server open a port themselves. Call [Listen] or [NewPort], and set
-// cluster.Config.Port, to know the address before the node starts, to use an inherited socket, or
-// to serve a [Protocol] of your own on the same port.
+// Packages cluster and cluster/server open a port themselves.
 //
 // # The port
 //

@@ -14,9 +14,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/transport/web"
 )
 
 const (
@@ -79,7 +77,7 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 	if err := server.UseFleetKey(&node, c.keys()); err != nil {
 		return err
 	}
-	served := server.Config{Node: node, HTTP: web.Options{ExternalURLs: c.ExternalURLs}, PublicHandler: true}
+	served := server.Config{Node: node, ExternalURLs: c.ExternalURLs, PublicHandler: true}
 	if r.node, err = server.Supervise(served); err != nil {
 		return err
 	}
@@ -201,10 +199,8 @@ func (r *Replica) ID() string { return r.id }
 // Ready returns nil if this replica is in contact with a leader, and otherwise says why not.
 func (r *Replica) Ready() error { return r.node.Server().Node().Ready() }
 
-// Status returns this replica's view of the fleet.
-func (r *Replica) Status(ctx context.Context) (admin.Status, error) {
-	return r.node.Server().Node().Status(ctx)
-}
+// Internal is for lockd's own packages. What it returns can change in any release.
+func (r *Replica) Internal() any { return r.node.Server().Node().Internal() }
 
 // Done returns a channel that is closed when the replica has stopped, or its node has failed, for
 // example because of its disk. The fleet then replaces the node. The client works for as long as it

@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/election"
 )
@@ -204,13 +205,13 @@ func TestQuorumLoss(t *testing.T) {
 			require.Eventually(t, "the survivor's log to have the value", func() bool {
 				return survivor.status().AppliedIndex >= max(all[1].status().AppliedIndex, all[2].status().AppliedIndex)
 			})
-			require.ErrorIs(t, survivor.node.Server().Node().DeclareLost(), backend.ErrRefused)
+			require.ErrorIs(t, admin.Of(survivor.node.Server().Node()).DeclareLost(), backend.ErrRefused)
 			f.crash(all[1:]...)
 			if recoverAfter == 0 {
 				require.Eventually(t, "the remedy", func() bool {
 					return strings.Contains(survivor.status().Waiting, "scale to zero")
 				})
-				require.NoError(t, survivor.node.Server().Node().DeclareLost())
+				require.NoError(t, admin.Of(survivor.node.Server().Node()).DeclareLost())
 			}
 			next := f.hold(survivor, "x")
 			require.True(t, !held.Valid() && next.Token > held.Token, "two holders, or the token did not rise")

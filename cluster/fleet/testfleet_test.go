@@ -154,7 +154,7 @@ func (f *testFleet) leave(all ...*testReplica) {
 }
 
 func (r *testReplica) status() admin.Status {
-	status, _ := r.Status(context.Background()) // never fails
+	status, _ := admin.Of(r).Status(context.Background()) // never fails
 	return status
 }
 

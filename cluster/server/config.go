@@ -6,17 +6,17 @@ import (
 	"net"
 	"strings"
 
+	"google.golang.org/grpc"
+
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/rpc"
-	"github.com/lockd-io/lockd/transport/web"
 )
 
 // Config configures a server. Only Node is required.
 type Config struct {
 	// Node configures the node. Its address, Credentials and Logger also apply to every protocol.
-	// If it has a Port, the caller must close that after the server. Its Policy must be nil.
 	Node cluster.Config
 	// Insecure allows an address other than loopback without TLS. Traffic is then unencrypted, and
 	// without a policy, every host that reaches the port can release any lock.
@@ -24,11 +24,19 @@ type Config struct {
 
 	// Protocols lists what the port serves in addition to gRPC and HTTP, each at most once.
 	Protocols []Protocol
-	// GRPC configures the gRPC server.
-	GRPC rpc.Options
-	// HTTP configures the HTTP server. Browsers can always use the host names in the node's
-	// addresses and certificate.
-	HTTP web.Options
+	// RegisterGRPC, if not nil, adds the program's own services to the node's port. Their calls
+	// share its TLS and quotas, but no policy applies: they must authorize their clients
+	// themselves.
+	RegisterGRPC func(grpc.ServiceRegistrar)
+	// Hosts lists the host names, without ports, that browsers can use in addition to IP addresses,
+	// localhost, names without a dot, and the names in the node's addresses and certificate. "*"
+	// allows every name, which lets any web page read this node through the browser of a visitor
+	// who can reach it.
+	Hosts []string
+	// ExternalURLs lists the URLs at which browsers reach this node through a proxy or load
+	// balancer, such as https://locks.example.com. Their host names are added to Hosts, and pages
+	// from their origins can make changes.
+	ExternalURLs []string
 	// PublicHandler lets every client of [Server.Handler] read the node's state, even if the node
 	// has TLS. That includes lock names, holders and stored values. PolicyFile must be empty.
 	PublicHandler bool
@@ -44,11 +52,10 @@ type Config struct {
 }
 
 // A Protocol is a [github.com/lockd-io/lockd/transport/resp.Protocol] or a
-// [github.com/lockd-io/lockd/transport/etcd.Protocol]. To serve a protocol of your own on the same
-// port, see package [transport].
+// [github.com/lockd-io/lockd/transport/etcd.Protocol].
 type Protocol interface {
-	// Start is called once by Open. On error, it leaves nothing running.
-	Start(*transport.Port, *host.Host) (host.Extension, error)
+	// Internal is for lockd's own packages.
+	Internal() any
 }
 
 // validate returns a *cluster.ConfigError that lists the invalid fields, or nil. It leaves Node to
@@ -60,15 +67,14 @@ func (c *Config) validate() error {
 			wrong = append(wrong, cluster.FieldError{Field: field, Problem: problem})
 		}
 	}
-	refuse(c.Node.Port == nil && c.Node.Listen == "", "Listen", "required without a Port")
-	refuse(c.Node.Policy != nil, "Policy", "authorizes no client: set PolicyFile instead")
+	refuse(serving.WiringOf(c.Node.Internal).Port == nil && c.Node.Listen == "", "Listen", "required")
 	refuse(c.PublicHandler && c.PolicyFile != "", "PublicHandler", "cannot be used with PolicyFile")
 	refuse(c.AuditFile != "" && c.AuditWriter != nil, "AuditWriter", "cannot be used with AuditFile")
 	refuse(c.AuditFile == auditToWriter, "AuditFile", "not a file: set AuditWriter instead")
 	listed := make(map[string]bool)
 	for _, p := range c.Protocols {
 		name := strings.TrimPrefix(fmt.Sprintf("%T", p), "*")
-		refuse(p == nil, "Protocols", "contains nil")
+		refuse(starterOf(p) == nil, "Protocols", "contains "+name+", which is not a protocol")
 		refuse(listed[name], "Protocols", "contains "+name+" twice")
 		listed[name] = true
 	}
@@ -76,6 +82,15 @@ func (c *Config) validate() error {
 		return nil
 	}
 	return &cluster.ConfigError{Fields: wrong}
+}
+
+// starterOf returns the function that starts p, or nil.
+func starterOf(p Protocol) host.Starter {
+	if p == nil {
+		return nil
+	}
+	start, _ := p.Internal().(host.Starter)
+	return start
 }
 
 // auditToWriter is the path with which access.OpenAudit uses its writer.
@@ -88,14 +103,14 @@ func fieldError(field string, err error) error {
 
 // hosts returns the Host headers that browsers may use: the names in the node's addresses and
 // in its certificate, such as a load balancer's. DNS rebinding cannot produce these.
-func hosts(c cluster.Config) []string {
+func hosts(c cluster.Config, port *transport.Port) []string {
 	var names []string
 	for _, address := range []string{c.Advertise, c.Listen} {
 		if name, _, err := net.SplitHostPort(address); err == nil && name != "" && net.ParseIP(name) == nil {
 			names = append(names, name)
 		}
 	}
-	if own := c.Port.Credentials(); own != nil {
+	if own := port.Credentials(); own != nil {
 		for _, name := range own.Certificate().Leaf.DNSNames {
 			if !strings.Contains(name, "*") {
 				names = append(names, name)

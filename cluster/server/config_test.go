@@ -13,13 +13,14 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // Browsers can use the configured host names and the node's own, and no others.
 func TestBrowserHosts(t *testing.T) {
 	t.Parallel()
 	c := Config{Node: cluster.Config{Credentials: credentials(t)}}
-	c.HTTP.Hosts = []string{"proxy.example.com"}
+	c.Hosts = []string{"proxy.example.com"}
 	s := start(t, c)
 	for name, want := range map[string]bool{"proxy": true, "locks": true, "other": false} {
 		r := httptest.NewRequest("GET", "https://"+name+".example.com/ui", nil)
@@ -30,7 +31,7 @@ func TestBrowserHosts(t *testing.T) {
 			t.Errorf("%s: status %d", r.Host, w.Code)
 		}
 	}
-	got := hosts(cluster.Config{Advertise: "a.example.com:1", Listen: "b.example.com:1", Port: s.port})
+	got := hosts(cluster.Config{Advertise: "a.example.com:1", Listen: "b.example.com:1"}, s.port)
 	if !slices.Contains(got, "a.example.com") || !slices.Contains(got, "b.example.com") {
 		t.Errorf("the names in the node's addresses are missing from %q", got)
 	}
@@ -40,10 +41,10 @@ func TestOptionsReachTheNodeAndProtocols(t *testing.T) {
 	t.Parallel()
 	c := Config{Node: cluster.Config{Credentials: credentials(t)}, PolicyFile: readerPolicy(t)}
 	registered := false
-	c.GRPC.Register = func(grpc.ServiceRegistrar) { registered = true }
+	c.RegisterGRPC = func(grpc.ServiceRegistrar) { registered = true }
 	s := start(t, c)
 	require.True(t, registered, "the program's gRPC services are not registered")
-	status, err := s.Node().Status(t.Context())
+	status, err := admin.Of(s.Node()).Status(t.Context())
 	require.NoError(t, err)
 	require.True(t, status.Condition.Policy != "", "the status lacks the policy's hash")
 	until := s.counts(t.Context())[0].(counts).Until
@@ -65,7 +66,7 @@ func TestStatusReportsAPolicyThatFailsToReload(t *testing.T) {
 		_ = s.node.Close()
 		_ = s.port.Close()
 	})
-	status, err := s.node.Status(t.Context())
+	status, err := admin.Of(s.node).Status(t.Context())
 	require.NoError(t, err)
 	require.True(t, strings.Contains(status.Condition.Files, "policy"), "the status lacks the policy's failure")
 }

@@ -14,8 +14,7 @@ import (
 const fleetClusterKey = "lockd: authenticated by the fleet's certificates"
 
 // UseFleetKey configures a node, whose ID must be set, to be secure with a fleet's key alone. It
-// sets Credentials, which need not be closed. For a Port, pass those to transport.Listen
-// afterwards.
+// sets Credentials, which need not be closed.
 //
 // Unless the node already has a ClusterKey, UseFleetKey also sets a public one and NoGossip,
 // because TLS does not cover gossip. The caller must not change these three fields afterwards. On

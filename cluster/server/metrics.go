@@ -13,18 +13,18 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport"
 )
 
 // counts holds the counters of a node and its port. Struct tags name each field's metric, so that
 // their packages need not depend on Prometheus.
 type counts struct {
-	cluster.Metrics
+	admin.Metrics
 	Port transport.Stats
 	// zero without TLS
 	Until time.Time `gauge:"lockd_certificate_expiry_timestamp_seconds" help:"Earliest expiry in this node's certificate chain."`
@@ -44,12 +44,12 @@ type buildInfo struct {
 
 // counts returns the server's counts, and each protocol's struct of the same kind.
 func (s *Server) counts(ctx context.Context) []any {
-	c := counts{Metrics: s.node.Metrics(), Port: s.port.Stats()}
+	c := counts{Metrics: admin.Of(s.node).Metrics(), Port: s.port.Stats()}
 	// An unresponsive member must not delay a scrape, which then gets the previous poll.
 	survey := s.monitor.Survey(5*time.Second, 250*time.Millisecond)
 	c.Findings, c.ClientsUntil = diagnose.Counts(survey.Findings()), survey.ClientExpiry()
 	c.Jobs = s.host.Service.JobMetrics(ctx, access.From(ctx))
-	status, _ := s.node.Status(ctx) // never fails
+	status, _ := admin.Of(s.node).Status(ctx) // never fails
 	c.Build = map[string]buildInfo{status.Condition.Build: {Running: true}}
 	if own := s.port.Credentials(); own != nil {
 		c.Until = own.Until()
@@ -170,9 +170,9 @@ func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
 			}
 		default:
 			switch h := v.Interface().(type) {
-			case cluster.Histogram:
+			case admin.Histogram:
 				to <- histogramOf(s.desc, h.Buckets[:], h.Bound, h.Sum.Seconds())
-			case cluster.LockHistogram:
+			case admin.LockHistogram:
 				to <- histogramOf(s.desc, h.Buckets[:], h.Bound, h.SumSeconds)
 			default:
 				to <- prometheus.MustNewConstMetric(s.desc, s.kind, number(v), s.value...)

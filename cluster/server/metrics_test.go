@@ -13,12 +13,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/internal/serving/mirror"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/etcd"
 	"github.com/lockd-io/lockd/transport/resp"
@@ -26,12 +26,12 @@ import (
 
 // fullCounts has a value for each kind of metric.
 func fullCounts(t *testing.T) []any {
-	m := cluster.Metrics{Leader: true, Term: 3, MachineTime: 1500 * time.Millisecond, TokenLead: time.Second / 4}
+	m := admin.Metrics{Leader: true, Term: 3, MachineTime: 1500 * time.Millisecond, TokenLead: time.Second / 4}
 	m.Commands[api.OpAcquire], m.Responses[api.StatusOK] = 7, 5
 	m.Proposals.Buckets[0], m.Proposals.Buckets[2], m.Proposals.Sum = 2, 1, 3*time.Millisecond
 	m.LogWrites.Buckets[len(m.LogWrites.Buckets)-1] = 1
 	m.Waits.Buckets[1], m.Holds.SumSeconds = 4, 1e12
-	m.Peers = map[string]cluster.PeerMetrics{"n2": {RoundTrip: time.Second / 8, Loss: 0.5}}
+	m.Peers = map[string]admin.PeerMetrics{"n2": {RoundTrip: time.Second / 8, Loss: 0.5}}
 	mirrored := mirror.Metrics{Up: true, Lost: 6}
 	mirrored.Names[mirror.Held] = 8
 	s := start(t, Config{Protocols: []Protocol{resp.Protocol{}, etcd.Protocol{}}})

@@ -14,11 +14,11 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/web"
 )
 
 // browse sends a browser's request to the server's handler, with readerPolicy's token.
@@ -35,8 +35,8 @@ func TestConfigTakesEffect(t *testing.T) {
 	var log logtest.Buffer
 	own, audit := credentials(t), filepath.Join(t.TempDir(), "audit")
 	s := start(t, Config{
-		Node:       cluster.Config{Credentials: own, Logger: slog.New(slog.NewTextHandler(&log, nil))},
-		HTTP:       web.Options{Hosts: []string{"listed.example"}, ExternalURLs: []string{"https://proxy.example"}},
+		Node:  cluster.Config{Credentials: own, Logger: slog.New(slog.NewTextHandler(&log, nil))},
+		Hosts: []string{"listed.example"}, ExternalURLs: []string{"https://proxy.example"},
 		PolicyFile: readerPolicy(t), AuditFile: audit, Protocols: []Protocol{brokenProtocol{}},
 	})
 	for name, want := range map[string]int{
@@ -72,7 +72,9 @@ func TestConfigTakesEffect(t *testing.T) {
 // A brokenProtocol starts, and then fails.
 type brokenProtocol struct{}
 
-func (p brokenProtocol) Start(port *transport.Port, _ *host.Host) (host.Extension, error) {
+func (p brokenProtocol) Internal() any { return host.Starter(p.start) }
+
+func (p brokenProtocol) start(port *transport.Port, _ *host.Host) (host.Extension, error) {
 	return host.Extension{Server: p, Listener: port.Listener(toyProtocol)}, nil
 }
 
@@ -101,7 +103,7 @@ func TestCallerKeepsItsPort(t *testing.T) {
 	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
 	require.NoError(t, err)
 	defer port.Close()
-	s := start(t, Config{Node: cluster.Config{Port: port}})
+	s := start(t, Config{Node: cluster.Config{Internal: serving.Wiring{Port: port}}})
 	require.NoError(t, s.Close())
 	conn, err := net.Dial("tcp", s.address())
 	require.NoError(t, err)
@@ -109,6 +111,6 @@ func TestCallerKeepsItsPort(t *testing.T) {
 }
 
 func TestBrowsersCanUseTheNodesAddresses(t *testing.T) {
-	got := hosts(cluster.Config{Advertise: "a.example:1", Listen: "b.example:1", Port: new(transport.Port)})
+	got := hosts(cluster.Config{Advertise: "a.example:1", Listen: "b.example:1"}, new(transport.Port))
 	require.True(t, slices.Equal(got, []string{"a.example", "b.example"}), fmt.Sprint(got))
 }

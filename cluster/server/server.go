@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/advice"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
@@ -35,7 +36,7 @@ type Server struct {
 	host     host.Host
 	monitor  *diagnose.Monitor
 	handler  http.Handler
-	serving  sync.WaitGroup // the calls of host.Server.Serve
+	running  sync.WaitGroup // the calls of host.Server.Serve
 
 	closing  context.Context // canceled by Close, which cuts a Stop short
 	cancel   context.CancelFunc
@@ -59,7 +60,7 @@ func Open(c Config) (*Server, error) {
 	return s, nil
 }
 
-// Node returns the node, for in-process clients and for its status. Stop the server, not the node.
+// Node returns the node, for in-process clients. Stop the server, not the node.
 func (s *Server) Node() *cluster.Node { return s.node }
 
 // Addr returns the address on which the server listens.
@@ -90,28 +91,31 @@ func (s *Server) openGuard(c *Config) (err error) {
 }
 
 func (s *Server) openNode(c *Config) (err error) {
-	if c.Node.Port == nil {
-		c.Node.Port, err = transport.Listen(c.Node.Listen, transport.Options{Logger: s.log, Credentials: c.Node.Credentials})
+	s.port = serving.WiringOf(c.Node.Internal).Port
+	if s.port == nil {
+		s.port, err = transport.Listen(c.Node.Listen, transport.Options{Logger: s.log, Credentials: c.Node.Credentials})
 		if err != nil {
 			return err
 		}
 		s.ownsPort = true
 	}
-	s.port = c.Node.Port
 	if isExposed(s.port) && !c.Insecure {
 		return fieldError("Credentials", errors.New("required off loopback: or set Insecure to accept plaintext"))
 	}
 	if c.Node.Logger != nil {
 		c.Node.Logger = s.log // one queue keeps the lines in order
 	}
-	c.Node.Policy = func() (string, error) { return s.guard.PolicyHash(), s.guard.Failure() }
+	serving.Rewire(&c.Node.Internal, func(w *serving.Wiring) {
+		w.Port = s.port
+		w.Policy = func() (string, error) { return s.guard.PolicyHash(), s.guard.Failure() }
+	})
 	s.node, err = cluster.Open(c.Node)
 	return err
 }
 
 // openHost starts what the protocols share.
 func (s *Server) openHost(c *Config) error {
-	node := s.node.Internal()
+	node := serving.NodeOf(s.node)
 	svc, err := service.New(node, service.Options{
 		Logger: s.log, Guard: s.guard, Panics: s.port.Panics(), Usage: s.port.Usage(),
 	})
@@ -139,7 +143,7 @@ func (s *Server) openHost(c *Config) error {
 
 // membersOfSpare implements host.Relay.Members.
 func (s *Server) membersOfSpare(ctx context.Context) (addresses []string) {
-	status, _ := s.node.Status(ctx) // never fails
+	status, _ := s.host.Node.Status(ctx) // never fails
 	if !status.Fleet.Spare {
 		return nil
 	}
@@ -158,28 +162,29 @@ func (s *Server) membersOfSpare(ctx context.Context) (addresses []string) {
 // startProtocols serves no client until every protocol has started.
 func (s *Server) startProtocols(c *Config) error {
 	for _, p := range c.Protocols {
-		e, err := p.Start(s.port, &s.host)
+		e, err := starterOf(p)(s.port, &s.host)
 		if err != nil {
 			return err
 		}
 		s.host.Extensions = append(s.host.Extensions, e)
 	}
-	c.HTTP.Hosts = append(hosts(c.Node), c.HTTP.Hosts...)
-	pages, err := web.New(&s.host, c.HTTP)
+	names := append(hosts(c.Node, s.port), c.Hosts...)
+	pages, err := web.New(&s.host, web.Options{Hosts: names, ExternalURLs: c.ExternalURLs})
 	if err != nil {
 		return err
 	}
 	s.handler = pages.ReadOnly(s.port.Credentials() != nil && !c.PublicHandler)
+	calls := rpc.New(&s.host, rpc.Options{Register: c.RegisterGRPC})
 	// These drain first, because their clients move to another node when they are asked to.
 	s.host.Extensions = slices.Insert(s.host.Extensions, 0,
-		host.Extension{Server: rpc.New(&s.host, c.GRPC), Listener: s.port.Listener(transport.GRPC)},
+		host.Extension{Server: calls, Listener: s.port.Listener(transport.GRPC)},
 		host.Extension{Server: pages, Listener: s.port.Listener(transport.HTTP)},
 	)
 	for _, e := range s.host.Extensions {
 		if e.Server == nil {
 			continue
 		}
-		s.serving.Go(func() {
+		s.running.Go(func() {
 			if err := e.Server.Serve(e.Listener); err != nil && !errors.Is(err, net.ErrClosed) {
 				s.log.Error("stopped serving", "error", err)
 			}

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/testing/assert"
@@ -124,7 +125,7 @@ func TestCredentialsProtectEveryProtocol(t *testing.T) {
 	s := start(t, Config{Node: cluster.Config{Credentials: credentials(t)}, Protocols: []Protocol{resp.Protocol{}}})
 	exchange(t, s, get("/v1/status"), "needs TLS")
 	exchange(t, s, "PING\r\n", "needs TLS")
-	if names := hosts(cluster.Config{Port: s.port}); !slices.Contains(names, "locks.example.com") {
+	if names := hosts(cluster.Config{}, s.port); !slices.Contains(names, "locks.example.com") {
 		t.Errorf("browsers cannot use the certificate's name, only %q", names)
 	}
 }
@@ -141,17 +142,18 @@ func TestRejectedConfigs(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"Listen: required":  func(c *Config) { c.Node.Listen = "" },
 		"DataDir: required": func(c *Config) { c.Node.DataDir = "" },
-		"Credentials: ":     func(c *Config) { c.Node.Port, c.Node.Credentials = plaintext, credentials(t) },
-		"Policy: ":          func(c *Config) { c.Node.Policy = func() (string, error) { return "", nil } },
-		"PolicyFile: ":      func(c *Config) { c.PolicyFile = missing },
-		"Password cannot":   func(c *Config) { c.PolicyFile = readerPolicy(t) },
-		"AuditFile: open":   func(c *Config) { c.AuditFile = missing },
-		"AuditFile: not":    func(c *Config) { c.AuditFile = "-" },
-		"AuditWriter: ":     func(c *Config) { c.AuditFile, c.AuditWriter = missing, io.Discard },
-		"set Insecure":      func(c *Config) { c.Node.Listen = ":0" },
-		"contains nil":      func(c *Config) { c.Protocols = []Protocol{nil} },
-		"twice":             func(c *Config) { c.Protocols = append(c.Protocols, &resp.Protocol{}) },
-		"ExternalURLs":      func(c *Config) { c.HTTP.ExternalURLs = []string{"locks"} },
+		"Credentials: ": func(c *Config) {
+			c.Node.Internal, c.Node.Credentials = serving.Wiring{Port: plaintext}, credentials(t)
+		},
+		"PolicyFile: ":    func(c *Config) { c.PolicyFile = missing },
+		"Password cannot": func(c *Config) { c.PolicyFile = readerPolicy(t) },
+		"AuditFile: open": func(c *Config) { c.AuditFile = missing },
+		"AuditFile: not":  func(c *Config) { c.AuditFile = "-" },
+		"AuditWriter: ":   func(c *Config) { c.AuditFile, c.AuditWriter = missing, io.Discard },
+		"set Insecure":    func(c *Config) { c.Node.Listen = ":0" },
+		"contains nil":    func(c *Config) { c.Protocols = []Protocol{nil} },
+		"twice":           func(c *Config) { c.Protocols = append(c.Protocols, &resp.Protocol{}) },
+		"ExternalURLs":    func(c *Config) { c.ExternalURLs = []string{"locks"} },
 	} {
 		c := valid
 		change(&c)
@@ -206,7 +208,9 @@ type stubborn struct {
 	closed chan struct{}
 }
 
-func (p stubborn) Start(port *transport.Port, _ *host.Host) (host.Extension, error) {
+func (p stubborn) Internal() any { return host.Starter(p.start) }
+
+func (p stubborn) start(port *transport.Port, _ *host.Host) (host.Extension, error) {
 	return host.Extension{
 		Server:    p,
 		Listener:  port.Listener(toyProtocol),

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
+	"github.com/lockd-io/lockd/internal/serving"
 )
 
 // Stop shuts the server down gracefully: it transfers leadership, asks clients to move to other
@@ -33,7 +34,7 @@ func (s *Server) Stop(ctx context.Context) error {
 // Leave is Stop for a node with [cluster.Config.Voters] that will not come back: see
 // [cluster.Node.Leave]. The server is closed even after an error.
 func (s *Server) Leave(ctx context.Context) error {
-	err := s.node.Internal().Resign(ctx)
+	err := serving.NodeOf(s.node).Resign(ctx)
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	return errors.Join(err, s.Stop(ctx))
@@ -102,7 +103,7 @@ func (s *Server) drain(ctx context.Context) {
 		}
 		_ = e.Listener.Close() // in case Serve has not run
 	}
-	s.serving.Wait()
+	s.running.Wait()
 }
 
 // release closes as much as Open has opened.

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/internal/serving"
 )
 
 // A Supervisor runs a server, and opens it again whenever its node stops with
@@ -24,9 +25,9 @@ type Supervisor struct {
 	err      error
 }
 
-// Supervise is like Open. The configuration must not have a Port, which serves only one node.
+// Supervise is like Open.
 func Supervise(c Config) (*Supervisor, error) {
-	if c.Node.Port != nil {
+	if serving.WiringOf(c.Node.Internal).Port != nil {
 		return nil, fieldError("Port", errors.New("cannot be opened again: set Listen instead"))
 	}
 	first, err := Open(c)

@@ -3,15 +3,15 @@ package server
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
 func TestReplayCountsNoWaitsOrHolds(t *testing.T) {
 	t.Parallel()
-	count := func(h cluster.LockHistogram) (sum uint64) {
+	count := func(h admin.LockHistogram) (sum uint64) {
 		for _, n := range h.Buckets {
 			sum += n
 		}
@@ -23,8 +23,8 @@ func TestReplayCountsNoWaitsOrHolds(t *testing.T) {
 		require.NoError(t, err)
 		c.Node.Listen = s.address()
 		lockThrough(t, s.address(), remote.Options{})
-		require.Eventually(t, "the hold is counted", func() bool { return count(s.node.Metrics().Holds) > 0 })
-		m := s.node.Metrics()
+		require.Eventually(t, "the hold is counted", func() bool { return count(admin.Of(s.node).Metrics().Holds) > 0 })
+		m := admin.Of(s.node).Metrics()
 		require.NoError(t, s.Close())
 		require.True(t, m.Commands[api.OpAcquire] > earlier, "the log was not replayed")
 		if count(m.Waits) != 1 || count(m.Holds) != 1 {

@@ -19,7 +19,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A Node is what cluster.Node.Internal returns. Package cluster documents the methods.
+// NodeOf returns the internal methods of a *cluster.Node.
+func NodeOf(node interface{ Internal() any }) Node { return node.Internal().(Node) }
+
+// A Node has those methods. Package cluster documents them.
 type Node interface {
 	backend.Backend
 	backend.Watcher

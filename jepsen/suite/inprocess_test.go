@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -131,7 +132,7 @@ func TestCluster(t *testing.T) {
 		})
 		require.NoError(t, err)
 		t.Cleanup(func() { node.Close() })
-		nodes = append(nodes, node)
+		nodes = append(nodes, serving.NodeOf(node))
 	}
 	client, err := lockapi.New(nodes[0], lockapi.Options{})
 	require.NoError(t, err)

@@ -2,9 +2,8 @@
 // forced releases. Applications that only take locks do not need it. Its errors are defined in
 // package lockapi.
 //
-// An embedded cluster.Node is an [Operator]. Any other program uses the HTTP API, which
-// docs/reference/http.md describes. A node and the Backend that remote.Open returns also report the
-// cluster's [Status].
+// [Of] returns an embedded node's. Any other program uses the HTTP API, which
+// docs/reference/http.md describes. The Go API here can change in a minor release.
 package admin
 
 import (

@@ -67,7 +67,7 @@ func TestStarvedLeaderIsReplaced(t *testing.T) {
 	}
 	require.Eventually(t, "the application leads", func() bool {
 		transfer := admin.MemberChange{Action: admin.TransferLeadership, ID: "greedy"}
-		return node.ChangeMembers(ctx, transfer, func(string) {}) == nil && len(node.Metrics().Peers) == 2
+		return admin.Of(node).ChangeMembers(ctx, transfer, func(string) {}) == nil && len(admin.Of(node).Metrics().Peers) == 2
 	})
 	client, err := lockapi.New(node, lockapi.Options{TTL: time.Minute})
 	require.NoError(t, err)

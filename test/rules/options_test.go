@@ -13,13 +13,13 @@ import (
 // warning, as cluster/config_effect.go does.
 var reviewedOptions = map[string]string{
 	"cluster.Config": "ID DataDir Listen Advertise Join Moved AutoFinalize NoGossip BootstrapExpect BootstrapAlone " +
-		"AwaitBackup Guard Voters StandbysMax Zone Discover RecoverAfter ClusterKey Credentials Port Logger Policy " +
-		"NextStart HeartbeatTimeout LeaderPriority SnapshotBytes SnapshotInterval TrailingLogs Journal",
+		"AwaitBackup Guard Voters StandbysMax Zone Discover RecoverAfter ClusterKey Credentials Logger " +
+		"HeartbeatTimeout LeaderPriority SnapshotBytes SnapshotInterval TrailingLogs Internal",
 	"lockapi.Options": "TTL Label Require WaitInDeadlocks OnWarning WarnBefore " +
 		"OnReport Logger",
 	"cluster/fleet.Config": "Peers Discover Key OtherKeys Name Zone LeaderPriority Voters MinReplicas RecoverAfter " +
 		"Listen Advertise DataDir ID HeartbeatTimeout ExternalURLs Client Logger",
-	"cluster/server.Config": "Node Insecure Protocols GRPC HTTP PublicHandler PolicyFile " +
+	"cluster/server.Config": "Node Insecure Protocols RegisterGRPC Hosts ExternalURLs PublicHandler PolicyFile " +
 		"AuditFile AuditWriter",
 	"internal/serving/mirror.Options":        "URL Publish Guard Hold Follow Logger",
 	"lockapi/remote.Options":                 "Spread Cluster TokenFile Logger TLS Credentials Dial",

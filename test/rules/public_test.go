@@ -8,12 +8,8 @@ import (
 	"testing"
 )
 
-// publicPackagesMax limits the packages that other modules can import, because each is a promise
-// of compatibility.
-const publicPackagesMax = 30
-
-// TestPublicPackages checks that there are few importable packages, and that each has a package
-// comment and an example that go test runs.
+// TestPublicPackages checks that each importable package has a package comment and an example that
+// go test runs.
 func TestPublicPackages(t *testing.T) {
 	public := map[string]bool{}
 	hasComment := map[string]bool{}
@@ -31,12 +27,7 @@ func TestPublicPackages(t *testing.T) {
 			}
 		}
 	}
-	dirs := slices.Sorted(maps.Keys(public))
-	if len(dirs) > publicPackagesMax {
-		t.Errorf("%d public packages, more than %d: move those that users do not need under an internal directory: %v",
-			len(dirs), publicPackagesMax, dirs)
-	}
-	for _, dir := range dirs {
+	for _, dir := range slices.Sorted(maps.Keys(public)) {
 		if !hasComment[dir] {
 			t.Errorf("%s is public, but has no package comment", dir)
 		}

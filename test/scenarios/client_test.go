@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/workload"
@@ -56,7 +57,7 @@ func (a *client) send(at *node, c api.Command) api.Result {
 func (s *scenario) send(at *node, c api.Command) api.Result {
 	s.t.Helper()
 	for {
-		r, err := at.Do(s.ctx, c)
+		r, err := serving.NodeOf(at).Do(s.ctx, c)
 		if err == nil {
 			return r
 		}
@@ -144,7 +145,7 @@ func (w *queuedAcquire) awaitGrant(at *node) api.Result {
 	ctx, cancel := context.WithCancel(w.a.s.ctx)
 	defer cancel()
 	w.a.renewal++
-	events, err := at.Attach(ctx, backend.Attachment{
+	events, err := serving.NodeOf(at).Attach(ctx, backend.Attachment{
 		Session: w.a.id, Incarnation: 1, Renewal: w.a.renewal, Secret: w.a.secret,
 	})
 	require.NoError(w.a.s.t, err)
@@ -199,7 +200,7 @@ func (a *client) closeSession(at *node) {
 func (a *client) inspect(at *node, name string) api.LockView {
 	a.s.t.Helper()
 	op := a.call(at, history.Op{Kind: history.Inspect, Name: name})
-	v, err := at.Inspect(a.s.ctx, backend.Query{Name: name})
+	v, err := serving.NodeOf(at).Inspect(a.s.ctx, backend.Query{Name: name})
 	require.NoError(a.s.t, err)
 	op.Holders = workload.Holders(v.Locks[0].Holders)
 	op.At = &history.Position{Index: uint64(v.Index)}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
@@ -73,7 +74,7 @@ func (w *faultyBackend) route(node backend.Backend, intercept func(api.Command) 
 // newLockClient returns a lockapi client on a faultyBackend.
 func (s *scenario) newLockClient(at *node, ttl time.Duration) (*lockapi.Client, *faultyBackend) {
 	s.t.Helper()
-	w := &faultyBackend{Backend: at.Node}
+	w := &faultyBackend{Backend: serving.NodeOf(at)}
 	c, err := lockapi.New(w, lockapi.Options{TTL: ttl, Label: "application"})
 	require.NoError(s.t, err)
 	return c, w
@@ -125,7 +126,7 @@ func (s *scenario) delayedRenewalResponse() bool {
 	a, backend := s.newLockClient(s.nodes[0], ttl)
 	b, _ := s.newLockClient(s.nodes[1], ttl)
 	defer b.Close(s.ctx)
-	defer backend.route(s.nodes[0].Node, nil)
+	defer backend.route(serving.NodeOf(s.nodes[0]), nil)
 	defer a.Close(s.ctx)
 	g, err := a.Mutex("x").Acquire(s.ctx)
 	require.NoError(t, err)
@@ -136,7 +137,7 @@ func (s *scenario) delayedRenewalResponse() bool {
 		at     time.Time
 	}
 	given := 0
-	backend.route(s.nodes[0].Node, func(c api.Command) (api.Result, error, bool) {
+	backend.route(serving.NodeOf(s.nodes[0]), func(c api.Command) (api.Result, error, bool) {
 		mu.Lock()
 		defer mu.Unlock()
 		switch {
@@ -165,7 +166,7 @@ func (s *scenario) delayedRenewalResponse() bool {
 	if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrLost) {
 		t.Errorf("the grant ended with %v", cause)
 	}
-	backend.route(s.nodes[0].Node, nil)
+	backend.route(serving.NodeOf(s.nodes[0]), nil)
 	return given > 0
 }
 
@@ -195,7 +196,7 @@ func TestOutageLongerThanLocalLease(t *testing.T) {
 	time.Sleep(ttl) // make the outage outlast the TTL
 	session := a.Session()
 	s.open(s.nodes[1])
-	backend.route(s.nodes[1].Node, nil) // before there is a quorum and machine time resumes
+	backend.route(serving.NodeOf(s.nodes[1]), nil) // before there is a quorum and machine time resumes
 	s.open(s.nodes[0])
 	s.open(s.nodes[2])
 	s.ready()

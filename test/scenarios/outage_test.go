@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
@@ -29,7 +30,7 @@ func TestLongWaitSurvivesRestarts(t *testing.T) {
 			c := first.numbered(api.Command{Op: api.OpRelease, Grant: 1 << 40})
 			c.Mark = mark
 			all.Go(func() {
-				if r, err := at(round).Do(s.ctx, c); err != nil || r.Status != api.StatusNotHeld {
+				if r, err := serving.NodeOf(at(round)).Do(s.ctx, c); err != nil || r.Status != api.StatusNotHeld {
 					t.Errorf("%+v, %v", r, err)
 				}
 			})

@@ -15,9 +15,11 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -47,18 +49,18 @@ func TestSecretsAreNotExposed(t *testing.T) {
 	require.Eventually(s.t, "snapshots", func() bool {
 		s.send(s.nodes[0], holder.numbered(api.Command{Op: api.OpRelease, Grant: 1 << 40}))
 		for _, n := range s.nodes {
-			if n.Metrics().SnapshotsTaken == 0 {
+			if admin.Of(n).Metrics().SnapshotsTaken == 0 {
 				return false
 			}
 		}
 		return true
 	})
 	for _, n := range s.nodes {
-		show(n.Inspect(s.ctx, backend.Query{Name: "x"}))
-		show(n.Status(s.ctx))
+		show(serving.NodeOf(n).Inspect(s.ctx, backend.Query{Name: "x"}))
+		show(admin.Of(n).Status(s.ctx))
 	}
 	denied := backend.Attachment{Session: holder.id, Incarnation: 1, Secret: waiter.secret}
-	_, err := s.nodes[2].Attach(s.ctx, denied)
+	_, err := serving.NodeOf(s.nodes[2]).Attach(s.ctx, denied)
 	show(fmt.Sprint(err), nil)
 	show(holder.release(s.nodes[0], "x", g.Grant), nil)
 	for _, n := range s.nodes {

@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // A stream renews many leases with few log entries. Expired leases get a TTL of 0.
@@ -29,7 +30,7 @@ func TestKeepAliveOfManyLeases(t *testing.T) {
 	}
 	s, err := api.LeaseKeepAlive(ctx)
 	require.NoError(t, err)
-	before := node.Metrics().Entries
+	before := admin.Of(node).Metrics().Entries
 	for id := int64(1); id <= leases; id++ {
 		require.NoError(t, s.Send(&pb.LeaseKeepAliveRequest{ID: id}))
 	}
@@ -45,7 +46,7 @@ func TestKeepAliveOfManyLeases(t *testing.T) {
 	}
 	_, err = s.Recv()
 	assert.ErrorIs(t, err, io.EOF)
-	if n := node.Metrics().Entries - before; n > leases/10 {
+	if n := admin.Of(node).Metrics().Entries - before; n > leases/10 {
 		t.Errorf("%d entries for %d renewals", n, leases)
 	}
 }

@@ -8,10 +8,12 @@ import (
 
 	"go.etcd.io/etcd/client/v3/concurrency"
 
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -124,7 +126,7 @@ func TestMutexWaitersLeave(t *testing.T) {
 // waiters counts the waiters for the lock "n".
 func waiters(t testing.TB, n *testNode) int {
 	t.Helper()
-	v, err := n.Inspect(contextOf(t), backend.Query{Name: "n"})
+	v, err := serving.NodeOf(n).Inspect(contextOf(t), backend.Query{Name: "n"})
 	require.NoError(t, err)
 	if len(v.Locks) == 0 {
 		return 0
@@ -169,7 +171,7 @@ func TestForcedReleaseEndsTheSession(t *testing.T) {
 	n, ctx := startNodes(t, 1)[0], contextOf(t)
 	s := session(t, dial(t, n), 10)
 	require.NoError(t, concurrency.NewMutex(s, "seat").Lock(ctx))
-	_, err := n.ForceRelease(ctx, "seat", 0, 0)
+	_, err := admin.Of(n).ForceRelease(ctx, "seat", 0, 0)
 	require.NoError(t, err)
 	select {
 	case <-s.Done():

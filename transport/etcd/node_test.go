@@ -49,7 +49,8 @@ func startNodes(t testing.TB, n int) []*testNode {
 	nodes, key := make([]*testNode, n), porttest.ClusterKey()
 	for i := range n {
 		node := startNode(t, ports[i], cluster.Config{
-			ID: fmt.Sprintf("n%d", i+1), DataDir: t.TempDir(), Join: join, NoGossip: true, BootstrapExpect: n, Port: ports[i],
+			ID: fmt.Sprintf("n%d", i+1), DataDir: t.TempDir(), Join: join, NoGossip: true, BootstrapExpect: n,
+			Internal:   serving.Wiring{Port: ports[i]},
 			ClusterKey: key,
 		})
 		t.Cleanup(func() {
@@ -74,9 +75,9 @@ func startNode(t testing.TB, port *transport.Port, c cluster.Config) *testNode {
 	t.Helper()
 	node, err := cluster.Open(c)
 	require.NoError(t, err)
-	svc, err := service.New(noExpiry{node.Internal()}, service.Options{Usage: port.Usage()})
+	svc, err := service.New(noExpiry{serving.NodeOf(node)}, service.Options{Usage: port.Usage()})
 	require.NoError(t, err)
-	s := newServer(svc, node.Internal(), nil)
+	s := newServer(svc, serving.NodeOf(node), nil)
 	grpc := rpc.New(&host.Host{Service: svc}, rpc.Options{Register: s.Register})
 	listener := port.Listener(transport.GRPC) // from here on the port serves gRPC
 	served := make(chan error, 1)

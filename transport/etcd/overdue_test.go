@@ -9,6 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/session/caller"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -33,10 +34,10 @@ func (n *leaderless) Do(ctx context.Context, c api.Command) (api.Result, error) 
 }
 
 func serveAfter(t *testing.T, n *testNode, outage func()) *server {
-	svc, err := service.New(&leaderless{noExpiry{n.Internal()}, outage}, service.Options{})
+	svc, err := service.New(&leaderless{noExpiry{serving.NodeOf(n)}, outage}, service.Options{})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = svc.Close(contextOf(t)) })
-	return newServer(svc, n.Internal(), nil)
+	return newServer(svc, serving.NodeOf(n), nil)
 }
 
 // A delete that waited for a leader executes, unless its key was written after a possible retry.
@@ -48,7 +49,7 @@ func TestOverdueDeleteSparesTheNextHold(t *testing.T) {
 		put, err := c.Put(contextOf(t), "k", "me")
 		require.NoError(t, err)
 		require.Eventually(t, "a sample", func() bool {
-			return n.Internal().LastTokenAt(time.Now()) >= api.Token(put.Header.Revision)
+			return serving.NodeOf(n).LastTokenAt(time.Now()) >= api.Token(put.Header.Revision)
 		})
 		s := serveAfter(t, n, func() {
 			time.Sleep(caller.RetryAfter)

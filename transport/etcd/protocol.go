@@ -13,8 +13,10 @@ type metrics struct {
 	Watches int `gauge:"lockd_etcd_watches" help:"etcd watches at this node."`
 }
 
-// Start implements server.Protocol. Only server.Open calls it.
-func (Protocol) Start(_ *transport.Port, h *host.Host) (host.Extension, error) {
+// Internal is for lockd's own packages. What it returns can change in any release.
+func (p Protocol) Internal() any { return host.Starter(p.start) }
+
+func (Protocol) start(_ *transport.Port, h *host.Host) (host.Extension, error) {
 	s := newServer(h.Service, h.Node, h.Logger)
 	g, err := newGateway(s)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // Reads stay out of the log, where they would slow down all clients. The exception is the first
@@ -50,7 +51,7 @@ func TestReadsAreNotInTheLog(t *testing.T) {
 }
 
 func appliedBy(t testing.TB, n *cluster.Node) api.Index {
-	s, err := n.Status(contextOf(t))
+	s, err := admin.Of(n).Status(contextOf(t))
 	require.NoError(t, err)
 	return api.Index(s.AppliedIndex)
 }

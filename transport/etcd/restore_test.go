@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
@@ -28,12 +29,12 @@ func TestWaitersAfterRestore(t *testing.T) {
 		from = clientv3.WithRev(r.Header.Revision + 1)
 	}
 	var file bytes.Buffer
-	require.NoError(t, old.SaveSnapshot(ctx, &file))
+	require.NoError(t, admin.Of(old).SaveSnapshot(ctx, &file))
 	restored := startNodes(t, 1)[0]
 	c = dial(t, restored)
 	early := c.Watch(ctx, keys[0], from, clientv3.WithCreatedNotify())
 	<-early
-	_, err = restored.RestoreSnapshot(ctx, &file, admin.Restore{ClientsStopped: true})
+	_, err = admin.Of(restored).RestoreSnapshot(ctx, &file, admin.Restore{ClientsStopped: true})
 	require.NoError(t, err)
 	for when, watch := range map[string]clientv3.WatchChan{"before": early, "after": c.Watch(ctx, keys[1], from)} {
 		if r := <-watch; !errors.Is(r.Err(), rpctypes.ErrCompacted) {
@@ -64,10 +65,10 @@ func TestWaiterAfterAllDisksAreLost(t *testing.T) {
 func TestWatchBeforeItsGap(t *testing.T) {
 	t.Parallel()
 	node, ctx := startNodes(t, 1)[0], contextOf(t)
-	lost := int64(node.Internal().KeyspaceRevision()) + 2
+	lost := int64(serving.NodeOf(node).KeyspaceRevision()) + 2
 	watch := dial(t, node).Watch(ctx, "key", clientv3.WithRev(lost), clientv3.WithCreatedNotify())
 	<-watch
-	_, err := node.Finalize(ctx, false) // raises the floor
+	_, err := admin.Of(node).Finalize(ctx, false) // raises the floor
 	require.NoError(t, err)
 	if r := <-watch; !errors.Is(r.Err(), rpctypes.ErrCompacted) {
 		t.Errorf("the watch gets %+v", r)

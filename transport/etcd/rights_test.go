@@ -19,6 +19,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -74,10 +75,10 @@ func TestKeysOfALease(t *testing.T) {
 	t.Parallel()
 	n := startNodes(t, 1)[0]
 	guard, _ := guardOf(t, "{prefix: mine, rights: [acquire]}, {prefix: seen, rights: [read]}", "")
-	svc, err := service.New(n.Internal(), service.Options{Guard: guard})
+	svc, err := service.New(serving.NodeOf(n), service.Options{Guard: guard})
 	require.NoError(t, err)
 	defer svc.Close(context.Background())
-	s, me := newServer(svc, n.Internal(), nil), guard.Caller("etcd", nil, nil).With("me").Context(t.Context())
+	s, me := newServer(svc, serving.NodeOf(n), nil), guard.Caller("etcd", nil, nil).With("me").Context(t.Context())
 	defer s.Close(context.Background())
 	for lease, keys := range [][]string{{"mine/a", "seen/a"}, {"mine/b", "other"}} {
 		id := int64(lease + 1)
@@ -115,10 +116,10 @@ func TestObserveAfterRightsRevoked(t *testing.T) {
 	t.Parallel()
 	n := startNodes(t, 1)[0]
 	guard, change := guardOf(t, "{prefix: e, rights: [read]}", "")
-	svc, err := service.New(n.Internal(), service.Options{Guard: guard})
+	svc, err := service.New(serving.NodeOf(n), service.Options{Guard: guard})
 	require.NoError(t, err)
 	defer svc.Close(context.Background())
-	s, me := newServer(svc, n.Internal(), nil), guard.Caller("etcd", nil, nil).With("me")
+	s, me := newServer(svc, serving.NodeOf(n), nil), guard.Caller("etcd", nil, nil).With("me")
 	defer s.Close(context.Background())
 	proclaim := func(value string) {
 		if _, err := n.server.Put(t.Context(), &pb.PutRequest{Key: []byte("e/1"), Value: []byte(value)}); err != nil {

@@ -22,8 +22,10 @@ type Protocol struct {
 	Scripts bool
 }
 
-// Start implements server.Protocol. Only server.Open calls it.
-func (p Protocol) Start(port *transport.Port, h *host.Host) (host.Extension, error) {
+// Internal is for lockd's own packages. What it returns can change in any release.
+func (p Protocol) Internal() any { return host.Starter(p.start) }
+
+func (p Protocol) start(port *transport.Port, h *host.Host) (host.Extension, error) {
 	o := options{Logger: h.Logger, Follow: func() (changeStream, error) { return h.Node.Follow(0) }}
 	if p.Password != "" {
 		if h.Service.Guard.HasPolicy() {

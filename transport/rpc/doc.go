@@ -1,15 +1,8 @@
 // Package rpc serves lockd.v1, the gRPC protocol of package lockapi/remote and the lockd command,
 // and gRPC's health and reflection services.
 //
-// Every node of package [github.com/lockd-io/lockd/cluster/server] serves it. A program needs this
-// package only for [Options], which adds its own gRPC services to the node's port:
-//
-//	s, err := server.Open(server.Config{
-//		Node: node,
-//		GRPC: rpc.Options{Register: func(r grpc.ServiceRegistrar) {
-//			billingpb.RegisterBillingServer(r, billing)
-//		}},
-//	})
+// Every node of package [github.com/lockd-io/lockd/cluster/server] serves it. Applications do not
+// import this package: server.Config.RegisterGRPC adds their own services to the port.
 package rpc
 
 // The protocol, for contributors. Package wire encodes the messages.

@@ -12,7 +12,6 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/server"
-	"github.com/lockd-io/lockd/transport/rpc"
 )
 
 // registerGreeter stands in for a function that protoc generates.
@@ -35,8 +34,8 @@ func Example() {
 	}
 	defer os.RemoveAll(dir)
 	s, err := server.Open(server.Config{
-		Node: cluster.Config{ID: "a", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true},
-		GRPC: rpc.Options{Register: registerGreeter},
+		Node:         cluster.Config{ID: "a", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true},
+		RegisterGRPC: registerGreeter,
 	})
 	if err != nil {
 		log.Fatal(err)

@@ -27,10 +27,9 @@ import (
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 )
 
-// Options configures a node's gRPC server, as server.Config.GRPC. The zero value is valid.
+// Options configures a node's gRPC server. The zero value is valid.
 type Options struct {
-	// Register, if not nil, adds the program's own services to the node's port. Their calls share
-	// its TLS and quotas, but no policy applies: they must authorize their clients themselves.
+	// Register is server.Config.RegisterGRPC.
 	Register func(grpc.ServiceRegistrar)
 }
 

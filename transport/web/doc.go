@@ -2,14 +2,9 @@
 // clients, every operator action, /healthz and /readyz for probes, /metrics for Prometheus, and the
 // dashboard at /ui. GET / lists the paths, and docs/reference/http.md describes them.
 //
-// Every node of package [github.com/lockd-io/lockd/cluster/server] serves it. A program needs this
-// package only for [Options]. To keep other web pages out, a node rejects browsers that use a host
-// name that it does not know, so name any proxy in front of it:
-//
-//	s, err := server.Open(server.Config{
-//		Node: node,
-//		HTTP: web.Options{ExternalURLs: []string{"https://locks.example.com"}},
-//	})
+// Every node of package [github.com/lockd-io/lockd/cluster/server] serves it. Applications do not
+// import this package. To keep other web pages out, a node rejects browsers that use a host name
+// that it does not know, so name any proxy in front of it in server.Config.ExternalURLs.
 package web
 
 // The design, for contributors.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/server"
-	"github.com/lockd-io/lockd/transport/web"
 )
 
 // Browsers can open the dashboard through a proxy, but not under any other name.
@@ -19,8 +18,8 @@ func Example() {
 	}
 	defer os.RemoveAll(dir)
 	s, err := server.Open(server.Config{
-		Node: cluster.Config{ID: "a", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true},
-		HTTP: web.Options{ExternalURLs: []string{"https://locks.example.com"}},
+		Node:         cluster.Config{ID: "a", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true},
+		ExternalURLs: []string{"https://locks.example.com"},
 	})
 	if err != nil {
 		log.Fatal(err)

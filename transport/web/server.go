@@ -21,16 +21,10 @@ import (
 	"github.com/lockd-io/lockd/internal/serving/service"
 )
 
-// Options configures a node's HTTP server, as server.Config.HTTP. The zero value is valid.
+// Options configures a node's HTTP server. The zero value is valid.
 type Options struct {
-	// Hosts lists the host names, without ports, that browsers can use in addition to IP addresses,
-	// localhost and names without a dot. "*" allows every name, which lets any web page read this
-	// node through the browser of a visitor who can reach it.
-	Hosts []string
-	// ExternalURLs lists the URLs at which browsers reach this node through a proxy or load
-	// balancer, such as https://locks.example.com. Their host names are added to Hosts, and pages
-	// from their origins can make changes.
-	ExternalURLs []string
+	// Hosts and ExternalURLs are as in server.Config, which adds the node's own names.
+	Hosts, ExternalURLs []string
 }
 
 func (o *Options) validate(h *host.Host) error {

@@ -137,7 +137,7 @@ func (s *Service) Jobs(ctx context.Context, who *access.Caller, prefix string, o
 	return page, nil
 }
 
-// JobMetrics are the metrics of all jobs. The field tags are as in cluster.Metrics.
+// JobMetrics are the metrics of all jobs. The field tags are as in admin.Metrics.
 type JobMetrics struct {
 	Total         int `gauge:"lockd_jobs" help:"Jobs that the cluster remembers."`
 	NeedAttention int `gauge:"lockd_jobs_needing_attention" help:"Jobs that are hung, late or misconfigured, or have failed."`

@@ -16,10 +16,12 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/internal/harness/clientdriver"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // subjectVariable makes the test binary run a subject with the bug that it names.
@@ -47,7 +49,8 @@ func startNode(t *testing.T) Suite {
 	node := s.Node()
 	require.NoError(t, node.WaitReady(t.Context()))
 	return Suite{
-		Cluster: node, Operator: node, Endpoints: []string{s.Addr().String()}, Seed: 1, Time: time.Second, Locks: 1500,
+		Cluster: serving.NodeOf(node), Operator: admin.Of(node), Endpoints: []string{s.Addr().String()},
+		Seed: 1, Time: time.Second, Locks: 1500,
 	}
 }
 

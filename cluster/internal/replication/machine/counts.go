@@ -4,20 +4,14 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-)
-
-// Sizes of the arrays in Counts. They have headroom so that a new op or status does not change the
-// types.
-const (
-	OpsCounted      = 32
-	StatusesCounted = 64
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // Counts holds counters since the Machine was created, and the current size of its state.
 type Counts struct {
 	Entries, EntryBytes                          uint64
-	Commands                                     [OpsCounted]uint64      // by op
-	Responses                                    [StatusesCounted]uint64 // by status
+	Commands                                     [admin.OpsCounted]uint64      // by op
+	Responses                                    [admin.StatusesCounted]uint64 // by status
 	ExpiredSessions, ExpiredGrants, ExpiredWaits uint64
 	Recalls, RecallTimeouts                      uint64
 	Unchecked                                    uint64 // see fsm.State.Unchecked
@@ -36,7 +30,7 @@ func (t *Counts) count(index api.Index, bytes int, commands []api.Command, outco
 	t.Entries++
 	t.EntryBytes += uint64(bytes)
 	for i := range commands {
-		t.Commands[min(int(commands[i].Op), OpsCounted-1)]++
+		t.Commands[min(int(commands[i].Op), admin.OpsCounted-1)]++
 	}
 	for i := range outcomes {
 		o := &outcomes[i]
@@ -45,7 +39,7 @@ func (t *Counts) count(index api.Index, bytes int, commands []api.Command, outco
 		}
 		switch o.Kind {
 		case api.OutcomeResponse:
-			t.Responses[min(int(o.Result.Status), StatusesCounted-1)]++
+			t.Responses[min(int(o.Result.Status), admin.StatusesCounted-1)]++
 		case api.OutcomeGranted:
 			if o.Result.Status == api.StatusTimeout {
 				t.ExpiredWaits++

@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // A testMachine is a Machine that stops after a failure like a node, together with its Callers.
@@ -325,7 +326,7 @@ func TestCounts(t *testing.T) {
 	got.count(2, 0, nil, []api.Outcome{loss, loss}) // resent in the same entry
 	got.count(3, 0, nil, []api.Outcome{loss})
 	want := Counts{Entries: 6, EntryBytes: 40, ExpiredSessions: 1, ExpiredGrants: 1, ExpiredWaits: 1, RecallTimeouts: 1}
-	want.Commands[OpsCounted-1], want.Responses[api.StatusOK], want.Responses[StatusesCounted-1] = 4, 2, 1
+	want.Commands[admin.OpsCounted-1], want.Responses[api.StatusOK], want.Responses[admin.StatusesCounted-1] = 4, 2, 1
 	if got != want {
 		t.Errorf("got %+v\nwant %+v", got, want)
 	}

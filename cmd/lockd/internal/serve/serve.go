@@ -17,9 +17,9 @@ import (
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/transport/etcd"
 	"github.com/lockd-io/lockd/transport/resp"
-	"github.com/lockd-io/lockd/transport/web"
 )
 
 // drainTimeout is how long a stopping server waits for its clients to move to other nodes. Running
@@ -51,9 +51,9 @@ func serve(command *cobra.Command, f *serveFlags) error {
 		return err
 	}
 	c := server.Config{
-		Insecure:  f.insecure,
-		Protocols: protocols(password, &f.mirror),
-		HTTP:      web.Options{ExternalURLs: f.externalURLs},
+		Insecure:     f.insecure,
+		Protocols:    protocols(password, &f.mirror),
+		ExternalURLs: f.externalURLs,
 	}
 	if err := f.access.apply(&c, cli.Direct(command.ErrOrStderr())); err != nil {
 		return err
@@ -82,7 +82,7 @@ func serve(command *cobra.Command, f *serveFlags) error {
 	ctx, _ := cli.Interruptible(command.Context())
 	next := &nextStart{running: f}
 	c.Node = f.config
-	c.Node.NextStart = next.problem
+	serving.Rewire(&c.Node.Internal, func(w *serving.Wiring) { w.NextStart = next.problem })
 	s, err := server.Supervise(c)
 	if errors.Is(err, syscall.EADDRNOTAVAIL) { // not exit code 64: a booting host might get the address soon
 		return fmt.Errorf("%w: this host does not have the --listen address; if it is an external address, use --advertise",

@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
@@ -127,7 +128,7 @@ func TestJournalIsCompleteAcrossRestarts(t *testing.T) {
 			stop, err := openJournal(path, &c)
 			require.NoError(t, err)
 			for range 50 {
-				c.Journal(fsm.Check{Index: 1, Hash: 2})
+				serving.WiringOf(c.Internal).Journal(fsm.Check{Index: 1, Hash: 2})
 			}
 			stop()
 		}

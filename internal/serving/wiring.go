@@ -1,0 +1,42 @@
+package serving
+
+import (
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/transport"
+)
+
+// Wiring is what package cluster/server and the lockd command give a node besides its
+// configuration, as cluster.Config.Internal. Every field is optional.
+type Wiring struct {
+	// Port accepts connections from other nodes. If nil, the node opens a port on Listen and closes
+	// it in Close. Otherwise the caller owns the port and must keep it open while the node runs.
+	// Listen must then be empty or name the same address, and Credentials be nil or the Port's.
+	Port *transport.Port
+
+	// Policy returns the hash of the active access policy and the error of its last reload. The
+	// node only reports them, in its status and to lockd doctor.
+	Policy func() (hash string, reloadErr error)
+
+	// NextStart returns what would go wrong if the program were restarted now, such as an invalid
+	// configuration file, or nil. It must not block. The node only reports the error, likewise.
+	NextStart func() error
+
+	// Journal is called in order after each entry and each restored snapshot, with the index and
+	// the hash of all outcomes up to it. The hash at an index is the same on all nodes and across
+	// restarts unless they have diverged. Journal delays the next entry, so it must not call the
+	// node or block: a blocked leader would keep its leadership but serve no requests.
+	Journal func(fsm.Check)
+}
+
+// WiringOf returns the Wiring in a cluster.Config.Internal, which may be nil.
+func WiringOf(internal any) Wiring {
+	w, _ := internal.(Wiring)
+	return w
+}
+
+// Rewire changes the Wiring in a cluster.Config.Internal. Copies of the Config keep theirs.
+func Rewire(internal *any, change func(*Wiring)) {
+	w := WiringOf(*internal)
+	change(&w)
+	*internal = w
+}

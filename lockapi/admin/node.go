@@ -1,0 +1,21 @@
+package admin
+
+import "context"
+
+// A Node is an embedded node, as the operator of its program sees it.
+type Node interface {
+	Operator
+
+	// Status returns this node's view of its cluster. It sends nothing, and never fails.
+	Status(context.Context) (Status, error)
+	// Metrics returns the current metrics. It may block while an entry is being applied.
+	Metrics() Metrics
+	// DeclareLost makes the survivors of a fleet form a new cluster, like `lockd fleet recover`.
+	// The caller asserts that most voters are permanently gone: if they are only partitioned, they
+	// keep granting the same locks. The error is ErrRefused if this node has recently had a leader.
+	DeclareLost() error
+}
+
+// Of returns the operator's interface of a *cluster.Node, or of a *fleet.Replica's current node.
+// It panics for any other type.
+func Of(node interface{ Internal() any }) Node { return node.Internal().(Node) }
