@@ -66,7 +66,8 @@ func (w *backupWriter) Write(b []byte) (written int, err error) {
 		w.to.Header().Set("Content-Type", typeBackup)
 		w.began = true
 		n, err := w.to.Write(part)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			return written, err
 		}
 	}

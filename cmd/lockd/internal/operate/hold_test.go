@@ -179,7 +179,7 @@ func TestHoldAfterUnknownOutcome(t *testing.T) {
 			first := <-b.requests
 			require.True(t, first == <-b.requests && first != api.Nonce{}, "the retry is another request")
 		} else {
-			term.run("hold x", cli.ExitCode(cli.WithExitCode(retryFailure)), "You might hold the lock")
+			term.run("hold x", cli.ExitFailure, "You might hold the lock")
 		}
 		term.run("free x", 0, "^freed x")
 	}
