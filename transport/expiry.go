@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/expiry"
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // ClientCertificates returns the certificates that clients of any protocol have used recently,
@@ -22,7 +22,7 @@ func (p *Port) recordAccepted(c *conn, verified [][]*x509.Certificate) {
 	if chain == nil {
 		return
 	}
-	if _, err := certs.NodeID(chain[0]); err != nil {
+	if _, err := pki.NodeID(chain[0]); err != nil {
 		p.certificates.Accepted(&c.certificate, c.host(), chain)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/internal/pki"
 )
 
 // A Protocol describes how to recognize a protocol's connections and how to refuse them. A port can
@@ -37,19 +37,19 @@ var (
 	// Refusal, because a node trusts nothing before the handshake. Its PlaintextRefusal only
 	// explains why the handshake fails.
 	Node = Protocol{
-		Name: "node", Prefixes: []string{nodeMagic}, ALPN: certs.ProtocolNode,
+		Name: "node", Prefixes: []string{nodeMagic}, ALPN: pki.ProtocolNode,
 		PlaintextRefusal: string([]byte{1, 0, versionTLS}),
 	}
 	// GRPC is HTTP/2, recognized by its connection preface.
 	GRPC = Protocol{
-		Name: "grpc", Prefixes: []string{"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"}, ALPN: certs.ProtocolGRPC,
+		Name: "grpc", Prefixes: []string{"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"}, ALPN: pki.ProtocolGRPC,
 		Refusal:          "lockd: gRPC is not served at this time",
 		PlaintextRefusal: "lockd: this port needs TLS: specify its CA (lockd --ca FILE; etcdctl --cacert FILE, and https://)",
 	}
 	// HTTP is HTTP/1.
 	HTTP = Protocol{
 		Name: "http", Prefixes: []string{"GET ", "HEAD ", "POST ", "PUT ", "PATCH ", "DELETE ", "LOCK ", "UNLOCK ",
-			"OPTIONS ", "CONNECT ", "TRACE "}, ALPN: certs.ProtocolHTTP,
+			"OPTIONS ", "CONNECT ", "TRACE "}, ALPN: pki.ProtocolHTTP,
 		Refusal: httpResponse("503 Service Unavailable", "unavailable", "lockd: HTTP is not served at this time"),
 		PlaintextRefusal: httpResponse("400 Bad Request", "invalid",
 			"lockd: this port needs TLS: use https:// (curl --cacert ca.pem https://...)"),

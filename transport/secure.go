@@ -9,7 +9,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/internal/pki"
 )
 
 // secure performs the TLS handshake on c, whose first bytes are in c.unread, and switches c to the
@@ -19,7 +19,7 @@ func (p *Port) secure(c *conn) (alpn string, err error) {
 	defer gate.leave()
 	var node bool
 	inner := tls.Server(gate, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		node = certs.IsNode(hello)
+		node = pki.IsNode(hello)
 		if !node {
 			gate.enter()
 		}
@@ -127,5 +127,5 @@ func checkCertificate(nc net.Conn, peer Identity) error {
 	case cert == nil:
 		return errors.New("it has no certificate")
 	}
-	return certs.CheckNode(cert, peer.ID)
+	return pki.CheckNode(cert, peer.ID)
 }

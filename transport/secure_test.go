@@ -21,19 +21,20 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
-func newCA(t *testing.T) *certs.CA {
+func newCA(t *testing.T) *pki.CA {
 	t.Helper()
-	a, err := certs.NewCA(certs.Days(9))
+	a, err := pki.NewCA(pki.Days(9))
 	require.NoError(t, err)
 	return a
 }
 
 // saved writes a certificate to files.
-func saved(t *testing.T, a *certs.CA, pair certs.Pair, err error) certs.Files {
+func saved(t *testing.T, a *pki.CA, pair pki.Pair, err error) certs.Files {
 	t.Helper()
 	require.NoError(t, err)
 	files, err := pair.Save(filepath.Join(t.TempDir(), "files"), a)
@@ -42,9 +43,9 @@ func saved(t *testing.T, a *certs.CA, pair certs.Pair, err error) certs.Files {
 }
 
 // nodeCredentials returns credentials for a node on loopback, issued by a.
-func nodeCredentials(t *testing.T, a *certs.CA, id string) *certs.Credentials {
+func nodeCredentials(t *testing.T, a *pki.CA, id string) *certs.Credentials {
 	t.Helper()
-	pair, err := a.Node(id, []string{"127.0.0.1"}, certs.Days(1))
+	pair, err := a.Node(id, []string{"127.0.0.1"}, pki.Days(1))
 	c, err := certs.OpenNode(nil, saved(t, a, pair, err), id, "127.0.0.1")
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
@@ -68,7 +69,7 @@ func TestSecureRouting(t *testing.T) {
 	listeners := map[string]net.Listener{
 		"grpc": p.Listener(GRPC), "http": p.Listener(HTTP), "resp": p.Listener(RESP), "node": p.NodeListener(),
 	}
-	pair, err := a.Client("me", certs.Days(1))
+	pair, err := a.Client("me", pki.Days(1))
 	named := saved(t, a, pair, err)
 	for _, c := range []struct {
 		offers []string
@@ -166,14 +167,14 @@ func TestPlaintextRefusals(t *testing.T) {
 // its peer trusts.
 func TestNodeCertificates(t *testing.T) {
 	ours, other := newCA(t), newCA(t)
-	node := func(a *certs.CA, id string, valid certs.Period) certs.Files {
+	node := func(a *pki.CA, id string, valid pki.Period) certs.Files {
 		pair, err := a.Node(id, nil, valid)
 		return saved(t, a, pair, err)
 	}
-	right := node(ours, "a", certs.Days(1))
-	pair, err := ours.Client("a", certs.Days(1))
+	right := node(ours, "a", pki.Days(1))
+	pair, err := ours.Client("a", pki.Days(1))
 	client := saved(t, ours, pair, err)
-	foreign := node(other, "a", certs.Days(1))
+	foreign := node(other, "a", pki.Days(1))
 	foreign.CA = right.CA
 	now := time.Now()
 	for what, c := range map[string]struct {
@@ -185,11 +186,11 @@ func TestNodeCertificates(t *testing.T) {
 		"all is right":        {"b", right, someKey, ""},
 		"no certificate":      {"b", certs.Files{CA: right.CA}, someKey, "certificate required"},
 		"a client's":          {"b", client, someKey, "bad certificate"},
-		"another node's":      {"b", node(ours, "c", certs.Days(1)), someKey, "for node c, not for node a"},
+		"another node's":      {"b", node(ours, "c", pki.Days(1)), someKey, "for node c, not for node a"},
 		"another authority's": {"b", foreign, someKey, "unknown certificate authority"},
-		"expired": {"b", node(ours, "a", certs.Period{From: now.AddDate(0, 0, -2), Until: now.AddDate(0, 0, -1)}),
+		"expired": {"b", node(ours, "a", pki.Period{From: now.AddDate(0, 0, -2), Until: now.AddDate(0, 0, -1)}),
 			someKey, "expired"},
-		"not valid yet": {"b", node(ours, "a", certs.Period{From: now.AddDate(0, 0, 1), Until: now.AddDate(0, 0, 2)}),
+		"not valid yet": {"b", node(ours, "a", pki.Period{From: now.AddDate(0, 0, 1), Until: now.AddDate(0, 0, 2)}),
 			someKey, "not valid yet"},
 		"another key":     {"b", right, otherKey, ErrKey.Error()},
 		"another answers": {"c", right, someKey, "for node c, not for node b"},
@@ -225,7 +226,7 @@ func TestNodeCertificates(t *testing.T) {
 	}
 }
 
-func otherCA(t *testing.T, a *certs.CA) string {
+func otherCA(t *testing.T, a *pki.CA) string {
 	t.Helper()
 	files, err := a.Save(filepath.Join(t.TempDir(), "ca"))
 	require.NoError(t, err)

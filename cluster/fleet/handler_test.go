@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/operator"
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/serving/overview"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
@@ -119,7 +120,7 @@ func (f *testFleet) requireNeedsKey(spare *testReplica) {
 
 	anonymous := own.Call("localhost")
 	anonymous.GetClientCertificate = nil
-	anonymous.NextProtos = []string{certs.ProtocolHTTP}
+	anonymous.NextProtos = []string{pki.ProtocolHTTP}
 	transport := &http.Transport{TLSClientConfig: anonymous, DisableKeepAlives: true}
 	url := "https://" + spare.config.Listen + "/v1/locks"
 	request, err := http.NewRequestWithContext(f.context(), http.MethodGet, url, nil)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
@@ -20,14 +21,14 @@ import (
 func TestClientCertificatesAreReported(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	ending := func(days int) certs.Period {
-		return certs.Period{From: now.AddDate(-1, 0, 0), Until: now.AddDate(0, 0, days)}
+	ending := func(days int) pki.Period {
+		return pki.Period{From: now.AddDate(-1, 0, 0), Until: now.AddDate(0, 0, days)}
 	}
-	ca, err := certs.NewCA(ending(999))
+	ca, err := pki.NewCA(ending(999))
 	require.NoError(t, err)
-	stranger, err := certs.NewCA(ending(999))
+	stranger, err := pki.NewCA(ending(999))
 	require.NoError(t, err)
-	save := func(pair certs.Pair, err error) certs.Files {
+	save := func(pair pki.Pair, err error) certs.Files {
 		require.NoError(t, err)
 		files, err := pair.Save(t.TempDir(), ca)
 		require.NoError(t, err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/internal/operator"
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -140,7 +141,7 @@ func TestPublicClusterKeyAdmitsNoNode(t *testing.T) {
 		"a member":       member.CallNode(),
 		"a stranger":     stranger.CallNode(),
 		"a client":       clientOptions(t, fleetOf("a")).Credentials.CallNode(),
-		"no certificate": {InsecureSkipVerify: true, NextProtos: []string{certs.ProtocolNode}},
+		"no certificate": {InsecureSkipVerify: true, NextProtos: []string{pki.ProtocolNode}},
 		"no ALPN":        {InsecureSkipVerify: true},
 		"plaintext":      nil,
 	} {

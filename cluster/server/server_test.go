@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/host"
@@ -68,9 +69,9 @@ func readerPolicy(t *testing.T) (path string) {
 
 func credentials(t *testing.T) *certs.Credentials {
 	t.Helper()
-	ca, err := certs.NewCA(certs.Days(100))
+	ca, err := pki.NewCA(pki.Days(100))
 	require.NoError(t, err)
-	pair, err := ca.Node("n1", []string{"127.0.0.1", "locks.example.com"}, certs.Days(90))
+	pair, err := ca.Node("n1", []string{"127.0.0.1", "locks.example.com"}, pki.Days(90))
 	require.NoError(t, err)
 	files, err := pair.Save(t.TempDir(), ca)
 	require.NoError(t, err)

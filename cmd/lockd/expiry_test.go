@@ -9,6 +9,7 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
@@ -16,15 +17,15 @@ import (
 
 func TestCommandsWarnAboutTheirCertificate(t *testing.T) {
 	t.Parallel()
-	ca, err := certs.NewCA(certs.Days(999))
+	ca, err := pki.NewCA(pki.Days(999))
 	require.NoError(t, err)
-	save := func(pair certs.Pair, err error) certs.Files {
+	save := func(pair pki.Pair, err error) certs.Files {
 		require.NoError(t, err)
 		files, err := pair.Save(t.TempDir(), ca)
 		require.NoError(t, err)
 		return files
 	}
-	own, err := certs.OpenNode(nil, save(ca.Node("n1", []string{"127.0.0.1"}, certs.Days(99))), "n1", "")
+	own, err := certs.OpenNode(nil, save(ca.Node("n1", []string{"127.0.0.1"}, pki.Days(99))), "n1", "")
 	require.NoError(t, err)
 	defer own.Close()
 	s, err := server.Open(server.Config{Node: cluster.Config{
@@ -35,7 +36,7 @@ func TestCommandsWarnAboutTheirCertificate(t *testing.T) {
 	require.NoError(t, s.Node().WaitReady(t.Context()))
 
 	const warning = "the certificate of this client expires"
-	f := save(ca.Client("jobs", certs.Period{From: time.Now().AddDate(-1, 0, 0), Until: time.Now().AddDate(0, 0, 5)}))
+	f := save(ca.Client("jobs", pki.Period{From: time.Now().AddDate(-1, 0, 0), Until: time.Now().AddDate(0, 0, 5)}))
 	url := "--backend=lockd://" + s.Addr().String() + "?ca=" + f.CA + "&cert=" + f.Cert + "&key=" + f.Key
 	var output logtest.Buffer
 	code := execute([]string{"run", "--dry-run", url, "a", "--", "true"}, io.Discard, &output)

@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/dial"
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/remote"
@@ -174,7 +175,7 @@ func (c *Client) connect(ctx context.Context, to target) (net.Conn, error) {
 	}
 	host, _, _ := net.SplitHostPort(to.endpoint)
 	config := c.options.Credentials.Call(host)
-	config.NextProtos = []string{certs.ProtocolHTTP}
+	config.NextProtos = []string{pki.ProtocolHTTP}
 	secure := tls.Client(conn, config)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/dial"
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
@@ -21,17 +22,17 @@ import (
 
 // HTTP requests carry the client's certificate and token, and never follow a redirect elsewhere.
 func TestRequestsUseClientCredentials(t *testing.T) {
-	authority, err := certs.NewCA(certs.Days(2))
+	authority, err := pki.NewCA(pki.Days(2))
 	require.NoError(t, err)
-	save := func(p certs.Pair, err error) certs.Files {
+	save := func(p pki.Pair, err error) certs.Files {
 		t.Helper()
 		require.NoError(t, err)
 		files, err := p.Save(t.TempDir(), authority)
 		require.NoError(t, err)
 		return files
 	}
-	node, client := save(authority.Node("n1", []string{"127.0.0.1"}, certs.Days(1))),
-		save(authority.Client("ops", certs.Days(1)))
+	node, client := save(authority.Node("n1", []string{"127.0.0.1"}, pki.Days(1))),
+		save(authority.Client("ops", pki.Days(1)))
 	credentials, err := certs.OpenNode(nil, node, "n1", "")
 	require.NoError(t, err)
 	defer credentials.Close()

@@ -9,19 +9,29 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-func newCA(t *testing.T) *CA {
+func newCA(t *testing.T) *pki.CA {
 	t.Helper()
-	a, err := NewCA(Days(10))
+	a, err := pki.NewCA(pki.Days(10))
 	require.NoError(t, err)
 	return a
 }
 
+// openAsCA loads any certificate and key as those of a CA.
+func openAsCA(t *testing.T, p pki.Pair) (*pki.CA, error) {
+	t.Helper()
+	dir := t.TempDir()
+	_, err := (&pki.CA{Pair: p}).Save(dir)
+	require.NoError(t, err)
+	return pki.OpenCA(dir)
+}
+
 // saved writes a certificate to files.
-func saved(t *testing.T, a *CA, p Pair, err error) Files {
+func saved(t *testing.T, a *pki.CA, p pki.Pair, err error) Files {
 	t.Helper()
 	require.NoError(t, err)
 	f, err := p.Save(t.TempDir(), a)
@@ -33,13 +43,13 @@ func saved(t *testing.T, a *CA, p Pair, err error) Files {
 func TestOpenNode(t *testing.T) {
 	a, other := newCA(t), newCA(t)
 	now := time.Now()
-	node := func(by *CA, id, host string, valid Period) Files {
+	node := func(by *pki.CA, id, host string, valid pki.Period) Files {
 		p, err := by.Node(id, []string{host, "10.0.0.1"}, valid)
 		return saved(t, by, p, err)
 	}
-	right, second := node(a, "n1", "n1.example", Days(1)), node(a, "n1", "n1.example", Days(1))
-	client, err := a.Client("n1", Days(1))
-	theirs := node(other, "n1", "n1.example", Days(1))
+	right, second := node(a, "n1", "n1.example", pki.Days(1)), node(a, "n1", "n1.example", pki.Days(1))
+	client, err := a.Client("n1", pki.Days(1))
+	theirs := node(other, "n1", "n1.example", pki.Days(1))
 	for what, c := range map[string]struct {
 		files Files
 		host  string
@@ -50,11 +60,12 @@ func TestOpenNode(t *testing.T) {
 		"no host to check":  {right, "", ""},
 		"another host":      {right, "n2.example", "n2.example"},
 		"another address":   {right, "10.0.0.2", "10.0.0.2"},
-		"another node":      {node(a, "n2", "n1.example", Days(1)), "n1.example", "for node n2, not for node n1"},
+		"another node":      {node(a, "n2", "n1.example", pki.Days(1)), "n1.example", "for node n2, not for node n1"},
 		"a client's":        {saved(t, a, client, err), "n1.example", "not for a node"},
-		"expired": {node(a, "n1", "n1.example", Period{now.AddDate(0, 0, -2), now.AddDate(0, 0, -1)}),
+		"expired": {node(a, "n1", "n1.example", pki.Period{From: now.AddDate(0, 0, -2), Until: now.AddDate(0, 0, -1)}),
 			"n1.example", "has expired"},
-		"not valid yet": {node(a, "n1", "n1.example", Period{now.AddDate(0, 0, 1), now.AddDate(0, 0, 2)}), "n1.example",
+		"not valid yet": {node(a, "n1", "n1.example", pki.Period{From: now.AddDate(0, 0, 1), Until: now.AddDate(0, 0, 2)}),
+			"n1.example",
 			"not valid before"},
 		"another authority":  {Files{right.CA, theirs.Cert, theirs.Key}, "n1.example", "not signed by"},
 		"key of another":     {Files{right.CA, right.Cert, second.Key}, "n1.example", "does not match"},
@@ -85,15 +96,15 @@ func TestCA(t *testing.T) {
 	if info, err := os.Stat(files.Key); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v %v", info, err)
 	}
-	if _, err := a.Client("x", Days(11)); err == nil {
+	if _, err := a.Client("x", pki.Days(11)); err == nil {
 		t.Error("a certificate outlives its authority")
 	}
 	require.NoError(t, os.WriteFile(files.CA, append(append([]byte{}, other.Cert...), a.Cert...), 0o600))
-	again, err := OpenCA(dir)
+	again, err := pki.OpenCA(dir)
 	require.NoError(t, err)
-	p, err := again.Node("n1", []string{"localhost"}, Days(1))
+	p, err := again.Node("n1", []string{"localhost"}, pki.Days(1))
 	f := saved(t, again, p, err)
-	if _, err := parseCA(Pair{p.Cert, p.Key}); err == nil {
+	if _, err := openAsCA(t, p); err == nil {
 		t.Error("a node is an authority")
 	}
 	require.NoError(t, os.WriteFile(f.CA, a.Cert, 0o600))
@@ -107,7 +118,7 @@ func TestCA(t *testing.T) {
 // Valid new files take effect. Invalid ones are logged and ignored.
 func TestReload(t *testing.T) {
 	a := newCA(t)
-	p, err := a.Node("n1", []string{"localhost"}, Days(1))
+	p, err := a.Node("n1", []string{"localhost"}, pki.Days(1))
 	f := saved(t, a, p, err)
 	log := new(logtest.Buffer)
 	c, err := OpenNode(slog.New(slog.NewTextHandler(log, nil)), f, "n1", "localhost")
@@ -117,7 +128,7 @@ func TestReload(t *testing.T) {
 	first := inForce()
 	for _, step := range []struct{ id, says string }{{"n2", "for node n2, not for node n1"},
 		{"n1", "loaded changed files"}} {
-		next, err := a.Node(step.id, []string{"localhost"}, Days(1))
+		next, err := a.Node(step.id, []string{"localhost"}, pki.Days(1))
 		from := saved(t, a, next, err)
 		for _, move := range [][2]string{{from.Cert, f.Cert}, {from.Key, f.Key}} {
 			require.NoError(t, os.Rename(move[0], move[1]))
@@ -141,7 +152,7 @@ func TestReload(t *testing.T) {
 func TestOpenCAOfAFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "ca.pem")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
-	if _, err := OpenCA(file); err == nil || !strings.Contains(err.Error(), "specify the directory") {
+	if _, err := pki.OpenCA(file); err == nil || !strings.Contains(err.Error(), "specify the directory") {
 		t.Error(err)
 	}
 }

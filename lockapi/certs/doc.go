@@ -1,6 +1,6 @@
 // Package certs manages the certificates with which nodes and clients authenticate each other. It
 // loads and reloads them, builds the TLS configurations for all sides, and diagnoses certificate
-// problems. It also provides a minimal CA for deployments without one.
+// problems. `lockd cert` issues certificates for deployments without a CA.
 //
 // A node's certificate carries the URI lockd:node:ID, which is required to take part in Raft. Nodes
 // verify each other's chain, role and ID but not the host name, because a node can move. Clients
@@ -10,8 +10,4 @@
 // certificate.
 //
 // A client's name is its certificate's subject common name.
-//
-//	ca, err := certs.NewCA(certs.Days(3650))
-//	...
-//	pair, err := ca.Node("n1", []string{"10.0.0.1"}, certs.Days(365))
 package certs

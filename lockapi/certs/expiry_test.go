@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -31,10 +32,11 @@ func TestExpiring(t *testing.T) {
 		{day, day / 2, 0, ""},
 		{day, day / 4, 3, "expires at"},
 	} {
-		authority, err := NewCA(Days(1000))
+		authority, err := pki.NewCA(pki.Days(1000))
 		require.NoError(t, err)
 		now := time.Now()
-		pair, err := authority.Node("n1", []string{"127.0.0.1"}, Period{now.Add(-time.Hour), now.Add(c.life)})
+		valid := pki.Period{From: now.Add(-time.Hour), Until: now.Add(c.life)}
+		pair, err := authority.Node("n1", []string{"127.0.0.1"}, valid)
 		require.NoError(t, err)
 		files, err := pair.Save(t.TempDir()+"/files", authority)
 		require.NoError(t, err)
@@ -57,9 +59,9 @@ func TestExpiring(t *testing.T) {
 // A CA is judged by its own lifetime, even if what it has issued is not due.
 func TestExpiringCA(t *testing.T) {
 	now := time.Now()
-	old, err := NewCA(Period{now.Add(-3000 * day), now.Add(20 * day)})
+	old, err := pki.NewCA(pki.Period{From: now.Add(-3000 * day), Until: now.Add(20 * day)})
 	require.NoError(t, err)
-	pair, err := old.Node("n1", nil, Days(1))
+	pair, err := old.Node("n1", nil, pki.Days(1))
 	require.NoError(t, err)
 	files, err := pair.Save(t.TempDir(), old)
 	require.NoError(t, err)
@@ -73,7 +75,7 @@ func TestExpiringCA(t *testing.T) {
 	require.True(t, warns(OpenClient(nil, files)), "a client does not warn")
 	require.True(t, warns(OpenClient(nil, Files{CA: files.CA})), "a client with a token does not warn")
 
-	next, err := NewCA(Days(3000))
+	next, err := pki.NewCA(pki.Days(3000))
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(files.CA, append(next.Cert, old.Cert...), 0o600))
 	require.True(t, warns(OpenNode(nil, files, "n1", "")), "a node that depends on the old CA does not warn")

@@ -38,9 +38,8 @@ var alerts = []struct{ alert, advice string }{
 	{"tls: protocol version not supported", "the other side does not use TLS, or not version 1.3"},
 }
 
-// Explain returns a *Problem if err is a known TLS misconfiguration, even if only its message
-// survives, as in gRPC errors. It returns other errors unchanged.
-func Explain(err error) error {
+// explain is Explain without a Fleet.
+func explain(err error) error {
 	var name x509.HostnameError
 	var invalid x509.CertificateInvalidError
 	switch {
@@ -65,12 +64,14 @@ func Explain(err error) error {
 	return err
 }
 
-// Explain is like the function Explain, for an error on a connection that used c, which may be nil.
-// The peer's alerts say more about a Fleet's certificate, because only its issuer can be wrong.
+// Explain returns a *Problem if err, from a connection that used c, is a known TLS
+// misconfiguration, even if only its message survives, as in gRPC errors. It returns other errors
+// unchanged. c may be nil.
 func (c *Credentials) Explain(err error) error {
 	if c == nil || c.fleet == nil || err == nil || errors.As(err, new(*Problem)) {
-		return Explain(err)
+		return explain(err)
 	}
+	// The peer's alerts say more about a Fleet's certificate, because only its issuer can be wrong.
 	peer := rejected(err)
 	unknown := errors.As(err, new(x509.UnknownAuthorityError))
 	switch {
@@ -83,7 +84,7 @@ func (c *Credentials) Explain(err error) error {
 	case peer != nil:
 		return &Problem{Err: err} // the right fleet, but not a node
 	}
-	return Explain(err)
+	return explain(err)
 }
 
 // rejected returns the peer's certificate if err says that it failed verification, or nil.

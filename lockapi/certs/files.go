@@ -3,7 +3,6 @@ package certs
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/reload"
 )
 
@@ -121,7 +121,7 @@ func (f Files) read() (*material, error) {
 		if err != nil {
 			return nil, err
 		}
-		authorities, err := parseCertificates(text)
+		authorities, err := pki.ParseCertificates(text)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", f.CA, err)
 		}
@@ -147,48 +147,13 @@ func (f Files) read() (*material, error) {
 	return m, nil
 }
 
-// parseCertificates returns all certificates in PEM data, and fails if there are none.
-func parseCertificates(text []byte) (all []*x509.Certificate, err error) {
-	for {
-		var block *pem.Block
-		block, text = pem.Decode(text)
-		if block == nil {
-			break
-		}
-		if block.Type != blockCertificate {
-			continue
-		}
-		c, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, c)
-	}
-	if len(all) == 0 {
-		return nil, errors.New("no PEM certificate found")
-	}
-	return all, nil
-}
-
-// ALPN protocol names.
-const (
-	ProtocolNode = "lockd-node"
-	ProtocolHTTP = "http/1.1"
-	ProtocolGRPC = "h2"
-)
-
 // Accept returns the server configuration for a ClientHello. A peer that claims to be a node must
 // present a node certificate. For clients, a certificate is optional.
 func (c *Credentials) Accept(hello *tls.ClientHelloInfo) *tls.Config {
-	if IsNode(hello) {
+	if pki.IsNode(hello) {
 		return c.current().nodes
 	}
 	return c.current().clients
-}
-
-// IsNode reports whether the peer claims to be a node.
-func IsNode(hello *tls.ClientHelloInfo) bool {
-	return slices.Contains(hello.SupportedProtos, ProtocolNode)
 }
 
 // acceptClients returns a node's configuration for client connections. It prefers HTTP/1, because
@@ -196,7 +161,7 @@ func IsNode(hello *tls.ClientHelloInfo) bool {
 func (m *material) acceptClients() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*m.pair},
-		NextProtos: []string{ProtocolHTTP, ProtocolGRPC},
+		NextProtos: []string{pki.ProtocolHTTP, pki.ProtocolGRPC},
 		ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: m.roots,
 		// A session ticket would admit a client whose CA is no longer trusted.
 		SessionTicketsDisabled: true,
@@ -206,9 +171,9 @@ func (m *material) acceptClients() *tls.Config {
 // acceptNodes returns a node's configuration for incoming node connections.
 func (m *material) acceptNodes() *tls.Config {
 	c := m.acceptClients()
-	c.NextProtos, c.ClientAuth = []string{ProtocolNode}, tls.RequireAndVerifyClientCert
+	c.NextProtos, c.ClientAuth = []string{pki.ProtocolNode}, tls.RequireAndVerifyClientCert
 	c.VerifyConnection = func(s tls.ConnectionState) error {
-		_, err := NodeID(s.PeerCertificates[0])
+		_, err := pki.NodeID(s.PeerCertificates[0])
 		return err
 	}
 	return c
@@ -218,7 +183,7 @@ func (m *material) acceptNodes() *tls.Config {
 // checked later, once the peer has claimed one; see NodeID.
 func (c *Credentials) CallNode() *tls.Config {
 	config := c.current().callAnyNode()
-	config.NextProtos = []string{ProtocolNode}
+	config.NextProtos = []string{pki.ProtocolNode}
 	return config
 }
 
@@ -231,7 +196,7 @@ func (m *material) callAnyNode() *tls.Config {
 			if _, err := m.verify(s.PeerCertificates, x509.ExtKeyUsageServerAuth); err != nil {
 				return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
 			}
-			_, err := NodeID(s.PeerCertificates[0])
+			_, err := pki.NodeID(s.PeerCertificates[0])
 			return err
 		},
 	}

@@ -12,6 +12,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/pki"
 )
 
 const (
@@ -71,7 +73,7 @@ func checkFleetKey(which string, key []byte) error {
 // address. They also work as a client's credentials, with the ID as its name. They contain none of
 // the fleet's keys, and need not be closed.
 func (f Fleet) Node(id string) (*Credentials, error) {
-	m, err := f.issue(func(a *CA) (Pair, error) { return a.Node(id, nil, always()) })
+	m, err := f.issue(func(a *pki.CA) (pki.Pair, error) { return a.Node(id, nil, always()) })
 	if err == nil {
 		err = m.checkNode(id, "") // not every ID fits in a URI
 	}
@@ -89,7 +91,7 @@ func (f Fleet) Client(name string) (*Credentials, error) {
 	if name == "" {
 		return nil, errors.New("a client's certificate needs a name")
 	}
-	m, err := f.issue(func(a *CA) (Pair, error) { return a.Client(name, always()) })
+	m, err := f.issue(func(a *pki.CA) (pki.Pair, error) { return a.Client(name, always()) })
 	if err != nil {
 		return nil, fmt.Errorf("certificate for client %q: %w", name, err)
 	}
@@ -97,7 +99,7 @@ func (f Fleet) Client(name string) (*Credentials, error) {
 }
 
 // issue returns material that trusts the CAs of all keys, with a certificate from the CA of Key.
-func (f Fleet) issue(certify func(*CA) (Pair, error)) (*material, error) {
+func (f Fleet) issue(certify func(*pki.CA) (pki.Pair, error)) (*material, error) {
 	if err := f.Validate(); err != nil {
 		return nil, err
 	}
@@ -106,13 +108,13 @@ func (f Fleet) issue(certify func(*CA) (Pair, error)) (*material, error) {
 		return nil, err
 	}
 	roots := x509.NewCertPool()
-	roots.AddCert(own.cert)
+	roots.AddCert(own.Certificate())
 	for _, key := range f.OtherKeys {
 		other, err := deriveCA(key, f.Name)
 		if err != nil {
 			return nil, err
 		}
-		roots.AddCert(other.cert)
+		roots.AddCert(other.Certificate())
 	}
 	issued, err := certify(own)
 	if err != nil {
@@ -127,7 +129,7 @@ func (f Fleet) issue(certify func(*CA) (Pair, error)) (*material, error) {
 
 // deriveCA returns the CA of a fleet's key and name. Its subject and key are the same in every
 // process. The rest of its certificate need not be, because that is never sent.
-func deriveCA(fleetKey []byte, name string) (*CA, error) {
+func deriveCA(fleetKey []byte, name string) (*pki.CA, error) {
 	key, err := deriveKey(bytes.TrimSpace(fleetKey), name)
 	if err != nil {
 		return nil, err
@@ -138,7 +140,8 @@ func deriveCA(fleetKey []byte, name string) (*CA, error) {
 	}
 	// The fingerprint selects the CA during a rotation, so a handshake checks only one signature.
 	fingerprint := sha256.Sum256(public)
-	return selfSign(pkix.Name{CommonName: fleetIssuer, SerialNumber: fmt.Sprintf("%x", fingerprint[:8])}, key, always())
+	subject := pkix.Name{CommonName: fleetIssuer, SerialNumber: fmt.Sprintf("%x", fingerprint[:8])}
+	return pki.SelfSign(subject, key, always())
 }
 
 // deriveKey returns the CA's private key. It is ECDSA rather than Ed25519, which the health checks
@@ -158,8 +161,10 @@ func deriveKey(secret []byte, name string) (*ecdsa.PrivateKey, error) {
 
 // always returns a period that contains the time of any clock. Its end means "no expiry" in RFC
 // 5280. An expiry would protect nothing, because the fleet's key can issue another certificate.
-func always() Period {
-	return Period{time.Date(1950, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)}
+func always() pki.Period {
+	return pki.Period{
+		From: time.Date(1950, 1, 1, 0, 0, 0, 0, time.UTC), Until: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),
+	}
 }
 
 // isFromFleet reports whether c, which may be nil, claims that some fleet's CA issued it.

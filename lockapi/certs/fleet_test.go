@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -62,9 +63,9 @@ func TestFleetRoles(t *testing.T) {
 			server, client *tls.Config
 			wrong          string
 		}{
-			"dials as a node":         {accepting(node), pretend(ProtocolNode), c.asNode},
+			"dials as a node":         {accepting(node), pretend(pki.ProtocolNode), c.asNode},
 			"dials as a client":       {accepting(node), pretend(), c.asClient},
-			"serves a node":           {pretend(ProtocolNode), node.CallNode(), c.asServer},
+			"serves a node":           {pretend(pki.ProtocolNode), node.CallNode(), c.asServer},
 			"serves a client by name": {pretend(), client.Call("any.example"), c.asServer},
 			"serves a client by IP":   {pretend(), client.Call("192.0.2.1"), c.asServer},
 		} {

@@ -1,13 +1,17 @@
 package certs
 
 import (
+	"crypto"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/pem"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -42,16 +46,16 @@ func handshake(t *testing.T, server, client *tls.Config) (resumed bool, wrong st
 // connection.
 func TestRoles(t *testing.T) {
 	a, other := newCA(t), newCA(t)
-	issue := func(by *CA, role string) *Credentials {
-		p, err := by.Client("n1", Days(1))
+	issue := func(by *pki.CA, role string) *Credentials {
+		p, err := by.Client("n1", pki.Days(1))
 		switch role {
 		case "node":
-			p, err = by.Node("n1", []string{"n1.example"}, Days(1))
+			p, err = by.Node("n1", []string{"n1.example"}, pki.Days(1))
 		case "server": // an unrelated service
-			p, err = by.issue(&x509.Certificate{
+			p, err = by.Issue(&x509.Certificate{
 				Subject: pkix.Name{CommonName: "n1"}, DNSNames: []string{"n1.example"},
 				ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-			}, Days(1))
+			}, pki.Days(1))
 		}
 		f := saved(t, by, p, err)
 		f.CA = saved(t, a, p, err).CA // all sides trust a
@@ -60,7 +64,7 @@ func TestRoles(t *testing.T) {
 		t.Cleanup(c.Close)
 		return c
 	}
-	p, err := a.Node("n1", []string{"n1.example"}, Days(1))
+	p, err := a.Node("n1", []string{"n1.example"}, pki.Days(1))
 	node, err := OpenNode(nil, saved(t, a, p, err), "n1", "n1.example")
 	require.NoError(t, err)
 	defer node.Close()
@@ -82,7 +86,7 @@ func TestRoles(t *testing.T) {
 		"a client of others": {issue(other, "client"), "unknown authority", "unknown authority", "unknown authority",
 			"not valid for any names"},
 	} {
-		pretends := &tls.Config{Certificates: []tls.Certificate{*c.files.Get().pair}, NextProtos: []string{ProtocolNode}}
+		pretends := &tls.Config{Certificates: []tls.Certificate{*c.files.Get().pair}, NextProtos: []string{pki.ProtocolNode}}
 		for what, is := range map[string]struct {
 			server, client *tls.Config
 			wrong          string
@@ -111,17 +115,19 @@ func TestRoles(t *testing.T) {
 // A CA can sign node and client certificates, but no intermediate CA.
 func TestNoIntermediateCA(t *testing.T) {
 	a := newCA(t)
-	key, err := newKey()
+	root, err := tls.X509KeyPair(a.Cert, a.Key)
 	require.NoError(t, err)
-	valid := Days(1)
-	between, err := sign(&x509.Certificate{
+	valid := pki.Days(1)
+	key := root.PrivateKey.(crypto.Signer) // the intermediate shares it
+	signed, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
 		Subject: pkix.Name{CommonName: "between"}, NotBefore: valid.From, NotAfter: valid.Until,
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	}, a.cert, key, a.key)
+	}, root.Leaf, key.Public(), key)
 	require.NoError(t, err)
-	by, err := parseCA(between)
+	between := pki.Pair{Cert: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed}), Key: a.Key}
+	by, err := openAsCA(t, between)
 	require.NoError(t, err)
-	p, err := by.Node("n1", nil, Period{valid.From, valid.Until.Add(-time.Hour)})
+	p, err := by.Node("n1", nil, pki.Period{From: valid.From, Until: valid.Until.Add(-time.Hour)})
 	p.Cert = append(p.Cert, between.Cert...)
 	if c, err := OpenNode(nil, saved(t, a, p, err), "n1", ""); err == nil {
 		c.Close()

@@ -4,33 +4,11 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/expiry"
+	"github.com/lockd-io/lockd/internal/pki"
 )
-
-// nodeRole, followed by the node ID, is the URI that marks a node certificate.
-const nodeRole = "lockd:node:"
-
-// NodeID returns the node ID in a certificate, or an error if it is not a node certificate.
-func NodeID(c *x509.Certificate) (string, error) {
-	for _, uri := range c.URIs {
-		if id, ok := strings.CutPrefix(uri.String(), nodeRole); ok && id != "" {
-			return id, nil
-		}
-	}
-	return "", fmt.Errorf("the certificate of %s is not for a node: it has no URI %sID", nameOf(c), nodeRole)
-}
-
-// CheckNode returns an error unless the certificate belongs to the node with the given ID.
-func CheckNode(c *x509.Certificate, id string) error {
-	named, err := NodeID(c)
-	if err == nil && named != id {
-		err = fmt.Errorf("the certificate is for node %s, not for node %s", named, id)
-	}
-	return err
-}
 
 // checkNode returns an error if peers or clients would reject this node's certificate.
 func (m *material) checkNode(id, host string) error {
@@ -41,7 +19,7 @@ func (m *material) checkNode(id, host string) error {
 	case now.Before(own.NotBefore):
 		return fmt.Errorf("it is not valid before %s, and this host's clock says %s", stamp(own.NotBefore), stamp(now))
 	}
-	if err := CheckNode(own, id); err != nil {
+	if err := pki.CheckNode(own, id); err != nil {
 		return err
 	}
 	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
@@ -61,14 +39,6 @@ func (m *material) checkNode(id, host string) error {
 }
 
 func stamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
-
-// nameOf returns a human-readable name for a certificate's subject.
-func nameOf(c *x509.Certificate) string {
-	if c.Subject.CommonName != "" {
-		return c.Subject.CommonName
-	}
-	return c.Subject.String()
-}
 
 // Expiring returns a warning if the process's certificate or CA has expired or expires soon, and
 // "" otherwise. Soon means within 30 days and within the last third of its lifetime, since

@@ -6,14 +6,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 func TestConfiguredCredentialsAreUsed(t *testing.T) {
-	authority, err := certs.NewCA(certs.Days(2))
+	authority, err := pki.NewCA(pki.Days(2))
 	require.NoError(t, err)
-	pair, err := authority.Client("ops", certs.Days(1))
+	pair, err := authority.Client("ops", pki.Days(1))
 	require.NoError(t, err)
 	files, err := pair.Save(t.TempDir(), authority)
 	require.NoError(t, err)

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -19,15 +20,15 @@ import (
 
 func TestLongRunningClientWarnsAndPresentsItsRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ca, err := certs.NewCA(certs.Days(999))
+		ca, err := pki.NewCA(pki.Days(999))
 		require.NoError(t, err)
-		save := func(pair certs.Pair, err error) certs.Files {
+		save := func(pair pki.Pair, err error) certs.Files {
 			require.NoError(t, err)
 			files, err := pair.Save(t.TempDir(), ca)
 			require.NoError(t, err)
 			return files
 		}
-		own, err := certs.OpenNode(nil, save(ca.Node("n1", []string{"a"}, certs.Days(99))), "n1", "")
+		own, err := certs.OpenNode(nil, save(ca.Node("n1", []string{"a"}, pki.Days(99))), "n1", "")
 		require.NoError(t, err)
 		defer own.Close()
 		pipe := bufconn.Listen(1 << 16)
@@ -36,7 +37,7 @@ func TestLongRunningClientWarnsAndPresentsItsRenewal(t *testing.T) {
 		serveAlone(t, port.Listener(transport.GRPC))
 
 		until := time.Now().Add(30*24*time.Hour + time.Minute)
-		files := save(ca.Client("app", certs.Period{From: until.AddDate(-1, 0, 0), Until: until}))
+		files := save(ca.Client("app", pki.Period{From: until.AddDate(-1, 0, 0), Until: until}))
 		b := openInMemory(t, pipe, Options{TLS: files})
 		newClient := func() (warnings func() int) {
 			var log logtest.Buffer
@@ -52,7 +53,7 @@ func TestLongRunningClientWarnsAndPresentsItsRenewal(t *testing.T) {
 		wantEqual(t, first(), 1)
 		wantEqual(t, newClient()(), 1)
 
-		link, year := b.responsiveLink(), certs.Days(365)
+		link, year := b.responsiveLink(), pki.Days(365)
 		renewed, err := ca.Client("app", year)
 		require.NoError(t, err)
 		replaceFile(t, files.Cert, string(renewed.Cert))

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
@@ -222,11 +223,11 @@ func TestForbiddenAfterItWasSent(t *testing.T) {
 // A client can also be identified by its certificate.
 func TestCertificateIsReplaced(t *testing.T) {
 	t.Parallel()
-	authority, err := certs.NewCA(certs.Days(2))
+	authority, err := pki.NewCA(pki.Days(2))
 	require.NoError(t, err)
 	issue := func(name string) certs.Files {
 		t.Helper()
-		pair, err := authority.Client(name, certs.Days(1))
+		pair, err := authority.Client(name, pki.Days(1))
 		require.NoError(t, err)
 		files, err := pair.Save(t.TempDir(), authority)
 		require.NoError(t, err)

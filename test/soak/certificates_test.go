@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // An issuer replaces the CA and all certificates in each rotation. Processes trust the previous and
@@ -26,12 +26,12 @@ type issuer struct {
 
 type generation struct {
 	dir      string
-	ca, next *certs.CA
+	ca, next *pki.CA
 	trusted  *x509.CertPool
 }
 
-func newCA(t *testing.T) *certs.CA {
-	ca, err := certs.NewCA(certs.Days(365))
+func newCA(t *testing.T) *pki.CA {
+	ca, err := pki.NewCA(pki.Days(365))
 	require.NoError(t, err)
 	return ca
 }
@@ -48,17 +48,17 @@ func (i *issuer) rotate(t *testing.T) {
 	g := &generation{dir: t.TempDir(), ca: previous.next, next: newCA(t), trusted: x509.NewCertPool()}
 	bundle := slices.Concat(g.ca.Cert, g.next.Cert, previous.ca.Cert)
 	g.trusted.AppendCertsFromPEM(bundle)
-	save := func(name string, pair certs.Pair) {
+	save := func(name string, pair pki.Pair) {
 		files, err := pair.Save(filepath.Join(g.dir, name), g.ca)
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(files.CA, bundle, 0o600))
 	}
 	for _, id := range []string{"n1", "n2", "n3"} {
-		pair, err := g.ca.Node(id, []string{"127.0.0.1"}, certs.Days(90))
+		pair, err := g.ca.Node(id, []string{"127.0.0.1"}, pki.Days(90))
 		require.NoError(t, err)
 		save(id, pair)
 	}
-	pair, err := g.ca.Client("client", certs.Days(90))
+	pair, err := g.ca.Client("client", pki.Days(90))
 	require.NoError(t, err)
 	save("client", pair)
 
@@ -70,7 +70,7 @@ func (i *issuer) rotate(t *testing.T) {
 // dial connects with a new certificate for an identity.
 func (i *issuer) dial(ctx context.Context, address, identity string, protocols ...string) (net.Conn, error) {
 	g := i.latest.Load()
-	pair, err := g.ca.Client(identity, certs.Days(90))
+	pair, err := g.ca.Client(identity, pki.Days(90))
 	if err != nil {
 		return nil, err
 	}

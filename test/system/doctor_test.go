@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // Each node develops a problem, and lockd doctor reports them, most serious first. A problem that
@@ -62,7 +62,7 @@ func TestDoctor(t *testing.T) {
 	one, two, three := c.nodes[0], c.nodes[1], c.nodes[2]
 	now := time.Now()
 	moveOver(t, c.issueNode(t, c.authority, one.ID,
-		certs.Period{From: now.Add(-23 * time.Hour), Until: now.Add(time.Hour)}), c.files[one.ID])
+		pki.Period{From: now.Add(-23 * time.Hour), Until: now.Add(time.Hour)}), c.files[one.ID])
 	await("a certificate that ends in an hour", "certificate n1")
 
 	two.Prefix = []string{"sh", "-c", `ulimit -n 64 && exec "$0" "$@"`}

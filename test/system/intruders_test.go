@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
@@ -123,9 +124,9 @@ func TestIntruders(t *testing.T) {
 // intrudersOf returns all intruders for the target. They claim to be the third node.
 func intrudersOf(t *testing.T, c *secureCluster, target, third *node) []intruder {
 	t.Helper()
-	foreign := c.issueClient(t, newCA(t), certs.Days(1))
+	foreign := c.issueClient(t, newCA(t), pki.Days(1))
 	foreign.CA = c.client.CA // so that the nodes reject it, not the reverse
-	fourth := c.issueNode(t, c.authority, "n4", certs.Days(1))
+	fourth := c.issueNode(t, c.authority, "n4", pki.Days(1))
 	member := intruder{
 		who: "a member, with all that it has", files: c.files[third.ID], key: clusterKey,
 		identity: identityIn(t, third.DataDir()), address: third.Address, client: true,
@@ -193,7 +194,7 @@ func wordFor(told string) string {
 // stolenSession has another client use a session whose ID and secret it knows.
 func stolenSession(t *testing.T, c *secureCluster, at string) []string {
 	t.Helper()
-	p, err := c.authority.Client("thief", certs.Days(1))
+	p, err := c.authority.Client("thief", pki.Days(1))
 	owner, thief := intruder{who: "the owner", files: c.client},
 		intruder{who: "the thief", files: savePair(t, c.authority, p, err)}
 	cells := make([]string, len(ways))

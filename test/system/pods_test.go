@@ -16,6 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
@@ -33,7 +34,7 @@ type pods struct {
 	*cluster
 	w         *network
 	dns       *nameServer
-	authority *certs.CA
+	authority *pki.CA
 	files     certs.Files // the clients'
 	dir       string      // holds the secret and each pod's disk
 	hosts     []int
@@ -54,7 +55,7 @@ func startPods(t *testing.T) *pods {
 	var config struct{ Data map[string]string }
 	readManifest(t, "config.yaml", &config)
 	writeFile(t, filepath.Join(p.dir, "policy.yaml"), config.Data["policy.yaml"])
-	pair, err := p.authority.Client("admin@lockd.lockd", certs.Days(1))
+	pair, err := p.authority.Client("admin@lockd.lockd", pki.Days(1))
 	p.files = savePair(t, p.authority, pair, err)
 	for range 3 {
 		p.add()
@@ -72,7 +73,7 @@ func (p *pods) add() *node {
 	p.t.Helper()
 	name := fmt.Sprintf("lockd-%d", len(p.nodes))
 	pair, err := p.authority.Node(name, []string{name + podDomain, "lockd", "lockd.lockd", "127.0.0.1", balancer},
-		certs.Days(1))
+		pki.Days(1))
 	f := savePair(p.t, p.authority, pair, err)
 	for from, to := range map[string]string{f.CA: "ca.pem", f.Cert: name + ".pem", f.Key: name + "-key.pem"} {
 		require.Command(p.t, "cp", from, filepath.Join(p.dir, "secret", to))

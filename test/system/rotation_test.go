@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -65,7 +66,7 @@ func TestTLSRotation(t *testing.T) {
 	step("the new CA alone", func() { c.trust(t, next) })
 	stop.end()
 
-	old := c.issueClient(t, c.authority, certs.Days(1))
+	old := c.issueClient(t, c.authority, pki.Days(1))
 	if out, err := lockd(t.Context(), "status", "--endpoints", c.endpoints(), "--ca", c.client.CA,
 		"--cert", old.Cert, "--key", old.Key); err == nil {
 		t.Errorf("a client of the old CA got in: %s", out)
@@ -73,12 +74,12 @@ func TestTLSRotation(t *testing.T) {
 }
 
 // replace gives all nodes and the client new certificates.
-func (c *secureCluster) replace(t *testing.T, by *certs.CA) {
+func (c *secureCluster) replace(t *testing.T, by *pki.CA) {
 	t.Helper()
 	for _, n := range c.nodes {
-		moveOver(t, c.issueNode(t, by, n.ID, certs.Days(1)), c.files[n.ID])
+		moveOver(t, c.issueNode(t, by, n.ID, pki.Days(1)), c.files[n.ID])
 	}
-	moveOver(t, c.issueClient(t, by, certs.Days(1)), c.client)
+	moveOver(t, c.issueClient(t, by, pki.Days(1)), c.client)
 }
 
 func moveOver(t *testing.T, from, to certs.Files) {
@@ -89,7 +90,7 @@ func moveOver(t *testing.T, from, to certs.Files) {
 }
 
 // trust sets the CAs that all nodes and the client trust.
-func (c *secureCluster) trust(t *testing.T, all ...*certs.CA) {
+func (c *secureCluster) trust(t *testing.T, all ...*pki.CA) {
 	t.Helper()
 	var text string
 	for _, a := range all {

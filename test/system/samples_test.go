@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/fence"
 )
 
@@ -101,7 +101,7 @@ func sampleDirectory(t *testing.T) string {
 func startTokenNode(t *testing.T, dir string) *node {
 	t.Helper()
 	authority := newCA(t)
-	pair, err := authority.Node("n1", []string{"127.0.0.1"}, certs.Days(1))
+	pair, err := authority.Node("n1", []string{"127.0.0.1"}, pki.Days(1))
 	files := savePair(t, authority, pair, err)
 	key, policy := filepath.Join(dir, "key"), filepath.Join(dir, "policy.yaml")
 	writeFile(t, filepath.Join(dir, "ca.pem"), readFile(t, files.CA))

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/testing/installed"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
@@ -19,7 +20,7 @@ import (
 // A secureCluster is a cluster with TLS, and the CA for its nodes and clients.
 type secureCluster struct {
 	*cluster
-	authority *certs.CA
+	authority *pki.CA
 	key       string // cluster key file
 	files     map[string]certs.Files
 	client    certs.Files
@@ -46,10 +47,10 @@ func startSecureCluster(t *testing.T) *secureCluster {
 	writeFile(t, c.key, clusterKey)
 	c.cluster = prepareCluster(t, "--cluster-key-file", c.key)
 	for _, n := range c.nodes {
-		c.files[n.ID] = c.issueNode(t, c.authority, n.ID, certs.Days(1))
+		c.files[n.ID] = c.issueNode(t, c.authority, n.ID, pki.Days(1))
 		n.Args = append(n.Args, tlsArgs(c.files[n.ID])...)
 	}
-	c.client = c.issueClient(t, c.authority, certs.Days(1))
+	c.client = c.issueClient(t, c.authority, pki.Days(1))
 	for _, n := range c.nodes {
 		n.Get = func(ctx context.Context, path string) ([]byte, error) {
 			return exec.CommandContext(ctx, "curl", "-sf", "--cacert", c.client.CA, "--cert", c.client.Cert,
@@ -60,26 +61,26 @@ func startSecureCluster(t *testing.T) *secureCluster {
 	return c
 }
 
-func newCA(t *testing.T) *certs.CA {
+func newCA(t *testing.T) *pki.CA {
 	t.Helper()
-	a, err := certs.NewCA(certs.Days(9))
+	a, err := pki.NewCA(pki.Days(9))
 	require.NoError(t, err)
 	return a
 }
 
-func (*secureCluster) issueNode(t *testing.T, by *certs.CA, id string, valid certs.Period) certs.Files {
+func (*secureCluster) issueNode(t *testing.T, by *pki.CA, id string, valid pki.Period) certs.Files {
 	t.Helper()
 	p, err := by.Node(id, []string{"127.0.0.1"}, valid)
 	return savePair(t, by, p, err)
 }
 
-func (*secureCluster) issueClient(t *testing.T, by *certs.CA, valid certs.Period) certs.Files {
+func (*secureCluster) issueClient(t *testing.T, by *pki.CA, valid pki.Period) certs.Files {
 	t.Helper()
 	p, err := by.Client("client", valid)
 	return savePair(t, by, p, err)
 }
 
-func savePair(t *testing.T, by *certs.CA, p certs.Pair, err error) certs.Files {
+func savePair(t *testing.T, by *pki.CA, p pki.Pair, err error) certs.Files {
 	t.Helper()
 	require.NoError(t, err)
 	f, err := p.Save(filepath.Join(t.TempDir(), "files"), by)
@@ -88,8 +89,8 @@ func savePair(t *testing.T, by *certs.CA, p certs.Pair, err error) certs.Files {
 }
 
 var (
-	expired  = certs.Period{From: time.Now().AddDate(0, 0, -2), Until: time.Now().AddDate(0, 0, -1)}
-	notValid = certs.Period{From: time.Now().AddDate(0, 0, 1), Until: time.Now().AddDate(0, 0, 2)}
+	expired  = pki.Period{From: time.Now().AddDate(0, 0, -2), Until: time.Now().AddDate(0, 0, -1)}
+	notValid = pki.Period{From: time.Now().AddDate(0, 0, 1), Until: time.Now().AddDate(0, 0, 2)}
 )
 
 // A node cannot join a TLS cluster without the right certificate and the cluster key. If it can
@@ -99,8 +100,8 @@ func TestTLSRefusesNodes(t *testing.T) {
 	t.Parallel()
 	c := startSecureCluster(t)
 	another := newCA(t)
-	right := c.issueNode(t, c.authority, "n4", certs.Days(1))
-	foreign := c.issueNode(t, another, "n4", certs.Days(1))
+	right := c.issueNode(t, c.authority, "n4", pki.Days(1))
+	foreign := c.issueNode(t, another, "n4", pki.Days(1))
 	wrongKey := filepath.Join(t.TempDir(), "key")
 	writeFile(t, wrongKey, "another key of enough bytes 0123")
 	rows := []struct {
@@ -147,7 +148,7 @@ func TestTLSRefusesNodes(t *testing.T) {
 }
 
 // bothCAs returns a file that contains both CAs.
-func bothCAs(t *testing.T, a, b *certs.CA) string {
+func bothCAs(t *testing.T, a, b *pki.CA) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "ca.pem")
 	writeFile(t, file, string(a.Cert)+string(b.Cert))
@@ -160,7 +161,7 @@ func TestTLSClients(t *testing.T) {
 	t.Parallel()
 	c := startSecureCluster(t)
 	another := newCA(t)
-	foreign := c.issueClient(t, another, certs.Days(1))
+	foreign := c.issueClient(t, another, pki.Days(1))
 	at := c.nodes[1].Address
 	host, port, _ := strings.Cut(at, ":")
 	status := []string{binary, "status", "--endpoints", at}

@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/serving/access"
-	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // A node without a log knows no locks, so it relays reads to a member. Otherwise its dashboard
@@ -104,7 +104,7 @@ func (s *Server) getFrom(ctx context.Context, r *http.Request, address string) (
 	if own := s.toMembers.Credentials; own != nil {
 		host, _, _ := net.SplitHostPort(address) // the roster's addresses are valid
 		scheme, transport.TLSClientConfig = "https://", own.Call(host)
-		transport.TLSClientConfig.NextProtos = []string{certs.ProtocolHTTP}
+		transport.TLSClientConfig.NextProtos = []string{pki.ProtocolHTTP}
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+address+r.URL.RequestURI(), nil)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
@@ -17,7 +18,7 @@ import (
 type trust struct {
 	dir    string
 	issued int // directories created in dir
-	ca     *certs.CA
+	ca     *pki.CA
 	nodes  []certs.Files // parallel to Rig.Nodes
 	client certs.Files
 }
@@ -25,7 +26,7 @@ type trust struct {
 // Encrypt issues certificates to all nodes and clients and enables TLS. Call it before Start.
 func (r *Rig) Encrypt() (err error) {
 	r.trust = &trust{dir: filepath.Join(r.dir, "certificates")}
-	if r.trust.ca, err = certs.NewCA(certs.Days(9)); err != nil {
+	if r.trust.ca, err = pki.NewCA(pki.Days(9)); err != nil {
 		return err
 	}
 	for _, n := range r.Nodes {
@@ -49,15 +50,15 @@ func (r *Rig) Embedding(id string) (address, key string, files certs.Files, err 
 }
 
 // issue writes a certificate for n, or for the clients if n is nil, to a new directory.
-func (t *trust) issue(by *certs.CA, n *Node) (certs.Files, error) {
-	var p certs.Pair
+func (t *trust) issue(by *pki.CA, n *Node) (certs.Files, error) {
+	var p pki.Pair
 	var err error
 	if n == nil {
-		p, err = by.Client("clients", certs.Days(1))
+		p, err = by.Client("clients", pki.Days(1))
 	} else {
 		host, _, _ := strings.Cut(n.Address, ":")
 		// Some clients connect through a relay on loopback.
-		p, err = by.Node(n.ID, []string{host, "127.0.0.1"}, certs.Days(1))
+		p, err = by.Node(n.ID, []string{host, "127.0.0.1"}, pki.Days(1))
 	}
 	if err != nil {
 		return certs.Files{}, err
@@ -67,7 +68,7 @@ func (t *trust) issue(by *certs.CA, n *Node) (certs.Files, error) {
 }
 
 // replaceAll replaces the certificates of all nodes and clients with new ones from a CA.
-func (r *Rig) replaceAll(by *certs.CA) error {
+func (r *Rig) replaceAll(by *pki.CA) error {
 	move := func(n *Node, to certs.Files) error {
 		f, err := r.trust.issue(by, n)
 		if err != nil {
@@ -83,7 +84,7 @@ func (r *Rig) replaceAll(by *certs.CA) error {
 }
 
 // trustOnly sets the CAs that nodes and clients trust.
-func (t *trust) trustOnly(all ...*certs.CA) (err error) {
+func (t *trust) trustOnly(all ...*pki.CA) (err error) {
 	var text []byte
 	for _, a := range all {
 		text = append(text, a.Cert...)

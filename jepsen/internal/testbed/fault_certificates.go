@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/internal/pki"
 )
 
 func certificateFaults() []Fault {
@@ -35,7 +35,7 @@ func replaceCertificates(_ context.Context, r *Rig, rng *rand.Rand) (func() erro
 // replaceCA follows the documented procedure: trust both CAs, switch all certificates to the
 // new CA, then stop trusting the old one.
 func replaceCA(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
-	next, err := certs.NewCA(certs.Days(9))
+	next, err := pki.NewCA(pki.Days(9))
 	if err != nil {
 		return nil, "", err
 	}

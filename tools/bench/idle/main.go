@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/harness/bench"
-	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/internal/pki"
 )
 
 // settleTime passes before the first measurement, so that it excludes the work of starting.
@@ -90,12 +90,12 @@ func measure(subjects []*subject, d time.Duration) {
 
 // start starts one replica per role, and returns once each holds its lock.
 func start(ctx context.Context, e *bench.Env, build, program string, roles []string) (all []*subject, err error) {
-	ca, err := certs.NewCA(certs.Days(3650))
+	ca, err := pki.NewCA(pki.Days(3650))
 	if err != nil {
 		return nil, err
 	}
 	configure := func(s *bench.Server, servers bench.Cluster) error {
-		pair, err := ca.Node(s.ID, []string{"127.0.0.1"}, certs.Days(365))
+		pair, err := ca.Node(s.ID, []string{"127.0.0.1"}, pki.Days(365))
 		if err != nil {
 			return err
 		}

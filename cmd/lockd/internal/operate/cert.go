@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
@@ -55,8 +56,8 @@ func newCertAuthority() *cobra.Command {
 		Short:   "Create a certificate authority",
 		Long:    "Create a CA. Nodes and clients need DIR/ca.pem. Keep DIR/ca-key.pem secret.",
 		Example: "  lockd cert ca --out ca",
-	}, caDays, func(valid certs.Period) (saver, error) {
-		a, err := certs.NewCA(valid)
+	}, caDays, func(valid pki.Period) (saver, error) {
+		a, err := pki.NewCA(valid)
 		return func(dir string) ([]string, error) { return listFiles(a.Save(dir)) }, cli.WithExitCode(err)
 	})
 }
@@ -73,7 +74,7 @@ IP addresses at which clients reach it, and must include the --advertise host.`,
 	}
 	command.Flags().StringVar(&id, "id", "", "`ID` of the node: its --node-id")
 	command.Flags().StringSliceVar(&hosts, "host", nil, "names and IP addresses of the node: `HOST,...`")
-	return signing(command, func(a *certs.CA, valid certs.Period) (saver, error) {
+	return signing(command, func(a *pki.CA, valid pki.Period) (saver, error) {
 		pair, err := a.Node(id, hosts, valid)
 		return savePair(pair, a), err
 	}, "id", "host")
@@ -96,14 +97,14 @@ users of a host, use --config to write it to /etc/lockd/client.yaml.`,
 	}
 	command.Flags().StringVar(&name, "name", "", "`NAME` of the client")
 	config.add(command)
-	return signing(command, func(a *certs.CA, valid certs.Period) (saver, error) {
+	return signing(command, func(a *pki.CA, valid pki.Period) (saver, error) {
 		pair, err := a.Client(name, valid)
 		return config.around(savePair(pair, a)), err
 	}, "name")
 }
 
 // savePair returns the saver of a certificate that a has issued.
-func savePair(pair certs.Pair, a *certs.CA) saver {
+func savePair(pair pki.Pair, a *pki.CA) saver {
 	return func(dir string) ([]string, error) { return listFiles(pair.Save(dir, a)) }
 }
 
@@ -117,11 +118,11 @@ func listFiles(f certs.Files, err error) ([]string, error) {
 
 // signing makes command issue a certificate signed by the CA in --ca.
 func signing(
-	command *cobra.Command, issue func(*certs.CA, certs.Period) (saver, error), required ...string,
+	command *cobra.Command, issue func(*pki.CA, pki.Period) (saver, error), required ...string,
 ) *cobra.Command {
 	caDir := command.Flags().String("ca", "", "`DIR` of the CA, from lockd cert ca")
-	return issuing(command, certDays, func(valid certs.Period) (saver, error) {
-		a, err := certs.OpenCA(*caDir)
+	return issuing(command, certDays, func(valid pki.Period) (saver, error) {
+		a, err := pki.OpenCA(*caDir)
 		if err != nil {
 			return nil, cli.Usagef("--ca: %w", err)
 		}
@@ -138,7 +139,7 @@ type saver func(dir string) ([]string, error)
 
 // issuing makes command issue a certificate that is valid for --days, and save it in --out.
 func issuing(
-	command *cobra.Command, usualDays int, issue func(certs.Period) (saver, error), required ...string,
+	command *cobra.Command, usualDays int, issue func(pki.Period) (saver, error), required ...string,
 ) *cobra.Command {
 	flags := command.Flags()
 	flags.SortFlags = false
@@ -151,7 +152,7 @@ func issuing(
 		if *days < 1 {
 			return cli.Usagef("--days %d: must be at least 1", *days)
 		}
-		valid := certs.Days(*days)
+		valid := pki.Days(*days)
 		save, err := issue(valid)
 		if err != nil {
 			return err

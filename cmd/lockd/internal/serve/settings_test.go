@@ -18,9 +18,9 @@ import (
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // parsed returns the flags of "lockd serve LINE".
@@ -86,9 +86,9 @@ func TestInvalidSettings(t *testing.T) {
 
 // The certificate must be for this node and its advertised host, and its key should be private.
 func TestCertificateMustFitNode(t *testing.T) {
-	ca, err := certs.NewCA(certs.Days(100))
+	ca, err := pki.NewCA(pki.Days(100))
 	require.NoError(t, err)
-	pair, err := ca.Node("n1", []string{"a"}, certs.Days(90))
+	pair, err := ca.Node("n1", []string{"a"}, pki.Days(90))
 	require.NoError(t, err)
 	files, err := pair.Save(t.TempDir(), ca)
 	require.NoError(t, err)

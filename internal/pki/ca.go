@@ -1,4 +1,7 @@
-package certs
+// Package pki issues certificates, for `lockd cert`, fleets and tests, and defines how a
+// certificate and a TLS handshake identify a node. Package lockapi/certs loads and uses the
+// certificates.
+package pki
 
 import (
 	"crypto"
@@ -56,11 +59,11 @@ func NewCA(valid Period) (*CA, error) {
 		return nil, err
 	}
 	// The random suffix distinguishes two CAs during a rotation.
-	return selfSign(pkix.Name{CommonName: "lockd CA " + strings.ToLower(rand.Text()[:6])}, key, valid)
+	return SelfSign(pkix.Name{CommonName: "lockd CA " + strings.ToLower(rand.Text()[:6])}, key, valid)
 }
 
-// selfSign returns the CA with the given subject and key.
-func selfSign(subject pkix.Name, key *ecdsa.PrivateKey, valid Period) (*CA, error) {
+// SelfSign returns the CA with the given subject and key.
+func SelfSign(subject pkix.Name, key *ecdsa.PrivateKey, valid Period) (*CA, error) {
 	template := &x509.Certificate{
 		Subject:   subject,
 		NotBefore: valid.From, NotAfter: valid.Until,
@@ -75,7 +78,7 @@ func selfSign(subject pkix.Name, key *ecdsa.PrivateKey, valid Period) (*CA, erro
 
 // parseCA returns the CA in p. If p has several certificates, it uses the one that matches the key.
 func parseCA(p Pair) (*CA, error) {
-	all, err := parseCertificates(p.Cert)
+	all, err := ParseCertificates(p.Cert)
 	if err != nil {
 		return nil, err
 	}
@@ -92,6 +95,9 @@ func parseCA(p Pair) (*CA, error) {
 	}
 	return nil, errors.New("the key does not match the CA certificate")
 }
+
+// Certificate returns the CA's own certificate.
+func (a *CA) Certificate() *x509.Certificate { return a.cert }
 
 // Until returns when the CA's certificate expires, and with it every certificate that it issued.
 func (a *CA) Until() time.Time { return a.cert.NotAfter }
@@ -111,19 +117,21 @@ func (a *CA) Node(id string, hosts []string, valid Period) (Pair, error) {
 			template.DNSNames = append(template.DNSNames, host)
 		}
 	}
-	return a.issue(template, valid)
+	return a.Issue(template, valid)
 }
 
 // Client issues a certificate for the named client.
 func (a *CA) Client(name string, valid Period) (Pair, error) {
-	return a.issue(&x509.Certificate{
+	return a.Issue(&x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}, valid)
 }
 
-func (a *CA) issue(template *x509.Certificate, valid Period) (Pair, error) {
+// Issue issues a certificate with the subject, names and extended key usages of template.
+func (a *CA) Issue(template *x509.Certificate, valid Period) (Pair, error) {
 	if valid.Until.After(a.Until()) {
-		return Pair{}, fmt.Errorf("the CA itself expires at %s: ask for fewer days, or create a new CA", stamp(a.Until()))
+		return Pair{}, fmt.Errorf("the CA itself expires at %s: ask for fewer days, or create a new CA",
+			a.Until().UTC().Format(time.DateTime+" UTC"))
 	}
 	key, err := newKey()
 	if err != nil {
@@ -152,6 +160,29 @@ func sign(template, issuer *x509.Certificate, key *ecdsa.PrivateKey, by crypto.S
 	}, nil
 }
 
+// ParseCertificates returns all certificates in PEM data, and fails if there are none.
+func ParseCertificates(text []byte) (all []*x509.Certificate, err error) {
+	for {
+		var block *pem.Block
+		block, text = pem.Decode(text)
+		if block == nil {
+			break
+		}
+		if block.Type != blockCertificate {
+			continue
+		}
+		c, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, c)
+	}
+	if len(all) == 0 {
+		return nil, errors.New("no PEM certificate found")
+	}
+	return all, nil
+}
+
 // File names within a directory. The CA key has a distinct name, so that it is not mistaken for a
 // node key.
 const (
@@ -160,6 +191,9 @@ const (
 	fileCert  = "cert.pem"
 	fileKey   = "key.pem"
 )
+
+// Files names PEM files. It is assignable to certs.Files.
+type Files = struct{ CA, Cert, Key string }
 
 // Save writes the CA's certificate and key to a directory, creating it if necessary, and returns
 // the file names. If any credential file already exists there, it writes nothing. The key is
