@@ -1,6 +1,20 @@
 package main
 
-import "testing"
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/run"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/serve"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
 
 func TestEveryCommandHasGroup(t *testing.T) {
 	root := newRoot()
@@ -17,5 +31,67 @@ func TestEveryCommandHasGroup(t *testing.T) {
 		if !used[group.ID] {
 			t.Errorf("the group %q has no commands", group.ID)
 		}
+	}
+}
+
+// flagSections returns the flags under each title of a command's help.
+func flagSections(command *cobra.Command) map[string][]string {
+	sections, flag := make(map[string][]string), regexp.MustCompile(`(?m)^ +(?:-\w, )?(--[a-z-]+)`)
+	command.InitDefaultHelpFlag()
+	for section := range strings.SplitSeq(command.UsageString(), "\n\n") {
+		title, lines, _ := strings.Cut(section, ":\n")
+		if title == "Examples" {
+			continue
+		}
+		for _, match := range flag.FindAllStringSubmatch(lines, -1) {
+			sections[title] = append(sections[title], match[1])
+		}
+	}
+	return sections
+}
+
+func TestEveryFlagHasOneGroup(t *testing.T) {
+	for _, command := range []*cobra.Command{run.Command(), serve.Command()} {
+		sections, listings := flagSections(command), make(map[string]int)
+		if others := sections["Other flags"]; !slices.Equal(others, []string{"--help"}) {
+			t.Errorf("%s: %v are in no group, want only --help: add them to its cli.GroupFlags", command.Name(), others)
+		}
+		for _, flags := range sections {
+			for _, name := range flags {
+				listings[name]++
+			}
+		}
+		command.Flags().VisitAll(func(f *pflag.Flag) {
+			if n := listings["--"+f.Name]; n != 1 {
+				t.Errorf("%s: --%s is listed %d times, want once", command.Name(), f.Name, n)
+			}
+		})
+	}
+}
+
+// The help and the stability page call the same commands and flags experimental.
+func TestExperimentalAsDocumented(t *testing.T) {
+	var marked, documented []string
+	cli.Walk(newRoot(), func(command *cobra.Command) {
+		if strings.HasSuffix(command.Short, cli.Experimental) {
+			marked = append(marked, command.CommandPath())
+		}
+		for title, flags := range flagSections(command) {
+			if strings.HasSuffix(title, cli.Experimental) {
+				marked = append(marked, flags...)
+			}
+		}
+	})
+	page, err := os.ReadFile("../../docs/reference/stability.md")
+	require.NoError(t, err)
+	_, section, _ := strings.Cut(string(page), "\n## Experimental\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	for _, match := range regexp.MustCompile("`(lockd [a-z ]+|--[a-z-]+)`").FindAllStringSubmatch(section, -1) {
+		documented = append(documented, match[1])
+	}
+	slices.Sort(marked)
+	slices.Sort(documented)
+	if len(marked) == 0 || !slices.Equal(marked, documented) {
+		t.Errorf("the help marks %q, and the stability page lists %q; want the same", marked, documented)
 	}
 }

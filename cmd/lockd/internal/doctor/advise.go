@@ -15,8 +15,10 @@ func Advise() *cobra.Command {
 	var asJSON bool
 	command := &cobra.Command{
 		Use:   "advise",
-		Short: "Find risky lock usage, such as potential deadlocks",
-		Long: `advise lists problems in the way that applications use locks:
+		Short: "Find risky lock usage, such as potential deadlocks" + cli.Experimental,
+		Long: `This command is experimental: it can change in a minor release.
+
+advise lists problems in the way that applications use locks:
 
 ` + checksHelp(true) + `
 Conflicting orders deadlock once the programs run at the same time. Acquire the

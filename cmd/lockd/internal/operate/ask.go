@@ -20,8 +20,10 @@ func newAsk() *cobra.Command {
 	var asJSON bool
 	command := &cobra.Command{
 		Use:   "ask NAME",
-		Short: "Ask a lock's holders to release it",
-		Long: `Ask the holders of NAME to release it when convenient. Unlike a waiter, ask does
+		Short: "Ask a lock's holders to release it" + cli.Experimental,
+		Long: `This command is experimental: it can change in a minor release.
+
+Ask the holders of NAME to release it when convenient. Unlike a waiter, ask does
 not join the queue, and unlike "lockd revoke --force", it leaves the decision
 to the holder. It does not wait for the release.
 

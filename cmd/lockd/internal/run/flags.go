@@ -97,6 +97,16 @@ func Command() *cobra.Command {
 		},
 	}
 	f.addFlags(command)
+	cli.GroupFlags(command, []cli.FlagGroup{
+		{Title: "What to acquire", Flags: "shared permits limit recursive need"},
+		{Title: "Waiting", Flags: "wait max-waiters on-deadlock busy-exit quiet dry-run"},
+		{Title: "Holding", Flags: "ttl at-least max-run grace on-wanted"},
+		{Title: "Who holds it", Flags: "as why mine hold-key"},
+		{Title: "Jobs", Flags: "job ok-exit keep-output"},
+		{Title: "Schedules", Flags: "schedule every tz within replaces force"},
+		{Title: "Connection", Flags: "endpoints backend config connect-timeout"},
+		{Title: "Credentials", Flags: "ca cert key token-file fleet-key-file fleet-other-key-file fleet-name"},
+	}...)
 	return command
 }
 

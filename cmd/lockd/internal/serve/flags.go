@@ -109,13 +109,30 @@ func Command() *cobra.Command {
 		},
 	}
 	f.add(command.Flags())
+	cli.GroupFlags(command, []cli.FlagGroup{
+		{Title: "This node", Flags: "node-id data-dir listen advertise moved external-url"},
+		{Title: "Configuration and checks", Flags: "config check probe"},
+		{Title: "Forming a cluster", Flags: "join bootstrap-expect bootstrap-alone no-gossip await-backup"},
+		{Title: "Automatic membership and upgrades", Flags: "voters zone leave-on-stop recover-after auto-finalize"},
+		{Title: "Leadership", Flags: "leader-priority heartbeat-timeout"},
+		{
+			Title: "Keys and TLS",
+			Flags: "cluster-key-file tls-ca tls-cert tls-key fleet-key-file fleet-other-key-file fleet-name insecure",
+		},
+		{Title: "Access control", Flags: "policy redis-password-file audit-log"},
+		{Title: "Logging", Flags: "log-level log-format"},
+		{Title: "Mirroring to Redis", Flags: "mirror publish"},
+		{Title: "Guarded Redis names" + cli.Experimental, Flags: "guard guard-hold"},
+		{
+			Title: "Tuning and debugging" + cli.Experimental,
+			Flags: "snapshot-bytes snapshot-interval trailing-logs journal pprof",
+		},
+	}...)
 	completeLogFlags(command)
 	return command
 }
 
-// add defines the flags, in the order in which --help lists them.
 func (f *serveFlags) add(flags *pflag.FlagSet) {
-	flags.SortFlags = false
 	flags.StringVar(&f.config.ID, "node-id", "", "permanent name of this node, unique in its cluster")
 	flags.StringVar(&f.config.DataDir, "data-dir", "", "this node's own data directory; initially empty or missing")
 	flags.StringVar(&f.config.Listen, "listen", "", "listen on `HOST:PORT`")
@@ -132,7 +149,7 @@ func (f *serveFlags) add(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.config.Moved, "moved", false,
 		"confirm that this member has moved, and will never run at its old address again")
 	f.addVoters(flags)
-	flags.StringVar(&f.clusterKeyFile, "cluster-key-file", "", "file with the cluster key, which all nodes share")
+	flags.StringVar(&f.clusterKeyFile, "cluster-key-file", "", "`FILE` with the cluster key, which all nodes share")
 	f.addTLS(flags)
 	flags.BoolVar(&f.config.NoGossip, "no-gossip", false, "disable gossip (on PORT+1), and find nodes only through --join")
 	flags.StringVar(&f.pprof, "pprof", "", "serve Go profiles on `HOST:PORT`, which must be loopback")
