@@ -131,7 +131,7 @@ func seriesOf(t reflect.Type, at []int, descs map[string]*prometheus.Desc) (all 
 			s.value = []string{value}
 		}
 		if descs[name] == nil {
-			descs[name] = prometheus.NewDesc(name, f.Tag.Get("help"), strings.Fields(label), nil)
+			descs[name] = prometheus.NewDesc(name, helpOf(name, f.Tag.Get("help")), strings.Fields(label), nil)
 		}
 		s.desc = descs[name]
 		all = append(all, s)

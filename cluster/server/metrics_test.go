@@ -94,6 +94,34 @@ func TestMetricsAreAsDocumented(t *testing.T) {
 	}
 }
 
+// A metric is stable if an alert or the dashboard uses it. The help and the reference mark all
+// others as experimental.
+func TestOnlyUsedMetricsAreStable(t *testing.T) {
+	read := func(path string) string {
+		text, err := os.ReadFile("../../" + path)
+		require.NoError(t, err)
+		return string(text)
+	}
+	queries := read("packaging/monitoring/alerts.yaml") + read("packaging/monitoring/grafana.json")
+	var used []string
+	for _, m := range regexp.MustCompile(`\b(lockd_\w+?)(_bucket|_sum|_count)?\b`).FindAllStringSubmatch(queries, -1) {
+		used = append(used, m[1])
+	}
+	slices.Sort(used)
+	if used = slices.Compact(used); !slices.Equal(stableMetrics(), used) {
+		t.Errorf("stableMetrics returns %q, want those that packaging/monitoring uses: %q", stableMetrics(), used)
+	}
+	page, text := read("docs/reference/metrics.md"), exposition(t, fullCounts(t))
+	for _, m := range regexp.MustCompile(`(?m)^# HELP (lockd_\w+) (.*)`).FindAllStringSubmatch(text, -1) {
+		name, want := m[1], !slices.Contains(used, m[1])
+		inHelp := strings.HasPrefix(m[2], experimentalMark)
+		inPage := regexp.MustCompile("(?m)^\\| `" + name + "` \\| [a-z]+ \\|[^|]*\\| " + experimentalMark).MatchString(page)
+		if inHelp != want || inPage != want {
+			t.Errorf("%s is experimental in its help: %t, and in metrics.md: %t; want %t", name, inHelp, inPage, want)
+		}
+	}
+}
+
 // Every field is served, in its unit.
 func TestMetricsAreAsCounted(t *testing.T) {
 	text := exposition(t, fullCounts(t))
