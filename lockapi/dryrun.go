@@ -11,36 +11,30 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A DryRunResult describes what an acquire would have encountered.
-type DryRunResult struct {
-	Free     bool     // the acquire would have been granted immediately
-	Position int      // otherwise, its position in the longest queue, from 1
-	Lock     LockInfo // and the first lock that it would have waited for
-	// Cached means that it is free only if cached locks are returned, which are possibly in use.
-	// The acquire would have waited for their recall: see Mutex.WithCache.
-	Cached bool
+// A dryRunResult is oneshot.DryRunResult, which this package cannot import.
+type dryRunResult = struct {
+	Free     bool
+	Position int
+	Lock     LockInfo
+	Cached   bool
 }
 
-// DryRun reports whether Acquire would wait, and for what, without acquiring anything. The result
-// can be stale by the time it arrives: to take the locks if they are free, use TryAcquire. A
-// guarded name counts as free if no lockd client holds it, and so does a cached lock. The errors
-// are ErrConflict and those of Client.Inspect.
-func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
+func (oneShot) DryRun(ctx context.Context, a *All) (dryRunResult, error) {
 	q := &a.q
 	if err := a.Validate(); err != nil {
-		return DryRunResult{}, err
+		return dryRunResult{}, err
 	}
-	result, free := DryRunResult{Free: true}, 0
+	result, free := dryRunResult{Free: true}, 0
 	cached := 0 // the names that are free once cached locks are returned
 	for _, s := range q.Specs {
 		v, err := inspect(ctx, q.engine, s.Name)
 		switch {
 		case err != nil:
-			return DryRunResult{}, err
+			return dryRunResult{}, err
 		case v.Kind != 0 && v.Kind != s.Kind:
-			return DryRunResult{}, q.wrapError(&backend.ConflictError{Spec: s, Kind: v.Kind})
+			return dryRunResult{}, q.wrapError(&backend.ConflictError{Spec: s, Kind: v.Kind})
 		case v.Kind == api.KindSemaphore && v.Limit != s.Limit && !q.engine.Capabilities().Resizing:
-			return DryRunResult{}, q.wrapError(&backend.ConflictError{Spec: s, Kind: v.Kind, Limit: v.Limit})
+			return dryRunResult{}, q.wrapError(&backend.ConflictError{Spec: s, Kind: v.Kind, Limit: v.Limit})
 		}
 		l, spec := publicLock(v), publicSpec(s)
 		if q.passOwnPrefixes(ctx, &v) {
@@ -51,7 +45,7 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 			continue
 		}
 		if only, err := q.isOnlyCached(ctx, s, &v); err != nil {
-			return DryRunResult{}, err
+			return dryRunResult{}, err
 		} else if only {
 			cached++
 			continue
@@ -62,7 +56,7 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 		result.Position = max(result.Position, l.WaiterCount+1)
 	}
 	if need := cmp.Or(q.Need, len(q.Specs)); free+cached >= need {
-		return DryRunResult{Free: true, Cached: free < need}, nil
+		return dryRunResult{Free: true, Cached: free < need}, nil
 	}
 	return result, nil
 }

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/session/oneshot"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
@@ -16,7 +17,7 @@ func TestDryRun(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
 		other, _ := w.Client(lockapi.Options{Label: "other"})
-		dry := func(a *lockapi.All) lockapi.DryRunResult {
+		dry := func(a *lockapi.All) oneshot.DryRunResult {
 			t.Helper()
 			p, err := a.DryRun(w.Ctx)
 			require.NoError(t, err)

@@ -11,6 +11,12 @@ import (
 
 // A Client has those methods of a lockapi.Client.
 type Client interface {
+	// DryRun reports whether a.Acquire would wait, and for what, without acquiring anything. The
+	// result can be stale by the time it arrives: to take the locks if they are free, use
+	// TryAcquire. A guarded name counts as free if no lockd client holds it, and so does a cached
+	// lock. The errors are ErrConflict and those of Client.Inspect.
+	DryRun(ctx context.Context, a *lockapi.All) (DryRunResult, error)
+
 	// FinishAndClose is Grant.Finish followed by Client.Close, in a single command. g must be one
 	// of the client's grants. The errors are those of Close; ErrUnknown also means that the result
 	// might not have been reported.
@@ -21,6 +27,16 @@ type Client interface {
 	// recorded, if the job is not due or, without a schedule, another run has started in the last
 	// two minutes and has not failed. The other errors are those of Client.ScheduleJob.
 	ReportNotStarted(ctx context.Context, s job.Spec, cause error) error
+}
+
+// A DryRunResult describes what an acquire would have encountered.
+type DryRunResult = struct {
+	Free     bool             // the acquire would have been granted immediately
+	Position int              // otherwise, its position in the longest queue, from 1
+	Lock     lockapi.LockInfo // and the first lock that it would have waited for
+	// Cached means that it is free only if cached locks are returned, which are possibly in use.
+	// The acquire would have waited for their recall: see Mutex.WithCache.
+	Cached bool
 }
 
 // Of returns those methods of c.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/session"
+	"github.com/lockd-io/lockd/internal/session/oneshot"
 	"github.com/lockd-io/lockd/internal/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -29,7 +30,7 @@ func (f *runFlags) dryRun(ctx context.Context, out io.Writer) error {
 	if err := f.findHoldKey(ctx, b); err != nil {
 		return err
 	}
-	p, err := f.request.lock(client).DryRun(cli.Within(ctx))
+	p, err := oneshot.Of(client).DryRun(cli.Within(ctx), f.request.lock(client))
 	cached := ""
 	if p.Cached {
 		cached = ", but cached: another client must return it first, and might be using it"
