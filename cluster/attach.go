@@ -101,7 +101,7 @@ func (n *Node) attached(sub *machine.Subscription, r api.Result, err error) erro
 
 func attachCommand(a backend.Attachment, nonce api.Nonce) api.Command {
 	return api.Command{
-		Op: api.OpAttach, Nonce: nonce, Session: a.Session, Incarnation: a.Incarnation,
+		Op: api.OpAttach, Nonce: nonce, Session: a.Session,
 		Seq: a.Renewal, Seen: a.Seen, Observed: a.Observed, Secret: a.Secret, Identity: a.Identity,
 	}
 }

@@ -170,12 +170,12 @@ func TestAttachToAStoppedNode(t *testing.T) {
 
 func TestAttachCommandHasTheWholeAttachment(t *testing.T) {
 	a := backend.Attachment{
-		Session: 1, Incarnation: 2, Renewal: 3, Seen: 4, Observed: 5, Secret: api.Secret{6}, Identity: "alice",
+		Session: 1, Renewal: 3, Seen: 4, Observed: 5, Secret: api.Secret{6}, Identity: "alice",
 	}
 	wantAllSet(t, a)
 	got := attachCommand(a, api.Nonce{})
 	wantEqual(t, "command", got, api.Command{
 		Op: api.OpAttach, Nonce: got.Nonce,
-		Session: 1, Incarnation: 2, Seq: 3, Seen: 4, Observed: 5, Secret: api.Secret{6}, Identity: "alice",
+		Session: 1, Seq: 3, Seen: 4, Observed: 5, Secret: api.Secret{6}, Identity: "alice",
 	})
 }

@@ -20,7 +20,7 @@ func TestDuplicatesThroughSeveralNodes(t *testing.T) {
 	p := w.open(others[0], time.Minute)
 	w.kill(leader)
 	waits := p.acquire("x", api.Forever)
-	renews := api.Command{Op: api.OpRenew, Session: p.id, Incarnation: 1, Seq: 7}
+	renews := api.Command{Op: api.OpRenew, Session: p.id, Seq: 7}
 	var asked []*submission
 	for _, n := range others {
 		asked = append(asked, w.submit(n, waits), w.submit(n, renews))

@@ -44,7 +44,7 @@ func (w *testCluster) wantStopped(c *testNode, why error) {
 	if err := c.WaitReady(context.Background()); !errors.Is(err, why) {
 		w.t.Errorf("node %s, stopped: wait ready %v", c.id, err)
 	}
-	if _, err := c.Attach(context.Background(), backend.Attachment{Session: 1, Incarnation: 1}); err == nil {
+	if _, err := c.Attach(context.Background(), backend.Attachment{Session: 1}); err == nil {
 		w.t.Errorf("node %s, stopped, attaches", c.id)
 	}
 }

@@ -492,7 +492,7 @@ func (a *submission) response() response {
 
 func (p *testSession) next(c api.Command) api.Command {
 	p.seq++
-	c.Session, c.Incarnation, c.Seq, c.Mark = p.id, 1, p.seq, 1
+	c.Session, c.Seq, c.Mark = p.id, p.seq, 1
 	return c
 }
 
@@ -506,5 +506,5 @@ func (p *testSession) release(g api.GrantID) api.Command {
 }
 
 func (p *testSession) attachment(renewal api.Seq) backend.Attachment {
-	return backend.Attachment{Session: p.id, Incarnation: 1, Renewal: renewal, Secret: p.secret}
+	return backend.Attachment{Session: p.id, Renewal: renewal, Secret: p.secret}
 }

@@ -103,7 +103,7 @@ func TestRecallMetrics(t *testing.T) {
 		w.do(n, c)
 	}
 	w.do(n, waiter.acquire("wanted", api.Forever))
-	w.do(n, api.Command{Op: api.OpRenew, Session: holder.id, Incarnation: 1, Seq: 1})
+	w.do(n, api.Command{Op: api.OpRenew, Session: holder.id, Seq: 1})
 	m := n.Metrics()
 	if m.Cached != 1 || m.Recalls != 1 || m.RecallTimeouts != 0 || m.TokenLead > leadTolerated {
 		t.Errorf("%d cached, %d recalls, %d timeouts, %v ahead", m.Cached, m.Recalls, m.RecallTimeouts, m.TokenLead)

@@ -235,7 +235,7 @@ func TestMalformedCommandIsNotSent(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	c := w.leader()
 	before := c.machine.Facts().Applied
-	r := w.do(c, api.Command{Op: api.OpExtend, Session: 1, Incarnation: 1, Seq: 1})
+	r := w.do(c, api.Command{Op: api.OpExtend, Session: 1, Seq: 1})
 	if r.Status != api.StatusInvalid || r.Limit != api.LimitMaxHold || r.Index != 0 {
 		t.Errorf("%+v", r)
 	}

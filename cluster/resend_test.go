@@ -32,7 +32,7 @@ func TestInstalledSnapshotCompletesAllCommands(t *testing.T) {
 	granted, parked := p.acquire("free", 0), p.acquire("held", api.Forever)
 	released := p.next(api.Command{Op: api.OpRelease, Grant: 1 << 40})
 	open := api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: p.secret, TTL: 10 * api.Second}
-	renew := api.Command{Op: api.OpRenew, Session: p.id, Incarnation: 1, Seq: 7}
+	renew := api.Command{Op: api.OpRenew, Session: p.id, Seq: 7}
 	all := []api.Command{granted, parked, released, open, renew}
 	var waiting []*submission
 	for _, c := range all {
@@ -163,14 +163,14 @@ func TestResendWhenTheInboxIsFull(t *testing.T) {
 	defer leaves()
 	inbox := leader.leadership.Current().Proposer.Inbox
 	w.occupy(leader)
-	crowd := api.Command{Op: api.OpAcquire, Session: 1 << 40, Incarnation: 1} // the session does not exist
+	crowd := api.Command{Op: api.OpAcquire, Session: 1 << 40} // the session does not exist
 	for i := range api.SpecsMax {
 		crowd.Specs = append(crowd.Specs, api.LockSpec{
 			Name: fmt.Sprintf("%0*d", api.NameSizeMax, i), Kind: api.KindLock, Mode: api.Exclusive,
 		})
 	}
 	// until there is no byte left
-	for _, c := range []api.Command{crowd, {Op: api.OpRelease, Session: 1 << 40, Incarnation: 1, Grant: 1}} {
+	for _, c := range []api.Command{crowd, {Op: api.OpRelease, Session: 1 << 40, Grant: 1}} {
 		for c.Seq++; inbox.Put(c.Op, c.Session, api.AppendCommand(nil, &c)); c.Seq++ {
 		}
 	}

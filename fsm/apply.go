@@ -154,11 +154,10 @@ func (s *State) sequenced(c *api.Command, slot int, malformed *api.Result) {
 		}
 		s.keep(ss, &response)
 	}
-	if ss.window.charged() > charged && ss.incarnation < api.IncarnationMax {
+	if ss.window.charged() > charged {
 		// A rejection would need a slot too, so fence the session instead. Its locks stay held
 		// until the TTL expires, because the client still relies on them.
 		if _, ok := s.quotas.Check(ss.identity, quota.Responses, 0); !ok {
-			ss.resumes = nil
 			s.fence(ss)
 		}
 	}
@@ -198,8 +197,6 @@ func (s *State) execute(ss *session, c *api.Command, hash uint64) api.Result {
 		return s.renew(c)
 	case api.OpOpen:
 		return s.upgrade.amendOpen(s.level, s.open(c))
-	case api.OpResume:
-		return s.resume(c)
 	case api.OpClose:
 		if c.Job != nil {
 			s.reportOwnRun(ss, c)

@@ -56,7 +56,7 @@ func (w *workload) apply() []api.Outcome {
 func (w *workload) next(session int) api.Command {
 	w.seq[session]++
 	seq := w.seq[session]
-	return api.Command{Session: api.SessionID(session + 1), Incarnation: 1, Seq: seq, Mark: seq}
+	return api.Command{Session: api.SessionID(session + 1), Seq: seq, Mark: seq}
 }
 
 func (w *workload) acquire(session int, name string) {
@@ -145,7 +145,7 @@ func BenchmarkRenew(b *testing.B) {
 		w.e.Term, w.e.Now = 1, w.e.Now+api.Instant(api.Millisecond)
 		for i := range batch {
 			w.e.Commands = append(w.e.Commands, api.Command{
-				Op: api.OpRenew, Session: api.SessionID((n+i)%sessions + 1), Incarnation: 1, Seq: api.Seq(n),
+				Op: api.OpRenew, Session: api.SessionID((n+i)%sessions + 1), Seq: api.Seq(n),
 			})
 		}
 		w.apply()
@@ -273,7 +273,7 @@ func BenchmarkDeadlock(b *testing.B) {
 			acquire := func(name, owner string, detect bool) api.Result {
 				seq++
 				return apply(s, api.Command{
-					Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Owner: owner, Wait: api.Forever,
+					Op: api.OpAcquire, Session: 1, Seq: seq, Mark: seq, Owner: owner, Wait: api.Forever,
 					Detect: detect,
 					Specs:  []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 				})
@@ -288,7 +288,7 @@ func BenchmarkDeadlock(b *testing.B) {
 				if r := acquire("n0", "me", true); r.Status != api.StatusQueued {
 					b.Fatal(r.Status)
 				}
-				apply(s, api.Command{Op: api.OpAbandon, Session: 1, Incarnation: 1, Seq: seq + 1, Mark: seq + 1, Target: seq})
+				apply(s, api.Command{Op: api.OpAbandon, Session: 1, Seq: seq + 1, Mark: seq + 1, Target: seq})
 				seq++
 			}
 		})

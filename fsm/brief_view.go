@@ -40,12 +40,35 @@ func (b BriefView) Summary(name string, listed int) api.LockView {
 	return l
 }
 
-// Session returns up to limit of a session's grants and up to limit of its waits, or none if there
-// is no such session. It omits waits that come after many on behalf of other clients.
+// Session returns the names of up to limit of a session's grants, and up to limit of its own waits.
+// It omits waits that come after many on behalf of other clients. The result is zero if there is no
+// such session.
 func (b BriefView) Session(id api.SessionID, limit int) api.SessionView {
-	page, _ := b.of.sessionHead(id)
-	page.Grants, _ = b.of.grantsOf(id, 0, limit)
-	page.Waits, _ = b.of.waitsOf(id, 0, limit, briefWaits)
+	ss, found := b.of.sessions.Get(&session{id: id})
+	if !found || id == api.ReservedSession {
+		return api.SessionView{}
+	}
+	page := api.SessionView{Session: id, Label: ss.label}
+	grants, last := 0, api.GrantID(0)
+	for g := range from(b.of.grants, &grant{session: id}) {
+		if g.id != last {
+			grants, last = grants+1, g.id
+		}
+		if g.session != id || grants > limit {
+			break
+		}
+		page.Holds = append(page.Holds, g.name)
+	}
+	visits := 0
+	for w := range from(b.of.parked, &waiter{request: request{sender: id}}) {
+		visits++
+		if w.sender != id || visits > briefWaits || len(page.Waits) >= limit {
+			break
+		}
+		if w.session == id {
+			page.Waits = append(page.Waits, api.WaitView{Specs: w.specs, Waiting: b.of.now.Sub(w.since)})
+		}
+	}
 	return page
 }
 

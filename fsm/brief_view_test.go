@@ -70,7 +70,7 @@ func TestBriefViewIsBounded(t *testing.T) {
 	acquire := func(session api.SessionID, name, owner string, mode api.Mode, behalf api.Behalf) {
 		seq++
 		c := api.Command{
-			Op: api.OpAcquire, Session: session, Incarnation: 1, Seq: seq, Mark: seq, Owner: owner, Behalf: behalf,
+			Op: api.OpAcquire, Session: session, Seq: seq, Mark: seq, Owner: owner, Behalf: behalf,
 			Wait:  api.Forever,
 			Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: mode}},
 		}
@@ -92,15 +92,15 @@ func TestBriefViewIsBounded(t *testing.T) {
 	if all := s.View().Lock("x").Holders; len(all) != 2 || all[0].Count != many || all[1].Owner != "b" {
 		t.Fatalf("%+v", all)
 	}
-	if all, _, _ := s.View().Session(1, many+1, 0, 10); len(all.Waits) != 1 || s.View().Lock("y").Waits != many+1 {
-		t.Fatalf("%+v", all)
+	if _, waits := s.Busy(1); !waits || s.View().Lock("y").Waits != many+1 {
+		t.Fatalf("want %d waiters for y, one of them session 1's own", many+1)
 	}
 	v := s.PeekAt(0)
 	if x := v.Summary("x", 2); len(x.Holders) != 2 || x.Holders[0].Count > 20 || x.Holders[1].Owner != "b" ||
 		x.Holds != 2 {
 		t.Errorf("of a hold with %d grants, many were visited, or the next hold is missing: %+v", many, x)
 	}
-	if ss := v.Session(1, 3); len(ss.Grants) != 3 || len(ss.Waits) != 0 {
+	if ss := v.Session(1, 3); len(ss.Holds) != 3 || len(ss.Waits) != 0 {
 		t.Errorf("%d waits for other clients were visited: %+v", many, ss)
 	}
 }

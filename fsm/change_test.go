@@ -83,7 +83,7 @@ func TestChangesNeedWatch(t *testing.T) {
 	e := Entry{Commands: []api.Command{
 		{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.Hour},
 		{
-			Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Mark: 1,
+			Op: api.OpAcquire, Session: 1, Seq: 1, Mark: 1,
 			Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 		},
 	}}
@@ -92,7 +92,7 @@ func TestChangesNeedWatch(t *testing.T) {
 		t.Error(s.Changes())
 	}
 	s.Watch(true)
-	e.Commands = []api.Command{{Op: api.OpRelease, Session: 1, Incarnation: 1, Seq: 2, Mark: 1, Grant: 1}}
+	e.Commands = []api.Command{{Op: api.OpRelease, Session: 1, Seq: 2, Mark: 1, Grant: 1}}
 	s.Apply(2, 1, &e)
 	if all := s.Changes(); len(all) != 1 || all[0].Kind != api.ChangeEnded || all[0].Reason != api.StatusOK ||
 		all[0].Index != 2 ||
@@ -107,7 +107,7 @@ func TestChangesHaveLabels(t *testing.T) {
 	s.Watch(true)
 	acquire := func(session api.SessionID) api.Command {
 		return api.Command{
-			Op: api.OpAcquire, Session: session, Incarnation: 1, Seq: 1, Mark: 1, Wait: api.Forever,
+			Op: api.OpAcquire, Session: session, Seq: 1, Mark: 1, Wait: api.Forever,
 			Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 		}
 	}
@@ -116,8 +116,8 @@ func TestChangesHaveLabels(t *testing.T) {
 		{{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.Hour, Label: "one"},
 			{Op: api.OpOpen, Nonce: api.Nonce{Lo: 2}, TTL: api.Hour, Label: "two"}},
 		{acquire(1), acquire(2)},
-		{{Op: api.OpClose, Session: 1, Incarnation: 1, Seq: 2, Mark: 2}},
-		{{Op: api.OpClose, Session: 2, Incarnation: 1, Seq: 2, Mark: 2}},
+		{{Op: api.OpClose, Session: 1, Seq: 2, Mark: 2}},
+		{{Op: api.OpClose, Session: 2, Seq: 2, Mark: 2}},
 	} {
 		s.Apply(api.Index(i+1), 1, &Entry{Commands: commands})
 		for _, c := range s.Changes() {
@@ -137,7 +137,7 @@ func TestChangesWithinAGrant(t *testing.T) {
 	secret := api.Secret{1}
 	acquire := func(session api.SessionID, seq api.Seq, name string, within ...api.GrantRef) api.Command {
 		return api.Command{
-			Op: api.OpAcquire, Session: session, Incarnation: 1, Seq: seq, Mark: 1, Wait: api.Forever, Within: within,
+			Op: api.OpAcquire, Session: session, Seq: seq, Mark: 1, Wait: api.Forever, Within: within,
 			Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 		}
 	}

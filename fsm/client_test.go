@@ -229,7 +229,6 @@ func (a *clientAcquire) holder() api.SessionID {
 
 func (c *client) send(m api.Command) api.Seq {
 	m.Session = c.session
-	m.Incarnation = 1
 	m.Seq = c.next
 	m.Seen = c.seen
 	m.Mark = c.next
@@ -315,7 +314,7 @@ func (c *client) abandon(seq api.Seq) {
 func (c *client) renew() {
 	c.lastRenewal++
 	c.network.commands = append(c.network.commands, api.Command{
-		Op: api.OpRenew, Session: c.session, Incarnation: 1, Seq: c.lastRenewal, Seen: c.seen,
+		Op: api.OpRenew, Session: c.session, Seq: c.lastRenewal, Seen: c.seen,
 	})
 }
 

@@ -175,7 +175,7 @@ func TestSum(t *testing.T) {
 
 // TestCommandsDecodeBounded: DecodeCommands accepts at most CommandsMax commands.
 func TestCommandsDecodeBounded(t *testing.T) {
-	one := api.AppendCommand(nil, &api.Command{Op: api.OpClose, Session: 1, Incarnation: 1, Seq: 1})
+	one := api.AppendCommand(nil, &api.Command{Op: api.OpClose, Session: 1, Seq: 1})
 	if all, _, err := DecodeCommands(bytes.Repeat(one, CommandsMax), nil, nil); err != nil || len(all) != CommandsMax {
 		t.Fatalf("%d commands, %v", len(all), err)
 	}

@@ -29,7 +29,6 @@ func (r *rig) do(all ...api.Command) api.Result {
 	for i := range all {
 		if c := &all[i]; c.Session != 0 {
 			r.seq[c.Session]++
-			c.Incarnation = 1
 			c.Seq = r.seq[c.Session]
 			c.Mark = max(100, r.seq[c.Session]) - 99
 		}

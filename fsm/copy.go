@@ -20,9 +20,6 @@ func (s *State) endCopied(ss *session) {
 		s.endSession(ss, api.StatusSeqReused)
 		return
 	}
-	if ss.incarnation < api.IncarnationMax {
-		ss.resumes = nil // see session.fenced
-		s.fence(ss)
-		s.disconnect(&api.Command{For: ss.id, Proof: ss.attachment})
-	}
+	s.fence(ss)
+	s.disconnect(&api.Command{For: ss.id, Proof: ss.attachment})
 }

@@ -33,7 +33,7 @@ func clientOpen(n byte, ttl api.Duration) api.Command {
 
 func saltedAcquire(id api.SessionID, seq api.Seq, name string, wait api.Duration, salt uint32) api.Command {
 	c := api.Command{
-		Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Wait: wait,
+		Op: api.OpAcquire, Session: id, Seq: seq, Mark: 1, Wait: wait,
 		Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 	}
 	c.Salt = salt + 1
@@ -51,10 +51,10 @@ func TestCopiedSessionKeepsItsLocksUntilItExpires(t *testing.T) {
 	l.at(0, saltedAcquire(1, 2, "held", 0, 7), api.StatusOK)
 	l.at(0, saltedAcquire(1, 2, "held", 0, 8), api.StatusSeqReused)
 
-	l.at(9*api.Second, api.Command{Op: api.OpRenew, Session: 1, Incarnation: 1, Seq: 1}, api.StatusSessionGone)
-	l.at(9*api.Second, api.Command{Op: api.OpClose, Session: 1, Incarnation: 1, Seq: 3}, api.StatusSessionGone)
+	l.at(9*api.Second, api.Command{Op: api.OpRenew, Session: 1, Seq: 1}, api.StatusSessionGone)
+	l.at(9*api.Second, api.Command{Op: api.OpClose, Session: 1, Seq: 3}, api.StatusSessionGone)
 	l.at(9*api.Second, clientOpen(1, 10*api.Second), api.StatusSessionGone)
-	l.at(9*api.Second, api.Command{Op: api.OpRelease, Session: 2, Incarnation: 1, Seq: 2, Grant: 1}, api.StatusOK)
+	l.at(9*api.Second, api.Command{Op: api.OpRelease, Session: 2, Seq: 2, Grant: 1}, api.StatusOK)
 	l.at(9*api.Second, saltedAcquire(2, 3, "awaited", 0, 0), api.StatusOK)
 	l.at(9*api.Second, saltedAcquire(2, 4, "held", 0, 0), api.StatusBusy)
 	l.at(10*api.Second, saltedAcquire(2, 5, "held", 0, 0), api.StatusOK)
@@ -66,8 +66,8 @@ func TestCopyDoesNotGetTheGrantOfAnEvent(t *testing.T) {
 	l.at(0, clientOpen(2, api.Hour), api.StatusOK)
 	l.at(0, saltedAcquire(2, 1, "x", 0, 0), api.StatusOK)
 	l.at(0, saltedAcquire(1, 1, "x", api.Forever, 7), api.StatusQueued)
-	l.at(0, api.Command{Op: api.OpRenew, Session: 1, Incarnation: 1, Seq: 1, Mark: 2}, api.StatusOK)
-	l.at(0, api.Command{Op: api.OpClose, Session: 2, Incarnation: 1, Seq: 2}, api.StatusOK)
+	l.at(0, api.Command{Op: api.OpRenew, Session: 1, Seq: 1, Mark: 2}, api.StatusOK)
+	l.at(0, api.Command{Op: api.OpClose, Session: 2, Seq: 2}, api.StatusOK)
 	l.at(0, saltedAcquire(1, 1, "x", api.Forever, 8), api.StatusOldSeq)
 }
 
@@ -80,8 +80,8 @@ func TestEndedSessionDoesNotOpenAgain(t *testing.T) {
 	for _, open := range []api.Command{closed, expired, forced} {
 		l.at(0, open, api.StatusOK)
 	}
-	l.at(api.Second, api.Command{Op: api.OpForce, Session: 1, Incarnation: 1, Seq: 1, For: 3}, api.StatusOK)
-	l.at(api.Second, api.Command{Op: api.OpClose, Session: 1, Incarnation: 1, Seq: 2}, api.StatusOK)
+	l.at(api.Second, api.Command{Op: api.OpForce, Session: 1, Seq: 1, For: 3}, api.StatusOK)
+	l.at(api.Second, api.Command{Op: api.OpClose, Session: 1, Seq: 2}, api.StatusOK)
 	for _, open := range []api.Command{closed, expired, forced} {
 		l.at(TombstoneTTL, open, api.StatusSessionGone)
 	}

@@ -47,7 +47,6 @@ func apply(s *State, c api.Command) api.Result {
 func (p *lockers) numbered(id api.SessionID, c api.Command) api.Command {
 	p.seq++
 	c.Session = id
-	c.Incarnation = 1
 	c.Seq = p.seq
 	c.Mark = p.seq
 	return c
@@ -307,7 +306,7 @@ func TestSearchIsLimited(t *testing.T) {
 	acquire := func(name, owner string) api.Result {
 		seq++
 		return apply(s, api.Command{
-			Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Owner: owner, Wait: api.Forever, Detect: true,
+			Op: api.OpAcquire, Session: 1, Seq: seq, Mark: seq, Owner: owner, Wait: api.Forever, Detect: true,
 			Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 		})
 	}

@@ -37,7 +37,6 @@
 // # Terms
 //
 //	session      a client's lease: it owns grants and waits, and expires unless renewed
-//	incarnation  one process's use of a session; the next incarnation fences it
 //	identity     the party charged for quotas: a name in the policy, or an address
 //	owner        an ID that a client chooses within its session, for re-entry
 //	grant        one successful acquire, of one or more names
@@ -67,7 +66,7 @@
 //
 //	credential          the request may
 //	session and owner   re-enter the hold, and change or release its grants (State.ownHold)
-//	the session secret  continue the session in a new process (State.resume)
+//	the session secret  attach to the session, and acquire on its behalf (State.sender)
 //	Command.Proof       change or release a sessionless grant (State.entitled)
 //	Command.Within      store a value, pass a prefix's gate, and learn that it is blocked by
 //	                    its own hold (State.proven)
@@ -76,7 +75,7 @@
 //
 // # Exactly-once execution
 //
-// A session's command is identified by (session, incarnation, seq). A retry gets the first
+// A session's command is identified by its session and seq. A retry gets the first
 // response. A different command with the same seq ends the session, whose grants last until it
 // would have expired (copy.go).
 //
@@ -92,7 +91,7 @@
 // Apply (apply.go) validates a command (api/validate.go), looks for an earlier response
 // (window.go), and executes it:
 //
-//	session.go   open, attach, renew, resume, close
+//	session.go   open, attach, renew, fence, close
 //	absence.go   waiters whose connection has ended
 //	acquire.go   acquire: granted (grant.go), or queued (wait.go) until handover.go grants it
 //	grant.go     release, extend

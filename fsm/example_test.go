@@ -20,7 +20,7 @@ func Example() {
 	}
 	acquire := func(session api.SessionID) api.Result {
 		return apply(api.Command{
-			Op: api.OpAcquire, Session: session, Incarnation: 1, Seq: 1, Wait: api.Forever,
+			Op: api.OpAcquire, Session: session, Seq: 1, Wait: api.Forever,
 			Specs: []api.LockSpec{{Name: "deploy", Kind: api.KindLock, Mode: api.Exclusive}},
 		})[0].Result
 	}
@@ -30,7 +30,7 @@ func Example() {
 	fmt.Println("anna:", held.Status)
 	fmt.Println("ben:", acquire(ben).Status)
 
-	release := api.Command{Op: api.OpRelease, Session: anna, Incarnation: 1, Seq: 2, Grant: held.Grant}
+	release := api.Command{Op: api.OpRelease, Session: anna, Seq: 2, Grant: held.Grant}
 	for _, o := range apply(release) {
 		if o.Kind == api.OutcomeGranted && o.Key.Session == ben {
 			fmt.Println("ben:", o.Result.Status, "with a higher token:", o.Result.Token > held.Token)

@@ -112,11 +112,6 @@ func (b *blend) name() string {
 }
 
 func (b *blend) apply(passed api.Duration, all ...api.Command) {
-	for i := range all {
-		if ss := b.s.session(all[i].Session); ss != nil && all[i].Op != api.OpResume {
-			all[i].Incarnation = ss.incarnation
-		}
-	}
 	s, replica := b.s, restored(b.t, b.s)
 	replica.budget, replica.jobBytesMax = s.budget, s.jobBytesMax
 	e, decoded := &Entry{Now: s.now.Add(passed), Commands: all}, new(Entry)
@@ -153,15 +148,12 @@ func (b *blend) commands() (all []api.Command) {
 			})
 		case b.s.disconnectionOf(n.id) != nil && !b.oneIn(4):
 		case ss.waiting > 0 && b.oneIn(4):
-			attach := api.Command{Op: api.OpAttach, Session: n.id, Incarnation: 1, Secret: api.Secret{1}, Nonce: b.nonce()}
+			attach := api.Command{Op: api.OpAttach, Session: n.id, Secret: api.Secret{1}, Nonce: b.nonce()}
 			all = append(all, attach, api.Command{Op: api.OpDisconnect, Nonce: b.nonce(), For: n.id, Proof: attach.Nonce.Lo})
 		case b.crossing:
 			all = append(all, b.crossingCommand(n))
 		case b.guarding && b.oneIn(6):
 			all = append(all, b.mirror())
-		case b.caching && b.oneIn(100):
-			all = append(all, api.Command{Op: api.OpResume, Session: n.id, Secret: api.Secret{1}, Nonce: b.nonce()})
-			return all
 		case b.caching && !b.oneIn(3):
 			all = append(all, b.cachingCommand(n))
 		default:

@@ -138,8 +138,8 @@ func exercise(t *testing.T, s *State) {
 	v := s.View()
 	locksOf(v)
 	s.sessions.Ascend(func(ss *session) bool {
-		sessionOf(v, ss.id, 2)
-		s.Lookup(api.Key{Class: api.ClassSeq, Session: ss.id, Incarnation: ss.incarnation, Seq: ss.mark})
+		v.Brief().Session(ss.id, 2)
+		s.Lookup(api.Key{Class: api.ClassSeq, Session: ss.id, Seq: ss.mark})
 		if all, known := s.Undelivered(ss.id, 3); known != (ss.id != api.ReservedSession) || len(all) > 3 {
 			t.Fatalf("session %d has %d events, known %v", ss.id, len(all), known)
 		}

@@ -14,10 +14,8 @@ import (
 type sender struct {
 	nonce       api.Nonce
 	session     api.SessionID
-	incarnation api.Incarnation
 	next        api.Seq
 	lastRenewal api.Seq
-	resumes     uint64
 	mark        api.Seq
 	seen        api.EventID
 	skipped     []api.Seq
@@ -36,15 +34,10 @@ func (h *harness) updateSenders(out []api.Outcome) {
 			case o.Key.Class == api.ClassNonce && o.Key.Seq == api.Seq(s.nonce.Lo) && o.Key.Session == 0 &&
 				o.Result.Session != 0:
 				if s.session != o.Result.Session {
-					*s = sender{nonce: s.nonce, session: o.Result.Session, incarnation: 1, next: 1, mark: 1}
+					*s = sender{nonce: s.nonce, session: o.Result.Session, next: 1, mark: 1}
 				}
 			case o.Key == api.Key{Class: api.ClassNonce, Seq: api.Seq(s.nonce.Lo)} && o.Result.Status == api.StatusSessionGone:
 				s.nonce.Lo += 1 << 32 // an ended session does not open again
-			case o.Key.Class == api.ClassNonce && o.Result.Incarnation > s.incarnation && o.Result.Session == s.session:
-				s.incarnation = o.Result.Incarnation
-				s.lastRenewal = 0
-				s.skipped = nil
-				s.next, s.mark = api.Seq(o.Result.Value), api.Seq(o.Result.Value)
 			case o.Key.Class != api.ClassNonce && o.Key.Session == s.session:
 				s.seen = max(s.seen, o.Event)
 				if id := o.Result.Grant; id != 0 && !slices.Contains(s.grants, id) {
@@ -121,23 +114,15 @@ func (h *harness) randomCommand(s *sender) api.Command {
 	}
 	if n := len(s.sent); n > 0 && rare(t, "repeat", 4) {
 		c := s.sent[pick(t, "which", n)]
-		switch pick(t, "change", 60) {
-		case 59:
+		if rare(t, "change", 60) {
 			c = changeContent(c)
-		case 58:
-			c.Incarnation++
 		}
 		return c
 	}
-	c := api.Command{Session: s.session, Incarnation: s.incarnation, Seen: s.randomSeen(t)}
+	c := api.Command{Session: s.session, Seen: s.randomSeen(t)}
 	h.randomOp(s, &c)
-	if c.Op != api.OpRenew && c.Op != api.OpAttach && c.Op != api.OpResume {
+	if c.Op != api.OpRenew && c.Op != api.OpAttach {
 		s.assignSeq(t, &c)
-	}
-	if c.Op == api.OpResume {
-		c.Incarnation, c.Seen = 0, 0
-	} else if rare(t, "fenced", 50) {
-		c.Incarnation++
 	}
 	c.Identity = choose(t, "identity", "", "a", "b", "c")
 	s.sent = append(s.sent, c)
@@ -228,15 +213,6 @@ func (h *harness) randomOp(s *sender, c *api.Command) {
 		h.randomForeign(c)
 	case kind == 63:
 		c.Op = api.OpClose
-	case kind >= 61:
-		c.Op, c.Secret = api.OpResume, s.secret()
-		if !rare(t, "repeat resume", 3) {
-			s.resumes++
-		}
-		c.Nonce = (api.Nonce{Hi: 8, Lo: s.resumes})
-		if rare(t, "wrong secret", 4) {
-			c.Secret[0]++
-		}
 	case kind >= 56:
 		s.lastRenewal++
 		c.Op, c.Seq = api.OpRenew, s.lastRenewal

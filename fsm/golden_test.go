@@ -171,7 +171,7 @@ func TestGoldenLimits(t *testing.T) {
 			api.StoredSizeMax, api.LabelSizeMax,
 			api.IdentitySizeMax, api.EntrySizeMax, api.KeyspaceSizeMax, recordSizeMax)
 		fmt.Fprintln(w, "commands:", CommandsMax, api.SpecsMax, api.WritesMax, api.WithinMax, api.WindowSize,
-			freeSlots, ResumesKept)
+			freeSlots)
 		fmt.Fprintln(w, "state:", api.ReentryMax, api.SessionHoldsMax, api.SessionWaitersMax, api.NameWaitersMax,
 			api.OwnerWaitersMax,
 			WaitersMax, EventsMax, ReservationsMax, LimitsMax, TombstonesMax)

@@ -74,7 +74,7 @@ func (m *mixture) guest(n *native) api.Command {
 func TestWaiterWithUnhashedKeyRestores(t *testing.T) {
 	s, x := New(), []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}}
 	apply(s, api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.Hour})
-	c := api.Command{Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Specs: x}
+	c := api.Command{Op: api.OpAcquire, Session: 1, Seq: 1, Specs: x}
 	apply(s, c)
 	c.Seq = 2
 	c.Owner = "another"

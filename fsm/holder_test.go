@@ -29,7 +29,7 @@ func TestShownValues(t *testing.T) {
 		s := New()
 		s.Watch(true)
 		s.Apply(1, 1, &Entry{Term: 1, Commands: []api.Command{{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Hour}, {
-			Op: api.OpWrite, Session: 1, Incarnation: 1, Seq: 1,
+			Op: api.OpWrite, Session: 1, Seq: 1,
 			Writes: []api.Write{{Name: "a", Kind: api.WritePut, Value: value}},
 		}}})
 		holders, list := s.View().Lock("a").Holders, []Lasting(nil)

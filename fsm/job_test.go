@@ -72,7 +72,6 @@ func (h *jobHost) do(c api.Command) api.Result {
 	if c.Op.BySession() {
 		h.seq++
 		c.Session = h.session
-		c.Incarnation = 1
 		c.Seq = h.seq
 		c.Mark = h.seq
 	}
@@ -238,7 +237,7 @@ func TestJobReportValidation(t *testing.T) {
 		},
 	} {
 		c := api.Command{
-			Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Job: &api.JobReport{Name: "x"},
+			Op: api.OpAcquire, Session: 1, Seq: 1, Job: &api.JobReport{Name: "x"},
 			Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 		}
 		wantPrinted(t, "true", c.Validate(api.LevelLatest).Status == 0)
@@ -251,7 +250,7 @@ func TestJobReportValidation(t *testing.T) {
 
 // Each node stamps a retry with its own clock, and it is still the same command.
 func TestSumIgnoresClock(t *testing.T) {
-	c := api.Command{Op: api.OpRelease, Session: 1, Incarnation: 1, Seq: 1, Job: &api.JobReport{End: runOK}}
+	c := api.Command{Op: api.OpRelease, Session: 1, Seq: 1, Job: &api.JobReport{End: runOK}}
 	first := api.Sum(api.AppendCommand(nil, &c))
 	c.Clock = 1 << 60
 	stamped := api.Sum(api.AppendCommand(nil, &c))
@@ -311,7 +310,7 @@ func randomJobCommand(t *rapid.T, s *State, seqs map[api.SessionID]api.Seq, ever
 		}
 	}
 	seqs[id]++
-	c := api.Command{Session: id, Incarnation: 1, Seq: seqs[id]}
+	c := api.Command{Session: id, Seq: seqs[id]}
 	switch g, choice := s.firstGrant(id), pick(t, "command", 8); {
 	case g != nil && choice < 5:
 		c.Op = api.OpRelease

@@ -46,7 +46,7 @@ func FuzzKeyspaceRequest(f *testing.F) {
 		}
 		s := keyspaceState(t)
 		out := s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []api.Command{
-			{Op: api.OpKeyspace, Session: 4, Incarnation: 1, Seq: 20, Body: body},
+			{Op: api.OpKeyspace, Session: 4, Seq: 20, Body: body},
 		}})
 		if _, err := DecodeKeyspaceResponse(out[0].Result.Body); out[0].Result.Status == api.StatusOK && err != nil {
 			t.Fatalf("the answer to %+v: %v", r, err)

@@ -14,7 +14,7 @@ import (
 // keyspaceCommand is a request of session 4 of the example state.
 func keyspaceCommand(seq api.Seq, r *keyspace.Request) api.Command {
 	return api.Command{
-		Op: api.OpKeyspace, Session: 4, Incarnation: 1, Seq: seq, Mark: 20, Body: string(AppendKeyspaceRequest(nil, r)),
+		Op: api.OpKeyspace, Session: 4, Seq: seq, Mark: 20, Body: string(AppendKeyspaceRequest(nil, r)),
 	}
 }
 
@@ -89,7 +89,7 @@ func TestLeaseIDIsNotALockName(t *testing.T) {
 	out = s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []api.Command{
 		keyspaceCommand(21, lock),
 		{
-			Op: api.OpAcquire, Session: 4, Incarnation: 1, Seq: 22, Mark: 20,
+			Op: api.OpAcquire, Session: 4, Seq: 22, Mark: 20,
 			Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 		},
 	}})
@@ -113,7 +113,7 @@ func TestHistoryIsInOrder(t *testing.T) {
 		t.Helper()
 		seq++
 		apply(api.Command{
-			Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Body: string(AppendKeyspaceRequest(nil, r)),
+			Op: api.OpKeyspace, Session: 1, Seq: seq, Mark: seq, Body: string(AppendKeyspaceRequest(nil, r)),
 		})
 	}
 	apply(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1, Lo: 1}, TTL: api.Second})

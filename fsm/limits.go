@@ -21,9 +21,6 @@ const (
 	EventsMax = api.SessionHoldsMax + 2*api.SessionWaitersMax
 	// EventsResentMax bounds the events that one renewal resends, which must fit in a message.
 	EventsResentMax = 256
-	// ResumesKept is how many of a session's resumes are recognized as duplicates. A duplicate that
-	// arrives after eight later resumes would have been delayed for minutes.
-	ResumesKept = 8
 	// ownGrantsMax is how many of a session's grants mayCloseCycle examines before it assumes that
 	// one has waiters.
 	ownGrantsMax = 64

@@ -47,17 +47,13 @@ func TestQueueLeavesRoomForOthers(t *testing.T) {
 }
 
 // A session is fenced by the command that grows its window beyond the identity's quota, and not by
-// one that merely finds the quota exceeded. The last incarnation cannot be fenced.
+// one that merely finds the quota exceeded.
 func TestResponseQuotaFences(t *testing.T) {
 	s := New()
 	play(t, s, "open a identity=i", "open b identity=i", "s1#1 release g1", "s1#17 release g1")
-	s.own(s.session(1)).resumes = []api.Nonce{{Lo: 1}} // the client still needs a new session
-	s.own(s.session(2)).incarnation = api.IncarnationMax
 	s.quotas.Add(nil, quota.Responses, quota.ResponsesMax)
 	wantPrinted(t, "not_held", play(t, s, "s1#2 release g1", "s1#3 release g1").Status)
 	wantPrinted(t, "session_gone", play(t, s, "s1#33 release g1", "s1#4 release g1").Status)
-	last := func(seq int) string { return fmt.Sprintf("s2#%d release g1 inc=%d", seq, api.IncarnationMax) }
-	wantPrinted(t, "not_held", play(t, s, last(1), last(17), last(2)).Status)
 }
 
 // A renewal shrinks a window once the outstanding commands fit into the free slots.
@@ -94,9 +90,8 @@ func TestStoredValueCountsOnce(t *testing.T) {
 // Restore accepts each counter's highest value, and nothing beyond its range.
 func TestRestoreAtLimits(t *testing.T) {
 	for name, set := range map[string]func(s *State, beyond uint8){
-		"token":       func(s *State, beyond uint8) { s.lastToken = 1<<63 - 1 + api.Token(beyond) },
-		"gap":         func(s *State, beyond uint8) { s.gaps = []Gap{{To: s.lastToken + api.Token(beyond)}} },
-		"incarnation": func(s *State, beyond uint8) { s.session(1).incarnation = api.Incarnation(1 - beyond) },
+		"token": func(s *State, beyond uint8) { s.lastToken = 1<<63 - 1 + api.Token(beyond) },
+		"gap":   func(s *State, beyond uint8) { s.gaps = []Gap{{To: s.lastToken + api.Token(beyond)}} },
 		"ended session": func(s *State, beyond uint8) {
 			s.ended.ReplaceOrInsert(&endedSession{id: s.lastSession + api.SessionID(beyond)})
 		},

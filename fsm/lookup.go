@@ -32,13 +32,8 @@ func (s *State) Lookup(k api.Key) (api.Outcome, Found) {
 		// A node can install a snapshot that is older than an attached session. The session has not
 		// ended: a later entry will open it.
 		return o, NotFound
-	case ss == nil:
+	case ss == nil || ss.fenced:
 		o.Result = api.Result{Status: api.StatusSessionGone, At: s.now, Index: s.applied}
-		return o, Completed
-	case ss.incarnation < k.Incarnation:
-		return o, NotFound // it was resumed after this state
-	case ss.incarnation > k.Incarnation:
-		o.Result = api.Result{Status: ss.fenced(), At: s.now, Index: s.applied}
 		return o, Completed
 	}
 	a, found := s.known(ss, k.Seq)
@@ -78,14 +73,6 @@ func (s *State) Undelivered(id api.SessionID, limit int) ([]api.Outcome, bool) {
 		all = append(all, ss.outcome(e))
 	}
 	return all, true
-}
-
-// Incarnation returns the session's incarnation, or 0 if there is no such session.
-func (s *State) Incarnation(id api.SessionID) api.Incarnation {
-	if ss := s.session(id); ss != nil {
-		return ss.incarnation
-	}
-	return 0
 }
 
 // Users returns the sessions that hold or wait for a name, possibly with duplicates.
@@ -135,6 +122,6 @@ func (s *State) CloseCommand(id api.SessionID) (api.Command, bool) {
 		return api.Command{}, false
 	}
 	return api.Command{
-		Op: api.OpClose, Session: id, Incarnation: ss.incarnation, Seq: ss.lastSeq + 1, Mark: ss.mark, Seen: ss.seen,
+		Op: api.OpClose, Session: id, Seq: ss.lastSeq + 1, Mark: ss.mark, Seen: ss.seen, Orphaned: true,
 	}, true
 }

@@ -35,13 +35,13 @@ func TestSessionLookups(t *testing.T) {
 	s := New()
 	play(t, s, "open a", "open b", "open c", "s1#1 acquire x max=7ns", "s1#2 acquire y max=5ns", "s1#3 acquire z",
 		"s1#4 acquire w max=6ns", "s2#1 acquire x wait=forever", "s3#1 acquire y wait=forever",
-		"s3#2 acquire v max=1ns", "s1 resume r secret=a")
+		"s3#2 acquire v max=1ns")
 	for id, want := range map[api.SessionID]string{
-		1: "2 true false 5 true", 2: "1 false true 0 false", 3: "1 true true 1 true", 4: "0 false false 0 false",
+		1: "true false 5 true", 2: "false true 0 false", 3: "true true 1 true", 4: "false false 0 false",
 	} {
 		holds, waits := s.Busy(id)
 		first, ends := s.MaxHoldEnds(id)
-		wantPrinted(t, want, s.Incarnation(id), holds, waits, first, ends)
+		wantPrinted(t, want, holds, waits, first, ends)
 	}
 	wantPrinted(t, "[1 2] [1] []", s.Users("x"), s.Users("z"), s.Users("idle"))
 	c, open := s.CloseCommand(3)
@@ -50,8 +50,17 @@ func TestSessionLookups(t *testing.T) {
 	wantPrinted(t, "true false false ok", open, reserved, unknown, apply(s, c).Status)
 	sessions, held, waits := s.Sizes()
 	wantPrinted(t, "2 4 1", sessions, held, waits)
-	o, _ := s.Lookup(api.Key{Class: api.ClassSeq, Session: 2, Incarnation: 1, Seq: 1})
+	o, _ := s.Lookup(api.Key{Class: api.ClassSeq, Session: 2, Seq: 1})
 	wantPrinted(t, "queued -1", o.Result.Status, o.Pos)
+}
+
+// A dead process's session has the longest TTL, so its locks would stay held for a day.
+func TestCloseCommandClosesFencedSession(t *testing.T) {
+	s := New()
+	wantPrinted(t, "seq_reused", play(t, s, "open a", "s1#1 acquire x", "s1#1 acquire y").Status)
+	wantPrinted(t, "session_gone [1]", play(t, s, "s1#2 close").Status, s.Users("x"))
+	c, _ := s.CloseCommand(1)
+	wantPrinted(t, "ok []", apply(s, c).Status, s.Users("x"))
 }
 
 func TestClientViews(t *testing.T) {

@@ -111,7 +111,7 @@ func (m *mixture) open(n *native, ttl api.Duration) {
 
 func (n *native) command(op api.Op) api.Command {
 	n.seq++
-	return api.Command{Op: op, Session: n.id, Incarnation: 1, Seq: n.seq, Mark: n.seq, Seen: n.seen}
+	return api.Command{Op: op, Session: n.id, Seq: n.seq, Mark: n.seq, Seen: n.seen}
 }
 
 // send adds a request of a client to the entry.
@@ -164,7 +164,7 @@ func (m *mixture) disconnect(n *native) {
 		m.nonces += 2
 		m.e.Commands = append(m.e.Commands,
 			api.Command{
-				Op: api.OpAttach, Session: n.id, Incarnation: 1, Secret: api.Secret{1}, Nonce: api.Nonce{Lo: m.nonces - 1},
+				Op: api.OpAttach, Session: n.id, Secret: api.Secret{1}, Nonce: api.Nonce{Lo: m.nonces - 1},
 			},
 			api.Command{Op: api.OpDisconnect, Nonce: api.Nonce{Lo: m.nonces}, For: n.id, Proof: m.nonces - 1})
 	}

@@ -15,7 +15,7 @@ func (m *model) open(c *api.Command) api.Result {
 		if ss.secret != c.Secret {
 			return api.Result{Status: api.StatusBadSecret}
 		}
-		if ss.wasCopied() {
+		if ss.fenced {
 			return api.Result{Status: api.StatusSessionGone}
 		}
 		m.renew(ss)
@@ -28,7 +28,7 @@ func (m *model) open(c *api.Command) api.Result {
 	}
 	m.lastSession++
 	m.sessions[m.lastSession] = &modelSession{
-		id: m.lastSession, incarnation: 1, nonce: c.Nonce, secret: c.Secret, ttl: c.TTL, mark: 1, identity: c.Identity,
+		id: m.lastSession, nonce: c.Nonce, secret: c.Secret, ttl: c.TTL, mark: 1, identity: c.Identity,
 		deadline: m.now + api.Instant(c.TTL), answers: map[api.Seq]modelResponse{}, done: map[api.Seq]bool{},
 	}
 	return api.Result{Status: api.StatusOK, Session: m.lastSession}
@@ -42,38 +42,14 @@ func (m *model) endCopied(ss *modelSession) {
 		m.endSession(ss, api.StatusSeqReused)
 		return
 	}
-	ss.incarnation++
-	ss.resumes, ss.mark = nil, ss.lastSeq+1
+	ss.fenced, ss.mark = true, ss.lastSeq+1
+	ss.acknowledge(ss.lastEvent)
 	m.disconnect(&api.Command{For: ss.id, Proof: ss.attachment})
-}
-
-func (ss *modelSession) wasCopied() bool { return ss.incarnation > 1 && len(ss.resumes) == 0 }
-
-// resume starts the next incarnation. Its mark is after all numbers that were used before.
-func (m *model) resume(ss *modelSession, c *api.Command) api.Result {
-	if !slices.Contains(ss.resumes, c.Nonce) {
-		ss.resumes = append(ss.resumes, c.Nonce)
-		if len(ss.resumes) > ResumesKept {
-			ss.resumes = ss.resumes[1:]
-		}
-		ss.incarnation++
-		ss.mark = ss.lastSeq + 1
-	}
-	return api.Result{Status: api.StatusOK, Session: ss.id, Incarnation: ss.incarnation, Value: uint64(ss.lastSeq) + 1}
 }
 
 func (ss *modelSession) acknowledge(seen api.EventID) {
 	ss.seen = max(ss.seen, min(seen, ss.lastEvent))
 	ss.events = slices.DeleteFunc(ss.events, func(e api.Outcome) bool { return e.Event <= ss.seen })
-}
-
-// unacknowledged returns the unacknowledged events, as told to the present incarnation.
-func (ss *modelSession) unacknowledged() []api.Outcome {
-	all := slices.Clone(ss.events)
-	for i := range all {
-		all[i].Key.Incarnation = ss.incarnation
-	}
-	return all
 }
 
 // waitEvent returns the event with which the wait of an acquire ended, until it is acknowledged.
@@ -87,8 +63,11 @@ func (ss *modelSession) waitEvent(seq api.Seq) *api.Outcome {
 }
 
 func (m *model) addEvent(ss *modelSession, kind api.OutcomeKind, seq api.Seq, r api.Result) {
+	if ss.fenced {
+		return
+	}
 	ss.lastEvent++
-	key := api.Key{Class: api.ClassSeq, Incarnation: ss.incarnation, Session: ss.id, Seq: seq}
+	key := api.Key{Class: api.ClassSeq, Session: ss.id, Seq: seq}
 	e := api.Outcome{Kind: kind, Key: key, Pos: -1, Event: ss.lastEvent, Result: r}
 	m.outcomes = append(m.outcomes, e)
 	ss.events = append(ss.events, e)
@@ -114,9 +93,7 @@ func (ss *modelSession) answer(seq api.Seq) (a modelResponse, answered bool) {
 // endWait adds the event for the end of a wait. It also answers later copies of the acquire.
 func (m *model) endWait(w *modelWaiter, r api.Result) {
 	ss := m.sessions[w.sender]
-	if w.interrupted {
-		r.Incarnation = ss.incarnation
-	}
+	r.Interrupted = w.interrupted
 	m.addEvent(ss, api.OutcomeGranted, w.seq, r)
 	ss.answers[w.seq] = modelResponse{w.content, r}
 }
@@ -187,7 +164,7 @@ func (m *model) endSession(ss *modelSession, why api.Status) {
 		m.withdraw(w)
 	}
 	delete(m.sessions, ss.id)
-	key := api.Key{Class: api.ClassSeq, Session: ss.id, Incarnation: ss.incarnation}
+	key := api.Key{Class: api.ClassSeq, Session: ss.id}
 	m.addOutcome(api.OutcomeEnded, key, -1, api.Result{Status: why, Session: ss.id})
 	for _, w := range onBehalf {
 		m.endWait(w, api.Result{Status: api.StatusBadBeneficiary})

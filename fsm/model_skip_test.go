@@ -17,7 +17,7 @@ func (h *harness) randomConnections(e *Entry) {
 		case ss == nil:
 		case ss.attachment == 0 && !ss.disconnected, rare(h.t, "moves", 10):
 			e.Commands = append(e.Commands, api.Command{
-				Op: api.OpAttach, Session: ss.id, Incarnation: s.incarnation, Secret: s.secret(),
+				Op: api.OpAttach, Session: ss.id, Secret: s.secret(),
 				Nonce: api.Nonce{Hi: 9, Lo: 1 + uint64(pick(h.t, "connection", 3))},
 			})
 		case waits && rare(h.t, "disconnects", 2), rare(h.t, "disconnects without waits", 10):

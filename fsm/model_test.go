@@ -32,22 +32,21 @@ type model struct {
 }
 
 type modelSession struct {
-	id          api.SessionID
-	incarnation api.Incarnation
-	nonce       api.Nonce
-	resumes     []api.Nonce
-	identity    string
-	secret      api.Secret
-	ttl         api.Duration
-	deadline    api.Instant
-	mark        api.Seq
-	lastSeq     api.Seq
-	answers     map[api.Seq]modelResponse
-	done        map[api.Seq]bool // executed, or abandoned before that
-	events      []api.Outcome    // not acknowledged
-	lastEvent   api.EventID
-	repeated    bool // in this entry
-	seen        api.EventID
+	id        api.SessionID
+	fenced    bool
+	nonce     api.Nonce
+	identity  string
+	secret    api.Secret
+	ttl       api.Duration
+	deadline  api.Instant
+	mark      api.Seq
+	lastSeq   api.Seq
+	answers   map[api.Seq]modelResponse
+	done      map[api.Seq]bool // executed, or abandoned before that
+	events    []api.Outcome    // not acknowledged
+	lastEvent api.EventID
+	repeated  bool // in this entry
+	seen      api.EventID
 
 	attachment   uint64
 	disconnected bool
@@ -157,14 +156,10 @@ func (m *model) renew(ss *modelSession) { ss.deadline = max(ss.deadline, m.now+a
 // refusal is the status with which the session rejects c, or 0.
 func (m *model) refusal(c *api.Command) api.Status {
 	switch ss := m.sessions[c.Session]; {
-	case ss == nil, c.Op != api.OpResume && c.Incarnation != ss.incarnation && ss.wasCopied():
+	case ss == nil || ss.fenced:
 		return api.StatusSessionGone
-	case c.Op != api.OpResume && c.Incarnation != ss.incarnation:
-		return api.StatusFenced
-	case (c.Op == api.OpAttach || c.Op == api.OpResume) && c.Secret != ss.secret:
+	case c.Op == api.OpAttach && c.Secret != ss.secret:
 		return api.StatusBadSecret
-	case c.Op == api.OpResume && slices.Contains(ss.resumes, c.Nonce) && ss.resumes[len(ss.resumes)-1] != c.Nonce:
-		return api.StatusFenced
 	}
 	return 0
 }
@@ -242,7 +237,7 @@ func (m *model) applyCommand(c *api.Command, pos int) {
 		return
 	default:
 	}
-	if numbered := c.Op != api.OpRenew && c.Op != api.OpAttach && c.Op != api.OpResume; numbered &&
+	if numbered := c.Op != api.OpRenew && c.Op != api.OpAttach; numbered &&
 		(c.Seq == 0 || c.Seq > 1<<62) {
 		answer(api.Result{Status: api.StatusInvalid}) // as if it had not been sent
 		return
@@ -252,21 +247,19 @@ func (m *model) applyCommand(c *api.Command, pos int) {
 		return
 	}
 	ss := m.sessions[c.Session]
-	if ss.disconnected && c.Op != api.OpResume {
+	if ss.disconnected {
 		m.setPresence(ss, false)
 	}
 	if c.Op == api.OpAttach {
 		ss.attachment = c.Nonce.Lo
 	}
 	switch c.Op {
-	case api.OpResume:
-		answer(m.resume(ss, c))
 	case api.OpRenew, api.OpAttach:
 		ss.mark = max(ss.mark, min(c.Mark, ss.lastSeq+1))
 		ss.acknowledge(c.Seen)
 		answer(api.Result{Status: api.StatusOK, Session: ss.id, Value: uint64(ss.lastEvent)})
 		if !ss.repeated || c.Op == api.OpAttach {
-			m.outcomes = append(m.outcomes, ss.unacknowledged()...)
+			m.outcomes = append(m.outcomes, ss.events...)
 		}
 		ss.repeated = true
 	default:

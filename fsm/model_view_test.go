@@ -84,10 +84,10 @@ func locksOf(v *View) string {
 	return b.String()
 }
 
-// session prints what a session holds and waits for, like sessionOf does for a View.
+// session prints what a session holds and waits for, like sessionOf does for a State.
 func (m *model) session(ss *modelSession) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "incarnation %d, seen %d, ends %d\n", ss.incarnation, ss.seen, ss.deadline)
+	fmt.Fprintf(&b, "fenced %t, seen %d, ends %d\n", ss.fenced, ss.seen, ss.deadline)
 	for _, g := range m.grants {
 		if g.session == ss.id {
 			names := g.byName()
@@ -106,32 +106,28 @@ func (m *model) session(ss *modelSession) string {
 	return b.String()
 }
 
-// sessionOf prints a session, which it reads in pages of at most limit grants and waits.
-func sessionOf(v *View, id api.SessionID, limit int) string {
+// sessionOf prints what a session holds and waits for.
+func sessionOf(s *State, id api.SessionID) string {
+	ss := s.session(id)
+	if ss == nil {
+		return "gone"
+	}
 	var b strings.Builder
-	grant, wait := api.GrantID(0), api.Seq(0)
-	for {
-		page, more, found := v.Session(id, grant, wait, limit)
-		if !found {
-			return "gone"
-		}
-		if grant == 0 && wait == 0 {
-			fmt.Fprintf(&b, "incarnation %d, seen %d, ends %d\n", page.Incarnation, page.Seen, v.Now().Add(page.Expires))
-		}
-		for _, g := range page.Grants {
-			var names []grantedName
-			for _, h := range g.Names {
-				names = append(names, grantedName{LockSpec: h.LockSpec, token: h.Token})
+	fmt.Fprintf(&b, "fenced %t, seen %d, ends %d\n", ss.fenced, ss.seen, ss.deadline)
+	for _, g := range s.grantsOf(id) {
+		var names []grantedName
+		for _, row := range s.namesOf(id, g.id) {
+			spec := api.LockSpec{
+				Name: row.name, Kind: s.lock(row.name).kind, Mode: row.mode, Permits: row.permits, Limit: row.limit,
 			}
-			fmt.Fprintf(&b, "g%d #%d/%s %d %d: %v\n", g.Grant, g.Seq, g.Owner, g.Until, g.Since, names)
-			grant = g.Grant
+			names = append(names, grantedName{LockSpec: spec, token: row.token})
 		}
-		for _, w := range page.Waits {
-			fmt.Fprintf(&b, "#%d/%s %d %d: %v\n", w.Seq, w.Owner, w.MaxHold, w.Deadline, w.Specs)
-			wait = w.Seq
-		}
-		if !more {
-			return b.String()
+		fmt.Fprintf(&b, "g%d #%d/%s %d %d: %v\n", g.id, g.seq, g.owner, g.until, g.basis(), names)
+	}
+	for w := range from(s.parked, &waiter{request: request{sender: id}}) {
+		if w.sender == id && w.session == id {
+			fmt.Fprintf(&b, "#%d/%s %d %d: %v\n", w.seq, w.owner, w.maxHold, w.deadline, w.specs)
 		}
 	}
+	return b.String()
 }

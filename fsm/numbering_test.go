@@ -36,7 +36,7 @@ func TestNumbering(t *testing.T) {
 		}
 		return all
 	}
-	acquire := api.Command{Op: api.OpAcquire, Session: 70, Incarnation: 1, Seq: 1, Specs: wants("strange")}
+	acquire := api.Command{Op: api.OpAcquire, Session: 70, Seq: 1, Specs: wants("strange")}
 	if r := apply(acquire); r.Token != 0 {
 		t.Errorf("a stranger has token %d", r.Token)
 	}
@@ -84,11 +84,11 @@ func TestTokenFloorsOfNames(t *testing.T) {
 	want("b", 25)
 }
 
-// Clients choose the seqs of their commands, and how often they resume a session. No choice wraps a
-// number around to 0, with which a node could neither continue nor start from a snapshot.
+// Clients choose the seqs of their commands. No choice wraps one around to 0, with which a node
+// could neither continue nor start from a snapshot.
 func TestNumbersNeverWrapAround(t *testing.T) {
 	c := newCosts()
-	release := api.Command{Op: api.OpRelease, Session: 1, Incarnation: 1}
+	release := api.Command{Op: api.OpRelease, Session: 1}
 	for _, seq := range []api.Seq{math.MaxUint64, 1 << 63, api.SeqMax + 1, 0} {
 		release.Seq = seq
 		if r := c.apply(release); r.Status != api.StatusInvalid {
@@ -98,17 +98,6 @@ func TestNumbersNeverWrapAround(t *testing.T) {
 	release.Seq, release.Mark = api.SeqMax, api.SeqMax
 	if r := c.apply(release); r.Status != api.StatusNotHeld {
 		t.Errorf("the last seq: %+v", r)
-	}
-	c.s.own(c.s.session(1)).incarnation = math.MaxUint32 - 1
-	resume := api.Command{Op: api.OpResume, Session: 1, Nonce: api.Nonce{Lo: 1}, Secret: c.s.session(1).secret}
-	for range 2 {
-		if r := c.apply(resume); r.Incarnation != math.MaxUint32 || r.Value != uint64(api.SeqMax)+1 {
-			t.Errorf("the last incarnation: %+v", r)
-		}
-	}
-	resume.Nonce.Lo++
-	if r := c.apply(resume); r.Status != api.StatusFenced {
-		t.Errorf("a resume after the last incarnation: %+v", r)
 	}
 	restored(t, c.s)
 }

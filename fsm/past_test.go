@@ -17,7 +17,7 @@ func TestPastHolds(t *testing.T) {
 	s := New()
 	acquire := func(name, value string, hold api.Duration) api.Command {
 		return api.Command{
-			Op: api.OpWrite, Session: 1, Incarnation: 1, Seq: api.Seq(name[0]),
+			Op: api.OpWrite, Session: 1, Seq: api.Seq(name[0]),
 			Writes: []api.Write{{Name: name, Kind: api.WritePut, Value: value, TTL: hold}},
 		}
 	}
@@ -50,7 +50,7 @@ func TestPastHoldsOfAnyValue(t *testing.T) {
 		s := New()
 		s.Apply(1, 1,
 			&Entry{Term: 1, Commands: []api.Command{{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: 10 * api.Second}, {
-				Op: api.OpWrite, Session: 1, Incarnation: 1, Seq: 1,
+				Op: api.OpWrite, Session: 1, Seq: 1,
 				Writes: []api.Write{{Name: "a", Kind: api.WritePut, Value: value}},
 			}}})
 		if _, all := s.Lasting(api.Hour, 10); all != 1 {
@@ -83,7 +83,7 @@ func TestPastNumbers(t *testing.T) {
 	}
 	acquire := func(id api.SessionID) api.Command {
 		return api.Command{
-			Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o", Wait: api.Forever,
+			Op: api.OpAcquire, Session: id, Seq: 1, Mark: 1, Owner: "o", Wait: api.Forever,
 			Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 		}
 	}
@@ -146,7 +146,7 @@ func TestOverdueHoldInASnapshot(t *testing.T) {
 	write := func(n int, w api.Write) api.Command {
 		w.Name = fmt.Sprintf("%05d", n)
 		return api.Command{
-			Op: api.OpWrite, Session: 1, Incarnation: 1, Seq: api.Seq(n + 1), Mark: api.Seq(n + 1), Writes: []api.Write{w},
+			Op: api.OpWrite, Session: 1, Seq: api.Seq(n + 1), Mark: api.Seq(n + 1), Writes: []api.Write{w},
 		}
 	}
 	all := []api.Command{{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Hour}}

@@ -159,7 +159,7 @@ func TestBacklogIsNotChargedToCommands(t *testing.T) {
 	c.do(api.Command{Op: api.OpClose, Session: 2})
 	entries := 0
 	for ; c.s.ended.Len()+c.s.backlog.Len() > 0; entries++ {
-		c.apply(api.Command{Op: api.OpRenew, Session: 1, Incarnation: 1, Seq: api.Seq(entries + 1)})
+		c.apply(api.Command{Op: api.OpRenew, Session: 1, Seq: api.Seq(entries + 1)})
 		if cost := c.s.Costs()[0]; cost > CommandSteps {
 			t.Fatalf("a renewal costs %d steps", cost)
 		}

@@ -24,13 +24,13 @@ func TestPlaceholderKeepsNoEntry(t *testing.T) {
 	apply(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, Secret: api.Secret{1}, TTL: api.Hour})
 	put := func(seq api.Seq, value string, token api.Token) {
 		apply(api.Command{
-			Op: api.OpWrite, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
+			Op: api.OpWrite, Session: 1, Seq: seq, Mark: seq,
 			Writes: []api.Write{{Name: "x", Token: token, Kind: api.WritePut, Value: value, TTL: api.Hour}},
 		})
 	}
 	put(1, "first", 0)
 	look := keyspace.Op{Kind: keyspace.Get, Interval: keyspace.Interval{Key: "x/", End: "x0"}}
-	apply(api.Command{Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: 2, Mark: 2,
+	apply(api.Command{Op: api.OpKeyspace, Session: 1, Seq: 2, Mark: 2,
 		Body: string(AppendKeyspaceRequest(nil, &keyspace.Request{
 			Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{look}},
 		}))})

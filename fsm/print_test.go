@@ -214,7 +214,7 @@ func printOutcome(b *strings.Builder, s *State, commands []api.Command, o *api.O
 // commandLabel identifies a command in the line of its response.
 func commandLabel(c *api.Command) string {
 	switch k := c.Key(); {
-	case c.Op == api.OpAttach || c.Op == api.OpResume:
+	case c.Op == api.OpAttach:
 		return fmt.Sprintf("s%d %s", c.Session, c.Op)
 	case k.Class == api.ClassNonce:
 		return c.Op.String()
@@ -237,7 +237,6 @@ func printResult(b *strings.Builder, r *api.Result, applied api.Index) {
 		{r.Grant != 0, "grant", "g" + r.Grant.String()},
 		{r.Token != 0, "token", token(r.Token)},
 		{r.Rest != "", "and", tokens(r.Rest)},
-		{r.Incarnation != 0, "incarnation", strconv.Itoa(int(r.Incarnation))},
 		{r.Until != 0, "until", instant(r.Until)},
 		{r.Since != 0, "since", instant(r.Since)},
 		{r.Count != 0, "count", strconv.Itoa(int(r.Count))},
@@ -248,6 +247,9 @@ func printResult(b *strings.Builder, r *api.Result, applied api.Index) {
 		if field.set {
 			fmt.Fprintf(b, " %s %s", field.name, field.text)
 		}
+	}
+	if r.Interrupted {
+		b.WriteString(" interrupted")
 	}
 	if links, ok := api.DecodeLinks(r.Body); r.Status == api.StatusDeadlock && ok {
 		for _, l := range links {
@@ -382,22 +384,14 @@ func since(i api.Instant) string {
 
 func instant(i api.Instant) string { return time.Duration(i).String() }
 
-func printSessionView(b *strings.Builder, v *api.SessionView, more, found bool) {
-	if !found {
+func printSessionView(b *strings.Builder, v api.SessionView) {
+	if v.Session == 0 {
 		b.WriteString("no such session\n")
 		return
 	}
-	fmt.Fprintf(b, "s%d incarnation %d, seen %d, ttl %s, ends in %s, more: %v\n", v.Session, v.Incarnation,
-		v.Seen, time.Duration(v.TTL), time.Duration(v.Expires), more)
-	for _, g := range v.Grants {
-		fmt.Fprintf(b, "  g%d of #%d%s%s:", g.Grant, g.Seq, owner(g.Owner), until(g.Until))
-		for i := range g.Names {
-			fmt.Fprintf(b, " %s %s", want(&g.Names[i].LockSpec), token(g.Names[i].Token))
-		}
-		b.WriteByte('\n')
-	}
+	fmt.Fprintf(b, "s%d holds %v\n", v.Session, v.Holds)
 	for _, w := range v.Waits {
-		fmt.Fprintf(b, "  #%d%s%s waits %s for", w.Seq, owner(w.Owner), until(w.Deadline), time.Duration(w.Waiting))
+		fmt.Fprintf(b, "  waits %s for", time.Duration(w.Waiting))
 		for i := range w.Specs {
 			b.WriteString(" " + want(&w.Specs[i]))
 		}

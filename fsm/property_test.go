@@ -25,7 +25,7 @@ import (
 // changed; and that the changes lead to the same holders and waiters.
 //
 // The commands have all the mistakes that senders can make: they are repeated and reordered,
-// have wrong marks, incarnations and secrets, use a number twice, or are beyond the window.
+// have wrong marks and secrets, use a number twice, or are beyond the window.
 // Timestamps also go back, and come from wrong terms.
 func TestProperties(t *testing.T) {
 	t.Parallel()
@@ -79,7 +79,7 @@ func newHarnessOf(t *rapid.T, newState func() *State) *harness {
 	h.disconnecting = !s.externalStore && rare(t, "disconnecting", 2)
 	h.s.Watch(true) // but not the replica: watching must not change the state
 	for i := range 1 + pick(t, "senders", 5) {
-		h.senders = append(h.senders, &sender{nonce: api.Nonce{Lo: uint64(i + 1)}, incarnation: 1, next: 1, mark: 1})
+		h.senders = append(h.senders, &sender{nonce: api.Nonce{Lo: uint64(i + 1)}, next: 1, mark: 1})
 	}
 	return h
 }
@@ -207,14 +207,14 @@ func (h *harness) checkQueries() {
 		return
 	}
 	for i := range all {
-		if e := ss.unacknowledged()[i]; withoutTime(all[i]) != e {
+		if e := ss.events[i]; withoutTime(all[i]) != e {
 			h.t.Fatalf("undelivered %+v, not %+v", all[i], e)
 		}
 	}
 	if len(all) != len(ss.events) || h.s.TTL(s.session) != ss.ttl {
 		h.t.Fatalf("session %d has %d events, not %d", s.session, len(all), len(ss.events))
 	}
-	if got, want := sessionOf(h.s.View(), ss.id, 1+pick(h.t, "limit", 3)), h.model.session(ss); got != want {
+	if got, want := sessionOf(h.s, ss.id), h.model.session(ss); got != want {
 		h.t.Fatalf("session %d of the machine:\n%sof the model:\n%s", ss.id, got, want)
 	}
 	for range 3 {
@@ -227,21 +227,13 @@ func (h *harness) checkQueries() {
 }
 
 func (h *harness) checkLookup(ss *modelSession, seq api.Seq) {
-	k := api.Key{Class: api.ClassSeq, Session: ss.id, Incarnation: ss.incarnation, Seq: seq}
+	k := api.Key{Class: api.ClassSeq, Session: ss.id, Seq: seq}
 	want, status := NotFound, api.Status(0)
 	event := ss.waitEvent(seq)
 	answer, answered := ss.answer(seq)
 	switch {
-	case rare(h.t, "incarnation", 5):
-		k.Incarnation--
-		if k.Incarnation > 0 {
-			want, status = Completed, api.StatusFenced
-			if ss.wasCopied() {
-				status = api.StatusSessionGone
-			}
-		} else {
-			k.Incarnation = ss.incarnation + 1
-		}
+	case ss.fenced:
+		want, status = Completed, api.StatusSessionGone
 	case answered:
 		want, status = Completed, answer.result.Status
 	case h.model.waiter(ss.id, seq) != nil:

@@ -21,7 +21,6 @@ func TestKeptEventsCount(t *testing.T) {
 	apply := func(c api.Command) api.Result {
 		if c.Op != api.OpOpen {
 			seqs[c.Session]++
-			c.Incarnation = 1
 			c.Seq = seqs[c.Session]
 			c.Mark = seqs[c.Session]
 		}
@@ -111,7 +110,7 @@ func TestKeptResponsesCount(t *testing.T) {
 		return out[slices.IndexFunc(out, func(o api.Outcome) bool { return o.Kind == api.OutcomeResponse })].Result.Status
 	}
 	send := func(id api.SessionID, c api.Command) api.Status {
-		c.Session, c.Incarnation = id, 1
+		c.Session = id
 		return apply(c)
 	}
 	release := func(id api.SessionID, seq api.Seq) api.Status {
@@ -163,7 +162,7 @@ func TestKeptResponsesCount(t *testing.T) {
 		t.Errorf("the lock of the session that is fenced: %v", got)
 	}
 	renew := func(id api.SessionID) api.Command {
-		return api.Command{Op: api.OpRenew, Session: id, Incarnation: 1, Seq: 2}
+		return api.Command{Op: api.OpRenew, Session: id, Seq: 2}
 	}
 	s.Apply(s.Applied()+1, 1, &Entry{
 		Term: 1, Now: s.now.Add(api.Hour - api.Second), Commands: []api.Command{renew(1), renew(greedy)},

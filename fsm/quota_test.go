@@ -82,7 +82,6 @@ func TestQuotas(t *testing.T) {
 				seq++
 				if c.Op.BySession() {
 					c.Session = 1
-					c.Incarnation = 1
 					c.Seq = seq
 					c.Mark = seq
 				}
@@ -164,7 +163,7 @@ func TestChainedWritesAddNoKeys(t *testing.T) {
 				s.Apply(1, 1, &Entry{Term: 1, Commands: []api.Command{{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.Hour}}})
 				write := func(all ...api.Write) api.Result {
 					seq := api.Seq(s.Applied())
-					command := api.Command{Op: api.OpWrite, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Writes: all}
+					command := api.Command{Op: api.OpWrite, Session: 1, Seq: seq, Mark: seq, Writes: all}
 					return s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []api.Command{command}})[0].Result
 				}
 				a := write(set("a", "full", 0)).Token

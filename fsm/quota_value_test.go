@@ -30,7 +30,6 @@ func (d *valueDriver) do(c api.Command) api.Result {
 	b := d.used("b")
 	seq := api.Seq(d.s.Applied())
 	c.Session = 1
-	c.Incarnation = 1
 	c.Seq = seq
 	c.Mark = seq
 	r := d.s.Apply(d.s.Applied()+1, 1, &Entry{Term: 1, Commands: []api.Command{c}})[0].Result

@@ -28,6 +28,6 @@ func TestResultAccessors(t *testing.T) {
 	r = play(t, s, "s3#3 force x")
 	wantPrinted(t, "ok 1", r.Status, r.Forced())
 
-	r = apply(s, api.Command{Op: api.OpRenew, Session: 2, Incarnation: 1, Seq: 1})
+	r = apply(s, api.Command{Op: api.OpRenew, Session: 2, Seq: 1})
 	wantPrinted(t, "ok 1", r.Status, r.LastEvent())
 }

@@ -11,19 +11,18 @@ import (
 // A session holds a client's TTL, recent responses and unacknowledged events. Its grants and waits
 // are in the state's trees, keyed by session ID.
 type session struct {
-	era         uint64
-	id          api.SessionID
-	incarnation api.Incarnation
-	secret      api.Secret  // hashed
-	nonce       api.Nonce   // of the OpOpen
-	resumes     []api.Nonce // of the last ResumesKept resumes; replaced, never modified
-	label       string
-	identity    *identity // that opened it
-	opened      api.Instant
-	ttl         api.Duration
-	deadline    api.Instant
-	timerAt     api.Instant // when its timer fires, which can be before the deadline
-	timer       *timer      // derived
+	era      uint64
+	id       api.SessionID
+	secret   api.Secret // hashed
+	nonce    api.Nonce  // of the OpOpen
+	label    string
+	identity *identity // that opened it
+	opened   api.Instant
+	ttl      api.Duration
+	deadline api.Instant
+	timerAt  api.Instant // when its timer fires, which can be before the deadline
+	timer    *timer      // derived
+	fenced   bool        // see State.fence
 
 	attachment      uint64       // Nonce.Lo of the last attach, until its connection ends; see absence.go
 	lastInterrupted api.WaiterID // its waits up to this turn were in progress when a connection ended
@@ -91,23 +90,21 @@ func (s *State) sender(c *api.Command) (*session, api.Status) {
 	switch {
 	case ss == nil || c.Session == api.ReservedSession:
 		return nil, api.StatusSessionGone
-	//fault:old-incarnation-accepted false
-	case c.Op != api.OpResume && c.Incarnation != ss.incarnation:
-		return nil, ss.fenced()
-	case (c.Op == api.OpAttach || c.Op == api.OpResume) && c.Secret != ss.secret:
+	//fault:fenced-session-accepted false
+	case ss.fenced && !c.Orphaned:
+		return nil, api.StatusSessionGone
+	case c.Op == api.OpAttach && c.Secret != ss.secret:
 		return nil, api.StatusBadSecret
 	//fault:rolled-back-session-renewed false
 	case c.Observed != 0 && ss.isBehind(c.Observed):
 		return nil, api.StatusSessionGone
-	case c.Op == api.OpResume && ss.superseded(c.Nonce):
-		return nil, api.StatusFenced
 	}
 	return ss, 0
 }
 
 // renewSender renews a command's session, unless the sender is rejected.
 func (s *State) renewSender(c *api.Command) {
-	if !c.Op.BySession() && c.Op != api.OpResume {
+	if !c.Op.BySession() {
 		return
 	}
 	if ss, refusal := s.sender(c); refusal == 0 {
@@ -129,7 +126,7 @@ func (s *State) open(c *api.Command) api.Result {
 		if ss.secret != c.Secret {
 			return api.Result{Status: api.StatusBadSecret}
 		}
-		if ss.fenced() == api.StatusSessionGone {
+		if ss.fenced {
 			return api.Result{Status: api.StatusSessionGone} // further copies must not keep it alive
 		}
 		// The client counts a full TTL from the response, even for a retry.
@@ -146,7 +143,7 @@ func (s *State) open(c *api.Command) api.Result {
 	}
 	s.lastSession++
 	ss := &session{
-		era: s.era, id: s.lastSession, incarnation: 1, secret: c.Secret, nonce: c.Nonce,
+		era: s.era, id: s.lastSession, secret: c.Secret, nonce: c.Nonce,
 		label: strings.Clone(c.Label), identity: by, opened: s.now, ttl: c.TTL, deadline: s.now.Add(c.TTL), mark: 1,
 	}
 	ss.timerAt = ss.deadline
@@ -189,56 +186,25 @@ func (s *State) renew(c *api.Command) api.Result {
 	return api.Result{Status: api.StatusOK, Session: ss.id, Value: uint64(ss.lastEvent)}
 }
 
-// fence starts the session's next incarnation. The previous one's commands no longer take effect,
-// and its responses are dropped.
+// fence shuts a session's client out, but leaves it its grants until the session expires, because
+// the client relies on them until its local lease ends. The session's commands get
+// StatusSessionGone and do not renew it. Its responses and events are dropped, and it gets no new
+// ones: both copies of a process would take a grant for their own.
 func (s *State) fence(ss *session) {
-	ss.incarnation++
+	ss.fenced = true
 	ss.mark = ss.lastSeq + 1
 	s.forget(ss)
-}
-
-// fenced returns the status for a command from another incarnation. If no process has resumed the
-// session, it was fenced for exceeding its response quota or for having a copy, and its client
-// needs a new one.
-func (ss *session) fenced() api.Status {
-	if ss.incarnation > 1 && len(ss.resumes) == 0 {
-		return api.StatusSessionGone
-	}
-	return api.StatusFenced
-}
-
-// superseded reports whether n is the nonce of a resume that a later one followed. If its duplicate
-// started a new incarnation, it would fence the current process and leave the session unusable.
-func (ss *session) superseded(n api.Nonce) bool {
-	i := slices.Index(ss.resumes, n)
-	return i >= 0 && i < len(ss.resumes)-1
-}
-
-// resume starts the session's next incarnation. The previous one's in-flight commands are fenced,
-// so the mark moves past them. Grants and waits are kept.
-func (s *State) resume(c *api.Command) api.Result {
-	ss, refusal := s.sender(c)
-	if refusal != 0 {
-		return api.Result{Status: refusal}
-	}
-	ss = s.own(ss)
-	if !slices.Contains(ss.resumes, c.Nonce) {
-		if ss.incarnation == api.IncarnationMax {
-			return api.Result{Status: api.StatusFenced}
-		}
-		kept := ss.resumes[max(0, len(ss.resumes)-ResumesKept+1):]
-		ss.resumes = append(slices.Clone(kept), c.Nonce)
-		s.fence(ss)
-	}
-	return api.Result{
-		Status: api.StatusOK, Session: ss.id, Incarnation: ss.incarnation, Value: uint64(ss.lastSeq + 1),
-	}
+	s.acknowledgeEvents(ss, ss.lastEvent)
 }
 
 // addEvent adds an event to the session and to this entry's outcomes, and returns its result.
-// ReservedSession gets no events.
+// ReservedSession and fenced sessions get no events.
 func (s *State) addEvent(ss *session, kind api.OutcomeKind, seq api.Seq, r api.Result) api.Result {
 	if ss.id == api.ReservedSession {
+		return r
+	}
+	//fault:fenced-session-notified false
+	if ss.fenced {
 		return r
 	}
 	ss = s.own(ss)
@@ -258,6 +224,6 @@ func (s *State) addEvent(ss *session, kind api.OutcomeKind, seq api.Seq, r api.R
 func (ss *session) outcome(e *event) api.Outcome {
 	return api.Outcome{
 		Kind: e.kind, Pos: -1, Event: e.id, Result: e.result,
-		Key: api.Key{Class: api.ClassSeq, Session: ss.id, Incarnation: ss.incarnation, Seq: e.seq},
+		Key: api.Key{Class: api.ClassSeq, Session: ss.id, Seq: e.seq},
 	}
 }

@@ -34,7 +34,7 @@ func (s *State) endSession(ss *session, why api.Status) {
 	s.timers.remove(ss.timer)
 	s.out = append(s.out, api.Outcome{
 		Kind: api.OutcomeEnded, Pos: -1,
-		Key: api.Key{Class: api.ClassSeq, Session: ss.id, Incarnation: ss.incarnation},
+		Key: api.Key{Class: api.ClassSeq, Session: ss.id},
 	})
 	s.fill(len(s.out)-1, api.Result{Status: why, Session: ss.id})
 	e := &endedSession{id: ss.id, why: why, label: ss.label}

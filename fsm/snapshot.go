@@ -186,12 +186,9 @@ func codeContent(x *codec.Coder[[]byte], c *content) {
 
 func codeSession(x *codec.Coder[[]byte], ss *session) {
 	codec.Number(x, &ss.id)
-	codec.Number(x, &ss.incarnation)
+	x.Flag(&ss.fenced)
 	x.Bytes(ss.secret[:])
 	api.CodeNonce(x, &ss.nonce)
-	for i := range codec.Length(x, &ss.resumes, ResumesKept) {
-		api.CodeNonce(x, &ss.resumes[i])
-	}
 	x.Text(&ss.label, api.LabelSizeMax)
 	codeIdentity(x, &ss.identity)
 	codec.Number(x, &ss.opened)
@@ -202,7 +199,7 @@ func codeSession(x *codec.Coder[[]byte], ss *session) {
 	codec.Number(x, &ss.lastSeq)
 	codec.Number(x, &ss.seen)
 	codec.Number(x, &ss.lastEvent)
-	x.Check(ss.id > 0 && ss.incarnation > 0 && ss.mark > 0)
+	x.Check(ss.id > 0 && ss.mark > 0)
 	ss.window.code(x, ss.mark)
 	for i := range codec.Length(x, &ss.events, math.MaxInt32) {
 		if x.Reads {

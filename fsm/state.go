@@ -191,7 +191,7 @@ func NewAt(level api.Level) *State {
 	s.space = keyspace.NewWith(s.quotas)
 	s.searched.by = make(map[*identity]int)
 	s.seqIndexes = make(map[api.SessionID]*seqIndex)
-	s.putSession(&session{id: api.ReservedSession, incarnation: 1, mark: 1, deadline: api.InstantMax})
+	s.putSession(&session{id: api.ReservedSession, mark: 1, deadline: api.InstantMax})
 	return s
 }
 

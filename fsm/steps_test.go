@@ -47,7 +47,7 @@ func (c *costs) do(all ...api.Command) api.Result {
 func (c *costs) number(next *api.Command) {
 	if id := next.Session; id != 0 && next.Seq == 0 {
 		c.seq[id]++
-		next.Incarnation, next.Seq = 1, c.seq[id]
+		next.Seq = c.seq[id]
 		if next.Mark == 0 {
 			next.Mark, next.Seen = c.seq[id], api.EventID(1<<62)
 		}
@@ -228,20 +228,13 @@ var costly = []struct {
 		c.events(300)
 		c.vary = func(n int, next *api.Command) { next.Nonce.Lo = uint64(n + 1) }
 		return api.Command{
-			Op: api.OpAttach, Session: 1, Incarnation: 1, Seq: 1, Secret: api.Secret{1}, Nonce: api.Nonce{Lo: 1},
+			Op: api.OpAttach, Session: 1, Seq: 1, Secret: api.Secret{1}, Nonce: api.Nonce{Lo: 1},
 		}
 	}},
 	{api.OpRenew, "renewal of a session with 300 events", func(c *costs) api.Command {
 		c.events(300)
 		c.vary = func(n int, next *api.Command) { next.Seq = api.Seq(n + 1) }
-		return api.Command{Op: api.OpRenew, Session: 1, Incarnation: 1, Seq: 1}
-	}},
-	{api.OpResume, "resume of a session with a full window", func(c *costs) api.Command {
-		for range api.WindowSize {
-			c.do(api.Command{Op: api.OpRelease, Session: 1, Mark: 1, Grant: 1})
-		}
-		c.vary = func(n int, next *api.Command) { next.Nonce.Lo = uint64(n + 1) }
-		return api.Command{Op: api.OpResume, Session: 1, Secret: api.Secret{1}, Nonce: api.Nonce{Lo: 1}, Seq: 1}
+		return api.Command{Op: api.OpRenew, Session: 1, Seq: 1}
 	}},
 	{api.OpAcquire, "copy of an acquire of 64 names, with 900 waiters before it for each", func(c *costs) api.Command {
 		c.do(api.Command{Op: api.OpAcquire, Session: 2, Owner: "o", Specs: names(64, api.Exclusive)})
@@ -300,7 +293,7 @@ var costly = []struct {
 	{api.OpRenew, "return of a session with as many skipped waits as possible", func(c *costs) api.Command {
 		c.do(c.attachWithWaits())
 		c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: api.Instant(DisconnectGrace)})
-		return api.Command{Op: api.OpRenew, Session: 1, Incarnation: 1, Seq: 1}
+		return api.Command{Op: api.OpRenew, Session: 1, Seq: 1}
 	}},
 	{api.OpRead, "read", func(*costs) api.Command { return api.Command{Op: api.OpRead, Nonce: api.Nonce{Lo: 1}} }},
 	{api.OpLevel, "level", func(*costs) api.Command {
@@ -434,7 +427,7 @@ var costly = []struct {
 
 // attachWithWaits gives session 1 as many waits as can be skipped, and returns its disconnect.
 func (c *costs) attachWithWaits() api.Command {
-	c.do(api.Command{Op: api.OpAttach, Session: 1, Incarnation: 1, Seq: 1, Secret: api.Secret{1}, Nonce: api.Nonce{Lo: 1}})
+	c.do(api.Command{Op: api.OpAttach, Session: 1, Seq: 1, Secret: api.Secret{1}, Nonce: api.Nonce{Lo: 1}})
 	for _, name := range names(disconnectedWaitsMax, api.Exclusive) {
 		one := []api.LockSpec{name}
 		c.do(api.Command{Op: api.OpAcquire, Session: 2, Specs: one},

@@ -21,7 +21,7 @@ func storedIn(n int, value string) *State {
 		name := "job/" + strconv.Itoa(i)
 		command := func(op api.Op) api.Command {
 			return api.Command{
-				Op: op, Session: 1, Incarnation: 1, Seq: api.Seq(len(e.Commands)), Mark: api.Seq(len(e.Commands)),
+				Op: op, Session: 1, Seq: api.Seq(len(e.Commands)), Mark: api.Seq(len(e.Commands)),
 				Specs: []api.LockSpec{{Name: name}},
 			}
 		}
@@ -85,7 +85,7 @@ func TestStoredLimit(t *testing.T) {
 	store := func(value string) api.Status {
 		seq++
 		c := api.Command{
-			Op: api.OpStore, Session: 1, Incarnation: 1, Seq: seq, Specs: []api.LockSpec{{Name: "job/0"}}, Body: value,
+			Op: api.OpStore, Session: 1, Seq: seq, Specs: []api.LockSpec{{Name: "job/0"}}, Body: value,
 			Within: []api.GrantRef{{Session: 1, Grant: 1, Proof: api.Secret{1}.Proof()}},
 		}
 		return s.Apply(api.Index(seq), 1, &Entry{Term: 1, Commands: []api.Command{c}})[0].Result.Status

@@ -52,7 +52,8 @@ func ParseWith(
 //fault:late-command-executes
 //fault:lost-wakeup
 //fault:abandoned-waiter-stays
-//fault:old-incarnation-accepted
+//fault:fenced-session-accepted
+//fault:fenced-session-notified
 //fault:any-value-releases
 //fault:set-nx-steals
 //fault:etcd-queue-skips-waiter
@@ -304,20 +305,10 @@ func (r *storyRunner) list(t testing.TB, d *datadriven.TestData, b *strings.Buil
 
 func (r *storyRunner) session(t testing.TB, d *datadriven.TestData, b *strings.Builder) {
 	limit := 100
-	grant := api.GrantID(0)
-	wait := api.Seq(0)
-	for _, arg := range d.CmdArgs[1:] {
-		switch n := parseNumber(t, arg.Vals[0], ""); arg.Key {
-		case "grant":
-			grant = api.GrantID(n)
-		case "wait":
-			wait = api.Seq(n)
-		case "limit":
-			limit = int(n)
-		}
+	if len(d.CmdArgs) > 1 {
+		limit = int(parseNumber(t, d.CmdArgs[1].Vals[0], ""))
 	}
-	page, more, found := r.s.View().Session(api.SessionID(parseNumber(t, d.CmdArgs[0].Key, "s")), grant, wait, limit)
-	printSessionView(b, &page, more, found)
+	printSessionView(b, r.s.View().Brief().Session(api.SessionID(parseNumber(t, d.CmdArgs[0].Key, "s")), limit))
 }
 
 func (r *storyRunner) lookup(t testing.TB, d *datadriven.TestData, b *strings.Builder) {

@@ -22,12 +22,12 @@ func TestTimings(t *testing.T) {
 	}
 	acquire := func(by api.SessionID, seq api.Seq) api.Command {
 		return api.Command{
-			Op: api.OpAcquire, Session: by, Incarnation: 1, Seq: seq, Owner: "o", Wait: api.Forever,
+			Op: api.OpAcquire, Session: by, Seq: seq, Owner: "o", Wait: api.Forever,
 			Specs: []api.LockSpec{{Name: "a", Kind: api.KindLock, Mode: api.Exclusive}},
 		}
 	}
 	release := func(seq api.Seq, grant api.GrantID) api.Command {
-		return api.Command{Op: api.OpRelease, Session: 1, Incarnation: 1, Seq: seq, Grant: grant}
+		return api.Command{Op: api.OpRelease, Session: 1, Seq: seq, Grant: grant}
 	}
 	apply(1, fsm.Timings{}, open(1), open(2))
 	apply(10, fsm.Timings{Granted: 1}, acquire(1, 1))

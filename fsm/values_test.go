@@ -21,7 +21,7 @@ func TestValuesSize(t *testing.T) {
 	seq := api.Seq(0)
 	write := func(w api.Write) api.Result {
 		seq++
-		return do(api.Command{Op: api.OpWrite, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Writes: []api.Write{w}})
+		return do(api.Command{Op: api.OpWrite, Session: 1, Seq: seq, Mark: seq, Writes: []api.Write{w}})
 	}
 	s.quotas.Add(nil, quota.KeyBytes, quota.KeyBytesMax-10) // as if others had them
 	first := write(api.Write{Name: "a", Kind: api.WritePut, Value: "12345"})

@@ -25,7 +25,7 @@ func TestViewBesideApply(t *testing.T) {
 		work.Now += api.Instant(api.Second)
 		work.Commands = work.Commands[:0]
 		for i := range 64 {
-			c := api.Command{Session: api.SessionID(i + 1), Incarnation: 1, Seq: api.Seq(round + 1), Mark: api.Seq(round + 1)}
+			c := api.Command{Session: api.SessionID(i + 1), Seq: api.Seq(round + 1), Mark: api.Seq(round + 1)}
 			switch (round + i) % 4 {
 			case 0:
 				c.Op, c.Grant = api.OpRelease, s.lastGrant-api.GrantID(i)
@@ -69,21 +69,6 @@ func TestViewTime(t *testing.T) {
 	}
 }
 
-// TestViewProves: Proves is only true for the secret of the session itself, and never for session
-// 0.
-func TestViewProves(t *testing.T) {
-	v := exampleState(t).View()
-	for _, c := range []struct {
-		id     api.SessionID
-		secret string
-		want   bool
-	}{{1, "a", true}, {1, "b", false}, {2, "b", true}, {9, "a", false}, {api.ReservedSession, "", false}} {
-		if got := v.Proves(c.id, parseCommand(t, "open x secret="+c.secret).Secret); got != c.want {
-			t.Errorf("session %d, secret %q: %v", c.id, c.secret, got)
-		}
-	}
-}
-
 // TestApplyKeepsNothing: Apply keeps no reference to its commands, so the caller may reuse them.
 func TestApplyKeepsNothing(t *testing.T) {
 	s, other := New(), New()
@@ -102,8 +87,8 @@ func TestApplyKeepsNothing(t *testing.T) {
 		e.Commands[0], scratch[0] = api.Command{}, api.LockSpec{Name: "overwritten"}
 	}
 	apply(1, api.Command{Op: api.OpOpen, TTL: api.Hour}, "")
-	apply(2, api.Command{Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 1}, "a")
-	apply(3, api.Command{Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 2, Owner: "o", Wait: api.Forever}, "a")
+	apply(2, api.Command{Op: api.OpAcquire, Session: 1, Seq: 1}, "a")
+	apply(3, api.Command{Op: api.OpAcquire, Session: 1, Seq: 2, Owner: "o", Wait: api.Forever}, "a")
 	if !bytes.Equal(snapshot(t, s), snapshot(t, other)) {
 		t.Error("the state changed when the caller reused the command")
 	}
@@ -218,7 +203,7 @@ func TestCommandHashCoversContent(t *testing.T) {
 			field = ".Clock" // like that, each node sets it for its own copy
 		}
 		switch field, _, _ := strings.Cut(field[1:], "."); field {
-		case "Session", "Incarnation", "Seq", "Mark", "Seen", "Secret", "TTL", "Label", "Identity", "Turn", "Since",
+		case "Session", "Seq", "Mark", "Seen", "Secret", "TTL", "Label", "Identity", "Turn", "Since",
 			"Past", "Level", "Clock", "Floor", "Observed",
 			"Detect", "Within": // they only affect deadlock detection
 			if now != before {
@@ -277,7 +262,7 @@ func TestDeadlineAtGreatestInstant(t *testing.T) {
 	s.Apply(1, 1, &Entry{Term: 1, Now: math.MaxInt64 - 1, Commands: []api.Command{
 		{Op: api.OpOpen, TTL: api.TTLMax},
 		{
-			Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, MaxHold: api.Hour,
+			Op: api.OpAcquire, Session: 1, Seq: 1, MaxHold: api.Hour,
 			Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 		},
 	}})
@@ -302,7 +287,7 @@ func TestEventsResent(t *testing.T) {
 	const losses = EventsResentMax + 44
 	for i := range api.Seq(losses) {
 		e.Commands = append(e.Commands, api.Command{
-			Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: i + 1, Mark: i + 1, MaxHold: api.Second,
+			Op: api.OpAcquire, Session: 1, Seq: i + 1, Mark: i + 1, MaxHold: api.Second,
 			Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 		})
 	}
@@ -310,7 +295,7 @@ func TestEventsResent(t *testing.T) {
 	s.Apply(2, 1, &Entry{Term: 1, Now: api.Instant(api.Second)})
 	repeated := func(at api.Index, seen api.EventID) (first, last api.EventID) {
 		out := s.Apply(at, 1, &Entry{Term: 1, Commands: []api.Command{
-			{Op: api.OpRenew, Session: 1, Incarnation: 1, Seq: 1, Seen: seen},
+			{Op: api.OpRenew, Session: 1, Seq: 1, Seen: seen},
 		}})
 		all, _ := s.Undelivered(1, EventsResentMax)
 		if len(out) != 1+len(all) {
@@ -342,9 +327,9 @@ func TestEventsAreResentOnce(t *testing.T) {
 	for entry := range 2 {
 		var all []api.Command
 		for i := range 50 {
-			all = append(all, api.Command{Op: api.OpRenew, Session: 2, Incarnation: 1, Seq: api.Seq(50*entry + i + 1)})
+			all = append(all, api.Command{Op: api.OpRenew, Session: 2, Seq: api.Seq(50*entry + i + 1)})
 		}
-		all = append(all, api.Command{Op: api.OpAttach, Session: 2, Incarnation: 1, Seq: 1000, Secret: api.Secret{1}})
+		all = append(all, api.Command{Op: api.OpAttach, Session: 2, Seq: 1000, Secret: api.Secret{1}})
 		if out := c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: c.s.now, Commands: all}); len(out) != 251 {
 			t.Errorf("%d outcomes, want 51 answers and twice 100 events", len(out))
 		}

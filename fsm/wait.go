@@ -244,9 +244,7 @@ func (s *State) endWait(w *waiter, r api.Result) {
 		return
 	}
 	ss = s.own(ss)
-	if w.turn <= ss.lastInterrupted {
-		r.Incarnation = ss.incarnation
-	}
+	r.Interrupted = w.turn <= ss.lastInterrupted
 	if w.run.isScheduled() {
 		r = s.describeTick(w.run, r)
 	}

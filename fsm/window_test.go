@@ -19,7 +19,7 @@ func TestSlotsAreReused(t *testing.T) {
 	}).Grant
 	numbered := func(seq api.Seq, name string) api.Command {
 		return api.Command{
-			Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: 1, Seen: 1 << 62, Wait: api.Forever,
+			Op: api.OpAcquire, Session: 1, Seq: seq, Mark: 1, Seen: 1 << 62, Wait: api.Forever,
 			Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 		}
 	}
@@ -40,7 +40,7 @@ func TestSlotsAreReused(t *testing.T) {
 		t.Errorf("a copy of an acquire that waits: %+v", r)
 	}
 	c.do(api.Command{Op: api.OpRelease, Session: 2, Grant: holds})
-	c.do(api.Command{Op: api.OpRelease, Session: 1, Incarnation: 1, Seq: 6, Mark: 1, Seen: 1 << 62, Grant: grant})
+	c.do(api.Command{Op: api.OpRelease, Session: 1, Seq: 6, Mark: 1, Seen: 1 << 62, Grant: grant})
 	for _, copied := range []api.Command{answered, lost, waits} {
 		if r := c.apply(copied); r.Status != api.StatusOldSeq {
 			t.Errorf("a late copy of command %d: %+v", copied.Seq, r)
@@ -62,7 +62,7 @@ func TestWaitsTakeTheirSlot(t *testing.T) {
 	})
 	numbered := func(seq api.Seq, name string) api.Command {
 		return api.Command{
-			Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: 1, Wait: api.Forever,
+			Op: api.OpAcquire, Session: 1, Seq: seq, Mark: 1, Wait: api.Forever,
 			Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 		}
 	}
@@ -90,7 +90,7 @@ func TestGrowingWindowsCostSteps(t *testing.T) {
 	const sessions, placesMax = 2000, StepsMax
 	c := newCosts()
 	release := func(id api.SessionID, seq api.Seq) api.Command {
-		return api.Command{Op: api.OpRelease, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Grant: 1}
+		return api.Command{Op: api.OpRelease, Session: id, Seq: seq, Mark: 1, Grant: 1}
 	}
 	var grow []api.Command
 	for i := range uint64(sessions) {
@@ -110,13 +110,13 @@ func TestIdleWindowIsVacated(t *testing.T) {
 	c := newCosts()
 	acquire := func(seq, mark api.Seq) api.Result {
 		return c.apply(api.Command{
-			Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: mark,
+			Op: api.OpAcquire, Session: 1, Seq: seq, Mark: mark,
 			Specs: []api.LockSpec{{Name: string(rune('a' + seq)), Kind: api.KindLock, Mode: api.Exclusive}},
 		})
 	}
 	renew := func(mark api.Seq) {
 		c.s.View() // so that the session is copied
-		c.apply(api.Command{Op: api.OpRenew, Session: 1, Incarnation: 1, Seq: mark, Mark: mark})
+		c.apply(api.Command{Op: api.OpRenew, Session: 1, Seq: mark, Mark: mark})
 	}
 	acquire(1, 1)
 	acquire(2, 1)

@@ -33,7 +33,7 @@ func TestSessionsBelongToIdentities(t *testing.T) {
 	if err != nil || r.Status != api.StatusOK {
 		t.Fatalf("%+v, %v", r, err)
 	}
-	attachment := backend.Attachment{Session: r.Session, Incarnation: 1, Renewal: 1, Secret: secret}
+	attachment := backend.Attachment{Session: r.Session, Renewal: 1, Secret: secret}
 	_, err = thief.Attach(t.Context(), attachment)
 	assert.ErrorIs(t, err, lockapi.ErrDenied, "attach")
 	_, err = owner.Attach(t.Context(), attachment)

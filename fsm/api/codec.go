@@ -33,8 +33,7 @@ func (c *Command) CopyIfPlain(dst *Command) bool {
 	specs := dst.Specs[:0]
 	*dst = Command{}
 	dst.Op, dst.Identity = c.Op, c.Identity
-	dst.Session, dst.Incarnation = c.Session, c.Incarnation
-	dst.Seq = c.Seq
+	dst.Session, dst.Seq = c.Session, c.Seq
 	dst.Mark, dst.Seen = c.Mark, c.Seen
 	dst.Specs = specs
 	if c.Op == OpRelease {
@@ -80,7 +79,6 @@ func (c *Command) codeSender(x *codec.Coder[string]) {
 	x.Text(&c.Identity, IdentitySizeMax)
 	if c.Op.BySession() {
 		codec.Number(x, &c.Session)
-		codec.Number(x, &c.Incarnation)
 		codec.Number(x, &c.Seq)
 		codec.Number(x, &c.Mark)
 		codec.Number(x, &c.Seen)
@@ -95,9 +93,6 @@ func (c *Command) codeOperands(x *codec.Coder[string]) {
 		x.Bytes(c.Secret[:])
 		codec.Number(x, &c.TTL)
 		x.Text(&c.Label, LabelSizeMax)
-	case OpResume:
-		codec.Number(x, &c.Session)
-		x.Bytes(c.Secret[:])
 	case OpAttach:
 		x.Bytes(c.Secret[:])
 		CodeNonce(x, &c.Nonce)
@@ -210,7 +205,7 @@ func Sum(raw []byte) uint32 {
 		return crc32.Update(sum, codec.Castagnoli, rest)
 	}
 	at := 0
-	for range 3 { // session, incarnation, seq
+	for range 2 { // session, seq
 		at = afterUvarint(rest, at)
 	}
 	sum = crc32.Update(sum, codec.Castagnoli, rest[:at])

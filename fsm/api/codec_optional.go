@@ -29,10 +29,11 @@ const (
 	withManual
 	withFloor
 	withObserved
+	withOrphaned
 	withJob // is encoded last, so that Sum can find its clock
 
 	// flagFields have no bytes of their own.
-	flagFields = withDetect | withNotify | withVoid | withOwn
+	flagFields = withDetect | withNotify | withVoid | withOwn | withOrphaned
 )
 
 // clockSize is the size of Command.Clock, which follows a job.
@@ -47,7 +48,7 @@ func (o Op) optional() fields {
 	case OpRelease:
 		return withVoid | withOwn | withJob
 	case OpClose:
-		return withJob
+		return withOrphaned | withJob
 	case OpJob:
 		return withMinHold | withJob
 	case OpStore:
@@ -87,6 +88,7 @@ func (c *Command) optional() fields {
 		withManual.when(c.Manual != nil) |
 		withFloor.when(c.Floor != 0) |
 		withObserved.when(c.Observed != 0) |
+		withOrphaned.when(c.Orphaned) |
 		withJob.when(c.Job != nil)
 }
 
@@ -104,6 +106,7 @@ func (c *Command) codeOptional(x *codec.Coder[string], has fields) {
 	if x.Reads {
 		c.Detect, c.Notify = has&withDetect != 0, has&withNotify != 0
 		c.Void, c.Own = has&withVoid != 0, has&withOwn != 0
+		c.Orphaned = has&withOrphaned != 0
 	}
 	if has&withSalt != 0 {
 		codec.Number(x, &c.Salt)

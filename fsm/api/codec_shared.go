@@ -90,7 +90,7 @@ func CodeResult(x *codec.Coder[[]byte], r *Result) {
 	if has&hasRare != 0 {
 		codec.Number(x, &r.Limit)
 		codec.Number(x, &r.Term)
-		codec.Number(x, &r.Incarnation)
+		x.Flag(&r.Interrupted)
 		codec.Number(x, &r.Since)
 		x.Text((*string)(&r.Rest), (WritesMax-1)*binary.MaxVarintLen64) // an OpWrite has the most tokens
 		x.Text(&r.Body, math.MaxInt32)

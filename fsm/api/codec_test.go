@@ -17,7 +17,7 @@ import (
 // TestCommandIsStrict: commands with an unknown op or behalf are rejected. Those that must prove a
 // session have a secret, others have none.
 func TestCommandIsStrict(t *testing.T) {
-	c := api.Command{Op: api.OpRelease, Session: 1, Incarnation: 1, Seq: 1, Grant: 1}
+	c := api.Command{Op: api.OpRelease, Session: 1, Seq: 1, Grant: 1}
 	b := api.AppendCommand(nil, &c)
 	if err := api.DecodeClientCommand(string(b), &c); err != nil || c.Behalf != api.BehalfSelf || c.HasSecret() {
 		t.Fatalf("%+v: %v", c, err)
@@ -32,7 +32,7 @@ func TestCommandIsStrict(t *testing.T) {
 		t.Error("an unknown op was decoded")
 	}
 	for op := api.OpOpen; op < api.OpEnd; op++ {
-		proves := op == api.OpOpen || op == api.OpAttach || op == api.OpResume
+		proves := op == api.OpOpen || op == api.OpAttach
 		if c := (api.Command{Op: op}); c.HasSecret() != proves {
 			t.Errorf("%v has a secret: %v", op, c.HasSecret())
 		}
@@ -45,7 +45,7 @@ func TestCommandIsStrict(t *testing.T) {
 // TestOutcomeHasOneForm: other encodings of the same outcome are rejected.
 func TestOutcomeHasOneForm(t *testing.T) {
 	o := api.Outcome{
-		Kind: api.OutcomeResponse, Key: api.Key{Class: api.ClassSeq, Session: 1, Incarnation: 1, Seq: 1},
+		Kind: api.OutcomeResponse, Key: api.Key{Class: api.ClassSeq, Session: 1, Seq: 1},
 		Result: api.Result{Status: api.StatusOK},
 	}
 	good := api.AppendOutcome(nil, &o)

@@ -70,7 +70,10 @@ type Command struct {
 	// Notify makes an OpAcquire's grant, which must belong to a session, accept recalls: see
 	// fsm/recall.go. For OpRecall, it includes such grants.
 	Notify bool
-	Level  Level // OpLevel
+	// Orphaned marks an OpClose that a backend sends for a client that has died or lost its locks.
+	// Unlike the client's own, it also closes a fenced session.
+	Orphaned bool
+	Level    Level // OpLevel
 	// Need is how many of an OpAcquire's Specs suffice, in order of preference. 0 means all.
 	Need uint32
 	// MaxWaiters makes an OpAcquire fail instead of wait if one of its queues would become longer
@@ -80,8 +83,7 @@ type Command struct {
 	// to BlockMax, or 0 for an ordinary grant. See fsm/cache.go.
 	Cache uint32
 
-	Session     SessionID
-	Incarnation Incarnation
+	Session SessionID
 	// Salt makes an OpAcquire differ from the same acquire by a copy of its sender. A retry must
 	// have the same salt. 0 means none. See fsm/copy.go.
 	Salt uint32
@@ -94,12 +96,12 @@ type Command struct {
 	// Seen acknowledges the session's events up to and including this one.
 	Seen EventID
 
-	// Nonce identifies an OpOpen, OpAttach, OpRead, OpTakeover, OpResume, OpGuard, OpConfirm,
+	// Nonce identifies an OpOpen, OpAttach, OpRead, OpTakeover, OpGuard, OpConfirm,
 	// OpRecover or OpLevel. For an OpAcquire on behalf of another, it is the optional idempotency
 	// key that lets a retry through another node find the grant while it is held. A Remembered key
 	// outlives the grant, so that a delayed duplicate gets StatusNotHeld.
 	Nonce  Nonce
-	Secret Secret   // OpOpen, OpAttach, OpResume; BehalfAnother
+	Secret Secret   // OpOpen, OpAttach; BehalfAnother
 	TTL    Duration // OpOpen
 	Label  string   // OpOpen: the client's display name
 	// Identity is the party charged for the command: the client's name in the policy, or its
@@ -186,10 +188,9 @@ const (
 
 // A Key identifies a command, and its response, across all senders.
 type Key struct {
-	Class       Class
-	Incarnation Incarnation
-	Session     SessionID
-	Seq         Seq
+	Class   Class
+	Session SessionID
+	Seq     Seq
 }
 
 // Key returns the key that identifies c.
@@ -198,7 +199,7 @@ func (c *Command) Key() Key {
 	case ClassNonce:
 		return Key{Class: class, Session: SessionID(c.Nonce.Hi), Seq: Seq(c.Nonce.Lo)}
 	default:
-		return Key{Class: class, Incarnation: c.Incarnation, Session: c.Session, Seq: c.Seq}
+		return Key{Class: class, Session: c.Session, Seq: c.Seq}
 	}
 }
 

@@ -19,7 +19,7 @@ func TestPlainCopyEqualsDecoding(t *testing.T) {
 	for _, op := range []api.Op{api.OpAcquire, api.OpRelease, api.OpRenew} {
 		for field := range reflect.TypeFor[api.Command]().Fields() {
 			c := api.Command{
-				Op: op, Session: 2, Incarnation: 3, Seq: 4,
+				Op: op, Session: 2, Seq: 4,
 				Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 			}
 			setNonzero(reflect.ValueOf(&c).Elem().FieldByIndex(field.Index), random)

@@ -9,7 +9,7 @@ import (
 // A client encodes a command. A backend decodes it, and validates it before it logs it.
 func Example() {
 	encoded := api.AppendCommand(nil, &api.Command{
-		Op: api.OpAcquire, Session: 7, Incarnation: 1, Seq: 1,
+		Op: api.OpAcquire, Session: 7, Seq: 1,
 		Specs: []api.LockSpec{{Name: "deploy/", Kind: api.KindPrefix, Mode: api.Exclusive}},
 	})
 

@@ -6,11 +6,11 @@ import "slices"
 // enforce the command: sessions, locks and semaphores, also on behalf of others. For anything else,
 // its state would grant what other processes cannot see.
 func (c *Command) FitsExternalStore() bool {
-	if c.optional()&^(withVoid|withOwn) != 0 {
+	if c.optional()&^(withVoid|withOwn|withOrphaned) != 0 {
 		return false
 	}
 	switch c.Op {
-	case OpOpen, OpAttach, OpRenew, OpClose, OpRelease, OpExtend, OpAbandon, OpRead, OpTakeover, OpResume:
+	case OpOpen, OpAttach, OpRenew, OpClose, OpRelease, OpExtend, OpAbandon, OpRead, OpTakeover:
 		return true
 	case OpAcquire:
 		return !slices.ContainsFunc(c.Specs, isPrefix)

@@ -71,6 +71,9 @@ func (c *Command) hashOptional(h uint64) uint64 {
 	if c.Own {
 		h = codec.Mix(h, 2)
 	}
+	if c.Orphaned {
+		h = codec.Mix(h, 6)
+	}
 	if c.Job != nil {
 		h = c.Job.hash(h)
 	}
@@ -109,7 +112,7 @@ func (w *Write) hash(h uint64) uint64 {
 
 // Hash adds an outcome to h.
 func (o *Outcome) Hash(h uint64) uint64 {
-	h = codec.Mix(h, uint64(o.Kind)<<56|uint64(o.Key.Class)<<48|uint64(o.Key.Incarnation))
+	h = codec.Mix(h, uint64(o.Kind)<<56|uint64(o.Key.Class)<<48)
 	h = codec.Mix(h, uint64(o.Key.Session))
 	h = codec.Mix(h, uint64(o.Key.Seq))
 	h = codec.Mix(h, uint64(int64(o.Pos)))
@@ -136,7 +139,9 @@ func (r *Result) hash(h uint64) uint64 {
 	}
 	if has&hasRare != 0 {
 		h = codec.Mix(h, uint64(r.Term))
-		h = codec.Mix(h, uint64(r.Incarnation))
+		if r.Interrupted {
+			h = codec.Mix(h, 1)
+		}
 		h = codec.Mix(h, uint64(r.Since))
 		h = codec.MixString(h, string(r.Rest))
 		h = codec.MixString(h, r.Body)

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"math"
 	"strconv"
 )
 
@@ -22,10 +21,7 @@ type (
 	// SessionID identifies a session. The state machine assigns it and never reuses it. 0 is
 	// ReservedSession.
 	SessionID uint64
-	// Incarnation counts the processes that have used a session, from 1. Commands from an earlier
-	// one are fenced.
-	Incarnation uint32
-	// Seq numbers the commands of one incarnation of a session, from 1.
+	// Seq numbers the commands of a session, from 1.
 	Seq uint64
 	// EventID numbers the events of a session, from 1.
 	EventID uint64
@@ -37,15 +33,9 @@ type (
 	Permits uint32
 )
 
-// A client chooses its own seqs, and can resume its session any number of times. These limits keep
-// both counters from wrapping around to 0.
-const (
-	// SeqMax is the highest seq. A command with a higher one is rejected and does not affect its
-	// session.
-	SeqMax Seq = 1 << 62
-	// IncarnationMax is the last incarnation of a session, which cannot be resumed again.
-	IncarnationMax Incarnation = math.MaxUint32
-)
+// SeqMax is the highest seq. A client chooses its own seqs, and this limit keeps them from wrapping
+// around to 0. A command with a higher one is rejected and does not affect its session.
+const SeqMax Seq = 1 << 62
 
 // Valid reports whether a command can have this seq.
 func (q Seq) Valid() bool { return q > 0 && q <= SeqMax }

@@ -33,10 +33,6 @@ const (
 	// OpTakeover is a new leader's first command. Its outcome reports its entry's term and the
 	// machine time. It can carry a Command.Floor.
 	OpTakeover
-	// OpResume starts a session's next incarnation, for a new process that knows the secret.
-	// Commands from earlier incarnations are fenced; grants and waits remain. A retry of the last
-	// resume, with the same nonce, gets the same response. A retry of an earlier one is fenced.
-	OpResume
 	// OpGuard replaces the guarded prefixes with the names in Command.Specs. A guarded name is held
 	// only while lockd owns its key in an external lock service, so an acquire waits until
 	// OpConfirm grants it. If an etcd client waits for such a name, the status is StatusBusy and
@@ -93,7 +89,7 @@ type opFlags uint8
 
 const (
 	fromClients   opFlags = 1 << iota // clients may send it; other ops are for nodes only
-	bySession                         // sent by an incarnation of a session
+	bySession                         // sent by a session
 	withSecret                        // carries a session's secret
 	inGracePeriod                     // runs even during the grace period after a restore
 )
@@ -113,7 +109,6 @@ var ops = [opEnd]opInfo{
 	OpAbandon:    {"abandon", ClassSeq, fromClients | bySession},
 	OpRead:       {"read", ClassNonce, inGracePeriod},
 	OpTakeover:   {"takeover", ClassNonce, inGracePeriod},
-	OpResume:     {"resume", ClassNonce, fromClients | withSecret},
 	OpGuard:      {"guard", ClassNonce, inGracePeriod},
 	OpConfirm:    {"confirm", ClassNonce, 0},
 	OpKeyspace:   {"keyspace", ClassSeq, bySession},
@@ -140,7 +135,7 @@ func (o Op) is(t opFlags) bool { return o.info().opFlags&t != 0 }
 // ClientMaySend reports whether clients may send the op.
 func (o Op) ClientMaySend() bool { return o.is(fromClients) }
 
-// BySession reports whether an incarnation of a session sends the op.
+// BySession reports whether a session sends the op.
 func (o Op) BySession() bool { return o.is(bySession) }
 
 // AllowedInGracePeriod reports whether the op runs before fsm.State.GracePeriodEnd.

@@ -25,7 +25,6 @@ func (o *Outcome) code(x *codec.Coder[[]byte]) {
 	codec.Number(x, &o.Kind)
 	codec.Number(x, &o.Key.Class)
 	x.Check(o.Kind > 0 && o.Kind <= OutcomeRecall && o.Key.Class > 0 && o.Key.Class <= ClassNonce)
-	codec.Number(x, &o.Key.Incarnation)
 	codec.Number(x, &o.Key.Session)
 	codec.Number(x, &o.Key.Seq)
 	codec.Signed(x, &o.Pos)
@@ -47,7 +46,7 @@ func (r *Result) has() (has uint64) {
 	if r.Session != 0 || r.Value != 0 || r.Position != 0 {
 		has |= hasSession
 	}
-	if r.Limit != 0 || r.Term != 0 || r.Incarnation != 0 || r.Since != 0 || r.Rest != "" || r.Body != "" {
+	if r.Limit != 0 || r.Term != 0 || r.Interrupted || r.Since != 0 || r.Rest != "" || r.Body != "" {
 		has |= hasRare
 	}
 	return has

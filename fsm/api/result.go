@@ -23,10 +23,8 @@ const (
 	StatusMaxHold
 	// StatusForced: the grant was lost because an operator released it or the backend lost it.
 	StatusForced
-	// StatusSessionGone: the session has ended or never existed.
+	// StatusSessionGone: the session has ended, is fenced, or never existed.
 	StatusSessionGone
-	// StatusFenced: a later incarnation of the session has taken over.
-	StatusFenced
 	// StatusOldSeq: the seq is settled and not waiting; nothing was done.
 	StatusOldSeq
 	// StatusSeqReused: a different command had the same seq; the session was ended: see
@@ -90,7 +88,6 @@ var statusNames = [statusEnd]string{
 	StatusMaxHold:      "max_hold",
 	StatusForced:       "forced",
 	StatusSessionGone:  "session_gone",
-	StatusFenced:       "fenced",
 	StatusOldSeq:       "old_seq",
 	StatusSeqReused:    "seq_reused",
 	StatusBadSecret:    "bad_secret",
@@ -114,14 +111,14 @@ var statusNames = [statusEnd]string{
 // A Result is the response to one command. Results are comparable with ==.
 type Result struct {
 	Status Status
-	// Incarnation is set by OpResume, and at the end of a wait during which the session was
-	// disconnected. Such a wait might have been overtaken, or have timed out on a free lock.
-	Incarnation Incarnation
+	// Interrupted marks the end of a wait during which the session was disconnected. Such a wait
+	// might have been overtaken, or have timed out on a free lock.
+	Interrupted bool
 	At          Instant // machine time at which the command was applied
 	Index       Index   // the entry that produced the result
 	Order       uint32  // position among that entry's outcomes, from 1
 
-	Session SessionID // OpOpen, OpResume, OpAttach, OpRenew
+	Session SessionID // OpOpen, OpAttach, OpRenew
 	Term    Term      // OpTakeover
 	Grant   GrantID   // OpAcquire, OpExtend; a loss
 	// Token is the first granted name's token: in the order of Command.Specs for OpAcquire, and in
@@ -138,8 +135,7 @@ type Result struct {
 	Position uint32
 
 	Limit LimitID // StatusLimit, StatusInvalid
-	// Value depends on the op and the status. Each of its meanings has a method, such as BlockSize
-	// and NextSeq.
+	// Value depends on the op and the status. Each of its meanings has a method, such as BlockSize.
 	Value uint64
 	// Body is encoded. See fsm.DecodeKeyspaceResponse for OpKeyspace, DecodeLinks for
 	// StatusDeadlock, and Tick for a job's tick.
@@ -162,7 +158,7 @@ const (
 type Outcome struct {
 	Kind OutcomeKind
 	// Key identifies the command or, for OutcomeGranted and OutcomeRecall, the acquire. OutcomeLoss
-	// and OutcomeEnded set only the session and incarnation.
+	// and OutcomeEnded set only the session.
 	Key Key
 	// Pos is the command's index in its entry, or -1 unless Kind is OutcomeResponse.
 	Pos int

@@ -20,9 +20,6 @@ func (r *Result) Urgent() bool { return r.Value != 0 }
 // LastEvent returns the session's last event, after a successful OpRenew or OpAttach.
 func (r *Result) LastEvent() EventID { return EventID(r.Value) }
 
-// NextSeq returns the session's next unused seq, after a successful OpResume.
-func (r *Result) NextSeq() Seq { return Seq(r.Value) }
-
 // Forced returns how many grants a successful OpForce has ended, or 1 if it has ended a wait.
 func (r *Result) Forced() int { return int(r.Value) }
 

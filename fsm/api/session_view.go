@@ -1,54 +1,23 @@
 package api
 
-// A SessionView is what one session holds and waits for, for a process that resumes it.
+// A SessionView is the beginning of what one session holds and waits for.
 type SessionView struct {
-	Session     SessionID
-	Incarnation Incarnation
-	Seen        EventID // the last acknowledged event
-	Label       string
-	TTL         Duration
-	Expires     Duration // until the session expires unless renewed
-	Grants      []GrantView
-	Waits       []WaitView
-}
-
-// A GrantView is one of a session's grants, which can cover several names.
-type GrantView struct {
-	Grant GrantID
-	Seq   Seq // of the acquire; 0 if another session sent it on behalf of this one
-	Owner string
-	Until Instant // when its MaxHold ends; 0 means never
-	Since Instant // see Result.Since
-	Names []HeldView
-	Run   RunView // zero unless it is for a job
-}
-
-// A RunView is what a client needs to report the run of a grant.
-type RunView struct {
-	Job     string
-	Token   Token
-	Running Duration
-	Slot    WallTime // 0 unless a tick started it
-}
-
-// A HeldView is one name of a grant. GrantView.Names is sorted by name, not in request order.
-type HeldView struct {
-	LockSpec
-	Token Token
+	Session SessionID
+	Label   string
+	Holds   []string   // names, by grant
+	Waits   []WaitView // by seq
 }
 
 // A WaitView is a waiting acquire.
 type WaitView struct {
-	Seq      Seq
-	Owner    string
-	Specs    []LockSpec
-	Need     uint32  // see Command.Need
-	Converts GrantID // see Command.Converts
-	MaxHold  Duration
-	MinHold  Duration
-	Job      string // that the grant will run, or ""
-	Waiting  Duration
-	Deadline Instant // when the wait times out; 0 means never
+	Specs   []LockSpec
+	Waiting Duration
+}
+
+// A HeldView is one name of a grant.
+type HeldView struct {
+	LockSpec
+	Token Token
 }
 
 // A SessionSummary says how much a session holds and when it expires.

@@ -35,7 +35,7 @@ func TestValidCommandsCanBeRead(t *testing.T) {
 				int64(api.MaxHoldMax)+1))
 		}
 		c := api.Command{
-			Op: api.Op(1 + r.IntN(int(api.OpEnd)-1)), Session: api.SessionID(pick(1, 2, -1)), Incarnation: 1,
+			Op: api.Op(1 + r.IntN(int(api.OpEnd)-1)), Session: api.SessionID(pick(1, 2, -1)),
 			Seq:   api.Seq(pick(1, 5, -1)),
 			Mark:  api.Seq(pick(0, 1, 5)),
 			Nonce: api.Nonce{uint64(pick(0, 1, -1)), uint64(pick(0, 1))}, TTL: span(), Label: texts[r.IntN(len(texts))],

@@ -51,7 +51,7 @@ func (c *Command) validate(level Level) flaw {
 	if level < LevelLatest && c.Needs() > level {
 		return flaw{Status: StatusLevel, Value: uint64(c.Needs())}
 	}
-	if c.Op.BySession() && (c.Session == 0 || c.Incarnation == 0) {
+	if c.Op.BySession() && c.Session == ReservedSession {
 		return flaw{Status: StatusInvalid}
 	}
 	if c.Key().Class == ClassSeq && (!c.Seq.Valid() || c.Mark > c.Seq) {
@@ -91,10 +91,6 @@ func (c *Command) validateOperands() flaw {
 	switch c.Op {
 	case OpOpen:
 		return c.validateOpen()
-	case OpResume:
-		if c.Session == ReservedSession || c.Nonce == (Nonce{}) {
-			return flaw{Status: StatusInvalid}
-		}
 	case OpAcquire:
 		return c.validateAcquire()
 	case OpExtend:

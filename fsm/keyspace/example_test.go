@@ -17,7 +17,7 @@ func Example() {
 	}}}
 	command := func(seq api.Seq, r *keyspace.Request) api.Command {
 		body := fsm.AppendKeyspaceRequest(nil, r)
-		return api.Command{Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Body: string(body)}
+		return api.Command{Op: api.OpKeyspace, Session: 1, Seq: seq, Body: string(body)}
 	}
 	state := fsm.New()
 	state.Apply(1, 1, &fsm.Entry{Term: 1, Commands: []api.Command{

@@ -38,21 +38,12 @@ func (p *process) randomAction() {
 	switch sim.rng.IntN(30) {
 	case 0: // it crashes, and another process replaces it
 		p.alive = false
-		sim.logf("p%d of s%d.%d crashes", p.id, p.session, p.incarnation)
+		sim.logf("p%d of s%d crashes", p.id, p.session)
 		sim.after(sim.between(time.Millisecond, 1500*time.Millisecond), func() {
-			switch {
-			case sim.quiescing:
-			case p.replaced || p.caches || sim.chance(3):
-				sim.startProcess(nil)
-			default:
-				sim.startProcess(p)
+			if !sim.quiescing {
+				sim.startProcess()
 			}
 		})
-	case 1:
-		if !p.replaced && !p.caches && sim.chance(2) { // another process resumes its session while it is alive
-			sim.logf("p%d of s%d.%d is replaced while it is alive", p.id, p.session, p.incarnation)
-			sim.startProcess(p)
-		}
 	case 2:
 		p.pausedUntil = sim.now + sim.between(100*time.Millisecond, 4*time.Second)
 	case 3:
@@ -178,14 +169,10 @@ func (p *process) releaseAll() {
 			p.release(a)
 		}
 	}
-	if l := p.sim.leader; l != nil {
-		if page, _, found := l.node.state.View().Session(p.session, 0, 0, 1000); found && page.Incarnation == p.incarnation {
-			for _, g := range page.Grants {
-				if g.Seq == 0 && !p.knownGrants[g.Grant] {
-					p.knownGrants[g.Grant] = true
-					p.send(api.Command{Op: api.OpRelease, Grant: g.Grant})
-				}
-			}
+	for _, g := range p.sim.checker.grantedFor[p.session] {
+		if !p.knownGrants[g] {
+			p.knownGrants[g] = true
+			p.send(api.Command{Op: api.OpRelease, Grant: g})
 		}
 	}
 }

@@ -68,7 +68,7 @@ func (p *process) beginHold(a *acquire, r *api.Result) {
 	if a.command.Cache > 0 && r.BlockSize() > 0 {
 		a.block = &block{granted: r.At, token: r.Token, last: r.Token + api.Token(r.BlockSize()) - 1, inUse: true}
 	}
-	if p.believes(a) && !p.replaced {
+	if p.believes(a) {
 		p.sim.useToken(a.command.Specs[0], r.Token)
 		p.respond(a)
 	}

@@ -12,28 +12,27 @@ import (
 // A historyChecker sees every entry once, with the outcomes of the first replica, and checks them
 // against the guarantees.
 type historyChecker struct {
-	sim          *simulation
-	incarnations map[api.SessionID]api.Incarnation
-	ended        map[api.SessionID]bool
-	ttl          map[api.SessionID]api.Duration
-	renewedAt    map[api.SessionID]api.Instant
-	answers      map[commandID]api.Result
-	abandoned    map[commandID]bool
-	queued       map[commandID]api.Command // acquires
-	acquireOf    map[api.GrantID]commandID
-	grantOf      map[commandID]api.GrantID
-	keys         map[api.GrantID]api.Nonce
-	kept         map[api.Nonce]api.GrantID // of the remembered keys
-	refused      map[api.Nonce]bool        // keys whose client was rejected the lock
-	holdOf       map[api.Token]string      // name, session and owner
-	lastToken    api.Token
-	deadlines    map[api.GrantID]api.Instant // the latest one that completed
-	secrets      map[api.SessionID]api.Secret
-	resumes      map[api.Nonce]api.Incarnation // that the resume started
-	lastEvent    map[api.SessionID]api.EventID
+	sim        *simulation
+	grantedFor map[api.SessionID][]api.GrantID // by other sessions
+	ended      map[api.SessionID]bool
+	ttl        map[api.SessionID]api.Duration
+	renewedAt  map[api.SessionID]api.Instant
+	answers    map[commandID]api.Result
+	abandoned  map[commandID]bool
+	queued     map[commandID]api.Command // acquires
+	acquireOf  map[api.GrantID]commandID
+	grantOf    map[commandID]api.GrantID
+	keys       map[api.GrantID]api.Nonce
+	kept       map[api.Nonce]api.GrantID // of the remembered keys
+	refused    map[api.Nonce]bool        // keys whose client was rejected the lock
+	holdOf     map[api.Token]string      // name, session and owner
+	lastToken  api.Token
+	deadlines  map[api.GrantID]api.Instant // the latest one that completed
+	secrets    map[api.SessionID]api.Secret
+	lastEvent  map[api.SessionID]api.EventID
 }
 
-// A commandID identifies a command. Later incarnations of the session do not use its seq again.
+// A commandID identifies a command.
 type commandID struct {
 	session api.SessionID
 	seq     api.Seq
@@ -41,14 +40,13 @@ type commandID struct {
 
 func newHistoryChecker(sim *simulation) *historyChecker {
 	return &historyChecker{
-		sim: sim, incarnations: map[api.SessionID]api.Incarnation{}, ended: map[api.SessionID]bool{},
+		sim: sim, grantedFor: map[api.SessionID][]api.GrantID{}, ended: map[api.SessionID]bool{},
 		ttl: map[api.SessionID]api.Duration{}, renewedAt: map[api.SessionID]api.Instant{},
 		answers: map[commandID]api.Result{}, abandoned: map[commandID]bool{}, queued: map[commandID]api.Command{},
 		acquireOf: map[api.GrantID]commandID{}, grantOf: map[commandID]api.GrantID{}, keys: map[api.GrantID]api.Nonce{},
 		kept: map[api.Nonce]api.GrantID{}, refused: map[api.Nonce]bool{},
 		holdOf: map[api.Token]string{}, lastEvent: map[api.SessionID]api.EventID{},
 		deadlines: map[api.GrantID]api.Instant{}, secrets: map[api.SessionID]api.Secret{},
-		resumes: map[api.Nonce]api.Incarnation{},
 	}
 }
 
@@ -60,15 +58,14 @@ func (h *historyChecker) checkEntry(s *fsm.State, r *logEntry, e *fsm.Entry, out
 		h.sim.fail("entry %d: machine time %d is ahead of real time %d", r.index, s.Now(), h.sim.now)
 	}
 	for i := range e.Commands { // a session with a command in the entry is renewed before anything expires
-		if c := &e.Commands[i]; c.Op == api.OpResume && h.resumes[c.Nonce] == 0 ||
-			c.Incarnation > 0 && c.Incarnation == h.incarnations[c.Session] {
+		if c := &e.Commands[i]; c.Op.BySession() {
 			h.renewedAt[c.Session] = s.Now()
 		}
 	}
 	answered := 0
 	for i := range out {
 		o := &out[i]
-		h.sim.logf("   entry %d: %v %d.%d#%d at %d: %v g%d t%d %v", r.index, o.Kind, o.Key.Session, o.Key.Incarnation,
+		h.sim.logf("   entry %d: %v %d#%d at %d: %v g%d t%d %v", r.index, o.Kind, o.Key.Session,
 			o.Key.Seq, o.Pos, o.Result.Status, o.Result.Grant, o.Result.Token&(1<<48-1), o.Event)
 		switch o.Kind {
 		case api.OutcomeResponse:
@@ -97,35 +94,18 @@ func (h *historyChecker) checkAnswer(s *fsm.State, c *api.Command, o *api.Outcom
 	}
 	switch {
 	case c.Op == api.OpOpen && r.Status == api.StatusOK:
-		if h.incarnations[r.Session] == 0 {
-			h.incarnations[r.Session] = 1
+		if h.ttl[r.Session] == 0 {
 			h.ttl[r.Session] = c.TTL
 			h.secrets[r.Session] = c.Secret
 		}
 		h.renewedAt[r.Session] = s.Now()
-	case c.Op == api.OpResume && r.Status == api.StatusOK:
-		began, copied := h.resumes[c.Nonce]
-		if !copied {
-			began = h.incarnations[r.Session] + 1
-		}
-		if r.Incarnation != began || began < h.incarnations[r.Session] {
-			h.sim.fail("session %d had incarnation %d, and has %d after the resume %v", r.Session, h.incarnations[r.Session],
-				r.Incarnation, c.Nonce)
-		}
-		h.incarnations[r.Session], h.resumes[c.Nonce] = r.Incarnation, r.Incarnation
-	case c.Incarnation == 0: // has no session
+	case !c.Op.BySession():
 	case r.Status == api.StatusSessionGone:
 		if !h.ended[c.Session] {
 			h.sim.fail("session %d is gone, but it has not ended", c.Session)
 		}
-	case (c.Incarnation != h.incarnations[c.Session]) != (r.Status == api.StatusFenced):
-		h.sim.fail("a command of incarnation %d of session %d, which has incarnation %d, is answered %v",
-			c.Incarnation, c.Session,
-			h.incarnations[c.Session], r.Status)
-	case r.Status != api.StatusFenced:
-		if o.Key.Class == api.ClassSeq {
-			h.checkNumbered(c, r)
-		}
+	case o.Key.Class == api.ClassSeq:
+		h.checkNumbered(c, r)
 	}
 }
 
@@ -257,6 +237,9 @@ func (h *historyChecker) checkGrant(n commandID, c *api.Command, r *api.Result) 
 	}
 	if c.Behalf == api.BehalfAnother && c.Secret != h.secrets[holder] {
 		h.sim.fail("%v acquires for session %d with a wrong secret", n, holder)
+	}
+	if c.Behalf == api.BehalfAnother {
+		h.grantedFor[holder] = append(h.grantedFor[holder], r.Grant)
 	}
 	tokens := append([]api.Token{r.Token}, r.Rest.All()...)
 	if len(tokens) != len(c.Specs) {

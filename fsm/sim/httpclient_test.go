@@ -64,7 +64,7 @@ func (c *httpClient) acquire() {
 // pickProcess returns a random process, or nil if that cannot serve requests now.
 func (sim *simulation) pickProcess() *process {
 	p := sim.processes[sim.rng.IntN(len(sim.processes))]
-	if !p.active() || p.closing || p.replaced || p.pausedUntil > sim.now {
+	if !p.active() || p.closing || p.pausedUntil > sim.now {
 		return nil
 	}
 	return p

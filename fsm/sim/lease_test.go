@@ -61,13 +61,11 @@ type believedHold struct {
 	process int // negative for an HTTP client
 }
 
-// believedHolds returns what all processes and HTTP clients believe they hold. It leaves out
-// processes whose session was resumed by another: it is the user's duty that only one process
-// uses a session.
+// believedHolds returns what all processes and HTTP clients believe they hold.
 func (sim *simulation) believedHolds() []believedHold {
 	var all []believedHold
 	for _, p := range sim.processes {
-		if !p.alive || p.replaced {
+		if !p.alive {
 			continue
 		}
 		for _, a := range p.acquires {
@@ -96,7 +94,7 @@ func (sim *simulation) believedHolds() []believedHold {
 // checkProcess checks all local leases after p has received something, if p considers itself a
 // holder.
 func (sim *simulation) checkProcess(p *process) {
-	if !p.alive || p.replaced {
+	if !p.alive {
 		return
 	}
 	for _, a := range p.acquires {

@@ -6,20 +6,18 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// A process is a client with one incarnation of a session. It follows the client protocol: it
+// A process is a client with one session. It follows the client protocol: it
 // numbers its commands, retries each unchanged until it gets a response, acknowledges events, and
 // stops relying on a grant before the state machine can end it.
 type process struct {
 	sim         *simulation
 	id          int
 	alive       bool
-	replaced    bool // another process was started to resume its session
 	clock       clock
 	pausedUntil time.Duration // in simulated time; until then it does nothing
 	session     api.SessionID // 0 until it is opened
-	incarnation api.Incarnation
 	secret      api.Secret
-	nonce       api.Nonce // of its open or resume
+	nonce       api.Nonce // of its open
 	ttl         api.Duration
 	closing     bool
 
@@ -58,33 +56,22 @@ type acquire struct {
 	forProcess *process    // that the acquire is for, if for another
 }
 
-// startProcess starts a process. It opens a session, or resumes the session of another process,
-// which might still be alive.
-func (sim *simulation) startProcess(before *process) *process {
+// startProcess starts a process, which opens a session.
+func (sim *simulation) startProcess() *process {
 	p := &process{
 		sim: sim, id: len(sim.processes), alive: true, clock: sim.clock(), nonce: sim.nonce(), next: 1,
 		ttl:         api.Duration(pick(sim, 1, 2, 3, 5)) * api.Second,
 		eventsAhead: map[api.EventID]bool{}, lost: map[api.GrantID]bool{}, knownGrants: map[api.GrantID]bool{},
 		renewalSent: map[api.Seq]time.Duration{},
 	}
-	if before == nil && sim.caching && !sim.chance(3) { // its session must outlast a recall
+	if sim.caching && !sim.chance(3) { // its session must outlast a recall
 		p.caches = true
 		p.recalls = map[api.GrantID]api.Instant{}
 		p.ttl = 2 * api.RecallTimeout
 	}
 	sim.processes = append(sim.processes, p)
-	first := api.Command{Op: api.OpOpen, Nonce: p.nonce, TTL: p.ttl, Label: "p"}
-	if before != nil {
-		p.session = before.session
-		p.secret = before.secret
-		p.ttl = before.ttl
-		before.replaced = true
-		first = api.Command{Op: api.OpResume, Nonce: p.nonce, Session: p.session}
-	} else {
-		p.secret[0] = byte(p.id)
-		p.secret[1] = 1
-	}
-	first.Secret = p.secret
+	p.secret = api.Secret{byte(p.id), 1}
+	first := api.Command{Op: api.OpOpen, Nonce: p.nonce, Secret: p.secret, TTL: p.ttl, Label: "p"}
 	p.margin = max(time.Duration(min(p.ttl, api.RecallTimeout))/marginDivisor, marginMin)
 	p.outstanding = append(p.outstanding, &outgoing{command: first, firstSent: p.localTime()})
 	p.transmit(p.outstanding[0])
@@ -95,7 +82,7 @@ func (sim *simulation) startProcess(before *process) *process {
 
 func (p *process) localTime() time.Duration { return p.clock.read(p.sim.now) }
 
-func (p *process) active() bool { return p.alive && p.incarnation > 0 }
+func (p *process) active() bool { return p.alive && p.session != 0 }
 
 // transmit sends a command to a random node, and retries it later if there is no response.
 func (p *process) transmit(o *outgoing) {
@@ -120,7 +107,6 @@ func (p *process) resend(o *outgoing) {
 // send numbers a command and sends it. Its mark is the first outstanding number.
 func (p *process) send(c api.Command) *outgoing {
 	c.Session = p.session
-	c.Incarnation = p.incarnation
 	c.Seq = p.next
 	c.Seen = p.seen
 	c.Mark = p.next
@@ -130,7 +116,7 @@ func (p *process) send(c api.Command) *outgoing {
 	p.next++
 	o := &outgoing{command: c, firstSent: p.localTime()}
 	p.outstanding = append(p.outstanding, o)
-	p.sim.logf("p%d s%d.%d#%d %s %v wait %d max %d g%d #%d", p.id, c.Session, c.Incarnation, c.Seq, c.Op, c.Specs,
+	p.sim.logf("p%d s%d#%d %s %v wait %d max %d g%d #%d", p.id, c.Session, c.Seq, c.Op, c.Specs,
 		c.Wait, c.MaxHold, c.Grant, c.Target)
 	p.transmit(o)
 	return o
@@ -158,7 +144,7 @@ func (p *process) scheduleRenewal() {
 		p.renewalSent[p.lastRenewal] = p.localTime()
 		n := p.sim.nodes[p.sim.rng.IntN(len(p.sim.nodes))]
 		c := api.Command{
-			Op: api.OpRenew, Session: p.session, Incarnation: p.incarnation, Seq: p.lastRenewal, Seen: p.seen,
+			Op: api.OpRenew, Session: p.session, Seq: p.lastRenewal, Seen: p.seen,
 		}
 		if p.sim.chance(8) {
 			c.Op = api.OpAttach
@@ -183,7 +169,7 @@ func (p *process) receive(o api.Outcome) {
 	p.releaseExpired()
 	switch {
 	case o.Kind == api.OutcomeEnded:
-		if p.active() && o.Key.Incarnation == p.incarnation {
+		if p.active() {
 			p.stop(o.Result.Status)
 		}
 	case o.Event != 0:
@@ -192,7 +178,6 @@ func (p *process) receive(o api.Outcome) {
 		}
 	case o.Key.Class == api.ClassNonce:
 		p.receiveSession(&o)
-	case o.Key.Incarnation != p.incarnation: // for the process before
 	case o.Key.Class == api.ClassRenewal:
 		if sent, asked := p.renewalSent[o.Key.Seq]; asked && p.accepted(&o.Result) {
 			p.renewed(sent, &o.Result)
@@ -206,7 +191,7 @@ func (p *process) receive(o api.Outcome) {
 // receiveEvent handles each event once, in any order. The process acknowledges the events before
 // the first gap.
 func (p *process) receiveEvent(o *api.Outcome) {
-	if !p.active() || o.Key.Incarnation != p.incarnation || o.Event <= p.seen || p.eventsAhead[o.Event] {
+	if !p.active() || o.Event <= p.seen || p.eventsAhead[o.Event] {
 		return
 	}
 	for p.eventsAhead[o.Event] = true; p.eventsAhead[p.seen+1]; {
@@ -237,10 +222,6 @@ func (p *process) loseGrant(g api.GrantID) {
 // refusal must be right.
 func (p *process) accepted(r *api.Result) bool {
 	switch r.Status {
-	case api.StatusFenced:
-		if p.sim.checker.incarnations[p.session] <= p.incarnation {
-			p.sim.fail("p%d is fenced, but session %d was not resumed", p.id, p.session)
-		}
 	case api.StatusSessionGone:
 		if !p.sim.checker.ended[p.session] {
 			p.sim.fail("p%d got session_gone for session %d, but it has not ended", p.id, p.session)
@@ -256,12 +237,12 @@ func (p *process) accepted(r *api.Result) bool {
 
 // stop ends the process. A new one replaces it later.
 func (p *process) stop(why api.Status) {
-	p.sim.logf("p%d of s%d.%d stops: %v", p.id, p.session, p.incarnation, why)
+	p.sim.logf("p%d of s%d stops: %v", p.id, p.session, why)
 	p.alive = false
 	if !p.sim.quiescing && !p.closing {
 		p.sim.after(p.sim.between(time.Millisecond, 500*time.Millisecond), func() {
 			if !p.sim.quiescing {
-				p.sim.startProcess(nil)
+				p.sim.startProcess()
 			}
 		})
 	}

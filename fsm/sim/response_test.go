@@ -2,7 +2,7 @@ package sim
 
 import "github.com/lockd-io/lockd/fsm/api"
 
-// receiveSession handles the response to an open, a resume or an attach.
+// receiveSession handles the response to an open or an attach.
 func (p *process) receiveSession(o *api.Outcome) {
 	r := &o.Result
 	if uint64(o.Key.Session) != p.nonce.Hi { // an attach; its nonce has the number of the renewal
@@ -15,57 +15,9 @@ func (p *process) receiveSession(o *api.Outcome) {
 		return
 	}
 	first := p.outstanding[0]
-	if first.command.Op == api.OpResume {
-		p.resume(first, r)
-		return
-	}
 	p.outstanding = nil
-	p.session, p.incarnation = r.Session, 1
+	p.session = r.Session
 	p.credit(first.firstSent, r.At, p.ttl)
-}
-
-// resume takes over the resumed session. It reads what the session holds and waits for from a node
-// that has applied the resume.
-func (p *process) resume(first *outgoing, r *api.Result) {
-	for _, n := range p.sim.nodes {
-		if !n.up || n.state.Applied() < r.Index {
-			continue
-		}
-		page, _, found := n.state.View().Session(p.session, 0, 0, 1000)
-		if !found || page.Incarnation != r.Incarnation {
-			p.stop(api.StatusFenced) // the session has ended or was resumed again
-			return
-		}
-		p.outstanding = nil
-		p.incarnation = r.Incarnation
-		p.next = r.NextSeq()
-		p.seen = page.Seen
-		p.credit(first.firstSent, r.At, p.ttl)
-		p.sim.logf("p%d resumes s%d.%d with %d grants and %d waits",
-			p.id, p.session, p.incarnation, len(page.Grants), len(page.Waits))
-		p.adopt(&page)
-		return
-	}
-	// No node has applied the resume yet. It is sent again, and gets the same response.
-}
-
-// adopt takes over a page's grants and waits. It ignores grants that other processes acquired for
-// the session, since they might still withdraw them until the session is notified.
-func (p *process) adopt(page *api.SessionView) {
-	for _, g := range page.Grants {
-		if g.Seq == 0 {
-			continue
-		}
-		p.knownGrants[g.Grant] = true
-		a := &acquire{grant: g.Grant, until: g.Until, command: api.Command{Seq: g.Seq, Owner: g.Owner}}
-		for _, h := range g.Names {
-			a.command.Specs = append(a.command.Specs, h.LockSpec)
-		}
-		p.acquires = append(p.acquires, a)
-	}
-	for _, wait := range page.Waits {
-		p.acquires = append(p.acquires, &acquire{command: api.Command{Seq: wait.Seq, Owner: wait.Owner, Specs: wait.Specs}})
-	}
 }
 
 // receiveResponse handles the response to a numbered command.

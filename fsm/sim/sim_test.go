@@ -106,7 +106,7 @@ func simulate(seed uint64, tracing bool) (why string, trace []string) {
 		sim.addProgram()
 	}
 	for range 2 + sim.rng.IntN(4) {
-		sim.startProcess(nil)
+		sim.startProcess()
 	}
 	sim.after(0, sim.changeLeaders)
 	sim.run(sim.between(4*time.Second, 18*time.Second))
@@ -129,8 +129,8 @@ func (sim *simulation) quiesce() {
 		}
 	}
 	sim.waitUntil("a session has not ended", func() bool {
-		for id := range sim.checker.incarnations {
-			if _, _, found := sim.view().Session(id, 0, 0, 1); found {
+		for id := range sim.checker.ttl {
+			if sim.view().Brief().Session(id, 1).Session != 0 {
 				return false
 			}
 		}

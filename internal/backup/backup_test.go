@@ -31,15 +31,15 @@ func sample(t testing.TB) *fsm.State {
 		{Op: api.OpLevel, Nonce: api.Nonce{Lo: 1}, Level: api.LevelLatest},
 		{Op: api.OpOpen, Nonce: api.Nonce{Lo: 2}, Secret: api.Secret{1}, TTL: api.Hour},
 		{
-			Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Mark: 1,
+			Op: api.OpAcquire, Session: 1, Seq: 1, Mark: 1,
 			Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 		},
 		{
-			Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: 2, Mark: 1,
+			Op: api.OpKeyspace, Session: 1, Seq: 2, Mark: 1,
 			Body: string(fsm.AppendKeyspaceRequest(nil, &keyspace.Request{Kind: keyspace.Grant, Lease: 7, TTL: 60})),
 		},
-		{Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: 3, Mark: 1, Body: put("config/a", 0)},
-		{Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: 4, Mark: 1, Body: put("config/b", 7)},
+		{Op: api.OpKeyspace, Session: 1, Seq: 3, Mark: 1, Body: put("config/a", 0)},
+		{Op: api.OpKeyspace, Session: 1, Seq: 4, Mark: 1, Body: put("config/b", 7)},
 	}}
 	for _, o := range s.Apply(1, 1, entry) {
 		if o.Result.Status != api.StatusOK {
@@ -108,7 +108,7 @@ func TestKeysOfSeveralRequests(t *testing.T) {
 		seq := api.Seq(i + 5)
 		s.Apply(s.Applied()+1, 1, &fsm.Entry{Term: 1, Commands: []api.Command{
 			{
-				Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
+				Op: api.OpKeyspace, Session: 1, Seq: seq, Mark: seq,
 				Body: string(fsm.AppendKeyspaceRequest(nil, r)),
 			},
 		}})
@@ -149,7 +149,7 @@ func TestLockWithoutALease(t *testing.T) {
 		seq := api.Seq(i + 5)
 		s.Apply(s.Applied()+1, 1, &fsm.Entry{
 			Term: 1, Commands: []api.Command{{
-				Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
+				Op: api.OpKeyspace, Session: 1, Seq: seq, Mark: seq,
 				Body: string(fsm.AppendKeyspaceRequest(nil, r)),
 			}},
 		})

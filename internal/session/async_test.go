@@ -157,7 +157,7 @@ func TestListenerReattaches(t *testing.T) {
 		time.Sleep(time.Second)
 		require.True(t, len(b.mailboxes) == 1, "not attached again")
 		(<-b.mailboxes).Add(&api.Outcome{
-			Kind: api.OutcomeEnded, Key: api.Key{Incarnation: 1}, Result: api.Result{Status: api.StatusSessionGone},
+			Kind: api.OutcomeEnded, Result: api.Result{Status: api.StatusSessionGone},
 		})
 		time.Sleep(time.Second)
 		require.True(t, s.cause() != nil && len(b.mailboxes) == 0, "the end was not delivered")
@@ -170,7 +170,7 @@ func TestListenerThatIsBehindRequestsARenewal(t *testing.T) {
 		s := testSession(t, silent{})
 		m := mailbox.ForListener(new(sync.WaitGroup))
 		for i := range events {
-			m.Add(&api.Outcome{Kind: api.OutcomeLoss, Key: api.Key{Incarnation: 1}, Event: i + 1})
+			m.Add(&api.Outcome{Kind: api.OutcomeLoss, Event: i + 1})
 		}
 		m.Listen(&listener{session: s})
 		if s.seen != events || s.renewals.wanted != want {

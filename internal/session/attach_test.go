@@ -29,13 +29,13 @@ func TestAttachContinuesTheStream(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := new(attaching)
 		s := testSession(t, b)
-		s.id, s.incarnation = 7, 3
+		s.id = 7
 		for i := range 2 {
 			s.seen += 5
 			_, err := s.attach()
 			require.NoError(t, err)
 			want := backend.Attachment{
-				Session: 7, Incarnation: 3, Renewal: api.Seq(i + 1), Seen: s.seen, Secret: s.secret,
+				Session: 7, Renewal: api.Seq(i + 1), Seen: s.seen, Secret: s.secret,
 			}
 			if !reflect.DeepEqual(b.all[i], want) {
 				t.Errorf("got %+v, want %+v", b.all[i], want)

@@ -32,7 +32,7 @@ func (b *copiedBackend) Do(ctx context.Context, c api.Command) (api.Result, erro
 		}
 		_, _ = b.Backend.Do(ctx, other)
 		if b.ahead {
-			_, _ = b.Backend.Do(ctx, api.Command{Op: api.OpRenew, Session: c.Session, Incarnation: 1, Seq: 9, Mark: c.Seq + 1})
+			_, _ = b.Backend.Do(ctx, api.Command{Op: api.OpRenew, Session: c.Session, Seq: 9, Mark: c.Seq + 1})
 		}
 	}
 	return b.Backend.Do(ctx, c)

@@ -41,7 +41,7 @@ func (s *Session) attachOnce() (subscription, error) {
 	s.mu.Lock()
 	s.renewals.last++
 	a := backend.Attachment{
-		Session: s.id, Incarnation: s.incarnation, Renewal: s.renewals.last,
+		Session: s.id, Renewal: s.renewals.last,
 		Seen: s.seen, Secret: s.secret,
 	}
 	s.unlock()
@@ -108,7 +108,7 @@ func (s *Session) reattach(n int) (sub subscription, ok bool) {
 
 // handleEvent handles an event exactly once, although events can be duplicated or reordered.
 func (s *Session) handleEvent(o *api.Outcome) {
-	if o.Key.Session != s.currentID() || o.Key.Incarnation != s.incarnation {
+	if o.Key.Session != s.currentID() {
 		return
 	}
 	if o.Kind == api.OutcomeEnded {

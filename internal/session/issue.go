@@ -184,7 +184,6 @@ func (s *Session) issueWaiting() {
 // stamp sets c's header, which stays the same for every retry.
 func (s *Session) stamp(c *api.Command, seq api.Seq) {
 	c.Session = s.id
-	c.Incarnation = s.incarnation
 	c.Seq = seq
 	c.Mark, c.Seen = s.window.mark, s.seen
 }

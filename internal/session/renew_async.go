@@ -20,7 +20,7 @@ type renewal struct {
 }
 
 func (s *Session) renewalCommand(r *renewal) api.Command {
-	return api.Command{Op: api.OpRenew, Session: s.id, Incarnation: s.incarnation, Seq: r.seq, Mark: r.mark, Seen: r.seen}
+	return api.Command{Op: api.OpRenew, Session: s.id, Seq: r.seq, Mark: r.mark, Seen: r.seen}
 }
 
 // tryStart sends r's first attempt, unless that needs a goroutine. mu must be held.

@@ -172,7 +172,7 @@ func (s *Session) endIfGone(r *api.Result) {
 // EndsSession reports whether status means that the session has ended, at least for this client.
 func EndsSession(status api.Status) bool {
 	switch status {
-	case api.StatusSessionGone, api.StatusSeqReused, api.StatusFenced, api.StatusBadSecret:
+	case api.StatusSessionGone, api.StatusSeqReused, api.StatusBadSecret:
 		return true
 	default:
 		return false

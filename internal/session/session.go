@@ -30,14 +30,13 @@ type Session struct {
 	// byConnect says that Client.Connect has created it.
 	byConnect bool
 	// ttl and life are immutable.
-	ttl         time.Duration
-	life        time.Duration // how long the session lasts without a renewal
-	incarnation api.Incarnation
-	ctx         context.Context // ends with the session
-	cancel      context.CancelCauseFunc
-	opened      chan struct{} // closed once commands may be sent
-	timer       *time.Timer   // calls maintain
-	tasks       sync.WaitGroup
+	ttl    time.Duration
+	life   time.Duration   // how long the session lasts without a renewal
+	ctx    context.Context // ends with the session
+	cancel context.CancelCauseFunc
+	opened chan struct{} // closed once commands may be sent
+	timer  *time.Timer   // calls maintain
+	tasks  sync.WaitGroup
 
 	// mu guards the fields below, and the session's grants, pending acquires and seqWaiters. It is
 	// never held across a call to a context, a logger, or a backend that can block; release
@@ -82,7 +81,7 @@ type Session struct {
 func newSession(c *Client) *Session {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	s := &Session{
-		client: c, backend: c.backend, now: c.now, ttl: c.config.TTL, incarnation: 1,
+		client: c, backend: c.backend, now: c.now, ttl: c.config.TTL,
 		born: c.now(), ctx: ctx, cancel: cancel,
 		opened:    make(chan struct{}),
 		life:      c.lifetime(c.config.TTL),

@@ -147,7 +147,7 @@ func TestLossIsHandledOnce(t *testing.T) {
 		g, other := w.Acquire(c.Mutex("x")), w.Acquire(c.Mutex("y"))
 		loss := api.Outcome{
 			Kind: api.OutcomeLoss, Pos: -1, Event: 1,
-			Key:    api.Key{Class: api.ClassSeq, Session: api.SessionID(c.Session()), Incarnation: 1},
+			Key:    api.Key{Class: api.ClassSeq, Session: api.SessionID(c.Session())},
 			Result: api.Result{Status: api.StatusForced, Grant: grantOf(l, g), Token: api.Token(g.Token)},
 		}
 		var heard atomic.Int32
@@ -210,7 +210,7 @@ func TestLossBeforeItsGrant(t *testing.T) {
 			if c.Op == api.OpAcquire {
 				l.Inject(api.Outcome{
 					Kind: api.OutcomeLoss, Pos: -1, Event: 1,
-					Key:    api.Key{Class: api.ClassSeq, Session: c.Session, Incarnation: 1},
+					Key:    api.Key{Class: api.ClassSeq, Session: c.Session},
 					Result: api.Result{Status: api.StatusForced, Grant: r.Grant},
 				})
 				time.Sleep(time.Second)

@@ -149,7 +149,7 @@ func TestUnwantedGrantIsReleased(t *testing.T) {
 		c, l := w.Client(lockapi.Options{})
 		w.Release(w.Acquire(c.Mutex("warm")))
 		r, err := w.Machine.Do(w.Ctx, api.Command{
-			Op: api.OpAcquire, Session: api.SessionID(c.Session()), Incarnation: 1, Seq: 900, Mark: 1, Owner: "o",
+			Op: api.OpAcquire, Session: api.SessionID(c.Session()), Seq: 900, Mark: 1, Owner: "o",
 			Specs: []api.LockSpec{backend.Exclusive("x")},
 		})
 		if err != nil || r.Status != api.StatusOK {
@@ -157,7 +157,7 @@ func TestUnwantedGrantIsReleased(t *testing.T) {
 		}
 		l.Inject(api.Outcome{
 			Kind: api.OutcomeGranted, Pos: -1, Event: 1, Result: r,
-			Key: api.Key{Class: api.ClassSeq, Session: api.SessionID(c.Session()), Incarnation: 1, Seq: 900},
+			Key: api.Key{Class: api.ClassSeq, Session: api.SessionID(c.Session()), Seq: 900},
 		})
 		w.WantIdle("x")
 	})

@@ -82,7 +82,7 @@ func AppendOutcomes(dst []Outcome, frame *lockdv1.ServerFrame) ([]Outcome, error
 		o := Outcome{Refusal: m.GetRefusal(), Reason: m.GetReason()}
 		o.Kind, o.Pos = api.OutcomeResponse, -1
 		o.Key = api.Key{
-			Class: api.Class(m.GetClass()), Incarnation: api.Incarnation(m.GetIncarnation()),
+			Class:   api.Class(m.GetClass()),
 			Session: api.SessionID(m.GetSession()), Seq: api.Seq(m.GetSeq()),
 		}
 		if o.Refusal == lockdv1.Refusal_REFUSAL_OVERLOADED {

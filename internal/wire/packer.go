@@ -63,7 +63,7 @@ func (p *Packer) Response(k api.Key, r *api.Result, err error) {
 
 // Refused adds a refusal of the command with key k. It takes ownership of m.
 func (p *Packer) Refused(k api.Key, m *lockdv1.Refused) {
-	m.Class, m.Incarnation = uint32(k.Class), uint32(k.Incarnation)
+	m.Class = uint32(k.Class)
 	m.Session, m.Seq = uint64(k.Session), uint64(k.Seq)
 	p.refused = append(p.refused, m)
 	p.added(refusedOverhead + proto.Size(m))

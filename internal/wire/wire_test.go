@@ -20,7 +20,7 @@ import (
 )
 
 func acquire(seq api.Seq, names ...string) *api.Command {
-	c := &api.Command{Op: api.OpAcquire, Session: 7, Incarnation: 1, Seq: seq}
+	c := &api.Command{Op: api.OpAcquire, Session: 7, Seq: seq}
 	for _, name := range names {
 		c.Specs = append(c.Specs, api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Exclusive})
 	}
@@ -80,7 +80,7 @@ func TestCommandsRoundTrip(t *testing.T) {
 }
 
 func TestOutcomesRoundTrip(t *testing.T) {
-	key := api.Key{Class: api.ClassSeq, Incarnation: 2, Session: 3, Seq: 4}
+	key := api.Key{Class: api.ClassSeq, Session: 3, Seq: 4}
 	result := api.Result{Status: api.StatusOK, Grant: 5, Token: 6}
 	overload := &backend.OverloadError{What: "a queue: 1", RetryAfter: time.Second}
 	event := api.Outcome{Kind: api.OutcomeGranted, Key: key, Pos: -1, Event: 1, Result: result}
@@ -187,7 +187,7 @@ func TestEnumerationsAgree(t *testing.T) {
 		lockdv1.Status_STATUS_TIMEOUT: api.StatusTimeout, lockdv1.Status_STATUS_ABANDONED: api.StatusAbandoned,
 		lockdv1.Status_STATUS_NOT_HELD: api.StatusNotHeld, lockdv1.Status_STATUS_MAX_HOLD: api.StatusMaxHold,
 		lockdv1.Status_STATUS_FORCED: api.StatusForced, lockdv1.Status_STATUS_SESSION_GONE: api.StatusSessionGone,
-		lockdv1.Status_STATUS_FENCED: api.StatusFenced, lockdv1.Status_STATUS_OLD_SEQ: api.StatusOldSeq,
+		lockdv1.Status_STATUS_OLD_SEQ:    api.StatusOldSeq,
 		lockdv1.Status_STATUS_SEQ_REUSED: api.StatusSeqReused,
 		lockdv1.Status_STATUS_BAD_SECRET: api.StatusBadSecret, lockdv1.Status_STATUS_LIMIT: api.StatusLimit,
 		lockdv1.Status_STATUS_INVALID: api.StatusInvalid, lockdv1.Status_STATUS_KIND_CONFLICT: api.StatusKindConflict,

@@ -27,7 +27,7 @@ func TestAwaitNoHolders(t *testing.T) {
 			if err != nil || r.Status != api.StatusOK {
 				t.Fatal(r, err)
 			}
-			r, err = b.Do(t.Context(), api.Command{Op: api.OpAcquire, Session: r.Session, Incarnation: 1, Seq: 1, Mark: 1,
+			r, err = b.Do(t.Context(), api.Command{Op: api.OpAcquire, Session: r.Session, Seq: 1, Mark: 1,
 				Owner: "o", Specs: []api.LockSpec{backend.Exclusive("left/b/17")}})
 			if err != nil || r.Status != api.StatusOK {
 				t.Fatal(r, err)

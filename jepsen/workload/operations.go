@@ -188,7 +188,7 @@ func (s *session) renew(ctx context.Context) (alive bool) {
 	s.renewal++
 	op := s.client.call(history.Op{Kind: history.Renew, Session: uint64(s.id)})
 	r, err := s.client.sendWithRetry(ctx, s, api.Command{
-		Op: api.OpRenew, Session: s.id, Incarnation: 1, Seq: s.renewal, Seen: s.seen,
+		Op: api.OpRenew, Session: s.id, Seq: s.renewal, Seen: s.seen,
 	})
 	return s.client.record(op, r, err) && r.Status != api.StatusSessionGone
 }

@@ -145,7 +145,7 @@ func (s *session) attach(ctx context.Context, index int) error {
 	s.attempt++
 	listening, leave := context.WithCancel(s.ctx)
 	outcomes, err := s.client.backends[index].Attach(listening, backend.Attachment{
-		Session: s.id, Incarnation: 1, Renewal: 1<<32 + s.attempt, Seen: s.seen, Secret: s.secret,
+		Session: s.id, Renewal: 1<<32 + s.attempt, Seen: s.seen, Secret: s.secret,
 	})
 	if err != nil {
 		leave()
@@ -174,7 +174,6 @@ func (s *session) attach(ctx context.Context, index int) error {
 func (s *session) numbered(cmd api.Command) api.Command {
 	s.seq++
 	cmd.Session = s.id
-	cmd.Incarnation = 1
 	cmd.Seq = s.seq
 	cmd.Mark = s.seq
 	cmd.Seen = s.seen

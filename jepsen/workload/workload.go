@@ -152,7 +152,7 @@ func (c *client) record(o *history.Op, r api.Result, err error) (known bool) {
 	case err != nil:
 		c.load.record.Return(o, history.Fail, history.Unavailable)
 	default:
-		o.At, o.Disconnected = Position(r), o.Kind == history.Acquire && r.Incarnation != 0
+		o.At, o.Disconnected = Position(r), o.Kind == history.Acquire && r.Interrupted
 		status, code := Outcome(r.Status)
 		c.load.record.Return(o, status, code)
 	}

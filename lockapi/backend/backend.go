@@ -39,9 +39,8 @@ type Backend interface {
 	// them). An event that a slow reader missed is redelivered with the next renewal. The channel
 	// is closed after OutcomeEnded, when ctx ends, or when the backend is closed.
 	//
-	// Any number of readers can attach to one incarnation of a session, and each gets every event,
-	// because an abandoned Attach can execute late and must not displace its successor. Attaching
-	// to a later incarnation ends them all.
+	// Any number of readers can attach to a session, and each gets every event, because an
+	// abandoned Attach can execute late and must not displace its successor.
 	//
 	// If the state machine rejects the attach, the error is ErrorOf the result.
 	Attach(ctx context.Context, a Attachment) (<-chan api.Outcome, error)
@@ -72,8 +71,7 @@ func Of(b any) Backend {
 
 // An Attachment identifies and authenticates a session for Attach.
 type Attachment struct {
-	Session     api.SessionID
-	Incarnation api.Incarnation
+	Session api.SessionID
 	// Renewal is the attach's sequence number among the session's renewals.
 	Renewal api.Seq
 	// Seen is the event up to which the client has received everything.

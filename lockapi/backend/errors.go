@@ -118,7 +118,7 @@ func ErrorOf(r api.Result) error {
 		return ErrNotHeld
 	case api.StatusMaxHold, api.StatusForced, api.StatusRecallTimeout:
 		return ErrLost
-	case api.StatusFenced, api.StatusSessionGone, api.StatusSeqReused:
+	case api.StatusSessionGone, api.StatusSeqReused:
 		return ErrSessionGone
 	case api.StatusBadSecret, api.StatusBadBeneficiary:
 		return ErrDenied

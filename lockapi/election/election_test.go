@@ -34,7 +34,7 @@ func newClient(t *testing.T, machine *mem.Backend) *lockapi.Client {
 func endSession(t *testing.T, machine *mem.Backend, c *lockapi.Client) {
 	t.Helper()
 	r, err := machine.Do(t.Context(), api.Command{
-		Op: api.OpClose, Session: api.SessionID(c.Session()), Incarnation: 1, Seq: 100,
+		Op: api.OpClose, Session: api.SessionID(c.Session()), Seq: 100,
 	})
 	if err != nil || r.Status != api.StatusOK {
 		t.Fatalf("%+v, %v", r, err)

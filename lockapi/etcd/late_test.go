@@ -123,7 +123,7 @@ func TestWaiterKeyDeleted(t *testing.T) {
 	b := s.open(t)
 	own := openSession(t, b)
 	r, err := b.Do(t.Context(), api.Command{
-		Op: api.OpAcquire, Session: own.id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o",
+		Op: api.OpAcquire, Session: own.id, Seq: 1, Mark: 1, Owner: "o",
 		Specs: []api.LockSpec{backend.Exclusive("x")}, Wait: api.Forever,
 	})
 	if err != nil || r.Status != api.StatusQueued {
@@ -170,7 +170,7 @@ func TestPauseBeforeResponse(t *testing.T) {
 	defer b.mu.Unlock()
 	checked := b.machine.Now()
 	time.Sleep(10 * time.Millisecond)
-	if r := b.apply(nil, api.Command{Op: api.OpRenew, Session: own.id, Incarnation: 1, Seq: 1}); r.At != checked {
+	if r := b.apply(nil, api.Command{Op: api.OpRenew, Session: own.id, Seq: 1}); r.At != checked {
 		t.Errorf("%v, as of %v after the check", r.Status, r.At.Sub(checked))
 	}
 }

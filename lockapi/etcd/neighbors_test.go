@@ -21,7 +21,7 @@ func TestLeaseOfALostSession(t *testing.T) {
 	b := s.open(t)
 	own := openSession(t, b)
 	events, err := b.Attach(t.Context(),
-		backend.Attachment{Session: own.id, Incarnation: 1, Renewal: 1, Secret: api.Secret{1}})
+		backend.Attachment{Session: own.id, Renewal: 1, Secret: api.Secret{1}})
 	require.NoError(t, err)
 	b.mu.Lock()
 	b.lose(own)

@@ -49,7 +49,7 @@ func (o *observer) add(name string, kv *mvccpb.KeyValue) {
 	enterAs(c.want(name), func(w api.LockSpec) api.Result {
 		o.sessions[id]++
 		return o.apply(api.Command{
-			Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: o.sessions[id], Mark: o.sessions[id], Owner: c.Owner,
+			Op: api.OpAcquire, Session: id, Seq: o.sessions[id], Mark: o.sessions[id], Owner: c.Owner,
 			Specs: []api.LockSpec{w}, Wait: api.Forever,
 		})
 	})

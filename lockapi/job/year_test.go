@@ -190,7 +190,7 @@ func (y *year) finishRuns() {
 func (y *year) apply(c api.Command) {
 	if c.Session != 0 {
 		y.seq++
-		c.Incarnation, c.Seen = 1, y.seen[c.Session]
+		c.Seen = y.seen[c.Session]
 		c.Seq, c.Mark = y.seq, y.seq
 	}
 	c.Clock = api.WallTime(y.now.UnixNano())

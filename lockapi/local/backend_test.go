@@ -87,7 +87,7 @@ func TestDivergedProcessStops(t *testing.T) {
 func TestSkippedEndOfSessionEndsReaders(t *testing.T) {
 	b := openUnwatched(t, t.TempDir())
 	unseen := func(context.Context, api.Command) (api.Result, error) { return api.Result{Status: api.StatusOK}, nil }
-	events, err := b.readers.Attach(t.Context(), backend.Attachment{Session: 77, Incarnation: 1}, unseen)
+	events, err := b.readers.Attach(t.Context(), backend.Attachment{Session: 77}, unseen)
 	require.NoError(t, err)
 	b.deliverMissed()
 	select {

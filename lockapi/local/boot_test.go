@@ -43,7 +43,7 @@ func take(t *testing.T, b *Backend, name string, nonce uint64) api.Result {
 // ask sends a command of a new session.
 func ask(t *testing.T, b *Backend, c api.Command) api.Result {
 	t.Helper()
-	c.Incarnation, c.Mark = 1, 1
+	c.Mark = 1
 	r, err := b.Do(t.Context(), c)
 	require.NoError(t, err)
 	return r

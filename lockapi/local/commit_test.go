@@ -59,7 +59,7 @@ func TestExpensiveCommands(t *testing.T) {
 		name, id := fmt.Sprint("x", i), newSession(t, b, uint64(2*i+1))
 		held := ask(t, b, api.Command{Op: api.OpAcquire, Session: id, Seq: 1, Specs: []api.LockSpec{backend.Exclusive(name)}})
 		waitOften(t, b, newSession(t, b, uint64(2*i+2)), backend.Shared(name), readers)
-		releases[i] = api.Command{Op: api.OpRelease, Session: id, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant}
+		releases[i] = api.Command{Op: api.OpRelease, Session: id, Seq: 2, Mark: 1, Grant: held.Grant}
 	}
 	applied := func() api.Index {
 		b.mu.Lock()

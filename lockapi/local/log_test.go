@@ -28,8 +28,8 @@ func cycle(tb testing.TB, b *local.Backend, n int, nonce uint64) (last api.Token
 	id := do(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: nonce}, TTL: api.Hour}).Session
 	wants := []api.LockSpec{backend.Exclusive("cycle")}
 	for seq := api.Seq(1); n > 0; n-- {
-		r := do(api.Command{Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: seq, Specs: wants})
-		do(api.Command{Op: api.OpRelease, Session: id, Incarnation: 1, Seq: seq + 1, Mark: seq + 1, Grant: r.Grant})
+		r := do(api.Command{Op: api.OpAcquire, Session: id, Seq: seq, Mark: seq, Specs: wants})
+		do(api.Command{Op: api.OpRelease, Session: id, Seq: seq + 1, Mark: seq + 1, Grant: r.Grant})
 		seq, last = seq+2, r.Token
 	}
 	return last

@@ -53,7 +53,7 @@ func TestManyMissedEvents(t *testing.T) {
 	ask(t, b, api.Command{Op: api.OpAcquire, Session: holder, Seq: 1, Specs: []api.LockSpec{backend.Exclusive("x")}})
 	waitOften(t, b, waiter, backend.Shared("x"), waits)
 	ask(t, b, api.Command{Op: api.OpClose, Session: holder, Seq: 2})
-	events, err := b.Attach(t.Context(), backend.Attachment{Session: waiter, Incarnation: 1, Renewal: 1})
+	events, err := b.Attach(t.Context(), backend.Attachment{Session: waiter, Renewal: 1})
 	require.NoError(t, err)
 	b.mu.Lock()
 	b.deliverMissed()
@@ -78,7 +78,7 @@ func TestGrantThatWasSkipped(t *testing.T) {
 	x := backend.Exclusive("x")
 	ask(t, other, api.Command{Op: api.OpAcquire, Session: holder, Seq: 1, Specs: []api.LockSpec{x}})
 	waitOften(t, paused, waiter, x, 1)
-	attachment := backend.Attachment{Session: waiter, Incarnation: 1, Renewal: 1}
+	attachment := backend.Attachment{Session: waiter, Renewal: 1}
 	events, err := paused.Attach(t.Context(), attachment)
 	require.NoError(t, err)
 

@@ -46,7 +46,6 @@ func (s *Service) asOperator(c api.Command) (api.Result, error) {
 		return api.Result{}, err
 	}
 	c.Session = opened.Session
-	c.Incarnation = 1
 	c.Seq, c.Mark = 1, 1
 	r, err := s.machine.Do(ctx, c)
 	if err == nil && r.Status != api.StatusNotHeld { // the hold can end by itself meanwhile

@@ -68,7 +68,7 @@ func (m machine) wantIdle() {
 func (m machine) endSession(c *lockapi.Client) {
 	m.t.Helper()
 	r, err := m.Do(context.Background(), api.Command{
-		Op: api.OpClose, Session: api.SessionID(c.Session()), Incarnation: 1, Seq: 1000, Mark: 1,
+		Op: api.OpClose, Session: api.SessionID(c.Session()), Seq: 1000, Mark: 1,
 	})
 	if err != nil || r.Status != api.StatusOK {
 		m.t.Fatalf("%+v, %v", r, err)

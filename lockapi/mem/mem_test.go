@@ -46,7 +46,7 @@ func TestUsersShareAMachine(t *testing.T) {
 		if other := open(two); other != id {
 			t.Errorf("two machines: sessions %d and %d", id, other)
 		}
-		events, err := two.Attach(t.Context(), backend.Attachment{Session: id, Incarnation: 1, Renewal: 1})
+		events, err := two.Attach(t.Context(), backend.Attachment{Session: id, Renewal: 1})
 		require.NoError(t, err)
 		for _, b := range []*mem.Backend{first, one} {
 			require.NoError(t, b.Close())
@@ -73,11 +73,11 @@ func TestTimerAfterARenewal(t *testing.T) {
 		if err != nil || r.Status != api.StatusOK {
 			t.Fatalf("%+v, %v", r, err)
 		}
-		events, err := b.Attach(t.Context(), backend.Attachment{Session: r.Session, Incarnation: 1, Renewal: 1})
+		events, err := b.Attach(t.Context(), backend.Attachment{Session: r.Session, Renewal: 1})
 		require.NoError(t, err)
 		time.Sleep(600 * time.Millisecond)
 		renewed := time.Now()
-		if r, err := b.Do(t.Context(), api.Command{Op: api.OpRenew, Session: r.Session, Incarnation: 1, Seq: 2}); err !=
+		if r, err := b.Do(t.Context(), api.Command{Op: api.OpRenew, Session: r.Session, Seq: 2}); err !=
 			nil || r.Status != api.StatusOK {
 			t.Fatalf("%+v, %v", r, err)
 		}
@@ -132,10 +132,10 @@ func TestSlowReader(t *testing.T) {
 			r, err := b.Do(t.Context(), c)
 			require.NoError(t, err)
 			ctx, cancel := context.WithCancel(t.Context())
-			events, err := b.Attach(ctx, backend.Attachment{Session: r.Session, Incarnation: 1, Renewal: 1})
+			events, err := b.Attach(ctx, backend.Attachment{Session: r.Session, Renewal: 1})
 			require.NoError(t, err)
 			_, err = b.Do(t.Context(), api.Command{
-				Op: api.OpAcquire, Session: r.Session, Incarnation: 1, Seq: 1, Mark: 1, MaxHold: 1,
+				Op: api.OpAcquire, Session: r.Session, Seq: 1, Mark: 1, MaxHold: 1,
 				Specs: []api.LockSpec{{Name: end, Kind: api.KindLock, Mode: api.Exclusive}},
 			})
 			require.NoError(t, err)

@@ -63,12 +63,12 @@ func TestSessionEndsDuringAcquire(t *testing.T) {
 	acquired := make(chan api.Result)
 	go func() {
 		acquired <- do(api.Command{
-			Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o",
+			Op: api.OpAcquire, Session: id, Seq: 1, Mark: 1, Owner: "o",
 			Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 		})
 	}()
 	held := <-asked
-	do(api.Command{Op: api.OpClose, Session: id, Incarnation: 1, Seq: 2, Mark: 2})
+	do(api.Command{Op: api.OpClose, Session: id, Seq: 2, Mark: 2})
 	close(answered)
 	if r := <-acquired; r.Status == api.StatusOK {
 		t.Errorf("a session that has ended was granted a lock: %+v", r)
@@ -116,7 +116,7 @@ func TestLateRelease(t *testing.T) {
 	})
 	require.NoError(t, err)
 	r, err := b.Do(t.Context(), api.Command{
-		Op: api.OpAcquire, Session: own.Session, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o",
+		Op: api.OpAcquire, Session: own.Session, Seq: 1, Mark: 1, Owner: "o",
 		Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 	})
 	if err != nil || r.Status != api.StatusOK {

@@ -106,7 +106,7 @@ func TestPauseBeforeResponse(t *testing.T) {
 	defer b.mu.Unlock()
 	checked := b.machine.Now()
 	time.Sleep(10 * time.Millisecond)
-	if r := b.apply(api.Command{Op: api.OpRenew, Session: own.Session, Incarnation: 1, Seq: 1}); r.At != checked {
+	if r := b.apply(api.Command{Op: api.OpRenew, Session: own.Session, Seq: 1}); r.At != checked {
 		t.Errorf("%v, as of %v after the check", r.Status, r.At.Sub(checked))
 	}
 }
@@ -139,7 +139,7 @@ func TestAllKeysLost(t *testing.T) {
 	for seq := api.Seq(1); seq < 3*fsm.SweepMax; seq++ {
 		wants := []api.LockSpec{backend.Exclusive(fmt.Sprint(seq))}
 		if r, err := b.Do(t.Context(), api.Command{
-			Op: api.OpAcquire, Session: own.Session, Incarnation: 1, Seq: seq, Mark: seq, Specs: wants,
+			Op: api.OpAcquire, Session: own.Session, Seq: seq, Mark: seq, Specs: wants,
 		}); err != nil || r.Status != api.StatusOK {
 			t.Fatal(r, err)
 		}

@@ -49,7 +49,7 @@ func BenchmarkCycle(b *testing.B) {
 						return
 					}
 					wants := []api.LockSpec{{Name: fmt.Sprint(i), Kind: api.KindLock, Mode: api.Exclusive}}
-					c := api.Command{Session: r.Session, Incarnation: 1}
+					c := api.Command{Session: r.Session}
 					for next.Add(1) <= int64(b.N) {
 						c.Op, c.Specs, c.Grant = api.OpAcquire, wants, 0
 						c.Seq++

@@ -50,8 +50,8 @@ func TestOpenDuringClusterConflict(t *testing.T) {
 // session is reattached before the command is resent.
 func TestAttachAfterRefusal(t *testing.T) {
 	b, l := idleBackend()
-	b.confirmSession(l, 7, &api.Command{Op: api.OpAttach, Session: 7, Incarnation: 1, Secret: api.Secret{1}}, nil)
-	c := api.Command{Op: api.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
+	b.confirmSession(l, 7, &api.Command{Op: api.OpAttach, Session: 7, Secret: api.Secret{1}}, nil)
+	c := api.Command{Op: api.OpRelease, Session: 7, Seq: 1}
 	a, err := b.start(&c)
 	if err != nil || a.State.sentOn != l || len(l.attaches) != 0 {
 		t.Fatalf("%+v, %v", a, err)
@@ -115,9 +115,9 @@ func TestEarlyRetryIsUrgent(t *testing.T) {
 // If a session is reattached on the same link, its commands are not resent.
 func TestSentOncePerLink(t *testing.T) {
 	b, l := idleBackend()
-	attach := api.Command{Op: api.OpAttach, Session: 7, Incarnation: 1, Secret: api.Secret{1}}
+	attach := api.Command{Op: api.OpAttach, Session: 7, Secret: api.Secret{1}}
 	b.confirmSession(l, 7, &attach, nil)
-	c := api.Command{Op: api.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
+	c := api.Command{Op: api.OpRelease, Session: 7, Seq: 1}
 	a, err := b.start(&c)
 	sent := l.out.Size()
 	if err != nil || a.State.sentOn != l || sent == 0 {
@@ -132,7 +132,7 @@ func TestSentOncePerLink(t *testing.T) {
 // A session without a known secret is removed when the last caller of its commands gives up.
 func TestUnknownSessionIsRemoved(t *testing.T) {
 	b, _ := idleBackend()
-	c := api.Command{Op: api.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
+	c := api.Command{Op: api.OpRelease, Session: 7, Seq: 1}
 	var callers [2]*probe
 	for i := range callers {
 		var err error

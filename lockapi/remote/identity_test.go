@@ -89,7 +89,7 @@ func TestTokenIsReplaced(t *testing.T) {
 	renew := func() {
 		t.Helper()
 		renewals++
-		if r := u.do(api.Command{Op: api.OpRenew, Session: u.id, Incarnation: 1, Seq: renewals}); r.Status != api.StatusOK {
+		if r := u.do(api.Command{Op: api.OpRenew, Session: u.id, Seq: renewals}); r.Status != api.StatusOK {
 			t.Errorf("renew: %+v", r)
 		}
 	}

@@ -97,7 +97,7 @@ func (b *Backend) handleReattach(l *link, sent pendingAttach, o *wire.Outcome, o
 		b.markAttached(s, l)
 	case sent.secret != s.secret: // attached with the right secret since
 		b.markAttached(s, s.attachedOn)
-	case status == api.StatusSessionGone, status == api.StatusFenced, status == api.StatusBadSecret:
+	case status == api.StatusSessionGone, status == api.StatusBadSecret:
 		l.responded.Store(true)
 		b.endSession(s, &o.Result, out)
 	default: // perhaps a limit on this node

@@ -51,9 +51,9 @@ func TestAttachesReportObservedTime(t *testing.T) {
 		{api.StatusBusy, 10, 20, 10},
 	} {
 		b, _ := idleBackend()
-		attach := b.attachCommand(backend.Attachment{Session: 7, Incarnation: 1, Renewal: 3, Seen: 4, Secret: api.Secret{5}})
+		attach := b.attachCommand(backend.Attachment{Session: 7, Renewal: 3, Seen: 4, Secret: api.Secret{5}})
 		b.exchange(t, attach, api.Result{Status: api.StatusOK})
-		release := api.Command{Op: api.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
+		release := api.Command{Op: api.OpRelease, Session: 7, Seq: 1}
 		b.handleEvent(&api.Outcome{Kind: api.OutcomeGranted, Key: release.Key(), Result: api.Result{At: c.event}})
 		b.exchange(t, release, api.Result{Status: c.status, At: c.response})
 
@@ -64,7 +64,7 @@ func TestAttachesReportObservedTime(t *testing.T) {
 		require.True(t, len(sent) == 2 && sent[0].Key() != sent[1].Key(), "want two distinct attaches")
 		for i, seen := range []api.EventID{0, 4} {
 			wantEqual(t, fmt.Sprint(sent[i]), fmt.Sprint(api.Command{
-				Op: api.OpAttach, Session: 7, Incarnation: 1, Seq: 3, Seen: seen, Secret: api.Secret{5},
+				Op: api.OpAttach, Session: 7, Seq: 3, Seen: seen, Secret: api.Secret{5},
 				Nonce: sent[i].Nonce, Observed: c.want,
 			}))
 		}
@@ -84,8 +84,8 @@ func TestFailedReattach(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b, l := idleBackend()
 			b.log = slog.New(slog.DiscardHandler)
-			first, _ := b.start(&api.Command{Op: api.OpRelease, Session: 7, Incarnation: 1, Seq: 1})
-			_, _ = b.start(&api.Command{Op: api.OpRelease, Session: 7, Incarnation: 1, Seq: 2})
+			first, _ := b.start(&api.Command{Op: api.OpRelease, Session: 7, Seq: 1})
+			_, _ = b.start(&api.Command{Op: api.OpRelease, Session: 7, Seq: 2})
 			sent := b.takeSent(t)
 			require.True(t, len(sent) == 1, "want one attach for both commands")
 			o.Kind, o.Key = api.OutcomeResponse, sent[0].Key()
@@ -113,7 +113,7 @@ func TestRefusalsThatReplaceTheLink(t *testing.T) {
 }
 
 func TestEndedSessionsAreForgotten(t *testing.T) {
-	closing := api.Command{Op: api.OpClose, Session: 7, Incarnation: 1, Seq: 1}
+	closing := api.Command{Op: api.OpClose, Session: 7, Seq: 1}
 	ok := api.Result{Status: api.StatusOK, Session: 7}
 	for name, end := range map[string]func(*Backend){
 		"close":    func(b *Backend) { b.exchange(t, closing, ok) },

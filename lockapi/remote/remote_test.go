@@ -110,7 +110,7 @@ func TestRestarts(t *testing.T) {
 				last := u.seq
 				u.mu.Unlock()
 				if last > 900 {
-					u.do(api.Command{Op: api.OpRenew, Session: u.id, Incarnation: 1, Seq: 1})
+					u.do(api.Command{Op: api.OpRenew, Session: u.id, Seq: 1})
 					return // the window of numbers ends soon, since Mark stays 1
 				}
 				mu.Lock()
@@ -368,14 +368,14 @@ func TestSessionOfAnotherClient(t *testing.T) {
 	held := u.do(u.acquire("x"))
 	for id, status := range map[api.SessionID]api.Status{u.id: api.StatusBadSecret, 4711: api.StatusSessionGone} {
 		r, err := others.Do(context.Background(), api.Command{
-			Op: api.OpRelease, Session: id, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant,
+			Op: api.OpRelease, Session: id, Seq: 2, Mark: 1, Grant: held.Grant,
 		})
 		if err != nil || r.Status != status {
 			t.Errorf("session %v: %+v, %v", id, r, err)
 		}
 	}
 	for secret, kind := range map[api.Secret]error{{1}: lockapi.ErrDenied, u.secret: nil} {
-		_, err := others.Attach(context.Background(), backend.Attachment{Session: u.id, Incarnation: 1, Secret: secret})
+		_, err := others.Attach(context.Background(), backend.Attachment{Session: u.id, Secret: secret})
 		assert.ErrorIs(t, err, kind, "attach")
 	}
 	if r := u.do(u.release(held.Grant)); r.Status != api.StatusOK {
@@ -396,7 +396,7 @@ func TestInvalidCommands(t *testing.T) {
 	long := string(make([]byte, 70_000))
 	for _, c := range []api.Command{{Op: api.OpAcquire, Owner: long}, {Op: api.OpOpen, Label: long},
 		{Op: api.OpAcquire, Specs: []api.LockSpec{{Name: long}}}} {
-		c.Session, c.Incarnation, c.Seq, c.TTL = 1, 1, 1, api.Hour
+		c.Session, c.Seq, c.TTL = 1, 1, api.Hour
 		if r, err := b.Do(ctx, c); err != nil || r.Status != api.StatusInvalid || w.nodes[0].commands() > 0 {
 			t.Errorf("%+v, %v", r, err)
 		}
@@ -476,7 +476,7 @@ func TestClose(t *testing.T) {
 	}
 	ctx := context.Background()
 	_, doing := b.Do(ctx, u.acquire("x"))
-	_, attaching := b.Attach(ctx, backend.Attachment{Session: u.id, Incarnation: 1})
+	_, attaching := b.Attach(ctx, backend.Attachment{Session: u.id})
 	_, inspecting := b.Inspect(ctx, backend.Query{})
 	for _, err := range []error{doing, attaching, inspecting} {
 		if !is(err, lockapi.ErrClosed) || errors.Is(err, lockapi.ErrUnknown) {

@@ -98,7 +98,7 @@ func (b *Backend) reattach(s *session, l *link) {
 	}
 	s.attachingOn = l
 	c := b.attachCommand(backend.Attachment{
-		Session: s.id, Incarnation: 1, Renewal: s.renewal, Secret: s.secret,
+		Session: s.id, Renewal: s.renewal, Secret: s.secret,
 	})
 	l.attaches[c.Key()] = pendingAttach{s, s.secret}
 	b.sendAttach(&c, l)
@@ -118,7 +118,7 @@ func (b *Backend) sendAttach(c *api.Command, l *link) {
 func (b *Backend) attachCommand(a backend.Attachment) api.Command {
 	b.attachNonce.Lo++
 	return api.Command{
-		Op: api.OpAttach, Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal,
+		Op: api.OpAttach, Session: a.Session, Seq: a.Renewal,
 		Seen: a.Seen, Secret: a.Secret, Nonce: b.attachNonce,
 	}
 }
@@ -214,7 +214,7 @@ func (s *session) deliver(o *api.Outcome) {
 func (b *Backend) endSession(s *session, r *api.Result, out *pending.Responses) {
 	s.deliver(&api.Outcome{
 		Kind: api.OutcomeEnded, Pos: -1, Result: *r,
-		Key: api.Key{Class: api.ClassSeq, Session: s.id, Incarnation: 1},
+		Key: api.Key{Class: api.ClassSeq, Session: s.id},
 	})
 	for s.calls != nil {
 		b.complete(s.calls, r, out)

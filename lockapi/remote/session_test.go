@@ -90,7 +90,7 @@ func TestSecondAttach(t *testing.T) {
 	u := w.user(b, 1)
 	first := u.attach()
 	ctx, cancel := context.WithCancel(context.Background())
-	second, err := b.Attach(ctx, backend.Attachment{Session: u.id, Incarnation: 1, Renewal: 2, Secret: u.secret})
+	second, err := b.Attach(ctx, backend.Attachment{Session: u.id, Renewal: 2, Secret: u.secret})
 	require.NoError(t, err)
 	cancel()
 	for range second {
@@ -111,7 +111,7 @@ func TestSecondAttach(t *testing.T) {
 	ctx, cancel = context.WithCancel(context.Background())
 	failed := make(chan error)
 	go func() {
-		_, err := b.Attach(ctx, backend.Attachment{Session: u.id, Incarnation: 1, Renewal: 3, Secret: u.secret})
+		_, err := b.Attach(ctx, backend.Attachment{Session: u.id, Renewal: 3, Secret: u.secret})
 		failed <- err
 	}()
 	until(t, "the command is sent", func() bool { return w.nodes[0].commands() > before })
@@ -233,13 +233,13 @@ func TestEndpoints(t *testing.T) {
 // a caller attaches with the right secret. The refusal of the first attach must then be ignored.
 func TestSecretBecomesKnown(t *testing.T) {
 	b, l := idleBackend()
-	c := api.Command{Op: api.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
+	c := api.Command{Op: api.OpRelease, Session: 7, Seq: 1}
 	a, err := b.start(&c)
 	if err != nil || a.State.sentOn != nil || len(l.attaches) != 1 {
 		t.Fatalf("%+v, %v", a, err)
 	}
 	b.mu.Lock()
-	b.confirmSession(l, 7, &api.Command{Op: api.OpAttach, Session: 7, Incarnation: 1, Secret: api.Secret{1}}, nil)
+	b.confirmSession(l, 7, &api.Command{Op: api.OpAttach, Session: 7, Secret: api.Secret{1}}, nil)
 	b.mu.Unlock()
 	for key := range l.attaches {
 		b.deliver(l, wire.Outcome{Outcome: api.Outcome{

@@ -97,7 +97,7 @@ func TestWatchIsRefused(t *testing.T) {
 	u := w.user(w.machine, 1)
 	for seq := api.Seq(1); seq <= 2*feed.Size; seq += 2 {
 		c := api.Command{
-			Op: api.OpAcquire, Session: u.id, Incarnation: 1, Seq: seq, Mark: seq,
+			Op: api.OpAcquire, Session: u.id, Seq: seq, Mark: seq,
 			Specs: []api.LockSpec{backend.Exclusive("mine/x")},
 		}
 		r := u.do(c)

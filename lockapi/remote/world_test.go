@@ -311,7 +311,7 @@ func (u *user) number(c api.Command) api.Command {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.seq++
-	c.Session, c.Incarnation, c.Seq, c.Mark = u.id, 1, u.seq, 1
+	c.Session, c.Seq, c.Mark = u.id, u.seq, 1
 	return c
 }
 
@@ -336,7 +336,7 @@ func (u *user) release(g api.GrantID) api.Command {
 
 func (u *user) attach() <-chan api.Outcome {
 	u.t.Helper()
-	events, err := u.b.Attach(context.Background(), backend.Attachment{Session: u.id, Incarnation: 1, Secret: u.secret})
+	events, err := u.b.Attach(context.Background(), backend.Attachment{Session: u.id, Secret: u.secret})
 	require.NoError(u.t, err)
 	return events
 }

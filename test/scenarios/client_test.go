@@ -85,7 +85,7 @@ func (a *client) returned(o *history.Op, r api.Result) {
 
 func (a *client) numbered(c api.Command) api.Command {
 	a.seq++
-	c.Session, c.Incarnation, c.Seq, c.Mark = a.id, 1, a.seq, a.seq
+	c.Session, c.Seq, c.Mark = a.id, a.seq, a.seq
 	return c
 }
 
@@ -146,7 +146,7 @@ func (w *queuedAcquire) awaitGrant(at *node) api.Result {
 	defer cancel()
 	w.a.renewal++
 	events, err := serving.NodeOf(at).Attach(ctx, backend.Attachment{
-		Session: w.a.id, Incarnation: 1, Renewal: w.a.renewal, Secret: w.a.secret,
+		Session: w.a.id, Renewal: w.a.renewal, Secret: w.a.secret,
 	})
 	require.NoError(w.a.s.t, err)
 	for o := range events {
@@ -185,7 +185,7 @@ func (a *client) renew(at *node) api.Result {
 	a.s.t.Helper()
 	a.renewal++
 	op := a.call(at, history.Op{Kind: history.Renew})
-	r := a.send(at, api.Command{Op: api.OpRenew, Session: a.id, Incarnation: 1, Seq: a.renewal})
+	r := a.send(at, api.Command{Op: api.OpRenew, Session: a.id, Seq: a.renewal})
 	a.returned(op, r)
 	return r
 }

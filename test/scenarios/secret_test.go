@@ -59,7 +59,7 @@ func TestSecretsAreNotExposed(t *testing.T) {
 		show(serving.NodeOf(n).Inspect(s.ctx, backend.Query{Name: "x"}))
 		show(admin.Of(n).Status(s.ctx))
 	}
-	denied := backend.Attachment{Session: holder.id, Incarnation: 1, Secret: waiter.secret}
+	denied := backend.Attachment{Session: holder.id, Secret: waiter.secret}
 	_, err := serving.NodeOf(s.nodes[2]).Attach(s.ctx, denied)
 	show(fmt.Sprint(err), nil)
 	show(holder.release(s.nodes[0], "x", g.Grant), nil)

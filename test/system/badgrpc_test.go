@@ -73,7 +73,7 @@ func (c *cluster) do(command api.Command) func(*testing.T) (string, string) {
 // closeHolder tries to close another client's session.
 func (c *cluster) closeHolder(t *testing.T) (string, string) {
 	id := api.SessionID(number(t, c.show("before").Holders[0].Session))
-	return c.do(api.Command{Op: api.OpClose, Session: id, Incarnation: 1, Seq: 1})(t)
+	return c.do(api.Command{Op: api.OpClose, Session: id, Seq: 1})(t)
 }
 
 // raw is like do, but in a new session.
@@ -86,9 +86,9 @@ func (c *cluster) raw(command api.Command) func(*testing.T) (string, string) {
 		if err != nil || opened.Status != api.StatusOK {
 			t.Fatalf("open: %+v, %v", opened, err)
 		}
-		command.Session, command.Incarnation, command.Seq = opened.Session, 1, 1
+		command.Session, command.Seq = opened.Session, 1
 		outcome, message := answered(t, b, command)
-		closing := api.Command{Op: api.OpClose, Session: opened.Session, Incarnation: 1, Seq: 2}
+		closing := api.Command{Op: api.OpClose, Session: opened.Session, Seq: 2}
 		// A new client resends its commands when it moves to the leader, and a duplicate close
 		// finds no session.
 		r, err := b.Do(t.Context(), closing)
@@ -114,7 +114,7 @@ func answered(t *testing.T, b *remote.Backend, command api.Command) (string, str
 
 func (c *cluster) attach(id api.SessionID) func(*testing.T) (string, string) {
 	return func(t *testing.T) (string, string) {
-		_, err := c.dial(t).Attach(t.Context(), backend.Attachment{Session: id, Incarnation: 1, Renewal: 1})
+		_, err := c.dial(t).Attach(t.Context(), backend.Attachment{Session: id, Renewal: 1})
 		return "refused", fmt.Sprint(err)
 	}
 }

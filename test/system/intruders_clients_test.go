@@ -165,7 +165,7 @@ func (i *intruder) openSession(t *testing.T, at string) (attach func(by *intrude
 	}
 	return func(by *intruder) string {
 		r, err := by.command(at, api.Command{
-			Op: api.OpAttach, Session: opened.Session, Incarnation: 1, Seq: 1, Nonce: api.Nonce{Hi: 2, Lo: 2}, Secret: secret,
+			Op: api.OpAttach, Session: opened.Session, Seq: 1, Nonce: api.Nonce{Hi: 2, Lo: 2}, Secret: secret,
 		})
 		switch {
 		case err != nil:

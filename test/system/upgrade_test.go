@@ -73,7 +73,7 @@ func useNextLevel(t *testing.T, url string) error {
 	})
 	require.NoError(t, err)
 	r, err := b.Do(t.Context(), api.Command{
-		Op: api.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: 1,
+		Op: api.OpAcquire, Session: opened.Session, Seq: 1,
 		Specs: []api.LockSpec{backend.Exclusive("next-level")},
 	})
 	require.NoError(t, err)

@@ -61,7 +61,7 @@ type nativeRequest struct {
 
 func (n *twoNodes) request(c api.Command, specs ...api.LockSpec) nativeRequest {
 	id := n.do(api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), TTL: api.Hour}).Session
-	c.Op, c.Session, c.Incarnation, c.Seq, c.Mark, c.Wait, c.Specs = api.OpAcquire, id, 1, 1, 1, api.Forever, specs
+	c.Op, c.Session, c.Seq, c.Mark, c.Wait, c.Specs = api.OpAcquire, id, 1, 1, api.Forever, specs
 	n.do(c)
 	return nativeRequest{n, id}
 }
@@ -79,11 +79,11 @@ func (n *twoNodes) acquire(names ...string) nativeRequest {
 }
 
 func (r nativeRequest) close() {
-	r.n.do(api.Command{Op: api.OpClose, Session: r.id, Incarnation: 1, Seq: 2, Mark: 1})
+	r.n.do(api.Command{Op: api.OpClose, Session: r.id, Seq: 2, Mark: 1})
 }
 
 func (r nativeRequest) disconnect() {
-	attach := api.Command{Op: api.OpAttach, Session: r.id, Incarnation: 1, Nonce: backend.NewNonce()}
+	attach := api.Command{Op: api.OpAttach, Session: r.id, Nonce: backend.NewNonce()}
 	r.n.do(attach)
 	r.n.do(api.Command{Op: api.OpDisconnect, Nonce: backend.NewNonce(), For: r.id, Proof: attach.Nonce.Lo})
 }

@@ -41,7 +41,7 @@ func cacheAndDie(t *testing.T, b backend.Backend, names ...string) {
 	require.NoError(t, err)
 	for i, name := range names {
 		r, err := b.Do(t.Context(), api.Command{
-			Op: api.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: api.Seq(i + 1), Owner: "dead",
+			Op: api.OpAcquire, Session: opened.Session, Seq: api.Seq(i + 1), Owner: "dead",
 			Specs: []api.LockSpec{backend.Exclusive(name)}, Cache: api.BlockMin,
 		})
 		if err != nil || r.Value == 0 {

@@ -116,7 +116,7 @@ func (m *machine) Attach(ctx context.Context, a backend.Attachment) (<-chan api.
 		m.unsubscribe(a.Session, feed)
 	}
 	r, err := m.run(api.Command{
-		Op: api.OpAttach, Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal, Seen: a.Seen, Secret: a.Secret,
+		Op: api.OpAttach, Session: a.Session, Seq: a.Renewal, Seen: a.Seen, Secret: a.Secret,
 	})
 	if err == nil {
 		err = backend.ErrorOf(r)

@@ -49,9 +49,10 @@ func TestCommandsForOthersAreRejected(t *testing.T) {
 		sessionless, another := next, next
 		sessionless.Behalf = api.BehalfNobody
 		another.Behalf, another.For = api.BehalfAnother, id+1
-		own := api.Command{Op: api.OpRelease, Session: id, Incarnation: 1, Seq: 2, Own: true}
-		expiring := api.Command{Op: api.OpStore, Session: id, Incarnation: 1, Seq: 2, Specs: next.Specs, Expires: 1}
-		for _, command := range []api.Command{sessionless, another, own, expiring} {
+		own := api.Command{Op: api.OpRelease, Session: id, Seq: 2, Own: true}
+		expiring := api.Command{Op: api.OpStore, Session: id, Seq: 2, Specs: next.Specs, Expires: 1}
+		orphaned := api.Command{Op: api.OpClose, Session: id, Seq: 2, Orphaned: true}
+		for _, command := range []api.Command{sessionless, another, own, orphaned, expiring} {
 			before := m.reached(command.Op)
 			if o := c.do(command); o.Result.Status != api.StatusLevel || m.reached(command.Op) != before {
 				t.Errorf("%+v reached the backend: %+v", command, o)

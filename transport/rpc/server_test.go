@@ -153,12 +153,12 @@ func (c *client) open(n byte) api.SessionID {
 }
 
 func acquire(id api.SessionID, seq api.Seq, name string) api.Command {
-	return api.Command{Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Wait: api.Forever,
+	return api.Command{Op: api.OpAcquire, Session: id, Seq: seq, Mark: 1, Wait: api.Forever,
 		Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}}}
 }
 
 func attach(id api.SessionID, nonce uint64, secret api.Secret) api.Command {
-	return api.Command{Op: api.OpAttach, Session: id, Incarnation: 1, Nonce: api.Nonce{Hi: 5, Lo: nonce}, Secret: secret}
+	return api.Command{Op: api.OpAttach, Session: id, Nonce: api.Nonce{Hi: 5, Lo: nonce}, Secret: secret}
 }
 
 // withBothBackends runs a test against backends with and without Submit.
@@ -185,7 +185,7 @@ func TestLockCycle(t *testing.T) {
 		if o := two.do(second); o.Result.Status != api.StatusQueued || o.Result.Position != 1 {
 			t.Fatalf("second acquire: %+v", o)
 		}
-		released := one.do(api.Command{Op: api.OpRelease, Session: s1, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant})
+		released := one.do(api.Command{Op: api.OpRelease, Session: s1, Seq: 2, Mark: 1, Grant: held.Grant})
 		if released.Result.Status != api.StatusOK {
 			t.Fatalf("release: %+v", released)
 		}
@@ -196,11 +196,11 @@ func TestLockCycle(t *testing.T) {
 			t.Fatalf("hand-over: %+v", granted)
 		}
 		if o := two.do(api.Command{
-			Op: api.OpExtend, Session: s2, Incarnation: 1, Seq: 2, Mark: 1, Grant: granted.Result.Grant, MaxHold: 2 * api.Hour,
+			Op: api.OpExtend, Session: s2, Seq: 2, Mark: 1, Grant: granted.Result.Grant, MaxHold: 2 * api.Hour,
 		}); o.Result.Until <= granted.Result.Until {
 			t.Fatalf("extend: %+v", o)
 		}
-		two.send(api.Command{Op: api.OpRenew, Session: s2, Incarnation: 1, Seq: 1})
+		two.send(api.Command{Op: api.OpRenew, Session: s2, Seq: 1})
 		answers, repeated := 0, 0
 		for answers == 0 || repeated == 0 {
 			switch o := two.next(); {
@@ -212,7 +212,7 @@ func TestLockCycle(t *testing.T) {
 				t.Fatalf("after a renewal: %+v", o)
 			}
 		}
-		two.send(api.Command{Op: api.OpClose, Session: s2, Incarnation: 1, Seq: 3, Mark: 1, Seen: 1})
+		two.send(api.Command{Op: api.OpClose, Session: s2, Seq: 3, Mark: 1, Seen: 1})
 		kinds := []api.OutcomeKind{two.next().Kind, two.next().Kind}
 		slices.Sort(kinds)
 		if !slices.Equal(kinds, []api.OutcomeKind{api.OutcomeResponse, api.OutcomeEnded}) {
@@ -233,11 +233,11 @@ func TestCommandsWithoutSecret(t *testing.T) {
 		held := one.do(acquire(id, 1, "x")).Result
 		for _, c := range []api.Command{
 			acquire(id, 2, "y"),
-			{Op: api.OpRelease, Session: id, Incarnation: 1, Seq: 2, Grant: held.Grant},
-			{Op: api.OpExtend, Session: id, Incarnation: 1, Seq: 2, Grant: held.Grant, MaxHold: 1},
-			{Op: api.OpAbandon, Session: id, Incarnation: 1, Seq: 2, Target: 1},
-			{Op: api.OpRenew, Session: id, Incarnation: 1, Seq: 1},
-			{Op: api.OpClose, Session: id, Incarnation: 1, Seq: 2},
+			{Op: api.OpRelease, Session: id, Seq: 2, Grant: held.Grant},
+			{Op: api.OpExtend, Session: id, Seq: 2, Grant: held.Grant, MaxHold: 1},
+			{Op: api.OpAbandon, Session: id, Seq: 2, Target: 1},
+			{Op: api.OpRenew, Session: id, Seq: 1},
+			{Op: api.OpClose, Session: id, Seq: 2},
 		} {
 			if o := two.do(c); o.Refusal != lockdv1.Refusal_REFUSAL_NOT_ATTACHED || o.Result != (api.Result{}) {
 				t.Errorf("op %d: %+v", c.Op, o)
@@ -257,7 +257,7 @@ func TestCommandsWithoutSecret(t *testing.T) {
 		}
 		// Commands that are reserved for nodes, and one of a later version.
 		for _, op := range []api.Op{api.OpRead, api.OpTakeover, api.OpLevel, api.OpWrite, 200} {
-			if o := two.do(api.Command{Op: op, Session: id, Incarnation: 1}); o.Result.Status != api.StatusLevel ||
+			if o := two.do(api.Command{Op: op, Session: id}); o.Result.Status != api.StatusLevel ||
 				m.reached(op) != 0 {
 				t.Errorf("op %d: %+v", op, o)
 			}
@@ -275,7 +275,7 @@ func TestCommandsWithoutSecret(t *testing.T) {
 			t.Errorf("opened session %v, not %v", again, id)
 		}
 		if o := three.do(api.Command{
-			Op: api.OpRelease, Session: id, Incarnation: 1, Seq: 3, Mark: 1, Grant: held.Grant,
+			Op: api.OpRelease, Session: id, Seq: 3, Mark: 1, Grant: held.Grant,
 		}); o.Result.Status != api.StatusOK {
 			t.Errorf("after an open that was sent again: %+v", o)
 		}
@@ -302,7 +302,7 @@ func TestReattach(t *testing.T) {
 		if o := c.do(acquire(id, 1, "x")); o.Result.Status != api.StatusQueued {
 			t.Fatalf("%+v", o)
 		}
-		other.do(api.Command{Op: api.OpRelease, Session: holder, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant})
+		other.do(api.Command{Op: api.OpRelease, Session: holder, Seq: 2, Mark: 1, Grant: held.Grant})
 		if o := c.next(); o.Kind != api.OutcomeGranted {
 			t.Errorf("%+v", o)
 		}
@@ -349,7 +349,7 @@ func TestAttachResponsesOutOfOrder(t *testing.T) {
 	if o := c.do(acquire(id, 1, "x")); o.Result.Status != api.StatusQueued {
 		t.Fatalf("%+v", o)
 	}
-	other.do(api.Command{Op: api.OpRelease, Session: holder, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant})
+	other.do(api.Command{Op: api.OpRelease, Session: holder, Seq: 2, Mark: 1, Grant: held.Grant})
 	if o := c.next(); o.Kind != api.OutcomeGranted {
 		t.Errorf("%+v", o)
 	}
@@ -403,7 +403,7 @@ func TestBackpressure(t *testing.T) {
 			defer close(sent)
 			p := wire.NewPacker()
 			for i := range commands {
-				p.Command(api.AppendCommand(nil, &api.Command{Op: api.OpRenew, Session: id, Incarnation: 1, Seq: api.Seq(i + 1)}))
+				p.Command(api.AppendCommand(nil, &api.Command{Op: api.OpRenew, Session: id, Seq: api.Seq(i + 1)}))
 			}
 			frames := p.Take(nil)
 			for i := range frames {

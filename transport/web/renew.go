@@ -62,7 +62,7 @@ func (s *Server) renewSession(w http.ResponseWriter, r *http.Request, id string)
 		return err
 	}
 	result, err := s.service.Do(ctx, api.Command{
-		Op: api.OpRenew, Session: b.Session, Incarnation: firstIncarnation, Seq: randomSeq(), Seen: api.EventID(q.Seen),
+		Op: api.OpRenew, Session: b.Session, Seq: randomSeq(), Seen: api.EventID(q.Seen),
 		Identity: b.Identity,
 	})
 	if err := outcome(nil, result, err); err != nil {

@@ -15,10 +15,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// firstIncarnation is the incarnation of every HTTP session, because they are never resumed. Any
-// client with the secret can use the session through any node.
-const firstIncarnation api.Incarnation = 1
-
 type sessionRequest struct {
 	TTLMillis int64  `json:"ttl_ms"`
 	Label     string `json:"label"`
@@ -105,7 +101,7 @@ func sessionWithSecret(r *http.Request, id string) (b agent.Beneficiary, err err
 // session from a wrong secret.
 func (s *Server) attach(ctx context.Context, b agent.Beneficiary, q renewRequest) (<-chan api.Outcome, error) {
 	events, err := s.service.Attach(ctx, backend.Attachment{
-		Session: b.Session, Incarnation: firstIncarnation, Renewal: randomSeq(), Secret: b.Secret, Identity: b.Identity,
+		Session: b.Session, Renewal: randomSeq(), Secret: b.Secret, Identity: b.Identity,
 		Seen: api.EventID(q.Seen), Observed: api.Instant(q.Stamp),
 	})
 	if errors.Is(err, backend.ErrSessionGone) || errors.Is(err, backend.ErrDenied) {
@@ -128,7 +124,7 @@ func (s *Server) closeSession(w http.ResponseWriter, r *http.Request, id string)
 	}
 	// No other HTTP request uses the session's own sequence numbers, so 1 is free.
 	result, err := s.service.Do(r.Context(), api.Command{
-		Op: api.OpClose, Session: b.Session, Incarnation: firstIncarnation, Seq: 1, Mark: 1, Identity: b.Identity,
+		Op: api.OpClose, Session: b.Session, Seq: 1, Mark: 1, Identity: b.Identity,
 	})
 	if err == nil && result.Status == api.StatusSessionGone { // already closed or expired
 		result.Status = api.StatusOK

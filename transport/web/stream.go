@@ -162,7 +162,7 @@ func (st *sessionStream) open(line []byte) error {
 	}
 	st.cluster, _ = st.server.clusterID() // only now, because a new node might not have had one
 	_, err = st.call(&api.Command{
-		Op: api.OpAttach, Nonce: backend.NewNonce(), Session: st.session, Incarnation: firstIncarnation, Seq: randomSeq(),
+		Op: api.OpAttach, Nonce: backend.NewNonce(), Session: st.session, Seq: randomSeq(),
 		Seen: c.Seen, Observed: c.Observed, Secret: c.Secret,
 	})
 	return err

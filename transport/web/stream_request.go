@@ -100,7 +100,7 @@ func decodeLine(line []byte, to any) error {
 // command translates a request. Every node must derive the same command from the same line, because
 // a retry with other content ends the session.
 func (q *streamRequest) command(session api.SessionID, proof uint64) (api.Command, error) {
-	c := api.Command{Session: session, Incarnation: firstIncarnation, Seq: q.ID, Mark: q.Mark, Seen: q.Seen}
+	c := api.Command{Session: session, Seq: q.ID, Mark: q.Mark, Seen: q.Seen}
 	hold, err := milliseconds(q.MaxHoldMillis, time.Duration(api.MaxHoldMax), api.LimitMaxHold.String())
 	switch q.Op {
 	case "acquire":

@@ -41,7 +41,7 @@ func TestStreamLinesBecomeCommands(t *testing.T) {
 		require.NoError(t, decodeLine([]byte(`{"id":5,"mark":4,"seen":3,`+fields+`}`), &q))
 		got, err := q.command(7, 8)
 		require.NoError(t, err)
-		want.Session, want.Incarnation = 7, firstIncarnation
+		want.Session = 7
 		want.Seq, want.Mark = 5, 4
 		want.Seen = 3
 		wantEqual(t, got, want)
@@ -71,7 +71,7 @@ func TestStreamSaysWhyItEnds(t *testing.T) {
 	for want, end := range map[string]func(*sessionStream){
 		"error retry":      func(st *sessionStream) { st.Respond(opening, api.Result{}, backend.ErrUnavailable) },
 		"error forbidden":  func(st *sessionStream) { st.Respond(renewal, api.Result{}, &access.Denied{Identity: "app"}) },
-		"ended no_session": func(st *sessionStream) { st.Respond(renewal, api.Result{Status: api.StatusFenced}, nil) },
+		"ended no_session": func(st *sessionStream) { st.Respond(renewal, api.Result{Status: api.StatusSessionGone}, nil) },
 		"ended closed": func(st *sessionStream) {
 			st.Event(&api.Outcome{Kind: api.OutcomeEnded, Result: api.Result{Status: api.StatusOK}})
 		},

@@ -8,12 +8,12 @@ import (
 
 // Release returns a command that the leader proposes immediately.
 func Release(session api.SessionID, seq api.Seq) *api.Command {
-	return &api.Command{Op: api.OpRelease, Session: session, Incarnation: 1, Seq: seq, Grant: api.GrantID(seq)}
+	return &api.Command{Op: api.OpRelease, Session: session, Seq: seq, Grant: api.GrantID(seq)}
 }
 
 // Renewal returns a command that the leader delays in order to batch it.
 func Renewal(session api.SessionID, seq api.Seq) *api.Command {
-	return &api.Command{Op: api.OpRenew, Session: session, Incarnation: 1, Seq: seq}
+	return &api.Command{Op: api.OpRenew, Session: session, Seq: seq}
 }
 
 // Clock returns a clock that starts at zero now. In a synctest bubble it uses the bubble's time.

@@ -95,7 +95,7 @@ func table() []row {
 		// Session commands, named as in api.Op. A client with a session's secret may always
 		// release.
 		{"lockd", Acquire, Somewhere, []string{"open"}},
-		{"lockd", 0, Known, []string{"resume", "attach", "renew", "extend", "keep"}},
+		{"lockd", 0, Known, []string{"attach", "renew", "extend", "keep"}},
 		{"lockd", Acquire, Named, []string{"acquire", "store", "job"}},
 		{"lockd", 0, Public, []string{"release", "abandon", "close"}},
 

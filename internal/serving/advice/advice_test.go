@@ -67,7 +67,6 @@ func (m *machine) apply(c api.Command) api.Result {
 		c.Seq = m.seqs[c.Session]
 		c.Mark = c.Seq
 	}
-	c.Incarnation = 1
 	out := m.state.Apply(m.state.Applied()+1, 1, &fsm.Entry{Term: 1, Now: now(), Commands: []api.Command{c}})
 	m.changes.Add(m.state.Applied(), m.state.Changes())
 	m.history.Add(m.state, now(), out)

@@ -29,7 +29,7 @@ func script(t *testing.T, op api.Op, call func(context.Context, *agent.Agent), r
 				return pass()
 			}
 			r := results[min(len(sent), len(results)-1)]
-			c.Session, c.Incarnation = 0, 0
+			c.Session = 0
 			c.Seq, c.Mark = 0, 0
 			sent = append(sent, c)
 			if r.Status == 0 {

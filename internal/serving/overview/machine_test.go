@@ -110,7 +110,7 @@ func (m *machine) open(label string) api.SessionID {
 
 func (m *machine) numbered(id api.SessionID, c api.Command) api.Command {
 	m.seqs[id]++
-	c.Session, c.Incarnation, c.Seq, c.Mark = id, 1, m.seqs[id], m.seqs[id]
+	c.Session, c.Seq, c.Mark = id, m.seqs[id], m.seqs[id]
 	return c
 }
 

@@ -115,11 +115,7 @@ func (s *summary) loads(all bool, may func(string) bool) []Session {
 			Session: row.Session, Label: row.Label, HoldCount: row.holds, WaitCount: row.waits, Holds: []string{},
 			Waits: []string{}, Client: display.Holder(&api.HolderView{Session: row.Session, Label: row.Label}),
 		}
-		for i := range row.Grants {
-			for _, held := range row.Grants[i].Names {
-				d.Holds = append(d.Holds, held.Name)
-			}
-		}
+		d.Holds = append(d.Holds, row.Holds...)
 		for i := range row.Waits {
 			for _, want := range row.Waits[i].Specs {
 				d.Waits = append(d.Waits, want.Name)

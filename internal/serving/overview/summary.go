@@ -201,8 +201,8 @@ func (row *sessionRow) lasts(v fsm.BriefView) bool {
 	if len(row.Waits) > 0 && row.Waits[0].Waiting >= sessionAgeMin {
 		return true
 	}
-	return len(row.Grants) > 0 &&
-		slices.ContainsFunc(v.Summary(row.Grants[0].Names[0].Name, listedMax).Holders, func(h api.HolderView) bool {
+	return len(row.Holds) > 0 &&
+		slices.ContainsFunc(v.Summary(row.Holds[0], listedMax).Holders, func(h api.HolderView) bool {
 			return h.Session == row.id && h.Held >= sessionAgeMin
 		})
 }

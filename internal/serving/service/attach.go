@@ -14,7 +14,7 @@ func (conn *Conn) attach(c *api.Command, addsSession bool) {
 	id := c.Session
 	s := &attachedSession{}
 	cancel := conn.service.subscribe(backend.Attachment{
-		Session: c.Session, Incarnation: c.Incarnation, Renewal: c.Seq, Seen: c.Seen, Secret: c.Secret, Identity: c.Identity,
+		Session: c.Session, Renewal: c.Seq, Seen: c.Seen, Secret: c.Secret, Identity: c.Identity,
 		Observed: c.Observed,
 	}, func(o *api.Outcome) bool { return conn.event(o, s) }, func(err error) {
 		conn.handleAttachResponse(k, id, addsSession, s, err)

@@ -24,7 +24,7 @@ func TestCommandBytesCountUntilTheResponse(t *testing.T) {
 		c.Specs[0].Name = strings.Repeat("n", api.NameSizeMax)
 		conn.Submit(c)
 	}
-	conn.Submit(&api.Command{Op: api.OpRenew, Session: id, Incarnation: 1, Seq: 1})
+	conn.Submit(&api.Command{Op: api.OpRenew, Session: id, Seq: 1})
 	conn.Submit(acquireCommand(id, 4))
 	if len(b.delayed) != 4 || len(l.errs) != 1 || !errors.Is(l.errs[0], backend.ErrOverloaded) {
 		t.Fatalf("%d commands were sent, with the errors %v", len(b.delayed), l.errs)

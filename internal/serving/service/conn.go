@@ -162,7 +162,7 @@ func (conn *Conn) accept(c *api.Command) (addsSession, ok bool) {
 // check returns the result or error with which the node rejects c, or zero values if c may be sent.
 func (conn *Conn) check(c *api.Command) (api.Result, error) {
 	switch {
-	case !c.Op.ClientMaySend(), c.Behalf != api.BehalfSelf, c.Own, c.Expires != 0:
+	case !c.Op.ClientMaySend(), c.Behalf != api.BehalfSelf, c.Own, c.Orphaned, c.Expires != 0:
 		// Only nodes may send these. The encoding is the log's, so a client can express them.
 		return api.Result{Status: api.StatusLevel}, nil
 	case c.Op == api.OpOpen && c.Secret == api.Secret{}:

@@ -52,9 +52,9 @@ func scriptedConn(t *testing.T) (*Conn, *scriptedBackend, *eventRecorder) {
 
 func TestAttachKeepsEveryField(t *testing.T) {
 	conn, b, _ := scriptedConn(t)
-	conn.Submit(&api.Command{Op: api.OpAttach, Session: 1, Incarnation: 2, Seq: 3, Seen: 4, Observed: 5, Secret: secret})
+	conn.Submit(&api.Command{Op: api.OpAttach, Session: 1, Seq: 3, Seen: 4, Observed: 5, Secret: secret})
 	want := backend.Attachment{
-		Session: 1, Incarnation: 2, Renewal: 3, Seen: 4, Observed: 5, Secret: secret, Identity: "unknown address",
+		Session: 1, Renewal: 3, Seen: 4, Observed: 5, Secret: secret, Identity: "unknown address",
 	}
 	require.True(t, b.attached == want, fmt.Sprintf("%+v", b.attached))
 }

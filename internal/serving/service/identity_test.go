@@ -43,7 +43,7 @@ func TestSessionBelongsToAnIdentity(t *testing.T) {
 	opened, err := send("owner", open)
 	require.NoError(t, err)
 	if _, err := b.Do(t.Context(), api.Command{
-		Op: api.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: 1, Specs: []api.LockSpec{backend.Exclusive("x")},
+		Op: api.OpAcquire, Session: opened.Session, Seq: 1, Specs: []api.LockSpec{backend.Exclusive("x")},
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func TestClosedSessionsDoNotCount(t *testing.T) {
 	for n := range uint64(3) {
 		conn.Submit(openCommand(n + 1))
 		id := l.lastResult.Session
-		conn.Submit(&api.Command{Op: api.OpClose, Session: id, Incarnation: 1, Seq: 1, Mark: 1})
+		conn.Submit(&api.Command{Op: api.OpClose, Session: id, Seq: 1, Mark: 1})
 		if len(l.errs) > 0 || l.lastResult.Status != api.StatusOK {
 			t.Fatalf("session %d: %+v, %v", n+1, l.lastResult, l.errs)
 		}

@@ -23,7 +23,7 @@ func cacheAndDie(t *testing.T, b backend.Backend, names ...string) {
 	require.NoError(t, err)
 	for i, name := range names {
 		r, err := b.Do(t.Context(), api.Command{
-			Op: api.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: api.Seq(i + 1), Owner: "dead",
+			Op: api.OpAcquire, Session: opened.Session, Seq: api.Seq(i + 1), Owner: "dead",
 			Specs: []api.LockSpec{backend.Exclusive(name)}, Cache: api.BlockMin,
 		})
 		require.True(t, err == nil && r.Value > 0, fmt.Sprint(r, err))

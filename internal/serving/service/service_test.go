@@ -63,7 +63,7 @@ func (b *delayingBackend) Subscribe(a backend.Attachment, onEvent func(*api.Outc
 	sub := &subscription{onEvent: onEvent}
 	b.subs = append(b.subs, sub)
 	b.Submit(api.Command{
-		Op: api.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal,
+		Op: api.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Seq: a.Renewal,
 		Secret:   a.Secret,
 		Identity: a.Identity,
 	}, func(_ api.Key, r api.Result, _ error) { answer(backend.ErrorOf(r)) })
@@ -114,13 +114,13 @@ func openCommand(n uint64) *api.Command {
 
 func acquireCommand(id api.SessionID, seq api.Seq) *api.Command {
 	return &api.Command{
-		Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1,
+		Op: api.OpAcquire, Session: id, Seq: seq, Mark: 1,
 		Specs: []api.LockSpec{backend.Exclusive(fmt.Sprint("n", seq))},
 	}
 }
 
 func attachCommand(id api.SessionID, n api.Seq) *api.Command {
-	return &api.Command{Op: api.OpAttach, Session: id, Incarnation: 1, Seq: n, Secret: secret}
+	return &api.Command{Op: api.OpAttach, Session: id, Seq: n, Secret: secret}
 }
 
 // A panic while delivering a response closes the connection. It does not crash the node, whose
@@ -158,7 +158,7 @@ func TestOverload(t *testing.T) {
 			t.Fatalf("%v", one.errs)
 		}
 	}
-	renew := &api.Command{Op: api.OpRenew, Session: id, Incarnation: 1, Seq: 1}
+	renew := &api.Command{Op: api.OpRenew, Session: id, Seq: 1}
 	for range 3 {
 		a.Submit(renew)
 		renew.Seq++
@@ -197,7 +197,7 @@ func TestSessionLimit(t *testing.T) {
 	if len(l.errs) != 2 || l.lastResult.Status != api.StatusOK {
 		t.Errorf("a session that is attached already: %v", l.errs)
 	}
-	sp.Submit(&api.Command{Op: api.OpClose, Session: id, Incarnation: 1, Seq: 1, Mark: 1})
+	sp.Submit(&api.Command{Op: api.OpClose, Session: id, Seq: 1, Mark: 1})
 	if l.lastResult.Status !=
 		api.StatusOK {
 		t.Fatalf("%+v", l.lastResult)
@@ -244,7 +244,7 @@ func TestEventsFollowTheResponse(t *testing.T) {
 	sp.Submit(openCommand(1))
 	id := l.lastResult.Session
 	event := func(n api.EventID) *api.Outcome {
-		return &api.Outcome{Kind: api.OutcomeLoss, Event: n, Key: api.Key{Session: id, Incarnation: 1}}
+		return &api.Outcome{Kind: api.OutcomeLoss, Event: n, Key: api.Key{Session: id}}
 	}
 	b.delaying, l.log = true, nil
 	sp.Submit(attachCommand(id, 5))
@@ -330,9 +330,9 @@ func TestCommandsHaveTheirSender(t *testing.T) {
 	conn.Submit(openCommand(1))
 	id := l.lastResult.Session
 	conn.Submit(attachCommand(id, 1))
-	for i, op := range []api.Op{api.OpResume, api.OpRenew, api.OpAcquire, api.OpRelease, api.OpExtend, api.OpAbandon,
+	for i, op := range []api.Op{api.OpRenew, api.OpAcquire, api.OpRelease, api.OpExtend, api.OpAbandon,
 		api.OpStore, api.OpClose} {
-		conn.Submit(&api.Command{Op: op, Session: id, Incarnation: 1, Seq: api.Seq(i + 1), Identity: "another"})
+		conn.Submit(&api.Command{Op: op, Session: id, Seq: api.Seq(i + 1), Identity: "another"})
 	}
 	for op := api.OpOpen; op <= api.OpStore; op++ {
 		if op.ClientMaySend() && b.identities[op] != "10.0.0.7" {

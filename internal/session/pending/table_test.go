@@ -10,7 +10,7 @@ import (
 )
 
 func release(seq api.Seq) api.Command {
-	return api.Command{Op: api.OpRelease, Session: 7, Incarnation: 1, Seq: seq}
+	return api.Command{Op: api.OpRelease, Session: 7, Seq: seq}
 }
 
 func add(t *Table[int], c api.Command, respond Func) (*Command[int], Ticket, error) {

@@ -53,9 +53,6 @@ func Command(t testing.TB, line string) api.Command {
 		c.Session = api.SessionID(Number(t, id, ""))
 		words = words[1:]
 	}
-	if c.Session != 0 {
-		c.Incarnation = 1
-	}
 	c.Op, words = opNamed[words[0]], words[1:]
 	if c.Op == api.OpWrite {
 		parseWrites(t, &c, words)
@@ -142,9 +139,6 @@ func parseSubject(t testing.TB, c *api.Command, subject string) {
 		c.For = c.Session
 		c.Proof = nonce(subject).Lo
 		c.Session = 0
-		c.Incarnation = 0
-	case api.OpResume:
-		c.Nonce, c.Incarnation = nonce(subject), 0
 	case api.OpRead, api.OpTakeover:
 		c.Nonce = nonce(subject)
 	case api.OpRecover:
@@ -190,8 +184,6 @@ func parseOption(t testing.TB, c *api.Command, key, value string) {
 		c.Mark = api.Seq(Number(t, value, ""))
 	case "seen":
 		c.Seen = api.EventID(Number(t, value, ""))
-	case "inc":
-		c.Incarnation = api.Incarnation(Number(t, value, ""))
 	case "secret":
 		c.Secret = secret(value)
 	case "ttl":

@@ -18,8 +18,8 @@
 //	list [prefix=P] [after=A] [limit=N] [count]
 //	    prints one name, or a page of names, as a View shows them; with count, only
 //	    the numbers of holders and waiters.
-//	session s1 [grant=G] [wait=SEQ] [limit=N]
-//	    prints a session as a View shows it, after a grant and a wait.
+//	session s1 [limit=N]
+//	    prints a session as a BriefView shows it.
 //	lookup s1#3
 //	    prints what the state knows about a command.
 //	undelivered s1
@@ -51,7 +51,6 @@
 //	s1 renew NUMBER
 //	s1 attach NONCE [secret=TEXT] [observed=INSTANT]
 //	s1 disconnect NONCE (of an attach)
-//	s1 resume NONCE [secret=TEXT]
 //	read NONCE
 //	takeover NONCE [floor=TOKEN]
 //	guard nothing|PREFIX[,PREFIX...]
@@ -72,7 +71,7 @@
 // change that lock. One that ends with ~NAME may change only the client's own keys, in that lock
 // and in those with shorter names. "lock" and "single" are etcd clients' locking transactions.
 //
-// Every command of a session also takes [mark=SEQ] [seen=EVENT] [inc=INCARNATION].
+// Every command of a session also takes [mark=SEQ] [seen=EVENT].
 // "x*600" is x repeated 600 times, and quoted text is unquoted as in Go. A line with
 // {2..9} is repeated for each of these numbers; {n} in the rest of the line is the number.
 //

@@ -151,21 +151,20 @@ const (
 	Status_STATUS_MAX_HOLD       Status = 7  // a loss: the grant's own deadline passed
 	Status_STATUS_FORCED         Status = 8  // a loss: an operator released it
 	Status_STATUS_SESSION_GONE   Status = 9  // the session does not exist, or has ended
-	Status_STATUS_FENCED         Status = 10 // the session has a later incarnation
-	Status_STATUS_OLD_SEQ        Status = 11 // the sequence number is too old; nothing was done
-	Status_STATUS_SEQ_REUSED     Status = 12 // the seq was used for another command; the session is closed
-	Status_STATUS_BAD_SECRET     Status = 13 // wrong secret; nothing was done
-	Status_STATUS_LIMIT          Status = 14 // a limit was exceeded
-	Status_STATUS_INVALID        Status = 15 // invalid command
-	Status_STATUS_KIND_CONFLICT  Status = 16 // the name is in use as the other kind
-	Status_STATUS_MODE_CONFLICT  Status = 17 // the owner already holds the name in another mode
-	Status_STATUS_LEVEL          Status = 18 // the cluster does not support this (yet)
-	Status_STATUS_LIMIT_CONFLICT Status = 19 // the semaphore has a different limit
-	Status_STATUS_NOBODY         Status = 20 // the beneficiary session does not exist, or its secret is wrong
-	Status_STATUS_GUARDED        Status = 21 // a guarded name can only be acquired alone, exclusively, by a session for itself
-	Status_STATUS_UNCONFIRMED    Status = 22 // the wait for a guarded name ended without confirmation from the mirror
-	Status_STATUS_DEADLOCK       Status = 24 // the acquire would wait forever
-	Status_STATUS_RECALL_TIMEOUT Status = 26 // a loss: the holder of a cached grant did not respond to its recall
+	Status_STATUS_OLD_SEQ        Status = 10 // the sequence number is too old; nothing was done
+	Status_STATUS_SEQ_REUSED     Status = 11 // the seq was used for another command; the session is closed
+	Status_STATUS_BAD_SECRET     Status = 12 // wrong secret; nothing was done
+	Status_STATUS_LIMIT          Status = 13 // a limit was exceeded
+	Status_STATUS_INVALID        Status = 14 // invalid command
+	Status_STATUS_KIND_CONFLICT  Status = 15 // the name is in use as the other kind
+	Status_STATUS_MODE_CONFLICT  Status = 16 // the owner already holds the name in another mode
+	Status_STATUS_LEVEL          Status = 17 // the cluster does not support this (yet)
+	Status_STATUS_LIMIT_CONFLICT Status = 18 // the semaphore has a different limit
+	Status_STATUS_NOBODY         Status = 19 // the beneficiary session does not exist, or its secret is wrong
+	Status_STATUS_GUARDED        Status = 20 // a guarded name can only be acquired alone, exclusively, by a session for itself
+	Status_STATUS_UNCONFIRMED    Status = 21 // the wait for a guarded name ended without confirmation from the mirror
+	Status_STATUS_DEADLOCK       Status = 23 // the acquire would wait forever
+	Status_STATUS_RECALL_TIMEOUT Status = 25 // a loss: the holder of a cached grant did not respond to its recall
 )
 
 // Enum value maps for Status.
@@ -181,21 +180,20 @@ var (
 		7:  "STATUS_MAX_HOLD",
 		8:  "STATUS_FORCED",
 		9:  "STATUS_SESSION_GONE",
-		10: "STATUS_FENCED",
-		11: "STATUS_OLD_SEQ",
-		12: "STATUS_SEQ_REUSED",
-		13: "STATUS_BAD_SECRET",
-		14: "STATUS_LIMIT",
-		15: "STATUS_INVALID",
-		16: "STATUS_KIND_CONFLICT",
-		17: "STATUS_MODE_CONFLICT",
-		18: "STATUS_LEVEL",
-		19: "STATUS_LIMIT_CONFLICT",
-		20: "STATUS_NOBODY",
-		21: "STATUS_GUARDED",
-		22: "STATUS_UNCONFIRMED",
-		24: "STATUS_DEADLOCK",
-		26: "STATUS_RECALL_TIMEOUT",
+		10: "STATUS_OLD_SEQ",
+		11: "STATUS_SEQ_REUSED",
+		12: "STATUS_BAD_SECRET",
+		13: "STATUS_LIMIT",
+		14: "STATUS_INVALID",
+		15: "STATUS_KIND_CONFLICT",
+		16: "STATUS_MODE_CONFLICT",
+		17: "STATUS_LEVEL",
+		18: "STATUS_LIMIT_CONFLICT",
+		19: "STATUS_NOBODY",
+		20: "STATUS_GUARDED",
+		21: "STATUS_UNCONFIRMED",
+		23: "STATUS_DEADLOCK",
+		25: "STATUS_RECALL_TIMEOUT",
 	}
 	Status_value = map[string]int32{
 		"STATUS_UNSPECIFIED":    0,
@@ -208,21 +206,20 @@ var (
 		"STATUS_MAX_HOLD":       7,
 		"STATUS_FORCED":         8,
 		"STATUS_SESSION_GONE":   9,
-		"STATUS_FENCED":         10,
-		"STATUS_OLD_SEQ":        11,
-		"STATUS_SEQ_REUSED":     12,
-		"STATUS_BAD_SECRET":     13,
-		"STATUS_LIMIT":          14,
-		"STATUS_INVALID":        15,
-		"STATUS_KIND_CONFLICT":  16,
-		"STATUS_MODE_CONFLICT":  17,
-		"STATUS_LEVEL":          18,
-		"STATUS_LIMIT_CONFLICT": 19,
-		"STATUS_NOBODY":         20,
-		"STATUS_GUARDED":        21,
-		"STATUS_UNCONFIRMED":    22,
-		"STATUS_DEADLOCK":       24,
-		"STATUS_RECALL_TIMEOUT": 26,
+		"STATUS_OLD_SEQ":        10,
+		"STATUS_SEQ_REUSED":     11,
+		"STATUS_BAD_SECRET":     12,
+		"STATUS_LIMIT":          13,
+		"STATUS_INVALID":        14,
+		"STATUS_KIND_CONFLICT":  15,
+		"STATUS_MODE_CONFLICT":  16,
+		"STATUS_LEVEL":          17,
+		"STATUS_LIMIT_CONFLICT": 18,
+		"STATUS_NOBODY":         19,
+		"STATUS_GUARDED":        20,
+		"STATUS_UNCONFIRMED":    21,
+		"STATUS_DEADLOCK":       23,
+		"STATUS_RECALL_TIMEOUT": 25,
 	}
 )
 
@@ -798,12 +795,11 @@ type Refused struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The first four fields are the command's key, as in an encoded outcome.
 	Class         uint32    `protobuf:"varint,1,opt,name=class,proto3" json:"class,omitempty"`
-	Incarnation   uint32    `protobuf:"varint,2,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	Session       uint64    `protobuf:"varint,3,opt,name=session,proto3" json:"session,omitempty"`
-	Seq           uint64    `protobuf:"varint,4,opt,name=seq,proto3" json:"seq,omitempty"`
-	Refusal       Refusal   `protobuf:"varint,5,opt,name=refusal,proto3,enum=lockd.v1.Refusal" json:"refusal,omitempty"`
-	Overload      *Overload `protobuf:"bytes,6,opt,name=overload,proto3" json:"overload,omitempty"` // for REFUSAL_OVERLOADED
-	Reason        string    `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`     // for REFUSAL_FORBIDDEN; human-readable
+	Session       uint64    `protobuf:"varint,2,opt,name=session,proto3" json:"session,omitempty"`
+	Seq           uint64    `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`
+	Refusal       Refusal   `protobuf:"varint,4,opt,name=refusal,proto3,enum=lockd.v1.Refusal" json:"refusal,omitempty"`
+	Overload      *Overload `protobuf:"bytes,5,opt,name=overload,proto3" json:"overload,omitempty"` // for REFUSAL_OVERLOADED
+	Reason        string    `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`     // for REFUSAL_FORBIDDEN; human-readable
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -841,13 +837,6 @@ func (*Refused) Descriptor() ([]byte, []int) {
 func (x *Refused) GetClass() uint32 {
 	if x != nil {
 		return x.Class
-	}
-	return 0
-}
-
-func (x *Refused) GetIncarnation() uint32 {
-	if x != nil {
-		return x.Incarnation
 	}
 	return 0
 }
@@ -2994,15 +2983,14 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x05grant\x18\x02 \x01(\x04R\x05grant\"D\n" +
 	"\bOverload\x12\x12\n" +
 	"\x04what\x18\x01 \x01(\tR\x04what\x12$\n" +
-	"\x0eretry_after_ms\x18\x02 \x01(\rR\fretryAfterMs\"\xe2\x01\n" +
+	"\x0eretry_after_ms\x18\x02 \x01(\rR\fretryAfterMs\"\xc0\x01\n" +
 	"\aRefused\x12\x14\n" +
-	"\x05class\x18\x01 \x01(\rR\x05class\x12 \n" +
-	"\vincarnation\x18\x02 \x01(\rR\vincarnation\x12\x18\n" +
-	"\asession\x18\x03 \x01(\x04R\asession\x12\x10\n" +
-	"\x03seq\x18\x04 \x01(\x04R\x03seq\x12+\n" +
-	"\arefusal\x18\x05 \x01(\x0e2\x11.lockd.v1.RefusalR\arefusal\x12.\n" +
-	"\boverload\x18\x06 \x01(\v2\x12.lockd.v1.OverloadR\boverload\x12\x16\n" +
-	"\x06reason\x18\a \x01(\tR\x06reason\"\xeb\x01\n" +
+	"\x05class\x18\x01 \x01(\rR\x05class\x12\x18\n" +
+	"\asession\x18\x02 \x01(\x04R\asession\x12\x10\n" +
+	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12+\n" +
+	"\arefusal\x18\x04 \x01(\x0e2\x11.lockd.v1.RefusalR\arefusal\x12.\n" +
+	"\boverload\x18\x05 \x01(\v2\x12.lockd.v1.OverloadR\boverload\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\"\xeb\x01\n" +
 	"\x04Link\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x0e.lockd.v1.ModeR\x04mode\x12'\n" +
@@ -3206,7 +3194,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eMODE_EXCLUSIVE\x10\x01\x12\x0f\n" +
 	"\vMODE_SHARED\x10\x02\x12\x10\n" +
-	"\fMODE_COUNTED\x10\x03*\x9e\x04\n" +
+	"\fMODE_COUNTED\x10\x03*\x8b\x04\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tSTATUS_OK\x10\x01\x12\x11\n" +
@@ -3217,23 +3205,22 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x0fSTATUS_NOT_HELD\x10\x06\x12\x13\n" +
 	"\x0fSTATUS_MAX_HOLD\x10\a\x12\x11\n" +
 	"\rSTATUS_FORCED\x10\b\x12\x17\n" +
-	"\x13STATUS_SESSION_GONE\x10\t\x12\x11\n" +
-	"\rSTATUS_FENCED\x10\n" +
-	"\x12\x12\n" +
-	"\x0eSTATUS_OLD_SEQ\x10\v\x12\x15\n" +
-	"\x11STATUS_SEQ_REUSED\x10\f\x12\x15\n" +
-	"\x11STATUS_BAD_SECRET\x10\r\x12\x10\n" +
-	"\fSTATUS_LIMIT\x10\x0e\x12\x12\n" +
-	"\x0eSTATUS_INVALID\x10\x0f\x12\x18\n" +
-	"\x14STATUS_KIND_CONFLICT\x10\x10\x12\x18\n" +
-	"\x14STATUS_MODE_CONFLICT\x10\x11\x12\x10\n" +
-	"\fSTATUS_LEVEL\x10\x12\x12\x19\n" +
-	"\x15STATUS_LIMIT_CONFLICT\x10\x13\x12\x11\n" +
-	"\rSTATUS_NOBODY\x10\x14\x12\x12\n" +
-	"\x0eSTATUS_GUARDED\x10\x15\x12\x16\n" +
-	"\x12STATUS_UNCONFIRMED\x10\x16\x12\x13\n" +
-	"\x0fSTATUS_DEADLOCK\x10\x18\x12\x19\n" +
-	"\x15STATUS_RECALL_TIMEOUT\x10\x1a*\x99\x01\n" +
+	"\x13STATUS_SESSION_GONE\x10\t\x12\x12\n" +
+	"\x0eSTATUS_OLD_SEQ\x10\n" +
+	"\x12\x15\n" +
+	"\x11STATUS_SEQ_REUSED\x10\v\x12\x15\n" +
+	"\x11STATUS_BAD_SECRET\x10\f\x12\x10\n" +
+	"\fSTATUS_LIMIT\x10\r\x12\x12\n" +
+	"\x0eSTATUS_INVALID\x10\x0e\x12\x18\n" +
+	"\x14STATUS_KIND_CONFLICT\x10\x0f\x12\x18\n" +
+	"\x14STATUS_MODE_CONFLICT\x10\x10\x12\x10\n" +
+	"\fSTATUS_LEVEL\x10\x11\x12\x19\n" +
+	"\x15STATUS_LIMIT_CONFLICT\x10\x12\x12\x11\n" +
+	"\rSTATUS_NOBODY\x10\x13\x12\x12\n" +
+	"\x0eSTATUS_GUARDED\x10\x14\x12\x16\n" +
+	"\x12STATUS_UNCONFIRMED\x10\x15\x12\x13\n" +
+	"\x0fSTATUS_DEADLOCK\x10\x17\x12\x19\n" +
+	"\x15STATUS_RECALL_TIMEOUT\x10\x19*\x99\x01\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14REFUSAL_NOT_ATTACHED\x10\x01\x12\x17\n" +

@@ -129,7 +129,7 @@ var machineWants = [][]api.LockSpec{
 // call starts an operation.
 func (c *client) call() {
 	rng := c.w.rng
-	c.command = api.Command{Session: c.session, Incarnation: 1}
+	c.command = api.Command{Session: c.session}
 	c.op = &history.Op{Client: c.number, Session: uint64(c.session)}
 	c.executed, c.answer, c.abandoned = false, nil, false
 	numbered := true
@@ -191,7 +191,7 @@ func (c *client) abandon() {
 	late := c.command
 	c.seq++
 	c.command = api.Command{
-		Session: c.session, Incarnation: 1, Op: api.OpAbandon, Target: late.Seq, Seq: c.seq, Mark: late.Seq,
+		Session: c.session, Op: api.OpAbandon, Target: late.Seq, Seq: c.seq, Mark: late.Seq,
 	}
 	came := c.executed
 	c.abandoned, c.answer, c.op.Queued = true, nil, nil

@@ -70,7 +70,7 @@ func (r *Rig) replace(ctx context.Context, n *Node) error {
 }
 
 // replaceTwice replaces n with itself once under each of two leaders. The first leader has taken a
-// snapshot for n's intermediate incarnation, and knows of the latest one only from its log.
+// snapshot for n's intermediate instance, and knows of the latest one only from its log.
 func (r *Rig) replaceTwice(ctx context.Context, n, first, second *Node) error {
 	r.lead(ctx, first)
 	if err := r.replace(ctx, n); err != nil {

@@ -13,10 +13,9 @@ const renewalOfAttach = 1 << 32
 // An actor is a storybook's session during a replay. Its sequence numbers are higher here because
 // of extra commands, and its event IDs lower because some events do not occur (see replay.expire).
 type actor struct {
-	incarnation api.Incarnation
-	last        api.Seq       // the highest sequence number so far, in the book
-	extra       []api.Seq     // for each extra command, the value of last before it
-	silent      []api.EventID // events in the book that do not occur here
+	last   api.Seq       // the highest sequence number so far, in the book
+	extra  []api.Seq     // for each extra command, the value of last before it
+	silent []api.EventID // events in the book that do not occur here
 
 	secret   api.Secret
 	events   <-chan api.Outcome
@@ -46,20 +45,16 @@ func (a *actor) eventHere(book api.EventID) api.EventID {
 	return here
 }
 
-// listen attaches to a session that was opened or resumed.
-func (r *replay) listen(id api.SessionID, incarnation api.Incarnation, secret api.Secret) {
-	a := r.actors[id]
-	if a == nil {
-		a = &actor{secret: secret}
-		r.actors[id] = a
-	}
-	if a.incarnation == incarnation {
+// listen attaches to a session that was opened, unless the open was a retry.
+func (r *replay) listen(id api.SessionID, secret api.Secret) {
+	if r.actors[id] != nil {
 		return
 	}
-	a.incarnation = incarnation
+	a := &actor{secret: secret}
+	r.actors[id] = a
 	var err error
 	a.events, err = r.b.Attach(r.ctx, backend.Attachment{
-		Session: r.sessions.here(id), Incarnation: incarnation, Renewal: renewalOfAttach, Secret: secret,
+		Session: r.sessions.here(id), Renewal: renewalOfAttach, Secret: secret,
 	})
 	if err != nil {
 		r.t.Fatalf("%s: attach: %v", r.at, err)

@@ -86,7 +86,7 @@ func (r *replay) expire(outcomes []api.Outcome) {
 	var consequences []api.Outcome
 	for _, o := range outcomes {
 		a := r.actors[o.Key.Session]
-		c := api.Command{Session: r.sessions.here(o.Key.Session), Incarnation: a.incarnation, Seq: a.seqHere(a.last + 1)}
+		c := api.Command{Session: r.sessions.here(o.Key.Session), Seq: a.seqHere(a.last + 1)}
 		switch {
 		case o.Kind == api.OutcomeEnded:
 			c.Op = api.OpClose
@@ -119,7 +119,7 @@ func (r *replay) send(c *api.Command, want api.Result) {
 		ctx, cancel := context.WithCancel(r.ctx)
 		defer cancel()
 		_, err := r.b.Attach(ctx, backend.Attachment{
-			Session: here.Session, Incarnation: here.Incarnation, Renewal: renewalOfAttach, Seen: here.Seen, Secret: here.Secret,
+			Session: here.Session, Renewal: renewalOfAttach, Seen: here.Seen, Secret: here.Secret,
 		})
 		if refusal := backend.ErrorOf(want); !errors.Is(err, refusal) {
 			r.t.Fatalf("%s: attach: %v, want %v", r.at, err, refusal)
@@ -137,11 +137,11 @@ func (r *replay) send(c *api.Command, want api.Result) {
 	if !malformed && !again && !r.sameResult(c, want, got) {
 		r.t.Fatalf("%s: %v\ngets %+v\nin the book %+v", r.at, c.Op, got, want)
 	}
-	if a := r.actors[c.Session]; a != nil && c.Key().Class == api.ClassSeq && got.Status != api.StatusFenced {
+	if a := r.actors[c.Session]; a != nil && c.Key().Class == api.ClassSeq {
 		a.last = max(a.last, c.Seq)
 	}
 	if c.Op == api.OpOpen && want.Status == api.StatusOK {
-		r.listen(want.Session, max(want.Incarnation, 1), c.Secret)
+		r.listen(want.Session, c.Secret)
 	}
 }
 
@@ -155,7 +155,7 @@ func (r *replay) sameResult(c *api.Command, want, got api.Result) bool {
 		want.Value = uint64(a.eventHere(want.LastEvent()))
 	}
 	rest, restHere := want.Rest.All(), got.Rest.All()
-	same := want.Status == got.Status && want.Incarnation == got.Incarnation && want.Count == got.Count &&
+	same := want.Status == got.Status && want.Interrupted == got.Interrupted && want.Count == got.Count &&
 		want.Position == got.Position &&
 		want.Limit == got.Limit && want.Value == got.Value && (want.Until == 0) == (got.Until == 0) &&
 		len(rest) == len(restHere) &&

@@ -52,23 +52,22 @@ func untilResponse[T any](ctx context.Context, call func() (T, error)) (T, error
 
 // A session sends exactly the commands that a test asks for, without lockapi.Client's renewals.
 type session struct {
-	t           *testing.T
-	b           retrying
-	ctx         context.Context
-	open        api.Command
-	opened      api.Instant
-	id          api.SessionID
-	incarnation api.Incarnation
-	secret      api.Secret
-	seq         api.Seq
-	renewal     api.Seq
-	seen        api.EventID
+	t       *testing.T
+	b       retrying
+	ctx     context.Context
+	open    api.Command
+	opened  api.Instant
+	id      api.SessionID
+	secret  api.Secret
+	seq     api.Seq
+	renewal api.Seq
+	seen    api.EventID
 }
 
 // openSession opens a session.
 func openSession(t *testing.T, b backend.Backend, ttl api.Duration) *session {
 	t.Helper()
-	s := &session{t: t, b: retrying{b}, ctx: testContext(t), incarnation: 1}
+	s := &session{t: t, b: retrying{b}, ctx: testContext(t)}
 	_, _ = rand.Read(s.secret[:])
 	s.open = api.Command{Op: api.OpOpen, Nonce: nonce(), Secret: s.secret, TTL: ttl, Label: "backendtest"}
 	r := s.do(s.open)
@@ -102,7 +101,6 @@ func (s *session) do(c api.Command) api.Result {
 func (s *session) numbered(c api.Command) api.Command {
 	s.seq++
 	c.Session = s.id
-	c.Incarnation = s.incarnation
 	c.Seq = s.seq
 	c.Mark = s.seq
 	c.Seen = s.seen
@@ -133,7 +131,7 @@ func (s *session) abandon(target api.Seq) api.Command {
 
 func (s *session) renew() api.Command {
 	s.renewal++
-	return api.Command{Op: api.OpRenew, Session: s.id, Incarnation: s.incarnation, Seq: s.renewal, Seen: s.seen}
+	return api.Command{Op: api.OpRenew, Session: s.id, Seq: s.renewal, Seen: s.seen}
 }
 
 // hold acquires a free name.
@@ -154,7 +152,7 @@ func (s *session) want(r api.Result, status api.Status) api.Result {
 func (s *session) attachment() backend.Attachment {
 	s.renewal++
 	return backend.Attachment{
-		Session: s.id, Incarnation: s.incarnation, Renewal: s.renewal, Seen: s.seen, Secret: s.secret,
+		Session: s.id, Renewal: s.renewal, Seen: s.seen, Secret: s.secret,
 	}
 }
 

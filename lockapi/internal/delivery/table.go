@@ -42,7 +42,7 @@ func (t *Table) Attach(
 ) (<-chan api.Outcome, error) {
 	r, events := t.add(ctx, a.Session)
 	response, err := do(ctx, api.Command{
-		Op: api.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal,
+		Op: api.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Seq: a.Renewal,
 		Seen: a.Seen, Secret: a.Secret,
 		Identity: a.Identity,
 	})

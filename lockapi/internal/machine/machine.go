@@ -69,7 +69,7 @@ func (m *Machine) Apply(command ...api.Command) (response api.Outcome, events []
 	if o := &m.own; o.id != 0 { // every entry renews it, before expiry is checked
 		o.renewal++
 		m.entry.Commands = append(m.entry.Commands, api.Command{
-			Op: api.OpRenew, Session: o.id, Incarnation: 1, Seq: o.renewal, Seen: o.seen,
+			Op: api.OpRenew, Session: o.id, Seq: o.renewal, Seen: o.seen,
 		})
 	}
 	m.entry.Now = m.Now()
@@ -104,7 +104,6 @@ func (m *Machine) Own() api.SessionID { return m.own.id }
 func (m *Machine) Number(c api.Command) api.Command {
 	m.own.seq++
 	c.Session = m.own.id
-	c.Incarnation = 1
 	c.Seq = m.own.seq
 	c.Mark = m.own.seq
 	return c

@@ -34,7 +34,7 @@ func commands(ctx context.Context, c *client) error {
 			command := api.Command{
 				Op: pick(c, api.OpAcquire, api.OpAcquire, api.OpRelease, api.OpExtend, api.OpAbandon, api.OpAttach,
 					api.OpRenew, api.OpClose),
-				Session: opened.Session, Incarnation: 1, Seq: seq, Mark: pick(c, 1, seq), Secret: secret, Nonce: nonce(),
+				Session: opened.Session, Seq: seq, Mark: pick(c, 1, seq), Secret: secret, Nonce: nonce(),
 				Grant: api.GrantID(c.IntN(1000)), Target: pick(c, seqs...),
 			}
 			if command.Op == api.OpAcquire {

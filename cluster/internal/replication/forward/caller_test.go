@@ -23,7 +23,7 @@ func TestCommandDoesNotOutliveItsCaller(t *testing.T) {
 	for want, first := range map[error]Sender{backend.ErrUnavailable: nil, backend.ErrUnknown: new(recordingSender)} {
 		p, l, next := newTestPending(t), new(listener), new(recordingSender)
 		p.SetRoute(first)
-		c := api.Command{Op: api.OpRelease, Session: 1, Incarnation: 1, Seq: 1, Grant: 1}
+		c := api.Command{Op: api.OpRelease, Session: 1, Seq: 1, Grant: 1}
 		_, err := p.Submit(impatientCaller{}, &c, nil, l.respond)
 		require.NoError(t, err)
 		p.at += 10 * resendAfter

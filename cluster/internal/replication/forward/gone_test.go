@@ -17,7 +17,7 @@ func (goneCaller) Wants(api.Op, caller.Stage) bool { return false }
 func TestCommandWithoutCallerIsNeverSent(t *testing.T) {
 	p, route := newTestPending(t), new(recordingSender)
 	p.SetRoute(route)
-	c := api.Command{Op: api.OpRelease, Session: 1, Incarnation: 1, Seq: 1, Grant: 1}
+	c := api.Command{Op: api.OpRelease, Session: 1, Seq: 1, Grant: 1}
 	_, err := p.Submit(goneCaller{}, &c, nil, new(listener).respond)
 	require.ErrorIs(t, err, caller.ErrGone)
 	require.ErrorIs(t, err, backend.ErrUnavailable)

@@ -29,7 +29,7 @@ func history(t *testing.T, commands ...*api.Command) (*fsm.State, []api.Result) 
 // state complete; the rest are resent immediately, and only once.
 func TestInstalledSnapshotResends(t *testing.T) {
 	acquire := func(id api.SessionID, seq api.Seq, name string) *api.Command {
-		return &api.Command{Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Wait: api.Forever,
+		return &api.Command{Op: api.OpAcquire, Session: id, Seq: seq, Mark: 1, Wait: api.Forever,
 			Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}}}
 	}
 	open := func(lo uint64) *api.Command {
@@ -54,7 +54,7 @@ func TestInstalledSnapshotResends(t *testing.T) {
 	var view *fsm.View
 	unseen := []*api.Command{
 		ask(acquire(1, 3, "b"), nil), ask(clustertest.Release(1, 4), nil), ask(open(9), nil),
-		ask(&api.Command{Op: api.OpAttach, Session: 1, Incarnation: 1, Seq: 2, Nonce: api.Nonce{Hi: 2}}, nil),
+		ask(&api.Command{Op: api.OpAttach, Session: 1, Seq: 2, Nonce: api.Nonce{Hi: 2}}, nil),
 		ask(&api.Command{Op: api.OpRead, Nonce: api.Nonce{Hi: 3}}, &view),
 	}
 	logged := ask(&api.Command{Op: api.OpRead, Nonce: api.Nonce{Hi: 4}}, &view)

@@ -23,7 +23,7 @@ func TestUpgradeAndLaggingLeader(t *testing.T) {
 			return true
 		})
 		newer := &api.Command{
-			Op: api.OpAcquire, Session: 5, Incarnation: 1, Seq: 1,
+			Op: api.OpAcquire, Session: 5, Seq: 1,
 			Specs: []api.LockSpec{{Name: "next-level", Kind: api.KindLock, Mode: api.Exclusive}},
 		}
 		raw := api.AppendCommand(nil, clustertest.Release(4, 1))

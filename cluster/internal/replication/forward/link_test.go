@@ -226,7 +226,7 @@ func TestLinkSendsMoreThanAStreamHolds(t *testing.T) {
 		f := newTestLeader(time.Second)
 		n, body := streamBytesMax/api.KeyspaceSizeMax+4, strings.Repeat("b", api.KeyspaceSizeMax)
 		for i := range n {
-			f.submitted(&api.Command{Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: api.Seq(i + 1), Body: body})
+			f.submitted(&api.Command{Op: api.OpKeyspace, Session: 1, Seq: api.Seq(i + 1), Body: body})
 		}
 		defer f.start()()
 		time.Sleep(2 * resendAfter)
@@ -340,7 +340,7 @@ func TestLinkTakesOutcomes(t *testing.T) {
 		_, end := f.last()
 		answer := responseTo(c, api.Result{Status: api.StatusOK, Index: 3, Order: 1})
 		event := api.Outcome{
-			Kind: api.OutcomeLoss, Pos: -1, Event: 1, Key: api.Key{Class: api.ClassSeq, Session: 1, Incarnation: 1},
+			Kind: api.OutcomeLoss, Pos: -1, Event: 1, Key: api.Key{Class: api.ClassSeq, Session: 1},
 			Result: api.Result{Status: api.StatusMaxHold, Index: 3, Order: 2},
 		}
 		other := answer

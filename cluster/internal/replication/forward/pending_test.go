@@ -131,7 +131,7 @@ func TestRetryIgnoresEarlierAttempt(t *testing.T) {
 		first, then api.Result
 	}{
 		{
-			"another has left the queue", api.Command{Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 1},
+			"another has left the queue", api.Command{Op: api.OpAcquire, Session: 1, Seq: 1},
 			api.Result{Status: api.StatusQueued, Index: 7, Order: 1, Position: 2},
 			api.Result{Status: api.StatusQueued, Index: 9, Order: 1, Position: 1},
 		},

@@ -207,7 +207,7 @@ func TestServerClosesInvalidStreams(t *testing.T) {
 func TestOnlyTheLeaderRejectsMalformedCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, send, receive, end := serving(t, func(*Stream, []fsm.Encoded) bool { return false })
-		malformed := &api.Command{Op: api.OpExtend, Session: 1, Incarnation: 1, Seq: 1}
+		malformed := &api.Command{Op: api.OpExtend, Session: 1, Seq: 1}
 		_ = send.Write(frameCommands, api.AppendCommand(nil, malformed))
 		if kind, _, err := receive.Read(); err != nil || kind != frameRefused {
 			t.Errorf("kind %d, %v", kind, err)
@@ -225,7 +225,7 @@ func TestServerChecksWhatItProposes(t *testing.T) {
 			proposed = append(proposed, commands...)
 			return leads
 		})
-		bad := &api.Command{Op: api.OpExtend, Session: 1, Incarnation: 1, Seq: 1}
+		bad := &api.Command{Op: api.OpExtend, Session: 1, Seq: 1}
 		_ = send.Write(frameCommands, api.AppendCommand(api.AppendCommand(nil, bad), clustertest.Release(1, 2)))
 		kind, body, err := receive.Read()
 		if err != nil || kind != frameOutcomes {
@@ -259,7 +259,7 @@ func TestANewerCommandIsNotProposed(t *testing.T) {
 			t.Errorf("proposed %+v", commands)
 			return true
 		})
-		newer := api.Command{Op: math.MaxUint8, Session: 1, Incarnation: 1, Seq: 1, Mark: 1}
+		newer := api.Command{Op: math.MaxUint8, Session: 1, Seq: 1, Mark: 1}
 		_ = send.Write(frameCommands, api.AppendCommand(api.AppendCommand(nil, clustertest.Release(1, 2)), &newer))
 		if kind, _, err := receive.Read(); !errors.Is(err, io.EOF) {
 			t.Errorf("answered with a frame of kind %d, %v", kind, err)

@@ -23,7 +23,7 @@ func TestEndOfWaitIsAwaited(t *testing.T) {
 			before := len(r.awaited)
 			seq++
 			r.Inbox.PutAll(new(remoteNode), encoded(api.Command{
-				Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Body: string(fsm.AppendKeyspaceRequest(nil, &q)),
+				Op: api.OpKeyspace, Session: 1, Seq: seq, Body: string(fsm.AppendKeyspaceRequest(nil, &q)),
 			}))
 			synctest.Wait()
 			return len(r.awaited) - before

@@ -53,7 +53,7 @@ func TestClientsWithManySessionsDoNotDelayRenewals(t *testing.T) {
 		other := r.openFor("other", 1)
 		ask := func(id api.SessionID) *api.Command {
 			return &api.Command{
-				Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Wait: api.Forever, Identity: "busy",
+				Op: api.OpAcquire, Session: id, Seq: 1, Mark: 1, Wait: api.Forever, Identity: "busy",
 				Specs: []api.LockSpec{{Name: "n", Kind: api.KindLock, Mode: api.Exclusive}},
 			}
 		}
@@ -101,7 +101,7 @@ func TestOverfullEntriesDoNotDelayOthers(t *testing.T) {
 			other := r.openFor("other", 1)
 			ask := func(id api.SessionID) *api.Command {
 				return &api.Command{
-					Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Wait: api.Forever,
+					Op: api.OpAcquire, Session: id, Seq: 1, Mark: 1, Wait: api.Forever,
 					Identity: "busy", Specs: []api.LockSpec{{Name: "n", Kind: api.KindLock, Mode: api.Exclusive}},
 				}
 			}
@@ -120,7 +120,7 @@ func TestOverfullEntriesDoNotDelayOthers(t *testing.T) {
 				} else if sent == 0 && at >= first+after {
 					sent = at
 					n.send(&api.Command{
-						Op: api.OpRelease, Session: other, Incarnation: 1, Seq: 1, Grant: 1, Identity: "other",
+						Op: api.OpRelease, Session: other, Seq: 1, Grant: 1, Identity: "other",
 					})
 				}
 			}

@@ -160,7 +160,7 @@ func TestInboxAfterARefusal(t *testing.T) {
 
 func acquireOf(seq api.Seq) api.Command {
 	return api.Command{
-		Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: 1,
+		Op: api.OpAcquire, Session: 1, Seq: seq, Mark: 1,
 		Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 	}
 }

@@ -173,7 +173,7 @@ func TestEntriesAreBounded(t *testing.T) {
 		n := 2 * api.EntrySizeMax / api.NameSizeMax
 		for i := range n {
 			r.Inbox.putCommand(&api.Command{
-				Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: api.Seq(i + 1),
+				Op: api.OpAcquire, Session: 1, Seq: api.Seq(i + 1),
 				Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 			})
 		}
@@ -451,7 +451,7 @@ func TestOutcomesReachTheirNode(t *testing.T) {
 		a, b := new(remoteNode), new(remoteNode)
 		acquire := func(id api.SessionID, seq api.Seq) api.Command {
 			return api.Command{
-				Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Wait: api.Forever,
+				Op: api.OpAcquire, Session: id, Seq: seq, Wait: api.Forever,
 				Specs: []api.LockSpec{{Name: "n", Kind: api.KindLock, Mode: api.Exclusive}},
 			}
 		}
@@ -465,7 +465,7 @@ func TestOutcomesReachTheirNode(t *testing.T) {
 		if got := b.received(); len(got) != 1 || got[0].Result.Status != api.StatusQueued {
 			t.Fatalf("b got %+v", got)
 		}
-		release := api.Command{Op: api.OpRelease, Session: 1, Incarnation: 1, Seq: 2, Grant: first[0].Result.Grant}
+		release := api.Command{Op: api.OpRelease, Session: 1, Seq: 2, Grant: first[0].Result.Grant}
 		r.Inbox.PutAll(a, encoded(release))
 		synctest.Wait()
 		if got := a.received(); len(got) != 2 || got[1].Key != release.Key() {
@@ -565,7 +565,7 @@ func TestRefusedByRaft(t *testing.T) {
 		})
 		before := len(r.committed())
 		s := new(remoteNode)
-		r.Inbox.PutAll(s, encoded(api.Command{Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 1,
+		r.Inbox.PutAll(s, encoded(api.Command{Op: api.OpAcquire, Session: 1, Seq: 1,
 			Specs: []api.LockSpec{{Name: "n", Kind: api.KindLock, Mode: api.Exclusive}}}))
 		time.Sleep(4 * retryAfter)
 		synctest.Wait()

@@ -36,12 +36,12 @@ func TestCostlyCommandsDoNotDelayOthers(t *testing.T) {
 		body := fsm.AppendKeyspaceRequest(nil, &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: puts}})
 		for i := range costly {
 			r.Inbox.putCommand(&api.Command{
-				Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: api.Seq(i + 1), Mark: 1, Body: string(body),
+				Op: api.OpKeyspace, Session: 1, Seq: api.Seq(i + 1), Mark: 1, Body: string(body),
 			})
 		}
 		for i := range cheap {
 			r.Inbox.putCommand(&api.Command{
-				Op: api.OpAcquire, Session: 2, Incarnation: 1, Seq: api.Seq(i + 1), Mark: 1,
+				Op: api.OpAcquire, Session: 2, Seq: api.Seq(i + 1), Mark: 1,
 				Specs: []api.LockSpec{{Name: "n" + strconv.Itoa(i), Kind: api.KindLock, Mode: api.Exclusive}},
 			})
 		}
@@ -91,7 +91,7 @@ func TestHighLoadIsWrittenOnce(t *testing.T) {
 		r.setGate(func() error { <-blocked; return nil })
 		for i := range sessions * each {
 			r.Inbox.putCommand(&api.Command{
-				Op: api.OpAcquire, Session: api.SessionID(i%sessions + 1), Incarnation: 1, Seq: api.Seq(i/sessions + 1), Mark: 1,
+				Op: api.OpAcquire, Session: api.SessionID(i%sessions + 1), Seq: api.Seq(i/sessions + 1), Mark: 1,
 				Specs: []api.LockSpec{{Name: strconv.Itoa(i), Kind: api.KindLock, Mode: api.Exclusive}},
 			})
 			if i < sessions {
@@ -120,7 +120,7 @@ func TestHighLoadIsWrittenOnce(t *testing.T) {
 // write returns an etcd client's command.
 func write(identity string, seq, size int) []byte {
 	return api.AppendCommand(nil, &api.Command{
-		Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: api.Seq(seq), Mark: 1, Identity: identity,
+		Op: api.OpKeyspace, Session: 1, Seq: api.Seq(seq), Mark: 1, Identity: identity,
 		Body: strings.Repeat("x", size+1),
 	})
 }
@@ -140,7 +140,7 @@ func TestCommandsAreChargedToTheirSender(t *testing.T) {
 	l := testQueues()
 	for _, op := range []api.Op{api.OpAttach, api.OpRenew, api.OpAcquire, api.OpRelease, api.OpClose} {
 		from := func(identity string, id api.SessionID) *queue {
-			return l.of(api.AppendCommand(nil, &api.Command{Op: op, Session: id, Incarnation: 1, Seq: 1, Identity: identity}))
+			return l.of(api.AppendCommand(nil, &api.Command{Op: op, Session: id, Seq: 1, Identity: identity}))
 		}
 		if from("owner", 1) == from("stranger", 1) || from("owner", 1) == from("", 1) ||
 			from("owner", 1) != from("owner", 2) {
@@ -325,7 +325,7 @@ func TestQueueLimit(t *testing.T) {
 func TestRequestKindsHaveTheirOwnQueues(t *testing.T) {
 	l := testQueues()
 	of := func(op api.Op, body string) *queue {
-		return l.of(api.AppendCommand(nil, &api.Command{Op: op, Session: 1, Incarnation: 1, Seq: 1, Body: body}))
+		return l.of(api.AppendCommand(nil, &api.Command{Op: op, Session: 1, Seq: 1, Body: body}))
 	}
 	if of(api.OpKeyspace, "a1") == of(api.OpKeyspace, "b1") || of(api.OpKeyspace, "a1") != of(api.OpKeyspace, "a2") {
 		t.Error("the queue does not depend on the kind alone")

@@ -60,7 +60,7 @@ func TestManyDeadlinesOneByOne(t *testing.T) {
 		r.openSessions(2, 60*api.Second)
 		ask := func(id api.SessionID, seq api.Seq, wait api.Duration) {
 			r.Inbox.putCommand(&api.Command{
-				Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Wait: wait, Owner: strconv.Itoa(int(seq)),
+				Op: api.OpAcquire, Session: id, Seq: seq, Mark: 1, Wait: wait, Owner: strconv.Itoa(int(seq)),
 				Specs: []api.LockSpec{{Name: "n", Kind: api.KindLock, Mode: api.Exclusive}},
 			})
 		}

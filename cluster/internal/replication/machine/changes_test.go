@@ -16,7 +16,7 @@ import (
 // acquireAndRelease acquires and releases one name in each of n entries.
 func (m *testMachine) acquireAndRelease(n int) {
 	for range n {
-		c := api.Command{Session: 1, Incarnation: 1, Seq: api.Seq(2 * m.index), Mark: api.Seq(2 * m.index)}
+		c := api.Command{Session: 1, Seq: api.Seq(2 * m.index), Mark: api.Seq(2 * m.index)}
 		take, leave := c, c
 		take.Op, take.Specs = api.OpAcquire, []api.LockSpec{backend.Exclusive(fmt.Sprint("n", m.index+1))}
 		leave.Op, leave.Seq, leave.Target = api.OpAbandon, c.Seq+1, c.Seq
@@ -69,7 +69,7 @@ func BenchmarkChanges(b *testing.B) {
 			seq, commands := api.Seq(0), make([]api.Command, batch)
 			next := func() api.Command {
 				seq++
-				return api.Command{Session: 1, Incarnation: 1, Seq: seq, Mark: seq}
+				return api.Command{Session: 1, Seq: seq, Mark: seq}
 			}
 			b.ReportAllocs()
 			for n := 0; n < b.N; n += batch {

@@ -21,7 +21,7 @@ func TestNoneCreatedUntil(t *testing.T) {
 		r := keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{o}}}
 		seq := api.Seq(m.index)
 		m.run(fsm.Check{}, api.Command{
-			Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
+			Op: api.OpKeyspace, Session: 1, Seq: seq, Mark: seq,
 			Body: string(fsm.AppendKeyspaceRequest(nil, &r)),
 		})
 		return m.KeyspaceRevision()
@@ -64,7 +64,7 @@ func TestKeyspaceEventsOfOneRevision(t *testing.T) {
 		}
 		seq := api.Seq(m.index)
 		m.run(fsm.Check{}, api.Command{
-			Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
+			Op: api.OpKeyspace, Session: 1, Seq: seq, Mark: seq,
 			Body: string(fsm.AppendKeyspaceRequest(nil, &r)),
 		})
 	}
@@ -92,7 +92,7 @@ func TestKeyspaceWatcherWakes(t *testing.T) {
 		err     error
 	}{
 		{api.Command{
-			Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: 1, Mark: 1,
+			Op: api.OpKeyspace, Session: 1, Seq: 1, Mark: 1,
 			Body: string(fsm.AppendKeyspaceRequest(nil, &put)),
 		}, 1, nil},
 		{api.Command{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Floor: 1 << 49}, 0, keyspace.ErrCompacted},

@@ -25,11 +25,10 @@ type Listener struct {
 	OnReport func()
 }
 
-// A Subscription delivers the events of one incarnation of a session to a Listener.
+// A Subscription delivers the events of a session to a Listener.
 type Subscription struct {
 	Listener
 	session      api.SessionID
-	incarnation  api.Incarnation
 	acknowledged api.EventID     // last event acknowledged before attaching; late entries may have older ones
 	deliveries   []eventDelivery // recent events, at event%eventsRemembered; allocated lazily
 	attach       api.Key         // key of the attach command
@@ -71,11 +70,10 @@ type Subscriptions struct {
 	closed    bool
 }
 
-// An audience holds the subscriptions to a session's latest subscribed incarnation. Adding and
-// removing take constant time, because they block Apply.
+// An audience holds the subscriptions to a session. Adding and removing take
+// constant time, because they block Apply.
 type audience struct {
-	incarnation api.Incarnation
-	subs        []*Subscription
+	subs []*Subscription
 }
 
 // has reports whether sub is in the audience, which can be nil.
@@ -105,27 +103,18 @@ func (s *Subscriptions) Add(a *backend.Attachment, attach api.Key, l Listener) (
 		return nil, backend.ErrClosed
 	}
 	sub := &Subscription{
-		Listener: l, session: a.Session, incarnation: a.Incarnation, acknowledged: a.Seen, attach: attach,
+		Listener: l, session: a.Session, acknowledged: a.Seen, attach: attach,
 	}
 	s.attaching[attach] = sub
 	return sub, nil
 }
 
-// beginLocked starts a subscription whose attach command has succeeded, and ends those to earlier
-// incarnations of the session. Their clients reattach and learn that they are fenced.
+// beginLocked starts a subscription whose attach command has succeeded.
 func (s *Subscriptions) beginLocked(sub *Subscription) {
 	all := s.bySession[sub.session]
-	if all != nil && all.incarnation < sub.incarnation {
-		s.removeAllLocked(sub.session)
-		all = nil
-	}
-	switch {
-	case all == nil:
-		all = &audience{incarnation: sub.incarnation}
+	if all == nil {
+		all = new(audience)
 		s.bySession[sub.session] = all
-	case all.incarnation > sub.incarnation: // the response arrived late
-		s.removeLocked(sub)
-		return
 	}
 	sub.position = len(all.subs)
 	all.subs = append(all.subs, sub)
@@ -193,11 +182,9 @@ func (s *Subscriptions) deliverLocked(o *api.Outcome, from source) {
 	if all == nil {
 		return
 	}
-	if all.incarnation == o.Key.Incarnation {
-		for _, sub := range all.subs {
-			if !sub.deliver(o, from) {
-				s.dropped++
-			}
+	for _, sub := range all.subs {
+		if !sub.deliver(o, from) {
+			s.dropped++
 		}
 	}
 	if o.Kind == api.OutcomeEnded {
@@ -283,7 +270,7 @@ func (s *Subscriptions) restored(m *Machine) {
 			facts := m.Facts()
 			s.deliverLocked(&api.Outcome{
 				Kind: api.OutcomeEnded, Pos: -1,
-				Key:    api.Key{Class: api.ClassSeq, Session: id, Incarnation: all.incarnation},
+				Key:    api.Key{Class: api.ClassSeq, Session: id},
 				Result: api.Result{Status: api.StatusSessionGone, Session: id, At: facts.Now, Index: facts.Applied},
 			}, fromApply)
 		}

@@ -21,7 +21,7 @@ type listener struct {
 
 func listen(s *Subscriptions, seen api.EventID) listener {
 	events := make(chan api.Outcome, eventsBuffered+1)
-	sub, err := s.Add(&backend.Attachment{Session: 1, Incarnation: 1, Seen: seen}, attachKey, Listener{
+	sub, err := s.Add(&backend.Attachment{Session: 1, Seen: seen}, attachKey, Listener{
 		OnEvent: func(o *api.Outcome) bool {
 			if len(events) == eventsBuffered && o.Kind != api.OutcomeEnded {
 				return false
@@ -47,7 +47,7 @@ var (
 func TestAttachGetsEventsInOrder(t *testing.T) {
 	events := func(ids ...api.EventID) (all []api.Outcome) {
 		for _, id := range ids {
-			all = append(all, api.Outcome{Kind: api.OutcomeLoss, Event: id, Key: api.Key{Session: 1, Incarnation: 1}})
+			all = append(all, api.Outcome{Kind: api.OutcomeLoss, Event: id, Key: api.Key{Session: 1}})
 		}
 		return all
 	}
@@ -87,7 +87,7 @@ func TestSlowReaderGetsEveryEvent(t *testing.T) {
 	var events []api.Outcome
 	for i := range n {
 		events = append(events, api.Outcome{
-			Kind: api.OutcomeLoss, Event: api.EventID(i + 1), Key: api.Key{Session: 1, Incarnation: 1},
+			Kind: api.OutcomeLoss, Event: api.EventID(i + 1), Key: api.Key{Session: 1},
 		})
 	}
 	s.deliver(events, fromLeader)
@@ -103,9 +103,9 @@ func TestSlowReaderGetsEveryEvent(t *testing.T) {
 	}
 	s.deliver(events[eventsBuffered:], fromApply) // resent by a renewal
 	s.deliver(events[eventsBuffered:], fromLeader)
-	other := api.Outcome{Kind: api.OutcomeLoss, Event: 99, Key: api.Key{Session: 1, Incarnation: 2}}
-	s.deliver([]api.Outcome{other, {Kind: api.OutcomeResponse, Key: api.Key{Session: 1, Incarnation: 1}}}, fromApply)
-	ended := api.Outcome{Kind: api.OutcomeEnded, Key: api.Key{Session: 1, Incarnation: 1}}
+	other := api.Outcome{Kind: api.OutcomeLoss, Event: 99, Key: api.Key{Session: 2}}
+	s.deliver([]api.Outcome{other, {Kind: api.OutcomeResponse, Key: api.Key{Session: 1}}}, fromApply)
+	ended := api.Outcome{Kind: api.OutcomeEnded, Key: api.Key{Session: 1}}
 	s.deliver([]api.Outcome{ended, ended}, fromLeader)
 	for i := eventsBuffered; i < n; i++ {
 		if o := <-sub.Events; o.Event != api.EventID(i+1) {
@@ -126,7 +126,7 @@ func TestEventsFromTwoSources(t *testing.T) {
 	s := NewSubscriptions()
 	sub := listen(s, 0)
 	s.deliver(attachAnswer, fromApply)
-	event := []api.Outcome{{Kind: api.OutcomeLoss, Event: 7, Key: api.Key{Session: 1, Incarnation: 1}}}
+	event := []api.Outcome{{Kind: api.OutcomeLoss, Event: 7, Key: api.Key{Session: 1}}}
 	for i, step := range []struct {
 		from source
 		want int
@@ -156,30 +156,11 @@ func TestEventsFromTwoSources(t *testing.T) {
 	}
 }
 
-// A process resumes a session to which the previous process had attached two listeners. Those end,
-// as does one whose response arrives late, but no others.
-func TestResumeEndsEarlierIncarnations(t *testing.T) {
-	s := NewSubscriptions()
-	ended := make(map[string]bool)
-	attach := func(name string, id api.SessionID, n api.Incarnation) {
-		addListener(t, s, id, n, Listener{OnEnd: func() { ended[name] = true }})
-	}
-	attach("first", 1, 1)
-	attach("second", 1, 1)
-	attach("other session", 2, 1)
-	attach("resumed", 1, 2)
-	attach("resumed again", 1, 2)
-	attach("late", 1, 1)
-	if len(ended) != 3 || !ended["first"] || !ended["second"] || !ended["late"] {
-		t.Errorf("these have ended: %v", ended)
-	}
-}
-
 // addListener adds a subscription whose attach command succeeds.
-func addListener(t *testing.T, s *Subscriptions, id api.SessionID, n api.Incarnation, l Listener) *Subscription {
+func addListener(t *testing.T, s *Subscriptions, id api.SessionID, l Listener) *Subscription {
 	t.Helper()
 	key := api.Key{Class: api.ClassNonce, Seq: 1}
-	sub, err := s.Add(&backend.Attachment{Session: id, Incarnation: n}, key, l)
+	sub, err := s.Add(&backend.Attachment{Session: id}, key, l)
 	require.NoError(t, err)
 	s.deliver([]api.Outcome{{Kind: api.OutcomeResponse, Key: key, Result: api.Result{Status: api.StatusOK}}}, fromApply)
 	return sub
@@ -193,18 +174,18 @@ func TestManyListenersOfOneSession(t *testing.T) {
 	onEvent := func(*api.Outcome) bool { notified++; return true }
 	for i := range api.Seq(many) {
 		key := api.Key{Class: api.ClassNonce, Session: 1, Seq: i}
-		if _, err := s.Add(&backend.Attachment{Session: 1, Incarnation: 1}, key, Listener{OnEvent: onEvent}); err != nil {
+		if _, err := s.Add(&backend.Attachment{Session: 1}, key, Listener{OnEvent: onEvent}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	require.True(t, len(s.bySession) == 0, "events would visit clients that have not attached")
-	ended := []api.Outcome{{Kind: api.OutcomeEnded, Key: api.Key{Session: 1, Incarnation: 1}}}
+	ended := []api.Outcome{{Kind: api.OutcomeEnded, Key: api.Key{Session: 1}}}
 	s.deliver(ended, fromApply)
 	if notified != 0 {
 		t.Errorf("%d clients that had not attached were notified", notified)
 	}
 	for range many {
-		addListener(t, s, 1, 1, Listener{OnEvent: onEvent})
+		addListener(t, s, 1, Listener{OnEvent: onEvent})
 	}
 	s.deliver(ended, fromApply)
 	if notified != many || len(s.bySession) != 0 {
@@ -219,13 +200,13 @@ func TestEventsFromASnapshot(t *testing.T) {
 	m.Subs.deliver(attachAnswer, fromApply)
 	acquire := func(id api.SessionID) api.Command {
 		return api.Command{
-			Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Wait: api.Forever,
+			Op: api.OpAcquire, Session: id, Seq: 1, Mark: 1, Wait: api.Forever,
 			Specs: []api.LockSpec{backend.Exclusive("n")},
 		}
 	}
 	leader.run(fsm.Check{}, openCommand(1), openCommand(2), acquire(2), acquire(1))
 	for i, want := range []api.OutcomeKind{api.OutcomeGranted, api.OutcomeEnded} {
-		leader.run(fsm.Check{}, api.Command{Op: api.OpClose, Session: api.SessionID(2 - i), Incarnation: 1, Seq: 2, Mark: 1})
+		leader.run(fsm.Check{}, api.Command{Op: api.OpClose, Session: api.SessionID(2 - i), Seq: 2, Mark: 1})
 		m.installSnapshotOf(leader)
 		if len(sub.Events) != 1 {
 			t.Fatalf("snapshot %d: %d events", i, len(sub.Events))

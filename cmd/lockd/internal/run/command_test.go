@@ -192,7 +192,7 @@ func TestLockLost(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		c := <-acquires
-		_, _ = b.Do(t.Context(), api.Command{Op: api.OpClose, Session: c.Session, Incarnation: c.Incarnation, Seq: c.Seq + 1})
+		_, _ = b.Do(t.Context(), api.Command{Op: api.OpClose, Session: c.Session, Seq: c.Seq + 1})
 	}()
 	output, err := execute(t, b, "--ttl 1h a", "touch "+started+"; exec sleep 60")
 	wantExit(t, err, output, cli.ExitLost, `^"a": lock lost \(session.*\); sh was ended$`)

@@ -103,7 +103,7 @@ func (c *client) embed(ctx context.Context) (_ *embeddedNode, err error) {
 		return nil, err
 	}
 	c.embedded.Store(n.node)
-	// An earlier incarnation of this node might still be a member.
+	// An earlier instance of this node might still be a member.
 	for _, change := range [][]string{{"remove", embeddedID}, {"add", embeddedID, c.embedding.address, "--non-voter"}} {
 		args := append([]string{"members", "--endpoints", strings.Join(c.nodes.addresses, ","), "--timeout",
 			lateFor.String()}, change...)

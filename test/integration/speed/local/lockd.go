@@ -46,7 +46,6 @@ func bareCommands(dir string) loadgen.Dial {
 		next := func(c api.Command) error {
 			seq++
 			c.Session = session
-			c.Incarnation = 1
 			c.Seq = seq
 			c.Mark = seq
 			return do(c)
