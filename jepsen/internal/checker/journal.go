@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/lockd-io/lockd/internal/harness/statelog"
+	"github.com/lockd-io/lockd/internal/statelog"
 )
 
 // Journals is the result of comparing the replicas' journals.

@@ -12,8 +12,8 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/internal/harness/statelog"
 	"github.com/lockd-io/lockd/internal/serving"
+	"github.com/lockd-io/lockd/internal/statelog"
 )
 
 // insideDir reports whether file is inside dir. Neither has to exist.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/harness/statelog"
+	"github.com/lockd-io/lockd/internal/statelog"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
