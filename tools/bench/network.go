@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/harness/bench"
@@ -39,7 +38,7 @@ var leaderFaults = []leaderFault{
 
 // networkTable compares a client's speed some time after its leader's network has degraded with
 // its speed just before. If leadership does not move, the time until it did is +Inf.
-func networkTable(e *bench.Env, now, before *build) bench.Table {
+func networkTable(e *bench.Env, now *build) bench.Table {
 	return bench.Table{
 		Name: "network", Title: "Bad network, 1 client",
 		Columns: []bench.Column{
@@ -51,7 +50,7 @@ func networkTable(e *bench.Env, now, before *build) bench.Table {
 				return nil, fmt.Errorf("NOT MEASURED: %w; use sudo, or select the other tables with -only", err)
 			}
 			for _, f := range leaderFaults {
-				c, err := f.compare(ctx, e, now, before)
+				c, err := f.measure(ctx, e, now)
 				if err != nil {
 					return nil, fmt.Errorf("%s: %w", f.name, err)
 				}
@@ -62,38 +61,32 @@ func networkTable(e *bench.Env, now, before *build) bench.Table {
 	}
 }
 
-// compare runs all rounds in advance, so that their waits overlap. The contenders replay them.
-func (f leaderFault) compare(ctx context.Context, e *bench.Env, builds ...*build) (bench.Case, error) {
-	samples := map[*build]bench.Samples{}
+// measure runs all rounds in advance, so that their waits overlap. The contender replays them.
+func (f leaderFault) measure(ctx context.Context, e *bench.Env, b *build) (bench.Case, error) {
+	var samples bench.Samples
 	// A batch's last baseline must end before its first cluster has settled.
 	batchSize := max(1, int(f.settle/(e.Duration+measurementGap)))
-	for batch := range slices.Chunk(slices.Repeat(builds, e.Rounds), batchSize) {
-		figures, err := f.runBatch(ctx, e, batch)
+	for len(samples) < e.Rounds {
+		figures, err := f.runBatch(ctx, e, b, min(batchSize, e.Rounds-len(samples)))
 		if err != nil {
 			return bench.Case{}, err
 		}
-		for i, b := range batch {
-			samples[b] = append(samples[b], figures[i])
-		}
+		samples = append(samples, figures...)
 	}
-	c := bench.Case{Name: f.name}
-	for _, b := range builds {
-		replay := func(context.Context) ([]float64, error) {
-			next := samples[b][0]
-			samples[b] = samples[b][1:]
-			return next, nil
-		}
-		c.Contenders = append(c.Contenders, bench.Contender{Name: b.name, Measure: replay})
+	replay := func(context.Context) ([]float64, error) {
+		next := samples[0]
+		samples = samples[1:]
+		return next, nil
 	}
-	return c, nil
+	return bench.Case{Name: f.name, Contenders: []bench.Contender{{Name: b.name, Measure: replay}}}, nil
 }
 
-// runBatch runs a cluster of each build, staggered so that only one at a time is being measured.
-func (f leaderFault) runBatch(ctx context.Context, e *bench.Env, builds []*build) ([][]float64, error) {
+// runBatch runs several clusters, staggered so that only one at a time is being measured.
+func (f leaderFault) runBatch(ctx context.Context, e *bench.Env, b *build, size int) ([][]float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute+2*e.Duration) // an acquire can wait forever
 	defer cancel()
 	var clusters []*hostedCluster
-	for _, b := range builds {
+	for range size {
 		c, err := newHostedCluster(e, b.binary, 3, 1)
 		if err != nil {
 			return nil, err

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"os"
 	"os/exec"
 	"slices"
@@ -36,34 +35,25 @@ var sessionsColumns = []bench.Column{
 	{Name: "speed of 64 active clients"}, {Name: "locks lost"},
 }
 
-// sessionsTable measures what idle sessions with a lock each cost. Both builds serve this tree's
-// client.
-func sessionsTable(sessions int, now, before *build) bench.Table {
+// sessionsTable measures what idle sessions with a lock each cost.
+func sessionsTable(sessions int, now *build) bench.Table {
 	cases := func(context.Context) ([]bench.Case, error) {
 		name := fmt.Sprintf("%d on %d connections", sessions, idleConnections)
-		return []bench.Case{{Name: name, Contenders: []bench.Contender{
-			idleContender(now, sessions, false), idleContender(before, sessions, true),
-		}}}, nil
+		return []bench.Case{{Name: name, Contenders: []bench.Contender{idleContender(now, sessions)}}}, nil
 	}
 	return bench.Table{Name: "sessions", Title: "idle sessions", Columns: sessionsColumns, Cases: cases}
 }
 
-// idleContender measures all its rounds when it is asked for the first. The builds cannot
-// alternate: opening the sessions takes half a minute, and they would expire during the other
-// build's turn. If mayFail is set, a build that cannot carry the load gets a row of NaNs.
-func idleContender(b *build, sessions int, mayFail bool) bench.Contender {
+// idleContender measures all its rounds when it is asked for the first. Opening the sessions takes
+// half a minute.
+func idleContender(b *build, sessions int) bench.Contender {
 	var rounds bench.Samples
 	return bench.Contender{Name: b.name, Measure: func(ctx context.Context) (figures []float64, err error) {
 		if len(rounds) == 0 {
 			rounds, err = idleRounds(ctx, b, sessions)
 		}
 		if err != nil {
-			if !mayFail || ctx.Err() != nil {
-				return nil, err
-			}
-			fmt.Fprintf(b.Out, "%s failed with %d idle sessions: %v\n", b.name, sessions, err)
-			row := slices.Repeat([]float64{math.NaN()}, len(sessionsColumns))
-			rounds = slices.Repeat(bench.Samples{row}, b.Rounds)
+			return nil, err
 		}
 		figures, rounds = rounds[0], rounds[1:]
 		return figures, nil

@@ -15,6 +15,7 @@ import (
 const targetsCommit = "c497c91ae4e6a432362396529ce180b97e259f48"
 
 // targets measures every way to reach lockd, alternating with an earlier build and with the peers.
+// The tables that use this tree's Go client leave out the earlier build, which would refuse it.
 func targets(ctx context.Context, e *bench.Env) error {
 	e.BenchFlags(2 * time.Second)
 	commit := e.Flags.String("before", targetsCommit, "the earlier `commit`")
@@ -36,8 +37,8 @@ func targets(ctx context.Context, e *bench.Env) error {
 		localTable(e, now, before),
 		etcdBudgetTable(e, now, before),
 		goTable(now, before),
-		networkTable(e, now, before),
-		sessionsTable(*sessions, now, before),
+		networkTable(e, now),
+		sessionsTable(*sessions, now),
 	)
 }
 
