@@ -15,8 +15,7 @@ type (
 	Instant int64
 	// Duration is a span of machine time in nanoseconds.
 	Duration int64
-	// Level is a feature level. Any change in what Apply does with the same bytes requires a new
-	// one.
+	// Level is a feature level. See LevelFirst.
 	Level uint32
 	// SessionID identifies a session. The state machine assigns it and never reuses it. 0 is
 	// ReservedSession.

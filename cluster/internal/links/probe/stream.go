@@ -17,7 +17,7 @@ const (
 	frameMessage transport.FrameType = 1
 	// messageSizeMax fits member.Max links with the longest IDs.
 	messageSizeMax = 32 << 10
-	// redialMax bounds the backoff for a voter that is down, or whose older build has no probes.
+	// redialMax bounds the backoff for a voter that is down.
 	redialMax = 4 * time.Second
 	// A stream carries a probe every activeTicks while it is new, after a move, and while there are
 	// clients to suffer from a bad leader. Otherwise it carries one every idleTicks.

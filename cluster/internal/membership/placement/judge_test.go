@@ -40,8 +40,8 @@ func TestDecisions(t *testing.T) {
 		"all are short of CPU":         {three(starved("a", 130*ms), starved("bc", 30*ms)), "stays"},
 		"lagging successor":            {three(far("a"), bLags), "c faster 5s"},
 		"leaving successor":            {three(far("a"), unfit("b")), "c faster 5s"},
-		"older build":                  {three(far("a"), olderBuild("b")), "stays"},
-		"older build, very slow disk":  {three(disk("a", 4000*ms), olderBuild("b")), "c faster 500ms"},
+		"silent voter":                  {three(far("a"), silent("b")), "stays"},
+		"silent voter, very slow disk":  {three(disk("a", 4000*ms), silent("b")), "c faster 500ms"},
 		"preferred and distant":        {three(prefer("b"), far("b")), "b preferred 5s"},
 		"preferred leader":             {three(prefer("a"), far("a")), "stays"},
 		"preferred, in a crash loop":   {three(prefer("b"), uptime("b", stableAfter-1)), "stays"},
@@ -49,7 +49,7 @@ func TestDecisions(t *testing.T) {
 		"preferred, leaving":           {three(prefer("b"), unfit("b")), "stays"},
 		"preferred, dying disk":        {three(prefer("b"), disk("b", 260*ms)), "stays"},
 		"preferred, partitioned":       {three(prefer("b"), cut("b", "c")), "stays"},
-		"preferred, an older build":    {three(prefer("b"), olderBuild("c")), "b preferred 5s"},
+		"preferred, a silent voter":    {three(prefer("b"), silent("c")), "b preferred 5s"},
 		"preferred leader's disk dies": {three(prefer("a"), disk("a", 260*ms)), "b faster 2s"},
 	} {
 		if got := decision(c.view, Move{}); got != c.want {

@@ -80,7 +80,7 @@ func (v *View) commitTime(id string, withDistance bool) time.Duration {
 }
 
 // link returns the link from one voter to another. The leader has the benefit of the doubt: a live
-// voter that reports nothing, such as an older build, counts as being next to it.
+// voter that reports nothing, counts as being next to it.
 func (v *View) link(id string, other Voter) (_ Link, known bool) {
 	link, known := v.Reports.Between(id, other.ID)
 	_, reports := v.Reports[other.ID]

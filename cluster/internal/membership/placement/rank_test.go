@@ -60,7 +60,7 @@ func unfit(id string) change { return reports(id, func(r *Report) { r.Unfit = tr
 
 func uptime(id string, d time.Duration) change { return reports(id, func(r *Report) { r.Uptime = d }) }
 
-func olderBuild(id string) change {
+func silent(id string) change {
 	return func(v *View) {
 		delete(v.Reports, id)
 		for _, r := range v.Reports {
@@ -95,8 +95,8 @@ func TestRanks(t *testing.T) {
 		"a difference within the noise": {three(disk("a", 3*ms)), "abc"},
 		"a distant follower":            {three(far("b")), "acb"},
 		"a preferred distant follower":  {three(far("b"), prefer("b")), "bac"},
-		"an older build":                {three(olderBuild("b"), far("c")), "acb"},
-		"an unfit voter":                {three(unfit("a"), olderBuild("b")), "cba"},
+		"a silent voter":                {three(silent("b"), far("c")), "acb"},
+		"an unfit voter":                {three(unfit("a"), silent("b")), "cba"},
 		"three sites":                   {sites, "bcdea"},
 	} {
 		ranks, ids := c.view.Ranks(), strings.Split(c.want, "")

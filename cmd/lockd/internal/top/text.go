@@ -95,7 +95,7 @@ func size(bytes int64) string {
 	return fmt.Sprintf("%.0f %cB", n, units[unit])
 }
 
-// who names a holder or waiter. A node of an earlier version sends no name.
+// who names a holder or waiter.
 func who(w overview.Who) string {
 	return cmp.Or(cli.Printable(w.Client), cli.Holder(&api.HolderView{Session: w.Session, Label: w.Label, Owner: w.Owner}))
 }

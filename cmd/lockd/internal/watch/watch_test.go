@@ -21,7 +21,7 @@ import (
 type fakeNode struct {
 	cluster      string
 	oldest, last uint64
-	unspecific   bool // omits the oldest index, as earlier builds do
+	unspecific   bool // omits the oldest index
 	busy         bool // discards events faster than a client can request them
 }
 
