@@ -575,12 +575,10 @@ type Hello struct {
 	Draining      bool                   `protobuf:"varint,6,opt,name=draining,proto3" json:"draining,omitempty"`                               // the node is shutting down, or its disk has stalled: use another node
 	// The clusters that this one has replaced by restoring their backups, latest first. Their clients
 	// continue here with new sessions.
-	Predecessors    []string `protobuf:"bytes,7,rep,name=predecessors,proto3" json:"predecessors,omitempty"`
-	AwaitsBackup    bool     `protobuf:"varint,8,opt,name=awaits_backup,json=awaitsBackup,proto3" json:"awaits_backup,omitempty"`          // the cluster replaces a lost one and grants nothing until it is restored
-	DetectsRollback bool     `protobuf:"varint,9,opt,name=detects_rollback,json=detectsRollback,proto3" json:"detects_rollback,omitempty"` // an attach may say what the client has observed
-	Level           uint32   `protobuf:"varint,10,opt,name=level,proto3" json:"level,omitempty"`                                           // the cluster's feature level; 0 from a node that supports only level 1
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	Predecessors  []string `protobuf:"bytes,7,rep,name=predecessors,proto3" json:"predecessors,omitempty"`
+	AwaitsBackup  bool     `protobuf:"varint,8,opt,name=awaits_backup,json=awaitsBackup,proto3" json:"awaits_backup,omitempty"` // the cluster replaces a lost one and grants nothing until it is restored
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
@@ -667,20 +665,6 @@ func (x *Hello) GetAwaitsBackup() bool {
 		return x.AwaitsBackup
 	}
 	return false
-}
-
-func (x *Hello) GetDetectsRollback() bool {
-	if x != nil {
-		return x.DetectsRollback
-	}
-	return false
-}
-
-func (x *Hello) GetLevel() uint32 {
-	if x != nil {
-		return x.Level
-	}
-	return 0
 }
 
 // GrantRef identifies a grant.
@@ -2964,7 +2948,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\vServerFrame\x12%\n" +
 	"\x05hello\x18\x01 \x01(\v2\x0f.lockd.v1.HelloR\x05hello\x12\x1a\n" +
 	"\boutcomes\x18\x02 \x01(\fR\boutcomes\x12+\n" +
-	"\arefused\x18\x03 \x03(\v2\x11.lockd.v1.RefusedR\arefused\"\xbd\x02\n" +
+	"\arefused\x18\x03 \x03(\v2\x11.lockd.v1.RefusedR\arefused\"\xfc\x01\n" +
 	"\x05Hello\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -2974,10 +2958,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\taddresses\x18\x05 \x03(\tR\taddresses\x12\x1a\n" +
 	"\bdraining\x18\x06 \x01(\bR\bdraining\x12\"\n" +
 	"\fpredecessors\x18\a \x03(\tR\fpredecessors\x12#\n" +
-	"\rawaits_backup\x18\b \x01(\bR\fawaitsBackup\x12)\n" +
-	"\x10detects_rollback\x18\t \x01(\bR\x0fdetectsRollback\x12\x14\n" +
-	"\x05level\x18\n" +
-	" \x01(\rR\x05level\":\n" +
+	"\rawaits_backup\x18\b \x01(\bR\fawaitsBackup\":\n" +
 	"\bGrantRef\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05grant\x18\x02 \x01(\x04R\x05grant\"D\n" +

@@ -45,14 +45,15 @@ type LockdClient interface {
 	// it is known, in any order. Many sessions can share a stream. The node's first message
 	// identifies it and the leader.
 	//
+	// Both ends send their format version as the metadata lockd-format, and refuse any other.
+	//
 	// If a stream breaks, open another to any node, attach the sessions, and resend every pending
 	// command unchanged. No command is executed twice.
 	//
-	// To learn that a lock is wanted, set the notify extension of its acquire, or send keep for its
+	// To learn that a lock is wanted, set the field notify of its acquire, or send keep for its
 	// grant. Once another request waits for the lock, the session gets one event of the kind recall,
 	// with the grant's ID. Like a loss, it is redelivered until a renewal acknowledges it. The holder
 	// can ignore it, unless the grant is cached: then it must send release or keep within 5 seconds.
-	// Recalls need feature level 2.
 	Stream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ClientFrame, ServerFrame], error)
 	// Inspect reads one lock or job, or a page of them.
 	Inspect(ctx context.Context, in *InspectRequest, opts ...grpc.CallOption) (*InspectResponse, error)
@@ -136,14 +137,15 @@ type LockdServer interface {
 	// it is known, in any order. Many sessions can share a stream. The node's first message
 	// identifies it and the leader.
 	//
+	// Both ends send their format version as the metadata lockd-format, and refuse any other.
+	//
 	// If a stream breaks, open another to any node, attach the sessions, and resend every pending
 	// command unchanged. No command is executed twice.
 	//
-	// To learn that a lock is wanted, set the notify extension of its acquire, or send keep for its
+	// To learn that a lock is wanted, set the field notify of its acquire, or send keep for its
 	// grant. Once another request waits for the lock, the session gets one event of the kind recall,
 	// with the grant's ID. Like a loss, it is redelivered until a renewal acknowledges it. The holder
 	// can ignore it, unless the grant is cached: then it must send release or keep within 5 seconds.
-	// Recalls need feature level 2.
 	Stream(grpc.BidiStreamingServer[ClientFrame, ServerFrame]) error
 	// Inspect reads one lock or job, or a page of them.
 	Inspect(context.Context, *InspectRequest) (*InspectResponse, error)
