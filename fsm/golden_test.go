@@ -199,7 +199,8 @@ func TestGoldenHash(t *testing.T) {
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
 		for line := range strings.Lines(string(text)) {
-			if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			line = strings.TrimSpace(line)
+			if line != "" && line[0] != '#' {
 				fmt.Fprintln(sum, line)
 			}
 		}

@@ -97,7 +97,8 @@ func openControl(ctx context.Context, dir string, reset func(*control) error) (_
 		return nil, errDeleted
 	}
 	var magic [8]byte
-	if _, _ = c.file.ReadAt(magic[:], 0); magic != controlMagic() && magic != [8]byte{} {
+	_, _ = c.file.ReadAt(magic[:], 0) // a new file is empty
+	if magic != controlMagic() && magic != [8]byte{} {
 		return nil, fmt.Errorf("%w: %s is from %w, or from another program: use one build for all programs, "+
 			"and delete %s once no process uses it", backend.ErrInvalid, c.path, api.ErrFormat, dir)
 	}

@@ -7,6 +7,7 @@ import (
 	"go/types"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -51,7 +52,8 @@ func TestMachineIsPure(t *testing.T) {
 
 // TestMachineHasNoMapOrder finds every map iteration in fsm, including those through package maps.
 func TestMachineHasNoMapOrder(t *testing.T) {
-	files := machine(t)
+	// With the build tag nextlevel, these files replace others.
+	files := slices.DeleteFunc(machine(t), func(f *source) bool { return strings.HasSuffix(f.path, "/level_next.go") })
 	if len(files) == 0 {
 		t.Fatal("no files of fsm")
 	}
