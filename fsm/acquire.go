@@ -26,8 +26,8 @@ type request struct {
 	keyHash  string // see Command.HoldKey
 	notify   bool   // Command.Notify
 	detect   bool   // Command.Detect: see deadlock_audit.go
-	spared   bool   // no later freeze holds it back: see freeze.go
-	// awaitsRecall marks an acquire that waits only for the responses to recalls: see try.go.
+	spared   bool   // no later freeze holds it back: see prefix_freeze.go
+	// awaitsRecall marks an acquire that waits only for the responses to recalls: see cache_try.go.
 	awaitsRecall bool
 }
 
@@ -136,7 +136,7 @@ func (s *State) admit(ss, to *session, r *request, c *api.Command, hash uint64) 
 	}
 	r.detect = c.Detect
 	if r.manual != nil && c.Specs[0].Kind == api.KindPrefix {
-		r.detect, r.spared = true, true // see freeze.go
+		r.detect, r.spared = true, true // see prefix_freeze.go
 	}
 	return s.park(*r, c.Specs, c.Wait, hash)
 }

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
@@ -15,7 +16,7 @@ import (
 // Expiring first would end each session in the very entry that renews it.
 //
 // Every client waits while an entry is applied, so commands run, in order, only until the entry's
-// step budget is spent (see steps.go). The rest have no effect and no outcome: see Ran.
+// step budget is spent (see apply_steps.go). The rest have no effect and no outcome: see Ran.
 //
 // Indexes must increase. The outcomes are valid until the next Apply.
 func (s *State) Apply(at api.Index, term api.Term, e *Entry) []api.Outcome {
@@ -249,4 +250,27 @@ func (s *State) stamp(slot int, r *api.Result) {
 	r.Index = s.applied
 	r.Order = uint32(slot) + 1
 	s.out[slot].Result = *r
+}
+
+// hashOutcomes adds this entry's outcomes to the chain, the rolling hash of all outcomes. A replica
+// with a different hash at the same index has diverged.
+func (s *State) hashOutcomes() {
+	h := codec.Mix(s.chain, uint64(s.applied))
+	h = codec.Mix(h, uint64(s.now))
+	for i := range s.out {
+		h = s.out[i].Hash(h)
+	}
+	s.chain = h
+	s.recent[uint64(s.applied)%recentChecks] = Check{Index: s.applied, Hash: h}
+}
+
+// Chain returns the hash after the last entry, for the proposer to put in the next one.
+func (s *State) Chain() Check { return Check{Index: s.applied, Hash: s.chain} }
+
+// ChainAt returns the hash after an earlier entry, or false if that entry is too old.
+func (s *State) ChainAt(i api.Index) (uint64, bool) {
+	if c := s.recent[uint64(i)%recentChecks]; c.Index == i && i > 0 {
+		return c.Hash, true
+	}
+	return 0, false
 }

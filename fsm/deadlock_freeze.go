@@ -1,7 +1,7 @@
 package fsm
 
-// A freeze can close a cycle that arrival order would not have: see freeze.go. Every such cycle
-// includes the freeze, which is always audited. It is broken without failing a request.
+// A freeze can close a cycle that arrival order would not have: see prefix_freeze.go. Every such
+// cycle includes the freeze, which is always audited. It is broken without failing a request.
 
 // A freezeEdge is an edge of a waitGraph from a stopped waiter to the freeze that has overtaken it.
 type freezeEdge struct {

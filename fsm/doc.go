@@ -78,7 +78,7 @@
 //
 // A session's command is identified by its session and seq. A retry gets the first
 // response. A different command with the same seq ends the session, whose grants last until it
-// would have expired (copy.go).
+// would have expired (session_copy.go).
 //
 // A session stores responses in WindowSize slots, indexed by seq modulo WindowSize. A command is
 // settled once the client reuses its slot or advances its mark past it, and a delayed duplicate of
@@ -90,31 +90,33 @@
 // # Where to look
 //
 // Apply (apply.go) validates a command (api/validate.go), looks for an earlier response
-// (window.go), and executes it:
+// (session_window.go), and executes it. A file's name begins with its feature:
 //
-//	session.go   open, attach, renew, fence, close
-//	absence.go   waiters whose connection has ended
-//	acquire.go   acquire: granted (grant.go), or queued (wait.go) until handover.go grants it
-//	grant.go     release, extend
-//	abandon.go   withdraw an acquire
-//	expire.go    expire sessions, grants and waits
-//	yield.go     semaphore waiters with a lower limit
-//	convert.go   upgrade and downgrade
-//	prefix.go    prefix locks, and the gates (gate.go) at which requests below them wait
-//	freeze.go    manual holds of a prefix, which hold back earlier waiters
-//	recall.go    notify holders that a request waits; listener.go has their table
-//	cache.go     grants that a client reuses; try.go: non-blocking acquires that meet them
-//	deadlock.go  deadlock detection on arrival; deadlock_audit.go: among waiters
-//	manual.go    take or change a manual hold
-//	guest.go     acquire under one's own manual hold
-//	store.go     values stored with a lock
-//	job.go       the history of jobs; job_tick.go: whether a scheduled one is due
-//	write.go     Redis clients' keys; write_pass.go: releases that pass a gate
-//	etcd.go      etcd clients' keys, with package keyspace
-//	guard.go     names that are also locked in a Redis server
-//	floor.go     tokens and IDs that rise even if all disks are lost
-//	rollback.go  sessions whose clients remember a later state
-//	recover.go   restore from a backup
+//	apply      the dispatch of commands, and the budget of steps for each entry
+//	entry      the encoding of a log entry
+//	state      the tables, and the free lists of their rows
+//	session    open, attach, renew, fence, close; responses; copied and rolled-back sessions
+//	lock       a name in use, its holders, and its stored value
+//	acquire    grant or queue a request, also on behalf of another; withdraw it
+//	grant      release, extend, upgrade and downgrade; MinHold; forced release
+//	queue      waiters, handing a lock over, and the waiters that are skipped
+//	expiry     the deadlines of sessions, grants and waits
+//	deadlock   detection on arrival, and an audit among waiters
+//	prefix     prefix locks, the gates at which requests below them wait, and freezes
+//	manual     manual holds, and acquires under one's own
+//	recall     notifying holders that a request waits
+//	cache      grants that a client reuses, and the tries that meet them
+//	job        the history of jobs, and whether a scheduled one is due
+//	redis      Redis clients' keys, and names that are also locked in a Redis server
+//	etcd       etcd clients' keys, with package keyspace
+//	quota      what each identity uses; limits.go has the bounds of the whole state
+//	token      the floor, which keeps tokens and IDs rising even if all disks are lost
+//	snapshot   writing and reading the state
+//	restore    replacing a lost cluster from its backup
+//	level      feature levels, for rolling upgrades
+//	external   a state that shadows an external store, for the Redis and etcd backends
+//	view       what readers see: locks, clients, changes and timings
+//	invariant  State.Check
 //
 // Readers learn whether a name is taken, and why, from api/availability.go.
 //

@@ -7,13 +7,13 @@ import "github.com/lockd-io/lockd/fsm/api"
 // for any lock. Two more rules keep it apart from the names below (I15):
 //
 //   - A request for a name below a prefix stops at the prefix's gate while the prefix is held, or
-//     an earlier request waits for it: see gate.go.
+//     an earlier request waits for it: see prefix_gate.go.
 //   - A prefix is granted only when no name below it is held, and no waiter below it has passed its
 //     gate or is due to.
 //
 // Both rules follow arrival order. If s1 holds deploy/a, s2 waits for deploy/, and s3 requests the
 // idle name deploy/b, then s3 waits for s2. Otherwise a stream of deployments could starve s2. Only
-// a manual hold goes ahead of earlier requests: see freeze.go.
+// a manual hold goes ahead of earlier requests: see prefix_freeze.go.
 //
 // Neither rule visits the names below a prefix, of which there can be millions: see lockTable.
 // While State.prefixes is 0, neither is evaluated.

@@ -72,7 +72,7 @@ func (s *State) ask(c *api.Command) api.Result {
 }
 
 // reviewRecalls follows a wakeup that has granted all it can in a name's queue. It recalls the
-// listeners that the remaining waiters wait for, and then decides a try (try.go).
+// listeners that the remaining waiters wait for, and then decides a try (cache_try.go).
 func (s *State) reviewRecalls(name string) {
 	l := s.lock(name)
 	if l == nil {

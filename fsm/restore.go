@@ -1,289 +1,109 @@
 package fsm
 
 import (
-	"bufio"
-	"encoding/binary"
-	"errors"
-	"fmt"
-	"hash/crc32"
-	"io"
-	"slices"
+	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
-	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
-// snapshotReader reads records from a stream and computes their checksum.
-type snapshotReader struct {
-	r     *bufio.Reader
-	sum   uint32
-	count uint64
-	buf   []byte
+// A new cluster can replace a lost one, from a backup of its state. No hold survives, and what
+// happened after the backup is unknown. The new cluster inherits only the ID counters, so that no
+// ID repeats; etcd keys without a lease; stored values; jobs; and the IDs of earlier clusters, so
+// that their clients accept it. It grants nothing during a grace period, since the lost cluster's
+// clients might still consider their leases valid.
+//
+// A recovery is a sequence of OpRecover commands, numbered from 0 by Nonce.Lo, that each carry some
+// of the keys. From the first one until GracePeriodEnd, client commands have no effect and get no
+// response, so they are retried. The proposer should hold them back, but cannot catch them all:
+// some might already be in the log, and a new leader accepts commands before it has applied its
+// log.
+//
+// A cluster can be bootstrapped for a recovery. An OpRecover without a floor then comes first, and
+// nothing is granted until a recovery completes.
+
+// A recovery tracks the progress of a restore, so that each of its commands takes effect once.
+type recovery struct {
+	id       uint64 // Nonce.Hi of its commands; 0 if there was none
+	next     uint64 // Nonce.Lo of the next one
+	graceEnd api.Instant
+	clusters []string // Past.Clusters; never modified in place
 }
 
-func (sr *snapshotReader) read(b []byte) error {
-	if _, err := io.ReadFull(sr.r, b); err != nil {
-		return fmt.Errorf("%w: truncated snapshot: %w", api.ErrCorrupt, err)
-	}
-	sr.sum = crc32.Update(sr.sum, codec.Castagnoli, b)
-	return nil
+// GracePeriodEnd returns the time before which nothing is granted, because a lost cluster's clients
+// might still hold their locks. It is 0 if there is no grace period, and the maximum Instant while
+// a recovery is incomplete.
+func (s *State) GracePeriodEnd() api.Instant { return s.recovery.graceEnd }
+
+// Unrestored reports whether the cluster awaits a backup or has only part of one.
+func (v *View) Unrestored() bool { return v.recovery.graceEnd == api.InstantMax }
+
+// AwaitsBackup reports whether the cluster is to replace a lost one and no recovery has begun.
+func (s *State) AwaitsBackup() bool { return s.recovery.id == 0 && s.recovery.graceEnd > 0 }
+
+// Predecessors returns the clusters that this one replaces, most recent first. The caller must not
+// modify the slice.
+func (s *State) Predecessors() []string { return s.recovery.clusters }
+
+// isUnused reports whether nothing is held, awaited or stored.
+func (s *State) isUnused() bool {
+	pairs, leases := s.space.Sizes()
+	return s.locks.len() == 0 && s.stored.Len() == 0 && pairs == 0 && leases == 0
 }
 
-// record reads the next record. The body is valid until the next call.
-func (sr *snapshotReader) record() (kind byte, body []byte, err error) {
-	var size [4]byte
-	if err := sr.read(size[:]); err != nil {
-		return 0, nil, err
+// recover runs one step of a recovery. It changes nothing and returns StatusBusy if the state is in
+// use or another recovery has begun.
+func (s *State) recover(c *api.Command) api.Result {
+	r := &s.recovery
+	begins := c.Nonce.Lo == 0
+	switch {
+	case r.id == c.Nonce.Hi && c.Nonce.Lo < r.next:
+		return api.Result{Status: api.StatusOK} // a duplicate
+	case begins && (r.id != 0 || !s.isUnused()), !begins &&
+		(r.id != c.Nonce.Hi || c.Nonce.Lo != r.next || r.graceEnd != api.InstantMax):
+		return api.Result{Status: api.StatusBusy}
+	case c.AwaitsBackup():
+		r.graceEnd = api.InstantMax
+		return api.Result{Status: api.StatusOK}
 	}
-	n := binary.LittleEndian.Uint32(size[:])
-	if n < 1 || n > recordSizeMax {
-		return 0, nil, fmt.Errorf("%w: snapshot record of %d bytes", api.ErrCorrupt, n)
+	if begins {
+		s.beginRecovery(c)
 	}
-	sr.buf = sr.buf[:0]
-	for left := int(n); left > 0; {
-		from, part := len(sr.buf), min(left, recordPart)
-		sr.buf = slices.Grow(sr.buf, part)[:from+part]
-		if err := sr.read(sr.buf[from:]); err != nil {
-			return 0, nil, err
-		}
-		left -= part
+	r.next, r.graceEnd = c.Nonce.Lo+1, api.InstantMax
+	if c.MaxHold != api.Forever {
+		r.graceEnd = s.now.Add(c.MaxHold)
 	}
-	sr.count++
-	return sr.buf[0], sr.buf[1:n], nil
+	if values, ok := decodeInherited(c.Body, codec.StoredMark, codeStored); ok {
+		s.inheritValues(values)
+	} else if jobs, ok := decodeInherited(c.Body, codec.JobsMark, codeJob); ok {
+		s.inheritJobs(jobs)
+	} else if c.Body != "" {
+		s.runKeyspace(c)
+	}
+	return api.Result{Status: api.StatusOK}
 }
 
-// Restore decodes a snapshot and checks all invariants. The error is ErrCorrupt, ErrFormat,
-// ErrLevel, or the reader's.
-func Restore(from io.Reader) (*State, error) {
-	sr := &snapshotReader{r: bufio.NewReaderSize(from, 64<<10)}
-	magic := make([]byte, len(snapshotMagic)+api.FormatSize)
-	if err := sr.read(magic); err != nil {
-		return nil, err
+// beginRecovery moves all counters past the lost cluster's (I3).
+func (s *State) beginRecovery(c *api.Command) {
+	s.raiseCounters(c.Floor)
+	s.gaps = []Gap{{To: s.lastToken}}
+	s.recovery.id, s.recovery.clusters = c.Nonce.Hi, nil
+	for _, id := range c.PastOrZero().Clusters {
+		s.recovery.clusters = append(s.recovery.clusters, strings.Clone(id)) // do not pin the entry
 	}
-	if string(magic[:len(snapshotMagic)]) != snapshotMagic {
-		return nil, fmt.Errorf("%w: not a snapshot", api.ErrCorrupt)
-	}
-	if err := api.CheckEncodedFormat(magic[len(snapshotMagic):]); err != nil {
-		return nil, err
-	}
-	s, known := New(), new(identityTable)
-	for {
-		kind, body, err := sr.record()
-		if err != nil {
-			return nil, err
-		}
-		x := &codec.Coder[[]byte]{In: body, Reads: true, Table: known}
-		if kind == recordEnd {
-			if err := sr.finish(x); err != nil {
-				return nil, err
-			}
-			break
-		}
-		if level := api.Level((&codec.Coder[[]byte]{In: body}).Uvarint()); sr.count == 1 && kind == recordHeader &&
-			level > api.LevelLatest {
-			return nil, errLevel(level)
-		}
-		if (kind == recordHeader) != (sr.count == 1) || !s.load(kind, x) || x.Bad || len(x.In) > 0 {
-			return nil, fmt.Errorf("%w: snapshot record %d of kind %d", api.ErrCorrupt, sr.count, kind)
-		}
-	}
-	if err := s.Check(); err != nil {
-		return nil, fmt.Errorf("%w: %w", api.ErrCorrupt, err)
-	}
-	return s, nil
+	s.space.Forget((*etcdLocks)(s).Latest())
 }
 
-func (sr *snapshotReader) finish(x *codec.Coder[[]byte]) error {
-	if x.Uvarint() != sr.count-1 || x.Bad || len(x.In) > 0 {
-		return fmt.Errorf("%w: snapshot is missing records", api.ErrCorrupt)
+// endGracePeriod clears the grace period once it has passed.
+func (s *State) endGracePeriod() {
+	if s.recovery.graceEnd <= s.now {
+		s.recovery.graceEnd = 0
 	}
-	spec := sr.sum
-	var tail [4]byte
-	if err := sr.read(tail[:]); err != nil {
-		return err
-	}
-	if binary.LittleEndian.Uint32(tail[:]) != spec {
-		return fmt.Errorf("%w: snapshot checksum mismatch", api.ErrCorrupt)
-	}
-	if _, err := sr.r.ReadByte(); !errors.Is(err, io.EOF) {
-		return errors.Join(fmt.Errorf("%w: trailing data after the snapshot", api.ErrCorrupt), err)
-	}
-	return nil
 }
 
-// load adds one record to the state. It returns false if the record contradicts earlier ones, and
-// sets x.Bad if the record is malformed.
-func (s *State) load(kind byte, x *codec.Coder[[]byte]) bool {
-	switch kind {
-	case recordHeader:
-		codeContent(x, &s.content)
-		return true
-	case recordGaps:
-		s.gaps = *read(x, codeGaps)
-		return len(s.gaps) > 0 && s.gaps[len(s.gaps)-1].To <= s.lastToken
-	case recordSession:
-		return s.loadSession(read(x, codeSession))
-	case recordAccount:
-		known := identitiesOf(x)
-		known.listed = append(known.listed, s.quotas.Identify(read(x, codeAccount).Identity.Title()))
-		return true
-	case recordLock, recordDormantLock:
-		return s.loadLock(read(x, codeLock), kind == recordDormantLock)
-	case recordStop:
-		return !s.addStop(*read(x, codeStop))
-	case recordGrant:
-		g := &grant{terms: noTerms}
-		codeGrant(x, g)
-		return s.loadGrant(g)
-	case recordWaiter:
-		return s.loadWaiter(read(x, codeWaiter))
-	case recordGuest:
-		return s.loadGuest(read(x, codeGuest))
-	case recordManualWaiter:
-		return s.loadManualWaiter(read(x, codeManualWaiter))
-	case recordSparedWaiter:
-		return s.loadSparedWaiter(read(x, codeWaiterRef))
-	case recordListeningWaiter:
-		return s.loadListeningWaiter(read(x, codeListeningWaiter))
-	case recordListener:
-		return s.loadListener(read(x, codeListener))
-	case recordReserved:
-		codec.Number(x, &s.reservedUntil)
-		return true
-	case recordAuditedWaiter:
-		return s.loadAuditedWaiter(read(x, codeWaiterRef))
-	case recordAudit:
-		codeAudit(x, &s.audit)
-		return true
-	case recordTombstone:
-		return s.loadTombstone(read(x, codeTombstone))
-	case recordEnded:
-		e := read(x, codeEnded)
-		_, twice := s.ended.ReplaceOrInsert(e)
-		return !twice && e.id <= s.lastSession && s.session(e.id) == nil
-	case recordAttachment:
-		return s.loadAttachment(read(x, codeAttachment))
-	case recordDisconnection:
-		return !s.addDisconnection(read(x, codeDisconnection))
-	case recordPostponed:
-		p := read(x, codePostponed)
-		return !s.addPostponed(p)
-	case recordStored:
-		return !s.putStored(read(x, codeStoredOf))
-	case recordJob:
-		return s.loadJob(read(x, codeJob))
-	case recordWaitingRun:
-		return s.loadWaitingRun(read(x, codeWaitingRun))
-	}
-	return s.loadKeyspace(kind, x)
-}
-
-// loadKeyspace is load for the records of the keyspace.
-func (s *State) loadKeyspace(kind byte, x *codec.Coder[[]byte]) bool {
-	switch kind {
-	case recordKeyspace:
-		return s.space.Load(*read(x, codeHeader))
-	case recordPair:
-		return s.space.Load(read(x, codePairOf))
-	case recordLease:
-		return s.space.Load(read(x, codeLease))
-	case recordCanceledLease:
-		return s.space.Cancel(read(x, codeCanceledLease).ID)
-	case recordKeyEvent:
-		e := read(x, codeKeyEvent)
-		if e.Pair != nil {
-			e.Pair = s.space.Shared(e.Pair)
-		}
-		return s.space.Load(e)
-	case recordPlaceholder:
-		_, twice := s.placeholders.ReplaceOrInsert(read(x, codePlaceholder))
-		return !twice
-	}
-	return false
-}
-
-func read[E any](x *codec.Coder[[]byte], code func(*codec.Coder[[]byte], *E)) *E {
-	e := new(E)
-	code(x, e)
-	return e
-}
-
-func (s *State) loadSession(ss *session) bool {
-	if _, known := s.opens[ss.nonce]; known || s.session(ss.id) != nil {
-		return false
-	}
-	s.putSession(ss)
-	s.quotas.Add(ss.identity, quota.Sessions, 1)
-	s.quotas.Add(ss.identity, quota.Grants, len(ss.events))
-	s.quotas.Add(ss.identity, quota.Responses, ss.window.charged())
-	s.opens[ss.nonce] = ss.id
-	ss.timer = s.timers.add(ss.timerAt, timerSession, uint64(ss.id), ss.id)
-	return true
-}
-
-func (s *State) loadLock(l *lock, dormant bool) bool {
-	if s.lock(l.name) != nil || (l.kind == api.KindSemaphore) != (l.limit > 0) {
-		return false
-	}
-	l.dormant = dormant
-	s.putLock(l)
-	s.countPrefix(l, 1)
-	return true
-}
-
-func (s *State) loadGrant(g *grant) bool {
-	ss, l := s.session(g.session), s.lock(g.name)
-	if ss == nil && !s.hasEnded(g.session) || l == nil {
-		return false
-	}
-	if first := s.grant(g.session, g.id); first != nil {
-		g.timer = first.timer
-	} else if g.until > 0 {
-		g.timer = s.timers.add(g.until, timerGrant, uint64(g.id), g.session)
-	}
-	if g.key != (api.Nonce{}) {
-		s.keys[g.idempotencyKey()] = g.id
-	}
-	g.name = l.name // share the string
-	by := g.holder()
-	if again := s.ownHold(l, &by); again == nil {
-		l.take(g.mode, g.permits, g.limit)
-	} else {
-		g.join(again)
-	}
-	l.grants++
-	if ss != nil {
-		ss.grants++
-	}
-	l.holders.put(g)
-	s.quotas.Add(g.identity, quota.Grants, 1)
-	s.quotas.Add(g.identity, quota.KeyBytes, g.valueSize())
-	_, twice := s.grants.ReplaceOrInsert(g)
-	return !twice
-}
-
-func (s *State) loadWaiter(w *waiter) bool {
-	for i := range w.specs {
-		spec := &w.specs[i]
-		if l := s.lock(spec.Name); l == nil || l.conflict(spec, false).Status != 0 || spec.Validate(w.specs).Status != 0 {
-			return false
-		}
-	}
-	if w.try && w.denied || (w.sender == api.ReservedSession) != (w.kind == holderKey) || !s.isKnown(w.sender) ||
-		!s.isKnown(w.session) ||
-		s.waiter(w.sender, w.seq) != nil || len(w.specs) == 0 {
-		return false
-	}
-	s.enqueue(w)
-	return true
-}
-
-func (s *State) loadTombstone(m *tombstone) bool {
-	if s.tombstones[m.idempotencyKey] != nil || !m.key.IsRemembered() || s.tombstonesByEnd.Len() >= TombstonesMax {
-		return false
-	}
-	s.tombstones[m.idempotencyKey] = m
-	s.tombstonesByEnd.ReplaceOrInsert(m)
-	return true
+func (r *recovery) code(x *codec.Coder[[]byte]) {
+	codec.Number(x, &r.id)
+	codec.Number(x, &r.next)
+	codec.Number(x, &r.graceEnd)
+	codec.Texts(x, &r.clusters, codec.ClustersMax, codec.ClusterSizeMax)
 }

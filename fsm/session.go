@@ -24,7 +24,7 @@ type session struct {
 	timer    *timer      // derived
 	fenced   bool        // see State.fence
 
-	attachment      uint64       // Nonce.Lo of the last attach, until its connection ends; see absence.go
+	attachment      uint64       // Nonce.Lo of the last attach, until its connection ends; see queue_absence.go
 	lastInterrupted api.WaiterID // its waits up to this turn were in progress when a connection ended
 
 	mark    api.Seq // every command below it has completed or is waiting

@@ -16,7 +16,7 @@ import (
 )
 
 // The parser of storybooks is in package story, which imports fsm. So tests in package fsm cannot
-// import it: parser_test.go, in package fsm_test, can, and sets it here.
+// import it: story_parser_test.go, in package fsm_test, can, and sets it here.
 var (
 	parseEntry func(
 		t testing.TB, d *datadriven.TestData, now api.Instant, term api.Term,

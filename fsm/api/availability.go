@@ -9,7 +9,7 @@ import (
 // A name without a holder can still be taken: a prefix lock or an earlier waiter keeps requests
 // out. This file is the only place that says so to readers. It works on a LockView, so a remote
 // client gets the same answer as a node. The answer agrees with fsm.State.checkSpec, except while
-// wakeups are deferred (fsm/steps.go).
+// wakeups are deferred (fsm/apply_steps.go).
 //
 // For an exclusive lock, the answer flips only with a Change: one of the name's own grants, one of
 // its waits with Change.Unheld, or any with Change.Prefix of a name above it.

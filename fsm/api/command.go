@@ -85,7 +85,7 @@ type Command struct {
 
 	Session SessionID
 	// Salt makes an OpAcquire differ from the same acquire by a copy of its sender. A retry must
-	// have the same salt. 0 means none. See fsm/copy.go.
+	// have the same salt. 0 means none. See fsm/session_copy.go.
 	Salt uint32
 	// Seq is the command's sequence number in its session. OpRenew and OpAttach use a separate
 	// sequence of renewal numbers.
@@ -115,7 +115,8 @@ type Command struct {
 	// has one, with only Name set, which the grant must include.
 	Specs []LockSpec
 	Owner string // OpAcquire
-	// Converts is the grant, of the same names, that an OpAcquire replaces. See fsm/convert.go.
+	// Converts is the grant, of the same names, that an OpAcquire replaces. See
+	// fsm/grant_convert.go.
 	Converts GrantID
 	Wait     Duration // OpAcquire: 0 does not wait, Forever never times out
 	// MaxHold limits how long a grant lasts: for OpAcquire (0 means no limit), OpExtend (from now)
@@ -163,16 +164,16 @@ type Command struct {
 	// sets it, and never trusts the client's value. It never decides who holds a lock.
 	Clock WallTime
 	// Floor makes an OpTakeover, OpLevel or OpRecover raise the counters of tokens and IDs: see
-	// fsm/floor.go.
+	// fsm/token_floor.go.
 	Floor Token
 	// Observed is, for an OpAttach, the latest Result.At among the session's events and successful
-	// responses that the client has received. See fsm/rollback.go.
+	// responses that the client has received. See fsm/session_rollback.go.
 	Observed Instant
-	// HoldKey lets an OpAcquire through the manual holds with this key: see fsm/guest.go and
-	// fsm/gate.go. The hash is public, so a backend must replace what the client sent with its
-	// HashHoldKey.
+	// HoldKey lets an OpAcquire through the manual holds with this key: see fsm/manual_guest.go and
+	// fsm/prefix_gate.go. The hash is public, so a backend must replace what the client sent with
+	// its HashHoldKey.
 	HoldKey string
-	// Manual makes an OpAcquire take or change a manual hold: see fsm/manual.go.
+	// Manual makes an OpAcquire take or change a manual hold: see fsm/manual_hold.go.
 	Manual *ManualHold
 }
 

@@ -64,7 +64,7 @@ const (
 	// and, like an acquire, MinHold.
 	OpJob
 	// OpDisconnect reports the end of the connection on which session Command.For was attached,
-	// with the OpAttach whose Nonce.Lo is Command.Proof. See fsm/absence.go.
+	// with the OpAttach whose Nonce.Lo is Command.Proof. See fsm/queue_absence.go.
 	OpDisconnect
 	// OpKeep declares that the sender is using Command.Grant, and accepts recalls for it. A cached
 	// grant becomes an ordinary one, with Command.Token, which must be in its block.

@@ -28,7 +28,7 @@ const (
 	// StatusOldSeq: the seq is settled and not waiting; nothing was done.
 	StatusOldSeq
 	// StatusSeqReused: a different command had the same seq; the session was ended: see
-	// fsm/copy.go.
+	// fsm/session_copy.go.
 	StatusSeqReused
 	// StatusBadSecret: the secret is wrong; nothing was done.
 	StatusBadSecret

@@ -8,8 +8,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
-// errCopied ends a session that a copy of this process uses too: see fsm/copy.go. The client sends
-// nothing further in it, because a withdrawal or a close could release the other copy's locks.
+// errCopied ends a session that a copy of this process uses too: see fsm/session_copy.go. The
+// client sends nothing further in it, because a withdrawal or a close could release the other
+// copy's locks.
 var errCopied = fmt.Errorf("%w: a copy of this process uses the same session", backend.ErrSessionGone)
 
 // saltsAcquires reports whether the backend is a cluster, which two copies of a process can share.

@@ -15,8 +15,8 @@ type wakeup struct {
 
 // handOver grants the waiters that the wakeups identify, and deletes idle locks. It runs after
 // every command and expiry, so that no grantable waiter remains in between (I2), unless the budget
-// is spent: see steps.go. The order of wakeups affects only the order of tokens, since two waiters
-// that are grantable at the same time do not conflict.
+// is spent: see apply_steps.go. The order of wakeups affects only the order of tokens, since two
+// waiters that are grantable at the same time do not conflict.
 func (s *State) handOver() {
 	for i := 0; i < len(s.wakeups); i++ {
 		if s.isSpent() {

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 )
 
 // A holderKind says what a holder's owner field means, and so what can end its holds.
@@ -15,14 +16,15 @@ const (
 	// holderClient: an owner chosen by a client, with or without a session. It releases by grant
 	// ID.
 	holderClient holderKind = iota
-	// holderValue: the value of a Redis client's key, which can be any bytes. See write.go.
+	// holderValue: the value of a Redis client's key, which can be any bytes. See redis_write.go.
 	holderValue
 	// holderKey: an etcd client's key, which holds the lock while it exists. See etcd.go.
 	holderKey
 	// holderNobody: the remainder of a MinHold. No client relies on it, and only its deadline or an
-	// operator ends it. See minhold.go.
+	// operator ends it. See grant_minhold.go.
 	holderNobody
-	// holderPending: a request for a manual hold, which is granted as a holderValue. See manual.go.
+	// holderPending: a request for a manual hold, which is granted as a holderValue. See
+	// manual_hold.go.
 	holderPending
 	holderEnd
 )
@@ -91,4 +93,72 @@ func firstBytes(text string, n int) string {
 		}
 	}
 	return text[:n] // not UTF-8
+}
+
+// holders is a lock's set of grants, ordered by holder and ID. Nearly every lock has one grant,
+// which needs no tree. Only a lock of the current era may change its holders.
+type holders struct {
+	one  *grant               // if there is exactly one
+	many ordered.Tree[*grant] // if there are more
+}
+
+// holdLess orders one lock's grants by holder and ID.
+func holdLess(a, b *grant) bool {
+	if sameHold(a, b) {
+		return a.id < b.id
+	}
+	x, y := a.holder(), b.holder()
+	return x.less(&y)
+}
+
+// sameHold reports whether two grants of a lock have the same holder.
+func sameHold(a, b *grant) bool {
+	return a.session == b.session && a.kind == b.kind && a.owner == b.owner
+}
+
+// put adds a grant, or replaces an older copy of it.
+func (h *holders) put(g *grant) {
+	switch {
+	case h.many != nil:
+		h.many.ReplaceOrInsert(g)
+	case h.one == nil || h.one.id == g.id:
+		h.one = g
+	default:
+		h.many = ordered.New(holdLess)
+		h.many.ReplaceOrInsert(h.one)
+		h.many.ReplaceOrInsert(g)
+		h.one = nil
+	}
+}
+
+func (h *holders) remove(g *grant) {
+	if h.many == nil {
+		h.one = nil
+		return
+	}
+	h.many.Delete(g)
+	if h.many.Len() == 1 {
+		h.one, _ = h.many.Min()
+		h.many = nil
+	}
+}
+
+// clone returns an independent copy.
+func (h *holders) clone() holders {
+	if h.many != nil {
+		return holders{many: ordered.Clone(h.many)}
+	}
+	return *h
+}
+
+// each visits the grants starting at from, or all if it is nil, until visit returns false.
+func (h *holders) each(from *grant, visit func(*grant) bool) {
+	switch {
+	case h.many != nil && from == nil:
+		ordered.Ascend(h.many, visit)
+	case h.many != nil:
+		ordered.AscendFrom(h.many, from, visit)
+	case h.one != nil && (from == nil || !holdLess(h.one, from)):
+		visit(h.one)
+	}
 }

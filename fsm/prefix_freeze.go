@@ -11,7 +11,7 @@ import (
 //
 // There can be a million waiters past the gate, so the freeze does not visit them. Each is held
 // back when it comes up in its queue: it returns to the gate, and keeps its turn. Apart from those
-// that may pass any closed gate (gate.go), two kinds of waiter are not held back:
+// that may pass any closed gate (prefix_gate.go), two kinds of waiter are not held back:
 //
 //   - An etcd client that found all gates open, which takes the lock once the keys ahead of its own
 //     are gone, and the waiters ahead of it (I11).

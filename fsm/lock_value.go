@@ -11,7 +11,7 @@ import (
 
 // A lock's holder can store a value with it, such as a job's last checkpoint or a leader's address.
 // The value outlives the hold, and is visible to the next holder and to any client that may read
-// the lock. (A Redis key's value is different: it identifies the holder. See write.go.)
+// the lock. (A Redis key's value is different: it identifies the holder. See redis_write.go.)
 //
 // Only a current exclusive hold can write, so an earlier holder's delayed write never replaces a
 // later holder's (I12).

@@ -16,7 +16,7 @@ func (s *State) abandon(ss *session, target api.Seq) api.Result {
 		//fault:abandoned-waiter-stays skip
 		s.withdraw(w, api.StatusAbandoned)
 		s.wakeQueues(w)
-	} else if g := s.acquired(ss, target); g != nil && g.kind != holderValue { // see manual.go
+	} else if g := s.acquired(ss, target); g != nil && g.kind != holderValue { // see manual_hold.go
 		s.undo(g)
 	}
 	if e := s.endOfWait(ss, target); e != nil {

@@ -7,9 +7,9 @@ import (
 	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
-// A manual hold is a key (see write.go) that its holder waits for in the queue. It might never
-// expire, so no attempt to take it may be left over once its caller has a response. One OpAcquire
-// with a ManualHold therefore takes it, finds it or changes it.
+// A manual hold is a key (see redis_write.go) that its holder waits for in the queue. It might
+// never expire, so no attempt to take it may be left over once its caller has a response. One
+// OpAcquire with a ManualHold therefore takes it, finds it or changes it.
 //
 // The command's Nonce identifies the holder of this name (Hi) and its request (Lo):
 //

@@ -9,8 +9,8 @@ import (
 )
 
 // A manual hold has no session, so its credential is a hold key: a string that its holder chose.
-// The hold is a value (see write.go) that begins with the hash of that key. It keeps everyone out
-// without using the resource itself, so its holder can work under it: an exclusive acquire that
+// The hold is a value (see redis_write.go) that begins with the hash of that key. It keeps everyone
+// out without using the resource itself, so its holder can work under it: an exclusive acquire that
 // presents the key is a guest of the hold, which is its host.
 //
 // A guest is an ordinary hold alongside its host, with its own session and token. Guests exclude

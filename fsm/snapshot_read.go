@@ -1,0 +1,289 @@
+package fsm
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
+)
+
+// snapshotReader reads records from a stream and computes their checksum.
+type snapshotReader struct {
+	r     *bufio.Reader
+	sum   uint32
+	count uint64
+	buf   []byte
+}
+
+func (sr *snapshotReader) read(b []byte) error {
+	if _, err := io.ReadFull(sr.r, b); err != nil {
+		return fmt.Errorf("%w: truncated snapshot: %w", api.ErrCorrupt, err)
+	}
+	sr.sum = crc32.Update(sr.sum, codec.Castagnoli, b)
+	return nil
+}
+
+// record reads the next record. The body is valid until the next call.
+func (sr *snapshotReader) record() (kind byte, body []byte, err error) {
+	var size [4]byte
+	if err := sr.read(size[:]); err != nil {
+		return 0, nil, err
+	}
+	n := binary.LittleEndian.Uint32(size[:])
+	if n < 1 || n > recordSizeMax {
+		return 0, nil, fmt.Errorf("%w: snapshot record of %d bytes", api.ErrCorrupt, n)
+	}
+	sr.buf = sr.buf[:0]
+	for left := int(n); left > 0; {
+		from, part := len(sr.buf), min(left, recordPart)
+		sr.buf = slices.Grow(sr.buf, part)[:from+part]
+		if err := sr.read(sr.buf[from:]); err != nil {
+			return 0, nil, err
+		}
+		left -= part
+	}
+	sr.count++
+	return sr.buf[0], sr.buf[1:n], nil
+}
+
+// Restore decodes a snapshot and checks all invariants. The error is ErrCorrupt, ErrFormat,
+// ErrLevel, or the reader's.
+func Restore(from io.Reader) (*State, error) {
+	sr := &snapshotReader{r: bufio.NewReaderSize(from, 64<<10)}
+	magic := make([]byte, len(snapshotMagic)+api.FormatSize)
+	if err := sr.read(magic); err != nil {
+		return nil, err
+	}
+	if string(magic[:len(snapshotMagic)]) != snapshotMagic {
+		return nil, fmt.Errorf("%w: not a snapshot", api.ErrCorrupt)
+	}
+	if err := api.CheckEncodedFormat(magic[len(snapshotMagic):]); err != nil {
+		return nil, err
+	}
+	s, known := New(), new(identityTable)
+	for {
+		kind, body, err := sr.record()
+		if err != nil {
+			return nil, err
+		}
+		x := &codec.Coder[[]byte]{In: body, Reads: true, Table: known}
+		if kind == recordEnd {
+			if err := sr.finish(x); err != nil {
+				return nil, err
+			}
+			break
+		}
+		if level := api.Level((&codec.Coder[[]byte]{In: body}).Uvarint()); sr.count == 1 && kind == recordHeader &&
+			level > api.LevelLatest {
+			return nil, errLevel(level)
+		}
+		if (kind == recordHeader) != (sr.count == 1) || !s.load(kind, x) || x.Bad || len(x.In) > 0 {
+			return nil, fmt.Errorf("%w: snapshot record %d of kind %d", api.ErrCorrupt, sr.count, kind)
+		}
+	}
+	if err := s.Check(); err != nil {
+		return nil, fmt.Errorf("%w: %w", api.ErrCorrupt, err)
+	}
+	return s, nil
+}
+
+func (sr *snapshotReader) finish(x *codec.Coder[[]byte]) error {
+	if x.Uvarint() != sr.count-1 || x.Bad || len(x.In) > 0 {
+		return fmt.Errorf("%w: snapshot is missing records", api.ErrCorrupt)
+	}
+	spec := sr.sum
+	var tail [4]byte
+	if err := sr.read(tail[:]); err != nil {
+		return err
+	}
+	if binary.LittleEndian.Uint32(tail[:]) != spec {
+		return fmt.Errorf("%w: snapshot checksum mismatch", api.ErrCorrupt)
+	}
+	if _, err := sr.r.ReadByte(); !errors.Is(err, io.EOF) {
+		return errors.Join(fmt.Errorf("%w: trailing data after the snapshot", api.ErrCorrupt), err)
+	}
+	return nil
+}
+
+// load adds one record to the state. It returns false if the record contradicts earlier ones, and
+// sets x.Bad if the record is malformed.
+func (s *State) load(kind byte, x *codec.Coder[[]byte]) bool {
+	switch kind {
+	case recordHeader:
+		codeContent(x, &s.content)
+		return true
+	case recordGaps:
+		s.gaps = *read(x, codeGaps)
+		return len(s.gaps) > 0 && s.gaps[len(s.gaps)-1].To <= s.lastToken
+	case recordSession:
+		return s.loadSession(read(x, codeSession))
+	case recordAccount:
+		known := identitiesOf(x)
+		known.listed = append(known.listed, s.quotas.Identify(read(x, codeAccount).Identity.Title()))
+		return true
+	case recordLock, recordDormantLock:
+		return s.loadLock(read(x, codeLock), kind == recordDormantLock)
+	case recordStop:
+		return !s.addStop(*read(x, codeStop))
+	case recordGrant:
+		g := &grant{terms: noTerms}
+		codeGrant(x, g)
+		return s.loadGrant(g)
+	case recordWaiter:
+		return s.loadWaiter(read(x, codeWaiter))
+	case recordGuest:
+		return s.loadGuest(read(x, codeGuest))
+	case recordManualWaiter:
+		return s.loadManualWaiter(read(x, codeManualWaiter))
+	case recordSparedWaiter:
+		return s.loadSparedWaiter(read(x, codeWaiterRef))
+	case recordListeningWaiter:
+		return s.loadListeningWaiter(read(x, codeListeningWaiter))
+	case recordListener:
+		return s.loadListener(read(x, codeListener))
+	case recordReserved:
+		codec.Number(x, &s.reservedUntil)
+		return true
+	case recordAuditedWaiter:
+		return s.loadAuditedWaiter(read(x, codeWaiterRef))
+	case recordAudit:
+		codeAudit(x, &s.audit)
+		return true
+	case recordTombstone:
+		return s.loadTombstone(read(x, codeTombstone))
+	case recordEnded:
+		e := read(x, codeEnded)
+		_, twice := s.ended.ReplaceOrInsert(e)
+		return !twice && e.id <= s.lastSession && s.session(e.id) == nil
+	case recordAttachment:
+		return s.loadAttachment(read(x, codeAttachment))
+	case recordDisconnection:
+		return !s.addDisconnection(read(x, codeDisconnection))
+	case recordPostponed:
+		p := read(x, codePostponed)
+		return !s.addPostponed(p)
+	case recordStored:
+		return !s.putStored(read(x, codeStoredOf))
+	case recordJob:
+		return s.loadJob(read(x, codeJob))
+	case recordWaitingRun:
+		return s.loadWaitingRun(read(x, codeWaitingRun))
+	}
+	return s.loadKeyspace(kind, x)
+}
+
+// loadKeyspace is load for the records of the keyspace.
+func (s *State) loadKeyspace(kind byte, x *codec.Coder[[]byte]) bool {
+	switch kind {
+	case recordKeyspace:
+		return s.space.Load(*read(x, codeHeader))
+	case recordPair:
+		return s.space.Load(read(x, codePairOf))
+	case recordLease:
+		return s.space.Load(read(x, codeLease))
+	case recordCanceledLease:
+		return s.space.Cancel(read(x, codeCanceledLease).ID)
+	case recordKeyEvent:
+		e := read(x, codeKeyEvent)
+		if e.Pair != nil {
+			e.Pair = s.space.Shared(e.Pair)
+		}
+		return s.space.Load(e)
+	case recordPlaceholder:
+		_, twice := s.placeholders.ReplaceOrInsert(read(x, codePlaceholder))
+		return !twice
+	}
+	return false
+}
+
+func read[E any](x *codec.Coder[[]byte], code func(*codec.Coder[[]byte], *E)) *E {
+	e := new(E)
+	code(x, e)
+	return e
+}
+
+func (s *State) loadSession(ss *session) bool {
+	if _, known := s.opens[ss.nonce]; known || s.session(ss.id) != nil {
+		return false
+	}
+	s.putSession(ss)
+	s.quotas.Add(ss.identity, quota.Sessions, 1)
+	s.quotas.Add(ss.identity, quota.Grants, len(ss.events))
+	s.quotas.Add(ss.identity, quota.Responses, ss.window.charged())
+	s.opens[ss.nonce] = ss.id
+	ss.timer = s.timers.add(ss.timerAt, timerSession, uint64(ss.id), ss.id)
+	return true
+}
+
+func (s *State) loadLock(l *lock, dormant bool) bool {
+	if s.lock(l.name) != nil || (l.kind == api.KindSemaphore) != (l.limit > 0) {
+		return false
+	}
+	l.dormant = dormant
+	s.putLock(l)
+	s.countPrefix(l, 1)
+	return true
+}
+
+func (s *State) loadGrant(g *grant) bool {
+	ss, l := s.session(g.session), s.lock(g.name)
+	if ss == nil && !s.hasEnded(g.session) || l == nil {
+		return false
+	}
+	if first := s.grant(g.session, g.id); first != nil {
+		g.timer = first.timer
+	} else if g.until > 0 {
+		g.timer = s.timers.add(g.until, timerGrant, uint64(g.id), g.session)
+	}
+	if g.key != (api.Nonce{}) {
+		s.keys[g.idempotencyKey()] = g.id
+	}
+	g.name = l.name // share the string
+	by := g.holder()
+	if again := s.ownHold(l, &by); again == nil {
+		l.take(g.mode, g.permits, g.limit)
+	} else {
+		g.join(again)
+	}
+	l.grants++
+	if ss != nil {
+		ss.grants++
+	}
+	l.holders.put(g)
+	s.quotas.Add(g.identity, quota.Grants, 1)
+	s.quotas.Add(g.identity, quota.KeyBytes, g.valueSize())
+	_, twice := s.grants.ReplaceOrInsert(g)
+	return !twice
+}
+
+func (s *State) loadWaiter(w *waiter) bool {
+	for i := range w.specs {
+		spec := &w.specs[i]
+		if l := s.lock(spec.Name); l == nil || l.conflict(spec, false).Status != 0 || spec.Validate(w.specs).Status != 0 {
+			return false
+		}
+	}
+	if w.try && w.denied || (w.sender == api.ReservedSession) != (w.kind == holderKey) || !s.isKnown(w.sender) ||
+		!s.isKnown(w.session) ||
+		s.waiter(w.sender, w.seq) != nil || len(w.specs) == 0 {
+		return false
+	}
+	s.enqueue(w)
+	return true
+}
+
+func (s *State) loadTombstone(m *tombstone) bool {
+	if s.tombstones[m.idempotencyKey] != nil || !m.key.IsRemembered() || s.tombstonesByEnd.Len() >= TombstonesMax {
+		return false
+	}
+	s.tombstones[m.idempotencyKey] = m
+	s.tombstonesByEnd.ReplaceOrInsert(m)
+	return true
+}
