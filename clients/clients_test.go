@@ -26,7 +26,7 @@ const fileTimeout = 5 * time.Minute
 func TestPython(t *testing.T) {
 	t.Parallel()
 	needInterpreter(t, "Python 3.9", "python3", "-c", "import sys; sys.exit(sys.version_info < (3, 9))")
-	dependOn(t, "python/src", "python/tests", "../docs/guide/python.md")
+	dependOn(t, "python/src", "python/tests", "testdata", "../docs/guide/python.md")
 	runFiles(t, "python/tests/test_*.py", "python3", "-B", "-m", "unittest", "--verbose", "--failfast")
 }
 

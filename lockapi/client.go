@@ -23,7 +23,7 @@ type Client struct{ engine *session.Client }
 //
 // The empty URL selects the service that the lockd command would use, and needs package
 // lockapi/remote. The settings come from LOCKD_* variables such as LOCKD_ENDPOINTS, and otherwise
-// from the file in LOCKD_CONFIG, ~/.config/lockd/client.yaml or /etc/lockd/client.yaml. Without
+// from the file in LOCKD_CONFIG, ~/.config/lockd/client.json or /etc/lockd/client.json. Without
 // any, the endpoint is 127.0.0.1:7600. Any other URL ignores these settings.
 //
 // Open does not check that the service is reachable: later calls wait for it. If a cluster does not

@@ -79,8 +79,8 @@ Most flags can also be set in the environment: --node-id is LOCKD_NODE_ID.
 A flag on the command line takes precedence.
 
 Client commands read their endpoints and credentials from the first that exists
-of --config, LOCKD_CONFIG, ~/.config/lockd/client.yaml and
-/etc/lockd/client.yaml, unless flags or variables override them.
+of --config, LOCKD_CONFIG, ~/.config/lockd/client.json and
+/etc/lockd/client.json, unless flags or variables override them.
 "lockd cert client --endpoints" writes such a file.
 
 A second program, lockd-jepsen, tests whether a cluster keeps its guarantees.`,

@@ -74,8 +74,8 @@ type Config struct {
 }
 
 // Resolve completes the settings from flags and variables with those in a file: the one at path or,
-// if path is "", the first that exists of LOCKD_CONFIG, ~/.config/lockd/client.yaml and
-// /etc/lockd/client.yaml. The error names the file and the line, but never quotes a value.
+// if path is "", the first that exists of LOCKD_CONFIG, ~/.config/lockd/client.json and
+// /etc/lockd/client.json. The error names the file and the key, but never quotes a value.
 //
 // The file is not read if it could add nothing, so it may be private to another user. That includes
 // any given Backend, whose URL contains its own credentials. With a fleet's key, the file adds only
@@ -122,7 +122,7 @@ func (c *Config) Source() string {
 	switch {
 	case c.isDefault:
 		return "No address is configured: set --endpoints or LOCKD_ENDPOINTS, " +
-			"or install a client.yaml (docs/operate/install.md)"
+			"or install a client.json (docs/operate/install.md)"
 	case c.File != "":
 		return "The client configuration is " + c.File
 	}

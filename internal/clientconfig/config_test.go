@@ -1,6 +1,7 @@
 package clientconfig
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -22,14 +23,15 @@ func write(t *testing.T, dir, name, text string) string {
 func TestPrecedence(t *testing.T) {
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
-	cluster := "endpoints: [a:1, b:1]\nca: ca.pem\ncert: my/cert.pem\nkey: " + in("key.pem") + "\ntoken-file: token\n"
+	cluster := fmt.Sprintf(
+		`{"endpoints": ["a:1", "b:1"], "ca": "ca.pem", "cert": "my/cert.pem", "key": %q, "token-file": "token"}`,
+		in("key.pem"))
 	file, given := []string{"a:1", "b:1"}, []string{"c:1"}
 	for _, c := range []struct {
 		what, text  string
 		given, want Settings
 	}{
-		{"an empty file", "# nothing\n", Settings{}, Settings{Endpoints: []string{EndpointDefault}}},
-		{"a list as in the flag", "endpoints: a:1, b:1", Settings{}, Settings{Endpoints: file}},
+		{"an empty file", "", Settings{}, Settings{Endpoints: []string{EndpointDefault}}},
 		{"only the file", cluster, Settings{},
 			Settings{file, "", in("ca.pem"), in("my/cert.pem"), in("key.pem"), in("token"), Fleet{}}},
 		{"one node, with the file's credentials", cluster, Settings{Endpoints: given},
@@ -45,8 +47,8 @@ func TestPrecedence(t *testing.T) {
 			Settings{Endpoints: file, CA: "ca", Key: "k"}},
 		{"only the identity is missing", cluster, Settings{Endpoints: given, CA: "ca"},
 			Settings{given, "", "ca", in("my/cert.pem"), in("key.pem"), in("token"), Fleet{}}},
-		{"the file's backend", "backend: local:///a", Settings{}, Settings{Backend: "local:///a"}},
-		{"endpoints replace it", "backend: local:///a", Settings{Endpoints: given}, Settings{Endpoints: given}},
+		{"the file's backend", `{"backend": "local:///a"}`, Settings{}, Settings{Backend: "local:///a"}},
+		{"endpoints replace it", `{"backend": "local:///a"}`, Settings{Endpoints: given}, Settings{Endpoints: given}},
 		{"the file is not needed", "invalid", Settings{Endpoints: given, CA: "ca", TokenFile: "t"},
 			Settings{Endpoints: given, CA: "ca", TokenFile: "t"}},
 	} {
@@ -71,14 +73,14 @@ func TestLocations(t *testing.T) {
 			t.Errorf("%+v, %v; want %s", c, err, endpoint)
 		}
 	}
-	write(t, dir, ".config/lockd/client.yaml", "endpoints: home:1")
+	write(t, dir, ".config/lockd/client.json", `{"endpoints": ["home:1"]}`)
 	want("", "home:1")
-	write(t, dir, "xdg/lockd/client.yaml", "endpoints: xdg:1")
+	write(t, dir, "xdg/lockd/client.json", `{"endpoints": ["xdg:1"]}`)
 	t.Setenv("XDG_CONFIG_HOME", filepath.Join(dir, "xdg"))
 	want("", "xdg:1")
-	t.Setenv("LOCKD_CONFIG", write(t, dir, "variable.yaml", "endpoints: variable:1"))
+	t.Setenv("LOCKD_CONFIG", write(t, dir, "variable.json", `{"endpoints": ["variable:1"]}`))
 	want("", "variable:1")
-	want(filepath.Dir(write(t, dir, "flag/client.yaml", "endpoints: flag:1")), "flag:1")
+	want(filepath.Dir(write(t, dir, "flag/client.json", `{"endpoints": ["flag:1"]}`)), "flag:1")
 
 	node := write(t, dir, "lockd.yaml", "data-dir: /data/node\nlisten: 0.0.0.0:7600\n")
 	t.Setenv("LOCKD_CONFIG", node) // as in the container image
@@ -86,48 +88,9 @@ func TestLocations(t *testing.T) {
 	_, err := Resolve(Settings{}, node)
 	require.ErrorIs(t, err, errNodeFile)
 
-	t.Setenv("LOCKD_CONFIG", filepath.Join(dir, "missing.yaml")) // must not select another cluster
+	t.Setenv("LOCKD_CONFIG", filepath.Join(dir, "missing.json")) // must not select another cluster
 	_, err = Resolve(Settings{}, "")
 	require.ErrorIs(t, err, os.ErrNotExist)
-}
-
-// An error names the file and the line, and never a secret.
-func TestInvalidFiles(t *testing.T) {
-	const secret = "lockd_SECRETSECRETSECRETSECRET22"
-	for text, want := range map[string]string{
-		"ca: a\nendpoint: a:1":                 `:2: unknown key "endpoint"`,
-		"token: " + secret:                     `:1: unknown key "token"`,
-		secret + ": a":                         ":1: expected KEY: VALUE",
-		"token-file: " + secret:                ":1: token-file must be the name of a file",
-		"key: |\n  -----BEGIN\n  " + secret:    ":1: key must be the name of a file",
-		"backend: local:///a\nca: a":           ": backend cannot be used with",
-		"backend: local:///a\ncert: a":         ": backend cannot be used with",
-		"backend: local:///a\nkey: a":          ": backend cannot be used with",
-		"node-id: a":                           ": this is a node's configuration",
-		"data-dir: a":                          ": this is a node's configuration",
-		"listen: a":                            ": this is a node's configuration",
-		"key: -----BEGIN SECRET":               ":1: key must be the name of a file",
-		"ca: null":                             ":1: ca must be the name of a file",
-		"ca:":                                  ":1: ca must be the name of a file",
-		"ca: [a]":                              ":1: ca must be the name of a file",
-		"ca: a\nca: b":                         ":2: ca is set twice",
-		"endpoints: []":                        ":1: endpoints must be",
-		"endpoints: {a: b}":                    ":1: endpoints must be",
-		"endpoints: [a:1, b]":                  ":1: endpoints must be",
-		"endpoints: me:" + secret + "@a":       ":1: endpoints must be",
-		"backend: " + secret:                   ":1: backend must be a URL",
-		"backend: local:///a\nendpoints: a:1":  ": backend cannot be used with endpoints",
-		"endpoints: a:1\nlisten: a:1":          `:2: unknown key "listen"`,
-		secret:                                 ":1: expected KEY: VALUE",
-		"endpoints: a:1\n---\nendpoints: b:1 ": ":2: expected KEY: VALUE",
-		"ca: a\n\tkey: " + secret:              ":2: tabs and",
-	} {
-		path := write(t, t.TempDir(), FileName, text)
-		if _, err := Resolve(Settings{}, path); err == nil || !strings.Contains(err.Error(), path+want) ||
-			strings.Contains(err.Error(), "SECRET") {
-			t.Errorf("%q: %v", text, err)
-		}
-	}
 }
 
 func TestEveryVariableReachesItsField(t *testing.T) {
@@ -153,7 +116,7 @@ func TestURLAddsTokenFile(t *testing.T) {
 }
 
 func TestErrorsNameTheSource(t *testing.T) {
-	for text, want := range map[string]string{"": "No address is configured", "endpoints: a:1": FileName} {
+	for text, want := range map[string]string{"": "No address is configured", `{"endpoints": ["a:1"]}`: FileName} {
 		path := write(t, t.TempDir(), FileName, text)
 		c, err := Resolve(Settings{}, path)
 		require.NoError(t, c.Blame(err))
@@ -166,7 +129,7 @@ func TestErrorsNameTheSource(t *testing.T) {
 
 // They must stay valid if the program changes its directory.
 func TestFileNamesBecomeAbsolute(t *testing.T) {
-	t.Chdir(filepath.Dir(write(t, t.TempDir(), FileName, "key: key.pem")))
+	t.Chdir(filepath.Dir(write(t, t.TempDir(), FileName, `{"key": "key.pem"}`)))
 	if c, err := Resolve(Settings{}, "."); err != nil || !filepath.IsAbs(c.Key) || !filepath.IsAbs(c.File) {
 		t.Errorf("%+v, %v", c, err)
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // FileName is the name of a client configuration file within a directory.
-const FileName = "client.yaml"
+const FileName = "client.json"
 
 // systemDir holds the configuration for all users of a host.
 const systemDir = "/etc/lockd"
@@ -69,8 +69,8 @@ func read(path string) (s Settings, name string, err error) {
 	case err != nil:
 		return s, "", fmt.Errorf("client configuration: %w", err)
 	}
-	if s, err = parse(name, text); err != nil {
-		return s, "", err
+	if s, err = parse(text); err != nil {
+		return s, "", fmt.Errorf("%s: %w", name, err)
 	}
 	for _, file := range []*string{&s.CA, &s.Cert, &s.Key, &s.TokenFile} {
 		if *file != "" && !filepath.IsAbs(*file) {

@@ -42,7 +42,8 @@ func TestFleetFromVariables(t *testing.T) {
 // A fleet's client takes its endpoints from the file, but must not act under the file's identity.
 func TestFleetReplacesCredentials(t *testing.T) {
 	t.Chdir(t.TempDir())
-	require.NoError(t, os.WriteFile("f", []byte("endpoints: [a:1]\nca: a\ncert: c\nkey: k\ntoken-file: t\n"), 0o600))
+	const text = `{"endpoints": ["a:1"], "ca": "a", "cert": "c", "key": "k", "token-file": "t"}`
+	require.NoError(t, os.WriteFile("f", []byte(text), 0o600))
 	fleet := Fleet{KeyFile: "key"}
 	c, err := Resolve(Settings{Fleet: fleet}, "f")
 	require.NoError(t, err)

@@ -95,13 +95,13 @@ func (e *UnreachedError) likelyCause() (problem, remedy string) {
 	case some(is(api.ErrFormat)):
 		return "no node of this build was found", "build the client and the nodes from the same version of lockd"
 	case some(needsTLS), some(is(dial.ErrClear)):
-		return insecure, "specify the cluster's CA: --ca FILE, ?ca=FILE in a URL, or ca in client.yaml. " +
+		return insecure, "specify the cluster's CA: --ca FILE, ?ca=FILE in a URL, or ca in client.json. " +
 			"For a fleet, set LOCKD_FLEET_KEY or --fleet-key-file instead"
 	case some(is(certs.ErrFleetKey)):
 		return insecure, "use the nodes' fleet key and name: LOCKD_FLEET_KEY or --fleet-key-file, " +
 			"and LOCKD_FLEET_NAME or --fleet-name"
 	case some(func(err error) bool { return errors.As(err, new(*certs.Problem)) }):
-		return insecure, "check --ca, --cert and --key, or ca, cert and key in the URL or in client.yaml"
+		return insecure, "check --ca, --cert and --key, or ca, cert and key in the URL or in client.json"
 	case otherService >= 0:
 		return notFound, "that is not a lockd node; for an etcd server, use the backend etcd://" +
 			e.Endpoints[otherService].Endpoint

@@ -109,7 +109,7 @@ func TestOutageDuringSession(t *testing.T) {
 // The empty URL selects what the client configuration says, which can be another backend.
 func TestOpenConfigured(t *testing.T) {
 	w := newWorld(t, 1)
-	file := filepath.Join(t.TempDir(), "client.yaml")
+	file := filepath.Join(t.TempDir(), "client.json")
 	for _, name := range []string{"ENDPOINTS", "BACKEND", "CA", "CERT", "KEY", "TOKEN_FILE"} {
 		t.Setenv("LOCKD_"+name, "")
 	}
@@ -131,11 +131,11 @@ func TestOpenConfigured(t *testing.T) {
 			t.Errorf("%s; want %s", got, text)
 		}
 	}
-	want(try("endpoints: "+w.nodes[0].proxy.Address(), time.Minute), "<nil>")
-	want(try("backend: mem://configured", time.Minute), "<nil>")
-	want(try("endpoint: a:1", time.Minute), file+`:1: unknown key "endpoint"`)
-	want(try("ca: missing.pem", time.Minute), filepath.Join(filepath.Dir(file), "missing.pem"))
-	want(try("endpoints: 127.0.0.1:1", time.Millisecond), "The client configuration is "+file)
+	want(try(`{"endpoints": ["`+w.nodes[0].proxy.Address()+`"]}`, time.Minute), "<nil>")
+	want(try(`{"backend": "mem://configured"}`, time.Minute), "<nil>")
+	want(try(`{"endpoint": ["a:1"]}`, time.Minute), file+`: unknown key "endpoint"`)
+	want(try(`{"ca": "missing.pem"}`, time.Minute), filepath.Join(filepath.Dir(file), "missing.pem"))
+	want(try(`{"endpoints": ["127.0.0.1:1"]}`, time.Millisecond), "The client configuration is "+file)
 	t.Setenv("LOCKD_ENDPOINTS", w.nodes[0].proxy.Address())
-	want(try("endpoints: 127.0.0.1:1", time.Minute), "<nil>")
+	want(try(`{"endpoints": ["127.0.0.1:1"]}`, time.Minute), "<nil>")
 }

@@ -1,5 +1,5 @@
-// The parser for client.yaml: the flat subset of YAML in docs/reference/client-configuration.md.
-// Its errors never quote the file, which might hold a secret.
+// The reader of client.json: see docs/reference/client-configuration.md. Its errors never quote a
+// value, which might be a secret.
 'use strict';
 
 const { InvalidError } = require('./errors.js');
@@ -13,23 +13,18 @@ const { InvalidError } = require('./errors.js');
 
 /** @typedef {'backend' | 'ca' | 'cert' | 'key' | 'token-file'} ScalarKey */
 
-const KEYS = ['endpoints', 'backend', 'ca', 'cert', 'key', 'token-file'];
+const FILE_KEYS = ['ca', 'cert', 'key', 'token-file'];
 
-const NODE_KEY = /^([^#]*[{,])? *["']?(node-id|data-dir|listen)["']? *:/;
-const CLIENT_KEY = /^([^#]*[{,])? *["']?(endpoints|backend)["']? *:/;
-const CONTROL_CHARACTER = /[\u0000-\u001f\u007f-\u009f\u2028\u2029\ufeff]/;
-
-const BLANK_LINE = /^ *(#.*)?$/;
-const START_LINE = /^---( +#.*)? *$/;
-const PAIR_LINE = /^([a-z-]+):( .*)?$/;
-const ITEM_LINE = /^( *)-( .*)?$/;
-
-const QUOTED_VALUE = /^ *('[^']*'|"[^"\\]*")( *| +#.*)$/;
-const QUOTED_SCALAR = /^('[^']+'|"[^"\\]+")$/;
-const NOT_PLAIN = /^[-?:,[\]{}#&*!|>'"%@`]|:( |$)|^(~|null|Null|NULL|)$/;
-
+const NODE_KEY = /^([^#\n]*[{,])? *["']?(node-id|data-dir|listen)["']? *:/m;
+const CLIENT_KEY = /^([^#\n]*[{,])? *["']?(endpoints|backend)["']? *:/m;
 const ENDPOINT = /^(?:([\w.-]+)|\[([\w.:%-]+)\]):(\d{1,5})$/;
-const SECRET = /-----BEGIN|^lockd_[A-Z2-7]{26,}$/;
+const SECRET = /^lockd_[A-Z2-7]{26,}$|-----BEGIN|\n/;
+const QUOTABLE_KEY = /^[\w-]{1,20}$/; // too short to be a pasted secret
+
+const BAD_SYNTAX =
+  'the file must be one JSON object in UTF-8, such as {"endpoints": ["10.0.0.1:7600"]}';
+const BAD_ENDPOINTS =
+  'endpoints must be a list of HOST:PORT, such as ["10.0.0.1:7600", "[::1]:7600"]';
 
 /**
  * @param {string} file The name for errors.
@@ -37,17 +32,60 @@ const SECRET = /-----BEGIN|^lockd_[A-Z2-7]{26,}$/;
  * @returns {FileSettings | undefined} Undefined if the file configures a node.
  */
 function parseConfigFile(file, bytes) {
-  let text;
-  try {
-    text = new TextDecoder('utf-8', { fatal: true }).decode(bytes); // drops a byte order mark
-  } catch {
-    throw new InvalidError(`${file}: the file must be in UTF-8`);
-  }
-  const lines = text.split(/\r?\n/);
-  if (lines.some(line => NODE_KEY.test(line)) && !lines.some(line => CLIENT_KEY.test(line))) {
+  const text = new TextDecoder().decode(bytes); // drops a byte order mark
+  if (NODE_KEY.test(text) && !CLIENT_KEY.test(text)) {
     return undefined;
   }
-  return new Parser(file).parse(lines);
+  const settings = /^[ \t\r\n]*$/.test(text) ? {} : decodeObject(bytes);
+  if (!settings) {
+    throw new InvalidError(`${file}: ${BAD_SYNTAX}`);
+  }
+  for (const key of Object.keys(settings).sort()) {
+    const problem = checkSetting(key, settings[key]);
+    if (problem) {
+      throw new InvalidError(`${file}: ${problem}`);
+    }
+  }
+  const { backend, endpoints, ca, cert, key } = settings;
+  if (backend && (endpoints || ca || cert || key)) {
+    throw new InvalidError(`${file}: backend cannot be used with endpoints, ca, cert or key`);
+  }
+  return settings;
+}
+
+/**
+ * @param {Uint8Array} bytes
+ * @returns {Record<string, unknown> | undefined} Undefined unless they are one JSON object.
+ */
+function decodeObject(bytes) {
+  try {
+    const value = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
+    return value && typeof value === 'object' && !Array.isArray(value) ? value : undefined;
+  } catch {
+    return undefined; // the error quotes the text
+  }
+}
+
+/**
+ * Returns what is wrong with a setting, if anything.
+ * @param {string} key
+ * @param {unknown} value
+ */
+function checkSetting(key, value) {
+  const text = typeof value === 'string' ? value : '';
+  if (key === 'endpoints') {
+    const items = Array.isArray(value) ? value : [];
+    const areValid = items.every(item => typeof item === 'string' && parseEndpoint(item));
+    return items.length > 0 && areValid ? undefined : BAD_ENDPOINTS;
+  }
+  if (key === 'backend') {
+    return text.includes('://') ? undefined : 'backend must be a URL, such as local:///run/locks';
+  }
+  if (FILE_KEYS.includes(key)) {
+    return text && !isSecret(text) ? undefined : `${key} must be the name of a file`;
+  }
+  const quoted = QUOTABLE_KEY.test(key) ? ` "${key}"` : '';
+  return `unknown key${quoted}: the keys are endpoints, ${FILE_KEYS.join(', ')}, backend`;
 }
 
 /**
@@ -66,163 +104,6 @@ function parseEndpoint(address) {
  */
 function isSecret(value) {
   return SECRET.test(value);
-}
-
-class Parser {
-  #file;
-  #lineNumber = 0;
-  #hasStarted = false;
-  /** @type {FileSettings} */
-  #settings = {};
-  /**
-   * The block list that items continue.
-   * @type {{ lineNumber: number, items: string[], indent?: string } | undefined}
-   */
-  #block;
-
-  /** @param {string} file */
-  constructor(file) {
-    this.#file = file;
-  }
-
-  /** @param {string[]} lines */
-  parse(lines) {
-    const unprintable = lines.findIndex(line => CONTROL_CHARACTER.test(line));
-    if (unprintable >= 0) {
-      throw this.#error('tabs and control characters are not allowed', unprintable + 1);
-    }
-    for (const line of lines) {
-      this.#lineNumber++;
-      if (!BLANK_LINE.test(line)) {
-        this.#parseLine(line);
-        this.#hasStarted = true;
-      }
-    }
-    this.#endBlock();
-
-    const { backend, endpoints, ca, cert, key } = this.#settings;
-    if (backend && (endpoints || ca || cert || key)) {
-      throw new InvalidError(`${this.#file}: backend excludes endpoints, ca, cert and key`);
-    }
-    return this.#settings;
-  }
-
-  /** @param {string} line */
-  #parseLine(line) {
-    const item = ITEM_LINE.exec(line);
-    const pair = PAIR_LINE.exec(line);
-    if (item) {
-      this.#parseItem(item[1], valueOf(item[2]));
-    } else if (pair) {
-      this.#endBlock();
-      this.#parsePair(pair[1], valueOf(pair[2]));
-    } else if (this.#hasStarted || !START_LINE.test(line)) {
-      throw this.#error('expected "key: value" or "- item", in flat YAML');
-    }
-  }
-
-  /**
-   * @param {string} key
-   * @param {string} value
-   */
-  #parsePair(key, value) {
-    if (!KEYS.includes(key)) {
-      throw this.#error(`unknown key: the keys are ${KEYS.join(', ')}`);
-    }
-    if (key in this.#settings) {
-      throw this.#error(`${key} appears twice`);
-    }
-    if (key === 'endpoints') {
-      this.#settings.endpoints = this.#parseEndpoints(value);
-      return;
-    }
-    const scalar = this.#parseScalar(value);
-    if (key === 'backend' && !scalar.includes('://')) {
-      throw this.#error('backend must be a URL');
-    }
-    if (key !== 'backend' && isSecret(scalar)) {
-      throw this.#error(`${key} must be the name of a file, not its content`);
-    }
-    this.#settings[/** @type {ScalarKey} */ (key)] = scalar;
-  }
-
-  /** @param {string} value */
-  #parseEndpoints(value) {
-    if (value === '') {
-      this.#block = { lineNumber: this.#lineNumber, items: [] };
-      return this.#block.items;
-    }
-    const isFlowList = value.startsWith('[') && value.endsWith(']');
-    const items = isFlowList
-      ? splitAtCommas(value.slice(1, -1)).map(item => this.#parseScalar(item))
-      : splitAtCommas(this.#parseScalar(value));
-    return items.map(item => this.#checkEndpoint(item));
-  }
-
-  /**
-   * @param {string} indent
-   * @param {string} value
-   */
-  #parseItem(indent, value) {
-    const block = this.#block;
-    if (!block || indent !== (block.indent ?? indent)) {
-      throw this.#error('items must follow "endpoints:", all with the same indentation');
-    }
-    block.indent = indent;
-    block.items.push(this.#checkEndpoint(this.#parseScalar(value)));
-  }
-
-  #endBlock() {
-    if (this.#block?.items.length === 0) {
-      throw this.#error('endpoints needs at least one HOST:PORT', this.#block.lineNumber);
-    }
-    this.#block = undefined;
-  }
-
-  /** @param {string} value */
-  #parseScalar(value) {
-    if (QUOTED_SCALAR.test(value)) {
-      return value.slice(1, -1);
-    }
-    if (NOT_PLAIN.test(value)) {
-      throw this.#error('expected a plain or quoted string on one line, without escapes');
-    }
-    return value;
-  }
-
-  /** @param {string} address */
-  #checkEndpoint(address) {
-    if (!parseEndpoint(address)) {
-      throw this.#error('an endpoint must be HOST:PORT');
-    }
-    return address;
-  }
-
-  /** @param {string} message */
-  #error(message, lineNumber = this.#lineNumber) {
-    return new InvalidError(`${this.#file}:${lineNumber}: ${message}`);
-  }
-}
-
-/**
- * Returns the rest of a pair or an item without its comment.
- * @param {string} [rest]
- */
-function valueOf(rest = '') {
-  return QUOTED_VALUE.exec(rest)?.[1] ?? trimSpaces(rest.split(' #')[0]);
-}
-
-/** @param {string} text */
-function splitAtCommas(text) {
-  return text.split(',').map(trimSpaces);
-}
-
-/**
- * Unlike `trim`, it keeps other white space, as YAML does.
- * @param {string} text
- */
-function trimSpaces(text) {
-  return text.replace(/^ +| +$/g, '');
 }
 
 module.exports = { isSecret, parseConfigFile, parseEndpoint };

@@ -1,5 +1,5 @@
 // Where a client connects, and as whom. Arguments override LOCKD_* variables, which override
-// client.yaml: see docs/reference/client-configuration.md.
+// client.json: see docs/reference/client-configuration.md.
 'use strict';
 
 const { isSecret, parseConfigFile, parseEndpoint } = require('./config-file.js');
@@ -96,7 +96,7 @@ function resolveFile(option, name, directory = '.') {
   if (!name) {
     return undefined;
   }
-  if (typeof name !== 'string' || isSecret(name) || name.includes('\n')) {
+  if (typeof name !== 'string' || isSecret(name)) {
     throw new InvalidError(`${option} must be the name of a file`);
   }
   return path.resolve(directory, name);
@@ -142,7 +142,7 @@ function standardFiles() {
   const { XDG_CONFIG_HOME: xdg = '', HOME: home = process.env.USERPROFILE } = process.env;
   const userDirectory = path.isAbsolute(xdg) ? xdg : home && path.join(home, '.config');
   const directories = userDirectory ? [userDirectory, '/etc'] : ['/etc'];
-  return directories.map(directory => path.join(directory, 'lockd', 'client.yaml'));
+  return directories.map(directory => path.join(directory, 'lockd', 'client.json'));
 }
 
 /**
@@ -176,7 +176,7 @@ function readFile(name) {
   let bytes;
   try {
     if (fs.statSync(name).isDirectory()) {
-      name = path.join(name, 'client.yaml');
+      name = path.join(name, 'client.json');
     }
     bytes = fs.readFileSync(name);
   } catch (cause) {

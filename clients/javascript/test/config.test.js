@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'node:test';
 import { parseConfigFile } from '../src/config-file.js';
@@ -8,7 +8,7 @@ import { InvalidError } from '../src/index.mjs';
 import { directory, root } from './world.js';
 
 const dir = directory();
-const config = join(dir, 'client.yaml');
+const config = join(dir, 'client.json');
 
 function addresses({ endpoints }) {
   return endpoints.map(({ address }) => address);
@@ -29,27 +29,25 @@ function withVariables(variables, action) {
   }
 }
 
-/** Returns the parser's result in the format of the shared test files. */
-function resultOf(bytes) {
-  try {
-    return parseConfigFile('FILE', bytes) ?? { node: true };
-  } catch (error) {
-    assert.ok(error instanceof InvalidError);
-    assert.doesNotMatch(error.message, /SECRET/);
-    const [, line = 0] = /^FILE:(?:(\d+):)? /.exec(error.message);
-    return { error: Number(line) };
+test('the reader passes the cases that all clients share', () => {
+  const cases = JSON.parse(readFileSync(join(root, '../testdata/config.json'), 'utf8'));
+  assert.notEqual(cases.length, 0);
+  for (const { file, settings, error } of cases) {
+    const parse = () => parseConfigFile('FILE', Buffer.from(file));
+    if (error) {
+      const isExpected = thrown =>
+        thrown instanceof InvalidError &&
+        thrown.message.startsWith(`FILE: ${error}`) &&
+        !thrown.message.includes('SECRET');
+      assert.throws(parse, isExpected, `${file}: want ${error}`);
+    } else {
+      assert.deepEqual(parse(), settings, file); // undefined for a node's file
+    }
   }
-}
+});
 
-test('the parser passes the files that all clients share', () => {
-  const shared = join(root, '../testdata/config');
-  const names = readdirSync(shared).filter(name => name.endsWith('.yaml'));
-  assert.notEqual(names.length, 0);
-  for (const name of names) {
-    const expected = JSON.parse(readFileSync(join(shared, name.replace(/yaml$/, 'json')), 'utf8'));
-    const actual = resultOf(readFileSync(join(shared, name)));
-    assert.deepEqual({ [name]: actual }, { [name]: expected });
-  }
+test('invalid UTF-8 is rejected', () => {
+  assert.throws(() => fromFile(Buffer.from('{"ca": "\xff"}', 'latin1')), /UTF-8/);
 });
 
 test('an empty file means the default endpoint', () => {
@@ -57,12 +55,13 @@ test('an empty file means the default endpoint', () => {
 });
 
 test('an IPv6 endpoint is dialed without its brackets', () => {
-  const [{ host, port }] = fromFile("endpoints: '[::1]:2'").endpoints;
+  const [{ host, port }] = fromFile('{"endpoints": ["[::1]:2"]}').endpoints;
   assert.deepEqual([host, port], ['::1', 2]);
 });
 
 test('file names are relative to the file', () => {
-  const { ca, cert, key, tokenFile } = fromFile('ca: a\ncert: b/c\nkey: ../d\ntoken-file: /t');
+  const text = '{"ca": "a", "cert": "b/c", "key": "../d", "token-file": "/t"}';
+  const { ca, cert, key, tokenFile } = fromFile(text);
   assert.deepEqual([ca, cert, key], [join(dir, 'a'), join(dir, 'b/c'), join(dir, '../d')]);
   assert.equal(tokenFile, '/t');
 });
@@ -70,7 +69,7 @@ test('file names are relative to the file', () => {
 test('unusable settings are rejected without quoting them', () => {
   const secret = `lockd_${'A'.repeat(26)}`;
   const isDiscreet = error => error instanceof InvalidError && !error.message.includes(secret);
-  for (const text of ['cert: a', `backend: redis://:${secret}@host`, 'node-id: n1']) {
+  for (const text of ['{"cert": "a"}', `{"backend": "redis://:${secret}@host"}`, 'node-id: n1']) {
     assert.throws(() => fromFile(text), isDiscreet, text);
   }
   assert.throws(() => resolveConfig(secret, {}), isDiscreet);
@@ -79,7 +78,7 @@ test('unusable settings are rejected without quoting them', () => {
 });
 
 test('options override variables, which override the file', () => {
-  const text = 'endpoints: file:1\nca: /file-ca\ntoken-file: /file-token';
+  const text = '{"endpoints": ["file:1"], "ca": "/file-ca", "token-file": "/file-token"}';
   const variables = {
     LOCKD_ENDPOINTS: 'env:1,env:2',
     LOCKD_CERT: '/env-cert',
@@ -100,14 +99,16 @@ test('another backend is an error, unless endpoints override it', () => {
     assert.throws(() => resolveConfig(undefined, {}), /LOCKD_BACKEND/);
     assert.deepEqual(addresses(resolveConfig('given:1', {})), ['given:1']);
   });
-  assert.deepEqual(addresses(fromFile('backend: local:///run/locks', 'given:1')), ['given:1']);
+  assert.deepEqual(addresses(fromFile('{"backend": "local:///run/locks"}', 'given:1')), [
+    'given:1',
+  ]);
 });
 
 test("LOCKD_CONFIG comes before the user's file, unless it configures a node", () => {
   mkdirSync(join(dir, 'lockd'));
-  writeFileSync(join(dir, 'lockd', 'client.yaml'), 'endpoints: user:1');
+  writeFileSync(join(dir, 'lockd', 'client.json'), '{"endpoints": ["user:1"]}');
   withVariables({ LOCKD_CONFIG: dir, XDG_CONFIG_HOME: dir }, () => {
-    writeFileSync(config, 'endpoints: named:1');
+    writeFileSync(config, '{"endpoints": ["named:1"]}');
     assert.deepEqual(addresses(resolveConfig(undefined, {})), ['named:1']);
     writeFileSync(config, 'node-id: n1\njoin: [a:1]');
     assert.deepEqual(addresses(resolveConfig(undefined, {})), ['user:1']);

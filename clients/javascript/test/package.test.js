@@ -43,7 +43,7 @@ test('CommonJS and ES modules get the same classes', async () => {
 
 test('under the permission model, a client needs only the file that it is given', async () => {
   const dir = directory();
-  writeFileSync(join(dir, 'client.yaml'), 'endpoints: a:1');
+  writeFileSync(join(dir, 'client.json'), '{"endpoints": ["a:1"]}');
   assert.equal(await runRestricted(`new Client(undefined, { config: '${dir}' })`, dir), '');
 });
 
@@ -54,7 +54,7 @@ test('under the permission model, a client with endpoints needs no file', async 
 test('under the permission model, an error names the flag', async () => {
   const dir = directory();
   const search = await runRestricted('new Client()', dir);
-  assert.match(search, /^true .*--allow-fs-read=\/hidden\/lockd\/client\.yaml/);
+  assert.match(search, /^true .*--allow-fs-read=\/hidden\/lockd\/client\.json/);
   const code = "await new Client('a:1', { ca: '/ca.pem' }).lock('a').acquire()";
   assert.match(await runRestricted(code, dir), /^true .*--allow-fs-read=\/ca\.pem/);
 });

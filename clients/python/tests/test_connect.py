@@ -21,26 +21,28 @@ DAY = 86400
 
 
 class ConfigFileTest(unittest.TestCase):
-    def parse(self, file):
-        """Returns the result in the form of the shared test files."""
-        try:
-            settings = _config_file.parse("FILE", file.read_bytes())
-        except _config_file.NodeFile:
-            return {"node": True}
-        except lockd.Invalid as error:
-            self.assertNotIn("SECRET", str(error))
-            return {"error": int(re.match(r"FILE:(\d*)", str(error))[1] or 0)}
-        result = {"endpoints": settings.endpoints, "backend": settings.backend, **settings.files}
-        return {key: value for key, value in result.items() if value}
+    def check(self, case):
+        content = case["file"].encode()
+        if "settings" in case:
+            settings = _config_file.parse("FILE", content)
+            got = {"endpoints": settings.endpoints, "backend": settings.backend, **settings.files}
+            self.assertEqual({key: value for key, value in got.items() if value}, case["settings"])
+        elif "node" in case:
+            self.assertRaises(_config_file.NodeFile, _config_file.parse, "FILE", content)
+        else:
+            with self.assertRaisesRegex(lockd.Invalid, "^FILE: " + re.escape(case["error"])) as got:
+                _config_file.parse("FILE", content)
+            self.assertNotIn("SECRET", str(got.exception))
 
-    def test_shared_files(self):
-        files = sorted(pathlib.Path(ROOT, "../testdata/config").glob("*.yaml"))
-        self.assertGreater(len(files), 0)
-        for file in files:
-            with self.subTest(file.name):
-                self.assertEqual(
-                    self.parse(file), json.loads(file.with_suffix(".json").read_bytes())
-                )
+    def test_shared_cases(self):
+        cases = json.loads(pathlib.Path(ROOT, "../testdata/config.json").read_bytes())
+        self.assertGreater(len(cases), 0)
+        for case in cases:
+            with self.subTest(case["file"]):
+                self.check(case)
+
+    def test_invalid_utf8_is_rejected(self):
+        self.assertRaisesRegex(lockd.Invalid, "UTF-8", _config_file.parse, "F", b'{"ca": "\xff"}')
 
 
 class PrecedenceTest(unittest.TestCase):
@@ -53,13 +55,13 @@ class PrecedenceTest(unittest.TestCase):
             pathlib.Path(name).touch()
 
     def configure(self, text, variables=(), **arguments):
-        (self.dir / "client.yaml").write_text(text)
+        (self.dir / "client.json").write_text(text)
         with mock.patch.dict(os.environ, {"LOCKD_CONFIG": str(self.dir), **dict(variables)}):
             dialer = lockd.Client(**arguments)._engine.options.dialer
         return {"endpoints": dialer.endpoints, **dialer.files}
 
     def test_arguments_override_variables_override_the_file(self):
-        text = "endpoints: a:1\nca: ca.pem\ntoken-file: 'my token'"
+        text = '{"endpoints": ["a:1"], "ca": "ca.pem", "token-file": "my token"}'
         expected = {"endpoints": ["a:1"], "ca": self.ca, "token-file": self.token}
         self.assertEqual(self.configure(text), expected)
 
@@ -75,9 +77,9 @@ class PrecedenceTest(unittest.TestCase):
 
     def test_another_backend_is_not_ignored(self):
         variables = {"LOCKD_BACKEND": "redis://a"}
-        self.assertRaises(lockd.Unsupported, self.configure, "backend: local:///run/locks")
-        self.assertRaises(lockd.Unsupported, self.configure, "endpoints: a:1", variables)
-        settings = self.configure("backend: redis://a", variables, endpoints=["a:1"])
+        self.assertRaises(lockd.Unsupported, self.configure, '{"backend": "local:///run/locks"}')
+        self.assertRaises(lockd.Unsupported, self.configure, '{"endpoints": ["a:1"]}', variables)
+        settings = self.configure('{"backend": "redis://a"}', variables, endpoints=["a:1"])
         self.assertEqual(settings, {"endpoints": ["a:1"]})
 
     def test_file_of_a_node_is_skipped(self):
@@ -87,7 +89,7 @@ class PrecedenceTest(unittest.TestCase):
 
     def test_missing_file_is_not_quoted(self):
         with self.assertRaises(lockd.Invalid) as raised:
-            self.configure("token-file: SECRET")
+            self.configure('{"token-file": "SECRET"}')
         self.assertNotIn("SECRET", str(raised.exception))
 
 

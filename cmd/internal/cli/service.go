@@ -72,7 +72,7 @@ func (s *Service) AddFlags(command *cobra.Command) {
 	AddFleetFlags(s.flags, &s.fleet)
 	s.flags.StringVar(&s.tokenFile, "token-file", "", "authenticate with the token in `FILE` (see lockd token)")
 	s.flags.Var(&s.file, configFlag, "read these settings from `FILE` "+
-		"(default: ~/.config/lockd/client.yaml, then /etc/lockd/client.yaml)")
+		"(default: ~/.config/lockd/client.json, then /etc/lockd/client.json)")
 	s.flags.Lookup(configFlag).Annotations = map[string][]string{TypedOnly: {}} // clientconfig reads the variable
 	s.file.service = s
 	_ = command.RegisterFlagCompletionFunc("backend", completeBackend) // the flag exists

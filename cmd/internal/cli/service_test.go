@@ -17,15 +17,16 @@ import (
 
 func TestSettingsComeFromFlagsOrFile(t *testing.T) {
 	t.Setenv("LOCKD_CONFIG", os.DevNull)
-	file := filepath.Join(t.TempDir(), "client.yaml")
-	require.NoError(t, os.WriteFile(file, []byte("endpoints: [a:1]\nca: /a\ncert: /c\nkey: /k\ntoken-file: /t\n"), 0o600))
+	file := filepath.Join(t.TempDir(), "client.json")
+	const text = `{"endpoints": ["a:1"], "ca": "/a", "cert": "/c", "key": "/k", "token-file": "/t"}`
+	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 	for _, line := range []string{"--config " + file, "--endpoints a:1 --ca /a --cert /c --key /k --token-file /t"} {
 		s := configured(t, line)
 		if s.String() != "lockd://a:1" || s.tls != (certs.Files{CA: "/a", Cert: "/c", Key: "/k"}) || s.tokenFile != "/t" {
 			t.Errorf("%s: %+v", line, *s)
 		}
 	}
-	require.NoError(t, os.WriteFile(file, []byte("backend: local:///a\n"), 0o600))
+	require.NoError(t, os.WriteFile(file, []byte(`{"backend": "local:///a"}`), 0o600))
 	require.True(t, configured(t, "--config "+file).String() == "local:///a", "the file's backend is ignored")
 }
 

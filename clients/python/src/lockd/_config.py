@@ -13,7 +13,7 @@ from .errors import Invalid, Unsupported
 FileName = Union[str, "os.PathLike[str]"]
 
 _DEFAULT_ENDPOINT = "127.0.0.1:7600"
-_FILE_NAME = "client.yaml"
+_FILE_NAME = "client.json"
 _SYSTEM_DIRECTORY = "/etc/lockd"
 _IDENTITY_KEYS = {"cert", "key", "token-file"}
 

@@ -88,9 +88,9 @@ func newCertClient() *cobra.Command {
 		Short: "Issue a client certificate, and write a client configuration",
 		Long: `Issue a certificate that identifies a client as NAME.
 
-With --endpoints, also write DIR/client.yaml, which lists the nodes and these
+With --endpoints, also write DIR/client.json, which lists the nodes and these
 files. lockd and lockapi.Open("") find it once DIR is ~/.config/lockd. For all
-users of a host, use --config to write it to /etc/lockd/client.yaml.`,
+users of a host, use --config to write it to /etc/lockd/client.json.`,
 		Example: `  lockd cert client --ca ca --name deploy --out deploy
   lockd cert client --ca ca --name anna --out ~/.config/lockd \
     --endpoints 10.0.0.1:7600,10.0.0.2:7600,10.0.0.3:7600`,

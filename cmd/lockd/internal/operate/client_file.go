@@ -22,7 +22,7 @@ type clientFile struct {
 func (c *clientFile) add(command *cobra.Command) {
 	command.Flags().StringSliceVar(&c.endpoints, "endpoints", nil,
 		"also write a client configuration for the nodes at `HOST:PORT,...`")
-	command.Flags().StringVar(&c.path, "config", "", "write that configuration to `FILE` (default: DIR/client.yaml)")
+	command.Flags().StringVar(&c.path, "config", "", "write that configuration to `FILE` (default: DIR/client.json)")
 }
 
 // around returns a saver that calls save, which returns the CA, certificate and key files, and then

@@ -29,8 +29,8 @@ func TestIssuedCertificatesWork(t *testing.T) {
 	defer node.Close()
 	require.True(t, time.Until(node.Until()).Round(24*time.Hour) == 48*time.Hour, "--days has no effect")
 	for _, c := range []struct{ flags, file, want string }{
-		{"--out a", "a/client.yaml", `(?s)h:1.*ca: ca.pem.*cert: cert.pem.*key: key.pem`},
-		{"--out b --config etc/c.yaml", "etc/c.yaml", `key: /.*/b/key.pem`},
+		{"--out a", "a/client.json", `(?s)h:1.*"ca": "ca.pem".*"cert": "cert.pem".*"key": "key.pem"`},
+		{"--out b --config etc/c.json", "etc/c.json", `"key": "/.*/b/key.pem"`},
 	} {
 		term.run("cert client --ca ca --name anna "+c.flags, 0, c.file)
 		term.run("cert client --ca ca --name ben --out other --config "+c.file, cli.ExitUsage, "not be overwritten")

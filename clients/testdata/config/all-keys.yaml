@@ -1,5 +1,0 @@
-endpoints: [a:1, b:2]
-ca: ca.pem
-cert: my/cert.pem
-key: /etc/key.pem
-token-file: ../token

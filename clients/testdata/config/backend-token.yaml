@@ -1,2 +1,0 @@
-backend: lockd://a:1,b:2
-token-file: token

@@ -1,4 +1,0 @@
-ca: ca.pem
-endpoints:
-- a:1
-- 'b:2'

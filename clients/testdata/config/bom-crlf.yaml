@@ -1,6 +1,0 @@
-﻿---
-# comment
-endpoints:
-  - a:1
-  - b:2
-ca: ca.pem

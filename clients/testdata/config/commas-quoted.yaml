@@ -1,1 +1,0 @@
-endpoints: "[::1]:1, my_host-2.example:2"

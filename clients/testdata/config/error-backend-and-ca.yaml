@@ -1,2 +1,0 @@
-ca: a
-backend: local:///a

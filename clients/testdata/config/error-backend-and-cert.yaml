@@ -1,2 +1,0 @@
-backend: local:///a
-cert: a

@@ -1,3 +1,0 @@
-endpoints:
-  - a:1
-  -b:2

@@ -1,4 +1,0 @@
-endpoints:
-  - a:1
-endpoints:
-  - b:2

@@ -1,3 +1,0 @@
-ca: a
-cert: b
-ca: a

@@ -1,2 +1,0 @@
-endpoints:
-ca: a

@@ -1,3 +1,0 @@
-ca: a
-endpoints:
-# - a:1

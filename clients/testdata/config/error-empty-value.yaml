@@ -1,3 +1,0 @@
-cert: a
-ca:
-key: b

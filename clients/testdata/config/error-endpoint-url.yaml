@@ -1,1 +1,0 @@
-endpoints: http://a:1

@@ -1,1 +1,0 @@
-endpoints: é:1

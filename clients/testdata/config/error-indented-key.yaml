@@ -1,2 +1,0 @@
-# comment
-  ca: a

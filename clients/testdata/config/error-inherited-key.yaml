@@ -1,1 +1,0 @@
-constructor: a

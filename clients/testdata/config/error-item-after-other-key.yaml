@@ -1,4 +1,0 @@
-endpoints:
-  - a:1
-ca: a
-  - b:2

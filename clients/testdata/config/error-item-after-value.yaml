@@ -1,2 +1,0 @@
-endpoints: a:1
-  - b:2

@@ -1,2 +1,0 @@
-ca: a
-# comment endpoints: a:1

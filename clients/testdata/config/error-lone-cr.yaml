@@ -1,1 +1,0 @@
-# commentendpoints: a:1

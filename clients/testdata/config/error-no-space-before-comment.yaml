@@ -1,2 +1,0 @@
-endpoints:# nodes
-  - a:1

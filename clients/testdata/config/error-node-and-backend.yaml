@@ -1,2 +1,0 @@
-listen: a:1
-backend: local:///a

@@ -1,2 +1,0 @@
-endpoints: a:1
-listen: a:1

@@ -1,1 +1,0 @@
-endpoints: a:0

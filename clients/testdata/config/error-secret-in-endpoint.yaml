@@ -1,1 +1,0 @@
-endpoints: me:lockd_SECRETSECRETSECRETSECRET22@a:1

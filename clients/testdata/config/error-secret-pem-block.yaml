@@ -1,3 +1,0 @@
-key: |
-  -----BEGIN PRIVATE KEY-----
-  SECRET

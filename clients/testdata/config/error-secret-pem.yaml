@@ -1,1 +1,0 @@
-key: "-----BEGIN PRIVATE KEY----- SECRET"

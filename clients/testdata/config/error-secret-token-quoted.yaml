@@ -1,1 +1,0 @@
-token-file: "lockd_SECRETSECRETSECRETSECRET22"

@@ -1,2 +1,0 @@
-ca: a
-cert:	b

@@ -1,2 +1,0 @@
-ca: a
-endpoint: a:1

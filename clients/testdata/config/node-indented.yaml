@@ -1,2 +1,0 @@
-  join: a:1
-  'data-dir' : /data

@@ -1,2 +1,0 @@
-# listen: a, data-dir: b
-ca: ca.pem # a, node-id: n1

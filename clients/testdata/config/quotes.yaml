@@ -1,4 +1,0 @@
-ca: "it's: here"
-cert: 'say "a\b"'
-key: it's "plain"
-token-file: "null"

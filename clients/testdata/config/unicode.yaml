@@ -1,2 +1,0 @@
-ca: clé/证书🔑.pem
-cert:  c 
