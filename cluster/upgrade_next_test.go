@@ -20,7 +20,9 @@ import (
 
 // acquireAtLatest returns a command that requires LevelLatest: see fsm/api/level_next.go.
 func (p *testSession) acquireAtLatest() api.Command {
-	return p.acquire("next-level", 0)
+	c := p.acquire("next-level", 0)
+	c.Specs[0].Mode = api.Shared
+	return c
 }
 
 // newOlderCluster starts a cluster whose nodes announce only level 1.

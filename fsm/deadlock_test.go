@@ -32,7 +32,7 @@ type lockers struct {
 const lockerSessions = 4
 
 func newLockers(t *testing.T, seed uint64) *lockers {
-	p := &lockers{t: t, r: rand.New(rand.NewPCG(seed, 1)), s: New()}
+	p := &lockers{t: t, r: rand.New(rand.NewPCG(seed, 1)), s: NewAt(api.LevelFirst)}
 	for i := range lockerSessions {
 		apply(p.s, api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: uint64(i) + 1}, Secret: api.Secret{1}, TTL: api.Hour})
 	}

@@ -96,7 +96,6 @@ func TestGoldenSearches(t *testing.T) {
 		sum, deadlocks := crc32.NewIEEE(), 0
 		for seed := range uint64(60) {
 			p := newLockers(t, seed)
-			p.s.level = api.LevelFirst
 			p.choosy = seed%3 == 0
 			for range 25 {
 				if all := p.grants(); len(all) > 0 && p.r.IntN(4) == 0 {
