@@ -2,18 +2,24 @@ package fleet
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
+	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/dial"
 	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/serving/overview"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
@@ -83,6 +89,7 @@ func TestHandlerInEveryRole(t *testing.T) {
 		})
 	}
 	f.requireNeedsKey(spare)
+	f.requireManaged(spare)
 
 	f.crash(without(all, spare)...)
 	require.Eventually(t, "the spare to report the quorum loss", func() bool {
@@ -129,4 +136,27 @@ func (f *testFleet) requireNeedsKey(spare *testReplica) {
 	require.NoError(f.t, err)
 	require.NoError(f.t, response.Body.Close())
 	require.True(f.t, response.StatusCode == http.StatusUnauthorized, "without the key: "+response.Status)
+}
+
+// requireManaged checks that an operator who knows only a spare's address can act. The spare itself
+// cannot, and says so at once.
+func (f *testFleet) requireManaged(spare *testReplica) {
+	own, err := certs.Fleet{Key: []byte(testKey)}.Client("operator")
+	require.NoError(f.t, err)
+	open := func(connect dial.Func) *operator.Client {
+		nodes, err := operator.Open([]string{spare.config.Listen}, remote.Options{Credentials: own, Dial: connect})
+		require.NoError(f.t, err)
+		f.t.Cleanup(nodes.Close)
+		return nodes
+	}
+	nodes := open(nil)
+	held, _, err := nodes.Hold(f.context(), admin.Hold{Name: "deploy", By: admin.Person{Key: "key"}})
+	require.True(f.t, held, fmt.Sprint("want the hold: ", err))
+	ended, err := nodes.ForceRelease(f.context(), "deploy", 0, 0)
+	require.True(f.t, ended.Grants == 1, fmt.Sprint("want the hold to be revoked: ", err))
+	require.NoError(f.t, nodes.SaveSnapshot(f.context(), io.Discard))
+
+	onlySpare := open(func(ctx context.Context, _ string) (net.Conn, error) { return dial.TCP(ctx, spare.config.Listen) })
+	err = onlySpare.SaveSnapshot(f.context(), io.Discard)
+	require.True(f.t, strings.Contains(fmt.Sprint(err), "use a member"), fmt.Sprint("want a member's address: ", err))
 }

@@ -104,7 +104,7 @@ func TestAccess(t *testing.T) {
 		}
 		outcomes[l.Identity+" "+l.Protocol+" "+l.Outcome] = true
 	}
-	for _, want := range []string{"app gRPC denied", " gRPC denied", "app Redis denied", "ops gRPC done", " HTTP denied"} {
+	for _, want := range []string{"app gRPC denied", " gRPC denied", "app Redis denied", "ops HTTP done", " HTTP denied"} {
 		if !outcomes[want] {
 			t.Errorf("the audit log has no line %q:\n%s", want, text)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/serving/overview"
 )
 
 // A node without a log knows no locks, so it relays reads to a member. Otherwise its dashboard
@@ -28,18 +29,24 @@ func relayedActions() []string {
 
 func isRelayed(r *http.Request) bool { return r.Header.Get(headerRelayed) != "" }
 
-// relay serves a read from a member if this node has no log. If served is false, the node itself
-// must serve the request.
+// relay serves a read from a member if this node has no log, and rejects an operator's action,
+// which would wait in vain. If served is false, the node itself must serve the request.
 func (s *Server) relay(w http.ResponseWriter, r *http.Request, action string) (served bool, err error) {
-	if s.toMembers == nil || !slices.Contains(relayedActions(), action) {
+	acts := s.service.Guard.IsAct(action) && action != declareLost
+	if s.toMembers == nil || !acts && !slices.Contains(relayedActions(), action) {
 		return false, nil
 	}
 	members := s.toMembers.Members(r.Context())
 	if len(members) == 0 {
 		return false, nil
 	}
+	if action == overview.ChangeMembers { // dispatch has checked the other actions
+		if err := access.From(r.Context()).Check(action); err != nil {
+			return true, err
+		}
+	}
 	// A member sees this node's rights, which equal the client's only without a policy.
-	if isRelayed(r) || s.service.Guard.HasPolicy() {
+	if acts || isRelayed(r) || s.service.Guard.HasPolicy() {
 		return true, newHTTPError(http.StatusServiceUnavailable, "this node has no log: use a member, such as "+members[0])
 	}
 	if err := s.checkRelayed(r, action); err != nil {

@@ -1389,7 +1389,7 @@ type InspectResponse struct {
 	AtNanos       int64                  `protobuf:"varint,2,opt,name=at_nanos,json=atNanos,proto3" json:"at_nanos,omitempty"` // machine time of the state
 	Locks         []*Lock                `protobuf:"bytes,3,rep,name=locks,proto3" json:"locks,omitempty"`
 	More          bool                   `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"` // there are more; call again with after set to the last one
-	Jobs          *JobPage               `protobuf:"bytes,5,opt,name=jobs,proto3" json:"jobs,omitempty"`  // if the request is for jobs, unless the node is too old to know them
+	Jobs          *JobPage               `protobuf:"bytes,5,opt,name=jobs,proto3" json:"jobs,omitempty"`  // if the request is for jobs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
