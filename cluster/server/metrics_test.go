@@ -108,7 +108,8 @@ func TestOnlyUsedMetricsAreStable(t *testing.T) {
 		used = append(used, m[1])
 	}
 	slices.Sort(used)
-	if used = slices.Compact(used); !slices.Equal(stableMetrics(), used) {
+	used = slices.Compact(used)
+	if !slices.Equal(stableMetrics(), used) {
 		t.Errorf("stableMetrics returns %q, want those that packaging/monitoring uses: %q", stableMetrics(), used)
 	}
 	page, text := read("docs/reference/metrics.md"), exposition(t, fullCounts(t))
