@@ -86,7 +86,7 @@ func runFiles(t *testing.T, pattern, program string, args ...string) {
 				cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 				cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 				if out, err := cmd.CombinedOutput(); err != nil {
-					t.Errorf("%v\n%s", err, out)
+					t.Errorf("got %v\n%s\nwant no error", err, out)
 				}
 			})
 		})

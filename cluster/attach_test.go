@@ -55,12 +55,12 @@ func TestGrantReachesItsNode(t *testing.T) {
 	held := w.do(w.leader(), holder.acquire("n", 0))
 	acquire := waiter.acquire("n", api.Forever)
 	if r := w.do(w.follower(), acquire); r.Status != api.StatusQueued || r.Position != 1 {
-		t.Fatalf("%+v", r)
+		t.Fatalf("got %+v; want it queued first", r)
 	}
 	w.do(w.leader(), holder.release(held.Grant))
 	o := w.next(events)
 	if o.Kind != api.OutcomeGranted || o.Key != acquire.Key() || o.Event != 1 || o.Result.Token <= held.Token {
-		t.Errorf("%+v", o)
+		t.Errorf("got %+v; want the grant as event 1, with a higher token", o)
 	}
 }
 
@@ -78,7 +78,7 @@ func TestGrantComesFromTheLeader(t *testing.T) {
 	o := w.next(events)
 	follower.stateMachine.mu.Unlock()
 	if o.Kind != api.OutcomeGranted {
-		t.Errorf("%+v", o)
+		t.Errorf("got %+v; want a grant", o)
 	}
 }
 
@@ -98,12 +98,12 @@ func TestAttachRedeliversMissedEvents(t *testing.T) {
 	})
 	first := p.attach(at, ctx, 1)
 	if o := w.next(first); o.Kind != api.OutcomeLoss || o.Event != 1 || o.Result.Status != api.StatusMaxHold {
-		t.Errorf("%+v", o)
+		t.Errorf("got %+v; want the loss by max hold as event 1", o)
 	}
 	// The event is not acknowledged, so a later attach gets it too.
 	second := p.attach(at, ctx, 2)
 	if o := w.next(second); o.Kind != api.OutcomeLoss || o.Event != 1 {
-		t.Errorf("%+v", o)
+		t.Errorf("got %+v; want the loss as event 1 again", o)
 	}
 	// The event is acknowledged, so it is not redelivered.
 	a := p.attachment(3)
@@ -112,7 +112,7 @@ func TestAttachRedeliversMissedEvents(t *testing.T) {
 	require.NoError(t, err)
 	w.want(at, p.next(api.Command{Op: api.OpClose, Seen: 1}), api.StatusOK)
 	if o := w.next(third); o.Kind != api.OutcomeEnded {
-		t.Errorf("%+v", o)
+		t.Errorf("got %+v; want the session's end", o)
 	}
 	w.closed(third)
 	_, err = at.Attach(ctx, a)
@@ -132,7 +132,7 @@ func TestAttachNeedsTheSecret(t *testing.T) {
 	assert.ErrorIs(t, err, lockapi.ErrDenied, "without the secret")
 	w.do(at, p.next(api.Command{Op: api.OpClose}))
 	if o := w.next(events); o.Kind != api.OutcomeEnded {
-		t.Errorf("%+v", o)
+		t.Errorf("got %+v; want the session's end", o)
 	}
 }
 
@@ -163,7 +163,7 @@ func TestAttachToAStoppedNode(t *testing.T) {
 	node.internal().Subscribe(p.attachment(2), nil, func(err error) { later <- err })
 	for _, err := range []error{err, <-later} {
 		if !errors.Is(err, lockapi.ErrClosed) || errors.Is(err, lockapi.ErrUnavailable) {
-			t.Error(err)
+			t.Errorf("got %v; want ErrClosed, and not ErrUnavailable", err)
 		}
 	}
 }

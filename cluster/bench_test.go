@@ -38,7 +38,7 @@ func BenchmarkCycle(b *testing.B) {
 						for left.Add(-1) >= 0 {
 							got := w.do(node, p.sliding(p.acquire(name, 0)))
 							if got.Status != api.StatusOK {
-								b.Errorf("%+v", got)
+								b.Errorf("got %+v; want StatusOK", got)
 								return
 							}
 							w.do(node, p.sliding(p.release(got.Grant)))

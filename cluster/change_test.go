@@ -36,7 +36,7 @@ func TestWaitingChangeDoesNotBlockOthers(t *testing.T) {
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.PromoteMember, ID: demoted.id})
 	cancel()
 	if err := <-done; !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), "nothing was changed") {
-		t.Error(err)
+		t.Errorf("got %v; want ErrRefused that says that nothing was changed", err)
 	}
 }
 
@@ -133,7 +133,7 @@ func (w *testCluster) executeStep(q peers.Request) {
 	w.until("a step", func() bool {
 		refusal := w.leader().members.ExecuteStep(w.t.Context(), q)
 		if refusal.Code == peers.RefusedInvalidStep {
-			w.t.Fatal(refusal.Reason)
+			w.t.Fatalf("got %v; want a valid step", refusal.Reason)
 		}
 		return refusal == peers.Refusal{}
 	})

@@ -38,11 +38,11 @@ func TestClients(t *testing.T) {
 			MaxHold: time.Hour,
 		})
 		if err != nil || r.Status != api.StatusOK {
-			t.Fatal(r.Status, err)
+			t.Fatalf("got %v, %v; want %v", r.Status, err, api.StatusOK)
 		}
 		if r, err := delegate.Write(ctx, identity, []api.Write{{Name: "redis " + identity, Kind: api.WritePut, Value: "v"}},
 			0); err != nil || r.Status != api.StatusOK {
-			t.Fatal(r.Status, err)
+			t.Fatalf("got %v, %v; want %v", r.Status, err, api.StatusOK)
 		}
 		lease, err := delegate.Keyspace(ctx, identity, &keyspace.Request{Kind: keyspace.Grant, TTL: 60}, 0)
 		require.NoError(t, err)
@@ -53,7 +53,7 @@ func TestClients(t *testing.T) {
 		if a, err := delegate.Keyspace(ctx, identity, &keyspace.Request{
 			Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{put, locks}},
 		}, 0); err != nil || a.Code != keyspace.OK {
-			t.Fatal(a, err)
+			t.Fatalf("got %v, %v; want success", a, err)
 		}
 	}
 	find := func(f api.ClientFilter) admin.Clients {
@@ -79,7 +79,7 @@ func TestClients(t *testing.T) {
 	waiting := func(name string) int {
 		v, err := n.Inspect(ctx, backend.Query{Name: name})
 		if err != nil || len(v.Locks) == 0 {
-			t.Fatal(v, err)
+			t.Fatalf("got %v, %v; want some locks", v, err)
 		}
 		return len(v.Locks[0].Waiters)
 	}
@@ -104,7 +104,7 @@ func TestClients(t *testing.T) {
 		t.Errorf("no identity: %v", err)
 	}
 	if ended, err := n.internal().EndIdentity(ctx, "mallory"); ended < 6 || err != nil {
-		t.Errorf("%d, %v", ended, err)
+		t.Errorf("got %d, %v; want at least 6 ended", ended, err)
 	}
 	if left := find(api.ClientFilter{Identity: "mallory"}); len(left.Sessions) > 0 {
 		t.Errorf("sessions that are left: %+v", left.Sessions)

@@ -31,7 +31,7 @@ func TestOverriddenFieldsAreRejected(t *testing.T) {
 	} {
 		c.ID, c.DataDir, c.Internal = "a", "data", serving.Wiring{Port: port}
 		if err := c.Validate(); (err == nil) != (c.field == "") || err != nil && !strings.Contains(err.Error(), c.field) {
-			t.Errorf("%s %s: %v", c.field, c.Listen, err)
+			t.Errorf("%s %s: got %v; want an error only about that field, if any", c.field, c.Listen, err)
 		}
 	}
 }

@@ -79,7 +79,7 @@ func TestConfigFields(t *testing.T) {
 			tc.change(&c)
 			err := c.Validate()
 			if tc.want == "" && err != nil {
-				t.Fatal(err)
+				t.Fatalf("got %v; want no error", err)
 			}
 			if tc.want != "" && (err == nil || !strings.Contains(err.Error(), tc.want)) {
 				t.Fatalf("%v, want %q", err, tc.want)
@@ -92,14 +92,14 @@ func TestConfigDefaults(t *testing.T) {
 	c := testConfig().withDefaults()
 	if c.Logger == nil || c.HeartbeatTimeout != 700*time.Millisecond || c.SnapshotBytes != 64<<20 ||
 		c.SnapshotInterval != 0 || c.TrailingLogs != 1024 {
-		t.Fatalf("%+v", c)
+		t.Fatalf("got %+v; want the defaults", c)
 	}
 	bound := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 4711}
 	if got := c.advertised(bound); got != "127.0.0.1:4711" {
-		t.Fatal(got)
+		t.Fatalf("got %v; want %v", got, "127.0.0.1:4711")
 	}
 	c.Advertise = "n1.example:7600"
 	if got := c.advertised(bound); got != "n1.example:7600" {
-		t.Fatal(got)
+		t.Fatalf("got %v; want %v", got, "n1.example:7600")
 	}
 }

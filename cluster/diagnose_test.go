@@ -35,7 +35,7 @@ func TestEmbeddedClientExplainsWait(t *testing.T) {
 	defer cancel()
 	_, err = client.Inspect(ctx, "x")
 	if !errors.Is(err, lockapi.ErrUnavailable) || !strings.Contains(err.Error(), want) {
-		t.Error(err)
+		t.Errorf("got %v; want ErrUnavailable with %q", err, want)
 	}
 }
 
@@ -52,11 +52,11 @@ func TestNextStartIsReported(t *testing.T) {
 	require.NoError(t, err)
 	defer n.Close()
 	if text := n.condition().Files; !strings.HasPrefix(text, "line; line") || len(text) > problemSizeMax+len("...") {
-		t.Error(text)
+		t.Errorf("got %v; want one line of limited size", text)
 	}
 	require.NoError(t, n.internal().CheckDataDir())
 	require.NoError(t, os.RemoveAll(dir))
 	if err := n.internal().CheckDataDir(); err == nil || !strings.Contains(err.Error(), "lockd members replace a a ") {
-		t.Error(err)
+		t.Errorf("got %v; want an error with %q", err, "lockd members replace a a ")
 	}
 }

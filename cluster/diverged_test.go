@@ -82,7 +82,7 @@ func TestDivergedLeaderStops(t *testing.T) {
 	w.want(wrong, q.acquire("m", 0), api.StatusBusy)
 	for _, c := range w.all() {
 		if err := c.Err(); err != nil {
-			t.Errorf("%s: %v", c.id, err)
+			t.Errorf("%s: got %v; want no error", c.id, err)
 		}
 	}
 }
@@ -122,7 +122,7 @@ func TestMismatchWithoutQuorum(t *testing.T) {
 			t.Errorf("%s takes a snapshot", c.id)
 		}
 		if err := c.Err(); err != nil {
-			t.Errorf("%s: %v", c.id, err)
+			t.Errorf("%s: got %v; want no error", c.id, err)
 		}
 	}
 	for i, a := range asked {

@@ -59,6 +59,6 @@ func TestEntriesResentAfterASnapshot(t *testing.T) {
 	}
 	var a raft.AppendEntriesResponse
 	if err := leader.raftTransport.AppendEntries(at.Server(), at.Raft(), q, &a); err != nil || !a.Success {
-		t.Errorf("%+v, %v", a, err)
+		t.Errorf("got %+v, %v; want success", a, err)
 	}
 }

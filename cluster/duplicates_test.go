@@ -27,18 +27,18 @@ func TestDuplicatesThroughSeveralNodes(t *testing.T) {
 	}
 	for _, a := range asked {
 		if got := a.response(); got.err != nil {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v; want a response", got)
 		}
 	}
 	for _, n := range others {
 		// Once this node has applied a read, it has also applied the duplicates.
 		ctx, cancel := w.context()
 		if _, err := n.Inspect(ctx, backend.Query{Name: "x"}); err != nil {
-			t.Errorf("%s: %v", n.id, err)
+			t.Errorf("%s: got %v; want no error", n.id, err)
 		}
 		cancel()
 		if err := n.Err(); err != nil {
-			t.Errorf("%s: %v", n.id, err)
+			t.Errorf("%s: got %v; want no error", n.id, err)
 		}
 	}
 }

@@ -145,11 +145,11 @@ func TestEmbeddedClientOfAFailedNode(t *testing.T) {
 	for range 2 { // one that was sent, and one that was not
 		if g, err := client.Mutex("n").Acquire(t.Context()); !errors.Is(err, lockapi.ErrClosed) ||
 			errors.Is(err, lockapi.ErrUnavailable) {
-			t.Errorf("%v, %v", g, err)
+			t.Errorf("got %v, %v; want ErrClosed, and not ErrUnavailable", g, err)
 		}
 	}
 	if _, err := waits.Result(); !errors.Is(err, lockapi.ErrClosed) || errors.Is(err, lockapi.ErrUnavailable) {
-		t.Error(err)
+		t.Errorf("got %v; want ErrClosed, and not ErrUnavailable", err)
 	}
 	<-held.Context().Done()
 	assert.NoError(t, client.Close(t.Context()))

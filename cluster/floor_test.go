@@ -105,7 +105,7 @@ func TestWrongClockIsReported(t *testing.T) {
 	w := newClusterIn(t, 2033)
 	last := w.grant("first")
 	if problem := w.leader().condition().Floor; problem != "" {
-		t.Error(problem)
+		t.Errorf("got %v; want none", problem)
 	}
 	for year, want := range map[int]string{2031: "lost before 2033-01-01", 2060: "implausible clock"} {
 		w.years = []int{year}
@@ -131,6 +131,6 @@ func TestRestoreWithClockBehind(t *testing.T) {
 func TestRestoreNeedsClockOrToken(t *testing.T) {
 	_, err := newClusterIn(t, 2060).leader().RestoreSnapshot(t.Context(), nil, admin.Restore{NoBackup: true})
 	if !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), "--min-token") {
-		t.Error(err)
+		t.Errorf("got %v; want ErrRefused that mentions --min-token", err)
 	}
 }

@@ -103,11 +103,11 @@ func TestWatchOfAnotherLog(t *testing.T) {
 		})
 		late, is := errors.AsType[*backend.TooLateError](err)
 		if !is {
-			t.Fatalf("%s: %v", n.id, err)
+			t.Fatalf("%s: got %v; want a TooLateError", n.id, err)
 		}
 		status, _ := n.Status(w.ctx())
 		if events, err := first(n, late.Oldest); err != nil || events.Index != 1 || events.Cluster != status.ClusterID {
-			t.Errorf("%s: %+v, %v", n.id, events, err)
+			t.Errorf("%s: got %+v, %v; want the first entry of this cluster", n.id, events, err)
 		}
 	}
 	leader, behind := w.leaderAndFollower()

@@ -33,7 +33,7 @@ func TestFullDisk(t *testing.T) {
 	<-c.Done()
 	if err := c.Err(); !errors.Is(err, failure.ErrStorage) || !errors.Is(err, syscall.ENOSPC) ||
 		!strings.Contains(err.Error(), "free some space") {
-		t.Error(err)
+		t.Errorf("got %v; want ErrStorage and ENOSPC, with advice", err)
 	}
 	w.kill(c)
 	w.restart(c)
@@ -71,7 +71,7 @@ func TestOpenSaysWhatToDo(t *testing.T) {
 		{"b", n.cfg.DataDir, "127.0.0.1:0", "give this node its own directory"},
 	} {
 		if err := open(c.id, c.dir, c.listen); err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("%+v: got %v; want an error with %q", c, err, c.says)
 		}
 	}
 	after, err := os.ReadFile(filepath.Join(dir, datadir.IdentityFile))

@@ -64,7 +64,7 @@ func (w *testCluster) keyspaceRequest(p *testSession, r keyspace.Request) {
 	w.t.Helper()
 	if r := w.do(w.leader(),
 		p.next(api.Command{Op: api.OpKeyspace, Body: string(fsm.AppendKeyspaceRequest(nil, &r))})); r.Status != api.StatusOK {
-		w.t.Fatalf("%+v", r)
+		w.t.Fatalf("got %+v; want StatusOK", r)
 	}
 }
 
@@ -91,7 +91,7 @@ func TestInterruptedRestore(t *testing.T) {
 	}
 	for range 2 { // even when complete, since the response may be lost
 		if done, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()), o); err != nil || done.Keys != 1 {
-			t.Fatalf("%+v, %v", done, err)
+			t.Fatalf("got %+v, %v; want one restored key", done, err)
 		}
 	}
 	w.open(a, lockapi.DefaultTTL)
@@ -106,7 +106,7 @@ func TestRestoreWithALongLease(t *testing.T) {
 	require.NoError(t, w.leader().SaveSnapshot(t.Context(), &file))
 	if _, err := w.leader().RestoreSnapshot(t.Context(), &file, admin.Restore{}); !errors.Is(err,
 		backend.ErrRefused) || !strings.Contains(err.Error(), "lease") || w.leader().machine.InGracePeriod() {
-		t.Error(err)
+		t.Errorf("got %v; want ErrRefused because of the lease, and no grace period", err)
 	}
 }
 
@@ -141,6 +141,6 @@ func TestLongestTTL(t *testing.T) {
 	node := newTestCluster(t, 1, nil).leader()
 	if _, err := node.RestoreSnapshot(t.Context(), nil,
 		admin.Restore{NoBackup: true, LongestTTL: 25 * time.Hour}); !errors.Is(err, lockapi.ErrInvalid) {
-		t.Errorf("25h: %v", err)
+		t.Errorf("25h: got %v; want ErrInvalid", err)
 	}
 }

@@ -74,7 +74,7 @@ func TestGrowFromOneNode(t *testing.T) {
 			}
 		})
 	if !errors.Is(err, backend.ErrRefused) || len(a.members.Nodes()) != 1 {
-		t.Errorf("%v; %+v", err, a.members.Nodes())
+		t.Errorf("got %v; %+v; want ErrRefused, and still one node", err, a.members.Nodes())
 	}
 	for _, id := range []string{"b", "c"} {
 		n := w.add(id)

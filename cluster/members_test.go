@@ -246,7 +246,7 @@ func TestMemberThatIsNeededStays(t *testing.T) {
 				return refusal.Code != peers.RefusedUnavailable
 			})
 			if refusal.Code != peers.RefusedUnreachable || !strings.Contains(refusal.Reason, "1 of 2 voters") {
-				t.Errorf("%s: %v", action, refusal)
+				t.Errorf("%s: got %v; want a refusal because only 1 of 2 voters would work", action, refusal)
 			}
 		}
 	}
@@ -275,7 +275,7 @@ func TestBackup(t *testing.T) {
 	start := leader.machine.Facts().Now
 	done, err := restore(w.follower(), admin.Restore{})
 	if err != nil || done.Quiet != lockapi.DefaultTTL {
-		t.Fatalf("%+v, %v", done, err)
+		t.Fatalf("got %+v, %v; want a wait of one default TTL", done, err)
 	}
 	w.until("it to say why it is not ready", func() bool {
 		err := leader.Ready() // nil until it applies the restore, if it is no longer the leader

@@ -146,6 +146,6 @@ func TestPendingCommandsAreCounted(t *testing.T) {
 	n := openEmpty(t, Config{})
 	n.internal().Submit(*clustertest.Release(1, 1), func(api.Key, api.Result, error) {})
 	if m := n.internal().Metrics(); m.Pending != 1 || m.Ready || m.Leader {
-		t.Errorf("%+v", m)
+		t.Errorf("got %+v; want one pending command at a node that is not ready", m)
 	}
 }

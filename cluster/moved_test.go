@@ -46,7 +46,7 @@ func (w *testCluster) grants(c *testNode) {
 	p := w.open(c, lockapi.DefaultTTL)
 	r := w.do(c, p.acquire("after a move", 0))
 	if r.Status != api.StatusOK {
-		w.t.Fatalf("%+v", r)
+		w.t.Fatalf("got %+v; want StatusOK", r)
 	}
 	w.do(c, p.release(r.Grant))
 }
@@ -154,7 +154,7 @@ func (w *testCluster) copyOf(c *testNode) string {
 	dir := filepath.Join(w.t.TempDir(), c.id)
 	clustertest.CopyDir(w.t, filepath.Join(w.dir, c.id), dir)
 	if err := os.Remove(filepath.Join(dir, datadir.LockFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
-		w.t.Fatal(err)
+		w.t.Fatalf("got %v; want the lock file to be removed", err)
 	}
 	return dir
 }

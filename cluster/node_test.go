@@ -42,15 +42,15 @@ func TestInspectIsLinearizable(t *testing.T) {
 	}
 	page, err := w.follower().Inspect(ctx, backend.Query{Prefix: "n/", After: "n/0", Limit: 3})
 	if err != nil || len(page.Locks) != 3 || !page.More || page.Locks[0].Name != "n/1" {
-		t.Errorf("%+v, %v", page, err)
+		t.Errorf("got %+v, %v; want three locks from n/1, and another page", page, err)
 	}
 	stale, err := w.leader().Inspect(ctx, backend.Query{Stale: true})
 	if err != nil || len(stale.Locks) != 5 {
-		t.Errorf("%+v, %v", stale, err)
+		t.Errorf("got %+v, %v; want five locks", stale, err)
 	}
 	for _, q := range []backend.Query{{Limit: -1}, {Limit: 1001}, {Name: "a\x00"}, {Prefix: "\xff"}} {
 		if _, err := w.leader().Inspect(ctx, q); !errors.Is(err, lockapi.ErrInvalid) {
-			t.Errorf("%+v: %v", q, err)
+			t.Errorf("%+v: got %v; want ErrInvalid", q, err)
 		}
 	}
 }
@@ -123,7 +123,7 @@ func TestStatus(t *testing.T) {
 		})
 	}
 	if got := w.leader().Capabilities(); got.Survives != capability.SurvivesMinority || got.Backend == "" {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v; want a named backend that survives a minority", got)
 	}
 }
 
@@ -174,7 +174,7 @@ func TestReadyNeedsALeader(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
 	defer cancel()
 	if err := alone.WaitReady(ctx); !errors.Is(err, leader.ErrNoLeader) || !errors.Is(err, context.DeadlineExceeded) {
-		t.Error(err)
+		t.Errorf("got %v; want ErrNoLeader and the context's error", err)
 	}
 }
 
@@ -237,17 +237,17 @@ func TestMalformedCommandIsNotSent(t *testing.T) {
 	before := c.machine.Facts().Applied
 	r := w.do(c, api.Command{Op: api.OpExtend, Session: 1, Seq: 1})
 	if r.Status != api.StatusInvalid || r.Limit != api.LimitMaxHold || r.Index != 0 {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want StatusInvalid for the max hold, without an entry", r)
 	}
 	if got := w.submit(c, api.Command{}).response(); got.err != nil || got.result.Status != api.StatusLevel {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v; want StatusLevel", got)
 	}
 	if now := c.machine.Facts().Applied; now != before {
 		t.Errorf("%d entries for nothing", now-before)
 	}
 	forged := api.Command{Op: api.OpLevel, Nonce: backend.NewNonce(), Level: api.LevelLatest}
 	if got := w.submit(c, forged).response(); !errors.Is(got.err, lockapi.ErrInvalid) {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v; want ErrInvalid", got)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -256,7 +256,7 @@ func TestMalformedCommandIsNotSent(t *testing.T) {
 	cancel()
 	if _, err := c.Do(ctx, *clustertest.Release(1, 1)); !errors.Is(err, lockapi.ErrUnavailable) ||
 		!errors.Is(err, context.Canceled) {
-		t.Error(err)
+		t.Errorf("got %v; want ErrUnavailable and the context's error", err)
 	}
 }
 

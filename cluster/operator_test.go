@@ -43,7 +43,7 @@ func TestBackupsNameTheirOrigin(t *testing.T) {
 		origin, _, err := backup.Read(file)
 		require.NoError(t, err)
 		if origin.ClusterID != n.identity.ClusterID().String() || origin.Node != "a" || origin.SavedAt.IsZero() {
-			t.Errorf("%+v", origin)
+			t.Errorf("got %+v; want this cluster, node a and a time", origin)
 		}
 	}
 }

@@ -70,7 +70,7 @@ func TestDelayedCommandsOfAPartitionedNode(t *testing.T) {
 	late[4].wantStatus("of a fenced session", api.StatusSessionGone)
 	for _, name := range []string{"withdrawn", "refused", "ended", "fenced"} {
 		if v := w.inspect(name); len(v.Holders)+len(v.Waiters) != 0 {
-			t.Errorf("%q: %+v", name, v)
+			t.Errorf("%q: got %+v; want no holder and no waiter", name, v)
 		}
 	}
 	if v := w.inspect("kept"); len(v.Holders) != 1 || v.Holders[0].Token != given.Token {
@@ -107,7 +107,7 @@ func TestLossIsReportedAfterAttach(t *testing.T) {
 	defer operator.Close(ctx)
 	for name, p := range map[string]*testSession{"a": moves, "b": stays} {
 		if r, err := operator.Force(ctx, name, p.id, 0, 0); err != nil || r.Value != 1 {
-			t.Fatalf("%s: %+v, %v", name, r, err)
+			t.Fatalf("%s: got %+v, %v; want one grant ended", name, r, err)
 		}
 	}
 	w.kill(dies)

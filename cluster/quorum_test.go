@@ -22,15 +22,15 @@ func TestQuorumLoss(t *testing.T) {
 		t.Errorf("a backup: %v", err)
 	}
 	if s, err := nodes[0].Status(t.Context()); err != nil || !strings.Contains(s.Waiting, "no response from b, c") {
-		t.Errorf("%+v, %v", s, err)
+		t.Errorf("got %+v, %v; want a status that names b and c", s, err)
 	}
 	if err := nodes[0].Ready(); err == nil || !strings.Contains(err.Error(), "no response from b, c") {
-		t.Errorf("%v", err)
+		t.Errorf("got %v; want an error with %q", err, "no response from b, c")
 	}
 	w.restart(nodes[2])
 	w.ready(nodes[0])
 	if s, err := nodes[0].Status(t.Context()); err != nil || s.Waiting != "" {
-		t.Errorf("%+v, %v", s, err)
+		t.Errorf("got %+v, %v; want no problem", s, err)
 	}
 	w.save(nodes[0])
 }

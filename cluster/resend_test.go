@@ -96,7 +96,7 @@ func (w *testCluster) lose(at *testNode, commands int32) *lossySender {
 func (a *submission) wantOK() {
 	a.w.t.Helper()
 	if got := a.response(); got.err != nil || got.result.Status != api.StatusOK {
-		a.w.t.Errorf("%+v", got)
+		a.w.t.Errorf("got %+v; want StatusOK", got)
 	}
 }
 

@@ -67,11 +67,11 @@ func TestAwaitBackup(t *testing.T) {
 	for _, c := range nodes {
 		w.ready(c)
 		if s, err := c.Status(t.Context()); err != nil || s.AwaitsBackup || !slices.Equal(s.Predecessors, []string{lost}) {
-			t.Errorf("%+v, %v", s, err)
+			t.Errorf("got %+v, %v; want a restored cluster that names its predecessor", s, err)
 		}
 		if v, err := c.Inspect(t.Context(), backend.Query{Name: "job"}); err != nil ||
 			v.Locks[0].Stored.Value != "checkpoint" {
-			t.Errorf("%+v, %v", v, err)
+			t.Errorf("got %+v, %v; want the value from the backup", v, err)
 		}
 	}
 }
@@ -96,7 +96,7 @@ func TestRestoreWithoutABackup(t *testing.T) {
 	const last = api.TokenExact
 	done, err := a.RestoreSnapshot(t.Context(), nil, admin.Restore{NoBackup: true, MinToken: last, ClientsStopped: true})
 	if err != nil || done.Floor != last {
-		t.Fatalf("%+v, %v", done, err)
+		t.Fatalf("got %+v, %v; want the floor %v", done, err, last)
 	}
 	p := w.open(a, lockapi.DefaultTTL)
 	r := w.do(a, p.acquire("x", api.Forever))
@@ -104,7 +104,7 @@ func TestRestoreWithoutABackup(t *testing.T) {
 		t.Errorf("token %v, session %v", r.Token, p.id)
 	}
 	if s, err := a.Status(t.Context()); err != nil || len(s.Predecessors) > 0 {
-		t.Errorf("%+v, %v", s, err)
+		t.Errorf("got %+v, %v; want no predecessor", s, err)
 	}
 }
 
@@ -123,7 +123,7 @@ func TestRestoreRefusesLastingLocks(t *testing.T) {
 	a := w.leader()
 	if _, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{}); !errors.Is(err,
 		backend.ErrRefused) || !strings.Contains(err.Error(), `"job" by "v"`) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v; want ErrRefused that names the lock and its holder", err)
 	}
 	w.awaits(a)
 	if _, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file),

@@ -94,7 +94,7 @@ func TestSaveDataDirOfARunningNode(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	if _, err := SaveDataDir(filepath.Join(w.dir, "a"), new(bytes.Buffer)); err == nil ||
 		!strings.Contains(err.Error(), "its node is running") {
-		t.Errorf("%v", err)
+		t.Errorf("got %v; want an error with %q", err, "its node is running")
 	}
 }
 
@@ -123,7 +123,7 @@ func TestSaveDamagedDataDir(t *testing.T) {
 		for _, pattern := range c.damaged {
 			files, err := filepath.Glob(filepath.Join(dir, pattern))
 			if err != nil || len(files) == 0 {
-				t.Fatal(files, err)
+				t.Fatalf("got %v, %v; want some files", files, err)
 			}
 			for _, path := range files {
 				require.NoError(t, os.Truncate(path, 40))
@@ -131,7 +131,7 @@ func TestSaveDamagedDataDir(t *testing.T) {
 		}
 		if c.has == 0 {
 			if _, err := SaveDataDir(dir, new(bytes.Buffer)); err == nil || !strings.Contains(err.Error(), "--no-backup") {
-				t.Errorf("%s: %v", c.name, err)
+				t.Errorf("%s: got %v; want an error with %q", c.name, err, "--no-backup")
 			}
 			continue
 		}

@@ -78,7 +78,7 @@ func TestTransferToANodeThatLags(t *testing.T) {
 	leader, slow := w.withStuckDisk()
 	if err := leader.members.Transfer(w.ctx(), slow.id); !errors.Is(err, membership.ErrNoSuccessor) &&
 		leader.raft.State() == raft.Leader {
-		t.Error(err)
+		t.Errorf("got %v; want ErrNoSuccessor", err)
 	}
 }
 
@@ -125,7 +125,7 @@ func TestStopCompletesPendingCommands(t *testing.T) {
 		c.stateMachine.mu.Unlock()
 	}
 	if got := taken.response(); got.err != nil || got.result.Status != api.StatusOK {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v; want StatusOK", got)
 	}
 	assert.NoError(t, <-stopped)
 	if got := len(leader.members.Members()); got != 3 || !leader.isVoter(stops.id) {
@@ -150,7 +150,7 @@ func TestStopEndsWithItsContext(t *testing.T) {
 	assert.NoError(t, stops.Stop(ctx))
 	if got := a.response().err; ctx.Err() == nil || !errors.Is(got, lockapi.ErrClosed) ||
 		errors.Is(got, lockapi.ErrUnknown) {
-		t.Errorf("%+v", a.responses())
+		t.Errorf("got %+v; want ErrClosed once the context has ended, and not ErrUnknown", a.responses())
 	}
 }
 
@@ -174,10 +174,10 @@ func (s *servedNode) stop(w *testCluster) {
 	ctx := w.ctx()
 	w.until("a transfer", func() bool { return s.Transfer(ctx) == nil }) // may need several attempts on a busy host
 	if err := s.rpc.Shutdown(ctx); err != nil {
-		w.t.Errorf("%s: %v", s.id, err)
+		w.t.Errorf("%s: got %v; want no error", s.id, err)
 	}
 	if err := errors.Join(s.service.Close(ctx), s.Stop(ctx)); err != nil {
-		w.t.Errorf("%s: %v", s.id, err)
+		w.t.Errorf("%s: got %v; want no error", s.id, err)
 	}
 	s.port.Close()
 	w.mu.Lock()

@@ -60,7 +60,7 @@ func TestUpgradeOfNewClusterIsNeedless(t *testing.T) {
 	a := w.leader()
 	w.want(a, w.open(a, time.Minute).acquireAtLatest(), api.StatusOK)
 	if u, err := w.finalize(a, false); err != nil || u.Level != api.LevelLatest {
-		t.Errorf("%+v, %v", u, err)
+		t.Errorf("got %+v, %v; want the latest level", u, err)
 	}
 }
 
@@ -79,7 +79,7 @@ func TestUpgradeIsFinalized(t *testing.T) {
 		r := w.do(at, w.open(at, time.Minute).acquireAtLatest())
 		if err := backend.ErrorOf(r); r.Status != api.StatusLevel ||
 			!strings.Contains(err.Error(), "lockd upgrade finalize") {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("got %+v, %v; want StatusLevel, with advice to finalize", r, err)
 		}
 	}
 	w.upgradeNodes(a, b)
@@ -93,7 +93,7 @@ func TestUpgradeIsFinalized(t *testing.T) {
 		t.Errorf("dry run: %+v, %v", u, err)
 	}
 	if u, err := w.finalize(b, false); err != nil || u.Level != api.LevelLatest {
-		t.Fatalf("%+v, %v", u, err)
+		t.Fatalf("got %+v, %v; want the latest level", u, err)
 	}
 	for _, at := range w.all() {
 		w.want(at, w.open(at, time.Minute).acquireAtLatest(), api.StatusOK)

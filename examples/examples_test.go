@@ -115,7 +115,7 @@ func (p *process) success() []string {
 	p.t.Helper()
 	lines, err := p.end()
 	if err != nil {
-		p.t.Errorf("%v: %v\n%s", p.cmd.Args, err, &p.stderr)
+		p.t.Errorf("%v: got %v\n%s\nwant no error", p.cmd.Args, err, &p.stderr)
 	}
 	return lines
 }
@@ -174,7 +174,7 @@ func awaitWaits(t *testing.T, client *lockapi.Client, name string, n uint32) {
 		view, err := client.Inspect(t.Context(), name)
 		switch {
 		case err != nil:
-			t.Fatal(err)
+			t.Fatalf("got %v; want no error", err)
 		case view.WaiterCount == int(n):
 			return
 		case time.Now().After(deadline):
@@ -192,7 +192,7 @@ func release(t *testing.T, grant *lockapi.Grant) {
 func wantFile(t *testing.T, path, want string) {
 	t.Helper()
 	if got, err := os.ReadFile(path); err != nil || string(got) != want {
-		t.Errorf("%s: %q, %v", path, got, err)
+		t.Errorf("%s: got %q, %v; want %q", path, got, err, want)
 	}
 }
 
@@ -203,7 +203,7 @@ func TestReadme(t *testing.T) {
 	require.NoError(t, err)
 	programs, err := filepath.Glob("*/main.go")
 	if err != nil || len(programs) == 0 {
-		t.Fatal(programs, err)
+		t.Fatalf("got %v, %v; want some programs", programs, err)
 	}
 	for _, program := range programs {
 		source, err := os.ReadFile(program)
@@ -241,7 +241,7 @@ func TestNightly(t *testing.T) {
 		slices.Sort(lines)
 		found := "another process has written " + file
 		if want := []string{found, found, "working on " + file, "wrote " + file}; !slices.Equal(lines, want) {
-			t.Errorf("%q", lines)
+			t.Errorf("got %q; want %q", lines, want)
 		}
 		wantFile(t, file, "42 orders\n")
 	})

@@ -286,7 +286,7 @@ func BenchmarkDeadlock(b *testing.B) {
 			}
 			for b.Loop() {
 				if r := acquire("n0", "me", true); r.Status != api.StatusQueued {
-					b.Fatal(r.Status)
+					b.Fatalf("got %v; want %v", r.Status, api.StatusQueued)
 				}
 				apply(s, api.Command{Op: api.OpAbandon, Session: 1, Seq: seq + 1, Mark: seq + 1, Target: seq})
 				seq++

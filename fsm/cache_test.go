@@ -81,7 +81,7 @@ func TestCachedQuota(t *testing.T) {
 	wantPrinted(t, "16", play(t, s, "s1#3 release g1", "s1#4 acquire c cache=16").Value)
 	wantPrinted(t, "16", play(t, s, "s2#1 acquire d cache=16").Value)
 	if percent, limit := s.Fullest(); percent > 0 {
-		t.Errorf("%d %% of %s", percent, limit)
+		t.Errorf("got %d %% of %s; want no limit in use", percent, limit)
 	}
 }
 

@@ -240,7 +240,7 @@ func TestEntryIsStrict(t *testing.T) {
 	dropEmptySpecs(&e)
 	if want := (Entry{Term: 3, Now: 9, Check: Check{4, 5}, Commands: []api.Command{read, read}}); !reflect.DeepEqual(e,
 		want) {
-		t.Fatalf("%+v", e)
+		t.Fatalf("got %+v; want %+v", e, want)
 	}
 	for name, b := range map[string][]byte{
 		"fewer than counted": build([]api.Command{read}, 2, 9),
@@ -252,7 +252,7 @@ func TestEntryIsStrict(t *testing.T) {
 		"an unknown op":      fixChecksum(append(build([]api.Command{}, 1, 9)[:entryHeaderSize], byte(opEnd()), 0, 0, 0, 0)),
 	} {
 		if err := DecodeEntry(b, &e); !errors.Is(err, api.ErrCorrupt) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v; want ErrCorrupt", name, err)
 		}
 	}
 }
@@ -326,7 +326,7 @@ func TestSnapshotIsStrict(t *testing.T) {
 	refused := func(name string, change func([][]byte) [][]byte) {
 		t.Helper()
 		if s, err := Restore(bytes.NewReader(rewriteRecords(b, change))); !errors.Is(err, api.ErrCorrupt) || s != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v; want ErrCorrupt and no state", name, err)
 		}
 	}
 	for name, kind := range kinds {

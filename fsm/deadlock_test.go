@@ -290,7 +290,7 @@ func checkLinks(t *testing.T, c *api.Command, body string) {
 	links, ok := api.DecodeLinks(body)
 	if !ok || links[0].Waiter.Session != holderOf(c).session ||
 		!slices.ContainsFunc(c.Specs, func(w api.LockSpec) bool { return w.Name == links[0].Name }) {
-		t.Fatalf("%v: %v", c, links)
+		t.Fatalf("%v: got %v; want a cycle that starts with the request", c, links)
 	}
 	last := links[len(links)-1].Blocker
 	own := last.Session == holderOf(c).session && last.Owner == c.Owner

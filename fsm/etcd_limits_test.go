@@ -35,7 +35,7 @@ func TestManyDeletesRestore(t *testing.T) {
 		if out := s.Apply(s.Applied()+1, 1,
 			&Entry{Term: 1, Commands: []api.Command{c}}); out[0].Result.Status != api.StatusOK ||
 			out[0].Result.Body[0] != 0 {
-			t.Fatalf("%+v", out[0].Result)
+			t.Fatalf("got %+v; want success", out[0].Result)
 		}
 		seq++
 	}
@@ -66,7 +66,7 @@ func TestLargeResponsesRestore(t *testing.T) {
 	}
 	for _, o := range s.Apply(s.Applied()+1, 1, &e) {
 		if o.Result.Status != api.StatusOK {
-			t.Fatalf("%+v", o.Result.Status)
+			t.Fatalf("got %+v; want %+v", o.Result.Status, api.StatusOK)
 		}
 	}
 	restored(t, s)
@@ -106,7 +106,7 @@ func TestHistoryIsInOrder(t *testing.T) {
 		t.Helper()
 		if out := s.Apply(s.Applied()+1, 1,
 			&Entry{Term: 1, Commands: []api.Command{c}}); out[0].Result.Status != api.StatusOK {
-			t.Fatalf("%+v", out[0].Result)
+			t.Fatalf("got %+v; want StatusOK", out[0].Result)
 		}
 	}
 	do := func(r *keyspace.Request) {
@@ -127,7 +127,7 @@ func TestHistoryIsInOrder(t *testing.T) {
 	changes := s.Keyspace().Changes()
 	if len(changes) != 3 || changes[0].Revision != changes[1].Revision || changes[2].Revision <= changes[1].Revision {
 		for _, e := range changes {
-			t.Errorf("%d %q", e.Revision, e.Key())
+			t.Errorf("got %d %q; want two changes in one revision, and a third in a later one", e.Revision, e.Key())
 		}
 	}
 }

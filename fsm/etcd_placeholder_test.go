@@ -18,7 +18,7 @@ func TestPlaceholderKeepsNoEntry(t *testing.T) {
 		t.Helper()
 		require.NoError(t, DecodeEntry(encodeEntry(&Entry{Term: 1, Commands: []api.Command{c}}), &decoded))
 		if out := s.Apply(s.Applied()+1, 1, &decoded); out[0].Result.Status != api.StatusOK {
-			t.Fatalf("%+v: %+v", c, out)
+			t.Fatalf("%+v: got %+v; want StatusOK", c, out)
 		}
 	}
 	apply(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, Secret: api.Secret{1}, TTL: api.Hour})
@@ -37,7 +37,7 @@ func TestPlaceholderKeepsNoEntry(t *testing.T) {
 	put(3, "second", s.keyHold("x").token)
 	p, found := s.placeholders.Min()
 	if !found || p.owner != "second" {
-		t.Fatalf("%+v", p)
+		t.Fatalf("got %+v; want the placeholder of second", p)
 	}
 	if unsafe.StringData(p.name) != unsafe.StringData(s.lock("x").name) {
 		t.Error("the name is a part of the entry")

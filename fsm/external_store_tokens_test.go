@@ -15,7 +15,7 @@ func TestNumbering(t *testing.T) {
 		t.Helper()
 		r := s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Now: s.Now() + 1, Commands: []api.Command{c}})[0].Result
 		if r.Status != api.StatusOK {
-			t.Fatalf("%+v: %+v", c, r)
+			t.Fatalf("%+v: got %+v; want StatusOK", c, r)
 		}
 		return r
 	}

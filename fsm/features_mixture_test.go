@@ -329,10 +329,10 @@ func (m *mixture) apply() {
 		t.Fatalf("the replica differs after %+v", m.e)
 	}
 	if err := m.s.Check(); err != nil {
-		t.Fatalf("%v\n%s", err, m.text())
+		t.Fatalf("got %v\n%s\nwant no error", err, m.text())
 	}
 	if err := m.recalls.check(m.s, m.e.Commands, out); err != nil {
-		t.Fatalf("%v\n%s", err, m.text())
+		t.Fatalf("got %v\n%s\nwant no error", err, m.text())
 	}
 	m.follow()
 	m.checkTokens()

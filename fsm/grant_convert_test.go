@@ -57,7 +57,7 @@ func TestPermitsAreNotConverted(t *testing.T) {
 	c.Specs[0] = api.LockSpec{Name: "x", Kind: api.KindSemaphore, Mode: api.Counted, Permits: 1, Limit: 3}
 	r.do(c)
 	if got := r.do(acquireOf(1, api.Exclusive, 1)); got.Status != api.StatusKindConflict || got.Position != 1 {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v; want StatusKindConflict for the first name", got)
 	}
 }
 
@@ -98,7 +98,7 @@ func TestConversionWithinMany(t *testing.T) {
 		c.Within = append(c.Within, api.GrantRef{Session: 2, Grant: api.GrantID(100 + i), Proof: api.Secret{1}.Proof()})
 	}
 	if got := r.do(c); got.Status != api.StatusQueued {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v; want StatusQueued", got)
 	}
 }
 
@@ -112,10 +112,10 @@ func TestConversionWakesItsOwner(t *testing.T) {
 	r.do(acquireOf(1, api.Exclusive, 0))
 	r.do(api.Command{Op: api.OpRelease, Session: 3, Grant: 1})
 	if got := r.do(acquireOf(1, api.Exclusive, 2)); got.Status != api.StatusOK {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v; want StatusOK", got)
 	}
 	if holders := r.s.View().Lock("x").Holders; len(holders) != 1 || holders[0].Count != 2 {
-		t.Errorf("%+v", holders)
+		t.Errorf("got %+v; want one holder with two grants", holders)
 	}
 }
 
@@ -155,10 +155,10 @@ func TestReleaseDuringConversion(t *testing.T) {
 		Op: api.OpRelease, Session: 1, Grant: 1, Specs: []api.LockSpec{{Name: "x"}},
 	})); got.Status !=
 		api.StatusNotHeld {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v; want StatusNotHeld", got)
 	}
 	r.do(api.Command{Op: api.OpAbandon, Session: 1, Target: 2})
 	if l := r.s.View().Lock("x"); l.Holds > 0 {
-		t.Errorf("%+v", l.Holders)
+		t.Errorf("got %+v; want no holder", l.Holders)
 	}
 }

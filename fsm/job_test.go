@@ -127,7 +127,7 @@ func TestJobRunningMax(t *testing.T) {
 	h := newJobHost(New(), "web")
 	for range JobRunningMax + 5 {
 		if r := h.start("x", 0, api.Shared); r.Status != api.StatusOK {
-			t.Fatal(r.Status)
+			t.Fatalf("got %v; want %v", r.Status, api.StatusOK)
 		}
 	}
 	h.start("x", api.Hour, api.Shared)
@@ -243,7 +243,7 @@ func TestJobReportValidation(t *testing.T) {
 		wantPrinted(t, "true", c.Validate(api.LevelLatest).Status == 0)
 		set(&c, c.Job)
 		if c.Validate(api.LevelLatest).Status != api.StatusInvalid {
-			t.Errorf("%s: %v", name, c.Validate(api.LevelLatest).Status)
+			t.Errorf("%s: got %v; want %v", name, c.Validate(api.LevelLatest).Status, api.StatusInvalid)
 		}
 	}
 }

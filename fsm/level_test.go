@@ -16,7 +16,7 @@ func TestLaterLevel(t *testing.T) {
 	check := func(what string, err error) {
 		if !errors.Is(err, api.ErrLevel) || errors.Is(err, api.ErrCorrupt) || !strings.Contains(err.Error(),
 			fmt.Sprintf("feature level %d, this build supports %d: install", api.LevelLatest+1, api.LevelLatest)) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v; want ErrLevel with both levels and advice, and not ErrCorrupt", what, err)
 		}
 	}
 	raise := &Entry{Commands: []api.Command{{Op: api.OpRead}, {Op: api.OpLevel, Level: api.LevelLatest + 1}}}

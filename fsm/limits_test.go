@@ -41,7 +41,7 @@ func TestQueueLeavesRoomForOthers(t *testing.T) {
 		s.useLock(&c.Specs[0]).waiting = uint32(api.NameWaitersMax - row.free)
 		r := s.checkWaitLimits(&session{}, &request{identity: by}, c)
 		if r.Status != row.want || r.Status != 0 && (r.Position != 1 || int(r.Value) != api.NameWaitersMax-row.free+1) {
-			t.Errorf("%+v: %+v", row, r)
+			t.Errorf("%+v: got %+v; want the row's status, and the queue's size", row, r)
 		}
 	}
 }
@@ -138,7 +138,7 @@ func (w *writeCounter) Write(b []byte) (int, error) {
 func TestBatchSizes(t *testing.T) {
 	s, w := storedIn(40, string(make([]byte, api.StoredSizeMax))), new(writeCounter)
 	if _, err := s.View().WriteTo(w); err != nil || w.writes > 4 || w.largest > 80<<10 {
-		t.Errorf("%+v, %v", w, err)
+		t.Errorf("got %+v, %v; want at most 4 writes of at most 80 KiB", w, err)
 	}
 	wantPrinted(t, "5 0", len(s.Inheritance()), len(New().Inheritance()))
 }

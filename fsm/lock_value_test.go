@@ -102,10 +102,10 @@ func TestStoredLimit(t *testing.T) {
 		}
 	}
 	if percent, limit := s.Fullest(); percent != 100 || limit != "bytes of the values of locks: 67108864" {
-		t.Errorf("%d %% of %q", percent, limit)
+		t.Errorf("got %d %% of %q; want the limit of values, at 100 percent", percent, limit)
 	}
 	s.quotas.Add(nil, quota.StoredBytes, -quota.StoredBytesMax)
 	if s.Check() != nil {
-		t.Error(s.Check())
+		t.Errorf("got %v; want nil", s.Check())
 	}
 }

@@ -81,7 +81,7 @@ func TestWaiterWithUnhashedKeyRestores(t *testing.T) {
 	c.Wait = api.Forever
 	c.HoldKey = "k"
 	if r := apply(s, c); r.Status != api.StatusQueued {
-		t.Fatal(r.Status)
+		t.Fatalf("got %v; want %v", r.Status, api.StatusQueued)
 	}
 	if _, err := Restore(bytes.NewReader(snapshot(t, s))); err != nil {
 		t.Error(err)

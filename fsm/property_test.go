@@ -94,7 +94,7 @@ func (h *harness) step() *Entry {
 	h.updateSenders(out)
 	h.replicate(e, out)
 	if err := h.s.Check(); err != nil {
-		h.t.Fatalf("%v\n%s", err, h.stateText())
+		h.t.Fatalf("got %v\n%s\nwant no error", err, h.stateText())
 	}
 	if err := errors.Join(h.follower.apply(h.s.Changes()), h.follower.compare(h.s)); err != nil {
 		h.t.Fatalf("the changes do not lead to the state: %v", err)

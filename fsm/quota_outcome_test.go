@@ -125,7 +125,7 @@ func TestKeptResponsesCount(t *testing.T) {
 	open := func(id api.SessionID, by string) {
 		if got := apply(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: uint64(id)}, TTL: api.Hour, Identity: by}); got !=
 			api.StatusOK {
-			t.Fatal(got)
+			t.Fatalf("got %v; want %v", got, api.StatusOK)
 		}
 		acquire(id, 1, id)
 	}

@@ -20,7 +20,7 @@ func TestFullest(t *testing.T) {
 	s.quotas.Add(nil, quota.Grants, quota.GrantsMax/2)
 	s.quotas.Add(nil, quota.KeyBytes, quota.KeyBytesMax/4*3)
 	if percent, limit := s.Fullest(); percent != 75 || !strings.Contains(limit, "Redis") {
-		t.Errorf("%d %%, %s", percent, limit)
+		t.Errorf("got %d %%, %s; want a Redis limit, at 75 percent", percent, limit)
 	}
 }
 
@@ -175,7 +175,7 @@ func TestChainedWritesAddNoKeys(t *testing.T) {
 				most := sort.Search(limit, func(others int) bool { return quota.Share(others, limit) <= 2 })
 				s.quotas.Add(s.quotas.Identify("most"), resource, most-s.quotas.Total(resource))
 				if r := write(c.writes(a)...); (r.Status == api.StatusLimit) != c.refused {
-					t.Errorf("%v %s", r.Status, r.Body)
+					t.Errorf("got %v %s; want StatusLimit: %t", r.Status, r.Body, c.refused)
 				}
 			})
 		}

@@ -135,7 +135,7 @@ func TestPastClusters(t *testing.T) {
 		past = old.Past(string(rune('A' + i)))
 	}
 	if n := len(past.Clusters); n != codec.ClustersMax || past.Clusters[0] != "`" || past.Clusters[1] != "_" {
-		t.Errorf("%q", past.Clusters)
+		t.Errorf("got %q; want the %d latest clusters, newest first", past.Clusters, codec.ClustersMax)
 	}
 }
 

@@ -92,7 +92,7 @@ func (n *network) apply(commands ...api.Command) {
 	n.index++
 	n.outcomes = append(n.outcomes, n.s.Apply(n.index, 1, &Entry{Term: 1, Commands: commands})...)
 	if err := n.s.Check(); err != nil {
-		n.t.Fatalf("%v", err)
+		n.t.Fatalf("got %v; want no error", err)
 	}
 }
 
@@ -344,7 +344,7 @@ func (c *client) receive(o *api.Outcome) {
 		return
 	}
 	if o.Kind != api.OutcomeResponse {
-		c.network.t.Fatalf("s%d: %+v", c.session, o)
+		c.network.t.Fatalf("s%d: got %+v; want a response", c.session, o)
 	}
 	m, open := c.outstanding[o.Key.Seq]
 	if o.Key.Class != api.ClassSeq || !open {
@@ -361,7 +361,7 @@ func (c *client) receive(o *api.Outcome) {
 		// The abandon has released it.
 		delete(c.outstanding, m.Seq)
 	case o.Result.Status != api.StatusOK:
-		c.network.t.Fatalf("s%d#%d %v: %v", c.session, m.Seq, m.Op, o.Result.Status)
+		c.network.t.Fatalf("s%d#%d %v: got %v; want StatusOK", c.session, m.Seq, m.Op, o.Result.Status)
 	case m.Op == api.OpAbandon:
 		delete(c.outstanding, m.Seq)
 		a := c.acquires[m.Target]
@@ -395,6 +395,6 @@ func (c *client) acquireEnded(seq api.Seq, r *api.Result) {
 	case api.StatusBusy, api.StatusModeConflict, api.StatusDeadlock:
 		a.done = true
 	default:
-		c.network.t.Fatalf("s%d#%d: %v", c.session, seq, r.Status)
+		c.network.t.Fatalf("s%d#%d: got %v; want a status that ends an acquire", c.session, seq, r.Status)
 	}
 }

@@ -29,11 +29,11 @@ func TestSlotsAreReused(t *testing.T) {
 	waits := numbered(4, "held")
 	grant := c.apply(answered).Grant
 	if r := c.apply(waits); r.Status != api.StatusQueued {
-		t.Fatalf("%+v", r)
+		t.Fatalf("got %+v; want StatusQueued", r)
 	}
 	for seq := api.Seq(2); seq < 5; seq++ {
 		if r := c.apply(numbered(seq+api.WindowSize, "other")); r.Status != api.StatusOK {
-			t.Fatalf("%+v", r)
+			t.Fatalf("got %+v; want StatusOK", r)
 		}
 	}
 	if r := c.apply(waits); r.Status != api.StatusQueued {
@@ -69,7 +69,7 @@ func TestWaitsTakeTheirSlot(t *testing.T) {
 	later := numbered(2+api.WindowSize, "held")
 	for range 2 {
 		if r := c.apply(later); r.Status != api.StatusQueued || r.Position != 1 {
-			t.Fatalf("%+v", r)
+			t.Fatalf("got %+v; want it queued first", r)
 		}
 	}
 	if r := c.apply(numbered(2, "free")); r.Status != api.StatusOldSeq {

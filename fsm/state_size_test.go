@@ -31,7 +31,7 @@ func TestValuesSize(t *testing.T) {
 	}
 	write(api.Write{Name: "a", Kind: api.WriteDelete, Token: first.Token})
 	if r := write(api.Write{Name: "b", Kind: api.WritePut, Value: "123456"}); r.Status != api.StatusOK {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want StatusOK", r)
 	}
 	var snapshot bytes.Buffer
 	_, err := s.View().WriteTo(&snapshot)

@@ -156,7 +156,7 @@ func (r *storyRunner) run(t testing.TB, d *datadriven.TestData) string {
 		return b.String()
 	}
 	if err := r.s.Check(); err != nil {
-		t.Fatalf("%s: %v", d.Pos, err)
+		t.Fatalf("%s: got %v; want no error", d.Pos, err)
 	}
 	return b.String()
 }

@@ -15,7 +15,7 @@ func TestBriefViewPages(t *testing.T) {
 	v := s.PeekAt(api.Instant(api.Hour))
 	if x := v.Summary("x", 1); len(x.Holders) != 1 || len(x.Waiters) != 1 || x.Holds != 1 || x.Waits != 4 ||
 		x.Waiters[0].Waiting != api.Hour-2*api.Second {
-		t.Errorf("%+v", x)
+		t.Errorf("got %+v; want one holder, and the first of four waiters", x)
 	}
 	locks, _ := s.peekAt(v.Now()).Locks("", "", 100)
 	for _, limit := range []int{1, 2, 100} {
@@ -90,7 +90,7 @@ func TestBriefViewIsBounded(t *testing.T) {
 	acquire(1, "y", "", api.Exclusive, api.BehalfSelf)
 	s.Apply(1, 1, &e)
 	if all := s.View().Lock("x").Holders; len(all) != 2 || all[0].Count != many || all[1].Owner != "b" {
-		t.Fatalf("%+v", all)
+		t.Fatalf("got %+v; want two holders, the first with all its grants", all)
 	}
 	if _, waits := s.Busy(1); !waits || s.View().Lock("y").Waits != many+1 {
 		t.Fatalf("want %d waiters for y, one of them session 1's own", many+1)

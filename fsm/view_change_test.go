@@ -89,7 +89,7 @@ func TestChangesNeedWatch(t *testing.T) {
 	}}
 	s.Apply(1, 1, &e)
 	if len(s.Changes()) != 0 {
-		t.Error(s.Changes())
+		t.Errorf("got %v; want no changes", s.Changes())
 	}
 	s.Watch(true)
 	e.Commands = []api.Command{{Op: api.OpRelease, Session: 1, Seq: 2, Mark: 1, Grant: 1}}
@@ -97,7 +97,7 @@ func TestChangesNeedWatch(t *testing.T) {
 	if all := s.Changes(); len(all) != 1 || all[0].Kind != api.ChangeEnded || all[0].Reason != api.StatusOK ||
 		all[0].Index != 2 ||
 		all[0].Name != "x" {
-		t.Error(all)
+		t.Errorf("got %v; want only the release of x, in entry 2", all)
 	}
 }
 
@@ -150,6 +150,6 @@ func TestChangesWithinAGrant(t *testing.T) {
 	want := api.GrantRef{Session: 1, Grant: 1}
 	if all := s.Changes(); len(all) != 3 || all[0].Within != (api.GrantRef{}) || all[1].Within != want ||
 		all[2].Within != want || all[2].Kind != api.ChangeQueued {
-		t.Errorf("%+v", all)
+		t.Errorf("got %+v; want the enclosing grant on the second and third changes", all)
 	}
 }

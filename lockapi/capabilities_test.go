@@ -42,10 +42,10 @@ func TestRequiredCapabilities(t *testing.T) {
 		}, o)
 		if !errors.Is(err, lockapi.ErrUnsupported) || !strings.Contains(err.Error(), test.says) ||
 			!strings.Contains(err.Error(), `"little"`) {
-			t.Errorf("%+v: %v", test.require, err)
+			t.Errorf("%+v: got %v; want ErrUnsupported with %q and the backend's name", test.require, err, test.says)
 		}
 		if _, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: all}, o); err != nil {
-			t.Errorf("%+v: %v", test.require, err)
+			t.Errorf("%+v: got %v; want no error", test.require, err)
 		}
 	}
 	_, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: capability.Set{}},
@@ -64,7 +64,7 @@ func TestOpenWithoutRequiredCapability(t *testing.T) {
 	before := closes.Load()
 	o := lockapi.Options{Require: capability.Set{Survives: capability.SurvivesMinority}}
 	if _, err := lockapi.Open(t.Context(), "counting://x", o); !errors.Is(err, lockapi.ErrUnsupported) {
-		t.Error(err)
+		t.Errorf("got %v; want ErrUnsupported", err)
 	}
 	if closes.Load() != before+1 {
 		t.Error("the backend was not closed")

@@ -57,7 +57,7 @@ func TestDryRunPassesOnlyItsOwnHolds(t *testing.T) {
 			{permit, false},
 		} {
 			if got, err := test.locks.DryRun(w.Ctx); err != nil || got.Free != test.free {
-				t.Errorf("%d: %+v, %v", i, got, err)
+				t.Errorf("%d: got %+v, %v; want free: %t", i, got, err, test.free)
 			}
 		}
 	})

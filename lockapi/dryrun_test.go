@@ -34,12 +34,12 @@ func TestDryRun(t *testing.T) {
 		s := w.Take(other.All(lockapi.Permits("s", 2, 3)).Acquire)
 		if p := dry(c.All(lockapi.Exclusive("free"), lockapi.Exclusive("x"))); p.Position != 1 || p.Lock.Name != "x" ||
 			p.Lock.Holders[0].Label != "other" {
-			t.Errorf("%+v", p)
+			t.Errorf("got %+v; want the first position at x, which other holds", p)
 		}
 		next := w.Begin(other.Mutex("x"))
 		synctest.Wait()
 		if p := dry(c.All(lockapi.Shared("x"))); p.Position != 2 {
-			t.Errorf("%+v", p)
+			t.Errorf("got %+v; want the second position", p)
 		}
 		if p := dry(c.All(lockapi.Exclusive("r"), lockapi.Shared("x"), lockapi.Permits("s", 2, 3))); p.Position != 2 ||
 			p.Lock.Name != "r" {
@@ -50,7 +50,7 @@ func TestDryRun(t *testing.T) {
 		dry(c.All(lockapi.Permits("s", 1, 3)))
 		dry(c.All(lockapi.Permits("s", 2, 3)))
 		if _, err := c.All(lockapi.Exclusive("s")).DryRun(w.Ctx); !errors.Is(err, lockapi.ErrConflict) {
-			t.Error(err)
+			t.Errorf("got %v; want ErrConflict", err)
 		}
 		fixed, err := lockapi.New(&sessiontest.Limited{Backend: w.Machine}, lockapi.Options{})
 		require.NoError(t, err)
@@ -83,7 +83,7 @@ func TestDryRunPassesSkippedWaiter(t *testing.T) {
 		old := w.Taking(c.All(lockapi.Permits("s", 1, 2)).Acquire)
 		synctest.Wait()
 		if p, err := c.All(lockapi.Permits("s", 1, 6)).DryRun(w.Ctx); err != nil || !p.Free {
-			t.Errorf("%+v, %v", p, err)
+			t.Errorf("got %+v, %v; want the permit to be free", p, err)
 		}
 		w.Release(held)
 		w.Release(<-old)
@@ -120,7 +120,7 @@ func TestDryRunCountsCachedLocksAsFree(t *testing.T) {
 			{c.All(lockapi.Prefix("busy/")), false, false},
 		} {
 			if p, err := test.locks.DryRun(w.Ctx); err != nil || p.Free != test.free || p.Cached != test.cached {
-				t.Errorf("%d: %+v, %v", i, p, err)
+				t.Errorf("%d: got %+v, %v; want free: %t, cached: %t", i, p, err, test.free, test.cached)
 			}
 		}
 	})

@@ -69,7 +69,7 @@ func TestErrorsNameTheCallAndTheDiagnosis(t *testing.T) {
 		} {
 			text := fmt.Sprint(err)
 			if !strings.HasPrefix(text, "lockapi: "+call) || !strings.HasSuffix(text, "no quorum") {
-				t.Errorf("%s: %v", call, err)
+				t.Errorf("%s: got %v; want an error that names the call and ends with the diagnosis", call, err)
 			}
 		}
 		assert.ErrorIs(t, c.Close(w.Ctx), lockapi.ErrUnknown, "the second Close")

@@ -31,7 +31,7 @@ func TestHolders(t *testing.T) {
 			}
 			all, err := m.Holders(w.Ctx)
 			if len(all) != holders || err != nil || holders > 0 && all[0].Label != "other" {
-				t.Errorf("%s: %+v, %v", name, all, err)
+				t.Errorf("%s: got %+v, %v; want %d holders, labeled other", name, all, err, holders)
 			}
 		}
 		m, rw, s := c.Mutex("x"), c.RWMutex("x"), c.Semaphore("s", 3)
@@ -112,7 +112,7 @@ func TestEvents(t *testing.T) {
 		}
 		want := []string{"granted 2 true false", "ended 2 true false", "granted 3 false false", "ended 3 false true"}
 		if !slices.EqualFunc(got, want, func(got, want string) bool { return got == want+" {1 other me permits}" }) {
-			t.Errorf("%q", got)
+			t.Errorf("got %q; want %q, each with its party", got, want)
 		}
 	})
 }

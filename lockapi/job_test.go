@@ -55,7 +55,7 @@ func TestJobRuns(t *testing.T) {
 	last := start(both.WithJob(job.Spec{Name: "named"}))
 	require.NoError(t, oneshot.Of(a).FinishAndClose(ctx, last, job.EndOf(nil)))
 	if got := history(); got != "y (y): failed lost; named (y): ok; " || last.Valid() {
-		t.Error(got)
+		t.Errorf("got %v; want the runs of both jobs, and an ended grant", got)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestReportNotStarted(t *testing.T) {
 	j, err := a.Job(ctx, "x")
 	require.NoError(t, err)
 	if got := history(); got != "x (x): ok not_started; " || j.Runs[1].Output != "not found" {
-		t.Errorf("%s%+v", got, j)
+		t.Errorf("got %s%+v; want a success, and a run that did not start, with its cause", got, j)
 	}
 }
 
@@ -95,6 +95,6 @@ func TestJobErrors(t *testing.T) {
 	require.ErrorIs(t, a.ForgetJob(ctx, "x"), lockapi.ErrNotHeld)
 	require.ErrorIs(t, oneshot.Of(a).ReportNotStarted(ctx, job.Spec{}, err), lockapi.ErrInvalid)
 	if got := history(); got != "" {
-		t.Error(got)
+		t.Errorf("got %v; want none", got)
 	}
 }

@@ -44,7 +44,7 @@ func TestLockerExcludes(t *testing.T) {
 		}
 		all.Wait()
 		if n != 200 {
-			t.Errorf("%d", n)
+			t.Errorf("got %d; want 200", n)
 		}
 		w.WantIdle("x")
 	})
@@ -141,7 +141,7 @@ func TestUnlockWithoutResponse(t *testing.T) {
 		l.Cut()
 		m.Unlock()
 		if v := w.Show("x"); len(v.Holders) != 1 {
-			t.Errorf("%+v", v)
+			t.Errorf("got %+v; want one holder", v)
 		}
 		l.Heal()
 		time.Sleep(time.Minute)

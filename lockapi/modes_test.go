@@ -247,7 +247,7 @@ func TestAllConflict(t *testing.T) {
 		_, err := c.All(lockapi.Exclusive("a"), lockapi.Exclusive("pool")).Acquire(t.Context())
 		conflict := new(lockapi.ConflictError)
 		if !errors.As(err, &conflict) || conflict.Spec.Name != "pool" || !conflict.Semaphore {
-			t.Errorf("%+v, %v", conflict, err)
+			t.Errorf("got %+v, %v; want a conflict with the semaphore pool", conflict, err)
 		}
 		w.Release(g)
 		w.WantIdle("a")
@@ -364,7 +364,7 @@ func TestRefusalKinds(t *testing.T) {
 		{api.Result{Status: api.StatusTimeout}, lockapi.ErrNotAcquired, ""},
 	} {
 		if err := backend.Refusal(wants, c.r); !errors.Is(err, c.kind) || !strings.Contains(err.Error(), c.text) {
-			t.Errorf("%+v: %v", c.r, err)
+			t.Errorf("%+v: got %v; want %v with %q", c.r, err, c.kind, c.text)
 		}
 	}
 	assert.NoError(t, backend.Refusal(wants, api.Result{Status: api.StatusQueued, Position: 2}))

@@ -124,7 +124,7 @@ func TestBadRequestsAreRefusedBeforeTheyAreSent(t *testing.T) {
 		} {
 			_, err := m.Acquire(t.Context())
 			if !errors.Is(err, lockapi.ErrInvalid) || !strings.HasPrefix(err.Error(), "lockapi: acquire") {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: got %v; want ErrInvalid from the acquire", name, err)
 			}
 		}
 		if len(l.Sent()) != 0 || c.Session() != 0 {

@@ -43,7 +43,7 @@ func TestOpenRefusals(t *testing.T) {
 	} {
 		_, err := lockapi.Open(t.Context(), c.url, c.o)
 		if !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.says) || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%q: %v", c.url, err)
+			t.Errorf("%q: got %v; want %v with %q, and no secret", c.url, err, c.want, c.says)
 		}
 	}
 	before := closes.Load()

@@ -59,7 +59,7 @@ func TestAcquireAsyncRefusals(t *testing.T) {
 			"too many permits": c.Semaphore("s", 1<<40).AcquireAsync(w.Ctx, 1),
 		} {
 			if _, err := p.Result(); !errors.Is(err, lockapi.ErrInvalid) {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: got %v; want ErrInvalid", name, err)
 			}
 			if n, err := p.Position(w.Ctx); n != 0 || err != nil {
 				t.Errorf("%s: position %d, %v", name, n, err)
@@ -115,7 +115,7 @@ func TestCancelInEveryState(t *testing.T) {
 				stage(w, l, held, p)
 				p.Cancel()
 				if g, err := p.Result(); g != nil || !errors.Is(err, context.Canceled) || errors.Is(err, lockapi.ErrUnknown) {
-					t.Errorf("%v, %v", g, err)
+					t.Errorf("got %v, %v; want no grant and context.Canceled, and not ErrUnknown", g, err)
 				}
 				if v := w.Show("x"); len(v.Waiters) > 0 || len(v.Holders) > 0 &&
 					v.Holders[0].Session != api.SessionID(other.Session()) {
@@ -144,13 +144,13 @@ func TestCancelRacesWithGrant(t *testing.T) {
 			beside.Go(func() {
 				g, err := p.Result()
 				if (g == nil) == (err == nil) {
-					t.Errorf("%v, %v", g, err)
+					t.Errorf("got %v, %v; want either a grant or an error", g, err)
 				}
 				w.Release(g)
 			})
 			beside.Wait()
 			if v := w.Show("x"); v.Kind != 0 {
-				t.Fatalf("%+v", v)
+				t.Fatalf("got %+v; want a free lock", v)
 			}
 		}
 	})
@@ -165,7 +165,7 @@ func TestCancelAfterResult(t *testing.T) {
 		p.Cancel()
 		synctest.Wait()
 		if again, err := p.Result(); again != g || err != nil || !g.Valid() {
-			t.Errorf("%v, %v", again, err)
+			t.Errorf("got %v, %v; want the same valid grant", again, err)
 		}
 		w.Release(g)
 	})
@@ -212,7 +212,7 @@ func TestPendingEndsWithCertainty(t *testing.T) {
 		}
 		l.Heal()
 		if _, err := p.Result(); !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, lockapi.ErrUnknown) {
-			t.Error(err)
+			t.Errorf("got %v; want the context's error, and not ErrUnknown", err)
 		}
 		w.WantIdle("x")
 	})
@@ -283,7 +283,7 @@ func TestPendingWhileClosing(t *testing.T) {
 		assert.NoError(t, c.Close(w.Ctx))
 		for _, p := range []*lockapi.Pending{waits, c.Mutex("x").AcquireAsync(w.Ctx)} {
 			if _, err := p.Result(); !errors.Is(err, lockapi.ErrClosed) {
-				t.Error(err)
+				t.Errorf("got %v; want ErrClosed", err)
 			}
 		}
 		free.Cancel()

@@ -71,7 +71,7 @@ func TestPositionUnanswered(t *testing.T) {
 			beside.Go(func() {
 				if _, err := p.Position(w.Timeout(time.Second)); !errors.Is(err, lockapi.ErrUnavailable) ||
 					!errors.Is(err, context.DeadlineExceeded) {
-					t.Error(err)
+					t.Errorf("got %v; want ErrUnavailable and the context's error", err)
 				}
 			})
 		}

@@ -34,11 +34,11 @@ func TestPrefix(t *testing.T) {
 
 		freeze := <-pending
 		if held := freeze.Held(); held[0].LockSpec != lockapi.Prefix("deploy/") {
-			t.Errorf("%+v", held)
+			t.Errorf("got %+v; want the prefix deploy/", held)
 		}
 		l, err := ci.Inspect(w.Ctx, "deploy/api")
 		if err != nil || len(l.Overlaps) != 1 || !l.Overlaps[0].IsPrefix || l.Overlaps[0].Holders[0].Label != "release" {
-			t.Errorf("%+v, %v", l, err)
+			t.Errorf("got %+v, %v; want the prefix that release holds as the only overlap", l, err)
 		}
 		if _, err := release.Mutex("deploy/api").TryAcquire(w.Ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("another owner in the same session: %v", err)
@@ -96,7 +96,7 @@ func TestFrozenNameIsLocked(t *testing.T) {
 			c.Mutex("deploy/web").IsLocked, c.RWMutex("deploy/web").IsLocked, c.Semaphore("deploy/web", 2).IsLocked,
 		} {
 			if locked, err := isLocked(ctx); err != nil || !locked {
-				t.Errorf("%t, %v", locked, err)
+				t.Errorf("got %t, %v; want it locked", locked, err)
 			}
 		}
 		within, cancel := context.WithTimeout(ctx, time.Minute)

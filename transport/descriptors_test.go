@@ -95,7 +95,7 @@ func TestSilentConnectionsLeaveDescriptors(t *testing.T) {
 		}
 	}
 	if s := p.Stats(); s.Refused != 0 || s.Clients != 1 {
-		t.Errorf("%+v", s)
+		t.Errorf("got %+v; want one client, and none refused", s)
 	}
 	_ = p.Close()
 	for _, message := range []string{"the open file limit restricts", "near its open file limit"} {
@@ -156,6 +156,6 @@ func TestDescriptorsReservedForFiles(t *testing.T) {
 	_, err := io.ReadAll(nc)
 	assert.NoError(t, err)
 	if s := p.Stats(); s.Refused != 1 {
-		t.Errorf("%+v", s)
+		t.Errorf("got %+v; want one refused connection", s)
 	}
 }

@@ -59,7 +59,7 @@ func TestFrameTooLarge(t *testing.T) {
 func TestClaimedFrameSizeIsNotAllocated(t *testing.T) {
 	r := NewFrameReader(bytes.NewReader(append(binary.LittleEndian.AppendUint32(nil, FrameSizeMax), 1, 2, 3)))
 	if _, _, err := r.Read(); err != io.ErrUnexpectedEOF {
-		t.Error(err)
+		t.Errorf("got %v; want %v", err, io.ErrUnexpectedEOF)
 	}
 	if cap(r.buffer) > frameChunkSize {
 		t.Errorf("%d bytes allocated for an announced size", cap(r.buffer))

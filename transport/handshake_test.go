@@ -79,18 +79,18 @@ func TestHandshake(t *testing.T) {
 		})
 	defer e.close()
 	if e.dialErr != nil || e.acceptErr != nil {
-		t.Fatal(e.dialErr, e.acceptErr)
+		t.Fatalf("got %v, %v; want success on both sides", e.dialErr, e.acceptErr)
 	}
 	if e.dialed.Peer != nodeB || e.accepted.Peer != nodeA || e.dialed.Kind != KindForward ||
 		e.accepted.Kind != KindForward {
-		t.Errorf("%+v %+v", e.dialed, e.accepted)
+		t.Errorf("got %+v %+v; want each side to know the other, and the stream's kind", e.dialed, e.accepted)
 	}
 	if !slices.Equal(asked, []any{KindForward, nodeA, nodeB}) {
 		t.Errorf("asked about %v", asked)
 	}
 	go func() { _ = NewFrameWriter(e.dialed).Write(1, []byte("first")) }()
 	if _, payload, err := NewFrameReader(e.accepted).Read(); err != nil || string(payload) != "first" {
-		t.Errorf("%q, %v", payload, err)
+		t.Errorf("got %q, %v; want %q", payload, err, "first")
 	}
 }
 
@@ -148,7 +148,7 @@ func TestDial(t *testing.T) {
 			require.NoError(t, err)
 			accepted := <-done
 			if accepted.Kind != kind || c.Peer != nodeB {
-				t.Errorf("%+v, %+v", accepted, c)
+				t.Errorf("got %+v, %+v; want the stream's kind, and the peer b", accepted, c)
 			}
 			if len(p.pending.order) != 0 {
 				t.Error("the connection is still pending after the handshake")
@@ -169,7 +169,7 @@ func TestWrongKey(t *testing.T) {
 	for _, keys := range [][2]Key{{someKey, otherKey}, {{}, someKey}, {someKey, {}}} {
 		e := handshake(participant{id: nodeA, key: keys[0]}, participant{id: nodeB, key: keys[1], admit: asked})
 		if !errors.Is(e.dialErr, ErrKey) || !errors.Is(e.acceptErr, ErrKey) {
-			t.Errorf("%v; %v", e.dialErr, e.acceptErr)
+			t.Errorf("got %v; %v; want ErrKey on both sides", e.dialErr, e.acceptErr)
 		}
 		e.close()
 	}
@@ -201,7 +201,7 @@ func TestRefused(t *testing.T) {
 		e.close()
 		if c.reason == "" {
 			if e.dialErr != nil || e.acceptErr != nil {
-				t.Errorf("%s: %v; %v", name, e.dialErr, e.acceptErr)
+				t.Errorf("%s: got %v; %v; want success on both sides", name, e.dialErr, e.acceptErr)
 			}
 			continue
 		}
@@ -219,7 +219,7 @@ func TestRefused(t *testing.T) {
 func TestSelf(t *testing.T) {
 	e := handshake(participant{id: nodeA, key: someKey}, participant{id: nodeA, key: someKey})
 	if !errors.Is(e.dialErr, ErrSelf) || !errors.Is(e.acceptErr, ErrSelf) {
-		t.Errorf("%v; %v", e.dialErr, e.acceptErr)
+		t.Errorf("got %v; %v; want ErrSelf on both sides", e.dialErr, e.acceptErr)
 	}
 }
 
@@ -231,7 +231,7 @@ func TestSameIDIsNotSelf(t *testing.T) {
 	e := handshake(participant{id: nodeA, key: someKey}, participant{id: namesake, key: someKey})
 	defer e.close()
 	if e.dialErr != nil || e.acceptErr != nil {
-		t.Errorf("%v; %v", e.dialErr, e.acceptErr)
+		t.Errorf("got %v; %v; want success on both sides", e.dialErr, e.acceptErr)
 	}
 }
 
@@ -243,7 +243,7 @@ func TestDialerRejectsPeer(t *testing.T) {
 	}, participant{id: nodeB, key: someKey})
 	defer e.close()
 	if !errors.Is(e.dialErr, unwanted) || e.dialed != nil {
-		t.Error(e.dialErr)
+		t.Errorf("got %v; want the dialer's own error, and no stream", e.dialErr)
 	}
 	if e.accepted != nil { // nil if the acceptor has already noticed
 		if _, err := e.accepted.Read(make([]byte, 1)); err != io.EOF {
@@ -277,7 +277,7 @@ func TestReplay(t *testing.T) {
 	e := handshakeOver(record, y, participant{id: nodeA, key: someKey}, participant{id: nodeB, key: someKey})
 	e.close()
 	if e.acceptErr != nil || len(record.written) < 2*randomSize {
-		t.Fatal(e.acceptErr)
+		t.Fatalf("got %v; want a recorded handshake that succeeds", e.acceptErr)
 	}
 	attacker, acceptor := net.Pipe()
 	seen := make(chan []byte)
@@ -474,7 +474,7 @@ func TestNoKey(t *testing.T) {
 	assert.ErrorIs(t, err, errNoKey)
 	if _, err := Accept(context.Background(), remoteConn{y}, fixedIdentity(nodeB), NewKey(nil), nil); !errors.Is(err,
 		errNoKey) {
-		t.Error(err)
+		t.Errorf("got %v; want errNoKey", err)
 	}
 }
 
@@ -520,7 +520,7 @@ func TestGarbage(t *testing.T) {
 			_, _ = io.Copy(io.Discard, x)
 		}()
 		if _, err := Accept(context.Background(), y, fixedIdentity(nodeB), someKey, nil); !errors.Is(err, ErrHandshake) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v; want ErrHandshake", name, err)
 		}
 		_ = x.Close()
 	}
@@ -532,7 +532,7 @@ func TestStrings(t *testing.T) {
 	got := fmt.Sprint(nodeA, unassigned, KindRaft, KindForward, KindControl, Kind('x'))
 	want := "a of cluster 01020300000000000000000000000000 a of no cluster raft forward control kind 0x78"
 	if got != want {
-		t.Errorf("%s\n%s", got, want)
+		t.Errorf("got %v; want %v", got, want)
 	}
 	for _, format := range []string{"%v", "%+v", "%#v", "%s"} {
 		if s := fmt.Sprintf(format, someKey); s != "key" {

@@ -83,7 +83,7 @@ func TestRouting(t *testing.T) {
 		}
 	}
 	if s := p.Stats(); s.Clients != 0 || s.Accepted != 18 || s.Refused != 0 || s.Unknown != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("got %+v; want 18 accepted connections, all closed", s)
 	}
 }
 
@@ -95,7 +95,7 @@ func TestPostNeverReachesRESP(t *testing.T) {
 	nc := dialAndSend(t, p, "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 14\r\n\r\n*1\r\n$4\r\nPING\r\n")
 	response, err := http.ReadResponse(bufio.NewReader(nc), nil)
 	if err != nil || response.StatusCode != http.StatusServiceUnavailable {
-		t.Fatalf("%v, %v", response, err)
+		t.Fatalf("got %v, %v; want 503", response, err)
 	}
 	_ = response.Body.Close()
 	_ = p.Close()
@@ -115,13 +115,13 @@ func TestRefusals(t *testing.T) {
 		body, err := io.ReadAll(response.Body)
 		if err != nil || response.StatusCode != http.StatusServiceUnavailable || !response.Close ||
 			!bytes.Contains(body, []byte("HTTP")) {
-			t.Errorf("%+v %q %v", response, body, err)
+			t.Errorf("got %+v %q %v; want 503 with an explanation, and a closed connection", response, body, err)
 		}
 	})
 	t.Run("grpc", func(t *testing.T) {
 		accepted, err := callHealth(t, Options{})
 		if status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), "not served") {
-			t.Error(err)
+			t.Errorf("got %v; want Unavailable, because gRPC is not served", err)
 		}
 		if accepted != 1 {
 			t.Errorf("the client has connected %d times", accepted)
@@ -130,27 +130,27 @@ func TestRefusals(t *testing.T) {
 	t.Run("resp", func(t *testing.T) {
 		answer, err := io.ReadAll(dialAndSend(t, p, "*1\r\n$4\r\nPING\r\n"))
 		if !strings.HasPrefix(string(answer), "-LOADING ") || !strings.HasSuffix(string(answer), "\r\n") || err != nil {
-			t.Errorf("%q, %v", answer, err)
+			t.Errorf("got %q, %v; want a LOADING error", answer, err)
 		}
 	})
 	t.Run("tls", func(t *testing.T) {
 		_, err := tls.Dial("tcp", p.Addr().String(), &tls.Config{InsecureSkipVerify: true})
 		if err == nil || !strings.Contains(err.Error(), "protocol version") {
-			t.Error(err)
+			t.Errorf("got %v; want an error with %q", err, "protocol version")
 		}
 	})
 	t.Run("node", func(t *testing.T) {
 		if answer, err := io.ReadAll(dialAndSend(t, p, "LKD1R")); len(answer) > 0 || err != nil {
-			t.Errorf("%q, %v", answer, err)
+			t.Errorf("got %q, %v; want a closed connection without a response", answer, err)
 		}
 	})
 	t.Run("garbage", func(t *testing.T) {
 		if answer, _ := io.ReadAll(dialAndSend(t, p, "\x00\x01\x02")); len(answer) > 0 {
-			t.Errorf("%q", answer)
+			t.Errorf("got %q; want no response", answer)
 		}
 	})
 	if s := p.Stats(); s.Refused != 4 || s.Unknown != 1 || s.Clients != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("got %+v; want 4 refused connections, 1 unknown, and none open", s)
 	}
 }
 
@@ -194,7 +194,7 @@ func TestSlowLoris(t *testing.T) {
 		}
 		synctest.Wait()
 		if s := p.Stats(); s.Unknown != 2 {
-			t.Errorf("%+v", s)
+			t.Errorf("got %+v; want 2 unknown connections", s)
 		}
 	})
 }
@@ -221,7 +221,7 @@ func TestEviction(t *testing.T) {
 			}
 		}
 		if s := p.Stats(); s.Evicted != 3 || s.Clients != 1 {
-			t.Errorf("%+v", s)
+			t.Errorf("got %+v; want 3 evicted connections, and one client", s)
 		}
 		_, _ = speaker.Close(), got.Close()
 		if again := got.Close(); !errors.Is(again, net.ErrClosed) || p.Stats().Clients != 0 {
@@ -273,7 +273,7 @@ func TestClientsMax(t *testing.T) {
 		first, second := connect(), connect()
 		if err := second.Usage().Admit(second.address, usage.Urgent); !errors.Is(err, lockapi.ErrOverloaded) ||
 			p.Stats().Clients != 1 {
-			t.Errorf("%v, %+v", err, p.Stats())
+			t.Errorf("got %v, %+v; want ErrOverloaded, and one client", err, p.Stats())
 		}
 		if err := second.Usage().Admit(second.address, usage.Operator); err != nil || p.Stats().Clients != 1 {
 			t.Errorf("for an operator's request it stays pending: %v, %+v", err, p.Stats())
@@ -292,14 +292,14 @@ func TestClientsMax(t *testing.T) {
 		}
 		_, _ = first.Close(), second.Close()
 		if p.Stats().Clients != 0 {
-			t.Errorf("%+v", p.Stats())
+			t.Errorf("got %+v; want no client", p.Stats())
 		}
 		node := l.dial()
 		if _, err := io.WriteString(node, "LKD1R"); err != nil {
 			t.Error(err)
 		}
 		if _, err := nodes.Accept(); err != nil || p.Stats().Clients != 0 {
-			t.Errorf("%v, %+v", err, p.Stats())
+			t.Errorf("got %v, %+v; want a node's connection that does not count as a client", err, p.Stats())
 		}
 		for _, nc := range append(peers, node) {
 			_ = nc.Close()
@@ -334,10 +334,10 @@ func TestBacklog(t *testing.T) {
 		over := l.dial()
 		_, _ = io.WriteString(over, "*1\r\n")
 		if text, _ := io.ReadAll(over); !strings.HasPrefix(string(text), "-LOADING ") {
-			t.Errorf("%q", text)
+			t.Errorf("got %q; want a text that starts with %q", text, "-LOADING ")
 		}
 		if s := p.Stats(); s.Clients != ListenerBacklog {
-			t.Errorf("%+v", s)
+			t.Errorf("got %+v; want a full backlog", s)
 		}
 		assert.NoError(t, resp.Close())
 		assert.ErrorIs(t, resp.Close(), net.ErrClosed)
@@ -349,10 +349,10 @@ func TestBacklog(t *testing.T) {
 		late := l.dial()
 		_, _ = io.WriteString(late, "*1\r\n")
 		if text, _ := io.ReadAll(late); !strings.HasPrefix(string(text), "-LOADING ") {
-			t.Errorf("%q", text)
+			t.Errorf("got %q; want a text that starts with %q", text, "-LOADING ")
 		}
 		if s := p.Stats(); s.Clients != 0 || s.Refused != 2 {
-			t.Errorf("%+v", s)
+			t.Errorf("got %+v; want no client, and 2 refused", s)
 		}
 	})
 }
@@ -378,7 +378,7 @@ func TestClose(t *testing.T) {
 		}
 		go func() { _, _ = io.WriteString(mine, "still here"); _ = mine.Close() }()
 		if text, _ := io.ReadAll(io.LimitReader(served, 100)); !strings.Contains(string(text), "still here") {
-			t.Errorf("%q", text)
+			t.Errorf("got %q; want a text with %q", text, "still here")
 		}
 		_, _, _ = silent.Close(), served.Close(), unauthenticated.Close()
 		_ = node.Close()
@@ -441,7 +441,7 @@ func TestEvictionRace(t *testing.T) {
 	_ = p.Close()
 	accepting.Wait()
 	if s := p.Stats(); s.Clients != 0 || s.Accepted != 400 {
-		t.Errorf("%+v", s)
+		t.Errorf("got %+v; want 400 accepted connections, all closed", s)
 	}
 }
 

@@ -83,7 +83,7 @@ func TestCustomProtocol(t *testing.T) {
 	defer nc.Close()
 	got := make([]byte, 9)
 	if _, err := io.ReadFull(nc, got); err != nil || string(got) != "TOY story" {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("got %q, %v; want %q", got, err, "TOY story")
 	}
 	listener.Close()
 	late := dialAndSend(t, p, "TOY after")

@@ -90,7 +90,7 @@ func TestSecureRouting(t *testing.T) {
 			config.NextProtos = c.offers
 			nc, err := tls.Dial("tcp", p.Addr().String(), config)
 			if err != nil {
-				t.Fatalf("%v: %v", c, err)
+				t.Fatalf("%v: got %v; want no error", c, err)
 			}
 			if _, err := io.WriteString(nc, c.text); err != nil {
 				t.Fatal(err)
@@ -98,7 +98,7 @@ func TestSecureRouting(t *testing.T) {
 			if c.want == "" {
 				_ = nc.SetReadDeadline(time.Now().Add(SniffTimeout))
 				if answer, err := io.ReadAll(nc); len(answer) > 0 || errors.Is(err, os.ErrDeadlineExceeded) {
-					t.Errorf("%v: %q, %v", c, answer, err)
+					t.Errorf("%v: got %q, %v; want a closed connection without a response", c, answer, err)
 				}
 				_ = nc.Close()
 				continue
@@ -107,7 +107,7 @@ func TestSecureRouting(t *testing.T) {
 			require.NoError(t, err)
 			text := make([]byte, len(c.text))
 			if _, err := io.ReadFull(got, text); err != nil || string(text) != c.text {
-				t.Errorf("%v: %q, %v", c, text, err)
+				t.Errorf("%v: got %q, %v; want %q", c, text, err, c.text)
 			}
 			accepted := got.(*conn)
 			if cert := accepted.PeerCertificate(); !accepted.Secure() || (cert != nil) != (files == named) ||

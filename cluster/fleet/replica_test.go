@@ -321,7 +321,7 @@ func TestInvalidConfig(t *testing.T) {
 		_, err := Open(t.Context(), c)
 		bad, _ := errors.AsType[*cluster.ConfigError](err)
 		if bad == nil || bad.Fields[0].Field != field || !strings.Contains(err.Error(), field) {
-			t.Errorf("%s: %v", field, err)
+			t.Errorf("%s: got %v; want an error about that field", field, err)
 		}
 	}
 }
@@ -338,7 +338,7 @@ func TestAlone(t *testing.T) {
 		response := httptest.NewRecorder()
 		mux.ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil))
 		if response.Code != http.StatusOK {
-			t.Errorf("%s: %d %s", path, response.Code, response.Body)
+			t.Errorf("%s: got %d %s; want %d", path, response.Code, response.Body, http.StatusOK)
 		}
 	}
 	ended, cancel := context.WithCancel(t.Context()) // as after SIGTERM

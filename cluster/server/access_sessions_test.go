@@ -31,7 +31,7 @@ func TestSessionsBelongToIdentities(t *testing.T) {
 		Op: api.OpOpen, Nonce: api.Nonce{Hi: 1, Lo: 1}, Secret: secret, TTL: api.Hour,
 	})
 	if err != nil || r.Status != api.StatusOK {
-		t.Fatalf("%+v, %v", r, err)
+		t.Fatalf("got %+v, %v; want StatusOK", r, err)
 	}
 	attachment := backend.Attachment{Session: r.Session, Renewal: 1, Secret: secret}
 	_, err = thief.Attach(t.Context(), attachment)
@@ -176,10 +176,10 @@ func TestReferencesOfIdentities(t *testing.T) {
 	ctx, cancel := context.WithTimeout(lockapi.Within(t.Context(), grant.Chain()), time.Minute)
 	defer cancel()
 	if _, err := clients[1].Mutex("mine/x").Acquire(ctx); !errors.Is(err, lockapi.ErrDeadlock) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v; want ErrDeadlock", err)
 	}
 	assert.NoError(t, clients[1].Store(ctx, "mine/x", "v"), "store")
 	if v, err := clients[0].Load(ctx, "mine/x"); err != nil || v.Value != "v" {
-		t.Errorf("%+v, %v", v, err)
+		t.Errorf("got %+v, %v; want the stored value", v, err)
 	}
 }

@@ -171,7 +171,7 @@ func (s *guardedServer) command(t *testing.T, n *access.Need, token, name string
 		frame, err := stream.Recv()
 		switch {
 		case err != nil:
-			t.Fatalf("%s: %v", n.Action, err)
+			t.Fatalf("%s: got %v; want a response or a denial", n.Action, err)
 		case len(frame.GetRefused()) > 0:
 			return frame.GetRefused()[0].GetReason()
 		case len(frame.GetOutcomes()) > 0:
@@ -215,7 +215,7 @@ func (s *guardedServer) call(t *testing.T, n *access.Need, token, name string) s
 		method)
 	require.NoError(t, err)
 	if err := stream.SendMsg(request); err != nil && !errors.Is(err, io.EOF) {
-		t.Fatal(err)
+		t.Fatalf("got %v; want the request to be sent", err)
 	}
 	if short != "Stream" { // Stream sends a hello unless it fails immediately
 		_ = stream.CloseSend()
@@ -303,7 +303,7 @@ func (s *guardedServer) watch(t *testing.T, token, name string) string {
 	require.NoError(t, err)
 	create := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte(name), StartRevision: 1}}
 	if err := stream.Send(&pb.WatchRequest{RequestUnion: create}); err != nil && !errors.Is(err, io.EOF) {
-		t.Fatal(err)
+		t.Fatalf("got %v; want the request to be sent", err)
 	}
 	r, err := stream.Recv()
 	return refusal(err) + r.GetCancelReason()
@@ -380,7 +380,7 @@ func (s *guardedServer) redis(t *testing.T, n *access.Need, token, name string) 
 		}
 		response, err := answers.ReadString('\n')
 		if err != nil {
-			t.Fatalf("%q: %v", words, err)
+			t.Fatalf("%q: got %v; want no error", words, err)
 		}
 		return response
 	}

@@ -54,7 +54,7 @@ func TestAuditLines(t *testing.T) {
 		}
 		fmt.Fprint(conn, request)
 		if got, err := replies.ReadString('\n'); !strings.HasPrefix(got, c[1]) {
-			t.Errorf("%s: %q, %v", c[0], got, err)
+			t.Errorf("%s: got %q, %v; want a reply that starts with %q", c[0], got, err, c[1])
 		}
 	}
 

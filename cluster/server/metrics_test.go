@@ -55,7 +55,7 @@ func exposition(t *testing.T, full []any) string {
 	w := httptest.NewRecorder()
 	metricsHandler(func(context.Context) []any { return full }).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	if w.Code != 200 {
-		t.Fatalf("%d %s", w.Code, w.Body)
+		t.Fatalf("got %d %s; want 200", w.Code, w.Body)
 	}
 	return w.Body.String()
 }

@@ -47,7 +47,7 @@ func TestInvalidFlagValues(t *testing.T) {
 				said := command.FlagErrorFunc()(command, err).Error()
 				cause, ok := strings.CutPrefix(said, "--"+f.Name+" "+value+": ")
 				if !ok || strings.Contains(cause, `"`) {
-					t.Errorf("%s: %s", command.CommandPath(), said)
+					t.Errorf("%s: got %s; want a cause without quotes", command.CommandPath(), said)
 				}
 			}
 		})
@@ -70,7 +70,7 @@ func TestRedisBackendRejectsNode(t *testing.T) {
 	_, inspected := client.Inspect(t.Context(), "a")
 	for _, err := range []error{acquired, inspected} {
 		if !errors.Is(err, lockapi.ErrInvalid) || !strings.Contains(err.Error(), "lockd://") {
-			t.Error(err)
+			t.Errorf("got %v; want ErrInvalid that suggests lockd://", err)
 		}
 	}
 	stopProgram(t, node, syscall.SIGTERM)
@@ -90,7 +90,7 @@ func TestEtcdBackendRejectsNode(t *testing.T) {
 		defer client.Close(t.Context())
 		if _, err := client.Mutex("a").Acquire(t.Context()); !errors.Is(err, lockapi.ErrInvalid) ||
 			!strings.Contains(err.Error(), "lockd://") {
-			t.Errorf("%q: %v", prefix, err)
+			t.Errorf("%q: got %v; want ErrInvalid that suggests lockd://", prefix, err)
 		}
 	}
 	stopProgram(t, node, syscall.SIGTERM)

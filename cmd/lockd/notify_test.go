@@ -38,7 +38,7 @@ func TestNotify(t *testing.T) {
 			_ = conn.SetReadDeadline(time.Now().Add(time.Minute))
 			n, err := conn.Read(b)
 			if err != nil {
-				t.Fatalf("%s: %v", name, err)
+				t.Fatalf("%s: got %v; want no error", name, err)
 			}
 			return string(b[:n])
 		}
@@ -71,12 +71,12 @@ func TestServeRefusesBadAddresses(t *testing.T) {
 		"--bootstrap-expect", "1"}
 	out, err := exec.Command("lockd", append(args, "--pprof", "192.0.2.1:6060")...).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "must be HOST:PORT on loopback") {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("got %v\n%s\nwant a text with %q", err, out, "must be HOST:PORT on loopback")
 	}
 	t.Setenv("NOTIFY_SOCKET", "nonsense")
 	out, err = exec.Command("lockd", args...).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "only systemd should set it") {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("got %v\n%s\nwant a text with %q", err, out, "only systemd should set it")
 	}
 }
 
@@ -132,7 +132,7 @@ func TestContainersRestartAfterReboot(t *testing.T) {
 		all := policy.FindAllSubmatch(text, -1)
 		wrong := func(m [][]byte) bool { return string(m[1]) != "unless-stopped" }
 		if len(all) == 0 || slices.ContainsFunc(all, wrong) {
-			t.Errorf("%s: %q", path, all)
+			t.Errorf("%s: got %q; want restart policies that also apply after exit 0", path, all)
 		}
 	}
 }

@@ -38,11 +38,11 @@ func TestOpenBlockedByPausedProcess(t *testing.T) {
 			}
 			var end *exec.ExitError
 			if err := run.Wait(); !errors.As(err, &end) {
-				t.Fatal(err)
+				t.Fatalf("got %v; want an ExitError", err)
 			}
 			if status := end.Sys().(syscall.WaitStatus); c.signal == 0 && status.ExitStatus() != cli.ExitUnavailable ||
 				c.signal != 0 && status.Signal() != c.signal {
-				t.Errorf("%v", end)
+				t.Errorf("got %v; want ExitUnavailable, or death by the signal", end)
 			}
 		})
 	}

@@ -20,7 +20,7 @@ func TestOperatorErrorHints(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "backup")
 	t.Setenv("LOCKD_DATA_DIR", "elsewhere") // applies to the node, not to snapshot save
 	if out, err := exec.Command("lockd", "snapshot", "save", file, "--endpoints", endpoint).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("%v: got %s; want no error", err, out)
 	}
 	key := filepath.Join(t.TempDir(), "key")
 	if err := os.WriteFile(key, []byte("a file that is not a backup"), 0o600); err != nil {
@@ -36,7 +36,7 @@ func TestOperatorErrorHints(t *testing.T) {
 	} {
 		args := append(strings.Fields(c.command), "--endpoints", endpoint)
 		if out, err := exec.Command("lockd", args...).CombinedOutput(); err == nil || !strings.Contains(string(out), c.says) {
-			t.Errorf("%s: %v: %s", c.command, err, out)
+			t.Errorf("%s: got %v: %s; want a text with %q", c.command, err, out, c.says)
 		}
 	}
 }

@@ -24,7 +24,7 @@ func TestProbe(t *testing.T) {
 	for _, args := range [][]string{{"ca", "--out", ca},
 		{"node", "--ca", ca, "--id", "a", "--host", "localhost", "--out", own}} {
 		if out, err := exec.Command("lockd", append([]string{"cert"}, args...)...).CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
+			t.Fatalf("got %v\n%s\nwant no error", err, out)
 		}
 	}
 	secure := []string{"--tls-ca", filepath.Join(own, "ca.pem"), "--tls-cert", filepath.Join(own, "cert.pem"), "--tls-key",
@@ -36,7 +36,7 @@ func TestProbe(t *testing.T) {
 		node, lines := lockd(t, append(settings, "--listen", "127.0.0.1:0")...)
 		settings = append(settings, "--probe", "--listen", awaitLine(t, lines, "ready node=a listen="))
 		if code, said := probe(settings); code != 0 || said != "ready\n" {
-			t.Errorf("%s: %d, %s", name, code, said)
+			t.Errorf("%s: got %d, %s; want code 0 and ready", name, code, said)
 		}
 		stopProgram(t, node, syscall.SIGTERM)
 		if code, said := probe(settings); code != cli.ExitUnavailable {
@@ -61,7 +61,7 @@ func TestProbeNotReady(t *testing.T) {
 	go func() { _, _ = io.Copy(io.Discard, log) }()
 	if code, said := probe([]string{"serve", "--probe", "--listen", started.Listen}); code != cli.ExitUnavailable ||
 		!strings.Contains(said, "not ready: ") {
-		t.Errorf("%d, %s", code, said)
+		t.Errorf("got %d, %s; want ExitUnavailable and the reason", code, said)
 	}
 }
 

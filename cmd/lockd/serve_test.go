@@ -74,7 +74,7 @@ func TestServeLog(t *testing.T) {
 		}
 		if strings.Contains(text, "WARN") || strings.Contains(text, "ERROR") || !strings.Contains(text, "msg=started") ||
 			!strings.Contains(text, "msg=stopped") || strings.Count(text, "\n") != strings.Count(text, " node=a") {
-			t.Errorf("%v:\n%s", sig, text)
+			t.Errorf("got %v:\n%s\nwant a start and a stop, no warning, and the node on every line", sig, text)
 		}
 	}
 }

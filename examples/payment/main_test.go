@@ -58,7 +58,7 @@ func start(t *testing.T, url, database, name string) *clerk {
 	}
 	if line, err := c.output.ReadString('\n'); !strings.HasPrefix(line, "Payment 7") {
 		_ = c.Wait()
-		t.Fatalf("%s: %q, %v\n%s", name, line, err, &c.errors)
+		t.Fatalf("%s: got %q, %v\n%s\nwant a text that starts with %q", name, line, err, &c.errors, "Payment 7")
 	}
 	return c
 }
@@ -124,6 +124,6 @@ func TestPausedClerk(t *testing.T) {
 	defer db.Close()
 	var decision string
 	if err := db.QueryRow("SELECT decision FROM payments").Scan(&decision); err != nil || decision != "no by berta" {
-		t.Errorf("%q, %v", decision, err)
+		t.Errorf("got %q, %v; want %q", decision, err, "no by berta")
 	}
 }

@@ -20,7 +20,7 @@ func TestCommandIsStrict(t *testing.T) {
 	c := api.Command{Op: api.OpRelease, Session: 1, Seq: 1, Grant: 1}
 	b := api.AppendCommand(nil, &c)
 	if err := api.DecodeClientCommand(string(b), &c); err != nil || c.Behalf != api.BehalfSelf || c.HasSecret() {
-		t.Fatalf("%+v: %v", c, err)
+		t.Fatalf("%+v: got %v; want a command for its own session, without a secret", c, err)
 	}
 	b[len(b)-1] = byte(api.BehalfEnd)
 	err := api.DecodeClientCommand(string(b)+strings.Repeat("\x00", 100), &c)
@@ -51,7 +51,7 @@ func TestOutcomeHasOneForm(t *testing.T) {
 	good := api.AppendOutcome(nil, &o)
 	var decoded api.Outcome
 	if _, err := api.DecodeOutcome(good, &decoded); err != nil || decoded != o {
-		t.Fatalf("%+v, %v", decoded, err)
+		t.Fatalf("got %+v, %v; want %+v", decoded, err, o)
 	}
 	status := len(good) - 5 // then has, at, index, order
 	for name, change := range map[string]func([]byte) []byte{
@@ -74,7 +74,7 @@ func TestOutcomeHasOneForm(t *testing.T) {
 		"an order over 32 bits": func(b []byte) []byte { return append(b[:len(b)-1], 0xff, 0xff, 0xff, 0xff, 0x7f) },
 	} {
 		if _, err := api.DecodeOutcome(change(slices.Clone(good)), &decoded); !errors.Is(err, api.ErrCorrupt) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v; want ErrCorrupt", name, err)
 		}
 	}
 }
@@ -101,7 +101,7 @@ func TestDecodeClientCommand(t *testing.T) {
 	}
 	reused := api.Command{Owner: "previous"}
 	if err := api.DecodeClientCommand(release, &reused); err != nil || reused.Owner != "" {
-		t.Errorf("%+v, %v", reused, err)
+		t.Errorf("got %+v, %v; want no owner from the earlier command", reused, err)
 	}
 	for level, want := range map[api.Level]error{api.LevelLatest: nil, api.LevelLatest + 1: api.ErrLevel} {
 		b := api.AppendCommand(nil, &api.Command{Op: api.OpLevel, Level: level})
@@ -111,7 +111,7 @@ func TestDecodeClientCommand(t *testing.T) {
 	}
 	for _, c := range []api.Command{{}, {Op: api.OpWrite, Writes: []api.Write{{Kind: api.WriteKindEnd}}}} {
 		if _, _, err := fsm.DecodeCommands(api.AppendCommand(nil, &c), nil, nil); !errors.Is(err, api.ErrCorrupt) {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("%+v: got %v; want ErrCorrupt", c, err)
 		}
 	}
 }

@@ -43,7 +43,7 @@ func sample(t testing.TB) *fsm.State {
 	}}
 	for _, o := range s.Apply(1, 1, entry) {
 		if o.Result.Status != api.StatusOK {
-			t.Fatalf("%+v", o)
+			t.Fatalf("got %+v; want StatusOK", o)
 		}
 	}
 	return s
@@ -64,7 +64,7 @@ func TestRead(t *testing.T) {
 	file := write(t)
 	origin, state, err := Read(bytes.NewReader(file))
 	if err != nil || origin.ClusterID != "c1" || state.LastToken() != sample(t).LastToken() {
-		t.Fatalf("%+v, %v", origin, err)
+		t.Fatalf("got %+v, %v; want the same cluster and last token", origin, err)
 	}
 	for i := range file {
 		flipped := slices.Clone(file)
@@ -95,7 +95,7 @@ func TestKeys(t *testing.T) {
 	}
 	r, ok := fsm.DecodeKeyspaceRequest(requests[0])
 	if !ok || len(r.Txn.Then) != 1 || r.Txn.Then[0].Key != "config/a" {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want one put of config/a", r)
 	}
 }
 

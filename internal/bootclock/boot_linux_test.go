@@ -96,7 +96,7 @@ func TestSystemClockRuns(t *testing.T) {
 		}
 	}
 	if passed := clock() - first; passed < 2*resyncInterval-readJitter {
-		t.Fatal(passed)
+		t.Fatalf("got %v; want the time that has passed", passed)
 	}
 }
 

@@ -100,7 +100,7 @@ func TestEveryVariableReachesItsField(t *testing.T) {
 	t.Setenv("LOCKD_ENDPOINTS", "a:1,b:1")
 	want := Settings{[]string{"a:1", "b:1"}, "BACKEND", "CA", "CERT", "KEY", "TOKEN_FILE", Fleet{}}
 	if got := FromEnvironment(); !reflect.DeepEqual(got, want) {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v; want %+v", got, want)
 	}
 }
 
@@ -131,6 +131,6 @@ func TestErrorsNameTheSource(t *testing.T) {
 func TestFileNamesBecomeAbsolute(t *testing.T) {
 	t.Chdir(filepath.Dir(write(t, t.TempDir(), FileName, `{"key": "key.pem"}`)))
 	if c, err := Resolve(Settings{}, "."); err != nil || !filepath.IsAbs(c.Key) || !filepath.IsAbs(c.File) {
-		t.Errorf("%+v, %v", c, err)
+		t.Errorf("got %+v, %v; want absolute paths", c, err)
 	}
 }

@@ -58,7 +58,7 @@ func TestRequestsUseClientCredentials(t *testing.T) {
 	require.NoError(t, err)
 	defer answer.Body.Close()
 	if got, err := io.ReadAll(answer.Body); err != nil || string(got) != "/v1/x?a=b ops Bearer secret text/plain" {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("got %q, %v; want %q", got, err, "/v1/x?a=b ops Bearer secret text/plain")
 	}
 }
 

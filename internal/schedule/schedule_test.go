@@ -78,7 +78,7 @@ func FuzzResolve(f *testing.F) {
 		require.True(t, len(tick.Expression) <= api.ExpressionSizeMax, "the command cannot be decoded")
 		if s := tick.Slot; tick.Invalid == 0 &&
 			(s.At > tick.At+api.WallTime(earlyMax) || s.Next <= tick.At || s.Deadline <= s.At || s.Deadline > s.Next) {
-			t.Errorf("%+v", tick)
+			t.Errorf("got %+v; want a slot that contains the tick", tick)
 		}
 	})
 }

@@ -260,7 +260,7 @@ func TestNeverSent(t *testing.T) {
 			cancel()
 			if !errors.Is(err, lockapi.ErrUnavailable) || !errors.Is(err, context.DeadlineExceeded) ||
 				errors.Is(err, lockapi.ErrUnknown) {
-				t.Errorf("%s: %v", what, err)
+				t.Errorf("%s: got %v; want ErrUnavailable and the context's error, and not ErrUnknown", what, err)
 			}
 			l.Heal()
 			w.Release(w.Acquire(c.Mutex("y")))

@@ -232,7 +232,7 @@ func TestSessionEndsDuringALocalHold(t *testing.T) {
 func TestUnusedLocksCauseNoWarning(t *testing.T) {
 	sessiontest.InWorld(t, func(t *testing.T, w *sessiontest.World) {
 		client, line := w.Client(lockapi.Options{TTL: 2 * time.Second, OnWarning: func(x lockapi.Warning) {
-			t.Errorf("%+v", x)
+			t.Errorf("got %+v; want no warning", x)
 		}})
 		w.Release(w.Acquire(client.Mutex("x").WithCache(time.Hour)))
 		line.Cut()

@@ -78,7 +78,7 @@ func TestLocalHoldsHaveIncreasingTokens(t *testing.T) {
 		last := w.cycle(w.cached, 1+64+256+1000)
 		w.wantSent(api.OpAcquire, 4) // blocks of 16, 64, 256 and 1,024
 		if got := w.client.CacheStats(); got != (lockapi.CacheStats{Cached: 1, LocalAcquires: 15 + 63 + 255 + 999}) {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v; want one cached lock, and every local acquire counted", got)
 		}
 		if g := w.Acquire(w.plain); g.Token <= last {
 			t.Errorf("the next holder has token %d after %d", g.Token, last)

@@ -69,7 +69,7 @@ func TestUpgradeInDoubt(t *testing.T) {
 			ctx, cancel := context.WithCancel(w.Ctx)
 			cancel()
 			if _, err := g.Downgrade(ctx); err == nil || g.Valid() {
-				t.Error(err)
+				t.Errorf("got %v; want an error, and an invalid grant", err)
 			}
 			time.Sleep(100 * time.Millisecond) // its release finds nothing
 			arrives()
@@ -104,7 +104,7 @@ func TestUpgradeInDoubt(t *testing.T) {
 				ctx, cancel := context.WithTimeout(w.Ctx, time.Second)
 				defer cancel()
 				if _, err := g.Upgrade(ctx); !errors.Is(err, lockapi.ErrUnknown) || !g.Valid() {
-					t.Errorf("%v", err)
+					t.Errorf("got %v; want ErrUnknown, and a valid grant", err)
 				}
 				then(t, w, g, arrives)
 				time.Sleep(time.Second)
@@ -155,7 +155,7 @@ func TestExtendDuringUpgrade(t *testing.T) {
 		work := g.Context()
 		next, err := g.Upgrade(w.Ctx)
 		if err != nil || !next.Valid() || errors.Is(context.Cause(work), lockapi.ErrLost) {
-			t.Errorf("%v, %v", err, context.Cause(work))
+			t.Errorf("got %v, %v; want a valid upgrade, and no loss", err, context.Cause(work))
 		}
 	})
 }
@@ -183,10 +183,10 @@ func TestUpgradeWithDuplicateKey(t *testing.T) {
 			t.Error(err)
 		}
 		if got := <-first; got.Status != api.StatusOK {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v; want StatusOK", got)
 		}
 		if got := <-second; got.Status != api.StatusInvalid {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v; want StatusInvalid", got)
 		}
 	})
 }

@@ -151,7 +151,7 @@ func TestDeniedByPolicy(t *testing.T) {
 			lease: localLease{known: true, ends: test.leaseEnds}, deniedSince: test.since,
 		}
 		if s.deniedByPolicy(backend.ErrForbidden) != test.want {
-			t.Errorf("%+v", test)
+			t.Errorf("%+v: want the row's verdict", test)
 		}
 	}
 }

@@ -38,7 +38,7 @@ func TestFullEventChannelRequestsARenewal(t *testing.T) {
 		s.cancel(nil)
 		s.listen(events)
 		if s.renewals.wanted != test.want {
-			t.Errorf("%+v", test)
+			t.Errorf("%+v: want a renewal only as the row says", test)
 		}
 	}
 }

@@ -128,7 +128,7 @@ func TestForbiddenAfterItWasSent(t *testing.T) {
 		}, nil)
 		if _, err := c.Mutex("x").Acquire(w.Ctx); !errors.Is(err, lockapi.ErrForbidden) ||
 			errors.Is(err, lockapi.ErrUnknown) {
-			t.Errorf("%v", err)
+			t.Errorf("got %v; want ErrForbidden, and not ErrUnknown", err)
 		}
 		w.WantIdle("x")
 	})
@@ -148,7 +148,7 @@ func TestManyForbiddenAfterTheyWereSent(t *testing.T) {
 		for range api.WindowSize {
 			asked.Go(func() {
 				if _, err := c.RWMutex("x").RAcquire(ctx); !errors.Is(err, lockapi.ErrForbidden) {
-					t.Errorf("%v", err)
+					t.Errorf("got %v; want ErrForbidden", err)
 				}
 			})
 		}
@@ -177,7 +177,7 @@ func TestForbiddenPosition(t *testing.T) {
 		ctx, cancel := context.WithTimeout(w.Ctx, time.Minute)
 		defer cancel()
 		if _, err := p.Position(ctx); !errors.Is(err, lockapi.ErrForbidden) {
-			t.Errorf("%v", err)
+			t.Errorf("got %v; want ErrForbidden", err)
 		}
 		l.Heal()
 		w.WantPosition(p, 1)
@@ -193,7 +193,7 @@ func TestForbiddenAttach(t *testing.T) {
 		healthy := l.Backend
 		l.Backend = noAttach{healthy}
 		if _, err := c.Mutex("x").Acquire(w.Ctx); !errors.Is(err, lockapi.ErrForbidden) {
-			t.Errorf("%v", err)
+			t.Errorf("got %v; want ErrForbidden", err)
 		}
 		l.Backend = healthy
 		w.Release(w.Acquire(c.Mutex("x")))

@@ -133,7 +133,7 @@ func TestClockStopsBeforeGrantArrives(t *testing.T) {
 		}()
 		time.Sleep(time.Second)
 		if status := m.confirm("x", w.Show("x").Waiters[0].Turn, keyTTL); status != api.StatusOK {
-			t.Fatal(status)
+			t.Fatalf("got %v; want %v", status, api.StatusOK)
 		}
 		w.Stall(time.Minute)
 		time.Sleep(time.Second)

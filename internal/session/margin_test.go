@@ -16,7 +16,7 @@ func TestMaxHoldWithinTheMargin(t *testing.T) {
 		c, l := w.Client(lockapi.Options{TTL: time.Minute})
 		if _, err := c.Mutex("x").WithMaxHold(5 * time.Second).Acquire(w.Ctx); !errors.Is(err, lockapi.ErrInvalid) ||
 			len(l.Sent()) != 0 {
-			t.Errorf("%v", err)
+			t.Errorf("got %v; want ErrInvalid, and nothing sent", err)
 		}
 	})
 }

@@ -312,7 +312,7 @@ func TestMaxHoldExpiresBeforeResponse(t *testing.T) {
 		}, nil)
 		g, err := c.Mutex("x").WithMaxHold(1500 * time.Millisecond).Acquire(t.Context())
 		if !errors.Is(err, lockapi.ErrLost) || g != nil {
-			t.Errorf("%v, %v", g, err)
+			t.Errorf("got %v, %v; want ErrLost and no grant", g, err)
 		}
 		w.WantIdle("x")
 	})

@@ -218,7 +218,7 @@ func TestLossBeforeItsGrant(t *testing.T) {
 			return r, err
 		}, nil)
 		if g, err := c.Mutex("x").Acquire(t.Context()); !errors.Is(err, lockapi.ErrLost) {
-			t.Errorf("%v, %v", g, err)
+			t.Errorf("got %v, %v; want ErrLost", g, err)
 		}
 	})
 }
@@ -434,7 +434,7 @@ func TestCloseBeforeAnything(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		if err := c.Close(t.Context()); err != nil || len(l.Sent()) != 0 {
-			t.Errorf("%v", err)
+			t.Errorf("got %v; want success, and nothing sent", err)
 		}
 		// Close while the session is being opened.
 		c, l = w.Client(lockapi.Options{})

@@ -34,7 +34,7 @@ func TestNeverSentIsSettled(t *testing.T) {
 			for range 5 {
 				ctx, cancel := context.WithTimeout(w.Ctx, 100*time.Millisecond)
 				if err := act(ctx); !errors.Is(err, lockapi.ErrUnavailable) || errors.Is(err, lockapi.ErrUnknown) {
-					t.Errorf("%s: %v", what, err)
+					t.Errorf("%s: got %v; want ErrUnavailable, and not ErrUnknown", what, err)
 				}
 				cancel()
 			}
@@ -49,7 +49,7 @@ func TestNeverSentIsSettled(t *testing.T) {
 		for range 5 {
 			ctx, cancel := context.WithTimeout(w.Ctx, 100*time.Millisecond)
 			if _, err := a.Release(ctx, agent.Beneficiary{}, "x", held.Grant); !errors.Is(err, lockapi.ErrUnavailable) {
-				t.Error(err)
+				t.Errorf("got %v; want ErrUnavailable", err)
 			}
 			cancel()
 		}
@@ -130,7 +130,7 @@ func TestAbandonedNumberStays(t *testing.T) {
 		ctx, cancel := context.WithTimeout(w.Ctx, time.Second)
 		defer cancel()
 		if _, err := a.Acquire(ctx, sessiontest.Request(w.Beneficiary(1), "x", 0)); !errors.Is(err, lockapi.ErrUnknown) {
-			t.Error(err)
+			t.Errorf("got %v; want ErrUnknown", err)
 		}
 		if v := w.Show("x"); len(v.Holders) != 1 {
 			t.Fatalf("it was to be granted: %+v", v)
@@ -153,7 +153,7 @@ func TestUnwantedGrantIsReleased(t *testing.T) {
 			Specs: []api.LockSpec{backend.Exclusive("x")},
 		})
 		if err != nil || r.Status != api.StatusOK {
-			t.Fatalf("%+v, %v", r, err)
+			t.Fatalf("got %+v, %v; want StatusOK", r, err)
 		}
 		l.Inject(api.Outcome{
 			Kind: api.OutcomeGranted, Pos: -1, Event: 1, Result: r,

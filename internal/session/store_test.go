@@ -42,7 +42,7 @@ func TestStaleStoreCannotOverwrite(t *testing.T) {
 		ctx, cancel := context.WithTimeout(w.Ctx, time.Second)
 		defer cancel()
 		if err := g.Store(ctx, "first"); !errors.Is(err, lockapi.ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("%v", err)
+			t.Errorf("got %v; want ErrUnknown and the context's error", err)
 		}
 		other := w.Acquire(c.Mutex("y"))
 		if err := other.Store(w.Ctx, "of another lock"); err != nil { // it does not wait
@@ -52,7 +52,7 @@ func TestStaleStoreCannotOverwrite(t *testing.T) {
 		assert.NoError(t, g.Store(w.Ctx, "second"))
 		time.Sleep(time.Minute)
 		if v := w.Show("x").Stored; v.Value != "second" {
-			t.Errorf("%+v", v)
+			t.Errorf("got %+v; want the second value", v)
 		}
 	})
 }
@@ -77,14 +77,14 @@ func TestStoreOfALostGrant(t *testing.T) {
 		a, _ := w.Agent()
 		l.Behave(nil, func(api.Outcome) bool { return false }) // the loss event is dropped
 		if r, err := a.Force(w.Ctx, "x", api.ReservedSession, 0, 0); err != nil || r.Status != api.StatusOK {
-			t.Fatal(r, err)
+			t.Fatalf("got %v, %v; want StatusOK", r, err)
 		}
 		if err := g.Store(w.Ctx, "v"); !errors.Is(err, lockapi.ErrLost) || errors.Is(err, lockapi.ErrUnknown) || g.Valid() {
 			t.Errorf("the service no longer has it: %v, valid %v", err, g.Valid())
 		}
 		l.Heal()
 		if v := w.Show("x").Stored; v != (api.Stored{}) {
-			t.Errorf("%+v", v)
+			t.Errorf("got %+v; want no value", v)
 		}
 	})
 }
@@ -105,16 +105,16 @@ func TestAgentStoresAtMostOnce(t *testing.T) {
 		}()
 		time.Sleep(time.Second)
 		if r, err := b.Store(w.Ctx, noSession, "x", grant, "two", 0); err != nil || r.Status != api.StatusOK {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("got %+v, %v; want StatusOK", r, err)
 		}
 		time.Sleep(2 * ttl)
 		l.Heal()
 		assert.ErrorIs(t, <-done, lockapi.ErrUnknown)
 		if v := w.Show("x").Stored; v.Value != "two" {
-			t.Errorf("%+v", v)
+			t.Errorf("got %+v; want the value two", v)
 		}
 		if r, err := b.Store(w.Ctx, noSession, "x", grant, "late", 1); err != nil || r.Status != api.StatusLate {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("got %+v, %v; want StatusLate", r, err)
 		}
 	})
 }
@@ -144,7 +144,7 @@ func TestStoreErrors(t *testing.T) {
 			t.Errorf("%d bytes with token %d, %v", len(v.Value), v.Token, err)
 		}
 		if _, err := c.Load(w.Ctx, ""); !strings.Contains(fmt.Sprint(err), "load the value of: invalid") {
-			t.Error(err)
+			t.Errorf("got %v; want a text with %q", err, "load the value of: invalid")
 		}
 	})
 }

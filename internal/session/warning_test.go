@@ -140,7 +140,7 @@ func TestWarningEnds(t *testing.T) {
 		select {
 		case said := <-heard: // a response during or before Close can avert the warning
 			if said.Kind != lockapi.WarnAverted {
-				t.Errorf("%+v", said)
+				t.Errorf("got %+v; want WarnAverted", said)
 			}
 		default:
 		}

@@ -63,7 +63,7 @@ func TestCommandErrorsRoundTrip(t *testing.T) {
 		frame := p.Take(nil)[0].(*lockdv1.ServerFrame)
 		got, err := AppendOutcomes(nil, frame)
 		if err != nil || !reflect.DeepEqual(got, []Outcome{want}) || frame.GetHello() != nil {
-			t.Errorf("%v: %+v, %v", sent, got, err)
+			t.Errorf("%v: got %+v, %v; want only %+v", sent, got, err, want)
 		}
 	}
 }

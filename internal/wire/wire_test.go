@@ -93,7 +93,7 @@ func TestOutcomesRoundTrip(t *testing.T) {
 	data, err := proto.Marshal(p.Take(nil)[0])
 	var frame lockdv1.ServerFrame
 	if err := errors.Join(err, proto.Unmarshal(data, &frame)); err != nil || frame.GetHello().GetNode() != "n1" {
-		t.Fatal(&frame, err)
+		t.Fatalf("got %v, %v; want the hello of n1", &frame, err)
 	}
 	refused := api.Outcome{Kind: api.OutcomeResponse, Key: key, Pos: -1}
 	want := []Outcome{
@@ -230,7 +230,7 @@ func TestReaderReleasesFrames(t *testing.T) {
 	for range specsPerAllocation - 1 {
 		for r.Reset(frame); r.More(); {
 			if _, err := r.Next(); err != nil && !errors.Is(err, api.ErrLevel) {
-				t.Fatal(err)
+				t.Fatalf("got %v; want success or ErrLevel", err)
 			}
 		}
 	}

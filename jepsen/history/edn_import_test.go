@@ -54,18 +54,18 @@ func TestFromEDNWithClients(t *testing.T) {
 {:process 1 :type :invoke :f :acquire :value ["x" nil]}`
 	h, err := FromEDN(strings.NewReader(text), Lock{Keyed: true, Reentrant: true, Limit: 4})
 	if err != nil || len(h) != 4 {
-		t.Fatal(h, err)
+		t.Fatalf("got %v, %v; want four operations", h, err)
 	}
 	x := []LockSpec{{Name: "x", Mode: Permits, Permits: 1, Limit: 4}}
 	switch {
 	case !reflect.DeepEqual(h[0].Wants, x) || h[0].Owner != "":
-		t.Error(h[0])
+		t.Errorf("got %v; want a request for x without an owner", h[0])
 	case h[0].Session != h[2].Session, h[0].Client == h[2].Client: // one client, two processes
-		t.Error(h[0], h[2])
+		t.Errorf("got %v, %v; want one session with two clients", h[0], h[2])
 	case h[1].Session == h[0].Session, h[1].Session == h[3].Session: // two clients, two locks
-		t.Error(h[0], h[1], h[3])
+		t.Errorf("got %v, %v, %v; want a separate session for the second operation", h[0], h[1], h[3])
 	case h[3].Status != Unknown || h[3].Return != 0:
-		t.Error(h[3])
+		t.Errorf("got %v; want an unknown outcome that never returns", h[3])
 	}
 }
 
@@ -109,7 +109,7 @@ func TestReadersAgree(t *testing.T) {
 	require.NoError(t, edn.Unmarshal(file.Bytes(), &want))
 	got, err := ednMaps(file.Bytes())
 	if err != nil || len(got) != len(want) || len(got) == 0 {
-		t.Fatal(len(got), len(want), err)
+		t.Fatalf("got %d events and %v; want the %d of the other parser", len(got), err, len(want))
 	}
 	for i := range want {
 		owner := func(v any) any { return v.(map[any]any)[edn.Keyword("owner")] }(want[i]["value"])

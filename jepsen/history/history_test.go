@@ -169,14 +169,14 @@ func TestEDN(t *testing.T) {
 		case e.Type == "ok" && e.F == "acquire":
 			if e.Value.Owner != all()[1].Owner || len(e.Value.Wants) != 3 || e.Value.Wants[2].Limit != 3 ||
 				len(e.Value.Tokens) != 3 {
-				t.Fatalf("%+v", e)
+				t.Fatalf("got %+v; want the owner, three names and three tokens", e)
 			}
 		case e.Type == "fail" && e.Value.Error != "no-session":
-			t.Fatalf("%+v", e)
+			t.Fatalf("got %+v; want a failure only for the missing session", e)
 		}
 	}
 	if last := events[len(events)-1]; last.Type != "info" && last.F != "ended" {
-		t.Fatalf("%+v", last)
+		t.Fatalf("got %+v; want a last event that is info or ended", last)
 	}
 }
 
@@ -184,22 +184,22 @@ func TestEDN(t *testing.T) {
 func TestEDNOfFiles(t *testing.T) {
 	paths, err := filepath.Glob("../internal/checker/testdata/*/*.jsonl")
 	if err != nil || len(paths) == 0 {
-		t.Fatal(paths, err)
+		t.Fatalf("got %v, %v; want some histories", paths, err)
 	}
 	for _, path := range paths {
 		data, err := os.ReadFile(path)
 		require.NoError(t, err)
 		h, err := Load(bytes.NewReader(data))
 		if err != nil {
-			t.Fatal(path, err)
+			t.Fatalf("got %v, %v; want no error", path, err)
 		}
 		var file bytes.Buffer
 		var events []map[edn.Keyword]any
 		if err := WriteEDN(&file, h); err != nil {
-			t.Fatal(path, err)
+			t.Fatalf("got %v, %v; want no error", path, err)
 		}
 		if err := edn.Unmarshal(file.Bytes(), &events); err != nil || len(events) != 2*len(h) {
-			t.Fatal(path, err, len(events))
+			t.Fatalf("%s: got %v and %d events; want two for each operation", path, err, len(events))
 		}
 	}
 }

@@ -17,7 +17,7 @@ func TestLocalLeases(t *testing.T) {
 	file.WriteString(`{"client":9,"to`)
 	got, err := LoadLeases(&file)
 	if want := []LocalLease{{1, 1, 10, 20}, {2, 2, 30, 30}, {1, 3, 40, 41}}; err != nil || !slices.Equal(got, want) {
-		t.Fatalf("%v, %v", got, err)
+		t.Fatalf("got %v, %v; want %v", got, err, want)
 	}
 	for _, bad := range []string{"{\"client\":1\n", "{\"cleint\":1}\n", "\n"} {
 		if got, err := LoadLeases(bytes.NewBufferString(bad)); err == nil {

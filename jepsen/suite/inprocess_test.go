@@ -61,7 +61,7 @@ func judgeOnce(t *testing.T, l *workload.Load, seen map[string]int) {
 	t.Logf("seed %d: %v; %d operations in %d parts judged; %v", l.Seed, got.Verdict, got.Ops, got.Parts, seen)
 	if got.Verdict != checker.Pass {
 		for _, f := range got.Findings {
-			t.Error(f)
+			t.Errorf("got %v; want no finding", f)
 		}
 		keep(t, h, &got)
 	}

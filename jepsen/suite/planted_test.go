@@ -266,7 +266,7 @@ func startExperiment(t *testing.T, p plantedFault, binary, clients string, seed 
 	}
 	t.Cleanup(func() { e.stop(t) })
 	if err := e.awaitReady(); err != nil {
-		t.Fatalf("%v\n%s", err, e.logTails(t))
+		t.Fatalf("got %v\n%s\nwant no error", err, e.logTails(t))
 	}
 	return e
 }

@@ -44,7 +44,7 @@ func (run *trial) startProtocolClients(p *protocol) func(context.Context) client
 			t.Fatalf("the verdict: %v (%v): %s", failed, err, out)
 		}
 		if got.Verdict != "pass" {
-			t.Errorf("%s", out)
+			t.Errorf("got %s; want a pass", out)
 		}
 		got.Began, got.Expired = began, 0 // each lock is a session here, and none is ever closed
 		return got

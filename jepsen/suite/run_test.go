@@ -170,10 +170,10 @@ func (run *trial) startClients() func(context.Context) clientResult {
 		defer stopping()
 		ended := cmd.Wait()
 		if err := json.Unmarshal(stdout.Bytes(), &got); err != nil {
-			t.Fatalf("%v (%v): %s %s", err, ended, stdout.String(), stderr.String())
+			t.Fatalf("%v (%v): got %s %s; want no error", err, ended, stdout.String(), stderr.String())
 		}
 		if got.Verdict != "pass" {
-			t.Errorf("%s", stdout.String())
+			t.Errorf("got %s; want a pass", stdout.String())
 		}
 		if exit, ok := ended.(*exec.ExitError); ended != nil && (!ok || got.Verdict == "pass" && ctx.Err() == nil) {
 			t.Errorf("the clients: %v %v\n%s", ended, exit, stderr.String())

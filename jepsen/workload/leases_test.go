@@ -112,7 +112,7 @@ func judged(t *testing.T, bug string) (h history.History, found checker.Linear) 
 func TestLeases(t *testing.T) {
 	h, found := judged(t, "")
 	if found.Verdict != checker.Pass {
-		t.Fatal(found.Verdict, found.Findings)
+		t.Fatalf("got %v, %v; want %v", found.Verdict, found.Findings, checker.Pass)
 	}
 	outcomes := make(map[string]int)
 	for i := range h {
@@ -134,7 +134,7 @@ func TestLeasesOfBadLocks(t *testing.T) {
 		t.Run(bug, func(t *testing.T) {
 			_, found := judged(t, bug)
 			if found.Verdict != checker.Violated {
-				t.Fatal(found.Verdict, found.Findings)
+				t.Fatalf("got %v, %v; want %v", found.Verdict, found.Findings, checker.Violated)
 			}
 			t.Log(found.Findings[0])
 		})

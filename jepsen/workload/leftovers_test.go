@@ -25,12 +25,12 @@ func TestAwaitNoHolders(t *testing.T) {
 				Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: api.Duration(ttl),
 			})
 			if err != nil || r.Status != api.StatusOK {
-				t.Fatal(r, err)
+				t.Fatalf("got %v, %v; want StatusOK", r, err)
 			}
 			r, err = b.Do(t.Context(), api.Command{Op: api.OpAcquire, Session: r.Session, Seq: 1, Mark: 1,
 				Owner: "o", Specs: []api.LockSpec{backend.Exclusive("left/b/17")}})
 			if err != nil || r.Status != api.StatusOK {
-				t.Fatal(r, err)
+				t.Fatalf("got %v, %v; want StatusOK", r, err)
 			}
 		}
 		hold(time.Second)

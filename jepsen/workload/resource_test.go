@@ -23,7 +23,7 @@ func replay(t *testing.T, r AnyResource, steps string) Tally {
 		var what byte
 		var who int
 		if _, err := fmt.Sscanf(step, "%c%d", &what, &who); err != nil {
-			t.Fatal(step, err)
+			t.Fatalf("got %v, %v; want no error", step, err)
 		}
 		var err error
 		switch what {
@@ -34,7 +34,7 @@ func replay(t *testing.T, r AnyResource, steps string) Tally {
 				Client: who, Token: uint64(who), Fenced: read[who].Fenced + 1, Unfenced: read[who].Unfenced + 1,
 			})
 		default:
-			t.Fatal(step)
+			t.Fatalf("got %v; want a read or a write", step)
 		}
 		require.NoError(t, err)
 	}
@@ -102,11 +102,11 @@ func TestRemoteResource(t *testing.T) {
 		go func() { served <- resource.Serve(l) }()
 		one, two := share(t, l), share(t, l)
 		if got := replay(t, one, "r1 r2 w2 w1"); got.Refused != 1 || got.TwinLost() != 1 {
-			t.Error(got)
+			t.Errorf("got %v; want one refused write, and one lost by the twin", got)
 		}
 		seen, err := two.Read(ReadRequest{Client: 3, Token: 3})
 		if want := (ReadResult{Fenced: 1, Unfenced: 1}); err != nil || seen != want {
-			t.Errorf("%+v, %v", seen, err)
+			t.Errorf("got %+v, %v; want %+v", seen, err, want)
 		}
 		assert.NoError(t, errors.Join(l.Close(), one.Close(), two.Close(), <-served))
 		if _, err := two.Read(ReadRequest{Client: 3, Token: 3}); err == nil {

@@ -21,7 +21,7 @@ func TestParseURL(t *testing.T) {
 	}
 	if u, err := parseURL("redis://user:a,b@[::1]:1,b:2/0?x=y,z#f"); err != nil || u.User.String() != "user:a,b" ||
 		u.Path != "/0" || u.RawQuery != "x=y,z" || u.Fragment != "f" {
-		t.Errorf("%+v %v", u, err)
+		t.Errorf("got %+v %v; want the user, path, query and fragment as given", u, err)
 	}
 	for _, raw := range []string{"lockd://[::1:7600,b:1", "lockd://b:1,[::1:7600", "lockd://a:1,b:x", "lockd://a:1,%zz",
 		":"} {

@@ -75,7 +75,7 @@ func TestOpenNode(t *testing.T) {
 	} {
 		got, err := OpenNode(nil, c.files, "n1", c.host)
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v; want the error %q", what, err, c.want)
 		}
 		if err == nil {
 			got.Close()
@@ -94,7 +94,7 @@ func TestCA(t *testing.T) {
 		t.Errorf("saved over another: %v", err)
 	}
 	if info, err := os.Stat(files.Key); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("%v %v", info, err)
+		t.Errorf("got %v %v; want mode 0600", info, err)
 	}
 	if _, err := a.Client("x", pki.Days(11)); err == nil {
 		t.Error("a certificate outlives its authority")
@@ -153,6 +153,6 @@ func TestOpenCAOfAFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "ca.pem")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
 	if _, err := pki.OpenCA(file); err == nil || !strings.Contains(err.Error(), "specify the directory") {
-		t.Error(err)
+		t.Errorf("got %v; want an error with %q", err, "specify the directory")
 	}
 }

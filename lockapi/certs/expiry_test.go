@@ -17,7 +17,7 @@ const day = 24 * time.Hour
 // in its last third.
 func TestExpiring(t *testing.T) {
 	if text, step := (*Credentials)(nil).Expiring(time.Now()); text != "" || step != 0 {
-		t.Error(text, step)
+		t.Errorf("got %v, %v; want no warning", text, step)
 	}
 	for _, c := range []struct {
 		life, left time.Duration

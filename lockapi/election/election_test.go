@@ -37,7 +37,7 @@ func endSession(t *testing.T, machine *mem.Backend, c *lockapi.Client) {
 		Op: api.OpClose, Session: api.SessionID(c.Session()), Seq: 100,
 	})
 	if err != nil || r.Status != api.StatusOK {
-		t.Fatalf("%+v, %v", r, err)
+		t.Fatalf("got %+v, %v; want StatusOK", r, err)
 	}
 }
 
@@ -155,7 +155,7 @@ func TestInvalidNames(t *testing.T) {
 	c := newClient(t, machine)
 	for _, names := range [][2]string{{"seat", ""}, {"seat", "~1"}, {"", "a"}} {
 		if _, err := election.New(c, names[0], names[1]).Campaign(t.Context()); !errors.Is(err, lockapi.ErrInvalid) {
-			t.Errorf("%q: %v", names, err)
+			t.Errorf("%q: got %v; want ErrInvalid", names, err)
 		}
 	}
 	if id := c.Session(); id != 0 {

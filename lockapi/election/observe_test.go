@@ -83,7 +83,7 @@ func TestObserveInvalid(t *testing.T) {
 		for _, err := range election.Observe(t.Context(), c, bad.name, bad.interval) {
 			n++
 			if !errors.Is(err, lockapi.ErrInvalid) {
-				t.Errorf("%+v: %v", bad, err)
+				t.Errorf("%+v: got %v; want ErrInvalid", bad, err)
 			}
 		}
 		if n != 1 {
@@ -98,7 +98,7 @@ func TestObserveOnce(t *testing.T) {
 	defer machine.Close()
 	for leader, err := range election.Observe(t.Context(), newClient(t, machine), "seat", 0) {
 		if err != nil || leader.Candidate != "" {
-			t.Errorf("%+v, %v", leader, err)
+			t.Errorf("got %+v, %v; want no leader", leader, err)
 		}
 		break
 	}
@@ -113,7 +113,7 @@ func TestReaderIsNoLeader(t *testing.T) {
 	require.NoError(t, err)
 	for leader, err := range election.Observe(t.Context(), c, "seat", 0) {
 		if err != nil || leader.Candidate != "" || leader.Token != 0 {
-			t.Errorf("%+v, %v", leader, err)
+			t.Errorf("got %+v, %v; want no leader", leader, err)
 		}
 		break
 	}

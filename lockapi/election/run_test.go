@@ -76,7 +76,7 @@ func TestRunResigns(t *testing.T) {
 			return seat.Run(ctx, c.lead)
 		}()
 		if !errors.Is(err, c.want) {
-			t.Errorf("%s: %v", c.how, err)
+			t.Errorf("%s: got %v; want %v", c.how, err, c.want)
 		}
 		waitFor(t, machine, func(l api.LockView) bool { return l.Holds == 0 })
 	}

@@ -46,7 +46,7 @@ func TestRestrictedUser(t *testing.T) {
 	waiting := storetest.Queue(t, other.Mutex("x"))
 	v, err := storetest.List(ctx, other, "")
 	if err != nil || len(v) != 3 || v[0].Name != "x" || len(v[0].Waiters) != 1 {
-		t.Errorf("%+v, %v", v, err)
+		t.Errorf("got %+v, %v; want three locks, and one waiter for x", v, err)
 	}
 	assert.NoError(t, g.Release(ctx))
 	if _, err := waiting.Result(); err != nil {
@@ -57,7 +57,7 @@ func TestRestrictedUser(t *testing.T) {
 	} {
 		_, err := storetest.User(t, url, lockapi.Options{}).Inspect(ctx, "x")
 		if err == nil || errors.Is(err, lockapi.ErrUnavailable) || !strings.Contains(err.Error(), "credentials") {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v; want a definite error about the credentials", what, err)
 		}
 		short, cancel := context.WithTimeout(ctx, 3*time.Second)
 		if _, err := storetest.User(t, url, lockapi.Options{}).Mutex("x").TryAcquire(short); err == nil ||
@@ -88,7 +88,7 @@ func TestTLS(t *testing.T) {
 		_, err := storetest.Open(t, bad).Inspect(short, backend.Query{Name: "x"})
 		// With TLS 1.3, the connection may close before the client reads the server's alert.
 		if err == nil || bad == url && !strings.Contains(err.Error(), "certificate") {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v; want an error, for a wrong URL about the certificate", what, err)
 		}
 		cancel()
 	}
@@ -98,7 +98,7 @@ func TestURL(t *testing.T) {
 	for _, bad := range []string{"etcd://", "etcd://x,,y", "etcd://x/path", "etcd://x?nonsense=1", "etcds://x?ca=/missing",
 		"etcd://x?cert=/missing", "etcd://user@x", "etcd://x?ca=", "etcd://x?ca=a;prefix=b"} {
 		if _, err := lockapi.Open(t.Context(), bad, lockapi.Options{}); !errors.Is(err, lockapi.ErrInvalid) {
-			t.Errorf("%s: %v", bad, err)
+			t.Errorf("%s: got %v; want ErrInvalid", bad, err)
 		}
 	}
 }

@@ -109,7 +109,7 @@ func TestEtcdctl(t *testing.T) {
 	}
 	require.NoError(t, third.command.Process.Signal(os.Interrupt))
 	if last, err := fourth.Result(); err != nil || last.Token <= g.Token {
-		t.Errorf("%+v, %v", last, err)
+		t.Errorf("got %+v, %v; want a higher token", last, err)
 	}
 }
 
@@ -149,7 +149,7 @@ func TestNestedNames(t *testing.T) {
 	u, other := storetest.User(t, s.url(), lockapi.Options{}), storetest.User(t, s.url(), lockapi.Options{})
 	for _, name := range []string{"a/b", "a", "a/b/c", "a/"} {
 		if _, err := u.Mutex(name).TryAcquire(ctx); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v; want no error", name, err)
 		}
 		if _, err := other.Mutex(name).TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("%s again: %v", name, err)
@@ -161,7 +161,7 @@ func TestNestedNames(t *testing.T) {
 	v, err := b.Inspect(ctx, backend.Query{Prefix: "a", Limit: 3})
 	if err != nil || len(v.Locks) != 3 || !v.More || v.Locks[0].Name != "a" || v.Locks[2].Name != "a/b" ||
 		len(v.Locks[2].Holders) != 1 {
-		t.Errorf("%+v, %v", v, err)
+		t.Errorf("got %+v, %v; want three locks from a to the held a/b, and another page", v, err)
 	}
 }
 

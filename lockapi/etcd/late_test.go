@@ -53,7 +53,7 @@ func TestLateTransaction(t *testing.T) {
 	assert.NoError(t, g.Release(t.Context()))
 	late.ctx = t.Context() // still in flight, although abandoned
 	if r, err := late.Commit(); err != nil || r.Succeeded {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("got %+v, %v; want a transaction that fails its condition", r, err)
 	}
 	if r, _ := s.Get(t.Context(), "x/", clientv3.WithPrefix()); r.Count > 0 {
 		t.Errorf("the lock is held by %s", r.Kvs[0].Key)
@@ -90,7 +90,7 @@ func openSession(t *testing.T, b *Backend) *session {
 		Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: 60 * api.Second,
 	})
 	if err != nil || r.Status != api.StatusOK {
-		t.Fatalf("%+v, %v", r, err)
+		t.Fatalf("got %+v, %v; want StatusOK", r, err)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -104,7 +104,7 @@ func TestRenewalDuringAnElection(t *testing.T) {
 	b := s.open(t)
 	own := openSession(t, b)
 	if left, err := b.keepAlive(t.Context(), own.id); err != nil || left < own.ttl {
-		t.Errorf("%v, %v", left, err)
+		t.Errorf("got %v, %v; want the whole TTL", left, err)
 	}
 	s.mu.Lock()
 	s.renewed = func() { s.term++ }
@@ -127,7 +127,7 @@ func TestWaiterKeyDeleted(t *testing.T) {
 		Specs: []api.LockSpec{backend.Exclusive("x")}, Wait: api.Forever,
 	})
 	if err != nil || r.Status != api.StatusQueued {
-		t.Fatalf("%+v, %v", r, err)
+		t.Fatalf("got %+v, %v; want StatusQueued", r, err)
 	}
 	queue, _ := s.Get(t.Context(), "x/", clientv3.WithPrefix())
 	s.mu.Lock()

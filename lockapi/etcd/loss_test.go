@@ -71,7 +71,7 @@ func TestServersPaused(t *testing.T) {
 		_ = m.process.Process.Signal(syscall.SIGCONT)
 	}
 	if next, err := waiting.Result(); err != nil || next.Token <= g.Token {
-		t.Errorf("%+v, %v", next, err)
+		t.Errorf("got %+v, %v; want a higher token", next, err)
 	}
 }
 

@@ -77,7 +77,7 @@ func TestReadersOfProcesses(t *testing.T) {
 	assert.NoError(t, g.Release(ctx))
 	for _, p := range []*lockapi.Pending{late, later} { // both, at the same time
 		if r, err := p.Result(); err != nil || r.Token <= g.Token {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("got %+v, %v; want a higher token", r, err)
 		}
 	}
 }

@@ -81,7 +81,7 @@ func TestFile(t *testing.T) {
 		}
 	}
 	if info, err := os.Stat(path); err != nil || info.Mode() != 0o640 {
-		t.Errorf("%v, %v", info.Mode(), err)
+		t.Errorf("got %v, %v; want %v", info.Mode(), err, 0o640)
 	}
 	if names, err := filepath.Glob(path + "*"); err != nil || len(names) != 2 {
 		t.Errorf("files: %q, %v", names, err)
@@ -105,7 +105,7 @@ func TestFileInvalid(t *testing.T) {
 		}
 	}
 	if files, err := os.ReadDir(dir); err != nil || len(files) != 0 {
-		t.Errorf("%v, %v", files, err)
+		t.Errorf("got %v, %v; want no files", files, err)
 	}
 	for _, damaged := range []string{"7", "0000000000000000007x\n", "00000000000000000007\n\n", "99999999999999999999\n"} {
 		require.NoError(t, os.WriteFile(path+".fence", []byte(damaged), 0o600))

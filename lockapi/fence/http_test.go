@@ -81,7 +81,7 @@ func TestHandlerWaitsForLowerTokens(t *testing.T) {
 		clients.Go(func() {
 			for range 200 {
 				if code, body := serve(h, "/", fmt.Sprint(last.Add(1)/3+1)); code != 200 && code != 412 {
-					t.Errorf("%d %s", code, body)
+					t.Errorf("got %d %s; want 200 or 412", code, body)
 				}
 			}
 		})
@@ -94,6 +94,6 @@ func TestSetToken(t *testing.T) {
 	fence.SetToken(h, 1)
 	fence.SetToken(h, 1<<62+1)
 	if got, err := fence.TokenOf(h); got != lockapi.Token(1<<62+1) || err != nil {
-		t.Errorf("%d, %v", got, err)
+		t.Errorf("got %d, %v; want the token that was set", got, err)
 	}
 }

@@ -328,7 +328,7 @@ func TestLateReport(t *testing.T) {
 			}
 			b.want("ok (ok)")
 			if _, err := b.try(nightly); !errors.Is(err, lockapi.ErrNotDue) {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: got %v; want ErrNotDue", name, err)
 			}
 		})
 	}

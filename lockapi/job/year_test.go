@@ -198,7 +198,7 @@ func (y *year) apply(c api.Command) {
 	entry := &fsm.Entry{Now: api.Instant(max(0, y.now.Sub(y.began))), Commands: []api.Command{c}}
 	for _, o := range y.state.Apply(y.state.Applied()+1, 0, entry) {
 		if !slices.Contains([]api.Status{api.StatusOK, api.StatusQueued, api.StatusNotDue}, o.Result.Status) {
-			y.t.Fatalf("%v: %+v", y.now, o)
+			y.t.Fatalf("%v: got %+v; want StatusOK, StatusQueued or StatusNotDue", y.now, o)
 		}
 		if o.Event != 0 {
 			y.seen[o.Key.Session] = o.Event

@@ -24,7 +24,7 @@ func TestCapabilities(t *testing.T) {
 	c := (&Backend{caveat: "private"}).Capabilities()
 	if c.Expiry || c.Events || strings.Count(fmt.Sprint(c), "false") != 2 || c.Caveat != "private" ||
 		c.Survives != capability.SurvivesProcess {
-		t.Errorf("%+v", c)
+		t.Errorf("got %+v; want all but expiry and events, and the caveat", c)
 	}
 }
 
@@ -41,7 +41,7 @@ func TestStaleInspectCatchesUpWithoutAppending(t *testing.T) {
 	b, q := openUnwatched(t, dir), backend.Query{Name: "x", Stale: true}
 	held := take(t, openUnwatched(t, dir), "x", 1)
 	if v, err := b.Inspect(t.Context(), q); err != nil || v.Index != held.Index {
-		t.Errorf("%+v, %v", v, err)
+		t.Errorf("got %+v, %v; want the index of the grant", v, err)
 	}
 	require.True(t, b.control.order.Load() == 0, "it keeps the order lock")
 	require.NoError(t, b.Close())

@@ -58,7 +58,7 @@ func waitOften(t *testing.T, b *Backend, id api.SessionID, want api.LockSpec, ti
 			Specs: []api.LockSpec{want},
 		})
 		if r.Status != api.StatusQueued {
-			t.Fatalf("%+v", r)
+			t.Fatalf("got %+v; want StatusQueued", r)
 		}
 	}
 }
@@ -71,14 +71,14 @@ func TestNextBoot(t *testing.T) {
 	b := mustOpen(t, dir)
 	held := take(t, b, "x", 1)
 	if held.Status != api.StatusOK {
-		t.Fatalf("%+v", held)
+		t.Fatalf("got %+v; want StatusOK", held)
 	}
 	b.control.lock()
 	b.control.boot[0]++
 	b.control.unlock()
 	if _, err := Open(t.Context(), dir); !errors.Is(err, lockapi.ErrInvalid) ||
 		!strings.Contains(err.Error(), "another boot ID or time namespace") {
-		t.Errorf("%v", err)
+		t.Errorf("got %v; want ErrInvalid because of the other boot", err)
 	}
 	const ahead = 1 << 60 // as if it had been the year 2100
 	b.control.token.Store(ahead)
@@ -86,7 +86,7 @@ func TestNextBoot(t *testing.T) {
 	require.NoError(t, b.Close())
 	next := mustOpen(t, dir)
 	if r := take(t, next, "x", 1); r.Status != api.StatusOK || r.Token <= ahead {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want a grant with a higher token", r)
 	}
 }
 

@@ -54,7 +54,7 @@ func TestUsedFilesAreTouched(t *testing.T) {
 	require.NoError(t, mustOpen(t, dir).Close())
 	paths, err := filepath.Glob(filepath.Join(dir, "*"))
 	if err != nil || len(paths) != 2 {
-		t.Fatal(paths, err)
+		t.Fatalf("got %v, %v; want two files", paths, err)
 	}
 	month := time.Now().Add(-30 * 24 * time.Hour)
 	for _, path := range paths {
@@ -75,7 +75,7 @@ func removePart(t *testing.T, dir, part string) {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(dir, part))
 	if err != nil || len(found) != 1 {
-		t.Fatal(found, err)
+		t.Fatalf("got %v, %v; want one file", found, err)
 	}
 	require.NoError(t, os.Remove(found[0]))
 }

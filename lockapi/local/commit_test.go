@@ -43,7 +43,7 @@ func TestInspectAfterADeath(t *testing.T) {
 	take(t, dead, "x", 1)
 	require.NoError(t, dead.Close())
 	if v, err := b.Inspect(t.Context(), backend.Query{Name: "x"}); err != nil || len(v.Locks[0].Holders) > 0 {
-		t.Errorf("%+v, %v", v.Locks, err)
+		t.Errorf("got %+v, %v; want no holder", v.Locks, err)
 	}
 }
 
@@ -84,7 +84,7 @@ func TestExpensiveCommands(t *testing.T) {
 	b.control.unlock()
 	for range batchMax {
 		if r := <-answers; r.Status != api.StatusOK {
-			t.Errorf("%+v", r)
+			t.Errorf("got %+v; want StatusOK", r)
 		}
 	}
 	take(t, other, "y", 1000)

@@ -29,7 +29,7 @@ func TestReplacedAfterDeletion(t *testing.T) {
 	old.control.unlock()
 	assert.ErrorIs(t, err, errDeleted)
 	if r := take(t, mustOpen(t, dir), "x", 2); r.Status != api.StatusBusy {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want StatusBusy", r)
 	}
 }
 
@@ -71,7 +71,7 @@ func (b *Backend) replace(t *testing.T) {
 	defer b.mu.Unlock()
 	_ = b.advance()
 	if b.err != nil {
-		t.Fatal(b.err)
+		t.Fatalf("got %v; want no error", b.err)
 	}
 	defer func(background func(func())) { b.replica.background = background }(b.replica.background)
 	b.replica.background = func(f func()) { f() } // so that it removes no later log

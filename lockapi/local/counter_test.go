@@ -112,7 +112,7 @@ func TestProcessesExcludeEachOther(t *testing.T) {
 		select {
 		case err := <-ended:
 			if killed := new(exec.ExitError); err != nil && !(errors.As(err, &killed) && killed.ExitCode() < 0) {
-				t.Error(err)
+				t.Errorf("got %v; want success, or death by a signal", err)
 			}
 			left--
 		case <-time.After(time.Millisecond):

@@ -21,7 +21,7 @@ func logOf(t *testing.T, dir string) (path string, text []byte) {
 	t.Helper()
 	logs, err := filepath.Glob(filepath.Join(dir, "log.*"))
 	if err != nil || len(logs) != 1 {
-		t.Fatalf("%v, %v", logs, err)
+		t.Fatalf("got %v, %v; want one log", logs, err)
 	}
 	text, err = os.ReadFile(logs[0])
 	require.NoError(t, err)
@@ -122,7 +122,7 @@ func TestDamagedLog(t *testing.T) {
 				t.Errorf("a flipped bit at %d was not noticed: the records begin at %d, one of them at %d", at, first, middle)
 			}
 			if _, again := file.WriteAt(whole[at:at+1], int64(at)); err != nil || again != nil {
-				t.Fatal(err, again)
+				t.Fatalf("got %v, %v; want no error", err, again)
 			}
 		}
 	}

@@ -80,7 +80,7 @@ func TestOtherFormat(t *testing.T) {
 	require.NoError(t, err)
 	if _, err := local.Open(t.Context(), dir); !errors.Is(err, lockapi.ErrInvalid) ||
 		!strings.Contains(err.Error(), "delete "+dir+" once no process uses it") {
-		t.Errorf("%v", err)
+		t.Errorf("got %v; want ErrInvalid that says to delete the directory", err)
 	}
 	if after, err := os.ReadFile(path); err != nil || string(after) != string(before) {
 		t.Errorf("it was changed: %v", err)

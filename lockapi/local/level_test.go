@@ -28,7 +28,7 @@ func startedAt(t *testing.T, level api.Level) (dir string) {
 func TestDirectoryOfNewerBuild(t *testing.T) {
 	_, err := Open(t.Context(), startedAt(t, api.LevelLatest+1))
 	if !errors.Is(err, api.ErrLevel) || !errors.Is(err, backend.ErrInvalid) || errors.Is(err, errDamaged) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v; want ErrLevel and ErrInvalid, and no damage", err)
 	}
 }
 

@@ -63,7 +63,7 @@ func TestDirectories(t *testing.T) {
 	} {
 		c, err := lockapi.Open(t.Context(), test.url, lockapi.Options{})
 		if err == nil || !strings.Contains(err.Error(), test.says) || test.says != "" && !errors.Is(err, lockapi.ErrInvalid) {
-			t.Errorf("%s: %v", test.url, err)
+			t.Errorf("%s: got %v; want an error with %q", test.url, err, test.says)
 		}
 		if err == nil {
 			_ = c.Close(t.Context())

@@ -21,7 +21,7 @@ func cycle(tb testing.TB, b *local.Backend, n int, nonce uint64) (last api.Token
 	do := func(c api.Command) api.Result {
 		r, err := b.Do(tb.Context(), c)
 		if err != nil || r.Status != api.StatusOK {
-			tb.Fatalf("%+v, %v", r, err)
+			tb.Fatalf("got %+v, %v; want StatusOK", r, err)
 		}
 		return r
 	}
@@ -50,7 +50,7 @@ func TestLogsAreReplaced(t *testing.T) {
 	for _, b := range []*local.Backend{two, three} {
 		v, err := b.Inspect(t.Context(), backend.Query{Name: "held"})
 		if err != nil || len(v.Locks[0].Holders) != 1 {
-			t.Errorf("%+v, %v", v, err)
+			t.Errorf("got %+v, %v; want one holder", v, err)
 		}
 	}
 	if next := cycle(t, two, 1, 2); next <= last {
@@ -60,7 +60,7 @@ func TestLogsAreReplaced(t *testing.T) {
 		assert.NoError(t, b.Close())
 	}
 	if files, err := os.ReadDir(dir); err != nil || len(files) != 2 || files[1].Name() == "log.0" {
-		t.Errorf("%v, %v", files, err)
+		t.Errorf("got %v, %v; want two files, without the first log", files, err)
 	}
 }
 

@@ -46,7 +46,7 @@ func TestStoppedWriter(t *testing.T) {
 	defer cancel()
 	if _, err := b.Do(ctx, api.Command{Op: api.OpRead}); !errors.Is(err, lockapi.ErrUnavailable) ||
 		!errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v; want ErrUnavailable and the context's error", err)
 	}
 	left := make(chan error)
 	go func() {
@@ -116,6 +116,6 @@ func TestSlotOfADeadOwner(t *testing.T) {
 	}
 	take(t, next, "x", 1)
 	if r := take(t, keeper, "x", 2); r.Status != api.StatusBusy {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want StatusBusy", r)
 	}
 }

@@ -35,7 +35,7 @@ func startHolder(t *testing.T, role, dir string) *exec.Cmd {
 	t.Helper()
 	c, out := startChild(t, role, dir)
 	if line, err := out.ReadString('\n'); err != nil || line != "held\n" {
-		t.Fatal(line, err)
+		t.Fatalf("got %v, %v; want %v", line, err, "held\n")
 	}
 	return c
 }

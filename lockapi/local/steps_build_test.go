@@ -123,7 +123,7 @@ func buildSteps(t *testing.T) (binary string, steps []string) {
 	binary = filepath.Join(dir, "steps.test")
 	if out, err := exec.Command("go", "test", "-c", "-race=false", "-vet=off", "-ldflags=-s -w",
 		"-overlay", config, "-o", binary, ".").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("got %v\n%s\nwant no error", err, out)
 	}
 	return binary, steps
 }

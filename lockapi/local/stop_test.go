@@ -77,11 +77,11 @@ func TestStoppedBackend(t *testing.T) {
 	}
 	other.control.unlock()
 	if r := take(t, other, "x", 2); r.Status != api.StatusOK {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want StatusOK", r)
 	}
 	if _, err := b.Do(t.Context(), api.Command{Op: api.OpRead}); !errors.Is(err, lockapi.ErrClosed) ||
 		!errors.Is(err, errDamaged) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v; want ErrClosed because of the damage", err)
 	}
 	next := mustOpen(t, dir)
 	if next.control.slot != b.control.slot {
@@ -100,6 +100,6 @@ func TestLocksOfADeletedDirectory(t *testing.T) {
 	b.stop(errDeleted)
 	b.mu.Unlock()
 	if r := take(t, other, "x", 2); r.Status != api.StatusBusy {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want StatusBusy", r)
 	}
 }

@@ -80,6 +80,6 @@ func TestStoppedWhileItCompacts(t *testing.T) {
 		t.Errorf("it left %v", next)
 	}
 	if files, err := os.ReadDir(dir); err != nil || len(files) != 2 {
-		t.Errorf("%v, %v", files, err)
+		t.Errorf("got %v, %v; want two files", files, err)
 	}
 }

@@ -102,7 +102,7 @@ func TestGrantThatWasSkipped(t *testing.T) {
 	select {
 	case o := <-events:
 		if o.Kind != api.OutcomeGranted {
-			t.Errorf("%+v", o)
+			t.Errorf("got %+v; want a grant", o)
 		}
 	case <-time.After(10 * time.Second):
 		t.Error("the waiter never learns of its grant")

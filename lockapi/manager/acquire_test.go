@@ -27,12 +27,12 @@ func TestAcquireAll(t *testing.T) {
 
 	h := acquire(t, m, "reader", "writer")
 	if !h.Atomic() || !h.Valid() || h.Grant("reader") != h.Grant("writer") {
-		t.Errorf("%+v", h)
+		t.Errorf("got %+v; want one valid grant for both locks", h)
 	}
 	release(t, h)
 	h = acquire(t, m, "both", "reader", "writer")
 	if h.Atomic() || !h.Valid() || h.Grant("reader") == h.Grant("both") || h.Context().Err() != nil {
-		t.Errorf("%+v", h)
+		t.Errorf("got %+v; want a valid hold of several grants", h)
 	}
 	for _, c := range []struct {
 		at         machine
@@ -47,7 +47,7 @@ func TestAcquireAll(t *testing.T) {
 		}
 	}
 	if len(west.show("e").Holders) != 1 || h.Grant("other") != nil || h.Token("other") != 0 {
-		t.Errorf("%+v", h)
+		t.Errorf("got %+v; want e held, and nothing for another name", h)
 	}
 	ctx := h.Context()
 	release(t, h)
@@ -125,7 +125,7 @@ func TestSameServiceTwice(t *testing.T) {
 		for range 2 {
 			_, err := m.AcquireAll(timed(t), "a", "b")
 			if !errors.Is(err, manager.ErrSameService) || !errors.Is(err, lockapi.ErrInvalid) {
-				t.Fatalf("%s: %v", lock, err)
+				t.Fatalf("%s: got %v; want ErrSameService and ErrInvalid", lock, err)
 			}
 			machine.wantIdle()
 		}

@@ -73,7 +73,7 @@ func TestExclusion(t *testing.T) {
 		s := m.Stats().Total
 		if s.Held != 0 || s.Waiting != 0 || s.Lost != 0 || s.Failures != 0 || s.Acquisitions != s.Releases ||
 			s.Contentions == 0 {
-			t.Errorf("%+v", s)
+			t.Errorf("got %+v; want every acquire released, some contention, and no failure", s)
 		}
 	}
 }
@@ -100,7 +100,7 @@ func useSome(ctx context.Context, t *testing.T, m *manager.Manager, all map[stri
 	h, err := m.AcquireAll(within, names...)
 	if err != nil {
 		if !impatient || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("%q: %v", names, err)
+			t.Errorf("%q: got %v; want at most the timeout of an impatient caller", names, err)
 		}
 		return
 	}
@@ -114,6 +114,6 @@ func useSome(ctx context.Context, t *testing.T, m *manager.Manager, all map[stri
 		all[name].lock.Add(-all[name].takes)
 	}
 	if err := h.Release(ctx); err != nil {
-		t.Errorf("%q: %v", names, err)
+		t.Errorf("%q: got %v; want no error", names, err)
 	}
 }

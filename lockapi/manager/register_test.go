@@ -58,17 +58,19 @@ func TestNamesAreChecked(t *testing.T) {
 	_, err := m.AcquireAll(t.Context(), "z", "what", "read", "z", "write", "who", "what")
 	wrong := new(manager.NamesError)
 	if !errors.As(err, &wrong) || !errors.Is(err, lockapi.ErrInvalid) {
-		t.Fatal(err)
+		t.Fatalf("got %v; want a NamesError that is ErrInvalid", err)
 	}
 	want := manager.NamesError{
 		Unknown: []string{"what", "who"}, Repeated: []string{"z", "what"}, Same: []string{"read", "write"},
 	}
 	if !reflect.DeepEqual(*wrong, want) {
-		t.Errorf("%+v", *wrong)
+		t.Errorf("got %+v; want %+v", *wrong, want)
 	}
 	if text := err.Error(); text != `manager: acquire: "what", "who": not registered; "z", "what": given more than once; `+
 		`"read", "write": the same lock: acquire only one of them` {
-		t.Error(text)
+		t.Errorf("got %v; want %v",
+			text, `manager: acquire: "what", "who": not registered; "z", "what": given more than once; `+
+				`"read", "write": the same lock: acquire only one of them`)
 	}
 	if _, err := m.AcquireAll(t.Context(), "read", "z", "write"); !errors.As(err, new(*manager.NamesError)) {
 		t.Errorf("two names of one lock with another between them: %v", err)

@@ -52,7 +52,7 @@ func (p *pair) fail(t *testing.T, meanwhile func(cancel func())) *manager.Acquir
 	meanwhile(cancel)
 	failed := new(manager.AcquireError)
 	if err := <-done; !errors.As(err, &failed) {
-		t.Fatal(err)
+		t.Fatalf("got %v; want an AcquireError", err)
 	}
 	assert.NoError(t, holder.Release(timed(t)))
 	return failed
@@ -65,7 +65,7 @@ func TestRollBackWhenContextEnds(t *testing.T) {
 		err := p.fail(t, func(cancel func()) { cancel() })
 		if !errors.Is(err, context.Canceled) || !errors.Is(err, lockapi.ErrNotAcquired) ||
 			errors.Is(err, lockapi.ErrUnknown) {
-			t.Error(err)
+			t.Errorf("got %v; want context.Canceled and ErrNotAcquired, and not ErrUnknown", err)
 		}
 		if !reflect.DeepEqual(err.Names, []string{"c", "b"}) {
 			t.Errorf("failed: %v", err.Names)
@@ -75,7 +75,7 @@ func TestRollBackWhenContextEnds(t *testing.T) {
 		s := p.Stats()
 		if a, b := s.Locks["a"], s.Locks["b"]; a.Acquisitions != 1 || a.Releases != 1 || b.Timeouts != 1 ||
 			s.Total.Held+s.Total.Waiting != 0 {
-			t.Errorf("%+v", s)
+			t.Errorf("got %+v; want a acquired and released, and a timeout of b", s)
 		}
 	})
 }
@@ -87,13 +87,13 @@ func TestRollBackAfterARefusal(t *testing.T) {
 	holder := acquire(t, p.Manager, "b")
 	_, err := p.AcquireAll(timed(t), "a", "permits")
 	if conflict := new(lockapi.ConflictError); !errors.As(err, &conflict) {
-		t.Error(err)
+		t.Errorf("got %v; want a ConflictError", err)
 	}
 	p.one.wantIdle()
 	release(t, holder)
 	p.two.wantIdle()
 	if s := p.Stats(); s.Locks["permits"].Failures != 1 || s.Total.Timeouts != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("got %+v; want one failure and no timeout", s)
 	}
 }
 
@@ -104,12 +104,12 @@ func TestLostWhileAcquiring(t *testing.T) {
 		err := p.fail(t, func(func()) { p.one.endSession(p.first.Client) })
 		if !errors.Is(err, lockapi.ErrLost) || errors.Is(err, lockapi.ErrUnknown) ||
 			!reflect.DeepEqual(err.Names, []string{"a"}) {
-			t.Errorf("%v: %v", err.Names, err)
+			t.Errorf("%v: got %v; want ErrLost for a, and not ErrUnknown", err.Names, err)
 		}
 		p.one.wantIdle()
 		p.two.wantIdle()
 		if a := p.Stats().Locks["a"]; a.Lost != 1 || a.Releases != 0 {
-			t.Errorf("%+v", a)
+			t.Errorf("got %+v; want one loss and no release", a)
 		}
 	})
 }
@@ -123,7 +123,7 @@ func TestRollBackIsNotConfirmed(t *testing.T) {
 	})
 	if !errors.Is(err, lockapi.ErrUnknown) || !errors.Is(err, context.Canceled) ||
 		!reflect.DeepEqual(err.Unconfirmed, []string{"a"}) {
-		t.Errorf("%v: %v", err.Unconfirmed, err)
+		t.Errorf("%v: got %v; want ErrUnknown and context.Canceled, with a unconfirmed", err.Unconfirmed, err)
 	}
 	p.two.wantIdle()
 	p.deaf.silent.Store(false)
@@ -155,7 +155,7 @@ func TestLostBeforeLastResponse(t *testing.T) {
 	register(t, m, "a", first, lockapi.Exclusive("a"))
 	register(t, m, "b", second, lockapi.Exclusive("b"))
 	if h, err := m.AcquireAll(timed(t), "a", "b"); !errors.Is(err, lockapi.ErrLost) {
-		t.Errorf("%v, %v", h, err)
+		t.Errorf("got %v, %v; want ErrLost", h, err)
 	}
 	one.wantIdle()
 	two.wantIdle()

@@ -31,7 +31,7 @@ func TestStats(t *testing.T) {
 	}()
 	require.Eventually(t, "it waits", func() bool { return len(machine.show("a").Waiters) == 1 })
 	if a := m.Stats().Locks["a"]; a.Held != 1 || a.Waiting != 1 || a.Timeouts != 1 {
-		t.Errorf("%+v", a)
+		t.Errorf("got %+v; want one hold, one waiter and one timeout", a)
 	}
 	release(t, first)
 	release(t, <-next)
@@ -39,11 +39,11 @@ func TestStats(t *testing.T) {
 	a := s.Locks["a"]
 	if a.Held != 0 || a.Waiting != 0 || a.Acquisitions != 2 || a.Releases != 2 || a.Lost != 0 || a.Failures != 0 ||
 		a.WaitTime.Count() != 2 || a.HoldTime.Count() != 2 {
-		t.Errorf("%+v", a)
+		t.Errorf("got %+v; want two acquires and two releases, all timed", a)
 	}
 	if len(s.Locks) != 2 || s.Total.Acquisitions != 3 || s.Total.Contentions != 1 || s.Total.HoldTime.Count() != 3 ||
 		s.Total.HoldTime.Sum != a.HoldTime.Sum+s.Locks["b"].HoldTime.Sum {
-		t.Errorf("%+v", s)
+		t.Errorf("got %+v; want totals that add up both locks", s)
 	}
 }
 
@@ -57,10 +57,10 @@ func TestLossIsCounted(t *testing.T) {
 	machine.endSession(service.Client)
 	require.Eventually(t, "the loss is counted", func() bool { return m.Stats().Total.Lost == 1 })
 	if err := h.Release(timed(t)); !errors.Is(err, lockapi.ErrLost) || !strings.Contains(err.Error(), `"a"`) {
-		t.Error(err)
+		t.Errorf("got %v; want ErrLost for a", err)
 	}
 	if s := m.Stats().Total; s.Lost != 1 || s.Releases != 0 || s.Held != 0 || s.HoldTime.Count() != 1 {
-		t.Errorf("%+v", s)
+		t.Errorf("got %+v; want one loss that is timed, and no release", s)
 	}
 }
 
@@ -75,7 +75,7 @@ func TestOtherReleasesAreCounted(t *testing.T) {
 	assert.NoError(t, service.Client.Close(timed(t)))
 	require.Eventually(t, "both are counted", func() bool { return m.Stats().Total.Releases == 2 })
 	if s := m.Stats().Total; s.Held != 0 || s.Lost != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("got %+v; want nothing held or lost", s)
 	}
 }
 
@@ -87,7 +87,7 @@ func TestReleaseAll(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := p.ReleaseAll(ctx); !errors.Is(err, lockapi.ErrUnknown) || !strings.Contains(err.Error(), `"a"`) {
-		t.Error(err)
+		t.Errorf("got %v; want ErrUnknown for a", err)
 	}
 	if both.Valid() || one.Valid() {
 		t.Error("something is still valid")
@@ -98,7 +98,7 @@ func TestReleaseAll(t *testing.T) {
 	p.one.wantIdle()
 	assert.NoError(t, p.ReleaseAll(timed(t)))
 	if s := p.Stats().Total; s.Held != 0 || s.Releases != 3 {
-		t.Errorf("%+v", s)
+		t.Errorf("got %+v; want three releases, and nothing held", s)
 	}
 }
 
@@ -115,7 +115,7 @@ func TestHistogram(t *testing.T) {
 				want++
 			}
 			if h.Buckets[want] != 1 || h.Sum != d || h.Count() != 1 {
-				t.Errorf("%v: %+v", d, h)
+				t.Errorf("%v: got %+v; want it alone, in bucket %d", d, h, want)
 			}
 		}
 	}

@@ -71,7 +71,7 @@ func (m machine) endSession(c *lockapi.Client) {
 		Op: api.OpClose, Session: api.SessionID(c.Session()), Seq: 1000, Mark: 1,
 	})
 	if err != nil || r.Status != api.StatusOK {
-		m.t.Fatalf("%+v, %v", r, err)
+		m.t.Fatalf("got %+v, %v; want StatusOK", r, err)
 	}
 }
 

@@ -38,7 +38,7 @@ func TestUsersShareAMachine(t *testing.T) {
 		open := func(b backend.Backend) api.SessionID {
 			r, err := b.Do(t.Context(), api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Second})
 			if err != nil || r.Status != api.StatusOK {
-				t.Fatalf("%+v, %v", r, err)
+				t.Fatalf("got %+v, %v; want StatusOK", r, err)
 			}
 			return r.Session
 		}
@@ -71,7 +71,7 @@ func TestTimerAfterARenewal(t *testing.T) {
 		defer b.Close()
 		r, err := b.Do(t.Context(), api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Second})
 		if err != nil || r.Status != api.StatusOK {
-			t.Fatalf("%+v, %v", r, err)
+			t.Fatalf("got %+v, %v; want StatusOK", r, err)
 		}
 		events, err := b.Attach(t.Context(), backend.Attachment{Session: r.Session, Renewal: 1})
 		require.NoError(t, err)
@@ -79,7 +79,7 @@ func TestTimerAfterARenewal(t *testing.T) {
 		renewed := time.Now()
 		if r, err := b.Do(t.Context(), api.Command{Op: api.OpRenew, Session: r.Session, Seq: 2}); err !=
 			nil || r.Status != api.StatusOK {
-			t.Fatalf("%+v, %v", r, err)
+			t.Fatalf("got %+v, %v; want StatusOK", r, err)
 		}
 		select {
 		case o := <-events:
@@ -116,7 +116,7 @@ func TestNamedMachinesStay(t *testing.T) {
 func TestURL(t *testing.T) {
 	for _, bad := range []string{"mem:x", "mem://u@x", "mem://x/path", "mem://x?q=1", "mem://x#f"} {
 		if _, err := lockapi.Open(context.Background(), bad, lockapi.Options{}); !errors.Is(err, lockapi.ErrInvalid) {
-			t.Errorf("%s: %v", bad, err)
+			t.Errorf("%s: got %v; want ErrInvalid", bad, err)
 		}
 	}
 }

@@ -41,7 +41,7 @@ func TestACLUser(t *testing.T) {
 	} {
 		if _, err := storetest.User(t, url, lockapi.Options{}).Inspect(ctx, "x"); err == nil ||
 			errors.Is(err, lockapi.ErrUnavailable) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v; want a definite error", what, err)
 		}
 	}
 }
@@ -59,7 +59,7 @@ func TestTLS(t *testing.T) {
 	} {
 		if _, err := storetest.Open(t, bad).Inspect(ctx, backend.Query{Name: "x"}); err == nil ||
 			errors.Is(err, lockapi.ErrUnavailable) || !strings.Contains(err.Error(), "certificate") {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v; want a definite error about the certificate", what, err)
 		}
 	}
 }

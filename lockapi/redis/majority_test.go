@@ -31,7 +31,7 @@ func TestInspectNeedsQuorum(t *testing.T) {
 	}
 	all, err := m.readHolders(t.Context(), []string{"most", "one", "none"})
 	if err != nil || len(all) != 1 || len(all["most"]) != 1 || all["most"][0].id != "mine" {
-		t.Errorf("%+v, %v", all, err)
+		t.Errorf("got %+v, %v; want only the lock that most servers have", all, err)
 	}
 }
 
@@ -120,7 +120,7 @@ func TestLateRelease(t *testing.T) {
 		Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 	})
 	if err != nil || r.Status != api.StatusOK {
-		t.Fatalf("%+v, %v", r, err)
+		t.Fatalf("got %+v, %v; want StatusOK", r, err)
 	}
 	mu.Lock()
 	defer mu.Unlock()

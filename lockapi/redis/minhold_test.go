@@ -39,7 +39,7 @@ func TestMinHoldInRedis(t *testing.T) {
 		"permits": func() (*lockapi.Grant, error) { return u.Semaphore("permits", 2).WithMinHold(least).TryAcquire(ctx, 1) },
 	} {
 		if grants[key], err = acquire(); err != nil {
-			t.Fatalf("%s: %v", key, err)
+			t.Fatalf("%s: got %v; want no error", key, err)
 		}
 	}
 	life := func(key string) time.Duration { return s.client.PTTL(ctx, key).Val() }
@@ -52,7 +52,7 @@ func TestMinHoldInRedis(t *testing.T) {
 			t.Errorf("%s ends in %s", key, left)
 		}
 		if err := g.Release(ctx); err != nil {
-			t.Errorf("%s: %v", key, err)
+			t.Errorf("%s: got %v; want no error", key, err)
 		}
 	}
 	for _, key := range []string{"x", "new"} {

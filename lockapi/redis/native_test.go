@@ -117,7 +117,7 @@ func TestURL(t *testing.T) {
 		"redis://x,y?mode=redlock", "redis://x,y,x?mode=redlock", "redis://x?mode=sentinel", "redis://x?pool_size=9999999999",
 	} {
 		if _, err := lockapi.Open(t.Context(), bad, lockapi.Options{}); !errors.Is(err, lockapi.ErrInvalid) {
-			t.Errorf("%s: %v", bad, err)
+			t.Errorf("%s: got %v; want ErrInvalid", bad, err)
 		}
 	}
 	_, err := lockapi.Open(t.Context(), "redis://x?ca=ca.pem", lockapi.Options{})

@@ -141,7 +141,7 @@ func TestAllKeysLost(t *testing.T) {
 		if r, err := b.Do(t.Context(), api.Command{
 			Op: api.OpAcquire, Session: own.Session, Seq: seq, Mark: seq, Specs: wants,
 		}); err != nil || r.Status != api.StatusOK {
-			t.Fatal(r, err)
+			t.Fatalf("got %v, %v; want StatusOK", r, err)
 		}
 	}
 	b.mu.Lock()

@@ -115,13 +115,13 @@ func TestConflictsOfProcesses(t *testing.T) {
 		lockapi.Permits("pool", 1, 4),
 	} {
 		if _, err := other.All(w).Acquire(ctx); !errors.Is(err, lockapi.ErrConflict) { // fails without waiting
-			t.Errorf("%+v: %v", w, err)
+			t.Errorf("%+v: got %v; want ErrConflict", w, err)
 		}
 	}
 	v, err := storetest.List(ctx, other, "")
 	if err != nil || len(v) != 3 || v[1].Holders[0].Mode != lockapi.ModePermits || v[1].Limit != 3 ||
 		v[2].Holders[0].Mode != lockapi.ModeShared {
-		t.Errorf("%+v, %v", v, err)
+		t.Errorf("got %+v, %v; want three locks, with a semaphore of 3 and a reader", v, err)
 	}
 	for _, l := range v {
 		if h := l.Holders[0]; h.Label != "a:b" || h.Token == 0 {

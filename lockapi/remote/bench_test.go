@@ -56,7 +56,7 @@ func BenchmarkCycle(b *testing.B) {
 						c.Mark = c.Seq
 						r, err := backend.Do(ctx, c)
 						if err != nil || r.Status != api.StatusOK {
-							b.Errorf("%+v, %v", r, err)
+							b.Errorf("got %+v, %v; want StatusOK", r, err)
 							return
 						}
 						c.Op, c.Specs, c.Grant = api.OpRelease, nil, r.Grant

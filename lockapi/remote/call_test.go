@@ -39,7 +39,7 @@ func TestOpenDuringClusterConflict(t *testing.T) {
 		case a.call != nil && err == nil:
 			sent++
 		default:
-			t.Fatalf("%+v, %v", a, err)
+			t.Fatalf("got %+v, %v; want an open that is either rejected or sent", a, err)
 		}
 	}
 	close(over)
@@ -54,7 +54,7 @@ func TestAttachAfterRefusal(t *testing.T) {
 	c := api.Command{Op: api.OpRelease, Session: 7, Seq: 1}
 	a, err := b.start(&c)
 	if err != nil || a.State.sentOn != l || len(l.attaches) != 0 {
-		t.Fatalf("%+v, %v", a, err)
+		t.Fatalf("got %+v, %v; want it sent on the link, without an attach", a, err)
 	}
 	refusal := wire.Outcome{
 		Refusal: lockdv1.Refusal_REFUSAL_NOT_ATTACHED, Outcome: api.Outcome{Kind: api.OutcomeResponse, Key: c.Key()},
@@ -82,7 +82,7 @@ func TestUnsupportedAfterUnknown(t *testing.T) {
 		c := openCommand(1)
 		a, err := b.start(&c)
 		if err != nil || a.State.sentOn != l {
-			t.Fatalf("%+v, %v", a, err)
+			t.Fatalf("got %+v, %v; want it sent on the link", a, err)
 		}
 		a.State.unknown = unknown
 		refusal := wire.Outcome{
@@ -121,7 +121,7 @@ func TestSentOncePerLink(t *testing.T) {
 	a, err := b.start(&c)
 	sent := l.out.Size()
 	if err != nil || a.State.sentOn != l || sent == 0 {
-		t.Fatalf("%+v, %v", a, err)
+		t.Fatalf("got %+v, %v; want it sent on the link", a, err)
 	}
 	b.confirmSession(l, 7, &attach, nil)
 	if l.out.Size() != sent {

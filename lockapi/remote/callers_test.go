@@ -57,7 +57,7 @@ func TestEndedContext(t *testing.T) {
 	for range 50 {
 		if _, err := b.Do(ctx, u.acquire("x")); !is(err, lockapi.ErrUnavailable, context.Canceled) ||
 			errors.Is(err, lockapi.ErrUnknown) {
-			t.Errorf("%v", err)
+			t.Errorf("got %v; want ErrUnavailable and context.Canceled, and not ErrUnknown", err)
 		}
 	}
 	u.do(u.release(1 << 40)) // comes after whatever was sent before

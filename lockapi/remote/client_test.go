@@ -107,7 +107,7 @@ func TestOpenByURL(t *testing.T) {
 	g, err := c.Mutex("x").Acquire(ctx)
 	require.NoError(t, err)
 	if !g.Valid() || g.Token == 0 {
-		t.Errorf("%+v", g)
+		t.Errorf("got %+v; want a valid grant with a token", g)
 	}
 	assert.NoError(t, g.Release(ctx))
 	assert.NoError(t, c.Close(ctx))

@@ -54,7 +54,7 @@ func TestEndpointsOfTwoClusters(t *testing.T) {
 			var two *ClustersError
 			if !errors.As(err, &two) || len(two.Clusters) != 2 || !is(err, lockapi.ErrInvalid) ||
 				!strings.Contains(err.Error(), "c1") || !strings.Contains(err.Error(), "c2") {
-				t.Errorf("%v", err)
+				t.Errorf("got %v; want a ClustersError that names c1 and c2", err)
 			}
 		}
 		if n := w.nodes[0].commands() + other.nodes[0].commands(); n != 0 {
@@ -108,7 +108,7 @@ func TestLateEndpointOfAnotherCluster(t *testing.T) {
 	}
 	for i := range 3 {
 		if r := u.do(u.acquire(fmt.Sprint(i))); r.Status != api.StatusOK {
-			t.Errorf("%+v", r)
+			t.Errorf("got %+v; want StatusOK", r)
 		}
 		w.nodes[0].proxy.Reset()
 	}
@@ -184,7 +184,7 @@ func TestNameWithASilentAddress(t *testing.T) {
 	before := len(lookups)
 	w.nodes[0].proxy.Reset()
 	if r := u.do(u.acquire("x")); r.Status != api.StatusOK {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want StatusOK", r)
 	}
 	if len(lookups) == before {
 		t.Error("the name was not resolved again")
@@ -205,7 +205,7 @@ func TestNameOfTwoClusters(t *testing.T) {
 	require.NoError(t, err)
 	defer b.Close()
 	if _, err := b.Do(context.Background(), openCommand(1)); !is(err, lockapi.ErrInvalid) {
-		t.Error(err)
+		t.Errorf("got %v; want ErrInvalid", err)
 	}
 }
 
@@ -220,7 +220,7 @@ func TestConfiguredCluster(t *testing.T) {
 		require.NoError(t, err)
 		_, err = b.Do(t.Context(), openCommand(1))
 		if _, refused := errors.AsType[*ClustersError](err); refused == accepted || accepted && err != nil {
-			t.Errorf("%s: %v", id, err)
+			t.Errorf("%s: got %v; want accepted: %t", id, err, accepted)
 		}
 		b.Close()
 	}

@@ -47,7 +47,7 @@ func TestLikelyCause(t *testing.T) {
 	} {
 		e := &UnreachedError{Endpoints: []EndpointError{{"a:1", dial.ErrSilent}, {"b:1", reason(c.err)}}}
 		if text := e.Error(); !strings.Contains(text, c.want) || !strings.Contains(text, "a:1 (no response), b:1 (") {
-			t.Errorf("%v: %s", c.err, text)
+			t.Errorf("%v: got %s; want %q, and both endpoints", c.err, text, c.want)
 		}
 	}
 }
@@ -78,7 +78,7 @@ func TestOutageIsLogged(t *testing.T) {
 			const want = "no node was found at a:1 ("
 			if !errors.Is(err, lockapi.ErrUnavailable) || !strings.Contains(err.Error(), want) ||
 				!strings.Contains(log.String(), want) {
-				t.Errorf("%v\n%s", err, log)
+				t.Errorf("got %v\n%s\nwant ErrUnavailable with %q, also in the log", err, log, want)
 			}
 		})
 	}
@@ -102,7 +102,7 @@ func TestOutageDuringSession(t *testing.T) {
 	defer cancel()
 	if err := grant.Release(ctx); !errors.Is(err, lockapi.ErrUnknown) || errors.Is(err, lockapi.ErrUnavailable) ||
 		!strings.Contains(err.Error(), "no node was found at "+w.nodes[0].proxy.Address()) {
-		t.Error(err)
+		t.Errorf("got %v; want ErrUnknown with the diagnosis, and not ErrUnavailable", err)
 	}
 }
 

@@ -52,13 +52,13 @@ func TestUnreached(t *testing.T) {
 			for _, err := range []error{b.Reach(ctx), inspected, tried} {
 				var u *UnreachedError
 				if !errors.As(err, &u) || !errors.Is(err, lockapi.ErrUnavailable) || !errors.Is(err, context.DeadlineExceeded) {
-					t.Fatal(err)
+					t.Fatalf("got %v; want an UnreachedError with ErrUnavailable and the context's error", err)
 				}
 				if u.Failed() != tc.failed || u.Refused() != tc.refused || len(u.Endpoints) != 2 {
-					t.Errorf("%+v", u)
+					t.Errorf("got %+v; want two endpoints, failed: %t, refused: %t", u, tc.failed, tc.refused)
 				}
 				if s := err.Error(); strings.Count(s, "a:1 (connection refused), "+tc.text) != 1 {
-					t.Error(s)
+					t.Errorf("got %v; want each endpoint's error once", s)
 				}
 			}
 		})
@@ -72,11 +72,11 @@ func TestUnreachedBeforeDial(t *testing.T) {
 	b.noteDial("c:1", io.EOF) // learned, not given
 	u := &UnreachedError{Endpoints: b.failures(), cause: context.Canceled}
 	if s := u.Error(); u.Failed() || u.Refused() || !strings.Contains(s, "a:1 (EOF), b:1:") || len(b.failed) != 1 {
-		t.Error(s, b.failed)
+		t.Errorf("got %v, %v; want only the dialed endpoint's error", s, b.failed)
 	}
 	b.noteDial("a:1", nil)
 	u.Endpoints = b.failures()
 	if s := u.Error(); strings.Contains(s, "(") {
-		t.Error(s)
+		t.Errorf("got %v; want no endpoint's error", s)
 	}
 }

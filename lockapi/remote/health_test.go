@@ -14,7 +14,7 @@ func wantGrant(t *testing.T, events <-chan api.Outcome) {
 	select {
 	case o := <-events:
 		if o.Kind != api.OutcomeGranted {
-			t.Errorf("%+v", o)
+			t.Errorf("got %+v; want a grant", o)
 		}
 	case <-time.After(time.Minute): // the session's next renewal is twenty minutes away
 		t.Error("the grant did not come")
@@ -32,7 +32,7 @@ func TestGrantWhenNodeHangs(t *testing.T) {
 	held := holder.do(holder.acquire("x"))
 	events := waiter.attach()
 	if r := waiter.do(waiter.acquire("x")); r.Status != api.StatusQueued {
-		t.Fatalf("%+v", r)
+		t.Fatalf("got %+v; want StatusQueued", r)
 	}
 	w.nodes[0].proxy.SetFrozen(true)
 	holder.do(holder.release(held.Grant))

@@ -216,7 +216,7 @@ func TestForbiddenAfterItWasSent(t *testing.T) {
 	until(t, "the command is sent", func() bool { return w.nodes[0].commands() > before })
 	w.setPolicy("another")
 	if err := <-failed; !is(err, lockapi.ErrForbidden, lockapi.ErrUnknown) {
-		t.Error(err)
+		t.Errorf("got %v; want ErrForbidden and ErrUnknown", err)
 	}
 }
 
@@ -239,7 +239,7 @@ func TestCertificateIsReplaced(t *testing.T) {
 	defer b.Close()
 	shown, err := b.options.identity()
 	if err != nil || shown.certificate == nil {
-		t.Fatalf("%+v, %v", shown, err)
+		t.Fatalf("got %+v, %v; want a certificate", shown, err)
 	}
 	if b.isReplaced(shown) {
 		t.Error("replaced by the same certificate")

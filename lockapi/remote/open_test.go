@@ -32,7 +32,7 @@ func TestOpensAreLimited(t *testing.T) {
 			})
 			if !errors.Is(err, context.Canceled) ||
 				errors.Is(err, lockapi.ErrUnknown) == errors.Is(err, lockapi.ErrUnavailable) {
-				t.Error(err)
+				t.Errorf("got %v; want context.Canceled, and either ErrUnknown or ErrUnavailable", err)
 			}
 			sent <- errors.Is(err, lockapi.ErrUnknown)
 		}()

@@ -32,7 +32,7 @@ func TestOverloadIsReported(t *testing.T) {
 	}
 	w.nodes[0].setFault(healthy, nil)
 	if r := u.do(c); r.Status != api.StatusOK {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want StatusOK", r)
 	}
 	if b.connectedTo() != linked {
 		t.Error("the client has changed the node")

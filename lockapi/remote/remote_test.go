@@ -24,21 +24,21 @@ func TestAcquireAndRelease(t *testing.T) {
 	events := two.attach()
 	held := one.do(one.acquire("x"))
 	if held.Status != api.StatusOK || held.Index == 0 || held.Order == 0 || held.Token == 0 {
-		t.Fatalf("%+v", held)
+		t.Fatalf("got %+v; want a grant with an index, an order and a token", held)
 	}
 	if r := two.do(two.acquire("x")); r.Status != api.StatusQueued {
-		t.Fatalf("%+v", r)
+		t.Fatalf("got %+v; want StatusQueued", r)
 	}
 	released := one.do(one.release(held.Grant))
 	if granted := <-events; granted.Kind != api.OutcomeGranted || granted.Event != 1 ||
 		granted.Result.Index != released.Index {
-		t.Errorf("%+v", granted)
+		t.Errorf("got %+v; want the grant as event 1, in the release's entry", granted)
 	}
 	if r := two.do(two.number(api.Command{Op: api.OpClose})); r.Status != api.StatusOK {
 		t.Errorf("close: %+v", r)
 	}
 	if o := <-events; o.Kind != api.OutcomeEnded {
-		t.Errorf("%+v", o)
+		t.Errorf("got %+v; want the session's end", o)
 	}
 	if o, open := <-events; open {
 		t.Errorf("after the end: %+v", o)
@@ -47,7 +47,7 @@ func TestAcquireAndRelease(t *testing.T) {
 		t.Errorf("after the end: %+v", r)
 	}
 	if c := b.Capabilities(); c.Survives != capability.SurvivesMinority || c.Backend != "lockd" {
-		t.Errorf("%+v", c)
+		t.Errorf("got %+v; want the backend lockd, which survives a minority", c)
 	}
 }
 
@@ -76,7 +76,7 @@ func TestLostResponses(t *testing.T) {
 		wg.Wait()
 		for _, r := range results {
 			if r.Status != api.StatusOK || r.Count != 1 {
-				t.Errorf("%+v", r)
+				t.Errorf("got %+v; want one grant", r)
 			}
 		}
 	}
@@ -153,7 +153,7 @@ func TestFollowsTheLeader(t *testing.T) {
 	w.setLeader(0)
 	for i := range 3 {
 		if r := u.do(u.acquire(fmt.Sprint(i))); r.Status != api.StatusOK {
-			t.Errorf("%+v", r)
+			t.Errorf("got %+v; want StatusOK", r)
 		}
 	}
 	w.nodes[0].proxy.SetDown(false)
@@ -162,7 +162,7 @@ func TestFollowsTheLeader(t *testing.T) {
 	w.setLeader(-1)
 	w.nodes[0].proxy.SetDown(true)
 	if r := u.do(u.acquire("y")); r.Status != api.StatusOK {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want StatusOK", r)
 	}
 }
 
@@ -201,13 +201,13 @@ func TestSilentServers(t *testing.T) {
 	// network. So each response is from the other node.
 	w.nodes[0].setFault(ignoring, nil)
 	if r := u.do(u.acquire("x")); r.Status != api.StatusOK {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want StatusOK", r)
 	}
 	w.nodes[0].setFault(healthy, nil)
 	w.setLeader(1)
 	w.nodes[1].proxy.SetFrozen(true)
 	if r := u.do(u.acquire("y")); r.Status != api.StatusOK {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want StatusOK", r)
 	}
 }
 
@@ -226,11 +226,11 @@ func TestRetriedCommand(t *testing.T) {
 	wg.Go(func() { first = u.do(c) })
 	until(t, "the command is sent", func() bool { return w.nodes[0].commands() > before })
 	if second := u.do(c); second.Status != api.StatusOK {
-		t.Errorf("%+v", second)
+		t.Errorf("got %+v; want StatusOK", second)
 	}
 	wg.Wait()
 	if first.Status != api.StatusOK {
-		t.Errorf("%+v", first)
+		t.Errorf("got %+v; want StatusOK", first)
 	}
 	// Another command with the same number is not sent.
 	w.nodes[1].setFault(ignoring, nil)
@@ -240,7 +240,7 @@ func TestRetriedCommand(t *testing.T) {
 	until(t, "the command is sent", func() bool { return w.nodes[1].commands() > before })
 	c.Owner = "other"
 	if _, err := b.Do(ctx, c); !is(err, lockapi.ErrInvalid) {
-		t.Error(err)
+		t.Errorf("got %v; want ErrInvalid", err)
 	}
 	cancel()
 	wg.Wait()
@@ -275,7 +275,7 @@ func TestContextEnds(t *testing.T) {
 	cancel()
 	for range 3 {
 		if err := <-failed; !is(err, lockapi.ErrUnknown, context.Canceled) || errors.Is(err, lockapi.ErrUnavailable) {
-			t.Error(err)
+			t.Errorf("got %v; want ErrUnknown and context.Canceled, and not ErrUnavailable", err)
 		}
 	}
 	n.setFault(healthy, nil)
@@ -294,10 +294,10 @@ func TestContextEnds(t *testing.T) {
 	cancel()
 	if err := <-failed; !is(err, context.Canceled) ||
 		errors.Is(err, lockapi.ErrUnknown) == errors.Is(err, lockapi.ErrUnavailable) {
-		t.Error(err)
+		t.Errorf("got %v; want context.Canceled, and either ErrUnknown or ErrUnavailable", err)
 	}
 	if _, err := b.Do(ctx, c); !is(err, lockapi.ErrUnavailable, context.Canceled) {
-		t.Error(err)
+		t.Errorf("got %v; want ErrUnavailable and context.Canceled", err)
 	}
 }
 
@@ -322,7 +322,7 @@ func TestNeverSent(t *testing.T) {
 	cancel()
 	for range 2 {
 		if err := <-failed; !is(err, lockapi.ErrUnavailable, context.Canceled) || errors.Is(err, lockapi.ErrUnknown) {
-			t.Error(err)
+			t.Errorf("got %v; want ErrUnavailable and context.Canceled, and not ErrUnknown", err)
 		}
 	}
 }
@@ -336,7 +336,7 @@ func TestNodeUnavailable(t *testing.T) {
 		until(t, "connected to the leader", func() bool { return b.connectedTo() == "n0" })
 		w.nodes[0].setFault(healthy, failure)
 		if r := u.do(u.acquire("x")); r.Status != api.StatusOK { // by n1
-			t.Errorf("%v: %+v", failure, r)
+			t.Errorf("%v: got %+v; want StatusOK", failure, r)
 		}
 	}
 }
@@ -379,7 +379,7 @@ func TestSessionOfAnotherClient(t *testing.T) {
 		assert.ErrorIs(t, err, kind, "attach")
 	}
 	if r := u.do(u.release(held.Grant)); r.Status != api.StatusOK {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want StatusOK", r)
 	}
 }
 
@@ -398,13 +398,13 @@ func TestInvalidCommands(t *testing.T) {
 		{Op: api.OpAcquire, Specs: []api.LockSpec{{Name: long}}}} {
 		c.Session, c.Seq, c.TTL = 1, 1, api.Hour
 		if r, err := b.Do(ctx, c); err != nil || r.Status != api.StatusInvalid || w.nodes[0].commands() > 0 {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("got %+v, %v; want StatusInvalid, and nothing sent", r, err)
 		}
 	}
 	// Commands that the state machine refuses do not end the stream either.
 	u := w.user(b, 1)
 	if r := u.do(u.acquire("\xff")); r.Status != api.StatusInvalid || r.Limit != api.LimitName {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want StatusInvalid for the name", r)
 	}
 	for _, q := range []backend.Query{{Name: "\xff"}, {Prefix: long}, {Limit: -1}, {Limit: 5000}} {
 		_, err := b.Inspect(ctx, q)
@@ -426,7 +426,7 @@ func TestManyCallers(t *testing.T) {
 			c := u.acquire(fmt.Sprintf("%d/%d", u.id, u.seq))
 			wg.Go(func() {
 				if r := u.do(c); r.Status != api.StatusOK || r.Count != 1 {
-					t.Errorf("%+v", r)
+					t.Errorf("got %+v; want one grant", r)
 				}
 			})
 		}
@@ -469,10 +469,10 @@ func TestClose(t *testing.T) {
 	until(t, "the command is sent", func() bool { return w.nodes[0].commands() > before })
 	assert.NoError(t, b.Close())
 	if err := <-failed; !is(err, lockapi.ErrClosed, lockapi.ErrUnknown) {
-		t.Error(err)
+		t.Errorf("got %v; want ErrClosed and ErrUnknown", err)
 	}
 	if o, open := <-events; open {
-		t.Errorf("%+v", o)
+		t.Errorf("got %+v; want a closed channel", o)
 	}
 	ctx := context.Background()
 	_, doing := b.Do(ctx, u.acquire("x"))
@@ -480,7 +480,7 @@ func TestClose(t *testing.T) {
 	_, inspecting := b.Inspect(ctx, backend.Query{})
 	for _, err := range []error{doing, attaching, inspecting} {
 		if !is(err, lockapi.ErrClosed) || errors.Is(err, lockapi.ErrUnknown) {
-			t.Error(err)
+			t.Errorf("got %v; want ErrClosed, and not ErrUnknown", err)
 		}
 	}
 	assert.NoError(t, b.Close())
@@ -500,7 +500,7 @@ func TestOtherCluster(t *testing.T) {
 	for i := range 5 {
 		w.nodes[0].proxy.Reset()
 		if r := u.do(u.acquire(fmt.Sprint(i))); r.Status != api.StatusOK {
-			t.Errorf("%+v", r)
+			t.Errorf("got %+v; want StatusOK", r)
 		}
 	}
 	if n := other.nodes[0].commands(); n != 0 {
@@ -530,16 +530,16 @@ func TestInspectAndStatus(t *testing.T) {
 	v, err := b.Inspect(ctx, backend.Query{Name: "x"})
 	if err != nil || len(v.Locks) != 1 || len(v.Locks[0].Holders) != 1 || v.Locks[0].Holders[0].Token != held.Token ||
 		v.Index == 0 {
-		t.Errorf("%+v, %v", v, err)
+		t.Errorf("got %+v, %v; want the lock with its holder, and an index", v, err)
 	}
 	healed.Wait()
 	s, err := b.Status(ctx)
 	if err != nil || s.ClusterID != "c1" || s.Leader != "n0" || len(s.Nodes) != 2 {
-		t.Errorf("%+v, %v", s, err)
+		t.Errorf("got %+v, %v; want cluster c1 with two nodes, led by n0", s, err)
 	}
 	// If the node hangs, the client fails over to another.
 	w.nodes[0].setFault(ignoring, nil)
 	if v, err := b.Inspect(ctx, backend.Query{Prefix: "x"}); err != nil || len(v.Locks) != 1 {
-		t.Errorf("%+v, %v", v, err)
+		t.Errorf("got %+v, %v; want one lock", v, err)
 	}
 }

@@ -27,13 +27,13 @@ func TestEventsOnNextLink(t *testing.T) {
 		name := fmt.Sprint(i)
 		held := holder.do(holder.acquire(name))
 		if r := u.do(u.acquire(name)); r.Status != api.StatusQueued {
-			t.Fatalf("%+v", r)
+			t.Fatalf("got %+v; want StatusQueued", r)
 		}
 		for _, n := range w.nodes {
 			n.proxy.SetDown(true)
 		}
 		if r, err := w.machine.Do(context.Background(), holder.release(held.Grant)); err != nil || r.Status != api.StatusOK {
-			t.Fatal(r, err)
+			t.Fatalf("got %v, %v; want StatusOK", r, err)
 		}
 		for _, n := range w.nodes {
 			n.proxy.SetDown(false)
@@ -44,7 +44,7 @@ func TestEventsOnNextLink(t *testing.T) {
 				break
 			}
 			if o.Event > api.EventID(i+1) {
-				t.Fatalf("%+v", o)
+				t.Fatalf("got %+v; want no event beyond number %d", o, i+1)
 			}
 		}
 	}
@@ -66,18 +66,18 @@ func TestSessionEndsWhileDisconnected(t *testing.T) {
 	w.nodes[0].proxy.SetDown(true)
 	if r, err := w.machine.Do(context.Background(), u.number(api.Command{Op: api.OpClose})); err != nil ||
 		r.Status != api.StatusOK {
-		t.Fatal(r, err)
+		t.Fatalf("got %v, %v; want StatusOK", r, err)
 	}
 	w.nodes[0].setFault(healthy, nil)
 	w.nodes[0].proxy.SetDown(false)
 	if r := <-answer; r.Status != api.StatusSessionGone {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want StatusSessionGone", r)
 	}
 	if o := <-events; o.Kind != api.OutcomeEnded || o.Result.Status != api.StatusSessionGone || o.Key.Session != u.id {
-		t.Errorf("%+v", o)
+		t.Errorf("got %+v; want the session's end, with StatusSessionGone", o)
 	}
 	if o, open := <-events; open {
-		t.Errorf("%+v", o)
+		t.Errorf("got %+v; want a closed channel", o)
 	}
 	until(t, "the session is removed", func() bool { b.mu.Lock(); defer b.mu.Unlock(); return b.sessions[u.id] == nil })
 }
@@ -97,13 +97,13 @@ func TestSecondAttach(t *testing.T) {
 	}
 	select {
 	case o, open := <-first:
-		t.Errorf("%+v, %v", o, open)
+		t.Errorf("got %+v, %v; want no event for the first reader", o, open)
 	default:
 	}
 	// Commands of the session still work, also on the next link.
 	w.nodes[0].proxy.Reset()
 	if r := u.do(u.acquire("x")); r.Status != api.StatusOK {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want StatusOK", r)
 	}
 	// An attach's context ends while it is in flight.
 	w.nodes[0].setFault(ignoring, nil)
@@ -117,7 +117,7 @@ func TestSecondAttach(t *testing.T) {
 	until(t, "the command is sent", func() bool { return w.nodes[0].commands() > before })
 	cancel()
 	if err := <-failed; !is(err, lockapi.ErrUnknown, context.Canceled) {
-		t.Error(err)
+		t.Errorf("got %v; want ErrUnknown and context.Canceled", err)
 	}
 }
 
@@ -136,7 +136,7 @@ func TestUnusedSessionsAreNotReattached(t *testing.T) {
 	}
 	b.mu.Unlock()
 	if r := idle.do(idle.acquire("y")); r.Status != api.StatusOK {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want StatusOK", r)
 	}
 }
 
@@ -158,7 +158,7 @@ func TestUnusedSessionsAreRemoved(t *testing.T) {
 		t.Errorf("%d sessions", n)
 	}
 	if r := u.do(u.acquire("x")); r.Status != api.StatusOK {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want StatusOK", r)
 	}
 }
 
@@ -207,7 +207,7 @@ func TestAddressBook(t *testing.T) {
 func TestEndpoints(t *testing.T) {
 	for _, bad := range [][]string{nil, {""}, {"host"}, {":1"}, {"h:"}, {"h:1", "x"}, make([]string, endpointsMax+1)} {
 		if b, err := Open(bad, Options{}); !is(err, lockapi.ErrInvalid) {
-			t.Errorf("%v: %v", bad, err)
+			t.Errorf("%v: got %v; want ErrInvalid", bad, err)
 			b.Close()
 		}
 	}
@@ -221,7 +221,7 @@ func TestEndpoints(t *testing.T) {
 		require.NoError(t, err)
 		b, err := openURL(context.Background(), u)
 		if (err == nil) != good || err != nil && !is(err, lockapi.ErrInvalid) {
-			t.Errorf("%s: %v", raw, err)
+			t.Errorf("%s: got %v; want valid: %t", raw, err, good)
 		}
 		if err == nil {
 			b.Close()
@@ -236,7 +236,7 @@ func TestSecretBecomesKnown(t *testing.T) {
 	c := api.Command{Op: api.OpRelease, Session: 7, Seq: 1}
 	a, err := b.start(&c)
 	if err != nil || a.State.sentOn != nil || len(l.attaches) != 1 {
-		t.Fatalf("%+v, %v", a, err)
+		t.Fatalf("got %+v, %v; want the command to wait for one attach", a, err)
 	}
 	b.mu.Lock()
 	b.confirmSession(l, 7, &api.Command{Op: api.OpAttach, Session: 7, Secret: api.Secret{1}}, nil)
@@ -246,7 +246,7 @@ func TestSecretBecomesKnown(t *testing.T) {
 			Kind: api.OutcomeResponse, Key: key, Result: api.Result{Status: api.StatusBadSecret},
 		}})
 		if a.done || a.State.sentOn != l {
-			t.Errorf("%+v", a)
+			t.Errorf("got %+v; want it pending on the link", a)
 		}
 	}
 	// After a link change, refusals on the old link are ignored, but responses are not.
@@ -262,10 +262,10 @@ func TestSecretBecomesKnown(t *testing.T) {
 	a.State.sentOn = b.link
 	answer(l, lockdv1.Refusal_REFUSAL_UNKNOWN, 0)
 	if a.done || a.State.sentOn != b.link {
-		t.Errorf("%+v", a)
+		t.Errorf("got %+v; want it pending on the new link", a)
 	}
 	answer(l, 0, api.StatusNotHeld)
 	if !a.done || a.result.Status != api.StatusNotHeld {
-		t.Errorf("%+v", a)
+		t.Errorf("got %+v; want StatusNotHeld", a)
 	}
 }

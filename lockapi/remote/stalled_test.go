@@ -27,7 +27,7 @@ func TestLinkIsKeptDuringAStall(t *testing.T) {
 	w.nodes[0].stall(false)
 	until(t, "the stall is over", func() bool { return !before.hello.Load().GetDraining() || before.ctx.Err() != nil })
 	if r := u.do(u.acquire("x")); r.Status != api.StatusOK {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want StatusOK", r)
 	}
 }
 

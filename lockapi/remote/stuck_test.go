@@ -102,7 +102,7 @@ func TestStuckCommandOnBusyLink(t *testing.T) {
 	var answered sync.WaitGroup
 	ask := func() {
 		if r, err := b.Do(ctx, c); err != nil || r.Status != api.StatusOK {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("got %+v, %v; want StatusOK", r, err)
 		}
 	}
 	var last *link

@@ -45,11 +45,11 @@ func TestSuccessor(t *testing.T) {
 	next.become("c2", false, "c1", "c0")
 	for o := range events {
 		if o.Kind == api.OutcomeEnded && o.Result.Status != api.StatusSessionGone {
-			t.Errorf("%+v", o)
+			t.Errorf("got %+v; want StatusSessionGone", o)
 		}
 	}
 	if r, err := b.Do(t.Context(), openCommand(6)); err != nil || r.Status != api.StatusOK {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("got %+v, %v; want StatusOK", r, err)
 	}
 	before := w.nodes[0].commands()
 	w.nodes[0].proxy.SetDown(false)
@@ -61,7 +61,7 @@ func TestSuccessor(t *testing.T) {
 	}
 	next.nodes[0].proxy.SetDown(false)
 	if r, err := b.Do(t.Context(), openCommand(8)); err != nil || r.Status != api.StatusOK {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("got %+v, %v; want StatusOK", r, err)
 	}
 }
 
@@ -75,7 +75,7 @@ func TestSuccessorAlongsideLostCluster(t *testing.T) {
 		b, err := Open([]string{w.nodes[0].proxy.Address(), next.nodes[0].proxy.Address()}, patient)
 		require.NoError(t, err)
 		if r, err := b.Do(t.Context(), openCommand(n)); err != nil || r.Status != api.StatusOK {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("got %+v, %v; want StatusOK", r, err)
 		}
 		b.Close()
 	}

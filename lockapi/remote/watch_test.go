@@ -91,7 +91,7 @@ func TestWatchIsRefused(t *testing.T) {
 	assert.NoError(t, first("mine/", 0))
 	for _, prefix := range []string{"", "min", "yours/"} {
 		if err := first(prefix, 0); !errors.Is(err, lockapi.ErrForbidden) {
-			t.Errorf("%q: %v", prefix, err)
+			t.Errorf("%q: got %v; want ErrForbidden", prefix, err)
 		}
 	}
 	u := w.user(w.machine, 1)
@@ -103,7 +103,7 @@ func TestWatchIsRefused(t *testing.T) {
 		r := u.do(c)
 		c.Op, c.Seq, c.Specs, c.Grant = api.OpRelease, seq+1, nil, r.Grant
 		if r := u.do(c); r.Status != api.StatusOK {
-			t.Fatalf("%+v", r)
+			t.Fatalf("got %+v; want StatusOK", r)
 		}
 	}
 	assert.ErrorIs(t, first("mine/", 1), lockapi.ErrTooLate, "too late")

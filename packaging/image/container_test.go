@@ -126,7 +126,7 @@ func (c *container) must(t *testing.T, command ...string) string {
 	t.Helper()
 	output, err := c.exec(command...)
 	if err != nil {
-		t.Fatalf("%s: %v\n%s", strings.Join(command, " "), err, output)
+		t.Fatalf("%s: got %v\n%s\nwant no error", strings.Join(command, " "), err, output)
 	}
 	return output
 }
@@ -149,7 +149,7 @@ func (c *container) awaitReady(t *testing.T) {
 func (c *container) stop(t *testing.T) (code int, output string) {
 	t.Helper()
 	if out, err := crun("kill", c.id, "TERM").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("got %v\n%s\nwant no error", err, out)
 	}
 	return c.wait(t)
 }

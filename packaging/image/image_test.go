@@ -45,7 +45,7 @@ func pack(t *testing.T, architecture, program string) string {
 		filepath.Join(dir, name, "lockd"), program)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+architecture)
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("got %v\n%s\nwant no error", err, out)
 	}
 	for _, license := range []string{"LICENSE", "LICENSES"} {
 		command(t, "cp", "../../LICENSE", filepath.Join(dir, name, license))
@@ -105,7 +105,7 @@ func unpack(t *testing.T, file string) *unpacked {
 	tar := exec.Command("tar", "-xp", "--same-owner", "--numeric-owner", "-C", i.root)
 	tar.Stdin = mutate.Extract(image)
 	if out, err := tar.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("got %v\n%s\nwant no error", err, out)
 	}
 	return i
 }
@@ -117,7 +117,7 @@ func command(t *testing.T, name string, args ...string) string {
 	c := exec.Command(name, args...)
 	c.Stdout, c.Stderr = &output, &output
 	if err := c.Run(); err != nil {
-		t.Fatalf("%v: %v\n%s", c.Args, err, &output)
+		t.Fatalf("%v: got %v\n%s\nwant no error", c.Args, err, &output)
 	}
 	return output.String()
 }

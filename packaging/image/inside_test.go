@@ -23,7 +23,7 @@ func (c *container) pid(t *testing.T) string {
 		err = json.Unmarshal(out, &state)
 	}
 	if err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("got %v\n%s\nwant no error", err, out)
 	}
 	return strconv.Itoa(state.Pid)
 }
@@ -76,7 +76,7 @@ func holderToken(t *testing.T, c *container, name string) int {
 	var lock struct{ Holders []struct{ Token string } }
 	text := c.must(t, "lockd", "show", "--json", name)
 	if err := json.Unmarshal([]byte(text), &lock); err != nil || len(lock.Holders) != 1 {
-		t.Fatalf("%v\n%s", err, text)
+		t.Fatalf("got %v\n%s\nwant one holder", err, text)
 	}
 	token, err := strconv.Atoi(lock.Holders[0].Token)
 	if err != nil {

@@ -16,7 +16,7 @@ func (i *unpacked) testHostSettings(t *testing.T) {
 		t.Helper()
 		c := i.start(t, options{command: append([]string{"cert"}, args...), volumes: map[string]string{"/data": work}})
 		if code, output := c.wait(t); code != 0 {
-			t.Fatalf("%d, %s", code, output)
+			t.Fatalf("got %d, %s; want 0", code, output)
 		}
 	}
 	issue("ca", "--out", "ca")

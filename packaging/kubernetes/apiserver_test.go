@@ -31,7 +31,7 @@ metadata:
 func TestFleetExampleOnAnAPIServer(t *testing.T) {
 	api := startAPIServer(t)
 	if problem := api.send(http.MethodPost, "/api/v1/namespaces", namespace); problem != "" {
-		t.Fatal(problem)
+		t.Fatalf("got %v; want none", problem)
 	}
 	service, deployment, _ := strings.Cut(string(file(t, "../../examples/fleet/kubernetes.yaml")), "\n---\n")
 	const deployments = "/apis/apps/v1/namespaces/billing/deployments"
@@ -41,7 +41,7 @@ func TestFleetExampleOnAnAPIServer(t *testing.T) {
 	}
 	for path, object := range map[string]string{"/api/v1/namespaces/billing/services": service, deployments: deployment} {
 		if problem := api.send(http.MethodPost, path+dryRun, object); problem != "" {
-			t.Error(problem)
+			t.Errorf("got %v; want none", problem)
 		}
 	}
 }
@@ -55,7 +55,7 @@ func startAPIServer(t *testing.T) *apiServer {
 	dir := t.TempDir()
 	key, tokens := filepath.Join(dir, "key"), filepath.Join(dir, "tokens")
 	if out, err := exec.Command("openssl", "genrsa", "-out", key).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("got %v\n%s\nwant no error", err, out)
 	}
 	if err := os.WriteFile(tokens, []byte("test,test,1,system:masters\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -75,7 +75,7 @@ func startAPIServer(t *testing.T) *apiServer {
 			return api
 		}
 		if time.Now().After(deadline) {
-			t.Fatal(problem)
+			t.Fatalf("got %v; want a running API server", problem)
 		}
 	}
 }

@@ -95,7 +95,7 @@ func (c *controlPlane) must(method, path string, object any) {
 		text = string(encoded)
 	}
 	if problem := c.send(method, path, text); problem != "" {
-		c.t.Fatalf("%s %s: %s", method, path, problem)
+		c.t.Fatalf("%s %s: got %s; want none", method, path, problem)
 	}
 }
 

@@ -120,7 +120,7 @@ func checkJob(t *testing.T, secrets string) {
 	}
 	out, _ := job.CombinedOutput()
 	if !strings.Contains(string(out), "no node was found at 127.0.0.1:1") {
-		t.Errorf("%s", out)
+		t.Errorf("got %s; want a text with %q", out, "no node was found at 127.0.0.1:1")
 	}
 }
 

@@ -23,7 +23,7 @@ func check(t *testing.T, known, expression string) {
 	expression = strings.ReplaceAll(expression, "$__rate_interval", "1m")
 	tree, err := parser.NewParser(parser.Options{}).ParseExpr(expression)
 	if err != nil {
-		t.Errorf("%s: %v", expression, err)
+		t.Errorf("%s: got %v; want no error", expression, err)
 		return
 	}
 	parser.Inspect(tree, func(node parser.Node, _ []parser.Node) error {
@@ -72,7 +72,7 @@ func TestAlertsFire(t *testing.T) {
 		t.Fatalf("%v: run .ci/deps prometheus, and add ~/.cache/lockd-clients/prometheus/usr/bin to PATH", err)
 	}
 	if out, err := exec.Command(promtool, "test", "rules", "alerts_test.yaml").CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("got %v\n%s\nwant no error", err, out)
 	}
 }
 
@@ -85,7 +85,7 @@ func TestDashboard(t *testing.T) {
 		}
 	}
 	if err := json.Unmarshal(read(t, "grafana.json"), &dashboard); err != nil || len(dashboard.Panels) == 0 {
-		t.Fatal(len(dashboard.Panels), err)
+		t.Fatalf("got %v, %v; want some panels", len(dashboard.Panels), err)
 	}
 	for _, panel := range dashboard.Panels {
 		for _, target := range panel.Targets {

@@ -87,7 +87,7 @@ func unpackPatroni(t *testing.T) *patroniServers {
 	}
 	for _, one := range packages {
 		if out, err := exec.Command("dpkg-deb", "--extract", one, home).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", one, err, out)
+			t.Fatalf("%s: got %v\n%s\nwant no error", one, err, out)
 		}
 	}
 	p := &patroniServers{home: home, servers: map[int]*postgres{}}
@@ -128,7 +128,7 @@ func (p *patroniServers) start(t *testing.T, number, port int, cluster []string)
 	t.Helper()
 	programs, err := filepath.Glob(filepath.Join(p.home, "usr/lib/postgresql/*/bin"))
 	if err != nil || len(programs) != 1 {
-		t.Fatalf("%v, %v", programs, err)
+		t.Fatalf("got %v, %v; want one program", programs, err)
 	}
 	file := filepath.Join(p.home, fmt.Sprintf("%d.yml", number))
 	text := fmt.Sprintf(configuration, number, port, port+1, strings.Join(cluster, ","), p.home, programs[0])

@@ -33,7 +33,7 @@ func readAnswers(t *testing.T) *recording {
 	r := &recording{answers: map[string]map[string]string{}, reasons: map[string]string{}}
 	text, err := os.ReadFile(answersFile)
 	if err != nil && !(os.IsNotExist(err) && *update) {
-		t.Fatal(err)
+		t.Fatalf("got %v; want the recorded responses", err)
 	}
 	name := ""
 	for line := range strings.Lines(string(text)) {

@@ -33,7 +33,7 @@ func results(t *testing.T) (all []row) {
 	t.Helper()
 	text, err := os.ReadFile(resultsFile)
 	if err != nil && !os.IsNotExist(err) {
-		t.Fatal(err)
+		t.Fatalf("got %v; want a readable or missing file", err)
 	}
 	for line := range strings.Lines(string(text)) {
 		if f := strings.Split(strings.TrimSuffix(line, "\n"), " | "); len(f) == 5 {

@@ -49,7 +49,7 @@ func compare(t *testing.T, nameA string, a []string, nameB string, b []string) {
 	}
 	for i := range min(len(a), len(b)) {
 		if a[i] != b[i] {
-			t.Errorf("%s: %s\n%s: %s", nameA, a[i], nameB, b[i])
+			t.Errorf("%s: %s\n%s: %s\nwant the same line", nameA, a[i], nameB, b[i])
 		}
 	}
 }
@@ -59,7 +59,7 @@ func record(t *testing.T, c client, change func(*recording)) {
 	t.Helper()
 	r, err := recorded(c.name)
 	if err != nil && !os.IsNotExist(err) {
-		t.Fatal(err)
+		t.Fatalf("got %v; want a readable or missing file", err)
 	}
 	r.title = c.title(t)
 	change(&r)

@@ -65,6 +65,6 @@ func TestReleaseAnnouncesDuration(t *testing.T) {
 	cmd.Env = append(os.Environ(), "PATH="+dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 	out, err := cmd.CombinedOutput()
 	if err == nil || !regexp.MustCompile(`about \d+ minutes`).Match(out) {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("got %v\n%s\nwant an estimate in minutes, and then a failure", err, out)
 	}
 }

@@ -340,7 +340,7 @@ func TestNothingIsSkipped(t *testing.T) {
 			return
 		}
 		if found := skips.Find(text); found != nil {
-			t.Errorf("%s: %s", path, found)
+			t.Errorf("%s: got %s; want nil", path, found)
 		}
 	}, "_test.go", ".txtar")
 }

@@ -78,7 +78,7 @@ func (a *client) returned(o *history.Op, r api.Result) {
 	status, code := workload.Outcome(r.Status)
 	if !slices.Contains([]string{"", history.Busy, history.Timeout, history.NotHeld, history.NoSession, history.Abandoned},
 		code) {
-		a.s.t.Fatalf("%s: %+v", o.Kind, r)
+		a.s.t.Fatalf("%s: got %+v; want an outcome that the history knows", o.Kind, r)
 	}
 	a.s.record.Return(o, status, code)
 }
@@ -165,7 +165,7 @@ func (w *queuedAcquire) abandon(at *node) {
 	c.Mark = w.seq
 	r := w.a.send(at, c)
 	if r.Status != api.StatusOK {
-		w.a.s.t.Fatalf("%+v", r)
+		w.a.s.t.Fatalf("got %+v; want StatusOK", r)
 	}
 	r.Status, w.op.Queued = api.StatusAbandoned, nil
 	w.a.returned(w.op, r)

@@ -31,7 +31,7 @@ func TestLongWaitSurvivesRestarts(t *testing.T) {
 			c.Mark = mark
 			all.Go(func() {
 				if r, err := serving.NodeOf(at(round)).Do(s.ctx, c); err != nil || r.Status != api.StatusNotHeld {
-					t.Errorf("%+v, %v", r, err)
+					t.Errorf("got %+v, %v; want StatusNotHeld", r, err)
 				}
 			})
 		}
@@ -101,7 +101,7 @@ func TestLeaderWithoutQuorumCountsNoTime(t *testing.T) {
 	}
 	for i, a := range all {
 		if r := a.release(leads, fmt.Sprint(i), held[i]); r.Status != api.StatusOK {
-			t.Errorf("%+v", r)
+			t.Errorf("got %+v; want StatusOK", r)
 		}
 	}
 	s.judge()

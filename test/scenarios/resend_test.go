@@ -103,7 +103,7 @@ func TestLateCommandsOfAnExpiredSession(t *testing.T) {
 	s := newScenario(t)
 	b, a := s.newClient(s.nodes[1], waitTimeout), s.newClient(s.nodes[0], 5*time.Second) // until b waits
 	if r := a.try(s.nodes[0], "x"); r.Status != api.StatusOK {
-		t.Fatalf("%+v", r)
+		t.Fatalf("got %+v; want StatusOK", r)
 	}
 	last := a.acquireCommand("y", api.Forever)
 	a.sent = append(a.sent, last)
@@ -118,7 +118,7 @@ func TestLateCommandsOfAnExpiredSession(t *testing.T) {
 	}
 	for _, name := range []string{"x", "y"} {
 		if r := b.try(s.nodes[0], name); r.Status != api.StatusOK {
-			t.Errorf("%q: %+v", name, r)
+			t.Errorf("%q: got %+v; want StatusOK", name, r)
 		}
 	}
 	if n := lost.Code; n != history.NoSession {

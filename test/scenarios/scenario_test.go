@@ -131,7 +131,7 @@ func (s *scenario) judge() {
 	if r.Verdict != jepsen.Pass {
 		s.t.Errorf("the verdict is %v", r.Verdict)
 		for _, f := range r.Findings {
-			s.t.Error(f)
+			s.t.Errorf("got %v; want no finding", f)
 		}
 		for i := range h {
 			s.t.Logf("%d: %s", h[i].ID, &h[i])

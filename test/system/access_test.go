@@ -43,7 +43,7 @@ func TestAccess(t *testing.T) {
 		}
 		out, err := c.CombinedOutput()
 		if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
-			t.Fatal(err)
+			t.Fatalf("got %v; want the program to run", err)
 		}
 		return c.ProcessState.ExitCode(), string(out)
 	}
@@ -100,7 +100,7 @@ func TestAccess(t *testing.T) {
 	for _, line := range strings.Split(strings.TrimSpace(string(text)), "\n") {
 		var l struct{ Time, Identity, Peer, Protocol, Action, Outcome, Reason string }
 		if err := json.Unmarshal([]byte(line), &l); err != nil || l.Time == "" || l.Peer == "" || l.Action == "" {
-			t.Errorf("%s: %v", line, err)
+			t.Errorf("%s: got %v; want a line with a time, a peer and an action", line, err)
 		}
 		outcomes[l.Identity+" "+l.Protocol+" "+l.Outcome] = true
 	}

@@ -50,14 +50,14 @@ func TestBackends(t *testing.T) {
 	} {
 		out, err := exec.Command(program, url).CombinedOutput()
 		if err != nil {
-			t.Fatalf("%s: %v\n%s", url, err, out)
+			t.Fatalf("%s: got %v\n%s\nwant no error", url, err, out)
 		}
 		if first == "" {
 			first = string(out)
 			t.Logf("%s", out)
 		}
 		if string(out) != first {
-			t.Errorf("%s:\n%s", url, out)
+			t.Errorf("got %s:\n%s\nwant %q", url, out, first)
 		}
 		backend, err := backend.Open(t.Context(), url)
 		require.NoError(t, err)

@@ -230,7 +230,7 @@ func (c *cluster) ended(t *testing.T) *lockapi.Grant {
 	require.Eventually(t, "a grant whose response arrives in time", func() (inTime bool) {
 		var err error
 		if g, err = m.Acquire(t.Context()); err != nil && !errors.Is(err, lockapi.ErrLost) {
-			t.Fatal(err)
+			t.Fatalf("got %v; want a grant or ErrLost", err)
 		}
 		return err == nil
 	})

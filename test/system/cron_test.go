@@ -18,7 +18,7 @@ func TestCronOnSeveralHosts(t *testing.T) {
 		p := c.run("--wait", "0", "--at-least", "1h", "--quiet", name, "--", "sh", "-c", script)
 		code := p.wait(t)
 		if said := p.Stderr.String(); said != "" {
-			t.Errorf("%s: %s", name, said)
+			t.Errorf("%s: got %s; want none", name, said)
 		}
 		return code
 	}

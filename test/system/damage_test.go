@@ -65,7 +65,7 @@ func TestDamagedNode(t *testing.T) {
 		t.Run(d.what, func(t *testing.T) {
 			found, err := filepath.Glob(filepath.Join(bad.DataDir(), d.file))
 			if err != nil || len(found) == 0 {
-				t.Fatal(found, err)
+				t.Fatalf("got %v, %v; want some files", found, err)
 			}
 			sound := map[string][]byte{}
 			for _, path := range found { // all of them: one good snapshot plus the log would suffice

@@ -32,7 +32,7 @@ func TestHoldOutlivesItsLeader(t *testing.T) {
 	leader.Kill()
 	if out, err := lockd(t.Context(), "hold", "deploy", "--hold-key", "anna's key", "--for", "1h", "--endpoints",
 		c.endpoints()); err != nil || !strings.Contains(out, ": freeze") {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("%v: got %s; want a text with %q", err, out, ": freeze")
 	}
 	if job.Stdout.String() != "" || !ben.Running() {
 		t.Errorf("before the lock is free: %q, %s", job.Stdout.String(), ben.Stderr.String())

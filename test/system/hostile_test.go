@@ -68,7 +68,7 @@ func TestHostileClients(t *testing.T) {
 	workers.Wait()
 	var report map[string]map[string]int64
 	if err := json.Unmarshal([]byte(attack.Stdout.String()), &report); err != nil {
-		t.Fatalf("%v\n%s", err, attack.Stderr.String())
+		t.Fatalf("got %v\n%s\nwant no error", err, attack.Stderr.String())
 	}
 	for name, p := range report {
 		if p["requests"] == 0 {

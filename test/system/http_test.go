@@ -77,7 +77,7 @@ func TestCurlMetricsAndOrigin(t *testing.T) {
 		}
 	}
 	if holders := c.show("x").Holders; len(holders) != 0 {
-		t.Errorf("%v", holders)
+		t.Errorf("got %v; want no holder", holders)
 	}
 }
 

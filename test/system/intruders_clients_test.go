@@ -161,7 +161,7 @@ func (i *intruder) openSession(t *testing.T, at string) (attach func(by *intrude
 		Op: api.OpOpen, Nonce: api.Nonce{Hi: 1, Lo: 1}, Secret: secret, TTL: api.Hour,
 	})
 	if err != nil || opened.Status != api.StatusOK {
-		t.Fatalf("%+v %v", opened, err)
+		t.Fatalf("got %+v %v; want StatusOK", opened, err)
 	}
 	return func(by *intruder) string {
 		r, err := by.command(at, api.Command{
@@ -196,7 +196,7 @@ func (i *intruder) openSessionHTTP(t *testing.T, at string) (renew func(by *intr
 	t.Helper()
 	opened, told := i.post(at, "/v1/sessions", `{"ttl_ms":600000}`, "")
 	if told != "" {
-		t.Fatal(told)
+		t.Fatalf("got %v; want none", told)
 	}
 	return func(by *intruder) string {
 		_, told := by.post(at, fmt.Sprintf("/v1/sessions/%v/renew", opened["session"]), "{}", fmt.Sprint(opened["secret"]))

@@ -154,7 +154,7 @@ func (i intruder) bootOf(t *testing.T, n *node, as certs.Files, who transport.Id
 	defer c.Close()
 	from, why, err := i.ask(c, "identify")
 	if err != nil || why.Reason != "" || from.Boot == "" {
-		t.Fatalf("%+v %+v %v", from, why, err)
+		t.Fatalf("got %+v %+v %v; want a boot ID", from, why, err)
 	}
 	return from.Boot
 }

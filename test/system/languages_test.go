@@ -40,7 +40,7 @@ func TestLanguages(t *testing.T) {
 			cmd.Dir, cmd.Env = "../../clients/"+run.dir, append(os.Environ(), "JEPSEN="+servers.Jepsen(t))
 			out, err := cmd.CombinedOutput()
 			if err != nil {
-				t.Fatalf("%s: %v\n%s", run.command, err, out)
+				t.Fatalf("%s: got %v\n%s\nwant no error", run.command, err, out)
 			}
 			lines := strings.Split(strings.TrimSpace(string(out)), "\n")
 			t.Log(lines[len(lines)-1])

@@ -81,7 +81,7 @@ func TestStoppedNodeExecutesNothingLate(t *testing.T) {
 			const unlock = `eval "` + script + `" 1 k program`
 			redis := connectRedis(t, other.Address)
 			if a := redis(lock); a != "+OK" {
-				t.Fatal(a)
+				t.Fatalf("got %v; want %v", a, "+OK")
 			}
 			slow.stop(t)
 			late := map[string]func() string{

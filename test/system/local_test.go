@@ -114,7 +114,7 @@ func TestLocalLocksOfAUserAndRoot(t *testing.T) {
 	for first := ""; ; {
 		logs, err := filepath.Glob(filepath.Join(dir, "log.*"))
 		if err != nil || len(logs) == 0 {
-			t.Fatal(logs, err)
+			t.Fatalf("got %v, %v; want a log", logs, err)
 		}
 		if first == "" {
 			first = logs[0]

@@ -83,7 +83,7 @@ func TestLastDisk(t *testing.T) {
 	last.Kill()
 	if out, err := lockd(t.Context(), "snapshot", "save", "--data-dir", last.DataDir(), backup); err != nil ||
 		!strings.Contains(out, "1 locks held") {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("%v: got %s; want a text with %q", err, out, "1 locks held")
 	}
 	for _, n := range c.nodes {
 		require.NoError(t, os.RemoveAll(n.DataDir()))

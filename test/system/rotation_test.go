@@ -125,7 +125,7 @@ func loadLocks(t *testing.T, b backend.Backend) *load {
 				default:
 				}
 				if err := cycle(context.Background(), client.Mutex(name).Acquire); err != nil {
-					t.Errorf("%s: %v", name, err)
+					t.Errorf("%s: got %v; want no error", name, err)
 					return
 				}
 				l.taken.Add(1)

@@ -141,7 +141,7 @@ func TestTLSRefusesNodes(t *testing.T) {
 			require.Eventually(t, "it says "+row.says, func() bool { return strings.Contains(fourth.Stderr.String(), row.says) })
 			s := statusOf(t, c.endpoints(), clientArgs(c.client)...)
 			if len(s.Nodes) != 3 {
-				t.Error(s.Nodes)
+				t.Errorf("got %v; want three nodes", s.Nodes)
 			}
 		})
 	}
@@ -209,7 +209,7 @@ func TestTLSClients(t *testing.T) {
 		out, err := cmd.CombinedOutput()
 		cancel()
 		if !strings.Contains(string(out), row.says) || (err != nil) != row.fails {
-			t.Errorf("%s: %v\n%s", row.what, err, out)
+			t.Errorf("%s: got %v\n%s\nwant %q, and failure: %t", row.what, err, out, row.says, row.fails)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func TestLocalLocksSurviveTmpfiles(t *testing.T) {
 	holder.Kill()
 	logs, err := filepath.Glob(filepath.Join(dir, "log.*"))
 	if err != nil || len(logs) != 1 {
-		t.Fatal(logs, err)
+		t.Fatalf("got %v, %v; want one log", logs, err)
 	}
 	require.NoError(t, os.Remove(logs[0]))
 	run("x", "--", "true").assertExit(t, 0)

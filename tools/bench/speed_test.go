@@ -43,11 +43,11 @@ func TestBaseline(t *testing.T) {
 	text, err := os.ReadFile("../../.ci/baseline")
 	require.NoError(t, err)
 	if b, err := parseBaseline(string(text)); err != nil || len(b.commit) != 40 {
-		t.Errorf("%+v, %v", b, err)
+		t.Errorf("got %+v, %v; want a whole commit ID", b, err)
 	}
 	if b, err := parseBaseline("# c\nabc\n0.5 | 1 client: cycles/s | two more fsyncs\n"); err != nil ||
 		b.commit != "abc" || b.accepted["1 client: cycles/s"] != 0.5 {
-		t.Errorf("%+v, %v", b, err)
+		t.Errorf("got %+v, %v; want the commit abc, and one accepted ratio", b, err)
 	}
 	for _, wrong := range []string{"", "abc\n0.5 | 1 client: cycles/s", "abc\n0.5 | 2 clients | why",
 		"abc\nhalf | 1 client: cycles/s | why"} {

@@ -40,6 +40,6 @@ func TestElection(t *testing.T) {
 	expect("two")
 	assert.ErrorIs(t, first.Proclaim(ctx, "late"), concurrency.ErrElectionNotLeader, "proclaimed after the end")
 	if r, err := first.Leader(ctx); err != nil || string(r.Kvs[0].Value) != "two" {
-		t.Errorf("%v, %v", r, err)
+		t.Errorf("got %v, %v; want the value two", r, err)
 	}
 }

@@ -192,7 +192,7 @@ func FuzzGateway(f *testing.F) {
 		w := httptest.NewRecorder()
 		n.gateway.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodPost, target, bytes.NewReader(body)))
 		if text := w.Body.Bytes(); len(text) > 0 && text[0] != '{' {
-			t.Errorf("%s %q: %d %q", target, body, w.Code, text)
+			t.Errorf("%s %q: got %d %q; want JSON or nothing", target, body, w.Code, text)
 		}
 	})
 }

@@ -67,14 +67,14 @@ func TestLeases(t *testing.T) {
 	}
 	r, err := api.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: 7, Keys: true})
 	if err != nil || r.GrantedTTL != 1000 || r.TTL > 1000 || r.TTL < 900 || len(r.Keys) != 2 || string(r.Keys[0]) != "a" {
-		t.Errorf("%v, %v", r, err)
+		t.Errorf("got %v, %v; want a TTL of 1000, mostly left, and both keys", r, err)
 	}
 	if r, err := api.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: 8}); err != nil || r.ID != 8 || r.TTL != -1 ||
 		r.GrantedTTL != 0 {
 		t.Errorf("no lease: %v, %v", r, err)
 	}
 	if r, err := api.LeaseLeases(ctx, &pb.LeaseLeasesRequest{}); err != nil || len(r.Leases) != 1 || r.Leases[0].ID != 7 {
-		t.Errorf("%v, %v", r, err)
+		t.Errorf("got %v, %v; want only lease 7", r, err)
 	}
 }
 

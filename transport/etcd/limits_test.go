@@ -87,11 +87,11 @@ func TestRefusals(t *testing.T) {
 		}()},
 	} {
 		if s := status.Convert(r.err); s.Code() != r.code || s.Message() != r.text {
-			t.Errorf("%s: %v", r.what, r.err)
+			t.Errorf("%s: got %v; want %v with %q", r.what, r.err, r.code, r.text)
 		}
 	}
 	if r, err := c.Get(ctx, "", clientv3.WithPrefix()); err != nil || r.Count != 0 {
-		t.Errorf("%v, %v", r, err)
+		t.Errorf("got %v, %v; want no keys", r, err)
 	}
 }
 
@@ -136,14 +136,14 @@ func TestManyWatches(t *testing.T) {
 	for i := range watches {
 		require.NoError(t, s.Send(create(&pb.WatchCreateRequest{Key: fmt.Append(nil, "k", i)})))
 		if r, err := s.Recv(); err != nil || r.WatchId != int64(i) {
-			t.Fatalf("%v, %v", r, err)
+			t.Fatalf("got %v, %v; want watch %d", r, err, i)
 		}
 	}
 	require.Eventually(t, "watches of all streams", func() bool { return node.server.Watches() == streams+watches })
 	for _, i := range []int64{0, watches / 2, watches - 1} {
 		put(t, c, fmt.Sprint("k", i), "v")
 		if r, err := s.Recv(); err != nil || r.WatchId != i || len(r.Events) != 1 {
-			t.Errorf("%v, %v", r, err)
+			t.Errorf("got %v, %v; want one event for watch %d", r, err, i)
 		}
 	}
 	stop()
@@ -161,7 +161,7 @@ func TestStreamsForRenewals(t *testing.T) {
 	for account.Take(usage.Requests, 1, usage.Ordinary) == nil {
 	}
 	if r, err := stream(t, node).Recv(); status.Code(err) != codes.ResourceExhausted {
-		t.Errorf("%v, %v", r, err)
+		t.Errorf("got %v, %v; want ResourceExhausted", r, err)
 	}
 	_, err = c.KeepAliveOnce(contextOf(t), lease.ID)
 	assert.NoError(t, err)

@@ -55,7 +55,7 @@ func (c *call) held() *lockpb.LockResponse {
 	case r := <-c.answer:
 		return r
 	case err := <-c.err:
-		c.t.Fatal(err)
+		c.t.Fatalf("got %v; want the lock", err)
 		return nil
 	case <-time.After(testTimeout):
 		c.t.Fatal("no lock")
@@ -158,7 +158,7 @@ func TestLockCallerDisconnects(t *testing.T) {
 	third.cancel()
 	for _, c := range []*call{second, third} {
 		if err := c.refused(); status.Code(err) != codes.Canceled {
-			t.Error(err)
+			t.Errorf("got %v; want Canceled", err)
 		}
 	}
 	if got := n.queue(t, "a"); !slices.Equal(got, []string{"a/1"}) || n.leases(t) != 2 {
@@ -179,7 +179,7 @@ func TestLockWithoutItsLease(t *testing.T) {
 	require.NoError(t, err)
 	if err := second.refused(); status.Code(err) != codes.Unknown ||
 		status.Convert(err).Message() != rpctypes.ErrLeaseNotFound.Error() {
-		t.Error(err)
+		t.Errorf("got %v; want etcd's error for a missing lease", err)
 	}
 }
 
@@ -220,7 +220,7 @@ func TestLockDuplicateCalls(t *testing.T) {
 	})
 	broken.cancel()
 	if err := broken.refused(); status.Code(err) != codes.Canceled {
-		t.Error(err)
+		t.Errorf("got %v; want Canceled", err)
 	}
 	require.Eventually(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
 	n.unlock(t, "a/1")
@@ -229,7 +229,7 @@ func TestLockDuplicateCalls(t *testing.T) {
 	gone, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := n.Lock(gone, &lockpb.LockRequest{Name: []byte("a"), Lease: 2}); status.Code(err) != codes.Canceled {
-		t.Error(err)
+		t.Errorf("got %v; want Canceled", err)
 	}
 	n.expect(t, "a/2")
 }
@@ -268,10 +268,10 @@ func TestLockAtShutdown(t *testing.T) {
 	require.Eventually(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
 	n.Close(t.Context())
 	if err := second.refused(); status.Code(err) != codes.Unavailable {
-		t.Error(err)
+		t.Errorf("got %v; want Unavailable", err)
 	}
 	n.expect(t, "a/1")
 	if err := n.lock(t, "a", 2).refused(); status.Code(err) != codes.Unavailable {
-		t.Error(err)
+		t.Errorf("got %v; want Unavailable", err)
 	}
 }

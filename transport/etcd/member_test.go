@@ -20,7 +20,7 @@ func TestMemberList(t *testing.T) {
 	} {
 		r, err := node.server.MemberList(ctx, &pb.MemberListRequest{})
 		if err != nil || len(r.Members) != 1 || r.Members[0].ClientURLs[0] != scheme+node.address {
-			t.Errorf("%v, %v", r, err)
+			t.Errorf("got %v, %v; want only the node's own URL", r, err)
 		}
 	}
 }

@@ -80,7 +80,7 @@ func TestNestedTransactionIsOneStep(t *testing.T) {
 		t.Error("a leads, by what was so a moment ago")
 	}
 	if r, err := c.Get(ctx, "leader"); err != nil || string(r.Kvs[0].Value) != "b" {
-		t.Errorf("%v, %v", r, err)
+		t.Errorf("got %v, %v; want the value b", r, err)
 	}
 }
 

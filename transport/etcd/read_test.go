@@ -31,12 +31,12 @@ func TestReadsAreNotInTheLog(t *testing.T) {
 	read := func() {
 		t.Helper()
 		if r, err := c.Get(ctx, "a", clientv3.WithPrefix()); err != nil || r.Count != 1 {
-			t.Fatal(r, err)
+			t.Fatalf("got %v, %v; want one key", r, err)
 		}
 		txn := c.Txn(ctx).If(clientv3.Compare(clientv3.Value("a"), "=", "1")).Then(clientv3.OpGet("a",
 			clientv3.WithCountOnly()), clientv3.OpGet("b"))
 		if r, err := txn.Commit(); err != nil || !r.Succeeded || r.Responses[0].GetResponseRange().Count != 1 {
-			t.Fatal(r, err)
+			t.Fatalf("got %v, %v; want a successful read of one key", r, err)
 		}
 	}
 	// Other entries are possible, but not one per read.
@@ -67,7 +67,7 @@ func TestReadsShowOtherHolders(t *testing.T) {
 		g, err := client.Mutex("job").Acquire(ctx)
 		require.NoError(t, err)
 		if r, err := dial(t, node).Get(ctx, "job/", clientv3.WithPrefix()); err != nil || r.Count != 1 {
-			t.Errorf("%v, %v", r, err)
+			t.Errorf("got %v, %v; want one key", r, err)
 		}
 		require.NoError(t, g.Release(ctx))
 	}

@@ -65,7 +65,7 @@ func TestDenialNamesSufficientRight(t *testing.T) {
 	} {
 		got := status.Convert(denied(check(me, "/etcdserverpb.KV/Txn", c.txn)))
 		if got.Code() != codes.PermissionDenied || got.Message() != c.want {
-			t.Errorf("%v: %v", c.txn, got)
+			t.Errorf("%v: got %v; want PermissionDenied with %q", c.txn, got, c.want)
 		}
 	}
 }
@@ -244,7 +244,7 @@ func TestLoginNeedsAToken(t *testing.T) {
 			s.service.Guard = guard
 			_, err := s.Authenticate(anonymous, &pb.AuthenticateRequest{Name: "x", Password: password})
 			if !errors.Is(err, want) {
-				t.Errorf("%q: %v", password, err)
+				t.Errorf("%q: got %v; want %v", password, err, want)
 			}
 		})
 	}

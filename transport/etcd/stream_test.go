@@ -82,7 +82,7 @@ func TestHangingUp(t *testing.T) {
 	go func() {
 		defer close(done)
 		if status, body := n.send(ctx, t, http.MethodPost, "/v3/lock/lock", n.encode(`{"name":"<a>"}`)); status != 0 {
-			t.Errorf("%d %s", status, body)
+			t.Errorf("got %d %s; want 0", status, body)
 		}
 	}()
 	require.Eventually(t, "such queue", func() bool { return len(n.queue(t, "a")) == 2 })

@@ -45,7 +45,7 @@ func TestUnreadReplies(t *testing.T) {
 		for range 100 { // never received
 			stream, err := greedy.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, "/etcdserverpb.KV/Range")
 			if err != nil || stream.SendMsg(ask) != nil || stream.CloseSend() != nil {
-				t.Fatal(err)
+				t.Fatalf("got %v; want the request to be sent", err)
 			}
 			calls++
 		}

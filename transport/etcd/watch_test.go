@@ -80,7 +80,7 @@ func TestWatchChanges(t *testing.T) {
 			defer stop()
 			seen := c.Watch(watching, folder+w.key, append(w.options, clientv3.WithCreatedNotify())...)
 			if r := <-seen; !r.Created {
-				t.Fatalf("%+v", r)
+				t.Fatalf("got %+v; want the watch's creation", r)
 			}
 			put(t, c, folder+"a", "2")
 			put(t, c, folder+"ab", "2")
@@ -125,7 +125,7 @@ func TestWatchFromHistoryToLive(t *testing.T) {
 	for range watches {
 		watching, stop := context.WithCancel(contextOf(t))
 		if got := changes(t, c.Watch(watching, "k", clientv3.WithRev(first)), writes); got != strings.Join(want, ", ") {
-			t.Error(got)
+			t.Errorf("got %v; want %v", got, want)
 		}
 		stop()
 	}
@@ -200,7 +200,7 @@ func TestWatchStream(t *testing.T) {
 	}
 	put(t, dial(t, node), "a", "1")
 	if r, err := s.Recv(); err != nil || len(r.Events) != 1 {
-		t.Errorf("%v, %v", r, err)
+		t.Errorf("got %v, %v; want one event", r, err)
 	}
 }
 
@@ -241,7 +241,7 @@ func TestWatchAfterCompaction(t *testing.T) {
 		c.Watch(ctx, "g", from, clientv3.WithPrefix())} {
 		r := <-missed
 		if !errors.Is(r.Err(), rpctypes.ErrCompacted) || r.CompactRevision <= first {
-			t.Fatalf("%+v", r)
+			t.Fatalf("got %+v; want ErrCompacted, with a later revision", r)
 		}
 		if r := <-c.Watch(ctx, "other0", clientv3.WithRev(r.CompactRevision)); r.Err() != nil || len(r.Events) == 0 {
 			t.Errorf("from the first revision that is kept: %+v", r)
@@ -265,7 +265,7 @@ func TestWatchFromNowOn(t *testing.T) {
 		<-seen
 		put(t, clients[i%3], key, "after")
 		if got := changes(t, seen, 1); got != key+"=after" {
-			t.Error(got)
+			t.Errorf("got %v; want %v", got, key+"=after")
 		}
 		stop()
 	}

@@ -28,7 +28,7 @@ func TestLoginNeedsAToken(t *testing.T) {
 		c.who.Store(guard.Caller(protocolName, nil, nil))
 		x := &call{conn: c}
 		if known := x.login("default", password); known != want || strings.Contains(string(x.bytes), "WRONGPASS") == want {
-			t.Errorf("%q: %t, %q", password, known, x.bytes)
+			t.Errorf("%q: got %t, %q; want known: %t, and otherwise WRONGPASS", password, known, x.bytes, want)
 		}
 	}
 }
@@ -52,7 +52,7 @@ func TestHiddenKeys(t *testing.T) {
 			got = two.ask(line)
 		}
 		if !strings.HasPrefix(got, "-NOPERM") {
-			t.Errorf("%q: %s", lines, got)
+			t.Errorf("%q: got %s; want a text that starts with %q", lines, got, "-NOPERM")
 		}
 	}
 	one.ask("SET mine1 v")
@@ -64,7 +64,7 @@ func TestHiddenKeys(t *testing.T) {
 	// A script can continue, and its effect on other keys depends only on those.
 	if got := two.ask("EVAL \"redis.pcall('get', 'theirs') redis.call('get', 'mine') return " +
 		"redis.call('set', 'mine2', 'v')\" 0"); got != "+OK" {
-		t.Error(got)
+		t.Errorf("got %v; want %v", got, "+OK")
 	}
 }
 
@@ -77,7 +77,8 @@ func TestDenialNamesSufficientRight(t *testing.T) {
 		"DEL x": "release", "PEXPIRE x 1": "release", "GET x": "read", "LOCKD.FENCE x v": "read",
 	} {
 		if got := ask("anna", line); !strings.HasPrefix(got, "-NOPERM anna needs the right to "+right+` "x"`) {
-			t.Errorf("%s: %s", line, got)
+			t.Errorf("%s: got %s; want a text that starts with %q",
+				line, got, "-NOPERM anna needs the right to "+right+` "x"`)
 		}
 	}
 }
@@ -100,7 +101,7 @@ func TestLockByHand(t *testing.T) {
 	s, address := serveWith(t, b, service.Options{Guard: guard}, options{})
 	anna := guard.Caller("gRPC", nil, nil).With("anna")
 	if held, _, err := s.service.Hold(t.Context(), anna, admin.Hold{Name: "x"}); err != nil || !held {
-		t.Fatal(held, err)
+		t.Fatalf("got %v, %v; want the hold", held, err)
 	}
 	const free = `EVAL "if redis.call('get', 'x') == ARGV[1] then return redis.call('del', 'x') end" 0 `
 	for _, try := range [][2]string{{"ben", "-NOPERM"}, {"anna", "-NOPERM"}, {"root", ":1"}} {
@@ -119,7 +120,7 @@ func TestLockByHandWithGuest(t *testing.T) {
 	s, address := serveWith(t, b, service.Options{}, options{})
 	anna, hold := s.service.Guard.Caller("gRPC", nil, nil), admin.Hold{Name: "x", By: admin.Person{As: "anna", Key: "k"}}
 	if held, _, err := s.service.Hold(t.Context(), anna, hold); err != nil || !held {
-		t.Fatal(held, err)
+		t.Fatalf("got %v, %v; want the hold", held, err)
 	}
 	client, err := lockapi.New(b.Another(), lockapi.Options{TTL: time.Hour})
 	require.NoError(t, err)

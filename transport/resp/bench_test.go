@@ -26,7 +26,7 @@ func BenchmarkCycle(b *testing.B) {
 				}
 				got := make([]byte, len(step.answer))
 				if _, err := io.ReadFull(c, got); err != nil || string(got) != step.answer {
-					b.Errorf("%q, %v", got, err)
+					b.Errorf("got %q, %v; want %q", got, err, step.answer)
 				}
 			}
 		}

@@ -47,7 +47,7 @@ func (n *twoNodes) do(c api.Command) api.Result {
 	n.t.Helper()
 	r, err := n.state.Do(n.t.Context(), c)
 	if err != nil || r.Status != api.StatusOK && r.Status != api.StatusQueued {
-		n.t.Fatalf("%v: %v, %v", c.Op, r.Status, err)
+		n.t.Fatalf("%v: got %v, %v; want it granted or queued", c.Op, r.Status, err)
 	}
 	synctest.Wait()
 	return r
@@ -288,7 +288,7 @@ func (c *testClient) wantRefused(lines ...string) {
 	c.t.Helper()
 	for _, line := range lines {
 		if got := c.ask(line); !strings.HasPrefix(got, "-LOCKD") {
-			c.t.Errorf("%s: %s", line, got)
+			c.t.Errorf("%s: got %s; want a text that starts with %q", line, got, "-LOCKD")
 		}
 	}
 }

@@ -45,7 +45,7 @@ func cacheAndDie(t *testing.T, b backend.Backend, names ...string) {
 			Specs: []api.LockSpec{backend.Exclusive(name)}, Cache: api.BlockMin,
 		})
 		if err != nil || r.Value == 0 {
-			t.Fatal(r, err)
+			t.Fatalf("got %v, %v; want a cached grant", r, err)
 		}
 	}
 }
@@ -160,6 +160,6 @@ func TestReaderDoesNotRecall(t *testing.T) {
 	c.want("SET x v NX", "null")
 	v, err := b.Inspect(t.Context(), backend.Query{Name: "x"})
 	if err != nil || v.Locks[0].Holders[0].Recalled {
-		t.Errorf("%+v, %v", v, err)
+		t.Errorf("got %+v, %v; want no recall", v, err)
 	}
 }

@@ -25,7 +25,7 @@ func TestNodeChannels(t *testing.T) {
 				got = c.ask(line)
 			}
 			if !strings.Contains(got, "only nodes can publish on channel") {
-				t.Errorf("%s: %s", lines, got)
+				t.Errorf("%s: got %s; want a text with %q", lines, got, "only nodes can publish on channel")
 			}
 		}
 	}

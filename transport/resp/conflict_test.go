@@ -128,7 +128,7 @@ func TestConflictingMultiKeyRounds(t *testing.T) {
 					got := c.readReply()
 					values := strings.Fields(strings.Trim(got, "*[]"))
 					if len(values) != len(used) {
-						t.Errorf("%v: %s", used, got)
+						t.Errorf("%v: got %s; want one value for each key", used, got)
 						return
 					}
 					for i, k := range used {

@@ -110,7 +110,7 @@ func TestBacklog(t *testing.T) {
 			time.Sleep(step.later)
 			b.expiry = step.expiry
 			if _, got := c.arrival(time.Now()); got != step.want {
-				t.Errorf("%+v: %d", step, got)
+				t.Errorf("%+v: got %d; want %d", step, got, step.want)
 			}
 		}
 		assert.NoError(t, errors.Join(svc.Close(context.Background()), b.Close()))
@@ -144,7 +144,7 @@ func TestUnknownOutcome(t *testing.T) {
 	_, _ = svc.Close(now), s.Shutdown(now)
 	assert.NoError(t, <-served)
 	if first, then := c.readReply(), c.readReply(); first != "+PONG" || then != "closed" {
-		t.Errorf("%s, %s", first, then)
+		t.Errorf("got %s, %s; want PONG, and then a closed connection", first, then)
 	}
 }
 
@@ -166,7 +166,7 @@ func TestSlowReader(t *testing.T) {
 	}
 	feed.send(api.Change{Kind: api.ChangeEnded, Name: "last"})
 	if got := quick.readReply(); !strings.Contains(got, "last") {
-		t.Error(got)
+		t.Errorf("got %v; want a text with %q", got, "last")
 	}
 	_ = slow.SetReadDeadline(time.Now().Add(time.Minute))
 	messages := 0
@@ -199,7 +199,7 @@ func TestQuitAndClosedSide(t *testing.T) {
 	})
 	close(b.release)
 	if set, quit, end := c.readReply(), c.readReply(), c.readReply(); set != "+OK" || quit != "+OK" || end != "closed" {
-		t.Errorf("%s, %s, %s", set, quit, end)
+		t.Errorf("got %s, %s, %s; want OK twice, and then a closed connection", set, quit, end)
 	}
 	dial(t, address).want("EXISTS a", ":1")
 }

@@ -104,7 +104,7 @@ func TestReadsAreConsistent(t *testing.T) {
 		b.before.Store(&change)
 		got := reader.ask(`EVAL "local a = ` + read + ` return {a, #redis.call('keys', 'c*')}" 0`)
 		if got != `*["new" :1]` && got != `*["old" :0]` {
-			t.Errorf("%s: %s", read, got)
+			t.Errorf("%s: got %s; want the old or the new state, not a mixture", read, got)
 		}
 	}
 }

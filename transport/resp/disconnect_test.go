@@ -80,7 +80,7 @@ func TestGoneClientHoldsLockAgain(t *testing.T) {
 					_ = gone.Close()
 					time.Sleep(time.Millisecond)
 					if got := another().ask(c.then); got != c.reply {
-						t.Errorf("%s: %s", c.then, got)
+						t.Errorf("%s: got %s; want %s", c.then, got, c.reply)
 					}
 					time.Sleep(c.passes)
 					close(b.gate)
@@ -115,7 +115,7 @@ func TestGoneClientTakesNoItem(t *testing.T) {
 						close(b.gate)
 						synctest.Wait()
 						if got := other.ask("LRANGE sem 0 -1") + other.ask("EXISTS taken"); got != `*["a" "b" "c"]:0` {
-							t.Error(got)
+							t.Errorf("got %v; want %v", got, `*["a" "b" "c"]:0`)
 						}
 					})
 			})
@@ -134,7 +134,7 @@ func TestNoRoomForTheReplyToALock(t *testing.T) {
 				}
 			}
 			if got := c.ask(`EVAL "redis.call('set', KEYS[1], 'me', 'nx') return string.rep('x', 100000)" 1 a`); !strings.HasPrefix(got, "-TRYAGAIN") {
-				t.Errorf("%.100s", got)
+				t.Errorf("got %.100s; want a text that starts with %q", got, "-TRYAGAIN")
 			}
 			other.want("EXISTS a", ":0")
 		})

@@ -15,7 +15,8 @@ func TestNoWorker(t *testing.T) {
 	}}))
 	for _, line := range []string{"EVAL \"return 1\" 0", "SCRIPT LOAD \"return 1\""} {
 		if got := c.ask(line); !strings.HasPrefix(got, "-LOCKD scripts cannot run on this node: no more processes") {
-			t.Errorf("%s: %s", line, got)
+			t.Errorf("%s: got %s; want a text that starts with %q",
+				line, got, "-LOCKD scripts cannot run on this node: no more processes")
 		}
 	}
 	c.want("SET k v NX", "+OK")
@@ -32,11 +33,12 @@ func TestScriptInTransaction(t *testing.T) {
 		"GET k", "LRANGE list 0 -1", "EVAL \"return ='\" 0",
 	} {
 		if got := c.ask(line); got != "+QUEUED" {
-			t.Fatalf("%s: %s", line, got)
+			t.Fatalf("%s: got %s; want %s", line, got, "+QUEUED")
 		}
 	}
 	got := c.ask("EXEC")
 	if !strings.HasPrefix(got, `*[+OK *[:2 :30000] :1 *[:0 :2] "2" *["a" "b"] -ERR Error compiling script`) {
-		t.Error(got)
+		t.Errorf("got %v; want a text that starts with %q",
+			got, `*[+OK *[:2 :30000] :1 *[:0 :2] "2" *["a" "b"] -ERR Error compiling script`)
 	}
 }

@@ -114,7 +114,7 @@ func TestTrackingOwnChanges(t *testing.T) {
 		f.send(api.Change{Kind: api.ChangeEnded, Name: "k", Index: now.Index - 1},
 			api.Change{Kind: api.ChangeEnded, Name: "other", Index: lastIndex - 1})
 		if got := c.readReply(); got != fmt.Sprintf(`>["invalidate" *[%q]]`, want) {
-			t.Errorf("%q: %s", flags, got)
+			t.Errorf("%q: got %s; want an invalidation of %q", flags, got, want)
 		}
 	}
 }
@@ -201,7 +201,7 @@ func TestMessagesNeedTheRightToRead(t *testing.T) {
 	}
 	for line, c := range subscribers {
 		if got := c.readReply(); !strings.Contains(got, "a:seen") {
-			t.Errorf("%s: %s", line, got)
+			t.Errorf("%s: got %s; want a text with %q", line, got, "a:seen")
 		}
 	}
 }

@@ -21,12 +21,12 @@ func TestVeryLongTimes(t *testing.T) {
 			"pexpireat k 999999999999999", "expireat k 99999999999",
 		} {
 			if got := c.ask(line); got != "+OK" && got != ":1" {
-				t.Errorf("%s: %s", line, got)
+				t.Errorf("%s: got %s; want success", line, got)
 			}
 			c.want("ttl k", ":-1")
 		}
 		if got := c.ask("expire k 99999999") + c.ask("ttl k"); got != ":1:99999999" {
-			t.Error(got)
+			t.Errorf("got %v; want %v", got, ":1:99999999")
 		}
 	})
 }
@@ -87,7 +87,7 @@ func TestLateCommand(t *testing.T) {
 	for _, command := range []string{"del k", "delex k ifeq v", "pexpire k 1", "set k w px 60000",
 		"set free v nx px 60000"} {
 		if got := out.ask(command); !strings.Contains(got, "TRYAGAIN") {
-			t.Errorf("%s: %s", command, got)
+			t.Errorf("%s: got %s; want a text with %q", command, got, "TRYAGAIN")
 		}
 	}
 	if got := in.ask("get k") + " " + in.ask("get free"); got != `"v" null` {

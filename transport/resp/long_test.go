@@ -81,7 +81,7 @@ func TestLongScriptsEndRound(t *testing.T) {
 		synctest.Wait()
 		close(b.gate)
 		if one, two := first.readReply(), second.readReply(); one != ":1" || two != ":2" {
-			t.Error(one, two)
+			t.Errorf("got %v, %v; want :1 and :2", one, two)
 		}
 		if n := run.Load(); n > 2 {
 			t.Errorf("a command has waited for %d scripts behind it", n)

@@ -121,7 +121,7 @@ func TestOtherMasters(t *testing.T) {
 	for _, command := range []string{"get-master-addr-by-name", "master", "replicas", "sentinels", "ckquorum"} {
 		if got := c.ask("sentinel " + command + " other"); !strings.Contains(got,
 			"ERR No such master with that name: it is mymaster") {
-			t.Errorf("%s: %s", command, got)
+			t.Errorf("%s: got %s; want a text with %q", command, got, "ERR No such master with that name: it is mymaster")
 		}
 	}
 	if after := c.ask("sentinel masters"); after != before {

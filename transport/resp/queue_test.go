@@ -170,7 +170,7 @@ func TestManyKeysAskLeaderOnce(t *testing.T) {
 			for _, line := range []string{"MGET a b c", "EXISTS a b c", `EVAL "return redis.call('mget', 'a', 'b', 'c')" 0`} {
 				b.latest.Store(0)
 				if got := c.ask(line); got != `*["1" "2" "3"]` && got != ":3" {
-					t.Errorf("%s: %s", line, got)
+					t.Errorf("%s: got %s; want all three keys", line, got)
 				}
 				if n := b.latest.Load(); n > 1 {
 					t.Errorf("%s asks the leader %d times", line, n)
@@ -215,7 +215,7 @@ func TestRefusedCommandLeavesRound(t *testing.T) {
 	replies := crowdOver(t, b, &b.gated, lines...)
 	for i, reply := range replies {
 		if (reply[0] == '-') != (i == 20) {
-			t.Errorf("%s: %s", lines[i], reply)
+			t.Errorf("%s: got %s; want only command 20 to fail", lines[i], reply)
 		}
 	}
 	if last := replies[len(replies)-1]; last != ":39" {

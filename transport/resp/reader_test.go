@@ -81,7 +81,7 @@ func FuzzReader(f *testing.F) {
 				wrong := protocolError("")
 				if !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, errForbidden) &&
 					!errors.As(err, &wrong) {
-					t.Fatalf("%v", err)
+					t.Fatalf("got %v; want the end of input, or a protocol error", err)
 				}
 				return
 			}

@@ -27,13 +27,13 @@ func TestTooManyConnections(t *testing.T) {
 	go func(l net.Listener) { _ = s.Serve(l) }(port.Listener(transport.RESP))
 	for range 2 {
 		if got := dial(t, port.Addr().String()).ask("PING"); got != "+PONG" {
-			t.Fatal(got)
+			t.Fatalf("got %v; want %v", got, "+PONG")
 		}
 	}
 	refused := dial(t, port.Addr().String())
 	if got := refused.ask("PING"); !strings.HasPrefix(got, "-ERR max number of clients reached: ") ||
 		!strings.Contains(got, "connections at this node: 127.0.0.1 has reached its quota, 2") {
-		t.Error(got)
+		t.Errorf("got %v; want an error that names the address's quota", got)
 	}
 	if got := refused.ask("PING"); got == "+PONG" {
 		t.Errorf("it was not closed: %s", got)

@@ -176,7 +176,7 @@ func TestRoundBehindWaiter(t *testing.T) {
 		return b
 	}, options{}, func(t *testing.T, connect func() *testClient) {
 		if got := connect().ask("SET k a"); got != "+OK" {
-			t.Fatal(got)
+			t.Fatalf("got %v; want %v", got, "+OK")
 		}
 		native, err := lockapi.New(b.Backend.(*mem.Backend).Another(), lockapi.Options{})
 		require.NoError(t, err)
@@ -229,16 +229,16 @@ func TestRoundsOfSeveralKeys(t *testing.T) {
 				}
 				got := c.ask(line)
 				if line[0] == 'E' && got != ":1" {
-					t.Errorf("%s: %s", line, got)
+					t.Errorf("%s: got %s; want :1", line, got)
 				} else if sum := sumOf(got); line[0] == 'M' && sum != keys*1000 {
-					t.Errorf("%s: %d", got, sum)
+					t.Errorf("%s: got %d; want the sum %d", got, sum, keys*1000)
 				}
 			}
 		})
 	}
 	all.Wait()
 	if got := first.ask("MGET c0 c1 c2 c3 c4"); sumOf(got) != keys*1000 {
-		t.Error(got)
+		t.Errorf("got %v; want the sum %d", got, keys*1000)
 	}
 }
 

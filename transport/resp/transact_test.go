@@ -49,18 +49,19 @@ func TestTooManyKeys(t *testing.T) {
 	c := dial(t, startServer(t, options{}))
 	if got := c.ask("EVAL \"for i = 1, 1100 do redis.pcall('exists', i) end return 1\" 0"); !strings.HasPrefix(got,
 		"-LOCKD one command can use at most 1024 keys") {
-		t.Error(got)
+		t.Errorf("got %v; want a text that starts with %q", got, "-LOCKD one command can use at most 1024 keys")
 	}
 	c.want("EVAL \"for i = 1, 1000 do redis.call('exists', i) end return 1\" 0", ":1")
 	if got := c.ask("EVAL \"for i = 1, 17 do redis.call('keys', '*') end return 1\" 0"); !strings.HasPrefix(got,
 		"-LOCKD one command can call KEYS or SCAN at most 16 times") {
-		t.Error(got)
+		t.Errorf("got %v; want a text that starts with %q",
+			got, "-LOCKD one command can call KEYS or SCAN at most 16 times")
 	}
 	for _, begins := range []string{"a", "b"} {
 		c.ask("EVAL \"for i = 1, 501 do redis.call('set', ARGV[1] .. i, 'v') end\" 0 " + begins)
 	}
 	if got := c.ask("KEYS *"); !strings.HasPrefix(got, "-LOCKD more than 1000 keys begin with ''") {
-		t.Error(got)
+		t.Errorf("got %v; want a text that starts with %q", got, "-LOCKD more than 1000 keys begin with ''")
 	}
 }
 
@@ -96,7 +97,7 @@ func TestStaleHolder(t *testing.T) {
 			"return 'free'\" 2 x y")
 	}
 	if got := ask(); got != `"taken"` {
-		t.Error(got)
+		t.Errorf("got %v; want %v", got, `"taken"`)
 	}
 	require.NoError(t, grant.Release(t.Context()))
 	if got := ask(); got != `"free"` {
@@ -179,7 +180,7 @@ func TestRepliesAreNotOlderThanEarlierOnes(t *testing.T) {
 		require.NoError(t, grant.Release(t.Context()))
 		c := dial(t, address)
 		if got := c.ask("SET x v NX PX 60000"); got != "+OK" {
-			t.Fatal(got)
+			t.Fatalf("got %v; want %v", got, "+OK")
 		}
 		if got := c.ask(step.line); got != step.want {
 			t.Errorf("%s: %s, not %s", step.line, got, step.want)
@@ -211,7 +212,7 @@ func TestWatchAgain(t *testing.T) {
 			c := connect()
 			b.down.Store(true)
 			if got := c.ask("WATCH k"); !strings.HasPrefix(got, "-TRYAGAIN") {
-				t.Fatal(got)
+				t.Fatalf("got %v; want a text that starts with %q", got, "-TRYAGAIN")
 			}
 			b.down.Store(false)
 			for _, step := range []struct{ line, want string }{{"WATCH k l", "+OK"}, {"MULTI", "+OK"}, {"SET k v", "+QUEUED"},

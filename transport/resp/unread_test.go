@@ -48,7 +48,7 @@ func TestUnreadReplies(t *testing.T) {
 					for i := range 8 { // commands for the same key wait for each other
 						if got := connect().ask(fmt.Sprintf(`EVAL "return redis.call('set', KEYS[1], string.rep('v', 32000))" 1 k%d`,
 							i)); got != "+OK" {
-							t.Fatal(got)
+							t.Fatalf("got %v; want %v", got, "+OK")
 						}
 					}
 					for range c.conns {
@@ -77,7 +77,7 @@ func TestReplyTooLarge(t *testing.T) {
 	c := dial(t, startServer(t, options{}))
 	c.ask(`EVAL "return redis.call('set', KEYS[1], string.rep('v', 32000))" 1 k`)
 	if got := c.ask("MGET" + strings.Repeat(" k", 100)); !strings.HasPrefix(got, "-LOCKD the reply would exceed") {
-		t.Errorf("%.100s", got)
+		t.Errorf("got %.100s; want a text that starts with %q", got, "-LOCKD the reply would exceed")
 	}
 	c.ask("MULTI")
 	c.ask("SET changed 1")
@@ -85,7 +85,7 @@ func TestReplyTooLarge(t *testing.T) {
 		c.ask("GET k")
 	}
 	if got := c.ask("EXEC"); !strings.HasPrefix(got, "-LOCKD the reply would exceed") {
-		t.Errorf("%.100s", got)
+		t.Errorf("got %.100s; want a text that starts with %q", got, "-LOCKD the reply would exceed")
 	}
 	c.want("EXISTS changed", ":0")
 }
@@ -121,10 +121,10 @@ func TestNoRoomForALargeReply(t *testing.T) {
 				}
 			}
 			if got := c.ask("MGET" + strings.Repeat(" k", 10)); !strings.HasPrefix(got, "-TRYAGAIN") {
-				t.Errorf("%.100s", got)
+				t.Errorf("got %.100s; want a text that starts with %q", got, "-TRYAGAIN")
 			}
 			if got := c.ask(`EVAL "return string.rep('x', 10000)" 0`); len(got) < 10_000 {
-				t.Error(got)
+				t.Errorf("got %v; want the large reply", got)
 			}
 		})
 }
@@ -188,7 +188,7 @@ func TestLargeTransactionEndsEarly(t *testing.T) {
 						c.ask(fmt.Sprintf(`EVAL "%s" 0`, script))
 					}
 					if got := c.ask("EXEC"); !strings.HasPrefix(got, "-LOCKD the reply would exceed") {
-						t.Errorf("%.100s", got)
+						t.Errorf("got %.100s; want a text that starts with %q", got, "-LOCKD the reply would exceed")
 					}
 					if n := s.scripts.Counts().Scripts; n == 0 || n > 2*(replySizeMax/100_000+1) { // it reruns with the latest keys
 						t.Errorf("%d scripts have run", n)

@@ -28,13 +28,13 @@ func TestBackendOverload(t *testing.T) {
 	m.mu.Unlock()
 	for _, command := range []api.Command{acquire(id, 1, "x"), attach(id, 3, secretOf(1))} {
 		if o := c.do(command); o.Refusal != lockdv1.Refusal_REFUSAL_OVERLOADED || o.Overload == nil || *o.Overload != want {
-			t.Errorf("%+v", o)
+			t.Errorf("got %+v; want an overload with %+v", o, want)
 		}
 	}
 	_, err := lockdv1.NewLockdClient(conn).Inspect(context.Background(), &lockdv1.InspectRequest{})
 	full := new(backend.OverloadError)
 	if status.Code(err) != codes.ResourceExhausted || !errors.As(wire.ErrorOf(err), &full) || *full != want {
-		t.Errorf("%v, %+v", err, full)
+		t.Errorf("got %v, %+v; want ResourceExhausted with %+v", err, full, want)
 	}
 }
 

@@ -35,7 +35,7 @@ func TestCallRights(t *testing.T) {
 	} {
 		if err := s.allow(ctx, c.method, c.request); (err == nil) != c.may ||
 			err != nil && !errors.Is(wire.ErrorOf(err), lockapi.ErrForbidden) {
-			t.Errorf("%s %v: %v", c.method, c.request, err)
+			t.Errorf("%s %v: got %v; want allowed: %t, and otherwise ErrForbidden", c.method, c.request, err, c.may)
 		}
 	}
 }

@@ -300,14 +300,14 @@ func TestReattach(t *testing.T) {
 			runtime.Gosched()
 		}
 		if o := c.do(acquire(id, 1, "x")); o.Result.Status != api.StatusQueued {
-			t.Fatalf("%+v", o)
+			t.Fatalf("got %+v; want StatusQueued", o)
 		}
 		other.do(api.Command{Op: api.OpRelease, Session: holder, Seq: 2, Mark: 1, Grant: held.Grant})
 		if o := c.next(); o.Kind != api.OutcomeGranted {
-			t.Errorf("%+v", o)
+			t.Errorf("got %+v; want a grant", o)
 		}
 		if o := c.do(acquire(id, 2, "z")); o.Result.Status != api.StatusOK {
-			t.Errorf("%+v", o)
+			t.Errorf("got %+v; want StatusOK", o)
 		}
 	})
 }
@@ -344,14 +344,14 @@ func TestAttachResponsesOutOfOrder(t *testing.T) {
 	c.do(second)
 	close(b.proceed)
 	if o := c.next(); o.Key != first.Key() || o.Result.Status != api.StatusOK {
-		t.Fatalf("%+v", o)
+		t.Fatalf("got %+v; want success for the first attach", o)
 	}
 	if o := c.do(acquire(id, 1, "x")); o.Result.Status != api.StatusQueued {
-		t.Fatalf("%+v", o)
+		t.Fatalf("got %+v; want StatusQueued", o)
 	}
 	other.do(api.Command{Op: api.OpRelease, Session: holder, Seq: 2, Mark: 1, Grant: held.Grant})
 	if o := c.next(); o.Kind != api.OutcomeGranted {
-		t.Errorf("%+v", o)
+		t.Errorf("got %+v; want a grant", o)
 	}
 }
 
@@ -382,7 +382,7 @@ func TestRefusals(t *testing.T) {
 			m.mu.Unlock()
 			for _, command := range []api.Command{acquire(id, seq, "x"), attach(id, uint64(seq), secretOf(1))} {
 				if o := c.do(command); o.Refusal != tc.refusal || o.Result != tc.result {
-					t.Errorf("%v: %+v", tc.err, o)
+					t.Errorf("%v: got %+v; want %v and %+v", tc.err, o, tc.refusal, tc.result)
 				}
 			}
 		}
@@ -695,7 +695,7 @@ func TestOpenNeedsASecret(t *testing.T) {
 	c := dial(t, conn)
 	o := c.do(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 9}, TTL: api.Hour})
 	if o.Result.Status != api.StatusInvalid || o.Result.Limit != api.LimitSecret {
-		t.Errorf("%+v", o)
+		t.Errorf("got %+v; want StatusInvalid for the secret", o)
 	}
 }
 
@@ -711,7 +711,7 @@ func TestFailedOpenGivesNoAccess(t *testing.T) {
 			{Op: api.OpOpen, Nonce: api.Nonce{Hi: 3, Lo: 4}, Secret: secretOf(9), TTL: 1},
 		} {
 			if o := c.do(command); o.Result.Status == api.StatusOK {
-				t.Fatalf("%+v", o)
+				t.Fatalf("got %+v; want a rejection", o)
 			}
 			for _, of := range []api.SessionID{id, api.ReservedSession} {
 				if o := c.do(acquire(of, 1, "x")); o.Refusal != lockdv1.Refusal_REFUSAL_NOT_ATTACHED {

@@ -116,7 +116,7 @@ func TestLockWithoutASession(t *testing.T) {
 	const body = `{"max_hold_ms":60000}`
 	first := ts.expect(200, "", "POST", "/v1/locks/a%2Fb/acquire", body, "Idempotency-Key: k")
 	if first["name"] != "a/b" || first["mode"] != "exclusive" || first["session"] != nil || first["token"] == "" {
-		t.Errorf("%v", first)
+		t.Errorf("got %v; want an exclusive grant of a/b with a token, and no session", first)
 	}
 	if ms := first["expires_in_ms"].(float64); ms != 60000 {
 		t.Errorf("expires in %v ms", ms)
@@ -175,7 +175,7 @@ func TestSession(t *testing.T) {
 	ts.expect(404, "no_session", "POST", "/v1/locks/x/acquire", `{"session":"99"}`, secret)
 	first := ts.expect(200, "", "POST", "/v1/locks/x/acquire", hold, secret)
 	if first["session"] != opened["session"] || first["expires_in_ms"] != nil {
-		t.Errorf("%v", first)
+		t.Errorf("got %v; want the session's grant, without an expiry", first)
 	}
 	short := ts.expect(200, "", "POST", "/v1/locks/short/acquire", fmt.Sprintf(`{"session":%q,"max_hold_ms":1}`,
 		opened["session"]), secret)
@@ -388,7 +388,7 @@ func TestTwoOriginsAreRefused(t *testing.T) {
 		w := httptest.NewRecorder()
 		s.Handler().ServeHTTP(w, r)
 		if w.Code != http.StatusForbidden {
-			t.Errorf("%v: %d %s", origins, w.Code, w.Body)
+			t.Errorf("%v: got %d %s; want %d", origins, w.Code, w.Body, http.StatusForbidden)
 		}
 	}
 }
@@ -470,11 +470,11 @@ func FuzzChange(f *testing.F) {
 		s.Handler().ServeHTTP(w, r)
 		var got document
 		if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil {
-			t.Fatalf("%d %q: %v", w.Code, w.Body, err)
+			t.Fatalf("%d %q: got %v; want no error", w.Code, w.Body, err)
 		}
 		if code, _ := got["code"].(string); (w.Code == http.StatusOK) != (code == "") ||
 			w.Code == http.StatusInternalServerError {
-			t.Fatalf("%d %v", w.Code, got)
+			t.Fatalf("got %d %v; want a code for every error, and no internal error", w.Code, got)
 		}
 	})
 }
@@ -485,7 +485,7 @@ func TestMetricsHandler(t *testing.T) {
 	metrics := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"shown":true}`) })
 	ts.Server = serverFor(t, &fakeNode{}, fixture{Metrics: metrics})
 	if answer := ts.expect(200, "", "GET", "/metrics", ""); answer["shown"] != true {
-		t.Error(answer)
+		t.Errorf("got %v; want the handler's response", answer)
 	}
 }
 

@@ -106,7 +106,7 @@ func TestShowJob(t *testing.T) {
 	ts.expect(400, "invalid", "GET", "/v1/jobs/%00", "", ops)
 	if said := ts.expect(404, "no_such_path", "GET", "/v1/jobs/app/z", "", app); !strings.HasSuffix(
 		said["error"].(string), "/v1/jobs/app%2Fz") {
-		t.Errorf("%v", said)
+		t.Errorf("got %v; want the escaped path", said)
 	}
 }
 

@@ -78,7 +78,7 @@ func TestOriginsBehindProxy(t *testing.T) {
 	} {
 		w := served(t.Context(), s, "POST", "http://"+c.host+"/guest/x", "Origin: "+c.origin, "Sec-Fetch-Site: "+c.site)
 		if w.Code != c.want {
-			t.Errorf("%+v: %d", c, w.Code)
+			t.Errorf("%+v: got %d; want %d", c, w.Code, c.want)
 		}
 	}
 	for _, text := range []string{"", "a.example", "a.example:80", "ftp://a.example", "http://", "http://*"} {
@@ -100,7 +100,7 @@ func TestStreamsAreNotBuffered(t *testing.T) {
 	for _, path := range []string{"/v1/events", "/v1/overview", "/guest/wait"} {
 		w := served(gone, s, "GET", "http://localhost"+path, "Accept: "+typeEvents)
 		if w.Code != http.StatusOK || w.Header().Get("X-Accel-Buffering") != "no" {
-			t.Errorf("%s: %d, %v", path, w.Code, w.Header())
+			t.Errorf("%s: got %d, %v; want 200 with X-Accel-Buffering: no", path, w.Code, w.Header())
 		}
 	}
 }

@@ -98,12 +98,12 @@ func TestPageHeaders(t *testing.T) {
 		policy := w.Header().Get("Content-Security-Policy")
 		if w.Code != http.StatusOK || w.Header().Get("Content-Type") != kind ||
 			w.Header().Get("X-Content-Type-Options") != "nosniff" {
-			t.Errorf("%s: %d %v", path, w.Code, w.Header())
+			t.Errorf("%s: got %d %v; want 200 with %s and nosniff", path, w.Code, w.Header(), kind)
 		}
 		for _, part := range []string{"default-src 'none'", "script-src 'self';", "style-src 'self';",
 			"frame-ancestors 'none'"} {
 			if !strings.Contains(policy, part) || strings.Contains(policy, "unsafe") {
-				t.Errorf("%s: %s", path, policy)
+				t.Errorf("%s: got %s; want a policy with %q, and nothing unsafe", path, policy, part)
 			}
 		}
 		r.RemoteAddr = "192.0.2.1:5" // without TLS, a token could be intercepted
@@ -204,7 +204,7 @@ func TestOverviewOnce(t *testing.T) {
 			t.Errorf("after %v: %d %s %v", time.Since(start), w.Code, w.Body, err)
 		}
 		if w := get(s.Handler(), "/v1/overview?lock=%00"); w.Code != http.StatusBadRequest {
-			t.Errorf("%d %s", w.Code, w.Body)
+			t.Errorf("got %d %s; want %d", w.Code, w.Body, http.StatusBadRequest)
 		}
 		w = httptest.NewRecorder()
 		r := httptest.NewRequest(http.MethodGet, "/v1/overview", nil)
@@ -233,7 +233,7 @@ func TestOverviewStream(t *testing.T) {
 		}
 		answer, err := http.ReadResponse(bufio.NewReader(client), nil)
 		if err != nil || answer.Header.Get("Content-Type") != typeEvents {
-			t.Fatalf("%v %v", answer, err)
+			t.Fatalf("got %v %v; want an event stream", answer, err)
 		}
 		lines := bufio.NewScanner(answer.Body)
 		line := func() string {
@@ -281,11 +281,11 @@ func TestAdvice(t *testing.T) {
 	require.NoError(t, err)
 	if w := get(s.Handler(), "/v1/advice"); w.Code != http.StatusOK ||
 		strings.TrimSpace(w.Body.String()) != `{"deadlocks":[],"orders":[],"waits":[],"renewals":[],"recalls":[]}` {
-		t.Errorf("%d %s", w.Code, w.Body)
+		t.Errorf("got %d %s; want 200 with empty lists", w.Code, w.Body)
 	}
 	if w := get(s.Handler(), "/v1/findings"); w.Code != http.StatusOK ||
 		strings.TrimSpace(w.Body.String()) != `{"node":"","findings":[]}` {
-		t.Errorf("%d %s", w.Code, w.Body)
+		t.Errorf("got %d %s; want 200 without findings", w.Code, w.Body)
 	}
 	if w := get(serverFor(t, &fakeNode{}, fixture{}).Handler(), "/v1/advice"); w.Code != http.StatusNotFound {
 		t.Errorf("without an advisor: %d", w.Code)

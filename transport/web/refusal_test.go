@@ -65,7 +65,7 @@ func newFailingServer(t *testing.T, err error) (ts *testServer, log *logtest.Buf
 		Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	})
 	if bad != nil {
-		t.Fatal(bad)
+		t.Fatalf("got %v; want nil", bad)
 	}
 	t.Cleanup(func() {
 		at, cancel := context.WithCancel(context.Background())
@@ -89,7 +89,8 @@ func TestOverload(t *testing.T) {
 		w := httptest.NewRecorder()
 		ts.Handler().ServeHTTP(w, r)
 		if w.Code != 503 || w.Header().Get("Retry-After") != c.says || !strings.Contains(w.Body.String(), `"overloaded"`) {
-			t.Errorf("%v: %d %v %s", c.after, w.Code, w.Header(), w.Body)
+			t.Errorf("%v: got %d %v %s; want 503 overloaded, with Retry-After %q",
+				c.after, w.Code, w.Header(), w.Body, c.says)
 		}
 	}
 }
@@ -102,7 +103,8 @@ func TestTooManyChanges(t *testing.T) {
 	refused := ts.expect(429, "limit", "POST", "/v1/locks/x/acquire", `{"max_hold_ms":60000}`)
 	if text := fmt.Sprint(refused["error"]); !strings.Contains(text,
 		"requests and streams in progress at this node: unknown address has reached its quota") {
-		t.Error(text)
+		t.Errorf("got %v; want a text with %q",
+			text, "requests and streams in progress at this node: unknown address has reached its quota")
 	}
 	ts.account().Free(usage.Requests, 1)
 	ts.expect(200, "", "POST", "/v1/locks/x/acquire", `{"max_hold_ms":60000}`)
@@ -170,7 +172,7 @@ func TestKeyReusedForAnotherRequest(t *testing.T) {
 		got := at.expect(400, "invalid", "POST", "/v1/locks/"+name+"/acquire", body, "Idempotency-Key: "+key)
 		if text := got["error"].(string); !strings.Contains(text, "Idempotency-Key") ||
 			!strings.Contains(text, "another mode, permits") {
-			t.Errorf("%s: %s", what, text)
+			t.Errorf("%s: got %s; want an error that names the key and the difference", what, text)
 		}
 	}
 	for first, body := range bodies {
@@ -212,7 +214,7 @@ func TestSlashInAName(t *testing.T) {
 		}
 		got := ts.expect(404, "no_such_path", c[0], c[1], body)
 		if text := got["error"].(string); !strings.HasSuffix(text, ": "+c[2]) {
-			t.Errorf("%s %s: %s", c[0], c[1], text)
+			t.Errorf("%s %s: got %s; want an error that ends with %q", c[0], c[1], text, c[2])
 		}
 		if c[0] == "GET" {
 			ts.expect(200, "", "GET", c[2], "")
@@ -220,7 +222,7 @@ func TestSlashInAName(t *testing.T) {
 	}
 	held := ts.expect(200, "", "POST", "/v1/locks/a%2Fb/acquire", `{"max_hold_ms":60000}`)
 	if held["name"] != "a/b" {
-		t.Errorf("%v", held)
+		t.Errorf("got %v; want the name a/b", held)
 	}
 }
 
@@ -282,7 +284,7 @@ func FuzzName(f *testing.F) {
 		}
 		status, got := ts.send("POST", path+"/acquire", `{"max_hold_ms":60000,"mode":"shared"}`)
 		if valid := api.ValidName(name); valid != (status == 200) || !valid && status != 400 {
-			t.Fatalf("%q: %d %v", name, status, got)
+			t.Fatalf("%q: got %d %v; want 200 for a valid name, and otherwise 400", name, status, got)
 		}
 		if status != 200 {
 			return

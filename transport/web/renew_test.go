@@ -64,7 +64,7 @@ func TestNotify(t *testing.T) {
 			}
 		}
 		if h := ts.show("x").Holders[0]; !h.Listens || !h.Wanted || h.Cached {
-			t.Errorf("%+v", h)
+			t.Errorf("got %+v; want a wanted holder that listens, without a cache", h)
 		}
 		began := time.Now()
 		if got := <-s.renew(`{"seen":"1","wait_ms":20000}`); fmt.Sprint(got["wanted"]) != "[]" ||
@@ -108,14 +108,14 @@ func TestAsk(t *testing.T) {
 		got := ts.expect(200, "", "POST", "/v1/locks/x/ask", "{}")
 		for list, s := range map[string]testSession{"asked": listens, "not_listening": ignores} {
 			if all := got[list].([]any); len(all) != 1 || all[0].(map[string]any)["session"] != s.id {
-				t.Errorf("%s: %v", list, all)
+				t.Errorf("%s: got %v; want only the session", list, all)
 			}
 			if wanted := (<-s.renew(""))["wanted"].([]any); (len(wanted) == 1) != (s == listens) {
 				t.Errorf("%s: wanted: %v", list, wanted)
 			}
 		}
 		if l := ts.show("x"); l.HolderCount != 2 || l.WaiterCount != 0 {
-			t.Errorf("%+v", l)
+			t.Errorf("got %+v; want two holders and no waiter", l)
 		}
 	})
 }

@@ -52,7 +52,7 @@ func TestResponseHeaders(t *testing.T) {
 		method, url, _ := strings.Cut(c.request, " ")
 		name, want, _ := strings.Cut(c.want, ": ")
 		if w := served(t.Context(), s, method, url, c.header); w.Header().Get(name) != want {
-			t.Errorf("%+v: %d %v", c, w.Code, w.Header())
+			t.Errorf("%+v: got %d %v; want %s: %q", c, w.Code, w.Header(), name, want)
 		}
 	}
 	s.service.Guard = accesstest.Open(t, "identities: []\n")

@@ -14,7 +14,7 @@ func TestStore(t *testing.T) {
 		t.Helper()
 		got, _ := other.expect(200, "", "GET", "/v1/locks/x", "")["stored"].(map[string]any)
 		if age, _ := got["age_ms"].(float64); got != nil && age < 0 {
-			t.Errorf("%v", got)
+			t.Errorf("got %v; want an age that is not negative", got)
 		}
 		delete(got, "age_ms")
 		if fmt.Sprint(got) != fmt.Sprint(want) {
@@ -26,7 +26,7 @@ func TestStore(t *testing.T) {
 	grant := fmt.Sprintf(`{"grant":%q`, first["grant"])
 	if done := other.expect(200, "", "POST", "/v1/locks/x/store", grant+`,"value":"page 17"}`); done["token"] !=
 		first["token"] {
-		t.Errorf("%v", done)
+		t.Errorf("got %v; want the holder's token", done)
 	}
 	ts.expect(404, "not_held", "POST", "/v1/locks/y/store", grant+`,"value":"v"}`)
 	ts.expect(200, "", "POST", "/v1/locks/x/release", grant+`}`)

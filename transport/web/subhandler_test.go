@@ -75,7 +75,7 @@ func TestSubHandlerHasNoDeadline(t *testing.T) {
 			for i := range 3 {
 				lines.Scan()
 				if lines.Text() != fmt.Sprintf("line %d", i) {
-					t.Fatalf("%q, %v", lines.Text(), lines.Err())
+					t.Fatalf("got %q, %v; want line %d", lines.Text(), lines.Err(), i)
 				}
 			}
 		})
@@ -95,7 +95,7 @@ func TestSubHandlerRespondsLate(t *testing.T) {
 			answer, err := http.ReadResponse(bufio.NewReader(client), nil)
 			require.NoError(t, err)
 			if body, err := io.ReadAll(answer.Body); string(body) != "early" || err != nil {
-				t.Errorf("%q, %v", body, err)
+				t.Errorf("got %q, %v; want the whole body", body, err)
 			}
 		})
 	})
@@ -179,7 +179,7 @@ func TestUnreadResponsesDoNotBlock(t *testing.T) {
 		select {
 		case got := <-answer:
 			if got != "a page" {
-				t.Error(got)
+				t.Errorf("got %v; want %v", got, "a page")
 			}
 		default:
 			t.Error("another request waits")

@@ -29,7 +29,7 @@ func TestTerraform(t *testing.T) {
 	keys := []api.Write{{Name: "other", Kind: api.WritePut, Value: "a key of Redis"},
 		{Name: "json", Kind: api.WritePut, Value: "{}"}}
 	if r, err := s.service.Agent.Write(t.Context(), "", keys, 0); err != nil || r.Status != api.StatusOK {
-		t.Fatalf("%+v, %v", r, err)
+		t.Fatalf("got %+v, %v; want StatusOK", r, err)
 	}
 	session, err := lockapi.New(b.Another(), lockapi.Options{Label: "me"})
 	require.NoError(t, err)
@@ -102,11 +102,11 @@ func TestForceUnlockOfAnOldLock(t *testing.T) {
 		askForState(s, "LOCK", "prod", `{"ID":"2"}`)
 	}
 	if w := askForState(s, "UNLOCK", "prod", ""); w.Code != http.StatusOK {
-		t.Error(w.Code, w.Body)
+		t.Errorf("got %v, %v; want %v", w.Code, w.Body, http.StatusOK)
 	}
 	if w := askForState(s, "LOCK", "prod", `{"ID":"3"}`); w.Code != http.StatusLocked ||
 		!strings.Contains(w.Body.String(), `"2"`) {
-		t.Error(w.Code, w.Body)
+		t.Errorf("got %v, %v; want 423 with the ID of the second run", w.Code, w.Body)
 	}
 }
 
@@ -208,7 +208,7 @@ func TestTerraformRecallsCachedLock(t *testing.T) {
 		r.Header.Set("Content-Type", "application/json")
 		ts.Handler().ServeHTTP(w, r)
 		if w.Code != want {
-			t.Errorf("%s: %d %s", name, w.Code, w.Body)
+			t.Errorf("%s: got %d %s; want %d", name, w.Code, w.Body, want)
 		}
 	}
 }

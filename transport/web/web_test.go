@@ -153,7 +153,7 @@ func TestLock(t *testing.T) {
 	n := &fakeNode{view: backend.View{Index: 12, At: 3_999_999, Locks: []api.LockView{heldLock}}}
 	w := get(serverFor(t, n, fixture{}).Handler(), "/v1/locks/a%2Fb?stale=true")
 	if w.Code != http.StatusOK || w.Body.String() != heldJSON+"\n" {
-		t.Errorf("%d %s", w.Code, w.Body)
+		t.Errorf("got %d %s; want 200 with %s", w.Code, w.Body, heldJSON)
 	}
 	if n.asked != (backend.Query{Name: "a/b", Stale: true}) {
 		t.Errorf("asked %+v", n.asked)
@@ -186,11 +186,11 @@ func TestLockNames(t *testing.T) {
 	}
 	for _, segment := range []string{"%00", "%ff", strings.Repeat("n", 513)} {
 		if w := get(h, "/v1/locks/"+segment); w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "512") {
-			t.Errorf("%q: %d %s", segment, w.Code, w.Body)
+			t.Errorf("%q: got %d %s; want 400 with the limit of 512 bytes", segment, w.Code, w.Body)
 		}
 	}
 	if w := get(h, "/v1/locks/a/b"); w.Code != http.StatusNotFound || !strings.Contains(w.Body.String(), "%2F") {
-		t.Errorf("%d %s", w.Code, w.Body)
+		t.Errorf("got %d %s; want 404 with advice to write %%2F", w.Code, w.Body)
 	}
 }
 
@@ -201,14 +201,14 @@ func TestLocks(t *testing.T) {
 	want := `{"locks":[` + heldJSON +
 		`,{"name":"b","kind":"","limit":0,"holder_count":0,"waiter_count":0,"holders":[],"waiters":[]}],"more":true}` + "\n"
 	if diff := cmp.Diff(want, w.Body.String()); diff != "" || w.Code != http.StatusOK {
-		t.Errorf("%d %s", w.Code, diff)
+		t.Errorf("got %d %s; want 200 and no difference", w.Code, diff)
 	}
 	if n.asked != (backend.Query{Prefix: "a", After: "a/a", Limit: 2, Stale: true}) {
 		t.Errorf("asked %+v", n.asked)
 	}
 	n.view = backend.View{}
 	if w := get(h, "/v1/locks?prefix=&stale="); w.Body.String() != `{"locks":[],"more":false}`+"\n" {
-		t.Errorf("%s", w.Body)
+		t.Errorf("got %s; want %q", w.Body, `{"locks":[],"more":false}`+"\n")
 	}
 	if n.asked != (backend.Query{Limit: 100}) {
 		t.Errorf("asked %+v", n.asked)
@@ -218,7 +218,7 @@ func TestLocks(t *testing.T) {
 		"prefix=%ff", "after=%00", "prefix=" + strings.Repeat("p", 513), "a=%zz"} {
 		if w := get(h, "/v1/locks?"+query); w.Code != http.StatusBadRequest ||
 			!strings.HasPrefix(w.Body.String(), `{"error":`) {
-			t.Errorf("%s: %d %s", query, w.Code, w.Body)
+			t.Errorf("%s: got %d %s; want 400 with an error", query, w.Code, w.Body)
 		}
 	}
 	if w := get(h, "/v1/locks/a?limit=1"); w.Code != http.StatusBadRequest {
@@ -234,12 +234,12 @@ func TestStatus(t *testing.T) {
 	want := `{"cluster_id":"c1","node":"a","leader":"b","term":3,"applied_index":9,"level":1,` +
 		`"nodes":[{"id":"a","address":"127.0.0.1:7600","voter":true,"alive":true}]}` + "\n"
 	if diff := cmp.Diff(want, w.Body.String()); diff != "" || w.Code != http.StatusOK {
-		t.Errorf("%d %s", w.Code, diff)
+		t.Errorf("got %d %s; want 200 and no difference", w.Code, diff)
 	}
 	n.status = admin.Status{}
 	if w := get(h, "/v1/status"); !strings.Contains(w.Body.String(), `"nodes":[]`) ||
 		!strings.Contains(w.Body.String(), `"leader":""`) {
-		t.Errorf("%s", w.Body)
+		t.Errorf("got %s; want no nodes and no leader", w.Body)
 	}
 }
 
@@ -248,7 +248,7 @@ func TestRoot(t *testing.T) {
 	h := serverFor(t, n, fixture{}).Handler()
 	w := get(h, "/")
 	if w.Code != http.StatusOK || w.Header().Get("Content-Type") != "text/plain; charset=utf-8" {
-		t.Errorf("%d %v", w.Code, w.Header())
+		t.Errorf("got %d %v; want 200 with plain text", w.Code, w.Header())
 	}
 	for _, word := range []string{"node     a\n", "leader   b\n", "/healthz", "/readyz", "/v1/status",
 		"/v1/locks/{name}"} {
@@ -258,16 +258,16 @@ func TestRoot(t *testing.T) {
 	}
 	n.status.Leader = ""
 	if w := get(h, "/"); !strings.Contains(w.Body.String(), "leader   none") {
-		t.Errorf("%s", w.Body)
+		t.Errorf("got %s; want a text with %q", w.Body, "leader   none")
 	}
 	n.err = lockapi.ErrClosed
 	if w := get(h, "/"); w.Code != http.StatusOK || !strings.Contains(w.Body.String(), "unknown: closed") {
-		t.Errorf("%d %s", w.Code, w.Body)
+		t.Errorf("got %d %s; want 200 with the node's error", w.Code, w.Body)
 	}
 	for _, path := range []string{"/x", "/v1", "/v2/locks", "/metrics", "/v1/", "/v1/locks/", "//", "/v1//locks",
 		"/healthz/"} {
 		if w := get(h, path); w.Code != http.StatusNotFound {
-			t.Errorf("%s: %d", path, w.Code)
+			t.Errorf("%s: got %d; want %d", path, w.Code, http.StatusNotFound)
 		}
 	}
 }
@@ -319,7 +319,7 @@ func TestErrors(t *testing.T) {
 			w := get(s.Handler(), path)
 			var f errorBody
 			if err := json.Unmarshal(w.Body.Bytes(), &f); err != nil || w.Code != c.code || !strings.Contains(f.Error, c.says) {
-				t.Errorf("%s, %v: %d %s", path, c.err, w.Code, w.Body)
+				t.Errorf("%s, %v: got %d %s; want %d with %q", path, c.err, w.Code, w.Body, c.code, c.says)
 			}
 			if when := w.Header().Get("Retry-After"); (when != "") != (c.code == 503) {
 				t.Errorf("%s, %v: %d with Retry-After %q", path, c.err, w.Code, when)
@@ -344,7 +344,7 @@ func TestReadOnlyPaths(t *testing.T) {
 		r.Host = "localhost"
 		h.ServeHTTP(w, r)
 		if w.Code != http.StatusMethodNotAllowed || w.Header().Get("Allow") != "GET, HEAD" {
-			t.Errorf("%s: %d %v", method, w.Code, w.Header())
+			t.Errorf("%s: got %d %v; want 405 that allows GET and HEAD", method, w.Code, w.Header())
 		}
 	}
 	w := httptest.NewRecorder()
@@ -445,7 +445,7 @@ func TestOverPort(t *testing.T) {
 		body, err := io.ReadAll(response.Body)
 		_ = response.Body.Close()
 		if err != nil || response.StatusCode != http.StatusOK || response.ProtoMajor != 1 {
-			t.Errorf("%s: %d %s %v", path, response.StatusCode, body, err)
+			t.Errorf("%s: got %d %s %v; want 200 over HTTP/1", path, response.StatusCode, body, err)
 		}
 	}
 	response, err := client.Head(base + "/v1/locks/a%2Fb")
@@ -513,7 +513,7 @@ func TestShutdownTimeout(t *testing.T) {
 func TestOptions(t *testing.T) {
 	if _, err := newServer(&fakeNode{}, fixture{Hosts: []string{"", "a:1"}}); err == nil ||
 		strings.Count(err.Error(), "Hosts") != 2 {
-		t.Error(err)
+		t.Errorf("got %v; want both invalid Hosts", err)
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

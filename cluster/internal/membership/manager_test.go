@@ -79,7 +79,7 @@ func TestLeaderExit(t *testing.T) {
 			t.Errorf("%+v: probes: %t", test, probes)
 		}
 		if r := m.ConfirmLeaderExit(); (r.Refusal == peers.Refusal{}) != test.exited || (r.Check.Index == 1) != test.exited {
-			t.Errorf("%+v: %+v", test, r)
+			t.Errorf("%+v: got %+v; want a confirmation only if the leader has exited", test, r)
 		}
 	}
 }
@@ -97,13 +97,13 @@ func TestQuorumLoss(t *testing.T) {
 		m.CheckRemoved(t.Context())
 		why := m.NoLeaderReason()
 		if (why == "") != (missing == "") || why != "" && !strings.Contains(why, " "+missing+". ") {
-			t.Errorf("%s: %q", members, why)
+			t.Errorf("%s: got %q; want the missing nodes %q", members, why, missing)
 		}
 		if missing != "" {
 			ctx, done := m.WithQuorum(t.Context())
 			<-ctx.Done()
 			if !errors.Is(context.Cause(ctx), backend.ErrRefused) {
-				t.Errorf("%s: %v", members, context.Cause(ctx))
+				t.Errorf("%s: got %v; want ErrRefused", members, context.Cause(ctx))
 			}
 			done()
 		}
@@ -145,7 +145,7 @@ func TestConfirmMember(t *testing.T) {
 		t.Helper()
 		if r := m.ConfirmMember(t.Context(), who); r.Final() != strings.HasPrefix(text, "was") ||
 			!strings.Contains(r.Reason, text) {
-			t.Errorf("%v: %+v", who, r)
+			t.Errorf("%v: got %+v; want a refusal with %q", who, r, text)
 		}
 	}
 	want(member.Ref{ID: "b"}, "does not lead")
@@ -188,7 +188,7 @@ func TestRequestStep(t *testing.T) {
 			err := m.RequestStep(ctx, q, test.first, func(string) { cancel() })
 			if !errors.Is(err, test.want) || errors.Is(err, context.Canceled) != test.retries ||
 				!strings.HasSuffix(err.Error(), "the reason") {
-				t.Errorf("%+v, %v: %v", test, step, err)
+				t.Errorf("%+v, %v: got %v; want the row's error, with the reason", test, step, err)
 			}
 			cancel()
 		}

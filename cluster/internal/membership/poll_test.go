@@ -18,7 +18,7 @@ func TestCanceledPollIsNoQuorumLoss(t *testing.T) {
 	cancel()
 	m.CheckRemoved(ctx)
 	if why := m.NoLeaderReason(); why != "" {
-		t.Error(why)
+		t.Errorf("got %v; want none", why)
 	}
 }
 

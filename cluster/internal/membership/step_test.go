@@ -44,7 +44,7 @@ func TestJoinAndMove(t *testing.T) {
 	}
 	want(planner.Step{Action: planner.Move, ID: "d", Instance: d.Identity.Record().Instance, Address: "d:1"}, "")
 	if node, _ := m.Member("d"); node.Address != "d:1" || node.Move != 1 || node.Voter || !m.OnlyVoter() {
-		t.Errorf("%+v", node)
+		t.Errorf("got %+v; want a non-voter at d:1, after move 1", node)
 	}
 }
 
@@ -155,7 +155,7 @@ func TestReportMove(t *testing.T) {
 		}
 	}
 	if strings.Count(log.String(), "\n") != 1 {
-		t.Error(log.String())
+		t.Errorf("got %v; want one warning", log.String())
 	}
 }
 

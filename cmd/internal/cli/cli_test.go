@@ -44,7 +44,7 @@ func TestWhichService(t *testing.T) {
 		require.NoError(t, command.ParseFlags(strings.Fields(c.args)))
 		err := cmp.Or(Configure(command.Flags()), f.Check())
 		if (err == nil) != (c.want != "") || err == nil && f.String() != c.want || err != nil && ExitCode(err) != ExitUsage {
-			t.Errorf("%+v: %s, %v", c, &f, err)
+			t.Errorf("%+v: got %s, %v; want the row's service, or else a usage error", c, &f, err)
 		}
 	}
 }
@@ -57,7 +57,7 @@ func TestServiceWithoutPassword(t *testing.T) {
 		"lockd://a:1,b:1?spread=1":           "lockd://a:1,b:1?spread=1",
 	} {
 		if got := (&Service{backend: url}).String(); got != want {
-			t.Errorf("%s: %s", url, got)
+			t.Errorf("%s: got %s; want %s", url, got, want)
 		}
 	}
 }
@@ -93,7 +93,7 @@ func TestOverloadedNode(t *testing.T) {
 	err := WithExitCode(&remote.UnreachedError{Endpoints: []remote.EndpointError{{Endpoint: "a:1", Err: refused}}})
 	if text := err.Error(); ExitCode(err) != ExitUnavailable || strings.Contains(text, "running") ||
 		!strings.Contains(text, "a:1 ("+refused.Error()+")") {
-		t.Error(err)
+		t.Errorf("got %v; want ExitUnavailable with the node's own message", err)
 	}
 }
 
@@ -102,7 +102,7 @@ func TestAdviceForUnknownClient(t *testing.T) {
 	for _, d := range []*access.Denied{{}, {Identity: "app"}} {
 		err := WithExitCode(fmt.Errorf("inspect: %w", d))
 		if ExitCode(err) != exitForbidden || strings.Contains(err.Error(), "--token-file FILE") != d.Unknown() {
-			t.Error(err)
+			t.Errorf("got %v; want exitForbidden, with a hint only for an unknown client", err)
 		}
 	}
 }
@@ -112,6 +112,6 @@ func TestAdviceWithoutLeader(t *testing.T) {
 	err := unreachedError(&remote.UnreachedError{Endpoints: []remote.EndpointError{{Endpoint: "a:1",
 		Err: errors.New("connection refused")}, {Endpoint: "b:2"}}})
 	if !strings.HasSuffix(err.Error(), "run lockd status --endpoints b:2") {
-		t.Error(err)
+		t.Errorf("got %v; want an error that ends with %q", err, "run lockd status --endpoints b:2")
 	}
 }

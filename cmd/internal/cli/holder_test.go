@@ -50,6 +50,6 @@ func TestHolding(t *testing.T) {
 	}
 	long := api.HolderView{Owner: note(admin.Note{Who: "anna", Info: strings.Repeat("é", 200)}), Expires: api.KeyTTLMax}
 	if got := HolderInList(&long, now); got != "anna: "+strings.Repeat("é", whyInListMax-1)+"…" {
-		t.Error(got)
+		t.Errorf("got %v; want a shortened reason", got)
 	}
 }

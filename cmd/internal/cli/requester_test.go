@@ -45,7 +45,7 @@ func TestKeyring(t *testing.T) {
 	path, err := mine.path(hash)
 	require.NoError(t, err)
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("%v, %v", info, err)
+		t.Errorf("got %v, %v; want mode 0600", info, err)
 	}
 	require.NoError(t, os.Chtimes(path, time.Time{}, time.Unix(1, 0)))
 	require.NoError(t, mine.save("newer"))
@@ -118,7 +118,7 @@ func TestRunOwner(t *testing.T) {
 		owner := admin.RunOwner(who, "https://ci/7: "+strings.Repeat("é", 100))
 		n, _ := admin.NoteOf(&api.HolderView{Label: "h/1/x", Owner: owner})
 		if !api.ValidText(owner, api.OwnerSizeMax) || !strings.HasPrefix(n.Why(), "https://ci/7: é") {
-			t.Errorf("%q: %+v", owner, n)
+			t.Errorf("%q: got %+v; want a valid owner that keeps the reason", owner, n)
 		}
 	}
 }

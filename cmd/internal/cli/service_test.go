@@ -23,7 +23,7 @@ func TestSettingsComeFromFlagsOrFile(t *testing.T) {
 	for _, line := range []string{"--config " + file, "--endpoints a:1 --ca /a --cert /c --key /k --token-file /t"} {
 		s := configured(t, line)
 		if s.String() != "lockd://a:1" || s.tls != (certs.Files{CA: "/a", Cert: "/c", Key: "/k"}) || s.tokenFile != "/t" {
-			t.Errorf("%s: %+v", line, *s)
+			t.Errorf("%s: got %+v; want the endpoint, TLS files and token file", line, *s)
 		}
 	}
 	require.NoError(t, os.WriteFile(file, []byte(`{"backend": "local:///a"}`), 0o600))

@@ -14,7 +14,7 @@ func TestTokenFileMustHaveAnEffect(t *testing.T) {
 		new(Service).AddFlags(command)
 		require.NoError(t, command.ParseFlags([]string{"--backend", url, "--token-file", "token"}))
 		if err := Configure(command.Flags()); (err == nil) != valid {
-			t.Errorf("%s: %v", url, err)
+			t.Errorf("%s: got %v; want valid: %t", url, err, valid)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func TestVariablesThatDoNotApply(t *testing.T) {
 	require.NoError(t, command.ParseFlags([]string{"--as=anna"}))
 	require.NoError(t, Configure(command.Flags()))
 	if *r != (Requester{as: "anna", Key: "k"}) {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want anna with her key", r)
 	}
 }
 
@@ -74,7 +74,7 @@ func TestRequesterInPipeline(t *testing.T) {
 	p := r.Person("k")
 	if r.Who() != "anna" || p.As != "anna" || !strings.HasPrefix(p.User, "carl@") ||
 		!strings.HasSuffix(r.Why(), "/runs/7") || r.GivenWhy() != "" {
-		t.Errorf("%q, %q, %+v", r.Who(), r.Why(), p)
+		t.Errorf("got %q, %q, %+v; want anna as carl, with the pipeline's URL", r.Who(), r.Why(), p)
 	}
 	require.NoError(t, r.SaveKey("k"))
 	note := admin.Note{KeyHash: api.HashHoldKey("k"), Operation: admin.NoteByHand, Who: "anna"}

@@ -54,7 +54,7 @@ func TestRunCounts(t *testing.T) {
 			t.Errorf("contended %v: %+v, clients did %d", contended, r, sum)
 		}
 		if r.Cycle.P50 > r.Cycle.P99 || r.Cycle.P99 > r.Cycle.Max {
-			t.Errorf("%+v", r)
+			t.Errorf("got %+v; want increasing percentiles", r)
 		}
 	}
 }
@@ -74,7 +74,7 @@ func TestRunInterrupted(t *testing.T) {
 	m, err := b.Run(ctx, time.Now())
 	assert.NoError(t, err)
 	if r := m.Summary(); r.Cycles == 0 || r.Seconds <= 0 || r.Seconds > 3600 {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want some cycles, and a plausible time", r)
 	}
 	service, _ := dial()
 	defer service.Close()
@@ -117,7 +117,7 @@ func TestRunInWorkers(t *testing.T) {
 	plans, err := (&Plan{Clients: 5, Streams: 2, Duration: 500 * time.Millisecond}).Split(2)
 	require.NoError(t, err)
 	if plans[0].Clients+plans[1].Clients != 5 || plans[1].First != plans[0].Clients || plans[0].Streams != 1 {
-		t.Errorf("%+v", plans)
+		t.Errorf("got %+v; want the five clients divided between the workers", plans)
 	}
 	var workers []Worker
 	ended := make(chan error, 2)
@@ -158,7 +158,7 @@ func TestRunInWorkersReportsErrors(t *testing.T) {
 	}()
 	_, err := RunInWorkers(t.Context(), []Plan{{Clients: 1, Duration: time.Second}}, []Worker{{In: in, Out: out}})
 	if err == nil || !strings.Contains(err.Error(), lockapi.ErrUnavailable.Error()) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v; want the worker's ErrUnavailable", err)
 	}
 }
 
@@ -236,6 +236,6 @@ func TestLongestGap(t *testing.T) {
 	a.mark(-1)
 	a.merge(b)
 	if gap := a.longestGap(time.Second); gap != 498*time.Millisecond {
-		t.Errorf("%v", gap)
+		t.Errorf("got %v; want %v", gap, 498*time.Millisecond)
 	}
 }

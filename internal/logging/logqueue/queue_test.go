@@ -82,10 +82,10 @@ func TestFullLog(t *testing.T) {
 		}
 		if line := p.lines[linesMax+1]; !strings.HasPrefix(line, "level=WARN msg=\"lines are missing") ||
 			!strings.HasSuffix(line, " lines=3\n") {
-			t.Error(line)
+			t.Errorf("got %v; want a warning about 3 missing lines", line)
 		}
 		if line := p.lines[linesMax+2]; line != "level=INFO msg=last\n" {
-			t.Error(line)
+			t.Errorf("got %v; want %v", line, "level=INFO msg=last\n")
 		}
 	})
 }
@@ -123,7 +123,7 @@ func TestValuesOfTheCall(t *testing.T) {
 		close(p.full)
 		Flush(l)
 		if len(p.lines) != 1 || p.lines[0] != "level=INFO msg=m g.c=1 g.in.c=1\n" {
-			t.Errorf("%q", p.lines)
+			t.Errorf("got %q; want the values at the time of the call", p.lines)
 		}
 	})
 }
@@ -156,7 +156,7 @@ func TestFullWriter(t *testing.T) {
 		w.Flush()
 		if last := p.lines[len(p.lines)-1]; !strings.HasPrefix(last, "lines are missing") ||
 			!strings.HasSuffix(last, ": lines=3\n") {
-			t.Errorf("%q", last)
+			t.Errorf("got %q; want a line about 3 missing lines", last)
 		}
 	})
 }
@@ -168,6 +168,6 @@ func TestWriter(t *testing.T) {
 	fmt.Fprintln(w, "b")
 	w.Flush()
 	if out.String() != "a\nb\n" {
-		t.Errorf("%q", out.String())
+		t.Errorf("got %q; want %q", out.String(), "a\nb\n")
 	}
 }

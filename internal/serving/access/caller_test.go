@@ -29,7 +29,7 @@ func TestRedactJobs(t *testing.T) {
 	all := []api.JobView{{Job: shared, LockNow: api.LockView{Holds: 1}}, {Job: &api.Job{Name: "app/b", Lock: "app/b"}}}
 	app.RedactJobs(all)
 	if all[0].Lock != "" || all[0].LockNow.Holds != 0 || all[1].Lock == "" || shared.Lock == "" {
-		t.Errorf("%+v", all)
+		t.Errorf("got %+v; want only the unreadable lock redacted, in a copy", all)
 	}
 }
 

@@ -82,7 +82,7 @@ func TestAuditLinesAreComplete(t *testing.T) {
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
 		if diff := cmp.Diff(want, auditLines(t, text)); diff != "" {
-			t.Error(diff)
+			t.Errorf("want no difference, got:\n%s", diff)
 		}
 	})
 }

@@ -97,7 +97,7 @@ func auditLines(t *testing.T, text []byte) (all []auditLine) {
 	for line := range bytes.Lines(text) {
 		var l auditLine
 		if err := json.Unmarshal(line, &l); err != nil {
-			t.Fatalf("%s: %v", line, err)
+			t.Fatalf("%s: got %v; want no error", line, err)
 		}
 		all = append(all, l)
 	}

@@ -188,7 +188,8 @@ func TestCallers(t *testing.T) {
 		for _, err := range []error{c.who.Check("POST /v1/locks/{name}/acquire", "app/x"), c.who.CheckCommand(&command)} {
 			if c.who.Identity() != c.identity || (err == nil) != (c.acquires == "") ||
 				err != nil && !strings.Contains(strings.ReplaceAll(err.Error(), "app/y", "app/x"), c.acquires) {
-				t.Errorf("%s: %q, %v", c.what, c.who.Identity(), err)
+				t.Errorf("%s: got %q, %v; want the identity %q, and the error %q",
+					c.what, c.who.Identity(), err, c.identity, c.acquires)
 			}
 		}
 	}

@@ -73,7 +73,7 @@ func (m *machine) apply(c api.Command) api.Result {
 	for i := range out {
 		if out[i].Kind == api.OutcomeResponse {
 			if s := out[i].Result.Status; s != api.StatusOK && s != api.StatusQueued && !c.Detect {
-				m.t.Fatalf("%v: %v", c.Op, s)
+				m.t.Fatalf("%v: got %v; want it granted or queued", c.Op, s)
 			}
 			return out[i].Result
 		}
@@ -194,7 +194,7 @@ func TestOrdersWithinGrants(t *testing.T) {
 		g = m.acquire(two, "~6", "c")
 		m.acquireWithin(two, "~7", api.GrantRef{Session: two, Grant: g}, "a")
 		if got := found(a, who); !slices.Equal(got, []string{"a c"}) {
-			t.Errorf("%q", got)
+			t.Errorf("got %q; want only the cycle of a and c", got)
 		}
 	})
 }
@@ -213,11 +213,11 @@ func TestOrdersOfAConvertedGrant(t *testing.T) {
 		m.release(one, outer, writes, last)
 		m.inTurn(two, "o", "d", "r:e")
 		if got := found(a, who); got != nil {
-			t.Errorf("%q", got)
+			t.Errorf("got %q; want nil", got)
 		}
 		m.inTurn(two, "o", "c", "a")
 		if got := found(a, who); !slices.Equal(got, []string{"a c"}) {
-			t.Errorf("%q", got)
+			t.Errorf("got %q; want only the cycle of a and c", got)
 		}
 	})
 }
@@ -238,7 +238,7 @@ func TestLongCycle(t *testing.T) {
 		m.acquire(three, "o", "c")
 		m.acquire(three, "o", "a")
 		if got := found(a, all); !slices.Equal(got, []string{"a b", "a b c"}) {
-			t.Errorf("%q", got)
+			t.Errorf("got %q; want the cycles of two and of three locks", got)
 		}
 		if got := found(a, some); !slices.Equal(got, []string{"a b"}) {
 			t.Errorf("without access to c: %q", got)
@@ -277,11 +277,11 @@ func TestWaits(t *testing.T) {
 		waits := a.Advice(who).Waits
 		if len(waits) != 2 || waits[0].Name != "busy" || waits[0].Granted != 1 || waits[1].Name != "stuck" ||
 			waits[1].Holder != "one" || waits[1].Granted != 0 {
-			t.Fatalf("%+v", waits)
+			t.Fatalf("got %+v; want a busy lock, and one that its holder keeps", waits)
 		}
 		if want := `two has waited for "stuck" for 1m20s, and one has held it for 1m20s`; !strings.HasPrefix(
 			waits[1].Text, want) {
-			t.Errorf("%s", waits[1].Text)
+			t.Errorf("got %s; want a text that starts with %q", waits[1].Text, want)
 		}
 	})
 }
@@ -302,14 +302,14 @@ func TestRenewals(t *testing.T) {
 		synctest.Wait()
 		all := a.Advice(who).Renewals
 		if len(all) != 1 || all[0].Label != "late" || all[0].Times < 2 || all[0].LeftMS > 10_000 {
-			t.Errorf("%+v", all)
+			t.Errorf("got %+v; want only the late session", all)
 		}
 		time.Sleep(time.Minute) // all have ended
 		m.acquire(m.open("new", api.Hour), "o", "x")
 		time.Sleep(scanInterval)
 		synctest.Wait()
 		if all := a.Advice(who).Renewals; len(all) != 0 {
-			t.Errorf("%+v", all)
+			t.Errorf("got %+v; want no session", all)
 		}
 	})
 }
@@ -379,7 +379,7 @@ func TestWork(t *testing.T) {
 		time.Sleep(2 * pollInterval)
 		if all := found(a, unrestricted(t)); !slices.ContainsFunc(all,
 			func(cycle string) bool { return strings.Contains(cycle, "a") }) {
-			t.Errorf("%q", all)
+			t.Errorf("got %q; want a cycle with a", all)
 		}
 	})
 }

@@ -34,13 +34,13 @@ func TestRejectedDeadlocks(t *testing.T) {
 		want := `a deadlock was rejected 3 min ago (2 so far): two (o) waits for "app/a", held by one (o); ` +
 			`one (o) waits for "app/b", held by two (o)`
 		if got := a.Advice(app).Deadlocks; len(got) != 1 || got[0].Problem != want || len(a.All().Deadlocks) != 2 {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v; want only the readable one of two deadlocks", got)
 		}
 		for i := range 20 {
 			m.collide(fmt.Sprint("x", i), fmt.Sprint("y", i), 1)
 		}
 		if got := a.All().Deadlocks; len(got) != 16 || got[0].Locks[0] != "x19" {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v; want the latest 16, newest first", got)
 		}
 		a.Close() // spares a day of scans
 		time.Sleep(25 * time.Hour)

@@ -20,7 +20,7 @@ func TestOrderDescribesItsLatestClient(t *testing.T) {
 		time.Sleep(time.Second)
 		want := []Order{{"a", "b", two, "two", "p", 1000, 2}, {"b", "a", one, "one", "o", 2000, 1}}
 		if got := a.All().Orders; len(got) != 1 || !slices.Equal(got[0].Orders, want) {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v; want the orders %v", got, want)
 		}
 	})
 }
@@ -36,7 +36,7 @@ func TestHoldsAreForgottenAfterMissedChanges(t *testing.T) {
 		m.acquire(one, "o", "b")
 		time.Sleep(time.Second)
 		if got := a.All().Orders; len(got) != 0 {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v; want no order", got)
 		}
 	})
 }
@@ -55,12 +55,12 @@ func TestWaitsAndRenewalsNeedTheRightToRead(t *testing.T) {
 			a.renewals.add(0, &api.SessionSummary{ID: one, Label: "one", TTL: 30 * api.Second, Left: left * api.Second})
 		}
 		if r := a.All().Renewals; len(r) != 1 || r[0] != (Renewal{one, "one", 30_000, 1000, 3, r[0].Explanation}) {
-			t.Errorf("%+v", r)
+			t.Errorf("got %+v; want three late renewals of one", r)
 		}
 		got := a.Advice(who)
 		if w := got.Waits; len(got.Renewals) != 0 || len(w) != 1 ||
 			w[0] != (Wait{"a", "two", 60_000, "held", "one", 61_000, 0, w[0].Explanation}) {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v; want only the wait for the readable lock", got)
 		}
 	})
 }

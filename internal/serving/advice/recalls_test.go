@@ -32,7 +32,7 @@ func TestRecallTimeouts(t *testing.T) {
 		synctest.Wait()
 		all := a.All()
 		if r := all.Recalls; len(r) != 1 || r[0].Label != "paused" || r[0].Timeouts != 1 || len(all.Waits) != 0 {
-			t.Errorf("%+v", all)
+			t.Errorf("got %+v; want one timeout of the paused session, and no wait", all)
 		}
 		if r := a.advice(func(string) bool { return true }, false).Recalls; len(r) != 0 {
 			t.Errorf("a client that cannot read all locks sees %+v", r)

@@ -44,7 +44,7 @@ func TestStandbys(t *testing.T) {
 			got = append(got, w.Name)
 		}
 		if !slices.Equal(got, []string{"pile-up", "timeout", "undeclared/a", "undeclared/b", "writer"}) {
-			t.Errorf("%q", got)
+			t.Errorf("got %q; want only the waits that are not standbys", got)
 		}
 	})
 }

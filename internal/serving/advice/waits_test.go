@@ -37,7 +37,7 @@ func TestReasonsForWaits(t *testing.T) {
 			"guarded":         "the lock is guarded",
 		} {
 			if !strings.Contains(texts[name], want) {
-				t.Errorf("%s: %q", name, texts[name])
+				t.Errorf("%s: got %q; want a text with %q", name, texts[name], want)
 			}
 		}
 	})

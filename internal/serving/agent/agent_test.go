@@ -27,7 +27,7 @@ func TestAgentActsForOthers(t *testing.T) {
 		for _, to := range []agent.Beneficiary{sessiontest.NoSession, someone} {
 			g := w.Gets(a, sessiontest.Request(to, "x", 0), api.StatusOK)
 			if v := w.Show("x"); len(v.Holders) != 1 || v.Holders[0].Session != to.Session || v.Holders[0].Token != g.Token {
-				t.Errorf("%+v", v)
+				t.Errorf("got %+v; want the beneficiary as the only holder", v)
 			}
 			w.Gets(a, sessiontest.Request(to, "x", 0), api.StatusBusy) // each request is an owner of its own
 			w.Gets(a, sessiontest.Request(to, "x", time.Second), api.StatusTimeout)
@@ -68,12 +68,12 @@ func TestAgentIsRefused(t *testing.T) {
 		w.Gets(a, sessiontest.Request(sessiontest.NoSession, "", 0), api.StatusInvalid)
 		g := w.Gets(a, sessiontest.Request(someone, "x", 0), api.StatusOK)
 		if r, err := a.Release(w.Ctx, stranger, "x", g.Grant); err != nil || r.Status != api.StatusBadBeneficiary {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("got %+v, %v; want StatusBadBeneficiary", r, err)
 		}
 		unbounded := sessiontest.Request(sessiontest.NoSession, "y", 0)
 		unbounded.MaxHold = 0
 		if r := w.Gets(a, unbounded, api.StatusInvalid); r.Limit != api.LimitMaxHold {
-			t.Errorf("%+v", r)
+			t.Errorf("got %+v; want LimitMaxHold", r)
 		}
 		if _, err := agent.New(w.Machine, agent.Options{TTL: 1}); !errors.Is(err, lockapi.ErrInvalid) {
 			t.Errorf("options: %v", err)
@@ -114,10 +114,10 @@ func TestAgentWithdraws(t *testing.T) {
 				cancel()
 				got := <-waiting
 				if !errors.Is(got.Err, context.Canceled) || errors.Is(got.Err, lockapi.ErrUnknown) != crossing {
-					t.Errorf("%v", got.Err)
+					t.Errorf("got %v; want context.Canceled, and ErrUnknown: %t", got.Err, crossing)
 				}
 				if r, err := a.Release(w.Ctx, sessiontest.NoSession, "x", held.Grant); err != nil || r.Status != api.StatusOK {
-					t.Errorf("%+v, %v", r, err)
+					t.Errorf("got %+v, %v; want StatusOK", r, err)
 				}
 				w.Gets(a, sessiontest.Request(sessiontest.NoSession, "other", 0), api.StatusOK) // acknowledges
 				close(open)
@@ -143,7 +143,7 @@ func TestAgentWithdrawsLateGrant(t *testing.T) {
 				return r, err
 			}, nil)
 			if r, err := a.Acquire(ctx, sessiontest.Request(sessiontest.NoSession, "x", 0)); !errors.Is(err, context.Canceled) {
-				t.Errorf("%+v, %v", r, err)
+				t.Errorf("got %+v, %v; want context.Canceled", r, err)
 			}
 			w.WantIdle("x")
 		}
@@ -201,10 +201,10 @@ func TestAgentOutlivesItsSession(t *testing.T) {
 		}
 		if r, err := other.Release(w.Ctx, sessiontest.NoSession, "wanted", held.Grant); err != nil ||
 			r.Status != api.StatusOK {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("got %+v, %v; want StatusOK", r, err)
 		}
 		if got := <-waiting; got.Err != nil || got.Status != api.StatusOK {
-			t.Errorf("%+v, %v", got.Result, got.Err)
+			t.Errorf("got %+v, %v; want StatusOK", got.Result, got.Err)
 		}
 		// If the response to a release and its session are lost, its result is unknown.
 		l.Behave(sessiontest.LostAnswer(api.OpRelease), nil)
@@ -256,7 +256,7 @@ func TestAgentReportsUnknownOutcome(t *testing.T) {
 		defer cancel()
 		got := <-w.Asks(ctx, a, sessiontest.Request(sessiontest.NoSession, "x", 0))
 		if !errors.Is(got.Err, lockapi.ErrUnknown) || !errors.Is(got.Err, context.DeadlineExceeded) {
-			t.Errorf("%+v, %v", got.Result, got.Err)
+			t.Errorf("got %+v, %v; want ErrUnknown and the context's error", got.Result, got.Err)
 		}
 		if v := w.Show("x"); len(v.Holders) != 1 {
 			t.Errorf("it was granted: %+v", v)
@@ -290,7 +290,7 @@ func TestAgentKeys(t *testing.T) {
 		gone := w.Asks(ctx, one, r)
 		cancel()
 		if got := <-gone; !errors.Is(got.Err, lockapi.ErrUnknown) || !errors.Is(got.Err, context.Canceled) {
-			t.Errorf("%v", got.Err)
+			t.Errorf("got %v; want ErrUnknown and the context's error", got.Err)
 		}
 		again := w.Asks(w.Ctx, one, r)
 		if v := w.Show("x"); len(v.Waiters) != 1 {
@@ -304,7 +304,7 @@ func TestAgentKeys(t *testing.T) {
 		}
 		got := <-again
 		if got.Err != nil || got.Status != api.StatusOK {
-			t.Fatalf("%+v, %v", got.Result, got.Err)
+			t.Fatalf("got %+v, %v; want StatusOK", got.Result, got.Err)
 		}
 		for _, a := range []*agent.Agent{one, two} {
 			if r := w.Gets(a, r, api.StatusOK); r.Grant != got.Grant || r.Token != got.Token {
@@ -314,7 +314,7 @@ func TestAgentKeys(t *testing.T) {
 		r.Wait = -1
 		if _, err := one.Acquire(w.Ctx, r); !errors.Is(err, lockapi.ErrInvalid) ||
 			!strings.Contains(err.Error(), "must have a limit") {
-			t.Errorf("%v", err)
+			t.Errorf("got %v; want ErrInvalid that asks for a limit", err)
 		}
 		if n := len(l.Executed(api.OpAbandon)); n != 0 {
 			t.Errorf("a request with a key was withdrawn %d times", n)
@@ -357,15 +357,15 @@ func TestAgentErrors(t *testing.T) {
 		require.NoError(t, a.Close(w.Ctx))
 		for _, waiting := range waits {
 			if got := <-waiting; !errors.Is(got.Err, lockapi.ErrClosed) || !errors.Is(got.Err, lockapi.ErrUnknown) {
-				t.Errorf("%v", got.Err)
+				t.Errorf("got %v; want ErrClosed and ErrUnknown", got.Err)
 			}
 		}
 		w.WantNoWaiters("x")
 		if v := w.Show("x"); len(v.Holders) != 1 || v.Holders[0].Token != held.Token {
-			t.Errorf("%+v", v)
+			t.Errorf("got %+v; want the first holder to remain", v)
 		}
 		if _, err := a.Acquire(w.Ctx, keyed); !errors.Is(err, lockapi.ErrClosed) {
-			t.Errorf("%v", err)
+			t.Errorf("got %v; want ErrClosed", err)
 		}
 	})
 }

@@ -50,7 +50,7 @@ func TestEveryArgumentReachesTheCommand(t *testing.T) {
 	check := func(call func(context.Context, *agent.Agent), want api.Command) {
 		t.Helper()
 		if diff := cmp.Diff([]api.Command{want}, script(t, want.Op, call, api.Result{Status: api.StatusLate})); diff != "" {
-			t.Error(diff)
+			t.Errorf("want no difference, got:\n%s", diff)
 		}
 	}
 	check(func(ctx context.Context, a *agent.Agent) { _, _ = a.Release(ctx, sessionless, "x", 7) },
@@ -120,7 +120,7 @@ func TestOnlyHarmlessCommandsAreRepeatedInTheNextSession(t *testing.T) {
 func TestRecallSucceedsIfTheRemainingHoldsEnd(t *testing.T) {
 	sent := script(t, api.OpRecall, func(ctx context.Context, a *agent.Agent) {
 		if r, err := a.Recall(ctx, "x", false); err != nil || r.Status != api.StatusOK {
-			t.Errorf("%v, %v", r.Status, err)
+			t.Errorf("got %v, %v; want %v", r.Status, err, api.StatusOK)
 		}
 	}, api.Result{Status: api.StatusOK, Position: 1}, api.Result{Status: api.StatusNotHeld})
 	require.True(t, len(sent) == 2, "the remaining holds are not recalled")

@@ -20,7 +20,7 @@ func TestAbandonedKeysHaveAQuota(t *testing.T) {
 	}
 	_, err := a.startKeyed(Request{For: Beneficiary{Identity: "mallory"}, Key: api.Nonce{Hi: 1}})
 	if !errors.Is(err, backend.ErrOverloaded) || !strings.Contains(err.Error(), "mallory has reached its quota") {
-		t.Errorf("%v", err)
+		t.Errorf("got %v; want ErrOverloaded for mallory's quota", err)
 	}
 }
 

@@ -22,7 +22,7 @@ func TestAgentAbandonsExpiringCommand(t *testing.T) {
 		write := func(one api.Write) {
 			t.Helper()
 			if r, err := a.Write(w.Ctx, "", []api.Write{one}, api.Instant(api.Hour)); err != nil || r.Status != api.StatusOK {
-				t.Fatalf("%+v, %v", r, err)
+				t.Fatalf("got %+v, %v; want StatusOK", r, err)
 			}
 		}
 		release := func() api.Write {
@@ -34,7 +34,7 @@ func TestAgentAbandonsExpiringCommand(t *testing.T) {
 		ctx, cancel := context.WithTimeout(w.Ctx, time.Second)
 		defer cancel()
 		if r, err := a.Write(ctx, "", acquire, api.Instant(api.Hour)); !errors.Is(err, context.DeadlineExceeded) {
-			t.Fatalf("%+v, %v", r, err)
+			t.Fatalf("got %+v, %v; want context.DeadlineExceeded", r, err)
 		}
 		l.Heal()
 		time.Sleep(ttl / 2)
@@ -60,7 +60,7 @@ func TestAgentGivesUpAKeyInAnOutage(t *testing.T) {
 				ctx, cancel := context.WithTimeout(w.Ctx, wait+10*time.Second)
 				defer cancel()
 				if got, err := a.Acquire(ctx, r); !errors.Is(err, lockapi.ErrUnknown) {
-					t.Fatalf("%+v, %v", got, err)
+					t.Fatalf("got %+v, %v; want ErrUnknown", got, err)
 				}
 				time.Sleep(time.Minute)
 				l.Heal()
@@ -79,7 +79,7 @@ func TestLateForce(t *testing.T) {
 		w.Gets(a, sessiontest.Request(sessiontest.NoSession, "x", 0), api.StatusOK)
 		time.Sleep(time.Second)
 		if r, err := a.Force(w.Ctx, "x", 0, 0, api.Instant(1)); err != nil || r.Status != api.StatusLate {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("got %+v, %v; want StatusLate", r, err)
 		}
 		if v := w.Show("x"); len(v.Holders) != 1 {
 			t.Errorf("released: %+v", v)
@@ -101,7 +101,7 @@ func TestForceSparesTheNextHolder(t *testing.T) {
 		synctest.Wait()
 		r, err := a.Force(w.Ctx, "x", 0, 0, 0)
 		if err != nil || r.Value != readers {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("got %+v, %v; want all %d readers ended", r, err, readers)
 		}
 		next := <-writer
 		if v := w.Show("x"); len(v.Holders) != 1 || v.Holders[0].Token != next.Token || r.Token >= next.Token {

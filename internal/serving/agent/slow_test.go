@@ -52,7 +52,7 @@ func TestUnansweredCommandsDelayOnlyTheirClient(t *testing.T) {
 						g, err = a.Release(w.Timeout(ttl), alice, "x", g.Grant)
 					}
 					if err != nil || g.Status != api.StatusOK {
-						t.Errorf("%+v, %v", g, err)
+						t.Errorf("got %+v, %v; want StatusOK", g, err)
 						break
 					}
 				}

@@ -22,7 +22,7 @@ func TestAgentWritesAtMostOnce(t *testing.T) {
 				put := func(by *agent.Agent, value string) api.Token {
 					r, err := by.Write(w.Ctx, "", []api.Write{{Name: "x", Kind: api.WritePut, Value: value}}, 0)
 					if err != nil || r.Status != api.StatusOK {
-						t.Fatalf("%+v, %v", r, err)
+						t.Fatalf("got %+v, %v; want StatusOK", r, err)
 					}
 					return r.Token
 				}

@@ -35,7 +35,7 @@ func TestContain(t *testing.T) {
 		time.Sleep(reportInterval)
 		serve(true)
 		if !strings.Contains(log.String(), "others_since_last_report=2") {
-			t.Error(log.String())
+			t.Errorf("got %v; want a text with %q", log.String(), "others_since_last_report=2")
 		}
 	})
 }

@@ -74,6 +74,6 @@ func TestPolls(t *testing.T) {
 // A newer node's findings are not dropped.
 func TestAddProbesKeepsUnknownChecks(t *testing.T) {
 	if all := AddProbes([]Finding{{Check: "new"}, {Check: "disk"}}, nil); len(all) != 2 || all[1].Check != "new" {
-		t.Errorf("%+v", all)
+		t.Errorf("got %+v; want both findings, the unknown one last", all)
 	}
 }

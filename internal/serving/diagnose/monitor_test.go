@@ -44,7 +44,7 @@ func TestSurveyOfANonMember(t *testing.T) {
 		for range 2 {
 			r := m.Survey(0, time.Hour).Report(who)
 			if f := r.Findings; r.Node != "a" || len(f) != 2 || f[0].Summary() != "a: joining" || f[1].Problem != "full" {
-				t.Errorf("%+v", r)
+				t.Errorf("got %+v; want a's own status, and the last poll's finding", r)
 			}
 			m.node.Health = func(context.Context) []admin.NodeHealth { panic("planted") }
 			time.Sleep(pollIntervalMin)

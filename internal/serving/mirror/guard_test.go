@@ -288,7 +288,7 @@ func TestGuardEnds(t *testing.T) {
 	require.Eventually(t, "a client waits", func() bool { return w.mirror.Metrics().Names[Foreign] == 1 })
 	r, err := w.node.Do(w.ctx, api.Command{Op: api.OpGuard, Nonce: backend.NewNonce()})
 	if err != nil || r.Status != api.StatusOK {
-		t.Fatalf("%v, %v", r.Status, err)
+		t.Fatalf("got %v, %v; want %v", r.Status, err, api.StatusOK)
 	}
 	w.release(pending())
 	w.release(grant)

@@ -151,7 +151,7 @@ func TestMarks(t *testing.T) {
 		w.add("lock:a", mark{turn: turns[1]})
 		w.add("lock:a", mark{turn: 6})
 		if got := w.take(9); got["lock:a"] != (mark{turn: 7, check: true}) {
-			t.Errorf("%v: %+v", turns, got)
+			t.Errorf("%v: got %+v; want the highest turn, and a check", turns, got)
 		}
 	}
 }

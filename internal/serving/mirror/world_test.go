@@ -103,7 +103,7 @@ func (w *world) acquire(name string) *lockapi.Grant {
 	w.t.Helper()
 	grant, err := w.client.Mutex(name).Acquire(w.ctx)
 	if err != nil {
-		w.t.Fatalf("%s: %v", name, err)
+		w.t.Fatalf("%s: got %v; want no error", name, err)
 	}
 	return grant
 }
@@ -123,7 +123,7 @@ func (w *world) acquireLater(name string) (wait func() *lockapi.Grant) {
 		w.t.Helper()
 		r := <-done
 		if r.err != nil {
-			w.t.Fatalf("%s: %v", name, r.err)
+			w.t.Fatalf("%s: got %v; want no error", name, r.err)
 		}
 		return r.grant
 	}
@@ -141,7 +141,7 @@ func (w *world) value(key string) string {
 	w.t.Helper()
 	value, err := w.redis.Client.Get(w.ctx, key).Result()
 	if err != nil && !errors.Is(err, redis.Nil) {
-		w.t.Fatalf("%s: %v", key, err)
+		w.t.Fatalf("%s: got %v; want a value or none", key, err)
 	}
 	return value
 }
@@ -151,7 +151,7 @@ func (w *world) setNX(key string) bool {
 	w.t.Helper()
 	set, err := w.redis.Client.SetNX(w.ctx, key, "theirs", time.Hour).Result()
 	if err != nil {
-		w.t.Fatalf("%s: %v", key, err)
+		w.t.Fatalf("%s: got %v; want no error", key, err)
 	}
 	return set
 }

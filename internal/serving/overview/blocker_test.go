@@ -16,14 +16,14 @@ func TestPageHasBlockers(t *testing.T) {
 		for _, name := range []string{"deploy/web", "deploy/web/idle"} {
 			v := watch(t, b, restricted, name)
 			if got := next(t, v).Chosen.Blocker; got == nil || got.Text != `below "deploy/", which is held by anna` {
-				t.Errorf("%s: %+v", name, got)
+				t.Errorf("%s: got %+v; want the prefix that anna holds", name, got)
 			}
 			v.Close()
 		}
 		v := watch(t, b, all, "deploy/")
 		defer v.Close()
 		if got := next(t, v).Chosen.Stopped; len(got) != 1 || got[0].Label != "ben" || got[0].Lock != "deploy/web" {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v; want ben, who waits for deploy/web", got)
 		}
 	})
 }

@@ -80,10 +80,11 @@ func TestPageFollowsChanges(t *testing.T) {
 		}
 		if diff := cmp.Diff([]Session{{"two", two, "two", 1, 1, []string{"b"}, []string{"a"}},
 			{"one", one, "one", 1, 0, []string{"a"}, []string{}}}, p.Sessions); diff != "" {
-			t.Error(diff)
+			t.Errorf("want no difference, got:\n%s", diff)
 		}
 		if p.Totals != (Totals{Sessions: 2, Held: 2, Waiting: 1}) || p.Cluster.Leader != "b" || len(p.Nodes) != 3 {
-			t.Errorf("%+v %+v %+v", p.Totals, p.Cluster, p.Nodes)
+			t.Errorf("got %+v %+v %+v; want two sessions and locks, one waiter, and three nodes led by b",
+				p.Totals, p.Cluster, p.Nodes)
 		}
 		m.release(one, grant.Grant)
 		start := time.Now()
@@ -97,10 +98,10 @@ func TestPageFollowsChanges(t *testing.T) {
 			happened = append(happened, e.Label+" "+e.What+" "+e.Why)
 		}
 		if diff := cmp.Diff([]string{"two granted ", "one ended ok", "two queued ", "one granted "}, happened); diff != "" {
-			t.Error(diff)
+			t.Errorf("want no difference, got:\n%s", diff)
 		}
 		if n := p.Nodes[1]; !n.Known || n.Behind != 4 || p.Nodes[2].Known || p.Nodes[0].DiskFree != 3<<30 {
-			t.Errorf("%+v", p.Nodes)
+			t.Errorf("got %+v; want the second node 4 behind, the third unknown, and 3 GiB free", p.Nodes)
 		}
 	})
 }
@@ -122,7 +123,7 @@ func TestRates(t *testing.T) {
 			p := next(t, v)
 			if busy := lockOf(p, "busy"); busy.Grants < 36 || busy.Grants > 44 || busy.Kind != "" ||
 				p.Totals.Grants != busy.Grants {
-				t.Errorf("%+v %+v", busy, p.Totals)
+				t.Errorf("got %+v %+v; want about 40 grants per second, which is the total", busy, p.Totals)
 			}
 		}
 		time.Sleep(2 * time.Minute)
@@ -155,10 +156,10 @@ func TestPageHasOnlyWhatMayBeRead(t *testing.T) {
 		p := next(t, part)
 		if !slices.Equal(names(p), []string{"app/1"}) || p.Chosen == nil || p.Chosen.MayRelease || p.May.All ||
 			p.May.Transfer {
-			t.Errorf("%+v %+v", p, p.Chosen)
+			t.Errorf("got %+v %+v; want only app/1, and no actions", p, p.Chosen)
 		}
 		if diff := cmp.Diff([]Session{{"app", app, "app", 1, 0, []string{"app/1"}, []string{}}}, p.Sessions); diff != "" {
-			t.Error(diff)
+			t.Errorf("want no difference, got:\n%s", diff)
 		}
 		if p := next(t, chosen); p.Chosen != nil {
 			t.Errorf("a chosen lock that the viewer cannot read: %+v", p.Chosen)
@@ -211,7 +212,7 @@ func TestPageHasChains(t *testing.T) {
 		defer v.Close()
 		p := next(t, v)
 		if z := lockOf(p, "z"); z.WaiterCount != 1 || z.Holders[0].Label != "one" {
-			t.Errorf("%v", names(p))
+			t.Errorf("got %v; want z with its holder and one waiter", names(p))
 		}
 	})
 }
@@ -273,14 +274,14 @@ func TestSessionsThatLast(t *testing.T) {
 			time.Sleep(interval / 2)
 			grant := m.acquire(one, "a").Grant
 			if p := next(t, v); len(p.Sessions) > 0 {
-				t.Errorf("%+v", p.Sessions)
+				t.Errorf("got %+v; want no session yet", p.Sessions)
 			}
 			m.release(one, grant)
 		}
 		m.acquire(one, "b")
 		time.Sleep(2 * interval)
 		if p := next(t, v); len(p.Sessions) != 1 || p.Sessions[0].HoldCount != 1 {
-			t.Errorf("%+v", p.Sessions)
+			t.Errorf("got %+v; want one session with one lock", p.Sessions)
 		}
 	})
 }
@@ -323,7 +324,7 @@ func TestMissedChanges(t *testing.T) {
 		m.acquire(one, "a")
 		next(t, v)
 		if p := next(t, v); lockOf(p, "a").HolderCount != 1 || m.following() != 1 {
-			t.Errorf("%+v", p.Locks)
+			t.Errorf("got %+v; want one holder of a, and one follower", p.Locks)
 		}
 	})
 }
@@ -338,7 +339,7 @@ func TestNextEnds(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), interval/4)
 		defer cancel()
 		if _, err := v.Next(ctx); !errors.Is(err, context.DeadlineExceeded) {
-			t.Error(err)
+			t.Errorf("got %v; want context.DeadlineExceeded", err)
 		}
 	})
 }
@@ -359,7 +360,7 @@ func TestTallyIsBounded(t *testing.T) {
 		}
 	}
 	if c.names["busy"].grants < 5*countedMax/100 || c.names["queue"].waits != 5 || c.sessions[2].waits != 5 {
-		t.Errorf("%+v %+v", c.names["busy"], c.names["queue"])
+		t.Errorf("got %+v %+v; want the busiest name and the longest queue to be kept", c.names["busy"], c.names["queue"])
 	}
 }
 
@@ -372,11 +373,11 @@ func TestPageHasNotes(t *testing.T) {
 		},
 	}
 	if h := row.document(1, nil).Holders[0]; h.Client != "anna" || h.Owner != "release freeze" || h.Since != 59_000 {
-		t.Errorf("%+v", h)
+		t.Errorf("got %+v; want anna, her reason and the hold's age", h)
 	}
 	var p past
 	p.add(&api.Change{Kind: api.ChangeGranted, Name: "x", Owner: note.String()})
 	if p.events[0].Client != "anna" {
-		t.Errorf("%+v", p.events)
+		t.Errorf("got %+v; want an event of anna's", p.events)
 	}
 }

@@ -44,7 +44,7 @@ func TestDetailHasEveryField(t *testing.T) {
 		Stopped:  []Stopped{{who, "x/a"}},
 	}
 	if diff := cmp.Diff(want, row.detail(func(name string) bool { return name != "secret" })); diff != "" {
-		t.Error(diff)
+		t.Errorf("want no difference, got:\n%s", diff)
 	}
 }
 
@@ -64,7 +64,7 @@ func TestPageHidesWhatOtherViewersMayRead(t *testing.T) {
 		Nodes: []Member{{ID: "a", Address: "a:1", Voter: true, Alive: true}},
 	}
 	if diff := cmp.Diff(want, s.page(&Viewer{caller: only(t, "app/"), chosen: "secret"})); diff != "" {
-		t.Error(diff)
+		t.Errorf("want no difference, got:\n%s", diff)
 	}
 	require.True(t, s.page(&Viewer{caller: unrestricted(t), chosen: "secret"}).Chosen.MayRelease, "no right to release")
 }

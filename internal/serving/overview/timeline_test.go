@@ -29,7 +29,7 @@ func TestTimeline(t *testing.T) {
 		want := []Span{{"one", true, 1000, end, "ok"}, {"two", false, 2000, end, "ok"}, {"two", true, 3000, nil, ""}}
 		for range 2 {
 			if diff := cmp.Diff(want, w.summarize(t.Context()).page(v).Chosen.Timeline); diff != "" {
-				t.Error(diff)
+				t.Errorf("want no difference, got:\n%s", diff)
 			}
 			w.fetch()
 		}

@@ -20,7 +20,7 @@ func TestTrends(t *testing.T) {
 			b.node.Survey(0, time.Minute)
 			v := &Viewer{board: b, caller: who}
 			if diff := cmp.Diff(want, newSummarizer(b).summarize(t.Context()).page(v).Trends); diff != "" {
-				t.Error(diff)
+				t.Errorf("want no difference, got:\n%s", diff)
 			}
 		}
 		one, two := m.open("one"), m.open("two")

@@ -25,10 +25,10 @@ func TestPageHasWhatIsNested(t *testing.T) {
 		defer v.Close()
 		p := next(t, v)
 		if got := lockOf(p, "b").Waiters; len(got) != 1 || !slices.Equal(got[0].Within, []string{outer.String()}) {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v; want one waiter within the outer grant", got)
 		}
 		if got := lockOf(p, "c").Holders; len(got) != 1 || got[0].Label != "an ended job" || got[0].Owner != "" {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v; want the holder's label without its owner", got)
 		}
 	})
 }

@@ -88,7 +88,7 @@ func TestCanceledHoldHasAnUnknownOutcome(t *testing.T) {
 		defer cancel()
 		_, _, err := p.Hold(ctx, p.as("anna"), admin.Hold{Name: "x", By: admin.Person{User: "anna"}, Wait: 5 * time.Second})
 		if !errors.Is(err, backend.ErrUnknown) {
-			t.Error(err)
+			t.Errorf("got %v; want ErrUnknown", err)
 		}
 		p.free("ben", false)
 		p.want(p.free("ben", true), "false no holder")

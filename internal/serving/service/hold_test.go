@@ -286,7 +286,7 @@ func TestHoldIsRefused(t *testing.T) {
 	require.NoError(t, err)
 	if _, _, err := p.Hold(t.Context(), p.as(""), admin.Hold{Name: "x", By: admin.Person{User: "anna"}}); !errors.Is(err,
 		lockapi.ErrConflict) {
-		t.Error(err)
+		t.Errorf("got %v; want ErrConflict", err)
 	}
 }
 
@@ -295,7 +295,7 @@ func TestHoldOfAGuardedName(t *testing.T) {
 	p := newPeople(t, nil)
 	guard := api.Command{Op: api.OpGuard, Nonce: backend.NewNonce(), Specs: []api.LockSpec{{Name: "x"}}}
 	if r, err := p.backend.Do(t.Context(), guard); err != nil || r.Status != api.StatusOK {
-		t.Fatalf("%v, %v", r.Status, err)
+		t.Fatalf("got %v, %v; want %v", r.Status, err, api.StatusOK)
 	}
 	p.want(p.hold("anna", "", 0, 0), "lockd run")
 	p.want(p.free("anna", false), "false no holder")
@@ -325,7 +325,7 @@ func TestHoldShowsNoOtherNames(t *testing.T) {
 		_, lock, err := p.Hold(t.Context(), p.as("ben"),
 			admin.Hold{Name: "x", By: admin.Person{User: "ben"}, Life: api.KeepTTL})
 		if err != nil || len(lock.WaitChain) == 0 || strings.Contains(fmt.Sprint(lock.WaitChain), "secret") {
-			t.Errorf("%+v, %v", lock.WaitChain, err)
+			t.Errorf("got %+v, %v; want a wait chain without the secret name", lock.WaitChain, err)
 		}
 	})
 }

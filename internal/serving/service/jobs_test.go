@@ -70,7 +70,7 @@ func TestJobMetrics(t *testing.T) {
 			"app/failed": {Deadline: start.Add(every), Failures: 1},
 			"app/hung":   {Deadline: deadline, Running: true, Hung: true},
 		}) {
-			t.Errorf("%+v", m)
+			t.Errorf("got %+v; want the totals, and gauges for the readable jobs", m)
 		}
 		time.Sleep(late)
 		if m := s.JobMetrics(t.Context(), app); m.NeedAttention != 5 {

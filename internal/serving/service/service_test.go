@@ -155,7 +155,7 @@ func TestOverload(t *testing.T) {
 		full := new(backend.OverloadError)
 		if n := len(one.errs); n == 0 || !errors.As(one.errs[n-1], &full) || full.RetryAfter <= 0 ||
 			!strings.Contains(full.What, "commands without a response at this node: unknown address has reached its quota, 2") {
-			t.Fatalf("%v", one.errs)
+			t.Fatalf("got %v; want an overload that names the quota, and when to retry", one.errs)
 		}
 	}
 	renew := &api.Command{Op: api.OpRenew, Session: id, Seq: 1}
@@ -200,7 +200,7 @@ func TestSessionLimit(t *testing.T) {
 	sp.Submit(&api.Command{Op: api.OpClose, Session: id, Seq: 1, Mark: 1})
 	if l.lastResult.Status !=
 		api.StatusOK {
-		t.Fatalf("%+v", l.lastResult)
+		t.Fatalf("got %+v; want StatusOK", l.lastResult)
 	}
 }
 
@@ -218,20 +218,20 @@ func TestCommandsNeedTheSecret(t *testing.T) {
 		sp.Submit(c)
 		if len(l.errs) != i+1 || errors.Is(l.errs[i], ErrNotAttached) != (i != 1) ||
 			!errors.Is(l.errs[i], lockapi.ErrDenied) {
-			t.Fatalf("%d: %v", i, l.errs)
+			t.Fatalf("%d: got %v; want one more ErrDenied", i, l.errs)
 		}
 	}
 	for _, c := range []*api.Command{{Op: api.OpTakeover}, {Op: api.OpLevel}, {Op: api.OpRead},
 		{Op: api.OpOpen, TTL: api.Hour}} {
 		sp.Submit(c)
 		if l.lastResult.Status != api.StatusLevel && l.lastResult.Status != api.StatusInvalid {
-			t.Errorf("%+v: %+v", c, l.lastResult)
+			t.Errorf("%+v: got %+v; want StatusLevel or StatusInvalid", c, l.lastResult)
 		}
 	}
 	sp.Submit(attachCommand(id, 2))
 	sp.Submit(acquireCommand(id, 1))
 	if l.lastResult.Status != api.StatusOK {
-		t.Errorf("%+v", l.lastResult)
+		t.Errorf("got %+v; want StatusOK", l.lastResult)
 	}
 }
 
@@ -260,7 +260,7 @@ func TestEventsFollowTheResponse(t *testing.T) {
 	b.subs[0].onEvent(event(99))
 	if want := []string{"ok 0", "event 1", "event 2"}; len(l.log) != earlyEventsMax+2 || !slices.Equal(l.log[:3], want) ||
 		l.log[earlyEventsMax+1] != "event 99" {
-		t.Fatalf("%v", l.log)
+		t.Fatalf("got %v; want the response, and then the events that fit", l.log)
 	}
 	l.full = true
 	if b.subs[0].onEvent(event(100)) {

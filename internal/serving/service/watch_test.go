@@ -91,7 +91,7 @@ func TestWatchEndsWithTheRight(t *testing.T) {
 		}
 		told += len(events.All)
 		if told > 0 {
-			t.Fatalf("%+v", events)
+			t.Fatalf("got %+v; want no more events", events)
 		}
 		write("yours/")
 		for guard.PolicyHash() == before {
@@ -102,6 +102,6 @@ func TestWatchEndsWithTheRight(t *testing.T) {
 		}
 	}
 	if !errors.Is(last, lockapi.ErrForbidden) || !strings.Contains(last.Error(), "mine/") {
-		t.Error(last)
+		t.Errorf("got %v; want ErrForbidden that names the prefix", last)
 	}
 }

@@ -40,7 +40,7 @@ func TestGreedy(t *testing.T) {
 	for _, part := range []string{"requests and streams in progress at this node", "mallory has reached its quota, ",
 		"cancel them"} {
 		if !errors.Is(err, lockapi.ErrOverloaded) || !strings.Contains(err.Error(), part) {
-			t.Errorf("%v", err)
+			t.Errorf("got %v; want ErrOverloaded with %q", err, part)
 		}
 	}
 	assert.NoError(t, u.Of("alice").Take(Requests, 1, Ordinary), "another identity")
@@ -107,12 +107,12 @@ func TestConn(t *testing.T) {
 		t.Errorf("one more from a full address: %v", err)
 	}
 	if err := errors.Join(c.Admit("alice", Urgent), c.Admit("alice", Urgent)); err != nil || admitted != 1 {
-		t.Errorf("%v, %d", err, admitted)
+		t.Errorf("got %v, %d; want 1", err, admitted)
 	}
 	c.Add(UnreadBytes, 100)
 	if err := c.Admit("bob", Urgent); err != nil || admitted != 1 || !alice.isIdle() ||
 		u.Of("bob").used[UnreadBytes].Load() != 100 {
-		t.Errorf("%v, %+v", err, alice)
+		t.Errorf("got %v, %+v; want the usage to move from alice to bob", err, alice)
 	}
 	c.Close()
 	c.Close()

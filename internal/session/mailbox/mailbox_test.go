@@ -73,7 +73,7 @@ func TestReader(t *testing.T) {
 	f = New(&work)
 	f.Add(&api.Outcome{Kind: api.OutcomeEnded})
 	if o := <-f.events; o.Kind != api.OutcomeEnded {
-		t.Error(o)
+		t.Errorf("got %v; want the session's end", o)
 	}
 	if _, open := <-f.events; open {
 		t.Error("open after the end")

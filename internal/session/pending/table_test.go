@@ -28,7 +28,7 @@ func TestCallersShareACommand(t *testing.T) {
 	_, second, _ := add(&table, c, respond(2))
 	shared, _, err := add(&table, c, respond(3))
 	if err != nil || table.Len() != 1 || shared.Callers() != 3 {
-		t.Fatalf("%+v, %v", shared, err)
+		t.Fatalf("got %+v, %v; want one command with three callers", shared, err)
 	}
 	c.Grant++
 	if _, _, err := add(&table, c, respond(4)); !errors.Is(err, ErrKeyReused) {
@@ -56,7 +56,7 @@ func TestReuse(t *testing.T) {
 	table.Withdraw(old, ticket)
 	c, _, _ := add(&table, release(1), nil)
 	if c != old || c.State != 0 || c.Callers() != 1 || !slices.Equal(c.Raw, raw) || table.Find(ticket) != nil {
-		t.Errorf("%+v", c)
+		t.Errorf("got %+v; want the old entry, without its state or tickets", c)
 	}
 	clear(c.Raw)
 	if slices.Equal(c.Raw, raw) {

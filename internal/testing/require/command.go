@@ -12,7 +12,7 @@ import (
 func Command(t testing.TB, args ...string) {
 	t.Helper()
 	if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", strings.Join(args, " "), err, out)
+		t.Fatalf("%s: got %v\n%s\nwant no error", strings.Join(args, " "), err, out)
 	}
 }
 

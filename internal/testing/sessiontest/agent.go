@@ -31,7 +31,7 @@ func (w *World) Beneficiary(n byte) agent.Beneficiary {
 		Op: api.OpOpen, Nonce: api.Nonce{Hi: 77, Lo: uint64(n)}, Secret: b.Secret, TTL: api.Hour,
 	})
 	if err != nil || r.Status != api.StatusOK {
-		w.T.Fatalf("%+v, %v", r, err)
+		w.T.Fatalf("got %+v, %v; want StatusOK", r, err)
 	}
 	b.Session = r.Session
 	return b

@@ -336,7 +336,7 @@ func parseText(t testing.TB, word string) string {
 	if strings.HasPrefix(word, `"`) {
 		unquoted, err := strconv.Unquote(word)
 		if err != nil {
-			t.Fatalf("%s: %v", word, err)
+			t.Fatalf("%s: got %v; want no error", word, err)
 		}
 		return unquoted
 	}

@@ -65,7 +65,7 @@ func TestFollow(t *testing.T) {
 	read(t, follow(t, &f, 1), 2, 8)
 	if all, err := follow(t, &f, 5).Next(t.Context(), make([]api.Change, 0, 5)); err != nil || len(all) != 4 ||
 		all[3].Index != 7 {
-		t.Errorf("%+v, %v", all, err)
+		t.Errorf("got %+v, %v; want four changes, up to entry 7", all, err)
 	}
 	ahead := follow(t, &f, 9) // where another node was
 	grow(&f, 2)
@@ -147,7 +147,7 @@ func TestWatch(t *testing.T) {
 				f.Add(5, []api.Change{{Index: 5, Name: "b"}})
 			case 2:
 				if err != nil || events.Index != 5 || len(events.All) != 1 || events.All[0].Name != "a/x" {
-					t.Errorf("%+v, %v", events, err)
+					t.Errorf("got %+v, %v; want the event of a/x, at index 5", events, err)
 				}
 			case 3:
 				if err != nil || events.Index != 5 || len(events.All) != 0 || time.Since(began) != heartbeat {
@@ -156,7 +156,7 @@ func TestWatch(t *testing.T) {
 				cancel(stop)
 			case 4:
 				if !errors.Is(err, stop) {
-					t.Errorf("%+v, %v", events, err)
+					t.Errorf("got %+v, %v; want %v", events, err, stop)
 				}
 			}
 		}
@@ -176,7 +176,7 @@ func TestWatchOfAnotherLog(t *testing.T) {
 			last = err
 		}
 		if !errors.Is(last, lockapi.ErrTooLate) {
-			t.Error(last)
+			t.Errorf("got %v; want ErrTooLate", last)
 		}
 	})
 }

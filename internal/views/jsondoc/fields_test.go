@@ -37,7 +37,7 @@ func TestEventJSON(t *testing.T) {
 		"mode":"permits","permits":3,"grant":"4","token":"5"}`)
 	for owner, want := range map[string]string{"~1.1": "", note.String(): "anna"} {
 		if e := jsondoc.NewEvent(&api.Change{Owner: owner, Reason: api.StatusOK}); e.Owner != want || e.Why != "" {
-			t.Errorf("%+v", e)
+			t.Errorf("got %+v; want the owner %q, and no reason", e, want)
 		}
 	}
 }
@@ -94,6 +94,6 @@ func TestJobKeepsEveryField(t *testing.T) {
 		Running: &runs[0], LastSuccess: &runs[1], LastFailure: &runs[2], Runs: runs,
 	}
 	if diff := cmp.Diff(want, jsondoc.NewJobWithRuns(j)); diff != "" {
-		t.Error(diff)
+		t.Errorf("want no difference, got:\n%s", diff)
 	}
 }

@@ -57,12 +57,12 @@ func TestLockJSON(t *testing.T) {
 		text, err := json.Marshal(document)
 		require.NoError(t, err)
 		if diff := cmp.Diff(c.want, string(text)); diff != "" {
-			t.Error(diff)
+			t.Errorf("want no difference, got:\n%s", diff)
 		}
 		var back jsondoc.Lock
 		require.NoError(t, json.Unmarshal(text, &back))
 		if diff := cmp.Diff(document, back); diff != "" {
-			t.Error(diff)
+			t.Errorf("want no difference, got:\n%s", diff)
 		}
 	}
 }

@@ -106,7 +106,7 @@ func TestAdapters(t *testing.T) {
 			}
 			r := runBriefly(t, blackbox.Trial{Program: a.program(bin)}, "none")
 			if r.Updates == 0 || r.Reason == blackbox.TwoHolders && a.id != "mariadb-galera" && a.id != "postgresql-pgbouncer" {
-				t.Errorf("%+v", r)
+				t.Errorf("got %+v; want some updates, and one holder at a time", r)
 			}
 		})
 	}
@@ -133,7 +133,7 @@ func TestClockFaultsWork(t *testing.T) {
 			continue
 		}
 		if r := runBriefly(t, blackbox.Trial{Program: a.program("/unused")}, "all-clocks"); r.Verdict == blackbox.NotRun {
-			t.Errorf("%s: %s", a.id, r.Reason)
+			t.Errorf("%s: got %s; want the trial to run", a.id, r.Reason)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func TestEvidence(t *testing.T) {
 			got := Linearizable(c.h, time.Minute)
 			if got.Verdict != Violated || !strings.Contains(got.Findings[0].What, c.want) ||
 				!slices.Equal(got.Findings[0].Ops, c.ops) {
-				t.Fatal(got.Verdict, got.Findings)
+				t.Fatalf("got %v, %v; want a violation with %q, by the operations %v", got.Verdict, got.Findings, c.want, c.ops)
 			}
 		})
 	}
@@ -61,7 +61,7 @@ func TestEvidence(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if why, ops := evidence(h, &h[len(h)-1]); why != "" || ops != nil {
-				t.Fatal(why, ops)
+				t.Fatalf("got %v, %v; want no evidence", why, ops)
 			}
 		})
 	}

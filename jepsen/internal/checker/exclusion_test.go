@@ -32,7 +32,7 @@ func TestMutualExclusion(t *testing.T) {
 	} {
 		found := MutualExclusion(c.leases)
 		if c.want == "" && len(found) > 0 || c.want != "" && (len(found) == 0 || !strings.Contains(found[0].What, c.want)) {
-			t.Errorf("%s: %v", name, found)
+			t.Errorf("%s: got %v; want the finding %q", name, found, c.want)
 		}
 	}
 }

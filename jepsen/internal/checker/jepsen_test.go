@@ -75,7 +75,7 @@ func TestJepsenRegisters(t *testing.T) {
 		require.NoError(t, err)
 		h, asked, err := registerHistory(string(text))
 		if err != nil {
-			t.Fatal(name, err)
+			t.Fatalf("got %v, %v; want no error", name, err)
 		}
 		if len(h) == 0 {
 			continue // the cluster did not start
@@ -107,6 +107,6 @@ func TestUndecided(t *testing.T) {
 	require.NoError(t, err)
 	got := Linearizable(h, 100*time.Millisecond)
 	if got.Verdict != Undecided || len(got.Findings) != 1 || !strings.Contains(got.Findings[0].What, "found in 100ms") {
-		t.Fatal(got.Verdict, got.Findings)
+		t.Fatalf("got %v, %v; want Undecided, because of the time limit", got.Verdict, got.Findings)
 	}
 }

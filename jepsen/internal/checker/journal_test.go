@@ -58,7 +58,7 @@ func TestCompareJournalsRefusesBadLines(t *testing.T) {
 	for _, text := range []string{"1 aa\nfoo\n", "1\n", "-1 aa\n", "1 xx\n", "1 aa\n\n2 bb\n"} {
 		_, err := checker.CompareJournals(map[string]io.Reader{"n1": strings.NewReader(text)})
 		if err == nil || !strings.Contains(err.Error(), "journal of n1: line") {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("%q: got %v; want an error with %q", text, err, "journal of n1: line")
 		}
 	}
 }

@@ -33,7 +33,7 @@ func historiesOf(t *testing.T, kind string) map[string]history.History {
 		h, err := history.Load(file)
 		file.Close()
 		if err != nil {
-			t.Fatalf("%s: %v", path, err)
+			t.Fatalf("%s: got %v; want no error", path, err)
 		}
 		all[strings.TrimSuffix(filepath.Base(path), ".jsonl")] = h
 	}
@@ -45,7 +45,7 @@ func TestGoodHistories(t *testing.T) {
 	for name, h := range histories(t, "good") {
 		t.Run(name, func(t *testing.T) {
 			if got := Linearizable(h, time.Minute); got.Verdict != Pass {
-				t.Fatal(got.Verdict, got.Findings)
+				t.Fatalf("got %v, %v; want %v", got.Verdict, got.Findings, Pass)
 			}
 		})
 	}
@@ -57,7 +57,7 @@ func TestBadHistories(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got := Linearizable(h, time.Minute)
 			if got.Verdict != Violated || len(got.Findings) == 0 {
-				t.Fatal(got.Verdict, got.Findings)
+				t.Fatalf("got %v, %v; want a violation", got.Verdict, got.Findings)
 			}
 		})
 	}
@@ -89,10 +89,10 @@ func TestPicture(t *testing.T) {
 	got := Linearizable(bad, time.Minute)
 	if drawn, err := got.Picture(&page); err != nil || !drawn || !strings.Contains(page.String(), "acquire x") ||
 		!strings.Contains(page.String(), "first violation") {
-		t.Fatal(drawn, err, page.Len())
+		t.Fatalf("got %v, %v, %v; want a picture of the acquire and the first violation", drawn, err, page.Len())
 	}
 	fine := Linearizable(histories(t, "good")["mutex_turns"], time.Minute)
 	if drawn, err := fine.Picture(&page); err != nil || drawn {
-		t.Fatal(drawn, err)
+		t.Fatalf("got %v, %v; want no picture", drawn, err)
 	}
 }

@@ -376,9 +376,9 @@ func TestWitnessRules(t *testing.T) {
 			got := Witnessed(s.history())
 			switch {
 			case c.want == "" && got.Verdict != Pass:
-				t.Fatal(got.Findings)
+				t.Fatalf("got %v; want no finding", got.Findings)
 			case c.want != "" && (got.Verdict != Violated || !strings.Contains(got.Findings[0].What, c.want)):
-				t.Fatal(got.Verdict, got.Findings)
+				t.Fatalf("got %v, %v; want a violation with %q", got.Verdict, got.Findings, c.want)
 			}
 		})
 	}

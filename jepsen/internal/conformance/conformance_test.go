@@ -81,7 +81,7 @@ func TestCorrectClientPasses(t *testing.T) {
 	t.Parallel()
 	for _, r := range run(t, startNode(t), "none", "") {
 		if r.Outcome != Pass {
-			t.Error(describe(r))
+			t.Errorf("got %v; want a pass", describe(r))
 		}
 	}
 }
@@ -94,7 +94,7 @@ func TestCorrectFakePasses(t *testing.T) {
 	cases := selectCases(nil)
 	for i, r := range run(t, s, "none", "") {
 		if r.Outcome != map[bool]Outcome{true: Pass, false: NotApplicable}[cases[i].fake] {
-			t.Error(describe(r))
+			t.Errorf("got %v; want a pass if the case applies to fakes", describe(r))
 		}
 	}
 }
@@ -189,7 +189,7 @@ func wantCaught(t *testing.T, s Suite, bugs []plantedBug) {
 func TestUndeclaredFeatures(t *testing.T) {
 	for _, r := range run(t, startNode(t), "no features", "^(shared|cancel-wait|forced-release)$") {
 		if want := map[bool]Outcome{true: Pass, false: Unsupported}[r.Case == "forced-release"]; r.Outcome != want {
-			t.Error(describe(r))
+			t.Errorf("got %v; want %v", describe(r), want)
 		}
 	}
 }

@@ -119,7 +119,7 @@ func TestPageIsSelfContained(t *testing.T) {
 				break
 			}
 			if err != nil {
-				t.Fatalf("%s: %v", name, err)
+				t.Fatalf("%s: got %v; want no error", name, err)
 			}
 			tag, is := token.(xml.StartElement)
 			if is && tag.Name.Local == "svg" && (attribute(tag, "role") != "img" || attribute(tag, "aria-label") == "") {
@@ -208,6 +208,6 @@ func TestReasons(t *testing.T) {
 	}
 	p.Terms = p.Terms[:1] // no further leader is elected
 	if got := strings.Join(p.reasons(5000*ms, 6500*ms), "|"); got != "no leader from 2.0 s" {
-		t.Errorf("%q", got)
+		t.Errorf("got %q; want %q", got, "no leader from 2.0 s")
 	}
 }

@@ -41,7 +41,7 @@ func TestAwaitOpened(t *testing.T) {
 	defer text.Close()
 	if err := timeline.read("n1", text); err != nil || len(timeline.Processes) != 2 ||
 		timeline.Processes[0].End.IsZero() || timeline.Processes[1].End.IsZero() {
-		t.Errorf("%+v %v", timeline, err)
+		t.Errorf("got %+v %v; want two processes that have ended", timeline, err)
 	}
 }
 
@@ -59,6 +59,6 @@ func TestReadyIsMarked(t *testing.T) {
 	defer text.Close()
 	if err := timeline.read("n1", text); err != nil || len(timeline.Processes) != 1 ||
 		timeline.Processes[0].Ready.IsZero() {
-		t.Errorf("%+v %v", timeline, err)
+		t.Errorf("got %+v %v; want one process that became ready", timeline, err)
 	}
 }

@@ -22,13 +22,13 @@ func anyOf(t *testing.T, b backend.Backend) {
 	one := func(u *user) lock { return u.Some(1, lockapi.Exclusive(x), lockapi.Exclusive(y)) }
 	first, second := u.take(one(u)), other.take(one(other))
 	if first.Name != x || second.Name != y || len(second.Held()) != 1 || second.TokenOf(y) != second.Token {
-		t.Errorf("%+v, %+v", first, second)
+		t.Errorf("got %+v, %+v; want the first name and then the second, one each", first, second)
 	}
 	other.busy(one(other))
 	waits, behind := u.queue(one(u), 1), other.queue(other.Mutex(x), 2)
 	other.release(second)
 	if g := u.granted(waits); g.Name != y {
-		t.Errorf("%+v", g)
+		t.Errorf("got %+v; want the second name", g)
 	}
 	other.waits(behind, 1)
 	u.release(first)
@@ -45,12 +45,12 @@ func twoOf(t *testing.T, b backend.Backend) {
 	g := u.take(two)
 	if all := g.Held(); len(all) != 2 || all[0].Name != x || all[1].Name != z || g.TokenOf(z) <= g.Token ||
 		g.TokenOf(y) != 0 {
-		t.Errorf("%+v", all)
+		t.Errorf("got %+v; want the first and third names, with increasing tokens", all)
 	}
 	waits := u.queue(two, 1)
 	other.release(held)
 	if g := u.granted(waits); g.Name != y || g.TokenOf(z) == 0 {
-		t.Errorf("%+v", g.Held())
+		t.Errorf("got %+v; want the second and third names", g.Held())
 	}
 }
 

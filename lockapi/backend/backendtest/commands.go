@@ -133,7 +133,7 @@ func submit(t *testing.T, b backend.Backend) {
 	select {
 	case a := <-responses:
 		if a.err != nil || a.key != c.Key() || a.r.Status != api.StatusOK || a.r != s.do(c) {
-			t.Errorf("%+v, %v", a.r, a.err)
+			t.Errorf("got %+v, %v; want StatusOK under the command's key, as from Do", a.r, a.err)
 		}
 	case <-s.ctx.Done():
 		t.Fatal("no response")
@@ -147,7 +147,7 @@ func submit(t *testing.T, b backend.Backend) {
 
 func capabilities(t *testing.T, b backend.Backend) {
 	if c := b.Capabilities(); c.Backend == "" || c.Survives == 0 {
-		t.Errorf("%+v", c)
+		t.Errorf("got %+v; want a name, and a failure that grants survive", c)
 	}
 }
 

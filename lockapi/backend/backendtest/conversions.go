@@ -27,7 +27,7 @@ func downgrade(t *testing.T, b backend.Backend) {
 	writer := other.queue(other.RWMutex(n), 1)
 	reads, err := writes.Downgrade(u.ctx)
 	if err != nil || reads.Token != writes.Token || writes.Valid() || !reads.Valid() {
-		t.Fatalf("%+v, %v", reads, err)
+		t.Fatalf("got %+v, %v; want a valid read grant with the same token, instead of the write grant", reads, err)
 	}
 	if _, err := writes.Downgrade(u.ctx); !errors.Is(err, lockapi.ErrNotHeld) {
 		t.Errorf("a second time: %v", err)
@@ -62,7 +62,7 @@ func upgrade(t *testing.T, b backend.Backend) {
 		t.Fatal(err)
 	}
 	if writes == nil || writes.Token <= one.Token || reads.Valid() {
-		t.Fatalf("%+v", writes)
+		t.Fatalf("got %+v; want a higher token, and the end of the read grant", writes)
 	}
 	other.busy(reading{other.RWMutex(n)})
 	u.release(reads, writes)
@@ -107,7 +107,7 @@ func upgradeGivenUp(t *testing.T, b backend.Backend) {
 	u.release(u.take(u.Mutex(name("later")))) // so that u has received the upgrade's response too
 	cancel()
 	if err := <-done; !errors.Is(err, lockapi.ErrNotAcquired) && !errors.Is(err, lockapi.ErrUnknown) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v; want ErrNotAcquired or ErrUnknown", err)
 	}
 	if !reads.Valid() {
 		t.Error("it no longer reads")
@@ -127,7 +127,7 @@ func convertedTwice(t *testing.T, b backend.Backend) {
 	m := reading{u.RWMutex(name("twice")).WithOwner("o")}
 	one, two := u.take(m), u.take(m)
 	if _, err := one.Upgrade(u.ctx); !errors.Is(err, lockapi.ErrConflict) || !one.Valid() {
-		t.Errorf("%v", err)
+		t.Errorf("got %v; want ErrConflict, and a valid grant", err)
 	}
 	u.release(two)
 	if _, err := one.Upgrade(u.ctx); err != nil {
@@ -141,12 +141,12 @@ func convertSeveral(t *testing.T, b backend.Backend) {
 	reads := u.take(u.All(lockapi.Shared(x), lockapi.Shared(y)))
 	writes, err := reads.Upgrade(u.ctx)
 	if err != nil || writes.TokenOf(y) <= reads.TokenOf(y) {
-		t.Fatalf("%+v, %v", writes, err)
+		t.Fatalf("got %+v, %v; want a higher token", writes, err)
 	}
 	other.busy(reading{other.RWMutex(y)})
 	again, err := writes.Downgrade(u.ctx)
 	if err != nil || again.TokenOf(x) != writes.TokenOf(x) {
-		t.Fatalf("%+v, %v", again, err)
+		t.Fatalf("got %+v, %v; want the same token", again, err)
 	}
 	other.take(reading{other.RWMutex(y)})
 }

@@ -33,7 +33,7 @@ func deadlock(t *testing.T, b backend.Backend) {
 	var why *lockapi.DeadlockError
 	if !errors.Is(err, lockapi.ErrDeadlock) || !errors.As(err, &why) || len(why.Cycle) != 2 || why.Cycle[0].Name != n ||
 		why.Cycle[1].Name != m {
-		t.Errorf("%v", err)
+		t.Errorf("got %v; want ErrDeadlock with a cycle of both locks", err)
 	}
 	two.refused(two.Mutex(n), lockapi.ErrNotAcquired) // it is still held
 	two.release(gb)
@@ -48,7 +48,7 @@ func deadlockOfProcesses(t *testing.T, b backend.Backend) {
 	_, gb, _ := crossed(one, two, n, m)
 	chain := gb.Chain()
 	if _, err := child.Mutex(n).Acquire(lockapi.Within(child.ctx, chain)); !errors.Is(err, lockapi.ErrDeadlock) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v; want ErrDeadlock", err)
 	}
 }
 
@@ -71,7 +71,7 @@ func maxWaiters(t *testing.T, b backend.Backend) {
 	g := one.take(one.Mutex(n))
 	first := two.queue(two.Mutex(n).WithMaxWaiters(1), 1)
 	if _, err := two.Mutex(n).WithMaxWaiters(1).Acquire(two.ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Error(err)
+		t.Errorf("got %v; want ErrNotAcquired", err)
 	}
 	one.release(g)
 	two.release(two.granted(first))

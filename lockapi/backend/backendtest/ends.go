@@ -31,7 +31,7 @@ func endedContext(t *testing.T, b backend.Backend) {
 	c := s.acquire(name("ended"), 0, 0)
 	r, err := b.Do(ctx, c)
 	if err != nil && !errors.Is(err, lockapi.ErrUnknown) && !errors.Is(err, lockapi.ErrUnavailable) {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("got %+v, %v; want success, ErrUnknown or ErrUnavailable", r, err)
 	}
 	if err != nil && !errors.Is(err, context.Canceled) {
 		t.Errorf("the context's error is missing: %v", err)
@@ -53,7 +53,7 @@ func endedAcquire(t *testing.T, b backend.Backend) {
 	m := u.Mutex(name("ended"))
 	for _, acquire := range []func(context.Context) (*lockapi.Grant, error){m.Acquire, m.TryAcquire} {
 		if g, err := acquire(ended(u.ctx)); !errors.Is(err, context.Canceled) {
-			t.Errorf("%+v, %v", g, err)
+			t.Errorf("got %+v, %v; want context.Canceled", g, err)
 		}
 	}
 	u.take(m)
@@ -90,7 +90,7 @@ func endedRelease(t *testing.T, b backend.Backend) {
 func endedInspect(t *testing.T, b backend.Backend) {
 	ctx := ended(testContext(t))
 	if v, err := b.Inspect(ctx, backend.Query{Name: "x"}); !errors.Is(err, context.Canceled) {
-		t.Errorf("%+v, %v", v, err)
+		t.Errorf("got %+v, %v; want context.Canceled", v, err)
 	}
 }
 

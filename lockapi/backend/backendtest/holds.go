@@ -44,7 +44,7 @@ func minHold(t *testing.T, b backend.Backend) {
 	for _, n := range []string{released, dead} {
 		u.refused(u.Mutex(n), lockapi.ErrNotAcquired)
 		if v := s.inspect(n); len(v.Holders) != 1 || v.Holders[0].Session != 0 || v.Holders[0].Token <= api.Token(g.Token) {
-			t.Errorf("%+v", v)
+			t.Errorf("got %+v; want one holder without a session, with a higher token", v)
 		}
 	}
 }
@@ -105,7 +105,7 @@ func maxHoldLetsNextIn(t *testing.T, b backend.Backend) {
 		t.Errorf("granted at %d, but held until %d", r.At, g.Until)
 	}
 	if v := s.inspect(n); len(v.Holders) != 1 || v.Holders[0].Session != next.id {
-		t.Errorf("%+v", v)
+		t.Errorf("got %+v; want the next session as the only holder", v)
 	}
 }
 
@@ -131,7 +131,7 @@ func maxHoldEndsOneGrant(t *testing.T, b backend.Backend) {
 		t.Errorf("lost %+v, want grant %d", o, short.Grant)
 	}
 	if v := s.inspect(n); len(v.Holders) != 1 || v.Holders[0].Count != 1 {
-		t.Errorf("%+v", v)
+		t.Errorf("got %+v; want one holder with one grant", v)
 	}
 }
 

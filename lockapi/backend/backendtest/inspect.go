@@ -49,7 +49,7 @@ func inspectOne(t *testing.T, b backend.Backend) {
 	}
 	for _, q := range []backend.Query{{Name: "a\x00"}, {Limit: -1}, {Limit: 1001}} {
 		if _, err := s.b.Inspect(s.ctx, q); !errors.Is(err, lockapi.ErrInvalid) {
-			t.Errorf("%+v: %v", q, err)
+			t.Errorf("%+v: got %v; want ErrInvalid", q, err)
 		}
 	}
 }
@@ -125,7 +125,7 @@ func idleNames(t *testing.T, b backend.Backend) {
 	s.want(s.do(s.release(g.Grant)), api.StatusOK)
 	v, err := s.b.Inspect(s.ctx, backend.Query{Prefix: prefix})
 	if err != nil || len(v.Locks) != 1 || v.Locks[0].Name != prefix+"/b" || v.More {
-		t.Errorf("%+v, %v", v, err)
+		t.Errorf("got %+v, %v; want only the name that is in use", v, err)
 	}
 }
 
@@ -135,7 +135,7 @@ func inspectEnd(t *testing.T, b backend.Backend) {
 	s.hold(n)
 	for _, q := range []backend.Query{{Prefix: n, After: n}, {Prefix: n + "/none"}, {Prefix: n, After: n, Limit: 1}} {
 		if v, err := s.b.Inspect(s.ctx, q); err != nil || len(v.Locks) != 0 || v.More {
-			t.Errorf("%+v: %+v, %v", q, v, err)
+			t.Errorf("%+v: got %+v, %v; want an empty last page", q, v, err)
 		}
 	}
 }

@@ -136,10 +136,10 @@ func limitOfReentry(t *testing.T, b backend.Backend) {
 		t.Fatalf("%d of %d acquires were granted", done, api.ReentryMax)
 	}
 	if r := s.want(s.do(s.acquire(n, 0, 0)), api.StatusLimit); r.Limit != api.LimitReentry {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want LimitReentry", r)
 	}
 	if v := s.inspect(n); v.Holders[0].Count != api.ReentryMax {
-		t.Errorf("%+v", v)
+		t.Errorf("got %+v; want %d grants", v, api.ReentryMax)
 	}
 }
 

@@ -39,7 +39,7 @@ func permits(t *testing.T, b backend.Backend) {
 	s.want(s.do(s.release(one.Grant)), api.StatusOK)
 	if v := s.inspect(n); v.Kind != api.KindSemaphore || v.Limit != 5 || len(v.Holders) != 1 ||
 		v.Holders[0].Permits != 3 || v.Waiters[0].Permits != 4 {
-		t.Errorf("%+v", v)
+		t.Errorf("got %+v; want a limit of 5, with 3 permits held and 4 awaited", v)
 	}
 	s.want(s.do(s.release(two.Grant)), api.StatusOK)
 	if o := s.nextIs(events, api.OutcomeGranted, api.StatusOK); o.Key.Seq != waiting.Seq {

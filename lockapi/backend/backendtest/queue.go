@@ -85,7 +85,7 @@ func waitTimesOut(t *testing.T, b backend.Backend) {
 	n := name("timeout")
 	s, events, c, free := startWaiting(t, b, n, 50*api.Millisecond)
 	if o := s.nextIs(events, api.OutcomeGranted, api.StatusTimeout); o.Key.Seq != c.Seq {
-		t.Errorf("%+v", o)
+		t.Errorf("got %+v; want the timeout of that acquire", o)
 	}
 	free()
 	if v := s.inspect(n); v.Kind != 0 {

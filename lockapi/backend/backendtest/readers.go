@@ -41,7 +41,7 @@ func sharedMode(t *testing.T, b backend.Backend) {
 		t.Errorf("re-entry of a reader: %+v", again)
 	}
 	if v := s.inspect(n); len(v.Holders) != 2 || v.Holds != 2 || v.Waits != 1 || v.Holders[0].Mode != api.Shared {
-		t.Errorf("%+v", v)
+		t.Errorf("got %+v; want two readers and one waiter", v)
 	}
 	for _, g := range []api.GrantID{one.Grant, two.Grant, again.Grant} {
 		s.want(s.do(s.release(g)), api.StatusOK)

@@ -92,7 +92,7 @@ func (s *session) do(c api.Command) api.Result {
 	s.t.Helper()
 	r, err := s.b.Do(s.ctx, c)
 	if err != nil {
-		s.t.Fatalf("%+v: %v", c, err)
+		s.t.Fatalf("%+v: got %v; want no error", c, err)
 	}
 	return r
 }

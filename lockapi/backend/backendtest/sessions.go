@@ -90,7 +90,7 @@ func renewal(t *testing.T, b backend.Backend) {
 		select {
 		case o := <-ended:
 			if o.Kind != api.OutcomeEnded {
-				t.Fatalf("%+v", o)
+				t.Fatalf("got %+v; want the session's end", o)
 			}
 			if r := s.do(s.release(g.Grant)); !late(r) {
 				s.want(r, api.StatusOK)

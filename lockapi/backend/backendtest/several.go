@@ -32,7 +32,7 @@ func severalNames(t *testing.T, b backend.Backend) {
 	}
 	held := other.hold(prefix + "/d")
 	if busy := s.want(s.do(s.acquireAs("o", 0, wants...)), api.StatusBusy); busy.Position != 4 {
-		t.Errorf("%+v", busy)
+		t.Errorf("got %+v; want the fourth name to be busy", busy)
 	}
 	events := s.attach(s.ctx)
 	c := s.acquireAs("o", api.Forever, wants...)
@@ -61,7 +61,7 @@ func severalNames(t *testing.T, b backend.Backend) {
 	// An acquire that need not wait gets its tokens in the same form.
 	r := s.want(s.do(s.acquireAs("o", 0, wants...)), api.StatusOK)
 	if len(r.Rest.All()) != len(wants)-1 {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want a token for each further name", r)
 	}
 	many := make([]api.LockSpec, api.SpecsMax+1)
 	for i := range many {
@@ -83,7 +83,7 @@ func conflicts(t *testing.T, b backend.Backend) {
 	s.want(s.do(s.acquireAs("o", 0, backend.Permits(pool, 1, 8))), api.StatusOK)
 	if r := s.want(s.do(s.acquireAs("p", 0, backend.Shared(lock), backend.Exclusive(pool))),
 		api.StatusKindConflict); r.Position != 2 {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v; want a conflict at the second name", r)
 	}
 	s.want(s.do(s.acquireAs("o", 0, backend.Exclusive(lock))), api.StatusModeConflict)
 }

@@ -71,7 +71,7 @@ func valueOfHolder(t *testing.T, b backend.Backend) {
 		u.Store(g.Context(), n, "v"), // another lock
 	} {
 		if !errors.Is(refused, lockapi.ErrNotHeld) {
-			t.Errorf("%v", refused)
+			t.Errorf("got %v; want ErrNotHeld", refused)
 		}
 	}
 	for _, free := range []string{n, m, g.Name} {

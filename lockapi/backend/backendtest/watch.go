@@ -90,6 +90,6 @@ func watchEnds(t *testing.T, b backend.Backend) {
 		last = err
 	}
 	if !errors.Is(last, context.Canceled) {
-		t.Errorf("%v", last)
+		t.Errorf("got %v; want context.Canceled", last)
 	}
 }

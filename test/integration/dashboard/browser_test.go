@@ -93,7 +93,7 @@ func ask[T any](b *browser, expression string) T {
 	defer cancel()
 	value, err := chromedp.Run(ctx, chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
 	if err != nil {
-		b.t.Fatalf("%s: %v", expression, err)
+		b.t.Fatalf("%s: got %v; want no error", expression, err)
 	}
 	return value
 }

@@ -58,7 +58,7 @@ func TestOneName(t *testing.T) {
 	lockd := func(args ...string) string {
 		out, err := exec.Command(servers.Program(t), append(args, "--endpoints", c.endpoints[0])...).CombinedOutput()
 		if err != nil {
-			t.Fatalf("%q: %v: %s", args, err, out)
+			t.Fatalf("%q: got %v: %s; want no error", args, err, out)
 		}
 		return strings.Join(strings.Fields(string(out)), " ")
 	}

@@ -123,7 +123,7 @@ func TestClaimRefusals(t *testing.T) {
 	}
 	for _, bad := range []fence.Table{{}, {Name: "accounts"}, {Name: "accounts", Key: "id", Placeholder: "$"}} {
 		if err := change(db, bad, 1, 1, same); !errors.Is(err, lockapi.ErrInvalid) {
-			t.Errorf("%+v: %v", bad, err)
+			t.Errorf("%+v: got %v; want ErrInvalid", bad, err)
 		}
 	}
 	if err := change(db, accounts(), 1, 0, same); !errors.Is(err, lockapi.ErrInvalid) {

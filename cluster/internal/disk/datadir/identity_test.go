@@ -28,7 +28,7 @@ func TestIdentitySurvivesARestart(t *testing.T) {
 	me := mustIdentity(t, dir, "n1")
 	first := me.Record()
 	if first.ID != "n1" || first.Instance == (member.Instance{}) || first.InUse() {
-		t.Fatalf("%+v", first)
+		t.Fatalf("got %+v; want n1 with an instance, and unused", first)
 	}
 	next := first
 	next.Promised = member.Ref{ID: "n0", Instance: member.Instance{Hi: 1, Lo: 2}}
@@ -38,7 +38,7 @@ func TestIdentitySurvivesARestart(t *testing.T) {
 	require.NoError(t, me.Save(next))
 	if id := me.Transport(); id.ID != "n1" || id.Cluster != [16]byte(next.Cluster) ||
 		id.Instance != api.Nonce(first.Instance) {
-		t.Fatalf("%+v", id)
+		t.Fatalf("got %+v; want the same node, cluster and instance", id)
 	}
 	_, err := Open(dir, "n1")
 	clustertest.WantError(t, err, "another process")
@@ -74,7 +74,7 @@ func TestDirectoryWithOtherFilesIsRefused(t *testing.T) {
 		}
 	}
 	if list, err := os.ReadDir(others); err != nil || len(list) != 1 {
-		t.Error(list, err)
+		t.Errorf("got %v, %v; want only the file that was there", list, err)
 	}
 	mustIdentity(t, mounted, "n1").Close()
 	require.NoError(t, os.WriteFile(at("mounted", "notes"), nil, 0o644))
@@ -109,7 +109,7 @@ func TestIdentityCrashes(t *testing.T) {
 				return nil
 			}
 			if err := me.Save(after); !errors.Is(err, crash) || !reached {
-				t.Fatal(err)
+				t.Fatalf("got %v; want the injected crash", err)
 			}
 			if !me.Record().Equal(before) {
 				t.Fatal("exposed a record that might not be on disk")
@@ -249,7 +249,7 @@ func TestRecordInitialLevel(t *testing.T) {
 			r.InitialMembers = append(r.InitialMembers, InitialMember{Level: known})
 		}
 		if got := r.InitialLevel(); got != c.want {
-			t.Errorf("%v: %d", c.known, got)
+			t.Errorf("%v: got %d; want %d", c.known, got, c.want)
 		}
 	}
 }

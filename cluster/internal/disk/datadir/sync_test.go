@@ -22,7 +22,7 @@ func TestWriteDurablySyncsFile(t *testing.T) {
 	require.NoError(t, os.Symlink(os.DevNull, path+TemporarySuffix))
 	assert.ErrorIs(t, writeDurably(path, []byte("new"), nil), syscall.EINVAL, "what cannot be flushed")
 	if now, err := os.ReadFile(path); err != nil || string(now) != "old" {
-		t.Errorf("%q, %v", now, err)
+		t.Errorf("got %q, %v; want %q", now, err, "old")
 	}
 	if _, err := os.Lstat(path + TemporarySuffix); errors.Is(err, fs.ErrNotExist) {
 		t.Error("it was renamed")

@@ -28,7 +28,7 @@ func TestAdvice(t *testing.T) {
 		wrapped := fmt.Errorf("writing: %w", &os.PathError{Op: "write", Path: "raft.db", Err: c.err})
 		got := Advise(wrapped)
 		if !errors.Is(got, c.err) || !strings.Contains(got.Error(), c.says) || c.says == "" && got != wrapped {
-			t.Errorf("%v: %v", c.err, got)
+			t.Errorf("%v: got %v; want the cause with the advice %q", c.err, got, c.says)
 		}
 		if again := Advise(fmt.Errorf("opening: %w", got)).Error(); again != "opening: "+got.Error() {
 			t.Errorf("advised twice: %s", again)

@@ -80,12 +80,12 @@ func (w writtenLog) wantEither(t testing.TB, dir, what string) {
 	t.Helper()
 	l, err := open(dir, testMark, testSize, nil)
 	if err != nil {
-		t.Fatalf("%s: %v", what, err)
+		t.Fatalf("%s: got %v; want no error", what, err)
 	}
 	defer l.Close()
 	got, err := content(l)
 	if err != nil {
-		t.Fatalf("%s: %v", what, err)
+		t.Fatalf("%s: got %v; want no error", what, err)
 	}
 	want := w.before
 	if len(got) > len(want) {
@@ -214,7 +214,7 @@ func TestDamageOfFiles(t *testing.T) {
 				continue
 			}
 			if data != nil && !errors.Is(err, ErrDamaged) {
-				t.Fatalf("%s %s: %v", name, what, err)
+				t.Fatalf("%s %s: got %v; want ErrDamaged", name, what, err)
 			}
 		}
 	}
@@ -308,7 +308,7 @@ func TestCrashAtEveryStepOfRotation(t *testing.T) {
 			return
 		}
 		if !errors.Is(failed, errCrash) {
-			t.Fatal(failed)
+			t.Fatalf("got %v; want errCrash", failed)
 		}
 		l.step = nil
 		if err := l.StoreLogs(testEntries(uint64(len(entries))+1, uint64(len(entries))+1, 1)); !errors.Is(err, errCrash) {

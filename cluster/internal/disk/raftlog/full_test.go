@@ -25,7 +25,7 @@ func TestFullDiskChangesNothing(t *testing.T) {
 	}
 	next-- // this one failed
 	if !errors.Is(err, ErrFull) || !errors.Is(err, syscall.ENOSPC) {
-		t.Fatal(err)
+		t.Fatalf("got %v; want ErrFull and ENOSPC", err)
 	}
 	if last, err := l.LastIndex(); err != nil || last != next-1 {
 		t.Fatalf("the last entry is %d (%v), want %d", last, err, next-1)
@@ -57,7 +57,7 @@ func TestWriteWithoutSpaceIsFinal(t *testing.T) {
 	defer l.Close()
 	full = true
 	if err := l.StoreLogs(testEntries(1, 1, 1)); !errors.Is(err, syscall.ENOSPC) || errors.Is(err, ErrFull) {
-		t.Fatal(err)
+		t.Fatalf("got %v; want ENOSPC, and not ErrFull", err)
 	}
 	full = false
 	if err := l.StoreLogs(testEntries(1, 1, 1)); err == nil {

@@ -118,7 +118,7 @@ func TestLogKeepsEveryField(t *testing.T) {
 	var entry raft.Log
 	for _, index := range []uint64{0, 6, 11} {
 		if err := l.GetLog(index, &entry); !errors.Is(err, raft.ErrLogNotFound) {
-			t.Fatal(index, err)
+			t.Fatalf("got %v, %v; want ErrLogNotFound", index, err)
 		}
 	}
 	if !l.IsMonotonic() {
@@ -163,7 +163,7 @@ func hugeEntries(first uint64) (entries []*raft.Log) {
 func TestLogRefusesAnotherOwner(t *testing.T) {
 	dir := testDir(t)
 	if _, err := open(dir, Owner{9}, testSize, nil); err == nil || errors.Is(err, ErrDamaged) {
-		t.Fatal(err)
+		t.Fatalf("got %v; want an error other than ErrDamaged", err)
 	}
 	_, err := Open(filepath.Join(dir, "nothing"), testMark)
 	require.ErrorIs(t, err, fs.ErrNotExist)
@@ -184,13 +184,13 @@ func TestLogFreesSpace(t *testing.T) {
 	require.NoError(t, l.DeleteRange(1, 490))
 	after := len(segmentFiles(t, dir))
 	if before < 5 || after > 2 {
-		t.Fatal(before, after)
+		t.Fatalf("got %v, %v; want at least 5 segments before, and at most 2 after", before, after)
 	}
 	wantContent(t, l, testEntries(491, 500, 1))
 	l.Close()
 	l = mustOpen(t, dir)
 	if first, _ := l.FirstIndex(); first > 491 {
-		t.Fatal(first)
+		t.Fatalf("got %v; want a first index of at most 491", first)
 	}
 	require.NoError(t, l.DeleteRange(0, 500))
 	wantContent(t, l, nil)

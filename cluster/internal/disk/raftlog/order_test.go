@@ -31,7 +31,7 @@ func TestWritesAreNumbered(t *testing.T) {
 		}
 		w.put(t, dir, w.tail, data)
 		if l, err := open(dir, testMark, testSize, nil); !errors.Is(err, ErrDamaged) {
-			t.Errorf("%s: %v, %v", what, l, err)
+			t.Errorf("%s: got %v, %v; want ErrDamaged", what, l, err)
 		}
 	}
 }

@@ -30,7 +30,7 @@ func TestReadChangesNothing(t *testing.T) {
 		l, damage := Read(dir, testMark)
 		got, err := content(l)
 		if err := errors.Join(err, l.Close()); err != nil {
-			t.Fatalf("%s: %v", c.name, err)
+			t.Fatalf("%s: got %v; want no error", c.name, err)
 		}
 		if !maps.EqualFunc(before, readAll(t, dir), bytes.Equal) {
 			t.Errorf("%s: changed", c.name)

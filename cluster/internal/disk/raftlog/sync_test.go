@@ -56,7 +56,7 @@ func TestDeferredSync(t *testing.T) {
 		sound.Close()
 		require.NoError(t, l.Append(testEntries(2, 2, 1)))
 		if err := next(l); !errors.Is(err, syscall.EINVAL) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v; want %v", what, err, syscall.EINVAL)
 		}
 		assert.ErrorIs(t, l.StoreLogs(testEntries(3, 3, 1)), syscall.EINVAL, "after a flush that failed")
 	}
@@ -105,7 +105,7 @@ func TestRecordIsValidOnlyAtItsPosition(t *testing.T) {
 		"in another place": {7, 648, false}, "very far away": {7, 640 + 1<<32, false},
 	} {
 		if _, _, err := readRecord(data, c.seed, c.offset); (err == nil) != c.fine {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v; want valid: %t", what, err, c.fine)
 		}
 	}
 }

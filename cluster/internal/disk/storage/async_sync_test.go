@@ -52,7 +52,7 @@ func TestUnsyncedEntriesDoNotCount(t *testing.T) {
 				t.Fatal("the first entry of a term is flushed at once:", err, store.lazy)
 			}
 			if err := logs.StoreLogs(testLogs(2, 3)); err != nil || store.lazy != 2 {
-				t.Fatal(err, store.lazy)
+				t.Fatalf("got %v, %v; want 2", err, store.lazy)
 			}
 			if at := f.bound(3); at != 1 {
 				t.Error("others would hear that", at, "is committed")
@@ -71,7 +71,7 @@ func TestUnsyncedEntriesDoNotCount(t *testing.T) {
 			store.flushes <- result
 			for range cap(done) {
 				if err := <-done; (err != nil) != (result != nil) || err != nil && !errors.Is(err, failure.ErrStorage) {
-					t.Error(err)
+					t.Errorf("got %v; want ErrStorage if and only if the fsync failed", err)
 				}
 			}
 			if store.lazy != 2 {
@@ -92,7 +92,7 @@ func TestSyncHangs(t *testing.T) {
 		logs.role = leading
 		require.NoError(t, logs.StoreLogs(testLogs(1, 1)))
 		if err := (storedFSM{new(countingFSM), &logs.unsynced}).Apply(&raft.Log{Index: 1}); err == nil || len(failures) != 1 {
-			t.Error(err, len(failures))
+			t.Errorf("got %v, %v; want an error and one failure", err, len(failures))
 		}
 		assert.ErrorIs(t, logs.StoreLogs(testLogs(2, 2)), failure.ErrStorage)
 		store.flushes <- nil

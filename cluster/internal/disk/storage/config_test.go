@@ -24,7 +24,7 @@ func TestRaftConfig(t *testing.T) {
 	}
 	if c.MaxAppendEntries != 16 || c.PreVoteDisabled || c.BatchApplyCh || c.TrailingLogs != 1024 || c.LocalID != "n1" ||
 		c.NotifyCh == nil {
-		t.Errorf("%+v", c)
+		t.Errorf("got %+v; want lockd's settings", c)
 	}
 	if c.SnapshotThreshold != math.MaxUint64 {
 		t.Error("the library would take snapshots by itself")
@@ -34,7 +34,7 @@ func TestRaftConfig(t *testing.T) {
 	c = o.config()
 	require.NoError(t, raft.ValidateConfig(c))
 	if c.SnapshotThreshold != 1 || c.SnapshotInterval != 30*time.Second {
-		t.Error(c.SnapshotThreshold, c.SnapshotInterval)
+		t.Errorf("got %v, %v; want a threshold of 1 and an interval of 30s", c.SnapshotThreshold, c.SnapshotInterval)
 	}
 }
 

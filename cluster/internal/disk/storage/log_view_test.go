@@ -57,7 +57,7 @@ func TestSnapshotReplacesALongerLog(t *testing.T) {
 	}
 	var a raft.InstallSnapshotResponse
 	if err := from.InstallSnapshot("n1", "n1", &install, &a, bytes.NewReader(state)); err != nil || !a.Success {
-		t.Fatalf("%+v, %v", a, err)
+		t.Fatalf("got %+v, %v; want success", a, err)
 	}
 	store(2, []*raft.Log{{Index: 4, Term: 2}})
 	wantLogs(t, s.failStop, 4, 4)
@@ -84,7 +84,7 @@ func TestContradictedEntriesStayOnAFullDisk(t *testing.T) {
 			require.NoError(t, logs.StoreLogs(testLogs(1, 5)))
 			view := logView{logs, func() error { return raftlog.ErrFull }, func() uint64 { return c.snapshot }}
 			if err := view.DeleteRange(c.first, 5); !errors.Is(err, c.want) || len(failures) > 0 {
-				t.Fatal(err, len(failures))
+				t.Fatalf("got %v, %v; want %v and no failure", err, len(failures), c.want)
 			}
 			if last, err := view.LastIndex(); err != nil || (last == 5) != (c.want != nil) {
 				t.Error("the last entry is", last, err)
@@ -103,7 +103,7 @@ func TestPlaceholderEntries(t *testing.T) {
 		require.NoError(t, logs.StoreLogs(testLogs(4, c.last)))
 		view := logView{logs, func() error { return raftlog.ErrFull }, func() uint64 { return 3 }}
 		if err := view.GetLog(c.index, new(raft.Log)); !errors.Is(err, c.want) {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("%+v: got %v; want %v", c, err, c.want)
 		}
 		assert.NoError(t, view.DeleteRange(3, 3), "the snapshot's last entry is not deleted on a full disk")
 	}

@@ -177,7 +177,7 @@ func TestRaftModel(t *testing.T) {
 	wrong, elected, acknowledged := allRules.run(3000)
 	t.Log(elected, "leaders,", acknowledged, "entries")
 	if wrong != "" || elected == 0 || acknowledged == 0 {
-		t.Error(wrong)
+		t.Errorf("got %v; want no violation, a leader and an acknowledged entry", wrong)
 	}
 	for name, broken := range map[string]func(*rules){
 		"a vote is not written":                   func(r *rules) { r.voteOnDisk = false },
@@ -254,7 +254,7 @@ func TestVotesAfterASnapshotHasReplacedALongerLog(t *testing.T) {
 		for range 300 {
 			m.step()
 			if m.wrong != "" {
-				t.Fatal(m.wrong)
+				t.Fatalf("got %v; want none", m.wrong)
 			}
 		}
 	}

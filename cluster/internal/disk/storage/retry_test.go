@@ -37,14 +37,14 @@ func TestWritesWaitForDescriptors(t *testing.T) {
 				return nil
 			})
 			if err != nil || g.err() != nil || failed.Load() != 0 {
-				t.Fatalf("%s, %v: %v, %v", what, none, err, g.err())
+				t.Fatalf("%s, %v: got %v, %v; want success without a failure", what, none, err, g.err())
 			}
 		}
 	}
 	g.writeTimeout = 100 * time.Millisecond
 	err := g.write("append", func() error { return syscall.EMFILE })
 	if !errors.Is(err, syscall.EMFILE) || !errors.Is(err, failure.ErrStorage) || g.err() == nil || failed.Load() != 1 {
-		t.Fatal(err, g.err())
+		t.Fatalf("got %v, %v; want EMFILE as ErrStorage, and one failure", err, g.err())
 	}
 }
 
@@ -84,7 +84,7 @@ func TestFilesWaitForDescriptors(t *testing.T) {
 		release := useAllDescriptors(t)
 		time.AfterFunc(60*time.Millisecond, release)
 		if err := c.do(); err != nil || g.err() != nil {
-			t.Errorf("%s: %v, %v", c.what, err, g.err())
+			t.Errorf("%s: got %v, %v; want no error", c.what, err, g.err())
 		}
 		release()
 	}

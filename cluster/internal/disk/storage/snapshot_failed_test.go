@@ -47,7 +47,7 @@ func inOwnProcess(t *testing.T) bool {
 	again := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
 	again.Env = append(os.Environ(), aloneEnv+"="+t.Name())
 	if out, err := again.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("got %v\n%s\nwant the test to pass in its own process", err, out)
 	}
 	return false
 }

@@ -38,7 +38,7 @@ func TestDamagedMetaIsRefused(t *testing.T) {
 	require.NoError(t, sink.Close())
 	list, err := snaps.List()
 	if err != nil || len(list) != 1 {
-		t.Fatal(list, err)
+		t.Fatalf("got %v, %v; want one snapshot", list, err)
 	}
 	want := list[0]
 	path := filepath.Join(dir, datadir.SnapshotDir, want.ID, "meta.json")
@@ -82,7 +82,7 @@ func TestRemovedSnapshotIsNotCorruption(t *testing.T) {
 	takeSnapshotOf(t, s, 7, 1)
 	s.started.Store(new(raft.Raft))
 	if _, _, err := s.snaps.Open(list[0].ID); !errors.Is(err, fs.ErrNotExist) || s.failStop.err() != nil {
-		t.Fatal(err, s.failStop.err())
+		t.Fatalf("got %v, %v; want ErrNotExist, and a running storage", err, s.failStop.err())
 	}
 }
 
@@ -106,7 +106,7 @@ func TestDamagedSnapshotStopsTheNode(t *testing.T) {
 	}
 	s.started.Store(new(raft.Raft))
 	if _, _, err := s.snaps.Open(list[0].ID); !errors.Is(err, failure.ErrStorage) || s.failStop.err() == nil {
-		t.Fatal(err, s.failStop.err())
+		t.Fatalf("got %v, %v; want ErrStorage, and a stopped storage", err, s.failStop.err())
 	}
 }
 

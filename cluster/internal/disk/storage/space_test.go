@@ -25,15 +25,15 @@ func TestFullLogIsNotAFailure(t *testing.T) {
 	logs.onStored = room.stored
 	store.err = errors.Join(raftlog.ErrFull, syscall.ENOSPC)
 	if err := logs.StoreLogs(testLogs(1, 1)); !errors.Is(err, raftlog.ErrFull) || !room.read().Full {
-		t.Fatal(err, room.read())
+		t.Fatalf("got %v, %v; want ErrFull, and a full disk", err, room.read())
 	}
 	store.err = nil
 	if err := logs.StoreLogs(testLogs(1, 1)); err != nil || room.read().Full || len(failures) != 0 {
-		t.Fatal(err, room.read(), len(failures))
+		t.Fatalf("got %v, %v, %v; want success, room and no failure", err, room.read(), len(failures))
 	}
 	store.err = syscall.ENOSPC // in the middle of a write, so the disk's state is unknown
 	if err := logs.StoreLogs(testLogs(2, 2)); err == nil || len(failures) != 1 {
-		t.Fatal(err, len(failures))
+		t.Fatalf("got %v, %v; want an error and one failure", err, len(failures))
 	}
 }
 
@@ -47,7 +47,7 @@ func TestReserveIsForSnapshots(t *testing.T) {
 		t.Fatalf("the test needs a disk with space: %+v, %v", now, err)
 	}
 	if info, err := os.Stat(reserve); err != nil || info.Size() == 0 {
-		t.Fatal(info, err)
+		t.Fatalf("got %v, %v; want a reserve", info, err)
 	}
 	takeSnapshot(t, s, 5)
 	if _, err := os.Stat(reserve); err != nil {
@@ -59,7 +59,7 @@ func TestReserveIsForSnapshots(t *testing.T) {
 		t.Fatal("the snapshot did not get it:", err)
 	}
 	if now, err := s.CheckSpace(); err != nil || now.Low {
-		t.Fatal(now, err)
+		t.Fatalf("got %v, %v; want enough space", now, err)
 	}
 	if _, err := os.Stat(reserve); err != nil {
 		t.Fatal("it is not there again:", err)
@@ -148,7 +148,7 @@ func TestReserveGrowsWithSnapshots(t *testing.T) {
 	_, err := s.CheckSpace()
 	require.NoError(t, err)
 	if info, err := os.Stat(s.space.reserve()); err != nil || info.Size() != raftlog.SegmentSize+list[0].Size {
-		t.Errorf("%+v, %v", info, err)
+		t.Errorf("got %+v, %v; want a reserve of one segment and one snapshot", info, err)
 	}
 	s.space.now.Low = true
 	assert.NoError(t, errors.Join(s.space.release(), s.space.release()), "releasing the reserve twice")
@@ -173,7 +173,7 @@ func TestEntriesAreAppliedFromDisk(t *testing.T) {
 	select {
 	case <-machine.applied:
 	case err := <-s.failed:
-		t.Error(err)
+		t.Errorf("got %v; want no failure", err)
 	}
 }
 

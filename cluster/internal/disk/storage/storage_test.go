@@ -116,14 +116,14 @@ func TestStorageKeeps(t *testing.T) {
 	wantLogs(t, s.failStop, 1, 4)
 	var entry raft.Log
 	if err := s.failStop.GetLog(3, &entry); err != nil || entry.Data[0] != 3 {
-		t.Fatal(err, entry)
+		t.Fatalf("got %v, %v; want entry 3", err, entry)
 	}
 	require.ErrorIs(t, s.failStop.GetLog(5, &entry), raft.ErrLogNotFound)
 	if term, err := s.failStop.GetUint64([]byte(keyTerm)); err != nil || term != 7 {
-		t.Fatal(term, err)
+		t.Fatalf("got %v, %v; want 7", term, err)
 	}
 	if vote, err := s.failStop.Get([]byte("LastVoteCand")); err != nil || string(vote) != "n0" {
-		t.Fatal(vote, err)
+		t.Fatalf("got %v, %v; want %q", vote, err, "n0")
 	}
 	clustertest.WantModes(t, dir)
 }
@@ -196,13 +196,13 @@ func TestStorageSnapshots(t *testing.T) {
 	}
 	list, err := s.snaps.List()
 	if err != nil || len(list) != snapshotsKept || list[0].Index != 13 {
-		t.Fatal(list, err)
+		t.Fatalf("got %v, %v; want the newest snapshots, from index 13", list, err)
 	}
 	_, content, err := s.snaps.Open(list[0].ID)
 	require.NoError(t, err)
 	require.NoError(t, skipLabel(content))
 	if state, err := io.ReadAll(content); err != nil || string(state) != "state" {
-		t.Fatal(state, err)
+		t.Fatalf("got %v, %v; want %q", state, err, "state")
 	}
 	content.Close()
 
@@ -215,7 +215,7 @@ func TestStorageSnapshots(t *testing.T) {
 	mustStorage(t, dir)
 	entries, err := os.ReadDir(filepath.Join(dir, datadir.SnapshotDir))
 	if err != nil || len(entries) != snapshotsKept {
-		t.Fatal(entries, err)
+		t.Fatalf("got %v, %v; want %d snapshots", entries, err, snapshotsKept)
 	}
 }
 
@@ -236,7 +236,7 @@ func TestStorageOfAnInterruptedCreation(t *testing.T) {
 func TestStorageRefusesPartOfADirectory(t *testing.T) {
 	t.Run("no identity", func(t *testing.T) {
 		if _, err := Open(t.TempDir(), Options{Logger: slog.New(slog.DiscardHandler)}); !errors.Is(err, os.ErrNotExist) {
-			t.Fatal(err)
+			t.Fatalf("got %v; want ErrNotExist", err)
 		}
 	})
 	t.Run("unbound without store", func(t *testing.T) {
@@ -275,7 +275,7 @@ func TestStorageRefusesPartOfADirectory(t *testing.T) {
 		s.close(t)
 		segments, err := filepath.Glob(filepath.Join(dir, datadir.LogDir, "*"))
 		if err != nil || len(segments) != 1 {
-			t.Fatal(segments, err)
+			t.Fatalf("got %v, %v; want one segment", segments, err)
 		}
 		damageFile(t, segments[0], 0)
 		_, err = tryStorage(t, dir)
@@ -350,7 +350,7 @@ func TestStorageRefusesADamagedSnapshot(t *testing.T) {
 			takeSnapshotOf(t, s, 5, 7)
 			list, err := s.snaps.List()
 			if err != nil || len(list) != 2 || list[0].Index != 5 {
-				t.Fatal(list, err)
+				t.Fatalf("got %v, %v; want two snapshots, the newest at index 5", list, err)
 			}
 			s.close(t)
 			damageFile(t, filepath.Join(dir, datadir.SnapshotDir, list[0].ID, "state.bin"), 0)
@@ -392,7 +392,7 @@ func TestStorageRefusesASnapshotThatIsNotListed(t *testing.T) {
 			takeSnapshotOf(t, s, 5, 7)
 			list, err := s.snaps.List()
 			if err != nil || len(list) != 2 || list[0].Index != 5 {
-				t.Fatal(list, err)
+				t.Fatalf("got %v, %v; want two snapshots, the newest at index 5", list, err)
 			}
 			s.close(t)
 			path := filepath.Join(dir, datadir.SnapshotDir, list[0].ID, "meta.json")
@@ -433,7 +433,7 @@ func TestStorageUndoesAPartialBootstrap(t *testing.T) {
 	s = mustStorage(t, dir)
 	wantLogs(t, s.failStop, 1, 1)
 	if term, err := s.failStop.GetUint64([]byte(keyTerm)); err != nil || term != 1 {
-		t.Fatal(term, err)
+		t.Fatalf("got %v, %v; want 1", term, err)
 	}
 }
 
@@ -523,7 +523,7 @@ func TestStorageStopsAtTheFirstFailure(t *testing.T) {
 					err = logs.GetLog(1, new(raft.Log))
 				}
 				if !errors.Is(err, failure.ErrStorage) || len(failures) != 1 {
-					t.Fatal(err, len(failures))
+					t.Fatalf("got %v, %v; want ErrStorage and one failure", err, len(failures))
 				}
 				store.err, store.panics = nil, false // the kernel reports success again
 				if err := logs.StoreLog(testLogs(10, 10)[0]); !errors.Is(err, failure.ErrStorage) {
@@ -608,7 +608,7 @@ func TestStalled(t *testing.T) {
 			}
 		}
 		if len(failures) > 0 {
-			t.Error(<-failures)
+			t.Errorf("got %v; want no failure", <-failures)
 		}
 	})
 }
@@ -719,7 +719,7 @@ func TestRaftSurvivesAFailingStore(t *testing.T) {
 	r, err := s.StartRaft(o, noopFSM{}, trans)
 	require.NoError(t, err)
 	if err := <-s.failed; !errors.Is(err, failure.ErrStorage) { // when the first election has written its term
-		t.Fatal(err)
+		t.Fatalf("got %v; want ErrStorage", err)
 	}
 	require.NoError(t, r.Shutdown().Error())
 }

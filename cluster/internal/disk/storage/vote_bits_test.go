@@ -19,7 +19,7 @@ import (
 func TestFlippedBitLosesNoVote(t *testing.T) {
 	dir, identity, last := votedDir(t)
 	if got, err := tryVotes(dir, identity); err != nil || got != last {
-		t.Fatal(got, err)
+		t.Fatalf("got %v, %v; want %v", got, err, last)
 	}
 	for _, name := range []string{datadir.StoreFile, datadir.VoteFile} {
 		path, refused, kept := filepath.Join(dir, name), 0, 0

@@ -182,7 +182,7 @@ func TestLatestHardState(t *testing.T) {
 	} {
 		if b, err := latestHardState(c.bolt, c.sound, c.file, c.whole); errors.Is(err, errDamagedVote) != c.damaged ||
 			err == nil && b != c.want {
-			t.Errorf("%+v: %+v, %v", c, b, err)
+			t.Errorf("%+v: got %+v, %v; want the row's state or error", c, b, err)
 		}
 	}
 }
@@ -195,7 +195,7 @@ func TestRaftDBInUse(t *testing.T) {
 	other, err := openBolt(path, false)
 	require.NoError(t, err)
 	if b, err := tryVotes(dir, identity); err == nil || errors.Is(err, errDamagedVote) {
-		t.Errorf("%+v, %v", b, err)
+		t.Errorf("got %+v, %v; want an error other than corruption", b, err)
 	}
 	require.NoError(t, other.Close())
 	if got, err := tryVotes(dir, identity); err != nil || got != last {

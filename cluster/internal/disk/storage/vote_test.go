@@ -41,7 +41,7 @@ func TestVoteIsWrittenOnce(t *testing.T) {
 	failed := t.TempDir() // the disk's state when the response is sent
 	require.NoError(t, os.CopyFS(failed, os.DirFS(dir)))
 	if got, err := tryVotes(failed, s.me.Record()); err != nil || got != want {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
 	if stored, sound, _ := readBolt(filepath.Join(failed, datadir.StoreFile), s.votes.file.owner); !sound ||
 		stored.hardState == want {

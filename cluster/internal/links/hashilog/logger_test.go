@@ -111,7 +111,7 @@ func TestRepeats(t *testing.T) {
 		l.Error("failed to append to logs", "error", errors.New("disk"))
 		l.Error("got unexpected command", "command", hclog.Fmt("%#v", n2))
 		if strings.Contains(out.String(), "{") || strings.Count(out.String(), "level=ERROR") != 2 {
-			t.Error(out.String())
+			t.Errorf("got %v; want two error lines without braces", out.String())
 		}
 		lines(3, "node=n1")
 

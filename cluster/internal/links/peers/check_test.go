@@ -34,14 +34,14 @@ func TestCheckMove(t *testing.T) {
 	for _, s := range []MoveState{{}, {Move: 3}, {Move: 4}} {
 		if verdict := a.Check(t.Context(), announce(s)); verdict.Final() != (s.Move < 4) ||
 			!strings.Contains(verdict.Reason, "--moved") {
-			t.Errorf("%+v: %+v", s, verdict)
+			t.Errorf("%+v: got %+v; want advice to use --moved, final before move 4", s, verdict)
 		}
 	}
 	// M2: another process responds at the announced address.
 	said := announce(MoveState{Moved: true})
 	said.Boot.Hi++
 	if verdict := a.Check(t.Context(), said); verdict.Code != refusedDuplicate {
-		t.Errorf("%+v", verdict)
+		t.Errorf("got %+v; want refusedDuplicate", verdict)
 	}
 	cut := ""
 	a.CloseStreams = func(of member.Ref, _ api.Nonce) { cut += of.ID }
@@ -56,7 +56,7 @@ func TestCheckMove(t *testing.T) {
 		left := announce(MoveState{Move: 4})
 		left.Address = old
 		if verdict := a.Check(t.Context(), left); verdict.Code != refusedMoved {
-			t.Errorf("%+v", verdict)
+			t.Errorf("got %+v; want refusedMoved", verdict)
 		}
 		delete(a.moves, "b")
 		cut = ""
@@ -69,7 +69,7 @@ func TestCheckMove(t *testing.T) {
 	}
 	// As soon as the membership has another address, that one is used.
 	if verdict := a.Check(t.Context(), announce(MoveState{Moved: true})); verdict != (Refusal{}) {
-		t.Fatalf("%+v", verdict)
+		t.Fatalf("got %+v; want no refusal", verdict)
 	}
 	at = member.ServerAddress{Ref: at.Ref, Move: 6, Address: porttest.Address(t)}
 	known.set(at)
@@ -96,7 +96,7 @@ func TestNameOfAnotherProcess(t *testing.T) {
 	check := func() {
 		t.Helper()
 		if verdict := a.Check(t.Context(), b.SelfReport()); verdict != (Refusal{}) {
-			t.Fatalf("%+v", verdict)
+			t.Fatalf("got %+v; want no refusal", verdict)
 		}
 	}
 	check()
@@ -209,7 +209,7 @@ func TestRepeatedRefusalsAreLoggedOnce(t *testing.T) {
 		p.LogRefusal("b", why)
 	}
 	if strings.Count(log.String(), "\n") != 3 {
-		t.Error(log.String())
+		t.Errorf("got %v; want three lines", log.String())
 	}
 }
 
@@ -236,7 +236,7 @@ func TestQueryChecksWhoResponds(t *testing.T) {
 	known.set(startPeer(t, t.TempDir(), "wiped", member.ClusterID{}, known).serverAddress())
 	for id, want := range map[string]bool{"b": true, "absent": false, "wiped": false} {
 		if _, err := a.Query(t.Context(), id, RequestIdentify, fsm.Check{}); (err == nil) != want {
-			t.Errorf("%s: %v", id, err)
+			t.Errorf("%s: got %v; want success: %t", id, err, want)
 		}
 	}
 }

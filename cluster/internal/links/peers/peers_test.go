@@ -148,7 +148,7 @@ func TestPeersOfOneCluster(t *testing.T) {
 	}
 	require.NoError(t, errors.Join(a.open(t, b), b.open(t, a)))
 	if c := <-b.streams; c.Peer.ID != "a" || c.Kind != transport.KindRaft {
-		t.Fatal(c.Peer, c.Kind)
+		t.Fatalf("got %v, %v; want a Raft stream from a", c.Peer, c.Kind)
 	} else {
 		c.Close()
 	}
@@ -259,7 +259,7 @@ func TestPreambles(t *testing.T) {
 	buf.WriteString("what follows")
 	var got Report
 	if err := readPreamble(&buf, &got); err != nil || !reflect.DeepEqual(got, said) {
-		t.Fatal(got, err)
+		t.Fatalf("got %v, %v; want %v", got, err, said)
 	}
 	if buf.String() != "what follows" {
 		t.Fatalf("read too far: %q is left", buf.String())

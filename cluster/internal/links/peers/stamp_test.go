@@ -16,7 +16,7 @@ func TestPeersClockAdvances(t *testing.T) {
 		time.Sleep(time.Hour)
 		p.noteStamp("b", stamp{})
 		if now, known := p.Clock("b"); !known || now != 5+api.WallTime(time.Hour) {
-			t.Errorf("%d, %t", now, known)
+			t.Errorf("got %d, %t; want the clock an hour later", now, known)
 		}
 	})
 }

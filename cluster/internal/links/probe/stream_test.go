@@ -17,7 +17,7 @@ func TestFormat(t *testing.T) {
 	m, err := decode(frameMessage, []byte(`{"of_a_later_build":1,`+example[1:]))
 	require.NoError(t, err)
 	if text, _ := json.Marshal(m); string(text) != example {
-		t.Errorf("%s", text)
+		t.Errorf("got %s; want %q", text, example)
 	}
 	for _, bad := range []string{
 		`{`, `{"priority":101}`, `{"write_ns":-1}`, `{"delay_ns":9000000000000000000}`, `{"links":{"":{}}}`,
@@ -45,7 +45,7 @@ func FuzzMessage(f *testing.F) {
 		view.Ranks()
 		new(placement.Judge).Decide(0, &view, m.Move)
 		if view.CommitTime("a") < 0 || !m.Move.After(placement.Memory/2).Next(placement.Undone, "b").Valid() {
-			t.Errorf("%+v", m)
+			t.Errorf("got %+v; want a commit time and a next move that are valid", m)
 		}
 	})
 }

@@ -18,7 +18,7 @@ func TestNodeWithoutSpaceDoesNotLead(t *testing.T) {
 	diskOf(b).space.Low = true
 	err := a.TimeoutNow(testAddress("b").Server(), b.LocalAddr(), &raft.TimeoutNowRequest{}, new(raft.TimeoutNowResponse))
 	if err == nil || !strings.Contains(err.Error(), errDiskLow.Error()) {
-		t.Fatal(err)
+		t.Fatalf("got %v; want %q", err, errDiskLow)
 	}
 	asked := make(chan error, 1)
 	ask := func() {

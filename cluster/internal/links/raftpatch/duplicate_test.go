@@ -34,7 +34,7 @@ func TestDuplicateSnapshot(t *testing.T) {
 	select {
 	case got := <-sendSnapshot(a, b, 5):
 		if !got.Success || got.Term != 7 {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v; want success in term 7", got)
 		}
 	case <-b.Consumer():
 		t.Fatal("raft gets it again")
@@ -47,7 +47,7 @@ func TestDuplicateSnapshot(t *testing.T) {
 	_, _ = io.Copy(io.Discard, rpc.Reader)
 	rpc.Respond(&raft.InstallSnapshotResponse{Term: 7, Success: true}, nil)
 	if got := <-answered; !got.Success {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v; want success", got)
 	}
 }
 

@@ -98,7 +98,7 @@ func TestHeartbeatsWhileEntriesAreWritten(t *testing.T) {
 	write := <-b.Consumer() // and writes
 	for range 3 {
 		if got := <-heartbeat(a, b, heartbeatOf("a", 7)); got.Term != 7 || got.Success {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v; want the response of a busy member in term 7", got)
 		}
 	}
 	other := heartbeat(c, b, heartbeatOf("c", 8))
@@ -108,7 +108,7 @@ func TestHeartbeatsWhileEntriesAreWritten(t *testing.T) {
 	}
 	write.Respond(&raft.AppendEntriesResponse{Term: 7, Success: true}, nil)
 	if got := <-stored; !got.Success {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v; want success", got)
 	}
 	rpc := <-b.Consumer()
 	if q := rpc.Command.(*raft.AppendEntriesRequest); q.Term != 8 {
@@ -116,7 +116,7 @@ func TestHeartbeatsWhileEntriesAreWritten(t *testing.T) {
 	}
 	rpc.Respond(&raft.AppendEntriesResponse{Term: 8, Success: true}, nil)
 	if got := <-other; !got.Success {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v; want success", got)
 	}
 	confirmed := heartbeat(a, b, heartbeatOf("a", 8))
 	select {
@@ -126,6 +126,6 @@ func TestHeartbeatsWhileEntriesAreWritten(t *testing.T) {
 		t.Fatal("raft gets no heartbeat")
 	}
 	if got := <-confirmed; !got.Success {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v; want success", got)
 	}
 }

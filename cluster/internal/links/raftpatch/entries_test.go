@@ -123,7 +123,7 @@ func TestOnlySyncedEntriesAreSentAsCommitted(t *testing.T) {
 		q := &raft.AppendEntriesRequest{LeaderCommitIndex: c.sent}
 		o.boundSent(q)
 		if q.LeaderCommitIndex != c.want {
-			t.Errorf("%+v: %d", c, q.LeaderCommitIndex)
+			t.Errorf("%+v: got %d; want %d", c, q.LeaderCommitIndex, c.want)
 		}
 	}
 }

@@ -56,7 +56,7 @@ func TestHeartbeatsWhileASnapshotIsInstalled(t *testing.T) {
 	a, b, c := three[0], three[1], three[2]
 	lives := func() {
 		if got := <-heartbeat(a, b, heartbeatOf("a", 7)); got.Term != 7 || got.Success {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v; want the response of a busy member in term 7", got)
 		}
 	}
 	sent, taken := make(chan error, 1), make(chan struct{})
@@ -68,7 +68,7 @@ func TestHeartbeatsWhileASnapshotIsInstalled(t *testing.T) {
 	install := <-b.Consumer()
 	close(taken)
 	if got, err := io.ReadAll(install.Reader); err != nil || string(got) != content {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("got %q, %v; want %q", got, err, content)
 	}
 	later, other := heartbeat(a, b, heartbeatOf("a", 8)), heartbeat(c, b, heartbeatOf("c", 7))
 	lives() // and the snapshot is restored slowly
@@ -119,7 +119,7 @@ func TestWhichHeartbeatsGetResponses(t *testing.T) {
 		{"a vote", &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte("a")}, Term: 7}, false},
 	} {
 		if got := isHeartbeatFrom(writer{7, []byte(testAddress("a").Server())}, c.request); got != c.want {
-			t.Errorf("%s: %v", c.what, got)
+			t.Errorf("%s: got %v; want %v", c.what, got, c.want)
 		}
 	}
 }
@@ -158,17 +158,17 @@ func TestRaftStreamWaitsForAnInstall(t *testing.T) {
 	}
 	late()
 	if _, err := s.Read(make([]byte, 1)); err == nil || !os.IsTimeout(err) {
-		t.Fatal(err)
+		t.Fatalf("got %v; want a timeout", err)
 	}
 	layer.followers[testAddress("b").Server()] = followerState{installing: time.Now().Add(-2 * time.Hour)}
 	if _, err := s.Read(make([]byte, 1)); err == nil || !os.IsTimeout(err) {
-		t.Fatal(err)
+		t.Fatalf("got %v; want a timeout", err)
 	}
 	layer.followers[testAddress("b").Server()] = followerState{installing: time.Now()}
 	late()
 	go there.Write([]byte("!"))
 	if n, err := s.Read(make([]byte, 1)); n != 1 || err != nil {
-		t.Fatal(n, err)
+		t.Fatalf("got %v, %v; want one byte", n, err)
 	}
 }
 
@@ -192,7 +192,7 @@ func TestRaftStreamWritesSlowly(t *testing.T) {
 	slow := new(slowConn)
 	s := &raftStream{Conn: slow, layer: newStreamLayer(Options{Timeout: time.Second})}
 	if n, err := s.Write([]byte(content)); n != len(content) || err != nil || slow.got.String() != content {
-		t.Fatal(n, err, slow.got.String())
+		t.Fatalf("got %v, %v, %v; want the whole content written", n, err, slow.got.String())
 	}
 }
 
@@ -207,7 +207,7 @@ func TestSnapshotOfALeaderThatVanishes(t *testing.T) {
 		readerAfter{strings.NewReader(content), func() { <-back.Done() }})
 	install := <-b.Consumer()
 	if got, err := io.ReadAll(install.Reader); err == nil {
-		t.Fatalf("%q", got)
+		t.Fatalf("got %q; want an error", got)
 	}
 	install.Respond(&raft.InstallSnapshotResponse{}, nil)
 }

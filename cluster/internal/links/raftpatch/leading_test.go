@@ -144,7 +144,7 @@ func TestLeaderIsSilentWhileItsDiskStalls(t *testing.T) {
 				t.Errorf("%s: sent before another node could campaign", kind)
 			}
 			if err := <-sent; err != nil {
-				t.Errorf("%s: %v", kind, err)
+				t.Errorf("%s: got %v; want no error", kind, err)
 			}
 			synctest.Wait()
 			if received.Load() != 1 {

@@ -81,7 +81,7 @@ func TestHeartbeatsGoThroughTheMainLoop(t *testing.T) {
 	select {
 	case rpc := <-b.Consumer():
 		if rpc.Command.(*raft.AppendEntriesRequest).Term != 7 {
-			t.Error(rpc.Command)
+			t.Errorf("got %v; want the request of term 7", rpc.Command)
 		}
 		rpc.Respond(&raft.AppendEntriesResponse{}, nil)
 	case <-beside:
@@ -103,7 +103,7 @@ func TestRaftTransportCloses(t *testing.T) {
 	two := newTransports(t, "a", "b")
 	a, b := two[0], two[1]
 	if a.LocalAddr() != a.layer.Self.Raft() || a.layer.Addr().Network() != "tcp" {
-		t.Fatal(a.LocalAddr())
+		t.Fatalf("got %v; want the node's Raft address, over TCP", a.LocalAddr())
 	}
 	out, err := a.layer.Dial(b.LocalAddr(), time.Second)
 	require.NoError(t, err)
@@ -114,7 +114,7 @@ func TestRaftTransportCloses(t *testing.T) {
 		t.Fatal("the peer does not notice")
 	}
 	if _, err := b.layer.Accept(); !errors.Is(err, net.ErrClosed) {
-		t.Fatal(err)
+		t.Fatalf("got %v; want ErrClosed", err)
 	}
 	if _, err := b.layer.Dial(a.LocalAddr(), time.Second); err == nil {
 		t.Fatal("dialed after Close")
@@ -151,7 +151,7 @@ func TestAllStreamsOfAMemberClose(t *testing.T) {
 	}
 	moved, other := testAddress("b").Ref, testAddress("c").Ref
 	if len(open[moved.Server()]) != 2*raftPool || len(open[other.Server()]) != raftPool {
-		t.Fatal(open)
+		t.Fatalf("got %v; want both directions for the moved member, and one for the other", open)
 	}
 	for s := range a.layer.open {
 		s.boot = api.Nonce{Hi: 1}
@@ -183,7 +183,7 @@ func TestRaftTransportIsFull(t *testing.T) {
 		t.Fatal("left open")
 	}
 	if len(layer.open) != raftBacklog {
-		t.Fatal(len(layer.open))
+		t.Fatalf("got %v; want %v", len(layer.open), raftBacklog)
 	}
 	layer.Close()
 }

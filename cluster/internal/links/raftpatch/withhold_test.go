@@ -65,7 +65,7 @@ func TestLostVoteIsWithheld(t *testing.T) {
 		future, piped := p.AppendEntries(q, new(raft.AppendEntriesResponse))
 		if c.sent {
 			if err := errors.Join(single, piped, future.Error()); err != nil {
-				t.Fatalf("%s: %v", c.what, err)
+				t.Fatalf("%s: got %v; want no error", c.what, err)
 			}
 			<-received
 			<-received

@@ -17,6 +17,6 @@ func TestSuccessorIsBestPlaced(t *testing.T) {
 	}
 	f := fleet{replicas: []Replica{voter("far", 2, time.Hour), voter("near", 1, time.Minute), voter("new", 0, 0)}}
 	if step, _ := f.transfer(); step.ID != "near" {
-		t.Error(step)
+		t.Errorf("got %v; want a transfer to near", step)
 	}
 }

@@ -290,12 +290,12 @@ func wantFormed(t *testing.T, nodes ...*testNode) {
 		select {
 		case err := <-n.formed:
 			if err != nil {
-				t.Fatalf("%s: %v", n.cfg.ID, err)
+				t.Fatalf("%s: got %v; want no error", n.cfg.ID, err)
 			}
 		case err := <-n.failed:
 			t.Fatalf("%s failed: %v", n.cfg.ID, err)
 		case <-time.After(clustertest.Timeout):
-			t.Fatalf("%s: %s", n.cfg.ID, n.driver.Status())
+			t.Fatalf("%s: got %s; want the cluster to form in time", n.cfg.ID, n.driver.Status())
 		}
 		if status := n.driver.Status(); status != "" {
 			t.Errorf("%s: still %q", n.cfg.ID, status)
@@ -545,7 +545,7 @@ func TestWipedInitialMemberIsNotAdmitted(t *testing.T) {
 	if r, err := bootstrapper.peers.Ask(t.Context(), who.Address, peers.Request{
 		Kind: peers.RequestAdmit, From: bootstrapper.peers.SelfReport(), Member: who.Ref,
 	}); err != nil || r.Refusal != (peers.Refusal{}) {
-		t.Fatal(r.Refusal, err)
+		t.Fatalf("got %v, %v; want no refusal", r.Refusal, err)
 	}
 	clustertest.Until(t, func() bool { return bootstrapper.addMember(who) == nil || second.addMember(who) == nil },
 		func() string { return "the new disk was not added" })
@@ -574,7 +574,7 @@ func TestReplacedInitialMemberMustBeVoter(t *testing.T) {
 	require.NoError(t, bootstrapper.table.Raft().AddNonvoter(disk.Server(), disk.Raft(), 0, time.Second).Error())
 	if err := bootstrapper.driver.AddInitialMember(t.Context(), lost); err == nil ||
 		!strings.Contains(err.Error(), "not a voter yet") {
-		t.Error(err)
+		t.Errorf("got %v; want an error with %q", err, "not a voter yet")
 	}
 }
 
@@ -675,10 +675,10 @@ func TestCopiedDirectoryIsRefused(t *testing.T) {
 	t.Run("the original stays", func(t *testing.T) {
 		wantFormed(t, nodes[2])
 		if err := nodes[0].table.Raft().VerifyLeader().Error(); err != nil && !errors.Is(err, raft.ErrNotLeader) {
-			t.Fatal(err)
+			t.Fatalf("got %v; want success or ErrNotLeader", err)
 		}
 		if len(nodes[2].failed) != 0 {
-			t.Fatal(<-nodes[2].failed)
+			t.Fatalf("got %v; want no failure", <-nodes[2].failed)
 		}
 	})
 }
@@ -779,13 +779,13 @@ func TestDriverRefusesStrangers(t *testing.T) {
 	require.NoError(t, stranger.Save(admitted))
 	r, err := p.Ask(t.Context(), a.peers.Address, peers.Request{Kind: peers.RequestChange, From: p.SelfReport()})
 	if err != nil || !strings.Contains(r.Refusal.Reason, "without a step") {
-		t.Error(r.Refusal, err)
+		t.Errorf("got %v, %v; want a refusal for the missing step", r.Refusal, err)
 	}
 
 	// Nor can it compare states while it is in the cluster but not a member.
 	r, err = p.Ask(t.Context(), a.peers.Address, peers.Request{Kind: peers.RequestCompare, From: p.SelfReport()})
 	if err != nil || !strings.Contains(r.Refusal.Reason, "only with members") {
-		t.Error(r.Refusal, err)
+		t.Errorf("got %v, %v; want a refusal of non-members", r.Refusal, err)
 	}
 
 	// A copy of a member's disk is not at the address that it announces, so it cannot change the
@@ -801,7 +801,7 @@ func TestDriverRefusesStrangers(t *testing.T) {
 		q.From = p.SelfReport()
 		r, err := p.Ask(t.Context(), a.peers.Address, q)
 		if err != nil || !strings.Contains(r.Refusal.Reason, "this node's advertised address") || r.Refusal.Final() {
-			t.Errorf("%s: %+v %v", q.Kind, r.Refusal, err)
+			t.Errorf("%s: got %+v %v; want a temporary refusal because of the address", q.Kind, r.Refusal, err)
 		}
 	}
 
@@ -825,7 +825,7 @@ func TestDriverRefusesStrangers(t *testing.T) {
 	wantFormed(t, b)
 	if _, err := a.peers.Dial(t.Context(), transport.KindControl, b.peers.Address); !strings.Contains(fmt.Sprint(err),
 		"another cluster") {
-		t.Error(err)
+		t.Errorf("got %v; want a text with %q", err, "another cluster")
 	}
 }
 

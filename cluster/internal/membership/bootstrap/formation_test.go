@@ -175,7 +175,7 @@ func TestFormationPromise(t *testing.T) {
 	f := testFormation("n3", "")
 	f.expect = 0
 	if _, refusal := f.promise(0, testReport("n2", "n2")); !strings.Contains(refusal, "does not form a cluster") {
-		t.Error(refusal)
+		t.Errorf("got %v; want a text with %q", refusal, "does not form a cluster")
 	}
 }
 
@@ -193,11 +193,11 @@ func TestFormationAdmit(t *testing.T) {
 		}
 		next, refusal := f.admit(r, f.self.Ref)
 		if refusal != "" || next.Cluster != r.Cluster {
-			t.Error(next, refusal)
+			t.Errorf("got %v, %v; want admission to the cluster", next, refusal)
 		}
 		f.saved(next)
 		if again, refusal := f.admit(r, f.self.Ref); refusal != "" || !again.Equal(next) {
-			t.Error(again, refusal)
+			t.Errorf("got %v, %v; want the same admission again", again, refusal)
 		}
 		r.Cluster = member.ClusterID{8}
 		if again, refusal := f.admit(r, f.self.Ref); refusal == "" || !again.Equal(next) {
@@ -257,7 +257,7 @@ func TestFormationWaitingFor(t *testing.T) {
 	got := f.waitingFor(time.Second + stuckAfter + 1)
 	if !strings.Contains(got, "n1, which does not respond") ||
 		!strings.Contains(got, "empty the data directories of all nodes") {
-		t.Error(got)
+		t.Errorf("got %v; want the silent node, and the way out", got)
 	}
 }
 
@@ -272,13 +272,13 @@ func TestFormationAddresses(t *testing.T) {
 	f.observe(0, r)
 	if got := f.addresses(); len(got) != 2+hintsMax || !slices.Contains(got, "seed:1") ||
 		!slices.Contains(got, testAddress("n4")) || slices.Contains(got, testAddress("n3")) {
-		t.Errorf("%d: %v", len(got), got)
+		t.Errorf("got %d: %v; want the seed, n4 and a limited number of hints, without n3", len(got), got)
 	}
 	if got := f.report(0).KnownPeers; !slices.Equal(got, []string{testAddress("n4")}) {
-		t.Error(got)
+		t.Errorf("got %v; want only n4", got)
 	}
 	f.observe(stuckAfter+1, testReport("n5", ""))
 	if got := f.addresses(); !slices.Equal(got, []string{testAddress("n5"), "seed:1"}) {
-		t.Error(got)
+		t.Errorf("got %v; want only n5 and the seed", got)
 	}
 }

@@ -63,7 +63,7 @@ func TestWitnessPreventsBootstrap(t *testing.T) {
 	}
 	f.observe(time.Hour, testReport("n3", ""))
 	if !takesPart(f) {
-		t.Error(f.waitingFor(time.Hour))
+		t.Errorf("got %v; want the node to take part", f.waitingFor(time.Hour))
 	}
 }
 
@@ -85,13 +85,13 @@ func TestAwaitBackupEndsTheMemory(t *testing.T) {
 	f := witness("n8", "")
 	f.awaitBackup = true
 	if !takesPart(f) {
-		t.Error(f.waitingFor(time.Hour))
+		t.Errorf("got %v; want the node to take part", f.waitingFor(time.Hour))
 	}
 	proposer := testFormation("n1", "n1")
 	for _, r := range []peers.Report{f.report(0), testReport("n4", "n1"), testReport("n5", "n1")} {
 		proposer.observe(0, r)
 	}
 	if next, _ := proposer.step(0); !next.Cluster.Known() || !next.AwaitBackup {
-		t.Errorf("%+v", next)
+		t.Errorf("got %+v; want a cluster that awaits the backup", next)
 	}
 }

@@ -100,7 +100,7 @@ func TestGossipFilter(t *testing.T) {
 		"with a label as such": append(bytes.Clone(label), seal(key, ping, []byte("x"))...),
 	} {
 		if err := f.packet(b); !errors.Is(err, errGossip) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v; want errGossip", name, err)
 		}
 	}
 }

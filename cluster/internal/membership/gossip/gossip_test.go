@@ -59,6 +59,6 @@ func TestRefusedGossipIsLogged(t *testing.T) {
 		l.refused(from, errNoLabel)
 	}
 	if strings.Count(lines.String(), "\n") != 2 {
-		t.Error(lines.String())
+		t.Errorf("got %v; want two lines", lines.String())
 	}
 }

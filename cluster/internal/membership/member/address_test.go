@@ -9,7 +9,7 @@ func TestDialableAddresses(t *testing.T) {
 		"0.0.0.0:7600": false, "[::]:7600": false, ":7600": false, "node:0": false, "node:65536": false, "node": false,
 	} {
 		if err := ValidAddress(address, Dialable); (err == nil) != dialable {
-			t.Errorf("%s: %v", address, err)
+			t.Errorf("%s: got %v; want dialable: %t", address, err, dialable)
 		}
 	}
 }

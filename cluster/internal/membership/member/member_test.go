@@ -26,7 +26,7 @@ func TestServerAddress(t *testing.T) {
 		"n1/" + instance + "+18446744073709551616@a:1",
 	} {
 		if got := ParseServerAddress(raft.ServerAddress(text)); got != (ServerAddress{}) {
-			t.Errorf("%s: %+v", text, got)
+			t.Errorf("%s: got %+v; want the zero address", text, got)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 func TestNameOfSeveralNodes(t *testing.T) {
 	if got := withPort([]string{"10.0.0.1", "10.0.0.2", "::1"}, "76"); !slices.Equal(got,
 		[]string{"10.0.0.1:76", "10.0.0.2:76", "[::1]:76"}) {
-		t.Errorf("%v", got)
+		t.Errorf("got %v; want each address with the port", got)
 	}
 	if got := withPort(slices.Repeat([]string{"10.0.0.1"}, 99), "76"); len(got) != resolvedMax {
 		t.Errorf("%d addresses of one name", len(got))
@@ -19,7 +19,7 @@ func TestNameOfSeveralNodes(t *testing.T) {
 	}
 	for _, same := range []string{"10.0.0.1:7600", "[::1]:7600", "nowhere"} {
 		if got := Resolve(t.Context(), same); !slices.Equal(got, []string{same}) {
-			t.Errorf("%s: %v", same, got)
+			t.Errorf("%s: got %v; want it unchanged", same, got)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func TestStarvationIsNoLoss(t *testing.T) {
 		r.Add(now+beat, ms, i%2*lateBy)
 	}
 	if got := r.Link(); got.Loss > 0 {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v; want no loss", got)
 	}
 }
 

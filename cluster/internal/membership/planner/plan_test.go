@@ -102,7 +102,7 @@ func TestStepIsForOneDisk(t *testing.T) {
 	now := cluster("n1* n2 n3!")
 	steps, err := Plan(now, admin.MemberChange{Action: admin.ReplaceMember, Old: "n3", ID: "n3", Address: "n3:1"})
 	if err != nil || steps[0].Action != Remove || steps[0].Done(now) {
-		t.Fatalf("%v, %v", steps, err)
+		t.Fatalf("got %v, %v; want a removal that is still to be done", steps, err)
 	}
 	now[2].Instance, now[2].Alive = member.Instance{Lo: 2}, true
 	if err := steps[0].Check(now); !steps[0].Done(now) || err == nil {
@@ -160,7 +160,7 @@ func FuzzPlan(f *testing.F) {
 func TestJoinDoesNotReplaceAMember(t *testing.T) {
 	step := Step{Action: Join, ID: "n2", Address: "elsewhere:1"}
 	if now := cluster("n1* n2 n3"); step.Done(now) || !errors.Is(step.Check(now), backend.ErrRefused) {
-		t.Errorf("%v: %v", step, step.Check(now))
+		t.Errorf("%v: got %v; want ErrRefused", step, step.Check(now))
 	}
 }
 

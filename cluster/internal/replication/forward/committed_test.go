@@ -43,7 +43,7 @@ func TestReadIndex(t *testing.T) {
 			_ = leader.Write(frameCommitted, appendCommitted(nil, Committed{7, 3, 0}, 0)) // a notice
 			synctest.Wait()
 			if len(answers) > 0 {
-				t.Fatalf("%+v", <-answers)
+				t.Fatalf("got %+v; want no response", <-answers)
 			}
 			_ = leader.Write(frameCommitted, appendCommitted(nil, want.Committed, uint64(i+2)))
 			if got := <-answers; got != want {
@@ -68,7 +68,7 @@ func TestServerAnnouncesCommits(t *testing.T) {
 		want := func(what Committed, read uint64) {
 			kind, body, err := receive.Read()
 			if err != nil || kind != frameCommitted {
-				t.Fatal(kind, err)
+				t.Fatalf("got %v, %v; want %v", kind, err, frameCommitted)
 			}
 			if c, number, err := decodeCommitted(body); err != nil || c != what || number != read {
 				t.Errorf("%+v for read %d, %v", c, number, err)

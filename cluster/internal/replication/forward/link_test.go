@@ -350,7 +350,7 @@ func TestLinkTakesOutcomes(t *testing.T) {
 		_ = transport.NewFrameWriter(end.conn).Write(frameOutcomes, body)
 		synctest.Wait()
 		if len(l.all) != 1 || l.all[0].result != answer.Result {
-			t.Errorf("%+v", l.all)
+			t.Errorf("got %+v; want the leader's response, once", l.all)
 		}
 		if len(f.events) != 3 || f.events[2] != event {
 			t.Errorf("events: %+v", f.events)

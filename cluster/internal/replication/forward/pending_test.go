@@ -209,7 +209,7 @@ func TestDuplicatesAreNotDivergence(t *testing.T) {
 		b.leaderAt(leader.at, leader.pos, c, repeat)
 		b.want(l, repeat)
 		if err := b.applyAt(25, 0, c, first); err != nil {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("%s: got %v; want no error", name, err)
 		}
 		if err := b.applyAt(leader.at, leader.pos, c, repeat); err != nil || b.size() != 0 {
 			t.Fatalf("%s: %v, %d kept", name, err, b.size())
@@ -577,7 +577,7 @@ func TestFailedEntryHasUnknownOutcomes(t *testing.T) {
 	}
 	b.Respond(err)
 	if len(waits.all) != 1 || !errors.Is(waits.all[0].err, lockapi.ErrUnknown) || waits.all[0].result != (api.Result{}) {
-		t.Errorf("%+v", waits.all)
+		t.Errorf("got %+v; want ErrUnknown without a result", waits.all)
 	}
 	b.want(was, ok)
 }

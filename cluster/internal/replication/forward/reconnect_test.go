@@ -51,7 +51,7 @@ func TestRefusalCountsOnce(t *testing.T) {
 		require.NoError(t, end.conn.Close())
 		time.Sleep(time.Second)
 		if got := f.Pending.Counts(); got != (pendingCounts{Waiting: 1, ResentRoute: 1, ResentRefused: 1}) {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v; want one resend for the route, and one for the refusal", got)
 		}
 	})
 }

@@ -61,7 +61,7 @@ func TestFramesRespectTheirLimits(t *testing.T) {
 			t.Error("a closed stream took a command")
 		}
 		if _, _, err := r.Read(); !errors.Is(err, io.EOF) {
-			t.Error(err)
+			t.Errorf("got %v; want io.EOF", err)
 		}
 	})
 }
@@ -192,7 +192,7 @@ func TestServerClosesInvalidStreams(t *testing.T) {
 				_, send, receive, end := serving(t, func(*Stream, []fsm.Encoded) bool { return false })
 				_ = send.Write(frame.kind, frame.body)
 				if _, _, err := receive.Read(); !errors.Is(err, io.EOF) {
-					t.Error(err)
+					t.Errorf("got %v; want io.EOF", err)
 				}
 				if err := end(); err == nil {
 					t.Error("ended without a reason")
@@ -235,7 +235,7 @@ func TestServerChecksWhatItProposes(t *testing.T) {
 		if rest, at, err := takeOutcome(body, &o); err != nil || len(rest) != 0 ||
 			at != (tag{sum: api.Sum(api.AppendCommand(nil, bad))}) || o.Key != bad.Key() ||
 			o.Result.Status != api.StatusInvalid {
-			t.Errorf("%+v, %v", o, err)
+			t.Errorf("got %+v, %v; want StatusInvalid for the malformed command", o, err)
 		}
 		synctest.Wait() // the response is sent before the other commands arrive
 		if len(proposed) != 1 || !bytes.Equal(proposed[0].Raw, api.AppendCommand(nil, clustertest.Release(1, 2))) {
@@ -279,7 +279,7 @@ func TestPongDecodes(t *testing.T) {
 	}
 	term, at, got, err := decodePong(appendPong(nil, 300, 1<<40, []string{"a", "node-2"}))
 	if err != nil || term != 300 || at != 1<<40 || len(got) != 2 || got[1] != "node-2" {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("got %q, %v; want what was encoded", got, err)
 	}
 }
 

@@ -76,7 +76,7 @@ func TestEveryGainCreatesAProposer(t *testing.T) {
 		}
 		before := c.Current()
 		if before.ID != "me" || before.Address != "me:1" {
-			t.Errorf("%+v", before)
+			t.Errorf("got %+v; want this node as the leader", before)
 		}
 		c.gains <- true
 		second := c.currentProposer()
@@ -168,7 +168,7 @@ func TestCurrentLeaderFollowsRaft(t *testing.T) {
 		c.moved <- raft.Observation{}
 		<-first.Changed
 		if at := c.Current(); at.ID != "other" || at.Address != "other:1" {
-			t.Errorf("%+v", at)
+			t.Errorf("got %+v; want the other node as the leader", at)
 		}
 		second := c.Current()
 		c.moved <- raft.Observation{}
@@ -180,7 +180,7 @@ func TestCurrentLeaderFollowsRaft(t *testing.T) {
 		c.moved <- raft.Observation{}
 		<-second.Changed
 		if at := c.Current(); at.ID != "" || at.Proposer != nil {
-			t.Errorf("%+v", at)
+			t.Errorf("got %+v; want no leader", at)
 		}
 		c.close()
 		c.setLeading(true)

@@ -57,7 +57,7 @@ func TestCostlyCommandsDoNotDelayOthers(t *testing.T) {
 		close(blocked)
 		synctest.Wait()
 		if err := r.end(); err != errDeposed {
-			t.Error(err)
+			t.Errorf("got %v; want %v", err, errDeposed)
 		}
 		if got := r.machine.View().LastToken() - first; got != costly+cheap {
 			t.Errorf("%d commands had effect, want %d", got, costly+cheap)
@@ -253,7 +253,7 @@ func TestCommandsKeepTheirOrder(t *testing.T) {
 		}
 	}
 	if len(order) != sent || !slices.IsSorted(order) {
-		t.Errorf("%v", order)
+		t.Errorf("got %v; want all %d commands in order", order, sent)
 	}
 }
 

@@ -36,7 +36,7 @@ func TestChangesOfAnInstalledState(t *testing.T) {
 	require.NoError(t, err)
 	if all, err := early.Next(now, make([]api.Change, 0, 10)); err != nil || len(all) != 6 ||
 		all[0].Name != "n2" || all[5].Index != 4 {
-		t.Errorf("%+v, %v", all, err)
+		t.Errorf("got %+v, %v; want six changes, from n2 to entry 4", all, err)
 	}
 	late, err := other.Changes.Follow(0)
 	require.NoError(t, err)

@@ -79,7 +79,7 @@ func TestMachineRespondsToCallers(t *testing.T) {
 	m.SetProposing(true)
 	out, ok := m.run(fsm.Check{}, openCommand(2), openCommand(3)).(*Applied)
 	if !ok || len(out.Outcomes) != 2 || out.Facts.Applied != 2 || !out.Facts.HasDue {
-		t.Errorf("%+v", out)
+		t.Errorf("got %+v; want two outcomes of entry 2, and a deadline", out)
 	}
 	kept := out.Outcomes[1]
 	m.run(fsm.Check{}, openCommand(4), openCommand(5))
@@ -197,7 +197,7 @@ func TestMachineNoticesEndlessInstalls(t *testing.T) {
 	}
 	if err := m.Restore(io.NopCloser(bytes.NewReader(b.Bytes()))); !errors.Is(err, failure.ErrStuck) ||
 		!errors.Is(m.failure, failure.ErrStuck) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v; want ErrStuck, and a failed node", err)
 	} else if strings.Contains(err.Error(), "too slow") {
 		t.Errorf("a restore of nothing is not slow: %v", err)
 	}
@@ -229,7 +229,7 @@ func TestViewAt(t *testing.T) {
 	m.run(fsm.Check{}, openCommand(1))
 	due := m.Facts().Due
 	if v := m.ViewAt(due - 1); v == nil || v.Now() != due-1 || v.Applied() != 1 {
-		t.Errorf("%+v", v)
+		t.Errorf("got %+v; want a view of entry 1 just before the expiry", v)
 	}
 	if v := m.ViewAt(0); v.Now() != m.Facts().Now {
 		t.Errorf("it is of %v", v.Now())

@@ -23,7 +23,7 @@ func TestMachineComparesTheChain(t *testing.T) {
 	m.run(right, openCommand(3)) // an older entry is checked too
 	m.run(fsm.Check{Index: 1 << 30, Hash: 1})
 	if d := m.Mismatch(); d != nil {
-		t.Fatal(d.Why)
+		t.Fatalf("got %v; want no mismatch", d.Why)
 	}
 	m.SetProposing(true)
 	answered := len(m.responded)
@@ -160,7 +160,7 @@ func TestQuorumResult(t *testing.T) {
 	} {
 		counted := tally{voters: c.voters, agree: names(c.agree), disagree: names(c.contrary), witnessed: c.witnessed}
 		if got := counted.result(); got != c.want {
-			t.Errorf("%+v: %d", c, got)
+			t.Errorf("%+v: got %d; want %d", c, got, c.want)
 		}
 	}
 }

@@ -56,7 +56,7 @@ func TestEntryAfterASnapshot(t *testing.T) {
 	}
 	m.SetProposing(true)
 	if out := m.run(fsm.Check{}, openCommand(2)).(*Applied); out.Before != 0 || len(out.Costs) != 1 {
-		t.Errorf("%+v", out)
+		t.Errorf("got %+v; want no earlier term, and one cost", out)
 	}
 }
 
@@ -108,7 +108,7 @@ func TestDataOfAnotherBuildIsNotCorrupt(t *testing.T) {
 	for cause, corrupt := range map[error]bool{api.ErrLevel: false, api.ErrFormat: false, io.ErrUnexpectedEOF: true} {
 		err := unreadable("snapshot", cause)
 		if !errors.Is(err, cause) || errors.Is(err, failure.ErrCorrupt) != corrupt {
-			t.Error(err)
+			t.Errorf("got %v; want %v, and corrupt: %t", err, cause, corrupt)
 		}
 	}
 }

@@ -113,7 +113,7 @@ func TestSlowReaderGetsEveryEvent(t *testing.T) {
 		}
 	}
 	if o := <-sub.Events; o.Kind != api.OutcomeEnded {
-		t.Errorf("%+v", o)
+		t.Errorf("got %+v; want the session's end", o)
 	}
 	if _, open := <-sub.Events; open {
 		t.Error("open after the end")

@@ -143,7 +143,7 @@ func TestLimit(t *testing.T) {
 		// On a busy host, the limit can come before the trap.
 		result, err := Run(newGrant(time.Hour), c)
 		if err != nil || result != want && (result.Code != 143 || !result.TimedOut) {
-			t.Errorf("%s: %+v, %v", script, result, err)
+			t.Errorf("%s: got %+v, %v; want %+v, or the end of a time limit", script, result, err, want)
 		}
 	}
 }
@@ -152,7 +152,7 @@ func TestCodes(t *testing.T) {
 	for script, want := range map[string]int{"exit 0": 0, "exit 3": 3, "kill -KILL $$": 137, "kill -TERM $$": 143} {
 		result, err := Run(newGrant(time.Hour), shell(script))
 		if err != nil || result != (Result{Code: want, Signaled: want > 128}) {
-			t.Errorf("%s: %+v, %v", script, result, err)
+			t.Errorf("%s: got %+v, %v; want code %d", script, result, err, want)
 		}
 	}
 }
@@ -210,7 +210,7 @@ func TestSIGTERMBeforeValidityEnds(t *testing.T) {
 		t.Errorf("the command said %q", got)
 	}
 	if result := awaitEnd(t, done); result != (Result{Code: 5, Lost: true}) {
-		t.Errorf("%+v", result)
+		t.Errorf("got %+v; want code 5, and a lost lock", result)
 	}
 }
 
@@ -223,7 +223,7 @@ func TestSIGKILLAtEndOfValidity(t *testing.T) {
 	grandchild := readLine(t, out)
 	g.renew(100 * time.Millisecond)
 	if result := awaitEnd(t, done); result != (Result{Code: 137, Signaled: true, Lost: true}) {
-		t.Errorf("%+v", result)
+		t.Errorf("got %+v; want SIGKILL, and a lost lock", result)
 	}
 	awaitDeath(t, grandchild)
 }
@@ -238,7 +238,7 @@ func TestImmediateSIGKILLAfterExpiry(t *testing.T) {
 	readLine(t, out)
 	g.renew(-time.Millisecond)
 	if result := awaitEnd(t, done); result != (Result{Code: 137, Signaled: true, Lost: true}) {
-		t.Errorf("%+v", result)
+		t.Errorf("got %+v; want SIGKILL, and a lost lock", result)
 	}
 	c.Files[1].Close()
 	if out.Scan() {
@@ -255,7 +255,7 @@ func TestSIGKILLWhenGrantIsLost(t *testing.T) {
 	readLine(t, out)
 	g.cancel()
 	if result := awaitEnd(t, done); result != (Result{Code: 137, Signaled: true, Lost: true}) {
-		t.Errorf("%+v", result)
+		t.Errorf("got %+v; want SIGKILL, and a lost lock", result)
 	}
 }
 
@@ -269,7 +269,7 @@ func TestRestOfGroupIsKilled(t *testing.T) {
 	grandchild := readLine(t, out)
 	g.renew(20 * time.Minute)
 	if result := awaitEnd(t, done); result != (Result{Code: 0, Lost: true}) {
-		t.Errorf("%+v", result)
+		t.Errorf("got %+v; want code 0, and a lost lock", result)
 	}
 	awaitDeath(t, grandchild)
 }
@@ -280,7 +280,7 @@ func TestBackgroundProcessSurvivesExit(t *testing.T) {
 	out := outputOf(t, &c)
 	result, err := Run(newGrant(time.Hour), c)
 	if err != nil || result != (Result{}) {
-		t.Fatalf("%+v, %v", result, err)
+		t.Fatalf("got %+v, %v; want success", result, err)
 	}
 	pid, _ := strconv.Atoi(readLine(t, out))
 	assert.NoError(t, syscall.Kill(pid, syscall.SIGKILL), "the background process")
@@ -301,7 +301,7 @@ func TestSignals(t *testing.T) {
 		t.Errorf("said %q", got)
 	}
 	if result := awaitEnd(t, done); result != (Result{Code: 6}) {
-		t.Errorf("%+v", result)
+		t.Errorf("got %+v; want code 6", result)
 	}
 }
 

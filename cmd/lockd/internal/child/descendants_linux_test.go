@@ -47,7 +47,7 @@ func wantNoWritesAfterLoss(t *testing.T, program string) {
 	eventually(t, "it writes", func() bool { return size(written) > 0 })
 	g.renew(100 * time.Millisecond)
 	if result := awaitEnd(t, done); !result.Lost {
-		t.Fatal(result)
+		t.Fatalf("got %v; want a lost lock", result)
 	}
 	before := size(written)
 	time.Sleep(100 * time.Millisecond)
@@ -136,7 +136,7 @@ func TestLostGrantStartsNothing(t *testing.T) {
 	c.Path, c.Args = "/bin/mkdir", []string{"mkdir", file}
 	result, err := Run(newGrant(-time.Second), c)
 	if err != nil || !result.Lost || !result.NotStarted {
-		t.Fatal(result, err)
+		t.Fatalf("got %v, %v; want a lost lock, and no start", result, err)
 	}
 	if _, err := os.Stat(file); err == nil {
 		t.Error("the command did its work")
@@ -152,7 +152,7 @@ func TestEarlierChildrenSurvive(t *testing.T) {
 	c := shell("sleep 60")
 	c.Grace = 10 * time.Millisecond
 	if result, err := Run(newGrant(100*time.Millisecond), c); err != nil || !result.Lost {
-		t.Fatal(result, err)
+		t.Fatalf("got %v, %v; want a lost lock", result, err)
 	}
 	if !alive(t, strconv.Itoa(job.Process.Pid)) {
 		t.Error("the job was ended")

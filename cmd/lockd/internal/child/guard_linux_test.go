@@ -111,7 +111,7 @@ func TestGuardKillsOnlyTheCommand(t *testing.T) {
 		t.Error("the command's background process was killed")
 	}
 	if p, err := exec.Command("kill", "-9", left).CombinedOutput(); err != nil {
-		t.Errorf("%s: %v", p, err)
+		t.Errorf("%s: got %v; want no error", p, err)
 	}
 	killed, out := startRunner(t, "echo $$; exec sleep 60")
 	pid := readLine(t, out)

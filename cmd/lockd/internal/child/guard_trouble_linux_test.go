@@ -87,7 +87,7 @@ func TestGuardStopped(t *testing.T) {
 	})
 	seen()
 	if result := awaitEnd(t, done); result != (Result{}) {
-		t.Errorf("%+v", result)
+		t.Errorf("got %+v; want success", result)
 	}
 }
 
@@ -110,7 +110,7 @@ func TestFullGuardPipeDoesNotBlock(t *testing.T) {
 		}
 	}
 	if result := awaitEnd(t, done); result != (Result{}) {
-		t.Errorf("%+v", result)
+		t.Errorf("got %+v; want success", result)
 	}
 }
 

@@ -87,7 +87,7 @@ func TestIgnoredSignalsStayIgnored(t *testing.T) {
 		unix.SIGHUP: 1, unix.SIGINT: 1, unix.SIGQUIT: 1, unix.SIGTSTP: 1, unix.SIGTERM: 0,
 	} {
 		if err != nil || set>>(sig-1)&1 != want {
-			t.Errorf("%v: %q, %v", sig, out, err)
+			t.Errorf("%v: got %q, %v; want ignored: %v", sig, out, err, want)
 		}
 	}
 }

@@ -60,7 +60,7 @@ func TestLossKillsBackgroundProcesses(t *testing.T) {
 			awaitExit(t, s.process)
 			lose(g)
 			if result := s.result(); !result.Lost {
-				t.Errorf("%+v", result)
+				t.Errorf("got %+v; want a lost lock", result)
 			}
 			awaitDeath(t, grandchild)
 		})
@@ -135,7 +135,7 @@ func TestRefusedKill(t *testing.T) {
 	signals <- unix.SIGHUP // once it is received, the first was handled
 	g.cancel()
 	if result := awaitEnd(t, done); result != (Result{Lost: true, StillRunning: true}) {
-		t.Errorf("%+v", result)
+		t.Errorf("got %+v; want a lost lock, and a command that still runs", result)
 	}
 	if len(told) != 1 || !strings.Contains(told[0], "SIGTERM") {
 		t.Errorf("told %q", told)
@@ -207,7 +207,7 @@ func TestSignalAtTheEnd(t *testing.T) {
 	signals <- unix.SIGTERM
 	s.signals = signals
 	if result := s.result(); result != (Result{Stopped: true}) {
-		t.Errorf("%+v", result)
+		t.Errorf("got %+v; want a stop on request", result)
 	}
 	awaitDeath(t, left)
 }

@@ -197,7 +197,7 @@ func contents(t *testing.T, file string) string {
 	t.Helper()
 	b, err := os.ReadFile(file)
 	if err != nil && !os.IsNotExist(err) {
-		t.Fatal(err)
+		t.Fatalf("got %v; want a readable or missing file", err)
 	}
 	return string(b)
 }

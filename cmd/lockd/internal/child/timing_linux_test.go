@@ -80,7 +80,7 @@ func TestResultSignal(t *testing.T) {
 		simulate(t, time.Hour, "zombie", func(t *testing.T, _ *host, s *supervisor) {
 			s.forwarded[sig], s.process.status = true, unix.WaitStatus(sig)
 			if result := s.result(); result != (Result{Code: 128 + int(sig), Signaled: true, Stopped: true, Signal: want}) {
-				t.Errorf("%v: %+v", sig, result)
+				t.Errorf("%v: got %+v; want a stop by that signal", sig, result)
 			}
 		})
 	}

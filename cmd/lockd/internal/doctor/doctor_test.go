@@ -230,7 +230,7 @@ func TestChecks(t *testing.T) {
 			var out strings.Builder
 			if err := r.print(&out, false); (err == nil) != (c.findings == "") ||
 				err != nil && cli.ExitCode(err) != cli.ExitProblemsFound {
-				t.Errorf("%s: %v\n%s", c.what, err, &out)
+				t.Errorf("%s: got %v\n%s\nwant ExitProblemsFound if and only if there are findings", c.what, err, &out)
 			}
 			got := r.Findings
 			if strings.HasPrefix(c.findings, "data-dir") { // the cluster also lacks that member
@@ -261,7 +261,7 @@ func TestEmptiedNode(t *testing.T) {
 		w := newFakeCluster()
 		w.empty("n3")
 		if f := w.examine(t).Findings[0]; !strings.HasSuffix(f.Remedy, "lockd members replace n3 n3 n3:7600") {
-			t.Errorf("%+v", f)
+			t.Errorf("got %+v; want advice to replace n3", f)
 		}
 	})
 }
@@ -279,12 +279,12 @@ func TestOrderOfFindings(t *testing.T) {
 			order = append(order, f.Check)
 		}
 		if got := fmt.Sprint(order); got != "[disk down clock]" {
-			t.Error(got)
+			t.Errorf("got %v; want %v", got, "[disk down clock]")
 		}
 		var out strings.Builder
 		if err := r.print(&out, true); cli.ExitCode(err) != cli.ExitProblemsFound ||
 			!strings.Contains(out.String(), `"healthy": false`) {
-			t.Errorf("%v\n%s", err, &out)
+			t.Errorf("got %v\n%s\nwant ExitProblemsFound and an unhealthy report", err, &out)
 		}
 	})
 }

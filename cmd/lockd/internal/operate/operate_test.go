@@ -50,23 +50,23 @@ func TestShowOwnersAndWaiting(t *testing.T) {
 	}
 	if err := show(&out, lock); err != nil || strings.Contains(out.String(), "~") ||
 		!strings.Contains(out.String(), " cron ") {
-		t.Errorf("%v\n%s", err, &out)
+		t.Errorf("got %v\n%s\nwant the chosen owner, and no generated one", err, &out)
 	}
 	out.Reset()
 	lock.Holders = []api.HolderView{{Mode: api.Exclusive, Expires: api.KeyTTLMax}} // a Redis client
 	if err := show(&out, lock); err != nil || !strings.Contains(out.String(), " -\n") {
-		t.Errorf("%v\n%s", err, &out)
+		t.Errorf("got %v\n%s\nwant a dash for no value", err, &out)
 	}
 	out.Reset()
 	bad := "\x1b]0;x\a" // a node's output is untrusted
 	if err := printStatus(&out, admin.Status{
 		ClusterID: bad, Leader: bad, Node: bad, Waiting: bad, Nodes: []admin.NodeStatus{{ID: bad, Address: bad}},
 	}); err != nil || strings.ContainsAny(out.String(), bad[:1]+"\a") {
-		t.Errorf("%v\n%q", err, &out)
+		t.Errorf("got %v\n%q\nwant no control characters", err, &out)
 	}
 	if err := printStatus(&out, admin.Status{Node: "n1", Waiting: "found 1 of 3"}); err != nil ||
 		!strings.Contains(out.String(), "n1: found 1 of 3\n") {
-		t.Errorf("%v\n%s", err, &out)
+		t.Errorf("got %v\n%s\nwant what n1 waits for", err, &out)
 	}
 }
 
@@ -89,7 +89,7 @@ func TestHoldNeedsUTF8(t *testing.T) {
 		command := newHold()
 		command.SetArgs([]string{"x", "--endpoints", "127.0.0.1:1", flag, "f\xfcr"})
 		if err := command.Execute(); cli.ExitCode(err) != cli.ExitUsage {
-			t.Errorf("%s: %v", flag, err)
+			t.Errorf("%s: got %v; want a usage error", flag, err)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func TestFlagsReachTheAcquire(t *testing.T) {
 	f.job.manual = true
 	want := job.Spec{Name: "j", Grace: 2 * time.Hour, MaxRun: time.Hour, User: "anna", Why: "fix", Manual: true}
 	if f.jobSpec() != want {
-		t.Errorf("%+v", f.jobSpec())
+		t.Errorf("got %+v; want %+v", f.jobSpec(), want)
 	}
 	f.quiet = true // a person gets the reason anyway
 	wantExit(t, cli.Error(0, f.notDue(&lockapi.TickError{Verdict: job.TickDone})), "", 0, `"j" is not due`)

@@ -52,10 +52,10 @@ func TestCommandWithoutPATH(t *testing.T) {
 	t.Setenv("PATH", "") // restores PATH after the test
 	require.NoError(t, os.Unsetenv("PATH"))
 	if path, err := lookPath("sleep"); err != nil || !filepath.IsAbs(path) {
-		t.Error(path, err)
+		t.Errorf("got %v, %v; want an absolute path", path, err)
 	}
 	if path, err := lookPath("no such command"); err == nil {
-		t.Error(path)
+		t.Errorf("got %v; want an error", path)
 	}
 }
 
@@ -75,7 +75,7 @@ func TestExecErrorHints(t *testing.T) {
 	} {
 		f := runFlags{args: []string{c.word}, path: c.path}
 		if err := f.notExecuted(c.err); cli.ExitCode(err) != c.code || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: %d %v", c.word, cli.ExitCode(err), err)
+			t.Errorf("%s: got %d %v; want code %d with %q", c.word, cli.ExitCode(err), err, c.code, c.says)
 		}
 	}
 }

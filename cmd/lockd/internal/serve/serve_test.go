@@ -37,7 +37,7 @@ func TestOffLoopback(t *testing.T) {
 					wanted = "--cluster-key-file"
 				}
 				if loopback && err != nil || !loopback && (err == nil || !strings.Contains(err.Error(), wanted)) {
-					t.Errorf("%+v: %v", flags.config, err)
+					t.Errorf("%+v: got %v; want success on loopback, and otherwise %q", flags.config, err, wanted)
 				}
 			}
 		}

@@ -57,13 +57,13 @@ func TestNodesDie(t *testing.T) {
 	s := open(t, first, foreign, second)
 	s.follow(t.Context(), "")
 	if n := <-s.updates; n.err != nil || n.page.Cluster.Node != "n1" || s.endpoint.Load() != 0 {
-		t.Fatalf("%+v", n)
+		t.Fatalf("got %+v; want a page from n1", n)
 	}
 	one.CloseClientConnections()
 	one.Listener.Close()
 	n := <-s.updates
 	if n.err != nil || n.page.Cluster.Node != "n2" || s.endpoint.Load() != 2 {
-		t.Fatalf("%+v", n)
+		t.Fatalf("got %+v; want a page from n2, at the third endpoint", n)
 	}
 	s.follow(t.Context(), "a b")
 	n = <-s.updates
@@ -74,7 +74,7 @@ func TestNodesDie(t *testing.T) {
 	two.Listener.Close()
 	n = <-s.updates
 	if n.err == nil || !errors.Is(n.err, lockapi.ErrUnavailable) {
-		t.Fatalf("%+v", n)
+		t.Fatalf("got %+v; want ErrUnavailable", n)
 	}
 	for _, want := range []string{first + ": connection refused", foreign + ": " + operator.ErrNotLockd.Error(),
 		second + ": "} {
@@ -104,7 +104,7 @@ func TestUnexpectedResponses(t *testing.T) {
 		_, _, err := fetch(t.Context(), open(t, endpoint).nodes)
 		if err == nil || !strings.Contains(reasons(err), c.want) ||
 			errors.Is(err, lockapi.ErrForbidden) != (name == "a node that refuses") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v; want an error with %q", name, err, c.want)
 		}
 	}
 }
@@ -125,6 +125,6 @@ func TestEndlessResponse(t *testing.T) {
 	got := (<-s.updates).err
 	if got == nil || !strings.Contains(reasons(got), "too long") ||
 		!strings.Contains(reasons(got), operator.ErrNotLockd.Error()) {
-		t.Error(got)
+		t.Errorf("got %v; want a line that is too long, and a server that is not lockd", got)
 	}
 }

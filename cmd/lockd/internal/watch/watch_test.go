@@ -152,12 +152,12 @@ func TestTimeOfPastEvents(t *testing.T) {
 	set := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	c := clock{set, 90_000}
 	if got := c.time(30_000); !got.Equal(set.Add(-time.Minute)) {
-		t.Errorf("%v", got)
+		t.Errorf("got %v; want a minute earlier", got)
 	}
 	if got := time.Since(c.time(90_001)); got > time.Minute {
 		t.Errorf("a new one: %v ago", got)
 	}
 	if got := formatTime(set); got != "2026-03-01 12:00:00" {
-		t.Errorf("%q", got)
+		t.Errorf("got %q; want %q", got, "2026-03-01 12:00:00")
 	}
 }

@@ -16,10 +16,10 @@ func TestExpiresNow(t *testing.T) {
 			Clock: func() time.Time { return time.UnixMilli(5000) },
 		}
 		if reply, err := tx.Run(words...); err != nil {
-			t.Fatal(reply, err)
+			t.Fatalf("got %v, %v; want no error", reply, err)
 		}
 		if c := tx.Changes()[0]; c.Effect != data.Deletes {
-			t.Errorf("%q: %+v", words, c)
+			t.Errorf("%q: got %+v; want a deletion", words, c)
 		}
 	}
 }

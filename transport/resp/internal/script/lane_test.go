@@ -76,7 +76,7 @@ func TestIdentitiesShareLane(t *testing.T) {
 					time.Sleep(70 * time.Millisecond)
 					began := time.Now()
 					if got := modest.eval(ctx, "return", nil, "once"); got != nil {
-						t.Fatal(got)
+						t.Fatalf("got %v; want nil", got)
 					}
 					if took := time.Since(began); took > 6*requestTime {
 						t.Fatalf("a script of %v has taken %v", requestTime, took)
@@ -108,7 +108,7 @@ func TestPanicEndsTurn(t *testing.T) {
 			_, _ = r.Run(ctx, &script.Call{Client: &c.Client, Latest: true, Script: s, Arguments: []string{"once"}}, tx, nil)
 		}()
 		if got := newClient(r).eval(ctx, "return", nil, "once"); got != nil {
-			t.Error(got)
+			t.Errorf("got %v; want nil", got)
 		}
 	})
 }
@@ -148,7 +148,7 @@ func TestExitsAreCharged(t *testing.T) {
 			c := newClient(r)
 			c.identity = identity
 			if got := c.eval(t.Context(), "return", nil, identity); got != nil {
-				t.Fatal(got)
+				t.Fatalf("got %v; want nil", got)
 			}
 		}
 	}

@@ -36,6 +36,6 @@ func TestLibraryKeepsScriptsOfOthers(t *testing.T) {
 		t.Error("anna cannot clear her own scripts")
 	}
 	if _, found := l.Find("ben", both); !found || len(l.order) != 1 || l.size != l.sizes[""] || len(l.sizes) != 1 {
-		t.Errorf("%+v", &l)
+		t.Errorf("got %+v; want only the shared script, without an owner", &l)
 	}
 }

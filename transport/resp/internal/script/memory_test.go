@@ -19,7 +19,7 @@ func TestNoScriptWaitsInWorker(t *testing.T) {
 		all.Go(func() {
 			if got := newClient(r).eval(context.Background(),
 				"local s = string.rep('x', 1000000) redis.call('get', 'other') return #s", nil); got != int64(1000000) {
-				t.Error(got)
+				t.Errorf("got %v; want 1000000", got)
 			}
 		})
 	}

@@ -36,7 +36,7 @@ func TestWorkersEndWithNode(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, node.Start())
 	if line, err := bufio.NewReader(out).ReadString('\n'); err != nil || line != "ready\n" {
-		t.Fatal(line, err)
+		t.Fatalf("got %v, %v; want %v", line, err, "ready\n")
 	}
 	workers := childrenOf(t, node.Process.Pid)
 	if len(workers) == 0 {

@@ -153,7 +153,7 @@ func TestLimits(t *testing.T) {
 		got := c.eval(context.Background(), "redis.call('set', KEYS[1], 'v') "+text, []string{"k"})
 		refused := data.Error("")
 		if err, _ := got.(error); !errors.As(err, &refused) || !strings.Contains(string(refused), want) {
-			t.Errorf("%s: %v", text, got)
+			t.Errorf("%s: got %v; want an error reply with %q", text, got, want)
 		}
 		if len(c.keys) > 0 {
 			t.Errorf("%s has left %v", text, c.keys)
@@ -165,7 +165,7 @@ func TestLimits(t *testing.T) {
 	close(enough)
 	others.Wait()
 	if c := r.Counts(); c.TooLong+c.Hangs == 0 {
-		t.Errorf("%+v", c)
+		t.Errorf("got %+v; want a script that was too long or hung", c)
 	}
 }
 
@@ -185,11 +185,11 @@ func TestMemory(t *testing.T) {
 	c := newClient(r)
 	if got := c.eval(context.Background(), "while true do end", nil); !strings.Contains(fmt.Sprint(got),
 		"128 MiB of memory") {
-		t.Error(got)
+		t.Errorf("got %v; want a text with %q", got, "128 MiB of memory")
 	}
 	large.Store(false)
 	if got := c.eval(context.Background(), increment, []string{"k"}); got != int64(1) {
-		t.Error(got)
+		t.Errorf("got %v; want 1", got)
 	}
 }
 
@@ -213,10 +213,10 @@ func TestOffendersAreIsolated(t *testing.T) {
 	run("hostile", "while true do end")
 	for range 2 {
 		if got := run("hostile", "return 'hostile'"); got != "hostile" {
-			t.Error(got)
+			t.Errorf("got %v; want %v", got, "hostile")
 		}
 		if got := run("other", "return 'other'"); got != "other" {
-			t.Error(got)
+			t.Errorf("got %v; want %v", got, "other")
 		}
 	}
 	mu.Lock()
@@ -255,7 +255,7 @@ func TestEndlessRequests(t *testing.T) {
 	} {
 		c := newClient(r)
 		if got := fmt.Sprint(c.eval(context.Background(), text, nil)); !strings.Contains(got, want) {
-			t.Errorf("%s: %s", text, got)
+			t.Errorf("%s: got %s; want a text with %q", text, got, want)
 		}
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
@@ -279,7 +279,7 @@ func TestPanicAtEnd(t *testing.T) {
 		}
 	})
 	if got := newClient(r).eval(context.Background(), increment, []string{"k"}); got != int64(1) {
-		t.Error(got)
+		t.Errorf("got %v; want 1", got)
 	}
 	closed := make(chan struct{})
 	go func() {
@@ -313,7 +313,7 @@ func TestLongScript(t *testing.T) {
 		busy = failed && strings.HasPrefix(err.Error(), "TRYAGAIN")
 	}
 	if got != int64(1000000) {
-		t.Error(got)
+		t.Errorf("got %v; want 1000000", got)
 	}
 	if n := r.Counts().TooLong; n != 1 {
 		t.Errorf("%d workers were stopped because of their time", n)

@@ -35,7 +35,7 @@ func TestRefused(t *testing.T) {
 		"return setmetatable(redis, {})",
 	} {
 		if reply, failed := eval(t, datatest.World{}, text, nil, nil).(data.Error); !failed {
-			t.Errorf("%s: %v", text, reply)
+			t.Errorf("%s: got %v; want an error", text, reply)
 		}
 	}
 }
@@ -70,7 +70,7 @@ func BenchmarkRelease(b *testing.B) {
 		}, Clock: time.Now}
 		if reply, err := i.Run(s, keys, arguments, func(words []string) (any, error) { return tx.Run(words...) }); reply !=
 			int64(1) || err != nil {
-			b.Fatal(reply, err)
+			b.Fatalf("got %v, %v; want the reply 1", reply, err)
 		}
 	}
 }
