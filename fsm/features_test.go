@@ -133,7 +133,7 @@ func (b *blend) apply(passed api.Duration, all ...api.Command) {
 func (b *blend) fail(format string, args ...any) {
 	var state strings.Builder
 	printState(&state, b.s)
-	b.t.Fatalf("%s\n%s", fmt.Sprintf(format, args...), &state)
+	b.t.Fatalf("%s, in this state:\n%s", fmt.Sprintf(format, args...), &state)
 }
 
 func (b *blend) commands() (all []api.Command) {

@@ -51,7 +51,7 @@ func TestSimulation(t *testing.T) {
 				}
 				seed := *firstFlag + n
 				if why, _ := simulate(seed, false); why != "" && failed.Add(1) == 1 {
-					t.Errorf("%s", report(seed))
+					t.Error(report(seed))
 				}
 				progress(n + 1)
 			}

@@ -21,7 +21,7 @@ func newCA(t *testing.T) *pki.CA {
 	return a
 }
 
-// openAsCA loads any certificate and key as those of a CA.
+// openAsCA loads any certificate and key as a CA's.
 func openAsCA(t *testing.T, p pki.Pair) (*pki.CA, error) {
 	t.Helper()
 	dir := t.TempDir()

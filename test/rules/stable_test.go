@@ -125,7 +125,7 @@ func (w *apiWalker) file(file *ast.File) {
 	})
 }
 
-// value visits a constant or a variable. Without a type of its own it has that of its value, which
+// value visits a constant or a variable. Without a type of its own it has its value's, which
 // for a sentinel error is error.
 func (w *apiWalker) value(v *ast.ValueSpec) {
 	if !slices.ContainsFunc(v.Names, (*ast.Ident).IsExported) || strings.HasPrefix(v.Names[0].Name, "Err") {
