@@ -4,12 +4,63 @@ run:
   build-tags: [root, external, long]
 linters:
   default: none
-  enable: [errcheck, exhaustive, govet, lll, misspell, revive, staticcheck, unused]
+  enable: [depguard, errcheck, exhaustive, forbidigo, funlen, gochecknoglobals, gochecknoinits, gocritic, govet, lll,
+    misspell, revive, staticcheck, unused]
   settings:
+    depguard:
+      rules:
+        # The order of the folders in docs/ARCHITECTURE.md, from the bottom up. Tests may use a real node.
+        fsm:
+          files: ["${base-path}/fsm/**", "!$test"]
+          allow: [$gostd, github.com/google/btree, github.com/lockd-io/lockd/fsm]
+        lockapi:
+          files: ["${base-path}/{lockapi,internal}/**", "!${base-path}/internal/{serving,testing}/**", "!$test"]
+          deny:
+            - {pkg: github.com/lockd-io/lockd/internal/serving, desc: &up a folder imports only from those below it}
+            - {pkg: github.com/lockd-io/lockd/transport, desc: *up}
+            - {pkg: github.com/lockd-io/lockd/cluster, desc: *up}
+        serving:
+          files: ["${base-path}/internal/serving/**", "!$test"]
+          deny:
+            - {pkg: github.com/lockd-io/lockd/transport, desc: *up}
+            - {pkg: github.com/lockd-io/lockd/cluster, desc: *up}
+        transport:
+          files: ["${base-path}/transport/**", "!$test"]
+          deny:
+            - {pkg: github.com/lockd-io/lockd/cluster, desc: *up}
+        jepsen:
+          files: ["${base-path}/{fsm,lockapi,internal,transport,cluster,cmd/lockd,cmd/internal}/**"]
+          deny:
+            - {pkg: github.com/lockd-io/lockd/jepsen, desc: the checkers belong to lockd-jepsen}
+        raft:
+          files: [$all, "!${base-path}/cluster/**"]
+          deny:
+            - {pkg: github.com/hashicorp/raft, desc: &cluster only cluster knows how a node replicates and stores}
+            - {pkg: github.com/hashicorp/memberlist, desc: *cluster}
+            - {pkg: go.etcd.io/bbolt, desc: *cluster}
+        # Scripts are untrusted, so only a worker process has an interpreter, and only a program starts one.
+        interpreter:
+          files: ["!${base-path}/transport/resp/{worker,internal/script/interpreter}/**", "!$test"]
+          deny:
+            - {pkg: github.com/yuin/gopher-lua, desc: &untrusted scripts run outside the node}
+            - {pkg: github.com/lockd-io/lockd/transport/resp/internal/script/interpreter, desc: *untrusted}
+        worker:
+          files: ["!**/main.go", "!**/scripttest/**", "!$test"]
+          deny:
+            - {pkg: github.com/lockd-io/lockd/transport/resp/worker, desc: *untrusted}
+            - {pkg: github.com/lockd-io/lockd/transport/resp/internal/script/scripttest, desc: *untrusted}
     exhaustive:
       default-signifies-exhaustive: true
       # A constant such as opEnd marks the end of its enumeration and is never a value.
       ignore-enum-members: '\.([a-z]\w*|Behalf)End$'
+    forbidigo:
+      forbid:
+        - pattern: ^(t|b|tb)\.Skip(f|Now)?$
+          msg: a skipped test looks like a pass; install what it needs in .ci/deps, or give it a build tag
+    # 70 lines with the signature and the closing brace.
+    funlen: {lines: 68, statements: -1, ignore-comments: false}
+    # One statement per line: if and switch do not begin with a side effect.
+    gocritic: {disable-all: true, enabled-checks: [initClause]}
     # lll limits code. revive limits comments (see the exclusions), and counts a tab as four columns.
     lll:
       line-length: 120
@@ -21,7 +72,16 @@ linters:
       rules:
         - name: line-length-limit
           arguments: [100]
+        - name: file-length-limit
+          arguments: [{max: 400}]
+          exclude: [TEST]
+        # Every exported error has a comment.
+        - name: exported
+          arguments: [disable-stuttering-check, disable-checks-on-constants, disable-checks-on-functions,
+            disable-checks-on-methods, disable-checks-on-types]
         - name: package-comments
+        - name: package-naming
+          arguments: [{skip-collision-with-common-std: true}]
         - name: receiver-naming
         - name: error-naming
         - name: var-naming
@@ -32,6 +92,14 @@ linters:
     # Close, Flush, printing and os.Remove. Still check Close or Sync after writing a file.
     presets: [std-error-handling]
     rules:
+      - linters: [funlen, gochecknoglobals]
+        path: _test\.go$
+      # A package variable with a value is a constant table. One without exists to be changed.
+      - linters: [gochecknoglobals]
+        source: ' = '
+      # A backend registers its URL schemes, as a driver of database/sql does.
+      - linters: [gochecknoinits]
+        path: ^lockapi/(etcd|local|mem|redis|remote)/(open|open_other|register)\.go$
       # A test's defer and go statements have no caller to return an error to.
       - linters: [errcheck]
         path: _test\.go$

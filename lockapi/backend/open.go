@@ -17,7 +17,7 @@ import (
 type Opener func(ctx context.Context, u *url.URL) (Backend, error)
 
 // schemes are the registered backends.
-var schemes struct {
+var schemes struct { //nolint:gochecknoglobals // importing a backend registers it, as in database/sql
 	mu      sync.Mutex // guards openers
 	openers map[string]Opener
 }

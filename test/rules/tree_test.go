@@ -91,3 +91,38 @@ func skipDir(p, name string) error {
 	}
 	return nil
 }
+
+// called returns the name of the called function, qualified with its package if any.
+func called(call *ast.CallExpr) string {
+	switch fn := call.Fun.(type) {
+	case *ast.Ident:
+		return fn.Name
+	case *ast.SelectorExpr:
+		if x, ok := fn.X.(*ast.Ident); ok {
+			return x.Name + "." + fn.Sel.Name
+		}
+	}
+	return ""
+}
+
+// functionName returns Name or Receiver.Name.
+func functionName(fn *ast.FuncDecl) string {
+	if fn.Recv == nil {
+		return fn.Name.Name
+	}
+	receiver := fn.Recv.List[0].Type
+	for {
+		switch e := receiver.(type) {
+		case *ast.StarExpr:
+			receiver = e.X
+		case *ast.IndexExpr:
+			receiver = e.X
+		case *ast.IndexListExpr:
+			receiver = e.X
+		case *ast.Ident:
+			return e.Name + "." + fn.Name.Name
+		default:
+			return fn.Name.Name
+		}
+	}
+}

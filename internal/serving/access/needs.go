@@ -90,7 +90,7 @@ type row struct {
 }
 
 // table lists all actions. Any other action is rejected.
-func table() []row {
+func table() []row { //nolint:funlen // it is only data
 	return []row{
 		// Session commands, named as in api.Op. A client with a session's secret may always
 		// release.

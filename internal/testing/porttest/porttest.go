@@ -19,7 +19,7 @@ const (
 // one.
 var (
 	first = rand.IntN(pairs)
-	tried atomic.Int64
+	tried atomic.Int64 //nolint:gochecknoglobals // ports belong to the process
 )
 
 // Port returns a free TCP port. No other call returns it before the test ends, not even in another

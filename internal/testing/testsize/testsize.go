@@ -17,6 +17,6 @@ func Pick[T any](full, short T) T {
 func Large(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("large test: run without -short")
+		t.Skip("large test: run without -short") //nolint:forbidigo // make test-full runs it
 	}
 }
