@@ -1,14 +1,24 @@
 # docs/internals/testing.md describes the tiers of tests, and has the commands for the rare suites.
 
-# Every target uses the same compiler flags, and so one build cache. Without debug information,
-# compiling and linking are faster; for a debugger, use go build directly.
-export GOFLAGS := $(shell go env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
+# Every target uses the same flags, and so one build cache. They make compiling and linking faster;
+# for a debugger, use go build directly.
+#   - No debug information.
+#   - No cgo and no trace pages for gRPC, as in a release. The pages keep unused methods alive.
+#   - No inlining in COLD, which is large, and not on the path of a lock.
+#   - The compiler and the linker collect garbage only if they get large.
+COLD := github.com/redis github.com/prometheus github.com/grpc-ecosystem github.com/miekg github.com/gdamore \
+	github.com/spf13 go.etcd.io/etcd/client go.uber.org $(addprefix github.com/lockd-io/lockd/,cmd examples test tools)
+export CGO_ENABLED := 0
+export GOFLAGS := $(shell go env GOFLAGS) -trimpath -tags=grpcnotrace -gcflags=all=-dwarf=false \
+	$(foreach tree,$(COLD),'-gcflags=$(tree)/...=-dwarf=false -l') '-toolexec=env GOGC=off GOMEMLIMIT=2GiB'
 
 GOLANGCI_LINT ?= go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.2
 FUZZTIME ?= 1m
 
 # Most tests wait, so more of them run at a time than there are CPUs. make lint runs go vet.
-TESTFLAGS := -vet=off -p=6 -parallel=12
+TESTFLAGS := -vet=off -p=8 -parallel=12
+# These packages wait longest, so they start first, and the others fill the CPUs until the end.
+SLOWEST := ./cluster ./clients ./cluster/... ./transport/... ./lockapi/...
 ADAPTERS := lockapi/otellockd lockapi/manager/prometheus
 CORE := ./cluster ./internal/session ./lockapi
 CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/... ./test/scenarios ./jepsen/workload
@@ -26,12 +36,12 @@ install: ## install both programs in Go's bin directory
 	go install ./cmd/lockd ./cmd/lockd-jepsen
 
 test test-full test-race test-system jepsen: export TEST_LOCKD = $(CURDIR)/bin/lockd
-# The compiler, the linter and the tests are faster with more memory.
-test test-full test-race compile-race lint deps: export GOGC ?= 400
+# The linter and the tests are faster with more memory.
+test test-full test-race lint: export GOGC ?= 400
 
 test: ## unit and in-process tests; needs no root and no other servers
 	@.ci/build ./cmd/lockd
-	go test -short $(TESTFLAGS) ./... $(ARGS)
+	go test -short $(TESTFLAGS) $(SLOWEST) ./... $(ARGS)
 	@python3 -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null || \
 		echo 'WARNING: THE PYTHON CLIENT WAS NOT TESTED: install Python 3.9 or later'
 	@node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' 2>/dev/null || \
@@ -49,22 +59,22 @@ test-full: build ## those tests at full size and the large ones, with the covera
 # By default, the race detector sleeps for a second whenever a process exits.
 test-race: export GORACE = atexit_sleep_ms=10 suppressions=$(CURDIR)/.ci/races
 test-race: build ## the concurrent packages under the race detector; needs a C compiler
-	go test -race -vet=off -run=Beside ./fsm $(ARGS)
-	go test -race -vet=off -p=3 -parallel=6 -timeout=30m $(CONCURRENT) $(ARGS)
+	CGO_ENABLED=1 go test -race -vet=off -run=Beside ./fsm $(ARGS)
+	CGO_ENABLED=1 go test -race -vet=off -p=3 -parallel=6 -timeout=30m $(CONCURRENT) $(ARGS)
 
 # Only compiles, so that CI can do that while other tests wait.
 compile-race:
-	go list -race -test -deps -export ./fsm $(CONCURRENT) >/dev/null
+	CGO_ENABLED=1 go list -race -test -deps -export ./fsm $(CONCURRENT) >/dev/null
 
 test-system: build ## upgrades, and real processes under kills, pauses and partitions (root; make deps)
-	go test -tags=nextlevel $(TESTFLAGS) -run='Upgrade|Golden|InitialLevel' \
+	go test -tags=grpcnotrace,nextlevel $(TESTFLAGS) -run='Upgrade|Golden|InitialLevel' \
 		./fsm ./cluster ./cluster/internal/disk/datadir ./cluster/internal/membership/bootstrap \
 		./cluster/internal/replication/forward ./lockapi/local
-	go test -tags=root -vet=off -count=1 -parallel=8 -timeout=40m \
+	go test -tags=grpcnotrace,root -vet=off -count=1 -parallel=8 -timeout=40m \
 		./test/system ./internal/harness/netns ./jepsen/internal/volume ./jepsen/internal/blackbox $(ARGS)
 
 jepsen: build ## check histories under real faults (root; make deps): WORKLOAD=mixed ARGS=-duration=1m
-	go test -tags=root -vet=off -count=1 -timeout=0 -v ./jepsen/suite \
+	go test -tags=grpcnotrace,root -vet=off -count=1 -timeout=0 -v ./jepsen/suite \
 		-run='Test(Suite|Pauses|Local|Fleet)/$(WORKLOAD)' \
 		$(if $(WORKLOAD)$(filter -only% -duration%,$(ARGS)),,-enough) $(ARGS)
 
@@ -78,7 +88,7 @@ bench: build ## compare this tree's speed with that of .ci/baseline, or ARGS=-be
 	go run ./tools/bench before $(ARGS)
 
 nightly: ## all suites that are too slow for .ci/run (root; hours)
-	.ci/nightly
+	env -u CGO_ENABLED .ci/nightly
 
 lint: lint-adapters ## run the linters for Go, Python and JavaScript, and check the terminology
 	.ci/phrases

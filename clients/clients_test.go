@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -25,39 +26,47 @@ const fileTimeout = 5 * time.Minute
 
 func TestPython(t *testing.T) {
 	t.Parallel()
-	needInterpreter(t, "Python 3.9", "python3", "-c", "import sys; sys.exit(sys.version_info < (3, 9))")
+	python := needInterpreter(t, "Python 3.9", "python3", "-c",
+		"import sys; print(sys.executable); sys.exit(sys.version_info < (3, 9))")
 	dependOn(t, "python/src", "python/tests", "testdata", "../docs/guide/python.md")
-	runFiles(t, "python/tests/test_*.py", "python3", "-B", "-m", "unittest", "--verbose", "--failfast")
+	runFiles(t, "python/tests/test_*.py", python, "-m", "unittest", "--verbose", "--failfast")
 }
 
 func TestJavaScript(t *testing.T) {
 	t.Parallel()
-	needInterpreter(t, "Node.js 20", "node", "-e", "process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)")
+	node := needInterpreter(t, "Node.js 20", "node", "-e",
+		"console.log(process.execPath); process.exitCode = parseInt(process.versions.node) < 20 ? 1 : 0")
 	dependOn(t, "javascript/src", "javascript/test", "javascript/package.json", "javascript/README.md",
 		"testdata", "../docs/guide/javascript.md")
-	runFiles(t, "javascript/test/*.test.js", "node", "--test-reporter=spec")
+	runFiles(t, "javascript/test/*.test.js", node, "--test-reporter=spec")
 }
 
-// needInterpreter skips the test unless the command succeeds. In CI, the test fails instead.
-func needInterpreter(t *testing.T, version, program string, args ...string) {
+// needInterpreter skips the test unless the command succeeds. In CI, the test fails instead. It
+// returns the interpreter's path, which the command prints: a version manager's wrapper is slow.
+func needInterpreter(t *testing.T, version, program string, args ...string) string {
 	t.Helper()
-	err := exec.Command(program, args...).Run()
+	path, err := exec.Command(program, args...).Output()
 	if err == nil {
-		return
+		return strings.TrimSpace(string(path))
 	}
 	if os.Getenv("CI") != "" {
 		t.Fatalf("CI requires %s or later: %s: %v", version, program, err)
 	}
+	//nolint:forbidigo // make test warns of it, and CI fails
 	t.Skipf("this client is NOT TESTED: install %s or later (%s: %v)", version, program, err)
+	return ""
 }
 
 // dependOn makes go test's cache notice changes to files that only other processes read.
 func dependOn(t *testing.T, roots ...string) {
 	t.Helper()
 	for _, root := range roots {
-		require.NoError(t, filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
+		require.NoError(t, filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 			if err != nil {
 				return err
+			}
+			if entry.Name() == "__pycache__" { // it saves each process from compiling the package
+				return filepath.SkipDir
 			}
 			_, err = os.Stat(path)
 			return err

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -34,7 +35,7 @@ func eachFile(t *testing.T, visit func(path string, text []byte), suffixes ...st
 // Every test name in a document is an existing test, or a prefix of one.
 func TestDocumentsNameTests(t *testing.T) {
 	var there []string
-	declared := regexp.MustCompile(`(?m)^func (Test\w+|Fuzz\w+|Benchmark\w+)\(`)
+	declared := regexp.MustCompile(`\nfunc (Test\w+|Fuzz\w+|Benchmark\w+)\(`)
 	eachFile(t, func(_ string, source []byte) {
 		for _, m := range declared.FindAllSubmatch(source, -1) {
 			there = append(there, string(m[1]))
@@ -96,8 +97,7 @@ func TestDocumentsNameFiles(t *testing.T) {
 // Every link to a file or heading in the repository resolves.
 func TestLinks(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^()\s]+)\)`)
-	heading := regexp.MustCompile(`(?m)^#+ (.*)$`)
-	notInAnchor := regexp.MustCompile(`[^\p{L}\p{N}\s_-]`)
+	anchors := make(map[string][]string) // by path
 	eachFile(t, func(from string, text []byte) {
 		for _, m := range link.FindAllSubmatch(text, -1) {
 			to, anchor, _ := strings.Cut(string(m[1]), "#")
@@ -108,19 +108,31 @@ func TestLinks(t *testing.T) {
 			if to != "" {
 				path = filepath.Join(filepath.Dir(from), to)
 			}
-			target, err := os.ReadFile(path)
-			if info, there := os.Stat(path); there != nil || err != nil && !info.IsDir() {
+			if _, err := os.Stat(path); err != nil {
 				t.Errorf("%s: there is no %s", from, to)
 				continue
 			}
-			leads := func(h [][]byte) bool {
-				return strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(string(h[1])), ""), " ", "-") == anchor
+			if anchor != "" && anchors[path] == nil {
+				anchors[path] = anchorsOf(t, path)
 			}
-			if anchor != "" && !slices.ContainsFunc(heading.FindAllSubmatch(target, -1), leads) {
+			if anchor != "" && !slices.Contains(anchors[path], anchor) {
 				t.Errorf("%s: %s has no heading #%s", from, path, anchor)
 			}
 		}
 	}, ".md")
+}
+
+// anchorsOf returns the anchors of a document's headings.
+func anchorsOf(t *testing.T, path string) (anchors []string) {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	notInAnchor := regexp.MustCompile(`[^\p{L}\p{N}\s_-]`)
+	for _, heading := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(string(text), -1) {
+		words := notInAnchor.ReplaceAllString(strings.ToLower(heading[1]), "")
+		anchors = append(anchors, strings.ReplaceAll(words, " ", "-"))
+	}
+	return anchors
 }
 
 // Every `make` target in a document or comment exists, and the Makefile uses the variable after it.
@@ -130,6 +142,9 @@ func TestMakeTargets(t *testing.T) {
 	makefile := string(data)
 	named := regexp.MustCompile("(?m)(?:`|^(?://\t|    ))make ([a-z-]+)(?: ([A-Z_]+)=)?")
 	eachFile(t, func(path string, text []byte) {
+		if !bytes.Contains(text, []byte("make ")) { // far cheaper than the regular expression
+			return
+		}
 		for _, m := range named.FindAllStringSubmatch(string(text), -1) {
 			target, variable := m[1], m[2]
 			if !strings.Contains(makefile, "\n"+target+":") {

@@ -99,13 +99,13 @@ func TestProtocolsAreOptional(t *testing.T) {
 	etcd := []string{module + "/transport/etcd", "go.etcd.io/etcd", "github.com/grpc-ecosystem"}
 	always := []string{module + "/cmd", "github.com/spf13", "github.com/yuin/gopher-lua"}
 	for dir, unwanted := range map[string][]string{
-		"./cluster":        slices.Concat(always, redis, etcd, []string{"google.golang.org", "github.com/prometheus"}),
-		"./cluster/fleet":  slices.Concat(always, redis, etcd),
-		"./cluster/server": slices.Concat(always, redis, etcd),
-		"./transport/resp": slices.Concat(always, etcd),
-		"./transport/etcd": slices.Concat(always, redis),
+		"cluster":        slices.Concat(always, redis, etcd, []string{"google.golang.org", "github.com/prometheus"}),
+		"cluster/fleet":  slices.Concat(always, redis, etcd),
+		"cluster/server": slices.Concat(always, redis, etcd),
+		"transport/resp": slices.Concat(always, etcd),
+		"transport/etcd": slices.Concat(always, redis),
 	} {
-		for linked := range strings.FieldsSeq(run(t, ".", "list", "-deps", dir)) {
+		for _, linked := range dependencies(t, dir) {
 			if under(linked, unwanted) {
 				t.Errorf("%s links %s", dir, linked)
 			}
@@ -121,7 +121,7 @@ func TestLaboratoryIsNotInTheProduct(t *testing.T) {
 	laboratory := []string{module + "/jepsen", module + "/internal/harness", module + "/internal/testing",
 		"github.com/anishathalye/porcupine"}
 	forBench := []string{module + "/internal/harness/loadgen", module + "/internal/harness/overlap"}
-	for linked := range strings.FieldsSeq(run(t, ".", "list", "-deps", "./cmd/lockd")) {
+	for _, linked := range dependencies(t, "cmd/lockd") {
 		if under(linked, laboratory) && !under(linked, forBench) {
 			t.Errorf("lockd links %s, which belongs in lockd-jepsen or in tests", linked)
 		}

@@ -6,12 +6,15 @@ import (
 	"go/token"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 const module = "github.com/lockd-io/lockd"
@@ -23,13 +26,30 @@ func under(p string, roots []string) bool {
 	})
 }
 
+// dependencies returns the import paths of all that the package in dir links.
+func dependencies(t *testing.T, dir string) []string {
+	t.Helper()
+	all, err := listPackages()
+	require.NoError(t, err, "go list")
+	for line := range strings.Lines(string(all)) {
+		if deps, found := strings.CutPrefix(line, module+"/"+dir+" "); found {
+			return strings.Fields(deps)
+		}
+	}
+	t.Fatalf("want a package in %s", dir)
+	return nil
+}
+
+var listPackages = sync.OnceValues(func() ([]byte, error) {
+	return exec.Command("go", "list", `-f={{.ImportPath}} {{join .Deps " "}}`, "./...").Output()
+})
+
 // A source is one parsed Go file of the module.
 type source struct {
 	path      string // relative to the module root, with slashes
 	dir       string
 	test      bool
 	generated bool
-	lines     int
 	fset      *token.FileSet
 	ast       *ast.File
 }
@@ -64,14 +84,14 @@ var parseSources = sync.OnceValues(func() ([]*source, error) {
 		if err != nil {
 			return err
 		}
-		file, err := parser.ParseFile(fset, filepath.ToSlash(p), text, parser.ParseComments)
+		file, err := parser.ParseFile(fset, filepath.ToSlash(p), text, parser.ParseComments|parser.SkipObjectResolution)
 		if err != nil {
 			return err
 		}
 		found = append(found, &source{
 			path: filepath.ToSlash(p), dir: path.Dir(filepath.ToSlash(p)),
 			test: strings.HasSuffix(p, "_test.go"), generated: ast.IsGenerated(file),
-			lines: strings.Count(string(text), "\n"), fset: fset, ast: file,
+			fset: fset, ast: file,
 		})
 		return nil
 	})

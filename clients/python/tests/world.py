@@ -158,7 +158,7 @@ class Case(unittest.TestCase):
         }
         source = f"import os, sys, lockd\nname = {self.name!r}\n{prelude}{textwrap.dedent(source)}"
         process = subprocess.Popen(
-            [sys.executable, "-Bu", "-W", "ignore::DeprecationWarning", "-c", source],
+            [sys.executable, "-u", "-W", "ignore::DeprecationWarning", "-c", source],
             env=env,
             text=True,
             stdin=subprocess.PIPE,

@@ -1,4 +1,4 @@
-package contain_test
+package server_test
 
 import (
 	"bufio"
@@ -48,8 +48,8 @@ func (faulty) Watch(context.Context, string, api.Index) iter.Seq2[backend.Events
 type faultyNode struct{ serving.Node }
 
 // In every protocol, a panic ends only that client's connection or request.
-func TestProtocols(t *testing.T) {
-	port, address := startServer(t)
+func TestPanicEndsOnlyItsConnection(t *testing.T) {
+	port, address := serveFaulty(t)
 	ask := func(request string) string {
 		conn, err := net.Dial("tcp", address)
 		require.NoError(t, err)
@@ -140,8 +140,8 @@ func TestProtocols(t *testing.T) {
 	}
 }
 
-// startServer serves all client protocols on one port.
-func startServer(t *testing.T) (*transport.Port, string) {
+// serveFaulty serves all client protocols on one port.
+func serveFaulty(t *testing.T) (*transport.Port, string) {
 	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = port.Close() })
