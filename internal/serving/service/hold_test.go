@@ -341,6 +341,7 @@ func TestRejectedWrite(t *testing.T) {
 		p.backend.reject = api.StatusInvalid
 		p.want(p.hold("ben", "second", 0, 0), "invalid")
 		p.want(p.free("ben", false), "invalid")
+		p.backend.reject = 0
 		p.want(p.hold("anna", "", 0, 0), "ben: first")
 	})
 }
