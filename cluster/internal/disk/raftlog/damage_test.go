@@ -61,16 +61,25 @@ func writeLog(t testing.TB) writtenLog {
 // nil.
 func (w writtenLog) put(t testing.TB, dir, name string, data []byte) {
 	t.Helper()
-	require.NoError(t, os.RemoveAll(dir))
-	require.NoError(t, os.Mkdir(dir, 0o700))
-	for file, content := range w.files {
-		if file == name {
-			content = data
+	wanted := maps.Clone(w.files)
+	if _, ok := wanted[name]; ok {
+		wanted[name] = data
+	}
+	require.NoError(t, os.MkdirAll(dir, 0o700))
+	present, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	for _, entry := range present { // reading is cheaper than creating every file again
+		file, path := entry.Name(), filepath.Join(dir, entry.Name())
+		if content, err := os.ReadFile(path); err == nil && wanted[file] != nil && bytes.Equal(content, wanted[file]) {
+			delete(wanted, file)
+		} else {
+			require.NoError(t, os.RemoveAll(path))
 		}
-		if content == nil {
-			continue
+	}
+	for file, content := range wanted {
+		if content != nil {
+			require.NoError(t, os.WriteFile(filepath.Join(dir, file), content, 0o600))
 		}
-		require.NoError(t, os.WriteFile(filepath.Join(dir, file), content, 0o600))
 	}
 }
 

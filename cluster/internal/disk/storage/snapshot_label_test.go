@@ -48,7 +48,7 @@ func TestDamagedMetaIsRefused(t *testing.T) {
 	for bit := range len(good) * 8 {
 		bad := append([]byte(nil), good...)
 		bad[bit/8] ^= 1 << (bit % 8)
-		require.NoError(t, os.WriteFile(path, bad, 0o600))
+		overwrite(t, path, bad)
 		list, err := snaps.List()
 		if err != nil || len(list) == 0 {
 			refused++
@@ -145,4 +145,14 @@ func TestCheckSnapshots(t *testing.T) {
 	_, trans := raft.NewInmemTransport("n1")
 	_, err := s.StartRaft(testRaft(), noopFSM{}, testTransport{trans})
 	clustertest.WantError(t, err, "snapshot "+older)
+}
+
+// overwrite is like os.WriteFile, but does not empty the file first, which makes ext4 write it to
+// the disk immediately.
+func overwrite(t *testing.T, path string, data []byte) {
+	t.Helper()
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
+	require.NoError(t, err)
+	_, err = file.Write(data)
+	require.NoError(t, errors.Join(err, file.Truncate(int64(len(data))), file.Close()))
 }

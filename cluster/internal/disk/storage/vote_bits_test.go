@@ -31,7 +31,7 @@ func TestFlippedBitLosesNoVote(t *testing.T) {
 			}
 			damaged := append([]byte(nil), sound...)
 			damaged[at] ^= 1 << (at % 8)
-			require.NoError(t, os.WriteFile(path, damaged, 0o600))
+			overwrite(t, path, damaged)
 			switch got, err := tryVotes(dir, identity); {
 			case err != nil:
 				refused++
