@@ -32,12 +32,18 @@ func (n *Node) tokenFloor() api.Token {
 			n.cfg.Logger.Warn("the token floor ignores an implausible clock", "of", id, "clock", formatClock(clock))
 		}
 	}
+	return medianFloor(floors)
+}
+
+// medianFloor sorts floors and returns their median, or 0 if there are none.
+func medianFloor(floors []api.Token) api.Token {
 	if len(floors) == 0 {
 		return 0
 	}
+	//fault:median-of-unsorted-clocks skip
+	slices.Sort(floors)
 	// Of two in the middle, take the higher. A low floor can repeat tokens now, while a high one is
 	// reported before it matters.
-	slices.Sort(floors)
 	return floors[len(floors)/2]
 }
 

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/orders"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -86,7 +88,7 @@ func TestAllDisksRolledBack(t *testing.T) {
 // Node a bootstraps the cluster, and is its only voter at first.
 func TestFloorFollowsMedianClock(t *testing.T) {
 	for name, years := range map[string][]int{
-		"one clock is ahead":        {2050, 2031, 2031},
+		"one clock is ahead":        {2031, 2050, 2031},
 		"one clock is behind":       {2027, 2031, 2033},
 		"two clocks are absurd":     {2060, 2060, 2031},
 		"two clocks were never set": {1971, 2031, 1971},
@@ -132,5 +134,16 @@ func TestRestoreNeedsClockOrToken(t *testing.T) {
 	_, err := newClusterIn(t, 2060).leader().RestoreSnapshot(t.Context(), nil, admin.Restore{NoBackup: true})
 	if !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), "--min-token") {
 		t.Errorf("got %v; want ErrRefused that mentions --min-token", err)
+	}
+}
+
+//fault:median-of-unsorted-clocks
+func TestMedianFloorInAnyOrder(t *testing.T) {
+	for want, floors := range map[api.Token][]api.Token{0: {}, 2: {1, 2}, 4: {3, 4, 90}, 7: {5, 6, 7, 90}} {
+		for _, order := range orders.Of(floors...) {
+			if got := medianFloor(slices.Clone(order)); got != want {
+				t.Errorf("the median of %v is %d, want %d", order, got, want)
+			}
+		}
 	}
 }

@@ -3,6 +3,8 @@ package cluster
 import (
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/orders"
 )
 
 // The write time is the median of the latest writes, and becomes unknown soon after them.
@@ -18,5 +20,17 @@ func TestWriteTimes(t *testing.T) {
 	}
 	if recent, later := w.median(writesMeasuredFor+4), w.median(writesMeasuredFor+5); recent != 40 || later != 0 {
 		t.Errorf("half a minute later: %d, %d", recent, later)
+	}
+}
+
+func TestWriteTimeInAnyOrder(t *testing.T) {
+	for _, order := range orders.Of[time.Duration](10, 20, 1000) {
+		var w writeTimes
+		for _, took := range order {
+			w.add(took, 0)
+		}
+		if got := w.median(0); got != 20 {
+			t.Errorf("the median of %v is %v, want 20ns", order, got)
+		}
 	}
 }

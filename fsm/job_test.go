@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/orders"
 )
 
 func printJob(b *strings.Builder, j *jobRecord) {
@@ -331,4 +333,22 @@ func randomJobCommand(t *rapid.T, s *State, seqs map[api.SessionID]api.Seq, ever
 		}
 	}
 	return c
+}
+
+// Reports can arrive late. If an old slot's success moved Done back, a finished slot would be due
+// again.
+func TestSlotsEndInAnyOrder(t *testing.T) {
+	want := []api.SlotResult{
+		{At: 1, Result: api.RunOK}, {At: 2, Result: api.RunFailed}, {At: 3, Result: api.RunOK},
+		{At: 4, Result: api.RunFailed},
+	}
+	for _, order := range orders.Of(want...) {
+		var j jobRecord
+		for _, r := range order {
+			j.recordSlot(r.At, r.Result)
+		}
+		if j.Done != 3 || !slices.Equal(j.Results, want) {
+			t.Errorf("after %v: done up to %d with %v, want up to 3 with %v", order, j.Done, j.Results, want)
+		}
+	}
 }

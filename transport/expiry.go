@@ -39,6 +39,7 @@ func (p *Port) recordExpired(c *conn, err error) {
 		Roots: p.options.Credentials.Accept(new(tls.ClientHelloInfo)).ClientCAs, Intermediates: x509.NewCertPool(),
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}, CurrentTime: leaf.NotAfter,
 	}
+	//fault:expired-ca-goes-unreported false
 	if now.Before(leaf.NotAfter) { // a CA might have expired
 		options.CurrentTime = leaf.NotBefore
 	}

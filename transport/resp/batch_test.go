@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session/caller"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
@@ -29,6 +31,18 @@ type busyNode struct {
 	stalled  atomic.Bool // the script worker gets no input until resumed is closed
 	resumed  chan struct{}
 	openGate func()
+	// lastToken is the last one before a stall. If it is 0, no command counts as overdue.
+	lastToken api.Token
+}
+
+func (n *busyNode) LastTokenAt(time.Time) api.Token { return cmp.Or(n.lastToken, api.FloorLimit) }
+
+// stall lets enough time pass for the commands that were sent to become overdue.
+func (n *busyNode) stall(t *testing.T) {
+	v, err := n.Inspect(t.Context(), backend.Query{Name: "k"})
+	require.NoError(t, err)
+	n.lastToken = v.Locks[0].Holders[0].Token
+	time.Sleep(3 * time.Second)
 }
 
 func (n *busyNode) Do(ctx context.Context, c api.Command) (api.Result, error) {
@@ -219,5 +233,35 @@ func TestBatchLeavesSlowReadersBehind(t *testing.T) {
 func TestSmallBatchDoesNotWaitForStuckOnes(t *testing.T) {
 	onBusyNode(t, func(_ *testing.T, n *busyNode) {
 		n.connect().want("SET k you NX", "null")
+	})
+}
+
+// Each member of a late batch knows the token of its own key, so its client can go on to change it.
+//
+//fault:batch-records-first-token
+func TestOverdueCommandsFollowTheirBatch(t *testing.T) {
+	onBusyNode(t, func(t *testing.T, n *busyNode) {
+		clients := n.send("SETNX new0 me", "SETNX new1 me", "SETNX new2 me", "SETNX new3 me")
+		for i, c := range clients { // only now, or it would share the round of its SETNX
+			c.send(fmt.Sprintf("EXPIRE new%d 60\r\n", i))
+			synctest.Wait()
+		}
+		n.stall(t)
+		n.openGate()
+		for _, c := range clients {
+			c.wantReplies(":1", ":1")
+		}
+	})
+}
+
+// An overdue release spares its client's next hold in a batch too, and fails no other member.
+func TestOverdueReleaseInBatchSparesTheNextHold(t *testing.T) {
+	onBusyNode(t, func(t *testing.T, n *busyNode) {
+		clients := n.send("SET a me NX", "DELIFEQ k me", "INCR b", "INCR c")
+		n.stall(t)
+		n.other.want("DELIFEQ k me", ":1")
+		n.other.want("SET k me NX", "+OK")
+		n.commit(clients, "+OK", "-"+string(errOverdue), ":1", ":1")
+		n.other.want("MGET a k b c", `*["me" "me" "1" "1"]`)
 	})
 }

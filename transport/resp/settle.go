@@ -185,6 +185,7 @@ func (r *round) committed(index api.Index, tokens []api.Token, members []*entry)
 		if m := from.entry; time.Since(m.arrived) > promptTime {
 			m.conn.server.lateWrites.add(tokens[0], m.arrived)
 		}
+		//fault:batch-records-first-token false
 		if len(tokens) > 1 {
 			tokens = tokens[1:]
 		}

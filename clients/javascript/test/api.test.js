@@ -1,7 +1,6 @@
 // What must be the same with a real cluster and with the fake.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import test from 'node:test';
 import {
   DeadlockError,
   InvalidError,
@@ -10,6 +9,7 @@ import {
   NotHeldError,
 } from '../src/index.mjs';
 import { FakeCluster } from '../src/testing.mjs';
+import test from './timed.js';
 import { clientFor, freeAddress, post, show, startNodes, until } from './world.js';
 
 const [{ address }] = await startNodes([freeAddress()]);

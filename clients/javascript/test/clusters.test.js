@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import test from 'node:test';
 import { InvalidError, NotAcquiredError, UnavailableError } from '../src/index.mjs';
+import test from './timed.js';
 import { clientFor, freeAddress, startNodes, until } from './world.js';
 
 const [low, high] = [freeAddress(), freeAddress()].sort();

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test from 'node:test';
 import { parseConfigFile } from '../src/config-file.js';
 import { resolveConfig } from '../src/config.js';
 import { InvalidError } from '../src/index.mjs';
+import test from './timed.js';
 import { directory, root } from './world.js';
 
 const dir = directory();

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test from 'node:test';
+import test from './timed.js';
 import { freeAddress, large, root, runProgram, startNodes } from './world.js';
 import api from '../src/index.js';
 import testing from '../src/testing.js';

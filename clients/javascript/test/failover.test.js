@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
-import test from 'node:test';
 import { UnavailableError, UnsupportedError } from '../src/index.mjs';
 import { Cluster } from '../src/cluster.js';
 import { resolveConfig } from '../src/config.js';
 import { socketNetwork } from '../src/connection.js';
 import { Link } from '../src/link.js';
+import test from './timed.js';
 import {
   clientFor,
   freeAddress,

@@ -1,10 +1,10 @@
 // What only the fake does. api.test.js and `lockd-jepsen --fake` compare it with a real cluster.
 import assert from 'node:assert/strict';
-import test from 'node:test';
 import { setImmediate as settle } from 'node:timers/promises';
 import { LockLostError, NotAcquiredError } from '../src/index.mjs';
 import { FakeCluster } from '../src/testing.mjs';
 import { track } from './script.js';
+import test from './timed.js';
 
 /** Installs fake timers, and returns a function that advances them. */
 function fakeTimers(t) {

@@ -28,6 +28,23 @@ scripted('a skewed tick is repeated only if it was delayed', async node => {
   assert.deepEqual(await node.sent(), []);
 });
 
+scripted('a late grant does not run, and is released', async node => {
+  const [line, outcome] = await tick(node, assert.fail);
+  await node.grant(line, due(2));
+  const release = await node.next('release');
+  await node.respond(release);
+  assert.deepEqual([release.end.result, outcome.error.code], ['not_started', 'timeout']);
+});
+
+scripted('a report follows a failed release', async node => {
+  const [line] = await tick(node);
+  await node.grant(line, due(node.time));
+  await node.respond(await node.next('release'), { status: 'not_held', error: 'gone' });
+  const report = await node.next('report');
+  await node.respond(report);
+  assert.deepEqual([report.token, report.end.result], ['5', 'ok']);
+});
+
 scripted('a forced tick has no deadline', async node => {
   track(node.client.job('a', OPTIONS, () => {}).force());
   await node.grant(await node.next('acquire'), due(2));

@@ -1,11 +1,11 @@
 // Jobs, with a real cluster and with the fake. `lockd-jepsen --client` has the cases with faults.
 import assert from 'node:assert/strict';
 import { hostname } from 'node:os';
-import test from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClosedError, InvalidError, LockLostError, NotAcquiredError } from '../src/index.mjs';
 import { outputOf } from '../src/output.js';
 import { FakeCluster } from '../src/testing.mjs';
+import test from './timed.js';
 import {
   clientFor,
   freeAddress,
@@ -202,4 +202,19 @@ test('the output fits, and leaves out properties', () => {
   const error = Object.assign(new Error('denied'), { token: 'hunter2' });
   error.cause = error;
   assert.doesNotMatch(outputOf(error), /hunter2/);
+});
+
+test('a second schedule must replace the first', async t => {
+  const client = clientFor(t, address);
+  const tick = options => client.job('replaced', { ...DAILY, ...options }, () => {})();
+  await tick();
+  await assert.rejects(tick({ schedule: '@every 1h' }), { code: 'bad_tick', message: /@every 1h/ });
+  await assert.rejects(tick({ tz: 'Asia/Tokyo' }), { code: 'bad_tick' });
+  await tick({ schedule: '@every 1h', replaces: DAILY.schedule });
+  await assert.rejects(tick(), { code: 'bad_tick' });
+});
+
+test('the cluster rejects a bad schedule', async t => {
+  const job = clientFor(t, address).job('bad', { schedule: 'at three', tz: 'UTC' }, assert.fail);
+  await assert.rejects(job(), { code: 'bad_tick' });
 });

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import os from 'node:os';
-import test from 'node:test';
 import { LockLostError } from '../src/index.mjs';
 import { BootClock, now } from '../src/clock.js';
 import { Lease } from '../src/lease.js';
+import test from './timed.js';
 import {
   blockEventLoop,
   clientFor,

@@ -1,9 +1,9 @@
 // Which node a link uses, on a network whose connections the test completes by hand.
 import assert from 'node:assert/strict';
-import test from 'node:test';
 import { Cluster } from '../src/cluster.js';
 import { Link } from '../src/link.js';
 import { parseUpgradeResponse } from '../src/upgrade.js';
+import test from './timed.js';
 import { until } from './world.js';
 
 /** Returns a link that is ready on the first of three nodes. Its timeout is 1 s. */

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
-import test from 'node:test';
 import {
   ClosedError,
   DeadlockError,
@@ -11,6 +10,7 @@ import {
   NotHeldError,
   UnavailableError,
 } from '../src/index.mjs';
+import test from './timed.js';
 import {
   clientFor,
   freeAddress,

@@ -1,9 +1,9 @@
 // How programs load the package. test/hosts in the repository runs it in real frameworks.
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import test from 'node:test';
+import test from './timed.js';
 import { directory, root, runProgram } from './world.js';
 
 const require = createRequire(join(root, 'package.json'));
@@ -57,4 +57,11 @@ test('under the permission model, an error names the flag', async () => {
   assert.match(search, /^true .*--allow-fs-read=\/hidden\/lockd\/client\.json/);
   const code = "await new Client('a:1', { ca: '/ca.pem' }).lock('a').acquire()";
   assert.match(await runRestricted(code, dir), /^true .*--allow-fs-read=\/ca\.pem/);
+});
+
+test('every test has a timeout', () => {
+  const tests = join(root, 'test');
+  const isUntimed = name => /^import .*'node:test'/m.test(readFileSync(join(tests, name), 'utf8'));
+  const others = readdirSync(tests).filter(name => name !== 'timed.js');
+  assert.deepEqual(others.filter(isUntimed), [], 'these must import test from timed.js');
 });

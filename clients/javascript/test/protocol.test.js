@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { ForbiddenError, LockLostError, LockManager, UnavailableError } from '../src/index.mjs';
+import { LIMITS } from '../src/protocol.js';
 import { scripted, track } from './script.js';
 
 const WINDOW = 1024;
@@ -276,3 +277,64 @@ scripted('a release that every node rejects is unconfirmed', async node => {
   await node.send({ event: 'error', status: 'forbidden', error: 'revoked' });
   assert.ok(released.error instanceof UnavailableError);
 });
+
+scripted('the window waits for its oldest request', async node => {
+  for (let i = 0; i <= LIMITS.window; i++) {
+    track(node.client.lock('a').isLocked());
+  }
+  const lines = await node.sent();
+  assert.equal(lines.length, LIMITS.window);
+  await node.respond(lines[1], { lock: { holders: [] } });
+  assert.deepEqual(await node.sent(), []);
+  await node.respond(lines[0], { lock: { holders: [] } });
+  assert.equal((await node.next('inspect')).mark, lines[2].id);
+});
+
+scripted('each max hold ends early without a check', async node => {
+  const signals = [];
+  for (const ms of [3000, 2000, 4000]) {
+    signals.push((await node.hold({ until_ms: node.time + ms })).signal);
+  }
+  for (const want of [[1], [0, 1], [0, 1, 2]]) {
+    await node.pass(1000);
+    const ended = [0, 1, 2].filter(i => signals[i].aborted);
+    assert.deepEqual(ended, want);
+  }
+});
+
+scripted('a loss that overtakes the release is reported', async node => {
+  const released = track((await node.hold()).release());
+  const release = await node.next('release');
+  await node.send({ event: 'lost', seen: 1, grant: release.grant, status: 'forced' });
+  await node.respond(release, { status: 'not_held', error: 'not held' });
+  assert.ok(released.error instanceof LockLostError, 'want a LockLostError');
+});
+
+// A restored cluster might give the grant's ID to another grant.
+scripted('a request for an ended grant is not sent', async node => {
+  const old = await node.hold({ grant: '9' });
+  await node.send({ event: 'ended', error: 'expired' });
+  const outcome = track(node.client.lock('a').acquire());
+  await node.pass(200);
+  await node.accept();
+  await node.grant(await node.next('acquire'), { grant: '9' });
+  for (const call of [() => old.extend(5000), () => old.store('value'), () => old.release()]) {
+    await assert.rejects(call, LockLostError);
+  }
+  assert.deepEqual(await node.sent(), []);
+  outcome.value.check();
+});
+
+for (const end of [{ status: 'old_seq' }, { event: 'ended', status: 'seq_reused' }]) {
+  scripted(`a copy of the process leaves the session after ${end.status}`, async node => {
+    const grant = await node.hold();
+    const [line] = await node.acquire();
+    await node.send({ id: line.id, ...end });
+    assert.throws(() => grant.check(), LockLostError);
+    await node.pass(200);
+    const hello = await node.accept();
+    assert.equal(hello.session, undefined);
+    assert.notEqual(hello.secret, node.hello.secret);
+    await node.next('acquire');
+  });
+}

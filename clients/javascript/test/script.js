@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
 import net from 'node:net';
 import os from 'node:os';
-import test from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { Client } from '../src/index.mjs';
 import { timers } from '../src/runtime.js';
+import test from './timed.js';
 import './world.js';
 
 const STEP = 10;

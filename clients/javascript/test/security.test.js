@@ -4,10 +4,10 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import test from 'node:test';
 import { inspect } from 'node:util';
 import { Client, ForbiddenError, InvalidError } from '../src/index.mjs';
 import { fs, timers } from '../src/runtime.js';
+import test from './timed.js';
 import { clientFor, directory, freeAddress, lockd, startNodes, until } from './world.js';
 
 const dir = directory();

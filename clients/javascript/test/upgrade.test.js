@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import test from 'node:test';
 import { parseUpgradeResponse } from '../src/upgrade.js';
+import test from './timed.js';
 
 test('a response is complete only with its last character', () => {
   const body = '{"code":"unauthenticated","error":"ü"}';

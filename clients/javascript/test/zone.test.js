@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import test from 'node:test';
 import { localZone } from '../src/zone.js';
+import test from './timed.js';
 
 test("a zone keeps the system's name, which Intl would replace", () => {
   for (const zone of ['UTC', 'Europe/Berlin', 'Asia/Kolkata', 'Europe/Kyiv', 'US/Eastern']) {

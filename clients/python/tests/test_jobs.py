@@ -193,6 +193,12 @@ class NodeTest(Contract, Case):
             self.assertRaises(lockd.NotAcquired, self.job()(self.fail))
         self.assertEqual(self.results(), ["not_started"])
 
+    def test_forced_tick_has_no_deadline(self):
+        with mock.patch("lockd._core.run.time") as clock:
+            clock.time.return_value = time.time() + 86400
+            self.assertEqual(self.job()(work).force(), "worked")
+        self.assertEqual(self.results(), ["ok"])
+
     def test_success_is_reported_in_the_next_session(self):
         client = self.client()
 

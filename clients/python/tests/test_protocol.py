@@ -80,7 +80,7 @@ class ProtocolTest(unittest.TestCase):
         self.receive(id=line["id"], status="ok", at_ms=self.ms())
         return line
 
-    def test_reconnect_resumes_the_session(self):
+    def test_reconnect_reattaches_the_session(self):
         self.respond(self.request(Inspect("a")), stamp="02")
         self.receive(event="other", seen=3, stamp="01")
         self.request()
@@ -245,6 +245,27 @@ class ProtocolTest(unittest.TestCase):
         self.assertIsNone(self.grant(request))
         self.assertIsInstance(request.error, lockd.LockLost)
         self.assertEqual([line["target"] for line in self.sent("abandon")], [request.id])
+
+    def test_release_reports_a_loss_that_the_client_had_not_noticed(self):
+        release = self.request(Release(self.grant(self.request())))
+        self.respond(release, "not_held", error="not held")
+        self.assertIsInstance(release.error, lockd.LockLost)
+
+    def test_client_that_is_behind_renews_immediately_and_once(self):
+        self.receive(event="behind")
+        self.assertEqual(len(self.sent("renew")), 1)
+        self.receive(event="behind")
+        self.assertEqual(self.sent("renew"), [])
+
+    def test_close_does_not_overtake_a_void_release(self):
+        request = self.request(acquire(min_hold_ms=60_000))
+        self.grant(request)
+        self.session.withdraw(request)
+        [release] = self.sent("release")
+        self.session.close()
+        self.assertEqual(self.sent("close"), [])
+        self.receive(id=release["id"], status="ok")
+        self.assertEqual(len(self.sent("close")), 1)
 
     def test_loss_that_overtakes_the_release(self):
         hold = self.grant(self.request())

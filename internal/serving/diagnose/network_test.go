@@ -1,9 +1,11 @@
 package diagnose
 
 import (
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/orders"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -34,6 +36,20 @@ func TestSlowNetwork(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+}
+
+// A voter's links are a map, so their order differs in each call.
+func TestQuorumRoundTripInAnyOrder(t *testing.T) {
+	s := Survey{members: slices.Repeat([]Member{{NodeStatus: admin.NodeStatus{Voter: true}}}, 5)}
+	for _, trips := range orders.Of[time.Duration](1, 2, 3, 4) {
+		m := Member{Health: admin.NodeHealth{Links: map[string]admin.Link{
+			"b": {RoundTrip: trips[0]}, "c": {RoundTrip: trips[1]},
+			"d": {RoundTrip: trips[2]}, "e": {RoundTrip: trips[3]},
+		}}}
+		if got, known := s.quorumRoundTrip(&m); got != 2 || !known {
+			t.Errorf("round trips %v: got %v, %t; want the second shortest", trips, got, known)
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/internal/testing/orders"
 )
 
 // A leader with a slow disk counts only the other voters' acknowledgments, and only from its own
@@ -51,6 +53,20 @@ func TestStoredByOthers(t *testing.T) {
 			&raft.AppendEntriesRequest{Term: 5, PrevLogEntry: 9, Entries: entriesFrom(10, 10)})
 		if (got == stored{5, 10}) != (i >= 2) {
 			t.Errorf("%d of five have it without the leader: %v", i+1, got)
+		}
+	}
+}
+
+// An entry is committed without the leader's disk only if three of five voters have it.
+func TestStoredByOthersInAnyOrder(t *testing.T) {
+	s := storedEntries{last: map[raft.ServerID]uint64{"a": 9, "b": 1, "c": 2, "d": 3, "e": 4}}
+	for _, ids := range orders.Of[raft.ServerID]("a", "b", "c", "d", "e") {
+		var among raft.Configuration
+		for _, id := range ids {
+			among.Servers = append(among.Servers, raft.Server{ID: id, Suffrage: raft.Voter})
+		}
+		if got := s.byOthers(among, "a"); got != 2 {
+			t.Fatalf("voters %v have stored entry %d, want 2", ids, got)
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/orders"
 )
 
 // decision describes the first decision about a view that does not change, or returns "stays".
@@ -119,5 +121,16 @@ func TestFutileMovesDoNotProtectAHungLeader(t *testing.T) {
 	}
 	if got, want := decision(three(disk("a", 4000*ms)), last), "b faster 500ms"; got != want {
 		t.Errorf("%s, want %s", got, want)
+	}
+}
+
+// The leader waits for the faster of two followers, wherever the configuration lists it.
+func TestCommitTimeInAnyOrder(t *testing.T) {
+	v := three(disk("b", 300*ms), disk("c", 100*ms))
+	for _, voters := range orders.Of(v.Voters...) {
+		v.Voters = voters
+		if got := v.CommitTime("a"); got < 100*ms || got >= 200*ms {
+			t.Errorf("a commit takes %v with voters %v, want about the 100ms of c's disk", got, voters)
+		}
 	}
 }
