@@ -9,10 +9,9 @@ import (
 	"runtime"
 )
 
-// Write writes and fsyncs a temporary file, then publishes it at path with os.Rename, which
-// replaces an existing file, or os.Link, which fails if there is one. After an error, path has
+// Write writes and fsyncs a temporary file, then renames it to path. After an error, path has
 // either the old or the new content.
-func Write(path string, data []byte, perm fs.FileMode, publish func(from, to string) error) error {
+func Write(path string, data []byte, perm fs.FileMode) error {
 	dir, base := filepath.Split(path)
 	if dir == "" {
 		dir = "."
@@ -26,7 +25,7 @@ func Write(path string, data []byte, perm fs.FileMode, publish func(from, to str
 	if err = errors.Join(err, f.Chmod(perm), f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	if err := publish(f.Name(), path); err != nil {
+	if err := os.Rename(f.Name(), path); err != nil {
 		return err
 	}
 	return SyncDirectory(dir)

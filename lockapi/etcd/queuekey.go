@@ -30,7 +30,6 @@ type queueKey struct {
 // A content is the value of a queue key, which other processes read.
 type content struct {
 	Process string      `json:"process"`         // the process that uses the session
-	Names   int         `json:"names"`           // number of names in the acquire
 	Owner   string      `json:"owner,omitempty"` // within the session, whose ID is the key's lease
 	Label   string      `json:"label,omitempty"` // of the session
 	Mode    api.Mode    `json:"mode"`
@@ -56,7 +55,7 @@ func (b *Backend) newQueueKeys(s *session, c *api.Command) []*queueKey {
 		all[i] = &queueKey{
 			name: w.Name, key: fmt.Sprintf("%s%s/%x.%x", b.prefix, w.Name, uint64(s.id), number), session: s,
 			content: content{
-				Process: b.process, Names: len(c.Specs), Owner: c.Owner, Label: s.label, Mode: w.Mode,
+				Process: b.process, Owner: c.Owner, Label: s.label, Mode: w.Mode,
 				Permits: w.Permits, Limit: w.Limit,
 			},
 		}
@@ -90,7 +89,7 @@ func (b *Backend) isOurs(kv *mvccpb.KeyValue) bool {
 // exclusive.
 func contentOf(kv *mvccpb.KeyValue) (c content, ours bool) {
 	if err := json.Unmarshal(kv.Value, &c); err != nil || c.Mode == 0 {
-		return content{Mode: api.Exclusive, Names: 1}, false
+		return content{Mode: api.Exclusive}, false
 	}
 	return c, true
 }

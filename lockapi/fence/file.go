@@ -30,7 +30,7 @@ const tokenTextSize = 21
 // paused. This works across hosts on a shared filesystem that supports flock, such as NFS on Linux.
 // On systems without flock, such as Windows, the error is lockapi.ErrUnsupported.
 func WriteFile(path string, data []byte, perm fs.FileMode, token lockapi.Token) error {
-	return withToken("write", path, token, func() error { return durable.Write(path, data, perm, os.Rename) })
+	return withToken("write", path, token, func() error { return durable.Write(path, data, perm) })
 }
 
 // ReadFile returns the file's contents. On success or fs.ErrNotExist, lower tokens can no longer

@@ -46,8 +46,8 @@ func TestOpenDuringClusterConflict(t *testing.T) {
 	<-done
 }
 
-// If a node does not know an attached session, for example after a resume elsewhere, the
-// session is reattached before the command is resent.
+// If a node does not know an attached session, the session is reattached before the command is
+// resent.
 func TestAttachAfterRefusal(t *testing.T) {
 	b, l := idleBackend()
 	b.confirmSession(l, 7, &api.Command{Op: api.OpAttach, Session: 7, Secret: api.Secret{1}}, nil)

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session/mailbox"
 	"github.com/lockd-io/lockd/internal/session/pending"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
@@ -54,14 +53,5 @@ func TestUnknownRefusal(t *testing.T) {
 		if a.State.mayHaveEffect() != unknown {
 			t.Errorf("%v: mayHaveEffect returns %t", refusal, a.State.mayHaveEffect())
 		}
-	}
-}
-
-func isClosed(m *mailbox.Mailbox) bool {
-	select {
-	case _, open := <-m.Events():
-		return !open
-	default:
-		return false
 	}
 }

@@ -63,7 +63,7 @@ type workload struct {
 	name      string
 	perSecond float64
 	operation func(ctx context.Context, name string) error
-	// A client without a session that it can resume might fail during an election.
+	// A client without a session that it can reattach might fail during an election.
 	mightFail bool
 
 	mu           sync.Mutex // guards the fields below

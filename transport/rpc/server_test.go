@@ -327,7 +327,7 @@ func (s delayedAttach) Attach(ctx context.Context, a backend.Attachment) (<-chan
 }
 
 // Two attaches of a session on one stream are answered in reverse order, as can happen when a
-// client resumes a session during another call. The session still receives its events.
+// client retries an attach that timed out. The session still receives its events.
 func TestAttachResponsesOutOfOrder(t *testing.T) {
 	m := newMachine()
 	b := delayedAttach{m, make(chan struct{})}
