@@ -7,7 +7,7 @@ import (
 )
 
 // A state machine can shadow an external store that decides who holds what, as in lockapi/redis and
-// lockapi/etcd. Such a state is not replicated and has no snapshots, so it need not equal any other.
+// lockapi/etcd. Such a state is not replicated and has no snapshots, so it need not equal another.
 // The exported methods in this file are only for it, between entries. With them, users see the
 // store's IDs and tokens, which are unique across processes.
 
