@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
 type warned struct {
@@ -177,6 +178,8 @@ func TestWarningCallback(t *testing.T) {
 }
 
 func TestWarningOptions(t *testing.T) {
+	b := mem.New()
+	defer b.Close()
 	none := func(lockapi.Warning) {}
 	for _, c := range []struct {
 		o    lockapi.Options
@@ -187,7 +190,7 @@ func TestWarningOptions(t *testing.T) {
 		{lockapi.Options{OnWarning: none, WarnBefore: time.Second, TTL: time.Second}, "with a TTL of 1s it must be 0 to 35"},
 		{lockapi.Options{WarnBefore: time.Second}, "OnWarning is not"},
 	} {
-		if _, err := lockapi.New(nil, c.o); !errors.Is(err, lockapi.ErrInvalid) || !strings.Contains(err.Error(), c.want) {
+		if _, err := lockapi.New(b, c.o); !errors.Is(err, lockapi.ErrInvalid) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%v does not say: %s", err, c.want)
 		}
 	}

@@ -32,7 +32,7 @@ func TestConfiguredCredentialsAreUsed(t *testing.T) {
 		o := b.(*Backend).options
 		return []any{o.TLS, o.TokenFile, o.Spread}
 	}
-	wantEqual(t, options(), []any{files, token, false})
+	wantEqual(t, options(), []any{certs.Files(files), token, false})
 	t.Setenv("LOCKD_ENDPOINTS", "")
 	t.Setenv("LOCKD_BACKEND", "lockd://127.0.0.1:1?spread=1")
 	wantEqual(t, options(), []any{certs.Files{}, token, true})
