@@ -64,7 +64,10 @@ var (
 	buildLockd  = sync.OnceValues(func() (string, error) { return build("lockd", "lockd") })
 	buildJepsen = sync.OnceValues(func() (string, error) { return build("lockd-jepsen", "lockd-jepsen") })
 
-	buildNextLevel = sync.OnceValues(func() (string, error) { return build("lockd-next", "lockd", "-tags=nextlevel") })
+	// The tags are those of make test-system, whose compiled packages it can then reuse.
+	buildNextLevel = sync.OnceValues(func() (string, error) {
+		return build("lockd-next", "lockd", "-tags=grpcnotrace,nextlevel")
+	})
 )
 
 // build builds into bin, because no test could remove a temporary directory that all share.
