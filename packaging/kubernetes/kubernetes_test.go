@@ -1,7 +1,7 @@
 // Package kubernetes checks the manifests: Kubernetes' types know every field, cross-references
 // match, and a node accepts the pods' arguments with the files that the commands in
-// docs/operate/kubernetes.md create. With the tag system, it generates them from the chart, and
-// runs both on a real control plane.
+// docs/operate/kubernetes.md create. With the tag external, it generates them from the chart. With
+// root as well, it runs both on a real control plane.
 package kubernetes
 
 import (
