@@ -2,6 +2,7 @@ package loadgen
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 )
@@ -95,4 +96,15 @@ func (r *Result) Summary() Summary {
 func (h *histogram) percentiles() Percentiles {
 	ms := func(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 	return Percentiles{ms(h.Quantile(0.5)), ms(h.Quantile(0.99)), ms(h.Max())}
+}
+
+// ThreeDigits formats milliseconds with a suitable unit: host-local locks take microseconds, and
+// cluster locks take milliseconds.
+func ThreeDigits(ms float64) string {
+	d := time.Duration(math.Round(ms * float64(time.Millisecond)))
+	digit := time.Nanosecond // the least significant digit to show
+	for d >= 1000*digit {
+		digit *= 10
+	}
+	return d.Round(digit).String()
 }

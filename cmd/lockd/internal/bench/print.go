@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math"
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
@@ -45,18 +44,7 @@ func printRow(w io.Writer, r loadgen.Summary) {
 	cells := []any{fmt.Sprint(r.Clients), fmt.Sprint(r.Streams), fmt.Sprint(r.Processes),
 		fmt.Sprintf("%.0f", r.CyclesPerSecond)}
 	for _, s := range []loadgen.Percentiles{r.Acquire, r.Cycle} {
-		cells = append(cells, threeDigits(s.P50), threeDigits(s.P99), threeDigits(s.Max))
+		cells = append(cells, loadgen.ThreeDigits(s.P50), loadgen.ThreeDigits(s.P99), loadgen.ThreeDigits(s.Max))
 	}
 	fmt.Fprintf(w, rowFormat, append(cells, fmt.Sprint(r.LongestGap), fairness, fmt.Sprint(r.Errors))...)
-}
-
-// threeDigits formats milliseconds with a suitable unit: host-local locks take microseconds, and
-// cluster locks take milliseconds.
-func threeDigits(ms float64) string {
-	d := time.Duration(math.Round(ms * float64(time.Millisecond)))
-	digit := time.Nanosecond // the least significant digit to show
-	for d >= 1000*digit {
-		digit *= 10
-	}
-	return d.Round(digit).String()
 }

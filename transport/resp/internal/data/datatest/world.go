@@ -3,12 +3,9 @@
 package datatest
 
 import (
-	"errors"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
@@ -72,25 +69,6 @@ func Plain(reply any) any {
 			all = append(all, Plain(each))
 		}
 		return all
-	}
-	return reply
-}
-
-// Result converts a go-redis result to the form that Plain returns.
-func Result(c *redis.Cmd) any {
-	reply, err := c.Result()
-	switch {
-	case errors.Is(err, redis.Nil):
-		return nil
-	case err != nil:
-		return failure(err.Error())
-	}
-	if all, is := reply.([]any); is {
-		for i, each := range all {
-			if err, is := each.(error); is {
-				all[i] = failure(err.Error())
-			}
-		}
 	}
 	return reply
 }
