@@ -33,7 +33,7 @@ run: build ## run a three-node cluster in this terminal until Ctrl-C
 	@exec bin/lockd dev
 
 install: ## install both programs in Go's bin directory
-	go install ./cmd/lockd ./cmd/lockd-jepsen
+	env -u GOFLAGS go install ./cmd/lockd ./cmd/lockd-jepsen
 
 test test-full test-race test-system jepsen: export TEST_LOCKD = $(CURDIR)/bin/lockd
 # The linter and the tests are faster with more memory.

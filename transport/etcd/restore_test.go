@@ -64,12 +64,12 @@ func TestWaiterAfterAllDisksAreLost(t *testing.T) {
 // A watch can arrive before its node has applied the gap in which it starts.
 func TestWatchBeforeItsGap(t *testing.T) {
 	t.Parallel()
-	node, ctx := startNodes(t, 1)[0], contextOf(t)
+	node, ctx := startNodes(t, 2)[0], contextOf(t)
 	lost := int64(serving.NodeOf(node).KeyspaceRevision()) + 2
 	watch := dial(t, node).Watch(ctx, "key", clientv3.WithRev(lost), clientv3.WithCreatedNotify())
 	<-watch
-	_, err := admin.Of(node).Finalize(ctx, false) // raises the floor
-	require.NoError(t, err)
+	transfer := admin.MemberChange{Action: admin.TransferLeadership} // a takeover raises the floor
+	require.NoError(t, admin.Of(node).ChangeMembers(ctx, transfer, func(string) {}))
 	if r := <-watch; !errors.Is(r.Err(), rpctypes.ErrCompacted) {
 		t.Errorf("the watch gets %+v", r)
 	}
