@@ -14,7 +14,7 @@ linters:
           files: ["${base-path}/fsm/**", "!$test"]
           allow: [$gostd, github.com/google/btree, github.com/lockd-io/lockd/fsm]
         lockapi:
-          files: ["${base-path}/{lockapi,internal}/**", "!${base-path}/internal/{serving,testing}/**", "!$test"]
+          files: ["${base-path}/{lockapi,internal}/**", "!${base-path}/internal/{serving,testing,wiring}/**", "!$test"]
           deny:
             - {pkg: github.com/lockd-io/lockd/internal/serving, desc: &up a folder imports only from those below it}
             - {pkg: github.com/lockd-io/lockd/transport, desc: *up}

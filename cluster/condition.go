@@ -27,13 +27,13 @@ func (n *Node) condition() admin.Condition {
 	}
 	c.Certificate, _ = n.port.Credentials().Expiring(time.Now())
 	c.Descriptors, c.DescriptorsWanted = n.port.Descriptors()
-	wiring := n.cfg.wiring()
-	if wiring.Policy != nil {
-		hash, err := wiring.Policy()
+	extras := n.cfg.extras()
+	if extras.Policy != nil {
+		hash, err := extras.Policy()
 		c.Policy, c.Files = hash, cmp.Or(fileProblem("policy", err), c.Files)
 	}
-	if wiring.NextStart != nil && c.Files == "" {
-		c.Files = oneLine(wiring.NextStart())
+	if extras.NextStart != nil && c.Files == "" {
+		c.Files = oneLine(extras.NextStart())
 	}
 	return c
 }

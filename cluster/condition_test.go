@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/wiring"
 )
 
 // Operators are warned about a limit before clients are rejected.
@@ -24,7 +24,7 @@ func TestSizeProblem(t *testing.T) {
 // An invalid policy file is reported before a problem that only the next start would have.
 func TestPolicyIsReported(t *testing.T) {
 	n := openEmpty(t, Config{
-		Internal: serving.Wiring{
+		Internal: wiring.Extras{
 			Policy:    func() (string, error) { return "hash", errors.New("one\ntwo\xff") },
 			NextStart: func() error { return errors.New("later") },
 		},

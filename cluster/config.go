@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
-	"github.com/lockd-io/lockd/internal/serving"
+	"github.com/lockd-io/lockd/internal/wiring"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
@@ -223,8 +223,8 @@ func (c *Config) Validate() error {
 	err := member.ValidID(c.ID)
 	refuse(err != nil, "ID", "", "%v", err)
 	refuse(c.DataDir == "", "DataDir", "", "required")
-	refuse(c.wiring().Port == nil && c.Listen == "", "Listen", "", "required")
-	_, wired := c.Internal.(serving.Wiring)
+	refuse(c.extras().Port == nil && c.Listen == "", "Listen", "", "required")
+	_, wired := c.Internal.(wiring.Extras)
 	refuse(c.Internal != nil && !wired, "Internal", "", "must be nil")
 	if c.Listen != "" {
 		address("Listen", c.Listen, member.ValidAddress(c.Listen, member.Listenable))
@@ -273,12 +273,12 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-func (c *Config) wiring() serving.Wiring { return serving.WiringOf(c.Internal) }
+func (c *Config) extras() wiring.Extras { return wiring.Of(c.Internal) }
 
 // bound returns the node's listen address, or "" if Listen is missing.
 func (c *Config) bound() string {
-	if c.wiring().Port != nil {
-		return c.wiring().Port.Addr().String()
+	if c.extras().Port != nil {
+		return c.extras().Port.Addr().String()
 	}
 	return c.Listen
 }

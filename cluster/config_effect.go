@@ -29,8 +29,8 @@ func (c *Config) conflicts() (wrong []FieldError) {
 	refuse(c.Voters == 0 && c.Discover != nil, "Discover", "requires Voters")
 	refuse(c.Voters == 0 && c.RecoverAfter != 0, "RecoverAfter", "requires Voters")
 	refuse(c.Discover != nil && len(c.Join) > 0, "Discover", "cannot be used with Join")
-	if c.wiring().Port != nil {
-		refuse(c.Credentials != nil && c.Credentials != c.wiring().Port.Credentials(), "Credentials",
+	if c.extras().Port != nil {
+		refuse(c.Credentials != nil && c.Credentials != c.extras().Port.Credentials(), "Credentials",
 			"the Port does not use them: pass them to transport.Listen, in transport.Options")
 		refuse(c.Listen != "" && !canBind(c.Listen, c.bound()), "Listen",
 			"the Port listens on "+c.bound()+": set only one of the two")

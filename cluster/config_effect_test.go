@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/wiring"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -29,7 +29,7 @@ func TestOverriddenFieldsAreRejected(t *testing.T) {
 		{Config{Listen: "localhost:0"}, ""},
 		{Config{Listen: port.Addr().String()}, ""},
 	} {
-		c.ID, c.DataDir, c.Internal = "a", "data", serving.Wiring{Port: port}
+		c.ID, c.DataDir, c.Internal = "a", "data", wiring.Extras{Port: port}
 		if err := c.Validate(); (err == nil) != (c.field == "") || err != nil && !strings.Contains(err.Error(), c.field) {
 			t.Errorf("%s %s: got %v; want an error only about that field, if any", c.field, c.Listen, err)
 		}

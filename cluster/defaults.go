@@ -39,7 +39,7 @@ const (
 //
 // The error is a *ConfigError. Nothing is created.
 func (c *Config) SetDefaults(ctx context.Context) error {
-	if c.Listen == "" && c.wiring().Port == nil {
+	if c.Listen == "" && c.extras().Port == nil {
 		port := portDefault
 		if len(c.Join) > 0 {
 			_, given, _ := net.SplitHostPort(c.Join[0]) // Validate reports the error

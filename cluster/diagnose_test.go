@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/wiring"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -45,7 +45,7 @@ func TestNextStartIsReported(t *testing.T) {
 	dir := t.TempDir()
 	n, err := Open(Config{
 		ID: "a", DataDir: dir, Listen: "127.0.0.1:0", NoGossip: true,
-		Internal: serving.Wiring{
+		Internal: wiring.Extras{
 			NextStart: func() error { return errors.New(strings.Repeat("line\n", problemSizeMax)) },
 		},
 	})

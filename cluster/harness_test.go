@@ -23,8 +23,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/wiring"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -252,7 +252,7 @@ func (w *testCluster) start(id string) {
 	w.t.Helper()
 	c := w.nodes[id]
 	cfg := Config{
-		ID: id, DataDir: filepath.Join(w.dir, id), Internal: serving.Wiring{Port: c.port}, ClusterKey: w.key,
+		ID: id, DataDir: filepath.Join(w.dir, id), Internal: wiring.Extras{Port: c.port}, ClusterKey: w.key,
 		BootstrapExpect: w.expect, HeartbeatTimeout: testHeartbeatTimeout, NoGossip: true,
 	}
 	if os.Getenv("LOCKD_TEST_LOG") != "" {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/wiring"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -71,7 +71,7 @@ func TestLook(t *testing.T) {
 // A node that serves clients still reports a problem as its reason to wait.
 func TestHealthHasTheNodesProblem(t *testing.T) {
 	w := newTestCluster(t, 1, func(c *Config) {
-		serving.Rewire(&c.Internal, func(w *serving.Wiring) {
+		wiring.Change(&c.Internal, func(w *wiring.Extras) {
 			w.NextStart = func() error { return errors.New("bad file") }
 		})
 	})

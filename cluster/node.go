@@ -145,7 +145,7 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 	}
 	cfg = cfg.withDefaults()
 	n := &Node{
-		cfg: cfg, hooks: hooks, startedAt: time.Now(), port: cfg.wiring().Port,
+		cfg: cfg, hooks: hooks, startedAt: time.Now(), port: cfg.extras().Port,
 		leadershipChanges: make(chan bool), opened: make(chan struct{}), raftStopped: make(chan struct{}),
 		done: make(chan struct{}), firstCaughtUp: make(chan struct{}), boot: backend.NewNonce().Hi,
 	}

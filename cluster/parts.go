@@ -81,7 +81,7 @@ func (n *Node) openDisk(writeTimeout time.Duration) (err error) {
 
 func (n *Node) createParts(writeTimeout time.Duration) {
 	self := n.identity.Record().Ref
-	journal := n.cfg.wiring().Journal
+	journal := n.cfg.extras().Journal
 	if journal == nil {
 		journal = func(fsm.Check) {}
 	}

@@ -3,8 +3,10 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +14,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/logtest"
+	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -200,4 +204,29 @@ func TestUpgradeLeavesOldReplicaUnready(t *testing.T) {
 	wantEqual(t, "cluster", old.pilot.Status().Cluster, current.identity.ClusterID())
 	require.NoError(t, current.Leave(t.Context()))
 	require.True(t, !strings.Contains(current.log.String(), "old joins"), "the leader tried to add it")
+}
+
+// A testReplica is a node with an autopilot, which poses as some build.
+type testReplica struct {
+	*Node
+	log logtest.Buffer
+}
+
+// startReplica starts a replica whose discovery lists itself and the others.
+func startReplica(t *testing.T, id string, build testHooks, others ...*testReplica) *testReplica {
+	t.Helper()
+	listed := []string{porttest.Address(t)}
+	for _, other := range others {
+		listed = append(listed, other.address)
+	}
+	r := new(testReplica)
+	var err error
+	r.Node, err = openNode(Config{
+		ID: id, DataDir: t.TempDir(), Listen: listed[0], ClusterKey: make([]byte, 32), Voters: 1, StandbysMax: 1,
+		Discover:         func(context.Context) ([]string, error) { return listed, nil },
+		HeartbeatTimeout: 300 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&r.log, nil)),
+	}, build)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = r.Close() })
+	return r
 }

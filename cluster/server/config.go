@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/serving/host"
+	"github.com/lockd-io/lockd/internal/wiring"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -67,7 +67,7 @@ func (c *Config) validate() error {
 			wrong = append(wrong, cluster.FieldError{Field: field, Problem: problem})
 		}
 	}
-	refuse(serving.WiringOf(c.Node.Internal).Port == nil && c.Node.Listen == "", "Listen", "required")
+	refuse(wiring.Of(c.Node.Internal).Port == nil && c.Node.Listen == "", "Listen", "required")
 	refuse(c.PublicHandler && c.PolicyFile != "", "PublicHandler", "cannot be used with PolicyFile")
 	refuse(c.AuditFile != "" && c.AuditWriter != nil, "AuditWriter", "cannot be used with AuditFile")
 	refuse(c.AuditFile == auditToWriter, "AuditFile", "not a file: set AuditWriter instead")
@@ -84,12 +84,16 @@ func (c *Config) validate() error {
 	return &cluster.ConfigError{Fields: wrong}
 }
 
+// A starter is what Protocol.Internal returns. It is called once, and on error leaves nothing
+// running.
+type starter = func(*transport.Port, *host.Host) (host.Extension, error)
+
 // starterOf returns the function that starts p, or nil.
-func starterOf(p Protocol) host.Starter {
+func starterOf(p Protocol) starter {
 	if p == nil {
 		return nil
 	}
-	start, _ := p.Internal().(host.Starter)
+	start, _ := p.Internal().(starter)
 	return start
 }
 

@@ -150,9 +150,10 @@ func serveFaulty(t *testing.T) (*transport.Port, string) {
 	svc, err := service.New(b, service.Options{Panics: port.Panics()})
 	require.NoError(t, err)
 	h := &host.Host{Node: faultyNode{}, Service: svc}
-	keys, err := etcd.Protocol{}.Internal().(host.Starter)(port, h)
+	type starter = func(*transport.Port, *host.Host) (host.Extension, error)
+	keys, err := etcd.Protocol{}.Internal().(starter)(port, h)
 	require.NoError(t, err)
-	redis, err := resp.Protocol{}.Internal().(host.Starter)(port, h)
+	redis, err := resp.Protocol{}.Internal().(starter)(port, h)
 	require.NoError(t, err)
 	h.Extensions = []host.Extension{keys}
 	pages, err := web.New(h, web.Options{})

@@ -27,7 +27,7 @@ type toy struct {
 
 var toyProtocol = transport.Protocol{Name: "toy", Prefixes: []string{"TOY "}, Refusal: "not served\n"}
 
-func (p *toy) Internal() any { return host.Starter(p.start) }
+func (p *toy) Internal() any { return p.start }
 
 func (p *toy) start(port *transport.Port, h *host.Host) (host.Extension, error) {
 	p.service = h.Service

@@ -20,6 +20,7 @@ import (
 	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/overview"
 	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/internal/wiring"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
 	"github.com/lockd-io/lockd/transport/web"
@@ -91,7 +92,7 @@ func (s *Server) openGuard(c *Config) (err error) {
 }
 
 func (s *Server) openNode(c *Config) (err error) {
-	s.port = serving.WiringOf(c.Node.Internal).Port
+	s.port = wiring.Of(c.Node.Internal).Port
 	if s.port == nil {
 		s.port, err = transport.Listen(c.Node.Listen, transport.Options{Logger: s.log, Credentials: c.Node.Credentials})
 		if err != nil {
@@ -105,7 +106,7 @@ func (s *Server) openNode(c *Config) (err error) {
 	if c.Node.Logger != nil {
 		c.Node.Logger = s.log // one queue keeps the lines in order
 	}
-	serving.Rewire(&c.Node.Internal, func(w *serving.Wiring) {
+	wiring.Change(&c.Node.Internal, func(w *wiring.Extras) {
 		w.Port = s.port
 		w.Policy = func() (string, error) { return s.guard.PolicyHash(), s.guard.Failure() }
 	})

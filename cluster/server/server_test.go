@@ -14,13 +14,13 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/wiring"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/etcd"
@@ -144,7 +144,7 @@ func TestRejectedConfigs(t *testing.T) {
 		"Listen: required":  func(c *Config) { c.Node.Listen = "" },
 		"DataDir: required": func(c *Config) { c.Node.DataDir = "" },
 		"Credentials: ": func(c *Config) {
-			c.Node.Internal, c.Node.Credentials = serving.Wiring{Port: plaintext}, credentials(t)
+			c.Node.Internal, c.Node.Credentials = wiring.Extras{Port: plaintext}, credentials(t)
 		},
 		"PolicyFile: ":    func(c *Config) { c.PolicyFile = missing },
 		"Password cannot": func(c *Config) { c.PolicyFile = readerPolicy(t) },
@@ -209,7 +209,7 @@ type stubborn struct {
 	closed chan struct{}
 }
 
-func (p stubborn) Internal() any { return host.Starter(p.start) }
+func (p stubborn) Internal() any { return p.start }
 
 func (p stubborn) start(port *transport.Port, _ *host.Host) (host.Extension, error) {
 	return host.Extension{

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/internal/serving"
+	"github.com/lockd-io/lockd/internal/wiring"
 )
 
 // A Supervisor runs a server, and opens it again whenever its node stops with
@@ -27,7 +27,7 @@ type Supervisor struct {
 
 // Supervise is like Open.
 func Supervise(c Config) (*Supervisor, error) {
-	if serving.WiringOf(c.Node.Internal).Port != nil {
+	if wiring.Of(c.Node.Internal).Port != nil {
 		return nil, fieldError("Port", errors.New("cannot be opened again: set Listen instead"))
 	}
 	first, err := Open(c)

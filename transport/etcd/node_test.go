@@ -20,6 +20,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/wiring"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
 )
@@ -50,7 +51,7 @@ func startNodes(t testing.TB, n int) []*testNode {
 	for i := range n {
 		node := startNode(t, ports[i], cluster.Config{
 			ID: fmt.Sprintf("n%d", i+1), DataDir: t.TempDir(), Join: join, NoGossip: true, BootstrapExpect: n,
-			Internal:   serving.Wiring{Port: ports[i]},
+			Internal:   wiring.Extras{Port: ports[i]},
 			ClusterKey: key,
 		})
 		t.Cleanup(func() {

@@ -14,7 +14,7 @@ type metrics struct {
 }
 
 // Internal is for lockd's own packages. What it returns can change in any release.
-func (p Protocol) Internal() any { return host.Starter(p.start) }
+func (p Protocol) Internal() any { return p.start }
 
 func (Protocol) start(_ *transport.Port, h *host.Host) (host.Extension, error) {
 	s := newServer(h.Service, h.Node, h.Logger)

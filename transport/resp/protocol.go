@@ -23,7 +23,7 @@ type Protocol struct {
 }
 
 // Internal is for lockd's own packages. What it returns can change in any release.
-func (p Protocol) Internal() any { return host.Starter(p.start) }
+func (p Protocol) Internal() any { return p.start }
 
 func (p Protocol) start(port *transport.Port, h *host.Host) (host.Extension, error) {
 	o := options{Logger: h.Logger, Follow: func() (changeStream, error) { return h.Node.Follow(0) }}

@@ -138,7 +138,8 @@ func (r *backupReader) Read(b []byte) (int, error) {
 		return 0, err
 	}
 	_ = r.conn.SetReadDeadline(time.Now().Add(uploadTimeout))
-	// After the body, the server reads only to notice a disconnect, and a timeout would count as one.
+	// After the body, the server reads only to notice a disconnect, and a timeout would count as
+	// one.
 	defer func() { _ = r.conn.SetReadDeadline(time.Time{}) }()
 	return r.from.Read(b)
 }

@@ -15,14 +15,7 @@ import (
 	"github.com/lockd-io/lockd/internal/serving/overview"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/lockapi/certs"
-	"github.com/lockd-io/lockd/transport"
 )
-
-// A Starter starts a protocol. It is called once, and on error leaves nothing running.
-type Starter func(*transport.Port, *Host) (Extension, error)
-
-// Internal makes a Starter a server.Protocol.
-func (s Starter) Internal() any { return s }
 
 // A Host is what a protocol gets from the server that starts it. The protocol owns none of it.
 type Host struct {

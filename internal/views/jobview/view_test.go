@@ -45,7 +45,7 @@ func TestViewIsTranslated(t *testing.T) {
 		Judged: true, Expect: 200 * time.Second, Deadline: timeAt(205), Failures: 1,
 		Runs: []job.Run{{Token: 6, End: job.End{Result: job.Running}, Started: timeAt(40), Took: time.Minute}, {
 			Token: 1, Host: "h", User: "u", Why: "w", Manual: true, MaxRun: 4,
-			End: job.End{job.Failed, 2, "o"}, Took: 3, Started: timeAt(10), Ended: timeAt(20),
+			End: job.End{Result: job.Failed, Code: 2, Output: "o"}, Took: 3, Started: timeAt(10), Ended: timeAt(20),
 		}},
 		Pause: &job.Pause{By: "anna (ops)", Why: "freeze", Until: timeAt(150)},
 	})
@@ -85,5 +85,5 @@ func TestSummaryPicksItsRunAndZone(t *testing.T) {
 	} {
 		wantEqual(t, Outcome(&job.Run{End: job.End{Result: result}}), want)
 	}
-	wantEqual(t, job.EndOf(errors.New("no disk")), job.End{job.Failed, 1, "no disk"})
+	wantEqual(t, job.EndOf(errors.New("no disk")), job.End{Result: job.Failed, Code: 1, Output: "no disk"})
 }

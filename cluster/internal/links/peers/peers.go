@@ -169,7 +169,8 @@ func (p *Peers) dialOne(
 func (p *Peers) Accept(ctx context.Context, nc net.Conn) (*transport.Conn, error) {
 	c, err := transport.Accept(ctx, nc, p.Identity.Transport, p.key, p.admit)
 	host, _, _ := net.SplitHostPort(nc.RemoteAddr().String()) // drop the ephemeral port
-	switch {                                                  // without the details, with which an unauthenticated peer could flood the log
+	// Omit the details, with which an unauthenticated peer could flood the log.
+	switch {
 	case errors.Is(err, api.ErrFormat):
 		p.LogRefusal(host, fmt.Errorf("it runs %w: run the same build on all nodes", api.ErrFormat))
 	case errors.Is(err, transport.ErrKey):

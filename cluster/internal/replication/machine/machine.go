@@ -106,7 +106,7 @@ type Options struct {
 	DigestEvery time.Duration
 	Fail        func(error)     // stops the node permanently; does not block
 	Failed      func() bool     // reports whether the node has failed
-	Journal     func(fsm.Check) // called after each entry and snapshot; see serving.Wiring
+	Journal     func(fsm.Check) // called after each entry and snapshot; see wiring.Extras
 	Logger      *slog.Logger
 }
 

@@ -23,7 +23,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
-	"github.com/lockd-io/lockd/internal/serving"
+	"github.com/lockd-io/lockd/internal/wiring"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -107,7 +107,7 @@ func dev(ctx context.Context, f *devFlags, stdout, stderr io.Writer) (err error)
 		id := "n" + strconv.Itoa(i+1)
 		s, err := server.Open(server.Config{Protocols: protocols("", new(mirrorFlags)), Node: cluster.Config{
 			ID: id, DataDir: filepath.Join(dir, id), Join: addresses, BootstrapExpect: devNodes, ClusterKey: key,
-			Internal: serving.Wiring{Port: port}, Logger: logger.With("node", id),
+			Internal: wiring.Extras{Port: port}, Logger: logger.With("node", id),
 		}})
 		if err != nil {
 			return err

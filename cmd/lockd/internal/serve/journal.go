@@ -12,8 +12,8 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/statelog"
+	"github.com/lockd-io/lockd/internal/wiring"
 )
 
 // insideDir reports whether file is inside dir. Neither has to exist.
@@ -70,7 +70,7 @@ func openJournal(path string, c *cluster.Config) (stop func(), err error) {
 		to: file, entries: make(chan statelog.Entry, journalQueue), stop: make(chan struct{}), stopped: make(chan struct{}),
 		log: c.Logger.With("file", path),
 	}
-	serving.Rewire(&c.Internal, func(w *serving.Wiring) { w.Journal = j.add })
+	wiring.Change(&c.Internal, func(w *wiring.Extras) { w.Journal = j.add })
 	go func() { j.run(); _ = file.Close() }()
 	return j.close, nil
 }

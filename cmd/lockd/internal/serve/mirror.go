@@ -41,7 +41,7 @@ func (f *mirrorFlags) check() error {
 }
 
 // Internal implements server.Protocol.
-func (f *mirrorFlags) Internal() any { return host.Starter(f.start) }
+func (f *mirrorFlags) Internal() any { return f.start }
 
 // start implements server.Protocol: it mirrors locks to Redis until the server stops. Without a
 // URL, it only warns if the cluster needs a mirror.

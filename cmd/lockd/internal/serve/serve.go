@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
-	"github.com/lockd-io/lockd/internal/serving"
+	"github.com/lockd-io/lockd/internal/wiring"
 	"github.com/lockd-io/lockd/transport/etcd"
 	"github.com/lockd-io/lockd/transport/resp"
 )
@@ -82,7 +82,7 @@ func serve(command *cobra.Command, f *serveFlags) error {
 	ctx, _ := cli.Interruptible(command.Context())
 	next := &nextStart{running: f}
 	c.Node = f.config
-	serving.Rewire(&c.Node.Internal, func(w *serving.Wiring) { w.NextStart = next.problem })
+	wiring.Change(&c.Node.Internal, func(w *wiring.Extras) { w.NextStart = next.problem })
 	s, err := server.Supervise(c)
 	if errors.Is(err, syscall.EADDRNOTAVAIL) { // not exit code 64: a booting host might get the address soon
 		return fmt.Errorf("%w: this host does not have the --listen address; if it is an external address, use --advertise",

@@ -19,8 +19,8 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/wiring"
 )
 
 // parsed returns the flags of "lockd serve LINE".
@@ -128,7 +128,7 @@ func TestJournalIsCompleteAcrossRestarts(t *testing.T) {
 			stop, err := openJournal(path, &c)
 			require.NoError(t, err)
 			for range 50 {
-				serving.WiringOf(c.Internal).Journal(fsm.Check{Index: 1, Hash: 2})
+				wiring.Of(c.Internal).Journal(fsm.Check{Index: 1, Hash: 2})
 			}
 			stop()
 		}

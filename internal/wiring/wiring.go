@@ -1,13 +1,14 @@
-package serving
+// Package wiring defines the contents of cluster.Config.Internal.
+package wiring
 
 import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/transport"
 )
 
-// Wiring is what package cluster/server and the lockd command give a node besides its
-// configuration, as cluster.Config.Internal. Every field is optional.
-type Wiring struct {
+// Extras are what package cluster/server and the lockd command give a node besides its
+// configuration. Every field is optional.
+type Extras struct {
 	// Port accepts connections from other nodes. If nil, the node opens a port on Listen and closes
 	// it in Close. Otherwise the caller owns the port and must keep it open while the node runs.
 	// Listen must then be empty or name the same address, and Credentials be nil or the Port's.
@@ -28,15 +29,15 @@ type Wiring struct {
 	Journal func(fsm.Check)
 }
 
-// WiringOf returns the Wiring in a cluster.Config.Internal, which may be nil.
-func WiringOf(internal any) Wiring {
-	w, _ := internal.(Wiring)
+// Of returns the Extras in a cluster.Config.Internal, which may be nil.
+func Of(internal any) Extras {
+	w, _ := internal.(Extras)
 	return w
 }
 
-// Rewire changes the Wiring in a cluster.Config.Internal. Copies of the Config keep theirs.
-func Rewire(internal *any, change func(*Wiring)) {
-	w := WiringOf(*internal)
+// Change changes the Extras in a cluster.Config.Internal. Copies of the Config keep theirs.
+func Change(internal *any, change func(*Extras)) {
+	w := Of(*internal)
 	change(&w)
 	*internal = w
 }
