@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/internal/testing/golden"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -25,15 +26,6 @@ import (
 // LevelFirst, which a later level must leave as it is. After a deliberate change, run:
 //
 //	go test ./fsm -run Golden -rewrite
-
-// golden compares what print writes with a file.
-func golden(t *testing.T, name string, print func(w io.Writer)) {
-	datadriven.RunTest(t, "testdata/golden/"+name+".txt", func(*testing.T, *datadriven.TestData) string {
-		var b strings.Builder
-		print(&b)
-		return b.String()
-	})
-}
 
 // recordsOf returns a snapshot without its format version and checksum, which depend on the golden
 // files.
@@ -44,7 +36,7 @@ func recordsOf(snapshot []byte) []byte {
 // Each storybook also runs with budgets so small that most work is deferred.
 func TestGoldenStories(t *testing.T) {
 	small := stepLimits{entry: 60, commands: 15, expiry: 23, backlog: 22, command: 11, waits: 1}
-	golden(t, "stories", func(w io.Writer) {
+	golden.Check(t, "stories", func(w io.Writer) {
 		for _, book := range storybooks(t) {
 			name := strings.TrimSuffix(filepath.Base(book), ".txt")
 			if name != "limits_of_sessions" && name != "pages" && name != "sweep_limit" { // too large
@@ -92,7 +84,7 @@ func digest(t *testing.T, book string, budget stepLimits) string {
 // A deadlock search can run out of budget at any visit. All nodes must then stop at the same one,
 // and none may report a deadlock that a complete search does not find.
 func TestGoldenSearches(t *testing.T) {
-	golden(t, "searches", func(w io.Writer) {
+	golden.Check(t, "searches", func(w io.Writer) {
 		sum, deadlocks := crc32.NewIEEE(), 0
 		for seed := range uint64(60) {
 			p := newLockers(t, seed)
@@ -133,7 +125,7 @@ func searchWithEachBudget(t *testing.T, s *State, c *api.Command, w io.Writer) {
 
 // Random mixes reach combinations of features that no storybook has.
 func TestGoldenBlends(t *testing.T) {
-	golden(t, "blends", func(w io.Writer) {
+	golden.Check(t, "blends", func(w io.Writer) {
 		for seed := range uint64(24) {
 			b := newBlend(t, seed)
 			b.s.level = api.LevelFirst
@@ -153,7 +145,7 @@ func TestGoldenBlends(t *testing.T) {
 }
 
 func TestGoldenLimits(t *testing.T) {
-	golden(t, "limits", func(w io.Writer) {
+	golden.Check(t, "limits", func(w io.Writer) {
 		fmt.Fprintln(w, "jobs:", JobBytesMax, JobRunsKept, JobOutputsKept, JobRunningMax, quota.JobsMax,
 			jobOverhead, runOverhead, slotOverhead, api.RunOutputSizeMax, api.RunWhySizeMax,
 			api.ExpressionSizeMax, api.ZoneSizeMax, api.SlotsKept)

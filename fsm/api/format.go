@@ -10,14 +10,14 @@ import (
 // encodings: data directories, backups, local:// directories, streams between nodes, and the Go
 // client's commands. A reader checks it before it decodes anything else, and accepts only its own.
 //
-// Its low byte is FormatNumber. The other three are a hash of the state machine's storybooks and
-// golden files, so two builds that apply the same bytes differently refuse each other. The first
-// release fixes the version for good. Later changes use a feature level instead: see LevelFirst.
+// Its low byte is FormatNumber. The other three are a hash of the storybooks and golden files, so
+// two builds that encode or apply anything in them differently refuse each other. The first release
+// fixes the version for good. Later changes use a feature level instead: see LevelFirst.
 const FormatVersion = FormatNumber | formatHash<<8
 
 const (
-	// FormatNumber must be raised for a change of format that no golden file shows, such as one in
-	// the Raft log's segments. A log entry carries only this byte.
+	// FormatNumber must be raised for a change of format that no golden file shows, such as a new
+	// meaning of a field. A log entry carries only this byte.
 	FormatNumber = 1
 	// FormatSize is the size of the encoded FormatVersion.
 	FormatSize = 4

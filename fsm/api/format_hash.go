@@ -2,4 +2,4 @@
 
 package api
 
-const formatHash = 0x2d0526
+const formatHash = 0xfbcf82

@@ -1,0 +1,14 @@
+package peers
+
+import (
+	"io"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/golden"
+)
+
+func TestGoldenFormat(t *testing.T) {
+	golden.Check(t, "peers", func(w io.Writer) {
+		golden.Fields(w, announcement{}, welcome{}, Request{}, Reply{})
+	})
+}
