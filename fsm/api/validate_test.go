@@ -87,3 +87,16 @@ func TestValidateAtLimits(t *testing.T) {
 		}
 	}
 }
+
+// Only a Close encodes Orphaned, so any other command would differ from its copy in the log.
+func TestOnlyCloseIsOrphaned(t *testing.T) {
+	for text, want := range map[string]api.Status{
+		"s1#1 close": 0, "s1#1 acquire x": api.StatusInvalid, "guard x": api.StatusInvalid,
+	} {
+		c := story.Command(t, text)
+		c.Orphaned = true
+		if got := c.Validate(api.LevelLatest).Status; got != want {
+			t.Errorf("%s: got %v, want %v", text, got, want)
+		}
+	}
+}
