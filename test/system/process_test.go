@@ -59,7 +59,8 @@ func installAndRun(m *testing.M) error {
 	}
 	defer os.RemoveAll(dir)
 	binary = filepath.Join(dir, "lockd")
-	err = errors.Join(os.Chmod(dir, 0o755), os.WriteFile(binary, content, 0o755), os.Setenv("TEST_LOCKD", binary))
+	err = errors.Join(os.Chmod(dir, 0o755), os.WriteFile(binary, content, 0o755), os.Setenv("TEST_LOCKD", binary),
+		os.Symlink(program+"-jepsen", binary+"-jepsen")) // see servers.Jepsen
 	if err == nil {
 		m.Run() // package testing exits with its result
 	}
