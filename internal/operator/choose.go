@@ -69,6 +69,12 @@ func (n *node) belongsTo(cluster string) bool {
 	return n.status.ClusterID == cluster || slices.Contains(n.status.Predecessors, cluster)
 }
 
+// replaces reports whether the node's cluster has taken over from another node's. A cluster can
+// restore its own backup, and two can restore each other's: neither case has a successor.
+func (n *node) replaces(other *node) bool {
+	return n.belongsTo(other.status.ClusterID) && !other.belongsTo(n.status.ClusterID)
+}
+
 // Status returns the leader's status or, without a leader, another node's. The error is a
 // *remote.UnreachedError if no node responds, and a *remote.ClustersError if the endpoints belong
 // to different clusters.
@@ -161,8 +167,7 @@ func (c *Client) poll(ctx context.Context, endpoints []string) (all []*node) {
 // which of two clusters the operator means.
 func (c *Client) best(all []*node) (best *node, err error) {
 	replaced := func(n *node) bool {
-		id := n.status.ClusterID
-		return slices.ContainsFunc(all, func(o *node) bool { return slices.Contains(o.status.Predecessors, id) })
+		return slices.ContainsFunc(all, func(o *node) bool { return o.replaces(n) })
 	}
 	clusters, conflict := make(map[string]string), false
 	if c.options.Cluster != "" {

@@ -19,6 +19,8 @@ func TestChoiceOfNode(t *testing.T) {
 	type nodes = map[string]admin.Status
 	spare, restored := member("c1", "s", "c"), member("c2", "b", "b")
 	spare.Fleet, restored.Predecessors = &admin.FleetStatus{Spare: true}, []string{"c1"}
+	own, mutual := member("c1", "b", "b"), member("c1", "a", "a") // have restored their own backup, and c2's
+	own.Predecessors, mutual.Predecessors = []string{"c1"}, []string{"c2", "c1"}
 	for name, row := range map[string]struct {
 		nodes   nodes
 		cluster string
@@ -32,6 +34,9 @@ func TestChoiceOfNode(t *testing.T) {
 		"not a new node":     {nodes{"a:1": member("", "a", ""), "b:1": member("c1", "b", "")}, "", "b:1 c1"},
 		"not a stranger":     {nodes{"a:1": member("c1", "a", "c"), "c:1": member("c2", "c", "c")}, "", "a:1 c1"},
 		"the successor":      {nodes{"a:1": member("c1", "a", "a"), "b:1": restored}, "c1", "b:1 c2"},
+		"its own successor":  {nodes{"b:1": own}, "c1", "b:1 c1"},
+		"before its restore": {nodes{"a:1": member("c1", "a", "a"), "b:1": own}, "", "a:1 c1"},
+		"mutual successors":  {nodes{"a:1": mutual, "b:1": restored}, "", ""},
 		"two clusters":       {nodes{"a:1": member("c1", "a", "a"), "b:1": member("c2", "b", "b")}, "", ""},
 		"another cluster":    {nodes{"a:1": member("c1", "a", "a")}, "c2", ""},
 	} {

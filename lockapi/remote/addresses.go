@@ -121,7 +121,7 @@ func (b *addressBook) learn(address string, h *lockdv1.Hello) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if id := clusterOf(h); id != "" {
-		if b.cluster == "" || slices.Contains(h.GetPredecessors(), b.cluster) {
+		if b.cluster == "" || id != b.cluster && slices.Contains(h.GetPredecessors(), b.cluster) {
 			b.follow(id)
 		}
 		if id != b.cluster {

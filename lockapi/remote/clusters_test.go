@@ -277,3 +277,14 @@ func TestStaleAddressesAreForgotten(t *testing.T) {
 	b.follow("c2")
 	wantEqual(t, b.leader(&lockdv1.Hello{Leader: "n2", LeaderAddress: "new:1"}), "new:1")
 }
+
+// A cluster that has restored its own backup is its own predecessor, and still the same cluster.
+func TestOwnPredecessor(t *testing.T) {
+	book := newAddressBook([]string{"a:1", "b:1"})
+	book.learn("a:1", &lockdv1.Hello{ClusterId: "c1", Node: "a", Predecessors: []string{"c1"}})
+	h := &lockdv1.Hello{ClusterId: "c1", Node: "b", Leader: "a", LeaderAddress: "inner:1", Predecessors: []string{"c1"}}
+	book.learn("b:1", h)
+	if got := book.leader(h); got != "a:1" {
+		t.Errorf("the leader's address is %q; want a:1, where it has responded", got)
+	}
+}
