@@ -68,7 +68,7 @@ func (s *Server) finalize(w http.ResponseWriter, r *http.Request, _ string) erro
 	}
 	upgrade, err := operator.Finalize(r.Context(), body.DryRun)
 	if err != nil {
-		return stepsError(err)
+		return operatorError(err)
 	}
 	access.SetEffect(r.Context(), dryRunEffect(body.DryRun))
 	return respond(w, upgrade)

@@ -48,6 +48,10 @@ func (n *backedUp) ChangeMembers(_ context.Context, c admin.MemberChange, progre
 	return n.fails
 }
 
+func (n *backedUp) Finalize(context.Context, bool) (admin.Upgrade, error) {
+	return admin.Upgrade{}, n.fails
+}
+
 // postTo serves one request over a real connection, and returns the response's status and body.
 func postTo(t *testing.T, n *backedUp, path, body string, headers ...string) (status int, text string, err error) {
 	t.Helper()
@@ -97,6 +101,19 @@ func TestBackupNeedsChunks(t *testing.T) {
 	r.ProtoMinor = 0
 	s.Handler().ServeHTTP(w, r)
 	require.True(t, w.Code == 400 && strings.Contains(w.Body.String(), "HTTP/1.1"), "want a rejection: "+w.Body.String())
+}
+
+func TestFinalizeSaysWhetherItWasSent(t *testing.T) {
+	for fails, want := range map[error]string{
+		backend.ErrUnavailable: "503 not executed: no node with a leader",
+		backend.ErrUnknown:     "504 outcome unknown",
+	} {
+		status, text, err := postTo(t, &backedUp{fails: fails}, "/v1/upgrade/finalize", "{}")
+		require.NoError(t, err)
+		if got := fmt.Sprint(status, " ", strings.TrimPrefix(text, `{"error":"`)); !strings.HasPrefix(got, want) {
+			t.Errorf("%v: got %s; want %s", fails, got, want)
+		}
+	}
 }
 
 func TestRestore(t *testing.T) {
