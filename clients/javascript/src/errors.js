@@ -146,7 +146,7 @@ class UnavailableError extends LockdError {
   }
 }
 
-/** The nodes are too old (`unsupported`), or their upgrade is not finalized (`level`). */
+/** No endpoint serves the request (`unsupported`), or an upgrade is not finalized (`level`). */
 class UnsupportedError extends LockdError {
   name = 'UnsupportedError';
 

@@ -205,7 +205,7 @@ class Link {
       this.#timeout = Math.min(2 * this.#timeout, this.#timeoutMax);
     }
     if (!round.some(isTemporary)) {
-      // During an upgrade, a new node's reason is more useful than an old node's.
+      // A node's reason is more useful than another server's 404.
       const { status } = round.find(failure => failure.status !== 'unsupported') ?? round[0];
       this.#owner.rejected({ status, ...this.describeFailures() });
     }

@@ -77,7 +77,10 @@ function header(head, name) {
  */
 function refusalOf(code, body) {
   if (code === 404) {
-    return { status: 'unsupported', error: 'the node is too old for this client: upgrade it' };
+    return {
+      status: 'unsupported',
+      error: 'not a lockd node, or a proxy that does not pass /v1/stream: check the endpoint',
+    };
   }
   // A proxy or another program can respond with anything while a node restarts.
   const isTemporary = code !== 401 && code !== 403;

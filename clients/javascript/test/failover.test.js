@@ -83,13 +83,13 @@ test('if no node was ever reachable, the error names each', async t => {
   }
 });
 
-test('a node without the protocol is skipped', async t => {
-  const old = await startProxy(address, text => text.replace('/v1/stream', '/v1/absent'));
+test('an endpoint that responds with 404 is skipped', async t => {
+  const other = await startProxy(address, text => text.replace('/v1/stream', '/v1/absent'));
   await assert.rejects(
-    clientFor(t, [old.address, old.address]).lock('old').acquire(),
-    UnsupportedError,
+    clientFor(t, [other.address, other.address]).lock('absent').acquire(),
+    error => error instanceof UnsupportedError && /not a lockd node/.test(error.message),
   );
-  await clientFor(t, [old.address, address]).lock('old').acquire();
+  await clientFor(t, [other.address, address]).lock('absent').acquire();
 });
 
 test('with a long TTL, the timeout grows until a cluster with slow disks can open a session', async t => {

@@ -115,7 +115,7 @@ export class UnavailableError extends LockdError {
         cause?: unknown;
     });
 }
-/** The nodes are too old (`unsupported`), or their upgrade is not finalized (`level`). */
+/** No endpoint serves the request (`unsupported`), or an upgrade is not finalized (`level`). */
 export class UnsupportedError extends LockdError {
     /**
      * @param {string} message

@@ -27,8 +27,8 @@ func reconnectCases() []testCase {
 			rule: "Events: seen names the last event that was handled, so events survive a broken connection"},
 		{name: "late-duplicate", run: lateDuplicate,
 			rule: "Requests: the id is the idempotency key, so a delayed first attempt has no effect"},
-		{name: "older-server", run: olderServer,
-			rule: "Connect: 404 means that the node is too old, which is an error unless another node is not"},
+		{name: "other-server", run: otherServer,
+			rule: "Connect: 404 means that the server is not a node, which is an error unless another endpoint is one"},
 	}
 }
 
@@ -146,9 +146,9 @@ func lateDuplicate(t *trial) {
 	t.awaitLock("a", 0, 0)
 }
 
-func olderServer(t *trial) {
-	c := t.client(meet(old, old, old))
+func otherServer(t *trial) {
+	c := t.client(meet(notFound, notFound, notFound))
 	_, code := c.result(c.try("a"), "unsupported")
-	t.require(code != "", "an acquire returned without an error, although every node is too old")
-	t.client(meet(old, old)).acquire("a")
+	t.require(code != "", "an acquire returned without an error, although every endpoint responds with 404")
+	t.client(meet(notFound, notFound)).acquire("a")
 }

@@ -40,7 +40,7 @@ func (c *conn) serve(s state) {
 	if err != nil {
 		return
 	}
-	if s == old {
+	if s == notFound {
 		const body = `{"code":"not_found","error":"no such path"}`
 		fmt.Fprintf(c.Client, "HTTP/1.1 404 Not Found\r\nContent-Type: application/json\r\n"+
 			"Content-Length: %d\r\nConnection: close\r\n\r\n%s", len(body), body)

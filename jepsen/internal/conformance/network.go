@@ -15,10 +15,10 @@ const endpointCount = 3
 type state string
 
 const (
-	up   state = "up"
-	dead state = "dead" // closes every connection
-	hung state = "hung" // accepts connections, and never forwards or sends anything
-	old  state = "old"  // responds with 404
+	up       state = "up"
+	dead     state = "dead"      // closes every connection
+	hung     state = "hung"      // accepts connections, and never forwards or sends anything
+	notFound state = "not found" // responds with 404
 )
 
 // A filter reports whether to forward a message. It can also change it, delay it by blocking, or

@@ -55,4 +55,4 @@ class BadTick(Invalid):
 
 
 class Unsupported(Error):
-    """The nodes are too old or do not support the request, or uWSGI lacks a necessary option."""
+    """No endpoint is a node that supports the request, or uWSGI lacks a necessary option."""

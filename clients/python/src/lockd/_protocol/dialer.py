@@ -122,7 +122,7 @@ class NetworkDialer:
         response = _read_response(connection, deadline)
         if response.status == 404:
             raise Unsupported(
-                "not a lockd node, or one that is too old for this client: upgrade it"
+                "not a lockd node, or a proxy that does not pass /v1/stream: check the endpoint"
             )
         if response.status in (401, 403) and response.body.startswith("{"):
             rejection = json.loads(response.body)
