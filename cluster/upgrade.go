@@ -86,6 +86,8 @@ func (n *Node) raise(ctx context.Context, to api.Level) error {
 	return nil
 }
 
+// commitLevel commits a feature level, and raises tokens to floor unless it is 0. A fleet uses
+// that, with its current level, to get past the tokens of a cluster that it takes over from.
 func (n *Node) commitLevel(ctx context.Context, to api.Level, floor api.Token) error {
 	r, err := n.do(ctx, api.Command{Op: api.OpLevel, Nonce: backend.NewNonce(), Level: to, Floor: floor})
 	if err == nil {

@@ -25,7 +25,8 @@ func TestGoldenFormat(t *testing.T) {
 			}
 		}
 		c := &control{controlFile: new(controlFile), me: writerOf(1, 2)}
-		l, err := createLog(filepath.Join(t.TempDir(), "log"), 0, fsm.NewAt(api.LevelFirst).View(), sessionOwners{3: c.me})
+		view := fsm.NewAt(api.LevelFirst).View()
+		l, err := createLog(filepath.Join(t.TempDir(), "log"), 0, view, sessionOwners{3: c.me})
 		require.NoError(t, err)
 		defer l.close()
 		require.NoError(t, c.append(l, []byte("entry")))

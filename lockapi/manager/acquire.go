@@ -45,9 +45,6 @@ func (m *Manager) TryAcquireAll(ctx context.Context, names ...string) (*Hold, er
 	return m.acquire(ctx, names, false)
 }
 
-// ownerPrefix begins the owner of an acquire from several services.
-const ownerPrefix = "manager-"
-
 // A step is the part of an acquire that goes to one service.
 type step struct {
 	service *service
@@ -70,7 +67,7 @@ func (m *Manager) acquire(ctx context.Context, names []string, wait bool) (*Hold
 	}
 	h := &Hold{}
 	if len(steps) > 1 {
-		h.owner = ownerPrefix + rand.Text()
+		h.owner = "manager-" + rand.Text()
 	}
 	within, giveUp := context.WithCancel(ctx)
 	defer giveUp()

@@ -14,7 +14,8 @@ func TestGoldenFormat(t *testing.T) {
 	golden.Check(t, "datadir", func(w io.Writer) {
 		fmt.Fprintln(w, IdentityFile, LockFile, StoreFile, VoteFile, LogDir, SnapshotDir)
 		identity, err := encodeIdentity(Record{
-			Version: 1, Ref: member.Ref{ID: "n1", Instance: member.Instance{Hi: 2, Lo: 3}}, Cluster: member.ClusterID{4, 15: 5},
+			Version: 1, Ref: member.Ref{ID: "n1", Instance: member.Instance{Hi: 2, Lo: 3}},
+			Cluster: member.ClusterID{4, 15: 5},
 		})
 		require.NoError(t, err)
 		fmt.Fprintf(w, "%s", identity)

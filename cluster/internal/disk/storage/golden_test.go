@@ -21,6 +21,7 @@ func TestGoldenFormat(t *testing.T) {
 		fmt.Fprintf(w, "vote, in %d pairs of %d-byte slots: %x\n", pairs, slotSize, vote)
 		fmt.Fprintf(w, "owner: %x\n", logOwner(member.Instance{Hi: 1, Lo: 2}))
 		server := raft.Server{ID: member.Ref{ID: "n1", Instance: member.Instance{Hi: 1, Lo: 2}}.Server(), Address: "a:1"}
-		fmt.Fprintf(w, "snapshot label: %q\n", snapshotLabel(1, 2, 3, raft.Configuration{Servers: []raft.Server{server}}, 4))
+		label := snapshotLabel(1, 2, 3, raft.Configuration{Servers: []raft.Server{server}}, 4)
+		fmt.Fprintf(w, "snapshot label: %q\n", label)
 	})
 }
