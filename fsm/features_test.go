@@ -299,7 +299,11 @@ func (b *blend) drain() {
 		Op: api.OpGuard, Nonce: b.nonce(),
 	})
 	for i := range b.natives {
-		b.apply(0, b.natives[i].command(api.OpRelease))
+		c := b.natives[i].command(api.OpRelease)
+		if ss := b.s.session(c.Session); ss != nil && ss.fenced { // its waiters are skipped until it ends
+			c.Op, c.Orphaned = api.OpClose, true
+		}
+		b.apply(0, c)
 	}
 	for g, held := b.s.grants.Min(); held; g, held = b.s.grants.Min() {
 		c := operator.command(api.OpForce)

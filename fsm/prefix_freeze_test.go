@@ -15,7 +15,12 @@ import (
 //fault:freeze-lets-queued-start
 func TestFreezesWithOtherFeatures(t *testing.T) {
 	t.Parallel()
+	// Few histories free a name that has a waiter from before a freeze. These two do.
+	seeds := []uint64{377, 389}
 	for seed := range uint64(*blendSeeds) {
+		seeds = append(seeds, seed)
+	}
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			b := newBlend(t, seed)
 			b.caching = b.oneIn(3)

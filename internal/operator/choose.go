@@ -40,6 +40,7 @@ type node struct {
 	target
 	status admin.Status
 	err    error
+	among  []*node // for the chosen node: the endpoints that were polled to find it
 }
 
 // responds reports whether the target is a node that can take an action. A node that denies its
@@ -117,6 +118,7 @@ func (c *Client) choose(ctx context.Context) (*node, error) {
 		}
 		if best != nil {
 			best = c.improve(reaching, best)
+			best.among = all
 			c.chosen.Store(best)
 			return best, nil
 		}
@@ -218,7 +220,8 @@ func (c *Client) improve(ctx context.Context, best *node) *node {
 // unreached reports the first error of each endpoint.
 func (c *Client) unreached(all []*node) *remote.UnreachedError {
 	e := new(remote.UnreachedError)
-	for _, n := range slices.CompactFunc(all, func(a, b *node) bool { return a.endpoint == b.endpoint }) {
+	sameEndpoint := func(a, b *node) bool { return a.endpoint == b.endpoint }
+	for _, n := range slices.CompactFunc(slices.Clone(all), sameEndpoint) {
 		e.Endpoints = append(e.Endpoints, remote.EndpointError{Endpoint: n.endpoint, Err: n.err})
 	}
 	return e
@@ -241,7 +244,7 @@ func (c *Client) act(ctx context.Context, q request, mediaType string) (io.ReadC
 		leaderless := n.err == nil && n.status.Leader == "" && !errors.Is(err, backend.ErrOverloaded)
 		switch {
 		case sent && leaderless && errors.Is(err, backend.ErrUnavailable):
-			return nil, fmt.Errorf("%w: %w", err, c.unreached([]*node{n}))
+			return nil, fmt.Errorf("%w: %w", err, c.unreached(n.among))
 		case sent:
 			return nil, err
 		case time.Since(began) >= reachTimeout || !wait.For(ctx, nil, retryPause):

@@ -89,3 +89,15 @@ func TestUnreachedNodes(t *testing.T) {
 		}
 	})
 }
+
+// Without a quorum, the operator needs to know which nodes are down.
+func TestErrorWithoutLeaderNamesEveryEndpoint(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, _ *Client) {
+		s.set(map[string]admin.Status{"a:1": member("c1", "a", "")})
+		s.steps <- reply(503, `{"code":"unavailable"}`)
+		_, err := s.open(remote.Options{}, "a:1", "down:1").Finalize(t.Context(), false)
+		unreached, _ := errors.AsType[*remote.UnreachedError](err)
+		want := []remote.EndpointError{{Endpoint: "a:1"}, {Endpoint: "down:1", Err: syscall.ECONNREFUSED}}
+		wantEqual(t, unreached.Endpoints, want)
+	})
+}

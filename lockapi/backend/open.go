@@ -64,7 +64,7 @@ func Open(ctx context.Context, rawURL string) (Backend, error) {
 }
 
 // openConfigured opens the service that the client configuration selects. Package remote reads that
-// when its Opener gets an empty URL, so that programs without it do not link a YAML parser.
+// when its Opener gets an empty URL.
 func openConfigured(ctx context.Context) (Backend, error) {
 	open, err := opener("lockd")
 	if err != nil {

@@ -18,13 +18,20 @@ func (s *Server) hold(w http.ResponseWriter, r *http.Request, name string) error
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), h.Wait+changeTimeout)
+	limit, err := actionTimeout(r, h.Wait+changeTimeout)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), limit)
 	defer cancel()
 	held, lock, err := s.service.Hold(ctx, access.From(ctx), h)
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	switch {
 	case err != nil:
 		return operatorError(err)
+	case !held && lock.Holds+lock.Waits == 0 && r.Header.Get("Idempotency-Key") != "":
+		return newLockError(http.StatusConflict, api.StatusBusy, lock,
+			"not held: a prefix lock blocks the name, or this Idempotency-Key's hold has ended and a new hold needs a new one")
 	case !held:
 		return newLockError(http.StatusConflict, api.StatusBusy, lock, "another client holds the lock or waits for it")
 	}

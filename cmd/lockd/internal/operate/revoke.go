@@ -66,7 +66,7 @@ func newRevoke() *cobra.Command {
 				}
 				switch {
 				case errors.Is(err, lockapi.ErrForbidden):
-					return fmt.Errorf("%w. %s", err, ownHoldHint(name))
+					return fmt.Errorf("%w. %s", cli.WithExitCode(err), ownHoldHint(name))
 				case err != nil:
 					return err
 				case ended.Grants == 0 && token != 0:
