@@ -66,10 +66,8 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "try-ignores-cache", workload: together},
 		{name: "prefix-ignores-holders", workload: together, only: "prefix|^lockapi$|^HTTP$|fenced"},
 		{name: "gate-ignores-holder", workload: together, only: "prefix|^lockapi$|^HTTP$|fenced"},
-		// A tick that is not due leaves its lock free, so jobs alone would fail the check for idle
-		// locks.
-		{name: "job-runs-twice", workload: together, only: "job|^lockapi$"},
-		{name: "job-runs-overlap", workload: together, only: "job|^lockapi$"},
+		{name: "job-runs-twice", workload: together, only: "job"},
+		{name: "job-runs-overlap", workload: together, only: "job"},
 		{name: "floor-ignored", workload: loss, faults: "all-disks-old"},
 		{name: "floor-spares-sessions", workload: loss, faults: "all-disks-lost"},
 		{name: "floor-spares-grants", workload: loss, faults: "all-disks-lost"},

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"math/rand/v2"
 	"time"
@@ -159,11 +160,14 @@ func (c *client) request(name string) int64 {
 func (c *client) attempt(ctx context.Context) bool {
 	c.request(c.name)
 	t := &c.current
+	h, err := c.way.lock(ctx, c, c.name)
+	if errors.Is(err, errNoRequest) {
+		return false
+	}
 	defer func() {
 		t.Left = history.HostClock()
 		c.recordAttempt(*t)
 	}()
-	h, err := c.way.lock(ctx, c, c.name)
 	if err != nil {
 		return false
 	}

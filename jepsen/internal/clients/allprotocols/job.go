@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"time"
 
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
@@ -11,6 +13,10 @@ const (
 	jobName  = "report"
 	jobEvery = 3 * time.Second
 )
+
+// errNoRequest means that the job's history turned a tick away. Its lock can then stay free, so the
+// tick must not be recorded as a request for it.
+var errNoRequest = errors.New("the tick did not request its lock")
 
 // scheduled runs the job, if it is due, and fails half of the time. Its clients request different
 // locks, so only the job's history keeps their runs apart.
@@ -22,10 +28,14 @@ func scheduled(ctx context.Context, c *client, name string) (*hold, error) {
 	c.backOff = jobEvery / 10
 	lock := client.Mutex(name).WithJob(job.Spec{Name: jobName, Schedule: job.Every(jobEvery), Zone: "UTC"})
 	acquire := lock.TryAcquire
-	if c.rng.IntN(3) == 0 {
+	waits := c.rng.IntN(3) == 0
+	if waits {
 		acquire = lock.Acquire
 	}
 	grant, err := acquire(ctx)
+	if errors.Is(err, lockapi.ErrNotDue) || !waits && errors.As(err, new(*lockapi.TickError)) {
+		return nil, errNoRequest
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -34,7 +44,11 @@ func scheduled(ctx context.Context, c *client, name string) (*hold, error) {
 	if c.rng.IntN(2) == 0 {
 		end.Result = job.Failed
 	}
-	return &hold{token: uint64(grant.Token), valid: grant.Valid, lasts: jobEvery / 8, release: func(ctx context.Context) {
+	lasts := jobEvery / 8
+	if c.rng.IntN(6) == 0 { // only a run that outlasts its slot can meet the next slot's
+		lasts = 3 * jobEvery / 2
+	}
+	return &hold{token: uint64(grant.Token), valid: grant.Valid, lasts: lasts, release: func(ctx context.Context) {
 		c.current.Succeeded = grant.Finish(ctx, end) == nil && end.Result == job.OK
 	}}, nil
 }
