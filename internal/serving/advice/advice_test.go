@@ -363,13 +363,18 @@ func TestWork(t *testing.T) {
 			}
 			held[name] = m.acquire(many, "o", fmt.Sprint("n", name))
 		}
-		time.Sleep(pollInterval)
-		synctest.Wait()
-		a.mu.Lock()
-		work := a.orders.work
-		a.mu.Unlock()
-		if most := workPerPoll + heldMax*(searchMax+heldMax*heldMax*cycleLengthMax); work > most {
-			t.Errorf("one poll has taken %d comparisons, at most %d are allowed", work, most)
+		// The first poll runs alongside the loop above, so scheduling divides the work between two.
+		before := 0
+		for range 2 {
+			synctest.Wait()
+			a.mu.Lock()
+			work := a.orders.work - before
+			a.mu.Unlock()
+			if most := workPerPoll + heldMax*(searchMax+heldMax*heldMax*cycleLengthMax); work > most {
+				t.Errorf("one poll has taken %d comparisons, at most %d are allowed", work, most)
+			}
+			before += work
+			time.Sleep(pollInterval)
 		}
 		for i := range 3 { // later changes are still noticed
 			time.Sleep(2 * pollInterval)
