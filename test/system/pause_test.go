@@ -120,8 +120,10 @@ func TestStoppedRun(t *testing.T) {
 	next := c.run("stopped", "--", "sh", "-c", "date +%s%N > "+file)
 	c.awaitWaiters("stopped", 1)
 
-	asked := time.Now()
-	earliest := asked.Add(c.expiresIn("stopped")) // or later, after another renewal
+	// The leader counts the time left from its clock's last tick, which can be this old.
+	const tickAgeMax = 100 * time.Millisecond
+	tick := time.Now().Add(-tickAgeMax)
+	earliest := tick.Add(c.expiresIn("stopped")) // or later, after another renewal
 	holder.stop(t)
 	stopped := time.Now()
 	granted := grantedAfter(t, next, file)
