@@ -428,7 +428,8 @@ func (m *model) next(wakeup modelWakeup, after api.WaiterID) *modelWaiter {
 	if wakeup.entered {
 		for _, w := range m.waiters {
 			if w.want(wakeup.name) != nil && w.session == wakeup.session && w.owner == wakeup.owner && w.turn > after &&
-				m.canReenter(w.session, w.owner, w.want(wakeup.name)) && m.canGrantEnough(w) {
+				m.canReenter(w.session, w.owner, w.want(wakeup.name)) && m.canGrantEnough(w) &&
+				(!m.holdBack(w) || m.canGrantEnough(w)) {
 				return w
 			}
 		}
@@ -437,10 +438,12 @@ func (m *model) next(wakeup modelWakeup, after api.WaiterID) *modelWaiter {
 	for _, w := range m.queue(wakeup.name) {
 		switch {
 		case !m.isInLine(w, wakeup.name):
-		case m.canGrantEnough(w):
-			return w
-		default:
+		case !m.canGrantEnough(w):
 			return nil
+		case m.holdBack(w):
+			return m.next(wakeup, after)
+		default:
+			return w
 		}
 	}
 	return nil

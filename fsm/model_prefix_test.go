@@ -182,6 +182,36 @@ func (m *model) sendBack(prefix string, first *modelWaiter) {
 	}
 }
 
+// holdBack returns a waiter that is about to be granted to each gate that it has no right to pass
+// now, and that is opening for an earlier waiter. It reports whether there is one.
+func (m *model) holdBack(w *modelWaiter) (stopped bool) {
+	for _, want := range w.wants {
+		if !m.isInLine(w, want.Name) || m.guardsWant(&want) {
+			continue
+		}
+		gate := m.nextGate(w, want.Name, "")
+		for gate != "" && !m.isOpening(gate, w.turn) {
+			gate = m.nextGate(w, want.Name, gate)
+		}
+		if gate != "" {
+			w.gates[want.Name] = gate
+			m.wakeups = append(m.wakeups, modelWakeup{name: want.Name})
+			stopped = true
+		}
+	}
+	return stopped
+}
+
+// isOpening reports whether the first waiter at a gate is due to pass it, and not later than turn.
+func (m *model) isOpening(gate string, turn api.WaiterID) bool {
+	for _, first := range m.waiters {
+		if slices.Contains(slices.Collect(maps.Values(first.gates)), gate) {
+			return first.turn <= turn && !m.isClosed(gate, first.turn)
+		}
+	}
+	return false
+}
+
 // pass moves a waiter to its next gate, or to its name.
 func (m *model) pass(w *modelWaiter, want *api.LockSpec) {
 	w.gates[want.Name] = m.nextGate(w, want.Name, w.gates[want.Name])

@@ -102,6 +102,7 @@ func (h *harness) step() *Entry {
 	if got, want := locksOf(h.s.View()), h.model.locks(); got != want {
 		h.t.Fatalf("locks of the machine:\n%sof the model:\n%s", got, want)
 	}
+	h.compareGates()
 	h.checkTokens()
 	h.checkQueries()
 	if rare(h.t, "save view", 10) {
@@ -130,6 +131,19 @@ func (h *harness) compareOutcomes(e *Entry, out, predicted []api.Outcome) {
 		fmt.Fprintf(&want, "%+v\n", predicted[i])
 	}
 	h.t.Fatalf("entry %+v\noutcomes of the machine:\n%sof the model:\n%s%s", e, &got, &want, h.stateText())
+}
+
+// compareGates compares where the waiters are stopped. A difference can take many entries to show
+// in an outcome, or never does.
+func (h *harness) compareGates() {
+	for _, w := range h.model.waiters {
+		for name, want := range w.gates {
+			if got, _ := h.s.stoppedAt(name, w.turn); got != want {
+				h.t.Fatalf("s%d#%d is stopped at %q on its way to %s, want %q\n%s", w.sender, w.seq, got, name, want,
+					h.stateText())
+			}
+		}
+	}
 }
 
 // checkTime checks the fields that the model does not predict: an outcome has the index and
