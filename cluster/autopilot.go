@@ -75,7 +75,8 @@ func (n *Node) newPilot() *autopilot.Pilot {
 			Interval: n.cfg.HeartbeatTimeout * 3 / 2, Alone: n.cfg.isAlone(),
 			Seen: record.Seen.Cluster, Retired: record.Previous, Awaited: record.Awaited, Resumed: record.Cluster.Known(),
 		},
-		Node: pilotedNode{n}, Discover: discover, Dial: n.peers.DialFleet, Logger: n.cfg.Logger, Alarm: n.alarm,
+		Node: pilotedNode{n}, Discover: discover, Dial: n.peers.DialFleet, WallClock: n.peers.WallClock,
+		Logger: n.cfg.Logger, Alarm: n.alarm,
 	})
 }
 

@@ -147,6 +147,7 @@ func (p *Pilot) exchange(ctx context.Context, address string, s *stream) error {
 	defer stop()
 	var own, reply Report
 	p.with(func(state *State) { own = state.Report() })
+	own.Clock = p.options.WallClock()
 	err := s.send(&own)
 	if err == nil {
 		reply, err = s.receive()
@@ -177,6 +178,7 @@ func (p *Pilot) Serve(ctx context.Context, conn *transport.Conn) {
 			state.Receive(r)
 			own = state.Report()
 		})
+		own.Clock = p.options.WallClock()
 		if isNews(&before, &r) {
 			p.Wake()
 			wait.Wake(p.wakeLead)

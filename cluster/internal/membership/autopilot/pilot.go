@@ -54,8 +54,10 @@ type Options struct {
 	// Discover lists the replicas' addresses. With an error, it may return some of them.
 	Discover func(context.Context) ([]string, error)
 	// Dial opens a transport.KindFleet stream.
-	Dial   func(ctx context.Context, address string) (*transport.Conn, error)
-	Logger *slog.Logger
+	Dial func(ctx context.Context, address string) (*transport.Conn, error)
+	// WallClock is what the replica reports for the token floor.
+	WallClock func() api.WallTime
+	Logger    *slog.Logger
 	// Alarm logs what an operator must see even if the program has no logger.
 	Alarm func(message string, args ...any)
 }

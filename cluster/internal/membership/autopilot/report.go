@@ -16,6 +16,7 @@ type Report struct {
 	Address string        `json:"address"`
 	Zone    string        `json:"zone,omitempty"`
 	Uptime  time.Duration `json:"uptime_ns"`
+	Clock   api.WallTime  `json:"clock"`
 	Leaving Leaving       `json:"leaving,omitempty"`
 	// LeavingFor is how long ago it began to leave.
 	LeavingFor time.Duration `json:"leaving_for_ns,omitempty"`
