@@ -269,7 +269,13 @@ func (n pilotedNode) Execute(ctx context.Context, step planner.Step) error {
 }
 
 func (n pilotedNode) RaiseTokens(ctx context.Context, floor api.Token) error {
-	return n.commitLevel(ctx, n.machine.Level(), floor)
+	return n.commit(ctx, api.Command{Op: api.OpSupersede, Floor: floor})
+}
+
+// Supersede commits another cluster as a predecessor of this one, even while the leader is
+// suspended. On the leader, the state machine lists it once Supersede has succeeded.
+func (n pilotedNode) Supersede(ctx context.Context, other member.ClusterID) error {
+	return n.commit(ctx, api.Command{Op: api.OpSupersede, Past: &api.Past{Clusters: []string{other.String()}}})
 }
 
 func (n pilotedNode) LongestLease() time.Duration { return n.machine.LongestLease() }

@@ -18,7 +18,8 @@ var errInternalCommand = fmt.Errorf("cluster: %w: command is internal to the clu
 
 // isInternal reports whether only nodes may submit o.
 func isInternal(o api.Op) bool {
-	return o == api.OpTakeover || o == api.OpRecover || o == api.OpLevel || o == api.OpDisconnect
+	return o == api.OpTakeover || o == api.OpRecover || o == api.OpSupersede || o == api.OpLevel ||
+		o == api.OpDisconnect
 }
 
 // Do implements backend.Backend. It resends c to each new leader until there is a response. If ctx
@@ -55,6 +56,16 @@ func (n *Node) do(ctx context.Context, c api.Command) (api.Result, error) {
 		}
 		return forward.NeverSent(context.Cause(ctx))
 	})
+}
+
+// commit runs one of this node's own commands, and returns its rejection as an error.
+func (n *Node) commit(ctx context.Context, c api.Command) error {
+	c.Nonce = backend.NewNonce()
+	r, err := n.do(ctx, c)
+	if err != nil {
+		return err
+	}
+	return backend.ErrorOf(r)
 }
 
 // isSessionless reports whether c is for a client that does not number its requests. A node that

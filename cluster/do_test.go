@@ -13,7 +13,7 @@ import (
 func TestClientsCannotSendInternalCommands(t *testing.T) {
 	n := openEmpty(t, Config{})
 	require.NoError(t, n.Close()) // so that no command waits for a leader
-	for _, op := range []api.Op{api.OpTakeover, api.OpRecover, api.OpLevel, api.OpDisconnect} {
+	for _, op := range []api.Op{api.OpTakeover, api.OpRecover, api.OpSupersede, api.OpLevel, api.OpDisconnect} {
 		_, err := n.internal().Do(t.Context(), api.Command{Op: op, Nonce: backend.NewNonce()})
 		assert.ErrorIs(t, err, errInternalCommand, op.String())
 	}

@@ -79,23 +79,10 @@ func (n *Node) raise(ctx context.Context, to api.Level) error {
 	if n.machine.Level() >= to {
 		return nil
 	}
-	if err := n.commitLevel(ctx, to, 0); err != nil {
-		return err
-	}
-	n.cfg.Logger.Info("raised the feature level", "level", to)
-	return nil
-}
-
-// commitLevel commits a feature level, and raises tokens to floor unless it is 0. A fleet uses
-// that, with its current level, to get past the tokens of a cluster that it takes over from.
-func (n *Node) commitLevel(ctx context.Context, to api.Level, floor api.Token) error {
-	r, err := n.do(ctx, api.Command{Op: api.OpLevel, Nonce: backend.NewNonce(), Level: to, Floor: floor})
-	if err == nil {
-		err = backend.ErrorOf(r)
-	}
-	if err != nil {
+	if err := n.commit(ctx, api.Command{Op: api.OpLevel, Level: to}); err != nil {
 		return fmt.Errorf("cluster: raise the feature level to %d: %w", to, err)
 	}
+	n.cfg.Logger.Info("raised the feature level", "level", to)
 	return nil
 }
 
@@ -118,15 +105,11 @@ func (n *Node) begin(ctx context.Context, record datadir.Record) error {
 }
 
 func (n *Node) guard(ctx context.Context) error {
-	c := api.Command{Op: api.OpGuard, Nonce: backend.NewNonce()}
+	c := api.Command{Op: api.OpGuard}
 	for _, prefix := range n.cfg.Guard {
 		c.Specs = append(c.Specs, api.LockSpec{Name: prefix})
 	}
-	r, err := n.do(ctx, c)
-	if err == nil {
-		err = backend.ErrorOf(r)
-	}
-	return err
+	return n.commit(ctx, c)
 }
 
 // autoFinalize finalizes an upgrade as soon as it is complete. It runs until ctx ends.

@@ -231,6 +231,8 @@ func (s *State) execute(ss *session, c *api.Command, hash uint64) api.Result {
 		return s.confirm(c)
 	case api.OpRecover:
 		return s.recover(c)
+	case api.OpSupersede:
+		return s.supersede(c)
 	case api.OpLevel:
 		return s.raise(c)
 	}

@@ -299,6 +299,9 @@ var costly = []struct {
 	{api.OpLevel, "level", func(*costs) api.Command {
 		return api.Command{Op: api.OpLevel, Nonce: api.Nonce{Lo: 1}, Level: api.LevelLatest}
 	}},
+	{api.OpSupersede, "supersede", func(*costs) api.Command {
+		return api.Command{Op: api.OpSupersede, Nonce: api.Nonce{Lo: 1}, Past: &api.Past{Clusters: []string{"other"}}}
+	}},
 	{api.OpTakeover, "takeover with 60,000 leases that end at the same time", func(c *costs) api.Command {
 		for range 60_000 / 1000 {
 			var all []api.Command

@@ -112,7 +112,7 @@
 //	quota      what each identity uses; limits.go has the bounds of the whole state
 //	token      the floor, which keeps tokens and IDs rising even if all disks are lost
 //	snapshot   writing and reading the state
-//	restore    replacing a lost cluster from its backup
+//	restore    replacing a lost cluster from its backup; superseding another cluster
 //	level      feature levels, for rolling upgrades
 //	external   a state that shadows an external store, for the Redis and etcd backends
 //	view       what readers see: locks, clients, changes and timings

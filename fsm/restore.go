@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"strings"
-
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
@@ -27,7 +25,7 @@ type recovery struct {
 	id       uint64 // Nonce.Hi of its commands; 0 if there was none
 	next     uint64 // Nonce.Lo of the next one
 	graceEnd api.Instant
-	clusters []string // Past.Clusters; never modified in place
+	clusters []string // the predecessors; never modified in place
 }
 
 // GracePeriodEnd returns the time before which nothing is granted, because a lost cluster's clients
@@ -87,10 +85,8 @@ func (s *State) recover(c *api.Command) api.Result {
 func (s *State) beginRecovery(c *api.Command) {
 	s.raiseCounters(c.Floor)
 	s.gaps = []Gap{{To: s.lastToken}}
-	s.recovery.id, s.recovery.clusters = c.Nonce.Hi, nil
-	for _, id := range c.PastOrZero().Clusters {
-		s.recovery.clusters = append(s.recovery.clusters, strings.Clone(id)) // do not pin the entry
-	}
+	s.recovery.id = c.Nonce.Hi
+	s.recovery.addClusters(len(s.recovery.clusters), c.PastOrZero()) // after those it has superseded
 	s.space.Forget((*etcdLocks)(s).Latest())
 }
 

@@ -21,11 +21,11 @@ func printState(b *strings.Builder, s *State) {
 	if s.AwaitsBackup() {
 		b.WriteString("awaits its backup\n")
 	}
+	printList(b, "in place of ", " and ", s.Predecessors())
+	if len(s.Predecessors()) > 0 {
+		b.WriteByte('\n')
+	}
 	if r := s.recovery; r.id != 0 {
-		printList(b, "in place of ", " and ", r.clusters)
-		if len(r.clusters) > 0 {
-			b.WriteByte('\n')
-		}
 		fmt.Fprintf(b, "recovered, sessions after %d", s.lastSession)
 		if r.graceEnd == api.InstantMax {
 			fmt.Fprintf(b, ", waits for part %d", r.next)

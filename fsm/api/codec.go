@@ -131,6 +131,8 @@ func (c *Command) codeOperands(x *codec.Coder[string]) {
 		c.codePast(x)
 		codec.Signed(x, &c.MaxHold)
 		x.Text(&c.Body, KeyspaceSizeMax)
+	case OpSupersede:
+		c.codePast(x)
 	case OpDisconnect:
 		codec.Number(x, &c.For)
 		codec.Fixed(x, &c.Proof)

@@ -57,7 +57,7 @@ func (o Op) optional() fields {
 		return withNotify
 	case OpAttach:
 		return withObserved
-	case OpTakeover, OpLevel, OpRecover:
+	case OpTakeover, OpRecover, OpSupersede:
 		return withFloor
 	default:
 		return 0

@@ -96,8 +96,8 @@ type Command struct {
 	// Seen acknowledges the session's events up to and including this one.
 	Seen EventID
 
-	// Nonce identifies an OpOpen, OpAttach, OpRead, OpTakeover, OpGuard, OpConfirm,
-	// OpRecover or OpLevel. For an OpAcquire on behalf of another, it is the optional idempotency
+	// Nonce identifies an OpOpen, OpAttach, OpRead, OpTakeover, OpGuard, OpConfirm, OpRecover,
+	// OpSupersede or OpLevel. For an OpAcquire on behalf of another, it is the optional idempotency
 	// key that lets a retry through another node find the grant while it is held. A Remembered key
 	// outlives the grant, so that a delayed duplicate gets StatusNotHeld.
 	Nonce  Nonce
@@ -154,7 +154,7 @@ type Command struct {
 
 	Writes []Write // OpWrite
 	Body   string  // OpKeyspace; OpStore; OpRecover: a keyspace request, fsm.State.Inheritance, or ""
-	Past   *Past   // OpRecover; nil means the zero value
+	Past   *Past   // OpRecover, OpSupersede; nil means the zero value
 
 	Turn  WaiterID // OpConfirm: the waiter, or the hold's former waiter
 	Since Instant  // OpConfirm
@@ -163,8 +163,8 @@ type Command struct {
 	// Clock is the wall-clock time at which a backend received a command with a Job. The backend
 	// sets it, and never trusts the client's value. It never decides who holds a lock.
 	Clock WallTime
-	// Floor makes an OpTakeover, OpLevel or OpRecover raise the counters of tokens and IDs: see
-	// fsm/token_floor.go.
+	// Floor makes an OpTakeover, OpRecover or OpSupersede raise the counters of tokens and IDs:
+	// see fsm/token_floor.go.
 	Floor Token
 	// Observed is, for an OpAttach, the latest Result.At among the session's events and successful
 	// responses that the client has received. See fsm/session_rollback.go.

@@ -74,6 +74,9 @@ const (
 	// Command.Notify, all that accept recalls. The status is StatusNotHeld if it has no holders. If
 	// Result.Position is 1, some remain, and the sender must send another.
 	OpRecall
+	// OpSupersede makes this cluster take over from others. It adds those in Command.Past to its
+	// predecessors, and raises the counters to Command.Floor. Either can be empty.
+	OpSupersede
 
 	opEnd // one past the last op that this build knows
 )
@@ -121,6 +124,7 @@ var ops = [opEnd]opInfo{
 	OpDisconnect: {"disconnect", ClassNonce, 0},
 	OpKeep:       {"keep", ClassSeq, fromClients | bySession},
 	OpRecall:     {"recall", ClassSeq, bySession},
+	OpSupersede:  {"supersede", ClassNonce, inGracePeriod},
 }
 
 func (o Op) info() opInfo {

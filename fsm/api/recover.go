@@ -1,12 +1,20 @@
 package api
 
-import "github.com/lockd-io/lockd/fsm/internal/codec"
+import (
+	"slices"
 
-// A Past describes the clusters that were lost.
+	"github.com/lockd-io/lockd/fsm/internal/codec"
+)
+
+// A Past describes the clusters that this one replaces.
 type Past struct {
-	// Clusters lists the lost clusters' IDs, most recent first. Their clients may use this cluster
-	// instead.
+	// Clusters lists their IDs, most recent first. Their clients may use this cluster instead.
 	Clusters []string
+}
+
+func (p Past) valid() bool {
+	tooLong := func(id string) bool { return len(id) > codec.ClusterSizeMax }
+	return len(p.Clusters) <= codec.ClustersMax && !slices.ContainsFunc(p.Clusters, tooLong)
 }
 
 // PastOrZero returns *c.Past, or the zero value if that is nil.

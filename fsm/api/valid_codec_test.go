@@ -50,7 +50,7 @@ func TestValidCommandsCanBeRead(t *testing.T) {
 			Level: api.Level(r.IntN(4)), Proof: uint64(pick(0, 0, -1)), Turn: api.WaiterID(pick(0, 1, -1)),
 			Since: api.Instant(pick(0, 1, -1)), Past: &api.Past{Clusters: texts[:r.IntN(3)]},
 		}
-		if c.Op == api.OpRecover {
+		if c.Op == api.OpRecover || c.Op == api.OpSupersede {
 			c.Floor = api.Token(pick(0, 1, int64(api.FloorLimit), int64(api.FloorLimit)+1))
 		}
 		for i := range r.IntN(3) {

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
 // ValidName reports whether name is a valid lock name: 1 to NameSizeMax bytes of UTF-8 without NUL.
@@ -109,6 +107,10 @@ func (c *Command) validateOperands() flaw {
 		}
 	case OpRecover:
 		return c.validateRecover()
+	case OpSupersede:
+		if !c.PastOrZero().valid() {
+			return flaw{Status: StatusInvalid}
+		}
 	case OpKeyspace:
 		if len(c.Body) > KeyspaceSizeMax { // runKeyspace rejects a malformed body
 			return invalid(LimitKeyspace)
@@ -247,12 +249,9 @@ func (c *Command) validateNames() flaw {
 }
 
 func (c *Command) validateRecover() flaw {
-	past := c.PastOrZero()
 	switch {
-	case c.Nonce.Hi == 0, len(past.Clusters) > codec.ClustersMax, c.AwaitsBackup() &&
-		(c.Nonce.Lo > 0 || c.Body != "" || c.MaxHold != Forever):
-		return flaw{Status: StatusInvalid}
-	case slices.ContainsFunc(past.Clusters, func(id string) bool { return len(id) > codec.ClusterSizeMax }):
+	case c.Nonce.Hi == 0, !c.PastOrZero().valid(),
+		c.AwaitsBackup() && (c.Nonce.Lo > 0 || c.Body != "" || c.MaxHold != Forever):
 		return flaw{Status: StatusInvalid}
 	case c.MaxHold < Forever || c.MaxHold > MaxHoldMax:
 		return invalid(LimitMaxHold)
@@ -270,7 +269,7 @@ func (c *Command) mayCache() bool {
 }
 
 func (c *Command) mayHaveFloor() bool {
-	return (c.Op == OpTakeover || c.Op == OpLevel || c.Op == OpRecover) && c.Floor <= FloorLimit
+	return (c.Op == OpTakeover || c.Op == OpRecover || c.Op == OpSupersede) && c.Floor <= FloorLimit
 }
 
 // validateRecalls checks the fields that concern recalls.

@@ -49,7 +49,7 @@ func Command(t testing.TB, line string) api.Command {
 	if sender, seq, found := strings.Cut(words[0], "#"); found {
 		c.Session, c.Seq = api.SessionID(Number(t, sender, "s")), api.Seq(Number(t, seq, ""))
 		words = words[1:]
-	} else if id, ok := strings.CutPrefix(words[0], "s"); ok && len(words) > 1 {
+	} else if id, ok := strings.CutPrefix(words[0], "s"); ok && opNamed[words[0]] == 0 {
 		c.Session = api.SessionID(Number(t, id, ""))
 		words = words[1:]
 	}
@@ -148,6 +148,12 @@ func parseSubject(t testing.TB, c *api.Command, subject string) {
 		c.Past = new(api.Past)
 		if lost != "" {
 			c.Past.Clusters = strings.Split(lost, ",")
+		}
+	case api.OpSupersede:
+		c.Nonce = nonce(subject)
+		c.Past = new(api.Past)
+		if subject != "nothing" {
+			c.Past.Clusters = strings.Split(subject, ",")
 		}
 	case api.OpForce, api.OpStore, api.OpRecall:
 		c.Specs = []api.LockSpec{{Name: parseText(t, subject)}}
