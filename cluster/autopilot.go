@@ -75,8 +75,8 @@ func (n *Node) newPilot() *autopilot.Pilot {
 			Interval: n.cfg.HeartbeatTimeout * 3 / 2, Alone: n.cfg.isAlone(),
 			Seen: record.Seen.Cluster, Retired: record.Previous, Awaited: record.Awaited, Resumed: record.Cluster.Known(),
 		},
-		Node: pilotedNode{n}, Discover: discover, Dial: n.peers.DialFleet, WallClock: n.peers.WallClock,
-		Logger: n.cfg.Logger, Alarm: n.alarm,
+		Node: pilotedNode{n}, Discover: discover, Locate: n.ownAddresses, Dial: n.peers.DialFleet,
+		WallClock: n.peers.WallClock, Logger: n.cfg.Logger, Alarm: n.alarm,
 	})
 }
 
@@ -187,15 +187,15 @@ func (n pilotedNode) Facts() autopilot.Facts {
 	current := n.leadership.Current()
 	f := autopilot.Facts{
 		Cluster: n.identity.ClusterID(), Leader: current.Address, Leads: current.Proposer != nil,
-		Founding: len(n.identity.Record().InitialMembers) > 0,
-		Level:    n.machine.Level(), LastIndex: api.Index(n.lastIndex()), LastToken: api.Token(n.machine.KeyspaceRevision()),
+		Founding: len(n.identity.Record().InitialMembers) > 0, Full: n.diskFull.Load(),
+		Level: n.machine.Level(), LastIndex: api.Index(n.lastIndex()), LastToken: api.Token(n.machine.KeyspaceRevision()),
 	}
 	if f.Leader == "" {
 		f.LastTerm = n.lastTerm()
 	}
 	var ranks map[string]int
 	if f.Leads {
-		ranks = n.members.View().Ranks()
+		ranks, f.Predecessors = n.members.View().Ranks(), n.machine.Predecessors()
 	}
 	for _, m := range n.members.Nodes() {
 		f.Members = append(f.Members, autopilot.Replica{
@@ -279,6 +279,8 @@ func (n pilotedNode) Supersede(ctx context.Context, other member.ClusterID) erro
 }
 
 func (n pilotedNode) LongestLease() time.Duration { return n.machine.LongestLease() }
+
+func (n pilotedNode) Stores() bool { return n.machine.View().Stores() }
 
 // Ending commits entries until one changes nothing, because the inbox can still hold commands that
 // it accepted before the suspension.

@@ -33,6 +33,7 @@ func (n *Node) watchDisk(ctx context.Context) {
 			n.cfg.Logger.Warn("cannot reserve disk space", "error", err)
 		}
 		n.diskLow.Store(now.Low)
+		n.diskFull.Store(now.Full)
 		n.adaptToSpace(before, now)
 		if now.Low && n.raft.State() == raft.Leader && !n.members.OnlyVoter() && time.Since(transferred) > transferInterval {
 			transferred = time.Now()

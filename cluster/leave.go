@@ -12,7 +12,7 @@ import (
 var errManual = fmt.Errorf("cluster: %w: membership is manual, because Voters is not set", backend.ErrUnsupported)
 
 // Leave is Stop for a node with Config.Voters that will not come back. It first hands its vote to a
-// node that is staying, and waits for a new one to become ready if necessary. The last node to
+// node that is staying, and waits for a new one to become sound if necessary. The last node to
 // leave ends the cluster, with its stored values. The data directory can then be deleted; a node
 // that is opened on it starts empty.
 //
@@ -40,6 +40,17 @@ func (n internalNode) Resign(ctx context.Context) error {
 		return failure
 	}
 	return fmt.Errorf("cluster: leave: %w", err)
+}
+
+// HandOver is the first step of Stop. With Config.Voters, a voter hands its vote to a sound standby
+// if there is one.
+func (n internalNode) HandOver(ctx context.Context) {
+	if n.pilot == nil {
+		return
+	}
+	ctx, done := wait.Until(ctx, n.done)
+	defer done()
+	n.pilot.Stop(ctx)
 }
 
 // DeclareLost ends a cluster with Config.Voters after quorum loss. The surviving nodes then start

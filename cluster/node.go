@@ -55,6 +55,7 @@ type Node struct {
 	driver        *bootstrap.Driver
 	gossip        *gossip.Gossip   // nil if gossip is off
 	pilot         *autopilot.Pilot // nil without Config.Voters
+	wasReady      *atomic.Bool     // likewise; see Readiness
 	listener      net.Listener
 
 	pending              *forward.PendingCommands
@@ -72,7 +73,7 @@ type Node struct {
 	firstCaughtUp        chan struct{}                        // closed once caughtUp is set
 	stopping             atomic.Bool                          // see Stop
 	leaving              atomic.Bool                          // see Leave
-	diskLow              atomic.Bool                          // readable while the disk hangs
+	diskLow, diskFull    atomic.Bool                          // readable while the disk hangs
 	boot                 uint64                               // random; see attachNonce
 	counters             counters
 	writes               writeTimes  // see writeTime

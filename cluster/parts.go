@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -134,6 +135,7 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 	})
 	if n.cfg.Voters > 0 {
 		n.pilot = n.newPilot()
+		n.wasReady = cmp.Or(n.cfg.extras().WasReady, new(atomic.Bool))
 	}
 }
 

@@ -82,6 +82,7 @@ func (n *Node) Ready() error {
 	current := n.leadership.Current()
 	mismatch := n.machine.Mismatch()
 	backup := n.lacksBackup()
+	suspension := n.suspension()
 	switch {
 	case n.Err() != nil:
 		return n.Err()
@@ -93,8 +94,8 @@ func (n *Node) Ready() error {
 		return errMismatch(mismatch)
 	case backup != nil:
 		return fmt.Errorf("cluster: %w", backup)
-	case n.suspended():
-		return fmt.Errorf("cluster: %s", n.waitReason())
+	case suspension != "":
+		return fmt.Errorf("cluster: %s", suspension)
 	case current == n.caughtUp.Load(), n.isConnectedSpare():
 		return nil
 	case current.ID != "":
@@ -104,6 +105,24 @@ func (n *Node) Ready() error {
 		return fmt.Errorf("cluster: %w: %s", leader.ErrNoLeader, why)
 	}
 	return fmt.Errorf("cluster: %w", leader.ErrNoLeader)
+}
+
+// Readiness is what a readiness probe gets. For a fixed node that is Ready. With Config.Voters it
+// only paces deployments, so that a fleet without a quorum keeps its application in service.
+func (n internalNode) Readiness() error {
+	switch {
+	case n.pilot == nil, n.stopping.Load():
+		return n.Ready()
+	case n.wasReady.Load():
+		return nil
+	case n.Err() != nil:
+		return n.Err()
+	}
+	if why := n.pilot.Status().Unready; why != "" {
+		return errors.New("cluster: " + why)
+	}
+	n.wasReady.Store(true)
+	return nil
 }
 
 // lacksBackup returns the reason why a replacement cluster grants nothing yet, or nil.

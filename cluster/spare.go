@@ -19,8 +19,7 @@ func (n *Node) isConnectedSpare() bool {
 	if n.cfg.StandbysMax == 0 || n.caughtUp.Load() != nil || n.leadership.Current().Proposer != nil {
 		return false
 	}
-	status := n.pilot.Status()
-	return status.Connected && status.Incompatible == ""
+	return n.pilot.Status().Connected
 }
 
 // outdatedSpares returns a spare that runs an older version than the leader, if there is one.
@@ -48,23 +47,29 @@ func (n *Node) fleetHints() []string {
 	return nil
 }
 
+// suspension says why this node's leader grants nothing, or returns "".
+func (n *Node) suspension() string {
+	switch {
+	case n.pilot == nil:
+		return ""
+	case n.suspended():
+		return cmp.Or(n.pilot.Status().Suspended, "the cluster is suspended")
+	}
+	return n.pilot.LeaderSuspended()
+}
+
 func (n *Node) fleetWaitReason() string {
 	status := n.pilot.Status()
-	switch {
-	case status.Incompatible != "" && status.Connected: // otherwise quorum loss needs explaining
-		return status.Incompatible
-	case n.suspended():
-		return cmp.Or(status.Suspended, "the cluster is suspended")
-	case status.Waiting == "" && n.isSpare() && n.cfg.StandbysMax == 0:
-		return "waiting for the leader to add this node"
+	if status.Waiting == "" && n.isSpare() && n.cfg.StandbysMax == 0 {
+		status.Waiting = "waiting for the leader to add this node"
 	}
-	return status.Waiting
+	return cmp.Or(n.suspension(), status.Waiting)
 }
 
 // addFleet adds what the autopilot knows to a status.
 func (n *Node) addFleet(s *admin.Status) {
 	known := n.pilot.Status()
-	s.Fleet = &admin.FleetStatus{Spare: n.isSpare()}
+	s.Fleet = &admin.FleetStatus{Spare: n.isSpare(), Problems: known.Problems}
 	s.Predecessors = slices.Clone(s.Predecessors)
 	for _, id := range known.Predecessors {
 		if text := id.String(); text != s.ClusterID && !slices.Contains(s.Predecessors, text) {
@@ -91,20 +96,6 @@ func (n *Node) addFleet(s *admin.Status) {
 		}
 	}
 	if s.Leader != "" {
-		s.Fleet.Tolerates = tolerated(s.Nodes)
+		s.Fleet.Tolerates = known.Roster.Tolerates()
 	}
-}
-
-// tolerated returns how many of the voters that are alive a quorum can do without.
-func tolerated(members []admin.NodeStatus) int {
-	voters, alive := 0, 0
-	for _, m := range members {
-		if m.Voter {
-			voters++
-		}
-		if m.Voter && m.Alive {
-			alive++
-		}
-	}
-	return max(0, alive-(voters/2+1))
 }

@@ -66,12 +66,14 @@ func (n *Node) Err() error {
 // Stop shuts the node down gracefully, so that neither clients nor other nodes wait for a timeout.
 // It transfers leadership, rejects new commands with ErrClosed, leaves gossip, waits for responses
 // to all accepted commands, and closes the node. Ready returns an error meanwhile. The node remains
-// a member, and its sessions last until their TTL expires.
+// a member, and its sessions last until their TTL expires. With Config.Voters, a voter first hands
+// its vote to a standby, if there is a sound one.
 //
 // Steps that do not finish before ctx ends are logged and skipped: the other nodes then elect a
 // leader, and the remaining commands fail with ErrUnknown. Stop returns Close's error. A server
 // should redirect its clients before calling Stop.
 func (n *Node) Stop(ctx context.Context) error {
+	n.internal().HandOver(ctx)
 	n.stopping.Store(true)
 	if err := n.Transfer(ctx); err != nil {
 		n.cfg.Logger.Warn("leadership transfer failed; the other nodes must elect a leader", "error", err)

@@ -196,7 +196,7 @@ func TestUpgradeLeavesOldReplicaUnready(t *testing.T) {
 	require.NoError(t, current.WaitReady(t.Context()))
 	old := startReplica(t, "old", testHooks{knows: api.LevelFirst}, current)
 	require.Eventually(t, "the explanations", func() bool {
-		err := old.Ready()
+		err := old.internal().Readiness()
 		require.True(t, err != nil, "the replica is ready")
 		return strings.Contains(err.Error(), why) &&
 			strings.Contains(current.log.String(), why) && strings.Contains(old.log.String(), why)

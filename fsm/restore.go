@@ -43,6 +43,9 @@ func (s *State) AwaitsBackup() bool { return s.recovery.id == 0 && s.recovery.gr
 // modify the slice.
 func (s *State) Predecessors() []string { return s.recovery.clusters }
 
+// Stores reports whether there are stored values or jobs, which outlast all sessions.
+func (v *View) Stores() bool { return v.stored.Len()+v.jobs.Len() > 0 }
+
 // isUnused reports whether nothing is held, awaited or stored.
 func (s *State) isUnused() bool {
 	pairs, leases := s.space.Sizes()

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
@@ -34,18 +33,18 @@ type Replica struct {
 	backend   *remote.Backend
 	node      *server.Supervisor
 	temporary string // the data directory, if it is to be deleted
-	resumed   bool   // the data directory is from an earlier process
 
 	stopOnce sync.Once
 	stopErr  error
 }
 
-// Open starts a replica, and waits until it has joined the fleet's cluster or formed one. Joining
-// takes a round trip, and forming about five seconds. A longer wait is logged with its reason. A
-// build that cannot apply the cluster's log waits until that cluster has ended.
+// Open starts a replica, and returns without waiting for a cluster, so that the rest of the program
+// does not depend on one. In the background, the replica joins the fleet's cluster, which takes a
+// round trip, or forms one, which takes about five seconds. Calls that need a lock wait meanwhile.
+// If their context ends first, the error says what the fleet is waiting for.
 //
-// ctx applies only to this call. If it ends first, the error says what was missing. For invalid
-// fields, the error is a *cluster.ConfigError. On error, nothing is left running.
+// ctx bounds only the lookup that finds the default for Config.Advertise. For invalid fields, the
+// error is a *cluster.ConfigError. On error, nothing is left running.
 func Open(ctx context.Context, c Config) (*Replica, error) {
 	r := new(Replica)
 	if err := r.open(ctx, &c); err != nil {
@@ -72,8 +71,6 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 		return err
 	}
 	r.id = node.ID
-	_, unused := datadir.ReadIdentity(node.DataDir)
-	r.resumed = unused == nil
 	if err := server.UseFleetKey(&node, c.keys()); err != nil {
 		return err
 	}
@@ -83,9 +80,6 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 	}
 	if c.DataDir == "" {
 		r.temporary = node.DataDir // only now is it certain that no other process uses it
-	}
-	if err := r.node.WaitReady(ctx); err != nil {
-		return err
 	}
 	if c.isAlone() { // in a deployment that has lost its variables, every replica would lead
 		cmp.Or(c.Logger, slog.Default()).Info("lockd: running alone, so locks exclude no other process: " +
@@ -102,7 +96,9 @@ func (r *Replica) connect(c *Config, node *cluster.Config) (err error) {
 		return err
 	}
 	c.Client.Logger = cmp.Or(c.Client.Logger, c.Logger)
-	r.Client, err = lockapi.New(r.backend, c.Client)
+	explained := &connection{Backend: r.backend, node: r.node}
+	go explained.watchOutages()
+	r.Client, err = lockapi.New(explained, c.Client)
 	return err
 }
 
@@ -114,27 +110,17 @@ func (r *Replica) reportFailure(logger *slog.Logger) {
 	}
 }
 
-// abandon undoes an Open that has failed. The node might have been given a vote.
+// abandon undoes an Open that has failed. A directory that a node has used stays, because it might
+// have the only copy of the stored values.
 func (r *Replica) abandon() error {
 	if r.node == nil {
 		return r.removeTemporary()
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), abandonTimeout)
-	defer cancel()
 	if r.backend != nil {
 		_ = r.backend.Close() // never fails
 	}
-	if r.resumed { // it might have the only copy of the stored values
-		return r.node.Stop(ctx)
-	}
-	if r.node.Leave(ctx) != nil {
-		return nil // it is still a member, so its next start needs the directory
-	}
-	return r.removeTemporary()
+	return r.node.Close()
 }
-
-// abandonTimeout is short, because the context of Open might have ended already.
-const abandonTimeout = 3 * time.Second
 
 func (r *Replica) removeTemporary() error { return os.RemoveAll(r.temporary) } // "" is no error
 
@@ -196,8 +182,20 @@ func (r *Replica) closeClient(ctx context.Context) error {
 // ID returns Config.ID, or its default. It suits an election's candidate.
 func (r *Replica) ID() string { return r.id }
 
-// Ready returns nil if this replica is in contact with a leader, and otherwise says why not.
-func (r *Replica) Ready() error { return r.node.Server().Node().Ready() }
+// Ready is for a readiness probe. It paces deployments, and does not say that locks are granted.
+// A new replica is not ready, and the error says why:
+//
+//   - while it sees a working cluster in which it could not take a vote;
+//   - while lockd at a listed address rejects its key, name or build;
+//   - while it looks for a cluster, which ends 10 s after discovery lists it, or else after 40 s.
+//
+// Once it is ready, it stays so until it stops.
+func (r *Replica) Ready() error { return r.node.Ready() }
+
+// Health returns nil if this replica is in contact with a leader that grants locks, and otherwise
+// says what it is waiting for. Use it for alerts. Do not use it for a probe: restarting a replica,
+// or taking it out of service, only widens an outage.
+func (r *Replica) Health() error { return r.node.Server().Node().Ready() }
 
 // Internal is for lockd's own packages. What it returns can change in any release.
 func (r *Replica) Internal() any { return r.node.Server().Node().Internal() }

@@ -115,10 +115,6 @@ func TestRestartOnItsDirectory(t *testing.T) {
 	first := f.start(1)[0]
 	require.NoError(t, f.hold(first, "x").Store(t.Context(), "kept"))
 	require.NoError(t, first.Close(t.Context()))
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	_, err := Open(ended, first.config) // which must not end the cluster
-	require.ErrorIs(t, err, context.Canceled)
 	first = f.open(first.config)[0]
 	stored, err := first.Load(t.Context(), "x")
 	require.True(t, err == nil && stored.Value == "kept", "the value was lost")
@@ -162,7 +158,7 @@ func TestUnlistedClusterReachesNewcomer(t *testing.T) {
 	f.requireTaken(f.start(1)[0], "x")
 }
 
-// Of two clusters that meet, the younger one ends. The other grants nothing until its lease has
+// Of two equal clusters that meet, the younger one ends. The other grants nothing until its lease has
 // expired, and then only higher tokens.
 //
 //fault:loser-leases-ignored
@@ -279,34 +275,76 @@ func TestLeaveWaitsForTheLeaderFunction(t *testing.T) {
 	require.ErrorIs(t, <-ran, lockapi.ErrClosed)
 }
 
-// Open says what it was waiting for.
-func TestOpenExplainsItsWait(t *testing.T) {
+// An Open that fails must not end the cluster whose only copy is in its directory.
+func TestFailedOpenKeepsTheDirectory(t *testing.T) {
+	f := newTestFleet(t, nil)
+	first := f.start(1)[0]
+	require.NoError(t, f.hold(first, "x").Store(t.Context(), "kept"))
+	require.NoError(t, first.Close(t.Context()))
+	invalid := first.config
+	invalid.Client.TTL = -1
+	_, err := Open(t.Context(), invalid)
+	require.ErrorIs(t, err, lockapi.ErrInvalid)
+	stored, err := f.launch(first.config).Load(f.context(), "x")
+	require.True(t, err == nil && stored.Value == "kept", "the value was lost")
+}
+
+// Open returns without a cluster. Calls, Health and the log say what the fleet is waiting for.
+func TestWaitIsExplained(t *testing.T) {
 	for want, change := range map[string]func(*testFleet, *Config){
-		"publishNotReadyAddresses": func(f *testFleet, _ *Config) { f.listed = nil },
-		"found 1 of the 3":         func(_ *testFleet, c *Config) { c.MinReplicas = 3 },
+		"does not list this replica": func(f *testFleet, _ *Config) { f.listed = nil },
+		"found 1 of the 3":           func(_ *testFleet, c *Config) { c.MinReplicas = 3 },
+		"has no lockd":               func(f *testFleet, _ *Config) { f.list() },
 		"key or name": func(f *testFleet, c *Config) {
 			other := &testFleet{t: f.t, config: func(c *Config) { c.Name = "staging" }}
-			f.listed = append(f.listed, other.start(1)[0].config.Listen)
+			f.listed = append(f.listed, other.launch(other.list()).config.Listen)
 		},
 	} {
 		t.Run(want, func(t *testing.T) {
 			f := newTestFleet(t, nil)
 			c := f.list()
 			change(f, &c)
-			ctx, cancel := context.WithCancel(f.context())
-			defer cancel()
-			failed := make(chan error, 1)
-			go func() {
-				_, err := Open(ctx, c)
-				failed <- err
-			}()
-			require.Eventually(t, "the reason in the log", func() bool { return strings.Contains(f.log.String(), want) })
-			cancel()
-			err := <-failed
-			require.ErrorIs(t, err, context.Canceled)
-			require.True(t, strings.Contains(err.Error(), want), err.Error())
+			r := f.launch(c)
+			require.Eventually(t, "the reason in an error, in Health and in the log", func() bool {
+				ctx, cancel := context.WithTimeout(t.Context(), heartbeat)
+				defer cancel()
+				_, err := r.Mutex("x").Acquire(ctx)
+				require.ErrorIs(t, err, context.DeadlineExceeded)
+				return strings.Contains(err.Error(), want) && strings.Contains(r.Health().Error(), want) &&
+					strings.Contains(f.log.String(), want)
+			})
 		})
 	}
+}
+
+// A replica stays ready without a quorum, and while its node starts over.
+func TestReadinessOutlastsTheCluster(t *testing.T) {
+	testsize.Large(t)
+	f := newTestFleet(t, func(c *Config) { c.HeartbeatTimeout = heartbeat / 2 })
+	all := f.start(2)
+	voter := f.awaitShape(all, 1, 1)[0]
+	survivor := without(all, voter)[0]
+	require.Eventually(t, "readiness", func() bool { return survivor.Ready() == nil })
+	first := survivor.node.Server()
+	f.crash(voter)
+	require.Eventually(t, "a new node", func() bool {
+		require.NoError(t, survivor.Ready())
+		_ = admin.Of(survivor).DeclareLost() // refused until the replica is adrift
+		return survivor.node.Server() != first
+	})
+	require.NoError(t, survivor.Ready())
+}
+
+// The only voter hands its vote to a standby even if it means to come back.
+func TestCloseHandsOverTheVote(t *testing.T) {
+	testsize.Large(t)
+	f := newTestFleet(t, func(c *Config) { c.HeartbeatTimeout = 3 * heartbeat })
+	all := f.start(2)
+	voter := f.awaitShape(all, 1, 1)[0]
+	standby := without(all, voter)[0]
+	require.Eventually(t, "readiness", func() bool { return standby.Ready() == nil })
+	require.NoError(t, voter.Close(t.Context()))
+	f.token(standby)
 }
 
 func TestInvalidConfig(t *testing.T) {
@@ -331,6 +369,7 @@ func TestAlone(t *testing.T) {
 	t.Parallel()
 	r, err := Open(t.Context(), Config{})
 	require.NoError(t, err)
+	require.Eventually(t, "readiness", func() bool { return r.Ready() == nil })
 	mux := http.NewServeMux()
 	mux.Handle("/debug/lockd/", r.Handler())
 	mux.Handle("GET /stripped/", http.StripPrefix("/stripped", r.Handler()))

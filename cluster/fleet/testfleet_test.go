@@ -102,24 +102,26 @@ func (f *testFleet) start(n int) []*testReplica {
 	return f.open(configs...)
 }
 
-func (f *testFleet) open(configs ...Config) []*testReplica {
+// open starts replicas, and waits until they can take locks.
+func (f *testFleet) open(configs ...Config) (all []*testReplica) {
 	f.t.Helper()
-	all := make([]*testReplica, len(configs))
-	errs := make([]error, len(configs))
-	ctx := f.context()
-	var opening sync.WaitGroup
-	for i, c := range configs {
-		opening.Go(func() {
-			all[i] = &testReplica{config: c}
-			all[i].Replica, errs[i] = Open(ctx, c)
-			if errs[i] == nil {
-				f.t.Cleanup(all[i].kill)
-			}
-		})
+	for _, c := range configs {
+		all = append(all, f.launch(c))
 	}
-	opening.Wait()
-	require.NoError(f.t, errors.Join(errs...))
+	for _, r := range all {
+		require.NoError(f.t, r.node.WaitReady(f.context()))
+	}
 	return all
+}
+
+// launch starts a replica without waiting.
+func (f *testFleet) launch(c Config) *testReplica {
+	f.t.Helper()
+	opened, err := Open(f.context(), c)
+	require.NoError(f.t, err)
+	r := &testReplica{Replica: opened, config: c}
+	f.t.Cleanup(r.kill)
+	return r
 }
 
 // kill stops a replica without a word to the others.
@@ -180,7 +182,7 @@ func (f *testFleet) awaitShape(all []*testReplica, voters, standbys int) (voting
 			}
 		}
 		apart := slices.ContainsFunc(all, func(r *testReplica) bool {
-			return r.status().ClusterID != first.ClusterID || r.Ready() != nil
+			return r.status().ClusterID != first.ClusterID || r.Health() != nil
 		})
 		return !apart && len(voting) == voters && len(members) == voters+standbys
 	})

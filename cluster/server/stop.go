@@ -21,6 +21,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	stop := context.AfterFunc(s.closing, cancel)
 	defer stop()
 	s.stopOnce.Do(func() {
+		serving.NodeOf(s.node).HandOver(ctx)
 		if err := s.node.Transfer(ctx); err != nil {
 			s.log.Warn("cannot transfer leadership: the other nodes will elect a leader", "error", err)
 		}

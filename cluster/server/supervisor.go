@@ -6,8 +6,10 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/wiring"
 )
 
@@ -30,6 +32,7 @@ func Supervise(c Config) (*Supervisor, error) {
 	if wiring.Of(c.Node.Internal).Port != nil {
 		return nil, fieldError("Port", errors.New("cannot be opened again: set Listen instead"))
 	}
+	wiring.Change(&c.Node.Internal, func(w *wiring.Extras) { w.WasReady = new(atomic.Bool) })
 	first, err := Open(c)
 	if err != nil {
 		return nil, err
@@ -80,6 +83,10 @@ func (s *Supervisor) Server() *Server {
 	defer s.mu.Unlock()
 	return s.current
 }
+
+// Ready returns what the server's /readyz reports. With [cluster.Config.Voters], that paces
+// deployments: once it is nil it stays so, even without a leader and across restarts of the node.
+func (s *Supervisor) Ready() error { return serving.NodeOf(s.Server().Node()).Readiness() }
 
 // WaitReady is [cluster.Node.WaitReady], across restarts of the node.
 func (s *Supervisor) WaitReady(ctx context.Context) error {

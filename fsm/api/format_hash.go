@@ -2,4 +2,4 @@
 
 package api
 
-const formatHash = 0xfbcf82
+const formatHash = 0xa8661d

@@ -39,12 +39,14 @@ type Node interface {
 
 	// The node's view of the cluster.
 	Ready() error
+	Readiness() error
 	WaitReady(context.Context) error
 	Done() <-chan struct{}
 	Status(context.Context) (admin.Status, error)
 	Leader() (id, address string)
 	LeaderChanges() <-chan struct{}
 	Resign(context.Context) error
+	HandOver(context.Context)
 
 	// For diagnostics, notifications and the mirror.
 	Follow(after api.Index) (*feed.Follower, error)

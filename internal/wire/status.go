@@ -28,7 +28,9 @@ func StatusResponse(s admin.Status) *lockdv1.StatusResponse {
 		})
 	}
 	if f := s.Fleet; f != nil {
-		m.Fleet = &lockdv1.Fleet{Spare: f.Spare, Spares: uint32(f.Spares), Tolerates: uint32(f.Tolerates)}
+		m.Fleet = &lockdv1.Fleet{
+			Spare: f.Spare, Spares: uint32(f.Spares), Tolerates: uint32(f.Tolerates), Problems: f.Problems,
+		}
 	}
 	return m
 }
@@ -55,7 +57,9 @@ func StatusOf(m *lockdv1.StatusResponse) admin.Status {
 		})
 	}
 	if f := m.GetFleet(); f != nil {
-		s.Fleet = &admin.FleetStatus{Spare: f.GetSpare(), Spares: int(f.GetSpares()), Tolerates: int(f.GetTolerates())}
+		s.Fleet = &admin.FleetStatus{
+			Spare: f.GetSpare(), Spares: int(f.GetSpares()), Tolerates: int(f.GetTolerates()), Problems: f.GetProblems(),
+		}
 	}
 	return s
 }

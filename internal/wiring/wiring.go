@@ -2,6 +2,8 @@
 package wiring
 
 import (
+	"sync/atomic"
+
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -21,6 +23,10 @@ type Extras struct {
 	// NextStart returns what would go wrong if the program were restarted now, such as an invalid
 	// configuration file, or nil. It must not block. The node only reports the error, likewise.
 	NextStart func() error
+
+	// WasReady is set once a node with Voters has been ready. It is shared by the nodes that succeed
+	// each other in one process.
+	WasReady *atomic.Bool
 
 	// Journal is called in order after each entry and each restored snapshot, with the index and
 	// the hash of all outcomes up to it. The hash at an index is the same on all nodes and across

@@ -43,6 +43,8 @@ type FleetStatus struct {
 	// Tolerates is how many more voters can fail at once without quorum loss. It is 0 while there
 	// is no leader.
 	Tolerates int `json:"tolerates"`
+	// Problems lists lasting faults of replicas and of discovery, even if locks are granted.
+	Problems []string `json:"problems,omitempty"`
 }
 
 // Condition is a node's report on itself, and the input of package internal/serving/diagnose. Disk,

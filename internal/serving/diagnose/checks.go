@@ -35,6 +35,7 @@ func Checks() []Check {
 		{"data-dir", Warning, "a member has restarted with an empty data directory", nil, emptied},
 		{"down", Warning, "a node is down", ofCluster(nodesDown), nil},
 		{"redundancy", Warning, "the cluster cannot tolerate any node failure", ofCluster(noRedundancy), nil},
+		{"fleet", Warning, "a replica cannot vote, or discovery does not match the replicas", fleetProblems, nil},
 		{"address", Warning, "a running node is unreachable from this machine", nil, unreachable},
 		{"size", Warning, "sessions, locks, waiters or keys are near their limit", ofCluster(nearLimit), nil},
 		{"policy", Warning, "nodes have different access policies", ofCluster(policiesDiffer), accessDenied},

@@ -59,4 +59,14 @@ func Role(s *admin.Status, n admin.NodeStatus) string {
 	return "non-voter"
 }
 
+func fleetProblems(s *Survey) (all []Finding) {
+	if !s.isFleet() {
+		return nil
+	}
+	for _, problem := range s.status.Fleet.Problems {
+		all = append(all, Finding{Problem: problem, Remedy: "see what a fleet needs in docs/guide/embedding.md"})
+	}
+	return all
+}
+
 func (s *Survey) isFleet() bool { return s.status.Fleet != nil }

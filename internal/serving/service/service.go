@@ -212,6 +212,15 @@ func (s *Service) Ready() error {
 	return s.ready()
 }
 
+// Readiness is what a readiness probe gets. It differs from Ready only in a fleet, where it paces
+// deployments.
+func (s *Service) Readiness() error {
+	if node, is := s.backend.(interface{ Readiness() error }); is {
+		return node.Readiness()
+	}
+	return s.Ready()
+}
+
 // A request is a short request's context.
 type request struct {
 	context.Context

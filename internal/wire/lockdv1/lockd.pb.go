@@ -17,11 +17,12 @@
 package lockdv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -2665,6 +2666,7 @@ type Fleet struct {
 	Spare         bool                   `protobuf:"varint,1,opt,name=spare,proto3" json:"spare,omitempty"`         // the responding node has no log, and lists the members that the leader last sent
 	Spares        uint32                 `protobuf:"varint,2,opt,name=spares,proto3" json:"spares,omitempty"`       // the number of nodes without a log
 	Tolerates     uint32                 `protobuf:"varint,3,opt,name=tolerates,proto3" json:"tolerates,omitempty"` // how many more voters can fail at once without quorum loss
+	Problems      []string               `protobuf:"bytes,4,rep,name=problems,proto3" json:"problems,omitempty"`    // lasting faults of replicas and of discovery
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2718,6 +2720,13 @@ func (x *Fleet) GetTolerates() uint32 {
 		return x.Tolerates
 	}
 	return 0
+}
+
+func (x *Fleet) GetProblems() []string {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
 }
 
 // Condition is a node's report on itself.
@@ -3138,11 +3147,12 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\rawaits_backup\x18\n" +
 	" \x01(\bR\fawaitsBackup\x121\n" +
 	"\tcondition\x18\v \x01(\v2\x13.lockd.v1.ConditionR\tcondition\x12%\n" +
-	"\x05fleet\x18\f \x01(\v2\x0f.lockd.v1.FleetR\x05fleet\"S\n" +
+	"\x05fleet\x18\f \x01(\v2\x0f.lockd.v1.FleetR\x05fleet\"o\n" +
 	"\x05Fleet\x12\x14\n" +
 	"\x05spare\x18\x01 \x01(\bR\x05spare\x12\x16\n" +
 	"\x06spares\x18\x02 \x01(\rR\x06spares\x12\x1c\n" +
-	"\ttolerates\x18\x03 \x01(\rR\ttolerates\"\xda\x02\n" +
+	"\ttolerates\x18\x03 \x01(\rR\ttolerates\x12\x1a\n" +
+	"\bproblems\x18\x04 \x03(\tR\bproblems\"\xda\x02\n" +
 	"\tCondition\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\tR\x05build\x12\x16\n" +
 	"\x06latest\x18\x02 \x01(\rR\x06latest\x12\x1f\n" +

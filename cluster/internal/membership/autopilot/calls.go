@@ -15,28 +15,61 @@ const leavingCalls = 20
 // returns a number in [0, n).
 func (s *State) Calls(random func(n int) int) (due []string) {
 	period := s.Interval
-	if s.leaving != staying && s.hasLeader() {
+	if s.isExiting() && s.hasLeader() {
 		period /= leavingCalls
 	}
 	call := func(address string, period time.Duration) {
 		at, before := s.called[address]
-		if address != "" && !s.discovery.own[address] && (!before || s.now-at >= period) {
+		if !before || s.now-at >= period {
 			s.called[address] = s.now
 			due = append(due, address)
 		}
 	}
-	call(s.leader, period)
-	for _, address := range slices.Concat(s.hints(), s.toGreet(), s.toSearch(random)) {
-		call(address, s.Interval)
+	if s.leader != "" && !s.owns(s.leader) {
+		call(s.leader, period)
+	}
+	for _, address := range slices.Concat(s.hints(), s.toGreet(), s.toReach(), s.toSearch(random)) {
+		if address != "" && !s.owns(address) {
+			call(address, s.Interval)
+		}
+	}
+	for _, address := range s.toCheck() {
+		call(address, s.Interval/4)
 	}
 	return due
+}
+
+// toCheck returns the listed addresses that are this replica's only by its configuration, while it
+// has no leader. If one leads to several replicas, some call will reach another.
+func (s *State) toCheck() []string {
+	if s.hasLeader() || s.Alone || !s.applies("check own addresses") {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(s.discovery.view), func(address string) bool {
+		return s.ownership(address) != Advertised
+	})
+}
+
+// toReach returns the addresses of the replicas that no leader has reached yet. A replica that can
+// call might still be unreachable.
+func (s *State) toReach() (addresses []string) {
+	if s.term == nil {
+		return nil
+	}
+	for _, c := range s.reporting() {
+		if !c.Reached && s.isPresent(c) {
+			addresses = append(addresses, c.Address)
+		}
+	}
+	slices.Sort(addresses)
+	return addresses
 }
 
 // Pause returns how long the replica can wait before its next Update and Calls, if nothing arrives.
 func (s *State) Pause() time.Duration {
 	at, called := s.called[s.leader]
 	switch {
-	case s.leaving != staying:
+	case s.isExiting():
 		return s.Interval / leavingCalls
 	case s.term != nil:
 		return s.Interval / 2
@@ -65,25 +98,32 @@ func (s *State) hints() (addresses []string) {
 // They might not find it themselves: an old replica leaves DNS before it exits.
 //
 // Every member greets a new address. The leader also greets any address that does not report to it,
-// because a new process can start at an old address. A new leader first lets the replicas find it.
+// because a new process can start at an old address. A new leader first lets the replicas find it,
+// unless it is short of voters.
 func (s *State) toGreet() (addresses []string) {
 	//fault:newcomer-not-greeted true
 	if !s.cluster.Known() || !s.isMember() || !s.applies("members greet newcomers") {
 		return nil
 	}
-	for _, address := range s.discovery.addresses {
+	searches := s.term != nil && (!s.within(s.term.began, 1) || s.isShortOfVoters())
+	for _, address := range s.discovery.view {
 		c := s.contacts[address]
-		appeared, isNew := s.discovery.newcomers[address]
+		appeared := s.discovery.listings[address].appeared
 		switch {
-		case isNew && (c == nil || c.at < appeared):
+		case s.within(appeared, forgetAfter) && (c == nil || c.at < appeared):
 		case s.term != nil && c != nil && c.Cluster != s.cluster:
-		case s.term != nil && !s.within(s.term.began, 1) && (c == nil || !s.within(c.at, freshFor)):
+		case searches && (c == nil || !s.within(c.at, freshFor)):
 		default:
 			continue
 		}
 		addresses = append(addresses, address)
 	}
 	return addresses
+}
+
+// isShortOfVoters reports whether this leader has too few members that remain to fill every vote.
+func (s *State) isShortOfVoters() bool {
+	return s.term.roster != nil && (&fleet{replicas: s.term.roster.Members}).count(remains) < s.Voters
 }
 
 // toSearch returns where to look for a leader, or for the replicas to form a cluster with.
@@ -100,7 +140,7 @@ func (s *State) toSearch(random func(n int) int) (addresses []string) {
 			addresses = append(addresses, m.Address)
 		}
 	}
-	listed := s.discovery.addresses
+	listed := s.discovery.view
 	switch {
 	case len(listed) == 0 || votersOnly:
 		return addresses
@@ -116,11 +156,11 @@ func (s *State) toSearch(random func(n int) int) (addresses []string) {
 // surveys reports whether this replica is one of the few that call every listed address while there
 // is no leader: a member, an heir, or the replica at the lowest address.
 func (s *State) surveys() bool {
-	listed := s.discovery.addresses
+	listed := s.discovery.view
 	if s.cluster.Known() && s.within(s.leaderAt, 1) {
 		return false // an election is in progress
 	}
-	if s.isMember() || s.inherited() > 0 || len(listed) == 0 || s.discovery.own[listed[0]] {
+	if s.isMember() || s.inherited() > 0 || len(listed) == 0 || s.owns(listed[0]) {
 		return true
 	}
 	// That replica cannot declare a cluster lost that it does not know of.
@@ -130,7 +170,7 @@ func (s *State) surveys() bool {
 
 // Audience returns every address at which a replica might know of this replica's cluster.
 func (s *State) Audience() []string {
-	all := slices.Clone(s.discovery.addresses)
+	all := slices.Clone(s.discovery.view)
 	for address := range s.contacts {
 		all = append(all, address)
 	}
@@ -138,5 +178,5 @@ func (s *State) Audience() []string {
 		all = append(all, m.Address)
 	}
 	slices.Sort(all)
-	return slices.DeleteFunc(slices.Compact(all), func(address string) bool { return s.discovery.own[address] })
+	return slices.DeleteFunc(slices.Compact(all), s.owns)
 }

@@ -7,85 +7,181 @@ import (
 	"net"
 	"slices"
 	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
 
-// listedFor is how long an answer from discovery remains a view, in intervals. It allows for a slow
-// DNS server.
-const listedFor = 4
+// Discovery can be stale, can return only some addresses at a time, and can list other programs or
+// a load balancer. So a replica checks what it says, and draws no conclusion that lasts.
+
+// Periods of discovery, in intervals.
+const (
+	// listedFor is how long a lookup counts as recent. It allows for a slow DNS server.
+	listedFor = 4
+	// viewFor is how long an address stays in the view after an answer has listed it. Route 53
+	// returns eight addresses at a time.
+	viewFor = 8
+	// listingLag is how long discovery can take to follow a change. Kubernetes caches for 30 s.
+	listingLag = 40
+)
+
+// An Ownership says what makes an address this replica's own.
+type Ownership uint8
+
+const (
+	// Foreign means that nothing does, even if a call to it has reached this replica.
+	Foreign Ownership = iota
+	// Advertised means that the configuration says so. Other replicas' might say the same.
+	Advertised
+	// Local means that the replica listens there, on one of its host's interfaces.
+	Local
+)
 
 // discovery is what discovery has listed.
 type discovery struct {
-	addresses []string      // from the last lookup, sorted; incomplete if it failed
-	err       error         // of the last lookup
-	at        time.Duration // when it ended
-	since     time.Duration // since when every lookup has succeeded with these addresses
+	listings map[string]*listing
+	view     []string      // the addresses listed within viewFor, sorted; replaced, never modified
+	err      error         // of the last lookup
+	at       time.Duration // when it ended
+	unbroken time.Duration // since when lookups have succeeded, without a gap or a pause
 
-	failures  map[string]error         // of the last call that failed, by listed address
-	own       map[string]bool          // addresses that lead to this replica
-	newcomers map[string]time.Duration // when each recently added address appeared
-	listedAt  map[string]time.Duration // the start of the last lookup that listed each address
-	departed  time.Duration            // when an address last disappeared
+	shared   string // the last address that has led to several replicas
+	sharedAt time.Duration
 }
 
-func newDiscovery(own string) discovery {
-	return discovery{
-		at: never, own: map[string]bool{own: true}, failures: make(map[string]error),
-		newcomers: make(map[string]time.Duration), listedAt: make(map[string]time.Duration),
-	}
+// A listing is what a replica knows of an address that discovery has listed.
+type listing struct {
+	ownership   Ownership
+	since       time.Duration // when it entered the view
+	last        time.Duration // the start of the last lookup that listed it
+	appeared    time.Duration // when it was last new, so that a new process might be there; or never
+	failure     error         // of the last call
+	reachedSelf bool          // a call to it has reached this replica
 }
 
 // NeedsLookups reports whether this replica should poll discovery. A spare with a leader need not.
 func (s *State) NeedsLookups() bool { return s.isMember() || s.Attached() == nil }
 
-// Listed records the result of a lookup that began at the time asked. After an error, addresses can
-// hold a partial answer.
-func (s *State) Listed(asked time.Duration, addresses []string, err error) {
+// Listed records the result of a lookup that began at the time asked. After an error, the answer
+// can be partial.
+func (s *State) Listed(asked time.Duration, answer map[string]Ownership, err error) {
 	d := &s.discovery
-	addresses = slices.Compact(slices.Sorted(slices.Values(addresses)))
 	if err != nil && !s.applies("a failed lookup is no view") {
-		addresses, err = []string{s.Address}, nil
+		answer, err = map[string]Ownership{s.Address: Local}, nil
 	}
-	if !s.applies("listed itself") && !slices.Contains(addresses, s.Address) {
-		addresses = append([]string{s.Address}, addresses...)
+	if !s.applies("listed itself") {
+		s.list(asked, s.Address, Local)
 	}
-	continuous := s.within(d.at, listedFor)
-	//fault:unlisted-replica-forms false
-	if err != nil || d.err != nil || !continuous || !slices.Equal(addresses, d.addresses) {
-		d.since = s.now
+	for address, ownership := range answer {
+		s.list(asked, address, ownership)
 	}
-	if !continuous {
-		d.departed = s.now // addresses can have come and gone in the meantime
+	if err != nil || d.err != nil || !s.within(d.at, listedFor) {
+		d.unbroken = s.now
 	}
-	for _, address := range d.addresses {
-		if !slices.Contains(addresses, address) {
-			d.departed = s.now
-		}
-	}
-	for _, address := range addresses {
-		if _, known := d.listedAt[address]; !known && continuous {
-			d.newcomers[address] = s.now
-		}
-		d.listedAt[address] = asked
-	}
-	d.addresses = addresses
-	d.err = err
-	d.at = s.now
-	maps.DeleteFunc(d.failures, func(address string, _ error) bool { return !slices.Contains(addresses, address) })
-	maps.DeleteFunc(d.newcomers, func(_ string, at time.Duration) bool { return !s.within(at, forgetAfter) })
-	maps.DeleteFunc(d.listedAt, func(_ string, at time.Duration) bool {
-		return s.now-at > max(s.RecoverAfter, listedFor*s.Interval)
+	d.err, d.at = err, s.now
+	maps.DeleteFunc(d.listings, func(_ string, l *listing) bool {
+		return !s.within(l.last, forgetAfter) && s.now-l.last > s.departureWait()
 	})
+	d.view = nil
+	for address, l := range d.listings {
+		if l.last == asked || s.within(l.last, viewFor) && s.applies("the view unites recent answers") {
+			d.view = append(d.view, address)
+		}
+	}
+	slices.Sort(d.view)
 }
 
-// ReachedSelf records that a call to address has reached this replica.
-func (s *State) ReachedSelf(address string) { s.discovery.own[address] = true }
+func (s *State) list(asked time.Duration, address string, ownership Ownership) {
+	d := &s.discovery
+	l := d.listings[address]
+	if l == nil {
+		l = &listing{last: never, appeared: never}
+		d.listings[address] = l
+	}
+	// In a large fleet, capped answers omit some address all the time. A replica that has responded
+	// throughout is not news. But this replica cannot be found while it is omitted itself.
+	c := s.contacts[address]
+	if !s.within(l.last, viewFor) && (l.last == never || c == nil || !s.within(c.at, forgetAfter)) {
+		l.since = s.now
+	}
+	if !s.within(l.last, listedFor) && s.within(d.at, listedFor) {
+		l.appeared = s.now
+	}
+	l.ownership, l.last = ownership, asked
+}
+
+// ownership returns what makes an address this replica's, as of the last lookup that listed it.
+func (s *State) ownership(address string) (o Ownership) {
+	if l := s.discovery.listings[address]; l != nil {
+		o = l.ownership
+	}
+	if address == s.Address {
+		return max(o, Advertised)
+	}
+	return o
+}
+
+func (s *State) owns(address string) bool { return s.ownership(address) != Foreign }
+
+// ReachedSelf records that a call to an address has reached this replica. That does not make the
+// address its own: the next call might reach another replica.
+func (s *State) ReachedSelf(address string, ownership Ownership) {
+	if !s.applies("check own addresses") {
+		ownership = Local
+	}
+	if l := s.discovery.listings[address]; l != nil {
+		l.ownership, l.reachedSelf, l.failure = ownership, true, nil
+	}
+	//fault:balanced-address-is-own false
+	if ownership == Foreign {
+		s.share(address)
+	}
+}
+
+// hasReachedSelf reports whether a call to a listed address has ever reached this replica.
+func (s *State) hasReachedSelf(address string) bool {
+	l := s.discovery.listings[address]
+	return l != nil && l.reachedSelf
+}
+
+// checkAlternation notices that a report shows two replicas at one address. A process that
+// succeeds another is not one, and neither is a late message from its predecessor.
+func (s *State) checkAlternation(address string, r *Report) {
+	c := s.contacts[address]
+	alternates := c != nil && c.Ref != r.Ref && s.within(c.at, freshFor) &&
+		min(c.Uptime, r.Uptime) > (freshFor+settleFor)*s.Interval
+	if (alternates || s.owns(address)) && s.applies("check own addresses") {
+		s.share(address)
+	}
+}
+
+func (s *State) share(address string) { s.discovery.shared, s.discovery.sharedAt = address, s.now }
+
+// sharing describes an address that has recently led to several replicas, or returns "".
+func (s *State) sharing() string {
+	d := &s.discovery
+	if d.shared == "" || !s.within(d.sharedAt, forgetAfter) {
+		return ""
+	}
+	if s.owns(d.shared) {
+		return fmt.Sprintf("several replicas use the address %s: each must advertise an address of its own", d.shared)
+	}
+	return fmt.Sprintf("%s is a load balancer or a translated address, not one replica's own: discovery must list "+
+		"the replicas themselves, as a Kubernetes Service does with clusterIP: None; behind NAT, set Advertise", d.shared)
+}
+
+// Redials reports whether a call needs a new connection. A load balancer shows only in those.
+func (s *State) Redials(address string) bool {
+	return s.owns(address) || !s.hasLeader() && !s.listsSelf()
+}
 
 // silence describes a listed address that has not responded.
 func (d *discovery) silence(address string) string {
 	text := fmt.Sprintf("no response from %s, which discovery lists and which might belong to a cluster", address)
-	err := d.failures[address]
-	if network, ok := errors.AsType[*net.OpError](err); ok {
-		err = network.Err // without the local port, which differs every time
+	err := d.listings[address].failure
+	if network, ok := errors.AsType[*net.OpError](err); ok && !isRejection(err) {
+		return fmt.Sprintf("%s: %v (that program has no lockd or is not running yet, or the port is blocked)",
+			text, network.Err) // without the local port, which differs every time
 	}
 	if err != nil {
 		text += ": " + err.Error()
@@ -96,15 +192,48 @@ func (d *discovery) silence(address string) string {
 // hasView reports whether the last lookup is recent and has succeeded.
 func (s *State) hasView() bool {
 	d := &s.discovery
-	return d.err == nil && len(d.addresses) > 0 && s.within(d.at, listedFor)
+	return d.err == nil && len(d.view) > 0 && s.within(d.at, listedFor)
 }
 
-// listsSelf reports whether the last lookup has listed this replica.
-func (d *discovery) listsSelf() bool {
-	return slices.ContainsFunc(d.addresses, func(address string) bool { return d.own[address] })
+// listsSelf reports whether the view includes this replica.
+func (s *State) listsSelf() bool { return slices.ContainsFunc(s.discovery.view, s.owns) }
+
+// others returns the addresses in the view that are not this replica's.
+func (s *State) others() []string { return slices.DeleteFunc(slices.Clone(s.discovery.view), s.owns) }
+
+// viewAge returns for how long the view has not grown.
+func (s *State) viewAge() time.Duration {
+	d := &s.discovery
+	since := d.unbroken
+	for _, address := range d.view {
+		since = max(since, d.listings[address].since)
+	}
+	return s.now - since
 }
 
-// others returns the listed addresses that are not known to be this replica's.
-func (d *discovery) others() []string {
-	return slices.DeleteFunc(slices.Clone(d.addresses), func(address string) bool { return d.own[address] })
+// lastListed returns when discovery last listed any address of each replica that this one knows.
+func (s *State) lastListed() func(Replica) time.Duration {
+	byRef := make(map[member.Ref]time.Duration)
+	for address, l := range s.discovery.listings {
+		who := s.Self
+		if c := s.contacts[address]; !s.owns(address) {
+			if c == nil {
+				continue
+			}
+			who = c.Ref
+		}
+		if at, known := byRef[who]; !known || l.last > at {
+			byRef[who] = l.last
+		}
+	}
+	return func(r Replica) time.Duration {
+		last, known := byRef[r.Ref]
+		if !known {
+			last = never
+		}
+		if l := s.discovery.listings[r.Address]; l != nil {
+			last = max(last, l.last)
+		}
+		return last
+	}
 }

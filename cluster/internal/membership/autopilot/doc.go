@@ -14,8 +14,9 @@
 //   - calls.go decides whom to call.
 //   - form.go decides when to form a cluster, which is the only dangerous step.
 //   - lead.go collects the leader's view of the replicas, and plan.go maps it to the next step.
-//   - end.go ends a cluster, settles which of two clusters yields, and suspends the leader.
-//   - builds.go keeps out replicas that cannot apply the log.
+//   - sound.go says which replicas can vote, ready.go when a deployment may proceed, and
+//     problems.go what an operator should repair.
+//   - end.go ends a cluster and suspends the leader, and rival.go settles which of two yields.
 //   - recover.go declares a cluster lost after quorum loss.
 //
 // A [Pilot] runs a State on a node: see pilot.go.
@@ -28,5 +29,7 @@
 //   - A3. Silence alone never reduces the voters to fewer than three.
 //   - A4. A leader grants nothing while it is in contact with another cluster's leader. Once it
 //     knows that a cluster has ended, it waits for that cluster's leases, and exceeds its tokens.
-//   - A5. With RecoverAfter, a lost cluster's leases have expired before its successor forms.
+//   - A5. With RecoverAfter, a cluster's leases have expired before it is declared lost.
+//   - A6. The last voter ends its cluster only if no other replica could continue it, or in favor
+//     of another cluster. Of two clusters that meet, only one ends.
 package autopilot

@@ -1,7 +1,6 @@
 package autopilot
 
 import (
-	"bytes"
 	"fmt"
 	"math"
 	"slices"
@@ -14,11 +13,6 @@ import (
 // A cluster ends in one way: the planner reduces it to a single voter, which records the end in its
 // data directory. No other server can then be elected, so that record is the commit. Replicas pass
 // the Ending on in their reports, and each member that learns of it retires its data directory.
-//
-// When two clusters meet, their leaders call each other, and both stop granting (A4). The younger
-// one ends, but only while the older one's leader proves a live quorum. The older one resumes once
-// the Ending has told it which tokens to exceed and how long to wait. A cluster without a quorum
-// cannot end, so its replicas join the other one individually.
 
 // An ending is an Ending whose Quiet is kept as a deadline.
 type ending struct {
@@ -84,9 +78,6 @@ func (s *State) learnEndings(all []member.Ending) {
 	}
 }
 
-// compareAge orders clusters from the oldest to the youngest: see member.NewClusterID.
-func compareAge(a, b member.ClusterID) int { return bytes.Compare(a[:], b[:]) }
-
 func (s *State) endingOf(cluster member.ClusterID) (_ member.Ending, ok bool) {
 	for _, e := range s.endings {
 		if e.Cluster == cluster {
@@ -129,24 +120,6 @@ func (s *State) Predecessors() []member.ClusterID {
 	return slices.DeleteFunc(all, func(c member.ClusterID) bool { return c == s.cluster })
 }
 
-// Rival returns the report of another cluster's leader, if one is fresh. Of several, it returns the
-// oldest cluster's.
-func (s *State) Rival() (rival *Report) {
-	for _, c := range s.contacts {
-		other := c.Roster != nil && c.Cluster != s.cluster && s.cluster.Known() && s.within(c.at, freshFor)
-		if other && (rival == nil || compareAge(c.Cluster, rival.Cluster) < 0) {
-			rival = &c.Report
-		}
-	}
-	return rival
-}
-
-// yields reports whether this cluster must end in favor of another.
-func (s *State) yields() bool {
-	rival := s.Rival()
-	return rival != nil && compareAge(rival.Cluster, s.cluster) < 0
-}
-
 // Retirement reports whether this replica must give up its data directory and start over: its
 // cluster has ended, or has had no leader for long while another cluster has one.
 func (s *State) Retirement() (_ member.Retirement, ok bool) {
@@ -183,6 +156,8 @@ type Suspension struct {
 	Until  time.Duration // suspended before this time
 	From   time.Duration // and from this time on
 	Reason string        // for an operator, if it is suspended now
+	// IfPaused means that it is also suspended if the process has been paused since.
+	IfPaused bool
 }
 
 const forever = time.Duration(math.MaxInt64)
@@ -200,10 +175,13 @@ func (s *State) Suspension() Suspension {
 			p.Until = max(p.Until, e.quietUntil)
 		}
 	}
-	if s.Resumed && len(s.voters()) == 1 && !s.Alone {
-		// The directory might be from a fleet that has long been replaced, and no other voter says
-		// so.
-		p.Until = max(p.Until, settleFor*s.Interval)
+	if countVoters(s.members()) == 1 && !s.Alone {
+		// After a restart or a pause, the fleet might have formed another cluster, and no other
+		// voter says so.
+		p.IfPaused = s.applies("a pause is a restart")
+		if s.Resumed || s.awake > 0 && p.IfPaused {
+			p.Until = max(p.Until, s.awake+settleFor*s.Interval)
+		}
 	}
 	rival := s.Rival()
 	established := s.MinReplicas == 1 || len(s.facts.Members) > 1 || s.term != nil && s.term.established

@@ -11,14 +11,14 @@ import (
 // Joining is always safe. Forming is not: a second cluster would grant the same locks. A replica
 // forms a cluster only if all of this holds (A1):
 //
-//   - F1. Discovery lists the replica itself. An answer that omits a running replica can omit a
-//     whole cluster, as a Kubernetes Service does with pods that are not ready.
-//   - F2. Every listed address responds.
+//   - F1. The view includes the replica itself, and no address that leads to several replicas. An
+//     answer that omits a running replica can omit a whole cluster.
+//   - F2. Every address in the view responds.
 //   - F3. No replica that has responded or called knows of a cluster.
-//   - F4. The list has not changed, and each replica has been running, for long enough that a
+//   - F4. The view has not grown, and each replica has been running, for long enough that a
 //     cluster would have reached them.
 //   - F5. There are at least MinReplicas.
-//   - F6. Each of them has promised itself to this replica alone. Two replicas with different lists
+//   - F6. Each of them has promised itself to this replica alone. Two replicas with different views
 //     that overlap then cannot both proceed.
 //
 // A promise is a lease, which each call of the proposer renews. If the proposer dies, the others
@@ -80,7 +80,7 @@ func (s *State) MayForm() (level api.Level, ok bool) {
 		return 0, false
 	}
 	level = s.Level
-	for _, address := range s.discovery.others() {
+	for _, address := range s.others() {
 		c := s.contacts[address]
 		if c == nil {
 			continue // only without F2
@@ -115,8 +115,8 @@ func (s *State) obstacle() string {
 			return fmt.Sprintf("waiting for replica %s at %s to form the cluster", c.ID, c.Address)
 		}
 	}
-	replicas, settled := map[member.Ref]bool{s.Self: true}, s.now-s.discovery.since
-	for _, address := range s.discovery.others() {
+	replicas, settled := map[member.Ref]bool{s.Self: true}, s.viewAge()
+	for _, address := range s.others() {
 		if c := s.contacts[address]; c != nil && s.within(c.at, freshFor) {
 			replicas[c.Ref] = true
 			settled = min(settled, c.Uptime)
@@ -133,16 +133,22 @@ func (s *State) obstacle() string {
 	return ""
 }
 
+// viewObstacle is obstacle for F1. It advises a change only once a cache is no explanation.
 func (s *State) viewObstacle() string {
-	const unready = "a headless Kubernetes Service needs publishNotReadyAddresses: true"
 	d := &s.discovery
-	switch {
+	advice := "a DNS cache can take 30 s to list a new replica"
+	if s.now > listingLag*s.Interval {
+		advice = "check that the name is right, and that it selects this replica"
+	}
+	switch sharing := s.sharing(); {
+	case sharing != "":
+		return sharing
 	case d.err != nil:
-		return fmt.Sprintf("discovery failed: %v (check the name; %s)", d.err, unready)
+		return fmt.Sprintf("discovery failed: %v (%s)", d.err, advice)
 	case !s.within(d.at, listedFor):
 		return "waiting for discovery to respond"
-	case !d.listsSelf():
-		return fmt.Sprintf("discovery does not list this replica's address, %s (%s)", s.Address, unready)
+	case !s.listsSelf():
+		return fmt.Sprintf("discovery does not list this replica's address, %s (%s)", s.Address, advice)
 	}
 	return ""
 }
@@ -155,10 +161,12 @@ func (s *State) Waiting() string {
 	case s.cluster.Known():
 		return s.quorumLoss()
 	case !s.surveys() && s.viewObstacle() == "":
-		first := s.discovery.addresses[0]
-		if c := s.contacts[first]; c == nil || !s.within(c.at, freshFor) {
-			return "no cluster yet: " + s.discovery.silence(first)
+		for _, address := range s.others() {
+			if s.discovery.listings[address].failure != nil {
+				return "no cluster yet: " + s.discovery.silence(address)
+			}
 		}
+		first := s.discovery.view[0]
 		return fmt.Sprintf("no cluster yet: waiting for the replica at %s to form one; its log says why it has not", first)
 	}
 	if why := s.obstacle(); why != "" {

@@ -12,6 +12,7 @@ type term struct {
 	began    time.Duration
 	aliveAt  map[member.Ref]time.Duration // when each member was last alive, or was added
 	failedAt map[member.Ref]time.Duration // when a step last failed on a candidate
+	prevails map[member.ClusterID]bool    // over each younger rival, once that is decided
 	roster   *Roster                      // nil until the first Plan
 	// established means that MinReplicas know of the cluster. Only its first leader can doubt that.
 	established bool
@@ -26,6 +27,7 @@ func (s *State) updateTerm() {
 		s.term = &term{
 			began: s.now, established: len(s.facts.Members) > 1,
 			aliveAt: make(map[member.Ref]time.Duration), failedAt: make(map[member.Ref]time.Duration),
+			prevails: make(map[member.ClusterID]bool),
 		}
 	}
 	before := s.term.aliveAt
@@ -90,8 +92,10 @@ func (s *State) Plan() (_ planner.Step, ok bool) {
 	s.term.roster = &Roster{
 		Members: f.replicas[:members], Spares: len(f.replicas) - members,
 		Level: s.facts.Level, LongestLease: s.facts.LongestLease, Outdated: s.outdatedSpare(),
+		Predecessors: s.facts.Predecessors, Suspended: s.Suspension().Reason, Problems: s.fleetProblems(f),
 	}
-	if s.yields() {
+	s.judge()
+	if s.yieldsTo() != nil {
 		f = f.dissolving()
 	} else if !s.term.established && s.leaving == staying {
 		return planner.Step{}, false // the next leader would take the cluster for established
@@ -99,8 +103,7 @@ func (s *State) Plan() (_ planner.Step, ok bool) {
 	return f.next()
 }
 
-// StepFailed makes the planner prefer other replicas for a while. A spare that can call the leader
-// might still be unreachable from it.
+// StepFailed makes the planner prefer other replicas for a while.
 func (s *State) StepFailed(step planner.Step) {
 	if s.term == nil || step.Action != planner.Join {
 		return
@@ -116,8 +119,11 @@ func (s *State) StepFailed(step planner.Step) {
 // fleet returns the planner's input: the members, and then the spares.
 func (s *State) fleet() *fleet {
 	reports := s.reporting()
-	reports[s.Self] = &contact{Report: s.Report(), at: s.now}
 	f := &fleet{Goal: s.Goal, without: s.without}
+	for _, c := range reports {
+		f.hasSuccessor = f.hasSuccessor || s.isPresent(c) && c.Level >= s.facts.Level
+	}
+	reports[s.Self] = &contact{Report: s.Report(), at: s.now}
 	f.incomplete = s.within(s.term.began, freshFor) && !s.Alone && s.applies("a new leader waits for reports")
 	for _, m := range s.facts.Members {
 		if c := reports[m.Ref]; c != nil {
@@ -134,6 +140,7 @@ func (s *State) fleet() *fleet {
 			f.replicas = append(f.replicas, spare)
 		}
 	}
+	s.markUnlisted(f)
 	return f
 }
 
@@ -142,10 +149,16 @@ func (s *State) describe(r *Replica, c *contact) {
 	failedAt, failed := s.term.failedAt[r.Ref]
 	r.Zone = c.Zone
 	r.Leaving, r.LeavingFor = c.Leaving, c.LeavingFor
+	r.Overdue = c.Leaving != staying && c.LeavingFor+s.now-c.at >= s.Interval ||
+		c.Stopping && isChanging(s.facts.Members)
+	r.Unsound, r.Full = unsound(&c.Report, s.facts.Level, s.facts.Members), c.Full
+	if !s.applies("only sound replicas vote") {
+		r.Unsound = ""
+	}
 	r.Uptime = c.Uptime + s.now - c.at
 	r.Stable = c.Uptime >= stableAfter*s.Interval || !s.applies("promote only stable replicas")
 	// A report from an earlier term would not show that the replica has since begun to leave.
-	r.Eligible = c.at >= s.term.began && s.canFollow(c) && (!failed || !s.within(failedAt, deadAfter))
+	r.Eligible = c.at >= s.term.began && (!failed || !s.within(failedAt, deadAfter))
 }
 
 // isDead reports whether a silent member should be given up. The leader does not wait if the member

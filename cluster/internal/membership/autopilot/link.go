@@ -118,7 +118,11 @@ func (p *Pilot) call(ctx context.Context, address string) (err error) {
 	defer func() { p.links.put(address, s) }()
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	if s != nil && p.exchange(ctx, address, s) == nil {
+	redials := false
+	p.with(func(state *State) { redials = state.Redials(address) })
+	if s != nil && redials {
+		_ = s.conn.Close()
+	} else if s != nil && p.exchange(ctx, address, s) == nil {
 		return nil
 	}
 	s = nil // another process might have the address by now
@@ -130,24 +134,43 @@ func (p *Pilot) call(ctx context.Context, address string) (err error) {
 			return nil
 		}
 	}
-	p.with(func(state *State) {
-		if errors.Is(err, transport.ErrSelf) {
-			state.ReachedSelf(address)
-			return
-		}
-		state.CallFailed(address, err)
-	})
-	p.Wake()
+	p.callFailed(ctx, address, err)
 	return err
+}
+
+func (p *Pilot) callFailed(ctx context.Context, address string, err error) {
+	defer p.Wake()
+	if !errors.Is(err, transport.ErrSelf) {
+		p.with(func(s *State) { s.CallFailed(address, err) })
+		return
+	}
+	ownership := p.options.Locate(ctx, []string{address})[address]
+	p.with(func(s *State) { s.ReachedSelf(address, ownership) })
+}
+
+// outgoing returns the report with which to call an address.
+func (p *Pilot) outgoing(address string) (own Report) {
+	p.with(func(s *State) { own = s.Report() })
+	own.Dialed, own.Clock = address, p.options.WallClock()
+	return own
+}
+
+// incoming records a call, and returns the reply.
+func (p *Pilot) incoming(r Report) (own Report) {
+	p.with(func(s *State) {
+		s.Receive(r)
+		own = s.Report()
+	})
+	own.Clock = p.options.WallClock()
+	return own
 }
 
 // exchange makes one call on a stream, which it closes on error.
 func (p *Pilot) exchange(ctx context.Context, address string, s *stream) error {
 	stop := context.AfterFunc(ctx, func() { _ = s.conn.Close() })
 	defer stop()
-	var own, reply Report
-	p.with(func(state *State) { own = state.Report() })
-	own.Clock = p.options.WallClock()
+	var reply Report
+	own := p.outgoing(address)
 	err := s.send(&own)
 	if err == nil {
 		reply, err = s.receive()
@@ -173,12 +196,7 @@ func (p *Pilot) Serve(ctx context.Context, conn *transport.Conn) {
 		if err != nil {
 			return
 		}
-		var own Report
-		p.with(func(state *State) {
-			state.Receive(r)
-			own = state.Report()
-		})
-		own.Clock = p.options.WallClock()
+		own := p.incoming(r)
 		if isNews(&before, &r) {
 			p.Wake()
 			wait.Wake(p.wakeLead)
@@ -194,5 +212,6 @@ func (p *Pilot) Serve(ctx context.Context, conn *transport.Conn) {
 // receives only show that their senders are alive.
 func isNews(before, r *Report) bool {
 	return r.Ref != before.Ref || r.Leaving != before.Leaving || r.Cluster != before.Cluster ||
+		r.Stopping != before.Stopping || r.Full != before.Full ||
 		r.Member != before.Member || r.Roster != nil || len(r.Endings) != len(before.Endings)
 }

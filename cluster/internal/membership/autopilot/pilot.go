@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,7 +43,11 @@ type Node interface {
 	Barrier(context.Context) error
 	Execute(context.Context, planner.Step) error
 	RaiseTokens(context.Context, api.Token) error
+	// Supersede commits that another cluster is among this one's Facts.Predecessors.
+	Supersede(context.Context, member.ClusterID) error
 	LongestLease() time.Duration
+	// Stores reports whether the cluster has stored values or jobs.
+	Stores() bool
 	// Ending describes the cluster as of now. It fails unless this node is the only voter.
 	Ending(context.Context) (member.Ending, error)
 }
@@ -53,6 +58,8 @@ type Options struct {
 	Node Node
 	// Discover lists the replicas' addresses. With an error, it may return some of them.
 	Discover func(context.Context) ([]string, error)
+	// Locate says which of these addresses are this replica's own. It may resolve names.
+	Locate func(context.Context, []string) map[string]Ownership
 	// Dial opens a transport.KindFleet stream.
 	Dial func(ctx context.Context, address string) (*transport.Conn, error)
 	// WallClock is what the replica reports for the token floor.
@@ -60,6 +67,10 @@ type Options struct {
 	Logger    *slog.Logger
 	// Alarm logs what an operator must see even if the program has no logger.
 	Alarm func(message string, args ...any)
+
+	// The simulation sets these.
+	clock  func() time.Time
+	random func(n int) int
 }
 
 // A Pilot runs a State: it feeds it reports, lookups and facts, and carries out its decisions. It
@@ -72,9 +83,9 @@ type Pilot struct {
 	wakeRun   chan struct{} // capacity 1
 	wakeLead  chan struct{} // capacity 1
 	wakeLook  chan struct{} // capacity 1
-	released  chan struct{} // closed when a leaving replica can exit
+	released  chan struct{} // closed when a leaving or stopping replica can exit
 
-	suspension atomic.Pointer[Suspension]
+	suspension atomic.Pointer[published]
 	ending     atomic.Bool // the leader is about to end its cluster
 
 	mu      sync.Mutex // guards the fields below; never held across I/O
@@ -82,8 +93,9 @@ type Pilot struct {
 	leader  string        // as last published
 	changed chan struct{} // see Status.Changed
 
-	// Used only by Lead. Finding the longest lease visits every session.
-	longestLease time.Duration
+	// Used only by Lead:
+	committed    bool          // all changes of the configuration are
+	longestLease time.Duration // finding it visits every session
 	leaseDue     time.Duration
 
 	// Used only by Run:
@@ -91,14 +103,23 @@ type Pilot struct {
 	awaited    member.ClusterID
 	alarmed    member.ClusterID // the last rival that was reported
 	waiting    string           // as last logged
-	refused    string           // why a build cannot join, as last logged
+	problems   []string         // as of the last round
 	checkedAt  time.Duration    // when CheckRemoved was last called
+}
+
+// A published Suspension has the time at which it was decided.
+type published struct {
+	Suspension
+	at time.Time
 }
 
 // New returns a Pilot that does nothing until Run is called.
 func New(o Options) *Pilot {
+	if o.clock == nil {
+		o.clock, o.random = time.Now, rand.IntN
+	}
 	p := &Pilot{
-		options: o, node: o.Node, startedAt: time.Now(), links: newLinks(o.Dial), state: NewState(o.Config),
+		options: o, node: o.Node, startedAt: o.clock(), links: newLinks(o.Dial), state: NewState(o.Config),
 		wakeRun: make(chan struct{}, 1), wakeLead: make(chan struct{}, 1), wakeLook: make(chan struct{}, 1),
 		released: make(chan struct{}), changed: make(chan struct{}), remembered: o.Seen, awaited: o.Awaited.Cluster,
 	}
@@ -106,15 +127,25 @@ func New(o Options) *Pilot {
 	return p
 }
 
-func (p *Pilot) now() time.Duration { return time.Since(p.startedAt) }
+func (p *Pilot) now() time.Duration { return p.options.clock().Sub(p.startedAt) }
+
+// wasPaused reports whether the process cannot have run throughout. The monotonic clock stops while
+// a host or a virtual machine is suspended. A wall clock that jumps only causes a short wait.
+func (p *Pilot) wasPaused(from, to time.Time) bool {
+	return max(to.Sub(from), to.Round(0).Sub(from)) > freshFor*p.options.Interval
+}
 
 // with calls f with the state as of now, and publishes what has changed.
 func (p *Pilot) with(f func(*State)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.state.Advance(p.now())
+	now := p.options.clock()
+	p.state.Advance(now.Sub(p.startedAt))
+	if last := p.suspension.Load(); last != nil && p.wasPaused(last.at, now) {
+		p.state.Paused()
+	}
 	f(p.state)
-	p.suspension.Store(new(p.state.Suspension()))
+	p.suspension.Store(&published{p.state.Suspension(), now})
 	leader := ""
 	if p.state.Attached() != nil {
 		leader = p.state.leader
@@ -139,22 +170,26 @@ type decisions struct {
 	released   bool
 	removed    bool // this node takes itself for a member, but the leader does not
 	rival      *Report
-	refusal    refusal
+	own        []string // problems of this replica
+	fleet      []string // those that it sees as the leader
 	waiting    string
 	pause      time.Duration
 }
 
-func decide(s *State) (d decisions) {
+func decide(s *State, random func(n int) int) (d decisions) {
 	d.cluster = s.Cluster()
-	d.calls = s.Calls(rand.IntN)
+	d.calls = s.Calls(random)
 	d.pause = s.Pause()
 	d.level, d.form = s.MayForm()
 	d.inherit, d.awaiting = s.Inherits(), s.Awaiting()
 	d.retirement, d.retire = s.Retirement()
-	d.released = s.leaving != staying && s.Released()
+	d.released = s.leaving != staying && s.Released() || s.leaving == staying && s.stopping && s.HandedOver()
 	d.removed = s.SeemsRemoved()
 	d.waiting = s.Waiting()
-	d.refusal = s.refusal()
+	d.own = s.OwnProblems()
+	if s.term != nil && s.term.roster != nil {
+		d.fleet = s.term.roster.Problems
+	}
 	if rival := s.Rival(); rival != nil {
 		d.rival = new(*rival)
 	}
@@ -170,21 +205,12 @@ func (p *Pilot) Run(ctx context.Context) {
 	defer cancel()
 	tasks.Go(func() { p.lookUp(ctx) })
 	for ctx.Err() == nil {
-		facts := p.node.Facts()
-		var d decisions
-		p.with(func(s *State) {
-			s.Update(facts)
-			d = decide(s)
-			if s.NeedsLookups() {
-				wait.Wake(p.wakeLook)
-			}
-		})
-		p.log(&d)
-		if d.retire {
-			p.retire(ctx, d.retirement)
+		d, err := p.round()
+		if err != nil {
 			return
 		}
-		if p.save(&d, facts) != nil {
+		if d.retire {
+			p.retire(ctx, d.retirement)
 			return
 		}
 		for _, address := range d.calls {
@@ -202,11 +228,29 @@ func (p *Pilot) Run(ctx context.Context) {
 	}
 }
 
+// round decides, and saves what must be durable before any call. After an error the node has
+// stopped.
+func (p *Pilot) round() (d decisions, err error) {
+	facts := p.node.Facts()
+	p.with(func(s *State) {
+		s.Update(facts)
+		d = decide(s, p.options.random)
+		if s.NeedsLookups() {
+			wait.Wake(p.wakeLook)
+		}
+	})
+	p.log(&d)
+	return d, p.save(&d, facts)
+}
+
 // Wake makes the Pilot read the node's facts again.
 func (p *Pilot) Wake() { wait.Wake(p.wakeRun) }
 
 // save carries out the decisions that change the data directory.
 func (p *Pilot) save(d *decisions, facts Facts) error {
+	if d.retire {
+		return p.node.Retire(d.retirement)
+	}
 	if d.awaiting.Cluster != p.awaited {
 		p.awaited = d.awaiting.Cluster
 		if err := p.node.Await(d.awaiting); err != nil {
@@ -231,24 +275,24 @@ func (p *Pilot) log(d *decisions) {
 		p.options.Logger.Info("no leader", "status", d.waiting)
 	}
 	p.waiting = d.waiting
-	if why := d.refusal.why; why != p.refused && why != "" {
-		p.options.Alarm("a replica cannot join the cluster", "refused", d.refusal.id, "why", why)
+	for _, problem := range newProblems(p.problems, d.own) {
+		p.options.Alarm(problem)
 	}
-	p.refused = d.refusal.why
+	for _, problem := range newProblems(p.problems, d.fleet) {
+		p.options.Logger.Warn(problem)
+	}
+	p.problems = slices.Concat(d.own, d.fleet)
 	if d.rival != nil && d.rival.Cluster != p.alarmed {
 		p.alarmed = d.rival.Cluster
-		p.options.Alarm("this fleet has two clusters, which might have granted the same locks: the younger one ends, "+
+		p.options.Alarm("this fleet has two clusters, which might have granted the same locks: the smaller one ends, "+
 			"and its holders lose their locks. Check that discovery lists every running replica",
 			"cluster", d.cluster.String(), "other_cluster", d.rival.Cluster.String(), "other_leader", d.rival.Address)
 	}
 }
 
-// retire gives up the data directory. If the cluster has ended, it first tells the other replicas,
-// which would otherwise wait for that cluster forever.
+// retire restarts a node that has given up its data directory. If the cluster has ended, it first
+// tells the other replicas, which would otherwise wait for that cluster forever.
 func (p *Pilot) retire(ctx context.Context, r member.Retirement) {
-	if p.node.Retire(r) != nil {
-		return
-	}
 	if r.Lost {
 		p.options.Alarm("the cluster has lost quorum and is being replaced: its holders have lost their locks",
 			"cluster", r.Cluster.String())
@@ -262,7 +306,7 @@ func (p *Pilot) retire(ctx context.Context, r member.Retirement) {
 		p.announce(ctx, audience, freshFor*p.options.Interval)
 	}
 	var leaving bool
-	p.with(func(s *State) { leaving = s.leaving != staying })
+	p.with(func(s *State) { leaving = s.isExiting() })
 	if leaving {
 		p.release()
 		return
@@ -270,75 +314,13 @@ func (p *Pilot) retire(ctx context.Context, r member.Retirement) {
 	p.node.Restart()
 }
 
-// lookupTimeout bounds one call of Options.Discover. It is a common timeout of DNS resolvers.
-const lookupTimeout = 5 * time.Second
-
-// lookUp polls discovery once per interval, while the state needs that.
-func (p *Pilot) lookUp(ctx context.Context) {
-	for {
-		select {
-		case <-p.wakeLook:
-		case <-ctx.Done():
-			return
-		}
-		for needed := true; needed && ctx.Err() == nil; {
-			asked := p.now()
-			limited, cancel := context.WithTimeout(ctx, lookupTimeout)
-			addresses, err := p.options.Discover(limited)
-			cancel()
-			p.with(func(s *State) {
-				s.Listed(asked, addresses, err)
-				needed = s.NeedsLookups()
-			})
-			p.Wake()
-			wait.For(ctx, nil, asked+p.options.Interval-p.now())
-		}
-	}
-}
-
 // Suspended reports whether this replica, if it leads, must neither grant nor renew now. It is
 // cheap enough to call for every command.
-func (p *Pilot) Suspended() bool { return p.ending.Load() || p.suspension.Load().Covers(p.now()) }
-
-// A Status is what a replica knows of its fleet.
-type Status struct {
-	Cluster      member.ClusterID
-	Predecessors []member.ClusterID
-	// Roster is the last one that the replica has received, or nil. Leader is the address of its
-	// sender while it is fresh.
-	Roster *Roster
-	Leader string
-	// Listed is the last answer from discovery. The caller must not modify it.
-	Listed []string
-	// Connected means that the replica has had a leader more recently than an election takes.
-	Connected bool
-	Waiting   string // why it has no leader, or ""
-	Suspended string // why it would not serve as the leader, or ""
-	// Incompatible says why its build cannot join the cluster, or is "".
-	Incompatible string
-	// Changed is closed when Leader changes.
-	Changed <-chan struct{}
-}
-
-// Status returns what this replica knows now.
-func (p *Pilot) Status() (status Status) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	s := p.state
-	status = Status{
-		Cluster: s.cluster, Predecessors: s.Predecessors(), Roster: s.roster, Leader: p.leader, Waiting: s.Waiting(),
-		Connected: s.roster != nil && s.within(s.leaderAt, settleFor), Suspended: p.suspension.Load().Reason,
-		Changed: p.changed, Listed: s.discovery.addresses, Incompatible: s.incompatible,
+func (p *Pilot) Suspended() bool {
+	last, now := p.suspension.Load(), p.options.clock()
+	//fault:thawed-voter-grants false
+	if last.IfPaused && p.wasPaused(last.at, now) {
+		return true
 	}
-	if s.term != nil {
-		status.Roster = s.term.roster
-	}
-	return status
-}
-
-// DeclareLost is State.DeclareLost.
-func (p *Pilot) DeclareLost(quiet time.Duration) (err error) {
-	p.with(func(s *State) { err = s.DeclareLost(quiet) })
-	p.Wake()
-	return err
+	return p.ending.Load() || last.Covers(now.Sub(p.startedAt))
 }

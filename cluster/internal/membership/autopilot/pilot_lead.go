@@ -17,17 +17,20 @@ const stepTimeout = 10 * time.Second
 // Lead carries out the planner's steps, one at a time, until ctx ends. Call it whenever this node
 // has become the leader, with a context that ends with its leadership.
 func (p *Pilot) Lead(ctx context.Context) {
-	for committed := false; ctx.Err() == nil; {
-		// The previous leader, or a step that failed, can have left a change uncommitted.
-		committed = committed || p.node.Barrier(ctx) == nil
-		pause := p.options.Interval / leavingCalls
-		if committed {
-			var err error
-			pause, err = p.step(ctx)
-			committed = err == nil
-		}
-		wait.For(ctx, p.wakeLead, pause)
+	for p.committed = false; ctx.Err() == nil; {
+		wait.For(ctx, p.wakeLead, p.lead(ctx))
 	}
+}
+
+// lead is one round of Lead. It returns the pause before the next.
+func (p *Pilot) lead(ctx context.Context) time.Duration {
+	// The previous leader, or a step that failed, can have left a change uncommitted.
+	if !p.committed && p.node.Barrier(ctx) != nil {
+		return p.options.Interval / leavingCalls
+	}
+	pause, err := p.step(ctx)
+	p.committed = err == nil
+	return pause
 }
 
 // step carries out the next step, if there is one, and returns the pause before the one after it.
@@ -36,6 +39,7 @@ func (p *Pilot) step(ctx context.Context) (pause time.Duration, err error) {
 		step  planner.Step
 		due   bool
 		floor api.Token
+		loser member.ClusterID
 	)
 	facts := p.node.Facts()
 	if now := p.now(); now >= p.leaseDue {
@@ -48,6 +52,7 @@ func (p *Pilot) step(ctx context.Context) (pause time.Duration, err error) {
 		s.Update(facts)
 		step, due = s.Plan()
 		floor = s.Floor()
+		loser, _ = s.Verdict()
 		if first {
 			p.Wake()
 		}
@@ -60,6 +65,8 @@ func (p *Pilot) step(ctx context.Context) (pause time.Duration, err error) {
 	switch {
 	case facts.LastToken < floor:
 		err = p.node.RaiseTokens(ctx, floor)
+	case loser.Known():
+		err = p.node.Supersede(ctx, loser)
 	case !due:
 		return pause, nil
 	case step.Action == End:
@@ -74,7 +81,9 @@ func (p *Pilot) step(ctx context.Context) (pause time.Duration, err error) {
 }
 
 // isInTransition reports whether the planner is likely to wait for a member.
-func isInTransition(r Replica) bool { return r.Leaving != staying || r.Alive && !r.CaughtUp }
+func isInTransition(r Replica) bool {
+	return r.Leaving != staying || r.Alive && !r.CaughtUp && !r.Full
+}
 
 func (p *Pilot) execute(ctx context.Context, step planner.Step) error {
 	err := p.node.Execute(ctx, step)
@@ -91,17 +100,29 @@ func (p *Pilot) execute(ctx context.Context, step planner.Step) error {
 func (p *Pilot) end(ctx context.Context) error {
 	p.ending.Store(true) // first, so that the Ending covers every grant and renewal
 	ending, err := p.node.Ending(ctx)
-	if err != nil {
+	ending.Quiet = min(ending.Quiet, quietMax)
+	facts := p.node.Facts()
+	facts.LongestLease = p.longestLease
+	var retirement member.Retirement
+	due := false
+	p.with(func(s *State) { // a successor might have reported, or an earlier verdict been committed
+		s.Update(facts)
+		step, ok := s.Plan()
+		retirement, due = s.retirementAfter(ending), ok && step.Action == End
+	})
+	if err != nil || !due {
+		//fault:ending-stays-set skip
 		p.ending.Store(false)
 		return err
 	}
-	ending.Quiet = min(ending.Quiet, quietMax)
-	var retirement member.Retirement
-	p.with(func(s *State) { retirement = s.retirementAfter(ending) })
 	if err := p.node.Retire(retirement); err != nil {
 		return err
 	}
 	p.options.Logger.Info("the cluster has ended", "cluster", ending.Cluster.String())
+	if !retirement.Orphaned && p.node.Stores() {
+		p.options.Alarm("the last replica has left: the cluster's stored values and jobs are gone",
+			"cluster", ending.Cluster.String())
+	}
 	p.with(func(s *State) { s.End(ending) })
 	p.Wake()
 	return nil

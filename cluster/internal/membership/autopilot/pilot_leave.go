@@ -1,10 +1,12 @@
 package autopilot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -70,10 +72,29 @@ func (p *Pilot) Leave(ctx context.Context) error {
 		return err
 	case <-ctx.Done():
 		why := "no other replica has taken over"
-		if status := p.Status(); status.Waiting != "" {
-			why = status.Waiting
+		if status := p.Status(); status.Waiting != "" || status.Problems != nil {
+			why = cmp.Or(status.Waiting, strings.Join(status.Problems, "; "))
 		}
 		return fmt.Errorf("this replica is still a member: %s: %w", why, context.Cause(ctx))
+	}
+}
+
+// Stop announces that this replica is about to exit, but remains a member. It waits briefly until a
+// standby has taken its vote, if there is a sound one.
+func (p *Pilot) Stop(ctx context.Context) {
+	handedOver := false
+	p.with(func(s *State) {
+		handedOver = s.isExiting() || s.HandedOver()
+		s.Stop()
+	})
+	p.Wake()
+	wait.Wake(p.wakeLead)
+	patience := freshFor * p.options.Interval
+	if deadline, ok := ctx.Deadline(); ok {
+		patience = min(patience, time.Until(deadline)/2)
+	}
+	if !handedOver {
+		wait.For(ctx, p.released, patience)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -29,6 +30,7 @@ func TestLeaveCallsTheLeader(t *testing.T) {
 		called := ""
 		p := New(Options{
 			Config: Config{Interval: time.Second}, Node: spareNode{}, Logger: slog.New(slog.DiscardHandler),
+			WallClock: func() api.WallTime { return 0 },
 			Dial: func(_ context.Context, address string) (*transport.Conn, error) {
 				called = address
 				return nil, net.ErrClosed

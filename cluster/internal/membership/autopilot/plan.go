@@ -26,13 +26,17 @@ type fleet struct {
 	replicas []Replica
 	// incomplete means that there might be replicas that have not reported to this leader yet.
 	incomplete bool
-	without    rule
+	// hasSuccessor means that another replica is staying, and could apply the log, even if it is not
+	// sound now.
+	hasSuccessor bool
+	without      rule
 }
 
-// next returns the next step toward the goal, if there is one now. It keeps A2 and A3.
+// next returns the next step toward the goal, if there is one now. It keeps A2 and A3. A leaving
+// leader finds the missing voters before it transfers, because its successor knows no spares yet.
 func (f *fleet) next() (_ planner.Step, ok bool) {
 	for _, try := range []func() (planner.Step, bool){
-		f.transfer, f.promote, f.retireVoter, f.removeStandby, f.addStandby,
+		f.promote, f.recruit, f.transfer, f.retireVoter, f.removeStandby, f.addStandby,
 	} {
 		if step, ok := try(); ok {
 			return step, true
@@ -45,7 +49,7 @@ func isVoter(r Replica) bool   { return r.Voter }
 func isStandby(r Replica) bool { return !r.Voter && !r.Spare }
 
 // remains reports whether the planner can count on a replica.
-func remains(r Replica) bool { return r.Leaving == staying && !r.Dead }
+func remains(r Replica) bool { return r.Leaving == staying && !r.Dead && r.Unsound == "" }
 
 func keepsVote(r Replica) bool { return r.Voter && remains(r) }
 
@@ -69,13 +73,16 @@ func (f *fleet) count(is func(Replica) bool) (n int) {
 // target returns the number of voters that is possible with the given candidates. It is odd, or 0,
 // because one more voter would tolerate no more failures.
 //
-// Dead voters count up to three (A3): they might be only partitioned, and return. Beyond that they
-// do not, because five voters of which two are dead tolerate no failure, and the three alone one.
+// Dead and unsound voters count up to three (A3): they might recover. Beyond that they do not,
+// because five voters of which two are dead tolerate no failure, and the three alone one. Unlisted
+// voters never count, because too many of them stop the leader (R1).
 func (f *fleet) target(candidate func(Replica) bool) int {
 	n := f.count(candidate) + f.count(keepsVote)
 	if f.without != "silence never shrinks" {
-		dead := f.count(func(r Replica) bool { return r.Voter && r.Leaving == staying && r.Dead })
-		n = max(n, min(n+dead, votersTolerant))
+		ailing := f.count(func(r Replica) bool {
+			return r.Voter && r.Leaving == staying && !remains(r) && r.Unsound != unlisted
+		})
+		n = max(n, min(n+ailing, votersTolerant))
 	}
 	n = min(n, f.Voters)
 	if n%2 == 0 {
@@ -87,13 +94,25 @@ func (f *fleet) target(candidate func(Replica) bool) int {
 // limit returns the number of voters to keep. A leaving voter waits for candidates that are not
 // ready yet, until it runs out of time.
 func (f *fleet) limit() int {
+	limit := f.target(isCandidate)
 	switch {
 	case f.isHurried():
-		return max(f.target(isReady), min(1, f.target(isCandidate)))
+		limit = max(f.target(isReady), min(1, limit))
 	case f.incomplete:
-		return f.Voters
+		limit = f.Voters
 	}
-	return f.target(isCandidate)
+	if f.isExposed() {
+		return min(limit, 2*f.count(keepsVote)-1)
+	}
+	return limit
+}
+
+// isExposed reports whether the quorum depends on voters that might be killed soon, although others
+// remain. A replica is not told how long it has: a forced deletion in Kubernetes leaves it 2 s.
+func (f *fleet) isExposed() bool {
+	kept := f.count(keepsVote)
+	overdue := f.count(func(r Replica) bool { return r.Voter && r.Overdue })
+	return overdue > 0 && kept > 0 && 2*kept <= f.count(isVoter) && f.without != "hand over quickly"
 }
 
 func (f *fleet) isHurried() bool {
@@ -112,14 +131,14 @@ func (f *fleet) promote() (_ planner.Step, ok bool) {
 	if !found || voters > f.Voters {
 		return planner.Step{}, false
 	}
-	if f.count(keepsVote) < f.target(ready) || voters == f.limit() && f.isSound() && f.spreads(best) {
+	if f.count(keepsVote) < f.target(ready) || voters == f.limit() && f.isSettled() && f.spreads(best) {
 		return f.checked(planner.Promote, best)
 	}
 	return planner.Step{}, false
 }
 
-// retireVoter takes the vote from a voter that is not needed, or ends a cluster that has no replica
-// left.
+// retireVoter takes the vote from a voter that is not needed, or ends a cluster that no replica
+// could continue (A6).
 func (f *fleet) retireVoter() (_ planner.Step, ok bool) {
 	voters, limit := f.sorted(isVoter, f.compareDispensable), f.limit()
 	for _, r := range voters {
@@ -129,6 +148,10 @@ func (f *fleet) retireVoter() (_ planner.Step, ok bool) {
 		case len(voters) <= limit || remains(r) && f.count(keepsVote) <= limit:
 			continue
 		case len(voters) == 1:
+			//fault:last-copy-is-given-up false
+			if f.hasSuccessor && f.without != "keep the last copy" {
+				continue
+			}
 			return stepFor(End, r), true
 		case r.Leader || r.Alive && f.awaitsVerdict():
 			continue
@@ -148,7 +171,7 @@ func (f *fleet) retireVoter() (_ planner.Step, ok bool) {
 // vote: four voters of which one is silent tolerate no failure, and the five did.
 func (f *fleet) awaitsVerdict() bool {
 	silent := f.count(func(r Replica) bool { return r.Voter && !r.Alive && !r.Dead })
-	return silent > 0 && !f.isHurried() && f.without != "remove the silent first"
+	return silent > 0 && !f.isHurried() && !f.isExposed() && f.without != "remove the silent first"
 }
 
 // compareDispensable orders voters by which should lose its vote first.
@@ -159,10 +182,12 @@ func (f *fleet) compareDispensable(a, b Replica) int {
 			return 0
 		case r.Leaving != staying:
 			return 1
-		case !r.Alive:
+		case r.Unsound != "":
 			return 2
+		case !r.Alive:
+			return 3
 		}
-		return 3
+		return 4
 	}
 	return cmp.Or(
 		cmp.Compare(class(a), class(b)),
@@ -204,27 +229,41 @@ func (f *fleet) removeStandby() (_ planner.Step, ok bool) {
 	})
 	// A standby that is not ready might have been added for its zone.
 	unready := slices.ContainsFunc(standbys, func(r Replica) bool { return !isReady(r) })
-	if len(standbys) <= f.standbysWanted() || unready || !f.isSound() {
+	if len(standbys) <= f.standbysWanted() || unready || !f.isSettled() {
 		return planner.Step{}, false
 	}
 	return stepFor(planner.Remove, standbys[0]), true
 }
 
+// recruit gives the log to a stable spare whose vote is needed.
+func (f *fleet) recruit() (_ planner.Step, ok bool) {
+	stable := func(r Replica) bool { return isCandidate(r) && r.Stable }
+	coming := f.count(keepsVote) + f.count(func(r Replica) bool { return stable(r) && !r.Spare })
+	if coming >= f.target(stable) {
+		return planner.Step{}, false
+	}
+	return f.addStandbyIf(func(best Replica) bool { return best.Stable })
+}
+
 // addStandby gives the log to a spare, if a standby is missing or if the spare's zone needs a
 // voter.
 func (f *fleet) addStandby() (_ planner.Step, ok bool) {
+	standby := func(r Replica) bool { return isStandby(r) && isCandidate(r) }
+	return f.addStandbyIf(func(best Replica) bool {
+		missing := f.count(standby) < f.standbysWanted()
+		return missing || f.isSettled() && best.Stable && f.spreads(best) && f.crowd(best, standby) == 0
+	})
+}
+
+// addStandbyIf gives the log to the best spare, if that is wanted.
+func (f *fleet) addStandbyIf(wanted func(best Replica) bool) (_ planner.Step, ok bool) {
 	best, found := f.leastCrowded(func(r Replica) bool { return r.Spare && isCandidate(r) && !f.isTaken(r) }, hasLog)
-	if !found || f.count(func(r Replica) bool { return !r.Spare }) >= member.Max {
+	if !found || f.count(func(r Replica) bool { return !r.Spare }) >= member.Max || !wanted(best) {
 		return planner.Step{}, false
 	}
-	standby := func(r Replica) bool { return isStandby(r) && isCandidate(r) }
-	missing := f.count(standby) < f.standbysWanted()
-	if missing || f.isSound() && best.Stable && f.spreads(best) && f.crowd(best, standby) == 0 {
-		step := stepFor(planner.Join, best)
-		step.Address = best.Address
-		return step, true
-	}
-	return planner.Step{}, false
+	step := stepFor(planner.Join, best)
+	step.Address = best.Address
+	return step, true
 }
 
 // standbysWanted includes the standbys that are about to be promoted.
@@ -234,8 +273,8 @@ func (f *fleet) standbysWanted() int {
 
 func hasLog(r Replica) bool { return !r.Spare && remains(r) }
 
-// isSound reports whether every voter is alive and remains.
-func (f *fleet) isSound() bool {
+// isSettled reports whether every voter is alive and remains.
+func (f *fleet) isSettled() bool {
 	return f.count(func(r Replica) bool { return r.Voter && (!remains(r) || !r.Alive) }) == 0
 }
 
@@ -304,7 +343,7 @@ func (f *fleet) checked(action planner.Action, r Replica) (_ planner.Step, ok bo
 	var members planner.Nodes
 	for _, m := range f.replicas {
 		if !m.Spare {
-			members = append(members, planner.Node{Ref: m.Ref, Voter: m.Voter, Alive: m.Alive, Leader: m.Leader})
+			members = append(members, planner.Node{Ref: m.Ref, Voter: m.Voter, Alive: m.Alive && !m.Full, Leader: m.Leader})
 		}
 	}
 	step := stepFor(action, r)

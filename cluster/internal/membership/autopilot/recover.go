@@ -15,13 +15,14 @@ import (
 //
 //   - R1. A leader serves only for R/2 after discovery has listed a quorum of its voters.
 //   - R2. No session's TTL exceeds R/2. The node enforces that.
-//   - R3. A replica declares the cluster lost only if every listed replica responds, none has had a
-//     leader for R, and no address has left the list, or passed to another process, for R.
+//   - R3. A replica declares the cluster lost only if every address responds that was listed within
+//     the last 3R/2, none has had a leader for R, and none has passed to another data directory.
 //   - R4. No voter among them can be elected by them, which could happen at any moment.
 //
 // Suppose that the cluster renewed a lease at t. By R1, a quorum was listed after t - R/2, and one
-// of its voters stored the renewal. By R3, either that voter is still listed, and t is R ago, or it
-// departed R ago, and t is R/2 ago. By R2, the lease has expired (A5).
+// of its voters stored the renewal. By R3, either that voter responds, and t is R ago, or it left
+// this replica's answers 3R/2 ago. If no cache is older than R/2, it left the leader's R ago, and t
+// is R/2 ago. By R2, the lease has expired (A5).
 
 // confirmedUntil implements R1.
 func (s *State) confirmedUntil() time.Duration {
@@ -30,9 +31,10 @@ func (s *State) confirmedUntil() time.Duration {
 		return forever
 	}
 	var listed []time.Duration
+	lastListed := s.lastListed()
 	for _, m := range s.facts.Members {
 		if m.Voter {
-			listed = append(listed, s.lastListed(m))
+			listed = append(listed, lastListed(m))
 		}
 	}
 	if len(listed) == 0 {
@@ -42,34 +44,41 @@ func (s *State) confirmedUntil() time.Duration {
 	return listed[(len(listed)-1)/2] + s.RecoverAfter/2
 }
 
-// lastListed returns when discovery last listed any address of a member.
-func (s *State) lastListed(m Replica) time.Duration {
-	last := never
-	for address, at := range s.discovery.listedAt {
-		c := s.contacts[address]
-		if address == m.Address || c != nil && c.Ref == m.Ref || m.Ref == s.Self && s.discovery.own[address] {
-			last = max(last, at)
-		}
-	}
-	return last
-}
+// departureWait returns how long a replica must have been unlisted for R3. One more interval covers
+// the time between two lookups.
+func (s *State) departureWait() time.Duration { return s.RecoverAfter*3/2 + s.Interval }
 
 // checkLost implements R3 and R4.
 func (s *State) checkLost() {
 	d := &s.discovery
-	if s.RecoverAfter == 0 || !s.cluster.Known() || s.now-s.leaderAt < s.RecoverAfter || !s.hasView() || !d.listsSelf() {
+	if s.RecoverAfter == 0 || !s.cluster.Known() || s.now-s.leaderAt < s.RecoverAfter || !s.hasView() || !s.listsSelf() {
 		return
 	}
-	if s.now-d.departed < s.RecoverAfter && s.applies("wait after a departure") {
+	wait := s.departureWait()
+	if !s.applies("wait after a departure") {
+		wait = s.Interval
+	}
+	if !s.applies("allow for stale answers") {
+		wait = s.RecoverAfter
+	}
+	if s.now-d.unbroken < wait { // addresses can have come and gone in the meantime
 		return
 	}
 	reports := []Report{s.Report()}
-	for _, address := range d.others() {
+	for address, l := range d.listings {
+		if s.owns(address) || s.now-l.last > wait {
+			continue
+		}
 		c := s.contacts[address]
 		if c == nil || !s.within(c.asked, freshFor) {
 			return
 		}
-		if c.Uptime < s.RecoverAfter && s.applies("wait after an address is reused") {
+		// Its platform might restart the process until the fleet has recovered.
+		known := max(c.Uptime, s.now-c.since)
+		if !s.applies("count an address's answers") {
+			known = c.Uptime
+		}
+		if known < s.RecoverAfter && s.applies("wait after an address is reused") {
 			return
 		}
 		reports = append(reports, c.Report)
@@ -146,7 +155,7 @@ func (s *State) quorumLoss() string {
 	remedy := "if most of its voters are gone for good, run lockd fleet recover; " +
 		"or scale to zero, wait until every replica has exited, and scale up on empty disks"
 	if s.RecoverAfter > 0 {
-		remedy = fmt.Sprintf("a new one forms once discovery has not listed most of its voters for %v", s.RecoverAfter)
+		remedy = fmt.Sprintf("a new one forms once discovery has listed only running replicas for %v", s.RecoverAfter*3/2)
 	}
 	return fmt.Sprintf("cluster %s has no leader, and has probably lost quorum: %s", s.cluster, remedy)
 }

@@ -2,6 +2,7 @@ package autopilot
 
 import (
 	"testing"
+	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
@@ -23,6 +24,20 @@ func TestElectableNeedsAnUpToDateLog(t *testing.T) {
 	} {
 		if got := isElectable(&candidate, []Report{candidate, test.other}); got != test.want {
 			t.Errorf("next to a replica with %s: %v, want %v", name, got, test.want)
+		}
+	}
+}
+
+// R1 needs a majority of the voters to be listed. Half of four are none.
+func TestLeaderNeedsAListedQuorum(t *testing.T) {
+	all := []string{"a", "b", "c", "d", "e"}
+	for voters, quorum := range map[int]int{1: 1, 2: 2, 3: 2, 4: 3, 5: 3} {
+		for listed := range voters + 1 {
+			s := newLeader(Config{RecoverAfter: 20 * time.Second}, all[:voters]...)
+			s.pass(11*time.Second, all[:listed]...)
+			if suspension := s.Suspension(); suspension.Covers(s.now) != (listed < quorum) {
+				t.Errorf("with %d of %d voters listed, the leader is suspended: %v", listed, voters, listed >= quorum)
+			}
 		}
 	}
 }

@@ -21,6 +21,13 @@ type Report struct {
 	// LeavingFor is how long ago it began to leave.
 	LeavingFor time.Duration `json:"leaving_for_ns,omitempty"`
 
+	// Dialed is the address at which a call was made.
+	Dialed string `json:"dialed,omitempty"`
+	// Reached means that a leader has called the replica at its Address. See sound.go.
+	Reached  bool `json:"reached,omitempty"`
+	Full     bool `json:"full,omitempty"`     // its disk
+	Stopping bool `json:"stopping,omitempty"` // it is about to exit, and might restart on its disk
+
 	// Cluster is the cluster that the replica knows of, unless it also knows that it has ended.
 	Cluster member.ClusterID `json:"cluster_id,omitzero"`
 	// Member means that the replica is in its own copy of that cluster's configuration.
@@ -67,6 +74,11 @@ type Roster struct {
 	Outdated OutdatedSpare `json:"outdated,omitzero"`
 	// LongestLease lets replicas without a log wait long enough if the cluster is lost.
 	LongestLease time.Duration `json:"longest_lease_ns"`
+	// Predecessors are the clusters that must yield to this one: see rival.go.
+	Predecessors []string `json:"predecessors,omitempty"`
+	// Suspended says why the leader grants nothing, or is "".
+	Suspended string   `json:"suspended,omitempty"`
+	Problems  []string `json:"problems,omitempty"` // see problems.go
 }
 
 // A Replica is a member or a spare, as the leader sees it.
@@ -78,12 +90,15 @@ type Replica struct {
 	Leader  bool    `json:"leader,omitempty"`
 	Alive   bool    `json:"alive,omitempty"` // in contact with the leader
 	Leaving Leaving `json:"leaving,omitempty"`
+	Unsound string  `json:"unsound,omitempty"` // why it should not vote, or ""
 
 	// These are only for the planner.
 	Spare      bool          `json:"-"` // not in the configuration
 	CaughtUp   bool          `json:"-"`
 	Dead       bool          `json:"-"` // silent for so long that it will be replaced
-	Eligible   bool          `json:"-"` // it has reported to this leader, and can join and read the log
+	Eligible   bool          `json:"-"` // it has reported to this leader, and no attempt to add it has just failed
+	Full       bool          `json:"-"` // it stores nothing, so it is no part of a quorum
+	Overdue    bool          `json:"-"` // it is handing over its vote, and might be killed soon
 	Stable     bool          `json:"-"` // it has run for longer than a process in a crash loop
 	Rank       int           `json:"-"` // how many voters would make a better leader
 	Uptime     time.Duration `json:"-"`
@@ -126,9 +141,8 @@ func validReplica(who member.Ref, address, zone string) bool {
 		api.ValidText(zone, ZoneSizeMax)
 }
 
-// find returns a member of the roster.
-func (r *Roster) find(who member.Ref) (_ Replica, ok bool) {
-	for _, m := range r.Members {
+func find(members []Replica, who member.Ref) (_ Replica, ok bool) {
+	for _, m := range members {
 		if m.Ref == who {
 			return m, true
 		}

@@ -2,6 +2,7 @@ package autopilot
 
 import (
 	"encoding/json"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
@@ -34,7 +35,7 @@ func FuzzReport(f *testing.F) {
 			s.Receive(r)
 			s.Update(facts)
 			s.Plan()
-			decide(s)
+			decide(s, rand.IntN)
 			if own := s.Report(); own.check() != nil {
 				t.Errorf("sends %+v", own)
 			}

@@ -1,8 +1,8 @@
 package autopilot
 
 import (
+	"maps"
 	"slices"
-	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 )
@@ -13,7 +13,7 @@ import (
 func (w *world) check() {
 	for _, r := range w.replicas {
 		for _, other := range w.replicas {
-			if r.side != other.side {
+			if r.side != other.side || w.isDeaf(r) || w.isDeaf(other) {
 				r.apartAt[other] = w.now
 			}
 		}
@@ -22,6 +22,7 @@ func (w *world) check() {
 		if c.hasEnded() {
 			continue
 		}
+		w.noteExposure(c)
 		for _, r := range w.replicas {
 			if r.Cluster() == c.id {
 				c.knownTo[r] = true
@@ -36,15 +37,29 @@ func (w *world) check() {
 	}
 }
 
+func (w *world) noteExposure(c *simCluster) {
+	staying, overdue := 0, false
+	for _, r := range w.quorum(c, anySide) {
+		if r.leftAt == 0 {
+			staying++
+		}
+		overdue = overdue || r.leftAt > 0 && w.now-r.leftAt >= second-tick
+	}
+	if overdue && 2*staying <= w.voters(c) {
+		w.exposedAt = w.now
+	}
+}
+
 // canReach reports whether a cluster's leader can discover and call a replica; or, on a side
 // without a leader, one of its members.
 func (w *world) canReach(c *simCluster, to *replica) bool {
 	for _, m := range c.members {
 		from := w.member(c, m)
-		if from == nil || from.side != to.side || c.leader != nil && c.leader.side == to.side && from != c.leader {
+		if from == nil || w.isPaused(from) || !w.accepts(from, to) || c.leader != nil && c.leader.side == to.side && from != c.leader {
 			continue
 		}
-		if listed, _ := w.lookup(from); slices.Contains(listed, to.address) {
+		listed, _ := w.lookup(from)
+		if slices.Contains(listed, to.address) && (!w.dns.capped || w.wasTold(from, to.address, second)) {
 			return true
 		}
 	}
@@ -53,6 +68,9 @@ func (w *world) canReach(c *simCluster, to *replica) bool {
 
 // checkForming checks A1 when a replica forms a cluster.
 func (w *world) checkForming(r *replica) {
+	view := slices.DeleteFunc(slices.Sorted(maps.Keys(r.told)), func(address string) bool {
+		return !w.wasTold(r, address, viewFor*second)
+	})
 	for _, c := range w.clusters {
 		if c.hasEnded() || c.lost || w.quorum(c, anySide) == nil {
 			continue
@@ -60,13 +78,13 @@ func (w *world) checkForming(r *replica) {
 		if r.met == c.id {
 			w.failf("%s forms a cluster next to %v, whose leader it has met", r.disk.ID, c)
 		}
-		if !slices.Contains(r.answer, r.address) {
+		if !slices.Contains(view, r.address) {
 			w.failf("%s forms a cluster next to %v, although discovery has not listed it", r.disk.ID, c)
 		}
-		if len(r.answer) < r.MinReplicas {
-			w.failf("%s forms a cluster next to %v with %d replicas", r.disk.ID, c, len(r.answer))
+		if len(view) < r.MinReplicas {
+			w.failf("%s forms a cluster next to %v with %d replicas", r.disk.ID, c, len(view))
 		}
-		for _, address := range r.answer {
+		for _, address := range view {
 			listed := w.at(address)
 			if listed == nil {
 				continue
@@ -87,7 +105,12 @@ func (w *world) checkStep(c *simCluster, step planner.Step) {
 	if c.leader != nil && w.quorum(c, c.leader.side) == nil {
 		w.failf("%v has no quorum after: %v", c, step)
 	}
-	voters := len(slices.DeleteFunc(slices.Clone(c.members), func(m Replica) bool { return !m.Voter }))
+	voters := w.voters(c)
+	if c.leader != nil && w.config.RecoverAfter > 0 && slices.ContainsFunc(w.replicas, func(r *replica) bool {
+		return !w.wasTold(c.leader, r.address, w.config.RecoverAfter/4-second)
+	}) {
+		c.votersMax = 0 // an unlisted voter is as good as dead
+	}
 	if voters < c.votersMax && !w.anyLeft && len(w.clusters) == 1 {
 		w.failf("%v has fewer voters, although no replica has left: %v", c, step)
 	}
@@ -98,6 +121,13 @@ func (w *world) checkStep(c *simCluster, step planner.Step) {
 func (w *world) checkGrant(c *simCluster) {
 	if len(c.knownTo) < w.config.MinReplicas && !w.anyLeft {
 		w.failf("%v grants a lock, but only %d replicas know of it", c, len(c.knownTo))
+	}
+	l := c.leader
+	for _, other := range w.clusters {
+		if other != c && l.pausedAt < other.formedAt && other.formedAt < l.wakesAt && w.voters(c) == 1 &&
+			l.wakesAt-l.pausedAt > freshFor*second && w.now < l.wakesAt+settleFor*second {
+			w.failf("%v grants a lock right after a pause in which %v has formed", c, other)
+		}
 	}
 	for _, loser := range w.clusters {
 		if loser.yieldedTo != c.id || w.faultAt >= loser.endedAt-tick {
@@ -115,10 +145,31 @@ func (w *world) checkLost(c *simCluster, declared bool) {
 	if !declared {
 		w.failf("%v is said to have ended", c)
 	}
-	// RecoverAfter asserts that all replicas get the same answers.
-	stale := time.Duration(w.dns.lagMax) * tick
-	if !w.dns.bySide && w.now < c.grantedAt+leaseTTL-stale {
+	// RecoverAfter asserts that all replicas get the same answers, except for caches.
+	if !w.dns.bySide && w.now < c.grantedAt+leaseTTL {
 		w.failf("%v is declared lost, but granted a lock at %v", c, c.grantedAt)
+	}
+}
+
+// checkEnd checks A6 when the last voter ends a cluster.
+func (w *world) checkEnd(c *simCluster, last *replica) {
+	for _, winner := range w.clusters {
+		if winner.id == c.yieldedTo && winner.yieldedTo == c.id {
+			w.failf("%v and %v have each ended in favor of the other", c, winner)
+		}
+	}
+	for _, r := range w.replicas {
+		reports := r.side == last.side && r.Cluster() == c.id && r.Attached() != nil && w.now > r.wakesAt
+		if !c.yieldedTo.Known() && reports && r.leftAt == 0 && r.now > freshFor*second && r.within(r.rosterAt, 1) {
+			w.failf("%v ends, although %s could continue it", c, r.disk.ID)
+		}
+	}
+}
+
+// checkReady checks a replica when it becomes ready.
+func (w *world) checkReady(r *replica) {
+	if r.Attached() != nil && r.term == nil && w.now < r.opensAt {
+		w.failf("%s is ready, although its leader cannot reach it", r.disk.ID)
 	}
 }
 
@@ -147,7 +198,7 @@ func (w *world) disorder() string {
 	available, voting := make(map[string]int), make(map[string]int)
 	for _, r := range w.replicas {
 		available[r.zone]++
-		if r.Cluster() != c.id || r.Attached() == nil || r.leftAt > 0 {
+		if r.Cluster() != c.id || r.Attached() == nil || r.leftAt > 0 || !r.wasReady {
 			return r.disk.ID + " is not attached: " + r.Waiting()
 		}
 	}

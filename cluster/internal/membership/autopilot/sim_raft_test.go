@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
@@ -13,15 +14,18 @@ import (
 // side for an election's time, and commits changes immediately. Its leader grants a lock at every
 // tick, unless it is suspended.
 type simCluster struct {
-	id        member.ClusterID
-	members   []Replica
-	changes   uint64 // of members; stands for the term of the last log entry
-	joinedAt  map[member.Ref]time.Duration
-	knownTo   map[*replica]bool
-	leader    *replica
-	electAt   time.Duration
-	token     api.Token
-	votersMax int // the highest odd number of voters so far, up to three
+	id       member.ClusterID
+	members  []Replica
+	changes  uint64 // of members; stands for the term of the last log entry
+	joinedAt map[member.Ref]time.Duration
+	knownTo  map[*replica]bool
+	leader   *replica
+	electAt  time.Duration
+	token    api.Token
+	formedAt time.Duration
+	// predecessors is part of the replicated state.
+	predecessors []string
+	votersMax    int // the highest odd number of voters so far, up to three
 
 	grantedAt, endedAt time.Duration
 	yieldedTo          member.ClusterID
@@ -37,17 +41,28 @@ func (c *simCluster) has(who member.Ref) bool {
 
 func (c *simCluster) hasEnded() bool { return c.endedAt != forever }
 
-func (c *simCluster) end(w *world, rival *Report) {
+// end records that a cluster's last voter has ended it.
+func (w *world) end(c *simCluster, last *replica) {
+	w.trace("%s ends %v", last.disk.ID, c)
+	if rival := last.yieldsTo(); rival != nil {
+		c.yieldedTo = rival.Cluster
+	}
+	w.checkEnd(c, last)
 	c.endedAt, c.leader = w.now, nil
 	c.unheard = w.now-w.faultAt <= 2*second
-	if rival != nil {
-		c.yieldedTo = rival.Cluster
+}
+
+func (w *world) elect(c *simCluster, r *replica) {
+	c.leader = r
+	if r != nil {
+		w.trace("%s leads %v", r.disk.ID, c)
+		r.pilot.committed = false
 	}
 }
 
 // member returns the running replica that has a member's disk, or nil.
 func (w *world) member(c *simCluster, m Replica) *replica {
-	if r := w.at(m.Address); r != nil && r.disk.Ref == m.Ref && r.disk.cluster == c {
+	if r := w.at(m.Address); r != nil && r.disk.Ref == m.Ref && r.disk.cluster == c && r.disk.retiring == nil {
 		return r
 	}
 	return nil
@@ -64,7 +79,7 @@ func (w *world) quorum(c *simCluster, side int) (present []*replica) {
 			continue
 		}
 		voters++
-		if r := w.member(c, m); r != nil && (r.side == side || side == anySide) {
+		if r := w.member(c, m); r != nil && (side == anySide || r.side == side && !w.isPaused(r)) && !r.full {
 			present = append(present, r)
 		}
 	}
@@ -79,25 +94,26 @@ func (w *world) replicate(c *simCluster) {
 	if c.hasEnded() {
 		return
 	}
+	if l := c.leader; l != nil && w.isPaused(l) && w.voters(c) == 1 {
+		return // no other voter deposes it
+	}
 	if l := c.leader; l != nil && !slices.Contains(w.quorum(c, l.side), l) {
 		c.leader, c.electAt = nil, w.now+time.Duration(2+w.rng.IntN(7))*tick
 	}
 	for side := 0; side < 2 && c.leader == nil && w.now >= c.electAt; side++ {
 		if voters := w.quorum(c, side); voters != nil {
-			c.leader = voters[w.rng.IntN(len(voters))]
-			w.trace("%s leads %v", c.leader.disk.ID, c)
+			w.elect(c, voters[w.rng.IntN(len(voters))])
 		}
 	}
 	if c.leader == nil {
 		return
 	}
 	for _, m := range c.members {
-		if r := w.member(c, m); r != nil && r.side == c.leader.side {
+		if r := w.member(c, m); w.accepts(c.leader, r) && !r.full {
 			r.members, r.changes = c.members, c.changes
 		}
 	}
-	c.leader.Update(w.facts(c.leader))
-	if suspension := c.leader.Suspension(); !suspension.Covers(c.leader.now) {
+	if len(c.leader.facts.Members) > 0 && !c.leader.pilot.Suspended() { // a node first reads its log
 		w.checkGrant(c)
 		c.grantedAt = w.now
 		c.token += api.Token(1+w.rng.IntN(2)) * api.Token(tick) // sometimes faster than the floor
@@ -107,25 +123,69 @@ func (w *world) replicate(c *simCluster) {
 func (w *world) facts(r *replica) Facts {
 	c := r.disk.cluster
 	if c == nil {
-		return Facts{}
+		return Facts{Full: r.full}
 	}
-	f := Facts{Cluster: c.id, Members: r.members, LastIndex: 1, LastTerm: r.changes, LastToken: c.token}
-	if c.leader == nil || c.leader.side != r.side || !c.has(r.disk.Ref) {
+	f := Facts{Cluster: c.id, Members: r.members, LastIndex: 1, LastTerm: r.changes, LastToken: c.token, Full: r.full}
+	if c.leader == nil || !w.accepts(c.leader, r) || !c.has(r.disk.Ref) {
 		return f
 	}
 	f.Leader, f.Leads = c.leader.address, c.leader == r
 	if !f.Leads {
 		return f
 	}
-	f.Members = slices.Clone(c.members)
+	f.Members, f.Predecessors = slices.Clone(c.members), c.predecessors
 	for i := range f.Members {
 		m := &f.Members[i]
 		running := w.member(c, *m)
 		m.Leader = running == r
-		m.Alive = running != nil && running.side == r.side
-		m.CaughtUp = m.Alive && w.now-c.joinedAt[m.Ref] >= 2*tick
+		m.Alive = w.accepts(r, running)
+		m.CaughtUp = m.Alive && !running.full && w.now-c.joinedAt[m.Ref] >= 2*tick
 	}
 	return f
+}
+
+func (w *world) voters(c *simCluster) int { return countVoters(c.members) }
+
+func (w *world) execute(c *simCluster, step planner.Step) {
+	leader := c.leader
+	w.trace("%v: %v", c, step)
+	who := member.Ref{ID: step.ID, Instance: step.Instance}
+	i := slices.IndexFunc(c.members, func(m Replica) bool { return m.Ref == who })
+	c.members = slices.Clone(c.members)
+	switch step.Action {
+	case planner.Join:
+		w.at(step.Address).disk.cluster = c
+		c.members = append(c.members, Replica{Ref: who, Address: step.Address})
+		c.joinedAt[who] = w.now
+	case planner.Promote, planner.Demote:
+		c.members[i].Voter = step.Action == planner.Promote
+	case planner.Remove:
+		c.members = slices.Delete(c.members, i, i+1)
+	case planner.Transfer:
+		w.elect(c, w.member(c, c.members[i]))
+	default:
+		w.failf("unexpected step %v", step)
+	}
+	c.changes++
+	leader.members, leader.changes = c.members, c.changes
+	w.checkStep(c, step)
+}
+
+func (w *world) form(r *replica) {
+	c := &simCluster{
+		members:  []Replica{{Ref: r.disk.Ref, Address: r.address, Voter: true}},
+		token:    api.Token(w.now) + api.Token(w.rng.Int64N(int64(time.Minute))), // the floor, by a clock that is ahead
+		joinedAt: make(map[member.Ref]time.Duration), knownTo: make(map[*replica]bool), grantedAt: never, endedAt: forever,
+		formedAt: w.now,
+	}
+	c.id[0], c.id[15] = byte(len(w.clusters)/2), byte(len(w.clusters)+1)^byte(w.rng.IntN(2)<<7)
+	w.trace("%s forms %v", r.disk.ID, c)
+	w.checkForming(r)
+	for other, at := range r.apartAt {
+		other.unreachableAt[c] = at
+	}
+	w.clusters = append(w.clusters, c)
+	r.disk.cluster, r.members = c, c.members
 }
 
 // describe lists a cluster's voters.

@@ -11,21 +11,31 @@ import (
 
 var (
 	histories = flag.Uint64("histories", 300, "number of histories that TestSimulation runs")
+	searched  = flag.Uint64("search", 10_000, "number of histories in which to look for each rule's counterexample")
 	firstSeed = flag.Uint64("seed", 0, "seed of the first history; with -histories=1, its events are logged")
 )
 
-// simulate runs one history, and returns its violations.
-func simulate(seed uint64, without rule, trace func(string, ...any)) []string {
+func newWorld(seed uint64, without rule, trace func(string, ...any)) *world {
 	rng := rand.New(rand.NewPCG(seed, 0))
-	w := &world{rng: rng, now: tick, zones: 1 + rng.IntN(3), faultAt: never}
+	w := &world{rng: rng, now: tick, zones: 1 + rng.IntN(3), steps: 3, faultAt: never, exposedAt: never}
 	w.trace = func(format string, args ...any) { trace("%v: "+format, append([]any{w.now}, args...)...) }
 	w.config = Config{
 		Goal: Goal{Voters: 3 + 2*(rng.IntN(4)/3), Standbys: 2}, MinReplicas: 1, Interval: second, without: without,
 	}
 	w.dns = dns{lagMax: 4 * rng.IntN(3), dropsEarly: rng.IntN(2) == 0, lingering: make(map[string]time.Duration)}
-	if seed%3 == 0 {
+	w.dns.capped = rng.IntN(4) == 0
+	return w
+}
+
+// simulate runs one history, and returns its violations.
+func simulate(seed uint64, without rule, trace func(string, ...any)) []string {
+	w := newWorld(seed, without, trace)
+	switch {
+	case seed%3 == 0:
 		w.orderly()
-	} else {
+	case seed%6 == 1:
+		situations[seed/6%uint64(len(situations))](w)
+	default:
 		w.hostile()
 	}
 	return w.problems
@@ -58,24 +68,31 @@ func (w *world) orderly() {
 		}
 		w.settle()
 	}
+	if len(w.alarms) > 0 {
+		w.failf("a false alarm: %s", w.alarms[0])
+	}
 }
 
 // changeInOrder crashes a replica and replaces it, or takes a step of a deployment. It leaves the
 // replica in a crash loop alone.
+//
+// If a quorum of the voters leaves at once, and their successors take over a second, the fleet
+// shrinks rather than depend on replicas that might be killed. It then promises to survive no crash
+// until it has grown again.
 func (w *world) changeInOrder(crash bool, looping *replica) {
 	staying := slices.DeleteFunc(slices.Clone(w.replicas), func(r *replica) bool { return r.leftAt > 0 || r == looping })
-	ready := slices.DeleteFunc(slices.Clone(staying), func(r *replica) bool { return r.Attached() == nil })
+	ready := slices.DeleteFunc(slices.Clone(staying), func(r *replica) bool { return !r.wasReady })
 	switch {
-	case crash:
+	case crash && w.now-w.exposedAt > stableAfter*second:
 		w.crash(staying[w.rng.IntN(len(staying))])
 		w.start()
 	case len(ready) > 3:
 		for _, r := range ready[:1+w.rng.IntN(len(ready)-3)] {
-			w.terminate(r)
+			w.terminate(r, leaveTimeout)
 		}
 	case len(staying) < 7:
 		for range 1 + w.rng.IntN(3) {
-			w.start()
+			w.start().opensAt = w.now + time.Duration(w.rng.IntN(2)*w.rng.IntN(12))*tick
 		}
 	}
 }
@@ -87,11 +104,15 @@ func (w *world) restart(looping *replica) *replica {
 	return w.start()
 }
 
-// hostile is any sequence of starts, exits, crashes, partitions and faults of discovery.
+// hostile is any sequence of starts, exits, crashes, pauses, partitions, errors of nodes, and faults
+// of discovery.
 func (w *world) hostile() {
 	w.config.MinReplicas = []int{1, 1, 2, 3}[w.rng.IntN(4)]
 	w.config.RecoverAfter = time.Duration(w.rng.IntN(2)) * 2 * leaseTTL
 	w.dns.bySide = w.rng.IntN(3) == 0
+	w.dns.lagMax = max(w.dns.lagMax, w.rng.IntN(2)*int(leaseTTL/tick))
+	w.errorsIn = w.rng.IntN(2) * 10
+	w.steps = 1 + w.rng.IntN(3)
 	crashes := w.rng.IntN(3) > 0
 	for range 1 + w.rng.IntN(5) {
 		w.start()
@@ -101,7 +122,7 @@ func (w *world) hostile() {
 		w.run(time.Duration(w.rng.IntN([]int{3, 12, 60}[w.rng.IntN(3)])) * tick)
 	}
 	w.heal()
-	w.dns.failing, w.dns.readyOnly = false, false
+	w.dns.failing, w.dns.readyOnly, w.dns.foreign, w.errorsIn = false, false, false, 0
 	for len(w.replicas) < w.config.MinReplicas+w.leaving() {
 		w.start()
 	}
@@ -118,16 +139,16 @@ func (w *world) leaving() (n int) {
 }
 
 func (w *world) disturb(crashes bool) {
-	switch event := w.rng.IntN(12); {
+	switch event := w.rng.IntN(16); {
 	case len(w.replicas) == 0 || event < 3 && len(w.replicas) < 8:
 		for range 1 + w.rng.IntN(3) {
 			w.start()
 		}
 	case event < 4:
-		w.terminate(w.pick())
+		w.terminate(w.pick(), leaveTimeout)
 	case event == 4: // the replicas are replaced all at once, or scaled to zero
 		for _, r := range w.replicas {
-			w.terminate(r)
+			w.terminate(r, leaveTimeout)
 		}
 		for range w.rng.IntN(4) {
 			w.start()
@@ -152,6 +173,21 @@ func (w *world) disturb(crashes bool) {
 		w.trace("discovery fails: %v; lists only ready replicas: %v", w.dns.failing, w.dns.readyOnly)
 	case event == 9:
 		w.heal()
+	case event == 10:
+		w.dns.foreign = !w.dns.foreign
+	case event == 11:
+		w.start().opensAt = w.now + time.Duration(w.rng.IntN(30))*second
+	case event == 12 && crashes:
+		w.terminate(w.pick(), 2*second)
+	case event == 13:
+		if r := w.pick(); r.leftAt == 0 && !w.isPaused(r) {
+			w.pause(r, time.Duration(w.rng.IntN(80))*tick)
+		}
+	case event == 14: // a graceful restart on its disk
+		if r := w.pick(); r.leftAt == 0 && !w.isPaused(r) {
+			w.trace("%s stops", r.disk.ID)
+			r.pilot.with(func(s *State) { s.Stop() })
+		}
 	}
 }
 
@@ -165,7 +201,7 @@ func (w *world) heal() {
 
 // settle requires the fleet to reach its final shape, unless it needs an operator.
 func (w *world) settle() {
-	for calm, end := 0, w.now+90*second; calm < 3 && len(w.problems) == 0; calm++ {
+	for calm, end := 0, w.now+120*second; calm < 3 && len(w.problems) == 0; calm++ {
 		w.run(second)
 		why := w.disorder()
 		switch {
@@ -201,33 +237,44 @@ func TestSimulationNeedsEveryRule(t *testing.T) {
 		violation string
 		seed      uint64
 	}{
-		{"listed itself", "has not listed it", 58},
-		{"a failed lookup is no view", "has not listed it", 26},
-		{"all respond", "discovered it true", 992},
-		{"no known cluster", "forms a cluster next to", 4426},
-		{"a stable view", "cut off false", 109},
-		{"enough replicas", "forms a cluster next to", 280},
-		{"promises", "cut off false", 55},
-		{"members greet newcomers", "cut off false", 506},
-		{"remember the cluster", "whose leader it has met", 325},
-		{"a new cluster waits for enough replicas", "replicas know of it", 35},
-		{"leave with the leader's consent", "quorum is lost", 198},
-		{"keep a quorum", "has no quorum after", 205},
-		{"silence never shrinks", "fewer voters", 167},
-		{"promote only stable replicas", "quorum is lost", 189},
-		{"a new leader waits for reports", "quorum is lost", 6},
-		{"rivals stop granting", "grants token", 109},
-		{"wait for the loser's leases", "grants token", 109},
-		{"remember the loser's leases", "grants token", 23608},
-		{"exceed the loser's tokens", "grants token", 109},
-		{"a leader needs discovery", "is declared lost", 55},
-		{"wait after a departure", "is declared lost", 2338},
-		{"wait after an address is reused", "is declared lost", 68378},
-		{"remove the silent first", "quorum is lost", 6132},
+		{"listed itself", "has not listed it", 143},
+		{"a failed lookup is no view", "has not listed it", 38},
+		{"all respond", "discovered it true", 79},
+		{"no known cluster", "forms a cluster next to", 97},
+		{"a stable view", "cut off false", 85},
+		{"enough replicas", "forms a cluster next to", 91},
+		{"promises", "cut off false", 277},
+		{"members greet newcomers", "cut off false", 85},
+		{"remember the cluster", "whose leader it has met", 850},
+		{"a new cluster waits for enough replicas", "replicas know of it", 91},
+		{"leave with the leader's consent", "quorum is lost", 18},
+		{"keep a quorum", "has no quorum after", 39},
+		{"silence never shrinks", "fewer voters", 169},
+		{"promote only stable replicas", "quorum is lost", 39},
+		{"a new leader waits for reports", "quorum is lost", 105},
+		{"rivals stop granting", "grants token", 475},
+		{"wait for the loser's leases", "grants token", 31},
+		{"remember the loser's leases", "grants token", 43},
+		{"exceed the loser's tokens", "grants token", 31},
+		{"a leader needs discovery", "is declared lost", 61},
+		{"wait after a departure", "is declared lost", 61},
+		{"wait after an address is reused", "is declared lost", 169},
+		{"remove the silent first", "quorum is lost", 319},
+		{"check own addresses", "has not listed it", 19},
+		{"the view unites recent answers", "discovered it true", 17},
+		{"a pause is a restart", "right after a pause", 31},
+		{"allow for stale answers", "is declared lost", 61},
+		{"count an address's answers", "no recovery", 55},
+		{"only sound replicas vote", "quorum is lost", 7},
+		{"only sound replicas are ready", "cannot reach it", 13},
+		{"unlisted voters are replaced", "stops granting", 49},
+		{"hand over quickly", "quorum is lost", 1},
+		{"keep the last copy", "could continue it", 13},
+		{"the larger cluster wins", "the working cluster", 37},
 	} {
 		t.Run(string(test.without), func(t *testing.T) {
 			t.Parallel()
-			for seed := test.seed; seed < test.seed+100_000; seed++ {
+			for seed := test.seed; seed < test.seed+*searched; seed++ {
 				problems := simulate(seed, test.without, func(string, ...any) {})
 				if len(problems) > 0 && strings.Contains(problems[0], test.violation) {
 					t.Logf("%s: seed %d: %s", test.without, seed, problems[0])

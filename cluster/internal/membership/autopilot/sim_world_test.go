@@ -1,19 +1,21 @@
 package autopilot
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/transport"
 )
 
-// The simulation runs real States, as a Pilot does, on a model of the network and of discovery.
-// sim_raft_test.go models Raft.
+// The simulation runs real Pilots, one round at a time, on a model of the network. sim_dns_test.go
+// models discovery, sim_raft_test.go Raft, and sim_node_test.go the node.
 
 const (
 	second = time.Second // the interval
@@ -23,12 +25,16 @@ const (
 	leaseTTL     = 5 * second
 )
 
+// epoch is the wall-clock time at which a history begins.
+var epoch = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+
 type world struct {
 	rng      *rand.Rand
 	now      time.Duration
 	config   Config // what all replicas share
 	zones    int
-	replicas []*replica // those that run
+	steps    int        // how many changes a leader can commit in a tick
+	replicas []*replica // those that run, or are paused
 	clusters []*simCluster
 	mail     []message
 	anyLeft  bool     // a replica has got SIGTERM
@@ -37,60 +43,49 @@ type world struct {
 
 	dns         dns
 	partitioned bool
+	errorsIn    int           // one of that many calls of a Node fails; 0 for none
 	faultAt     time.Duration // the last time at which the network or discovery was faulty
+	exposedAt   time.Duration // and at which a quorum depended on voters that had been leaving for a second
+	alarms      []string
 	problems    []string
 	trace       func(format string, args ...any)
 }
 
-// dns is the model of discovery.
-type dns struct {
-	history    [][]string // the published addresses at each tick
-	lagMax     int        // a replica's answers are up to this many ticks old
-	failing    bool
-	dropsEarly bool                     // a replica leaves the list when it gets SIGTERM
-	readyOnly  bool                     // only replicas with a leader are listed
-	dropsSide  bool                     // replicas on side 1 of a partition are not listed
-	bySide     bool                     // each side of a partition sees only itself
-	lingering  map[string]time.Duration // until when the addresses of crashed replicas are listed
-}
-
 type replica struct {
 	*State
-	disk      disk
-	address   string
-	zone      string
-	side      int
-	lag       int
-	startedAt time.Duration
-	leftAt    time.Duration // when it got SIGTERM, or 0
-	lookupAt  time.Duration
-	answer    []string         // of its last lookup; nil if that failed
-	members   []Replica        // its copy of the configuration
-	changes   uint64           // that its copy includes
-	met       member.ClusterID // the cluster whose leader called it while it knew of none
+	pilot    *Pilot
+	disk     disk
+	address  string
+	zone     string
+	side     int
+	lag      int
+	skew     time.Duration // of its wall clock
+	full     bool          // its disk
+	wasReady bool
+	opensAt  time.Duration // it accepts no connection before
+	wakesAt  time.Duration // it is paused until then
+	pausedAt time.Duration
+	leftAt   time.Duration // when it got SIGTERM, or 0
+	grace    time.Duration // the time from SIGTERM to SIGKILL
+	lookupAt time.Duration
+	told     map[string]time.Duration // when its lookups last listed each address
+	members  []Replica                // its copy of the configuration
+	changes  uint64                   // that its copy includes
+	met      member.ClusterID         // the cluster whose leader called it while it knew of none
 	// unreachableAt is when each cluster was last unable to reach it.
 	unreachableAt map[*simCluster]time.Duration
 	// apartAt is when a partition last separated it from each replica, which might form a cluster.
 	apartAt map[*replica]time.Duration
 }
 
-// A disk is a data directory.
-type disk struct {
-	member.Ref
-	cluster *simCluster
-	seen    member.ClusterID
-	retired member.Retirement
-	awaited member.Ending
-}
-
 // A message is a call, or the reply to one.
 type message struct {
-	from    *replica
-	to      string
-	caller  *State // set in a reply
-	asked   time.Duration
-	report  Report
-	arrival time.Duration
+	from, to *replica
+	address  string // that was called
+	caller   *State // set in a reply
+	asked    time.Duration
+	report   Report
+	arrival  time.Duration
 }
 
 func (w *world) failf(format string, args ...any) {
@@ -121,25 +116,38 @@ func (w *world) start() *replica {
 
 // boot starts a process on a replica's disk.
 func (w *world) boot(r *replica) {
+	if why := r.disk.retiring; why != nil {
+		w.trace("%s starts over", r.disk.ID)
+		r.disk = disk{Ref: member.Ref{ID: r.disk.ID, Instance: w.newRef().Instance}, retired: *why}
+		if !why.Ended {
+			r.disk.seen = why.Cluster
+		}
+		r.members, r.changes = nil, 0
+	}
 	c := w.config
 	c.Self, c.Address, c.Zone, c.Seen, c.Retired = r.disk.Ref, r.address, r.zone, r.disk.seen, r.disk.retired
-	c.Resumed = r.disk.cluster != nil
-	c.Awaited, r.disk.retired = r.disk.awaited, member.Retirement{}
-	r.State, r.startedAt, r.lookupAt = NewState(c), w.now, never
+	c.Resumed, c.Awaited = r.disk.cluster != nil, r.disk.awaited
+	if w.dns.advertised {
+		c.Address = balancer
+	}
+	r.pilot = New(Options{
+		Config: c, Node: simNode{w: w, r: r}, Logger: slog.New(slog.DiscardHandler),
+		Discover:  func(context.Context) ([]string, error) { return w.ask(r) },
+		Locate:    func(context.Context, []string) map[string]Ownership { return w.locate(r) },
+		WallClock: func() api.WallTime { return w.clockOf(r) },
+		Alarm:     func(message string, _ ...any) { w.alarms = append(w.alarms, r.disk.ID+": "+message) },
+		random:    w.rng.IntN,
+		clock:     func() time.Time { return epoch.Add(w.now) },
+	})
+	r.State, r.lookupAt, r.wakesAt = r.pilot.state, never, never
 	r.met = member.ClusterID{}
+	r.told = make(map[string]time.Duration)
 	r.unreachableAt = make(map[*simCluster]time.Duration)
 	r.apartAt = make(map[*replica]time.Duration)
 }
 
-// startOver retires a replica's disk, and restarts it as a new node with the same ID.
-func (w *world) startOver(r *replica, why member.Retirement) {
-	w.trace("%s starts over", r.disk.ID)
-	r.disk = disk{Ref: member.Ref{ID: r.disk.ID, Instance: w.newRef().Instance}, retired: why}
-	if !why.Ended {
-		r.disk.seen = why.Cluster
-	}
-	r.members, r.changes = nil, 0
-	w.boot(r)
+func (w *world) clockOf(r *replica) api.WallTime {
+	return api.WallTime(epoch.Add(w.now + r.skew).UnixNano())
 }
 
 func (w *world) exit(r *replica) {
@@ -153,12 +161,25 @@ func (w *world) crash(r *replica) {
 	w.exit(r)
 }
 
-func (w *world) terminate(r *replica) {
-	if r.leftAt == 0 {
-		w.trace("%s leaves", r.disk.ID)
-		r.leftAt, w.anyLeft = w.now, true
-		r.Leave(LeavingSoon)
+// terminate sends SIGTERM to a replica that leaves for good, and SIGKILL after a grace period.
+func (w *world) terminate(r *replica, grace time.Duration) {
+	if r.leftAt == 0 && !w.isPaused(r) {
+		w.trace("%s leaves within %v", r.disk.ID, grace)
+		r.leftAt, r.grace, w.anyLeft = w.now, grace, true
+		r.pilot.with(func(s *State) { s.Leave(LeavingSoon) })
 	}
+}
+
+func (w *world) pause(r *replica, d time.Duration) {
+	w.trace("%s is paused for %v", r.disk.ID, d)
+	r.pausedAt, r.wakesAt = w.now, w.now+d
+}
+
+func (w *world) isPaused(r *replica) bool { return w.now < r.wakesAt }
+
+// accepts reports whether a connection from one replica reaches another.
+func (w *world) accepts(from, to *replica) bool {
+	return to != nil && to.side == from.side && !w.isPaused(to) && (w.now >= to.opensAt || from == to)
 }
 
 func (w *world) pick() *replica { return w.replicas[w.rng.IntN(len(w.replicas))] }
@@ -172,199 +193,118 @@ func (w *world) at(address string) *replica {
 	return nil
 }
 
-func (w *world) publish() {
-	var listed []string
-	for _, r := range w.replicas {
-		hidden := w.dns.dropsEarly && r.leftAt > 0 || w.dns.readyOnly && r.Attached() == nil ||
-			w.dns.dropsSide && r.side == 1
-		if !hidden {
-			listed = append(listed, r.address)
-		}
-	}
-	for _, address := range w.freed {
-		if w.dns.lingering[address] > w.now {
-			listed = append(listed, address)
-		}
-	}
-	w.dns.history = append(w.dns.history, listed)
-}
-
-// lookup returns what discovery would tell a replica now.
-func (w *world) lookup(r *replica) ([]string, error) {
-	if w.dns.failing {
-		return nil, errors.New("server misbehaving")
-	}
-	listed := w.dns.history[max(0, len(w.dns.history)-1-r.lag)]
-	if !w.dns.bySide {
-		return listed, nil
-	}
-	return slices.DeleteFunc(slices.Clone(listed), func(address string) bool {
-		other := w.at(address)
-		return other == nil || other.side != r.side
-	}), nil
-}
-
 // run advances the world by d.
 func (w *world) run(d time.Duration) {
 	for end := w.now + d; w.now < end && len(w.problems) == 0; {
 		w.now += tick
 		w.publish()
-		for _, r := range w.replicas {
-			r.Advance(w.now - r.startedAt)
-			if w.partitioned || w.dns.failing {
-				w.faultAt = w.now
-			}
+		if w.partitioned || w.dns.failing || slices.ContainsFunc(w.replicas, w.isDeaf) {
+			w.faultAt = w.now
 		}
 		for _, c := range w.clusters {
 			w.replicate(c)
 		}
 		for _, r := range w.replicas {
-			w.act(r)
+			if !w.isPaused(r) {
+				w.act(r)
+			}
 		}
 		w.deliver()
 		w.check()
 	}
 }
 
-// act is one round of Pilot.Run and Pilot.Lead.
+func (w *world) isDeaf(r *replica) bool { return w.isPaused(r) || w.now < r.opensAt }
+
+// act is one round of each of a Pilot's goroutines.
 func (w *world) act(r *replica) {
+	ctx, p := context.Background(), r.pilot
 	if r.NeedsLookups() && w.now-r.lookupAt >= second {
-		answer, err := w.lookup(r)
-		r.answer, r.lookupAt = answer, w.now
-		r.Listed(r.now, answer, err)
+		r.lookupAt = w.now
+		p.lookUpOnce(ctx)
 	}
-	if r.leftAt > 0 && w.now-r.leftAt == patienceMax*second {
-		r.Leave(LeavingNow)
+	if r.leftAt > 0 && r.leaving != LeavingNow && w.now-r.leftAt >= patienceMax*second {
+		p.with(func(s *State) { s.Leave(LeavingNow) })
 	}
-	r.Update(w.facts(r))
-	if c := r.disk.cluster; c != nil && c.leader == r {
-		w.lead(r, c)
+	for range w.steps {
+		if c := r.disk.cluster; c == nil || c.leader != r || p.lead(ctx) > 0 {
+			break
+		}
 	}
-	retirement, retires := r.Retirement()
-	if retirement.Ended {
-		for _, address := range r.Audience() {
+	d, err := p.round()
+	if err == nil && d.retirement.Ended {
+		d.calls = r.Audience()
+	}
+	if err == nil && d.removed {
+		p.node.CheckRemoved(ctx)
+	}
+	stopped := err != nil || r.disk.retiring != nil
+	if !stopped && !r.wasReady && r.Unready() == "" {
+		r.wasReady = true
+		w.checkReady(r)
+	}
+	for _, address := range d.calls {
+		if err == nil && (!d.released || d.retirement.Ended) {
 			w.send(r, address)
 		}
 	}
-	r.disk.awaited = r.Awaiting()
-	_, forms := r.MayForm()
-	removed := r.SeemsRemoved() && !r.disk.cluster.has(r.disk.Ref)
 	switch {
-	case r.leftAt > 0 && (retires || removed || r.Released() || w.now-r.leftAt >= leaveTimeout):
+	case r.leftAt > 0 && (stopped || d.released || w.now-r.leftAt >= r.grace):
 		w.exit(r)
-		return
-	case retires:
-		w.startOver(r, retirement)
-		return
-	case removed:
-		w.startOver(r, member.Retirement{Ending: member.Ending{Cluster: r.disk.cluster.id}})
-		return
-	case forms:
-		w.form(r)
-	case r.disk.cluster == nil:
-		r.disk.seen = r.Cluster()
-	}
-	for _, address := range r.Calls(w.rng.IntN) {
-		w.send(r, address)
+	case stopped || d.released:
+		w.boot(r)
 	}
 }
 
-func (w *world) send(from *replica, to string) {
-	w.mail = append(w.mail, message{from: from, to: to, asked: from.now, report: from.Report(), arrival: w.delayed()})
+func (w *world) send(from *replica, address string) {
+	own := from.pilot.outgoing(address)
+	w.mail = append(w.mail, message{from: from, address: address, asked: own.Uptime, report: own, arrival: w.delayed()})
 }
 
 // delayed returns the arrival time of a message.
 func (w *world) delayed() time.Duration { return w.now + time.Duration(w.rng.IntN(8)/7)*tick }
 
+var errTimeout = errors.New("timeout")
+
 func (w *world) deliver() {
 	var later []message
 	for i := 0; i < len(w.mail); i++ { // replies are appended
-		m := w.mail[i]
-		to := w.at(m.to)
-		switch {
+		switch m := w.mail[i]; {
 		case m.arrival > w.now:
 			later = append(later, m)
-		case to == nil || to.side != m.from.side:
-			if m.caller == nil {
-				m.from.CallFailed(m.to, errors.New("timeout"))
-			}
 		case m.caller == nil:
-			if m.report.Roster != nil && !to.Cluster().Known() {
-				to.met = m.report.Cluster
-			}
-			to.Receive(m.report)
-			if to.Cluster().Known() && to.Cluster() != to.met {
-				to.met = member.ClusterID{}
-			}
-			w.mail = append(w.mail, message{
-				from: to, to: m.from.address, caller: m.from.State, asked: m.asked, report: to.Report(), arrival: w.delayed(),
-			})
-		case m.caller == to.State && m.asked <= to.now:
-			to.ReceiveReply(m.from.address, m.asked, m.report)
+			w.deliverCall(&m)
+		case m.caller == m.to.State && m.to.side == m.from.side && !w.isPaused(m.to):
+			m.to.pilot.with(func(s *State) { s.ReceiveReply(m.address, m.asked, m.report) })
 		}
 	}
 	w.mail = append(w.mail[:0], later...)
 }
 
-// lead raises the tokens, or carries out one step.
-func (w *world) lead(r *replica, c *simCluster) {
-	step, due := r.Plan()
+func (w *world) deliverCall(m *message) {
+	to := w.at(m.address)
+	if m.address == balancer && len(w.replicas) > 0 {
+		to = w.pick()
+	}
 	switch {
-	case w.quorum(c, r.side) == nil:
-	case c.token < r.Floor():
-		c.token = r.Floor()
-	case !due:
-	case step.Action == End:
-		w.trace("%s ends %v", r.disk.ID, c)
-		c.end(w, r.Rival())
-		r.End(member.Ending{Cluster: c.id, Token: c.token, Quiet: leaseTTL})
+	case w.isPaused(m.from):
+	case !w.accepts(m.from, to):
+		m.from.pilot.callFailed(context.Background(), m.address, errTimeout)
+	case to == m.from && m.report.Ref == to.Self:
+		m.from.pilot.callFailed(context.Background(), m.address, transport.ErrSelf)
 	default:
-		w.execute(r, c, step)
-	}
-}
-
-func (w *world) execute(leader *replica, c *simCluster, step planner.Step) {
-	w.trace("%v: %v", c, step)
-	who := member.Ref{ID: step.ID, Instance: step.Instance}
-	i := slices.IndexFunc(c.members, func(m Replica) bool { return m.Ref == who })
-	c.members = slices.Clone(c.members)
-	switch step.Action {
-	case planner.Join:
-		r := w.at(step.Address)
-		if r == nil || r.disk.Ref != who || r.side != leader.side || r.disk.cluster != nil && r.disk.cluster != c {
-			leader.StepFailed(step)
-			return
+		if m.report.Roster != nil && !to.Cluster().Known() {
+			to.met = m.report.Cluster
 		}
-		r.disk.cluster = c
-		c.members = append(c.members, Replica{Ref: who, Address: step.Address})
-		c.joinedAt[who] = w.now
-	case planner.Promote, planner.Demote:
-		c.members[i].Voter = step.Action == planner.Promote
-	case planner.Remove:
-		c.members = slices.Delete(c.members, i, i+1)
-	case planner.Transfer:
-		c.leader = w.member(c, c.members[i])
-	default:
-		w.failf("unexpected step %v", step)
+		reply := to.pilot.incoming(m.report)
+		if to.Cluster().Known() && to.Cluster() != to.met {
+			to.met = member.ClusterID{}
+		}
+		if m.report.Ref == m.from.Self && m.asked <= m.from.now { // the caller is still running
+			w.mail = append(w.mail, message{
+				from: to, to: m.from, address: m.address, caller: m.from.State, asked: m.asked, report: reply,
+				arrival: w.delayed(),
+			})
+		}
 	}
-	c.changes++
-	leader.members, leader.changes = c.members, c.changes
-	w.checkStep(c, step)
-}
-
-func (w *world) form(r *replica) {
-	c := &simCluster{
-		members:  []Replica{{Ref: r.disk.Ref, Address: r.address, Voter: true}},
-		token:    api.Token(w.now) + api.Token(w.rng.Int64N(int64(time.Minute))), // the floor, by a clock that is ahead
-		joinedAt: make(map[member.Ref]time.Duration), knownTo: make(map[*replica]bool), grantedAt: never, endedAt: forever,
-	}
-	c.id[0], c.id[15] = byte(len(w.clusters)/2), byte(len(w.clusters)+1)^byte(w.rng.IntN(2)<<7)
-	w.trace("%s forms %v", r.disk.ID, c)
-	w.checkForming(r)
-	for other, at := range r.apartAt {
-		other.unreachableAt[c] = at
-	}
-	w.clusters = append(w.clusters, c)
-	r.disk.cluster, r.members = c, c.members
-	r.Update(w.facts(r))
 }

@@ -48,7 +48,7 @@ const (
 	// deadAfter is how long a member can be silent before it is replaced. It outlasts a few
 	// elections, and the restart of a process.
 	deadAfter = 7
-	// forgetAfter is how long the report of a replica that is no member is kept.
+	// forgetAfter is how long what discovery has said about an address still matters.
 	forgetAfter = 30
 )
 
@@ -76,6 +76,9 @@ type Facts struct {
 	LastIndex api.Index
 	LastTerm  uint64 // of the entry at LastIndex; needed only without a leader
 	LastToken api.Token
+	Full      bool // the disk, so the node stores nothing
+	// Predecessors are the clusters that this one has replaced, or is to replace, by its log.
+	Predecessors []string
 }
 
 // A State is one replica's knowledge of its fleet. Times are durations since the replica started,
@@ -88,6 +91,9 @@ type State struct {
 
 	leaving      Leaving
 	leavingSince time.Duration
+	stopping     bool
+	reached      bool          // see Report.Reached
+	joinedAt     time.Duration // since when it has been a member, and so has polled discovery
 
 	discovery discovery
 	contacts  map[string]*contact      // by the address that was called, or that the caller advertises
@@ -99,8 +105,6 @@ type State struct {
 	rosterAt time.Duration
 	leaderAt time.Duration // when this replica last had a leader
 	earlier  []member.ClusterID
-	// incompatible says why this replica cannot follow that leader, or is "".
-	incompatible string
 
 	forming forming
 	term    *term // nil unless this replica leads
@@ -110,7 +114,8 @@ type State struct {
 // A contact is the last report from an address.
 type contact struct {
 	Report
-	at time.Duration // when it arrived
+	at    time.Duration // when it arrived
+	since time.Duration // when the first one from this data directory did
 	// asked is when the last call that got a reply was made, and promised is what that reply said.
 	// The age of a report that arrives as a call is unknown.
 	asked    time.Duration
@@ -123,7 +128,7 @@ const never = -1000 * time.Hour
 // NewState returns the state of a replica that has just started.
 func NewState(c Config) *State {
 	s := &State{
-		Config: c, discovery: newDiscovery(c.Address), cluster: c.Seen, rosterAt: never,
+		Config: c, cluster: c.Seen, rosterAt: never, discovery: discovery{at: never, listings: make(map[string]*listing)},
 		contacts: make(map[string]*contact), called: make(map[string]time.Duration),
 	}
 	if c.Resumed {
@@ -140,12 +145,15 @@ func (s *State) within(t time.Duration, intervals time.Duration) bool {
 
 // Advance records the time, which the other methods use. Call it at least once per interval.
 func (s *State) Advance(now time.Duration) {
-	if now-s.now > freshFor*s.Interval { // what this replica did not hear in a pause proves nothing
-		s.discovery.since = now
-		s.awake = now
-	}
+	paused := now-s.now > freshFor*s.Interval
 	s.now = now
+	if paused {
+		s.Paused()
+	}
 }
+
+// Paused records that the process has not run for a while. What it did not hear proves nothing.
+func (s *State) Paused() { s.awake, s.discovery.unbroken = s.now, s.now }
 
 // Update records the node's facts, and draws the conclusions that need no further input.
 func (s *State) Update(facts Facts) {
@@ -155,13 +163,16 @@ func (s *State) Update(facts Facts) {
 	}
 	if facts.Leader != "" {
 		s.leader, s.leaderAt = facts.Leader, s.now
-		s.incompatible = ""
+		s.reached = true
+	}
+	if !s.isMember() {
+		s.joinedAt = s.now
 	}
 	s.updateTerm()
 	s.updateProposal()
 	s.checkLost()
 	maps.DeleteFunc(s.contacts, func(_ string, c *contact) bool {
-		return !s.within(c.at, forgetAfter) && !s.inConfiguration(c.Ref)
+		return !s.within(c.at, listingLag) && s.now-c.at > s.RecoverAfter && !s.inConfiguration(c.Ref)
 	})
 	maps.DeleteFunc(s.called, func(_ string, at time.Duration) bool { return !s.within(at, 1) })
 }
@@ -175,12 +186,21 @@ func (s *State) Leave(how Leaving) {
 	clear(s.called)
 }
 
+// Stop announces that this replica is about to exit, but remains a member.
+func (s *State) Stop() {
+	s.stopping = true
+	clear(s.called)
+}
+
+// isExiting reports whether this replica has little time to hand over its vote.
+func (s *State) isExiting() bool { return s.leaving != staying || s.stopping }
+
 // Report returns this replica's report.
 func (s *State) Report() Report {
 	r := Report{
 		Ref: s.Self, Address: s.Address, Zone: s.Zone, Build: s.Build, Uptime: s.now, Leaving: s.leaving,
 		Cluster: s.cluster, Proposing: s.forming.proposing, Promised: s.promised(), Inherited: s.inherited(),
-		Endings: s.knownEndings(),
+		Endings: s.knownEndings(), Reached: s.reached, Full: s.facts.Full, Stopping: s.stopping,
 	}
 	if s.leaving != staying {
 		r.LeavingFor = s.now - s.leavingSince
@@ -200,7 +220,10 @@ func (s *State) Report() Report {
 }
 
 // Receive records the report with which another replica has called. Reply with Report.
-func (s *State) Receive(r Report) { s.observe(r.Address, r) }
+func (s *State) Receive(r Report) {
+	s.reached = s.reached || r.Roster != nil && r.Dialed == s.Address
+	s.observe(r.Address, r)
+}
 
 // ReceiveReply records the reply to a call that was made at the time asked.
 func (s *State) ReceiveReply(address string, asked time.Duration, r Report) {
@@ -210,6 +233,10 @@ func (s *State) ReceiveReply(address string, asked time.Duration, r Report) {
 }
 
 func (s *State) observe(address string, r Report) *contact {
+	s.checkAlternation(address, &r)
+	if l := s.discovery.listings[address]; l != nil {
+		l.failure = nil
+	}
 	s.learnEndings(r.Endings)
 	if s.hasEnded(r.Cluster) {
 		r.Cluster = member.ClusterID{}
@@ -224,10 +251,12 @@ func (s *State) observe(address string, r Report) *contact {
 	case c == nil && len(s.contacts) >= contactsMax:
 		return nil
 	case c == nil || c.Ref != r.Ref:
-		c = &contact{asked: never}
+		c = &contact{asked: never, since: s.now}
 		s.contacts[address] = c
 	}
-	r.Leaving = max(r.Leaving, c.Leaving) // a call and a reply can overtake each other
+	if r.Uptime <= c.Uptime { // a call and a reply can overtake each other
+		r.Leaving = max(r.Leaving, c.Leaving)
+	}
 	c.Report, c.at = r, s.now
 	return c
 }
@@ -251,7 +280,6 @@ func (s *State) learnCluster(r *Report) {
 	if leads && r.Cluster == s.cluster {
 		s.leader, s.roster = r.Address, r.Roster
 		s.rosterAt, s.leaderAt = s.now, s.now
-		s.incompatible = s.conflict(r.Roster.Level)
 	} else if r.Address == s.leader {
 		s.rosterAt = never
 	}
@@ -262,8 +290,8 @@ func (s *State) CallFailed(address string, err error) {
 	if address == s.leader {
 		s.rosterAt = never
 	}
-	if slices.Contains(s.discovery.addresses, address) {
-		s.discovery.failures[address] = err
+	if l := s.discovery.listings[address]; l != nil {
+		l.failure = err
 	}
 }
 
@@ -276,7 +304,6 @@ func (s *State) adopt(cluster member.ClusterID) {
 	s.cluster = cluster
 	s.leader = ""
 	s.roster = nil
-	s.incompatible = ""
 	s.rosterAt, s.leaderAt = never, s.now
 	s.forming = forming{}
 	if cluster.Known() {
@@ -309,8 +336,30 @@ func (s *State) Released() bool {
 		return false
 	}
 	// Until the leader knows that this replica is leaving, it might be promoting it.
-	listed, _ := roster.find(s.Self)
+	listed, _ := find(roster.Members, s.Self)
 	return !listed.Voter && (listed.Leaving != staying || !s.applies("leave with the leader's consent"))
+}
+
+// HandedOver reports whether a stopping replica has no vote, or there is no replica to take it.
+func (s *State) HandedOver() bool {
+	if !s.isVoter() || !s.within(s.leaderAt, 1) {
+		return true
+	}
+	roster := s.Attached()
+	successor := func(m Replica) bool { return !m.Voter && m.Alive && remains(m) }
+	return roster != nil && !isChanging(roster.Members) && !slices.ContainsFunc(roster.Members, successor)
+}
+
+// isChanging reports whether the number of voters is even, as it is between two steps.
+func isChanging(members []Replica) bool { return countVoters(members)%2 == 0 }
+
+func countVoters(members []Replica) (n int) {
+	for i := range members {
+		if members[i].Voter {
+			n++
+		}
+	}
+	return n
 }
 
 // SeemsRemoved reports whether this replica takes itself for a member, but the leader does not.
@@ -319,7 +368,7 @@ func (s *State) SeemsRemoved() bool {
 	if roster == nil || !s.isMember() || s.facts.Leader != "" {
 		return false
 	}
-	_, found := roster.find(s.Self)
+	_, found := find(roster.Members, s.Self)
 	return !found
 }
 
@@ -332,12 +381,12 @@ func (s *State) isAdrift() bool { return s.cluster.Known() && !s.within(s.leader
 func (s *State) isMember() bool { return s.inConfiguration(s.Self) }
 
 func (s *State) isVoter() bool {
-	own, _ := (&Roster{Members: s.facts.Members}).find(s.Self)
+	own, _ := find(s.facts.Members, s.Self)
 	return own.Voter
 }
 
 func (s *State) inConfiguration(who member.Ref) bool {
-	_, found := (&Roster{Members: s.facts.Members}).find(who)
+	_, found := find(s.facts.Members, who)
 	return found
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -53,5 +54,13 @@ func printStatus(out io.Writer, s admin.Status) error {
 func printWaiting(out io.Writer, s admin.Status) {
 	if s.Waiting != "" {
 		fmt.Fprintf(out, "%s: %s\n", cli.Printable(s.Node), cli.PrintableLines(s.Waiting))
+	}
+	if s.Fleet == nil {
+		return
+	}
+	for _, problem := range s.Fleet.Problems {
+		if !strings.Contains(s.Waiting, problem) {
+			fmt.Fprintln(out, cli.PrintableLines(problem))
+		}
 	}
 }

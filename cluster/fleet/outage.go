@@ -1,0 +1,46 @@
+package fleet
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/lockd-io/lockd/cluster/server"
+	"github.com/lockd-io/lockd/internal/logging/outage"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/remote"
+)
+
+// A connection is a remote backend whose errors and logs say what the fleet is waiting for. Only
+// the replica's own node knows that.
+type connection struct {
+	*remote.Backend
+	node    *server.Supervisor
+	outages outage.Reporter
+}
+
+var _ backend.Diagnoser = (*connection)(nil)
+
+// Diagnose implements backend.Diagnoser.
+func (c *connection) Diagnose() error {
+	if err := c.node.Server().Node().Internal().(backend.Diagnoser).Diagnose(); err != nil {
+		return err
+	}
+	return c.Backend.Diagnose()
+}
+
+// ReportOutages implements backend.Diagnoser.
+func (c *connection) ReportOutages(l *slog.Logger) (stop func()) { return c.outages.Subscribe(l) }
+
+// watchOutages runs until the node has stopped. Looking for a cluster is part of every start, so it
+// is no outage until the replica is ready.
+func (c *connection) watchOutages() {
+	ctx, done := wait.Until(context.Background(), c.node.Done())
+	defer done()
+	c.outages.Run(ctx, func() error {
+		if c.node.Ready() != nil {
+			return nil
+		}
+		return c.Diagnose()
+	})
+}

@@ -1,0 +1,46 @@
+package autopilot
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+//fault:balanced-address-is-own
+func TestBalancerIsReported(t *testing.T) {
+	s := newNewcomer()
+	s.pass(time.Second, "service")
+	s.ReachedSelf("service", Foreign)
+	s.pass(10*time.Second, "service")
+	_, forms := s.MayForm()
+	require.True(t, !forms, "a replica forms a cluster behind a balancer")
+	require.True(t, strings.Contains(s.Waiting(), "clusterIP: None"), "want advice on the Service, got: "+s.Waiting())
+
+	s.pass(time.Minute, "a")
+	_, forms = s.MayForm()
+	require.True(t, forms, "the replica does not recover with discovery: "+s.Waiting())
+}
+
+func TestSuccessorIsNoAlternation(t *testing.T) {
+	for uptime, want := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
+		s := newNewcomer()
+		s.Receive(Report{Ref: ref("old"), Address: "b", Uptime: time.Hour})
+		s.Receive(Report{Ref: ref("new"), Address: "b", Uptime: uptime})
+		s.Receive(Report{Ref: ref("old"), Address: "b", Uptime: time.Hour})
+		if got := s.sharing() != ""; got != want {
+			t.Errorf("next to a replica that has run for %v, the address is shared: %v, want %v", uptime, got, want)
+		}
+	}
+}
+
+// A replica that a cache does not list yet must not send its operator after a setting.
+func TestAdviceWaitsForCaches(t *testing.T) {
+	s := newNewcomer()
+	for _, want := range []string{"DNS cache", "check that the name"} {
+		s.pass(30*time.Second, "b")
+		require.True(t, strings.Contains(s.Waiting(), want), fmt.Sprintf("got %q, want %q in it", s.Waiting(), want))
+	}
+}

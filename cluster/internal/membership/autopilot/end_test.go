@@ -1,0 +1,69 @@
+package autopilot
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+func TestFloorExceedsEveryEndedCluster(t *testing.T) {
+	for _, tokens := range [][]api.Token{{1, 9, 5}, {9, 5, 1}, {5, 1, 9}} {
+		s := newNewcomer()
+		for age, token := range tokens {
+			s.End(member.Ending{Cluster: member.ClusterID{byte(1 + age)}, Token: token})
+		}
+		if got := s.Floor(); got != 9 {
+			t.Errorf("after clusters with the tokens %v, the floor is %v, want 9", tokens, got)
+		}
+	}
+}
+
+// soleVoter returns a world in which one replica grants locks.
+func soleVoter(t *testing.T) (*world, *replica) {
+	w := newWorld(0, "", func(string, ...any) {})
+	w.startFleet(1)
+	require.True(t, len(w.problems) == 0 && !w.pick().pilot.Suspended(), "the replica grants no locks")
+	return w, w.pick()
+}
+
+// A failingNode cannot describe its cluster's end.
+type failingNode struct{ Node }
+
+func (failingNode) Ending(context.Context) (member.Ending, error) {
+	return member.Ending{}, errInjected
+}
+
+//fault:ending-stays-set
+func TestFailedEndResumes(t *testing.T) {
+	_, r := soleVoter(t)
+	r.pilot.node = failingNode{r.pilot.node}
+	require.ErrorIs(t, r.pilot.end(t.Context()), errInjected)
+	require.True(t, !r.pilot.Suspended(), "the leader stays suspended")
+}
+
+func TestEndIsReported(t *testing.T) {
+	w, r := soleVoter(t)
+	w.terminate(r, leaveTimeout)
+	w.run(3 * second)
+	require.True(t, len(w.alarms) == 1 && strings.Contains(w.alarms[0], "stored values and jobs are gone"),
+		fmt.Sprint("want one alarm about the stored values, got ", w.alarms))
+}
+
+// A request can be the first thing that a woken process sees.
+//
+//fault:thawed-voter-grants
+func TestSoleVoterIsSuspendedByAPause(t *testing.T) {
+	w, r := soleVoter(t)
+	w.now += time.Minute
+	require.True(t, r.pilot.Suspended(), "it grants before it has noticed the pause")
+	w.run(second)
+	require.True(t, r.pilot.Suspended(), "it grants before another cluster can have reached it")
+	w.run(settleFor * second)
+	require.True(t, !r.pilot.Suspended(), "it does not resume")
+}

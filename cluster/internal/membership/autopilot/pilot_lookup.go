@@ -1,0 +1,62 @@
+package autopilot
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/wait"
+)
+
+// lookupTimeout bounds one call of Options.Discover. It is a common timeout of DNS resolvers.
+const lookupTimeout = 5 * time.Second
+
+// lookUp polls discovery once per interval, while the state needs that.
+func (p *Pilot) lookUp(ctx context.Context) {
+	for {
+		select {
+		case <-p.wakeLook:
+		case <-ctx.Done():
+			return
+		}
+		for needed := true; needed && ctx.Err() == nil; {
+			asked := p.now()
+			limited, cancel := context.WithTimeout(ctx, lookupTimeout)
+			needed = p.lookUpOnce(limited)
+			cancel()
+			wait.For(ctx, nil, asked+p.options.Interval-p.now())
+		}
+	}
+}
+
+// lookUpOnce reports whether another lookup is needed.
+func (p *Pilot) lookUpOnce(ctx context.Context) (needed bool) {
+	defer p.Wake()
+	asked := p.now()
+	addresses, err := p.options.Discover(ctx)
+	answer := p.locate(ctx, addresses)
+	p.with(func(s *State) {
+		s.Listed(asked, answer, err)
+		needed = s.NeedsLookups()
+	})
+	return needed
+}
+
+// locate says which of the listed addresses are this replica's. Discovery can return a name for
+// each replica, so it resolves only those that have led here.
+func (p *Pilot) locate(ctx context.Context, listed []string) map[string]Ownership {
+	var likely []string
+	p.with(func(s *State) {
+		likely = slices.DeleteFunc(slices.Clone(listed), func(address string) bool {
+			_, err := netip.ParseAddrPort(address)
+			return err != nil && address != s.Address && !s.hasReachedSelf(address)
+		})
+	})
+	own := p.options.Locate(ctx, likely)
+	answer := make(map[string]Ownership, len(listed))
+	for _, address := range listed {
+		answer[address] = own[address]
+	}
+	return answer
+}

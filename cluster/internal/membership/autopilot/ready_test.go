@@ -1,0 +1,62 @@
+package autopilot
+
+import (
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/transport"
+)
+
+func newNewcomer() *State {
+	return NewState(Config{Self: ref("a"), Address: "a", Interval: time.Second})
+}
+
+// A replica that finds no cluster holds up a deployment for a bounded time, which allows for caches.
+func TestReadyWithoutACluster(t *testing.T) {
+	for want, listed := range map[time.Duration][]string{lookFor + 1: {"a", "b"}, listingLag: {"b"}} {
+		s := newNewcomer()
+		for s.Unready() != "" && s.now < time.Hour {
+			s.pass(time.Second, listed...)
+			s.CallFailed("b", syscall.ECONNREFUSED)
+		}
+		if s.now != want*time.Second {
+			t.Errorf("with %v listed, it is ready after %v, want %d s", listed, s.now, want)
+		}
+	}
+}
+
+//fault:rejected-replica-is-ready
+func TestRejectedReplicaIsNeverReady(t *testing.T) {
+	for _, rejection := range []error{&certs.Problem{Err: certs.ErrFleetKey}, transport.ErrKey, api.ErrFormat} {
+		s := newNewcomer()
+		s.pass(time.Second, "a", "b")
+		s.CallFailed("b", fmt.Errorf("dial: %w", rejection))
+		s.pass(time.Hour, "a", "b")
+		if got := s.Unready(); !strings.Contains(got, rejection.Error()) {
+			t.Errorf("got %q, want the rejection: %v", got, rejection)
+		}
+	}
+}
+
+// Next to a working cluster, a replica is ready when it is sound, whatever else discovery lists.
+func TestReadyOnceReached(t *testing.T) {
+	s := newNewcomer()
+	s.pass(time.Minute, "a", "b", "wrong key")
+	s.CallFailed("wrong key", transport.ErrKey)
+	leader := Report{Ref: ref("b"), Address: "b", Cluster: member.NewClusterID(time.Now()), Roster: new(Roster)}
+	s.ReceiveReply("b", s.now, leader)
+	require.True(t, strings.Contains(s.Unready(), "has not reached it"), "a reply makes the replica ready")
+	leader.Dialed = "another of its addresses"
+	s.Receive(leader)
+	require.True(t, s.Unready() != "", "a call at an address that it does not advertise makes the replica ready")
+	leader.Dialed = "a"
+	s.Receive(leader)
+	require.True(t, s.Unready() == "", "a sound replica is not ready: "+s.Unready())
+}

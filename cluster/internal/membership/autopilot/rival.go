@@ -1,0 +1,98 @@
+package autopilot
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+)
+
+// When two clusters meet, their leaders call each other, and both stop granting (A4). One of them
+// ends: the one with fewer live replicas, or else the younger one. Those numbers change, and each
+// leader sees them at other times, so only the older cluster's leader decides.
+//
+//   - If the older cluster loses, it ends. Until it has, a successor can decide again.
+//   - If it wins, its leader commits the younger one as a predecessor, and only then reports that.
+//     Otherwise a successor could decide the opposite, and both clusters would end.
+//
+// A cluster ends only while the winner's leader proves a live quorum. The winner resumes once the
+// Ending has told it which tokens to exceed and how long to wait. A cluster without a quorum cannot
+// end, so its replicas join the other one individually.
+
+// compareAge orders clusters from the oldest to the youngest: see member.NewClusterID.
+func compareAge(a, b member.ClusterID) int { return bytes.Compare(a[:], b[:]) }
+
+// rivals returns the fresh reports of other clusters' leaders, oldest cluster first.
+func (s *State) rivals() (all []*Report) {
+	for _, c := range s.contacts {
+		if c.Roster != nil && c.Cluster != s.cluster && s.cluster.Known() && s.within(c.at, freshFor) {
+			all = append(all, &c.Report)
+		}
+	}
+	slices.SortFunc(all, func(a, b *Report) int { return compareAge(a.Cluster, b.Cluster) })
+	return all
+}
+
+// Rival returns the first of the rivals, or nil.
+func (s *State) Rival() *Report {
+	if all := s.rivals(); len(all) > 0 {
+		return all[0]
+	}
+	return nil
+}
+
+// live returns how many replicas are in contact with the leader.
+func (r *Roster) live() int {
+	n := r.Spares
+	for _, m := range r.Members {
+		if m.Alive {
+			n++
+		}
+	}
+	return n
+}
+
+// judge decides, once in a term, whether this cluster prevails over each younger rival. It waits
+// until every replica has had time to report.
+func (s *State) judge() {
+	for _, rival := range s.rivals() {
+		_, decided := s.term.prevails[rival.Cluster]
+		if !decided && compareAge(s.cluster, rival.Cluster) < 0 && !s.within(s.term.began, freshFor) {
+			s.term.prevails[rival.Cluster] = s.term.roster.live() >= rival.Roster.live() ||
+				!s.applies("the larger cluster wins")
+		}
+	}
+}
+
+// supersedes reports whether a list of predecessors includes a cluster.
+func supersedes(predecessors []string, loser member.ClusterID) bool {
+	return slices.Contains(predecessors, loser.String())
+}
+
+// Verdict returns a rival that this leader must commit as a predecessor, if there is one.
+func (s *State) Verdict() (loser member.ClusterID, ok bool) {
+	for _, rival := range s.rivals() {
+		if s.term != nil && s.term.prevails[rival.Cluster] && !supersedes(s.facts.Predecessors, rival.Cluster) {
+			return rival.Cluster, true
+		}
+	}
+	return member.ClusterID{}, false
+}
+
+// yieldsTo returns the report of the cluster in whose favor this leader's must end, or nil.
+func (s *State) yieldsTo() *Report {
+	for _, rival := range s.rivals() {
+		isOlder := compareAge(rival.Cluster, s.cluster) < 0
+		if isOlder && supersedes(rival.Roster.Predecessors, s.cluster) {
+			return rival
+		}
+		//fault:verdict-is-forgotten false
+		if supersedes(s.facts.Predecessors, rival.Cluster) {
+			continue
+		}
+		if prevails, decided := s.term.prevails[rival.Cluster]; decided && !prevails {
+			return rival
+		}
+	}
+	return nil
+}

@@ -1,0 +1,125 @@
+package autopilot
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
+
+// A replica is sound if it can be given a vote, and keep it. That is one function of its report and
+// of the leader's roster, so the replica and its leader agree. It decides readiness, whom the
+// planner counts on, and how many failures the fleet claims to tolerate.
+//
+// An unsound replica still exchanges reports, so that it forms no second cluster (A1), and learns
+// of the first one's end (A4). One with another key or format version exchanges nothing, and F2
+// keeps it from forming a cluster.
+
+// A Build says which logs a replica can apply.
+type Build struct {
+	Level api.Level `json:"level"` // the highest feature level that it supports
+}
+
+// unsound says why a replica is not sound in a cluster of that level and those members, or returns
+// "". Whether the leader reaches a member is Replica.Alive, for which the planner has more patience.
+func unsound(r *Report, level api.Level, members []Replica) string {
+	_, isMember := find(members, r.Ref)
+	switch {
+	case r.Level < level:
+		return fmt.Sprintf("its build supports feature level %d, and the cluster is at level %d: deploy the "+
+			"leader's build of lockd; or stop all of its replicas, which ends the cluster with its stored values and jobs",
+			r.Level, level)
+	//fault:full-voter-is-sound false
+	case r.Full:
+		return "its disk is full"
+	case r.Stopping:
+		return "it is stopping"
+	case isMember:
+		return ""
+	//fault:unreached-replica-is-sound false
+	case !r.Reached:
+		return fmt.Sprintf("the leader has not reached it at %s", r.Address)
+	case slices.ContainsFunc(members, func(m Replica) bool { return m.Alive && m.ID == r.ID }):
+		return "a running member has the same ID"
+	}
+	return ""
+}
+
+// ownUnsoundness is unsound for this replica, by the last roster.
+func (s *State) ownUnsoundness() string {
+	roster := s.Attached()
+	if roster == nil {
+		return ""
+	}
+	own := s.Report()
+	return unsound(&own, roster.Level, roster.Members)
+}
+
+// Tolerates returns how many more voters can fail at once without quorum loss.
+func (r *Roster) Tolerates() int {
+	sound := 0
+	for _, m := range r.Members {
+		if m.Voter && m.Alive && m.Unsound == "" {
+			sound++
+		}
+	}
+	return max(0, sound-(countVoters(r.Members)/2+1))
+}
+
+// unlisted is why a replica that is otherwise sound must not vote: see R1.
+const unlisted = "discovery does not list it"
+
+// markUnlisted makes the replicas unsound that discovery has not listed within a quarter of
+// RecoverAfter. That leaves the leader another quarter to replace them before R1 stops it.
+//
+// Caches list newcomers late, and a cluster needs voters. So as many as are missing are excused,
+// provided that the listed ones remain a quorum, or that there are none.
+func (s *State) markUnlisted(f *fleet) {
+	if s.RecoverAfter == 0 || s.Alone || !s.applies("unlisted voters are replaced") {
+		return
+	}
+	lastListed, listed := s.lastListed(), 0
+	var missing []*Replica
+	for i := range f.replicas {
+		switch r := &f.replicas[i]; {
+		case !keepsVote(*r) && !isCandidate(*r):
+		case s.now-max(lastListed(*r), s.awake, s.joinedAt) > s.RecoverAfter/4 || r.Spare && lastListed(*r) == never:
+			missing = append(missing, r)
+		default:
+			listed++
+		}
+	}
+	excused := f.Voters
+	if listed > 0 {
+		excused = max(0, min(f.Voters-listed, listed-1))
+	}
+	slices.SortFunc(missing, func(a, b *Replica) int {
+		return cmp.Or(compareBool(b.Voter, a.Voter), compareBool(b.Leader, a.Leader), compareBool(a.Spare, b.Spare),
+			cmp.Compare(a.ID, b.ID))
+	})
+	for _, r := range missing[min(excused, len(missing)):] {
+		r.Unsound = unlisted
+	}
+}
+
+// isPresent reports whether a replica is running, and not about to exit.
+func (s *State) isPresent(c *contact) bool { return c.Leaving == staying && s.within(c.at, freshFor) }
+
+// outdatedSpare returns the first spare by ID that could no longer join if the cluster's feature
+// level were raised to this leader's, or zero.
+func (s *State) outdatedSpare() (first OutdatedSpare) {
+	for _, c := range s.contacts {
+		outdated := c.Level < s.Level && c.Level >= s.facts.Level
+		if outdated && s.isPresent(c) && !s.inConfiguration(c.Ref) && (first.ID == "" || c.ID < first.ID) {
+			first = OutdatedSpare{c.ID, c.Level}
+		}
+	}
+	return first
+}
+
+// An OutdatedSpare is a replica without a log whose build is older than the leader's.
+type OutdatedSpare struct {
+	ID    string    `json:"id"`
+	Level api.Level `json:"level"` // the highest that it supports
+}

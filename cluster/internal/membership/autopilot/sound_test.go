@@ -1,0 +1,110 @@
+package autopilot
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+func ref(id string) member.Ref { return member.Ref{ID: id, Instance: member.Instance{Lo: 1}} }
+
+// newLeader returns the state of voter a, which has led the voters for a minute, and which
+// discovery lists with the others. Each replica's address is its ID.
+func newLeader(c Config, voters ...string) *State {
+	c.Self, c.Address, c.Interval, c.Goal, c.MinReplicas = ref("a"), "a", time.Second, Goal{Voters: 3, Standbys: 2}, 1
+	s := NewState(c)
+	facts := Facts{Cluster: member.NewClusterID(time.Now()), Leads: true, Leader: "a"}
+	for _, id := range voters {
+		facts.Members = append(facts.Members,
+			Replica{Ref: ref(id), Address: id, Voter: true, Alive: true, CaughtUp: true, Leader: id == "a"})
+	}
+	s.Update(facts)
+	s.pass(time.Minute, voters...)
+	return s
+}
+
+// pass lets time pass in which discovery lists these addresses.
+func (s *State) pass(d time.Duration, listed ...string) {
+	answer := make(map[string]Ownership)
+	for _, address := range listed {
+		answer[address] = Foreign
+	}
+	for end := s.now + d; s.now < end; {
+		s.Advance(s.now + s.Interval)
+		s.Listed(s.now, answer, nil)
+		s.Update(s.facts)
+	}
+}
+
+// reportOf returns the report of a sound replica that has run for an hour.
+func (s *State) reportOf(id string) Report {
+	return Report{
+		Ref: ref(id), Address: id, Uptime: time.Hour, Cluster: s.cluster, Member: s.inConfiguration(ref(id)), Reached: true,
+	}
+}
+
+//fault:full-voter-is-sound
+func TestFullVoterIsNotCountedOn(t *testing.T) {
+	s := newLeader(Config{}, "a", "b", "c")
+	full := s.reportOf("b")
+	full.Full = true
+	s.Receive(full)
+	s.Receive(s.reportOf("c"))
+	step, due := s.Plan()
+	require.True(t, !due, "without a successor, the planner takes a step: "+step.String())
+	require.True(t, s.Attached().Tolerates() == 0, "the fleet claims to tolerate a failure")
+	require.True(t, slices.Contains(s.Attached().Problems, "replica b cannot take a vote: its disk is full"),
+		"the full disk is not among the problems")
+}
+
+// The leader calls a newcomer before it counts on it, and does not end the cluster meanwhile.
+//
+//fault:unreached-replica-is-sound
+//fault:last-copy-is-given-up
+func TestLastVoterWaitsForUnreachedReplica(t *testing.T) {
+	s := newLeader(Config{}, "a")
+	newcomer := s.reportOf("b")
+	newcomer.Reached = false
+	s.Receive(newcomer)
+	s.Leave(LeavingNow)
+	step, due := s.Plan()
+	require.True(t, !due, "the last voter takes a step: "+step.String())
+	require.True(t, slices.Contains(s.Calls(rand.IntN), "b"), "the leader does not call the newcomer")
+
+	s.Receive(s.reportOf("b"))
+	step, _ = s.Plan()
+	require.True(t, step.Action == planner.Join, "want a join, got "+step.String())
+}
+
+// A replica whose build could never apply the log is no reason to keep the cluster.
+func TestLastVoterEndsNextToAnOldBuild(t *testing.T) {
+	s := newLeader(Config{Build: Build{Level: 2}}, "a")
+	s.facts.Level = 2
+	s.Receive(s.reportOf("b"))
+	s.Leave(LeavingNow)
+	step, due := s.Plan()
+	require.True(t, due && step.Action == End, "want the end, got "+step.String())
+}
+
+func TestLeaderComparesReportsWithDiscovery(t *testing.T) {
+	s := newLeader(Config{}, "a", "b", "c")
+	problems := func(after time.Duration) string {
+		s.pass(after, "a", "b", "other")
+		s.Receive(s.reportOf("b"))
+		s.Receive(s.reportOf("c"))
+		s.Plan()
+		return strings.Join(s.Attached().Problems, "\n")
+	}
+	require.True(t, problems(2*time.Second) == "", "a change that has just happened is a problem")
+	got := problems(time.Minute)
+	for _, want := range []string{"second cluster: c at c", "from forming: other"} {
+		require.True(t, strings.Contains(got, want), fmt.Sprintf("got %q, want %q in it", got, want))
+	}
+}
