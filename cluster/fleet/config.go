@@ -55,10 +55,12 @@ type Config struct {
 	// groups can each form one. A running cluster can shrink below it.
 	MinReplicas int
 
-	// RecoverAfter, if not 0, is how long after quorum loss the surviving replicas form a new
-	// cluster, which keeps the stored values and jobs. It asserts that a replica which discovery no
-	// longer lists is dead, and makes the fleet depend on discovery: if that fails for half this
-	// time, the leader stops serving. It must be at least 21 s, and twice the TTL.
+	// RecoverAfter, if not 0, lets the survivors of quorum loss form a new cluster, which keeps the
+	// stored values and jobs. They do so once they have had no leader for this long, and discovery
+	// has not listed the lost replicas for one and a half times as long. It asserts that such
+	// replicas are dead, and makes the fleet depend on discovery: if that fails for half this time,
+	// the leader stops serving. It must be at least 21 s, twice the TTL, and twice the time for
+	// which discovery's answers are cached.
 	RecoverAfter time.Duration
 
 	// Listen is the HOST:PORT to listen on. The default is all addresses, at the port in Peers or

@@ -20,13 +20,16 @@
 //
 //   - Discovery must list every running replica, ready or not. A headless Kubernetes Service needs
 //     publishNotReadyAddresses.
+//   - A readiness probe must use [Replica.Ready], which paces deployments. [Replica.Health] is for
+//     alerts. [Open] does not wait for a cluster; only calls that need a lock do.
 //   - A replica must call [Replica.Leave] before it exits, as on SIGTERM. It then hands over its
 //     vote. A replica that just exits counts as crashed, and is replaced after about 7 s.
 //
 // # What it guarantees
 //
-// With three or more replicas, a fleet survives any deployment and any number of crashes, if they
-// happen one at a time. One or two replicas do not survive a crash of the voter without its disk.
+// A fleet survives any deployment that waits for readiness and, with three voters, any number of
+// crashes that happen one at a time. One or two replicas do not survive a crash of the voter
+// without its disk.
 //
 // A second cluster can form only in a group of replicas that can neither discover the first one nor
 // be reached by it. Both then grant the same locks until they meet: see [Config.MinReplicas].

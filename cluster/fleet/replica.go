@@ -145,9 +145,9 @@ func (r *Replica) Leave(ctx context.Context) error {
 	})
 }
 
-// Close is like Leave, but the replica remains a member. Use it if the process is about to restart
-// with the same DataDir. If that takes more than about 7 s, the fleet replaces the member, and the
-// process joins as a new one.
+// Close is like Leave, but the replica remains a member, and keeps its vote unless a standby can
+// take it. Use it if the process is about to restart with the same DataDir. If that takes more than
+// about 7 s, the fleet replaces the member, and the process joins as a new one.
 func (r *Replica) Close(ctx context.Context) error { return r.stop(ctx, r.node.Stop) }
 
 func (r *Replica) stop(ctx context.Context, stopNode func(context.Context) error) error {

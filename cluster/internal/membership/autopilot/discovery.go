@@ -75,6 +75,7 @@ func (s *State) Listed(asked time.Duration, answer map[string]Ownership, err err
 	for address, ownership := range answer {
 		s.list(asked, address, ownership)
 	}
+	//fault:unlisted-replica-forms false
 	if err != nil || d.err != nil || !s.within(d.at, listedFor) {
 		d.unbroken = s.now
 	}

@@ -48,7 +48,7 @@ func (s *State) fleetProblems(f *fleet) (all []string) {
 		if r.Unsound != "" && r.Unsound != unlisted && r.Ref != s.Self && s.isLasting(&c.Report) {
 			all = append(all, fmt.Sprintf("replica %s cannot take a vote: %s", r.ID, r.Unsound))
 		}
-		if c.Uptime > listingLag*s.Interval && !s.within(max(lastListed(r), s.awake, s.joinedAt), viewFor) {
+		if c.Uptime > listingLag*s.Interval && !s.within(max(lastListed(r), s.awake), viewFor) {
 			omitted = append(omitted, r.ID+" at "+r.Address)
 		}
 	}

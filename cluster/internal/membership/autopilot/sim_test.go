@@ -243,7 +243,7 @@ func TestSimulationNeedsEveryRule(t *testing.T) {
 		{"no known cluster", "forms a cluster next to", 97},
 		{"a stable view", "cut off false", 85},
 		{"enough replicas", "forms a cluster next to", 91},
-		{"promises", "cut off false", 277},
+		{"promises", "cut off false", 385},
 		{"members greet newcomers", "cut off false", 85},
 		{"remember the cluster", "whose leader it has met", 850},
 		{"a new cluster waits for enough replicas", "replicas know of it", 91},

@@ -84,7 +84,7 @@ func (s *State) markUnlisted(f *fleet) {
 	for i := range f.replicas {
 		switch r := &f.replicas[i]; {
 		case !keepsVote(*r) && !isCandidate(*r):
-		case s.now-max(lastListed(*r), s.awake, s.joinedAt) > s.RecoverAfter/4 || r.Spare && lastListed(*r) == never:
+		case s.now-lastListed(*r) > s.RecoverAfter/4:
 			missing = append(missing, r)
 		default:
 			listed++

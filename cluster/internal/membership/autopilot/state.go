@@ -92,8 +92,7 @@ type State struct {
 	leaving      Leaving
 	leavingSince time.Duration
 	stopping     bool
-	reached      bool          // see Report.Reached
-	joinedAt     time.Duration // since when it has been a member, and so has polled discovery
+	reached      bool // see Report.Reached
 
 	discovery discovery
 	contacts  map[string]*contact      // by the address that was called, or that the caller advertises
@@ -164,9 +163,6 @@ func (s *State) Update(facts Facts) {
 	if facts.Leader != "" {
 		s.leader, s.leaderAt = facts.Leader, s.now
 		s.reached = true
-	}
-	if !s.isMember() {
-		s.joinedAt = s.now
 	}
 	s.updateTerm()
 	s.updateProposal()

@@ -24,6 +24,8 @@ func TestFleet(t *testing.T) {
 			w.Nodes = []admin.NodeStatus{w.Nodes[0], w.Nodes[3]}
 			w.Fleet.Tolerates = 0
 		}, false, []string{"tolerates no failure", "1. only one voter", "at least three replicas"}},
+		{func(w *fakeCluster) { w.Fleet.Problems = []string{"discovery omits running replicas: n4"} }, false,
+			[]string{"1. discovery omits running replicas", "n4"}},
 		{func(w *fakeCluster) { w.empty("n3") }, false, []string{"1. no response from n3", "by itself"}},
 		{func(w *fakeCluster) {
 			w.die("n2")
