@@ -297,8 +297,8 @@ func (n pilotedNode) Ending(ctx context.Context) (e member.Ending, err error) {
 	if !n.members.OnlyVoter() {
 		return member.Ending{}, errors.New("another node has become a voter")
 	}
-	// A successor derives its IDs from this token too, and only the floor exceeds all of those.
+	// A successor derives its IDs from this token too.
 	//fault:successor-repeats-ids skip
-	e.Token = max(e.Token, n.tokenFloor())
+	e.Token = max(e.Token, n.machine.View().SuccessorFloor())
 	return e, nil
 }

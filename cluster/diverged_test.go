@@ -30,7 +30,7 @@ func (w *testCluster) alter(c *testNode, change func(*fsm.Entry)) {
 		for i := range e.Commands {
 			body = api.AppendCommand(body, &e.Commands[i])
 		}
-		log.Data = fsm.SealEntry(body, e.Term, e.Now, e.Check, len(e.Commands))
+		log.Data = fsm.SealEntry(body, e.Term, e.Now, e.Floor, e.Check, len(e.Commands))
 	}
 	c.stateMachine.alter.Store(&alter)
 }

@@ -60,7 +60,7 @@ func TestDivergedNodeStops(t *testing.T) {
 	alter := func(log *raft.Log) { // diverge from the other nodes
 		var e fsm.Entry
 		assert.NoError(t, fsm.DecodeEntry(log.Data, &e))
-		log.Data = fsm.SealEntry(fsm.AppendEntryHeader(nil), e.Term, e.Now, e.Check, 0)
+		log.Data = fsm.SealEntry(fsm.AppendEntryHeader(nil), e.Term, e.Now, e.Floor, e.Check, 0)
 	}
 	follower.stateMachine.alter.Store(&alter)
 	w.do(w.leader(), p.acquire("n", 0))       // no caller at the follower waits for it
@@ -108,7 +108,7 @@ func TestCorruptEntryStopsTheNode(t *testing.T) {
 	if _, err := leader.machine.Snapshot(); err == nil {
 		t.Error("a snapshot of a state that lacks an entry")
 	}
-	entry := fsm.SealEntry(fsm.AppendEntryHeader(nil), 1, 0, fsm.Check{}, 0)
+	entry := fsm.SealEntry(fsm.AppendEntryHeader(nil), 1, 0, 0, fsm.Check{}, 0)
 	leader.machine.Apply(&raft.Log{Index: 1 << 20, Term: 1, Data: entry})
 	if leader.machine.Facts().Applied > applied {
 		t.Error("an entry was applied past the corrupt one")

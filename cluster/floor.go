@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -9,42 +10,78 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// This file derives the token floor from the voters' wall clocks. Package fsm explains its purpose.
+// This file derives the token floor from the nodes' wall clocks. Package fsm explains its purpose.
 
 // leadTolerated is how far the token counter may be ahead of a node's clock without a warning.
 // Replacing all disks takes longer.
 const leadTolerated = 10 * time.Second
 
-// tokenFloor returns the floor by the median of the voters' clocks, or 0 if none is plausible.
-// While a cluster forms, its initial members count as voters.
-func (n *Node) tokenFloor() api.Token {
-	voters := append(n.voterIDs(), n.cfg.ID)
-	for _, m := range n.identity.Record().InitialMembers {
-		voters = append(voters, m.ID)
-	}
-	slices.Sort(voters)
-	var floors []api.Token
-	for _, id := range slices.Compact(voters) {
-		clock, known := n.clockOf(id)
-		if floor := fsm.FloorAt(clock); floor > 0 {
-			floors = append(floors, floor)
-		} else if known {
-			n.cfg.Logger.Warn("the token floor ignores an implausible clock", "of", id, "clock", formatClock(clock))
+// clocks returns the wall clocks that this node knows, by node ID, and the number of voters. While
+// a cluster forms, its initial members count as voters. A fleet forms with one voter, so the clocks
+// of all replicas that report count too.
+func (n *Node) clocks() (all map[string]api.WallTime, voters int) {
+	all = make(map[string]api.WallTime)
+	ids := append(n.voterIDs(), n.cfg.ID)
+	if record := n.identity.Record(); !record.Formed() {
+		for _, m := range record.InitialMembers {
+			ids = append(ids, m.ID)
 		}
 	}
-	return medianFloor(floors)
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+	for _, id := range ids {
+		if clock, known := n.clockOf(id); known {
+			all[id] = clock
+		}
+	}
+	//fault:founder-sets-floor false
+	if n.pilot != nil {
+		maps.Copy(all, n.pilot.Clocks()) // they are more recent
+	}
+	return all, len(ids)
 }
 
-// medianFloor sorts floors and returns their median, or 0 if there are none.
-func medianFloor(floors []api.Token) api.Token {
-	if len(floors) == 0 {
-		return 0
+// tokenFloor returns the floor by the clocks that this node knows, or 0 if none is plausible. It
+// needs no quorum of them, because a node that does not vote might know only the leader's.
+func (n *Node) tokenFloor() api.Token {
+	clocks, _ := n.clocks()
+	return fsm.FloorOf(slices.Collect(maps.Values(clocks)), 0)
+}
+
+// leaderFloor returns the leader.Options.Floor for one term.
+func (n *Node) leaderFloor() func() api.Token {
+	var pace floorPace
+	reported := false
+	return func() api.Token {
+		clocks, voters := n.clocks()
+		for id, clock := range clocks {
+			if !reported && fsm.FloorAt(clock) == 0 {
+				n.cfg.Logger.Warn("the token floor ignores an implausible clock", "of", id, "clock", formatClock(clock))
+			}
+		}
+		reported = true
+		return pace.next(slices.Collect(maps.Values(clocks)), voters, n.now())
 	}
-	//fault:median-of-unsorted-clocks skip
-	slices.Sort(floors)
-	// Of two in the middle, take the higher. A low floor can repeat tokens now, while a high one is
-	// reported before it matters.
-	return floors[len(floors)/2]
+}
+
+// A floorPace keeps a leader that knows only its own clock from following that clock's steps. No
+// other could outvote a wrong one, and tokens would stay ahead after it had been corrected.
+type floorPace struct {
+	trusted api.Token     // the term's first floor, or the latest from several clocks
+	at      time.Duration // its monotonic time
+}
+
+// next returns the floor at the monotonic time now.
+func (p *floorPace) next(clocks []api.WallTime, voters int, now time.Duration) api.Token {
+	floor := fsm.FloorOf(clocks, voters)
+	//fault:lone-clock-steps-floor false
+	if len(clocks) == 1 && p.trusted > 0 {
+		return min(floor, p.trusted+api.Token(api.Duration(now-p.at)/fsm.FloorInterval))
+	}
+	if floor > 0 {
+		p.trusted, p.at = floor, now
+	}
+	return floor
 }
 
 func (n *Node) clockOf(id string) (now api.WallTime, known bool) {

@@ -2,16 +2,18 @@ package cluster
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/orders"
+	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -49,6 +51,13 @@ func wantHigher(t *testing.T, before, after api.Result) {
 	if after.Token <= before.Token || after.Session <= before.Session || after.Grant <= before.Grant {
 		t.Errorf("token %v, session %v and grant %v follow %v, %v and %v",
 			after.Token, after.Session, after.Grant, before.Token, before.Session, before.Grant)
+	}
+}
+
+func wantOf2031(t *testing.T, token api.Token) {
+	t.Helper()
+	if token < fsm.FloorAt(startOf(2031)) || token >= fsm.FloorAt(startOf(2032)) {
+		t.Errorf("got token %v, want one of 2031", token)
 	}
 }
 
@@ -94,10 +103,7 @@ func TestFloorFollowsMedianClock(t *testing.T) {
 		"two clocks were never set": {1971, 2031, 1971},
 	} {
 		t.Run(name, func(t *testing.T) {
-			token := newTestClusterWith(t, 3, nil, func(w *testCluster) { w.years = years }).grant("x").Token
-			if token <= fsm.FloorAt(startOf(2031)) || token >= fsm.FloorAt(startOf(2032)) {
-				t.Errorf("token %v is not of 2031", token)
-			}
+			wantOf2031(t, newClusterIn(t, years...).grant("x").Token)
 		})
 	}
 }
@@ -137,13 +143,109 @@ func TestRestoreNeedsClockOrToken(t *testing.T) {
 	}
 }
 
-//fault:median-of-unsorted-clocks
-func TestMedianFloorInAnyOrder(t *testing.T) {
-	for want, floors := range map[api.Token][]api.Token{0: {}, 2: {1, 2}, 4: {3, 4, 90}, 7: {5, 6, 7, 90}} {
-		for _, order := range orders.Of(floors...) {
-			if got := medianFloor(slices.Clone(order)); got != want {
-				t.Errorf("the median of %v is %d, want %d", order, got, want)
-			}
+// A leader is left with one clock, which then steps forward, back, and to the right time.
+//
+//fault:lone-clock-steps-floor
+func TestLoneClockCannotStepFloor(t *testing.T) {
+	var pace floorPace
+	right, fast, slow := startOf(2031), startOf(2050), startOf(2027)
+	for i, c := range []struct {
+		clocks []api.WallTime
+		want   api.WallTime
+	}{
+		{[]api.WallTime{slow}, slow},
+		{[]api.WallTime{slow, right, right}, right},
+		{[]api.WallTime{fast}, right},
+		{[]api.WallTime{slow}, slow},
+		{[]api.WallTime{right}, right},
+		{[]api.WallTime{fast, fast}, fast},
+	} {
+		now := time.Duration(i) * time.Hour
+		for j := range c.clocks {
+			c.clocks[j] += api.WallTime(now)
 		}
+		if got, want := pace.next(c.clocks, 1, now), fsm.FloorAt(c.want+api.WallTime(now)); got != want {
+			t.Errorf("step %d: the floor is %v, want %v", i, got, want)
+		}
+	}
+}
+
+// Without an election, a cluster's tokens pass a younger cluster's.
+//
+//fault:floor-only-at-takeover
+//fault:floor-not-renewed
+func TestTokensPassStrayCluster(t *testing.T) {
+	w := newTestCluster(t, 1, nil)
+	w.grant("x")
+	seen, attempt := newTestCluster(t, 1, nil).grant("x"), 0
+	require.Eventually(t, "a higher token", func() bool {
+		attempt++
+		return w.grant(strconv.Itoa(attempt)).Token > seen.Token+1_000_000 // more than grants can add
+	})
+}
+
+// A fleet forms with one voter, whose clock is wrong. Its first grant has the others' floor.
+//
+//fault:founder-sets-floor
+func TestFleetFormsWithWrongClock(t *testing.T) {
+	for name, year := range map[string]int{"ahead": 2036, "behind": 2027, "never set": 1971} {
+		t.Run(name, func(t *testing.T) {
+			founder := startFleetIn(t, year, 2031, 2031)[0]
+			wantOf2031(t, founder.machine.View().Gaps()[0].To)
+			wantOf2031(t, founder.machine.View().LastToken())
+		})
+	}
+}
+
+// startFleetIn starts replicas whose clocks are stopped in the given years, and waits until they
+// are ready. The first has the lowest address, so it forms the cluster.
+func startFleetIn(t *testing.T, years ...int) (all []*Node) {
+	t.Helper()
+	var listed []string
+	for range years {
+		listed = append(listed, porttest.Address(t))
+	}
+	slices.Sort(listed)
+	for i, year := range years {
+		n, err := openNode(Config{
+			ID: strconv.Itoa(i), DataDir: t.TempDir(), Listen: listed[i], ClusterKey: make([]byte, 32), Voters: 3,
+			Discover: func(context.Context) ([]string, error) { return listed, nil }, NoGossip: true,
+		}, testHooks{wallClock: func() api.WallTime { return startOf(year) }})
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = n.Close() })
+		all = append(all, n)
+	}
+	for _, n := range all {
+		require.Eventually(t, "a ready replica", func() bool { return n.Ready() == nil })
+	}
+	return all
+}
+
+// A cluster has opened sessions, but issued no token. Its successor must not repeat their IDs.
+//
+//fault:successor-repeats-ids
+func TestEndingCoversIDs(t *testing.T) {
+	old := startFleetIn(t, 2031)[0]
+	open := api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), TTL: api.Hour}
+	before, err := old.do(t.Context(), open)
+	require.NoError(t, err)
+	ending, err := pilotedNode{old}.Ending(t.Context())
+	require.NoError(t, err)
+	w := newClusterIn(t, 2027)
+	require.NoError(t, pilotedNode{w.leader().Node}.RaiseTokens(w.ctx(), ending.Token))
+	if after := w.open(w.leader(), time.Hour).id; after <= before.Session {
+		t.Errorf("session %v follows %v, want a higher one", after, before.Session)
+	}
+}
+
+// Every member's report has its clock, so that the doctor can name the wrong one.
+func TestHealthHasWallClocks(t *testing.T) {
+	w := newClusterIn(t, 2031, 2050, 2033)
+	var years []int
+	for _, h := range w.leader().Health(w.ctx()) {
+		years = append(years, time.Unix(0, int64(h.WallClock)).UTC().Year())
+	}
+	if !slices.Equal(years, w.years) {
+		t.Errorf("the clocks are in %v, want %v", years, w.years)
 	}
 }

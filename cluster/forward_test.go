@@ -162,7 +162,7 @@ func TestEntryOfAnOlderTermDoesNotAdvanceTime(t *testing.T) {
 	logged := c
 	logged.Secret = sha256.Sum256(c.Secret[:])
 	body := api.AppendCommand(fsm.AppendEntryHeader(nil), &logged)
-	entry := fsm.SealEntry(body, term-1, api.Instant(3*api.Hour), fsm.Check{}, 1)
+	entry := fsm.SealEntry(body, term-1, api.Instant(3*api.Hour), 0, fsm.Check{}, 1)
 	require.NoError(t, leader.raft.Apply(entry, 0).Error())
 	for _, node := range w.all() {
 		view, err := node.Inspect(w.ctx(), backend.Query{Name: "n"})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
@@ -142,5 +143,19 @@ func TestLongestTTL(t *testing.T) {
 	if _, err := node.RestoreSnapshot(t.Context(), nil,
 		admin.Restore{NoBackup: true, LongestTTL: 25 * time.Hour}); !errors.Is(err, lockapi.ErrInvalid) {
 		t.Errorf("25h: got %v; want ErrInvalid", err)
+	}
+}
+
+// A leader that accepts no client's command still commits a verdict, which every node then has.
+//
+//fault:verdict-not-recorded
+func TestSupersedeWhileNothingIsGranted(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	leader, other := w.leader(), member.NewClusterID(time.Now())
+	require.NoError(t, leader.awaitBackup(w.ctx()))
+	require.NoError(t, pilotedNode{leader.Node}.Supersede(w.ctx(), other))
+	require.True(t, leader.forming(), "the cluster should still await its backup")
+	for _, c := range w.all() {
+		w.until("the verdict", func() bool { return slices.Equal(c.machine.Predecessors(), []string{other.String()}) })
 	}
 }

@@ -40,6 +40,11 @@ func (n internalNode) Health(ctx context.Context) []admin.NodeHealth {
 	if i := slices.IndexFunc(all, func(h admin.NodeHealth) bool { return h.ID == own.ID }); i >= 0 {
 		all[i] = *own
 	}
+	for i := range all {
+		if all[i].Responded {
+			all[i].WallClock, _ = n.clockOf(all[i].ID) // each response has renewed it
+		}
+	}
 	return all
 }
 

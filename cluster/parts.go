@@ -279,7 +279,7 @@ func (n *Node) start() {
 func (n *Node) newProposer() *leader.Proposer {
 	return leader.NewProposer(leader.Options{
 		Machine: n.machine, Propose: n.propose, Writing: n.storage.Writing, Now: n.now,
-		HeartbeatTimeout: n.cfg.HeartbeatTimeout, Floor: n.tokenFloor,
+		HeartbeatTimeout: n.cfg.HeartbeatTimeout, Floor: n.leaderFloor(),
 		Fail: n.fail, LastReading: n.lastLeaderTime, OnAwaited: n.announceCommitted, Forming: n.forming,
 		Suspended: n.suspended,
 		OnFull:    func() { n.counters.inboxRefused.Add(1) }, InboxBytes: n.hooks.inboxBytes, Logger: n.cfg.Logger,

@@ -40,6 +40,8 @@ func (s *State) Apply(at api.Index, term api.Term, e *Entry) []api.Outcome {
 	if e.Term == term && e.Now > s.now { //mutant:equivalent >= it assigns the same time
 		s.now = e.Now
 	}
+	//fault:floor-only-at-takeover skip
+	s.followFloor(e.Floor)
 	s.endGracePeriod()
 	for i := range e.Commands {
 		s.renewSender(&e.Commands[i])
@@ -209,7 +211,7 @@ func (s *State) execute(ss *session, c *api.Command, hash uint64) api.Result {
 	case api.OpRead:
 		return api.Result{Status: api.StatusOK}
 	case api.OpTakeover:
-		s.raiseCounters(c.Floor)
+		s.skipHistory(c.Floor)
 		return api.Result{Status: api.StatusOK, Term: s.term}
 	case api.OpKeyspace:
 		return s.runKeyspace(c)

@@ -225,7 +225,7 @@ func BenchmarkEntry(b *testing.B) {
 		for i := range w.e.Commands {
 			encoded = api.AppendCommand(encoded, &w.e.Commands[i])
 		}
-		encoded = SealEntry(encoded, 1, 1, Check{}, len(w.e.Commands))
+		encoded = SealEntry(encoded, 1, 1, 0, Check{}, len(w.e.Commands))
 	}
 	encode()
 	b.Run("encode", func(b *testing.B) {

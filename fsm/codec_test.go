@@ -233,7 +233,7 @@ func TestEntryIsStrict(t *testing.T) {
 		for i := range commands {
 			b = api.AppendCommand(b, &commands[i])
 		}
-		return SealEntry(b, 3, now, Check{4, 5}, count)
+		return SealEntry(b, 3, now, 0, Check{4, 5}, count)
 	}
 	var e Entry
 	require.NoError(t, DecodeEntry(build([]api.Command{read, read}, 2, 9), &e))

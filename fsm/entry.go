@@ -20,8 +20,11 @@ type Entry struct {
 	// Term is the term in which the proposer stamped Now. If the entry was logged in a different
 	// term, the commands run but time does not advance. Otherwise a leader that lost and regained
 	// leadership could count the time in between, during which another leader renewed sessions.
-	Term     api.Term
-	Now      api.Instant
+	Term api.Term
+	Now  api.Instant
+	// Floor raises the counters of tokens and IDs before anything else happens, whatever the term.
+	// It is at most api.FloorLimit, and 0 has no effect. See token_floor.go.
+	Floor    api.Token
 	Check    Check
 	Commands []api.Command
 
@@ -31,15 +34,15 @@ type Entry struct {
 
 // An entry is a fixed-size header, its commands, and a CRC-32C of both:
 //
-//	magic 0xE1 | format number u8 | term u64 | now i64 | check index u64 | check hash u64 |
-//	count u32 | commands | crc u32
+//	magic 0xE1 | format number u8 | term u64 | now i64 | floor u64 | check index u64 |
+//	check hash u64 | count u32 | commands | crc u32
 //
 // The header is written last, because the clock must be read after the last command is added.
 // Otherwise a renewal sent in between would count from before it was sent, and its session could
 // expire too early.
 const (
 	entryMagic      = 0xE1
-	entryHeaderSize = 2 + 4*8 + 4
+	entryHeaderSize = 2 + 5*8 + 4
 	entryTailSize   = 4
 )
 
@@ -51,10 +54,11 @@ func AppendEntryHeader(b []byte) []byte {
 
 // SealEntry completes an entry of count commands: it writes the header and appends the
 // checksum.
-func SealEntry(b []byte, term api.Term, now api.Instant, check Check, count int) []byte {
+func SealEntry(b []byte, term api.Term, now api.Instant, floor api.Token, check Check, count int) []byte {
 	h := append(b[:0], entryMagic, api.FormatNumber)
 	h = binary.LittleEndian.AppendUint64(h, uint64(term))
 	h = binary.LittleEndian.AppendUint64(h, uint64(now))
+	h = binary.LittleEndian.AppendUint64(h, uint64(floor))
 	h = binary.LittleEndian.AppendUint64(h, uint64(check.Index))
 	h = binary.LittleEndian.AppendUint64(h, check.Hash)
 	binary.LittleEndian.AppendUint32(h, uint32(count))
@@ -78,10 +82,11 @@ func DecodeEntry(b []byte, e *Entry) error {
 	h := codec.Coder[[]byte]{In: body[2:entryHeaderSize], Reads: true}
 	codec.Fixed(&h, &e.Term)
 	codec.Fixed(&h, &e.Now)
+	codec.Fixed(&h, &e.Floor)
 	codec.Fixed(&h, &e.Check.Index)
 	codec.Fixed(&h, &e.Check.Hash)
 	count := int(binary.LittleEndian.Uint32(h.In))
-	if count > CommandsMax || e.Now < 0 {
+	if count > CommandsMax || e.Now < 0 || e.Floor > api.FloorLimit {
 		return api.ErrCorrupt
 	}
 	e.raw = body[entryHeaderSize:]

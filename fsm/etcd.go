@@ -47,10 +47,7 @@ func (s *State) renewLeases(c *api.Command) {
 type etcdLocks State
 
 // Next draws from the token counter, which revisions share.
-func (p *etcdLocks) Next() keyspace.Revision {
-	p.lastToken++
-	return p.Latest()
-}
+func (p *etcdLocks) Next() keyspace.Revision { return keyspace.Revision((*State)(p).nextToken()) }
 
 func (p *etcdLocks) Latest() keyspace.Revision { return keyspace.Revision((*State)(p).LastToken()) }
 

@@ -64,9 +64,7 @@ func (s *State) newToken(of api.SessionID, name string) api.Token {
 	n := s.numbering
 	switch {
 	case n == nil:
-		//fault:repeated-token skip
-		s.lastToken++ // I3: tokens never repeat and always increase
-		return s.lastToken
+		return s.nextToken()
 	case of == n.others:
 		return 0
 	}

@@ -134,6 +134,10 @@ func (m *model) apply(term api.Term, e *Entry) []api.Outcome {
 	if e.Term == term {
 		m.now = max(m.now, e.Now)
 	}
+	m.lastToken = max(m.lastToken, e.Floor)
+	m.lastGrant = max(m.lastGrant, api.GrantID(e.Floor/8))
+	m.lastWaiter = max(m.lastWaiter, api.WaiterID(e.Floor/8))
+	m.lastSession = max(m.lastSession, api.SessionID(e.Floor/64))
 	for i := range e.Commands {
 		if c := &e.Commands[i]; c.Op != api.OpOpen && m.refusal(c) == 0 {
 			m.renew(m.sessions[c.Session])

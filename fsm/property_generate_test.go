@@ -65,6 +65,9 @@ func (h *harness) randomEntry() *Entry {
 	default:
 		e.Term = h.term
 	}
+	if h.flooring && rare(t, "floor", 5) { // it can be above or below the counter
+		e.Floor = h.model.lastToken - 50 + api.Token(pick(t, "floor by", 200))
+	}
 	if h.guarding {
 		h.randomMirror(e)
 	}
@@ -77,6 +80,12 @@ func (h *harness) randomEntry() *Entry {
 		}
 	}
 	return e
+}
+
+// randomTurn returns a recent turn, or one of the next two.
+func (h *harness) randomTurn() api.WaiterID {
+	next := h.model.lastWaiter + 2
+	return next - api.WaiterID(pick(h.t, "turn", int(min(next, 50))))
 }
 
 // randomMirror adds commands about guarded names: mostly what a mirror would report for the current
@@ -92,7 +101,7 @@ func (h *harness) randomMirror(e *Entry) {
 	}
 	for range pick(t, "confirmations", 4) {
 		c := api.Command{
-			Op: api.OpConfirm, Nonce: api.Nonce{Hi: 11}, Turn: 1 + api.WaiterID(pick(t, "turn", int(h.model.lastWaiter)+2)),
+			Op: api.OpConfirm, Nonce: api.Nonce{Hi: 11}, Turn: h.randomTurn(),
 		}
 		c.Specs = []api.LockSpec{{Name: h.nest(choose(t, "name", "a", "b", "ab"))}}
 		if queue := h.model.queue(c.Specs[0].Name); len(queue) > 0 && !rare(t, "other turn", 4) {
@@ -298,7 +307,8 @@ func (h *harness) randomForeign(c *api.Command) {
 	if rare(t, "force", 8) {
 		c.Op, c.Specs = api.OpForce, []api.LockSpec{{Name: h.nest(choose(t, "name", "a", "b", "ab", "p"))}}
 		if rare(t, "one session", 3) {
-			c.For = api.SessionID(pick(t, "whose", int(h.s.lastSession)+2))
+			next := h.s.lastSession + 1
+			c.For = next - api.SessionID(pick(t, "whose", int(min(next, 20))+1))
 		}
 		if g := h.s.firstHold(c.Specs[0].Name); g != nil && rare(t, "one token", 2) {
 			c.Token = g.token + api.Token(choose(t, "of another hold", 0, 0, 1))

@@ -54,6 +54,7 @@ type harness struct {
 	savedViews    []savedView
 	follower      *follower
 	disconnecting bool // nodes report disconnects
+	flooring      bool // entries have floors
 	guarding      bool // there are guarded names
 	nesting       bool // there are prefix locks, and names below them
 }
@@ -77,6 +78,7 @@ func newHarnessOf(t *rapid.T, newState func() *State) *harness {
 	h.guarding = !s.externalStore && rare(t, "guarding", 2)
 	h.nesting = !s.externalStore && rare(t, "nesting", 2)
 	h.disconnecting = !s.externalStore && rare(t, "disconnecting", 2)
+	h.flooring = !s.externalStore && rare(t, "flooring", 4)
 	h.s.Watch(true) // but not the replica: watching must not change the state
 	for i := range 1 + pick(t, "senders", 5) {
 		h.senders = append(h.senders, &sender{nonce: api.Nonce{Lo: uint64(i + 1)}, next: 1, mark: 1})

@@ -16,7 +16,7 @@ import (
 func (s *State) supersede(c *api.Command) api.Result {
 	//fault:verdict-not-recorded skip
 	s.recovery.addClusters(0, c.PastOrZero())
-	s.raiseCounters(c.Floor)
+	s.skipHistory(c.Floor)
 	return api.Result{Status: api.StatusOK}
 }
 

@@ -173,6 +173,7 @@ func codeContent(x *codec.Coder[[]byte], c *content) {
 	codec.Number(x, &c.lastWaiter)
 	codec.Number(x, &c.lastToken)
 	x.Check(c.lastToken <= math.MaxInt64)
+	x.Flag(&c.issued)
 	codec.Fixed(x, &c.chain)
 	for i := range c.recent {
 		codec.Number(x, &c.recent[i].Index)

@@ -84,6 +84,7 @@ type content struct {
 	lastGrant   api.GrantID
 	lastWaiter  api.WaiterID
 	lastToken   api.Token
+	issued      bool  // see HasIssuedTokens
 	gaps        []Gap // replaced, never modified
 	// reservedUntil is the time up to which blocks have used the rate of tokens: see reserveTokens.
 	reservedUntil api.Instant

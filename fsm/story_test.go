@@ -143,6 +143,11 @@ func (r *storyRunner) run(t testing.TB, d *datadriven.TestData) string {
 		for _, o := range all {
 			printOutcome(&b, r.s, nil, &o)
 		}
+	case "gaps":
+		for _, gap := range r.s.Gaps() {
+			fmt.Fprintln(&b, token(gap.From), "to", token(gap.To))
+		}
+		fmt.Fprintln(&b, "has issued tokens:", r.s.HasIssuedTokens())
 	case "deadline":
 		if at, ok := r.s.NextDeadline(); ok {
 			fmt.Fprintln(&b, instant(at))
@@ -266,7 +271,7 @@ func encodeEntry(e *Entry) []byte {
 	for i := range e.Commands {
 		b = api.AppendCommand(b, &e.Commands[i])
 	}
-	return SealEntry(b, e.Term, e.Now, e.Check, len(e.Commands))
+	return SealEntry(b, e.Term, e.Now, e.Floor, e.Check, len(e.Commands))
 }
 
 // dropEmptySpecs makes a decoded entry comparable with the one that was encoded.

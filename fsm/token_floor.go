@@ -7,12 +7,14 @@ import (
 	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
-// A fenced resource remembers tokens for longer than any cluster lives. So each leader's takeover
-// carries a floor that is derived from the wall clock, and the counters of tokens and IDs are
-// raised to it. The floor rises faster than they can. A cluster that starts on empty disks, or on
-// old copies of its disks, therefore continues above everything that it has forgotten.
+// A fenced resource remembers tokens for longer than any cluster lives. So the leader's entries
+// carry a floor that is derived from the wall clock, and the counters of tokens and IDs are raised
+// to it. The floor rises faster than they can. A cluster that starts on empty disks, or on old
+// copies of its disks, therefore continues above everything that it has forgotten. And an older
+// cluster passes the tokens of one that was formed by mistake and has gone.
 //
 // A floor never lowers a counter, so a cluster that keeps its disks does not depend on the clock.
+// For the same reason a floor that is too high cannot be taken back: see FloorOf.
 
 // tokenStart is the token counter of a new state.
 const tokenStart api.Token = 1 << 48
@@ -49,24 +51,75 @@ func FloorAt(now api.WallTime) api.Token {
 	return floor
 }
 
-// A Gap is a jump of the token counter. A token or an etcd revision between From and To is from a
-// history that was lost.
+// FloorOf returns the floor by the lower median of the plausible clocks, one for each node. It is 0
+// if none is plausible, or if there are fewer clocks than a quorum of that many voters.
+//
+// With three or more, one wrong clock has no effect. With two, one that is ahead has none, and one
+// that is behind only holds the floor back until there is a third. A single clock is trusted.
+func FloorOf(clocks []api.WallTime, voters int) api.Token {
+	var floors []api.Token
+	for _, clock := range clocks {
+		if floor := FloorAt(clock); floor > 0 {
+			floors = append(floors, floor)
+		}
+	}
+	//fault:floor-without-quorum false
+	if len(clocks) <= voters/2 {
+		return 0
+	}
+	if len(floors) == 0 {
+		return 0
+	}
+	//fault:median-of-unsorted-clocks skip
+	slices.Sort(floors)
+	return floors[(len(floors)-1)/2]
+}
+
+// A Gap is a jump of the token counter at which the cluster took over from another history. A token
+// or an etcd revision between From and To is from that history.
 type Gap struct{ From, To api.Token }
 
 // Gaps returns the first gap and the latest ones, in order. The caller must not modify the slice.
 func (c *content) Gaps() []Gap { return c.gaps }
 
-// HasIssuedTokens reports whether anything but gaps has moved the token counter. It can be wrongly
-// true once gaps have been forgotten.
-func (c *content) HasIssuedTokens() bool {
-	last := tokenStart
-	for _, gap := range c.gaps {
-		if gap.From != last {
-			return true
-		}
-		last = gap.To
+// HasIssuedTokens reports whether the state has ever issued a token or an etcd revision.
+func (c *content) HasIssuedTokens() bool { return c.issued }
+
+// SuccessorFloor returns a floor that takes another cluster past all tokens and IDs of this state.
+func (c *content) SuccessorFloor() api.Token {
+	return max(c.lastToken, api.Token(c.lastSession)*tokensPerSession,
+		api.Token(c.lastGrant)*tokensPerGrant, api.Token(c.lastWaiter)*tokensPerGrant)
+}
+
+// nextToken issues a token.
+func (s *State) nextToken() api.Token {
+	s.issued = true
+	//fault:repeated-token skip
+	s.lastToken++ // I3: tokens never repeat and always increase
+	return s.lastToken
+}
+
+// followFloor applies an entry's floor. What it skips was not lost, and a gap for every second
+// would soon evict those that matter. Only a state's first floor passes earlier clusters.
+func (s *State) followFloor(floor api.Token) {
+	if len(s.gaps) == 0 {
+		s.skipHistory(floor)
+		return
 	}
-	return c.lastToken != last
+	s.raiseCounters(floor)
+}
+
+// skipHistory raises the counters past a history that might have been lost, and records the gap.
+func (s *State) skipHistory(floor api.Token) {
+	gap := Gap{From: s.lastToken}
+	s.raiseCounters(floor)
+	if gap.To = s.lastToken; gap.To == gap.From {
+		return
+	}
+	s.gaps = append(slices.Clone(s.gaps), gap)
+	if len(s.gaps) > gapsMax {
+		s.gaps = slices.Delete(s.gaps, 1, 2) // the first one covers all earlier clusters
+	}
 }
 
 // raiseCounters makes all later tokens and IDs higher than those of any cluster that has stayed
@@ -77,15 +130,8 @@ func (s *State) raiseCounters(floor api.Token) {
 	//fault:floor-spares-grants skip
 	s.lastGrant = max(s.lastGrant, api.GrantID(floor/tokensPerGrant))
 	s.lastWaiter = max(s.lastWaiter, api.WaiterID(floor/tokensPerGrant))
-	//fault:floor-ignored true
-	if floor <= s.lastToken {
-		return
-	}
-	s.gaps = append(slices.Clone(s.gaps), Gap{From: s.lastToken, To: floor})
-	if len(s.gaps) > gapsMax {
-		s.gaps = slices.Delete(s.gaps, 1, 2) // the first one covers all earlier clusters
-	}
-	s.lastToken = floor
+	//fault:floor-ignored skip
+	s.lastToken = max(s.lastToken, floor)
 }
 
 func codeGaps(x *codec.Coder[[]byte], gaps *[]Gap) {

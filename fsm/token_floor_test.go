@@ -7,11 +7,15 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/orders"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-func floorIn(year int) api.Token {
-	return FloorAt(api.WallTime(time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano()))
+func startOf(year int) api.WallTime {
+	return api.WallTime(time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano())
 }
+
+func floorIn(year int) api.Token { return FloorAt(startOf(year)) }
 
 func takeOver(s *State, floor api.Token) {
 	takeover := api.Command{Op: api.OpTakeover, Nonce: api.Nonce{Lo: 1}, Floor: floor}
@@ -85,6 +89,87 @@ func TestFloorIssuesNoTokens(t *testing.T) {
 	used := s.HasIssuedTokens()
 	takeOver(s, floorIn(2033))
 	wantPrinted(t, "false true true", unused, used, s.HasIssuedTokens())
+}
+
+// Gaps are forgotten, but whether a token was issued is not.
+func TestIssuedOutlastsGaps(t *testing.T) {
+	s := New()
+	for i := range api.Token(2 * gapsMax) {
+		takeOver(s, floorMin+100*i)
+	}
+	unused := restored(t, s).HasIssuedTokens()
+	play(t, s, openSession(t, s)+"#1 keyspace then put:key")
+	wantPrinted(t, "false true", unused, restored(t, s).HasIssuedTokens())
+}
+
+// Without an election, a cluster's tokens pass a younger cluster's, and no gap is evicted.
+//
+//fault:floor-only-at-takeover
+func TestFloorPassesStrayCluster(t *testing.T) {
+	s, stray := New(), New()
+	takeOver(s, floorIn(2030))
+	takeOver(s, floorIn(2031))
+	takeOver(stray, floorIn(2032))
+	seen := play(t, stray, openSession(t, stray)+"#1 acquire x").Token
+	for i := range api.Token(2 * gapsMax) {
+		s.Apply(s.Applied()+1, 1, &Entry{Floor: floorIn(2033) + i})
+	}
+	token := play(t, s, openSession(t, s)+"#1 acquire x").Token
+	wantPrinted(t, "true 2", token > seen, len(s.Gaps()))
+}
+
+func TestSuccessorFloorPassesIDs(t *testing.T) {
+	for name, counter := range map[string]func(*State) *uint64{
+		"tokens":   func(s *State) *uint64 { return (*uint64)(&s.lastToken) },
+		"sessions": func(s *State) *uint64 { return (*uint64)(&s.lastSession) },
+		"grants":   func(s *State) *uint64 { return (*uint64)(&s.lastGrant) },
+		"waiters":  func(s *State) *uint64 { return (*uint64)(&s.lastWaiter) },
+	} {
+		old, next := New(), New()
+		takeOver(old, floorIn(2031))
+		*counter(old) += 1000
+		takeOver(next, old.SuccessorFloor())
+		if got, want := *counter(next), *counter(old); got != want {
+			t.Errorf("%s continue after %d, want %d", name, got, want)
+		}
+	}
+}
+
+//fault:median-of-unsorted-clocks
+//fault:floor-without-quorum
+func TestFloorOfClocks(t *testing.T) {
+	for name, c := range map[string]struct {
+		years        []int
+		voters, want int
+	}{
+		"no clock":                  {nil, 0, 1970},
+		"one is trusted":            {[]int{2050}, 1, 2050},
+		"one of two is ahead":       {[]int{2031, 2050}, 1, 2031},
+		"one of two is behind":      {[]int{2027, 2031}, 3, 2027},
+		"one of two was never set":  {[]int{1970, 2031}, 3, 2031},
+		"one of three is ahead":     {[]int{2031, 2031, 2050}, 3, 2031},
+		"one of three is behind":    {[]int{2027, 2031, 2031}, 1, 2031},
+		"two of four are ahead":     {[]int{2031, 2031, 2050, 2051}, 3, 2031},
+		"none is plausible":         {[]int{1970, 2060}, 1, 1970},
+		"one is no quorum of three": {[]int{2050}, 3, 1970},
+		"two are no quorum of four": {[]int{2050, 2050}, 4, 1970},
+	} {
+		for _, years := range orders.Of(c.years...) {
+			var clocks []api.WallTime
+			for _, year := range years {
+				clocks = append(clocks, startOf(year))
+			}
+			if got := FloorOf(clocks, c.voters); got != floorIn(c.want) {
+				t.Errorf("%s: the floor of %v is %v, want %v", name, years, got, floorIn(c.want))
+			}
+		}
+	}
+}
+
+func TestEntryFloorIsBounded(t *testing.T) {
+	var e Entry
+	require.NoError(t, DecodeEntry(encodeEntry(&Entry{Floor: api.FloorLimit}), &e))
+	require.ErrorIs(t, DecodeEntry(encodeEntry(&Entry{Floor: api.FloorLimit + 1}), &e), api.ErrCorrupt)
 }
 
 func TestFloorAfterBackup(t *testing.T) {

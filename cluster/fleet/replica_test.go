@@ -162,7 +162,6 @@ func TestUnlistedClusterReachesNewcomer(t *testing.T) {
 // expired, and then only higher tokens.
 //
 //fault:loser-leases-ignored
-//fault:successor-repeats-ids
 func TestTwoClustersMeet(t *testing.T) {
 	f := newTestFleet(t, func(c *Config) { c.Client.TTL = 5 * time.Second })
 	other := &testFleet{t: t, config: f.config, started: 10}

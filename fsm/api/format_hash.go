@@ -2,4 +2,4 @@
 
 package api
 
-const formatHash = 0xa8661d
+const formatHash = 0xf20061

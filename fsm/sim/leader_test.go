@@ -121,7 +121,7 @@ func (l *leader) seal(stamp api.Instant, commands ...api.Command) []byte {
 	for i := range commands {
 		b = api.AppendCommand(b, &commands[i])
 	}
-	return fsm.SealEntry(b, l.term, stamp, l.node.state.Chain(), len(commands))
+	return fsm.SealEntry(b, l.term, stamp, 0, l.node.state.Chain(), len(commands))
 }
 
 // append commits an entry. It sometimes skips an index, since a Raft log also has entries that are

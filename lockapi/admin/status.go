@@ -16,8 +16,8 @@ type Status struct {
 	Level        api.Level    `json:"level"`
 	Nodes        []NodeStatus `json:"nodes"`
 
-	// Predecessors lists the clusters that this one has replaced by restoring their backups, newest
-	// first. Their clients can continue here.
+	// Predecessors lists the clusters that this one has replaced, from a backup or in a fleet,
+	// newest first. Their clients can continue here.
 	Predecessors []string `json:"predecessors,omitempty"`
 	// AwaitsBackup reports that the cluster replaces a lost one, and grants nothing until its
 	// backup is restored.
@@ -91,6 +91,8 @@ type NodeHealth struct {
 	DiskLow   bool      `json:"disk_low"`          // full or nearly full, so the node avoids leadership
 	Waiting   string    `json:"waiting,omitempty"` // as in Status
 	Condition Condition `json:"condition"`
+	// WallClock is the member's wall clock at the end of the poll, or 0 if that is unknown.
+	WallClock api.WallTime `json:"-"`
 	// Links has a voter's links to the other voters that respond to it, by ID.
 	Links map[string]Link `json:"links,omitempty"`
 	// Commits is for the dashboard, if the node has led within the last minutes: a step of machine

@@ -174,7 +174,7 @@ func (r *replica) append(calls []*call) error {
 		r.own.Commands = calls[0].decoded[:]
 	}
 	r.own.Term, r.own.Now = fixedTerm, machineTime() // the clock is read last
-	b = fsm.SealEntry(b, fixedTerm, r.own.Now, r.state.Chain(), len(calls))
+	b = fsm.SealEntry(b, fixedTerm, r.own.Now, 0, r.state.Chain(), len(calls))
 	r.body = b
 	if r.at+recordSize(len(b)) > r.log.end() {
 		if err := r.replaceLog(); err != nil {

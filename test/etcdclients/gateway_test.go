@@ -40,7 +40,7 @@ func gatewayPaths(p *probe) {
 
 func gatewayErrors(p *probe) {
 	p.post("/v3/kv/range", `{}`)
-	p.post("/v3/kv/range", fmt.Sprintf(`{"key":%q,"revision":%d}`, p.b64("a"), p.base+1_000_000))
+	p.post("/v3/kv/range", fmt.Sprintf(`{"key":%q,"revision":%d}`, p.b64("a"), p.base+farAhead))
 	p.post("/v3/lease/revoke", `{"ID":7900}`)
 	p.lease(60)
 	p.post("/v3/lease/grant", fmt.Sprintf(`{"TTL":60,"ID":%d}`, p.leases[0]))

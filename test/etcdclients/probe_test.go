@@ -71,6 +71,16 @@ func (p *probe) begin(when phase) {
 	p.base = r.Header.Revision
 }
 
+// jumped reports whether the result has revisions, and the token floor has risen since begin.
+func (p *probe) jumped() bool {
+	if !slices.ContainsFunc(p.said, revisions.MatchString) {
+		return false
+	}
+	r, err := p.Range(p.ctx, &pb.RangeRequest{Key: p.k("")})
+	p.check(err)
+	return r.Header.Revision-p.base > 1_000_000
+}
+
 // end removes the trial's leftovers.
 func (p *probe) end(when phase) {
 	if when == alone {
@@ -98,6 +108,9 @@ func (p *probe) say(what ...any) {
 	}
 	p.said = append(p.said, strings.Join(words, " "))
 }
+
+// farAhead is more revisions than the token floor skips in a day.
+const farAhead = 1 << 40
 
 // A revision is printed as its rank within the result, where r0 is the revision at the start of the
 // trial. This hides gaps between revisions.

@@ -115,7 +115,7 @@ func rangeRevisions(p *probe) {
 	now := p.put("b")
 	p.put("c")
 	p.all(&pb.RangeRequest{Revision: now})
-	p.all(&pb.RangeRequest{Revision: now + 1000})
+	p.all(&pb.RangeRequest{Revision: now + farAhead})
 }
 
 // compact records the result, and whether the history was compacted.

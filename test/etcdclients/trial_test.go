@@ -97,13 +97,26 @@ func (a *asking) run(t *testing.T, when phase, who func() *launcher.Node) {
 			if when == withKills {
 				others = a.Nodes.Addresses()
 			}
-			p := newProbe(t, a.Cluster, who(), fmt.Sprintf("t%d/", i), others...)
-			p.begin(when)
-			defer p.end(when)
-			this.run(p)
-			a.mu.Lock()
-			defer a.mu.Unlock()
-			a.found[this.name] = p.answer()
+			// Once a second, the token floor moves lockd's revision even for a read, which changes
+			// the ranks. A trial that is repeated right away has that second to itself.
+			for attempt, again := 1, true; again; attempt++ {
+				p := newProbe(t, a.Cluster, who(), fmt.Sprintf("t%d.%d/", i, attempt), others...)
+				again = a.attempt(this, p) && attempt < attemptsMax
+			}
 		})
 	}
+}
+
+const attemptsMax = 5
+
+// attempt runs a trial once, and reports whether the floor might have changed its result.
+func (a *asking) attempt(this trial, p *probe) (disturbed bool) {
+	p.begin(this.when)
+	defer p.end(this.when)
+	this.run(p)
+	disturbed = this.when == inOrder && p.jumped()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.found[this.name] = p.answer()
+	return disturbed
 }

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -65,11 +66,12 @@ func TestWaiterAfterAllDisksAreLost(t *testing.T) {
 func TestWatchBeforeItsGap(t *testing.T) {
 	t.Parallel()
 	node, ctx := startNodes(t, 2)[0], contextOf(t)
-	lost := int64(serving.NodeOf(node).KeyspaceRevision()) + 2
-	watch := dial(t, node).Watch(ctx, "key", clientv3.WithRev(lost), clientv3.WithCreatedNotify())
+	lost := serving.NodeOf(node).KeyspaceRevision() + 1<<40 // the floor takes a day to get there
+	watch := dial(t, node).Watch(ctx, "key", clientv3.WithRev(int64(lost)), clientv3.WithCreatedNotify())
 	<-watch
-	transfer := admin.MemberChange{Action: admin.TransferLeadership} // a takeover raises the floor
-	require.NoError(t, admin.Of(node).ChangeMembers(ctx, transfer, func(string) {}))
+	restore := admin.Restore{NoBackup: true, ClientsStopped: true, MinToken: api.Token(lost) + 1}
+	_, err := admin.Of(node).RestoreSnapshot(ctx, nil, restore)
+	require.NoError(t, err)
 	if r := <-watch; !errors.Is(r.Err(), rpctypes.ErrCompacted) {
 		t.Errorf("the watch gets %+v", r)
 	}

@@ -41,7 +41,7 @@ func Checks() []Check {
 		{"policy", Warning, "nodes have different access policies", ofCluster(policiesDiffer), accessDenied},
 		{"lag", Warning, "a node lags behind the leader", ofNodes(lagging), nil},
 		{"clock", Warning, "a node's clock drifts from this machine's", nil, clockDrift},
-		{"token-floor", Warning, "tokens could repeat if all disks were lost", ofNodes(floorTooLow), nil},
+		{"token-floor", Warning, "a wall clock is wrong, or tokens are ahead of the clock", wrongClocks, nil},
 		{"open-files", Warning, "a low open file limit restricts a node's clients", ofNodes(fewDescriptors), nil},
 		{"version", Warning, "an upgrade is unfinished", ofCluster(unfinishedUpgrade), nil},
 		{"deadlock", Advice, "an acquire was rejected as a deadlock within the last day", deadlocks, nil},
@@ -124,11 +124,6 @@ func expiringCertificate(_ *Survey, m *Member) (problem, remedy string) {
 
 func invalidFile(_ *Survey, m *Member) (problem, remedy string) {
 	return m.Health.Condition.Files, "fix this before the node restarts"
-}
-
-func floorTooLow(_ *Survey, m *Member) (problem, remedy string) {
-	return m.Health.Condition.Floor,
-		"check the node's clock; if it is right, save a backup now, and restore it after a loss (lockd snapshot --help)"
 }
 
 func nodesDown(s *Survey) (problem, remedy string) {

@@ -4,7 +4,7 @@
 //
 // Directives:
 //
-//	entry [after=D | at=D] [term=N] [stamp=N] [terse | quiet]
+//	entry [after=D | at=D] [term=N] [stamp=N] [floor=TOKEN] [terse | quiet]
 //	    applies one entry, with a command per line, and prints the outcomes and
 //	    then the whole state. Its timestamp is machine time, or D later, or D.
 //	    term is the term of this and later entries in the log; stamp is the term of
@@ -26,6 +26,8 @@
 //	    prints the session's unacknowledged events.
 //	deadline
 //	    prints when the next entry is due.
+//	gaps
+//	    prints the gaps of the token counter, and whether a token has been issued.
 //
 // Commands:
 //
@@ -124,6 +126,8 @@ func Entry(
 			term = api.Term(Number(t, value, ""))
 		case "stamp":
 			e.Term = api.Term(Number(t, value, ""))
+		case "floor":
+			e.Floor = api.Token(1<<48 + Number(t, value, "t"))
 		case "terse", "quiet":
 			print = arg.Key
 		default:

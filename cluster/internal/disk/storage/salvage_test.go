@@ -41,7 +41,7 @@ func TestSalvage(t *testing.T) {
 			s := writtenStorage(t, dir)
 			entries := testLogs(c.first, c.last)
 			for _, e := range entries {
-				e.Data = fsm.SealEntry(fsm.AppendEntryHeader(nil), 1, 0, fsm.Check{}, 0)
+				e.Data = fsm.SealEntry(fsm.AppendEntryHeader(nil), 1, 0, 0, fsm.Check{}, 0)
 				if e.Index == c.corrupt {
 					e.Data = e.Data[:1]
 				}

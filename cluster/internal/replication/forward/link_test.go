@@ -58,7 +58,7 @@ func appliedUpTo(index uint64) *machine.Machine {
 
 // applyEmpty applies an entry without commands, which carries the leader's check of an earlier one.
 func applyEmpty(m *machine.Machine, index uint64, check fsm.Check) {
-	m.Apply(&raft.Log{Index: index, Term: 1, Data: fsm.SealEntry(fsm.AppendEntryHeader(nil), 1, 0, check, 0)})
+	m.Apply(&raft.Log{Index: index, Term: 1, Data: fsm.SealEntry(fsm.AppendEntryHeader(nil), 1, 0, 0, check, 0)})
 }
 
 func newTestLeader(heartbeatTimeout time.Duration) *testLeader {

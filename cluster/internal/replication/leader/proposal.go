@@ -22,6 +22,9 @@ const (
 	// leads and nothing is being written. Beyond that it will refuse them forever (raft#696), so
 	// the node stops. A failed leadership transfer takes two.
 	refusedMax = 10
+	// floorInterval is the age at which the token floor is renewed, by the next entry that is
+	// proposed anyway.
+	floorInterval = time.Second
 )
 
 // A proposal is an entry that has been submitted to Raft.
@@ -68,6 +71,10 @@ func (p *Proposer) propose() {
 		p.sizes = [2]int{p.sizes[1], len(e.items)}
 	}
 	e.at = p.Now()
+	//fault:floor-not-renewed false
+	if e.at-p.floorAt > floorInterval {
+		p.floor, p.floorAt = p.Floor(), e.at
+	}
 	p.progress.begin()
 	wait := p.Propose(p.seal(e))
 	p.inFlight = append(p.inFlight, e)
@@ -81,7 +88,7 @@ func (p *Proposer) propose() {
 func (p *Proposer) seal(e *proposal) []byte {
 	p.clockMu.Lock()
 	defer p.clockMu.Unlock()
-	return fsm.SealEntry(e.raw, p.term, p.clock.stamp(p.Now()), p.last.Chain, len(e.items))
+	return fsm.SealEntry(e.raw, p.term, p.clock.stamp(p.Now()), p.floor, p.last.Chain, len(e.items))
 }
 
 // await waits until the oldest entry completes or there may be another to propose. wait is the

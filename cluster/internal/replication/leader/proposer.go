@@ -61,6 +61,8 @@ type Proposer struct {
 	arrived        batch           // commands taken from the inbox for the next entry
 	queues         queues          // commands that exceeded an entry's size or step budget
 	lastSweep      time.Duration   // when an entry was last proposed only to process expiries
+	floor          api.Token       // for each entry
+	floorAt        time.Duration   // when Floor returned it
 	sessionOrigins map[api.SessionID]origin
 }
 
@@ -91,7 +93,8 @@ type Options struct {
 	// Suspended reports whether machine time must stop, so that no lock expires and passes to
 	// a waiter. Forming must then be true too. Nil means never.
 	Suspended func() bool
-	// Floor returns the token floor for a takeover, or 0 if there is none. Nil means always 0.
+	// Floor returns the token floor, or 0 if there is none. Only the proposing goroutine calls it:
+	// for the takeover, and then at most once per floorInterval. Nil means always 0.
 	Floor func() api.Token
 	// InboxBytes limits the bytes of commands in the inbox. The default is 64 MiB.
 	InboxBytes int
@@ -158,7 +161,8 @@ func (p *Proposer) run() error {
 // time. The monotonic clock is read, and entries are stamped, only after that. The takeover entry
 // carries no term, so it does not advance machine time, whichever leader commits it (T3).
 func (p *Proposer) takeover() error {
-	command := api.Command{Op: api.OpTakeover, Nonce: backend.NewNonce(), Floor: p.Floor()}
+	p.floor, p.floorAt = p.Floor(), p.Now()
+	command := api.Command{Op: api.OpTakeover, Nonce: backend.NewNonce(), Floor: p.floor}
 	p.progress.begin()
 	done, err := p.commitTakeover(&command)
 	if err != nil {
@@ -184,7 +188,7 @@ func (p *Proposer) takeover() error {
 
 func (p *Proposer) commitTakeover(command *api.Command) (machine.Applied, error) {
 	body := api.AppendCommand(fsm.AppendEntryHeader(nil), command)
-	seal := func() []byte { return fsm.SealEntry(body, 0, 0, fsm.Check{}, 1) }
+	seal := func() []byte { return fsm.SealEntry(body, 0, 0, 0, fsm.Check{}, 1) }
 	done, err := p.Propose(seal())()
 	if err != nil {
 		return p.retryRefused(err, seal)

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/assert"
 )
 
 // A takeover takes a while to commit. It is preceded in the log by entries that the previous leader
@@ -29,7 +31,7 @@ func TestNothingCountsBeforeTakeover(t *testing.T) {
 			r.mu.Lock()
 			r.term = 2
 			r.mu.Unlock()
-			if _, err := r.commitEntry(fsm.SealEntry(fsm.AppendEntryHeader(nil), 2, theirs, fsm.Check{}, 0)); err != nil {
+			if _, err := r.commitEntry(fsm.SealEntry(fsm.AppendEntryHeader(nil), 2, theirs, 0, fsm.Check{}, 0)); err != nil {
 				return err
 			}
 			r.mu.Lock()
@@ -68,7 +70,7 @@ func TestTakeoverContinuesTheClock(t *testing.T) {
 				r := newTestProposer(t, clustertest.Clock())
 				r.heard, r.term = Reading{Term: c.of, Time: heard}, 2
 				r.machine.SetProposing(true)
-				if _, err := r.commitEntry(fsm.SealEntry(fsm.AppendEntryHeader(nil), 2, last, fsm.Check{}, 0)); err != nil {
+				if _, err := r.commitEntry(fsm.SealEntry(fsm.AppendEntryHeader(nil), 2, last, 0, fsm.Check{}, 0)); err != nil {
 					t.Fatal(err)
 				}
 				r.term = 3
@@ -82,4 +84,33 @@ func TestTakeoverContinuesTheClock(t *testing.T) {
 			})
 		})
 	}
+}
+
+// An idle leader neither reads the clocks nor writes. A busy one reads them once a second, and the
+// first entry after a pause already has the new floor.
+//
+//fault:floor-not-renewed
+func TestFloorIsRenewedByEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, calls := newTestProposer(t, clustertest.Clock()), api.Token(0)
+		r.Floor = func() api.Token {
+			calls++
+			return calls
+		}
+		r.start()
+		for i, pause := range []time.Duration{0, time.Second, time.Millisecond, time.Second, time.Hour, 0} {
+			time.Sleep(pause)
+			r.Inbox.putCommand(&api.Command{Op: api.OpRead, Nonce: api.Nonce{Lo: uint64(i + 1)}})
+			synctest.Wait()
+		}
+		assert.ErrorIs(t, r.end(), errDeposed)
+		entries := r.committed()
+		floors := []api.Token{entries[0].Commands[0].Floor}
+		for _, e := range entries[1:] {
+			floors = append(floors, e.Floor)
+		}
+		if want := []api.Token{1, 1, 1, 2, 2, 3, 3}; !slices.Equal(floors, want) || calls != 3 {
+			t.Errorf("the floors are %v after %d calls, want %v after 3", floors, calls, want)
+		}
+	})
 }

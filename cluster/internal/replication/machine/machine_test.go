@@ -60,7 +60,7 @@ func (m *testMachine) run(check fsm.Check, commands ...api.Command) any {
 	}
 	m.index++
 	return m.Apply(&raft.Log{
-		Index: m.index, Term: 1, Data: fsm.SealEntry(body, 1, api.Instant(m.index), check, len(commands)),
+		Index: m.index, Term: 1, Data: fsm.SealEntry(body, 1, api.Instant(m.index), 0, check, len(commands)),
 	})
 }
 
@@ -247,7 +247,8 @@ func TestTermBeforeATakeover(t *testing.T) {
 	apply := func(term uint64, c api.Command) api.Term {
 		m.index++
 		body := api.AppendCommand(fsm.AppendEntryHeader(nil), &c)
-		out, ok := m.Apply(&raft.Log{Index: m.index, Term: term, Data: fsm.SealEntry(body, 0, 0, fsm.Check{}, 1)}).(*Applied)
+		entry := fsm.SealEntry(body, 0, 0, 0, fsm.Check{}, 1)
+		out, ok := m.Apply(&raft.Log{Index: m.index, Term: term, Data: entry}).(*Applied)
 		if !ok {
 			t.Fatal("not applied")
 		}
