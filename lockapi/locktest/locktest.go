@@ -44,8 +44,8 @@ type Service struct {
 	streams map[*stream]struct{} // the open ones
 }
 
-// New returns a service without locks. When the test ends, it heals all partitions and closes its
-// clients.
+// New returns a service without locks. Its tokens are higher than those of earlier tests and runs.
+// When the test ends, it heals all partitions and closes its clients.
 func New(t T) *Service {
 	s := &Service{
 		t: t, machine: mem.New(), began: time.Now(),

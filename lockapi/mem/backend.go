@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/schedule"
 	"github.com/lockd-io/lockd/internal/views/feed"
@@ -30,7 +29,7 @@ type machine struct {
 func newMachine() *machine {
 	start, m := time.Now(), &machine{users: make(map[*Backend]struct{})}
 	m.inner = inner.New(&m.mu, func() time.Duration { return time.Since(start) }, func() { m.apply() })
-	m.inner.State = fsm.New() // no other process shares it, so it supports everything
+	m.inner.State = newState()
 	m.inner.State.Watch(true)
 	return m
 }
@@ -38,6 +37,8 @@ func newMachine() *machine {
 // apply applies an entry with at most one command and delivers its events. mu is held.
 func (m *machine) apply(command ...api.Command) api.Result {
 	response, events := m.inner.Apply(command...)
+	//fault:mem-repeats-tokens skip
+	noteToken(m.inner.State.LastToken())
 	m.changes.Add(m.inner.State.Applied(), m.inner.State.Changes())
 	for i := range events {
 		for b := range m.users {

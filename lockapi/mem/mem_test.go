@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
@@ -162,4 +163,28 @@ func TestSlowReader(t *testing.T) {
 			cancel()
 		}
 	})
+}
+
+// A resource can outlive a state machine, even one in a bubble, whose clock is in 2000.
+//
+//fault:mem-repeats-tokens
+func TestTokensRiseAcrossMachines(t *testing.T) {
+	// The package was initialized after this, by the real clock.
+	last := fsm.FloorAt(api.WallTime(time.Now().Add(-24 * time.Hour).UnixNano()))
+	for range 3 {
+		synctest.Test(t, func(t *testing.T) {
+			b := mem.New()
+			defer b.Close()
+			opened, err := b.Do(t.Context(), api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Second})
+			require.NoError(t, err)
+			granted, err := b.Do(t.Context(), api.Command{
+				Op: api.OpAcquire, Session: opened.Session, Seq: 1, Mark: 1,
+				Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
+			})
+			if err != nil || granted.Token <= last {
+				t.Errorf("got token %v, %v; want one above %v", granted.Token, err, last)
+			}
+			last = granted.Token
+		})
+	}
 }

@@ -1,9 +1,11 @@
 package resp
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -100,8 +102,8 @@ func TestRoundReplies(t *testing.T) {
 				read("get")), `+OK -ERR -ERR "a" "c"`},
 		{"several keys", join("SET k 1", "MSET k 2 l 3", "INCR l", "RENAME l m", "MGET k l m", "DEL k l m"),
 			`+OK +OK :4 +OK *["2" null "4"] :2`},
-		{"a token", join("SET k a", "SET k b", "LOCKD.FENCE k b", "SET k c", "LOCKD.FENCE k b"),
-			`+OK +OK "281474976710658" +OK null`},
+		{"a token", join("SET k a", "LOCKD.FENCE k a", "SET k b", "LOCKD.FENCE k b", "SET k c", "LOCKD.FENCE k b"),
+			`+OK t1 +OK t2 +OK null`},
 		{"a list of keys", join("SET k a", "SET k2 b", "MSET k c k3 d",
 			"EVAL \"redis.call('set', KEYS[1], 'x') return #redis.call('keys', 'k*')\" 1 k"), `+OK +OK +OK :3`},
 	} {
@@ -112,11 +114,21 @@ func TestRoundReplies(t *testing.T) {
 					replies[i] = strings.SplitN(got, " ", 2)[0]
 				}
 			}
-			if got := strings.Join(replies, " "); got != c.want {
+			if got := countTokens(strings.Join(replies, " ")); got != c.want {
 				t.Errorf("%s\nnot %s", got, c.want)
 			}
 		})
 	}
+}
+
+// countTokens replaces the first token in replies with t1, the next higher number with t2, and so on.
+func countTokens(replies string) string {
+	var first int64
+	return regexp.MustCompile(`"[0-9]{15,}"`).ReplaceAllStringFunc(replies, func(quoted string) string {
+		token, _ := strconv.ParseInt(strings.Trim(quoted, `"`), 10, 64)
+		first = cmp.Or(first, token)
+		return fmt.Sprint("t", token-first+1)
+	})
 }
 
 func join(lines ...string) string { return strings.Join(lines, "\n") }
