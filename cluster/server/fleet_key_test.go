@@ -129,6 +129,26 @@ func TestFleetClientIsToldTheRemedy(t *testing.T) {
 	require.ErrorIs(t, err, certs.ErrFleetKey)
 }
 
+// A key that was left in the shell turns TLS on, so the error must name it, and not --ca.
+func TestLeftoverFleetKeyIsNamed(t *testing.T) {
+	t.Parallel()
+	at, o := start(t, Config{Node: cluster.Config{ID: "n1"}}).address(), clientOptions(t, fleetOf("a"))
+	named := func(err error) bool {
+		unreached, is := errors.AsType[*remote.UnreachedError](err)
+		return is && strings.Contains(unreached.Diagnosis(), "unset LOCKD_FLEET_KEY")
+	}
+	b, err := remote.Open([]string{at}, o)
+	require.NoError(t, err)
+	defer b.Close()
+	require.Eventually(t, "gRPC's error to name the key", func() bool { return named(b.Diagnose()) })
+	web, err := operator.Open([]string{at}, o)
+	require.NoError(t, err)
+	defer web.Close()
+	if _, err := web.Status(t.Context()); !named(err) {
+		t.Errorf("got %v; want HTTP's error to name the key", err)
+	}
+}
+
 // The cluster key is public, so nothing but a node's certificate may open a stream between nodes.
 func TestPublicClusterKeyAdmitsNoNode(t *testing.T) {
 	t.Parallel()

@@ -53,7 +53,10 @@ func (f Fleet) Load() (certs.Fleet, error) {
 	if given {
 		fleet.OtherKeys = [][]byte{other}
 	}
-	return fleet, fleet.Validate()
+	if err = fleet.Validate(); err != nil && f.KeyFile == "" {
+		err = fmt.Errorf("%w (the key is from %s)", err, FleetKeyVariable)
+	}
+	return fleet, err
 }
 
 // Client returns a client's credentials, or nil if no fleet is given.

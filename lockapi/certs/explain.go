@@ -28,6 +28,9 @@ const (
 	alertBadCertificate = "tls: bad certificate"
 )
 
+// alertNoTLS is the alert of a node without TLS.
+const alertNoTLS = "tls: protocol version not supported"
+
 // alerts maps the peer's TLS alerts, which carry only a code, to advice.
 var alerts = []struct{ alert, advice string }{
 	{"tls: certificate required", "give this side a certificate and its key"},
@@ -35,7 +38,7 @@ var alerts = []struct{ alert, advice string }{
 	{"tls: expired certificate",
 		"this side's certificate has expired, or is not valid yet by the clock of the other side"},
 	{alertBadCertificate, "the other side refuses this side's certificate, and says why in its log"},
-	{"tls: protocol version not supported", "the other side does not use TLS, or not version 1.3"},
+	{alertNoTLS, "the other side does not use TLS, or not version 1.3"},
 }
 
 // explain is Explain without a Fleet.
@@ -81,6 +84,9 @@ func (c *Credentials) Explain(err error) error {
 		return &Problem{ErrFleetKey, "this side uses a fleet key, and the other side has certificate files"}
 	case strings.Contains(err.Error(), alertUnknownCA), strings.Contains(err.Error(), alertBadCertificate):
 		return &Problem{ErrFleetKey, "the other side does not trust this side's key"}
+	case errors.As(err, new(tls.RecordHeaderError)), strings.Contains(err.Error(), alertNoTLS):
+		// This is not ErrFleetKey, because the other side might not be lockd at all.
+		return &Problem{err, "this side uses a fleet key, and the other side does not use TLS 1.3"}
 	case peer != nil:
 		return &Problem{Err: err} // the right fleet, but not a node
 	}

@@ -97,6 +97,9 @@ func (e *UnreachedError) likelyCause() (problem, remedy string) {
 	case some(needsTLS), some(is(dial.ErrClear)):
 		return insecure, "specify the cluster's CA: --ca FILE, ?ca=FILE in a URL, or ca in client.json. " +
 			"For a fleet, set LOCKD_FLEET_KEY or --fleet-key-file instead"
+	case some(func(err error) bool { return strings.Contains(err.Error(), "this side uses a fleet key") }):
+		return insecure, "unless these nodes are a fleet, unset LOCKD_FLEET_KEY and LOCKD_FLEET_KEY_FILE, " +
+			"and omit --fleet-key-file"
 	case some(is(certs.ErrFleetKey)):
 		return insecure, "use the nodes' fleet key and name: LOCKD_FLEET_KEY or --fleet-key-file, " +
 			"and LOCKD_FLEET_NAME or --fleet-name"

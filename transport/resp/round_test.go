@@ -121,7 +121,7 @@ func TestRoundReplies(t *testing.T) {
 	}
 }
 
-// countTokens replaces the first token in replies with t1, the next higher number with t2, and so on.
+// countTokens replaces the first token in replies with t1, the next number with t2, and so on.
 func countTokens(replies string) string {
 	var first int64
 	return regexp.MustCompile(`"[0-9]{15,}"`).ReplaceAllStringFunc(replies, func(quoted string) string {
