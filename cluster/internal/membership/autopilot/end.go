@@ -22,14 +22,14 @@ type ending struct {
 
 // resume continues from what the data directory says.
 func (s *State) resume() {
+	if s.Awaited.Cluster.Known() {
+		s.End(s.Awaited) // first, because a second record of the same end is ignored
+	}
 	if s.Retired.Ended {
 		if s.Resumed || s.Seen.Known() {
 			s.Retired.Quiet = 0 // Awaited has what is left of it
 		}
 		s.End(s.Retired.Ending)
-	}
-	if s.Awaited.Cluster.Known() {
-		s.End(s.Awaited)
 	}
 	s.supersede(s.Retired.Cluster)
 }

@@ -24,6 +24,16 @@ func TestFloorExceedsEveryEndedCluster(t *testing.T) {
 	}
 }
 
+// A replica of an ended cluster starts over, joins the winner, and restarts before the wait ends.
+func TestRestartKeepsTheWait(t *testing.T) {
+	ended := member.Ending{Cluster: oldest, Quiet: time.Minute}
+	s := NewState(Config{
+		Interval: time.Second, MinReplicas: 1,
+		Resumed: true, Retired: member.Retirement{Ending: ended, Ended: true}, Awaited: ended,
+	})
+	require.True(t, s.Suspension().Until == time.Minute, "it would grant under the ended cluster's leases")
+}
+
 // soleVoter returns a world in which one replica grants locks.
 func soleVoter(t *testing.T) (*world, *replica) {
 	w := newWorld(0, "", func(string, ...any) {})

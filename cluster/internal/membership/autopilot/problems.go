@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // A problem is a lasting fault that an operator should repair, even if locks are granted. Its text
@@ -15,7 +16,7 @@ const namedMax = 5
 // OwnProblems returns the problems that keep this replica out of its fleet.
 func (s *State) OwnProblems() (all []string) {
 	own := s.Report()
-	if why := s.ownUnsoundness(); why != "" && s.isLasting(&own) {
+	if why := s.ownUnsoundness(); why != "" && s.isLasting(&own, s.attachedAt) {
 		all = append(all, "this replica cannot take a vote: "+why)
 	}
 	if why := s.sharing(); why != "" {
@@ -27,9 +28,10 @@ func (s *State) OwnProblems() (all []string) {
 	return all
 }
 
-// isLasting reports whether a replica's unsoundness is more than part of its start or stop.
-func (s *State) isLasting(r *Report) bool {
-	return r.Leaving == staying && !r.Stopping && r.Uptime > deadAfter*s.Interval
+// isLasting reports whether a replica's unsoundness is more than part of its joining or its stop.
+// met is when it and the leader first heard from each other.
+func (s *State) isLasting(r *Report, met time.Duration) bool {
+	return r.Leaving == staying && !r.Stopping && !s.within(met, deadAfter)
 }
 
 // fleetProblems returns the problems that the leader sees. It compares who reports with who is
@@ -45,7 +47,7 @@ func (s *State) fleetProblems(f *fleet) (all []string) {
 		if c == nil || !s.isPresent(c) {
 			continue
 		}
-		if r.Unsound != "" && r.Unsound != unlisted && r.Ref != s.Self && s.isLasting(&c.Report) {
+		if r.Unsound != "" && r.Unsound != unlisted && r.Ref != s.Self && s.isLasting(&c.Report, max(c.since, s.term.began)) {
 			all = append(all, fmt.Sprintf("replica %s cannot take a vote: %s", r.ID, r.Unsound))
 		}
 		if c.Uptime > listingLag*s.Interval && !s.within(max(lastListed(r), s.awake), viewFor) {

@@ -81,6 +81,10 @@ func (s *State) Verdict() (loser member.ClusterID, ok bool) {
 
 // yieldsTo returns the report of the cluster in whose favor this leader's must end, or nil.
 func (s *State) yieldsTo() *Report {
+	//fault:new-leader-yields false
+	if s.within(s.term.began, freshFor) {
+		return nil // the winner might not have heard of this leader yet, and still grant
+	}
 	for _, rival := range s.rivals() {
 		isOlder := compareAge(rival.Cluster, s.cluster) < 0
 		if isOlder && supersedes(rival.Roster.Predecessors, s.cluster) {

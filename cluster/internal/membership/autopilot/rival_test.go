@@ -45,3 +45,12 @@ func TestNextLeaderKeepsTheVerdict(t *testing.T) {
 	s.facts.Predecessors = []string{youngest.String()}
 	require.True(t, s.meet(youngest, 9).Action != End, "both clusters end")
 }
+
+// The winner must have stopped granting when the loser ends.
+//
+//fault:new-leader-yields
+func TestNewLeaderWaitsToBeHeardOf(t *testing.T) {
+	s := newLeader(Config{}, "a")
+	s.term.began = s.now
+	require.True(t, s.meet(oldest, 1, s.cluster.String()).Action != End, "it ends before the winner knows of its term")
+}

@@ -52,6 +52,10 @@ func (w *world) end(c *simCluster, last *replica) {
 	c.unheard = w.now-w.faultAt <= 2*second
 }
 
+func (w *world) depose(c *simCluster) {
+	c.leader, c.electAt = nil, w.now+time.Duration(2+w.rng.IntN(7))*tick
+}
+
 func (w *world) elect(c *simCluster, r *replica) {
 	c.leader = r
 	if r != nil {
@@ -98,7 +102,7 @@ func (w *world) replicate(c *simCluster) {
 		return // no other voter deposes it
 	}
 	if l := c.leader; l != nil && !slices.Contains(w.quorum(c, l.side), l) {
-		c.leader, c.electAt = nil, w.now+time.Duration(2+w.rng.IntN(7))*tick
+		w.depose(c)
 	}
 	for side := 0; side < 2 && c.leader == nil && w.now >= c.electAt; side++ {
 		if voters := w.quorum(c, side); voters != nil {

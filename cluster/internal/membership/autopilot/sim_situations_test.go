@@ -12,7 +12,7 @@ var situations = []func(*world){
 	(*world).thawedVoter, (*world).staleDirectory, (*world).changingVerdict, (*world).blueGreen,
 	(*world).restartedReplacements, (*world).evictedQuorum, (*world).firstRollout, (*world).gracefulStop,
 	(*world).omittedCluster, (*world).unlistedCluster, (*world).lonelyNewcomer, (*world).leavingWitness,
-	(*world).secondCrash,
+	(*world).secondCrash, (*world).restartAfterMeeting,
 }
 
 // startFleet starts n replicas, and returns the cluster that they settle in.
@@ -204,6 +204,7 @@ func (w *world) changingVerdict() {
 	for range 40 {
 		for _, c := range w.clusters {
 			if c.leader != nil && w.rng.IntN(8) == 0 {
+				w.trace("%s restarts", c.leader.disk.ID)
 				w.boot(c.leader)
 			}
 		}
@@ -214,6 +215,26 @@ func (w *world) changingVerdict() {
 		w.run(tick)
 	}
 	w.errorsIn = 0
+	w.settle()
+}
+
+// restartAfterMeeting restarts every replica while the winner waits for the loser's leases.
+func (w *world) restartAfterMeeting() {
+	w.dns.bySide, w.partitioned = true, true
+	for _, side := range []int{0, 0, 0, 1} {
+		w.start().side = side
+	}
+	w.run(20 * second)
+	w.heal()
+	for end := w.now + 10*second; w.now < end && len(w.problems) == 0; w.run(tick) {
+		if slices.ContainsFunc(w.clusters, (*simCluster).hasEnded) {
+			break
+		}
+	}
+	w.run(second)
+	for _, r := range w.replicas {
+		w.boot(r)
+	}
 	w.settle()
 }
 

@@ -116,6 +116,9 @@ func (w *world) start() *replica {
 
 // boot starts a process on a replica's disk.
 func (w *world) boot(r *replica) {
+	if c := r.disk.cluster; c != nil && c.leader == r {
+		w.depose(c)
+	}
 	if why := r.disk.retiring; why != nil {
 		w.trace("%s starts over", r.disk.ID)
 		r.disk = disk{Ref: member.Ref{ID: r.disk.ID, Instance: w.newRef().Instance}, retired: *why}

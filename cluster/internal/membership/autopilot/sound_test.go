@@ -55,8 +55,11 @@ func TestFullVoterIsNotCountedOn(t *testing.T) {
 	s := newLeader(Config{}, "a", "b", "c")
 	full := s.reportOf("b")
 	full.Full = true
-	s.Receive(full)
-	s.Receive(s.reportOf("c"))
+	for range deadAfter + 2 {
+		s.pass(time.Second, "a", "b", "c")
+		s.Receive(full)
+		s.Receive(s.reportOf("c"))
+	}
 	step, due := s.Plan()
 	require.True(t, !due, "without a successor, the planner takes a step: "+step.String())
 	require.True(t, s.Attached().Tolerates() == 0, "the fleet claims to tolerate a failure")

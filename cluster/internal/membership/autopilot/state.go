@@ -98,12 +98,13 @@ type State struct {
 	contacts  map[string]*contact      // by the address that was called, or that the caller advertises
 	called    map[string]time.Duration // when each address was last called
 
-	cluster  member.ClusterID // see Report.Cluster
-	leader   string           // see Report.Leader
-	roster   *Roster          // the last one from that cluster's leader, or nil
-	rosterAt time.Duration
-	leaderAt time.Duration // when this replica last had a leader
-	earlier  []member.ClusterID
+	cluster    member.ClusterID // see Report.Cluster
+	leader     string           // see Report.Leader
+	roster     *Roster          // the last one from that cluster's leader, or nil
+	rosterAt   time.Duration
+	attachedAt time.Duration // since when it has had a fresh roster
+	leaderAt   time.Duration // when this replica last had a leader
+	earlier    []member.ClusterID
 
 	forming forming
 	term    *term // nil unless this replica leads
@@ -274,6 +275,9 @@ func (s *State) learnCluster(r *Report) {
 		s.adopt(r.Cluster)
 	}
 	if leads && r.Cluster == s.cluster {
+		if s.Attached() == nil {
+			s.attachedAt = s.now
+		}
 		s.leader, s.roster = r.Address, r.Roster
 		s.rosterAt, s.leaderAt = s.now, s.now
 	} else if r.Address == s.leader {
