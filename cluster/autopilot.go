@@ -136,11 +136,9 @@ func (n *Node) restoreRetired(ctx context.Context) {
 	}
 	restore := admin.Restore{NoBackup: err != nil}
 	if _, err := n.internal().RestoreSnapshot(ctx, &saved, restore); err != nil && ctx.Err() == nil {
-		// The status omits the cause, which can name locks.
-		remedy := fmt.Errorf("the lost cluster's state must be restored by hand: on node %s, run "+
-			"lockd snapshot save --data-dir %s FILE, and then lockd snapshot restore FILE", n.cfg.ID, dir)
-		n.restoreFailure.Store(&remedy)
-		n.alarm(remedy.Error(), "error", err)
+		failure := fmt.Errorf("node %s cannot restore the lost cluster's state from %s: %w", n.cfg.ID, dir, err)
+		n.restoreFailure.Store(&failure)
+		n.alarm(failure.Error())
 	}
 }
 

@@ -57,7 +57,17 @@ func TestReadyAfterGracePeriod(t *testing.T) {
 		t.Fatal(err)
 	}
 	assert.ErrorIs(t, a.Ready(), errRecovering, "after the restore")
+	status := func() admin.Status {
+		s, _ := a.Status(t.Context())
+		return s
+	}
+	first := status()
+	if first.Grace <= 0 || first.Grace > lockapi.DefaultTTL || !strings.HasSuffix(first.Waiting, "s left)") {
+		t.Errorf("got %v and %q; want the rest of the grace period", first.Grace, first.Waiting)
+	}
+	w.until("the countdown", func() bool { return status().Grace < first.Grace })
 	assert.NoError(t, a.WaitReady(w.ctx()))
+	wantEqual(t, "the rest of the grace period", status().Grace, 0)
 }
 
 // keyspaceRequest sends a request to the keyspace.
@@ -90,6 +100,7 @@ func TestInterruptedRestore(t *testing.T) {
 	if err := a.recoverPart(t.Context(), commands[0]); err != nil || len(commands) != 2 || !a.machine.InGracePeriod() {
 		t.Fatalf("%d parts, quiet %v, %v", len(commands), a.machine.InGracePeriod(), err)
 	}
+	assert.ErrorIs(t, a.Ready(), errPartlyRestored)
 	for range 2 { // even when complete, since the response may be lost
 		if done, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()), o); err != nil || done.Keys != 1 {
 			t.Fatalf("got %+v, %v; want one restored key", done, err)
@@ -98,17 +109,15 @@ func TestInterruptedRestore(t *testing.T) {
 	w.open(a, lockapi.DefaultTTL)
 }
 
-// A lease can last for centuries. Then the backup is refused before anything is changed.
+// A lease can last for centuries, which no restore waits for.
 func TestRestoreWithALongLease(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	p := w.open(w.leader(), lockapi.DefaultTTL)
 	w.keyspaceRequest(p, keyspace.Request{Kind: keyspace.Grant, Lease: 1, TTL: keyspace.TTLMax})
-	var file bytes.Buffer
-	require.NoError(t, w.leader().SaveSnapshot(t.Context(), &file))
-	if _, err := w.leader().RestoreSnapshot(t.Context(), &file, admin.Restore{}); !errors.Is(err,
-		backend.ErrRefused) || !strings.Contains(err.Error(), "lease") || w.leader().machine.InGracePeriod() {
-		t.Errorf("got %v; want ErrRefused because of the lease, and no grace period", err)
-	}
+	_, state, err := backup.Read(bytes.NewReader(w.save(w.leader())))
+	require.NoError(t, err)
+	_, done := recovery("old", state, admin.Restore{})
+	wantEqual(t, "the grace period", done.Quiet, lockapi.DefaultTTL)
 }
 
 // A new cluster has its guarded names before its first client, which then waits for the Redis key.

@@ -54,18 +54,19 @@ func (n internalNode) HandOver(ctx context.Context) {
 }
 
 // DeclareLost ends a cluster with Config.Voters after quorum loss. The surviving nodes then start
-// over, and form a new cluster that keeps the stored values and jobs from the longest of their
-// logs. It returns once this node has begun that.
+// over, and form a new cluster that keeps the stored values, jobs and sessionless holds from the
+// longest of their logs. It returns the lost cluster's ID once this node has begun that.
 //
 // The caller asserts that most voters are permanently gone. If they are only partitioned, they keep
 // granting locks next to the new cluster. The error is ErrRefused if this node has recently had a
 // leader.
-func (n internalNode) DeclareLost() error {
+func (n internalNode) DeclareLost() (cluster string, err error) {
 	if n.pilot == nil {
-		return errManual
+		return "", errManual
 	}
+	lost := n.pilot.Status().Cluster // a node that has never joined has no ID of its own for it
 	if err := n.pilot.DeclareLost(max(n.machine.LongestLease(), backend.DefaultTTL)); err != nil {
-		return fmt.Errorf("cluster: %w: %w", backend.ErrRefused, err)
+		return "", fmt.Errorf("cluster: %w: %w", backend.ErrRefused, err)
 	}
-	return nil
+	return lost.String(), nil
 }

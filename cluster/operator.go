@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
@@ -104,11 +103,8 @@ func (n internalNode) RestoreSnapshot(ctx context.Context, from io.Reader, o adm
 			return admin.Restored{}, fmt.Errorf("%w: %w", backend.ErrInvalid, err)
 		}
 	}
-	if o.MinToken > api.FloorLimit {
-		return admin.Restored{}, fmt.Errorf("%w: the minimum token must be at most %v", backend.ErrInvalid, api.FloorLimit)
-	}
-	if o.LongestTTL < 0 || o.LongestTTL > graceMax {
-		return admin.Restored{}, fmt.Errorf("%w: the longest client TTL must be at most %v", backend.ErrInvalid, graceMax)
+	if err := backup.CheckOptions(o); err != nil {
+		return admin.Restored{}, err
 	}
 	// A restore implies a lost cluster whose clients may still be running, so a new cluster stops
 	// granting now, even if this restore is then rejected. A cluster that has granted locks must
@@ -123,11 +119,6 @@ func (n internalNode) RestoreSnapshot(ctx context.Context, from io.Reader, o adm
 		}
 	}
 	commands, done := recovery(origin.ClusterID, old, o)
-	if !o.ClientsStopped {
-		if err := checkLasting(old, done.Quiet); err != nil {
-			return admin.Restored{}, err
-		}
-	}
 	now := n.tokenFloor()
 	if now == 0 && o.NoBackup && o.MinToken == 0 {
 		return admin.Restored{}, fmt.Errorf("%w: no node has a plausible clock, so tokens would repeat: "+
@@ -147,44 +138,16 @@ func (n internalNode) RestoreSnapshot(ctx context.Context, from io.Reader, o adm
 	}
 	done.Floor = restored.Gaps()[0].To
 	n.cfg.Logger.Warn("restored a backup", "from_cluster", origin.ClusterID, "saved", origin.SavedAt, "floor", done.Floor,
-		"grace_period", done.Quiet)
+		"grace_period", done.Quiet, "holds", done.Holds)
+	if len(done.WithoutExpiry) > 0 {
+		n.cfg.Logger.Warn("restored holds that never expire, and might have been released since the backup: see lockd doctor",
+			"locks", done.WithoutExpiry)
+	}
 	return done, nil
 }
 
-const (
-	// graceMax is the longest grace period after a restore: the maximum session TTL. etcd leases
-	// can last centuries.
-	graceMax = time.Duration(api.TTLMax)
-	// lastingListed is how many locks an error lists.
-	lastingListed = 10
-)
-
-// checkLasting rejects a backup with locks whose holders may consider them valid for longer than
-// the cluster can wait.
-func checkLasting(old *fsm.State, quiet time.Duration) error {
-	const remedy = "Stop all clients of the old cluster, then restore with --clients-stopped. A new cluster " +
-		"grants nothing until then"
-	if list, all := old.Lasting(api.Duration(graceMax), lastingListed); all > 0 {
-		names := make([]string, len(list))
-		for i, l := range list {
-			if n, ok := admin.NoteOf(&api.HolderView{Owner: l.Owner}); ok {
-				l.Owner = n.Holder()
-			}
-			names[i] = fmt.Sprintf("%q by %q", l.Name, l.Owner)
-		}
-		if all > len(list) {
-			names = append(names, fmt.Sprintf("and %d more", all-len(list)))
-		}
-		return fmt.Errorf("%w: the backup has locks that never expire or last longer than %v, and their holders "+
-			"cannot be notified: %s. %s",
-			backend.ErrRefused, graceMax, strings.Join(names, ", "), remedy)
-	}
-	if quiet > graceMax {
-		return fmt.Errorf("%w: an etcd lease or a queued HTTP acquire in the backup can last for %v, which would block all "+
-			"grants for that long. %s", backend.ErrRefused, quiet, remedy)
-	}
-	return nil
-}
+// withoutExpiryListed bounds admin.Restored.WithoutExpiry.
+const withoutExpiryListed = 100
 
 // recovery returns the commands that restore a cluster's state. They are deterministic, so retrying
 // an interrupted restore resumes it.
@@ -193,14 +156,13 @@ func recovery(cluster string, old *fsm.State, o admin.Restore) (commands []api.C
 	if !o.NoBackup {
 		past = old.Past(cluster)
 	}
-	requests, keys := backup.Keys(old)
-	done = admin.Restored{Keys: keys}
-	done.Quiet = o.LongestTTL
-	if !o.ClientsStopped {
-		// Sessions may have been opened since the backup, usually with the default TTL.
-		done.Quiet = max(time.Duration(old.LongestLease()), backend.DefaultTTL, o.LongestTTL)
+	plan := backup.PlanOf(old, o)
+	done = admin.Restored{Quiet: plan.Grace, Keys: plan.Keys, Holds: len(plan.Holds)}
+	endless := plan.WithoutExpiry()
+	for _, h := range endless[:min(len(endless), withoutExpiryListed)] {
+		done.WithoutExpiry = append(done.WithoutExpiry, h.Name)
 	}
-	requests = append(requests, old.Inheritance()...)
+	requests := append(backup.Keys(old), old.Inheritance()...)
 	content := sha256.New()
 	fmt.Fprintln(content, past, old.LastToken(), o.MinToken, done.Quiet)
 	for _, body := range append(requests, "") {

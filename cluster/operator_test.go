@@ -55,7 +55,7 @@ func TestInvalidRestoresAreNotSent(t *testing.T) {
 		"not a backup": {},
 		"high token":   {NoBackup: true, MinToken: api.FloorLimit + 1},
 		"negative TTL": {NoBackup: true, LongestTTL: -1},
-		"long TTL":     {NoBackup: true, LongestTTL: graceMax + 1},
+		"long TTL":     {NoBackup: true, LongestTTL: time.Duration(api.TTLMax) + 1},
 	} {
 		_, err := n.internal().RestoreSnapshot(t.Context(), strings.NewReader("text"), o)
 		assert.ErrorIs(t, err, backend.ErrInvalid, what)

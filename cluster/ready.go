@@ -34,6 +34,10 @@ var errStopping = fmt.Errorf("cluster: the node is shutting down: %w", backend.E
 var errAwaitsBackup = errors.New("the cluster grants nothing until a backup is restored: lockd snapshot restore FILE " +
 	"(if there is none: lockd snapshot restore --no-backup)")
 
+// errPartlyRestored means that a restore has begun, and has not completed.
+var errPartlyRestored = errors.New("a backup is being restored: if that was interrupted, run the same " +
+	"lockd snapshot restore again")
+
 // errRecovering means that the grace period after a restore has not ended.
 var errRecovering = errors.New("a backup was restored: nothing is granted until the old cluster's leases have expired")
 
@@ -127,13 +131,39 @@ func (n internalNode) Readiness() error {
 
 // lacksBackup returns the reason why a replacement cluster grants nothing yet, or nil.
 func (n *Node) lacksBackup() error {
-	switch {
-	case n.machine.Facts().AwaitsBackup:
+	switch facts := n.machine.Facts(); {
+	case facts.AwaitsBackup, facts.GracePeriodEnd == api.InstantMax && n.pilot != nil:
 		return n.awaitedBackup()
-	case n.machine.InGracePeriod():
-		return errRecovering
+	case facts.GracePeriodEnd == api.InstantMax:
+		return errPartlyRestored
+	case facts.GracePeriodEnd > facts.Now:
+		return fmt.Errorf("%w%s", errRecovering, countdown(n.graceLeft()))
 	}
 	return nil
+}
+
+// graceLeft returns how much longer nothing is granted because of an earlier cluster's leases, or 0
+// if there is no such wait or its end is unknown.
+func (n *Node) graceLeft() (left time.Duration) {
+	facts := n.machine.Facts()
+	if facts.GracePeriodEnd == api.InstantMax {
+		return 0
+	}
+	if facts.GracePeriodEnd > facts.Now { // it lasts until an entry ends it
+		left = max(1, time.Duration(facts.GracePeriodEnd.Sub(max(facts.Now, n.lastLeaderTime().Time))))
+	}
+	if n.pilot != nil {
+		left += n.pilot.QuietFor() // machine time is paused meanwhile
+	}
+	return left
+}
+
+// countdown completes the description of a wait.
+func countdown(left time.Duration) string {
+	if left == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (%v left)", (left + time.Second - 1).Truncate(time.Second))
 }
 
 // waitReason explains why this node is not yet a member or has no leader. It returns "" if the
@@ -197,6 +227,7 @@ func (n internalNode) Status(context.Context) (admin.Status, error) {
 		Node: n.cfg.ID, Leader: current.ID, Term: api.Term(n.raft.CurrentTerm()),
 		AppliedIndex: facts.Applied, Level: facts.Level,
 		Predecessors: n.machine.Predecessors(), AwaitsBackup: facts.AwaitsBackup, Condition: n.condition(),
+		Grace: n.graceLeft(),
 	}
 	d := n.machine.Mismatch()
 	why := n.waitReason()

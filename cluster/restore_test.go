@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
@@ -108,38 +107,41 @@ func TestRestoreWithoutABackup(t *testing.T) {
 	}
 }
 
-// A Redis client cannot be notified that it has lost its lock. If the lock never expires, the
-// client must be stopped; until then a cluster that has seen the backup grants nothing.
-func TestRestoreRefusesLastingLocks(t *testing.T) {
+// A Redis client cannot be notified that its cluster was lost, so its lock stays held, and blocks
+// no other.
+func TestRestoreCarriesHolds(t *testing.T) {
 	old := newTestCluster(t, 1, nil)
 	p := old.open(old.leader(), lockapi.DefaultTTL)
-	lasting := p.next(api.Command{
-		Op: api.OpWrite, Writes: []api.Write{{Name: "job", Kind: api.WritePut, Value: "v", TTL: api.Hour}},
-	})
-	lasting.Writes[0].TTL = 0
-	old.do(old.leader(), lasting)
+	token := old.do(old.leader(), p.next(api.Command{Op: api.OpWrite, Writes: []api.Write{
+		{Name: "job", Kind: api.WritePut, Value: "v"}, {Name: "deploy", Kind: api.WritePut, Value: "v", TTL: 2 * api.Hour},
+	}})).Token
 	file := old.save(old.leader())
+	w := newAwaitingCluster(t, 1)
+	a := w.all()[0]
+	done, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{})
+	if err != nil || done.Quiet != lockapi.DefaultTTL || done.Holds != 2 ||
+		!slices.Equal(done.WithoutExpiry, []string{"job"}) {
+		t.Fatalf("got %+v, %v; want the default TTL, and two holds, of which job has no expiry", done, err)
+	}
+	w.ready(a)
+	q := w.open(a, lockapi.DefaultTTL)
+	w.want(a, q.acquire("other", 0), api.StatusOK)
+	w.want(a, q.acquire("deploy", 0), api.StatusBusy)
+	w.want(a, q.acquire("job", 0), api.StatusBusy)
+	deletion := api.Command{Op: api.OpWrite, Writes: []api.Write{{Name: "job", Kind: api.WriteDelete, Token: token}}}
+	w.want(a, q.next(deletion), api.StatusOK)
+	w.want(a, q.acquire("job", 0), api.StatusOK)
+}
+
+// A restore that is sent to the wrong cluster, while that happens to be idle, does not stop it.
+func TestRestoreIntoIdleCluster(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()
-	if _, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{}); !errors.Is(err,
-		backend.ErrRefused) || !strings.Contains(err.Error(), `"job" by "v"`) {
-		t.Errorf("got %v; want ErrRefused that names the lock and its holder", err)
-	}
-	w.awaits(a)
-	if _, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file),
-		admin.Restore{ClientsStopped: true}); err != nil {
-		t.Fatal(err)
-	}
-	w.open(a, lockapi.DefaultTTL)
-
-	// The same command, sent to the wrong cluster while that happens to be idle, changes nothing.
-	a = old.leader()
-	deletion := api.Write{Name: "job", Kind: api.WriteDelete, Token: a.machine.View().Lock("job").Holders[0].Token}
-	old.do(a, p.next(api.Command{Op: api.OpWrite, Writes: []api.Write{deletion}}))
-	_, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{})
-	_, held, _ := a.machine.View().Sizes()
-	if stopped := a.machine.View().Unrestored(); !errors.Is(err, backend.ErrRefused) || held != 0 || stopped {
-		t.Errorf("%v, with %d locks held; stopped granting: %v", err, held, stopped)
+	p := w.open(a, lockapi.DefaultTTL)
+	w.do(a, p.release(w.do(a, p.acquire("x", 0)).Grant))
+	_, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(w.save(a)), admin.Restore{})
+	if stopped := a.machine.View().Unrestored(); stopped {
+		t.Errorf("got %v, and a cluster that has stopped granting; want one that grants", err)
 	}
 }
 
@@ -150,7 +152,7 @@ func TestGracePeriodWithoutSessions(t *testing.T) {
 	}
 }
 
-// An operator has stopped the holders without an expiry, and other clients are still running.
+// An operator has stopped the clients with long TTLs, and others are still running.
 func TestGracePeriodWithSomeClientsStopped(t *testing.T) {
 	o := admin.Restore{ClientsStopped: true, LongestTTL: 3 * lockapi.DefaultTTL}
 	if _, done := recovery("old", fsm.New(), o); done.Quiet != o.LongestTTL {

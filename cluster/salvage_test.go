@@ -58,7 +58,7 @@ func filesIn(t *testing.T, dir string) string {
 func bytesOf(t *testing.T, state *fsm.View) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	_, err := state.WriteTo(&b)
+	_, err := state.WriteBackup(&b)
 	require.NoError(t, err)
 	return b.Bytes()
 }

@@ -53,9 +53,12 @@ func (n *Node) suspension() string {
 	case n.pilot == nil:
 		return ""
 	case n.suspended():
-		return cmp.Or(n.pilot.Status().Suspended, "the cluster is suspended")
+		return cmp.Or(n.pilot.Status().Suspended, "the cluster is suspended") + countdown(n.graceLeft())
 	}
-	return n.pilot.LeaderSuspended()
+	if why := n.pilot.LeaderSuspended(); why != "" {
+		return why + countdown(n.graceLeft())
+	}
+	return ""
 }
 
 func (n *Node) fleetWaitReason() string {

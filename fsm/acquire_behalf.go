@@ -36,7 +36,7 @@ func (s *State) holderOf(ss *session, c *api.Command) (*session, api.Status) {
 // grants of all sessionless clients, so each has its own proof.
 func (s *State) entitled(of api.SessionID, g api.GrantID, proof uint64) []*grant {
 	rows := s.namesOf(of, g)
-	if of == api.ReservedSession && len(rows) > 0 && rows[0].proof != proof {
+	if of == api.ReservedSession && len(rows) > 0 && !rows[0].proof.accepts(proof) {
 		return nil
 	}
 	return rows
@@ -70,7 +70,8 @@ func (s *State) grantedBefore(
 			rest = row.token.AppendTo(rest)
 		}
 	}
-	if asked := (&request{need: need}).needed(len(specs)); names != asked || len(rows) != asked || rows[0].proof != proof {
+	asked := (&request{need: need}).needed(len(specs))
+	if names != asked || len(rows) != asked || !rows[0].proof.accepts(proof) {
 		return api.Result{Status: api.StatusInvalid}, true // the key belongs to a different request
 	}
 	result.Rest = api.Tokens(rest)

@@ -111,8 +111,8 @@
 //	etcd       etcd clients' keys, with package keyspace
 //	quota      what each identity uses; limits.go has the bounds of the whole state
 //	token      the floor, which keeps tokens and IDs rising even if all disks are lost
-//	snapshot   writing and reading the state
-//	restore    replacing a lost cluster from its backup; superseding another cluster
+//	snapshot   writing and reading the state, and backups without credentials
+//	restore    replacing a lost cluster, with its sessionless holds; superseding another cluster
 //	level      feature levels, for rolling upgrades
 //	external   a state that shadows an external store, for the Redis and etcd backends
 //	view       what readers see: locks, clients, changes and timings

@@ -55,12 +55,18 @@ func digest(t *testing.T, book string, budget stepLimits) string {
 	sum := crc32.NewIEEE()
 	s.budget = budget
 	view, viewed := s.View(), snapshot(t, s)
+	var bodies []string
 	datadriven.RunTest(t, book, func(t *testing.T, d *datadriven.TestData) string {
+		if d.Cmd == "backup" {
+			s, bodies = NewAt(api.LevelFirst), backupOf(t, s).Inheritance()
+			s.budget = budget
+		}
 		if d.Cmd != "entry" {
 			return d.Expected
 		}
 		var e Entry
 		e, term, _ = parseEntry(t, d, s.Now(), term)
+		fillBodies(&e, bodies)
 		sum.Write(encodeEntry(&e))
 		raw := reencode(t, &e)
 		for more := true; more; more = len(e.Commands) > 0 {

@@ -34,7 +34,7 @@ type grant struct {
 // It is immutable.
 type terms struct {
 	key          api.Nonce    // idempotency key of an acquire on behalf of another
-	proof        uint64       // Command.Proof; an upgrade keeps it
+	proof        credential   // Command.Proof; an upgrade keeps it
 	minUntil     api.Instant  // when its MinHold ends; 0 if it has none
 	inheritedMin api.Instant  // the latest MinHold end inherited from ended grants of its hold
 	span         api.Duration // the duration for which until was last set; the client can extend by as much again
@@ -43,6 +43,8 @@ type terms struct {
 	former *former
 	// identity is charged for the grant. Its plain grants share their terms.
 	identity *identity
+	// carried means that it is from a backup, and that its holder has not set its deadline since.
+	carried bool
 }
 
 var noTerms = &terms{}
@@ -132,7 +134,8 @@ func (s *State) grantAll(specs []api.LockSpec, r *request, key *guard, token api
 	if result.Until > 0 {
 		timer = s.timers.add(result.Until, timerGrant, uint64(s.lastGrant), to.id)
 	}
-	t := terms{key: r.key, proof: r.proof, span: s.spanTo(result.Until), guard: guard, identity: r.identity}
+	t := terms{key: r.key, span: s.spanTo(result.Until), guard: guard, identity: r.identity}
+	t.proof.value = r.proof
 	if r.minHold > 0 {
 		t.minUntil = s.now.Add(r.minHold)
 	}
@@ -356,6 +359,7 @@ func (s *State) moveEnd(g *grant, until api.Instant, key *guard) api.Instant {
 	for _, row := range s.namesOf(g.session, g.id) {
 		later, changed := *row, *row.terms // row might be in a View
 		changed.span, changed.guard = s.spanTo(until), key
+		changed.carried = false
 		later.era = s.era
 		later.until = until
 		later.timer = t

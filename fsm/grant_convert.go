@@ -154,7 +154,7 @@ func (s *State) releaseConverted(ss *session, c *api.Command) {
 		return
 	}
 	g := l.holders.one
-	if g.session != to.id || g.former == nil || g.former.id != c.Grant || g.proof != c.Proof {
+	if g.session != to.id || g.former == nil || g.former.id != c.Grant || !g.proof.accepts(c.Proof) {
 		return
 	}
 	for _, row := range s.namesOf(g.session, g.id) {

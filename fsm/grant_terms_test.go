@@ -15,7 +15,7 @@ func TestSharedTerms(t *testing.T) {
 		plain := terms{span: span, identity: a}
 		first := plain.keep()
 		for _, want := range []terms{
-			plain, {span: span}, {span: span, identity: b}, {span: span, identity: a, proof: 1},
+			plain, {span: span}, {span: span, identity: b}, {span: span, identity: a, proof: noProof},
 		} {
 			kept[want.keep()] = want
 		}

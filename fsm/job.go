@@ -38,7 +38,7 @@ type jobRecord struct {
 type runRecord struct {
 	api.Run
 	grant api.GrantRef // while it is running; without a proof
-	proof uint64       // of its session, which a late report must present
+	proof credential   // of its session, which a late report must present
 }
 
 // last returns the latest run that matches, or nil. j can be nil.

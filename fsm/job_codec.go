@@ -51,7 +51,7 @@ func codeRun[T string | []byte](x *codec.Coder[T], r *runRecord) {
 	codeStamp(x, &r.Ended)
 	codec.Number(x, &r.grant.Session)
 	codec.Number(x, &r.grant.Grant)
-	codec.Fixed(x, &r.proof)
+	codeCredential(x, &r.proof)
 	codeSlotAndTerms(x, &r.Slot, &r.RunTerms)
 	x.Check(r.Result > 0 && r.Result <= api.RunRepeated && r.Running() == (r.grant.Grant != 0))
 }

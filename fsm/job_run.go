@@ -70,7 +70,7 @@ func (s *State) startRun(r *request, lock string, given *api.Result) {
 	}
 	run := j.newRun(r.run, s.now)
 	run.Token, run.grant = given.Token, api.GrantRef{Session: r.session, Grant: given.Grant}
-	run.proof = s.session(r.session).secret.Proof()
+	run.proof.value = s.session(r.session).secret.Proof()
 	j.Lock, j.Runs = strings.Clone(lock), append(j.Runs, run)
 	s.putJob(j)
 }
@@ -193,7 +193,7 @@ func (s *State) reportLate(j *jobRecord, report *api.JobReport, now api.Stamp) a
 		return api.Result{Status: api.StatusNotHeld}
 	}
 	//fault:run-reported-by-any false
-	if report.Proof == 0 || j.Runs[at].proof != report.Proof {
+	if report.Proof == 0 || !j.Runs[at].proof.accepts(report.Proof) {
 		return api.Result{Status: api.StatusNotHeld}
 	}
 	end := report.End

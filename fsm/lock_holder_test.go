@@ -32,12 +32,11 @@ func TestShownValues(t *testing.T) {
 			Op: api.OpWrite, Session: 1, Seq: 1,
 			Writes: []api.Write{{Name: "a", Kind: api.WritePut, Value: value}},
 		}}})
-		holders, list := s.View().Lock("a").Holders, []Lasting(nil)
-		list, _ = s.Lasting(api.Hour, 1)
+		holders, list := s.View().Lock("a").Holders, s.Carried()
 		if len(holders) != 1 || len(s.Changes()) != 1 || len(list) != 1 || holders[0].Value != value {
-			t.Fatalf("%.40q: %d holders, %d changes, %d lasting", value, len(holders), len(s.Changes()), len(list))
+			t.Fatalf("%.40q: %d holders, %d changes, %d carried", value, len(holders), len(s.Changes()), len(list))
 		}
-		for _, shown := range []string{holders[0].Owner, s.Changes()[0].Owner, list[0].Owner} {
+		for _, shown := range []string{holders[0].Owner, s.Changes()[0].Owner, list[0].Holder.Owner} {
 			if shown != want || len(shown) > api.ShownSizeMax || !utf8.ValidString(shown) {
 				t.Errorf("%.40q with %d bytes: %d bytes are shown, want %d: %.40q", value, len(value), len(shown), len(want), shown)
 			}

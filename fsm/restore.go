@@ -5,11 +5,11 @@ import (
 	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
-// A new cluster can replace a lost one, from a backup of its state. No hold survives, and what
+// A new cluster can replace a lost one, from a backup of its state. No session survives, and what
 // happened after the backup is unknown. The new cluster inherits only the ID counters, so that no
-// ID repeats; etcd keys without a lease; stored values; jobs; and the IDs of earlier clusters, so
-// that their clients accept it. It grants nothing during a grace period, since the lost cluster's
-// clients might still consider their leases valid.
+// ID repeats; etcd keys without a lease; stored values; jobs; holds without a session; and the IDs
+// of earlier clusters, so that their clients accept it. It grants nothing during a grace period,
+// since the lost cluster's clients might still consider their leases valid.
 //
 // A recovery is a sequence of OpRecover commands, numbered from 0 by Nonce.Lo, that each carry some
 // of the keys. From the first one until GracePeriodEnd, client commands have no effect and get no
@@ -43,8 +43,19 @@ func (s *State) AwaitsBackup() bool { return s.recovery.id == 0 && s.recovery.gr
 // modify the slice.
 func (s *State) Predecessors() []string { return s.recovery.clusters }
 
-// Stores reports whether there are stored values or jobs, which outlast all sessions.
-func (v *View) Stores() bool { return v.stored.Len()+v.jobs.Len() > 0 }
+// Stores reports whether anything outlasts all sessions and a grace period: a stored value, a job,
+// or a long hold without a session.
+func (v *View) Stores() bool {
+	for g := range v.grants.Ascend {
+		if g.session != api.ReservedSession {
+			break // ReservedSession sorts first
+		}
+		if (g.kind == holderClient || g.kind == holderValue) && (g.span == 0 || g.span > coveredSpanMax) {
+			return true
+		}
+	}
+	return v.stored.Len()+v.jobs.Len() > 0
+}
 
 // isUnused reports whether nothing is held, awaited or stored.
 func (s *State) isUnused() bool {
@@ -78,8 +89,15 @@ func (s *State) recover(c *api.Command) api.Result {
 		s.inheritValues(values)
 	} else if jobs, ok := decodeInherited(c.Body, codec.JobsMark, codeJob); ok {
 		s.inheritJobs(jobs)
+	} else if holds, ok := decodeInherited(c.Body, codec.HoldsMark, codeCarriedHold); ok {
+		//fault:restore-drops-holds skip
+		s.carry(holds)
 	} else if c.Body != "" {
 		s.runKeyspace(c)
+	}
+	if c.MaxHold != api.Forever {
+		//fault:carried-hold-never-ends skip
+		s.timeCarriedHolds()
 	}
 	return api.Result{Status: api.StatusOK}
 }

@@ -3,7 +3,6 @@ package fsm
 import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
-	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
 // tokensUnknown exceeds the tokens that a cluster issues in the months after a backup, at 100,000
@@ -32,8 +31,15 @@ func (s *State) Past(cluster string) api.Past {
 	return api.Past{Clusters: append([]string{cluster}, earlier[:min(len(earlier), codec.ClustersMax-1)]...)}
 }
 
-// LongestLease returns how long after its last contact a client of this state can still consider
-// itself a holder. Lasting lists the exceptions.
+// coveredSpanMax is the longest span of a sessionless hold that LongestLease counts. Short holds
+// are taken all the time, so there were probably others like them when the cluster was lost. Long
+// ones are rare, and waiting for one would block all names for its sake.
+const coveredSpanMax = 5 * 60 * api.Second
+
+// LongestLease returns how long a cluster that replaces this state's must grant nothing, because
+// clients might rely on holds that it does not know. It is the longest TTL of a session or an etcd
+// lease, or span of a sessionless hold or waiter. Spans above five minutes and leases above
+// api.TTLMax do not count: see Carried.
 func (s *State) LongestLease() (longest api.Duration) {
 	if s.recovery.graceEnd < api.InstantMax { // clients of the previous cluster
 		longest = s.spanTo(s.recovery.graceEnd)
@@ -41,50 +47,26 @@ func (s *State) LongestLease() (longest api.Duration) {
 	for ss := range s.sessions.Ascend {
 		longest = max(longest, ss.ttl)
 	}
-	// After the backup, a hold might have been extended, or a wait granted.
-	for g := range s.grants.Ascend {
-		if g.session == api.ReservedSession && g.kind != holderNobody {
-			longest = max(longest, g.span, s.spanTo(g.until))
+	cover := func(span api.Duration) {
+		//fault:long-hold-stops-all true
+		if span <= coveredSpanMax {
+			longest = max(longest, span)
 		}
 	}
-	for w := range s.parked.Ascend {
-		if w.session == api.ReservedSession {
-			longest = max(longest, w.maxHold)
-		}
-	}
-	return max(longest, api.Duration(s.space.LongestLease()))
-}
-
-// A Lasting is a hold that does not expire soon.
-type Lasting struct{ Name, Owner string }
-
-// Lasting returns up to limit sessionless holds that expire after d or never, such as a Redis lock
-// without a TTL, and their total number. Their clients rely on them whatever happens to the
-// cluster.
-//
-// An etcd client's hold normally ends with its lease, or is a plain key that the backup preserves.
-// It is listed only if it is a queue key that was overwritten without its lease.
-func (s *State) Lasting(d api.Duration, limit int) (list []Lasting, all int) {
 	for g := range s.grants.Ascend {
 		if g.session != api.ReservedSession {
 			break // ReservedSession sorts first
 		}
-		if g.kind == holderNobody || s.endsWithALease(g) || g.until > 0 && max(g.span, s.spanTo(g.until)) <= d {
-			continue
-		}
-		all++
-		if len(list) < limit {
-			list = append(list, Lasting{g.name, g.holder().shown()})
+		if g.kind != holderNobody {
+			cover(g.span)
 		}
 	}
-	return list, all
-}
-
-// endsWithALease reports whether a hold belongs to an etcd key and cannot last forever.
-func (s *State) endsWithALease(g *grant) bool {
-	if g.kind != holderKey {
-		return false
+	for w := range s.parked.Ascend {
+		if w.manual != nil {
+			cover(w.manual.TTL)
+		} else if w.session == api.ReservedSession {
+			cover(w.maxHold)
+		}
 	}
-	key := s.space.Pair(g.owner)
-	return key == nil || key.Lease != 0 || key.Use != keyspace.Queued
+	return max(longest, api.Duration(s.space.LongestLease(int64(api.TTLMax))))
 }

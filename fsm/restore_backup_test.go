@@ -4,42 +4,44 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
+	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-// The grace period after a lost cluster lasts as long as the longest lease, not the last one, and
-// forever for a hold that never expires.
-func TestPastHolds(t *testing.T) {
-	s := New()
-	acquire := func(name, value string, hold api.Duration) api.Command {
-		return api.Command{
-			Op: api.OpWrite, Session: 1, Seq: api.Seq(name[0]),
-			Writes: []api.Write{{Name: name, Kind: api.WritePut, Value: value, TTL: hold}},
+// The grace period covers the spans of sessionless holds and waiters, unless they are long.
+//
+//fault:long-hold-stops-all
+func TestLongestLease(t *testing.T) {
+	for line, want := range map[string]string{
+		"s1#2 write k put=v life=1m":                     "1m0s",
+		"s1#2 write k put=v life=5m":                     "5m0s",
+		"s1#2 write k put=v life=5m1ns":                  "10s",
+		"s1#2 write k put=v":                             "10s",
+		"s1#2 acquire y for=none max=1m":                 "1m0s",
+		"s1#2 acquire x for=none max=1m wait=1m":         "1m0s",
+		"s1#2 acquire x for=none max=1h wait=1m":         "10s",
+		"s1#2 acquire x by=a/1 note=a life=1m wait=1m":   "1m0s",
+		"s1#2 acquire x by=a/1 note=a life=2h wait=1m":   "10s",
+		"s1#2 acquire y by=a/1 note=a life=2h":           "10s",
+		"s1#2 acquire x owner=o max=1m wait=1m":          "10s",
+		"s1#2 acquire y min=1m\ns1#3 release g2":         "10s",
+		"s1#2 keyspace grant 1 ttl=3600":                 instant(api.Instant(api.Hour + keyspace.LeaseGrace)),
+		"s1#2 keyspace grant 1 ttl=90000":                "10s",
+		"s1#2 write k put=v life=1m\nopen b ttl=24h":     "24h0m0s",
+		"s1#2 write k put=v life=1m\ns1#3 write l put=v": "1m0s",
+	} {
+		s := New()
+		play(t, s, append([]string{"open a", "s1#1 acquire x"}, strings.Split(line, "\n")...)...)
+		s.Apply(s.applied+1, 1, &Entry{Term: 1, Now: api.Instant(9 * api.Second)}) // a client can extend by the whole span
+		if got := instant(api.Instant(s.LongestLease())); got != want {
+			t.Errorf("%q: got %s; want %s", line, got, want)
 		}
-	}
-	s.Apply(1, 1, &Entry{
-		Term: 1, Commands: []api.Command{{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: 10 * api.Second}, acquire("a",
-			"first", 60*api.Second),
-			acquire("b", "second", 20*api.Second)},
-	})
-	if longest := s.LongestLease(); longest != 60*api.Second {
-		t.Errorf("the longest localLease is %v", longest)
-	}
-	if list, all := s.Lasting(60*api.Second, 10); all != 0 || list != nil {
-		t.Errorf("%v of %d", list, all)
-	}
-	s.Apply(2, 1, &Entry{Term: 1, Commands: []api.Command{acquire("c", "third", 0), acquire("d", "fourth", 0)}})
-	if list, all := s.Lasting(59*api.Second, 2); all != 3 ||
-		!slices.Equal(list, []Lasting{{"a", "first"}, {"c", "third"}}) {
-		t.Errorf("%v of %d", list, all)
-	}
-	s.Apply(3, 1, &Entry{Term: 1, Now: api.Instant(55 * api.Second)})
-	if longest := s.LongestLease(); longest != 60*api.Second {
-		t.Errorf("its client may have extended the lock that ends in 5 s, but the longest localLease is %v", longest)
 	}
 }
 
@@ -53,8 +55,8 @@ func TestPastHoldsOfAnyValue(t *testing.T) {
 				Op: api.OpWrite, Session: 1, Seq: 1,
 				Writes: []api.Write{{Name: "a", Kind: api.WritePut, Value: value}},
 			}}})
-		if _, all := s.Lasting(api.Hour, 10); all != 1 {
-			t.Errorf("%q: %d holds without an end", value, all)
+		if all := s.Carried(); len(all) != 1 {
+			t.Errorf("%q: got %+v; want one carried hold", value, all)
 		}
 		if h := s.View().Lock("a").Holders; len(h) != 1 || !h[0].ByValue || h[0].Value != value {
 			t.Errorf("%q: shown as %+v", value, h)
@@ -182,4 +184,27 @@ func TestRecoveryNeedsUnusedState(t *testing.T) {
 			t.Errorf("after %q: %v", use, got)
 		}
 	}
+}
+
+// A cluster that ends without a successor must report the holds that no grace period covers.
+func TestStoresLongHolds(t *testing.T) {
+	for life, want := range map[string]bool{"0s": true, "5m": false, "6m": true} {
+		s := New()
+		play(t, s, "open a", "s1#1 acquire x", "s1#2 acquire y by=a/1 note=a life="+life)
+		if got := s.View().Stores(); got != want {
+			t.Errorf("a hold for %s: got %v; want %v", life, got, want)
+		}
+	}
+}
+
+// A carried hold counts against its identity's quota, but a full quota does not reject it.
+func TestCarriedHoldsAndQuotas(t *testing.T) {
+	old, s := New(), New()
+	play(t, old, "open a", "s1#1 acquire x by=a/1 note=12345 identity=anna")
+	s.quotas.Add(nil, quota.KeyBytes, quota.KeyBytesMax)
+	apply(s, api.Command{
+		Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Floor: old.FloorAfter(0, 0), Body: old.Inheritance()[0],
+	})
+	s.quotas.Add(nil, quota.KeyBytes, -quota.KeyBytesMax)
+	wantPrinted(t, "anna 5 <nil>", s.View().Lock("x").Holders[0].Identity, s.quotas.Total(quota.KeyBytes), s.Check())
 }

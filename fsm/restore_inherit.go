@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -8,14 +9,19 @@ import (
 )
 
 // Recovery from a backup carries over stored values, since a job that resumes needs its last
-// checkpoint, and jobs, since their alarms would otherwise be silenced. They travel in the Body of
-// OpRecover, after codec.StoredMark or codec.JobsMark.
+// checkpoint; jobs, since their alarms would otherwise be silenced; and holds without a session
+// (restore_carry.go). They travel in the Body of OpRecover, after a mark from package codec.
 
-// Inheritance returns all stored values and jobs, split into bodies for OpRecover commands.
+// Inheritance returns all stored values, jobs and carried holds, split into bodies for OpRecover
+// commands.
 func (s *State) Inheritance() (bodies []string) {
-	return append(encodeInherited(s.stored.Ascend, codec.StoredMark, codeStored),
-		encodeInherited(s.jobs.Ascend, codec.JobsMark, codeJob)...)
+	return slices.Concat(encodeInherited(s.stored.Ascend, codec.StoredMark, codeStored),
+		encodeInherited(s.jobs.Ascend, codec.JobsMark, codeJob),
+		encodeInherited(s.carriedHolds, codec.HoldsMark, codeCarriedHold))
 }
+
+// Inherited returns how many stored values and jobs Inheritance has.
+func (s *State) Inherited() (values, jobs int) { return s.stored.Len(), s.jobs.Len() }
 
 // encodeInherited starts a new body once one is a quarter full, which leaves room for the largest
 // element.
@@ -58,7 +64,8 @@ func validRecoveryBody(body string) bool {
 	_, keys := DecodeKeyspaceRequest(body)
 	_, values := decodeInherited(body, codec.StoredMark, codeStored)
 	_, jobs := decodeInherited(body, codec.JobsMark, codeJob)
-	return body == "" || keys || values || jobs
+	_, holds := decodeInherited(body, codec.HoldsMark, codeCarriedHold)
+	return body == "" || keys || values || jobs || holds
 }
 
 // inheritValues adds a lost cluster's values. Their timestamps mean nothing here, and are reset.

@@ -74,6 +74,10 @@ type snapshotWriter struct {
 
 // WriteTo writes the canonical snapshot of the view.
 func (v *View) WriteTo(w io.Writer) (int64, error) {
+	return v.write(w, secretCoders{codeSession, codeGrant, codeWaiter, codeJob[[]byte]})
+}
+
+func (v *View) write(w io.Writer, code secretCoders) (int64, error) {
 	sw := &snapshotWriter{w: w}
 	sw.Out = api.AppendFormat(append(sw.Out, snapshotMagic...))
 	write(sw, recordHeader, &v.content, codeContent)
@@ -83,7 +87,7 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 	}
 	sw.Table = &identityTable{positions: positions}
 	writeAll(sw, recordAccount, v.accounts.Ascend, codeAccount)
-	writeAll(sw, recordSession, from(v.sessions, &session{id: api.ReservedSession + 1}), codeSession)
+	writeAll(sw, recordSession, from(v.sessions, &session{id: api.ReservedSession + 1}), code.session)
 	writeAll(sw, recordEnded, v.ended.Ascend, codeEnded)
 	writeAll(sw, recordAttachment, v.attachedSessions, codeAttachment)
 	writeAll(sw, recordDisconnection, v.disconnections.Ascend, codeDisconnection)
@@ -91,9 +95,9 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 	writeAll(sw, recordDormantLock, v.locks.dormant.Ascend, codeLock)
 	writeAll(sw, recordStop, v.allStops, codeStop)
 	//fault:snapshot-drops-grants skip
-	writeAll(sw, recordGrant, v.grants.Ascend, codeGrant)
+	writeAll(sw, recordGrant, v.grants.Ascend, code.grant)
 	//fault:snapshot-drops-waiters skip
-	writeAll(sw, recordWaiter, v.parked.Ascend, codeWaiter)
+	writeAll(sw, recordWaiter, v.parked.Ascend, code.waiter)
 	writeAll(sw, recordGuest, v.waitingGuests, codeGuest)
 	writeAll(sw, recordManualWaiter, v.manualWaiters, codeManualWaiter)
 	writeAll(sw, recordSparedWaiter, v.sparedWaiters, codeWaiterRef)
@@ -112,7 +116,7 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 	writeAll(sw, recordPostponed, v.backlog.Ascend, codePostponed)
 	writeAll(sw, recordTombstone, v.tombstonesByEnd.Ascend, codeTombstone)
 	writeAll(sw, recordStored, v.stored.Ascend, codeStoredOf)
-	writeAll(sw, recordJob, v.jobs.Ascend, codeJob)
+	writeAll(sw, recordJob, v.jobs.Ascend, code.job)
 	writeAll(sw, recordWaitingRun, v.waitingRuns, codeWaitingRun)
 	if v.space != nil {
 		write(sw, recordKeyspace, &v.space.Header, codeHeader)
@@ -256,7 +260,8 @@ func codeGrant(x *codec.Coder[[]byte], g *grant) {
 	codeIdentity(x, &t.identity)
 	api.CodeNonce(x, &t.key)
 	if g.session == api.ReservedSession {
-		codec.Fixed(x, &t.proof)
+		codeCredential(x, &t.proof)
+		x.Flag(&t.carried)
 	}
 	codec.Number(x, &t.minUntil)
 	codec.Number(x, &t.inheritedMin)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // The parser of storybooks is in package story, which imports fsm. So tests in package fsm cannot
@@ -63,6 +64,8 @@ func ParseWith(
 //fault:freeze-blocks-holder
 //fault:semaphore-recalls-all
 //fault:semaphore-recalls-too-few
+//fault:restore-drops-holds
+//fault:carried-hold-never-ends
 func TestStories(t *testing.T) { runStories(t, false) }
 
 // TestStoriesAcrossRestore runs each storybook again. It encodes and decodes every entry, and
@@ -105,6 +108,7 @@ type storyRunner struct {
 	index     api.Index
 	term      api.Term
 	restoring bool
+	bodies    []string                                                       // from the last backup
 	onEntry   func(at api.Index, term api.Term, e *Entry, out []api.Outcome) // called after each entry; may be nil
 }
 
@@ -127,6 +131,17 @@ func (r *storyRunner) run(t testing.TB, d *datadriven.TestData) string {
 	case "restore":
 		r.restore(t)
 		printState(&b, r.s)
+	case "backup":
+		old := backupOf(t, r.s)
+		r.s, r.bodies = New(), old.Inheritance()
+		fmt.Fprintf(&b, "%d parts, and a grace period of %s\n", len(r.bodies), instant(api.Instant(old.LongestLease())))
+		for _, c := range old.Carried() {
+			printCarried(&b, c)
+		}
+	case "unconfirmed":
+		for after, more := api.GrantID(0), true; more; more = after != 0 {
+			after = r.s.View().Brief().Unconfirmed(after, 1, func(c Carried) { printCarried(&b, c) })
+		}
 	case "show":
 		printLock(&b, r.s.View().Lock(d.CmdArgs[0].Key))
 	case "list":
@@ -169,6 +184,7 @@ func (r *storyRunner) run(t testing.TB, d *datadriven.TestData) string {
 func (r *storyRunner) apply(t testing.TB, d *datadriven.TestData, b *strings.Builder) {
 	e, term, print := parseEntry(t, d, r.s.Now(), r.term)
 	r.term = term
+	fillBodies(&e, r.bodies)
 	var raw []byte
 	if r.restoring {
 		raw = reencode(t, &e)
@@ -216,6 +232,35 @@ func restored(t failer, s *State) *State {
 		t.Fatalf("a restored state writes another snapshot")
 	}
 	return after
+}
+
+// backupOf returns what a reader of s's backup gets.
+func backupOf(t testing.TB, s *State) *State {
+	t.Helper()
+	var file bytes.Buffer
+	_, err := s.View().WriteBackup(&file)
+	require.NoError(t, err)
+	old, err := Restore(&file)
+	require.NoError(t, err)
+	return old
+}
+
+// fillBodies gives each recover command without a body its part of a backup, if there is one.
+func fillBodies(e *Entry, bodies []string) {
+	for i := range e.Commands {
+		if c := &e.Commands[i]; c.Op == api.OpRecover && c.Body == "" && c.Nonce.Lo < uint64(len(bodies)) {
+			c.Body = bodies[c.Nonce.Lo]
+		}
+	}
+}
+
+func printCarried(b *strings.Builder, c Carried) {
+	lasts := "without an expiry"
+	if c.Lasts > 0 {
+		lasts = "for " + instant(api.Instant(c.Lasts))
+	}
+	fmt.Fprintf(b, "%s%s %s %q %s\n", c.Name, map[bool]string{true: " (prefix)"}[c.Prefix], token(c.Holder.Token),
+		c.Holder.Owner, lasts)
 }
 
 // failer is what testing.TB and *rapid.T have in common.

@@ -122,17 +122,6 @@ func TestViewFlags(t *testing.T) {
 	wantPrinted(t, "message", api.ChangeMessage.String()+(api.ChangeLine+1).String())
 }
 
-// A grace period must also cover a sessionless wait that was granted after the backup. An etcd key
-// holds its lock forever only if it has lost its lease.
-func TestPastWaitsAndEtcdKeys(t *testing.T) {
-	s := New()
-	play(t, s, "open a", "s1#1 acquire x", "s1#2 acquire x for=none max=1m wait=1s",
-		"s1#3 acquire x owner=o max=1h wait=1s", "s1#4 keyspace grant 1", "s1#5 keyspace lock a/1",
-		"s1#6 keyspace lock b/1", "s1#7 keyspace then put:b/1", "s1#8 keyspace single c 0")
-	list, _ := s.Lasting(api.Hour, 9)
-	wantPrinted(t, "1m0s [{b b/1}]", instant(api.Instant(s.LongestLease())), list)
-}
-
 // A wait chain prefers holders that wait, also through a nested acquire, among the first hundred.
 func TestWaitChainFindsWaitingHolder(t *testing.T) {
 	for readers, want := range map[int]string{waitChainHoldersMax: "1 2", waitChainHoldersMax + 1: "0 1"} {

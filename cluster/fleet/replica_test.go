@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -13,6 +14,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
@@ -197,23 +200,43 @@ func TestQuorumLoss(t *testing.T) {
 			survivor := all[0]
 			held := f.hold(survivor, "x")
 			require.NoError(t, held.Store(t.Context(), "kept"))
+			err := holdWithoutSession(f.context(), survivor)
+			require.NoError(t, err)
 			require.Eventually(t, "the survivor's log to have the value", func() bool {
 				return survivor.status().AppliedIndex >= max(all[1].status().AppliedIndex, all[2].status().AppliedIndex)
 			})
-			require.ErrorIs(t, admin.Of(survivor.node.Server().Node()).DeclareLost(), backend.ErrRefused)
+			_, err = admin.Of(survivor.node.Server().Node()).DeclareLost()
+			require.ErrorIs(t, err, backend.ErrRefused)
+			cluster := survivor.status().ClusterID
 			f.crash(all[1:]...)
 			if recoverAfter == 0 {
 				require.Eventually(t, "the remedy", func() bool {
 					return strings.Contains(survivor.status().Waiting, "scale to zero")
 				})
-				require.NoError(t, admin.Of(survivor.node.Server().Node()).DeclareLost())
+				lost, err := admin.Of(survivor.node.Server().Node()).DeclareLost()
+				require.True(t, err == nil && lost == cluster, "the cluster was not declared lost")
 			}
 			next := f.hold(survivor, "x")
 			require.True(t, !held.Valid() && next.Token > held.Token, "two holders, or the token did not rise")
 			stored, err := survivor.Load(t.Context(), "x")
 			require.True(t, err == nil && stored.Value == "kept", "the value was lost")
+			f.requireTaken(survivor, "deploy")
+			f.requireTaken(survivor, "state")
 		})
 	}
+}
+
+// holdWithoutSession holds "deploy" for two hours, and "state" without an expiry.
+func holdWithoutSession(ctx context.Context, r *testReplica) error {
+	a, err := agent.New(r.node.Server().Node(), agent.Options{TTL: 3 * time.Second})
+	if err != nil {
+		return err
+	}
+	defer a.Close(ctx)
+	result, err := a.Write(ctx, "", []api.Write{
+		{Name: "deploy", Kind: api.WritePut, Value: "v", TTL: 2 * api.Hour}, {Name: "state", Kind: api.WritePut, Value: "v"},
+	}, 0)
+	return cmp.Or(err, backend.ErrorOf(result))
 }
 
 // With RecoverAfter, a leader stops serving while discovery does not list it, and no session can
@@ -328,7 +351,7 @@ func TestReadinessOutlastsTheCluster(t *testing.T) {
 	f.crash(voter)
 	require.Eventually(t, "a new node", func() bool {
 		require.NoError(t, survivor.Ready())
-		_ = admin.Of(survivor).DeclareLost() // refused until the replica is adrift
+		_, _ = admin.Of(survivor).DeclareLost() // refused until the replica is adrift
 		return survivor.node.Server() != first
 	})
 	require.NoError(t, survivor.Ready())

@@ -2,4 +2,4 @@
 
 package api
 
-const formatHash = 0xf20061
+const formatHash = 0x63a953

@@ -55,13 +55,25 @@ func (s *State) LeaseOf(key string) LeaseID {
 	return 0
 }
 
-// LongestLease returns the longest lease TTL, including the grace, in nanoseconds.
-func (s *State) LongestLease() (longest int64) {
+// LongestLease returns the longest lease TTL that is at most limit. Both are in nanoseconds, and
+// include the grace.
+func (s *State) LongestLease(limit int64) (longest int64) {
 	for l := range s.leases.Ascend {
-		longest = max(longest, l.TTL*1e9+LeaseGrace)
+		if l.span() <= limit {
+			longest = max(longest, l.span())
+		}
 	}
 	return longest
 }
+
+// EndsWithin reports whether a key has a lease that LongestLease(limit) counts.
+func (s *State) EndsWithin(key string, limit int64) bool {
+	l := s.lease(s.LeaseOf(key))
+	return l != nil && l.span() <= limit
+}
+
+// span returns how long the lease lasts after a renewal, in nanoseconds.
+func (l *Lease) span() int64 { return l.TTL*1e9 + LeaseGrace }
 
 // Resume restores every lease's full TTL after an election, during which clients could not renew.
 func (s *State) Resume(now int64) {

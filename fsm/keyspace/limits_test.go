@@ -102,13 +102,13 @@ func TestKeysOfOneLease(t *testing.T) {
 }
 
 // A cluster that replaces a lost one waits for the longest lease, which is neither the first nor
-// the last.
+// the last, unless that exceeds a limit.
 func TestLongestLease(t *testing.T) {
 	s, c := New(), new(counter)
-	for i, ttl := range []int64{20, 60, 30} {
+	for i, ttl := range []int64{20, 60, 30, 100} {
 		want(t, s, c, &Request{Kind: Grant, Lease: LeaseID(i + 1), TTL: ttl}, OK, "")
 	}
-	if longest := s.LongestLease(); longest != 60e9+LeaseGrace {
+	if longest := s.LongestLease(100e9); longest != 60e9+LeaseGrace {
 		t.Errorf("the longest is %d", longest)
 	}
 }

@@ -1,5 +1,5 @@
 // Package backup implements the backup format: a header line that describes the origin, followed by
-// a snapshot of the state machine.
+// a snapshot of the state machine without its credentials (fsm.View.WriteBackup).
 //
 //	lockd-backup VERSION CRC {"cluster_id":"...","node":"...","saved_at":"..."}
 //	lockdsnp...
@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"iter"
 	"strings"
 	"time"
 
@@ -51,7 +52,7 @@ func Write(to io.Writer, o Origin, state *fsm.View) error {
 		line); err != nil {
 		return err
 	}
-	_, err = state.WriteTo(to)
+	_, err = state.WriteBackup(to)
 	return err
 }
 
@@ -90,10 +91,19 @@ func Detect(from io.Reader) bool {
 	return err == nil && string(start[:]) == magic
 }
 
-// Keys returns encoded requests that recreate the persistent keys written by etcd clients, and the
-// number of those keys. It omits leased keys, which end with the sessions, and placeholders and
-// queued keys, which are meaningless without the locks that they refer to.
-func Keys(state *fsm.State) (requests []string, keys int) {
+// keptPairs yields the persistent keys written by etcd clients. It omits leased keys, which end
+// with the sessions, and placeholders and queued keys, which are meaningless without the locks that
+// they refer to.
+func keptPairs(state *fsm.State) iter.Seq[*keyspace.Pair] {
+	return func(yield func(*keyspace.Pair) bool) {
+		state.View().Keyspace().Pairs(func(p *keyspace.Pair) bool {
+			return p.Lease != 0 || p.Use == keyspace.Placeholder || p.Use == keyspace.Queued || yield(p)
+		})
+	}
+}
+
+// Keys returns encoded requests that recreate the persistent keys written by etcd clients.
+func Keys(state *fsm.State) (requests []string) {
 	var batch keyspace.Request
 	size := 0
 	flush := func() {
@@ -103,22 +113,17 @@ func Keys(state *fsm.State) (requests []string, keys int) {
 		batch, size = keyspace.Request{Kind: keyspace.Transact}, 0
 	}
 	flush()
-	state.View().Keyspace().Pairs(func(p *keyspace.Pair) bool {
-		if p.Lease != 0 || p.Use == keyspace.Placeholder || p.Use == keyspace.Queued {
-			return true
-		}
+	for p := range keptPairs(state) {
 		if len(batch.Txn.Then) >= keyspace.OpsMax || size+len(p.Key)+len(p.Value) > batchSizeMax {
 			flush()
 		}
 		size += len(p.Key) + len(p.Value) + pairOverhead
-		keys++
 		batch.Txn.Then = append(batch.Txn.Then, keyspace.Op{
 			Kind: keyspace.Put, Interval: keyspace.Interval{Key: p.Key}, Value: p.Value,
 		})
-		return true
-	})
+	}
 	flush()
-	return requests, keys
+	return requests
 }
 
 const (

@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // sample returns a state with a held lock and some etcd keys, one of which has a lease.
@@ -89,7 +90,7 @@ func TestRead(t *testing.T) {
 
 // Only keys without a lease are recreated, in requests that the state machine accepts.
 func TestKeys(t *testing.T) {
-	requests, keys := Keys(sample(t))
+	requests, keys := Keys(sample(t)), PlanOf(sample(t), admin.Restore{}).Keys
 	if keys != 1 || len(requests) != 1 {
 		t.Fatalf("%d keys in %d requests", keys, len(requests))
 	}
@@ -113,7 +114,7 @@ func TestKeysOfSeveralRequests(t *testing.T) {
 			},
 		}})
 	}
-	requests, keys := Keys(s)
+	requests, keys := Keys(s), PlanOf(s, admin.Restore{}).Keys
 	written := make(map[string]bool)
 	for _, request := range requests {
 		r, ok := fsm.DecodeKeyspaceRequest(request)
@@ -134,12 +135,13 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, file []byte) {
 		if _, state, err := Read(bytes.NewReader(file)); err == nil {
 			Keys(state)
+			PlanOf(state, admin.Restore{})
 		}
 	})
 }
 
 // Another client overwrites an etcd lock key without its lease, so the lock never expires. A
-// restore must ask about that lock, and must not recreate its key as an ordinary key, which would
+// restore must carry that lock, and must not recreate its key as an ordinary key, which would
 // block all clients.
 func TestLockWithoutALease(t *testing.T) {
 	s := sample(t)
@@ -153,11 +155,19 @@ func TestLockWithoutALease(t *testing.T) {
 				Body: string(fsm.AppendKeyspaceRequest(nil, r)),
 			}},
 		})
-		if list, all := s.Lasting(api.Hour, 9); all != i || i > 0 && list[0].Name != "q" {
-			t.Errorf("with lease %d, %v lasts", lease, list)
+		if list := new(PlanOf(s, admin.Restore{})).WithoutExpiry(); len(list) != i || i > 0 && list[0].Name != "q" {
+			t.Errorf("with lease %d: got %v; want %d holds without an expiry", lease, list, i)
 		}
 	}
-	if _, keys := Keys(s); keys != 1 {
+	if keys := PlanOf(s, admin.Restore{}).Keys; keys != 1 {
 		t.Errorf("%d keys are restored", keys)
+	}
+}
+
+// Write omits the credentials that a snapshot has.
+func TestWriteOmitsSecrets(t *testing.T) {
+	var want bytes.Buffer
+	if _, err := sample(t).View().WriteBackup(&want); err != nil || !bytes.HasSuffix(write(t), want.Bytes()) {
+		t.Errorf("got other bytes, and %v; want those of WriteBackup", err)
 	}
 }

@@ -19,7 +19,7 @@ func TestGoldenFormat(t *testing.T) {
 		var file, snapshot bytes.Buffer
 		view := fsm.New().View()
 		require.NoError(t, Write(&file, Origin{ClusterID: "c", Node: "n1", SavedAt: time.Unix(1, 2).UTC()}, view))
-		_, err := view.WriteTo(&snapshot)
+		_, err := view.WriteBackup(&snapshot)
 		require.NoError(t, err)
 		text := strings.Replace(file.String(), snapshot.String(), "SNAPSHOT", 1)
 		fmt.Fprintln(w, strings.Replace(text, fmt.Sprint(uint32(api.FormatVersion)), "VERSION", 1))

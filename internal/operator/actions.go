@@ -133,7 +133,10 @@ func (c *Client) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Re
 		q.header, q.body = http.Header{"Expect": {"100-continue"}}, io.NopCloser(from)
 	}
 	done, err := call[jsondoc.Restored](ctx, c, "restore", q)
-	return admin.Restored{Floor: done.Floor, Quiet: time.Duration(done.GraceMS) * time.Millisecond, Keys: done.Keys}, err
+	return admin.Restored{
+		Floor: done.Floor, Quiet: time.Duration(done.GraceMS) * time.Millisecond, Keys: done.Keys,
+		Holds: done.Holds, WithoutExpiry: done.WithoutExpiry,
+	}, err
 }
 
 // millis rounds a positive duration up, because no wait or lease may become shorter. A negative one
@@ -162,16 +165,21 @@ func (c *Client) EndIdentity(ctx context.Context, identity string) (int, error) 
 }
 
 // DeclareLost tells the fleet replica at an endpoint that its cluster, which has this ID, has lost
-// its quorum for good.
-func (c *Client) DeclareLost(ctx context.Context, endpoint, cluster string) error {
+// its quorum for good. A replica that has never joined has no ID in its status, so cluster can be
+// empty. The result is the ID of the cluster that was declared lost.
+func (c *Client) DeclareLost(ctx context.Context, endpoint, cluster string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, recoverTimeout)
 	defer cancel()
 	q := post("/v1/fleet/recover", struct{}{})
 	q.cluster = cluster
 	body, _, err := c.actAt(ctx, target{endpoint, endpoint}, q, typeJSON)
 	if err != nil {
-		return err
+		return "", err
 	}
-	_ = body.Close() // the status has said it all
-	return nil
+	defer body.Close()
+	var lost jsondoc.Lost
+	if err := json.NewDecoder(io.LimitReader(body, sizeMax)).Decode(&lost); err != nil {
+		return "", unknown(ctx, err)
+	}
+	return lost.Cluster, nil
 }

@@ -40,10 +40,12 @@ func TestActionsKeepEveryField(t *testing.T) {
 			{MinToken: 1, ClientsStopped: true, LongestTTL: time.Millisecond + 1}: "clients_stopped=true&longest_ttl_ms=2&" +
 				"min_token=1&no_backup=false backup",
 		} {
-			s.expect("/v1/restore?"+request, 200, `{"floor":"3","grace_ms":4,"keys":5}`)
+			s.expect("/v1/restore?"+request, 200, `{"floor":"3","grace_ms":4,"keys":5,"holds":6,"without_expiry":["x"]}`)
 			done, err := c.RestoreSnapshot(t.Context(), strings.NewReader("backup"), o)
 			require.NoError(t, err)
-			wantEqual(t, done, admin.Restored{Floor: 3, Quiet: 4 * time.Millisecond, Keys: 5})
+			wantEqual(t, done, admin.Restored{
+				Floor: 3, Quiet: 4 * time.Millisecond, Keys: 5, Holds: 6, WithoutExpiry: []string{"x"},
+			})
 		}
 	})
 }
@@ -61,7 +63,7 @@ func TestActionsAreSentOnce(t *testing.T) {
 			func() error { return second(c.RestoreSnapshot(ctx, strings.NewReader("backup"), admin.Restore{})) },
 			func() error { return second(c.EndIdentity(ctx, "x")) },
 			func() error { return c.EndSession(ctx, 1) },
-			func() error { return c.DeclareLost(ctx, "a:1", "c1") },
+			func() error { return second(c.DeclareLost(ctx, "a:1", "c1")) },
 			func() error {
 				_, _, err := c.Free(ctx, admin.Free{})
 				return err

@@ -13,7 +13,7 @@ func StatusResponse(s admin.Status) *lockdv1.StatusResponse {
 	m := &lockdv1.StatusResponse{
 		ClusterId: s.ClusterID, Node: s.Node, Leader: s.Leader, Term: uint64(s.Term),
 		AppliedIndex: uint64(s.AppliedIndex), Level: uint32(s.Level), Waiting: s.Waiting,
-		Predecessors: s.Predecessors, AwaitsBackup: s.AwaitsBackup,
+		Predecessors: s.Predecessors, AwaitsBackup: s.AwaitsBackup, GraceNanos: int64(s.Grace),
 		Condition: &lockdv1.Condition{
 			Build: s.Condition.Build, Latest: uint32(s.Condition.Latest), ClockNanos: int64(s.Condition.Clock),
 			Disk: s.Condition.Disk, Certificate: s.Condition.Certificate,
@@ -40,7 +40,7 @@ func StatusOf(m *lockdv1.StatusResponse) admin.Status {
 	s := admin.Status{
 		ClusterID: m.GetClusterId(), Node: m.GetNode(), Leader: m.GetLeader(), Term: api.Term(m.GetTerm()),
 		AppliedIndex: api.Index(m.GetAppliedIndex()), Level: api.Level(m.GetLevel()), Waiting: m.GetWaiting(),
-		Predecessors: m.GetPredecessors(), AwaitsBackup: m.GetAwaitsBackup(),
+		Predecessors: m.GetPredecessors(), AwaitsBackup: m.GetAwaitsBackup(), Grace: time.Duration(m.GetGraceNanos()),
 	}
 	c := m.GetCondition()
 	s.Condition = admin.Condition{

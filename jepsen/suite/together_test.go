@@ -253,6 +253,11 @@ func (run *trial) addFaults(trace *history.Trace, began time.Time) {
 		}
 		if e.Fault == testbed.LostAndRestored {
 			a.Kind, a.To = history.Restored, at(end)
+			for _, again := range run.rig.GrantsAgain { // the operator stays longer, for the restored holds
+				if again.After(e.Begin) {
+					a.To = min(a.To, at(again))
+				}
+			}
 		}
 		trace.Events = append(trace.Events, a)
 		healthy.To = a.From

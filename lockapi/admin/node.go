@@ -12,8 +12,9 @@ type Node interface {
 	Metrics() Metrics
 	// DeclareLost makes the survivors of a fleet form a new cluster, like `lockd fleet recover`.
 	// The caller asserts that most voters are permanently gone: if they are only partitioned, they
-	// keep granting the same locks. The error is ErrRefused if this node has recently had a leader.
-	DeclareLost() error
+	// keep granting the same locks. It returns the lost cluster's ID. The error is ErrRefused if
+	// this node has recently had a leader.
+	DeclareLost() (cluster string, err error)
 }
 
 // Of returns the operator's interface of a *cluster.Node, or of a *fleet.Replica's current node.

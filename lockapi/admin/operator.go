@@ -43,9 +43,9 @@ type Operator interface {
 	SaveSnapshot(ctx context.Context, to io.Writer) error
 
 	// RestoreSnapshot makes a new cluster replace the one from which the backup was taken.
-	// Afterwards no locks are held, and none are granted for a while, because the old cluster's
-	// clients may still consider their leases valid. The error is ErrRefused if the cluster has
-	// been used, or if the backup contains locks that never expire and o.ClientsStopped is not set.
+	// Sessions and their locks end. Holds without a session stay, with their tokens and
+	// credentials. No lock is granted for a while, because the old cluster's clients may still
+	// consider their leases valid. The error is ErrRefused if the cluster has been used.
 	// An unused cluster that was offered a backup grants nothing until one is restored.
 	RestoreSnapshot(ctx context.Context, from io.Reader, o Restore) (Restored, error)
 }
@@ -121,6 +121,7 @@ type Restore struct {
 	MinToken api.Token
 	// ClientsStopped confirms that no client of the old cluster is still running, so locks can be
 	// granted immediately. With LongestTTL, it confirms that only for clients with longer leases.
+	// Holds without a session stay in any case.
 	ClientsStopped bool
 	// LongestTTL is the longest TTL that a client of the old cluster may have, at most 24 hours. No
 	// locks are granted until such holders have given up. Without ClientsStopped, it matters only
@@ -136,4 +137,8 @@ type Restored struct {
 	Floor api.Token     `json:"floor,string"` // all new tokens are higher
 	Quiet time.Duration `json:"-"`            // no locks are granted for this long
 	Keys  int           `json:"keys"`         // etcd keys without a lease
+	Holds int           `json:"holds"`        // holds without a session that stay
+	// WithoutExpiry names the first 100 of those that never expire. One that was released after the
+	// backup stays until ForceRelease ends it.
+	WithoutExpiry []string `json:"without_expiry,omitempty"`
 }

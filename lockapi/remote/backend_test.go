@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wire"
@@ -81,5 +82,19 @@ func TestConnectedNodeJoinsAnotherCluster(t *testing.T) {
 			wantEqual(t, b.book.avoids("a:1", time.Now().Add(avoidMin)), false)
 			pass(2 * stableAfter)
 		}
+	})
+}
+
+// A node withholds its responses during the grace period after a restore. It has not gone silent.
+func TestGracePeriodIsDiagnosed(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, b *Backend) {
+		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1", Leader: "n1", InGracePeriod: true}
+		open := api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: api.Hour}
+		go func() { _, _ = b.Do(t.Context(), open) }()
+		for range 2 * silentChecks {
+			pass(checkInterval)
+			assert.ErrorIs(t, b.Diagnose(), errGracePeriod)
+		}
+		require.True(t, s.pings.Load() > 0, "no response was overdue")
 	})
 }

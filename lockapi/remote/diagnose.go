@@ -23,6 +23,9 @@ var (
 var errAwaitsBackup = errors.New("the cluster replaces a lost one and grants nothing until its backup is " +
 	"restored (lockd snapshot restore)")
 
+var errGracePeriod = errors.New("the cluster replaces an earlier one, and grants nothing until that one's leases " +
+	"have expired: lockd status shows how long")
+
 // Diagnose implements backend.Diagnoser. The error is an *UnreachedError if no node with a leader
 // responds.
 func (b *Backend) Diagnose() error {
@@ -38,6 +41,8 @@ func (b *Backend) Diagnose() error {
 		return errAwaitsBackup
 	case h.GetNode() != "" && h.GetLeader() == "":
 		return b.unreachedError(nil)
+	case h.GetInGracePeriod():
+		return errGracePeriod
 	}
 	return nil
 }

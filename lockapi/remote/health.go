@@ -55,7 +55,7 @@ func (b *Backend) check(l *link, h *linkHealth) (sessions int) {
 	default:
 		h.silent, h.idle = 0, 0
 	}
-	l.silent.Store(h.silent >= silentChecks/2)
+	l.silent.Store(h.silent > silentChecks/2) // a node that only withholds a response has answered the ping by then
 	hello := l.hello.Load()
 	h.leaderless++
 	if hello.GetNode() == "" || hello.GetLeader() != "" || sessions == 0 {

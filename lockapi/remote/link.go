@@ -41,7 +41,7 @@ type link struct {
 	failed      atomic.Bool                   // it is suspect, and not just because of markStuck
 	outdated    atomic.Bool                   // see isOutdated
 	kept        atomic.Bool                   // see keep
-	silent      atomic.Bool                   // a response is overdue; see check
+	silent      atomic.Bool                   // a health check is overdue; see check
 	pinging     atomic.Bool                   // a health check is in flight
 	pongs       atomic.Uint64                 // responses to health checks
 	broken      chan struct{}                 // closed when the stream has ended

@@ -89,6 +89,7 @@ func (s *Server) refreshStatus(ctx context.Context) {
 	if err != nil {
 		h.Node, h.ClusterId = s.hello.GetNode(), s.hello.GetClusterId()
 		h.Predecessors, h.AwaitsBackup = s.hello.GetPredecessors(), s.hello.GetAwaitsBackup()
+		h.InGracePeriod = s.hello.GetInGracePeriod()
 	}
 	if !s.draining {
 		serving := grpc_health_v1.HealthCheckResponse_NOT_SERVING
@@ -117,6 +118,7 @@ func (s *Server) broadcast(h *lockdv1.Hello) {
 func helloOf(s admin.Status) *lockdv1.Hello {
 	h := &lockdv1.Hello{
 		ClusterId: s.ClusterID, Node: s.Node, Leader: s.Leader, Predecessors: s.Predecessors, AwaitsBackup: s.AwaitsBackup,
+		InGracePeriod: s.Grace > 0,
 	}
 	for _, n := range s.Nodes {
 		if n.Address == "" {

@@ -30,12 +30,12 @@ func (n *changingNode) Status(context.Context) (admin.Status, error) { return n.
 // A new stream's hello does not wait for the next poll, and always identifies the cluster.
 func TestHelloIsCurrent(t *testing.T) {
 	n := &changingNode{machine: newMachine(), changed: make(chan struct{}), now: admin.Status{
-		ClusterID: "c", Node: "a", Leader: "b", Predecessors: []string{"lost"}, AwaitsBackup: true,
+		ClusterID: "c", Node: "a", Leader: "b", Predecessors: []string{"lost"}, AwaitsBackup: true, Grace: 1,
 	}}
 	s := newServer(t, n, service.Options{})
 	defer s.Close()
 	want := &lockdv1.Hello{
-		ClusterId: "c", Node: "a", Leader: "b", Predecessors: []string{"lost"}, AwaitsBackup: true,
+		ClusterId: "c", Node: "a", Leader: "b", Predecessors: []string{"lost"}, AwaitsBackup: true, InGracePeriod: true,
 	}
 	check := func(serving bool) {
 		t.Helper()

@@ -94,7 +94,10 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request, _ string) error
 	if err != nil {
 		return stepsError(err)
 	}
-	return respond(w, jsondoc.Restored{Floor: done.Floor, GraceMS: done.Quiet.Milliseconds(), Keys: done.Keys})
+	return respond(w, jsondoc.Restored{
+		Floor: done.Floor, GraceMS: done.Quiet.Milliseconds(), Keys: done.Keys,
+		Holds: done.Holds, WithoutExpiry: done.WithoutExpiry,
+	})
 }
 
 // parseRestore is strict, because an ignored option could shorten the grace period.

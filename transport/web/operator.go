@@ -91,16 +91,16 @@ func (s *Server) recoverFleet(w http.ResponseWriter, r *http.Request, _ string) 
 	if err != nil {
 		return err
 	}
-	node, ok := operator.(interface{ DeclareLost() error })
+	node, ok := operator.(interface{ DeclareLost() (string, error) })
 	if !ok {
 		return backend.ErrUnsupported
 	}
-	before, _ := s.clusterID()
-	if err := node.DeclareLost(); err != nil {
+	lost, err := node.DeclareLost()
+	if err != nil {
 		return operatorError(err)
 	}
-	access.SetEffect(r.Context(), "declared cluster "+before+" lost")
-	return respond(w, map[string]string{"lost": before})
+	access.SetEffect(r.Context(), "declared cluster "+lost+" lost")
+	return respond(w, jsondoc.Lost{Cluster: lost})
 }
 
 // headerTimeoutMillis replaces the time limit of an operator's action. A client that sets it just

@@ -38,7 +38,8 @@ func (n *backedUp) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.
 	size, err := io.Copy(io.Discard, from)
 	deadline, _ := ctx.Deadline()
 	n.restored <- fmt.Sprintf("%d %+v %v", size, o, time.Until(deadline).Round(time.Minute))
-	return admin.Restored{Floor: 5, Quiet: 6 * time.Millisecond, Keys: 7}, cmp.Or(err, n.fails)
+	done := admin.Restored{Floor: 5, Quiet: 6 * time.Millisecond, Keys: 7, Holds: 8, WithoutExpiry: []string{"x"}}
+	return done, cmp.Or(err, n.fails)
 }
 
 func (n *backedUp) ChangeMembers(_ context.Context, c admin.MemberChange, progress func(string)) error {
@@ -147,7 +148,7 @@ func TestRestore(t *testing.T) {
 		status, text, err := postTo(t, n, "/v1/restore?"+c.query, c.body, headers...)
 		close(n.restored)
 		if restored := <-n.restored; err != nil || status != c.status || restored != c.restored ||
-			status == 200 && text != `{"floor":"5","grace_ms":6,"keys":7}`+"\n" {
+			status == 200 && text != `{"floor":"5","grace_ms":6,"keys":7,"holds":8,"without_expiry":["x"]}`+"\n" {
 			t.Errorf("%s %q: %d %s %v, restored %q; want %d and %q",
 				c.query, c.headers, status, text, err, restored, c.status, c.restored)
 		}

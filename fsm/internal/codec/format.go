@@ -8,10 +8,10 @@ var Castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // KeyHashSize is the length of a hold key's hash, in hexadecimal digits.
 const KeyHashSize = 32
 
-// StoredMark and JobsMark begin the Body of an OpRecover that carries stored values or jobs. No
-// keyspace request begins with either. No value has an empty name, so the second mark is not the
-// beginning of a list of values.
-const StoredMark, JobsMark = "\x00", "\x00\x00"
+// StoredMark, JobsMark and HoldsMark begin the Body of an OpRecover that carries stored values,
+// jobs or holds. No keyspace request begins with any of them. No value or job has an empty name, so
+// a longer mark is not the beginning of a list behind a shorter one.
+const StoredMark, JobsMark, HoldsMark = "\x00", "\x00\x00", "\x00\x00\x00"
 
 const (
 	// ClustersMax is how many lost clusters are remembered. A client that knows none of them must

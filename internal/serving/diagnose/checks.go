@@ -42,6 +42,7 @@ func Checks() []Check {
 		{"lag", Warning, "a node lags behind the leader", ofNodes(lagging), nil},
 		{"clock", Warning, "a node's clock drifts from this machine's", nil, clockDrift},
 		{"token-floor", Warning, "a wall clock is wrong, or tokens are ahead of the clock", wrongClocks, nil},
+		{"restored-hold", Warning, "a hold from a backup never expires, and might be obsolete", unconfirmedHolds, nil},
 		{"open-files", Warning, "a low open file limit restricts a node's clients", ofNodes(fewDescriptors), nil},
 		{"version", Warning, "an upgrade is unfinished", ofCluster(unfinishedUpgrade), nil},
 		{"deadlock", Advice, "an acquire was rejected as a deadlock within the last day", deadlocks, nil},

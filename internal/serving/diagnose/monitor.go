@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/advice"
@@ -27,6 +28,7 @@ const (
 type Node struct {
 	Status func(context.Context) (admin.Status, error)
 	Health func(context.Context) []admin.NodeHealth
+	Look   func(func(fsm.BriefView)) error // may be nil
 }
 
 // A Monitor polls the members of a cluster on demand, and shares the results among its callers.
@@ -87,7 +89,7 @@ func (m *Monitor) poll(s Survey) {
 	earlier := s.Health(s.status.Leader).Applied
 	health := m.node.Health(ctx)
 	status, _ := m.node.Status(context.Background()) // without a status, there are no members
-	s = Survey{status: status, earlierApplied: earlier}
+	s = Survey{status: status, earlierApplied: earlier, restored: findRestoredHolds(m.node.Look)}
 	for _, n := range status.Nodes {
 		if i := slices.IndexFunc(health, func(h admin.NodeHealth) bool { return h.ID == n.ID }); i >= 0 {
 			s.members = append(s.members, Member{n, health[i]})
@@ -109,6 +111,7 @@ type Survey struct {
 	members        []Member
 	earlierApplied api.Index // the leader's applied index at the previous poll
 	advice         advice.Advice
+	restored       restoredHolds
 	certificates   []admin.ClientCertificate // earliest expiry first
 }
 

@@ -14,6 +14,11 @@
 //	    prints the whole state.
 //	restore
 //	    replaces the state with one restored from its snapshot, and prints it.
+//	backup
+//	    prints what a backup of the state carries, and replaces the state with a new
+//	    one. Later recover commands carry the parts of that backup.
+//	unconfirmed
+//	    prints the carried holds that never expire and have not been changed since.
 //	show NAME
 //	list [prefix=P] [after=A] [limit=N] [count]
 //	    prints one name, or a page of names, as a View shows them; with count, only

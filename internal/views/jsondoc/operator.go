@@ -63,4 +63,12 @@ type Restored struct {
 	Floor   api.Token `json:"floor,string"` // all new tokens are higher
 	GraceMS int64     `json:"grace_ms"`     // no locks are granted for this long
 	Keys    int       `json:"keys"`         // etcd keys without a lease
+	// Holds and WithoutExpiry are as in admin.Restored.
+	Holds         int      `json:"holds"`
+	WithoutExpiry []string `json:"without_expiry,omitempty"`
+}
+
+// Lost is the response of POST /v1/fleet/recover.
+type Lost struct {
+	Cluster string `json:"lost"`
 }

@@ -17,12 +17,11 @@
 package lockdv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -577,7 +576,8 @@ type Hello struct {
 	// The clusters that this one has replaced by restoring their backups, latest first. Their clients
 	// continue here with new sessions.
 	Predecessors  []string `protobuf:"bytes,7,rep,name=predecessors,proto3" json:"predecessors,omitempty"`
-	AwaitsBackup  bool     `protobuf:"varint,8,opt,name=awaits_backup,json=awaitsBackup,proto3" json:"awaits_backup,omitempty"` // the cluster replaces a lost one and grants nothing until it is restored
+	AwaitsBackup  bool     `protobuf:"varint,8,opt,name=awaits_backup,json=awaitsBackup,proto3" json:"awaits_backup,omitempty"`      // the cluster replaces a lost one and grants nothing until it is restored
+	InGracePeriod bool     `protobuf:"varint,9,opt,name=in_grace_period,json=inGracePeriod,proto3" json:"in_grace_period,omitempty"` // it grants nothing until the leases of a cluster that it replaces have expired
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -664,6 +664,13 @@ func (x *Hello) GetPredecessors() []string {
 func (x *Hello) GetAwaitsBackup() bool {
 	if x != nil {
 		return x.AwaitsBackup
+	}
+	return false
+}
+
+func (x *Hello) GetInGracePeriod() bool {
+	if x != nil {
+		return x.InGracePeriod
 	}
 	return false
 }
@@ -2542,6 +2549,7 @@ type StatusResponse struct {
 	AwaitsBackup  bool                   `protobuf:"varint,10,opt,name=awaits_backup,json=awaitsBackup,proto3" json:"awaits_backup,omitempty"` // as in Hello
 	Condition     *Condition             `protobuf:"bytes,11,opt,name=condition,proto3" json:"condition,omitempty"`                            // the responding node's
 	Fleet         *Fleet                 `protobuf:"bytes,12,opt,name=fleet,proto3" json:"fleet,omitempty"`                                    // set if the nodes manage their own membership
+	GraceNanos    int64                  `protobuf:"varint,13,opt,name=grace_nanos,json=graceNanos,proto3" json:"grace_nanos,omitempty"`       // how much longer Hello.in_grace_period lasts
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2658,6 +2666,13 @@ func (x *StatusResponse) GetFleet() *Fleet {
 		return x.Fleet
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetGraceNanos() int64 {
+	if x != nil {
+		return x.GraceNanos
+	}
+	return 0
 }
 
 // Fleet describes a cluster whose nodes manage their own membership.
@@ -2957,7 +2972,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\vServerFrame\x12%\n" +
 	"\x05hello\x18\x01 \x01(\v2\x0f.lockd.v1.HelloR\x05hello\x12\x1a\n" +
 	"\boutcomes\x18\x02 \x01(\fR\boutcomes\x12+\n" +
-	"\arefused\x18\x03 \x03(\v2\x11.lockd.v1.RefusedR\arefused\"\xfc\x01\n" +
+	"\arefused\x18\x03 \x03(\v2\x11.lockd.v1.RefusedR\arefused\"\xa4\x02\n" +
 	"\x05Hello\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -2967,7 +2982,8 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\taddresses\x18\x05 \x03(\tR\taddresses\x12\x1a\n" +
 	"\bdraining\x18\x06 \x01(\bR\bdraining\x12\"\n" +
 	"\fpredecessors\x18\a \x03(\tR\fpredecessors\x12#\n" +
-	"\rawaits_backup\x18\b \x01(\bR\fawaitsBackup\":\n" +
+	"\rawaits_backup\x18\b \x01(\bR\fawaitsBackup\x12&\n" +
+	"\x0fin_grace_period\x18\t \x01(\bR\rinGracePeriod\":\n" +
 	"\bGrantRef\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05grant\x18\x02 \x01(\x04R\x05grant\"D\n" +
@@ -3132,7 +3148,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\rwaiting_nanos\x18\a \x01(\x03R\fwaitingNanos\x12\"\n" +
 	"\fdisconnected\x18\b \x01(\bR\fdisconnected\x12\x18\n" +
 	"\askipped\x18\t \x01(\bR\askipped\"\x0f\n" +
-	"\rStatusRequest\"\x93\x03\n" +
+	"\rStatusRequest\"\xb4\x03\n" +
 	"\x0eStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -3147,7 +3163,9 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\rawaits_backup\x18\n" +
 	" \x01(\bR\fawaitsBackup\x121\n" +
 	"\tcondition\x18\v \x01(\v2\x13.lockd.v1.ConditionR\tcondition\x12%\n" +
-	"\x05fleet\x18\f \x01(\v2\x0f.lockd.v1.FleetR\x05fleet\"o\n" +
+	"\x05fleet\x18\f \x01(\v2\x0f.lockd.v1.FleetR\x05fleet\x12\x1f\n" +
+	"\vgrace_nanos\x18\r \x01(\x03R\n" +
+	"graceNanos\"o\n" +
 	"\x05Fleet\x12\x14\n" +
 	"\x05spare\x18\x01 \x01(\bR\x05spare\x12\x16\n" +
 	"\x06spares\x18\x02 \x01(\rR\x06spares\x12\x1c\n" +

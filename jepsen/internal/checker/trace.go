@@ -24,7 +24,7 @@ import (
 //     fails no try.
 //   - A prefix counts as a hold of every name below it.
 //   - A job has one run at a time, and none too soon after a success.
-//   - A manual hold that was refused or freed does not exist.
+//   - A manual hold that was refused or freed does not exist, unless a restore has revived it.
 //   - No ID is issued twice, no request for a lost hold is accepted, and neither is a stale write.
 //
 // All of that applies across a history.StateLoss too, with three exceptions: an old hold can

@@ -137,6 +137,12 @@ func TestOrphanedManualHold(t *testing.T) {
 		expectFinding(t, "", s, manual)
 		s.Losses[0].Copied = 0
 		expectFinding(t, "orphaned", s, manual)
+		s.Events = []history.Event{{Kind: history.Restored, From: manual.Left - 1, To: 30}}
+		expectFinding(t, "", s, manual)
+		s.Events[0].From = manual.Left + 1 // it is not in the backup
+		expectFinding(t, "orphaned", s, manual)
+		s.Events[0].From, s.Events[0].To = 0, manual.Left-1 // the new cluster has ended it
+		expectFinding(t, "orphaned", s, manual)
 		s.Listed[0].From = 20 // the read is concurrent
 		expectFinding(t, "", s, manual)
 	}

@@ -23,6 +23,8 @@ func orphanFindings(s *history.Trace) []Finding {
 		}
 		revived := slices.ContainsFunc(s.Losses, func(l history.StateLoss) bool {
 			return t.Requested < l.Copied && l.At < listed.To
+		}) || slices.ContainsFunc(s.Events, func(e history.Event) bool { // it ended in the lost cluster, after the backup
+			return e.Kind == history.Restored && e.From < t.Left && t.Left < e.To
 		})
 		if !revived {
 			j := lockChecker{trace: s, name: t.Name}

@@ -4,6 +4,7 @@ package testbed
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -110,9 +111,6 @@ func replaceAndLose(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, 
 const (
 	// operatorPause is the maximum delay before an operator's next command.
 	operatorPause = 3 * time.Second
-	// restoredAfter is how long a restored cluster withholds grants, because leases from the old
-	// cluster might still be valid.
-	restoredAfter = 11 * time.Second
 	// endlessMax is how long clients hold a lock that has no expiry.
 	endlessMax = 25 * time.Second
 )
@@ -160,25 +158,32 @@ func (r *Rig) rebootstrap() error {
 	return r.Start()
 }
 
-// restoreBackup restores a backup into the new cluster and waits until it grants locks. It returns
-// a note for the event log.
+// A restorePlan is the part of the output of lockd snapshot restore --json that an operator needs.
+type restorePlan struct {
+	GraceMS int64 `json:"grace_ms"`
+	Holds   []struct {
+		Name    string `json:"name"`
+		Token   string `json:"token"`
+		LastsMS int64  `json:"lasts_ms"` // 0 means no expiry
+	} `json:"holds"`
+}
+
+// restoreBackup restores a backup into the new cluster, and waits until all its holds have ended.
+// It returns a note for the event log.
 func (r *Rig) restoreBackup(ctx context.Context, backup string) (said string, err error) {
-	args := []string{"snapshot", "restore", backup, "--endpoints", r.Endpoints()}
 	for {
-		out, err := r.Lockd(ctx, args...).CombinedOutput()
-		text := strings.TrimSpace(string(out))
+		var problem strings.Builder
+		restore := r.Lockd(ctx, "snapshot", "restore", backup, "--json", "--endpoints", r.Endpoints())
+		restore.Stderr = &problem
+		out, err := restore.Output()
+		text := strings.TrimSpace(problem.String())
 		switch {
 		case err == nil:
-			if said == "" {
-				wait.For(ctx, nil, restoredAfter)
+			var plan restorePlan
+			if err := json.Unmarshal(out, &plan); err != nil {
+				return "", fmt.Errorf("snapshot restore: %w: %s", err, out)
 			}
-			return said, nil
-		case said == "" && strings.Contains(text, "--clients-stopped"):
-			// Some clients hold locks without an expiry. The operator waits for them to finish, by
-			// which time all other leases have expired too.
-			said = ", after waiting for locks without an expiry"
-			args = append(args, "--clients-stopped")
-			wait.For(ctx, nil, endlessMax)
+			return fmt.Sprintf(", with %d holds", len(plan.Holds)), r.endRestoredHolds(ctx, plan)
 		case strings.Contains(text, "refused: "):
 			return ", failed: " + text, nil // clients got there first; their history shows any damage
 		case ctx.Err() != nil:
@@ -186,4 +191,30 @@ func (r *Rig) restoreBackup(ctx context.Context, backup string) (said string, er
 		}
 		wait.For(ctx, nil, changePause/4) // there is no leader yet
 	}
+}
+
+// endRestoredHolds waits until no client relies on a hold from the backup. It then revokes those
+// without an expiry, whose clients might have released them after the backup.
+func (r *Rig) endRestoredHolds(ctx context.Context, plan restorePlan) error {
+	grace := time.Duration(plan.GraceMS) * time.Millisecond
+	r.GrantsAgain = append(r.GrantsAgain, time.Now().Add(grace))
+	pause := grace
+	for _, h := range plan.Holds {
+		pause = max(pause, grace+time.Duration(h.LastsMS)*time.Millisecond)
+		if h.LastsMS == 0 {
+			pause = max(pause, endlessMax)
+		}
+	}
+	wait.For(ctx, nil, pause)
+	for _, h := range plan.Holds {
+		for ended := h.LastsMS > 0; !ended; {
+			out, err := r.Lockd(ctx, "revoke", h.Name, "--force", "--token", h.Token, "--endpoints", r.Endpoints()).
+				CombinedOutput()
+			ended = err == nil || strings.Contains(string(out), "no such hold")
+			if !ended && !wait.For(ctx, nil, changePause/4) {
+				return fmt.Errorf("revoke %s: %w: %s", h.Name, err, out)
+			}
+		}
+	}
+	return nil
 }

@@ -24,14 +24,17 @@ const (
 
 // A Rig is a cluster of nodes, numbered from 1, and a host for clients.
 type Rig struct {
-	Nodes      []*Node
-	servers    launcher.Cluster // the same nodes
-	dir        string
-	binary     string
-	net        *netns.Network // host 0 runs the clients
-	newer      string         // a build of lockd with a higher feature level: see SwitchTo
-	trust      *trust         // see Encrypt; nil without TLS
-	mayRestore bool           // see AllowRestore
+	Nodes   []*Node
+	servers launcher.Cluster // the same nodes
+	dir     string
+	binary  string
+	net     *netns.Network // host 0 runs the clients
+	newer   string         // a build of lockd with a higher feature level: see SwitchTo
+	trust   *trust         // see Encrypt; nil without TLS
+
+	mayRestore bool // see AllowRestore
+	// GrantsAgain has the end of each restore's grace period.
+	GrantsAgain []time.Time
 	// OnLost, if not nil, is called after all of the rig's nodes are lost and before they bootstrap
 	// a new cluster. It must stop any other members.
 	OnLost func()

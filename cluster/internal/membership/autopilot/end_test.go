@@ -61,7 +61,7 @@ func TestEndIsReported(t *testing.T) {
 	w, r := soleVoter(t)
 	w.terminate(r, leaveTimeout)
 	w.run(3 * second)
-	require.True(t, len(w.alarms) == 1 && strings.Contains(w.alarms[0], "stored values and jobs are gone"),
+	require.True(t, len(w.alarms) == 1 && strings.Contains(w.alarms[0], "manual holds are gone"),
 		fmt.Sprint("want one alarm about the stored values, got ", w.alarms))
 }
 

@@ -46,7 +46,7 @@ type Node interface {
 	// Supersede commits that another cluster is among this one's Facts.Predecessors.
 	Supersede(context.Context, member.ClusterID) error
 	LongestLease() time.Duration
-	// Stores reports whether the cluster has stored values or jobs.
+	// Stores reports whether the cluster has stored values, jobs or long holds without a session.
 	Stores() bool
 	// Ending describes the cluster as of now. It fails unless this node is the only voter.
 	Ending(context.Context) (member.Ending, error)

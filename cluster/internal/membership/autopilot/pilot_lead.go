@@ -120,7 +120,7 @@ func (p *Pilot) end(ctx context.Context) error {
 	}
 	p.options.Logger.Info("the cluster has ended", "cluster", ending.Cluster.String())
 	if !retirement.Orphaned && p.node.Stores() {
-		p.options.Alarm("the last replica has left: the cluster's stored values and jobs are gone",
+		p.options.Alarm("the last replica has left: the cluster's stored values, jobs and manual holds are gone",
 			"cluster", ending.Cluster.String())
 	}
 	p.with(func(s *State) { s.End(ending) })

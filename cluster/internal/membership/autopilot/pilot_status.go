@@ -56,6 +56,13 @@ func (p *Pilot) LeaderSuspended() string {
 	return ""
 }
 
+// QuietFor returns how much longer an earlier cluster's leases can be valid.
+func (p *Pilot) QuietFor() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.Awaiting().Quiet
+}
+
 // DeclareLost is State.DeclareLost.
 func (p *Pilot) DeclareLost(quiet time.Duration) (err error) {
 	p.with(func(s *State) { err = s.DeclareLost(quiet) })

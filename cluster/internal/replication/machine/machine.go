@@ -134,7 +134,8 @@ type Facts struct {
 	HasDue  bool
 	Awaited bool // a client on some node awaits the last entry; see fsm.State.Awaited
 
-	AwaitsBackup bool // see fsm.State
+	AwaitsBackup   bool        // see fsm.State
+	GracePeriodEnd api.Instant // likewise
 }
 
 // ErrFailed is returned to Raft for every call after the node has failed.
@@ -163,10 +164,11 @@ func (m *Machine) publishLocked() {
 	m.facts.Due, m.facts.HasDue = m.state.NextDeadline()
 	m.facts.Awaited = m.state.Awaited()
 	m.facts.AwaitsBackup = m.state.AwaitsBackup()
+	m.facts.GracePeriodEnd = m.state.GracePeriodEnd()
 	m.level.Store(uint32(m.facts.Level))
 	m.index.Store(uint64(m.facts.Applied))
 	m.hasCached.Store(m.state.Cached() > 0)
-	m.gracePeriod.Store(m.state.GracePeriodEnd() > m.facts.Now)
+	m.gracePeriod.Store(m.facts.GracePeriodEnd > m.facts.Now)
 }
 
 // Level returns the feature level. It does not block.

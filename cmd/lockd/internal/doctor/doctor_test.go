@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/contain"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
@@ -33,12 +34,14 @@ type fakeCluster struct {
 	applied map[string]int                 // entries per second; 0 means 1000
 	says    map[string]func(*admin.Status) // modifies a node's status
 	at      map[string]string              // the node that responds at another's address
+	state   *fsm.State
 }
 
 func newFakeCluster() *fakeCluster {
 	w := &fakeCluster{
 		began: time.Now().Add(-time.Hour), delay: time.Millisecond, silent: map[string]bool{}, rate: map[string]float64{},
 		applied: map[string]int{}, says: map[string]func(*admin.Status){}, at: map[string]string{},
+		state: fsm.New(),
 	}
 	w.Status = admin.Status{ClusterID: "c", Leader: "n1", Level: 2}
 	for _, id := range []string{"n1", "n2", "n3"} {
@@ -116,10 +119,29 @@ func (a fakeBackend) Health(context.Context) (all []admin.NodeHealth) {
 	return all
 }
 
+func (a fakeBackend) Look(f func(fsm.BriefView)) error {
+	f(a.state.PeekAt(0))
+	return nil
+}
+
+// restoreKeys restores a backup that has this many Redis keys.
+func (w *fakeCluster) restoreKeys(keys int, ttl api.Duration) {
+	write := api.Command{Op: api.OpWrite, Session: 1, Seq: 1}
+	for i := range keys {
+		write.Writes = append(write.Writes, api.Write{Name: fmt.Sprint("k", i), Kind: api.WritePut, Value: "v", TTL: ttl})
+	}
+	old := fsm.New()
+	open := api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Hour}
+	old.Apply(1, 1, &fsm.Entry{Term: 1, Commands: []api.Command{open, write}})
+	w.state.Apply(1, 1, &fsm.Entry{Term: 1, Commands: []api.Command{
+		{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Floor: old.FloorAfter(0, 0), Body: old.Inheritance()[0]},
+	}})
+}
+
 // examine runs the doctor against a real monitor on n1.
 func (w *fakeCluster) examine(t *testing.T) *report {
 	c := fakeBackend{w}
-	monitor := diagnose.NewMonitor(diagnose.Node{Status: c.Status, Health: c.Health}, nil, contain.New(nil))
+	monitor := diagnose.NewMonitor(diagnose.Node{Status: c.Status, Health: c.Health, Look: c.Look}, nil, contain.New(nil))
 	r, err := examine(t.Context(), c, func(...string) ([]diagnose.Finding, error) {
 		return monitor.Survey(0, time.Minute).Findings(), nil
 	})
@@ -210,6 +232,8 @@ func TestChecks(t *testing.T) {
 		{"tokens ahead of the clock", func(w *fakeCluster) {
 			w.says["n1"] = of(func(c *admin.Condition) { c.Floor = "the token counter is ahead of the clock" })
 		}, "token-floor n1: ahead of the clock"},
+		{"a restored hold without an expiry", func(w *fakeCluster) { w.restoreKeys(1, 0) }, `restored-hold : "k0" is held`},
+		{"a restored hold that expires", func(w *fakeCluster) { w.restoreKeys(1, api.Hour) }, ""},
 		{"few files", func(w *fakeCluster) {
 			w.says["n1"] = of(func(c *admin.Condition) { c.Descriptors = 1024 })
 		}, "open-files n1: open file limit is 1024"},
@@ -253,6 +277,17 @@ func TestChecks(t *testing.T) {
 			t.Errorf("no test produces what the check %q finds", row.Name)
 		}
 	}
+}
+
+// The doctor lists the first restored holds, and counts the rest.
+func TestManyRestoredHolds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newFakeCluster()
+		w.restoreKeys(620, 0)
+		if all := w.examine(t).Findings; len(all) != 21 || !strings.HasPrefix(all[20].Problem, "600 more") {
+			t.Errorf("got %+v; want 20 holds, and 600 more", all)
+		}
+	})
 }
 
 // A member that restarts with an empty data directory is running, so "restart it" would not help.

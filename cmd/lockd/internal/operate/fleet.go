@@ -51,9 +51,10 @@ partitioned, they keep granting the same locks as the new cluster. If they can
 restart with their disks, do that instead: nothing is lost then.
 
 The survivors form a new cluster once discovery (--join, or Peers) lists only
-replicas that respond. It keeps the stored values and jobs from the longest
-surviving log, which can lack the latest writes. All holders lose their locks.
-Nothing is granted until their leases have expired, and then only higher tokens.
+replicas that respond. It keeps the stored values, the jobs and the holds without
+a session from the longest surviving log, which can lack the latest writes.
+Sessions lose their locks. Nothing is granted until their leases have expired,
+and then only higher tokens.
 
 The command returns once the recovery has begun; lockd status shows the rest. It
 changes nothing and exits with 1 if a replica has had a leader in the last few
@@ -95,7 +96,7 @@ func recoverFleet(ctx context.Context, nodes *operator.Client, out io.Writer, dr
 	if dryRun {
 		return nil
 	}
-	err = nodes.DeclareLost(ctx, endpoint, status.ClusterID)
+	lost, err := nodes.DeclareLost(ctx, endpoint, status.ClusterID)
 	switch {
 	case errors.Is(err, lockapi.ErrForbidden):
 		return err
@@ -103,7 +104,7 @@ func recoverFleet(ctx context.Context, nodes *operator.Client, out io.Writer, dr
 		return cli.Error(cli.ExitFailure, fmt.Errorf("%s: %w (check lockd status before retrying)", endpoint, err))
 	}
 	_, err = fmt.Fprintf(out, "declared cluster %s lost; the survivors now form a new one: see lockd status\n",
-		cli.Printable(status.ClusterID))
+		cli.Printable(lost))
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -69,4 +70,18 @@ func TestFleetRecoverDryRun(t *testing.T) {
 		require.NoError(t, command.Execute())
 		require.True(t, int(declared.Load()) == want, flag+" has the wrong effect")
 	}
+}
+
+// A replica that has never joined has no cluster ID in its status, but knows which cluster it met.
+func TestFleetRecoverNamesTheCluster(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		if r.Method == http.MethodPost {
+			_ = cli.PrintJSON(w, jsondoc.Lost{Cluster: "c"})
+			return
+		}
+		_ = cli.PrintJSON(w, admin.Status{Node: "new", Fleet: &admin.FleetStatus{Spare: true}, Nodes: []admin.NodeStatus{}})
+	}))
+	defer node.Close()
+	newTerminal(t, node.Listener.Addr().String()).run("fleet recover", 0, "^declared cluster c lost")
 }

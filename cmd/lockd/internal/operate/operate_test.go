@@ -7,7 +7,6 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/backup"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
@@ -75,7 +74,7 @@ func TestShowOwnersAndWaiting(t *testing.T) {
 func TestRestoreWarnsOfHighTokens(t *testing.T) {
 	for floor, warns := range map[api.Token]bool{1<<53 - 1: false, 1 << 53: true} {
 		var out strings.Builder
-		printRestored(&out, backup.Origin{}, admin.Restored{Floor: floor})
+		require.NoError(t, (&restoreReport{Floor: floor}).print(&out))
 		first := uint64(floor)
 		if exact := uint64(float64(first+1)) == first+1; exact == warns || strings.Contains(out.String(), "2^53") != warns {
 			t.Errorf("floor %d: %s", floor, out.String())

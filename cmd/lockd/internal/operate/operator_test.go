@@ -65,7 +65,8 @@ func TestRequestsReachTheCluster(t *testing.T) {
 	type change = admin.MemberChange
 	root, all := newRoot()
 	untested := slices.DeleteFunc(all, func(c *cobra.Command) bool {
-		return c.Flags().Lookup("dry-run") == nil || c.Name() == "recover" // TestFleetRecoverDryRun covers it
+		// TestFleetRecoverDryRun and TestRestoreShowsItsPlan cover these two.
+		return c.Flags().Lookup("dry-run") == nil || c.Name() == "recover" || c.Name() == "restore"
 	})
 	for line, request := range map[string]any{
 		"members add n4 h:1 --non-voter": change{Action: admin.AddMember, ID: "n4", Address: "h:1", NonVoter: true},
@@ -141,6 +142,32 @@ func TestBackupRoundTrip(t *testing.T) {
 	lost.run("members --json", 0, `^{"id":"n1"`)
 	lost.run("members", 0, `\nn1 `)
 	lost.run("snapshot restore "+file, cli.ExitFailure, "")
-	successor.run("snapshot restore "+file, 0, "locks are granted again in 1h")
+	successor.run("snapshot restore "+file, 0, "nothing is granted for 1h")
+	successor.run("status", 0, `expired \((1h0m0s|5\dm\d+s) left\)`)
 	successor.run("value a/x", 0, "^page 7$")
+}
+
+// Before anything is erased, an operator sees what a restore keeps. Afterwards a hold blocks only
+// its own name, and its holder's key still frees it.
+func TestRestoreShowsItsPlan(t *testing.T) {
+	lost, successor := serveNode(t), serveNode(t)
+	file := filepath.Join(t.TempDir(), "backup")
+	lost.run("hold deploy --for 2h --as anna --why freeze --hold-key k", 0, "")
+	lost.run("hold cron/ --recursive --as anna --hold-key k", 0, "")
+	lost.run("snapshot save "+file, 0, "")
+	const plan = `(?s)2 holds without a session\nnothing is granted for \d+s,.*` +
+		`\ncron/ \(and all below\) +no expiry .*\ndeploy +2h0m0s +\d+ +anna +freeze\n.*revoke --force`
+	nowhere := newTerminal(t, "127.0.0.1:1")
+	nowhere.run("snapshot inspect "+file, 0, plan)
+	nowhere.run("snapshot restore --dry-run "+file, 0, plan)
+	nowhere.run("snapshot restore --dry-run --json --longest-ttl 1h "+file, 0,
+		`(?s)"dry_run": true.*"grace_ms": 3600000.*"name": "cron/".*"name": "deploy".*"lasts_ms": 7200000`)
+	nowhere.run("snapshot restore --dry-run --longest-ttl 25h "+file, cli.ExitUsage, "at most 24h")
+	successor.run("snapshot restore --dry-run "+file, 0, "nothing was changed")
+	successor.run("snapshot restore --clients-stopped "+file, 0, `cron/ \(and all below\) +no expiry`)
+	successor.run("hold other --for 1m --hold-key k", 0, "")
+	successor.run("show cron/report", 0, "anna")
+	successor.run("free deploy --hold-key other", 75, "do not have its key")
+	successor.run("free deploy --hold-key k", 0, "")
+	successor.run("revoke deploy --force", cli.ExitFailure, "not held")
 }

@@ -30,9 +30,9 @@ func newSnapshot() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "snapshot",
 		Short: "Save, inspect and restore backups of the cluster",
-		Long: `Backups are for recovering from the loss of a majority of the disks. A backup
-does not bring locks back. It restores values, jobs and etcd keys, and lets
-running clients move to the new cluster. See docs/operate/runbook.md.`,
+		Long: `Backups are for recovering from the loss of a majority of the disks. A restore
+keeps values, jobs, etcd keys and holds without a session, and lets running
+clients move to the new cluster. See docs/operate/runbook.md.`,
 	}
 	command.AddCommand(newSnapshotSave(), newSnapshotInspect(), newSnapshotRestore())
 	return command
@@ -48,7 +48,7 @@ func newSnapshotSave() *cobra.Command {
 		Long: `Save a backup that includes every acknowledged change. Any node can serve it.
 An earlier backup in FILE is replaced atomically; any other file is an error.
 FILE is readable only by its owner, because it contains the values of Redis
-locks. With -, the backup goes to standard output.
+and Terraform locks. With -, the backup goes to standard output.
 
 With --keep N, FILE is a directory. The backup gets a name with the time in it.
 Once it is verified, all but this cluster's newest N such backups are deleted.
@@ -184,6 +184,7 @@ type contents struct {
 	Waiting  int           `json:"waiting"`
 	Keys     int           `json:"keys"`
 	Names    []prefixCount `json:"names"`
+	Restore  plan          `json:"restore"` // without options
 }
 
 // A prefixCount is the number of names in use under a prefix.
@@ -198,7 +199,9 @@ func newSnapshotInspect() *cobra.Command {
 		Use:   "inspect FILE",
 		Short: "Verify and summarize a backup",
 		Long: `Verify a backup, and show its origin, its sessions, locks and keys, and its lock
-names grouped by their first path segment. This needs no cluster.`,
+names grouped by their first path segment. Then show what a restore would keep,
+which names would stay held, and how long nothing would be granted. This needs
+no cluster.`,
 		RunE: func(command *cobra.Command, args []string) error {
 			origin, state, err := readBackup(args[0])
 			if err != nil {
@@ -219,7 +222,7 @@ func contentsOf(origin backup.Origin, state *fsm.State) contents {
 	c := contents{Origin: origin, Index: state.Applied(), Level: state.Level(), Token: state.LastToken()}
 	c.Sessions, c.Held, c.Waiting = state.Sizes()
 	c.Keys, _ = state.Keyspace().Sizes()
-	c.Names = []prefixCount{}
+	c.Names, c.Restore = []prefixCount{}, planOf(state, admin.Restore{})
 	view, after := state.View(), ""
 	for more := true; more; {
 		var page []api.LockView
@@ -258,96 +261,9 @@ func (c *contents) print(out io.Writer) error {
 		}
 		fmt.Fprintf(w, "%s\t%d\n", cli.Printable(n.Prefix), n.Names)
 	}
-	return w.Flush()
-}
-
-func newSnapshotRestore() *cobra.Command {
-	var f operatorFlags
-	var o admin.Restore
-	command := &cobra.Command{
-		Use:   "restore [FILE]",
-		Short: "Restore a lost cluster's backup into a new cluster",
-		Long: `Make a new cluster the successor of a lost one. Fencing tokens continue above
-the old ones, and lock values and etcd keys without a lease are restored.
-Sessions and locks are not; the old cluster's clients open new sessions.
-
-First bootstrap the new cluster from empty data directories with
-"lockd serve --await-backup". Without that flag it would grant locks while old
-clients still hold theirs, and restore rejects a cluster that is in use.
-
-After the restore, nothing is granted until the old leases must have expired:
-the longest TTL in the backup, --longest-ttl, or 10 seconds, whichever is
-longest. The backup does not know about locks taken after it was saved. If it
-contains locks that never expire, such as Redis keys without an expiry, restore
-fails and names them. Pass --clients-stopped once no old client is running.
-If you have stopped only those holders, add --longest-ttl for the other clients.
-
-New tokens exceed both the backup's and a floor that rises with the clock.
---min-token is needed only if "lockd doctor" reported that the lost cluster's
-tokens were ahead of the clock, and FILE is older than that report.
-
-Without any backup, pass --no-backup, and restart all clients.`,
-		Example: `  lockd snapshot restore /var/backups/lockd-2026-12-01
-  lockd snapshot restore --no-backup --longest-ttl 5m`,
-		RunE: func(command *cobra.Command, args []string) error {
-			file, origin, err := chosenBackup(o, args)
-			if err != nil {
-				return err
-			}
-			defer file.Close()
-			return f.operate(command.Context(), func(ctx context.Context, cluster *operator.Client) error {
-				done, err := cluster.RestoreSnapshot(ctx, file, o)
-				if err == nil {
-					printRestored(command.OutOrStdout(), origin, done)
-				}
-				return err
-			})
-		},
+	fmt.Fprintln(w, "\nAfter a restore:")
+	if err := w.Flush(); err != nil {
+		return err
 	}
-	f.add(command, snapshotTimeout)
-	command.Flags().Uint64Var((*uint64)(&o.MinToken), "min-token", 0, "make all new tokens higher than this `token`")
-	command.Flags().BoolVar(&o.ClientsStopped, "clients-stopped", false,
-		"assert that no client of the old cluster is running, and wait only for --longest-ttl")
-	command.Flags().DurationVar(&o.LongestTTL, "longest-ttl", 0,
-		"longest TTL of any old client, if above 10s; nothing is granted for this long")
-	command.Flags().BoolVar(&o.NoBackup, "no-backup", false, "restore without a FILE, only waiting for the old leases")
-	return command
-}
-
-// chosenBackup validates the options, and opens and verifies the backup if there is one.
-func chosenBackup(o admin.Restore, args []string) (file *os.File, origin backup.Origin, err error) {
-	switch {
-	case o.NoBackup && len(args) > 0:
-		return nil, origin, cli.Usagef("--no-backup cannot be used with a FILE")
-	case o.NoBackup:
-		return nil, origin, nil
-	case len(args) == 0:
-		return nil, origin, cli.Usagef("missing FILE: specify a backup from lockd snapshot save")
-	}
-	origin, _, err = readBackup(args[0])
-	if err == nil {
-		file, err = os.Open(args[0])
-	}
-	return file, origin, err
-}
-
-// printRestored prints what was restored, and what the operator must check.
-func printRestored(out io.Writer, origin backup.Origin, done admin.Restored) {
-	if origin.ClusterID == "" {
-		fmt.Fprintln(out, "the cluster starts without a backup: restart all clients of the lost cluster, because they are "+
-			"waiting for it to return")
-	} else {
-		fmt.Fprintf(out, "restored the backup of cluster %s from %s: %d etcd keys\n",
-			origin.ClusterID, origin.SavedAt.Format(time.DateTime), done.Keys)
-	}
-	if done.Quiet > 0 {
-		fmt.Fprintf(out, `locks are granted again in %v, when the lost cluster's leases have expired
-note: if clients hold locks that are not in the backup and last longer than that, stop them now
-`, done.Quiet)
-	}
-	fmt.Fprintf(out, "tokens continue above %d\n", done.Floor)
-	if done.Floor >= api.TokenExact {
-		fmt.Fprintln(out, "warning: tokens are above 2^53: programs that read them as floating-point numbers, "+
-			"as JavaScript does, cannot tell them apart")
-	}
+	return c.Restore.print(out)
 }

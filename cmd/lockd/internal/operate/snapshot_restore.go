@@ -1,0 +1,223 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/backup"
+	"github.com/lockd-io/lockd/internal/operator"
+	"github.com/lockd-io/lockd/internal/views/display"
+	"github.com/lockd-io/lockd/lockapi/admin"
+)
+
+const restoreHelp = `Make a new cluster the successor of a lost one. Fencing tokens continue above
+the old ones. Values, jobs and etcd keys without a lease are restored. Sessions
+and their locks are not; the old cluster's clients open new sessions.
+
+Holds without a session stay held: manual holds, Terraform locks, Redis keys and
+HTTP locks. Each blocks only its own name, for its full length again, and its
+holder can extend or release it. One that was released after the backup is held
+again. If it has no expiry, end it with "lockd revoke --force".
+
+Nothing at all is granted until the old leases must have expired. That is the
+longest of: any TTL in the backup, any hold without a session of up to 5 minutes,
+--longest-ttl, and 10 seconds. The backup does not know about locks taken after
+it was saved, so set --longest-ttl if those can last longer.
+
+--dry-run shows all of that, and needs no cluster. Run it before you erase
+anything. Then bootstrap the new cluster from empty data directories with
+"lockd serve --await-backup". Without that flag it would grant locks while old
+clients still hold theirs, and restore rejects a cluster that is in use.
+
+New tokens exceed both the backup's and a floor that rises with the clock.
+--min-token is needed only if "lockd doctor" reported that the lost cluster's
+tokens were ahead of the clock, and FILE is older than that report.
+
+Without any backup, pass --no-backup, and restart all clients.`
+
+func newSnapshotRestore() *cobra.Command {
+	var f operatorFlags
+	var o admin.Restore
+	var dryRun, asJSON bool
+	command := &cobra.Command{
+		Use:   "restore [FILE]",
+		Short: "Restore a lost cluster's backup into a new cluster",
+		Long:  restoreHelp,
+		Example: `  lockd snapshot restore --dry-run /var/backups/lockd-2026-12-01
+  lockd snapshot restore /var/backups/lockd-2026-12-01
+  lockd snapshot restore --no-backup --longest-ttl 5m`,
+		RunE: func(command *cobra.Command, args []string) error {
+			origin, state, err := chosenBackup(o, args)
+			if err != nil {
+				return err
+			}
+			r := restoreReport{DryRun: dryRun, Origin: origin, plan: planOf(state, o)}
+			if !dryRun {
+				if r.Floor, err = sendBackup(command.Context(), &f, args, o); err != nil {
+					return err
+				}
+			}
+			if asJSON {
+				return cli.PrintJSON(command.OutOrStdout(), r)
+			}
+			return r.print(command.OutOrStdout())
+		},
+	}
+	f.add(command, snapshotTimeout)
+	flags := command.Flags()
+	flags.Uint64Var((*uint64)(&o.MinToken), "min-token", 0, "make all new tokens higher than this `token`")
+	flags.BoolVar(&o.ClientsStopped, "clients-stopped", false,
+		"assert that no client of the old cluster is running, and wait only for --longest-ttl")
+	flags.DurationVar(&o.LongestTTL, "longest-ttl", 0,
+		"longest TTL of any old client, if above 10s; nothing is granted for this long")
+	flags.BoolVar(&o.NoBackup, "no-backup", false, "restore without a FILE, only waiting for the old leases")
+	flags.BoolVar(&dryRun, "dry-run", false, "only show what would be kept, and how long nothing would be granted")
+	flags.BoolVar(&asJSON, "json", false, "print one JSON object")
+	return command
+}
+
+// chosenBackup validates the options, and reads the backup. Without one, the state is empty.
+func chosenBackup(o admin.Restore, args []string) (origin backup.Origin, state *fsm.State, err error) {
+	switch err := backup.CheckOptions(o); {
+	case err != nil:
+		return origin, nil, cli.WithExitCode(err)
+	case o.NoBackup && len(args) > 0:
+		return origin, nil, cli.Usagef("--no-backup cannot be used with a FILE")
+	case o.NoBackup:
+		return origin, fsm.New(), nil
+	case len(args) == 0:
+		return origin, nil, cli.Usagef("missing FILE: specify a backup from lockd snapshot save")
+	}
+	return readBackup(args[0])
+}
+
+// sendBackup restores the file that args names, if any, and returns the new cluster's token floor.
+func sendBackup(ctx context.Context, f *operatorFlags, args []string, o admin.Restore) (floor api.Token, err error) {
+	var file *os.File
+	if !o.NoBackup {
+		if file, err = os.Open(args[0]); err != nil {
+			return 0, err
+		}
+		defer file.Close()
+	}
+	err = f.operate(ctx, func(ctx context.Context, cluster *operator.Client) error {
+		done, err := cluster.RestoreSnapshot(ctx, file, o)
+		floor = done.Floor
+		return err
+	})
+	return floor, err
+}
+
+// A restoreReport describes a restore, or its dry run. Scripts read its JSON.
+type restoreReport struct {
+	DryRun bool          `json:"dry_run"`
+	Origin backup.Origin `json:"backup,omitzero"`
+	Floor  api.Token     `json:"floor,string,omitempty"` // all new tokens are higher; 0 in a dry run
+	plan
+}
+
+func (r *restoreReport) print(out io.Writer) error {
+	verb := "restored"
+	if r.DryRun {
+		verb = "dry run: nothing was changed. This would restore"
+	}
+	if r.Origin.ClusterID == "" {
+		fmt.Fprintf(out, "%s without a backup: restart all clients of the lost cluster, because they are waiting for "+
+			"it to return\n", verb)
+	} else {
+		fmt.Fprintf(out, "%s the backup of cluster %s from %s\n", verb, cli.Printable(r.Origin.ClusterID),
+			r.Origin.SavedAt.Format(time.DateTime))
+	}
+	if r.Floor > 0 {
+		fmt.Fprintf(out, "tokens continue above %d\n", r.Floor)
+	}
+	if r.Floor >= api.TokenExact {
+		fmt.Fprintln(out, "warning: tokens are above 2^53: programs that read them as floating-point numbers, "+
+			"as JavaScript does, cannot tell them apart")
+	}
+	return r.plan.print(out)
+}
+
+// A plan is a backup.Plan for people and scripts.
+type plan struct {
+	GraceMS int64      `json:"grace_ms"` // nothing is granted for this long
+	Values  int        `json:"values"`
+	Jobs    int        `json:"jobs"`
+	Keys    int        `json:"keys"`  // etcd keys without a lease
+	Holds   []keptHold `json:"holds"` // those without an expiry first, then the longest; never null
+}
+
+// A keptHold is a name that stays held after a restore.
+type keptHold struct {
+	Name   string    `json:"name"`
+	Prefix bool      `json:"prefix,omitempty"`
+	Holder string    `json:"holder"`
+	Detail string    `json:"detail,omitempty"`
+	Token  api.Token `json:"token,string"`
+	// LastsMS counts from the end of the grace period. It is absent if the hold never expires.
+	LastsMS int64 `json:"lasts_ms,omitempty"`
+}
+
+func planOf(state *fsm.State, o admin.Restore) plan {
+	from := backup.PlanOf(state, o)
+	p := plan{GraceMS: millisUp(from.Grace), Values: from.Values, Jobs: from.Jobs, Keys: from.Keys, Holds: []keptHold{}}
+	slices.SortStableFunc(from.Holds, func(a, b fsm.Carried) int {
+		return cmp.Compare(cmp.Or(b.Lasts, api.KeyTTLMax+1), cmp.Or(a.Lasts, api.KeyTTLMax+1))
+	})
+	for _, h := range from.Holds {
+		p.Holds = append(p.Holds, keptHold{
+			Name: h.Name, Prefix: h.Prefix, Holder: display.Holder(&h.Holder), Detail: display.Detail(&h.Holder),
+			Token: h.Holder.Token, LastsMS: millisUp(time.Duration(h.Lasts)),
+		})
+	}
+	return p
+}
+
+// millisUp rounds up, so that only zero becomes 0.
+func millisUp(d time.Duration) int64 { return (d + time.Millisecond - 1).Milliseconds() }
+
+// listedHolds is how many holds the human-readable output shows.
+const listedHolds = 50
+
+func (p *plan) print(out io.Writer) error {
+	fmt.Fprintf(out, "kept: %d values, %d jobs, %d etcd keys, %d holds without a session\n",
+		p.Values, p.Jobs, p.Keys, len(p.Holds))
+	if p.GraceMS > 0 {
+		fmt.Fprintf(out, `nothing is granted for %v, until the lost cluster's leases have expired
+note: if clients hold locks that are not in the backup and last longer than that, stop them now
+`, time.Duration(p.GraceMS)*time.Millisecond)
+	}
+	if len(p.Holds) == 0 {
+		return nil
+	}
+	w := table(out)
+	fmt.Fprintln(w, "\nSTAYS HELD\tFOR\tTOKEN\tHOLDER\tDETAIL")
+	for _, h := range p.Holds[:min(len(p.Holds), listedHolds)] {
+		name, lasts := cli.Printable(h.Name), "no expiry"
+		if h.Prefix {
+			name += " (and all below)"
+		}
+		if h.LastsMS > 0 {
+			lasts = (time.Duration(h.LastsMS) * time.Millisecond).String()
+		}
+		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%.60s\n", name, lasts, h.Token, cli.Printable(h.Holder), cli.Printable(h.Detail))
+	}
+	if more := len(p.Holds) - listedHolds; more > 0 {
+		fmt.Fprintf(w, "%d more (--json lists all)\n", more)
+	}
+	if p.Holds[0].LastsMS == 0 {
+		fmt.Fprintln(w, "\nA hold that was released after the backup is held again. If it has no expiry, ask its\n"+
+			"holder, and end it with: lockd revoke --force NAME --token TOKEN")
+	}
+	return w.Flush()
+}

@@ -1,0 +1,110 @@
+package fsm
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"io"
+	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
+)
+
+// Backups are kept in more places than data directories are, so their reader must not be able to
+// act for a holder. A backup is a snapshot with these differences:
+//
+//   - Sessions and waiters, which no recovery uses, have no secrets and no proofs. They also lack
+//     the hashes of their commands, which can be reversed to the proofs in those commands, and
+//     there are no tombstones, some of which are derived from secrets.
+//   - The proofs of sessionless grants and of runs, which a recovery keeps, are salted hashes.
+//
+// The values of Redis keys and Terraform locks stay readable, because their clients read them.
+
+// A credential is a proof, or its salted hash.
+type credential struct {
+	value uint64
+	salt  uint64 // 0 if value is the proof itself
+}
+
+// noProof is a credential that no client has a proof for.
+var noProof = credential{salt: 1}
+
+// accepts reports whether proof is the one that c was made from.
+func (c credential) accepts(proof uint64) bool {
+	if c.salt == 0 {
+		return proof == c.value
+	}
+	return credential{value: proof}.hashed(c.salt) == c
+}
+
+// hashed returns c as a salted hash. It changes neither a hash nor the absence of a proof.
+func (c credential) hashed(salt uint64) credential {
+	if c.salt != 0 || c.value == 0 {
+		return c
+	}
+	salt = max(salt, 1)
+	sum := sha256.Sum256(binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, salt), c.value))
+	return credential{value: binary.LittleEndian.Uint64(sum[:]), salt: salt}
+}
+
+func codeCredential[T string | []byte](x *codec.Coder[T], c *credential) {
+	codec.Fixed(x, &c.value)
+	codec.Number(x, &c.salt)
+}
+
+// secretCoders code the records that can contain credentials.
+type secretCoders struct {
+	session func(*codec.Coder[[]byte], *session)
+	grant   func(*codec.Coder[[]byte], *grant)
+	waiter  func(*codec.Coder[[]byte], *waiter)
+	job     func(*codec.Coder[[]byte], *jobRecord)
+}
+
+// WriteBackup is like WriteTo, but writes nothing with which a reader could act for a holder.
+// Restore reads the result, which is fit only for a recovery. Equal states write equal backups, so
+// that a recovery from a second backup of one disk resumes the first.
+func (v *View) WriteBackup(w io.Writer) (int64, error) {
+	public := *v
+	public.tombstonesByEnd = ordered.New(tombstoneLess)
+	return public.write(w, secretCoders{codeBackupSession, v.codeBackupGrant, codeBackupWaiter, v.codeBackupJob})
+}
+
+// salt returns a salt that differs between records, backups and clusters.
+func (v *View) salt(record uint64) uint64 { return codec.Mix(v.chain, record) }
+
+func codeBackupSession(x *codec.Coder[[]byte], ss *session) {
+	public := *ss
+	//fault:backup-has-secrets skip
+	public.secret = api.Secret{}
+	public.nonce = api.Nonce{Lo: uint64(ss.id)}
+	//fault:backup-has-command-hashes skip
+	public.window = window{}
+	codeSession(x, &public)
+}
+
+func codeBackupWaiter(x *codec.Coder[[]byte], w *waiter) {
+	public := *w
+	public.proof, public.hash = 0, 0
+	codeWaiter(x, &public)
+}
+
+func (v *View) codeBackupGrant(x *codec.Coder[[]byte], g *grant) {
+	public, t := *g, *g.terms
+	//fault:backup-has-proofs skip
+	t.proof = t.proof.hashed(v.salt(uint64(g.id)))
+	public.terms = &t
+	codeGrant(x, &public)
+}
+
+func (v *View) codeBackupJob(x *codec.Coder[[]byte], j *jobRecord) {
+	public := *j
+	public.Runs = slices.Clone(j.Runs)
+	for i, r := range j.Runs {
+		run := *r
+		//fault:backup-has-run-proofs skip
+		run.proof = run.proof.hashed(v.salt(uint64(r.Token)))
+		public.Runs[i] = &run
+	}
+	codeJob(x, &public)
+}

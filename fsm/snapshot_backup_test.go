@@ -1,0 +1,127 @@
+package fsm
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+func backupBytes(t *testing.T, s *State) []byte {
+	t.Helper()
+	var file bytes.Buffer
+	_, err := s.View().WriteBackup(&file)
+	require.NoError(t, err)
+	return file.Bytes()
+}
+
+// successorOf returns a new state that has recovered from s's backup, without a grace period.
+func successorOf(t testing.TB, s *State) *State {
+	t.Helper()
+	old, next := backupOf(t, s), New()
+	bodies := append(old.Inheritance(), "")
+	for i, body := range bodies {
+		c := api.Command{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1, Lo: uint64(i)}, Floor: old.FloorAfter(0, 0), Body: body}
+		if i < len(bodies)-1 {
+			c.MaxHold = api.Forever
+		}
+		out := next.Apply(next.applied+1, 1, &Entry{Term: 1, Commands: []api.Command{c}})
+		require.True(t, out[0].Result.Status == api.StatusOK, "a part of the backup is rejected")
+		require.NoError(t, next.Check())
+	}
+	return next
+}
+
+// A backup has no credential, and no hash of a command that had one. A snapshot has them all.
+//
+//fault:backup-has-secrets
+//fault:backup-has-command-hashes
+//fault:backup-has-proofs
+//fault:backup-has-run-proofs
+func TestBackupHasNoCredentials(t *testing.T) {
+	const held, awaited = 0x1122334455667788, 0x2233445566778899
+	acquire := fmt.Sprint("s1#2 acquire x for=none owner=a max=1m proof=", held)
+	wait := fmt.Sprint("s1#3 acquire x for=none owner=b max=1m wait=1m proof=", awaited)
+	s := New()
+	play(t, s, "open a secret=the-secret-of-a-session", "s1#1 acquire run job=report", acquire, wait)
+	number := func(n uint64) []byte { return binary.LittleEndian.AppendUint64(nil, n) }
+	for what, text := range map[string][]byte{
+		"a session's secret":         []byte("of-a-session"),
+		"a run's proof":              []byte("the-secr"),
+		"a grant's proof":            number(held),
+		"a waiter's proof":           number(awaited),
+		"the hash of a past command": number(new(parseCommand(t, acquire)).Hash()),
+		"the hash of a waiter":       number(new(parseCommand(t, wait)).Hash()),
+	} {
+		require.True(t, bytes.Contains(snapshot(t, s), text), "a snapshot lacks "+what)
+		if bytes.Contains(backupBytes(t, s), text) {
+			t.Errorf("the backup has %s; want none", what)
+		}
+	}
+	require.True(t, bytes.Equal(backupBytes(t, s), backupBytes(t, restored(t, s))), "equal states have different backups")
+}
+
+// What a backup has in place of a proof is no proof, and the real one keeps working.
+func TestHashesAreNoProofs(t *testing.T) {
+	s := New()
+	play(t, s, "open a", "s1#1 acquire x for=none max=1m proof=7", "s1#2 acquire y for=none max=1m proof=7",
+		"s1#3 acquire run job=report")
+	old := backupOf(t, s)
+	hash, run := old.grant(0, 1).proof, old.job("report").Runs[0]
+	require.True(t, hash.value != old.grant(0, 2).proof.value, "equal proofs have equal hashes")
+	s = successorOf(t, successorOf(t, s))
+	id := play(t, s, "open b").Session
+	release := func(seq int, proof uint64) api.Status {
+		return play(t, s, fmt.Sprintf("s%d#%d release g1 for=none name=x proof=%d", id, seq, proof)).Status
+	}
+	wantPrinted(t, "not_held not_held not_held ok", release(1, hash.value), release(2, hash.salt), release(3, 0),
+		release(4, 7))
+	report := func(seq int, proof uint64) api.Status {
+		c := parseCommand(t, fmt.Sprintf("s%d#%d job report run=t3 result=ok", id, seq))
+		c.Job.Proof = proof
+		return apply(s, c).Status
+	}
+	wantPrinted(t, "not_held ok", report(5, run.proof.value), report(6, api.Secret{'a'}.Proof()))
+}
+
+// Whatever clients have done, its backup is valid, and its holds without a session survive.
+func TestRecoveryFromBlends(t *testing.T) {
+	carried := 0
+	for seed := range uint64(24) {
+		b := newBlend(t, seed)
+		b.guarding, b.etcd = b.oneIn(4), b.oneIn(2)
+		for step := range 120 {
+			b.apply(anyOf(b, 0, 0, 300*api.Millisecond, api.Second), b.commands()...)
+			if step%10 != 9 {
+				continue
+			}
+			next := restored(t, successorOf(t, b.s))
+			for _, g := range b.s.grantsOf(api.ReservedSession) {
+				if g.kind != holderClient && g.kind != holderValue {
+					continue
+				}
+				carried++
+				c := next.grant(api.ReservedSession, g.id)
+				if c == nil || c.token != g.token || c.holder() != g.holder() || !c.proof.accepts(g.proof.value) ||
+					c.identity.Title() != g.identity.Title() || (c.until == 0) != (g.until == 0) ||
+					next.spanTo(c.until) < b.s.spanTo(g.until) {
+					t.Fatalf("seed %d: got %+v; want %+v", seed, c, g)
+				}
+			}
+		}
+	}
+	require.True(t, carried > 100, "too few holds were carried to test anything")
+}
+
+// The largest values fit in the commands of a recovery, and a grant's names can be in two of them.
+func TestHoldsOfSeveralParts(t *testing.T) {
+	s := New()
+	play(t, s, "open a", fmt.Sprintf("s1#1 write a put=v*%d", api.ValueSizeMax-400),
+		"s1#2 acquire b*300,c*300,d*300 for=none max=1m proof=7",
+		fmt.Sprintf("s1#3 write e put=v*%d", api.ValueSizeMax), fmt.Sprintf("s1#4 write f put=v*%d", api.ValueSizeMax))
+	_, held, _ := successorOf(t, s).Sizes()
+	wantPrinted(t, "3 6", len(s.Inheritance()), held)
+}
