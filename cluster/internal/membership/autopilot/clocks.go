@@ -2,14 +2,20 @@ package autopilot
 
 import "github.com/lockd-io/lockd/fsm/api"
 
-// Clocks returns what the other replicas' wall clocks show now, by their latest reports. It covers
-// the replicas that report to this leader, which at first are those that have promised. The keys
-// are their IDs.
+// Clocks returns what the other replicas' wall clocks show now, by their IDs. It covers the
+// replicas that report to this leader, and those that have promised. Their reports count even if
+// they are stale, because a founder that stalls must not be left with only its own clock.
 func (s *State) Clocks() map[string]api.WallTime {
-	all := make(map[string]api.WallTime)
-	for _, c := range s.reporting() {
+	all, reporting := make(map[string]api.WallTime), s.reporting()
+	for _, c := range s.contacts {
+		counts := reporting[c.Ref] == c
+		//fault:promised-clocks-forgotten skip
+		counts = counts || c.promised == s.Self
+		if !counts || c.ID == s.Self.ID {
+			continue
+		}
 		clock := c.Clock + api.WallTime(s.now-c.at)
-		if other, twice := all[c.ID]; c.ID != s.Self.ID && (!twice || clock < other) {
+		if other, twice := all[c.ID]; !twice || clock < other {
 			all[c.ID] = clock
 		}
 	}
