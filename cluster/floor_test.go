@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
@@ -201,6 +202,7 @@ func TestFleetFormsWithWrongClock(t *testing.T) {
 // are ready. The first has the lowest address, so it forms the cluster.
 func startFleetIn(t *testing.T, years ...int) (all []*Node) {
 	t.Helper()
+	clustertest.Parallel(t)
 	var listed []string
 	for range years {
 		listed = append(listed, porttest.Address(t))

@@ -101,7 +101,7 @@ func TestSaveDataDirOfARunningNode(t *testing.T) {
 // Everything that does not depend on a directory's damaged part is saved, and the damage is
 // reported.
 func TestSaveDamagedDataDir(t *testing.T) {
-	w := newTestCluster(t, 1, nil)
+	w := newClusterIn(t, 1971) // without a floor, only grants move the counter
 	a := w.leader()
 	p := w.open(a, 1000*testTimeout)
 	early := w.do(a, p.acquire("early", api.Forever)).Token

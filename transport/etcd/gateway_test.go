@@ -18,12 +18,9 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport/web"
 )
 
@@ -37,13 +34,7 @@ type webNode struct {
 
 func startWeb(t testing.TB) *webNode {
 	t.Helper()
-	node := startNodes(t, 1)[0]
-	// Transcripts count revisions, which are consecutive only while they are ahead of the floor.
-	tomorrow := fsm.FloorAt(api.WallTime(time.Now().Add(24 * time.Hour).UnixNano()))
-	ahead := admin.Restore{NoBackup: true, ClientsStopped: true, MinToken: tomorrow}
-	_, err := admin.Of(node).RestoreSnapshot(contextOf(t), nil, ahead)
-	require.NoError(t, err)
-	s := node.server
+	s := startConsecutive(t).server
 	gateway, err := newGateway(s)
 	require.NoError(t, err)
 	server, err := web.New(&host.Host{Service: s.service, Extensions: []host.Extension{{Handler: gateway}}}, web.Options{})

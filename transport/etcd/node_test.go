@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/serving/host"
@@ -21,6 +22,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wiring"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
 )
@@ -63,6 +65,18 @@ func startNodes(t testing.TB, n int) []*testNode {
 		require.NoError(t, node.WaitReady(contextOf(t)))
 	}
 	return nodes
+}
+
+// startConsecutive starts a node whose revisions are consecutive, and change only by writes. They
+// are ahead of the token floor, which would otherwise move them each second.
+func startConsecutive(t testing.TB) *testNode {
+	t.Helper()
+	node := startNodes(t, 1)[0]
+	tomorrow := fsm.FloorAt(api.WallTime(time.Now().Add(24 * time.Hour).UnixNano()))
+	ahead := admin.Restore{NoBackup: true, ClientsStopped: true, MinToken: tomorrow}
+	_, err := admin.Of(node).RestoreSnapshot(contextOf(t), nil, ahead)
+	require.NoError(t, err)
+	return node
 }
 
 // A noExpiry node never expires requests. A node that was paused rejects requests for a while

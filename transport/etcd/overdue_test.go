@@ -72,7 +72,7 @@ func TestOverdueDeleteSparesTheNextHold(t *testing.T) {
 // A Lock or Campaign that is canceled while there is no leader never enters the queue.
 func TestCanceledLockIsNotSent(t *testing.T) {
 	t.Parallel()
-	n := startNodes(t, 1)[0]
+	n := startConsecutive(t)
 	c := dial(t, n)
 	lease, err := c.Grant(contextOf(t), 600)
 	require.NoError(t, err)

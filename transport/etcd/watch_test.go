@@ -274,7 +274,7 @@ func TestWatchFromNowOn(t *testing.T) {
 // A progress notification arrives only after the changes that it covers.
 func TestWatchProgress(t *testing.T) {
 	t.Parallel()
-	node := startNodes(t, 1)[0]
+	node := startConsecutive(t)
 	c, s := dial(t, node), stream(t, node)
 	first := put(t, c, "k", "1")
 	last := put(t, c, "other", "1")
