@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
@@ -228,7 +229,7 @@ func TestQuorumLoss(t *testing.T) {
 
 // holdWithoutSession holds "deploy" for two hours, and "state" without an expiry.
 func holdWithoutSession(ctx context.Context, r *testReplica) error {
-	a, err := agent.New(r.node.Server().Node(), agent.Options{TTL: 3 * time.Second})
+	a, err := agent.New(serving.NodeOf(r.node.Server().Node()), agent.Options{TTL: 3 * time.Second})
 	if err != nil {
 		return err
 	}
