@@ -173,7 +173,6 @@ func TestLoneClockCannotStepFloor(t *testing.T) {
 
 // Without an election, a cluster's tokens pass a younger cluster's.
 //
-//fault:floor-only-at-takeover
 //fault:floor-not-renewed
 func TestTokensPassStrayCluster(t *testing.T) {
 	w := newTestCluster(t, 1, nil)

@@ -156,8 +156,6 @@ func TestLongestTTL(t *testing.T) {
 }
 
 // A leader that accepts no client's command still commits a verdict, which every node then has.
-//
-//fault:verdict-not-recorded
 func TestSupersedeWhileNothingIsGranted(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, other := w.leader(), member.NewClusterID(time.Now())
