@@ -57,6 +57,12 @@ func (m storedFSM) Apply(entry *raft.Log) any {
 	return m.FSM.Apply(entry)
 }
 
+// StoreConfiguration implements raft.ConfigurationStore. Without it, Raft does not count a
+// membership change as applied, and fails every snapshot until another entry follows.
+func (m storedFSM) StoreConfiguration(index uint64, _ raft.Configuration) {
+	m.unsynced.awaitStored(index) // if the storage has failed, it takes no snapshot either
+}
+
 // Snapshot implements raft.FSM.
 func (m storedFSM) Snapshot() (raft.FSMSnapshot, error) {
 	s, err := m.FSM.Snapshot()
