@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
-// The service runs alone, takes a lock for a request, and exits cleanly on SIGTERM.
+// The service runs alone, serves only its own routes, and exits cleanly on SIGTERM.
 func TestFleet(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
@@ -35,6 +35,11 @@ func TestFleet(t *testing.T) {
 	}
 	require.Eventually(t, "readiness", responds(http.MethodGet, "/debug/lockd/readyz", "ready"))
 	require.Eventually(t, "an invoice", responds(http.MethodPost, "/invoices/17", "billed"))
+	require.Eventually(t, "the prices", responds(http.MethodGet, "/prices", "10 EUR"))
+	require.True(t, responds(http.MethodGet, "/debug/vars", "404")(), "the service shows its command line")
 	service.signal(syscall.SIGTERM)
 	service.success()
+	if log := service.stderr.String(); strings.Contains(log, " WARN ") || strings.Contains(log, " ERROR ") {
+		t.Errorf("got\n%s\nwant no warning and no error", log)
+	}
 }

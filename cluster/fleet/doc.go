@@ -3,12 +3,14 @@
 // in a Kubernetes Deployment or an autoscaling group.
 //
 //	locks, err := fleet.Open(ctx, fleet.Config{
-//		Peers: os.Getenv("LOCKD_PEERS"), // "billing-headless:7600"; no peers and no key: alone
+//		Peers: os.Getenv("LOCKD_PEERS"), // "billing-lockd:7600"; no peers and no key: alone
 //		Key:   []byte(os.Getenv("LOCKD_FLEET_KEY")),
+//		Name:  os.Getenv("LOCKD_FLEET_NAME"),
+//		Zone:  os.Getenv("NODE_NAME"),
 //	})
 //	...
 //	defer locks.Leave(context.Background())
-//	http.Handle("/debug/lockd/", locks.Handler())
+//	mux.Handle("/debug/lockd/", locks.Handler())
 //
 //	err = locks.Mutex("invoice/17").Do(ctx, func(ctx context.Context, token lockapi.Token) error { ... })
 //

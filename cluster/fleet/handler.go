@@ -8,7 +8,7 @@ import (
 // Handler returns the read-only part of the HTTP API, for the program's own server. Register it for
 // a subtree of an http.ServeMux, or behind http.StripPrefix:
 //
-//	http.Handle("/debug/lockd/", locks.Handler())
+//	mux.Handle("/debug/lockd/", locks.Handler())
 //
 // Below that path it serves readyz, healthz, metrics, and the dashboard at ui. A replica without a
 // log gets the locks from a member.

@@ -1,19 +1,42 @@
-# First create the key, and put your image below:
+# For Kubernetes 1.30 or later. First create the key, and put your image below:
 #
 #   kubectl create secret generic billing-lockd --from-literal=key="$(openssl rand -base64 32)"
 apiVersion: v1
 kind: Service
 metadata:
-  name: billing-lockd
+  name: billing # for requests. An Ingress must not route /debug/ to it
 spec:
-  clusterIP: None
-  # A replica becomes ready only after it has found the others.
-  publishNotReadyAddresses: true
   selector:
     app: billing
   ports:
+    - name: http
+      port: 80
+      targetPort: 8080
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: billing-lockd # for the replicas to find each other
+spec:
+  clusterIP: None # DNS then lists each pod's address
+  publishNotReadyAddresses: true
+  selector:
+    # Only replicas have this label. No cluster forms while DNS lists a pod without lockd, such as
+    # one from the previous release.
+    lockd-fleet: billing
+  ports:
     - name: lockd
       port: 7600
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: billing
+spec:
+  maxUnavailable: 1 # draining nodes removes one voter at a time
+  selector:
+    matchLabels:
+      app: billing
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -21,6 +44,9 @@ metadata:
   name: billing
 spec:
   replicas: 3
+  # An old pod stays until DNS caches list its successor, and a release that crashes sooner than
+  # this replaces no pod.
+  minReadySeconds: 30
   strategy:
     rollingUpdate:
       maxSurge: 25%
@@ -32,7 +58,9 @@ spec:
     metadata:
       labels:
         app: billing
+        lockd-fleet: billing
     spec:
+      terminationGracePeriodSeconds: 40 # 5 s for preStop, 10 s for requests, and 20 s for Leave
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -57,15 +85,35 @@ spec:
                 secretKeyRef:
                   name: billing-lockd
                   key: key
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+            - name: LOCKD_FLEET_NAME
+              value: billing.$(NAMESPACE)
+            - name: NODE_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
           ports:
             - name: http
               containerPort: 8080
             - name: lockd
               containerPort: 7600
-          readinessProbe:
+          resources:
+            requests: # without them, busy neighbors can starve a voter
+              cpu: 100m
+              memory: 128Mi
+          readinessProbe: # paces rollouts; a replica that has been ready stays so, even without a quorum
             httpGet:
               path: /debug/lockd/readyz
               port: http
+            periodSeconds: 2
+            failureThreshold: 5
+          lifecycle:
+            preStop: # keep serving until the Service has stopped sending requests
+              sleep:
+                seconds: 5
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"log/slog"
 	"net/http"
 	"os"
 	"os/signal"
@@ -22,6 +23,7 @@ import (
 )
 
 func main() {
+	log.SetFlags(log.LstdFlags | log.Lmicroseconds)
 	if len(os.Args) != 2 {
 		log.Fatal("usage: fleet HOST:PORT")
 	}
@@ -36,24 +38,20 @@ func run(address string) (err error) {
 	locks, err := fleet.Open(ctx, fleet.Config{
 		Peers:  os.Getenv("LOCKD_PEERS"), // no peers and no key: alone
 		Key:    []byte(os.Getenv("LOCKD_FLEET_KEY")),
-		Listen: os.Getenv("LOCKD_LISTEN"), // needed only if replicas share a host
+		Name:   os.Getenv("LOCKD_FLEET_NAME"), // keeps staging and production apart
+		Zone:   os.Getenv("NODE_NAME"),        // spreads the voters over hosts
+		Listen: os.Getenv("LOCKD_LISTEN"),     // needed only if replicas share a host's address
+		// Recover from quorum loss without an operator, after four times what DNS caches. The
+		// price: no lock is granted once DNS has failed for a minute, no TTL can exceed a minute,
+		// and a replica that DNS no longer lists is taken for dead.
+		RecoverAfter: 2 * time.Minute,
+		Logger:       slog.Default(),
 	})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, locks.Leave(context.Background())) }()
 
-	http.Handle("/debug/lockd/", locks.Handler()) // no authentication: do not route it to the public
-	http.HandleFunc("POST /invoices/{id}", func(w http.ResponseWriter, r *http.Request) {
-		invoice := "invoice/" + r.PathValue("id")
-		err := locks.Mutex(invoice).Do(r.Context(), func(ctx context.Context, token lockapi.Token) error {
-			_, err := fmt.Fprintln(w, "billed with fencing token", token)
-			return err
-		})
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
-		}
-	})
 	go func() { // Leave waits until schedule has returned
 		err := election.New(locks.Client, "scheduler", locks.ID()).Run(ctx, schedule)
 		if ctx.Err() == nil {
@@ -61,7 +59,7 @@ func run(address string) (err error) {
 		}
 	}()
 
-	server := &http.Server{Addr: address, ReadHeaderTimeout: 10 * time.Second}
+	server := &http.Server{Addr: address, Handler: routes(locks), ReadHeaderTimeout: 10 * time.Second}
 	failed := make(chan error, 1)
 	go func() { failed <- server.ListenAndServe() }()
 	select {
@@ -70,15 +68,51 @@ func run(address string) (err error) {
 	case <-locks.Done():
 		return locks.Err()
 	case <-ctx.Done():
-		draining, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		draining, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
 		return server.Shutdown(draining)
 	}
 }
 
+func routes(locks *fleet.Replica) http.Handler {
+	mux := http.NewServeMux()                    // imported packages add routes to the default one
+	mux.Handle("/debug/lockd/", locks.Handler()) // no authentication: do not route it to the public
+	mux.HandleFunc("GET /prices", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintln(w, "10 EUR a month") // takes no lock, so it works without a quorum
+	})
+	mux.HandleFunc("POST /invoices/{id}", func(w http.ResponseWriter, r *http.Request) {
+		waiting, cancel := context.WithTimeout(r.Context(), 5*time.Second)
+		defer cancel()
+		grant, err := locks.Mutex("invoice/" + r.PathValue("id")).Acquire(waiting)
+		if err == nil {
+			err = grant.Do(r.Context(), bill)
+		}
+		if err != nil {
+			slog.Info("not billed", "error", err) // it says what the fleet is waiting for
+			http.Error(w, "try again later", http.StatusServiceUnavailable)
+			return
+		}
+		fmt.Fprintln(w, "billed with fencing token", grant.Token)
+	})
+	return mux
+}
+
+// bill runs on one replica at a time for each invoice. The timer stands for the work.
+func bill(ctx context.Context, token lockapi.Token) error {
+	slog.Info("billing", "token", token)
+	defer slog.Info("stopped billing", "token", token)
+	select {
+	case <-time.After(20 * time.Millisecond):
+		return nil
+	case <-ctx.Done(): // the lock is lost, or the client has disconnected
+		return context.Cause(ctx)
+	}
+}
+
 // schedule runs on one replica at a time.
 func schedule(ctx context.Context, token lockapi.Token) error {
-	log.Print("leading with fencing token ", token)
+	slog.Info("scheduling", "token", token)
+	defer slog.Info("stopped scheduling", "token", token)
 	<-ctx.Done()
 	return context.Cause(ctx)
 }

@@ -33,16 +33,25 @@ func TestFleetExampleOnAnAPIServer(t *testing.T) {
 	if problem := api.send(http.MethodPost, "/api/v1/namespaces", namespace); problem != "" {
 		t.Fatalf("got %v; want none", problem)
 	}
-	service, deployment, _ := strings.Cut(string(file(t, "../../examples/fleet/kubernetes.yaml")), "\n---\n")
-	const deployments = "/apis/apps/v1/namespaces/billing/deployments"
-	privileged := strings.Replace(deployment, "runAsNonRoot: true", "runAsNonRoot: false", 1)
-	if problem := api.send(http.MethodPost, deployments+dryRun, privileged); !strings.Contains(problem, "PodSecurity") {
-		t.Errorf("the profile is not checked: %q", problem)
+	paths := []string{
+		"/api/v1/namespaces/billing/services",
+		"/api/v1/namespaces/billing/services",
+		"/apis/policy/v1/namespaces/billing/poddisruptionbudgets",
+		"/apis/apps/v1/namespaces/billing/deployments",
 	}
-	for path, object := range map[string]string{"/api/v1/namespaces/billing/services": service, deployments: deployment} {
-		if problem := api.send(http.MethodPost, path+dryRun, object); problem != "" {
+	objects := strings.Split(string(file(t, "../../examples/fleet/kubernetes.yaml")), "\n---\n")
+	if len(objects) != len(paths) {
+		t.Fatalf("got %d objects; want %d", len(objects), len(paths))
+	}
+	for i, object := range objects {
+		if problem := api.send(http.MethodPost, paths[i]+dryRun, object); problem != "" {
 			t.Errorf("got %v; want none", problem)
 		}
+	}
+	last := len(objects) - 1
+	privileged := strings.Replace(objects[last], "runAsNonRoot: true", "runAsNonRoot: false", 1)
+	if problem := api.send(http.MethodPost, paths[last]+dryRun, privileged); !strings.Contains(problem, "PodSecurity") {
+		t.Errorf("the profile is not checked: %q", problem)
 	}
 }
 
