@@ -8,6 +8,8 @@ type ReplicaState struct {
 	Cluster string `json:"cluster"`
 	Leader  bool   `json:"leader,omitempty"`
 	Spare   bool   `json:"spare,omitempty"`
+	// Ready means that a deployment would continue, and terminate an old replica.
+	Ready bool `json:"ready,omitempty"`
 	// Voters maps each voter's ID to whether it is alive.
 	Voters map[string]bool `json:"voters,omitempty"`
 	// Granted means that the replica has just been granted a lock that no other replica wants.

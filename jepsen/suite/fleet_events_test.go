@@ -15,36 +15,60 @@ import (
 
 type fleetTrial struct {
 	*fleetbed.Fleet
+	t      testing.TB
 	random *rand.Rand
 }
 
 type fleetEvent struct {
 	name    string
 	sizeMin int // a crash needs three replicas
+	cluster clusterFate
 	do      func(fleetTrial)
 }
 
+// A clusterFate says whether the cluster, and so its stored values, must survive an event.
+type clusterFate bool
+
+const (
+	survives clusterFate = true
+	canEnd   clusterFate = false // the last replica can leave before a successor runs
+)
+
 func fleetEvents() []fleetEvent {
 	return []fleetEvent{
-		{"deploy", 1, func(f fleetTrial) { f.Deploy(f.Running(), 1+f.random.IntN(3)) }},
-		{"rollback", 2, fleetTrial.rollBack},
-		{"scale", 1, func(f fleetTrial) { f.scale(1 + f.random.IntN(8)) }},
-		{"scale-to-zero", 1, fleetTrial.scaleToZero},
-		{"term-voters", 3, func(f fleetTrial) { f.replace(f.voters()) }},
-		{"term-all", 1, func(f fleetTrial) { f.replace(f.Running()) }},
-		{"term-successors", 3, fleetTrial.terminateSuccessors},
-		{"kill", 3, func(f fleetTrial) {
+		{"deploy", 1, survives, fleetTrial.deploy},
+		{"rollback", 2, survives, fleetTrial.rollBack},
+		{"scale", 1, survives, func(f fleetTrial) { f.scale(1 + f.random.IntN(8)) }},
+		{"scale-to-zero", 1, canEnd, fleetTrial.scaleToZero},
+		{"term-voters", 3, canEnd, func(f fleetTrial) { f.replace(f.voters()) }},
+		{"term-all", 1, canEnd, func(f fleetTrial) { f.replace(f.Running()) }},
+		{"term-successors", 3, canEnd, fleetTrial.terminateSuccessors},
+		{"kill", 3, survives, func(f fleetTrial) {
 			f.kill(f.victim())
 			f.Add(1)
 		}},
-		{"kill-reuse-address", 3, func(f fleetTrial) { f.Reuse(f.kill(f.victim())) }},
-		{"kill-in-handover", 4, fleetTrial.killInHandover},
-		{"crash-loop", 3, fleetTrial.crashLoop},
-		{"pause", 1, func(f fleetTrial) { f.victim().Pause(f.upTo(14 * time.Second)) }},
-		{"partition", 2, fleetTrial.partition},
-		{"dns-stale", 3, func(f fleetTrial) { f.breakDNS(fleetbed.DNSFault{Stale: true}) }},
-		{"dns-empty", 3, func(f fleetTrial) { f.breakDNS(fleetbed.DNSFault{Empty: true}) }},
-		{"dns-slow", 3, func(f fleetTrial) { f.breakDNS(fleetbed.DNSFault{Delay: f.upTo(7 * time.Second)}) }},
+		{"kill-reuse-address", 3, survives, func(f fleetTrial) { f.Start(fleetbed.Spec{AddressOf: f.kill(f.victim())}) }},
+		{"kill-in-handover", 4, survives, fleetTrial.killInHandover},
+		{"crash-loop", 3, survives, fleetTrial.crashLoop},
+		{"pause", 1, survives, func(f fleetTrial) { f.victim().Pause(f.upTo(14 * time.Second)) }},
+		{"partition", 2, survives, fleetTrial.partition},
+		{"dns-stale", 3, survives, func(f fleetTrial) { f.breakDNS(fleetbed.DNSFault{Stale: true}) }},
+		{"dns-empty", 3, survives, func(f fleetTrial) { f.breakDNS(fleetbed.DNSFault{Empty: true}) }},
+		{"dns-slow", 3, survives, func(f fleetTrial) { f.breakDNS(fleetbed.DNSFault{Delay: f.upTo(7 * time.Second)}) }},
+		{"dns-cached", 1, survives, fleetTrial.deployWithCachedDNS},
+		{"dns-capped", 6, survives, fleetTrial.deployWithCappedDNS},
+		{"dns-capped-start", 1, canEnd, fleetTrial.startWithCappedDNS},
+		{"dns-foreign", 1, survives, fleetTrial.deployAmongStrangers},
+		{"dns-foreign-start", 1, canEnd, fleetTrial.startAmongStrangers},
+		{"clock-joins", 3, canEnd, fleetTrial.joinWithWrongClock},
+		{"clock-starts", 1, canEnd, fleetTrial.startWithWrongClock},
+		{"disk-full", 4, survives, fleetTrial.fillDisk},
+		{"port-late", 1, survives, fleetTrial.deployWithLatePorts},
+		{"directory-restart", 1, survives, fleetTrial.restartVoters},
+		{"directory-copied", 1, survives, fleetTrial.copyDirectory},
+		{"directory-old", 1, canEnd, fleetTrial.bootOldDirectory},
+		{"grace-one", 3, survives, fleetTrial.evictOne},
+		{"grace-two", 3, survives, fleetTrial.evictTwo},
 	}
 }
 
@@ -54,26 +78,36 @@ func fleetEventsMatching(pattern *regexp.Regexp) []fleetEvent {
 }
 
 // runFor runs the events in random order, each equally often, and starts none after that time.
-func (f fleetTrial) runFor(t *testing.T, lasts time.Duration, events []fleetEvent) {
+func (f fleetTrial) runFor(lasts time.Duration, events []fleetEvent) {
 	for i, began := 0, time.Now(); time.Since(began) < lasts; i = (i + 1) % len(events) {
 		if i == 0 {
 			f.random.Shuffle(len(events), func(i, j int) { events[i], events[j] = events[j], events[i] })
 		}
-		f.run(t, events[i])
+		f.run(events[i])
 	}
 }
 
-func (f fleetTrial) run(t *testing.T, e fleetEvent) {
+func (f fleetTrial) run(e fleetEvent) {
 	f.scale(max(e.sizeMin, len(f.Running())))
 	before, since, began := len(f.Running()), history.HostClock(), time.Now()
 	defer func() {
 		impact := f.ImpactSince(since)
-		t.Logf("%s %s, %d -> %d replicas, for %.1f s: stall of %.2f s (%v), %d locks lost, failed to leave: %v",
+		f.t.Logf("%s %s, %d -> %d replicas, for %.1f s: stall of %.2f s (%v), %d locks lost, failed to leave: %v",
 			began.Format(time.TimeOnly), e.name, before, len(f.Running()), time.Since(began).Seconds(),
 			impact.Stall.Seconds(), impact.Worst, impact.Losses, impact.Failed)
 	}()
+	cluster := f.Cluster()
 	e.do(f)
 	f.Settle()
+	if e.cluster == survives {
+		f.wantCluster(e.name, cluster)
+	}
+}
+
+func (f fleetTrial) wantCluster(after, want string) {
+	if got := f.Cluster(); got != want {
+		f.t.Errorf("after %s: got cluster %s; want cluster %s to survive", after, got, want)
+	}
 }
 
 func (f fleetTrial) upTo(d time.Duration) time.Duration {
@@ -119,6 +153,8 @@ func (f fleetTrial) replace(old []*fleetbed.Replica) {
 	f.Add(len(old))
 }
 
+func (f fleetTrial) deploy() { f.Deploy(f.Running(), 1+f.random.IntN(3)) }
+
 func (f fleetTrial) rollBack() {
 	old := f.Running()
 	half := len(old) / 2
@@ -134,7 +170,7 @@ func (f fleetTrial) scaleToZero() {
 // terminateSuccessors terminates the voters, and then the replicas that are taking their votes.
 func (f fleetTrial) terminateSuccessors() {
 	successors := f.Add(3)
-	f.AwaitOpen(successors...)
+	f.AwaitReady(successors...)
 	f.Terminate(f.voters()...)
 	time.Sleep(f.upTo(4 * time.Second))
 	f.replace(f.Running())
@@ -155,7 +191,7 @@ func (f fleetTrial) crashLoop() {
 		time.Sleep(f.upTo(3 * time.Second))
 		f.kill(r)
 		if reuse {
-			r = f.Reuse(r)
+			r = f.Start(fleetbed.Spec{AddressOf: r})
 		} else {
 			r = f.Add(1)[0]
 		}

@@ -56,7 +56,7 @@ func BenchmarkFleet(b *testing.B) {
 // measureFleet reports the impact of an event on a fleet of some size. For a cold start, the stall
 // is the time until every replica has been granted a lock.
 func measureFleet(b *testing.B, program string, size int, event func(fleetTrial)) {
-	f := fleetTrial{newFleet(b, program, false), rand.New(rand.NewPCG(*seed, 0))}
+	f := fleetTrial{newFleet(b, program, false), b, rand.New(rand.NewPCG(*seed, 0))}
 	f.scale(size)
 	if size > crowdedAbove {
 		measureCalm(b, f)
@@ -94,7 +94,7 @@ func BenchmarkFleetIdle(b *testing.B) {
 	for _, size := range []int{3, 20} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			f := newFleet(b, program, true)
-			f.AwaitOpen(f.Add(size)...)
+			f.AwaitReady(f.Add(size)...)
 			time.Sleep(warmup)
 			used := make(map[*fleetbed.Replica]time.Duration)
 			for _, r := range f.Running() {

@@ -13,8 +13,8 @@ import (
 )
 
 // TestFleet deploys, scales and breaks replicas that embed lockd, within what package fleet
-// guarantees. Holds must not overlap, tokens must increase, one cluster must grant at a time, and
-// every replica must be granted a lock again after each event.
+// guarantees. Holds must not overlap, tokens must increase, one cluster must grant at a time and
+// survive most events, and every replica must be granted a lock again after each event.
 func TestFleet(t *testing.T) {
 	chooseSeed()
 	t.Run("fleet", func(t *testing.T) {
@@ -25,7 +25,7 @@ func TestFleet(t *testing.T) {
 			t.Logf("no event of a fleet is called %q, so all of them run", *only)
 			events = fleetEvents()
 		}
-		f := fleetTrial{newFleet(t, buildReplica(t), false), rand.New(rand.NewPCG(*seed, 0))}
+		f := fleetTrial{newFleet(t, buildReplica(t), false), t, rand.New(rand.NewPCG(*seed, 0))}
 		t.Logf("seed %d", *seed)
 		defer func() { // even if the fleet is stuck
 			v := f.Check()
@@ -35,7 +35,7 @@ func TestFleet(t *testing.T) {
 			}
 		}()
 		f.scale(*nodeCount)
-		f.runFor(t, *duration, events)
+		f.runFor(*duration, events)
 	})
 }
 

@@ -45,9 +45,9 @@ func TestPlantedFleet(t *testing.T) {
 func fleetShows(t *testing.T, program, events string, seed int, lasts time.Duration) (shows string) {
 	t.Run(fmt.Sprint(seed), func(t *testing.T) {
 		replicas := fleetbed.New(t, fleetbed.Options{Program: program, Dir: t.TempDir()})
-		f := fleetTrial{replicas, rand.New(rand.NewPCG(uint64(seed), 0))}
+		f := fleetTrial{replicas, t, rand.New(rand.NewPCG(uint64(seed), 0))}
 		f.scale(3)
-		f.runFor(t, lasts, fleetEventsMatching(regexp.MustCompile(events)))
+		f.runFor(lasts, fleetEventsMatching(regexp.MustCompile(events)))
 		if findings := f.Judge().Findings; len(findings) > 0 {
 			t.Logf("%v: %q", lasts, findings)
 			shows = kindOf(findings[0])

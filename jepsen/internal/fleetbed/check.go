@@ -19,8 +19,8 @@ import (
 // A Verdict is the result of checking a fleet's history.
 type Verdict struct {
 	Holds, Clusters int // how many were checked
-	// Findings describe holds that have overlapped, tokens that have not increased, and clusters
-	// that have granted locks at the same time.
+	// Findings describe holds that have overlapped, tokens that have not increased, clusters that
+	// have granted locks at the same time, and replicas that were ready and then were not.
 	Findings []string
 }
 
@@ -58,7 +58,21 @@ func (f *Fleet) Judge() (v Verdict) {
 		}
 		earlier.Add(life)
 	}
+	for _, r := range f.all {
+		if slices.ContainsFunc(r.sinceReady(), func(s history.ReplicaState) bool { return !s.Ready }) {
+			v.Findings = append(v.Findings, fmt.Sprintf("%v was ready, and then was not", r))
+		}
+	}
 	return v
+}
+
+// sinceReady returns the replica's reports from the first in which it was ready.
+func (r *Replica) sinceReady() []history.ReplicaState {
+	states := r.journal()
+	if i := slices.IndexFunc(states, func(s history.ReplicaState) bool { return s.Ready }); i >= 0 {
+		return states[i:]
+	}
+	return nil
 }
 
 // clusterLives returns the interval from each cluster's first grant to its last, in order.
@@ -82,7 +96,7 @@ func (f *Fleet) clusterLives() []overlap.Hold[string] {
 	})
 }
 
-// An Impact is what an event has cost the replicas, each from joining until it was told to stop.
+// An Impact is what an event has cost the replicas, each from its readiness until it was stopped.
 type Impact struct {
 	Stall  time.Duration // the longest time without a grant, including the load's pause of 0.1 s
 	Worst  *Replica      // had that stall
@@ -94,7 +108,7 @@ type Impact struct {
 // ImpactSince returns the impact of all that has happened since a time on history.HostClock.
 func (f *Fleet) ImpactSince(since int64) (impact Impact) {
 	for _, r := range f.all {
-		states, until := r.journal(), cmp.Or(r.stoppedAt, history.HostClock())
+		states, until := r.sinceReady(), cmp.Or(r.stoppedAt, history.HostClock())
 		if len(states) == 0 || until < since {
 			continue
 		}

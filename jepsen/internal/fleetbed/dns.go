@@ -1,6 +1,7 @@
 package fleetbed
 
 import (
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"slices"
@@ -17,6 +18,8 @@ type DNSFault struct {
 	Stale bool          // it keeps the addresses that it had when the fault began
 	Empty bool          // the name does not exist
 	Delay time.Duration // before each response
+	Cache time.Duration // it reuses an answer for this long
+	Cap   int           // it lists at most this many addresses, at random
 }
 
 // A nameServer resolves every name to the addresses of the running replicas.
@@ -26,7 +29,8 @@ type nameServer struct {
 
 	mu     sync.Mutex // guards the fields below; never held across I/O
 	listed []netip.Addr
-	frozen []netip.Addr
+	frozen []netip.Addr // the answer that Stale and Cache reuse
+	since  time.Time    // when it was frozen
 	fault  DNSFault
 }
 
@@ -65,17 +69,47 @@ func (s *nameServer) list(address netip.Addr, listed bool) {
 func (f *Fleet) SetDNS(fault DNSFault) {
 	f.names.mu.Lock()
 	defer f.names.mu.Unlock()
-	f.names.fault, f.names.frozen = fault, f.names.listed
+	f.names.fault = fault
+	f.names.freeze()
+}
+
+func (s *nameServer) freeze() {
+	s.frozen = s.listed
+	s.since = time.Now()
+}
+
+// answer returns the addresses for one query, and the fault.
+func (s *nameServer) answer() ([]netip.Addr, DNSFault) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.fault.Stale && time.Since(s.since) >= s.fault.Cache {
+		s.freeze()
+	}
+	listed := slices.Clone(s.frozen)
+	if s.fault.Cap > 0 {
+		rand.Shuffle(len(listed), func(i, j int) { listed[i], listed[j] = listed[j], listed[i] })
+		listed = listed[:min(len(listed), s.fault.Cap)]
+	}
+	return listed, s.fault
+}
+
+// ListStrangers makes DNS list two addresses without a replica until remove is called, as a
+// selector does that is too wide. One refuses connections, and the other drops packets.
+func (f *Fleet) ListStrangers() (remove func()) {
+	refusing, silent := f.unusedHost(), f.unusedHost()
+	f.up.Store(refusing, true)
+	f.names.list(refusing.Address, true)
+	f.names.list(silent.Address, true)
+	return func() {
+		f.names.list(refusing.Address, false)
+		f.names.list(silent.Address, false)
+		f.up.Delete(refusing)
+	}
 }
 
 // ServeDNS implements dns.Handler.
 func (s *nameServer) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
-	s.mu.Lock()
-	listed, fault := s.listed, s.fault
-	if fault.Stale {
-		listed = s.frozen
-	}
-	s.mu.Unlock()
+	listed, fault := s.answer()
 	reply := new(dns.Msg).SetReply(query)
 	reply.Authoritative, reply.Compress = true, true
 	switch question := query.Question[0]; { // the server rejects queries without one

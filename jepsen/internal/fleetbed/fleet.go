@@ -24,6 +24,7 @@ import (
 const (
 	hostCount = 80 // enough for 50 replicas and a surge; later replicas reuse addresses
 	voters    = 3  // the default of fleet.Config
+	port      = 7600
 	// stuckAfter is when a wait fails. It is far above any delay of a fleet that works.
 	stuckAfter = 90 * time.Second
 )
@@ -60,6 +61,7 @@ func New(t testing.TB, o Options) *Fleet {
 		assert.NoError(t, f.network.Close())
 		for _, r := range f.all {
 			<-r.exited
+			assert.NoError(t, r.discardDisk())
 		}
 	})
 	f.favorNetwork()
@@ -89,21 +91,28 @@ func (f *Fleet) Running() []*Replica {
 // Add starts n replicas at unused addresses, and does not wait for them.
 func (f *Fleet) Add(n int) (added []*Replica) {
 	for range n {
-		unused := slices.IndexFunc(f.hosts, func(h *netns.Host) bool { return !f.isUp(h) })
-		added = append(added, f.start(f.hosts[unused]))
+		added = append(added, f.Start(Spec{}))
 	}
 	return added
 }
 
-// Reuse starts a replica at the address of one that has exited.
-func (f *Fleet) Reuse(old *Replica) *Replica { return f.start(old.host) }
+// unusedHost returns the host that has been unused for longest, and marks it as recently used.
+func (f *Fleet) unusedHost() *netns.Host {
+	host := f.hosts[slices.IndexFunc(f.hosts, func(h *netns.Host) bool { return !f.isUp(h) })]
+	f.markUsed(host)
+	return host
+}
+
+func (f *Fleet) markUsed(host *netns.Host) {
+	f.hosts = append(slices.DeleteFunc(f.hosts, func(h *netns.Host) bool { return h == host }), host)
+}
 
 // Scale adds replicas, or terminates those that come first in the order that shuffle creates, all
 // together.
 func (f *Fleet) Scale(size int, shuffle func(n int, swap func(i, j int))) {
 	running := f.Running()
 	shuffle(len(running), func(i, j int) { running[i], running[j] = running[j], running[i] })
-	f.AwaitOpen(f.Add(size - len(running))...)
+	f.AwaitReady(f.Add(size - len(running))...)
 	f.Terminate(running[:max(0, len(running)-size)]...)
 	f.AwaitExit()
 }
@@ -112,7 +121,7 @@ func (f *Fleet) Scale(size int, shuffle func(n int, swap func(i, j int))) {
 // gets SIGTERM when a new one is ready, and the next new one starts without waiting for its exit.
 func (f *Fleet) Deploy(old []*Replica, surge int) {
 	for batch := range slices.Chunk(old, surge) {
-		f.AwaitOpen(f.Add(len(batch))...)
+		f.AwaitReady(f.Add(len(batch))...)
 		f.Terminate(batch...)
 	}
 	f.AwaitExit()
@@ -129,12 +138,13 @@ func (f *Fleet) Partition(group []*Replica) (heal func()) {
 	})
 }
 
-// await polls obstacle until it returns "". It fails the test if a running replica exits.
+// await polls obstacle until it returns "". It fails the test if a running replica exits, unless
+// its disk is full.
 func (f *Fleet) await(obstacle func() string) {
 	f.t.Helper()
 	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
 		for _, r := range f.Running() {
-			if r.hasExited() {
+			if r.hasExited() && !r.full {
 				f.t.Fatalf("%v has exited on its own: %v", r, r.err)
 			}
 		}
@@ -148,18 +158,29 @@ func (f *Fleet) await(obstacle func() string) {
 	}
 }
 
-// AwaitOpen waits until fleet.Open has returned in the replicas.
-func (f *Fleet) AwaitOpen(replicas ...*Replica) {
+// AwaitReady waits until the replicas are ready, which does not mean that they have a cluster.
+func (f *Fleet) AwaitReady(replicas ...*Replica) {
 	f.t.Helper()
 	f.await(func() string {
-		if i := slices.IndexFunc(replicas, func(r *Replica) bool { return r.State().At == 0 }); i >= 0 {
-			return fmt.Sprintf("%v has not joined", replicas[i])
+		if i := slices.IndexFunc(replicas, func(r *Replica) bool { return !r.State().Ready }); i >= 0 {
+			return fmt.Sprintf("%v is not ready", replicas[i])
 		}
 		return ""
 	})
 }
 
-// AwaitExit waits until only running replicas are left.
+// AwaitContact waits until a replica has heard of a cluster, and so has reported to it.
+func (f *Fleet) AwaitContact(r *Replica) {
+	f.t.Helper()
+	f.await(func() string {
+		if r.State().Cluster == "" {
+			return fmt.Sprintf("%v knows of no cluster", r)
+		}
+		return ""
+	})
+}
+
+// AwaitExit waits until only running replicas are left, and discards the other replicas' disks.
 func (f *Fleet) AwaitExit() {
 	f.t.Helper()
 	f.await(func() string {
@@ -168,6 +189,11 @@ func (f *Fleet) AwaitExit() {
 		}
 		return ""
 	})
+	for _, r := range f.all {
+		if r.stoppedAt != 0 {
+			require.NoError(f.t, r.discardDisk())
+		}
+	}
 }
 
 // Settle waits until every replica has been granted a lock again, and the fleet has all the voters
@@ -184,6 +210,26 @@ func (f *Fleet) Settle() {
 		}
 		return votersObstacle(running)
 	})
+}
+
+// Cluster returns the ID of the cluster that has last granted a lock to the oldest running replica,
+// or "" if there is none.
+func (f *Fleet) Cluster() string {
+	for _, r := range f.Running() {
+		for _, s := range slices.Backward(r.journal()) {
+			if s.Granted && s.Cluster != "" {
+				return s.Cluster
+			}
+		}
+	}
+	return ""
+}
+
+// AwaitDemotion waits until a leader has all its voters without a replica.
+func (f *Fleet) AwaitDemotion(r *Replica) {
+	f.t.Helper()
+	others := slices.DeleteFunc(f.Running(), func(other *Replica) bool { return other == r })
+	f.await(func() string { return votersObstacle(others) })
 }
 
 func votersObstacle(running []*Replica) string {

@@ -31,6 +31,6 @@ func (f *Fleet) renice(value int) {
 }
 
 // command returns a command that runs a replica at the normal priority.
-func (f *Fleet) command(args ...string) *exec.Cmd {
-	return exec.Command("nice", append([]string{"-n", strconv.Itoa(networkLead), f.options.Program}, args...)...)
+func command(args ...string) *exec.Cmd {
+	return exec.Command("nice", append([]string{"-n", strconv.Itoa(networkLead)}, args...)...)
 }

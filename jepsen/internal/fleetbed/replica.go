@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -22,6 +21,8 @@ type Replica struct {
 	process   *os.Process
 	stoppedAt int64 // when it was terminated or killed, or 0
 	killed    bool
+	disk      *Disk // nil once it has been discarded or taken over
+	full      bool  // its disk has been filled
 	exited    chan struct{}
 	err       error // of the process; set before exited is closed
 
@@ -31,35 +32,71 @@ type Replica struct {
 
 func (r *Replica) String() string { return fmt.Sprintf("replica %d at %v", r.number, r.host.Address) }
 
-func (f *Fleet) start(host *netns.Host) *Replica {
-	r := &Replica{number: len(f.all) + 1, host: host, exited: make(chan struct{})}
-	disk, err := os.MkdirTemp(f.options.Dir, "disk")
-	require.NoError(f.t, err)
+// A Spec describes how a replica differs from an ordinary one, which is the zero value.
+type Spec struct {
+	AddressOf *Replica // has exited, and had the address
+	Disk      *Disk    // instead of an empty one; the replica takes it over
+	// ClockYears is how far its wall clock is ahead, or behind if negative: at most ten years.
+	ClockYears int
+	// PortLate is how long its port refuses connections, or with PortSilent drops their packets.
+	// Its own connections work from the start, as while a sidecar or a network policy is set up.
+	PortLate   time.Duration
+	PortSilent bool
+	// Foreign gives it another fleet's key. It takes no locks, and must be stopped before Settle.
+	Foreign bool
+}
+
+// Start starts a replica, and does not wait for it.
+func (f *Fleet) Start(spec Spec) *Replica {
+	r := &Replica{number: len(f.all) + 1, disk: spec.Disk, exited: make(chan struct{})}
+	if spec.AddressOf != nil {
+		r.host = spec.AddressOf.host
+		f.markUsed(r.host)
+	} else {
+		r.host = f.unusedHost()
+	}
+	if r.disk == nil {
+		r.disk = f.newDisk()
+	}
 	log, err := os.Create(filepath.Join(f.options.Dir, fmt.Sprintf("replica%d.log", r.number)))
 	require.NoError(f.t, err)
 	defer log.Close()
-	cmd := f.command(fmt.Sprint("-client=", r.number), "-leases="+f.leases(),
-		fmt.Sprint("-idle=", f.options.Idle), fmt.Sprint("-dns=", f.names.conn.LocalAddr()))
-	cmd.Env = []string{"LOCKD_PEERS=replicas.fleet.test:7600", "LOCKD_FLEET_KEY=" + f.key, "TMPDIR=" + disk}
+	cmd := command(f.program(spec.ClockYears), fmt.Sprint("-client=", r.number), "-leases="+f.leases(),
+		fmt.Sprint("-idle=", f.options.Idle || spec.Foreign), fmt.Sprint("-dns=", f.names.conn.LocalAddr()))
+	key := f.key
+	if spec.Foreign {
+		key += "-foreign"
+	}
+	cmd.Env = []string{
+		fmt.Sprint("LOCKD_PEERS=replicas.fleet.test:", port), "LOCKD_FLEET_KEY=" + key, "TMPDIR=" + r.disk.dir,
+	}
 	cmd.Stderr = log
 	output, err := cmd.StdoutPipe()
 	require.NoError(f.t, err)
-	f.up.Store(host, true)
-	f.names.list(host.Address, true)
-	require.NoError(f.t, host.Enter(cmd.Start))
+	if spec.PortLate > 0 {
+		time.AfterFunc(spec.PortLate, f.closePort(r.host, spec.PortSilent))
+	}
+	f.up.Store(r.host, true)
+	f.names.list(r.host.Address, true)
+	require.NoError(f.t, r.host.Enter(cmd.Start))
 	r.process = cmd.Process
 	f.all = append(f.all, r)
-	f.hosts = append(slices.DeleteFunc(f.hosts, func(h *netns.Host) bool { return h == host }), host)
 	go func() {
 		defer close(r.exited)
 		r.read(json.NewDecoder(output))
 		r.err = cmd.Wait()
-		f.names.list(host.Address, false)
+		f.names.list(r.host.Address, false)
 		time.Sleep(20 * time.Millisecond) // the kernel closes the connections before the address goes
-		f.up.Delete(host)
-		_ = os.RemoveAll(disk) // only saves space
+		f.up.Delete(r.host)
 	}()
 	return r
+}
+
+func (f *Fleet) closePort(host *netns.Host, silent bool) (open func()) {
+	return f.network.AddRule(func(p netns.Packet) netns.Action {
+		closed := p.To == host && p.TCP && p.Port == port
+		return netns.Action{Drop: closed && silent, Reject: closed && !silent}
+	})
 }
 
 func (r *Replica) read(output *json.Decoder) {
@@ -80,7 +117,7 @@ func (r *Replica) journal() []history.ReplicaState {
 	return r.states
 }
 
-// State returns what the replica has last reported, or zero if it has not joined yet.
+// State returns what the replica has last reported, or zero before its first report.
 func (r *Replica) State() history.ReplicaState {
 	if states := r.journal(); len(states) > 0 {
 		return states[len(states)-1]
@@ -114,6 +151,14 @@ func (f *Fleet) Terminate(replicas ...*Replica) {
 	for _, r := range replicas {
 		r.stoppedAt = history.HostClock()
 		require.NoError(f.t, r.process.Signal(syscall.SIGTERM))
+	}
+}
+
+// Evict sends SIGTERM to the replicas, and SIGKILL after a grace period. It does not wait.
+func (f *Fleet) Evict(grace time.Duration, replicas ...*Replica) {
+	f.Terminate(replicas...)
+	for _, r := range replicas {
+		time.AfterFunc(grace, func() { _ = r.process.Kill() }) // fails if it has left in time
 	}
 }
 

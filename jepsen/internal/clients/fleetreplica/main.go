@@ -1,8 +1,9 @@
 // Fleetreplica is a replica of a service that embeds lockd with package fleet. Package fleetbed
 // starts it, and reads its journals.
 //
-// It prints a history.ReplicaState after each grant of its own lock, and on SIGHUP. It appends its
-// holds of the contended locks to files in the directory -leases. On SIGTERM, it leaves the fleet.
+// It prints a history.ReplicaState repeatedly until it is ready, after each grant of its own lock,
+// and on SIGHUP. It appends its holds of the contended locks to files in the directory -leases. On
+// SIGALRM, it stores a log segment's worth of values. On SIGTERM, it leaves the fleet.
 package main
 
 import (
@@ -17,11 +18,13 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/fleet"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi"
@@ -31,11 +34,16 @@ import (
 // period is the pause between two grants of a replica's own lock, and so the resolution of a stall.
 const period = 100 * time.Millisecond
 
+// floodSize is more than the 16 MiB of a log segment.
+const floodSize = 20 << 20
+
 type replica struct {
 	*fleet.Replica
 	client int
 	leases string
 	idle   bool
+
+	reporting sync.Mutex // keeps the reports in the order in which their readiness was read
 }
 
 func main() {
@@ -65,6 +73,8 @@ func (r *replica) run() (err error) {
 	defer stop()
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
+	floods := make(chan os.Signal, 1)
+	signal.Notify(floods, syscall.SIGALRM)
 	r.Replica, err = fleet.Open(ctx, fleet.Config{
 		Peers: os.Getenv("LOCKD_PEERS"), Key: []byte(os.Getenv("LOCKD_FLEET_KEY")),
 		Logger: slog.Default(),
@@ -75,6 +85,7 @@ func (r *replica) run() (err error) {
 		return err
 	}
 	var load sync.WaitGroup
+	load.Go(func() { r.reportStart(ctx) })
 	if !r.idle {
 		load.Go(func() { r.probe(ctx) })
 		load.Go(func() { r.keep(ctx) })
@@ -82,9 +93,11 @@ func (r *replica) run() (err error) {
 		load.Go(func() { r.contend(ctx, "b") })
 	}
 	for ctx.Err() == nil {
-		report(r.state(ctx))
+		r.report(r.state(ctx))
 		select {
 		case <-hangups:
+		case <-floods:
+			load.Go(func() { r.flood(ctx) })
 		case <-ctx.Done():
 		case <-r.Done():
 			return errors.Join(errors.New("the node has stopped"), r.Err())
@@ -110,7 +123,37 @@ func (r *replica) state(ctx context.Context) history.ReplicaState {
 	return s
 }
 
-func report(s history.ReplicaState) { check(json.NewEncoder(os.Stdout).Encode(s)) }
+func (r *replica) report(s history.ReplicaState) {
+	r.reporting.Lock()
+	defer r.reporting.Unlock()
+	s.Ready = r.Ready() == nil
+	check(json.NewEncoder(os.Stdout).Encode(s))
+}
+
+// reportStart reports often until the replica is ready, as the most eager probe would ask.
+func (r *replica) reportStart(ctx context.Context) {
+	for ready := false; !ready && wait.For(ctx, nil, period/2); {
+		ready = r.Ready() == nil
+		r.report(r.state(ctx))
+	}
+}
+
+// flood stores values until every member has needed a new log segment. A member does not notice a
+// full disk before that.
+func (r *replica) flood(ctx context.Context) {
+	value := strings.Repeat("x", api.ValueSizeMax)
+	for left := floodSize; left > 0 && ctx.Err() == nil; {
+		grant, err := r.Mutex("flood").Acquire(ctx)
+		if err != nil {
+			wait.For(ctx, nil, period)
+			continue
+		}
+		for left > 0 && grant.Store(ctx, value) == nil {
+			left -= len(value)
+		}
+		_ = grant.Release(ctx) // fails if the lock is lost
+	}
+}
 
 // do calls f under a lock, again and again, with pauses.
 func (r *replica) do(ctx context.Context, name string, pause time.Duration, f func(*lockapi.Grant)) {
@@ -136,7 +179,7 @@ func (r *replica) probe(ctx context.Context) {
 		last = time.Now()
 		s := r.state(ctx)
 		s.Granted = grant.Valid()
-		report(s)
+		r.report(s)
 	})
 }
 
@@ -148,7 +191,7 @@ func (r *replica) keep(ctx context.Context) {
 		case <-grant.Context().Done():
 			s := r.state(ctx)
 			s.Lost = ctx.Err() == nil
-			report(s)
+			r.report(s)
 		}
 	})
 }
