@@ -20,8 +20,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [platforms, clients, hosts, modules, adapters, race, system, simulations, placement, week, jepsen,
-          faults, fuzz, bench, soak, release, repeat]
+        group: [platforms, kubernetes, clients, hosts, modules, adapters, race, system, simulations, placement, week,
+          jepsen, faults, fuzz, bench, soak, release, repeat]
     steps:
       - uses: actions/checkout@v5
         with:
