@@ -44,9 +44,9 @@ metadata:
   name: billing
 spec:
   replicas: 3
-  # An old pod stays until DNS caches list its successor, and a release that crashes sooner than
-  # this replaces no pod.
-  minReadySeconds: 30
+  # An old pod stays until a DNS cache of 30 s lists its successor, and a release that crashes
+  # sooner than this replaces no pod.
+  minReadySeconds: 35
   strategy:
     rollingUpdate:
       maxSurge: 25%

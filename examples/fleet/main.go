@@ -41,10 +41,10 @@ func run(address string) (err error) {
 		Name:   os.Getenv("LOCKD_FLEET_NAME"), // keeps staging and production apart
 		Zone:   os.Getenv("NODE_NAME"),        // spreads the voters over hosts
 		Listen: os.Getenv("LOCKD_LISTEN"),     // needed only if replicas share a host's address
-		// Recover from quorum loss without an operator, after four times what DNS caches. The
-		// price: no lock is granted once DNS has failed for a minute, no TTL can exceed a minute,
-		// and a replica that DNS no longer lists is taken for dead.
-		RecoverAfter: 2 * time.Minute,
+		// Recover from quorum loss without an operator. This must be twice the time for which DNS
+		// is cached. The price: no lock is granted once DNS has failed for 30 s, no TTL can exceed
+		// 30 s, and a replica that DNS no longer lists is taken for dead.
+		RecoverAfter: time.Minute,
 		Logger:       slog.Default(),
 	})
 	if err != nil {

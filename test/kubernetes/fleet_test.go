@@ -16,8 +16,9 @@ const (
 	// outageMax is how long the route without a lock can fail while a healthy pod exists. Only the
 	// requests that reach a dead pod should fail, so a real gap is a fraction of a second.
 	outageMax = 5 * time.Second
-	// unreadyMax is how long a healthy pod that finds no cluster can take to get requests.
-	unreadyMax = 20 * time.Second
+	// unreadyMax is how long a healthy pod that finds no cluster can take to get requests: it looks
+	// for up to 40 s, and then the probe and kube-proxy must notice.
+	unreadyMax = 45 * time.Second
 )
 
 // A step is something that a team does to its service, with nothing but kubectl.
