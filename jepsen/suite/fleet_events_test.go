@@ -119,10 +119,11 @@ func (f fleetTrial) scale(size int) {
 	f.Settle()
 }
 
+// voters returns the voters according to the leader, since the other replicas learn of them later.
 func (f fleetTrial) voters() []*fleetbed.Replica {
+	voters := f.leader().State().Voters
 	return slices.DeleteFunc(f.Running(), func(r *fleetbed.Replica) bool {
-		s := r.State()
-		_, votes := s.Voters[s.ID]
+		_, votes := voters[r.State().ID]
 		return !votes
 	})
 }
