@@ -85,6 +85,22 @@ func TestStalledTLSHandshakes(t *testing.T) {
 	require.True(t, strings.Count(log.String(), "refused a node") == 1, log.String())
 }
 
+// A node that stops closes its connections at any moment, which says nothing about its key.
+func TestAbandonedTLSHandshakeIsNoWarning(t *testing.T) {
+	var log logtest.Buffer
+	own := nodeCredentials(t, newCA(t), "a")
+	o := Options{Credentials: own, Logger: slog.New(slog.NewTextHandler(&log, nil))}
+	withPipePort(t, o, func(t *testing.T, _ *Port, l *pipeListener) {
+		conn := l.dial()
+		require.ErrorIs(t, tls.Client(&onlyWrites{conn}, own.CallNode()).Handshake(), io.EOF)
+		go func() { _, _ = io.Copy(io.Discard, conn) }() // until it is closed
+		synctest.Wait()
+		require.NoError(t, conn.Close())
+		synctest.Wait()
+	})
+	require.True(t, log.String() == "", "want no log, got "+log.String())
+}
+
 func TestClosedPortAcceptsNothing(t *testing.T) {
 	withPipePort(t, Options{}, func(t *testing.T, p *Port, _ *pipeListener) {
 		require.NoError(t, p.Close())

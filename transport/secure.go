@@ -5,8 +5,10 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"io"
 	"net"
 	"runtime"
+	"syscall"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/pki"
@@ -46,8 +48,13 @@ func (p *Port) secure(c *conn) (alpn string, err error) {
 }
 
 // logFailedHandshake logs why a peer was rejected, since the peer itself often learns less. Client
-// failures are logged at debug level, because they might be port scans.
+// failures are logged at debug level, because they might be port scans. So is a connection that
+// either side has closed, as it does when it stops: a peer that rejects this node sends an alert.
 func (p *Port) logFailedHandshake(c *conn, node bool, err error) {
+	if errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ECONNRESET) {
+		p.options.Logger.Debug("a connection was closed during its TLS handshake", "peer", c.RemoteAddr(), "error", err)
+		return
+	}
 	err = p.options.Credentials.Explain(err)
 	if !node {
 		p.options.Logger.Debug("refused a client: TLS handshake failed", "peer", c.RemoteAddr(), "error", err)
