@@ -158,6 +158,11 @@ func (n *Node) suspended() bool {
 	return n.pilot != nil && n.pilot.Suspended() && n.raft.State() == raft.Leader
 }
 
+// pausesTime reports whether machine time must stop for a suspension. It keeps running during a
+// grace period, in which no lock can change hands, or a recovery would wait for the lost cluster's
+// leases twice.
+func (n *Node) pausesTime() bool { return n.suspended() && !n.machine.InGracePeriod() }
+
 // exceedsTTL reports whether c opens a session that could outlast a recovery.
 func (n *Node) exceedsTTL(c *api.Command) bool {
 	return n.cfg.RecoverAfter > 0 && c.Op == api.OpOpen && time.Duration(c.TTL) > n.cfg.RecoverAfter/2

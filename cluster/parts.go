@@ -281,7 +281,7 @@ func (n *Node) newProposer() *leader.Proposer {
 		Machine: n.machine, Propose: n.propose, Writing: n.storage.Writing, Now: n.now,
 		HeartbeatTimeout: n.cfg.HeartbeatTimeout, Floor: n.leaderFloor(),
 		Fail: n.fail, LastReading: n.lastLeaderTime, OnAwaited: n.announceCommitted, Forming: n.forming,
-		Suspended: n.suspended,
+		Suspended: n.pausesTime,
 		OnFull:    func() { n.counters.inboxRefused.Add(1) }, InboxBytes: n.hooks.inboxBytes, Logger: n.cfg.Logger,
 	})
 }

@@ -153,7 +153,7 @@ func (n *Node) graceLeft() (left time.Duration) {
 		left = max(1, time.Duration(facts.GracePeriodEnd.Sub(max(facts.Now, n.lastLeaderTime().Time))))
 	}
 	if n.pilot != nil {
-		left += n.pilot.QuietFor() // machine time is paused meanwhile
+		left = max(left, n.pilot.QuietFor())
 	}
 	return left
 }
