@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"strconv"
 	"time"
 
@@ -74,6 +75,7 @@ func (n *Node) newPilot() *autopilot.Pilot {
 			MinReplicas: max(1, n.cfg.BootstrapExpect), RecoverAfter: n.cfg.RecoverAfter,
 			Interval: n.cfg.HeartbeatTimeout * 3 / 2, Alone: n.cfg.isAlone(),
 			Seen: record.Seen.Cluster, Retired: record.Previous, Awaited: record.Awaited, Resumed: record.Cluster.Known(),
+			Endings: record.Endings, Unconfirmed: n.dir.unconfirmed.Load(),
 		},
 		Node: pilotedNode{n}, Discover: discover, Locate: n.ownAddresses, Dial: n.peers.DialFleet,
 		WallClock: n.peers.WallClock, Logger: n.cfg.Logger, Alarm: n.alarm,
@@ -113,7 +115,7 @@ func (n *Node) steer(ctx context.Context, current *leader.Leader) {
 			return
 		}
 	}
-	if n.machine.View().Unrestored() && n.identity.Record().Previous.Lost {
+	if kept := n.identity.Record().Previous; n.machine.View().Unrestored() && (kept.Lost || kept.Backup) {
 		n.restoreRetired(ctx)
 	}
 	// Only this node has the old log, so it stays the only member until that is restored.
@@ -125,17 +127,16 @@ func (n *Node) steer(ctx context.Context, current *leader.Leader) {
 	n.pilot.Lead(ctx)
 }
 
-// restoreRetired restores the log of a lost cluster, which this node has set aside.
+// restoreRetired restores the state of a lost cluster, which this node has kept.
 func (n *Node) restoreRetired(ctx context.Context) {
-	dir := datadir.RetiredDir(n.cfg.DataDir, n.identity.Record().Previous.Cluster)
-	var saved bytes.Buffer
-	damage, err := SaveDataDir(dir, &saved)
-	if err != nil || damage != nil {
-		n.alarm("some or all of the lost cluster's stored values and jobs are unreadable", "dir", dir,
-			"error", errors.Join(err, damage))
+	lost := n.identity.Record().Previous.Cluster
+	dir := filepath.Dir(datadir.RetiredDir(n.cfg.DataDir, lost))
+	saved, err := pilotedNode{n}.Backup(lost)
+	if err != nil {
+		n.alarm("the lost cluster's stored values and jobs are unreadable", "dir", dir, "error", err)
 	}
 	restore := admin.Restore{NoBackup: err != nil}
-	if _, err := n.internal().RestoreSnapshot(ctx, &saved, restore); err != nil && ctx.Err() == nil {
+	if _, err := n.internal().RestoreSnapshot(ctx, bytes.NewReader(saved), restore); err != nil && ctx.Err() == nil {
 		failure := fmt.Errorf("node %s cannot restore the lost cluster's state from %s: %w", n.cfg.ID, dir, err)
 		n.restoreFailure.Store(&failure)
 		n.alarm(failure.Error())
@@ -169,9 +170,13 @@ func (n *Node) exceedsTTL(c *api.Command) bool {
 }
 
 // refused stops a node that the cluster has permanently refused. With the autopilot, one that was
-// merely removed starts over.
+// merely removed starts over, and so does a copy of a default directory.
 func (n *Node) refused(why error) {
 	refusal, _ := errors.AsType[*peers.RefusedError](why)
+	if refusal != nil && refusal.AsCopy() && n.cfg.hasDefaultDir() {
+		pilotedNode{n}.SetAside(why)
+		return
+	}
 	if n.pilot == nil || refusal == nil || refusal.Code != peers.RefusedRemoved {
 		n.fail(why)
 		return
@@ -190,6 +195,7 @@ func (n pilotedNode) Facts() autopilot.Facts {
 	current := n.leadership.Current()
 	f := autopilot.Facts{
 		Cluster: n.identity.ClusterID(), Leader: current.Address, Leads: current.Proposer != nil,
+		CaughtUp: n.caughtUp.Load() != nil,
 		Founding: len(n.identity.Record().InitialMembers) > 0, Full: n.diskFull.Load(),
 		Level: n.machine.Level(), LastIndex: api.Index(n.lastIndex()), LastToken: api.Token(n.machine.KeyspaceRevision()),
 	}
@@ -231,7 +237,7 @@ func (n pilotedNode) Remember(cluster member.ClusterID) error {
 		if !r.Cluster.Known() {
 			r.Seen = datadir.Sighting{Cluster: cluster}
 		}
-		if cluster.Known() {
+		if cluster.Known() && cluster != r.Previous.Cluster {
 			r.Previous.LastIndex = 0 // too late to pass it on
 		}
 	})

@@ -28,7 +28,7 @@ type Config struct {
 
 	// DataDir holds the node's log, snapshots and identity. Open creates it, readable only by its
 	// owner, and rejects a directory that contains other files. The directory is locked, so two
-	// processes cannot share it. Required.
+	// processes cannot share it. Required, but see SetDefaults.
 	DataDir string
 
 	// Listen is the HOST:PORT to listen on. Required. Port 0 picks a free port;
@@ -162,7 +162,8 @@ type Config struct {
 	// Internal is for lockd's own packages. Leave it nil.
 	Internal any
 
-	withoutLogger bool // Logger was nil before withDefaults
+	defaults      defaults // what SetDefaults has chosen
+	withoutLogger bool     // Logger was nil before withDefaults
 }
 
 // Defaults and bounds of Config.
@@ -271,6 +272,7 @@ func (c Config) withDefaults() Config {
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, snapshotBytesDefault)
 	c.TrailingLogs = cmp.Or(c.TrailingLogs, trailingLogsDefault)
 	c.NoGossip = c.NoGossip || c.Voters > 0
+	c.Moved = c.Moved || c.hasDefaultDir() // the node confirms that itself
 	return c
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net"
@@ -12,6 +13,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -33,12 +35,20 @@ const (
 //   - Listen is all addresses, at the port of the first address in Join, or 7600.
 //   - Advertise is the address of this host that discovery lists, or else the one that leads to the
 //     other nodes, or else the first that is not loopback.
-//   - DataDir is in the system's temporary directory, and named after the user and Advertise. A
-//     process that restarts at the same address therefore finds its disk.
+//   - DataDir is in the system's temporary directory, and named after the user, the fleet's name,
+//     the port and any specific host in Listen. A process that restarts therefore finds its disk.
+//     For a node that is alone or listens on port 0, the name is random.
 //   - ID is the one in DataDir, or the host name with a random suffix.
 //
-// The error is a *ConfigError. Nothing is created.
-func (c *Config) SetDefaults(ctx context.Context) error {
+// The node manages a default DataDir itself. At a new address, it resumes only once every address
+// that discovery lists has responded, and none has the same directory. If the directory is a copy,
+// is damaged or has another format, the node logs an error, moves the contents to "set-aside" in
+// it, and stops with ErrRetired. Leave deletes the directory, except for a record of the clusters
+// that have ended.
+//
+// After ErrRetired, call SetDefaults again, which chooses another default ID if the node needs one.
+// The Supervisor of package cluster/server does so. The error is a *ConfigError. Nothing is created.
+func (c *Config) SetDefaults(ctx context.Context, fleetName string) error {
 	if c.Listen == "" && c.extras().Port == nil {
 		port := portDefault
 		if len(c.Join) > 0 {
@@ -56,17 +66,68 @@ func (c *Config) SetDefaults(ctx context.Context) error {
 		c.Advertise = net.JoinHostPort(host.String(), port)
 	}
 	if c.DataDir == "" {
-		name := fmt.Sprintf("lockd-%d-%s", os.Getuid(), plain(cmp.Or(c.Advertise, c.bound())))
-		c.DataDir = filepath.Join(os.TempDir(), name)
+		c.chooseDir(fleetName)
 		if err := datadir.CheckOwner(c.DataDir); err != nil {
 			return &ConfigError{[]FieldError{{Field: "DataDir", Problem: "required: " + err.Error()}}}
 		}
 	}
-	if c.ID == "" {
-		record, _ := datadir.ReadIdentity(c.DataDir) // Open reports any damage
-		c.ID = cmp.Or(record.ID, newID())
+	if c.ID == "" || c.ID == c.defaults.id {
+		c.ID = cmp.Or(c.recordedID(), newID())
+		c.defaults.id = c.ID
 	}
 	return nil
+}
+
+// defaults records what SetDefaults has chosen. A field that has since changed is the caller's.
+type defaults struct {
+	id          string
+	dir         string
+	dirIsRandom bool
+}
+
+func (c *Config) hasDefaultDir() bool { return c.Voters > 0 && c.DataDir == c.defaults.dir }
+
+// chooseDir names the directory after what tells the nodes of one host apart, and outlasts a
+// restart. The advertised address does not, and neither does the key, which rotates.
+func (c *Config) chooseDir(fleetName string) {
+	host, port, _ := net.SplitHostPort(c.bound()) // Validate reports the error
+	if member.Unspecified(c.bound()) {
+		host = ""
+	}
+	parts := []string{"lockd", strconv.Itoa(os.Getuid()), namePart(fleetName), namePart(host), plain(port)}
+	c.defaults.dirIsRandom = c.isAlone() || port == "0"
+	if c.defaults.dirIsRandom {
+		parts = append(parts, strings.ToLower(rand.Text()))
+	}
+	parts = slices.DeleteFunc(parts, func(part string) bool { return part == "" })
+	c.DataDir = filepath.Join(os.TempDir(), strings.Join(parts, "-"))
+	c.defaults.dir = c.DataDir
+}
+
+// namePart returns text if it suits a file name, and otherwise a hash of it.
+func namePart(text string) string {
+	if text == plain(text) && len(text) <= hostnameSizeMax {
+		return text
+	}
+	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(text)))
+}
+
+// recordedID returns the ID in the data directory, or "" if the node needs a new one. A default
+// directory from another address might be a copy, so only a member keeps its ID there.
+func (c *Config) recordedID() string {
+	record, _ := datadir.ReadIdentity(c.DataDir) // Open reports any damage
+	if !c.hasDefaultDir() || record.Cluster.Known() && record.Retired == nil {
+		return record.ID
+	}
+	address := c.Advertise
+	if address == "" {
+		bound, _ := net.ResolveTCPAddr("tcp", c.bound()) // Open reports the error
+		address = bound.String()
+	}
+	if record.Address != address {
+		return ""
+	}
+	return record.ID
 }
 
 // plain replaces the characters that an ID must not contain.

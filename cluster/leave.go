@@ -13,8 +13,8 @@ var errManual = fmt.Errorf("cluster: %w: membership is manual, because Voters is
 
 // Leave is Stop for a node with Config.Voters that will not come back. It first hands its vote to a
 // node that is staying, and waits for a new one to become sound if necessary. The last node to
-// leave ends the cluster, with its stored values. The data directory can then be deleted; a node
-// that is opened on it starts empty.
+// leave ends the cluster, with its stored values. A default data directory is then deleted, and any
+// other can be; a node that is opened on it starts empty.
 //
 // Give ctx about 20 s: after half of its time the node settles for fewer voters. If ctx ends first,
 // as it does without a quorum, the error says why, and the node remains a member. The node is
@@ -35,6 +35,7 @@ func (n internalNode) Resign(ctx context.Context) error {
 	err := n.pilot.Leave(ctx)
 	switch failure := n.Err(); {
 	case err == nil, errors.Is(failure, ErrRetired):
+		n.hasLeft()
 		return nil
 	case failure != nil:
 		return failure

@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
-	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/links/probe"
@@ -43,6 +42,7 @@ type Node struct {
 	address       string // as advertised to other nodes
 	startedAt     time.Time
 	identity      *datadir.Identity
+	dir           defaultDir
 	storage       *storage.Storage
 	port          *transport.Port
 	closers       []func() error // in the order of opening
@@ -159,7 +159,8 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 		n.cancel()
 		n.shutDownOnce.Do(func() { close(n.done) })
 		close(n.opened)
-		return nil, errors.Join(failure.Advise(err), n.release())
+		err = n.failedToOpen(err) // first, because it decides what release does
+		return nil, errors.Join(err, n.release())
 	}
 	n.warnOfDirectory()
 	n.start()

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/links/raftpatch"
@@ -63,11 +62,7 @@ func (n *Node) openPorts() (err error) {
 }
 
 func (n *Node) openDisk(writeTimeout time.Duration) (err error) {
-	if n.identity, err = datadir.Open(n.cfg.DataDir, n.cfg.ID); err != nil {
-		return err
-	}
-	n.closers = append(n.closers, n.identity.Close)
-	if err := n.identity.StartOver(); err != nil {
+	if err := n.openIdentity(); err != nil {
 		return err
 	}
 	n.storage, err = storage.Open(n.cfg.DataDir, storage.Options{
@@ -95,7 +90,7 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 	n.peers = peers.New(peers.Options{
 		Identity: n.identity, Address: n.address, Key: n.cfg.ClusterKey, Credentials: n.port.Credentials(),
 		MaxLevel: n.hooks.knows, Level: n.machine.Level, OldAddressTimeout: n.hooks.oldAddressTimeout,
-		Members: &n.table, Moved: n.cfg.Moved, WallClock: n.hooks.wallClock,
+		Members: &n.table, Moved: n.cfg.Moved, Unconfirmed: n.dir.unconfirmed.Load, WallClock: n.hooks.wallClock,
 		CloseStreams: func(of member.Ref, except api.Nonce) { n.raftTransport.CloseStreams(of, except) }, Fail: n.refused,
 		Logger: n.cfg.Logger,
 	})
@@ -104,7 +99,7 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 		Dial: func(ctx context.Context, to member.ServerAddress) (*transport.Conn, error) {
 			return n.peers.DialAt(ctx, transport.KindRaft, to)
 		},
-		Misplaced: func() bool { return n.members.Misplaced() },
+		Misplaced: func() bool { return n.members.Misplaced() || n.dir.unconfirmed.Load() },
 		Lost:      func(id raft.ServerID) { n.members.StreamLost(id) },
 		Storage:   n.storage, Leader: n.leaderOfTerm, Leads: n.leads, CommitIndex: n.commitIndex, LastIndex: n.lastIndex,
 		Timeout: writeTimeout + n.cfg.HeartbeatTimeout, HeartbeatTimeout: n.cfg.HeartbeatTimeout, Logger: n.cfg.Logger,
@@ -233,8 +228,8 @@ func (n *Node) observeWrite(took time.Duration) {
 func (n *Node) raftOptions() storage.RaftOptions {
 	return storage.RaftOptions{
 		Self: n.members.Self().Server(), HeartbeatTimeout: n.cfg.HeartbeatTimeout, TrailingLogs: n.cfg.TrailingLogs,
-		SnapshotInterval: n.cfg.SnapshotInterval,
-		Notify:           n.leadershipChanges, Logger: n.cfg.Logger,
+		SnapshotInterval: n.cfg.SnapshotInterval, NoElections: n.dir.unconfirmed.Load(),
+		Notify: n.leadershipChanges, Logger: n.cfg.Logger,
 	}
 }
 
@@ -267,6 +262,9 @@ func (n *Node) start() {
 		n.background.Go(func() { n.gossip.Run(n.ctx) })
 	}
 	n.background.Go(func() {
+		if !n.awaitConfirmed(n.ctx) {
+			return
+		}
 		if err := n.driver.Run(n.ctx); err != nil && n.ctx.Err() == nil {
 			n.fail(err)
 		}

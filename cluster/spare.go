@@ -79,12 +79,15 @@ func (n *Node) addFleet(s *admin.Status) {
 			s.Predecessors = append(s.Predecessors, text)
 		}
 	}
+	if s.Fleet.Spare && known.Cluster.Known() { // an heir might never have had a roster
+		s.ClusterID = known.Cluster.String()
+	}
 	if known.Roster == nil {
 		return
 	}
 	s.Fleet.Spares = known.Roster.Spares
 	if s.Fleet.Spare {
-		s.ClusterID, s.Level = known.Cluster.String(), known.Roster.Level
+		s.Level = known.Roster.Level
 	}
 	for _, m := range known.Roster.Members {
 		if s.Fleet.Spare {

@@ -59,6 +59,8 @@ func dialHandshake(nc net.Conn, kind Kind, me Identity, key Key) (peer Identity,
 	switch {
 	case v.code == admissionWrongKey, !hmac.Equal(expected, v.proof[:]):
 		return peer, ErrKey
+	case v.identity.sameNode(me) && v.reason != me.selfRefusal():
+		return peer, ErrCopy
 	case v.identity.sameNode(me):
 		return peer, ErrSelf
 	case v.code == admissionRefused:
@@ -122,6 +124,9 @@ func acceptHandshake(
 		v.code, v.reason = admissionRefused, validReason(refusal.Error())
 		refusal = fmt.Errorf("node %q was refused: %w", peer.ID, refusal)
 	}
+	if peer.sameNode(me) {
+		v.reason = me.selfRefusal()
+	}
 	admissionBytes := appendAdmission(nil, &v)
 	admissionBytes = append(admissionBytes,
 		key.prove(roleAcceptor, opening, helloBytes, challengeBytes, proof, admissionBytes)...)
@@ -161,6 +166,11 @@ func (id Identity) sameNode(other Identity) bool {
 	return id.ID == other.ID && id.Instance == other.Instance
 }
 
+// selfRefusal is the reason that a node gives to a dialer with its own identity.
+func (id Identity) selfRefusal() string {
+	return fmt.Sprintf("%016x%016x", id.Boot.Hi, id.Boot.Lo)
+}
+
 // newRandom returns a fresh nonce, which prevents replay of a recorded handshake.
 func newRandom() (r random) {
 	_, _ = rand.Read(r[:]) // never returns an error; it crashes the process instead
@@ -180,6 +190,8 @@ var (
 	// ErrSelf means that the peer has this node's identity: it is this node, or runs on a copy of
 	// its data directory.
 	ErrSelf = errors.New("the peer is this node itself, or a copy of its data directory")
+	// ErrCopy is the ErrSelf that a dialer gets from another process.
+	ErrCopy = fmt.Errorf("%w: it is another process", ErrSelf)
 )
 
 // A RefusedError is returned to a dialer when an authenticated peer refuses the stream. The peer's

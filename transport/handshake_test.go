@@ -221,6 +221,15 @@ func TestSelf(t *testing.T) {
 	if !errors.Is(e.dialErr, ErrSelf) || !errors.Is(e.acceptErr, ErrSelf) {
 		t.Errorf("got %v; %v; want ErrSelf on both sides", e.dialErr, e.acceptErr)
 	}
+	if errors.Is(e.dialErr, ErrCopy) {
+		t.Error("a process took itself for a copy")
+	}
+	other := nodeA
+	other.Boot.Lo++
+	e = handshake(participant{id: nodeA, key: someKey}, participant{id: other, key: someKey})
+	if !errors.Is(e.dialErr, ErrCopy) {
+		t.Errorf("got %v from another process; want ErrCopy", e.dialErr)
+	}
 }
 
 // Another node has this node's ID. It has its own disk and could bootstrap a cluster from it, so it

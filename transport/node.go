@@ -42,6 +42,9 @@ type Identity struct {
 	Cluster  [16]byte  // zero if the node is in no cluster yet
 	ID       string    // 1..255 bytes of UTF-8
 	Instance api.Nonce // identifies the data directory
+	// Boot identifies the process. It is sent only to a dialer that has the same ID and Instance,
+	// and is zero in a peer's Identity.
+	Boot api.Nonce
 }
 
 // String formats the identity for logs.

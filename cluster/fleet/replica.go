@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"sync"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/server"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
@@ -29,10 +29,8 @@ type Replica struct {
 	// The client talks to the leader, whatever this replica's role.
 	*lockapi.Client
 
-	id        string
-	backend   *remote.Backend
-	node      *server.Supervisor
-	temporary string // the data directory, if it is to be deleted
+	backend *remote.Backend
+	node    *server.Supervisor
 
 	stopOnce sync.Once
 	stopErr  error
@@ -61,25 +59,15 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 	if c.isAlone() {
 		node.Listen = cmp.Or(node.Listen, "127.0.0.1:0")
 	}
-	if c.isAlone() && c.DataDir == "" {
-		if node.DataDir, err = os.MkdirTemp("", "lockd-"); err != nil {
-			return err
-		}
-		r.temporary = node.DataDir
-	}
-	if err := node.SetDefaults(ctx); err != nil {
+	if err := node.SetDefaults(ctx, c.Name); err != nil {
 		return err
 	}
-	r.id = node.ID
 	if err := server.UseFleetKey(&node, c.keys()); err != nil {
 		return err
 	}
 	served := server.Config{Node: node, ExternalURLs: c.ExternalURLs, PublicHandler: true}
 	if r.node, err = server.Supervise(served); err != nil {
 		return err
-	}
-	if c.DataDir == "" {
-		r.temporary = node.DataDir // only now is it certain that no other process uses it
 	}
 	if c.isAlone() { // in a deployment that has lost its variables, every replica would lead
 		cmp.Or(c.Logger, slog.Default()).Info("lockd: running alone, so locks exclude no other process: " +
@@ -114,15 +102,13 @@ func (r *Replica) reportFailure(logger *slog.Logger) {
 // have the only copy of the stored values.
 func (r *Replica) abandon() error {
 	if r.node == nil {
-		return r.removeTemporary()
+		return nil
 	}
 	if r.backend != nil {
 		_ = r.backend.Close() // never fails
 	}
 	return r.node.Close()
 }
-
-func (r *Replica) removeTemporary() error { return os.RemoveAll(r.temporary) } // "" is no error
 
 // Leave ends this replica for good. It releases its locks, hands its vote to a replica that is
 // staying, and stops. If no such replica is ready yet, it waits for one. The last replica ends the
@@ -136,14 +122,7 @@ func (r *Replica) removeTemporary() error { return os.RemoveAll(r.temporary) } /
 // already ended, such as that of SIGTERM, does not count. After an error, the replica has stopped
 // too, but keeps its directory, and the fleet takes it for crashed. Further calls of Leave or Close
 // return the same result.
-func (r *Replica) Leave(ctx context.Context) error {
-	return r.stop(ctx, func(ctx context.Context) error {
-		if err := r.node.Leave(ctx); err != nil {
-			return err // its next start might restore the quorum
-		}
-		return r.removeTemporary()
-	})
-}
+func (r *Replica) Leave(ctx context.Context) error { return r.stop(ctx, r.node.Leave) }
 
 // Close is like Leave, but the replica remains a member, and keeps its vote unless a standby can
 // take it. Use it if the process is about to restart with the same DataDir. If that takes more than
@@ -179,8 +158,12 @@ func (r *Replica) closeClient(ctx context.Context) error {
 	return errors.Join(r.Client.Close(ctx), r.backend.Close())
 }
 
-// ID returns Config.ID, or its default. It suits an election's candidate.
-func (r *Replica) ID() string { return r.id }
+// ID returns Config.ID, or its default. It suits an election's candidate. The default changes if the
+// replica finds that it runs on a copy of another's directory.
+func (r *Replica) ID() string {
+	status, _ := serving.NodeOf(r.node.Server().Node()).Status(context.Background()) // never fails
+	return status.Node
+}
 
 // Ready is for a readiness probe. It paces deployments, and does not say that locks are granted.
 // A new replica is not ready, and the error says why:

@@ -389,7 +389,8 @@ func TestInvalidConfig(t *testing.T) {
 
 // A replica that is alone serves its handler wherever it is mounted, and leaves nothing behind.
 func TestAlone(t *testing.T) {
-	t.Parallel()
+	temporary := t.TempDir()
+	t.Setenv("TMPDIR", temporary)
 	r, err := Open(t.Context(), Config{})
 	require.NoError(t, err)
 	require.Eventually(t, "readiness", func() bool { return r.Ready() == nil })
@@ -407,6 +408,6 @@ func TestAlone(t *testing.T) {
 	cancel()
 	require.NoError(t, r.Leave(ended))
 	<-r.Done()
-	_, err = os.Stat(r.temporary)
-	require.ErrorIs(t, err, os.ErrNotExist)
+	left, err := os.ReadDir(temporary)
+	require.True(t, err == nil && len(left) == 0, "the replica has left its directory behind")
 }

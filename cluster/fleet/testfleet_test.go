@@ -166,14 +166,14 @@ func (f *testFleet) awaitShape(all []*testReplica, voters, standbys int) (voting
 	f.t.Helper()
 	require.Eventually(f.t, fmt.Sprintf("%d voters and %d standbys", voters, standbys), func() bool {
 		first := all[0].status()
-		leader := slices.IndexFunc(all, func(r *testReplica) bool { return r.config.ID == first.Leader })
+		leader := slices.IndexFunc(all, func(r *testReplica) bool { return r.ID() == first.Leader })
 		if leader < 0 {
 			return false
 		}
 		voting = nil
 		members := all[leader].status().Nodes
 		for _, m := range members {
-			i := slices.IndexFunc(all, func(r *testReplica) bool { return r.config.ID == m.ID })
+			i := slices.IndexFunc(all, func(r *testReplica) bool { return r.ID() == m.ID })
 			if i < 0 || !m.Alive {
 				return false
 			}

@@ -34,6 +34,9 @@ func Supervise(c Config) (*Supervisor, error) {
 	}
 	wiring.Change(&c.Node.Internal, func(w *wiring.Extras) { w.WasReady = new(atomic.Bool) })
 	first, err := Open(c)
+	if errors.Is(err, cluster.ErrRetired) {
+		first, err = openAgain(&c)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -49,6 +52,21 @@ func Supervise(c Config) (*Supervisor, error) {
 		}
 	}()
 	return s, nil
+}
+
+// openAgain opens a server whose node has retired. If it ran on a copy of a default directory, it
+// gets an ID of its own.
+func openAgain(c *Config) (_ *Server, err error) {
+	before := c.Node.ID
+	if err := c.Node.SetDefaults(context.Background(), ""); err != nil { // only the ID can change
+		return nil, err
+	}
+	if reissue := wiring.Of(c.Node.Internal).Reissue; reissue != nil && c.Node.ID != before {
+		if c.Node.Credentials, err = reissue(c.Node.ID); err != nil {
+			return nil, err
+		}
+	}
+	return Open(*c)
 }
 
 // reopen replaces a server whose node has stopped, and reports whether it has.
@@ -67,7 +85,10 @@ func (s *Supervisor) reopen() bool {
 	if s.err != nil {
 		return false
 	}
-	next, err := Open(s.config)
+	next, err := openAgain(&s.config)
+	if errors.Is(err, cluster.ErrRetired) {
+		next, err = openAgain(&s.config)
+	}
 	if err != nil {
 		s.err = err
 		return false

@@ -11,6 +11,9 @@ func lockDir(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
 }
 
+// lockDirItself only opens the directory.
+func lockDirItself(dir string) (*os.File, error) { return os.Open(dir) }
+
 // lockToRead cannot detect a running node on this platform.
 func lockToRead(path string) (*os.File, error) { return os.Open(path) }
 

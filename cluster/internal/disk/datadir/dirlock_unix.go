@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -13,17 +14,31 @@ import (
 // lockDir locks the file at path until it is closed or the process exits. It fails immediately if
 // the lock is held.
 func lockDir(path string) (*os.File, error) {
-	return lock(path, os.O_CREATE|os.O_RDWR, unix.LOCK_EX,
-		"in use by another process: stop that process, or give this node its own directory")
+	return lock(path, os.O_CREATE|os.O_RDWR, unix.LOCK_EX, ErrInUse)
+}
+
+// cleanerTimeout is how long systemd-tmpfiles might keep a directory locked while it cleans it.
+const cleanerTimeout = time.Second
+
+// lockDirItself is lockDir for a directory. It does not replace the lock file, because on NFS a
+// directory's lock excludes no other host.
+func lockDirItself(dir string) (file *os.File, err error) {
+	for waited := time.Duration(0); ; waited += descriptorPause {
+		file, err = lock(dir, os.O_RDONLY, unix.LOCK_EX, ErrInUse)
+		if !errors.Is(err, ErrInUse) || waited >= cleanerTimeout {
+			return file, err
+		}
+		time.Sleep(descriptorPause)
+	}
 }
 
 // lockToRead is lockDir for readers, which exclude the node but not each other.
 func lockToRead(path string) (*os.File, error) {
 	return lock(path, os.O_RDONLY, unix.LOCK_SH,
-		"its node is running: query the node (--endpoints HOST:PORT), or stop it if quorum is permanently lost")
+		errors.New("its node is running: query the node (--endpoints HOST:PORT), or stop it if quorum is permanently lost"))
 }
 
-func lock(path string, flag, kind int, held string) (*os.File, error) {
+func lock(path string, flag, kind int, held error) (*os.File, error) {
 	file, err := os.OpenFile(path, flag, 0o600)
 	if err != nil {
 		return nil, err
@@ -31,7 +46,7 @@ func lock(path string, flag, kind int, held string) (*os.File, error) {
 	if err := unix.Flock(int(file.Fd()), kind|unix.LOCK_NB); err != nil {
 		file.Close()
 		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, errors.New(held)
+			return nil, held
 		}
 		return nil, fmt.Errorf("lock: %w", err)
 	}

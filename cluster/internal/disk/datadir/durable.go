@@ -58,7 +58,7 @@ func checkDir(dir string) error {
 			return err
 		case StoreFile, VoteFile, ReserveFile, LogDir, SnapshotDir:
 			part = name
-		case "lost+found":
+		case "lost+found", AsideDir, AsideDir + TemporarySuffix:
 		case LockFile, IdentityFile + TemporarySuffix: // left by a node that crashed before it had an identity
 			if !entry.Type().IsRegular() {
 				other = name

@@ -36,6 +36,9 @@ const (
 	TemporarySuffix = ".tmp" // suffix of files that are not complete yet
 )
 
+// ErrInUse means that another process has locked the directory.
+var ErrInUse = errors.New("in use by another process: stop that process, or give this node its own directory")
+
 // An InitialMember is one of the nodes with which a cluster is bootstrapped.
 type InitialMember struct {
 	member.Ref
@@ -65,6 +68,15 @@ type Record struct {
 	Retired *member.Retirement `json:"retired,omitempty"`
 	// Previous is the retirement from which this instance began, until it knows of a cluster.
 	Previous member.Retirement `json:"previous,omitzero"`
+	// Address is where a Default directory's node was last known not to be a copy.
+	Address string `json:"address,omitempty"`
+	// Endings are the ended clusters that the last node to leave a Default directory knew of.
+	Endings []member.Ending `json:"endings,omitempty"`
+}
+
+// newRecord returns the record of a new, empty instance.
+func newRecord(id string) Record {
+	return Record{Version: api.FormatVersion, Ref: member.Ref{ID: id, Instance: member.Instance(backend.NewNonce())}}
 }
 
 // A Sighting is a cluster, and the address at which one of its members responded.
@@ -104,6 +116,7 @@ func (s Record) InUse() bool { return s.Cluster.Known() || s.Promised != member.
 func (s Record) Equal(t Record) bool {
 	return s.Version == t.Version && s.Ref == t.Ref && s.Cluster == t.Cluster && s.Seen == t.Seen &&
 		s.Retired == t.Retired && s.Awaited == t.Awaited && s.Previous == t.Previous &&
+		s.Address == t.Address && slices.Equal(s.Endings, t.Endings) &&
 		s.Promised == t.Promised && s.AwaitBackup == t.AwaitBackup && slices.Equal(s.InitialMembers, t.InitialMembers)
 }
 
@@ -147,7 +160,8 @@ func openIdentityAt(dir, id string, step func(name string) error) (_ *Identity, 
 	i.record, err = ReadIdentity(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		if err := i.create(id); err != nil {
+		// checkDir has verified that the directory has no other node files.
+		if err := i.Save(newRecord(id)); err != nil {
 			return nil, err
 		}
 		return i, nil
@@ -174,13 +188,6 @@ func (i *Identity) syncDir() error {
 		}
 	}
 	return raftlog.SyncDir(i.dir)
-}
-
-// create writes a new identity. checkDir has verified that the directory has no other node files.
-func (i *Identity) create(id string) error {
-	return i.Save(Record{
-		Version: api.FormatVersion, Ref: member.Ref{ID: id, Instance: member.Instance(backend.NewNonce())},
-	})
 }
 
 // Close unlocks the directory. Later calls of Save fail.

@@ -10,14 +10,17 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // RetiredDir returns where the data directory dir keeps what it had of a cluster that is gone. That
 // is itself a data directory, which "lockd snapshot save --data-dir" can read.
 func RetiredDir(dir string, cluster member.ClusterID) string {
 	return filepath.Join(dir, "retired", cluster.String())
+}
+
+// BackupFile returns where the data directory dir keeps a backup that another node has handed to it.
+func BackupFile(dir string, cluster member.ClusterID) string {
+	return RetiredDir(dir, cluster) + ".backup"
 }
 
 // StartOver turns the directory into a new, empty node with the same ID, if its record says that
@@ -37,8 +40,9 @@ func (i *Identity) StartOver() error {
 	if err := errors.Join(discard(), raftlog.SyncDir(i.dir)); err != nil {
 		return fmt.Errorf("cluster: empty the data directory %s: %w", i.dir, failure.Advise(err))
 	}
-	next := Record{Version: api.FormatVersion, Ref: member.Ref{ID: old.ID, Instance: member.Instance(backend.NewNonce())}}
-	next.Previous = *old.Retired
+	next := newRecord(old.ID)
+	next.Address, next.Endings = old.Address, old.Endings
+	next.Previous = old.Retired.After(old.Previous)
 	if !old.Retired.Ended {
 		next.Seen.Cluster = old.Retired.Cluster
 	}

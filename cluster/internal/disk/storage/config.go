@@ -18,6 +18,8 @@ const (
 	// snapshotCheckNever keeps Raft from taking snapshots on its own schedule. The check cannot be
 	// disabled, only made rare.
 	snapshotCheckNever = 1000 * time.Hour
+	// electionNever does the same for elections.
+	electionNever = 1_000_000 * time.Hour
 )
 
 // RaftOptions are the Raft settings that a node can choose.
@@ -25,6 +27,8 @@ type RaftOptions struct {
 	Self raft.ServerID
 	// HeartbeatTimeout is used for Raft's heartbeat, election and lease timeouts.
 	HeartbeatTimeout time.Duration
+	// NoElections keeps the node from campaigning until EnableElections, even as the only voter.
+	NoElections bool
 	// TrailingLogs is the number of entries retained before a snapshot.
 	TrailingLogs uint64
 	// SnapshotInterval is the maximum time between snapshots. Zero means only on request.
@@ -48,6 +52,9 @@ func (o *RaftOptions) config() *raft.Config {
 	c.HeartbeatTimeout = o.HeartbeatTimeout
 	c.ElectionTimeout = o.HeartbeatTimeout
 	c.LeaderLeaseTimeout = o.HeartbeatTimeout
+	if o.NoElections {
+		c.HeartbeatTimeout, c.ElectionTimeout = electionNever, electionNever
+	}
 
 	c.MaxAppendEntries = appendEntriesMax
 	c.TrailingLogs = o.TrailingLogs
@@ -87,6 +94,13 @@ func (s *Storage) reload(change func(*raft.ReloadableConfig)) error {
 // SetTrailingLogs changes the number of entries retained before a snapshot.
 func (s *Storage) SetTrailingLogs(n uint64) error {
 	return s.reload(func(c *raft.ReloadableConfig) { c.TrailingLogs = n })
+}
+
+// EnableElections undoes RaftOptions.NoElections.
+func (s *Storage) EnableElections(heartbeatTimeout time.Duration) error {
+	return s.reload(func(c *raft.ReloadableConfig) {
+		c.HeartbeatTimeout, c.ElectionTimeout = heartbeatTimeout, heartbeatTimeout
+	})
 }
 
 // SetElectionTimeout changes how long a candidate waits for votes before it campaigns again,

@@ -99,9 +99,11 @@ type Refusal struct {
 
 // Final reports whether the refused node must stop because it needs an operator.
 func (r Refusal) Final() bool {
-	return r.Code == RefusedIncompatible || r.Code == RefusedRemoved || r.Code == refusedMoved ||
-		r.Code == refusedDuplicate
+	return r.Code == RefusedIncompatible || r.Code == RefusedRemoved || r.AsCopy()
 }
+
+// AsCopy reports whether the node is refused because another process has its data directory.
+func (r Refusal) AsCopy() bool { return r.Code == refusedMoved || r.Code == refusedDuplicate }
 
 // A RefusedError is a peer's refusal.
 type RefusedError struct {

@@ -63,6 +63,9 @@ type Options struct {
 	Members *member.Table
 	// Moved is the operator's confirmation that no process still runs at this node's old address.
 	Moved bool
+	// Unconfirmed reports whether this node might run on a copy of a data directory. It then has
+	// only fleet streams. Nil means that it does not.
+	Unconfirmed func() bool
 	// OldAddressTimeout limits the probe of a moved member's old address. The default is 1 s.
 	OldAddressTimeout time.Duration
 	// CloseStreams closes the Raft streams to a member, except those to the process with the given
@@ -85,6 +88,9 @@ func New(o Options) *Peers {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	if o.Unconfirmed == nil {
+		o.Unconfirmed = func() bool { return false }
+	}
 	if o.WallClock == nil {
 		o.WallClock = func() api.WallTime { return api.WallTime(time.Now().UnixNano()) }
 	}
@@ -96,6 +102,15 @@ func New(o Options) *Peers {
 	}
 }
 
+// handshakeIdentity returns this process's identity.
+func (p *Peers) handshakeIdentity() transport.Identity {
+	me := p.Identity.Transport()
+	me.Boot = api.Nonce(p.Boot)
+	return me
+}
+
+var errUnconfirmed = errors.New("it has a new address, and is checking that its data directory is not a copy")
+
 // Dial opens a stream to the node at address. It returns an error if the peer is not the member
 // that it claims to be, or if it refuses this node.
 func (p *Peers) Dial(ctx context.Context, kind transport.Kind, address string) (*transport.Conn, error) {
@@ -106,6 +121,9 @@ func (p *Peers) Dial(ctx context.Context, kind transport.Kind, address string) (
 // all addresses of a DNS name in parallel, since some might not respond, and uses the first that
 // reaches the right node.
 func (p *Peers) DialAt(ctx context.Context, kind transport.Kind, at member.ServerAddress) (*transport.Conn, error) {
+	if p.Unconfirmed() {
+		return nil, fmt.Errorf("this node does not dial: %w", errUnconfirmed)
+	}
 	ctx, cancel := context.WithTimeout(ctx, transport.HandshakeTimeout+announceTimeout)
 	defer cancel() // closes the connections that lose the race
 	addresses := p.names.addresses(ctx, at.Address)
@@ -147,7 +165,7 @@ func (p *Peers) DialAt(ctx context.Context, kind transport.Kind, at member.Serve
 func (p *Peers) dialOne(
 	ctx context.Context, kind transport.Kind, at member.ServerAddress, address string,
 ) (*transport.Conn, error) {
-	c, err := transport.Dial(ctx, address, kind, p.Identity.Transport(), p.key, p.Credentials,
+	c, err := transport.Dial(ctx, address, kind, p.handshakeIdentity(), p.key, p.Credentials,
 		func(peer transport.Identity) error {
 			if at.Ref != (member.Ref{}) && !at.Matches(member.RefOf(peer)) {
 				return fmt.Errorf("node %s responded at %s, where node %s was expected", member.RefOf(peer), at.Address, at.Ref)
@@ -167,7 +185,7 @@ func (p *Peers) dialOne(
 // Accept runs the handshake on an incoming connection. On error it closes the connection and logs
 // any refusal.
 func (p *Peers) Accept(ctx context.Context, nc net.Conn) (*transport.Conn, error) {
-	c, err := transport.Accept(ctx, nc, p.Identity.Transport, p.key, p.admit)
+	c, err := transport.Accept(ctx, nc, p.handshakeIdentity, p.key, p.admit)
 	host, _, _ := net.SplitHostPort(nc.RemoteAddr().String()) // drop the ephemeral port
 	// Omit the details, with which an unauthenticated peer could flood the log.
 	switch {
@@ -196,7 +214,7 @@ func (p *Peers) Accept(ctx context.Context, nc net.Conn) (*transport.Conn, error
 // DialFleet opens a fleet stream. It names no cluster in the handshake, because two clusters of one
 // fleet must be able to settle which of them ends.
 func (p *Peers) DialFleet(ctx context.Context, address string) (*transport.Conn, error) {
-	me := p.Identity.Transport()
+	me := p.handshakeIdentity()
 	me.Cluster = member.ClusterID{}
 	return transport.Dial(ctx, address, transport.KindFleet, me, p.key, p.Credentials, nil)
 }
@@ -208,6 +226,9 @@ func isOpen(kind transport.Kind) bool {
 
 // admit applies the checks that need only the handshake.
 func (p *Peers) admit(kind transport.Kind, peer transport.Identity) error {
+	if kind != transport.KindFleet && p.Unconfirmed() {
+		return errUnconfirmed
+	}
 	if isOpen(kind) {
 		return nil
 	}

@@ -218,7 +218,7 @@ func (s *State) lastListed() func(Replica) time.Duration {
 	for address, l := range s.discovery.listings {
 		who := s.Self
 		if c := s.contacts[address]; !s.owns(address) {
-			if c == nil {
+			if c == nil || c.Unconfirmed {
 				continue
 			}
 			who = c.Ref

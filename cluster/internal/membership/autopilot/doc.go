@@ -17,7 +17,8 @@
 //   - sound.go says which replicas can vote, ready.go when a deployment may proceed, and
 //     problems.go what an operator should repair.
 //   - end.go ends a cluster and suspends the leader, and rival.go settles which of two yields.
-//   - recover.go declares a cluster lost after quorum loss.
+//   - recover.go declares a cluster lost after quorum loss, and heir.go keeps its state until then.
+//   - moved.go checks that a default directory at a new address is not a copy.
 //
 // A [Pilot] runs a State on a node: see pilot.go.
 //
@@ -32,4 +33,6 @@
 //   - A5. With RecoverAfter, a cluster's leases have expired before it is declared lost.
 //   - A6. The last voter ends its cluster only if no other replica could continue it, or in favor
 //     of another cluster. Of two clusters that meet, only one ends.
+//   - A7. The last copy of a leaderless cluster's state is not lost with a replica that leaves or is
+//     adrift, if a staying replica could take it.
 package autopilot

@@ -31,6 +31,7 @@ func (s *State) resume() {
 		}
 		s.End(s.Retired.Ending)
 	}
+	s.learnEndings(s.Endings)
 	s.supersede(s.Retired.Cluster)
 }
 
@@ -124,7 +125,7 @@ func (s *State) Predecessors() []member.ClusterID {
 // cluster has ended, or has had no leader for long while another cluster has one.
 func (s *State) Retirement() (_ member.Retirement, ok bool) {
 	own := s.facts.Cluster
-	if !own.Known() {
+	if !own.Known() || s.leaving != staying && s.hasLastCopy() {
 		return member.Retirement{}, false
 	}
 	if e, ended := s.endingOf(own); ended {
@@ -188,6 +189,9 @@ func (s *State) Suspension() Suspension {
 	switch {
 	case s.hasEnded(s.facts.Cluster):
 		p.Until, p.Reason = forever, "the cluster has ended"
+	//fault:twin-voters-grant false
+	case s.duplication() != "" && len(s.voters()) == 1:
+		p.Until, p.Reason = forever, s.duplication()
 	case rival != nil && s.applies("rivals stop granting"):
 		p.Until, p.Reason = forever, fmt.Sprintf("found a second cluster, whose leader is at %s", rival.Address)
 	case !established && s.applies("a new cluster waits for enough replicas"):

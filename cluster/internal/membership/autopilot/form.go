@@ -111,7 +111,7 @@ func (s *State) obstacle() string {
 		switch {
 		case knows && s.within(c.at, settleFor) && s.applies("no known cluster"):
 			return fmt.Sprintf("replica %s at %s knows of a cluster, whose leader has not responded", c.ID, c.Address)
-		case s.within(c.at, freshFor) && c.Leaving == staying && s.ranksBelow(&c.Report):
+		case s.within(c.at, freshFor) && s.ranksBelow(&c.Report): // one that is leaving first makes an heir
 			return fmt.Sprintf("waiting for replica %s at %s to form the cluster", c.ID, c.Address)
 		}
 	}
@@ -158,6 +158,8 @@ func (s *State) Waiting() string {
 	switch {
 	case s.hasLeader():
 		return ""
+	case s.Unconfirmed:
+		return s.awaitingConfirmation()
 	case s.cluster.Known():
 		return s.quorumLoss()
 	case !s.surveys() && s.viewObstacle() == "":

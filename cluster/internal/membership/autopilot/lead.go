@@ -73,7 +73,7 @@ func (s *State) reporting() map[member.Ref]*contact {
 	all := make(map[member.Ref]*contact)
 	for _, c := range s.contacts {
 		ours := c.Cluster == s.cluster || !c.Cluster.Known() // a newcomer learns of it from the reply
-		counts := ours && (s.within(c.at, freshFor) || s.inConfiguration(c.Ref))
+		counts := ours && !c.Unconfirmed && (s.within(c.at, freshFor) || s.inConfiguration(c.Ref))
 		if other := all[c.Ref]; counts && (other == nil || c.at > other.at) {
 			all[c.Ref] = c
 		}

@@ -140,7 +140,10 @@ func (p *Pilot) call(ctx context.Context, address string) (err error) {
 
 func (p *Pilot) callFailed(ctx context.Context, address string, err error) {
 	defer p.Wake()
-	if !errors.Is(err, transport.ErrSelf) {
+	if errors.Is(err, transport.ErrCopy) { // another process, so no sign of a load balancer
+		p.with(func(s *State) { s.FoundCopy(address) })
+	}
+	if !errors.Is(err, transport.ErrSelf) || errors.Is(err, transport.ErrCopy) {
 		p.with(func(s *State) { s.CallFailed(address, err) })
 		return
 	}
@@ -194,6 +197,10 @@ func (p *Pilot) Serve(ctx context.Context, conn *transport.Conn) {
 	for before := (Report{}); conn.SetDeadline(time.Now().Add(deadAfter*p.options.Interval+callTimeout)) == nil; {
 		r, err := s.receive()
 		if err != nil {
+			return
+		}
+		if r.Offer != nil {
+			p.serveBackup(s, r)
 			return
 		}
 		own := p.incoming(r)

@@ -2,6 +2,7 @@ package autopilot
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
@@ -19,6 +20,7 @@ import (
 // A Node is what a Pilot acts on.
 type Node interface {
 	Facts() Facts
+	Disk
 
 	// These change the data directory durably. After an error, the node has stopped.
 
@@ -27,7 +29,7 @@ type Node interface {
 	// Await records the result of State.Awaiting.
 	Await(member.Ending) error
 	// Form creates a cluster with this node as its only voter, unless it has just been admitted to
-	// one. With inherit, the cluster first restores the log that the node has set aside.
+	// one. With inherit, the cluster first restores what the node keeps for it.
 	Form(level api.Level, inherit bool) error
 	// Retire makes the next start a new, empty node. Only the first call has an effect.
 	Retire(member.Retirement) error
@@ -87,6 +89,8 @@ type Pilot struct {
 
 	suspension atomic.Pointer[published]
 	ending     atomic.Bool // the leader is about to end its cluster
+
+	inheriting sync.Mutex // held while a backup is stored or deleted
 
 	mu      sync.Mutex // guards the fields below; never held across I/O
 	state   *State
@@ -168,6 +172,8 @@ type decisions struct {
 	retire     bool
 	retirement member.Retirement
 	released   bool
+	heir       string // where to send the offer, or ""
+	offer      Offer
 	removed    bool // this node takes itself for a member, but the leader does not
 	rival      *Report
 	own        []string // problems of this replica
@@ -185,6 +191,7 @@ func decide(s *State, random func(n int) int) (d decisions) {
 	d.retirement, d.retire = s.Retirement()
 	d.released = s.leaving != staying && s.Released() || s.leaving == staying && s.stopping && s.HandedOver()
 	d.removed = s.SeemsRemoved()
+	d.heir, d.offer = s.Bequeath()
 	d.waiting = s.Waiting()
 	d.own = s.OwnProblems()
 	if s.term != nil && s.term.roster != nil {
@@ -215,6 +222,9 @@ func (p *Pilot) Run(ctx context.Context) {
 		}
 		for _, address := range d.calls {
 			tasks.Go(func() { _ = p.call(ctx, address) })
+		}
+		if d.heir != "" {
+			tasks.Go(func() { p.bequeath(d.heir, d.offer, p.backupSender(ctx, d.heir)) })
 		}
 		if d.removed && p.now()-p.checkedAt > p.options.Interval {
 			p.checkedAt = p.now()
@@ -250,6 +260,9 @@ func (p *Pilot) Wake() { wait.Wake(p.wakeRun) }
 func (p *Pilot) save(d *decisions, facts Facts) error {
 	if d.retire {
 		return p.node.Retire(d.retirement)
+	}
+	if err := errors.Join(p.checkMove(), p.disinherit()); err != nil {
+		return err
 	}
 	if d.awaiting.Cluster != p.awaited {
 		p.awaited = d.awaiting.Cluster

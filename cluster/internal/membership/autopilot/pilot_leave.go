@@ -75,7 +75,13 @@ func (p *Pilot) Leave(ctx context.Context) error {
 		if status := p.Status(); status.Waiting != "" || status.Problems != nil {
 			why = cmp.Or(status.Waiting, strings.Join(status.Problems, "; "))
 		}
-		return fmt.Errorf("this replica is still a member: %s: %w", why, context.Cause(ctx))
+		what := "is still a member"
+		p.with(func(s *State) {
+			if s.hasLastCopy() {
+				what = "might have the last copy of the stored values and jobs, and keeps its directory"
+			}
+		})
+		return fmt.Errorf("this replica %s: %s: %w", what, why, context.Cause(ctx))
 	}
 }
 

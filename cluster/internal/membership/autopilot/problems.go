@@ -22,6 +22,9 @@ func (s *State) OwnProblems() (all []string) {
 	if why := s.sharing(); why != "" {
 		all = append(all, why)
 	}
+	if why := s.duplication(); why != "" {
+		all = append(all, why)
+	}
 	if why := s.rejection(); why != "" && !s.hasLeader() {
 		all = append(all, why)
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Without a quorum, replicas cannot tell a dead cluster from a partitioned one. RecoverAfter, R,
@@ -136,15 +135,7 @@ func (s *State) DeclareLost(quiet time.Duration) error {
 	return nil
 }
 
-// inherited returns how much of a lost cluster's log this replica has set aside.
-func (s *State) inherited() api.Index {
-	if !s.Retired.Lost {
-		return 0
-	}
-	return s.Retired.LastIndex
-}
-
-// Inherits reports whether a cluster that this replica forms must restore the retired log.
+// Inherits reports whether a cluster that this replica forms must restore what it keeps.
 func (s *State) Inherits() bool { return s.inherited() > 0 }
 
 // quorumLoss explains why a known cluster has no leader.

@@ -32,6 +32,8 @@ type Report struct {
 	Cluster member.ClusterID `json:"cluster_id,omitzero"`
 	// Member means that the replica is in its own copy of that cluster's configuration.
 	Member bool `json:"member,omitempty"`
+	// Unconfirmed means that it might run on a copy of that member's directory. See moved.go.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	// Leader is the address of the last leader that it knows of.
 	Leader string `json:"leader,omitempty"`
 	// Roster is set only by a leader that is in contact with a quorum.
@@ -46,8 +48,10 @@ type Report struct {
 	// Proposing asks the receiver for its promise. See form.go.
 	Proposing bool       `json:"proposing,omitempty"`
 	Promised  member.Ref `json:"promised_to,omitzero"`
-	// Inherited is the last index of a lost cluster's log that the replica has set aside, or 0.
+	// Inherited is the last index of the log or the backup that it keeps for a successor, or 0.
 	Inherited api.Index `json:"inherited,omitempty"`
+	// Offer turns the stream into the transfer of a backup. See heir.go.
+	Offer *Offer `json:"offer,omitempty"`
 
 	// Endings lists the latest clusters that are known to have ended.
 	Endings []member.Ending `json:"endings,omitempty"`
@@ -129,6 +133,9 @@ func (r *Report) check() error {
 		invalid := func(m Replica) bool { return !validReplica(m.Ref, m.Address, m.Zone) }
 		valid = valid && r.Cluster.Known() && len(r.Roster.Members) <= member.Max &&
 			!slices.ContainsFunc(r.Roster.Members, invalid)
+	}
+	if o := r.Offer; o != nil {
+		valid = valid && o.Cluster.Known() && o.Size > 0 && o.Size <= backupSizeMax
 	}
 	if !valid {
 		return errReport

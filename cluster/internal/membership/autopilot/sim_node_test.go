@@ -20,6 +20,8 @@ type disk struct {
 	retired  member.Retirement  // its previous contents
 	retiring *member.Retirement // its present contents
 	awaited  member.Ending
+	address  string
+	endings  []member.Ending
 }
 
 // A simNode is a replica's Node. Any of its calls can fail, before or after taking effect.
@@ -58,7 +60,7 @@ func (n simNode) Facts() Facts { return n.w.facts(n.r) }
 func (n simNode) Remember(cluster member.ClusterID) error {
 	return n.try(func() {
 		n.r.disk.seen = cluster
-		if cluster.Known() {
+		if cluster.Known() && cluster != n.r.disk.retired.Cluster {
 			n.r.disk.retired.LastIndex = 0
 		}
 	})
@@ -69,7 +71,14 @@ func (n simNode) Await(e member.Ending) error {
 	return nil
 }
 
-func (n simNode) Form(api.Level, bool) error { return n.try(func() { n.w.form(n.r) }) }
+func (n simNode) Form(_ api.Level, inherit bool) error {
+	return n.try(func() {
+		n.w.form(n.r)
+		if inherit {
+			n.r.disk.cluster.inherited = n.r.disk.retired.Cluster
+		}
+	})
+}
 
 func (n simNode) Retire(why member.Retirement) error {
 	c := n.r.disk.cluster
@@ -83,7 +92,7 @@ func (n simNode) Retire(why member.Retirement) error {
 func (n simNode) Restart() {}
 
 func (n simNode) CheckRemoved(context.Context) {
-	if c := n.r.disk.cluster; !c.has(n.r.disk.Ref) {
+	if c := n.r.disk.cluster; !c.has(n.r.disk.Ref) && !n.r.isUnconfirmed() {
 		_ = n.Retire(member.Retirement{Ending: member.Ending{Cluster: c.id}})
 	}
 }

@@ -29,8 +29,9 @@ type simCluster struct {
 
 	grantedAt, endedAt time.Duration
 	yieldedTo          member.ClusterID
-	unheard            bool // it ended during a fault, so some replicas might not know
-	lost               bool // it was declared lost
+	inherited          member.ClusterID // whose state it has restored
+	unheard            bool             // it ended during a fault, so some replicas might not know
+	lost               bool             // it was declared lost
 }
 
 func (c *simCluster) String() string { return fmt.Sprintf("cluster %x%x", c.id[0], c.id[15]) }
@@ -129,11 +130,13 @@ func (w *world) facts(r *replica) Facts {
 	if c == nil {
 		return Facts{Full: r.full}
 	}
-	f := Facts{Cluster: c.id, Members: r.members, LastIndex: 1, LastTerm: r.changes, LastToken: c.token, Full: r.full}
-	if c.leader == nil || !w.accepts(c.leader, r) || !c.has(r.disk.Ref) {
+	f := Facts{Cluster: c.id, Members: r.members, LastTerm: r.changes, LastToken: c.token, Full: r.full}
+	f.LastIndex = api.Index(1 + r.changes)
+	if c.leader == nil || !w.accepts(c.leader, r) || !c.has(r.disk.Ref) || r.isUnconfirmed() {
 		return f
 	}
 	f.Leader, f.Leads = c.leader.address, c.leader == r
+	f.CaughtUp = r.changes == c.changes
 	if !f.Leads {
 		return f
 	}

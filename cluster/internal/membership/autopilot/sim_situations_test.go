@@ -13,6 +13,8 @@ var situations = []func(*world){
 	(*world).restartedReplacements, (*world).evictedQuorum, (*world).firstRollout, (*world).gracefulStop,
 	(*world).omittedCluster, (*world).unlistedCluster, (*world).lonelyNewcomer, (*world).leavingWitness,
 	(*world).secondCrash, (*world).restartAfterMeeting,
+	(*world).deployedWithoutQuorum, (*world).deletedWhileDown, (*world).briefLeader, (*world).movedDirectories,
+	(*world).copiedDirectory, (*world).crashThenStop, (*world).evictedSurvivors,
 }
 
 // startFleet starts n replicas, and returns the cluster that they settle in.

@@ -271,6 +271,14 @@ func TestSimulationNeedsEveryRule(t *testing.T) {
 		{"hand over quickly", "quorum is lost", 1},
 		{"keep the last copy", "could continue it", 13},
 		{"the larger cluster wins", "the working cluster", 37},
+		{"a moved directory is checked", "has two votes", 0},
+		{"a copy is set aside", "still waiting", 0},
+		{"an end leaves a record", "a cluster that has ended", 0},
+		{"a leaving replica makes an heir", "is lost", 0},
+		{"a replica that is adrift makes an heir", "could have taken it", 0},
+		{"an heir passes the backup on", "is lost", 0},
+		{"heirs ask before they leave", "the state of", 109},
+		{"an heir outlasts a brief leader", "the state of", 0},
 	} {
 		t.Run(string(test.without), func(t *testing.T) {
 			t.Parallel()

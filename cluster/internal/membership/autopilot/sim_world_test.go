@@ -121,13 +121,15 @@ func (w *world) boot(r *replica) {
 	}
 	if why := r.disk.retiring; why != nil {
 		w.trace("%s starts over", r.disk.ID)
-		r.disk = disk{Ref: member.Ref{ID: r.disk.ID, Instance: w.newRef().Instance}, retired: *why}
+		r.disk = disk{Ref: member.Ref{ID: r.disk.ID, Instance: w.newRef().Instance}, retired: why.After(r.disk.retired)}
 		if !why.Ended {
 			r.disk.seen = why.Cluster
 		}
 		r.members, r.changes = nil, 0
 	}
+	w.claim(r)
 	c := w.config
+	c.Endings, c.Unconfirmed = r.disk.endings, r.isUnconfirmed()
 	c.Self, c.Address, c.Zone, c.Seen, c.Retired = r.disk.Ref, r.address, r.zone, r.disk.seen, r.disk.retired
 	c.Resumed, c.Awaited = r.disk.cluster != nil, r.disk.awaited
 	if w.dns.advertised {
@@ -155,6 +157,7 @@ func (w *world) clockOf(r *replica) api.WallTime {
 
 func (w *world) exit(r *replica) {
 	w.trace("%s exits", r.disk.ID)
+	w.checkLastCopy(r)
 	w.replicas = slices.DeleteFunc(slices.Clone(w.replicas), func(other *replica) bool { return other == r })
 	w.freed = append(w.freed, r.address)
 }
@@ -241,6 +244,9 @@ func (w *world) act(r *replica) {
 	if err == nil && d.removed {
 		p.node.CheckRemoved(ctx)
 	}
+	if err == nil && d.heir != "" {
+		w.bequeath(r, d.heir, d.offer)
+	}
 	stopped := err != nil || r.disk.retiring != nil
 	if !stopped && !r.wasReady && r.Unready() == "" {
 		r.wasReady = true
@@ -295,6 +301,8 @@ func (w *world) deliverCall(m *message) {
 		m.from.pilot.callFailed(context.Background(), m.address, errTimeout)
 	case to == m.from && m.report.Ref == to.Self:
 		m.from.pilot.callFailed(context.Background(), m.address, transport.ErrSelf)
+	case m.report.Ref == to.Self:
+		m.from.pilot.callFailed(context.Background(), m.address, transport.ErrCopy)
 	default:
 		if m.report.Roster != nil && !to.Cluster().Known() {
 			to.met = m.report.Cluster

@@ -32,6 +32,10 @@ type Config struct {
 	Resumed bool
 	// Awaited is what Awaiting last returned before the process started.
 	Awaited member.Ending
+	// Endings is the Pilot.Record of the last replica that has left the data directory.
+	Endings []member.Ending
+	// Unconfirmed means that the data directory might be a copy: see moved.go.
+	Unconfirmed bool
 
 	without rule // in tests, a rule to leave out
 }
@@ -67,6 +71,8 @@ type Facts struct {
 	Leads   bool
 	// Founding means that the node has formed the cluster, and is still setting it up.
 	Founding bool
+	// CaughtUp means that this process has applied a leader's log.
+	CaughtUp bool
 	// LongestLease is how long a client's lease can last. Only Plan needs it.
 	LongestLease time.Duration
 	// Members is the latest configuration. Ref, Address, Voter and Leader are always set; Alive and
@@ -109,6 +115,9 @@ type State struct {
 	forming forming
 	term    *term // nil unless this replica leads
 	endings []ending
+
+	succession succession
+	twin       twin
 }
 
 // A contact is the last report from an address.
@@ -131,7 +140,7 @@ func NewState(c Config) *State {
 		Config: c, cluster: c.Seen, rosterAt: never, discovery: discovery{at: never, listings: make(map[string]*listing)},
 		contacts: make(map[string]*contact), called: make(map[string]time.Duration),
 	}
-	if c.Resumed {
+	if c.Resumed && !c.Retired.Backup || c.Seen.Known() && c.Seen != c.Retired.Cluster {
 		s.Retired.LastIndex = 0
 	}
 	s.resume()
@@ -198,6 +207,7 @@ func (s *State) Report() Report {
 		Ref: s.Self, Address: s.Address, Zone: s.Zone, Build: s.Build, Uptime: s.now, Leaving: s.leaving,
 		Cluster: s.cluster, Proposing: s.forming.proposing, Promised: s.promised(), Inherited: s.inherited(),
 		Endings: s.knownEndings(), Reached: s.reached, Full: s.facts.Full, Stopping: s.stopping,
+		Unconfirmed: s.Unconfirmed,
 	}
 	if s.leaving != staying {
 		r.LeavingFor = s.now - s.leavingSince
@@ -261,14 +271,15 @@ func (s *State) observe(address string, r Report) *contact {
 // learnCluster records what a report says about clusters and their leaders.
 //
 // A replica that knows of a cluster never forms one, so it must also learn when that cluster ends.
-// It therefore takes only the word of the leader, which will tell it, or of a member that is
-// staying. Other reports are hints for calls, and prevent forming only while they are recent.
+// It therefore takes only the word of the leader, which will tell it, or of a member or an heir
+// that is staying. Other reports are hints for calls, and prevent forming only while they are recent.
 func (s *State) learnCluster(r *Report) {
 	leads := r.Roster != nil
+	vouches := (r.Member && !r.Unconfirmed || r.Inherited > 0) && r.Leaving == staying
 	switch {
 	case !r.Cluster.Known() || s.facts.Cluster.Known() && s.facts.Cluster != r.Cluster:
 		return
-	case !s.cluster.Known() && (leads || r.Member && r.Leaving == staying) && s.applies("remember the cluster"):
+	case !s.cluster.Known() && (leads || vouches) && s.applies("remember the cluster"):
 		s.adopt(r.Cluster)
 		s.leader = r.Leader
 	case leads && s.isAdrift():
@@ -306,7 +317,7 @@ func (s *State) adopt(cluster member.ClusterID) {
 	s.roster = nil
 	s.rosterAt, s.leaderAt = never, s.now
 	s.forming = forming{}
-	if cluster.Known() {
+	if cluster.Known() && cluster != s.Retired.Cluster {
 		s.Retired.LastIndex = 0 // too late to pass it on
 	}
 	clear(s.called)
@@ -326,10 +337,10 @@ func (s *State) Attached() *Roster {
 	return s.roster
 }
 
-// Released reports whether a leaving replica can exit without taking a vote with it.
+// Released reports whether a leaving replica can exit without taking a vote or the last copy.
 func (s *State) Released() bool {
 	if !s.cluster.Known() || !s.isMember() {
-		return !s.facts.Founding
+		return !s.facts.Founding && !s.hasLastCopy()
 	}
 	roster := s.Attached()
 	if roster == nil || s.isVoter() {

@@ -30,4 +30,15 @@ type Retirement struct {
 	Orphaned bool `json:"orphaned,omitempty"`
 	// LastIndex is the last entry of the node's log.
 	LastIndex api.Index `json:"last_index,omitempty"`
+	// Backup means that LastIndex is instead that of a backup, which another node has handed over.
+	Backup bool `json:"backup,omitempty"`
+}
+
+// After returns r with the backup that the node had before, if that has more than its log and is
+// still needed. A node can be admitted just before the cluster loses quorum.
+func (r Retirement) After(before Retirement) Retirement {
+	if before.Backup && before.Cluster == r.Cluster && before.LastIndex > r.LastIndex && (!r.Ended || r.Lost) {
+		r.Backup, r.LastIndex = true, before.LastIndex
+	}
+	return r
 }

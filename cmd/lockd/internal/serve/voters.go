@@ -3,7 +3,6 @@ package serve
 import (
 	"cmp"
 	"context"
-	"os"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -34,7 +33,7 @@ func (f *serveFlags) setDefaults(ctx context.Context, flags *pflag.FlagSet) erro
 	if !flags.Changed("leave-on-stop") {
 		f.leaveOnStop = f.temporary
 	}
-	return inFlags(f.config.SetDefaults(ctx))
+	return inFlags(f.config.SetDefaults(ctx, f.fleet.Name))
 }
 
 // keepDefaults is setDefaults for the next start of a running node, without the lookups.
@@ -75,9 +74,6 @@ func (f *serveFlags) stop(s *server.Supervisor) error {
 	defer cancel()
 	if err := s.Leave(ctx); err != nil { // the directory stays: its next start might restore the quorum
 		return cli.Error(cli.ExitUnavailable, err)
-	}
-	if f.temporary {
-		return os.RemoveAll(f.config.DataDir)
 	}
 	return nil
 }

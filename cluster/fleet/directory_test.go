@@ -1,0 +1,215 @@
+package fleet
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/lockapi/admin"
+)
+
+// listDefault is list for a replica with the default directory and ID. It also returns the directory.
+func (f *testFleet) listDefault() (c Config, dir string) {
+	c = f.list()
+	c.ID, c.DataDir = "", ""
+	host, port, _ := net.SplitHostPort(c.Listen)
+	dir = filepath.Join(os.TempDir(), fmt.Sprintf("lockd-%d-%s-%s", os.Getuid(), host, port))
+	require.NoError(f.t, os.RemoveAll(dir))
+	f.t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return c, dir
+}
+
+func (f *testFleet) store(r *testReplica) {
+	f.t.Helper()
+	held := f.hold(r, "x")
+	require.NoError(f.t, held.Store(f.context(), "kept"))
+	require.NoError(f.t, held.Release(f.context()))
+}
+
+func (f *testFleet) requireStored(r *testReplica) {
+	f.t.Helper()
+	f.token(r) // waits for the cluster
+	stored, err := r.Load(f.context(), "x")
+	require.True(f.t, err == nil && stored.Value == "kept", fmt.Sprintf("got %+v, %v; want the stored value", stored, err))
+}
+
+func (f *testFleet) awaitWaiting(r *testReplica, text string) {
+	f.t.Helper()
+	require.Eventually(f.t, "the status to say: "+text, func() bool { return strings.Contains(r.status().Waiting, text) })
+}
+
+// The only voter restarts at a new address. It takes no part in Raft while a listed address is
+// silent, and the newcomer there then forms no cluster next to it.
+//
+//fault:copied-directory-resumes
+func TestDefaultDirectoryMoves(t *testing.T) {
+	f := newTestFleet(t, nil)
+	c, dir := f.listDefault()
+	first := f.open(c)[0]
+	f.store(first)
+	f.crash(first)
+
+	c, moved := f.listDefault()
+	require.NoError(t, os.Rename(dir, moved))
+	silent := f.list()
+	second := f.launch(c)
+	require.Eventually(t, "the wait for the silent address", func() bool {
+		require.True(t, second.status().Leader == "", "it leads before every address has responded")
+		return strings.Contains(second.status().Waiting, "not a copy: no response from "+silent.Listen)
+	})
+	time.Sleep(3 * heartbeat) // an election would have begun
+	require.True(t, second.status().Leader == "", "it leads before every address has responded")
+	f.requireStored(f.open(silent)[0])
+	require.True(t, second.ID() == first.ID(), "the member has another ID")
+}
+
+// Replicas that have all moved do not wait for each other.
+func TestEveryDefaultDirectoryMoves(t *testing.T) {
+	testsize.Large(t)
+	f := newTestFleet(t, nil)
+	configs, dirs := make([]Config, 3), make([]string, 3)
+	for i := range configs {
+		configs[i], dirs[i] = f.listDefault()
+	}
+	all := f.open(configs...)
+	f.awaitShape(all, 3, 0)
+	f.store(all[0])
+	f.crash(all...)
+	for i, old := range dirs {
+		configs[i], dirs[i] = f.listDefault()
+		require.NoError(t, os.Rename(old, dirs[i]))
+	}
+	all = f.open(configs...)
+	f.awaitShape(all, 3, 0)
+	f.requireStored(all[0])
+}
+
+// A copy of the only voter's directory would grant the same locks. It joins as a new replica instead,
+// even if discovery does not list the original.
+func TestCopiedDefaultDirectory(t *testing.T) {
+	for _, listed := range []bool{true, false} {
+		t.Run(fmt.Sprint("listed=", listed), func(t *testing.T) {
+			f := newTestFleet(t, nil)
+			c, dir := f.listDefault()
+			original := f.open(c)[0]
+			f.hold(original, "x")
+			require.Eventually(t, "the founder's last write", func() bool {
+				record, err := datadir.ReadIdentity(dir)
+				return err == nil && len(record.InitialMembers) == 0
+			})
+			if !listed {
+				f.unlist(original)
+			}
+			c, image := f.listDefault()
+			clustertest.CopyDir(t, dir, image)
+			copied := f.open(c)[0]
+			f.requireTaken(copied, "x")
+			f.awaitShape([]*testReplica{original, copied}, 1, 1)
+			require.True(t, copied.ID() != original.ID(), "the copy has kept the original's ID")
+			_, err := datadir.ReadIdentity(filepath.Join(image, datadir.AsideDir))
+			require.NoError(t, err)
+			require.True(t, strings.Contains(f.log.String(), "set the contents aside"), "no alarm was logged")
+			require.True(t, !strings.Contains(f.log.String(), "load balancer"), "the copy was taken for a load balancer")
+		})
+	}
+}
+
+// Whichever file a cleaner has deleted, the replica starts. A DataDir is refused instead.
+func TestDamagedDefaultDirectory(t *testing.T) {
+	f := newTestFleet(t, nil)
+	c, dir := f.listDefault()
+	r := f.open(c)[0]
+	r.kill()
+	intact := filepath.Join(t.TempDir(), "intact")
+	clustertest.CopyDir(t, dir, intact)
+	garble := func(path string) error { return os.WriteFile(path, []byte("garbage"), 0o600) }
+	for name, damage := range map[string]func(string) error{
+		datadir.IdentityFile: os.Remove, datadir.LogDir: os.RemoveAll, "./" + datadir.IdentityFile: garble,
+	} {
+		require.NoError(t, os.RemoveAll(dir))
+		clustertest.CopyDir(t, intact, dir)
+		require.NoError(t, damage(filepath.Join(dir, name)))
+		explicit := c
+		explicit.DataDir, explicit.ID = dir, r.ID()
+		_, err := Open(t.Context(), explicit)
+		require.True(t, err != nil, name+": a damaged DataDir was accepted")
+
+		alarms := strings.Count(f.log.String(), "set the contents aside")
+		f.launch(c).kill()
+		_, err = os.Stat(filepath.Join(dir, datadir.AsideDir, datadir.VoteFile))
+		require.NoError(t, err)
+		require.True(t, strings.Count(f.log.String(), "set the contents aside") == alarms+1, name+": want one alarm")
+	}
+}
+
+// A member that was down when its cluster ended does not make the next fleet wait for that cluster.
+func TestEndLeavesARecord(t *testing.T) {
+	f := newTestFleet(t, nil)
+	c, dir := f.listDefault()
+	last := f.open(c)[0]
+	crashed := f.start(1)[0]
+	f.awaitShape([]*testReplica{last, crashed}, 1, 1)
+	f.crash(crashed)
+	f.leave(last)
+	left, err := os.ReadDir(dir)
+	require.True(t, err == nil && len(left) == 1, fmt.Sprintf("got %v, %v; want only the record", left, err))
+
+	f.mu.Lock()
+	f.listed = []string{c.Listen, crashed.config.Listen}
+	f.mu.Unlock()
+	f.token(f.open(crashed.config, c)[0])
+}
+
+// After quorum loss, every replica that has the state is replaced before the cluster is recovered.
+// The survivor has restarted, so it has applied nothing of its log.
+//
+//fault:no-heir
+func TestHeir(t *testing.T) {
+	for name, recoverAfter := range map[string]time.Duration{"operator": 0, "RecoverAfter": 30 * heartbeat} {
+		t.Run(name, func(t *testing.T) {
+			if recoverAfter > 0 {
+				testsize.Large(t)
+			}
+			f := newTestFleet(t, func(c *Config) { c.RecoverAfter, c.Client.TTL = recoverAfter, 3*time.Second })
+			all := f.start(2)
+			voter := f.awaitShape(all, 1, 1)[0]
+			survivor := without(all, voter)[0]
+			f.store(voter)
+			stored := voter.status().AppliedIndex
+			require.Eventually(t, "the survivor's log to have the value", func() bool {
+				return survivor.status().AppliedIndex >= stored
+			})
+			voter.kill() // discovery still lists it, so the recovery has to wait
+			survivor.kill()
+			survivor = f.launch(survivor.config)
+
+			heir := f.launch(f.list())
+			require.Eventually(t, "the heir to have a backup", func() bool {
+				record, err := datadir.ReadIdentity(heir.config.DataDir)
+				return err == nil && record.Previous.Backup
+			})
+			f.crash(survivor, heir)
+			f.mu.Lock()
+			f.listed = append(f.listed, heir.config.Listen)
+			f.mu.Unlock()
+			heir = f.launch(heir.config)
+			next := f.launch(f.list())
+			f.leave(heir)
+
+			f.unlist(voter)
+			if recoverAfter == 0 {
+				f.awaitWaiting(next, "lockd fleet recover")
+				require.NoError(t, admin.Of(next.node.Server().Node()).DeclareLost())
+			}
+			f.requireStored(next)
+		})
+	}
+}

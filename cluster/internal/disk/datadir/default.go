@@ -1,0 +1,138 @@
+package datadir
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+)
+
+// AsideDir is where a Default directory keeps the last contents that it could not use.
+const AsideDir = "set-aside"
+
+// A Default is a data directory that no operator has chosen. Nobody would repair it, so the node
+// manages it: it may set its contents aside, or delete them.
+type Default struct {
+	dir  string
+	lock *os.File
+	used bool // it had contents
+}
+
+// OpenDefault creates dir if necessary, and locks the directory itself. systemd-tmpfiles, which
+// deletes unused files from /tmp, spares a directory that is locked.
+func OpenDefault(dir string) (*Default, error) {
+	if err := MakePrivateDir(dir); err != nil {
+		return nil, fmt.Errorf("cluster: data directory: %w", err)
+	}
+	if err := CheckOwner(dir); err != nil {
+		return nil, fmt.Errorf("cluster: data directory: %w", err)
+	}
+	lock, err := lockDirItself(dir)
+	if err != nil {
+		return nil, fmt.Errorf("cluster: data directory %s: %w", dir, err)
+	}
+	d := &Default{dir: dir, lock: lock}
+	names, err := d.contents(AsideDir, AsideDir+TemporarySuffix)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("cluster: data directory: %w", err), d.Close())
+	}
+	d.used = len(names) > 0
+	return d, nil
+}
+
+// Used reports whether the directory had contents when it was opened.
+func (d *Default) Used() bool { return d.used }
+
+// Close unlocks the directory.
+func (d *Default) Close() error { return d.lock.Close() }
+
+// Open is like the function Open followed by StartOver, for a node at an address. A directory that
+// belongs to no cluster gets a new identity if the address or the ID is new, because a disk image
+// can have copied it. One that belongs to a cluster keeps its old Record.Address.
+func (d *Default) Open(id, address string) (*Identity, error) {
+	found, _ := ReadIdentity(d.dir) // Open reports any damage
+	i, err := Open(d.dir, cmp.Or(found.ID, id))
+	if err != nil {
+		return nil, err
+	}
+	if err = i.StartOver(); err == nil {
+		err = i.claim(id, address)
+	}
+	if err != nil {
+		return nil, errors.Join(err, i.Close())
+	}
+	return i, nil
+}
+
+func (i *Identity) claim(id, address string) error {
+	r := i.Record()
+	switch {
+	case r.Cluster.Known() && r.ID != id:
+		return fmt.Errorf("cluster: data directory %s belongs to node %q, not %q", i.dir, r.ID, id)
+	case r.Cluster.Known(), r.ID == id && r.Address == address:
+		return nil
+	}
+	if err := errors.Join(i.remove(), raftlog.SyncDir(i.dir)); err != nil { // they name the instance
+		return fmt.Errorf("cluster: empty the data directory %s: %w", i.dir, failure.Advise(err))
+	}
+	r.Ref, r.Address = newRecord(id).Ref, address
+	return i.Save(r)
+}
+
+// SetAside moves the contents to AsideDir, in place of any earlier ones. The identity must be
+// closed. It moves first, so after a crash the rest is damaged, and the next start finishes the job.
+func (d *Default) SetAside() error {
+	aside := filepath.Join(d.dir, AsideDir)
+	building := aside + TemporarySuffix
+	names, err := d.contents(AsideDir, AsideDir+TemporarySuffix)
+	if i := slices.Index(names, IdentityFile); i >= 0 {
+		names[0], names[i] = names[i], names[0]
+	}
+	if err := errors.Join(err, os.RemoveAll(aside), MakePrivateDir(building)); err != nil {
+		return err
+	}
+	for _, name := range names {
+		target := filepath.Join(building, name)
+		if err := errors.Join(os.RemoveAll(target), os.Rename(filepath.Join(d.dir, name), target)); err != nil {
+			return err
+		}
+	}
+	return errors.Join(os.Rename(building, aside), raftlog.SyncDir(d.dir))
+}
+
+// Clear deletes the directory of a node that has left, whose identity was last and must be closed.
+// If there are endings, it leaves a new identity with those: a member that was down when its
+// cluster ended would otherwise make the next fleet wait for that cluster.
+func (d *Default) Clear(last Record, endings []member.Ending) error {
+	if len(endings) == 0 {
+		return os.RemoveAll(d.dir)
+	}
+	names, err := d.contents(IdentityFile)
+	for _, name := range names {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(d.dir, name)))
+	}
+	next := newRecord(last.ID)
+	next.Address, next.Endings = last.Address, endings
+	data, invalid := encodeIdentity(next)
+	if err := errors.Join(err, invalid); err != nil {
+		return err
+	}
+	return WriteDurably(filepath.Join(d.dir, IdentityFile), data)
+}
+
+// contents lists the directory.
+func (d *Default) contents(except ...string) (names []string, err error) {
+	entries, err := os.ReadDir(d.dir)
+	for _, entry := range entries {
+		if !slices.Contains(except, entry.Name()) {
+			names = append(names, entry.Name())
+		}
+	}
+	return names, err
+}

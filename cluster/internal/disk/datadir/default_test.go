@@ -1,0 +1,87 @@
+//go:build unix
+
+package datadir
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+func mustDefault(t *testing.T) (*Default, string) {
+	dir := filepath.Join(t.TempDir(), "default")
+	d, err := OpenDefault(dir)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = d.Close() })
+	return d, dir
+}
+
+// reopen opens a directory, changes its record, and returns the record that it had.
+func reopen(t *testing.T, d *Default, id, address string, change func(*Record)) Record {
+	i, err := d.Open(id, address)
+	require.NoError(t, err)
+	defer i.Close()
+	found, next := i.Record(), i.Record()
+	change(&next)
+	require.NoError(t, i.Save(next))
+	return found
+}
+
+// systemd-tmpfiles skips a directory that it cannot lock.
+func TestDefaultIsLocked(t *testing.T) {
+	_, dir := mustDefault(t)
+	cleaner, err := os.Open(dir)
+	require.NoError(t, err)
+	defer cleaner.Close()
+	require.ErrorIs(t, unix.Flock(int(cleaner.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.EWOULDBLOCK)
+}
+
+func TestDefaultAtANewAddress(t *testing.T) {
+	d, _ := mustDefault(t)
+	keep := func(*Record) {}
+	first := reopen(t, d, "a", "old:1", keep)
+	require.True(t, reopen(t, d, "a", "old:1", keep).Ref == first.Ref, "a restart has changed the instance")
+	spare := reopen(t, d, "a", "new:1", func(r *Record) { r.Cluster = member.ClusterID{1} })
+	require.True(t, spare.Instance != first.Instance, "a spare's copy has the original's instance")
+	moved := reopen(t, d, "a", "third:1", keep)
+	require.True(t, moved.Ref == spare.Ref && moved.Address == "new:1", "want a member's record unchanged")
+}
+
+func TestSetAsideKeepsOnlyTheLast(t *testing.T) {
+	d, dir := mustDefault(t)
+	for _, id := range []string{"a", "b"} {
+		reopen(t, d, id, "old:1", func(*Record) {})
+		require.NoError(t, os.Mkdir(filepath.Join(dir, id), 0o700))
+		require.NoError(t, d.SetAside())
+	}
+	top, _ := filepath.Glob(filepath.Join(dir, "*"))
+	kept, _ := filepath.Glob(filepath.Join(dir, AsideDir, "[abs]*"))
+	require.True(t, len(top) == 1 && len(kept) == 1 && filepath.Base(kept[0]) == "b",
+		fmt.Sprint("want only the last contents, got ", top, kept))
+}
+
+// An heir can be admitted to its cluster, and retire before it has any of the log.
+func TestStartOverKeepsALongerBackup(t *testing.T) {
+	cluster := member.ClusterID{1}
+	lost := member.Ending{Cluster: cluster, Lost: true}
+	for why, want := range map[member.Retirement]bool{
+		{Ending: lost, Ended: true, Orphaned: true, LastIndex: 1}:  true,
+		{Ending: lost, Ended: true, Orphaned: true, LastIndex: 11}: false,
+		{Ending: member.Ending{Cluster: cluster}, Ended: true}:     false,
+	} {
+		d, _ := mustDefault(t)
+		reopen(t, d, "a", "old:1", func(r *Record) {
+			r.Cluster, r.Retired = cluster, &why
+			r.Previous = member.Retirement{Ending: member.Ending{Cluster: cluster}, LastIndex: 10, Backup: true}
+		})
+		if got := reopen(t, d, "a", "old:1", func(*Record) {}).Previous; got.Backup != want {
+			t.Errorf("after %+v, the record has %+v; want the backup kept: %v", why, got, want)
+		}
+	}
+}

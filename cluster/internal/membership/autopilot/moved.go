@@ -1,0 +1,132 @@
+package autopilot
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+)
+
+// A member's default directory turns up at a new address when its container restarts, and also when
+// a disk image has copied it. A copy would give the member a second vote. So the replica is
+// unconfirmed, and takes no part in Raft, until it has done what an operator would:
+//
+//   - D1. It resumes once the view includes itself, and every other address in it responds.
+//   - D2. It sets the directory aside if one of them has the same directory.
+//   - D3. It also does that if it has waited for deadAfter, and the cluster has a leader without it.
+//
+// Without a leader it waits for a silent address without limit, as forming and recovery do. That
+// address does not wait for it in turn: an unconfirmed replica responds to calls, and becomes ready.
+// It reports its cluster and its log, so that no empty cluster forms meanwhile, and a recovery keeps
+// its state. But no replica takes it for the member, or learns of a cluster from it.
+
+// A twin is another process with this replica's data directory.
+type twin struct {
+	address     string        // "" if none has been found
+	first, last time.Duration // when calls have found it, without a gap
+}
+
+// FoundCopy records that a call to an address has found a twin.
+func (s *State) FoundCopy(address string) {
+	if s.twin.address == "" || !s.within(s.twin.last, freshFor) {
+		s.twin.first = s.now
+	}
+	s.twin.address, s.twin.last = address, s.now
+}
+
+// duplication describes a twin that does not set its directory aside, or returns "". It might have
+// resumed while this replica was down. Other voters would refuse one of the two, but an only voter
+// has to notice that itself.
+func (s *State) duplication() string {
+	if t := &s.twin; t.last-t.first < s.Interval || !s.within(t.last, freshFor) {
+		return ""
+	}
+	return fmt.Sprintf("two replicas run on copies of one data directory: stop this one or the one at %s, and delete "+
+		"its directory", s.twin.address)
+}
+
+// toConfirm returns the addresses that must respond for D1.
+func (s *State) toConfirm() []string {
+	if !s.Unconfirmed {
+		return nil
+	}
+	return s.discovery.view
+}
+
+// doubt says why D1 does not hold, or returns "".
+func (s *State) doubt() string {
+	if s.Alone || !s.applies("a moved directory is checked") {
+		return ""
+	}
+	if why := s.viewObstacle(); why != "" {
+		return why
+	}
+	for _, address := range s.others() {
+		if c := s.contacts[address]; c == nil || !s.within(c.asked, freshFor) {
+			return s.discovery.silence(address)
+		}
+	}
+	return ""
+}
+
+// CheckMove returns what an unconfirmed replica must do now: resume, set its directory aside for
+// the reason given, or neither.
+func (s *State) CheckMove() (resume bool, setAside error) {
+	if !s.Unconfirmed {
+		return false, nil
+	}
+	switch doubt := s.doubt(); {
+	case s.twin.address != "" && s.applies("a copy is set aside"):
+		return false, fmt.Errorf("it is a copy: the replica at %s has the same directory", s.twin.address)
+	case doubt == "":
+		return true, nil
+	case s.Attached() != nil && (s.now > deadAfter*s.Interval || s.leaving != staying):
+		return false, fmt.Errorf("it might be a copy, and its cluster works without it: %s", doubt)
+	}
+	return false, nil
+}
+
+// awaitingConfirmation explains the wait of an unconfirmed replica.
+func (s *State) awaitingConfirmation() string {
+	text := fmt.Sprintf("this member of cluster %s has a new address, and checks that its data directory is not a copy",
+		s.cluster)
+	if doubt := s.doubt(); doubt != "" {
+		text += ": " + doubt
+	}
+	return text
+}
+
+// checkMove carries out State.CheckMove. After an error the node has stopped.
+func (p *Pilot) checkMove() error {
+	var resume bool
+	var setAside error
+	p.with(func(s *State) { resume, setAside = s.CheckMove() })
+	switch {
+	case setAside != nil:
+		p.node.SetAside(setAside)
+		return setAside
+	case resume:
+		if err := p.node.Confirm(); err != nil {
+			return err
+		}
+		p.with(func(s *State) { s.Unconfirmed = false })
+	}
+	return nil
+}
+
+// Record returns the endings that a replica which has left should leave behind, as Config.Endings.
+// Nothing says how much time passes until they are read, so none has a wait. One that still needs a
+// wait is omitted, because the first word of an ending counts. The exception is the cluster that has
+// ended as this replica left it, for whose clients no successor waits.
+func (p *Pilot) Record() (all []member.Ending) {
+	p.with(func(s *State) {
+		all = slices.DeleteFunc(s.knownEndings(), func(e member.Ending) bool {
+			return e.Quiet > 0 && (e.Lost || e.Cluster != s.facts.Cluster) || !s.applies("an end leaves a record")
+		})
+	})
+	for i := range all {
+		all[i].Quiet = 0
+	}
+	return all
+}

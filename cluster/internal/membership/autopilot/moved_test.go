@@ -1,0 +1,46 @@
+package autopilot
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// A copy cannot find an original that is down. If that is the only voter and comes back, no other
+// voter refuses either of them.
+//
+//fault:twin-voters-grant
+func TestOriginalReturnsNextToItsCopy(t *testing.T) {
+	w, original := soleVoter(t)
+	w.exit(original)
+	w.freed = nil
+	copied := w.startOn(original)
+	w.run(20 * second)
+	require.True(t, !copied.pilot.Suspended(), "the directory has not resumed at its new address")
+
+	w.boot(original)
+	w.replicas = append(w.replicas, original)
+	w.run(10 * second)
+	require.True(t, copied.pilot.Suspended() && original.pilot.Suspended(), "one of two twins grants locks")
+	require.True(t, strings.Contains(fmt.Sprint(w.alarms), "copies of one data directory"), "no alarm was logged")
+	w.exit(original)
+	w.run(settleFor * second)
+	require.True(t, !copied.pilot.Suspended(), "the remaining replica stays suspended")
+}
+
+// A replica does not wait for a silent address if its cluster can do without it.
+func TestUnconfirmedReplicaYieldsToALeader(t *testing.T) {
+	w := newWorld(0, "", func(string, ...any) {})
+	c := w.startFleet(3)
+	old := w.runningVoters(c)[0]
+	w.dns.foreign = true
+	w.crash(old)
+	w.freed = nil
+	moved := w.startOn(old)
+	w.run(deadAfter * second)
+	require.True(t, moved.isUnconfirmed(), "it has not waited for the silent address")
+	w.settle()
+	require.True(t, moved.Self != old.Self && w.problems == nil, fmt.Sprint("want it to join as a new replica: ", w.problems))
+}
