@@ -29,6 +29,8 @@ import (
 // forming is a replica's part in the forming of a cluster.
 type forming struct {
 	proposing       bool
+	proposingSince  time.Duration
+	decided         bool       // the node is forming the cluster, and its facts do not show that yet
 	proposer        member.Ref // has this replica's promise
 	proposerAddress string
 	renewed         time.Duration // when it last asked for the promise
@@ -47,7 +49,7 @@ func (s *State) considerPromise(r *Report) {
 	if !r.Proposing || s.cluster.Known() || s.facts.Cluster.Known() || s.leaving != staying {
 		return
 	}
-	if s.forming.proposing && !s.ranksBelow(r) {
+	if s.forming.decided || s.forming.proposing && !s.ranksBelow(r) {
 		return
 	}
 	if to := s.promised(); to == r.Ref || to == (member.Ref{}) {
@@ -69,12 +71,13 @@ func (s *State) updateProposal() {
 	before := s.forming.proposing
 	s.forming.proposing = !s.cluster.Known() && s.surveys() && s.promised() == (member.Ref{}) && s.obstacle() == ""
 	if s.forming.proposing && !before {
+		s.forming.proposingSince = s.now
 		clear(s.called)
 	}
 }
 
 // MayForm reports whether this replica should form a cluster now, and if so the highest feature
-// level that all the replicas support.
+// level that all the replicas support. The replica then makes no more promises.
 func (s *State) MayForm() (level api.Level, ok bool) {
 	if !s.forming.proposing || s.obstacle() != "" {
 		return 0, false
@@ -85,12 +88,14 @@ func (s *State) MayForm() (level api.Level, ok bool) {
 		if c == nil {
 			continue // only without F2
 		}
-		// The promise lasts for settleFor after the call arrived.
-		if (c.promised != s.Self || !s.within(c.asked, freshFor)) && s.applies("promises") {
+		// The promise lasts for settleFor after the call arrived, if that call asked for it.
+		renewed := c.asked >= s.forming.proposingSince && s.within(c.asked, freshFor)
+		if (c.promised != s.Self || !renewed) && s.applies("promises") {
 			return 0, false
 		}
 		level = min(level, c.Level)
 	}
+	s.forming.decided = true
 	return level, true
 }
 

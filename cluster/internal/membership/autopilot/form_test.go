@@ -1,0 +1,40 @@
+package autopilot
+
+import (
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// newProposer returns a replica that has just begun to ask the only other one for its promise. That
+// one's last reply, to a call that asked for none, still named an earlier promise.
+func newProposer(t *testing.T) (s *State, reply Report) {
+	s = newNewcomer()
+	reply = Report{Ref: ref("b"), Address: "b", Uptime: time.Hour, Promised: s.Self}
+	for !s.forming.proposing {
+		require.True(t, s.now < time.Minute, "the replica does not propose")
+		s.ReceiveReply("b", s.now, reply)
+		s.pass(time.Second, "a", "b")
+		s.Update(Facts{})
+	}
+	return s, reply
+}
+
+func TestOnlyARenewedPromiseCounts(t *testing.T) {
+	s, reply := newProposer(t)
+	_, forms := s.MayForm()
+	require.True(t, !forms, "it relies on a promise that might be about to expire")
+	s.ReceiveReply("b", s.now, reply)
+	_, forms = s.MayForm()
+	require.True(t, forms, "it does not rely on a renewed promise")
+}
+
+// The node's facts show the cluster only after an fsync.
+func TestNoPromiseWhileForming(t *testing.T) {
+	s, reply := newProposer(t)
+	s.ReceiveReply("b", s.now, reply)
+	s.MayForm()
+	s.Receive(Report{Ref: ref("c"), Address: "0", Proposing: true})
+	require.True(t, s.Report().Promised != ref("c"), "it has promised itself to another while it forms a cluster")
+}
