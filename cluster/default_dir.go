@@ -17,8 +17,8 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// A defaultDir is the state of a data directory that SetDefaults has chosen. Nobody would repair
-// it or confirm that it has moved, so the node does both. With any other, it stays zero.
+// A defaultDir is the state of a data directory that SetDefaults has chosen. No operator would
+// repair it or confirm that it has moved, so the node does both. Otherwise it is zero.
 type defaultDir struct {
 	*datadir.Default
 	// unconfirmed means that the directory is a member's, was last used at another address, and

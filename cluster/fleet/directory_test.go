@@ -207,7 +207,8 @@ func TestHeir(t *testing.T) {
 			f.unlist(voter)
 			if recoverAfter == 0 {
 				f.awaitWaiting(next, "lockd fleet recover")
-				require.NoError(t, admin.Of(next.node.Server().Node()).DeclareLost())
+				_, err := admin.Of(next.node.Server().Node()).DeclareLost()
+				require.NoError(t, err)
 			}
 			f.requireStored(next)
 		})

@@ -16,7 +16,7 @@ import (
 // AsideDir is where a Default directory keeps the last contents that it could not use.
 const AsideDir = "set-aside"
 
-// A Default is a data directory that no operator has chosen. Nobody would repair it, so the node
+// A Default is a data directory that no operator has chosen. None would repair it, so the node
 // manages it: it may set its contents aside, or delete them.
 type Default struct {
 	dir  string

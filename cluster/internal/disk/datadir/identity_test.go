@@ -219,6 +219,8 @@ func TestEveryFieldOfARecordCounts(t *testing.T) {
 		func(r *Record) { r.Awaited.Token++ },
 		func(r *Record) { r.Retired = new(member.Retirement) },
 		func(r *Record) { r.Previous.LastIndex++ },
+		func(r *Record) { r.Address = "a:1" },
+		func(r *Record) { r.Endings = []member.Ending{{}} },
 	}
 	for i, change := range changes {
 		var changed Record

@@ -8,7 +8,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
 
-// A member's default directory turns up at a new address when its container restarts, and also when
+// A member's default directory turns up at a new address when its container restarts, or when
 // a disk image has copied it. A copy would give the member a second vote. So the replica is
 // unconfirmed, and takes no part in Raft, until it has done what an operator would:
 //

@@ -197,16 +197,24 @@ func (w *world) evictedSurvivors() {
 	w.requireInherited(c)
 }
 
-// deletedWhileDown replaces the survivors of quorum loss without a signal.
+// deletedWhileDown replaces the survivors of quorum loss without a signal. Their replacements then
+// leave together.
 func (w *world) deletedWhileDown() {
 	c := w.withoutQuorum()
 	old := w.replicas
+	w.start()
 	w.start()
 	w.run(deadAfter*second + 2*handOverTime)
 	for _, r := range old {
 		w.crash(r)
 	}
+	w.run(handOverTime)
+	heirs := w.replicas
 	w.start()
+	w.run(time.Duration(w.dns.lagMax)*tick + second)
+	for _, r := range heirs {
+		w.terminate(r, leaveTimeout)
+	}
 	w.dns.foreign = false
 	w.requireInherited(c)
 }

@@ -145,8 +145,10 @@ func (w *world) leavingWitness() {
 		w.terminate(voters[0], leaveTimeout)
 	}
 	w.run(3 * second)
-	w.start().side = 1
+	newcomer := w.start()
+	newcomer.side, newcomer.full = 1, w.rng.IntN(3) > 0 // with a full disk, it does not become the heir
 	w.run(10 * second)
+	newcomer.full = false
 	w.heal()
 	w.settle()
 }

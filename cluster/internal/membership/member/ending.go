@@ -30,7 +30,7 @@ type Retirement struct {
 	Orphaned bool `json:"orphaned,omitempty"`
 	// LastIndex is the last entry of the node's log.
 	LastIndex api.Index `json:"last_index,omitempty"`
-	// Backup means that LastIndex is instead that of a backup, which another node has handed over.
+	// Backup means that LastIndex instead describes a backup, which another node has handed over.
 	Backup bool `json:"backup,omitempty"`
 }
 
