@@ -230,6 +230,8 @@ func (n *Node) raftOptions() storage.RaftOptions {
 		Self: n.members.Self().Server(), HeartbeatTimeout: n.cfg.HeartbeatTimeout, TrailingLogs: n.cfg.TrailingLogs,
 		SnapshotInterval: n.cfg.SnapshotInterval, NoElections: n.dir.unconfirmed.Load(),
 		Notify: n.leadershipChanges, Logger: n.cfg.Logger,
+		// A replica that leaves exits once it has no vote, which is before the leader removes it.
+		Dispensable: func(peer member.Ref) bool { return n.pilot != nil && !n.table.IsVoter(peer) },
 	}
 }
 

@@ -81,8 +81,11 @@ func (n *Node) Stop(ctx context.Context) error {
 	if n.gossip != nil {
 		_ = n.gossip.Leave() // on failure, the other nodes detect the departure
 	}
-	if left := n.pending.Drain(ctx, errStopping, n.done); left > 0 {
-		n.cfg.Logger.Warn("stopping with commands still pending", "commands", left)
+	// A spare can send no command. Any that it accepted while it started was retried at a member.
+	if !n.isSpare() {
+		if left := n.pending.Drain(ctx, errStopping, n.done); left > 0 {
+			n.cfg.Logger.Warn("stopping with commands still pending", "commands", left)
+		}
 	}
 	// The node may have been reelected meanwhile.
 	_ = n.Transfer(ctx)

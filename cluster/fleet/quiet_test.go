@@ -9,18 +9,23 @@ import (
 )
 
 // Warnings and errors alert an operator, so a fleet in which nothing fails must log none: not when
-// it starts, nor when replicas join it as voters, standbys and spares.
-func TestHealthyStartLogsNoWarning(t *testing.T) {
+// it starts, nor when replicas join and leave it as voters, standbys and spares.
+func TestHealthyFleetLogsNoWarning(t *testing.T) {
 	testsize.Large(t)
 	// With a short timeout, a busy host would cause an election, which is worth a warning.
 	f := newTestFleet(t, func(c *Config) { c.HeartbeatTimeout = 2 * time.Second })
 	all := f.start(3)
 	f.awaitShape(all, 3, 0)
-	all = append(all, f.start(3)...)
-	f.awaitShape(all, 3, 2)
-	for _, r := range all {
-		f.token(r)
+	f.token(all[0])
+	for range 3 {
+		r := f.launch(f.list())
+		f.token(r) // immediately, as a program does, and so perhaps before it knows of a member
+		all = append(all, r)
 	}
+	voters := f.awaitShape(all, 3, 2)
+	f.leave(without(all, voters...)...)
+	f.leave(voters[0])
+	f.awaitShape(voters[1:], 1, 1)
 	for line := range strings.Lines(f.log.String()) {
 		if strings.Contains(line, "level=WARN") || strings.Contains(line, "level=ERROR") {
 			t.Errorf("got %s; want no warning and no error", strings.TrimSpace(line))

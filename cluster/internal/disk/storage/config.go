@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
 
 const (
@@ -37,6 +38,8 @@ type RaftOptions struct {
 	// goroutine must receive from it, because Raft's main loop blocks on the send.
 	Notify chan<- bool
 	Logger *slog.Logger
+	// Dispensable, if not nil, reports whether a peer can be unreachable without a warning.
+	Dispensable func(member.Ref) bool
 }
 
 // config returns the Raft configuration.
@@ -44,7 +47,7 @@ func (o *RaftOptions) config() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = o.Self
 	c.NotifyCh = o.Notify
-	c.Logger = hashilog.New(o.Logger)
+	c.Logger = hashilog.NewForRaft(o.Logger, o.Dispensable)
 
 	// All three timeouts are equal. Heartbeats queue behind a follower's fsync (see
 	// raftpatch.Transport), so a lease shorter than the election timeout would depose leaders

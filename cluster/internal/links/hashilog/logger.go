@@ -3,6 +3,7 @@
 package hashilog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -25,20 +27,25 @@ const LevelTrace = slog.LevelDebug - 4
 // New returns a logger for HashiCorp's libraries that writes to the given logger, at its handler's
 // level. Messages below Error are logged as Debug, and errors are not repeated within a minute; see
 // classify.
-func New(to *slog.Logger) hclog.Logger {
+func New(to *slog.Logger) hclog.Logger { return NewForRaft(to, nil) }
+
+// NewForRaft is New, but does not warn that a peer is unreachable if it is dispensable. That
+// function can be nil, and must not block.
+func NewForRaft(to *slog.Logger, dispensable func(member.Ref) bool) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Level: hclog.Off, Output: io.Discard})
-	l.RegisterSink(&sink{to: to, repeats: NewRepeats()})
+	l.RegisterSink(&sink{to: to, repeats: NewRepeats(), dispensable: dispensable})
 	return l
 }
 
 // A sink receives all messages from a logger and its subloggers.
 type sink struct {
-	to      *slog.Logger
-	repeats *Repeats
+	to          *slog.Logger
+	repeats     *Repeats
+	dispensable func(member.Ref) bool // can be nil
 }
 
 func (s *sink) Accept(name string, level hclog.Level, msg string, args ...any) {
-	to, same := classify(level, msg, args)
+	to, same := s.classify(level, msg, args)
 	if !s.to.Enabled(context.Background(), to) || same != "" && !s.repeats.Due(same) {
 		return
 	}
@@ -112,7 +119,7 @@ func unreachable(msg string) bool {
 // classify returns the level for a Raft message, and a deduplication key ("" if it is never
 // suppressed). Raft logs every step of an election and every attempt to reach a node. lockd logs
 // the results itself, so only Raft's errors matter, and connection errors become warnings.
-func classify(level hclog.Level, msg string, args []any) (to slog.Level, same string) {
+func (s *sink) classify(level hclog.Level, msg string, args []any) (to slog.Level, same string) {
 	to = slogLevel(level)
 	if to < slog.LevelError {
 		return to, ""
@@ -122,6 +129,9 @@ func classify(level hclog.Level, msg string, args []any) (to slog.Level, same st
 		return slog.LevelDebug, ""
 	}
 	if unreachable(msg) {
+		if peer != "" && s.dispensable != nil && s.dispensable(refOf(peer)) {
+			return slog.LevelDebug, ""
+		}
 		if peer != "" {
 			return slog.LevelWarn, "peer\x00" + peer
 		}
@@ -150,8 +160,9 @@ func expected(msg string, err error) bool {
 		return true // this node is stopping, or has closed the stream
 	case errors.Is(err, raft.ErrLogNotFound), errors.Is(err, raft.ErrNothingNewToSnapshot):
 		return true // the follower gets a snapshot instead, or there is nothing to do
-	case errors.Is(err, io.EOF):
-		return msg == "failed to decode incoming command"
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.EPIPE), errors.Is(err, syscall.ECONNRESET):
+		// The caller has closed its stream, as a leader does when it hands over.
+		return msg == "failed to decode incoming command" || msg == "failed to flush response"
 	}
 	return strings.Contains(err.Error(), net.ErrClosed.Error()) // the codec does not wrap errors
 }
@@ -173,6 +184,11 @@ func peerAndError(args []any) (peer string, err error) {
 		}
 	}
 	return peer, err
+}
+
+// refOf parses a peer, which Raft names by its address or by its ID.
+func refOf(peer string) member.Ref {
+	return cmp.Or(member.ParseServerAddress(raft.ServerAddress(peer)).Ref, member.ParseRef(peer))
 }
 
 // Repeats tracks recently logged messages.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,6 +18,20 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
+
+func TestDispensablePeerIsNoWarning(t *testing.T) {
+	var out bytes.Buffer
+	l := NewForRaft(slog.New(slog.NewTextHandler(&out, nil)), func(r member.Ref) bool { return r.ID == "standby" })
+	for id, want := range map[string]bool{"standby": false, "voter": true} {
+		at := member.ServerAddress{Ref: member.Ref{ID: id, Instance: member.Instance{Lo: 1}}, Address: "127.0.0.1:1"}
+		for _, peer := range []any{at.Raft(), at.Server(), raft.Server{ID: at.Server(), Address: at.Raft()}} {
+			l.Error("failed to appendEntries to", "peer", peer, "error", io.EOF)
+		}
+		if got := strings.Contains(out.String(), id); got != want {
+			t.Errorf("got %q; want a warning of the voter only", &out)
+		}
+	}
+}
 
 func TestLogger(t *testing.T) {
 	var out bytes.Buffer
@@ -117,6 +132,7 @@ func TestRepeats(t *testing.T) {
 
 		l.Error("failed to decode incoming command", "error", raft.ErrTransportShutdown)
 		l.Error("failed to decode incoming command", "error", errors.New("read: use of closed network connection"))
+		l.Error("failed to flush response", "error", &net.OpError{Op: "write", Err: syscall.EPIPE})
 		l.Error("failed to appendEntries to", "peer", n2, "error", net.ErrClosed)
 		l.Error("failed to appendEntries to", "peer", n2, "error", Expected("not yet"))
 		l.Error("peer has newer term, stopping replication", "peer", n2)
