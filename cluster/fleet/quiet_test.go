@@ -1,7 +1,7 @@
 package fleet
 
 import (
-	"strings"
+	"regexp"
 	"testing"
 	"time"
 
@@ -23,12 +23,18 @@ func TestHealthyFleetLogsNoWarning(t *testing.T) {
 		all = append(all, r)
 	}
 	voters := f.awaitShape(all, 3, 2)
+	wantNone(t, f.log.Take(), `level=(WARN|ERROR)`)
+
+	// A call that crosses an exit can fail, so only what every exit would cause is ruled out here.
 	f.leave(without(all, voters...)...)
 	f.leave(voters[0])
 	f.awaitShape(voters[1:], 1, 1)
-	for line := range strings.Lines(f.log.String()) {
-		if strings.Contains(line, "level=WARN") || strings.Contains(line, "level=ERROR") {
-			t.Errorf("got %s; want no warning and no error", strings.TrimSpace(line))
-		}
+	wantNone(t, f.log.String(), `failed to (heartbeat|appendEntries)|commands still pending`)
+}
+
+func wantNone(t *testing.T, log, pattern string) {
+	t.Helper()
+	for _, line := range regexp.MustCompile(`.*(`+pattern+`).*`).FindAllString(log, -1) {
+		t.Errorf("got %s; want no such line", line)
 	}
 }

@@ -42,8 +42,9 @@ func run(address string) (err error) {
 		Zone:   os.Getenv("NODE_NAME"),        // spreads the voters over hosts
 		Listen: os.Getenv("LOCKD_LISTEN"),     // needed only if replicas share a host's address
 		// Recover from quorum loss without an operator. This must be twice the time for which DNS
-		// is cached. The price: no lock is granted once DNS has failed for 30 s, no TTL can exceed
-		// 30 s, and a replica that DNS no longer lists is taken for dead.
+		// is cached. The price: a replica that DNS no longer lists is taken for dead, no TTL can
+		// exceed 30 s, and locks are lost if DNS fails for 30 s, or if all replicas are replaced
+		// before it lists the new ones.
 		RecoverAfter: time.Minute,
 		Logger:       slog.Default(),
 	})

@@ -43,7 +43,9 @@ func steps() []step {
 		{name: "crash-20s", do: func(t *trial) { t.crash("20s") }},
 		{name: "wrong-key", do: (*trial).useWrongKey, graceful: true},
 		{name: "force-delete", do: (*trial).forceDelete},
-		{name: "delete-all", do: (*trial).deleteAll},
+		{name: "delete-all", do: func(t *trial) { t.deleteAll("--wait=false") }},
+		// No successor is ready within two seconds, so this loses the quorum, and needs RecoverAfter.
+		{name: "force-all", do: func(t *trial) { t.deleteAll("--force") }, newCluster: true},
 		{name: "crash-everywhere", do: (*trial).crashEverywhere, newCluster: true},
 	}
 }
@@ -162,9 +164,9 @@ func (t *trial) forceDelete() {
 	t.kubectl("delete", "pod", "--force", podOf(t.leader.Node), podOf(t.leader.Nodes[other].ID))
 }
 
-func (t *trial) deleteAll() {
+func (t *trial) deleteAll(how string) {
 	old := names(pods(t.T))
-	t.kubectl("delete", "pods", "--all", "--wait=false")
+	t.kubectl("delete", "pods", "--all", how)
 	awaitNewPod(t.T, old)
 	t.healthySince = time.Now().Add(unreadyMax)
 }
