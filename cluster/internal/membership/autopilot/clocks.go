@@ -11,7 +11,7 @@ func (s *State) Clocks() map[string]api.WallTime {
 		counts := reporting[c.Ref] == c
 		//fault:promised-clocks-forgotten skip
 		counts = counts || c.promised == s.Self
-		if !counts || c.ID == s.Self.ID {
+		if !counts || c.ID == s.Self.ID || !s.applies("other clocks count") {
 			continue
 		}
 		clock := c.Clock + api.WallTime(s.now-c.at)

@@ -25,7 +25,7 @@ func (s *State) OwnProblems() (all []string) {
 	if why := s.duplication(); why != "" {
 		all = append(all, why)
 	}
-	if why := s.rejection(); why != "" && !s.hasLeader() {
+	if why := s.rejection(); why != "" {
 		all = append(all, why)
 	}
 	return all

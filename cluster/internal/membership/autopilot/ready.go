@@ -56,8 +56,12 @@ func (s *State) hasBeenListed(intervals time.Duration) bool {
 	return false
 }
 
-// rejection describes a listed address at which lockd rejects this replica, or returns "".
+// rejection describes a listed address at which lockd rejects this replica, or returns "". Once a
+// leader has accepted this replica, it is the other one that is wrong.
 func (s *State) rejection() string {
+	if s.reached || s.roster != nil {
+		return ""
+	}
 	for _, address := range s.discovery.view {
 		if err := s.discovery.listings[address].failure; isRejection(err) {
 			return fmt.Sprintf("lockd at %s, which discovery lists, rejects this replica: %v", address, rootCause(err))

@@ -59,4 +59,6 @@ func TestReadyOnceReached(t *testing.T) {
 	leader.Dialed = "a"
 	s.Receive(leader)
 	require.True(t, s.Unready() == "", "a sound replica is not ready: "+s.Unready())
+	s.pass(time.Minute, "a", "b", "wrong key")
+	require.True(t, s.OwnProblems() == nil, "without a leader, it blames itself for the other replica's key")
 }

@@ -29,9 +29,24 @@ func (s *State) confirmedUntil() time.Duration {
 	if s.RecoverAfter == 0 || s.Alone || !s.applies("a leader needs discovery") {
 		return forever
 	}
+	return max(s.confirmed, s.quorumListedAt(s.facts.Members)) + s.RecoverAfter/2
+}
+
+// confirm keeps what R1 has allowed, while this replica knows the current voters. When they hand
+// their votes to replicas that a cache does not list yet, the cluster then serves for another R/2.
+// The proof holds with the change of voters in place of the renewal.
+func (s *State) confirm() {
+	if s.RecoverAfter > 0 && s.hasLeader() && s.applies("a confirmation outlasts its voters") {
+		known := s.leaderAt - freshFor*s.Interval // they were still the voters then
+		s.confirmed = max(s.confirmed, min(known, s.quorumListedAt(s.members())))
+	}
+}
+
+// quorumListedAt returns when discovery last listed a quorum of the voters among members.
+func (s *State) quorumListedAt(members []Replica) time.Duration {
 	var listed []time.Duration
 	lastListed := s.lastListed()
-	for _, m := range s.facts.Members {
+	for _, m := range members {
 		if m.Voter {
 			listed = append(listed, lastListed(m))
 		}
@@ -40,7 +55,7 @@ func (s *State) confirmedUntil() time.Duration {
 		return never
 	}
 	slices.Sort(listed)
-	return listed[(len(listed)-1)/2] + s.RecoverAfter/2
+	return listed[(len(listed)-1)/2]
 }
 
 // departureWait returns how long a replica must have been unlisted for R3. One more interval covers

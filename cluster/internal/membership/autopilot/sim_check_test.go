@@ -3,8 +3,11 @@ package autopilot
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // The checks use what is true in the world, not what the replicas have concluded.
@@ -163,6 +166,16 @@ func (w *world) checkEnd(c *simCluster, last *replica) {
 		if !c.yieldedTo.Known() && reports && r.leftAt == 0 && r.now > freshFor*second && r.within(r.rosterAt, 1) {
 			w.failf("%v ends, although %s could continue it", c, r.disk.ID)
 		}
+	}
+}
+
+// checkFloor checks that the floor by a leader's clocks is not ahead, nor behind if it knows three.
+func (w *world) checkFloor(c *simCluster) {
+	clocks := append(slices.Collect(maps.Values(c.leader.pilot.Clocks())), w.clockOf(c.leader))
+	floor := fsm.FloorOf(clocks, w.voters(c))
+	at := func(d time.Duration) api.Token { return fsm.FloorAt(api.WallTime(epoch.Add(w.now + d).UnixNano())) }
+	if floor > at(second) || floor < at(-second) && len(clocks) >= 3 {
+		w.failf("the floor of %v follows a wrong clock, of %d", c, len(clocks))
 	}
 }
 

@@ -12,7 +12,7 @@ var situations = []func(*world){
 	(*world).thawedVoter, (*world).staleDirectory, (*world).changingVerdict, (*world).blueGreen,
 	(*world).restartedReplacements, (*world).evictedQuorum, (*world).firstRollout, (*world).gracefulStop,
 	(*world).omittedCluster, (*world).unlistedCluster, (*world).lonelyNewcomer, (*world).leavingWitness,
-	(*world).secondCrash, (*world).restartAfterMeeting,
+	(*world).secondCrash, (*world).restartAfterMeeting, (*world).allDeleted, (*world).wrongClock,
 	(*world).deployedWithoutQuorum, (*world).deletedWhileDown, (*world).briefLeader, (*world).movedDirectories,
 	(*world).copiedDirectory, (*world).crashThenStop, (*world).evictedSurvivors,
 }
@@ -254,6 +254,48 @@ func (w *world) blueGreen() {
 	if c.grantedAt != w.now {
 		w.failf("the cluster stops granting, although listed replicas could vote: %s", w.describe(c))
 	}
+}
+
+// allDeleted replaces all replicas at once by ones that a cache lists only later.
+func (w *world) allDeleted() {
+	w.config.RecoverAfter, w.dns.capped, w.dns.dropsEarly = 6*leaseTTL, false, false
+	c := w.startFleet(3)
+	old := w.replicas
+	w.dns.dropped = []*replica{w.start(), w.start(), w.start()}
+	w.run(5 * second)
+	for _, r := range old {
+		w.terminate(r, leaveTimeout)
+	}
+	w.run(leaseTTL)
+	if c.grantedAt != w.now {
+		w.failf("the cluster stops granting while its successors are not listed yet: %s", w.describe(c))
+	}
+	w.dns.dropped = nil
+	w.requireKept(c, second)
+}
+
+// wrongClock forms and deploys a fleet in which one clock is years off. Whenever a leader grants,
+// the floor that it would derive must be right.
+func (w *world) wrongClock() {
+	w.config.MinReplicas = 3
+	for range 3 + w.rng.IntN(3) {
+		w.start()
+	}
+	w.pick().skew = time.Duration(1-2*w.rng.IntN(2)) * 3 * 365 * 24 * time.Hour
+	for i := range 120 {
+		w.run(tick)
+		if r := w.pick(); i%24 == 0 && r.wasReady && r.leftAt == 0 {
+			w.start()
+			w.run(2 * second)
+			w.terminate(r, leaveTimeout)
+		}
+		for _, c := range w.clusters {
+			if c.leader != nil && c.grantedAt == w.now {
+				w.checkFloor(c)
+			}
+		}
+	}
+	w.settle()
 }
 
 // restartedReplacements loses quorum for good. The platform restarts the replacements again and

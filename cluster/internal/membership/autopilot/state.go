@@ -110,6 +110,7 @@ type State struct {
 	rosterAt   time.Duration
 	attachedAt time.Duration // since when it has had a fresh roster
 	leaderAt   time.Duration // when this replica last had a leader
+	confirmed  time.Duration // when a quorum of its voters of that time was last listed
 	earlier    []member.ClusterID
 
 	forming forming
@@ -137,8 +138,9 @@ const never = -1000 * time.Hour
 // NewState returns the state of a replica that has just started.
 func NewState(c Config) *State {
 	s := &State{
-		Config: c, cluster: c.Seen, rosterAt: never, discovery: discovery{at: never, listings: make(map[string]*listing)},
-		contacts: make(map[string]*contact), called: make(map[string]time.Duration),
+		Config: c, cluster: c.Seen, rosterAt: never, confirmed: never,
+		discovery: discovery{at: never, listings: make(map[string]*listing)},
+		contacts:  make(map[string]*contact), called: make(map[string]time.Duration),
 	}
 	if c.Resumed && !c.Retired.Backup || c.Seen.Known() && c.Seen != c.Retired.Cluster {
 		s.Retired.LastIndex = 0
@@ -174,6 +176,7 @@ func (s *State) Update(facts Facts) {
 		s.leader, s.leaderAt = facts.Leader, s.now
 		s.reached = true
 	}
+	s.confirm()
 	s.updateTerm()
 	s.updateProposal()
 	s.checkLost()
@@ -315,7 +318,7 @@ func (s *State) adopt(cluster member.ClusterID) {
 	s.cluster = cluster
 	s.leader = ""
 	s.roster = nil
-	s.rosterAt, s.leaderAt = never, s.now
+	s.rosterAt, s.leaderAt, s.confirmed = never, s.now, never
 	s.forming = forming{}
 	if cluster.Known() && cluster != s.Retired.Cluster {
 		s.Retired.LastIndex = 0 // too late to pass it on

@@ -211,6 +211,9 @@ func TestChecks(t *testing.T) {
 			w.die("n3")
 		}, "down : no response from n3"},
 		{"two nodes", func(w *fakeCluster) { w.Nodes = w.Nodes[:2] }, "redundancy : two voters"},
+		{"a fleet's discovery is wrong", func(w *fakeCluster) {
+			w.Fleet = &admin.FleetStatus{Problems: []string{"discovery omits running replicas: n2"}}
+		}, "fleet : discovery omits"},
 		{"one node", func(w *fakeCluster) { w.Nodes = w.Nodes[:1] }, ""},
 		{"a firewall", func(w *fakeCluster) { w.silent["n2"] = true },
 			"address n2: running, but unreachable at n2:7600: connection refused"},
