@@ -188,6 +188,11 @@ func (w *world) disturb(crashes bool) {
 			w.trace("%s stops", r.disk.ID)
 			r.pilot.with(func(s *State) { s.Stop() })
 		}
+	case event == 15 && crashes: // a container restarts on its disk, but in a new sandbox
+		if r := w.pick(); r.leftAt == 0 {
+			w.crash(r)
+			w.startOn(r)
+		}
 	}
 }
 
