@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -122,7 +123,7 @@ func TestCopiedDefaultDirectory(t *testing.T) {
 	}
 }
 
-// Whichever file a cleaner has deleted, the replica starts. A DataDir is refused instead.
+// Whatever is wrong with its default directory, the replica starts. A DataDir is refused instead.
 func TestDamagedDefaultDirectory(t *testing.T) {
 	f := newTestFleet(t, nil)
 	c, dir := f.listDefault()
@@ -130,13 +131,29 @@ func TestDamagedDefaultDirectory(t *testing.T) {
 	r.kill()
 	intact := filepath.Join(t.TempDir(), "intact")
 	clustertest.CopyDir(t, dir, intact)
-	garble := func(path string) error { return os.WriteFile(path, []byte("garbage"), 0o600) }
-	for name, damage := range map[string]func(string) error{
-		datadir.IdentityFile: os.Remove, datadir.LogDir: os.RemoveAll, "./" + datadir.IdentityFile: garble,
+	garble := func(pattern string) (err error) {
+		paths, _ := filepath.Glob(filepath.Join(dir, pattern))
+		for _, path := range paths {
+			err = errors.Join(err, os.WriteFile(path, []byte("garbage"), 0o600))
+		}
+		return err
+	}
+	for name, damage := range map[string]func() error{
+		"no identity":      func() error { return os.Remove(filepath.Join(dir, datadir.IdentityFile)) },
+		"no log":           func() error { return os.RemoveAll(filepath.Join(dir, datadir.LogDir)) },
+		"damaged identity": func() error { return garble(datadir.IdentityFile) },
+		"damaged log":      func() error { return garble(datadir.LogDir + "/*") },
+		"another format": func() error {
+			identity, err := datadir.Open(dir, r.ID())
+			require.NoError(t, err)
+			record := identity.Record()
+			record.Version++
+			return errors.Join(identity.Save(record), identity.Close())
+		},
 	} {
 		require.NoError(t, os.RemoveAll(dir))
 		clustertest.CopyDir(t, intact, dir)
-		require.NoError(t, damage(filepath.Join(dir, name)))
+		require.NoError(t, damage())
 		explicit := c
 		explicit.DataDir, explicit.ID = dir, r.ID()
 		_, err := Open(t.Context(), explicit)

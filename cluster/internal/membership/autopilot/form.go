@@ -89,12 +89,16 @@ func (s *State) MayForm() (level api.Level, ok bool) {
 			continue // only without F2
 		}
 		// The promise lasts for settleFor after the call arrived, if that call asked for it.
-		renewed := c.asked >= s.forming.proposingSince && s.within(c.asked, freshFor)
-		if (c.promised != s.Self || !renewed) && s.applies("promises") {
+		//fault:unrenewed-promise-counts false
+		if c.asked < s.forming.proposingSince && s.applies("promises") {
+			return 0, false
+		}
+		if (c.promised != s.Self || !s.within(c.asked, freshFor)) && s.applies("promises") {
 			return 0, false
 		}
 		level = min(level, c.Level)
 	}
+	//fault:promise-while-forming skip
 	s.forming.decided = true
 	return level, true
 }

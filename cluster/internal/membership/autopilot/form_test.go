@@ -21,6 +21,7 @@ func newProposer(t *testing.T) (s *State, reply Report) {
 	return s, reply
 }
 
+//fault:unrenewed-promise-counts
 func TestOnlyARenewedPromiseCounts(t *testing.T) {
 	s, reply := newProposer(t)
 	_, forms := s.MayForm()
@@ -31,6 +32,8 @@ func TestOnlyARenewedPromiseCounts(t *testing.T) {
 }
 
 // The node's facts show the cluster only after an fsync.
+//
+//fault:promise-while-forming
 func TestNoPromiseWhileForming(t *testing.T) {
 	s, reply := newProposer(t)
 	s.ReceiveReply("b", s.now, reply)
