@@ -47,7 +47,8 @@ const (
 // that have ended.
 //
 // After ErrRetired, call SetDefaults again, which chooses another default ID if the node needs one.
-// The Supervisor of package cluster/server does so. The error is a *ConfigError. Nothing is created.
+// The Supervisor of package cluster/server does so. The error is a *ConfigError. Nothing is
+// created.
 func (c *Config) SetDefaults(ctx context.Context, fleetName string) error {
 	if c.Listen == "" && c.extras().Port == nil {
 		port := portDefault

@@ -74,8 +74,8 @@ type Config struct {
 	// DataDir holds the log. A replica that finds its directory again after a crash or after Close
 	// resumes its role, even at a new address. So never copy the directory.
 	//
-	// The default is a temporary directory, which Leave deletes. Only that one is set aside if it is
-	// damaged or turns out to be a copy: see [cluster.Config.SetDefaults].
+	// The default is a temporary directory, which Leave deletes. Only that one is set aside if it
+	// is damaged or turns out to be a copy: see [cluster.Config.SetDefaults].
 	DataDir string
 
 	// ID names this replica in listings. The default is the host name with a random suffix.

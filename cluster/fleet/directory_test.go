@@ -17,7 +17,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
-// listDefault is list for a replica with the default directory and ID. It also returns the directory.
+// listDefault is list for a replica with the default directory and ID. It also returns the
+// directory.
 func (f *testFleet) listDefault() (c Config, dir string) {
 	c = f.list()
 	c.ID, c.DataDir = "", ""
@@ -39,12 +40,12 @@ func (f *testFleet) requireStored(r *testReplica) {
 	f.t.Helper()
 	f.token(r) // waits for the cluster
 	stored, err := r.Load(f.context(), "x")
-	require.True(f.t, err == nil && stored.Value == "kept", fmt.Sprintf("got %+v, %v; want the stored value", stored, err))
+	require.True(f.t, err == nil && stored.Value == "kept", fmt.Sprintf("got %+v, %v; want the value", stored, err))
 }
 
 func (f *testFleet) awaitWaiting(r *testReplica, text string) {
 	f.t.Helper()
-	require.Eventually(f.t, "the status to say: "+text, func() bool { return strings.Contains(r.status().Waiting, text) })
+	require.Eventually(f.t, "the status: "+text, func() bool { return strings.Contains(r.status().Waiting, text) })
 }
 
 // The only voter restarts at a new address. It takes no part in Raft while a listed address is
@@ -93,8 +94,8 @@ func TestEveryDefaultDirectoryMoves(t *testing.T) {
 	f.requireStored(all[0])
 }
 
-// A copy of the only voter's directory would grant the same locks. It joins as a new replica instead,
-// even if discovery does not list the original.
+// A copy of the only voter's directory would grant the same locks. It joins as a new replica
+// instead, even if discovery does not list the original.
 func TestCopiedDefaultDirectory(t *testing.T) {
 	for _, listed := range []bool{true, false} {
 		t.Run(fmt.Sprint("listed=", listed), func(t *testing.T) {
@@ -118,7 +119,7 @@ func TestCopiedDefaultDirectory(t *testing.T) {
 			_, err := datadir.ReadIdentity(filepath.Join(image, datadir.AsideDir))
 			require.NoError(t, err)
 			require.True(t, strings.Contains(f.log.String(), "set the contents aside"), "no alarm was logged")
-			require.True(t, !strings.Contains(f.log.String(), "load balancer"), "the copy was taken for a load balancer")
+			require.True(t, !strings.Contains(f.log.String(), "load balancer"), "the copy counts as a load balancer")
 		})
 	}
 }

@@ -158,8 +158,8 @@ func (r *Replica) closeClient(ctx context.Context) error {
 	return errors.Join(r.Client.Close(ctx), r.backend.Close())
 }
 
-// ID returns Config.ID, or its default. It suits an election's candidate. The default changes if the
-// replica finds that it runs on a copy of another's directory.
+// ID returns Config.ID, or its default. It suits an election's candidate. The default changes if
+// the replica finds that it runs on a copy of another's directory.
 func (r *Replica) ID() string {
 	status, _ := serving.NodeOf(r.node.Server().Node()).Status(context.Background()) // never fails
 	return status.Node

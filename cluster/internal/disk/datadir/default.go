@@ -86,7 +86,8 @@ func (i *Identity) claim(id, address string) error {
 }
 
 // SetAside moves the contents to AsideDir, in place of any earlier ones. The identity must be
-// closed. It moves first, so after a crash the rest is damaged, and the next start finishes the job.
+// closed. It moves first, so after a crash the rest is damaged, and the next start finishes the
+// job.
 func (d *Default) SetAside() error {
 	aside := filepath.Join(d.dir, AsideDir)
 	building := aside + TemporarySuffix

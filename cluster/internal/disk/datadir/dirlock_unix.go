@@ -35,7 +35,8 @@ func lockDirItself(dir string) (file *os.File, err error) {
 // lockToRead is lockDir for readers, which exclude the node but not each other.
 func lockToRead(path string) (*os.File, error) {
 	return lock(path, os.O_RDONLY, unix.LOCK_SH,
-		errors.New("its node is running: query the node (--endpoints HOST:PORT), or stop it if quorum is permanently lost"))
+		errors.New("its node is running: query the node (--endpoints HOST:PORT), "+
+			"or stop it if quorum is permanently lost"))
 }
 
 func lock(path string, flag, kind int, held error) (*os.File, error) {

@@ -18,7 +18,8 @@ func RetiredDir(dir string, cluster member.ClusterID) string {
 	return filepath.Join(dir, "retired", cluster.String())
 }
 
-// BackupFile returns where the data directory dir keeps a backup that another node has handed to it.
+// BackupFile returns where the data directory dir keeps a backup that another node has handed to
+// it.
 func BackupFile(dir string, cluster member.ClusterID) string {
 	return RetiredDir(dir, cluster) + ".backup"
 }

@@ -11,7 +11,7 @@
 // runs whole fleets of them:
 //
 //   - state.go keeps what the replica has heard, and discovery.go what discovery has listed.
-//   - calls.go decides whom to call.
+//   - calls.go decides whom to call, and leave.go when the replica can exit.
 //   - form.go decides when to form a cluster, which is the only dangerous step.
 //   - lead.go collects the leader's view of the replicas, and plan.go maps it to the next step.
 //   - sound.go says which replicas can vote, ready.go when a deployment may proceed, and
@@ -33,6 +33,6 @@
 //   - A5. With RecoverAfter, a cluster's leases have expired before it is declared lost.
 //   - A6. The last voter ends its cluster only if no other replica could continue it, or in favor
 //     of another cluster. Of two clusters that meet, only one ends.
-//   - A7. The last copy of a leaderless cluster's state is not lost with a replica that leaves or is
-//     adrift, if a staying replica could take it.
+//   - A7. The last copy of a leaderless cluster's state is not lost with a replica that leaves or
+//     is adrift, if a staying replica could take it.
 package autopilot

@@ -80,7 +80,8 @@ func (s *State) couldInherit(c *contact) bool {
 // outlasts reports whether another replica was still staying after this one had begun to leave. Two
 // heirs that leave together would otherwise each rely on the other.
 func (s *State) outlasts(c *contact) bool {
-	return s.isPresent(c) && (s.leaving == staying || c.asked > s.leavingSince || !s.applies("heirs ask before they leave"))
+	asked := c.asked > s.leavingSince || !s.applies("heirs ask before they leave")
+	return s.isPresent(c) && (s.leaving == staying || asked)
 }
 
 // Bequeath implements H1. If it returns an heir's address, call Bequeathed afterwards.

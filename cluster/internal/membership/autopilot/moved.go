@@ -14,12 +14,12 @@ import (
 //
 //   - D1. It resumes once the view includes itself, and every other address in it responds.
 //   - D2. It sets the directory aside if one of them has the same directory.
-//   - D3. It also does that if it has waited for deadAfter, and the cluster has a leader without it.
+//   - D3. It also does that after waiting for deadAfter, if the cluster has a leader without it.
 //
 // Without a leader it waits for a silent address without limit, as forming and recovery do. That
-// address does not wait for it in turn: an unconfirmed replica responds to calls, and becomes ready.
-// It reports its cluster and its log, so that no empty cluster forms meanwhile, and a recovery keeps
-// its state. But no replica takes it for the member, or learns of a cluster from it.
+// address does not wait for it in turn: an unconfirmed replica responds to calls, and becomes
+// ready. It reports its cluster and its log, so that no empty cluster forms meanwhile, and a
+// recovery keeps its state. But no replica takes it for the member, or learns of a cluster from it.
 
 // A twin is another process with this replica's data directory.
 type twin struct {
@@ -117,8 +117,8 @@ func (p *Pilot) checkMove() error {
 
 // Record returns the endings that a replica which has left should leave behind, as Config.Endings.
 // Nothing says how much time passes until they are read, so none has a wait. One that still needs a
-// wait is omitted, because the first word of an ending counts. The exception is the cluster that has
-// ended as this replica left it, for whose clients no successor waits.
+// wait is omitted, because the first word of an ending counts. The exception is the cluster that
+// has ended as this replica left it, for whose clients no successor waits.
 func (p *Pilot) Record() (all []member.Ending) {
 	p.with(func(s *State) {
 		all = slices.DeleteFunc(s.knownEndings(), func(e member.Ending) bool {

@@ -42,5 +42,5 @@ func TestUnconfirmedReplicaYieldsToALeader(t *testing.T) {
 	w.run(deadAfter * second)
 	require.True(t, moved.isUnconfirmed(), "it has not waited for the silent address")
 	w.settle()
-	require.True(t, moved.Self != old.Self && w.problems == nil, fmt.Sprint("want it to join as a new replica: ", w.problems))
+	require.True(t, moved.Self != old.Self && w.problems == nil, fmt.Sprint("want a new replica: ", w.problems))
 }

@@ -152,8 +152,8 @@ func (w *world) requireInherited(c *simCluster) {
 	}
 }
 
-// withoutQuorum starts a fleet, and crashes all of its voters but one. The recovery waits, because a
-// program without lockd is listed.
+// withoutQuorum starts a fleet, and crashes all of its voters but one. The recovery waits, because
+// a program without lockd is listed.
 func (w *world) withoutQuorum() *simCluster {
 	w.config.RecoverAfter, w.dns.capped = time.Duration(w.rng.IntN(2))*4*leaseTTL, false
 	w.config.Voters = 3

@@ -2,7 +2,6 @@ package autopilot
 
 import (
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
@@ -186,24 +185,6 @@ func (s *State) Update(facts Facts) {
 	maps.DeleteFunc(s.called, func(_ string, at time.Duration) bool { return !s.within(at, 1) })
 }
 
-// Leave announces that this replica is about to exit for good.
-func (s *State) Leave(how Leaving) {
-	if s.leaving == staying {
-		s.leavingSince = s.now
-	}
-	s.leaving = max(s.leaving, how)
-	clear(s.called)
-}
-
-// Stop announces that this replica is about to exit, but remains a member.
-func (s *State) Stop() {
-	s.stopping = true
-	clear(s.called)
-}
-
-// isExiting reports whether this replica has little time to hand over its vote.
-func (s *State) isExiting() bool { return s.leaving != staying || s.stopping }
-
 // Report returns this replica's report.
 func (s *State) Report() Report {
 	r := Report{
@@ -275,7 +256,8 @@ func (s *State) observe(address string, r Report) *contact {
 //
 // A replica that knows of a cluster never forms one, so it must also learn when that cluster ends.
 // It therefore takes only the word of the leader, which will tell it, or of a member or an heir
-// that is staying. Other reports are hints for calls, and prevent forming only while they are recent.
+// that is staying. Other reports are hints for calls, and prevent forming only while they are
+// recent.
 func (s *State) learnCluster(r *Report) {
 	leads := r.Roster != nil
 	vouches := (r.Member && !r.Unconfirmed || r.Inherited > 0) && r.Leaving == staying
@@ -339,33 +321,6 @@ func (s *State) Attached() *Roster {
 	}
 	return s.roster
 }
-
-// Released reports whether a leaving replica can exit without taking a vote or the last copy.
-func (s *State) Released() bool {
-	if !s.cluster.Known() || !s.isMember() {
-		return !s.facts.Founding && !s.hasLastCopy()
-	}
-	roster := s.Attached()
-	if roster == nil || s.isVoter() {
-		return false
-	}
-	// Until the leader knows that this replica is leaving, it might be promoting it.
-	listed, _ := find(roster.Members, s.Self)
-	return !listed.Voter && (listed.Leaving != staying || !s.applies("leave with the leader's consent"))
-}
-
-// HandedOver reports whether a stopping replica has no vote, or there is no replica to take it.
-func (s *State) HandedOver() bool {
-	if !s.isVoter() || !s.within(s.leaderAt, 1) {
-		return true
-	}
-	roster := s.Attached()
-	successor := func(m Replica) bool { return !m.Voter && m.Alive && remains(m) }
-	return roster != nil && !isChanging(roster.Members) && !slices.ContainsFunc(roster.Members, successor)
-}
-
-// isChanging reports whether the number of voters is even, as it is between two steps.
-func isChanging(members []Replica) bool { return countVoters(members)%2 == 0 }
 
 func countVoters(members []Replica) (n int) {
 	for i := range members {

@@ -1,0 +1,48 @@
+package autopilot
+
+import "slices"
+
+// Leave announces that this replica is about to exit for good.
+func (s *State) Leave(how Leaving) {
+	if s.leaving == staying {
+		s.leavingSince = s.now
+	}
+	s.leaving = max(s.leaving, how)
+	clear(s.called)
+}
+
+// Stop announces that this replica is about to exit, but remains a member.
+func (s *State) Stop() {
+	s.stopping = true
+	clear(s.called)
+}
+
+// isExiting reports whether this replica has little time to hand over its vote.
+func (s *State) isExiting() bool { return s.leaving != staying || s.stopping }
+
+// Released reports whether a leaving replica can exit without taking a vote or the last copy.
+func (s *State) Released() bool {
+	if !s.cluster.Known() || !s.isMember() {
+		return !s.facts.Founding && !s.hasLastCopy()
+	}
+	roster := s.Attached()
+	if roster == nil || s.isVoter() {
+		return false
+	}
+	// Until the leader knows that this replica is leaving, it might be promoting it.
+	listed, _ := find(roster.Members, s.Self)
+	return !listed.Voter && (listed.Leaving != staying || !s.applies("leave with the leader's consent"))
+}
+
+// HandedOver reports whether a stopping replica has no vote, or there is no replica to take it.
+func (s *State) HandedOver() bool {
+	if !s.isVoter() || !s.within(s.leaderAt, 1) {
+		return true
+	}
+	roster := s.Attached()
+	successor := func(m Replica) bool { return !m.Voter && m.Alive && remains(m) }
+	return roster != nil && !isChanging(roster.Members) && !slices.ContainsFunc(roster.Members, successor)
+}
+
+// isChanging reports whether the number of voters is even, as it is between two steps.
+func isChanging(members []Replica) bool { return countVoters(members)%2 == 0 }
