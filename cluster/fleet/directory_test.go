@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -176,6 +177,9 @@ func TestEndLeavesARecord(t *testing.T) {
 	crashed := f.start(1)[0]
 	f.awaitShape([]*testReplica{last, crashed}, 1, 1)
 	f.crash(crashed)
+	require.Eventually(t, "the leader notices the crash", func() bool { // or it would promote the standby
+		return !slices.ContainsFunc(last.status().Nodes, func(n admin.NodeStatus) bool { return !n.Voter && n.Alive })
+	})
 	f.leave(last)
 	left, err := os.ReadDir(dir)
 	require.True(t, err == nil && len(left) == 1, fmt.Sprintf("got %v, %v; want only the record", left, err))
