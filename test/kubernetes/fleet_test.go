@@ -44,7 +44,7 @@ func steps() []step {
 		{name: "wrong-key", do: (*trial).useWrongKey, graceful: true},
 		{name: "force-delete", do: (*trial).forceDelete},
 		{name: "delete-all", do: func(t *trial) { t.deleteAll("--wait=false") }},
-		// No successor is ready within two seconds, so this loses the quorum, and needs RecoverAfter.
+		// No successor is ready within two seconds, so this loses the quorum.
 		{name: "force-all", do: func(t *trial) { t.deleteAll("--force") }, newCluster: true},
 		{name: "crash-everywhere", do: (*trial).crashEverywhere, newCluster: true},
 	}
