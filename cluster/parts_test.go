@@ -56,11 +56,12 @@ func TestConfigReachesEveryComponent(t *testing.T) {
 	wantAllSet(t, n.peers.Options, "Credentials")
 	for _, options := range []any{
 		n.machine.Options, n.members.Options, n.link.Options, n.server.ServerOptions,
-		n.driver.Hooks, n.raftOptions(),
+		n.driver.Hooks,
 	} {
 		wantAllSet(t, options)
 	}
-	wantAllSet(t, n.driver.Options, "Passive") // only with Voters
+	wantAllSet(t, n.raftOptions(), "NoElections") // only for a default directory that has moved
+	wantAllSet(t, n.driver.Options, "Passive")    // only with Voters
 	wantAllSet(t, n.newProposer().Options, "InboxBytes")
 	wantEqual(t, "snapshot bytes", n.machine.SnapshotBytes, 1<<20)
 	wantEqual(t, "snapshot interval", n.raftOptions().SnapshotInterval, 2*time.Hour)

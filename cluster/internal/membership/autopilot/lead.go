@@ -120,8 +120,9 @@ func (s *State) StepFailed(step planner.Step) {
 func (s *State) fleet() *fleet {
 	reports := s.reporting()
 	f := &fleet{Goal: s.Goal, without: s.without}
-	for _, c := range reports {
-		f.hasSuccessor = f.hasSuccessor || s.isPresent(c) && c.Level >= s.facts.Level
+	for _, c := range s.contacts { // an unconfirmed replica too, which will resume or start over
+		counts := reports[c.Ref] == c || c.Unconfirmed && c.Cluster == s.cluster
+		f.hasSuccessor = f.hasSuccessor || counts && s.isPresent(c) && c.Level >= s.facts.Level
 	}
 	reports[s.Self] = &contact{Report: s.Report(), at: s.now}
 	f.incomplete = s.within(s.term.began, freshFor) && !s.Alone && s.applies("a new leader waits for reports")

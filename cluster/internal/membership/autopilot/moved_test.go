@@ -44,3 +44,17 @@ func TestUnconfirmedReplicaYieldsToALeader(t *testing.T) {
 	w.settle()
 	require.True(t, moved.Self != old.Self && w.problems == nil, fmt.Sprint("want a new replica: ", w.problems))
 }
+
+func TestLastVoterWaitsForAnUnconfirmedReplica(t *testing.T) {
+	w, voter := soleVoter(t)
+	standby := w.start()
+	w.settle()
+	w.dns.foreign = true
+	w.crash(standby)
+	w.freed = nil
+	w.startOn(standby)
+	w.run(settleFor * second)
+	w.terminate(voter, leaveTimeout)
+	w.requireKept(w.clusters[0], leaveTimeout)
+	require.True(t, w.problems == nil, fmt.Sprint("want the cluster to be handed over: ", w.problems))
+}
