@@ -57,7 +57,8 @@ func (n simNode) SetAside(why error) {
 }
 
 func (n simNode) Backup(cluster member.ClusterID) ([]byte, error) {
-	if c := n.w.stateOn(n.r); c == nil || c.id != cluster {
+	is := func(c *simCluster) bool { return c != nil && c.id == cluster }
+	if !is(n.r.disk.cluster) && !is(n.w.keptOn(n.r)) {
 		n.w.failf("%s hands over a state that it does not have", n.r.disk.ID)
 	}
 	return cluster[:], nil
@@ -102,6 +103,11 @@ func (w *world) stateOn(r *replica) *simCluster {
 	if r.disk.cluster != nil {
 		return r.disk.cluster
 	}
+	return w.keptOn(r)
+}
+
+// keptOn is stateOn for what is under retired, which stays when the replica forms a cluster.
+func (w *world) keptOn(r *replica) *simCluster {
 	kept := r.disk.retired
 	for _, c := range w.clusters {
 		if c.id == kept.Cluster && kept.LastIndex > 0 && (kept.Lost || kept.Backup) {
