@@ -237,9 +237,6 @@ func (n pilotedNode) Remember(cluster member.ClusterID) error {
 		if !r.Cluster.Known() {
 			r.Seen = datadir.Sighting{Cluster: cluster}
 		}
-		if cluster.Known() && cluster != r.Previous.Cluster {
-			r.Previous.LastIndex = 0 // too late to pass it on
-		}
 	})
 }
 

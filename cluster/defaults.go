@@ -41,10 +41,10 @@ const (
 //   - ID is the one in DataDir, or the host name with a random suffix.
 //
 // The node manages a default DataDir itself. At a new address, it resumes only once every address
-// that discovery lists has responded, and none has the same directory. If the directory is a copy,
-// is damaged or has another format, the node logs an error, moves the contents to "set-aside" in
-// it, and stops with ErrRetired. Leave deletes the directory, except for a record of the clusters
-// that have ended.
+// that discovery lists has responded, and none has a leader or the same directory. If one has, or
+// if the directory is damaged or has another format, the node logs an error, moves the contents to
+// "set-aside" in it, and stops with ErrRetired. Leave deletes the directory, except for a record of
+// the clusters that have ended.
 //
 // After ErrRetired, call SetDefaults again, which chooses another default ID if the node needs one.
 // The Supervisor of package cluster/server does so. The error is a *ConfigError. Nothing is

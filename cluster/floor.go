@@ -60,6 +60,11 @@ func (n *Node) leaderFloor() func() api.Token {
 			}
 		}
 		reported = true
+		// An only voter that has restarted grants nothing until the others have had time to report.
+		//fault:restarted-voter-sets-floor false
+		if len(clocks) == 1 && n.pilot != nil && n.pilot.Suspended() && len(n.members.Members()) > 1 {
+			return 0
+		}
 		return pace.next(slices.Collect(maps.Values(clocks)), voters, n.now())
 	}
 }

@@ -197,6 +197,23 @@ func TestFleetFormsWithWrongClock(t *testing.T) {
 	}
 }
 
+// The only voter elects itself before any other replica can have reported.
+//
+//fault:restarted-voter-sets-floor
+func TestRestartedVoterWaitsForClocks(t *testing.T) {
+	all := startFleetIn(t, 2036, 2031)
+	require.Eventually(t, "a standby", func() bool { return len(all[0].members.Members()) == 2 })
+	require.NoError(t, errors.Join(all[0].Close(), all[1].Close()))
+	voter, err := openNode(all[0].cfg, all[0].hooks)
+	require.NoError(t, err)
+	defer voter.Close()
+	require.Eventually(t, "a takeover", func() bool { return voter.machine.Facts().Term > all[0].machine.Facts().Term })
+	token := voter.machine.View().LastToken()
+	if voter.pilot.Suspended() { // afterwards, one clock is all that there is
+		wantOf2031(t, token)
+	}
+}
+
 // startFleetIn starts replicas whose clocks are stopped in the given years, and waits until they
 // are ready. The first has the lowest address, so it forms the cluster.
 func startFleetIn(t *testing.T, years ...int) (all []*Node) {

@@ -42,7 +42,8 @@ type Replica struct {
 // If their context ends first, the error says what the fleet is waiting for.
 //
 // ctx bounds only the lookup that finds the default for Config.Advertise. For invalid fields, the
-// error is a *cluster.ConfigError. On error, nothing is left running.
+// error is a *cluster.ConfigError. Open also fails if it cannot listen, or write to the data
+// directory. On error, nothing is left running.
 func Open(ctx context.Context, c Config) (*Replica, error) {
 	r := new(Replica)
 	if err := r.open(ctx, &c); err != nil {

@@ -2,4 +2,4 @@
 
 package api
 
-const formatHash = 0x96eba4
+const formatHash = 0x01f639

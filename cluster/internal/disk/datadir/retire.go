@@ -44,6 +44,9 @@ func (i *Identity) StartOver() error {
 	next := newRecord(old.ID)
 	next.Address, next.Endings = old.Address, old.Endings
 	next.Previous = old.Retired.After(old.Previous)
+	if old.Retired.Ended && next.Previous.Cluster != old.Retired.Cluster {
+		next.Awaited = old.Retired.Ending
+	}
 	if !old.Retired.Ended {
 		next.Seen.Cluster = old.Retired.Cluster
 	}

@@ -111,7 +111,7 @@ func (s *State) toGreet() (addresses []string) {
 		appeared := s.discovery.listings[address].appeared
 		switch {
 		case s.within(appeared, forgetAfter) && (c == nil || c.at < appeared):
-		case s.term != nil && c != nil && c.Cluster != s.cluster:
+		case s.term != nil && c != nil && (c.Cluster != s.cluster || c.Roster != nil):
 		case searches && (c == nil || !s.within(c.at, freshFor)):
 		default:
 			continue

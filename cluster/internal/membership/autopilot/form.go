@@ -60,8 +60,8 @@ func (s *State) considerPromise(r *Report) {
 // ranksBelow reports whether another replica should form the cluster rather than this one: it has
 // more of a lost cluster's log, or as much and a lower address.
 func (s *State) ranksBelow(r *Report) bool {
-	if own := s.inherited(); r.Inherited != own {
-		return r.Inherited > own
+	if order := r.inheritance().compare(s.inheritance()); order != 0 {
+		return order > 0
 	}
 	return r.Proposing && r.Address < s.Address
 }

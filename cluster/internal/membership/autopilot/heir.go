@@ -19,8 +19,9 @@ import (
 //     for H1. Once the cluster is lost, the backup counts like a log that was set aside.
 //   - H3. Without a leader, a replica with such a backup or log leaves only once a staying replica
 //     reports as much. No cluster forms meanwhile.
-//   - H4. An heir discards the backup once it has caught up with a leader, or has had one for
-//     steadyFor. A quorum of pods in a crash loop elects one again and again.
+//   - H4. A replica gives up such a backup or log once it has caught up with a leader, or has had
+//     one for steadyFor. A quorum of pods in a crash loop elects one again and again, and the
+//     replica that forms a successor can crash before any other has its log.
 
 // steadyFor, in intervals, outlasts the runs of a release that crashes.
 const steadyFor = 60
@@ -32,6 +33,18 @@ type Offer struct {
 	Size      int              `json:"size"` // in bytes
 }
 
+// compare orders states by how recent they are. A successor has its predecessor's state, in a
+// shorter log.
+func (o Offer) compare(other Offer) int {
+	if o.LastIndex > 0 && other.LastIndex > 0 && o.Cluster != other.Cluster {
+		return compareAge(o.Cluster, other.Cluster)
+	}
+	return cmp.Compare(o.LastIndex, other.LastIndex)
+}
+
+// inheritance returns what a replica has reported to keep for a successor.
+func (r *Report) inheritance() Offer { return Offer{Cluster: r.InheritedFrom, LastIndex: r.Inherited} }
+
 // succession is what a replica keeps for H1 and H4.
 type succession struct {
 	due        time.Duration // no backup is handed over before this time
@@ -40,7 +53,7 @@ type succession struct {
 }
 
 // kept returns the last index of the backup or the lost cluster's log that this replica keeps for a
-// successor, or 0. It is of the cluster that the replica knows of, if there is one.
+// successor, or 0. It counts only while the replica knows of no other cluster.
 func (s *State) kept() api.Index {
 	r := &s.Retired
 	if !r.Lost && !r.Backup || s.cluster.Known() && s.cluster != r.Cluster || s.endedForGood(r.Cluster) {
@@ -61,6 +74,10 @@ func (s *State) inherited() api.Index {
 		return s.estate().LastIndex
 	}
 	return s.kept()
+}
+
+func (s *State) inheritance() Offer {
+	return Offer{Cluster: s.estate().Cluster, LastIndex: s.inherited()}
 }
 
 // estate returns the latest state that this replica has: its log, or what it keeps.
@@ -95,7 +112,7 @@ func (s *State) Bequeath() (heir string, offer Offer) {
 	for _, c := range s.contacts {
 		switch {
 		case !s.couldInherit(c):
-		case c.Inherited < offer.LastIndex:
+		case c.inheritance().compare(offer) < 0:
 			candidates = append(candidates, c)
 			adrift = adrift || c.Leaderless > deadAfter*s.Interval // this process might never run that long
 		case s.outlasts(c) || s.now-s.leavingSince < s.Interval/2: // its reply might be on the way
@@ -136,7 +153,7 @@ func (s *State) Accepts(offer Offer) (_ member.Retirement, ok bool) {
 	e.Cluster = offer.Cluster
 	foreign := func(c member.ClusterID) bool { return c.Known() && c != offer.Cluster }
 	return member.Retirement{Ending: e, Ended: ended, LastIndex: offer.LastIndex, Backup: true},
-		!s.isExiting() && !s.hasLeader() && s.facts.LastIndex == 0 && offer.LastIndex > s.kept() &&
+		!s.isExiting() && !s.hasLeader() && s.facts.LastIndex == 0 && offer.compare(s.estate()) > 0 &&
 			!foreign(s.cluster) && !foreign(s.facts.Cluster) && !s.endedForGood(offer.Cluster)
 }
 
@@ -150,12 +167,13 @@ func (s *State) Inherit(r member.Retirement) {
 
 // hasLastCopy implements H3.
 func (s *State) hasLastCopy() bool {
-	index := s.inherited()
-	if index == 0 || s.hasLeader() || !s.applies("an heir passes the backup on") {
+	own := s.inheritance()
+	if own.LastIndex == 0 || s.hasLeader() || !s.applies("an heir passes the backup on") {
 		return false
 	}
 	for _, c := range s.contacts {
-		if s.outlasts(c) && c.Cluster == s.cluster && max(c.Inherited, c.LastIndex) >= index {
+		hasAsMuch := c.LastIndex >= own.LastIndex || c.inheritance().compare(own) >= 0
+		if s.outlasts(c) && c.Cluster == s.cluster && hasAsMuch {
 			return false
 		}
 	}
@@ -163,17 +181,17 @@ func (s *State) hasLastCopy() bool {
 }
 
 // Disinherits implements H4. Call it in every round. If it returns true, the replica has given up
-// its backup, and the node must delete it.
+// what it kept, and the node must record that.
 func (s *State) Disinherits() bool {
 	if !s.within(s.leaderAt, freshFor) || s.roster == nil {
 		s.succession.leaderless = s.now
 	}
 	steady := !s.within(s.succession.leaderless, steadyFor) || !s.applies("an heir outlasts a brief leader")
 	switch {
-	case !s.Retired.Backup:
+	case !s.Retired.Backup && (!s.Retired.Lost || s.Retired.LastIndex == 0):
 		return false
 	case s.endedForGood(s.Retired.Cluster):
-	case s.cluster != s.Retired.Cluster || !s.hasLeader():
+	case !s.hasLeader():
 		return false
 	//fault:heir-discards-early false
 	case !s.facts.CaughtUp && !steady:

@@ -63,7 +63,7 @@ func TestHeirLeavesOnlyAfterPassingOn(t *testing.T) {
 	s.Leave(LeavingNow)
 	released := func(asked time.Duration, r Report) bool {
 		s.Advance(s.now + time.Millisecond)
-		r.Cluster, r.Uptime = leaderless, s.now
+		r.Cluster, r.InheritedFrom, r.Uptime = leaderless, leaderless, s.now
 		s.ReceiveReply("other", asked, otherReport(r))
 		return s.Released()
 	}
@@ -78,9 +78,11 @@ func TestBackupCountsOnlyForItsOwnLoss(t *testing.T) {
 	s := newHeir(t)
 	s.End(member.Ending{Cluster: leaderless, Lost: true})
 	require.True(t, s.Inherits(), "the successor would not restore the backup")
-	s.Receive(otherReport(Report{Cluster: member.ClusterID{2}, Roster: new(Roster)}))
-	s.End(member.Ending{Cluster: member.ClusterID{2}, Lost: true})
-	require.True(t, !s.Inherits(), "a later cluster's successor would restore the backup")
+	later := member.ClusterID{2}
+	s.Receive(otherReport(Report{Cluster: later, Roster: new(Roster)}))
+	s.End(member.Ending{Cluster: later, Lost: true})
+	require.True(t, s.Inherits(), "the backup is given up for a successor that might have had no other member")
+	require.True(t, s.ranksBelow(&Report{Inherited: 1, InheritedFrom: later}), "it outranks the later cluster's log")
 
 	s = newHeir(t)
 	s.End(member.Ending{Cluster: leaderless})

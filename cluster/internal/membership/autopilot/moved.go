@@ -9,12 +9,13 @@ import (
 )
 
 // A member's default directory turns up at a new address when its container restarts, or when
-// a disk image has copied it. A copy would give the member a second vote. So the replica is
-// unconfirmed, and takes no part in Raft, until it has done what an operator would:
+// a disk image has copied it. A copy would give the member a second vote, or bring back a cluster
+// of the past. So the replica is unconfirmed, and takes no part in Raft, until it knows that the
+// fleet needs the directory:
 //
-//   - D1. It resumes once the view includes itself, and every other address in it responds.
-//   - D2. It sets the directory aside if one of them has the same directory.
-//   - D3. It also does that after waiting for deadAfter, if the cluster has a leader without it.
+//   - D1. It sets the directory aside if another replica has the same one, or leads any cluster.
+//   - D2. It resumes once the view includes itself and has settled, every other address in it
+//     responds, and none of them has a leader.
 //
 // Without a leader it waits for a silent address without limit, as forming and recovery do. That
 // address does not wait for it in turn: an unconfirmed replica responds to calls, and becomes
@@ -35,10 +36,24 @@ func (s *State) FoundCopy(address string) {
 	s.twin.address, s.twin.last = address, s.now
 }
 
-// duplication describes a twin that does not set its directory aside, or returns "". It might have
-// resumed while this replica was down. Other voters would refuse one of the two, but an only voter
-// has to notice that itself.
+// duplication describes another process that continues this replica's cluster without it, or
+// returns "". That is a twin that resumed while this replica was down, or the real leader if this
+// directory is an old image. Other voters would refuse one of the two, but an only voter has to
+// notice that itself.
 func (s *State) duplication() string {
+	for _, c := range s.contacts {
+		if s.term == nil || c.Roster == nil || c.Cluster != s.cluster || !s.within(c.at, freshFor) {
+			continue
+		}
+		if c.at-s.term.began <= freshFor*s.Interval {
+			continue // it might be this leader's predecessor
+		}
+		//fault:old-image-leads false
+		if _, isMember := find(c.Roster.Members, s.Self); !isMember {
+			return fmt.Sprintf("this cluster has two leaders: one runs on an old copy of a data directory, so stop "+
+				"this replica or the one at %s, and delete its directory", c.Address)
+		}
+	}
 	if t := &s.twin; t.last-t.first < s.Interval || !s.within(t.last, freshFor) {
 		return ""
 	}
@@ -46,7 +61,7 @@ func (s *State) duplication() string {
 		"its directory", s.twin.address)
 }
 
-// toConfirm returns the addresses that must respond for D1.
+// toConfirm returns the addresses that must respond for D2.
 func (s *State) toConfirm() []string {
 	if !s.Unconfirmed {
 		return nil
@@ -54,7 +69,7 @@ func (s *State) toConfirm() []string {
 	return s.discovery.view
 }
 
-// doubt says why D1 does not hold, or returns "".
+// doubt says why D2 does not hold, or returns "".
 func (s *State) doubt() string {
 	if s.Alone || !s.applies("a moved directory is checked") {
 		return ""
@@ -63,9 +78,15 @@ func (s *State) doubt() string {
 		return why
 	}
 	for _, address := range s.others() {
-		if c := s.contacts[address]; c == nil || !s.within(c.asked, freshFor) {
+		switch c := s.contacts[address]; {
+		case c == nil || !s.within(c.asked, freshFor):
 			return s.discovery.silence(address)
+		case c.Cluster.Known() && c.Leaderless == 0:
+			return fmt.Sprintf("replica %s has a leader, which has not responded", c.ID)
 		}
+	}
+	if s.viewAge() < settleFor*s.Interval {
+		return "waiting a few seconds for a leader to announce itself"
 	}
 	return ""
 }
@@ -76,15 +97,16 @@ func (s *State) CheckMove() (resume bool, setAside error) {
 	if !s.Unconfirmed {
 		return false, nil
 	}
-	switch doubt := s.doubt(); {
-	case s.twin.address != "" && s.applies("a copy is set aside"):
+	if s.twin.address != "" && s.applies("a copy is set aside") {
 		return false, fmt.Errorf("it is a copy: the replica at %s has the same directory", s.twin.address)
-	case doubt == "":
-		return true, nil
-	case s.Attached() != nil && (s.now > deadAfter*s.Interval || s.leaving != staying):
-		return false, fmt.Errorf("it might be a copy, and its cluster works without it: %s", doubt)
 	}
-	return false, nil
+	for _, c := range s.contacts {
+		if c.Roster != nil && s.within(c.at, freshFor) && s.applies("a moved directory is checked") {
+			return false, fmt.Errorf("it was last used at another address, and the fleet works without it: "+
+				"replica %s leads", c.ID)
+		}
+	}
+	return s.doubt() == "", nil
 }
 
 // awaitingConfirmation explains the wait of an unconfirmed replica.

@@ -39,8 +39,6 @@ func TestUnconfirmedReplicaYieldsToALeader(t *testing.T) {
 	w.crash(old)
 	w.freed = nil
 	moved := w.startOn(old)
-	w.run(deadAfter * second)
-	require.True(t, moved.isUnconfirmed(), "it has not waited for the silent address")
 	w.settle()
 	require.True(t, moved.Self != old.Self && w.problems == nil, fmt.Sprint("want a new replica: ", w.problems))
 }
@@ -57,4 +55,35 @@ func TestLastVoterWaitsForAnUnconfirmedReplica(t *testing.T) {
 	w.terminate(voter, leaveTimeout)
 	w.requireKept(w.clusters[0], leaveTimeout)
 	require.True(t, w.problems == nil, fmt.Sprint("want the cluster to be handed over: ", w.problems))
+}
+
+// imageOfOnlyVoter returns a fleet that has grown and lost its first replica, and an image of that
+// replica from when it was the only voter.
+func imageOfOnlyVoter(t *testing.T) (*world, replica) {
+	w, first := soleVoter(t)
+	image := *first
+	w.startFleet(3)
+	w.terminate(first, leaveTimeout)
+	w.settle()
+	w.freed = nil
+	return w, image
+}
+
+func TestOldImageDoesNotResume(t *testing.T) {
+	w, image := imageOfOnlyVoter(t)
+	booted := w.startOn(&image)
+	w.settle()
+	require.True(t, booted.Self != image.Self && w.problems == nil, fmt.Sprint("want a new replica: ", w.problems))
+}
+
+// At its old address, an image cannot be told from a restart. The only voter then elects itself.
+//
+//fault:old-image-leads
+func TestOnlyVoterYieldsToAnotherLeader(t *testing.T) {
+	s := newLeader(Config{}, "a")
+	other := s.reportOf("b")
+	other.Roster = &Roster{Members: []Replica{{Ref: ref("b"), Voter: true}}}
+	s.Receive(other)
+	suspension := s.Suspension()
+	require.True(t, suspension.Covers(s.now), "both leaders grant locks")
 }

@@ -169,6 +169,7 @@ type decisions struct {
 	form       bool
 	level      api.Level
 	inherit    bool
+	lost       member.ClusterID // the youngest cluster that has ended, if by quorum loss
 	retire     bool
 	retirement member.Retirement
 	released   bool
@@ -188,6 +189,9 @@ func decide(s *State, random func(n int) int) (d decisions) {
 	d.pause = s.Pause()
 	d.level, d.form = s.MayForm()
 	d.inherit, d.awaiting = s.Inherits(), s.Awaiting()
+	if len(s.endings) > 0 && s.endings[0].Lost {
+		d.lost = s.endings[0].Cluster
+	}
 	d.retirement, d.retire = s.Retirement()
 	d.released = s.leaving != staying && s.Released() || s.leaving == staying && s.stopping && s.HandedOver()
 	d.removed = s.SeemsRemoved()
@@ -275,6 +279,10 @@ func (p *Pilot) save(d *decisions, facts Facts) error {
 		return nil
 	case d.form:
 		defer p.Wake()
+		if d.lost.Known() && !d.inherit {
+			p.options.Alarm("no replica has the lost cluster's state: its stored values, jobs and holds are gone",
+				"cluster", d.lost.String())
+		}
 		return p.node.Form(d.level, d.inherit)
 	case d.cluster != p.remembered:
 		p.remembered = d.cluster

@@ -33,7 +33,7 @@ type Disk interface {
 	Backup(member.ClusterID) ([]byte, error)
 	// Inherit verifies a backup and stores it durably, with its record for Config.Retired.
 	Inherit(record member.Retirement, backup []byte) error
-	// Disinherit deletes that backup. After an error, the node has stopped.
+	// Disinherit gives up that backup, or a retired log. After an error, the node has stopped.
 	Disinherit() error
 }
 

@@ -147,6 +147,8 @@ func (f *fleet) retireVoter() (_ planner.Step, ok bool) {
 			return f.checked(planner.Remove, r)
 		case len(voters) <= limit || remains(r) && f.count(keepsVote) <= limit:
 			continue
+		case remains(r) && f.incomplete: // the one that is leaving might not have said so yet
+			continue
 		case len(voters) == 1:
 			//fault:last-copy-is-given-up false
 			if f.hasSuccessor && f.without != "keep the last copy" {

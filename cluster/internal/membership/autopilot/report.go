@@ -50,6 +50,8 @@ type Report struct {
 	Promised  member.Ref `json:"promised_to,omitzero"`
 	// Inherited is the last index of the log or the backup that it keeps for a successor, or 0.
 	Inherited api.Index `json:"inherited,omitempty"`
+	// InheritedFrom is that cluster.
+	InheritedFrom member.ClusterID `json:"inherited_from,omitzero"`
 	// Offer turns the stream into the transfer of a backup. See heir.go.
 	Offer *Offer `json:"offer,omitempty"`
 

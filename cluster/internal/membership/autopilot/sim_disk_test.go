@@ -225,6 +225,32 @@ func (w *world) deletedWhileDown() {
 	w.requireInherited(c)
 }
 
+// crashedFounder recovers, and crashes the successor's founder before any other replica has caught
+// up with it. The second successor must inherit from the first cluster.
+func (w *world) crashedFounder() {
+	c := w.withoutQuorum()
+	w.config.RecoverAfter = 4 * leaseTTL
+	w.start()
+	w.start()
+	for _, r := range w.replicas {
+		w.boot(r)
+	}
+	w.dns.foreign = false
+	for end := w.now + 120*second; w.now < end && len(w.clusters) == 1 && len(w.problems) == 0; {
+		w.run(tick)
+	}
+	w.run(time.Duration(1+w.rng.IntN(3)) * tick)
+	first := w.clusters[len(w.clusters)-1]
+	if first.leader == nil || w.voters(first) > 1 {
+		return
+	}
+	w.crash(first.leader)
+	w.settle()
+	if last := w.clusters[len(w.clusters)-1]; last.inherited != c.id && last.inherited != first.id {
+		w.failf("the state of %v is lost with its successor's founder", c)
+	}
+}
+
 // briefLeader lets the voters of a release that crashes elect a leader once more, before all of
 // them are deleted. The spare never gets a log.
 func (w *world) briefLeader() {

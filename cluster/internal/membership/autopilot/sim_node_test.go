@@ -58,12 +58,7 @@ func (n simNode) commit(effect func(*simCluster)) error {
 func (n simNode) Facts() Facts { return n.w.facts(n.r) }
 
 func (n simNode) Remember(cluster member.ClusterID) error {
-	return n.try(func() {
-		n.r.disk.seen = cluster
-		if cluster.Known() && cluster != n.r.disk.retired.Cluster {
-			n.r.disk.retired.LastIndex = 0
-		}
-	})
+	return n.try(func() { n.r.disk.seen = cluster })
 }
 
 func (n simNode) Await(e member.Ending) error {

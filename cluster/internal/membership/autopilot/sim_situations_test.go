@@ -1,6 +1,7 @@
 package autopilot
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -14,7 +15,7 @@ var situations = []func(*world){
 	(*world).omittedCluster, (*world).unlistedCluster, (*world).lonelyNewcomer, (*world).leavingWitness,
 	(*world).secondCrash, (*world).restartAfterMeeting, (*world).allDeleted, (*world).wrongClock,
 	(*world).deployedWithoutQuorum, (*world).deletedWhileDown, (*world).briefLeader, (*world).movedDirectories,
-	(*world).copiedDirectory, (*world).crashThenStop, (*world).evictedSurvivors,
+	(*world).copiedDirectory, (*world).crashThenStop, (*world).evictedSurvivors, (*world).crashedFounder,
 }
 
 // startFleet starts n replicas, and returns the cluster that they settle in.
@@ -281,7 +282,8 @@ func (w *world) wrongClock() {
 	for range 3 + w.rng.IntN(3) {
 		w.start()
 	}
-	w.pick().skew = time.Duration(1-2*w.rng.IntN(2)) * 3 * 365 * 24 * time.Hour
+	founder := slices.MinFunc(w.replicas, func(a, b *replica) int { return cmp.Compare(a.address, b.address) })
+	founder.skew = time.Duration(1-2*w.rng.IntN(2)) * 3 * 365 * 24 * time.Hour
 	for i := range 120 {
 		w.run(tick)
 		if r := w.pick(); i%24 == 0 && r.wasReady && r.leftAt == 0 {

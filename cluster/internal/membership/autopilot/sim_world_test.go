@@ -122,6 +122,9 @@ func (w *world) boot(r *replica) {
 	if why := r.disk.retiring; why != nil {
 		w.trace("%s starts over", r.disk.ID)
 		r.disk = disk{Ref: member.Ref{ID: r.disk.ID, Instance: w.newRef().Instance}, retired: why.After(r.disk.retired)}
+		if why.Ended && r.disk.retired.Cluster != why.Cluster {
+			r.disk.awaited = why.Ending
+		}
 		if !why.Ended {
 			r.disk.seen = why.Cluster
 		}

@@ -141,9 +141,6 @@ func NewState(c Config) *State {
 		discovery: discovery{at: never, listings: make(map[string]*listing)},
 		contacts:  make(map[string]*contact), called: make(map[string]time.Duration),
 	}
-	if c.Resumed && !c.Retired.Backup || c.Seen.Known() && c.Seen != c.Retired.Cluster {
-		s.Retired.LastIndex = 0
-	}
 	s.resume()
 	return s
 }
@@ -190,7 +187,8 @@ func (s *State) Report() Report {
 	r := Report{
 		Ref: s.Self, Address: s.Address, Zone: s.Zone, Build: s.Build, Uptime: s.now, Leaving: s.leaving,
 		Cluster: s.cluster, Proposing: s.forming.proposing, Promised: s.promised(), Inherited: s.inherited(),
-		Endings: s.knownEndings(), Reached: s.reached, Full: s.facts.Full, Stopping: s.stopping,
+		InheritedFrom: s.estate().Cluster,
+		Endings:       s.knownEndings(), Reached: s.reached, Full: s.facts.Full, Stopping: s.stopping,
 		Unconfirmed: s.Unconfirmed,
 	}
 	if s.leaving != staying {
@@ -302,8 +300,8 @@ func (s *State) adopt(cluster member.ClusterID) {
 	s.roster = nil
 	s.rosterAt, s.leaderAt, s.confirmed = never, s.now, never
 	s.forming = forming{}
-	if cluster.Known() && cluster != s.Retired.Cluster {
-		s.Retired.LastIndex = 0 // too late to pass it on
+	if cluster.Known() && cluster != s.Retired.Cluster && !s.applies("a copy outlasts its successor's founder") {
+		s.Retired.LastIndex = 0
 	}
 	clear(s.called)
 }

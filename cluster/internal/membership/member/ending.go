@@ -34,10 +34,14 @@ type Retirement struct {
 	Backup bool `json:"backup,omitempty"`
 }
 
-// After returns r with the backup that the node had before, if that has more than its log and is
-// still needed. A node can be admitted just before the cluster loses quorum.
+// After returns what a node keeps when it retires with r, having kept before. That is before if it
+// still has more to offer than the log: a node can be admitted just before a cluster loses quorum.
 func (r Retirement) After(before Retirement) Retirement {
-	if before.Backup && before.Cluster == r.Cluster && before.LastIndex > r.LastIndex && (!r.Ended || r.Lost) {
+	switch {
+	case before.LastIndex == 0 || r.Ended && !r.Lost:
+	case before.Cluster != r.Cluster && (before.Lost || before.Backup): // it has never caught up
+		return before
+	case before.Backup && before.LastIndex > r.LastIndex:
 		r.Backup, r.LastIndex = true, before.LastIndex
 	}
 	return r

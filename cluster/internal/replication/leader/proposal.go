@@ -72,7 +72,7 @@ func (p *Proposer) propose() {
 	}
 	e.at = p.Now()
 	//fault:floor-not-renewed false
-	if e.at-p.floorAt > floorInterval {
+	if e.at-p.floorAt > floorInterval || p.floor == 0 && len(e.items) > 0 {
 		p.floor, p.floorAt = p.Floor(), e.at
 	}
 	p.progress.begin()
