@@ -34,15 +34,28 @@ func (s *State) Released() bool {
 	return !listed.Voter && (listed.Leaving != staying || !s.applies("leave with the leader's consent"))
 }
 
-// HandedOver reports whether a stopping replica has no vote, or there is no replica to take it.
+// HandedOver reports whether a stopping replica has no vote, or no replica could take it. Only a
+// roster that shows the stop says that: the leader plans its steps from the same view.
 func (s *State) HandedOver() bool {
 	if !s.isVoter() || !s.within(s.leaderAt, 1) {
 		return true
 	}
 	roster := s.Attached()
-	successor := func(m Replica) bool { return !m.Voter && m.Alive && remains(m) }
-	return roster != nil && !isChanging(roster.Members) && !slices.ContainsFunc(roster.Members, successor)
+	if roster == nil {
+		return false
+	}
+	own, _ := find(roster.Members, s.Self)
+	successor := func(m Replica) bool { return !m.Voter && remains(m) }
+	//fault:stop-without-consent false
+	if own.Unsound == "" {
+		return false
+	}
+	return !isChanging(roster.Members) && !slices.ContainsFunc(roster.Members, successor)
 }
+
+// Stopped records that a stopping replica waits no longer. If it still has its vote, it keeps it. A
+// promotion that began now would leave an even number of voters, one of them gone.
+func (s *State) Stopped() { s.keepsVote = s.isVoter() }
 
 // isChanging reports whether the number of voters is even, as it is between two steps.
 func isChanging(members []Replica) bool { return countVoters(members)%2 == 0 }

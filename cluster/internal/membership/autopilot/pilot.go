@@ -193,7 +193,11 @@ func decide(s *State, random func(n int) int) (d decisions) {
 		d.lost = s.endings[0].Cluster
 	}
 	d.retirement, d.retire = s.Retirement()
-	d.released = s.leaving != staying && s.Released() || s.leaving == staying && s.stopping && s.HandedOver()
+	d.released = s.leaving != staying && s.Released()
+	if s.leaving == staying && s.stopping && s.HandedOver() {
+		s.Stopped()
+		d.released = true
+	}
 	d.removed = s.SeemsRemoved()
 	d.heir, d.offer = s.Bequeath()
 	d.waiting = s.Waiting()

@@ -88,20 +88,22 @@ func (p *Pilot) Leave(ctx context.Context) error {
 // Stop announces that this replica is about to exit, but remains a member. It waits briefly until a
 // standby has taken its vote, if there is a sound one.
 func (p *Pilot) Stop(ctx context.Context) {
-	handedOver := false
+	done := false
 	p.with(func(s *State) {
-		handedOver = s.isExiting() || s.HandedOver()
+		done = s.isExiting() || !s.isVoter()
 		s.Stop()
 	})
+	if done {
+		return
+	}
 	p.Wake()
 	wait.Wake(p.wakeLead)
 	patience := freshFor * p.options.Interval
 	if deadline, ok := ctx.Deadline(); ok {
 		patience = min(patience, time.Until(deadline)/2)
 	}
-	if !handedOver {
-		wait.For(ctx, p.released, patience)
-	}
+	wait.For(ctx, p.released, patience)
+	p.with((*State).Stopped)
 }
 
 // sayGoodbye tells the leader that a replica without a log is leaving, which it can do without the

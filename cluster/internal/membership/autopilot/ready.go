@@ -23,25 +23,35 @@ const lookFor = 10
 // it has been ready, and stays so.
 func (s *State) Unready() string {
 	if roster := s.Attached(); roster != nil {
-		own, isMember := find(roster.Members, s.Self)
-		why := s.ownUnsoundness()
-		switch {
-		case why != "" && s.applies("only sound replicas are ready"):
-			return "this replica cannot take a vote: " + why
-		case isMember && !own.Alive:
-			return "this replica cannot take a vote: the leader has not reached it at " + s.Address
-		case !own.Voter && s.now < (stableAfter+1)*s.Interval: // the leader needs a report that shows it
-			return "this replica cannot take a vote yet: it has just started"
-		}
-		return ""
+		return s.unreadyIn(roster)
+	}
+	if s.roster != nil && s.unreadyIn(s.roster) == "" {
+		return "" // its leader was lost while it only had to run a little longer
 	}
 	//fault:rejected-replica-is-ready false
 	if why := s.rejection(); why != "" {
 		return why
 	}
 	looked := s.now - s.leaderAt // an election must not let an unsound replica through
-	if looked < lookFor*s.Interval || looked < listingLag*s.Interval && !s.hasBeenListed(lookFor) {
+	mightBeStale := !s.cluster.Known() && looked < listingLag*s.Interval && !s.hasBeenListed(lookFor)
+	if looked < lookFor*s.Interval || mightBeStale {
 		return "looking for a cluster: " + s.Waiting()
+	}
+	return ""
+}
+
+// unreadyIn is Unready for a replica of a working cluster.
+func (s *State) unreadyIn(roster *Roster) string {
+	report := s.Report()
+	own, isMember := find(roster.Members, s.Self)
+	why := unsound(&report, roster.Level, roster.Members)
+	switch {
+	case why != "" && s.applies("only sound replicas are ready"):
+		return "this replica cannot take a vote: " + why
+	case isMember && !own.Alive:
+		return "this replica cannot take a vote: the leader has not reached it at " + s.Address
+	case !own.Voter && s.now < (stableAfter+1)*s.Interval: // the leader needs a report that shows it
+		return "this replica cannot take a vote yet: it has just started"
 	}
 	return ""
 }

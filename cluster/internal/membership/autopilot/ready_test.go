@@ -62,3 +62,11 @@ func TestReadyOnceReached(t *testing.T) {
 	s.pass(time.Minute, "a", "b", "wrong key")
 	require.True(t, s.OwnProblems() == nil, "without a leader, it blames itself for the other replica's key")
 }
+
+// Forced deletions can end a cluster just after its replacements have joined.
+func TestReadyAfterTheLeaderIsLost(t *testing.T) {
+	s := newNewcomer()
+	s.Receive(Report{Ref: ref("b"), Address: "b", Dialed: "a", Cluster: oldest, Roster: new(Roster)})
+	s.pass((stableAfter+1)*time.Second, "b")
+	require.True(t, s.Unready() == "", "a sound replica holds up its deployment: "+s.Unready())
+}

@@ -111,3 +111,21 @@ func TestLeaderComparesReportsWithDiscovery(t *testing.T) {
 		require.True(t, strings.Contains(got, want), fmt.Sprintf("got %q, want %q in it", got, want))
 	}
 }
+
+// A voter that stops waits for the plan that its announcement causes. If it then keeps its vote, it
+// causes no later one.
+//
+//fault:stop-without-consent
+func TestStoppingVoterWaitsForThePlan(t *testing.T) {
+	s := newLeader(Config{}, "a")
+	s.Plan()
+	s.Stop()
+	require.True(t, !s.HandedOver(), "it relies on a roster from before its announcement")
+	s.Plan()
+	require.True(t, decide(s, rand.IntN).released, "it waits, although there is no standby")
+
+	s.facts.Members = append(s.facts.Members, Replica{Ref: ref("b"), Address: "b", Alive: true, CaughtUp: true})
+	s.Receive(s.reportOf("b"))
+	step, due := s.Plan()
+	require.True(t, !due, "while it shuts down, it takes a step: "+step.String())
+}
