@@ -9,8 +9,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
 
-// ownAddresses says which addresses are this node's own. That a call reaches the node is no evidence,
-// because a load balancer might send the next one elsewhere.
+// ownAddresses says which addresses are this node's own. That a call reaches the node is no
+// evidence, because a load balancer might send the next one elsewhere.
 func (n *Node) ownAddresses(ctx context.Context, addresses []string) map[string]autopilot.Ownership {
 	bound, _ := netip.ParseAddrPort(n.port.Addr().String())
 	interfaces, _ := interfaceAddresses() // without them, the advertised address is still its own

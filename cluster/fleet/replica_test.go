@@ -162,8 +162,8 @@ func TestUnlistedClusterReachesNewcomer(t *testing.T) {
 	f.requireTaken(f.start(1)[0], "x")
 }
 
-// Of two equal clusters that meet, the younger one ends. The other grants nothing until its lease has
-// expired, and then only higher tokens.
+// Of two equal clusters that meet, the younger one ends. The other grants nothing until its lease
+// has expired, and then only higher tokens.
 //
 //fault:loser-leases-ignored
 func TestTwoClustersMeet(t *testing.T) {

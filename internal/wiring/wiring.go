@@ -28,8 +28,8 @@ type Extras struct {
 	// configuration file, or nil. It must not block. The node only reports the error, likewise.
 	NextStart func() error
 
-	// WasReady is set once a node with Voters has been ready. It is shared by the nodes that succeed
-	// each other in one process.
+	// WasReady is set once a node with Voters has been ready. It is shared by the nodes that
+	// succeed each other in one process.
 	WasReady *atomic.Bool
 
 	// Journal is called in order after each entry and each restored snapshot, with the index and

@@ -60,7 +60,7 @@ func routes() []route {
 		{"GET /ui", "the dashboard, for a browser", readTimeout, (*Server).page},
 		{"GET /ui/{file}", "its files", readTimeout, (*Server).page},
 		{"GET /healthz", "200 while this process serves", 0, (*Server).healthz},
-		{"GET /readyz", "200 once this node can take commands; in a fleet, once a deployment may proceed", 0, (*Server).readyz},
+		{"GET /readyz", "200 once this node can take commands, or in a fleet a vote", 0, (*Server).readyz},
 		{"GET /metrics", "counters, for Prometheus", readTimeout, (*Server).showMetrics},
 		{"GET /v1/status", "the cluster, as JSON", readTimeout, (*Server).status},
 		{listLocks, "locks, a page at a time: ?prefix= &after= &limit= &stale=", readTimeout, (*Server).locks},

@@ -18,7 +18,9 @@ func TestSpareAsksVotersFirst(t *testing.T) {
 		},
 	}}
 	s.Receive(leader)
-	s.Listed(0, map[string]Ownership{"a": Foreign, "b": Foreign, "other": Foreign, "spare": Local, "standby": Foreign}, nil)
+	s.Listed(0, map[string]Ownership{
+		"a": Foreign, "b": Foreign, "other": Foreign, "spare": Local, "standby": Foreign,
+	}, nil)
 	leader.Roster = nil
 	s.Receive(leader)
 	want := func(at time.Duration, addresses ...string) {

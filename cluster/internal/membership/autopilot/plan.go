@@ -26,8 +26,8 @@ type fleet struct {
 	replicas []Replica
 	// incomplete means that there might be replicas that have not reported to this leader yet.
 	incomplete bool
-	// hasSuccessor means that another replica is staying, and could apply the log, even if it is not
-	// sound now.
+	// hasSuccessor means that another replica is staying, and could apply the log, even if it is
+	// not sound now.
 	hasSuccessor bool
 	without      rule
 }

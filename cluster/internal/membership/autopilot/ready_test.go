@@ -18,7 +18,8 @@ func newNewcomer() *State {
 	return NewState(Config{Self: ref("a"), Address: "a", Interval: time.Second})
 }
 
-// A replica that finds no cluster holds up a deployment for a bounded time, which allows for caches.
+// A replica that finds no cluster holds up a deployment for a bounded time, which allows for
+// caches.
 func TestReadyWithoutACluster(t *testing.T) {
 	for want, listed := range map[time.Duration][]string{lookFor + 1: {"a", "b"}, listingLag: {"b"}} {
 		s := newNewcomer()

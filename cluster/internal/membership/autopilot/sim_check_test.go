@@ -58,7 +58,8 @@ func (w *world) noteExposure(c *simCluster) {
 func (w *world) canReach(c *simCluster, to *replica) bool {
 	for _, m := range c.members {
 		from := w.member(c, m)
-		if from == nil || w.isPaused(from) || !w.accepts(from, to) || c.leader != nil && c.leader.side == to.side && from != c.leader {
+		if from == nil || w.isPaused(from) || !w.accepts(from, to) ||
+			c.leader != nil && c.leader.side == to.side && from != c.leader {
 			continue
 		}
 		listed, _ := w.lookup(from)

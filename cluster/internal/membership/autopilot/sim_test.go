@@ -104,8 +104,8 @@ func (w *world) restart(looping *replica) *replica {
 	return w.start()
 }
 
-// hostile is any sequence of starts, exits, crashes, pauses, partitions, errors of nodes, and faults
-// of discovery.
+// hostile is any sequence of starts, exits, crashes, pauses, partitions, errors of nodes, and
+// faults of discovery.
 func (w *world) hostile() {
 	w.config.MinReplicas = []int{1, 1, 2, 3}[w.rng.IntN(4)]
 	w.config.RecoverAfter = time.Duration(w.rng.IntN(2)) * 2 * leaseTTL

@@ -22,7 +22,8 @@ type Build struct {
 }
 
 // unsound says why a replica is not sound in a cluster of that level and those members, or returns
-// "". Whether the leader reaches a member is Replica.Alive, for which the planner has more patience.
+// "". Whether the leader reaches a member is Replica.Alive, for which the planner has more
+// patience.
 func unsound(r *Report, level api.Level, members []Replica) string {
 	_, isMember := find(members, r.Ref)
 	switch {
