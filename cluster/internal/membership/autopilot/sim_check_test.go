@@ -110,10 +110,10 @@ func (w *world) checkStep(c *simCluster, step planner.Step) {
 		w.failf("%v has no quorum after: %v", c, step)
 	}
 	voters := w.voters(c)
-	if c.leader != nil && w.config.RecoverAfter > 0 && slices.ContainsFunc(w.replicas, func(r *replica) bool {
-		return !w.wasTold(c.leader, r.address, w.config.RecoverAfter/4-second)
+	if c.leader != nil && w.config.RecoverAfter > 0 && slices.ContainsFunc(c.members, func(m Replica) bool {
+		return !w.wasTold(c.leader, m.Address, w.config.RecoverAfter/4-second)
 	}) {
-		c.votersMax = 0 // an unlisted voter is as good as dead
+		c.votersMax = 0 // it is not silence alone: RecoverAfter takes an unlisted voter for dead
 	}
 	if voters < c.votersMax && !w.anyLeft && len(w.clusters) == 1 {
 		w.failf("%v has fewer voters, although no replica has left: %v", c, step)
