@@ -122,7 +122,7 @@ func (s *State) Predecessors() []member.ClusterID {
 }
 
 // Retirement reports whether this replica must give up its data directory and start over: its
-// cluster has ended, or has had no leader for long while another cluster has one.
+// cluster has ended, has had no leader for long while another has one, or has gone on without it.
 func (s *State) Retirement() (_ member.Retirement, ok bool) {
 	own := s.facts.Cluster
 	if !own.Known() || s.leaving != staying && s.hasLastCopy() {
@@ -131,7 +131,8 @@ func (s *State) Retirement() (_ member.Retirement, ok bool) {
 	if e, ended := s.endingOf(own); ended {
 		return s.retirementAfter(e), true
 	}
-	return member.Retirement{Ending: member.Ending{Cluster: own}, Orphaned: true}, s.isAdrift() && s.Rival() != nil
+	return member.Retirement{Ending: member.Ending{Cluster: own}, Orphaned: true},
+		s.isAdrift() && s.Rival() != nil || s.isOldImage()
 }
 
 // retirementAfter returns how this replica retires when its cluster has ended.

@@ -53,9 +53,9 @@ func (s *State) HandedOver() bool {
 	return !isChanging(roster.Members) && !slices.ContainsFunc(roster.Members, successor)
 }
 
-// Stopped records that a stopping replica waits no longer. If it still has its vote, it keeps it. A
-// promotion that began now would leave an even number of voters, one of them gone.
-func (s *State) Stopped() { s.keepsVote = s.isVoter() }
+// Stopped records that a stopping replica waits no longer. If it leads, it begins no more changes:
+// a promotion would leave an even number of voters, one of them gone.
+func (s *State) Stopped() { s.stopped = true }
 
 // isChanging reports whether the number of voters is even, as it is between two steps.
 func isChanging(members []Replica) bool { return countVoters(members)%2 == 0 }

@@ -1,6 +1,7 @@
 package autopilot
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -36,11 +37,9 @@ func (s *State) FoundCopy(address string) {
 	s.twin.address, s.twin.last = address, s.now
 }
 
-// duplication describes another process that continues this replica's cluster without it, or
-// returns "". That is a twin that resumed while this replica was down, or the real leader if this
-// directory is an old image. Other voters would refuse one of the two, but an only voter has to
-// notice that itself.
-func (s *State) duplication() string {
+// otherLeader returns the report of a leader that continues this leader's cluster without it, or
+// nil. One of the two then runs on an old image at its old address, which looks like a restart.
+func (s *State) otherLeader() *contact {
 	for _, c := range s.contacts {
 		if s.term == nil || c.Roster == nil || c.Cluster != s.cluster || !s.within(c.at, freshFor) {
 			continue
@@ -50,9 +49,30 @@ func (s *State) duplication() string {
 		}
 		//fault:old-image-leads false
 		if _, isMember := find(c.Roster.Members, s.Self); !isMember {
-			return fmt.Sprintf("this cluster has two leaders: one runs on an old copy of a data directory, so stop "+
-				"this replica or the one at %s, and delete its directory", c.Address)
+			return c
 		}
+	}
+	return nil
+}
+
+// isOldImage reports whether this only voter must give way to the other leader: that one has other
+// voters, or the longer log, since it has gone on to replace this member.
+func (s *State) isOldImage() bool {
+	other := s.otherLeader()
+	if other == nil || countVoters(s.facts.Members) > 1 {
+		return false
+	}
+	ahead := cmp.Or(cmp.Compare(other.Roster.LastIndex, s.facts.LastIndex), cmp.Compare(other.Address, s.Address))
+	return countVoters(other.Roster.Members) > 1 || ahead > 0
+}
+
+// duplication describes another leader, or a twin that does not set its directory aside, or returns
+// "". The twin might have resumed while this replica was down. Other voters would refuse one of the
+// two, but an only voter has to notice that itself.
+func (s *State) duplication() string {
+	if other := s.otherLeader(); other != nil {
+		return fmt.Sprintf("this cluster has another leader: it, at %s, or this replica runs on an old copy of a data "+
+			"directory, and starts over", other.Address)
 	}
 	if t := &s.twin; t.last-t.first < s.Interval || !s.within(t.last, freshFor) {
 		return ""
@@ -101,6 +121,11 @@ func (s *State) CheckMove() (resume bool, setAside error) {
 		return false, fmt.Errorf("it is a copy: the replica at %s has the same directory", s.twin.address)
 	}
 	for _, c := range s.contacts {
+		// At first, the leader's quorum can still include the process that this one succeeds.
+		//fault:own-vote-proves-quorum false
+		if c.asked < (freshFor+1)*s.Interval {
+			continue
+		}
 		if c.Roster != nil && s.within(c.at, freshFor) && s.applies("a moved directory is checked") {
 			return false, fmt.Errorf("it was last used at another address, and the fleet works without it: "+
 				"replica %s leads", c.ID)

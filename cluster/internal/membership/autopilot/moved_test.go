@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -86,4 +88,27 @@ func TestOnlyVoterYieldsToAnotherLeader(t *testing.T) {
 	s.Receive(other)
 	suspension := s.Suspension()
 	require.True(t, suspension.Covers(s.now), "both leaders grant locks")
+
+	s.facts.LastIndex = 10
+	for index, want := range map[api.Index]bool{5: false, 15: true} {
+		other.Roster.LastIndex = index
+		if _, retires := s.Retirement(); retires != want {
+			t.Errorf("next to a log of %d entries, it starts over: %v, want %v", index, retires, want)
+		}
+	}
+}
+
+// A voter comes back at a new address before its leader has missed it.
+//
+//fault:own-vote-proves-quorum
+func TestMovedVoterOutwaitsItsOwnVote(t *testing.T) {
+	s := NewState(Config{Self: ref("a"), Address: "a", Interval: time.Second, Unconfirmed: true})
+	leader := Report{Ref: ref("b"), Address: "b", Cluster: oldest, Roster: new(Roster)}
+	for _, want := range []bool{false, true} {
+		s.pass(2*time.Second, "a", "b")
+		s.ReceiveReply("b", s.now, leader)
+		if _, why := s.CheckMove(); (why != nil) != want {
+			t.Errorf("after %v it sets its directory aside: %v, want %v", s.now, why, want)
+		}
+	}
 }

@@ -98,7 +98,7 @@ func (p *Pilot) Stop(ctx context.Context) {
 	}
 	p.Wake()
 	wait.Wake(p.wakeLead)
-	patience := freshFor * p.options.Interval
+	patience := settleFor * p.options.Interval
 	if deadline, ok := ctx.Deadline(); ok {
 		patience = min(patience, time.Until(deadline)/2)
 	}

@@ -113,7 +113,7 @@ func TestLeaderComparesReportsWithDiscovery(t *testing.T) {
 }
 
 // A voter that stops waits for the plan that its announcement causes. If it then keeps its vote, it
-// causes no later one.
+// makes no later one.
 //
 //fault:stop-without-consent
 func TestStoppingVoterWaitsForThePlan(t *testing.T) {

@@ -97,7 +97,7 @@ type State struct {
 	leaving      Leaving
 	leavingSince time.Duration
 	stopping     bool
-	keepsVote    bool // although it is stopping
+	stopped      bool // it no longer waits for a successor
 	reached      bool // see Report.Reached
 
 	discovery discovery
@@ -189,7 +189,7 @@ func (s *State) Report() Report {
 		Ref: s.Self, Address: s.Address, Zone: s.Zone, Build: s.Build, Uptime: s.now, Leaving: s.leaving,
 		Cluster: s.cluster, Proposing: s.forming.proposing, Promised: s.promised(), Inherited: s.inherited(),
 		InheritedFrom: s.estate().Cluster,
-		Endings:       s.knownEndings(), Reached: s.reached, Full: s.facts.Full, Stopping: s.stopping && !s.keepsVote,
+		Endings:       s.knownEndings(), Reached: s.reached, Full: s.facts.Full, Stopping: s.stopping,
 		Unconfirmed: s.Unconfirmed,
 	}
 	if s.leaving != staying {
