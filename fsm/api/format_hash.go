@@ -2,4 +2,4 @@
 
 package api
 
-const formatHash = 0xb5f2fe
+const formatHash = 0x01f639

@@ -122,7 +122,7 @@ func (s *State) Predecessors() []member.ClusterID {
 }
 
 // Retirement reports whether this replica must give up its data directory and start over: its
-// cluster has ended, has had no leader for long while another has one, or has gone on without it.
+// cluster has ended, or has had no leader for long while another cluster has one.
 func (s *State) Retirement() (_ member.Retirement, ok bool) {
 	own := s.facts.Cluster
 	if !own.Known() || s.leaving != staying && s.hasLastCopy() {
@@ -131,8 +131,7 @@ func (s *State) Retirement() (_ member.Retirement, ok bool) {
 	if e, ended := s.endingOf(own); ended {
 		return s.retirementAfter(e), true
 	}
-	return member.Retirement{Ending: member.Ending{Cluster: own}, Orphaned: true},
-		s.isAdrift() && s.Rival() != nil || s.isOldImage()
+	return member.Retirement{Ending: member.Ending{Cluster: own}, Orphaned: true}, s.isAdrift() && s.Rival() != nil
 }
 
 // retirementAfter returns how this replica retires when its cluster has ended.
@@ -191,7 +190,7 @@ func (s *State) Suspension() Suspension {
 	case s.hasEnded(s.facts.Cluster):
 		p.Until, p.Reason = forever, "the cluster has ended"
 	//fault:twin-voters-grant false
-	case s.duplication() != "" && len(s.voters()) == 1:
+	case s.isDuplicate():
 		p.Until, p.Reason = forever, s.duplication()
 	case rival != nil && s.applies("rivals stop granting"):
 		p.Until, p.Reason = forever, fmt.Sprintf("found a second cluster, whose leader is at %s", rival.Address)

@@ -91,7 +91,7 @@ func (s *State) Plan() (_ planner.Step, ok bool) {
 	members := len(s.facts.Members)
 	s.term.roster = &Roster{
 		Members: f.replicas[:members], Spares: len(f.replicas) - members,
-		Level: s.facts.Level, LastIndex: s.facts.LastIndex,
+		Level:        s.facts.Level,
 		LongestLease: s.facts.LongestLease, Outdated: s.outdatedSpare(),
 		Predecessors: s.facts.Predecessors, Suspended: s.Suspension().Reason, Problems: s.fleetProblems(f),
 	}

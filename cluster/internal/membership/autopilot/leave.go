@@ -35,22 +35,22 @@ func (s *State) Released() bool {
 }
 
 // HandedOver reports whether a stopping replica has no vote, or no replica could take it. Only a
-// roster that shows the stop says that: the leader plans its steps from the same view.
+// roster that shows the stop says that, for a standby too: the leader plans from the same view.
 func (s *State) HandedOver() bool {
-	if !s.isVoter() || !s.within(s.leaderAt, 1) {
+	if !s.isMember() || !s.within(s.leaderAt, 1) {
 		return true
 	}
 	roster := s.Attached()
 	if roster == nil {
 		return false
 	}
-	own, _ := find(roster.Members, s.Self)
-	successor := func(m Replica) bool { return !m.Voter && remains(m) }
+	own, isMember := find(roster.Members, s.Self)
 	//fault:stop-without-consent false
-	if own.Unsound == "" {
+	if isMember && own.Unsound == "" {
 		return false
 	}
-	return !isChanging(roster.Members) && !slices.ContainsFunc(roster.Members, successor)
+	successor := func(m Replica) bool { return !m.Voter && remains(m) }
+	return !own.Voter || !isChanging(roster.Members) && !slices.ContainsFunc(roster.Members, successor)
 }
 
 // Stopped records that a stopping replica waits no longer. If it leads, it begins no more changes:

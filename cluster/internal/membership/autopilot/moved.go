@@ -1,7 +1,6 @@
 package autopilot
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -55,15 +54,14 @@ func (s *State) otherLeader() *contact {
 	return nil
 }
 
-// isOldImage reports whether this only voter must give way to the other leader: that one has other
-// voters, or the longer log, since it has gone on to replace this member.
-func (s *State) isOldImage() bool {
-	other := s.otherLeader()
-	if other == nil || countVoters(s.facts.Members) > 1 {
-		return false
+// isDuplicate reports whether this leader must not grant because of duplication. Nothing proves
+// which of two histories is the real one, so neither is given up, and at most one grants.
+func (s *State) isDuplicate() bool {
+	voters := countVoters(s.facts.Members)
+	if other := s.otherLeader(); other != nil {
+		return voters <= countVoters(other.Roster.Members)
 	}
-	ahead := cmp.Or(cmp.Compare(other.Roster.LastIndex, s.facts.LastIndex), cmp.Compare(other.Address, s.Address))
-	return countVoters(other.Roster.Members) > 1 || ahead > 0
+	return voters == 1 && s.duplication() != ""
 }
 
 // duplication describes another leader, or a twin that does not set its directory aside, or returns
@@ -71,8 +69,8 @@ func (s *State) isOldImage() bool {
 // two, but an only voter has to notice that itself.
 func (s *State) duplication() string {
 	if other := s.otherLeader(); other != nil {
-		return fmt.Sprintf("this cluster has another leader: it, at %s, or this replica runs on an old copy of a data "+
-			"directory, and starts over", other.Address)
+		return fmt.Sprintf("this cluster has a second leader, at %s: one side runs on old copies of data directories; "+
+			"stop its replicas, and delete those", other.Address)
 	}
 	if t := &s.twin; t.last-t.first < s.Interval || !s.within(t.last, freshFor) {
 		return ""

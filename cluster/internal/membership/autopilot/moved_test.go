@@ -2,11 +2,11 @@ package autopilot
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -78,22 +78,22 @@ func TestOldImageDoesNotResume(t *testing.T) {
 	require.True(t, booted.Self != image.Self && w.problems == nil, fmt.Sprint("want a new replica: ", w.problems))
 }
 
-// At its old address, an image cannot be told from a restart. The only voter then elects itself.
+// At their old addresses, images cannot be told from a restart, and can elect a leader.
 //
 //fault:old-image-leads
-func TestOnlyVoterYieldsToAnotherLeader(t *testing.T) {
-	s := newLeader(Config{}, "a")
-	other := s.reportOf("b")
-	other.Roster = &Roster{Members: []Replica{{Ref: ref("b"), Voter: true}}}
-	s.Receive(other)
-	suspension := s.Suspension()
-	require.True(t, suspension.Covers(s.now), "both leaders grant locks")
-
-	s.facts.LastIndex = 10
-	for index, want := range map[api.Index]bool{5: false, 15: true} {
-		other.Roster.LastIndex = index
-		if _, retires := s.Retirement(); retires != want {
-			t.Errorf("next to a log of %d entries, it starts over: %v, want %v", index, retires, want)
+func TestAtMostOneOfTwoLeadersGrants(t *testing.T) {
+	for _, test := range []struct {
+		own, other int // voters
+		suspended  bool
+	}{{1, 1, true}, {1, 3, true}, {3, 3, true}, {3, 1, false}} {
+		s := newLeader(Config{}, []string{"a", "b", "c"}[:test.own]...)
+		other := s.reportOf("x")
+		other.Roster = &Roster{Members: slices.Repeat([]Replica{{Ref: ref("x"), Voter: true}}, test.other)}
+		s.Receive(other)
+		suspension := s.Suspension()
+		_, retires := s.Retirement()
+		if suspension.Covers(s.now) != test.suspended || retires || s.OwnProblems() == nil {
+			t.Errorf("%+v: want that, an alarm, and no retirement; got %+v, %v, %v", test, suspension, s.OwnProblems(), retires)
 		}
 	}
 }

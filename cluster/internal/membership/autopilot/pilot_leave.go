@@ -90,7 +90,7 @@ func (p *Pilot) Leave(ctx context.Context) error {
 func (p *Pilot) Stop(ctx context.Context) {
 	done := false
 	p.with(func(s *State) {
-		done = s.isExiting() || !s.isVoter()
+		done = s.isExiting() || !s.isMember()
 		s.Stop()
 	})
 	if done {

@@ -170,10 +170,12 @@ func (f *fleet) retireVoter() (_ planner.Step, ok bool) {
 }
 
 // awaitsVerdict reports whether a voter is silent, but not yet dead. A live voter then keeps its
-// vote: four voters of which one is silent tolerate no failure, and the five did.
+// vote: four voters of which one is silent tolerate no failure, and the five did. From an even
+// number, nothing is lost.
 func (f *fleet) awaitsVerdict() bool {
 	silent := f.count(func(r Replica) bool { return r.Voter && !r.Alive && !r.Dead })
-	return silent > 0 && !f.isHurried() && !f.isExposed() && f.without != "remove the silent first"
+	return silent > 0 && !isChanging(f.replicas) && !f.isHurried() && !f.isExposed() &&
+		f.without != "remove the silent first"
 }
 
 // compareDispensable orders voters by which should lose its vote first.

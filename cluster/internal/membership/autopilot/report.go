@@ -73,10 +73,9 @@ const (
 // A Roster is the leader's view of its cluster. It is immutable once it has been published.
 type Roster struct {
 	// Members is a committed configuration.
-	Members   []Replica `json:"members"`
-	Spares    int       `json:"spares"`
-	Level     api.Level `json:"level"`
-	LastIndex api.Index `json:"last_index"` // of the leader's log
+	Members []Replica `json:"members"`
+	Spares  int       `json:"spares"`
+	Level   api.Level `json:"level"`
 	// Outdated prevents an upgrade from being finalized, unless it is zero.
 	Outdated OutdatedSpare `json:"outdated,omitzero"`
 	// LongestLease lets replicas without a log wait long enough if the cluster is lost.

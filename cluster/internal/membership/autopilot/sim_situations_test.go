@@ -15,7 +15,7 @@ var situations = []func(*world){
 	(*world).omittedCluster, (*world).unlistedCluster, (*world).lonelyNewcomer, (*world).leavingWitness,
 	(*world).secondCrash, (*world).restartAfterMeeting, (*world).allDeleted, (*world).wrongClock,
 	(*world).deployedWithoutQuorum, (*world).deletedWhileDown, (*world).briefLeader, (*world).movedDirectories,
-	(*world).copiedDirectory, (*world).crashThenStop, (*world).evictedSurvivors, (*world).crashedFounder,
+	(*world).copiedDirectory, (*world).crashThenStop, (*world).evictedSurvivors, (*world).crashedFounder, (*world).stoppedPair,
 }
 
 // startFleet starts n replicas, and returns the cluster that they settle in.
@@ -364,6 +364,20 @@ func (w *world) firstRollout() {
 	}
 	w.dns.foreign = false
 	w.settle()
+}
+
+// stoppedPair stops the leader and the only standby together, and neither comes back.
+func (w *world) stoppedPair() {
+	w.config.Voters = 3
+	c := w.startFleet(4)
+	pair := slices.DeleteFunc(slices.Clone(w.replicas), func(r *replica) bool { return r.isVoter() && r != c.leader })
+	w.rng.Shuffle(len(pair), func(i, k int) { pair[i], pair[k] = pair[k], pair[i] })
+	for _, r := range pair {
+		r.pilot.with(func(s *State) { s.Stop() })
+		r.leftAt, r.grace, w.anyLeft = w.now, 5*second/2, true // as long as lockd serve waits
+		w.run(time.Duration(w.rng.IntN(2)) * tick)
+	}
+	w.requireKept(c, 10*second)
 }
 
 // gracefulStop stops a voter that has a standby, and that does not come back.

@@ -129,3 +129,16 @@ func TestStoppingVoterWaitsForThePlan(t *testing.T) {
 	step, due := s.Plan()
 	require.True(t, !due, "while it shuts down, it takes a step: "+step.String())
 }
+
+func TestStoppingStandbyWaitsForTheLeader(t *testing.T) {
+	s, members := newNewcomer(), []Replica{{Ref: ref("a")}, {Ref: ref("b"), Voter: true}}
+	s.Update(Facts{Cluster: oldest, Leader: "b", Members: members})
+	s.Stop()
+	for _, unsound := range []string{"", "it is stopping"} {
+		members[0].Unsound = unsound
+		s.Receive(Report{Ref: ref("b"), Address: "b", Cluster: oldest, Roster: &Roster{Members: members}})
+		if got, want := s.HandedOver(), unsound != ""; got != want {
+			t.Errorf("if its leader says %q, it exits: %v, want %v", unsound, got, want)
+		}
+	}
+}
