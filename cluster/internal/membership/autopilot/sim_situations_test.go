@@ -15,7 +15,8 @@ var situations = []func(*world){
 	(*world).omittedCluster, (*world).unlistedCluster, (*world).lonelyNewcomer, (*world).leavingWitness,
 	(*world).secondCrash, (*world).restartAfterMeeting, (*world).allDeleted, (*world).wrongClock,
 	(*world).deployedWithoutQuorum, (*world).deletedWhileDown, (*world).briefLeader, (*world).movedDirectories,
-	(*world).copiedDirectory, (*world).crashThenStop, (*world).evictedSurvivors, (*world).crashedFounder, (*world).stoppedPair,
+	(*world).copiedDirectory, (*world).crashThenStop, (*world).evictedSurvivors,
+	(*world).crashedFounder, (*world).stoppedPair,
 }
 
 // startFleet starts n replicas, and returns the cluster that they settle in.
