@@ -38,6 +38,8 @@ install: ## install both programs in Go's bin directory
 test test-full test-race test-system jepsen: export TEST_LOCKD = $(CURDIR)/bin/lockd
 # The linter and the tests are faster with more memory.
 test test-full test-race lint: export GOGC ?= 400
+# The linter's cache has absolute paths, so another checkout's results would escape the exclusions.
+lint lint-adapters: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
 
 test: ## unit and in-process tests; needs no root and no other servers
 	@.ci/build ./cmd/lockd
