@@ -36,15 +36,18 @@ func (s *State) FoundCopy(address string) {
 	s.twin.address, s.twin.last = address, s.now
 }
 
-// otherLeader returns the report of a leader that continues this leader's cluster without it, or
-// nil. One of the two then runs on an old image at its old address, which looks like a restart.
+// otherLeader returns the report of a leader that continues this replica's cluster without it, or
+// nil. If both lead, one of them runs on an old image at its old address, which looks like a
+// restart.
 func (s *State) otherLeader() *contact {
 	for _, c := range s.contacts {
-		if s.term == nil || c.Roster == nil || c.Cluster != s.cluster || !s.within(c.at, freshFor) {
+		if c.Roster == nil || c.Cluster != s.cluster || !s.within(c.at, freshFor) {
 			continue
 		}
-		if c.at-s.term.began <= freshFor*s.Interval {
-			continue // it might be this leader's predecessor
+		// A predecessor's last roster can lack a replica that has just joined, but no other.
+		//fault:old-image-grants-at-first true
+		if !s.Resumed && (s.term == nil || c.at-s.term.began <= freshFor*s.Interval) {
+			continue
 		}
 		//fault:old-image-leads false
 		if _, isMember := find(c.Roster.Members, s.Self); !isMember {
@@ -55,10 +58,17 @@ func (s *State) otherLeader() *contact {
 }
 
 // isDuplicate reports whether this leader must not grant because of duplication. Nothing proves
-// which of two histories is the real one, so neither is given up, and at most one grants.
+// which of two histories is the real one, so neither is given up. At most one grants: a leader that
+// was running before the other one booted, and has more voters.
 func (s *State) isDuplicate() bool {
 	voters := countVoters(s.facts.Members)
 	if other := s.otherLeader(); other != nil {
+		// The margin covers the report's delay, so that both cannot take themselves for the older.
+		wasFirst := other.at-other.Uptime > freshFor*s.Interval
+		//fault:larger-image-grants false
+		if !wasFirst {
+			return true
+		}
 		return voters <= countVoters(other.Roster.Members)
 	}
 	return voters == 1 && s.duplication() != ""
@@ -68,7 +78,7 @@ func (s *State) isDuplicate() bool {
 // "". The twin might have resumed while this replica was down. Other voters would refuse one of the
 // two, but an only voter has to notice that itself.
 func (s *State) duplication() string {
-	if other := s.otherLeader(); other != nil {
+	if other := s.otherLeader(); other != nil && s.term != nil { // otherwise it was merely removed
 		return fmt.Sprintf("this cluster has a second leader, at %s: one side runs on old copies of data directories; "+
 			"stop its replicas, and delete those", other.Address)
 	}

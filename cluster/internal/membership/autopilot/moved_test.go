@@ -81,13 +81,19 @@ func TestOldImageDoesNotResume(t *testing.T) {
 // At their old addresses, images cannot be told from a restart, and can elect a leader.
 //
 //fault:old-image-leads
+//fault:larger-image-grants
 func TestAtMostOneOfTwoLeadersGrants(t *testing.T) {
 	for _, test := range []struct {
-		own, other int // voters
+		own, other int           // voters
+		uptime     time.Duration // the other leader's; this one's is a minute
 		suspended  bool
-	}{{1, 1, true}, {1, 3, true}, {3, 3, true}, {3, 1, false}} {
+	}{
+		{3, 1, time.Second, false}, {3, 1, time.Hour, true}, {3, 1, time.Minute - time.Second, true},
+		{1, 1, time.Second, true}, {3, 3, time.Second, true}, {1, 3, time.Second, true},
+	} {
 		s := newLeader(Config{}, []string{"a", "b", "c"}[:test.own]...)
 		other := s.reportOf("x")
+		other.Uptime = test.uptime
 		other.Roster = &Roster{Members: slices.Repeat([]Replica{{Ref: ref("x"), Voter: true}}, test.other)}
 		s.Receive(other)
 		suspension := s.Suspension()
@@ -96,6 +102,22 @@ func TestAtMostOneOfTwoLeadersGrants(t *testing.T) {
 			t.Errorf("%+v: want that, an alarm, and no retirement; got %+v, %v, %v", test, suspension, s.OwnProblems(), retires)
 		}
 	}
+}
+
+// A member that has resumed is suspended before it can be elected, but raises no alarm until then.
+//
+//fault:old-image-grants-at-first
+func TestOldImageGrantsNothingOnceItKnowsTheLeader(t *testing.T) {
+	s := newLeader(Config{Resumed: true}, "a", "b", "c")
+	facts := s.facts
+	facts.Leads = false
+	s.Update(facts)
+	other := s.reportOf("x")
+	other.Roster = &Roster{Members: []Replica{{Ref: ref("x"), Voter: true}}}
+	s.Receive(other)
+	suspension := s.Suspension()
+	require.True(t, suspension.Covers(s.now), "it would grant when it is elected")
+	require.True(t, s.OwnProblems() == nil, fmt.Sprint("want no alarm; got ", s.OwnProblems()))
 }
 
 // A voter comes back at a new address before its leader has missed it.
