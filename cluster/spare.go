@@ -72,7 +72,7 @@ func (n *Node) fleetWaitReason() string {
 // addFleet adds what the autopilot knows to a status.
 func (n *Node) addFleet(s *admin.Status) {
 	known := n.pilot.Status()
-	s.Fleet = &admin.FleetStatus{Spare: n.isSpare(), Problems: known.Problems}
+	s.Fleet = &admin.FleetStatus{Spare: n.isSpare(), Unconfirmed: n.dir.unconfirmed.Load(), Problems: known.Problems}
 	s.Predecessors = slices.Clone(s.Predecessors)
 	for _, id := range known.Predecessors {
 		if text := id.String(); text != s.ClusterID && !slices.Contains(s.Predecessors, text) {

@@ -125,6 +125,26 @@ func TestCopiedDefaultDirectory(t *testing.T) {
 	}
 }
 
+// An image has the directory of a cluster that the fleet has never heard of. The replica's own
+// client must not keep to that cluster.
+//
+//fault:copy-names-its-cluster
+func TestDefaultDirectoryOfAnotherCluster(t *testing.T) {
+	f := newTestFleet(t, nil)
+	c, dir := f.listDefault()
+	old := f.open(c)[0]
+	f.token(old)
+	f.crash(old)
+	f.hold(f.start(1)[0], "x")
+
+	c, image := f.listDefault()
+	require.NoError(t, os.Rename(dir, image))
+	booted := f.launch(c)
+	f.token(booted)
+	f.requireTaken(booted, "x")
+	require.True(t, !strings.Contains(f.log.String(), "two clusters"), "the image counts as a second cluster")
+}
+
 // Whatever is wrong with its default directory, the replica starts. A DataDir is refused instead.
 func TestDamagedDefaultDirectory(t *testing.T) {
 	f := newTestFleet(t, nil)

@@ -30,6 +30,7 @@ func StatusResponse(s admin.Status) *lockdv1.StatusResponse {
 	if f := s.Fleet; f != nil {
 		m.Fleet = &lockdv1.Fleet{
 			Spare: f.Spare, Spares: uint32(f.Spares), Tolerates: uint32(f.Tolerates), Problems: f.Problems,
+			Unconfirmed: f.Unconfirmed,
 		}
 	}
 	return m
@@ -59,6 +60,7 @@ func StatusOf(m *lockdv1.StatusResponse) admin.Status {
 	if f := m.GetFleet(); f != nil {
 		s.Fleet = &admin.FleetStatus{
 			Spare: f.GetSpare(), Spares: int(f.GetSpares()), Tolerates: int(f.GetTolerates()), Problems: f.GetProblems(),
+			Unconfirmed: f.GetUnconfirmed(),
 		}
 	}
 	return s

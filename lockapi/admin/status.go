@@ -43,6 +43,9 @@ type FleetStatus struct {
 	Spare bool `json:"spare"`
 	// Spares is the number of such nodes.
 	Spares int `json:"spares"`
+	// Unconfirmed reports that the responding node's data directory might be a copy. Its cluster
+	// and its Nodes are then what that directory says, and might be of the past.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	// Tolerates is how many more voters can fail at once without quorum loss. It is 0 while there
 	// is no leader.
 	Tolerates int `json:"tolerates"`

@@ -116,6 +116,11 @@ func (s *Server) broadcast(h *lockdv1.Hello) {
 
 // helloOf returns the Hello for a cluster status.
 func helloOf(s admin.Status) *lockdv1.Hello {
+	// A client keeps to the first cluster that it hears of, and no successor lists a copy's.
+	//fault:copy-names-its-cluster false
+	if s.Fleet != nil && s.Fleet.Unconfirmed {
+		return &lockdv1.Hello{Node: s.Node}
+	}
 	h := &lockdv1.Hello{
 		ClusterId: s.ClusterID, Node: s.Node, Leader: s.Leader, Predecessors: s.Predecessors, AwaitsBackup: s.AwaitsBackup,
 		InGracePeriod: s.Grace > 0,

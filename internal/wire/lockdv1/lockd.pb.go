@@ -2678,10 +2678,11 @@ func (x *StatusResponse) GetGraceNanos() int64 {
 // Fleet describes a cluster whose nodes manage their own membership.
 type Fleet struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Spare         bool                   `protobuf:"varint,1,opt,name=spare,proto3" json:"spare,omitempty"`         // the responding node has no log, and lists the members that the leader last sent
-	Spares        uint32                 `protobuf:"varint,2,opt,name=spares,proto3" json:"spares,omitempty"`       // the number of nodes without a log
-	Tolerates     uint32                 `protobuf:"varint,3,opt,name=tolerates,proto3" json:"tolerates,omitempty"` // how many more voters can fail at once without quorum loss
-	Problems      []string               `protobuf:"bytes,4,rep,name=problems,proto3" json:"problems,omitempty"`    // lasting faults of replicas and of discovery
+	Spare         bool                   `protobuf:"varint,1,opt,name=spare,proto3" json:"spare,omitempty"`             // the responding node has no log, and lists the members that the leader last sent
+	Spares        uint32                 `protobuf:"varint,2,opt,name=spares,proto3" json:"spares,omitempty"`           // the number of nodes without a log
+	Tolerates     uint32                 `protobuf:"varint,3,opt,name=tolerates,proto3" json:"tolerates,omitempty"`     // how many more voters can fail at once without quorum loss
+	Problems      []string               `protobuf:"bytes,4,rep,name=problems,proto3" json:"problems,omitempty"`        // lasting faults of replicas and of discovery
+	Unconfirmed   bool                   `protobuf:"varint,5,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"` // the responding node's data directory might be a copy
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2742,6 +2743,13 @@ func (x *Fleet) GetProblems() []string {
 		return x.Problems
 	}
 	return nil
+}
+
+func (x *Fleet) GetUnconfirmed() bool {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return false
 }
 
 // Condition is a node's report on itself.
@@ -3165,12 +3173,13 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\tcondition\x18\v \x01(\v2\x13.lockd.v1.ConditionR\tcondition\x12%\n" +
 	"\x05fleet\x18\f \x01(\v2\x0f.lockd.v1.FleetR\x05fleet\x12\x1f\n" +
 	"\vgrace_nanos\x18\r \x01(\x03R\n" +
-	"graceNanos\"o\n" +
+	"graceNanos\"\x91\x01\n" +
 	"\x05Fleet\x12\x14\n" +
 	"\x05spare\x18\x01 \x01(\bR\x05spare\x12\x16\n" +
 	"\x06spares\x18\x02 \x01(\rR\x06spares\x12\x1c\n" +
 	"\ttolerates\x18\x03 \x01(\rR\ttolerates\x12\x1a\n" +
-	"\bproblems\x18\x04 \x03(\tR\bproblems\"\xda\x02\n" +
+	"\bproblems\x18\x04 \x03(\tR\bproblems\x12 \n" +
+	"\vunconfirmed\x18\x05 \x01(\bR\vunconfirmed\"\xda\x02\n" +
 	"\tCondition\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\tR\x05build\x12\x16\n" +
 	"\x06latest\x18\x02 \x01(\rR\x06latest\x12\x1f\n" +

@@ -205,7 +205,7 @@ func decide(s *State, random func(n int) int) (d decisions) {
 	if s.term != nil && s.term.roster != nil {
 		d.fleet = s.term.roster.Problems
 	}
-	if rival := s.Rival(); rival != nil {
+	if rival := s.Rival(); rival != nil && !s.Unconfirmed { // a copy has granted nothing
 		d.rival = new(*rival)
 	}
 	return d

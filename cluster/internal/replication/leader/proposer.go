@@ -94,7 +94,8 @@ type Options struct {
 	// a waiter. Forming must then be true too. Nil means never.
 	Suspended func() bool
 	// Floor returns the token floor, or 0 if there is none. Only the proposing goroutine calls it:
-	// for the takeover, and then at most once per floorInterval. Nil means always 0.
+	// for the takeover, and then once per floorInterval, or for each batch while it returns 0. Nil
+	// means always 0.
 	Floor func() api.Token
 	// InboxBytes limits the bytes of commands in the inbox. The default is 64 MiB.
 	InboxBytes int
