@@ -148,7 +148,8 @@
 //	    that wrote the previous value.
 //	I13 Everything that an identity owns is counted in its account, and no account is empty.
 //	I14 A run is running only while its grant lasts. A job has one scheduled run at a time. Unless
-//	    it is forced, its slot is later than every successful one. A slot has at most one success.
+//	    it is forced, its slot is later than every successful one, and has attempts left. A slot
+//	    has at most one success.
 //	I15 A prefix is granted only while no name below it is held. While it is held, names below it
 //	    are granted only to requests that may pass its gate.
 //	I16 A grant that accepts recalls belongs to a session, and has been recalled, once, if a request

@@ -13,11 +13,13 @@ import (
 //
 // A job needs no timer: readers work out whether it is late.
 //
-//	api/job.go     what readers see; api/job_report.go: what commands say
-//	job_tick.go    schedules and slots
-//	job_run.go     starting and ending runs, and OpJob
-//	job_table.go   the table, and eviction
-//	job_view.go    reading jobs; job_codec.go: encoding them
+//	api/job.go       what readers see; api/job_report.go: what commands say
+//	job_tick.go      whether a tick is due; job_slot.go: what became of each slot
+//	job_schedule.go  which schedule a job has
+//	job_refusal.go   the trace of ticks that do not run
+//	job_run.go       starting and ending runs, and OpJob
+//	job_table.go     the table, and eviction
+//	job_view.go      reading jobs; job_codec.go: encoding them
 
 // A jobRecord is a job as the state keeps it. api.Job documents the exported fields. It is
 // immutable.
@@ -30,8 +32,9 @@ type jobRecord struct {
 	Failures uint32
 	Runs     []*runRecord // see retain
 
-	owner string    // the identity that last changed it, which is charged for it
-	used  api.Index // the entry that last changed it
+	callers []jobCaller
+	owner   string    // the identity that last changed it, which is charged for it
+	used    api.Index // the entry that last changed it
 }
 
 // A runRecord is a run, and what no view reveals about it. It is immutable.
@@ -59,7 +62,9 @@ func stampAt(t api.Stamp, now api.Instant) api.Stamp {
 	return api.Stamp{Wall: t.Wall + api.WallTime(now.Sub(t.At)), At: now}
 }
 
-func (j *jobRecord) isMonitored() bool { return j.Schedule.Expression != "" || j.Expect > 0 }
+func (j *jobRecord) isMonitored() bool {
+	return j.Schedule.Expression != "" || j.Expect > 0 || j.Rejected.Verdict != 0
+}
 
 func (r *runRecord) isScheduled() bool     { return r.Slot.At != 0 }
 func (r *runRecord) runsOnSchedule() bool  { return r.isScheduled() && r.Running() }

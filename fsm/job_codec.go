@@ -26,20 +26,13 @@ func codeJob[T string | []byte](x *codec.Coder[T], j *jobRecord) {
 		}
 		codeRun(x, j.Runs[i])
 	}
-	codeCalendar(x, &j.Calendar)
-	x.Check(api.ValidName(j.Name) && j.used > 0)
-}
-
-func codeCalendar[T string | []byte](x *codec.Coder[T], c *api.Calendar) {
-	api.CodeSchedule(x, &c.Schedule)
-	codec.Signed(x, &c.FirstSlot)
-	codec.Signed(x, &c.Done)
-	for i := range codec.Length(x, &c.Results, api.SlotsKept) {
-		codec.Signed(x, &c.Results[i].At)
-		codec.Number(x, &c.Results[i].Result)
+	api.CodeCalendar(x, &j.Calendar)
+	for i := range codec.Length(x, &j.callers, JobCallersKept) {
+		codec.Fixed(x, &j.callers[i].id)
+		codec.Fixed(x, &j.callers[i].work)
+		codec.Signed(x, &j.callers[i].at)
 	}
-	api.CodeSchedule(x, &c.Rival)
-	codec.Signed(x, &c.RivalUntil)
+	x.Check(api.ValidName(j.Name) && j.used > 0)
 }
 
 func codeRun[T string | []byte](x *codec.Coder[T], r *runRecord) {
@@ -53,6 +46,7 @@ func codeRun[T string | []byte](x *codec.Coder[T], r *runRecord) {
 	codec.Number(x, &r.grant.Grant)
 	codeCredential(x, &r.proof)
 	codeSlotAndTerms(x, &r.Slot, &r.RunTerms)
+	x.Flag(&r.Forced)
 	x.Check(r.Result > 0 && r.Result <= api.RunRepeated && r.Running() == (r.grant.Grant != 0))
 }
 
@@ -82,6 +76,7 @@ func codeWaitingRun(x *codec.Coder[[]byte], w *waitingRun) {
 	codeStamp(x, &w.asked)
 	codeSlotAndTerms(x, &w.slot, &w.RunTerms)
 	x.Flag(&w.force)
+	codec.Number(x, &w.attempts)
 	x.Check(api.ValidName(w.name))
 }
 
@@ -99,6 +94,8 @@ func (s *State) loadWaitingRun(r *waitingRun) bool {
 		return false
 	}
 	w.run = &r.runRequest
-	s.countWaitingTick(w.run, 1)
+	if w.run.isScheduled() {
+		s.waitingTicks.ReplaceOrInsert(w)
+	}
 	return true
 }

@@ -13,13 +13,17 @@ type runRequest struct {
 	name string
 	api.Origin
 	api.RunTerms
-	slot  api.Slot // zero unless it is a tick
-	force bool     // see api.Tick
-	asked api.Stamp
+	slot     api.Slot // zero unless it is a tick
+	force    bool     // see api.Tick
+	attempts uint8    // see api.Tick
+	asked    api.Stamp
 }
 
 // isScheduled reports whether the request is a tick. q can be nil.
 func (q *runRequest) isScheduled() bool { return q != nil && q.slot.At != 0 }
+
+// isRoutine reports whether a tick is a scheduler's. Others change no schedule or deadline.
+func (q *runRequest) isRoutine() bool { return !q.Manual && !q.force }
 
 // requestRun returns the run that a command asks for.
 func (s *State) requestRun(c *api.Command) *runRequest {
@@ -28,12 +32,12 @@ func (s *State) requestRun(c *api.Command) *runRequest {
 		asked: api.Stamp{Wall: c.Clock, At: s.now},
 	}
 	if t := c.Job.Tick; t != nil {
-		q.slot, q.force = t.Slot, t.Force
+		q.slot, q.force, q.attempts = t.Slot, t.Force, t.Attempts
 	}
 	return q
 }
 
-// monitor gives a job a schedule or an expectation, within the identity's quota.
+// monitor gives a job a schedule, an expectation or an alarm, within the identity's quota.
 func (s *State) monitor(name string, by *identity, now api.Stamp, set func(*jobRecord)) api.Result {
 	j := s.editJob(name, by.Title())
 	if !j.isMonitored() {
@@ -50,7 +54,7 @@ func (s *State) monitor(name string, by *identity, now api.Stamp, set func(*jobR
 func (j *jobRecord) newRun(q *runRequest, now api.Instant) *runRecord {
 	r := &runRecord{Run: api.Run{
 		Origin: q.Origin, RunEnd: api.RunEnd{Result: api.RunRunning}, RunTerms: q.RunTerms, Slot: q.slot,
-		Started: stampAt(q.asked, now),
+		Forced: q.force, Started: stampAt(q.asked, now),
 	}}
 	r.HistoryOnly = q.HistoryOnly && j.Expect == 0
 	return r
@@ -132,7 +136,7 @@ func (s *State) endRun(j *jobRecord, at int, end api.RunEnd, now api.Stamp) {
 		r.Output = strings.Clone(end.Output)
 	}
 	if r.isScheduled() {
-		r.Result = j.recordSlot(r.Slot.At, r.Result)
+		r.Result = j.recordSlot(&r.Run, wasRunning)
 	}
 	if wasRunning {
 		r.Ended = now
@@ -164,7 +168,9 @@ func (s *State) changeJob(c *api.Command) api.Result {
 	case action == api.JobNotStarted:
 		r = s.failToStart(c, by)
 	case action == api.JobSchedule:
-		r = s.setSchedule(name, c, by)
+		r = s.setSchedule(c, by)
+	case action == api.JobDeclare:
+		r = s.declare(c, by)
 	case action == api.JobExpect && c.Job.Expect > 0:
 		r = s.monitor(name, by, now, func(j *jobRecord) { j.Expect = c.Job.Expect })
 	case old == nil:
@@ -174,7 +180,7 @@ func (s *State) changeJob(c *api.Command) api.Result {
 		j.Expect = 0
 		s.putJob(j)
 	case action == api.JobForget:
-		s.deleteJob(old)
+		s.forgetJob(old)
 	default:
 		r = s.reportLate(s.editJob(name, old.owner), c.Job, now)
 	}

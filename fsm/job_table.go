@@ -14,11 +14,14 @@ import (
 // that are not monitored go first, least recently used first. Then its monitored jobs are cut down
 // to their essential runs, which always fit: see quota.JobsMax.
 
-// jobOverhead and runOverhead are the memory use of a job and a run, apart from their strings.
-const jobOverhead, runOverhead = 300, 200
-
-// slotOverhead is the memory use of a slot's result.
-const slotOverhead = 16
+// These are the memory use of a job and its parts, apart from their strings.
+const (
+	jobOverhead    = 700
+	runOverhead    = 220
+	slotOverhead   = 48
+	streakOverhead = 80
+	callerOverhead = 24
+)
 
 // jobIndex is derived from the tables of jobs and of waiters.
 type jobIndex struct {
@@ -29,7 +32,7 @@ type jobIndex struct {
 	spareOf     map[string]int           // evictable bytes by owner
 	bySpare     ordered.Tree[ownerSpare]
 
-	waitingTicks map[slotKey]int // more than one only if they are forced
+	waitingTicks ordered.Tree[*waiter] // by job
 }
 
 type ownerSpare struct {
@@ -42,7 +45,7 @@ func jobLess(a, b *jobRecord) bool { return a.Name < b.Name }
 func newJobIndex() jobIndex {
 	return jobIndex{
 		jobBytesMax: JobBytesMax, running: make(map[api.GrantID]string), spareOf: make(map[string]int),
-		waitingTicks: make(map[slotKey]int),
+		waitingTicks: ordered.New(waitingTickLess),
 		evictable: ordered.New(func(a, b *jobRecord) bool {
 			if a.owner == b.owner && a.isMonitored() != b.isMonitored() {
 				return b.isMonitored()
@@ -62,9 +65,14 @@ func sizeOfRuns(runs []*runRecord) (size int) {
 	return size
 }
 
+func sizeOfSchedule(s api.Schedule) int { return len(s.Expression) + len(s.Zone) }
+
 func (j *jobRecord) size() int {
-	calendar := len(j.Schedule.Expression) + len(j.Schedule.Zone) + len(j.Rival.Expression) + len(j.Rival.Zone) +
-		slotOverhead*len(j.Results)
+	calendar := sizeOfSchedule(j.Schedule) + slotOverhead*len(j.Results) + callerOverhead*len(j.callers) +
+		len(j.TurnedAway.Host) + len(j.Rejected.Host) + len(j.Rejected.Cause) + sizeOfSchedule(j.Rejected.Given)
+	for _, streak := range j.Streaks {
+		calendar += streakOverhead + sizeOfSchedule(streak.Schedule)
+	}
 	return jobOverhead + calendar + len(j.Name) + len(j.Lock) + len(j.owner) + sizeOfRuns(j.Runs)
 }
 
@@ -199,24 +207,24 @@ func (c *checker) jobs() {
 
 func (c *checker) slots(j *jobRecord) {
 	for i, r := range j.Results {
-		if i > 0 && r.At <= j.Results[i-1].At || r.Result == api.RunOK && r.At > j.Done {
+		if i > 0 && r.At <= j.Results[i-1].At || r.Result == api.RunOK && r.At > j.Done.At {
 			c.broken("I14: slot %d of %q is out of order, or is due despite its success", r.At, j.Name)
 		}
 	}
 }
 
 func (c *checker) waitingTicks() {
-	counts := make(map[slotKey]int)
-	var keys []slotKey
+	ticks, indexed := 0, 0
 	for w := range c.s.parked.Ascend {
-		if w.run.isScheduled() {
-			key := slotKey{w.run.name, w.run.slot.At}
-			keys = append(keys, key)
-			counts[key]++
+		if !w.run.isScheduled() {
+			continue
+		}
+		ticks++
+		if found, _ := c.s.waitingTicks.Get(w); found == w {
+			indexed++
 		}
 	}
-	differs := func(key slotKey) bool { return counts[key] != c.s.waitingTicks[key] }
-	if len(counts) != len(c.s.waitingTicks) || slices.ContainsFunc(keys, differs) {
-		c.broken("I14: the waiting ticks are %v, but are indexed as %v", counts, c.s.waitingTicks)
+	if indexed != ticks || c.s.waitingTicks.Len() != ticks {
+		c.broken("I14: %d of %d waiting ticks are in an index of %d", indexed, ticks, c.s.waitingTicks.Len())
 	}
 }

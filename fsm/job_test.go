@@ -22,6 +22,17 @@ func printJob(b *strings.Builder, j *jobRecord) {
 	if j.Expect > 0 {
 		fmt.Fprintf(b, ", late after %v", time.Duration(j.Expect))
 	}
+	if j.Missed != 0 {
+		fmt.Fprintf(b, ", missed %v", time.Duration(j.Missed))
+	}
+	if _, _, found := j.Alternation(j.Ticked); found {
+		b.WriteString(", schedules alternate")
+	}
+	for _, r := range []api.Refusal{j.Rejected, j.TurnedAway} {
+		if r.Count > 0 {
+			fmt.Fprintf(b, ", %d refused as %v until %v", r.Count, r.Verdict, time.Duration(r.At))
+		}
+	}
 	if j.Failures > 0 {
 		fmt.Fprintf(b, ", %d failures in a row", j.Failures)
 	}
@@ -339,16 +350,16 @@ func randomJobCommand(t *rapid.T, s *State, seqs map[api.SessionID]api.Seq, ever
 // again.
 func TestSlotsEndInAnyOrder(t *testing.T) {
 	want := []api.SlotResult{
-		{At: 1, Result: api.RunOK}, {At: 2, Result: api.RunFailed}, {At: 3, Result: api.RunOK},
-		{At: 4, Result: api.RunFailed},
+		{Slot: api.Slot{At: 1}, Result: api.RunOK}, {Slot: api.Slot{At: 2}, Result: api.RunFailed},
+		{Slot: api.Slot{At: 3}, Result: api.RunOK}, {Slot: api.Slot{At: 4}, Result: api.RunFailed},
 	}
 	for _, order := range orders.Of(want...) {
 		var j jobRecord
 		for _, r := range order {
-			j.recordSlot(r.At, r.Result)
+			j.recordSlot(&api.Run{Slot: r.Slot, RunEnd: api.RunEnd{Result: r.Result}}, false)
 		}
-		if j.Done != 3 || !slices.Equal(j.Results, want) {
-			t.Errorf("after %v: done up to %d with %v, want up to 3 with %v", order, j.Done, j.Results, want)
+		if j.Done.At != 3 || !slices.Equal(j.Results, want) {
+			t.Errorf("after %v: done up to %d with %v, want up to 3 with %v", order, j.Done.At, j.Results, want)
 		}
 	}
 }

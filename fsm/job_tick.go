@@ -15,12 +15,10 @@ import (
 //
 // A due tick whose lock is held waits until its window ends. Only one waits for each slot, or a job
 // that cron ticks every minute would pile up thousands of processes during a day's pause.
-
-// A slotKey identifies one slot of a job.
-type slotKey struct {
-	job string
-	at  api.WallTime
-}
+//
+// A claim counts only while its client is connected. Suppose a supervisor restarts a killed job
+// before its session has expired. If the dead run still claimed the slot, the restart would succeed
+// without doing the work. So it waits for the lock instead.
 
 // admitTick is State.admit for a tick.
 func (s *State) admitTick(ss *session, r *request, c *api.Command, hash uint64) api.Result {
@@ -37,35 +35,28 @@ func (s *State) admitTick(ss *session, r *request, c *api.Command, hash uint64) 
 	return s.describeTick(r.run, s.admit(ss, ss, r, &bounded, hash))
 }
 
-// checkTick returns a nonzero refusal unless a tick is due. A valid tick registers its schedule
-// either way, so that the job becomes late even if it never runs.
+// checkTick returns a nonzero refusal unless a tick is due. A scheduler's tick registers its job
+// either way, so that the job needs attention even if it never runs.
 func (s *State) checkTick(q *runRequest, c *api.Command, by *identity) api.Result {
-	t, j := c.Job.Tick, s.job(q.name)
-	if fault := cmp.Or(tickFault(c), j.objection(c)); fault != 0 {
-		if fault == api.TickConflict && !q.Manual {
-			s.recordRival(j, t)
-		}
-		return badTick(fault, c, j)
+	t := c.Job.Tick
+	verdict := cmp.Or(tickFault(c), s.job(q.name).objection(c), s.firstVerdict(q, t))
+	if verdict.Status() == api.StatusBadTick {
+		return s.reject(c, by, verdict)
 	}
-	verdict := s.verdict(q)
-	switch {
-	case verdict != api.TickDue || t.Force:
-	//fault:job-ignores-window false
-	case t.At >= t.Slot.Deadline:
-		verdict = api.TickClosed
-	case s.waitingTicks[slotKey{q.name, t.Slot.At}] > 0:
-		verdict = api.TickClaimed
-	}
-	first := t.Slot.Next
-	if verdict == api.TickDue {
-		first = t.Slot.At
-	}
-	if j == nil || j.Schedule != t.Schedule || first < j.FirstSlot {
-		if refusal := s.monitor(q.name, by, q.asked, func(j *jobRecord) { j.adopt(c, first) }); refusal.Status != 0 {
+	if q.isRoutine() {
+		refusal := s.monitor(q.name, by, q.asked, func(j *jobRecord) { j.noteTick(c, verdict == api.TickDue) })
+		if refusal.Status != 0 {
 			return refusal
 		}
 	}
-	return api.Result{Status: verdict.Status(), Body: api.TickResult{Verdict: verdict, Slot: t.Slot}.Encode()}
+	if verdict == api.TickClosed {
+		verdict = s.job(q.name).lateVerdict(q.slot)
+	}
+	result := api.TickResult{Verdict: verdict, Slot: q.slot}
+	if verdict == api.TickPredates || verdict.Status() == api.StatusBusy {
+		s.turnAway(q, result)
+	}
+	return result.Result()
 }
 
 // tickFault returns what is wrong with a command's tick in itself, or 0.
@@ -84,80 +75,29 @@ func tickFault(c *api.Command) api.Verdict {
 
 // objection returns why the job rejects a command's tick, or 0. j can be nil.
 func (j *jobRecord) objection(c *api.Command) api.Verdict {
-	if j == nil {
-		return 0
-	}
-	t, stored := c.Job.Tick, j.Schedule.Expression
-	// If an expression could replace itself, hosts in two zones would take turns.
-	replaces := t.Replaces == stored && t.Expression != stored
-	switch {
-	//fault:job-has-two-schedules false
-	case stored != "" && !j.Schedule.SameSlots(t.Schedule) && !replaces:
-		return api.TickConflict
-	case api.IsFuture(j.Done, c.Clock): // otherwise every slot until then would silently count as done
+	if j != nil && api.IsFuture(j.Done.At, c.Clock) { // otherwise every slot until then would count as done
 		return api.TickFuture
 	}
 	return 0
 }
 
-// badTick returns the result of a rejected tick. j can be nil.
-func badTick(fault api.Verdict, c *api.Command, j *jobRecord) api.Result {
-	t := c.Job.Tick
-	details := api.TickResult{Verdict: fault, Slot: t.Slot, Given: t.Schedule, Skew: api.Duration(t.At - c.Clock)}
-	if j != nil {
-		details.Stored = j.Schedule
+// firstVerdict is verdict for a tick that has just arrived.
+func (s *State) firstVerdict(q *runRequest, t *api.Tick) api.Verdict {
+	verdict := s.verdict(q)
+	isOpen := t.At < t.Slot.Deadline
+	switch {
+	case verdict != api.TickDue || t.Force:
+	//fault:job-ignores-window false
+	case !isOpen:
+		verdict = api.TickClosed
+	case s.isAwaited(q):
+		verdict = api.TickClaimed
 	}
-	return api.Result{Status: api.StatusBadTick, Body: details.Encode()}
-}
-
-// recordRival raises the alarm about a second schedule, because cron might discard the tick's
-// error. It lasts until the rival has let its next window pass.
-func (s *State) recordRival(old *jobRecord, t *api.Tick) {
-	j := s.editJob(old.Name, old.owner)
-	j.Rival = cloneSchedule(t.Schedule)
-	j.RivalUntil = t.Slot.Next + t.Slot.Deadline - t.Slot.At
-	s.putJob(j)
-}
-
-// adopt gives the job the schedule of a command's tick, of which first is the first slot that must
-// succeed.
-func (j *jobRecord) adopt(c *api.Command, first api.WallTime) {
-	schedule := c.Job.Tick.Schedule
-	if !j.Schedule.SameSlots(schedule) {
-		j.FirstSlot = first
-		j.Rival, j.RivalUntil = api.Schedule{}, 0
+	//fault:other-work-is-skipped false
+	if isOpen && (verdict == api.TickDone || verdict == api.TickClaimed) && s.job(q.name).hasOtherWork(t) {
+		return api.TickOtherWork
 	}
-	j.FirstSlot = min(j.FirstSlot, first)
-	j.Schedule = cloneSchedule(schedule)
-	if len(c.Specs) > 0 {
-		j.Lock = strings.Clone(c.Specs[0].Name)
-	}
-}
-
-// setSchedule executes JobSchedule.
-func (s *State) setSchedule(name string, c *api.Command, by *identity) api.Result {
-	if fault := tickFault(c); fault != 0 {
-		return badTick(fault, c, nil)
-	}
-	return s.monitor(name, by, api.Stamp{Wall: c.Clock, At: s.now}, func(j *jobRecord) {
-		j.adopt(c, c.Job.Tick.Slot.Next)
-		j.Rival, j.RivalUntil = api.Schedule{}, 0
-		if api.IsFuture(j.Done, c.Clock) {
-			j.forgetFuture(c.Clock)
-		}
-	})
-}
-
-// forgetFuture deletes the results of slots that only a wrong clock can have reached.
-func (j *jobRecord) forgetFuture(clock api.WallTime) {
-	isFuture := func(r api.SlotResult) bool { return api.IsFuture(r.At, clock) }
-	j.Results = slices.DeleteFunc(slices.Clone(j.Results), isFuture)
-	j.Done = 0
-	for _, r := range j.Results {
-		if r.Result == api.RunOK {
-			j.Done = r.At
-		}
-	}
+	return verdict
 }
 
 // verdict returns whether the job's runs leave a tick anything to do.
@@ -167,13 +107,67 @@ func (s *State) verdict(q *runRequest) api.Verdict {
 		return api.TickDue
 	}
 	//fault:job-runs-twice false
-	if q.slot.At <= j.Done {
+	if j.isDone(q.slot) {
 		return api.TickDone
 	}
-	if r := j.last((*runRecord).runsOnSchedule); r != nil && r.Slot.At >= q.slot.At {
-		return api.TickClaimed
+	if r := j.last((*runRecord).runsOnSchedule); r != nil && s.isConnected(r.grant.Session) {
+		if r.Slot.At >= q.slot.At || r.Slot.Covers(q.slot) {
+			return api.TickClaimed
+		}
+		if r.Skips(q.slot) {
+			return api.TickSkipped
+		}
+	}
+	//fault:job-exceeds-attempts false
+	if q.attempts > 0 && j.attempts(q.slot) >= int(q.attempts) {
+		return api.TickExhausted
 	}
 	return api.TickDue
+}
+
+// lateVerdict tells a slot that nobody expects to run from one that has failed or was missed, after
+// its window. j can be nil.
+func (j *jobRecord) lateVerdict(slot api.Slot) api.Verdict {
+	switch {
+	case j == nil || slices.ContainsFunc(j.Results, func(r api.SlotResult) bool { return r.Matches(slot) }):
+		return api.TickClosed
+	case j.last(func(r *runRecord) bool { return r.Running() && r.Slot.Matches(slot) }) != nil:
+		return api.TickClosed // its client has disconnected
+	case j.last(func(r *runRecord) bool { return r.Skips(slot) }) != nil:
+		return api.TickSkipped
+	case slot.At < j.FirstSlot:
+		return api.TickPredates
+	}
+	return api.TickClosed
+}
+
+// isConnected reports whether a session is open, and its connection has not been reported as ended.
+func (s *State) isConnected(id api.SessionID) bool {
+	ss := s.session(id)
+	//fault:dead-run-claims-slot false
+	if ss == nil || ss.detached {
+		return false
+	}
+	return true
+}
+
+// isAwaited reports whether a connected client's tick waits to run a request's slot.
+func (s *State) isAwaited(q *runRequest) bool {
+	return slices.ContainsFunc(s.waitingTicksOf(q.name), func(w *waiter) bool {
+		return w.run.slot.Matches(q.slot) && s.isConnected(w.sender)
+	})
+}
+
+func (s *State) waitingTicksOf(job string) []*waiter {
+	first := &waiter{request: request{run: &runRequest{name: job}}}
+	all := while(s.waitingTicks, first, func(w *waiter) bool { return w.run.name == job })
+	s.steps += len(all)
+	return all
+}
+
+func waitingTickLess(a, b *waiter) bool {
+	byJob := strings.Compare(a.run.name, b.run.name)
+	return cmp.Or(byJob, cmp.Compare(a.sender, b.sender), cmp.Compare(a.seq, b.seq)) < 0
 }
 
 // mayRun returns 0 if a request whose locks are free can start its run, if any. A tick gets
@@ -192,61 +186,31 @@ func (s *State) mayRun(q *runRequest) api.Status {
 	return 0
 }
 
-// describeTick adds the slot to the result of a tick that was due. If it has waited in vain while
-// another run took care of its slot, nothing was skipped.
+// describeTick adds the slot to the result of a tick that was due, unless it has one. If the tick
+// has waited in vain while another run took care of its slot, nothing was skipped.
 func (s *State) describeTick(q *runRequest, r api.Result) api.Result {
-	if !r.Status.DescribesTick() {
+	if !r.Status.DescribesTick() || r.Body != "" {
 		return r
 	}
-	verdict := api.TickDue
+	result := api.TickResult{Verdict: api.TickDue, Slot: q.slot}
 	if r.Status != api.StatusOK {
-		verdict = s.verdict(q)
+		result.Verdict = s.verdict(q)
+		r.Status = cmp.Or(result.Verdict.Status(), r.Status)
 	}
-	r.Status = cmp.Or(verdict.Status(), r.Status)
-	r.Body = api.TickResult{Verdict: verdict, Slot: q.slot}.Encode()
+	if r.Status != api.StatusOK && r.Status != api.StatusNotDue {
+		s.turnAway(q, result)
+	}
+	r.Body = result.Encode()
 	return r
 }
 
-// countWaitingTick adds (1) or removes (-1) a waiter's claim on its slot. q can be nil.
-func (s *State) countWaitingTick(q *runRequest, sign int) {
-	if !q.isScheduled() {
-		return
+// forgetJob deletes a job, and ends its waiting ticks, which would create it again.
+func (s *State) forgetJob(j *jobRecord) {
+	s.deleteJob(j)
+	for _, w := range s.waitingTicksOf(j.Name) {
+		result := api.TickResult{Verdict: api.TickForgotten, Slot: w.run.slot}.Result()
+		s.withdraw(w, result.Status)
+		s.wakeQueues(w)
+		s.endWait(w, result)
 	}
-	key := slotKey{q.name, q.slot.At}
-	s.waitingTicks[key] += sign
-	if s.waitingTicks[key] == 0 {
-		delete(s.waitingTicks, key)
-	}
-}
-
-// recordSlot records how a slot's run has ended, and returns the run's result. Only the first
-// success counts. There can be another if a run was forced, or was repeated before its report
-// arrived.
-func (j *jobRecord) recordSlot(slot api.WallTime, result api.RunResult) api.RunResult {
-	at, found := slices.BinarySearchFunc(j.Results, slot, func(r api.SlotResult, slot api.WallTime) int {
-		return cmp.Compare(r.At, slot)
-	})
-	forgotten := !found && at == 0 && len(j.Results) == api.SlotsKept && slot <= j.Done
-	//fault:slot-succeeds-twice false
-	if forgotten || found && j.Results[at].Result == api.RunOK {
-		if result == api.RunOK {
-			return api.RunRepeated
-		}
-		return result
-	}
-	results := slices.Clone(j.Results)
-	if !found {
-		results = slices.Insert(results, at, api.SlotResult{At: slot})
-	}
-	results[at].Result = result
-	j.Results = results[max(0, len(results)-api.SlotsKept):]
-	if result == api.RunOK {
-		j.Done = max(j.Done, slot)
-	}
-	return result
-}
-
-// cloneSchedule copies the strings, which might alias an entry.
-func cloneSchedule(s api.Schedule) api.Schedule {
-	return api.Schedule{Expression: strings.Clone(s.Expression), Zone: strings.Clone(s.Zone), Within: s.Within}
 }

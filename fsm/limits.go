@@ -72,6 +72,8 @@ const (
 	JobRunsKept = 20
 	// JobOutputsKept is how many of a job's latest failures keep their output.
 	JobOutputsKept = 3
+	// JobCallersKept is how many callers' work a job compares in one slot.
+	JobCallersKept = 16
 	// JobRunningMax bounds the recorded runs of one job at a time, since every change copies their
 	// list. More can run, but only a scheduled one is recorded.
 	JobRunningMax = 64

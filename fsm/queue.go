@@ -147,7 +147,9 @@ func (s *State) enqueue(w *waiter) (position uint32) {
 		position = max(position, l.waiting)
 	}
 	s.indexGuest(w)
-	s.countWaitingTick(w.run, 1)
+	if w.run.isScheduled() {
+		s.waitingTicks.ReplaceOrInsert(w)
+	}
 	if w.awaitsRecall {
 		s.indexTry(w)
 	}
@@ -212,7 +214,9 @@ func (s *State) dequeue(w *waiter) {
 		s.audited.Delete(w)
 	}
 	s.unindexGuest(w)
-	s.countWaitingTick(w.run, -1)
+	if w.run.isScheduled() {
+		s.waitingTicks.Delete(w)
+	}
 	s.timers.remove(w.timer)
 	s.quotas.Add(w.identity, quota.Waiters, -len(w.specs))
 	if ss := s.session(w.sender); ss != nil {

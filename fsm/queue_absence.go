@@ -61,7 +61,7 @@ func (c *content) isSkipped(l *lock, w *waiter) bool {
 func (s *State) disconnect(c *api.Command) api.Result {
 	if ss := s.session(c.For); ss != nil && ss.attachment == c.Proof {
 		ss = s.own(ss)
-		ss.attachment = 0
+		ss.attachment, ss.detached = 0, true
 		if ss.waiting > 0 && ss.waiting <= disconnectedWaitsMax {
 			ss.lastInterrupted = s.lastWaiter
 			s.addDisconnection(&disconnection{session: ss.id, absentAt: s.now.Add(DisconnectGrace)})
@@ -153,7 +153,9 @@ func (s *State) NeedsAttach(id api.SessionID) bool {
 
 // attachedSessions visits the sessions that have a codeAttachment record.
 func (v *View) attachedSessions(visit func(*session) bool) {
-	v.sessions.Ascend(func(ss *session) bool { return ss.attachment == 0 && ss.lastInterrupted == 0 || visit(ss) })
+	v.sessions.Ascend(func(ss *session) bool {
+		return ss.attachment == 0 && ss.lastInterrupted == 0 && !ss.detached || visit(ss)
+	})
 }
 
 // codeAttachment codes what a session's record omits, since few need it.
@@ -161,6 +163,7 @@ func codeAttachment(x *codec.Coder[[]byte], ss *session) {
 	codec.Number(x, &ss.id)
 	codec.Fixed(x, &ss.attachment)
 	codec.Number(x, &ss.lastInterrupted)
+	x.Flag(&ss.detached)
 }
 
 func (s *State) loadAttachment(record *session) bool {
@@ -168,7 +171,7 @@ func (s *State) loadAttachment(record *session) bool {
 	if ss == nil || ss.id == api.ReservedSession {
 		return false
 	}
-	ss.attachment, ss.lastInterrupted = record.attachment, record.lastInterrupted
+	ss.attachment, ss.lastInterrupted, ss.detached = record.attachment, record.lastInterrupted, record.detached
 	return true
 }
 

@@ -92,7 +92,7 @@ func (s *State) inheritJobs(jobs []*jobRecord) {
 					j.Failures++
 				}
 				if r.isScheduled() {
-					j.recordSlot(r.Slot.At, r.Result)
+					j.recordSlot(&r.Run, true)
 				}
 			}
 			r.Started.At = s.now

@@ -23,6 +23,7 @@ type session struct {
 	timerAt  api.Instant // when its timer fires, which can be before the deadline
 	timer    *timer      // derived
 	fenced   bool        // see State.fence
+	detached bool        // its last attach's connection has ended
 
 	attachment      uint64       // Nonce.Lo of the last attach, until its connection ends; see queue_absence.go
 	lastInterrupted api.WaiterID // its waits up to this turn were in progress when a connection ended
@@ -166,7 +167,7 @@ func (s *State) renew(c *api.Command) api.Result {
 	s.reconnect(ss.id)
 	ss = s.own(ss)
 	if c.Op == api.OpAttach {
-		ss.attachment = c.Nonce.Lo
+		ss.attachment, ss.detached = c.Nonce.Lo, false
 	}
 	ss.mark = max(ss.mark, min(c.Mark, ss.lastSeq+1))
 	s.acknowledgeEvents(ss, c.Seen)

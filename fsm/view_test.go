@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -199,7 +200,8 @@ func TestCommandHashCoversContent(t *testing.T) {
 	covered, before := 0, c.Hash()
 	changeEachField("", reflect.ValueOf(&c).Elem(), func(field string) {
 		now := c.Hash()
-		if strings.HasPrefix(field, ".Job.Tick.Slot") || field == ".Job.Tick.Invalid" {
+		ofNode := []string{".Job.Tick.Invalid", ".Job.Tick.Cause", ".Job.Tick.Schedule.Rules"}
+		if strings.HasPrefix(field, ".Job.Tick.Slot") || slices.Contains(ofNode, field) {
 			field = ".Clock" // like that, each node sets it for its own copy
 		}
 		switch field, _, _ := strings.Cut(field[1:], "."); field {

@@ -68,7 +68,7 @@ func startOf(s job.Spec, lock string) *api.JobReport {
 func tickOf(s job.Spec) *api.Tick {
 	t := api.Tick{
 		Schedule: api.Schedule{Expression: s.Schedule, Zone: s.Zone, Within: api.Duration(s.Within)},
-		Replaces: s.Replaces, Force: s.Force,
+		Force:    s.Force,
 	}
 	if t == (api.Tick{}) {
 		return nil

@@ -89,6 +89,7 @@ func TestJobErrors(t *testing.T) {
 		_, err = a.Mutex("x").WithJob(spec).TryAcquire(ctx)
 		require.ErrorIs(t, err, lockapi.ErrInvalid)
 	}
+	require.NoError(t, a.ForgetJob(ctx, "x")) // the node's rejections have registered it
 	require.ErrorIs(t, a.ScheduleJob(ctx, job.Spec{Name: "x"}), lockapi.ErrInvalid)
 	require.ErrorIs(t, a.ExpectJob(ctx, "x", 401*24*time.Hour), lockapi.ErrInvalid)
 	require.ErrorIs(t, a.ExpectJob(ctx, "x", 0), lockapi.ErrNotHeld)

@@ -2,4 +2,4 @@
 
 package api
 
-const formatHash = 0x01f639
+const formatHash = 0x43a519

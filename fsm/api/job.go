@@ -17,23 +17,6 @@ type Job struct {
 	Runs []*Run
 }
 
-// A Calendar is a job's schedule, and what became of its slots. It is zero without a schedule.
-type Calendar struct {
-	Schedule  Schedule
-	FirstSlot WallTime     // earlier slots precede the schedule's registration, and cannot be missed
-	Done      WallTime     // the latest slot that has succeeded
-	Results   []SlotResult // of the latest SlotsKept slots in which a run has ended, in order
-	// Rival is the other schedule of a rejected tick. It needs attention until RivalUntil.
-	Rival      Schedule
-	RivalUntil WallTime
-}
-
-// A SlotResult is a slot's success, or otherwise the result of its last run.
-type SlotResult struct {
-	At     WallTime
-	Result RunResult
-}
-
 // A Run is one execution of a job. It is immutable.
 type Run struct {
 	Token Token // of its first lock; 0 if it never had one
@@ -41,6 +24,7 @@ type Run struct {
 	RunEnd
 	RunTerms
 	Slot    Slot // zero unless a tick started it
+	Forced  bool // see Tick.Force
 	Started Stamp
 	Ended   Stamp // zero while it is running
 }
@@ -144,6 +128,15 @@ func (r *Run) Running() bool { return r.Result == RunRunning }
 // Failed reports whether the run has failed or was lost.
 func (r *Run) Failed() bool { return r.Result.IsFailure() }
 
+// Skips reports whether a later slot began during the run, and within its time limit. That limit
+// says that such a run is expected, so the slot is not missed.
+func (r *Run) Skips(s Slot) bool {
+	if r.Slot.At == 0 || r.Forced || s.At <= r.Slot.At || r.Slot.Covers(s) {
+		return false
+	}
+	return r.MaxRun > 0 && Duration(s.At-r.Started.Wall) < r.MaxRun && (r.Running() || s.At < r.Ended.Wall)
+}
+
 // Last returns the latest run that matches, or nil.
 func (j *Job) Last(matches func(*Run) bool) *Run {
 	for _, r := range slices.Backward(j.Runs) {
@@ -163,4 +156,6 @@ type JobView struct {
 	// Slots are the latest SlotsKept slots from FirstSlot on that have begun, and then the next
 	// one. The node adds them. There are none if it cannot evaluate the schedule.
 	Slots []Slot
+	// ZoneProblem says how the node's zone database disagrees with Offset, or is "".
+	ZoneProblem string
 }

@@ -10,7 +10,7 @@ type JobReport struct {
 	// For OpAcquire and JobNotStarted.
 	Origin
 	RunTerms
-	// Tick, if not nil, starts the run only if its slot is due. JobSchedule needs it too.
+	// Tick, if not nil, starts the run only if its slot is due. JobSchedule and JobDeclare need one.
 	Tick *Tick
 
 	End    RunEnd   // OpRelease, OpClose, JobEnded and JobNotStarted
@@ -35,9 +35,12 @@ const (
 	// JobNotStarted records a run that failed before it requested its lock. The status is
 	// StatusNotDue if another host has taken care of it.
 	JobNotStarted
-	// JobSchedule sets or replaces the schedule, and creates the job if necessary. It also clears a
-	// rival schedule, and successes in the future.
+	// JobSchedule sets or replaces the schedule, and creates the job if necessary. It is an
+	// operator's word, so it also clears the alarms about ticks, and successes in the future.
 	JobSchedule
+	// JobDeclare is a program's announcement, at its start, of the schedule with which it will tick.
+	// It sets the schedule, and creates the job if necessary, even if the schedule is rejected.
+	JobDeclare
 	jobActionEnd
 )
 
@@ -48,13 +51,14 @@ func (c *Command) validateJob() flaw {
 		return flaw{Status: StatusInvalid}
 	}
 	ends := c.Op == OpRelease || c.Op == OpClose || j.Action == JobEnded || j.Action == JobNotStarted
+	schedules := j.Action == JobSchedule || j.Action == JobDeclare
 	switch {
 	case c.Op != OpAcquire && c.Op != OpRelease && c.Op != OpClose && c.Op != OpJob,
 		c.Behalf != BehalfSelf, c.Converts != 0, c.MinHold < 0,
 		(c.Op == OpJob) != (j.Action != 0), j.Action >= jobActionEnd,
 		ends != (j.End.Result != 0), ends && !j.End.Result.Reportable(), j.End.Took < 0,
-		j.Tick == nil && j.Action == JobSchedule, j.Tick != nil && j.HistoryOnly,
-		j.Tick != nil && c.Op != OpAcquire && j.Action != JobNotStarted && j.Action != JobSchedule,
+		j.Tick == nil && schedules, j.Tick != nil && j.HistoryOnly,
+		j.Tick != nil && c.Op != OpAcquire && j.Action != JobNotStarted && !schedules,
 		j.Action == JobNotStarted && j.End.Result != RunNotStarted:
 		return flaw{Status: StatusInvalid}
 	case !ValidText(j.Name, NameSizeMax), j.Name == "" && c.Op != OpRelease:

@@ -1,59 +1,56 @@
 package api
 
-import (
-	"strconv"
-
-	"github.com/lockd-io/lockd/fsm/internal/codec"
-)
-
-// A Schedule says when a job runs. The state machine only compares it: nodes evaluate it.
-type Schedule struct {
-	Expression string   // cron's; "" if there is no schedule
-	Zone       string   // an IANA time zone
-	Within     Duration // the length of a slot's window; 0 means the default
-}
-
-// SameSlots reports whether two schedules differ at most in their windows.
-func (s Schedule) SameSlots(o Schedule) bool { return s.Expression == o.Expression && s.Zone == o.Zone }
-
-// String returns the quoted expression and the zone.
-func (s Schedule) String() string { return strconv.Quote(s.Expression) + " in " + s.Zone }
-
-// A Slot is one scheduled time of a job.
-type Slot struct {
-	At       WallTime
-	Deadline WallTime // the end of the window in which a run can start; at most Next
-	Next     WallTime // the following slot
-}
+import "github.com/lockd-io/lockd/fsm/internal/codec"
 
 // A Tick is a scheduler's request to run a job's current slot.
 type Tick struct {
 	Schedule
 	At       WallTime // by the caller's clock
-	Replaces string   // another expression, which Schedule replaces if the job has it
+	Offset   Offset   // Zone's at At. If it is known, it wins over the node's zone database.
 	Force    bool     // run even if the slot has succeeded, or its window has ended
+	Attempts uint8    // how often the slot's work may be started; 0 means no limit
+	// Work is a hash of what the tick would run, and Caller one of who asks, such as the host. One
+	// caller's ticks for a slot must have the same Work. If that is 0, it is not checked.
+	Caller, Work uint64
 
-	// The node that receives the command sets Slot, or Invalid if it cannot evaluate the schedule.
-	// Nodes can disagree, as during an update of their zones, so neither is part of Command.Hash.
+	// The node that receives the command sets Slot, or Invalid and Cause if it cannot evaluate the
+	// schedule. Nodes can disagree, as during an update of their zones, so none is part of
+	// Command.Hash.
 	Slot    Slot
 	Invalid Verdict
+	Cause   string
+}
+
+// HashText returns a Tick.Caller or a Tick.Work for a description, or 0 for "".
+func HashText(text string) uint64 {
+	if text == "" {
+		return 0
+	}
+	return codec.MixString(0, text) | 1
 }
 
 // A Verdict says whether a tick can run its job. Its values are part of the wire and log formats.
 type Verdict uint8
 
-// The verdicts up to TickClosed are ordinary. The others come with StatusBadTick.
+// The verdicts are grouped by their Status.
 const (
-	_                 Verdict = iota
-	TickDue                   // it runs, if it gets its locks
-	TickDone                  // its slot, or a later one, has succeeded
-	TickClaimed               // another tick runs its slot, or waits to
-	TickClosed                // its slot's window has ended
-	TickConflict              // the job has another schedule
-	TickSkewed                // its time is more than TickSkewMax from the node's
-	TickFuture                // the job's last successful slot is in the node's future
-	TickBadExpression         // the node cannot evaluate the expression
-	TickBadZone               // the node does not know the zone
+	_       Verdict = iota
+	TickDue         // it runs, if it gets its locks
+
+	TickDone     // its slot, or a later one, has succeeded
+	TickClaimed  // a connected client runs its slot, or waits to
+	TickSkipped  // its slot began during an earlier run, within that run's time limit
+	TickPredates // its window has ended, but the slot is older than the job's schedule
+
+	TickClosed    // its window has ended without a success
+	TickExhausted // its slot has used up Tick.Attempts
+	TickForgotten // the job was deleted while the tick waited
+
+	TickOtherWork     // its caller has ticked this slot with other Tick.Work
+	TickSkewed        // its time is more than TickSkewMax from the node's
+	TickFuture        // the job's last successful slot is in the node's future
+	TickBadExpression // the node cannot evaluate the expression
+	TickBadZone       // neither the node nor the client knows the zone
 	verdictEnd
 )
 
@@ -63,18 +60,22 @@ func (v Verdict) String() string {
 		return "unknown"
 	}
 	return [...]string{
-		TickDue: "due", TickDone: "done", TickClaimed: "claimed", TickClosed: "closed", TickConflict: "conflict",
+		TickDue: "due", TickDone: "done", TickClaimed: "claimed", TickSkipped: "skipped", TickPredates: "predates",
+		TickClosed: "closed", TickExhausted: "exhausted", TickForgotten: "forgotten", TickOtherWork: "other_work",
 		TickSkewed: "skewed", TickFuture: "future", TickBadExpression: "bad_expression", TickBadZone: "bad_zone",
 	}[v]
 }
 
-// Status returns the status of a tick that is refused with this verdict, or 0 for TickDue.
+// Status returns the status of a tick that is refused with this verdict, or 0 for TickDue. Only
+// StatusNotDue means that no work is left undone.
 func (v Verdict) Status() Status {
 	switch {
 	case v == TickDue:
 		return 0
-	case v <= TickClosed:
+	case v <= TickPredates:
 		return StatusNotDue
+	case v <= TickForgotten:
+		return StatusBusy
 	}
 	return StatusBadTick
 }
@@ -88,8 +89,9 @@ type TickResult struct {
 	Verdict Verdict
 	Slot    Slot
 	// With StatusBadTick:
-	Given, Stored Schedule // the tick's and the job's
-	Skew          Duration // by how much the tick was ahead of the node
+	Given Schedule // the tick's
+	Skew  Duration // by how much the tick was ahead of the node
+	Cause string   // Tick.Cause
 }
 
 // DescribesTick reports whether a tick's result with this status has a TickResult.
@@ -100,9 +102,12 @@ func (s Status) DescribesTick() bool {
 // Encode returns the Result.Body for t.
 func (t TickResult) Encode() string {
 	var x codec.Coder[string]
-	t.code(&x)
+	codeTickResult(&x, &t)
 	return string(x.Out)
 }
+
+// Result returns the result of a tick that is refused with t.
+func (t TickResult) Result() Result { return Result{Status: t.Verdict.Status(), Body: t.Encode()} }
 
 // Tick decodes the result of an acquire or an OpJob, and reports false if it is not a tick's.
 func (r *Result) Tick() (TickResult, bool) {
@@ -111,49 +116,41 @@ func (r *Result) Tick() (TickResult, bool) {
 	}
 	var t TickResult
 	x := codec.Coder[string]{In: r.Body, Reads: true}
-	t.code(&x)
+	codeTickResult(&x, &t)
 	return t, !x.Bad
 }
 
-func (t *TickResult) code(x *codec.Coder[string]) {
+func codeTickResult[T string | []byte](x *codec.Coder[T], t *TickResult) {
 	codec.Number(x, &t.Verdict)
 	CodeSlot(x, &t.Slot)
 	CodeSchedule(x, &t.Given)
-	CodeSchedule(x, &t.Stored)
 	codec.Signed(x, &t.Skew)
-}
-
-// CodeSchedule encodes or decodes a schedule.
-func CodeSchedule[T string | []byte](x *codec.Coder[T], s *Schedule) {
-	x.Text(&s.Expression, ExpressionSizeMax)
-	x.Text(&s.Zone, ZoneSizeMax)
-	codec.Number(x, &s.Within)
-}
-
-// CodeSlot encodes or decodes a slot. Its size is fixed, so setting it does not enlarge a command.
-func CodeSlot[T string | []byte](x *codec.Coder[T], s *Slot) {
-	codec.Fixed(x, &s.At)
-	codec.Fixed(x, &s.Deadline)
-	codec.Fixed(x, &s.Next)
+	x.Text(&t.Cause, CauseSizeMax)
 }
 
 // codeRequest codes what the client has sent.
 func (t *Tick) codeRequest(x *codec.Coder[string]) {
-	CodeSchedule(x, &t.Schedule)
+	codeGivenSchedule(x, &t.Schedule)
 	codec.Fixed(x, &t.At)
-	x.Text(&t.Replaces, ExpressionSizeMax)
+	codeOffset(x, &t.Offset)
 	x.Flag(&t.Force)
+	codec.Number(x, &t.Attempts)
+	codec.Fixed(x, &t.Caller)
+	codec.Fixed(x, &t.Work)
 }
 
 func (t *Tick) code(x *codec.Coder[string]) {
 	t.codeRequest(x)
+	codec.Fixed(x, &t.Rules)
 	CodeSlot(x, &t.Slot)
 	codec.Number(x, &t.Invalid)
+	x.Text(&t.Cause, CauseSizeMax)
 }
 
 // Valid reports whether the tick is within LimitSchedule.
 func (t *Tick) Valid() bool {
-	return t.Expression != "" && t.Zone != "" && t.At >= 0 && t.Within >= 0 && t.Within <= JobIntervalMax &&
-		ValidText(t.Expression, ExpressionSizeMax) && ValidText(t.Replaces, ExpressionSizeMax) &&
-		ValidText(t.Zone, ZoneSizeMax)
+	offset := Duration(t.Offset.Seconds) * Second
+	return t.Expression != "" && t.At >= 0 && t.Within >= 0 && t.Within <= JobIntervalMax && t.Days <= DaysCron &&
+		offset > -24*Hour && offset < 24*Hour &&
+		ValidText(t.Expression, ExpressionSizeMax) && ValidText(t.Zone, ZoneSizeMax) && len(t.Cause) <= CauseSizeMax
 }

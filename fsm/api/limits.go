@@ -91,6 +91,8 @@ const (
 	// TickSkewMax is how far a tick's time can be from its node's. A host whose clock is further
 	// ahead would run every slot that much early.
 	TickSkewMax = 120 * Second
+	// RolloutMax is how long a deployment's old and new schedules may both tick without an alarm.
+	RolloutMax = 600 * Second
 )
 
 const (
@@ -99,6 +101,10 @@ const (
 	ZoneSizeMax       = 64
 	// SlotsKept is how many of a job's latest slots readers see.
 	SlotsKept = 20
+	// StreaksKept is how many of a job's latest schedules are compared.
+	StreaksKept = 3
+	// CauseSizeMax bounds a node's explanation of an invalid schedule.
+	CauseSizeMax = 256
 )
 
 // IDs of limits and malformed fields. Their values are part of the wire format.
@@ -164,7 +170,7 @@ var limitNames = [limitEnd]string{
 	LimitStoredAll:      "values of all locks, with their names: 64 MiB",
 	LimitJobs:           "jobs with a schedule or an expectation: 2048",
 	LimitJobInterval:    "expectation, time limit and grace period of a job: 0..400d",
-	LimitSchedule:       "schedule: 1..128 bytes; its time zone: 1..64 bytes; its window: 0..400d",
+	LimitSchedule:       "schedule: 1..128 bytes; its time zone: 64 bytes, within a day of UTC; its window: 0..400d",
 	LimitRun:            "host and user of a run: 128 bytes of UTF-8; its reason: 256; its output: 4096 bytes",
 }
 

@@ -37,6 +37,7 @@ type Schedule struct {
 	zone     *time.Location
 	periodic bool          // it keeps its pace when the clocks change, instead of its times of day
 	within   time.Duration // 0 means the default
+	series   uint64
 }
 
 // A pattern is a set of clock readings, as times in UTC. Its methods return the nearest one after
@@ -61,7 +62,7 @@ func Parse(given api.Schedule) (*Schedule, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Schedule{zone: zone, within: time.Duration(given.Within)}
+	s := &Schedule{zone: zone, within: time.Duration(given.Within), series: given.Series()}
 	expression := canonical(given.Expression)
 	if text, found := strings.CutPrefix(expression, "@every "); found {
 		return s, s.parseInterval(text)

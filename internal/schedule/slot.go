@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -39,7 +40,7 @@ func (s *Schedule) SlotOf(tick time.Time) (api.Slot, error) {
 func (s *Schedule) slot(at, next time.Time) api.Slot {
 	gap := next.Sub(at)
 	window := cmp.Or(s.within, min(max(gap/2, windowMin), windowMax))
-	return api.Slot{At: wall(at), Deadline: wall(at.Add(min(window, gap))), Next: wall(next)}
+	return api.Slot{At: wall(at), Deadline: wall(at.Add(min(window, gap))), Next: wall(next), Series: s.series}
 }
 
 func wall(t time.Time) api.WallTime { return api.WallTime(t.UnixNano()) }
@@ -55,36 +56,37 @@ func Resolve(c *api.Command) {
 	}
 	report, t := *c.Job, *c.Job.Tick // the sender still uses its own
 	c.Job, report.Tick = &report, &t
-	t.Expression, t.Replaces = canonical(t.Expression), canonical(t.Replaces)
+	t.Expression, t.Days = canonical(t.Expression), 0
 	t.Zone = canonicalZone(t.Zone)
-	t.Slot, t.Invalid = api.Slot{}, 0
+	t.Slot, t.Invalid, t.Cause, t.Rules = api.Slot{}, 0, "", 0
 	s, err := Parse(t.Schedule)
 	if err == nil {
 		t.Slot, err = s.SlotOf(time.Unix(0, int64(t.At)))
 	}
 	switch {
 	case errors.Is(err, ErrZone):
-		t.Invalid = api.TickBadZone
+		t.Invalid, t.Cause = api.TickBadZone, err.Error()
 	case err != nil:
-		t.Invalid = api.TickBadExpression
+		t.Invalid, t.Cause = api.TickBadExpression, err.Error()
 	}
+	t.Cause = strings.ToValidUTF8(t.Cause[:min(len(t.Cause), api.CauseSizeMax)], "")
 }
 
-// Slots returns api.JobView.Slots for a job with a schedule.
-func Slots(j *api.Job, clock api.WallTime) []api.Slot {
+// Slots returns api.JobView.Slots and ZoneProblem for a job with a schedule.
+func Slots(j *api.Job, clock api.WallTime) (slots []api.Slot, zoneProblem string) {
 	s, err := Parse(j.Schedule)
 	if err != nil {
-		return nil
+		return nil, ""
 	}
 	at := s.next(time.Unix(0, int64(clock)).Truncate(time.Second))
 	if at.IsZero() {
-		return nil
+		return nil, ""
 	}
 	next := s.next(at)
 	if next.IsZero() {
-		return nil
+		return nil, ""
 	}
-	slots := []api.Slot{s.slot(at, next)}
+	slots = []api.Slot{s.slot(at, next)}
 	for len(slots) <= api.SlotsKept && wall(at) > j.FirstSlot {
 		at, next = s.latest(at.Add(-time.Second)), at
 		if at.IsZero() || wall(at) < j.FirstSlot {
@@ -93,5 +95,5 @@ func Slots(j *api.Job, clock api.WallTime) []api.Slot {
 		slots = append(slots, s.slot(at, next))
 	}
 	slices.Reverse(slots)
-	return slots
+	return slots, ""
 }

@@ -31,11 +31,7 @@ func jobMessage(j *api.JobView, withOutput bool) *lockdv1.Job {
 	m := &lockdv1.Job{
 		Name: j.Name, Lock: j.Lock, ExpectNanos: int64(j.Expect), Since: stampMessage(j.Since),
 		Failures: j.Failures, LockNow: LockMessage(&j.LockNow),
-		Schedule: scheduleMessage(j.Schedule), FirstSlotUnixNanos: int64(j.FirstSlot), DoneUnixNanos: int64(j.Done),
-		Rival: scheduleMessage(j.Rival), RivalUntilUnixNanos: int64(j.RivalUntil),
-	}
-	for _, r := range j.Results {
-		m.Results = append(m.Results, &lockdv1.SlotResult{AtUnixNanos: int64(r.At), Result: lockdv1.RunResult(r.Result)})
+		Calendar: j.Encode(), ZoneProblem: j.ZoneProblem,
 	}
 	for _, slot := range j.Slots {
 		m.Slots = append(m.Slots, slotMessage(slot))
@@ -45,7 +41,7 @@ func jobMessage(j *api.JobView, withOutput bool) *lockdv1.Job {
 			Token: uint64(r.Token), Host: r.Host, User: r.User, Why: r.Why, Manual: r.Manual,
 			Result: lockdv1.RunResult(r.Result), Code: uint32(r.Code), TookNanos: int64(r.Took), Slot: slotMessage(r.Slot),
 			MaxRunNanos: int64(r.MaxRun), Started: stampMessage(r.Started), Ended: stampMessage(r.Ended),
-			GraceNanos: int64(r.Grace), HistoryOnly: r.HistoryOnly,
+			GraceNanos: int64(r.Grace), HistoryOnly: r.HistoryOnly, Forced: r.Forced,
 		}
 		if withOutput {
 			run.Output = []byte(r.Output)
@@ -57,7 +53,7 @@ func jobMessage(j *api.JobView, withOutput bool) *lockdv1.Job {
 
 func jobOf(m *lockdv1.Job) api.JobView {
 	j := &api.Job{
-		Name: m.GetName(), Lock: m.GetLock(), Calendar: calendarOf(m),
+		Name: m.GetName(), Lock: m.GetLock(), Calendar: api.DecodeCalendar(m.GetCalendar()),
 		Expect: api.Duration(m.GetExpectNanos()), Since: stampOf(m.GetSince()), Failures: m.GetFailures(),
 	}
 	for _, r := range m.GetRuns() {
@@ -71,48 +67,30 @@ func jobOf(m *lockdv1.Job) api.JobView {
 			RunTerms: api.RunTerms{
 				MaxRun: api.Duration(r.GetMaxRunNanos()), Grace: api.Duration(r.GetGraceNanos()), HistoryOnly: r.GetHistoryOnly(),
 			},
-			Slot: slotOf(r.GetSlot()), Started: stampOf(r.GetStarted()), Ended: stampOf(r.GetEnded()),
+			Slot: slotOf(r.GetSlot()), Forced: r.GetForced(), Started: stampOf(r.GetStarted()), Ended: stampOf(r.GetEnded()),
 		})
 	}
-	view := api.JobView{Job: j, LockNow: LockOf(m.GetLockNow())}
+	view := api.JobView{Job: j, LockNow: LockOf(m.GetLockNow()), ZoneProblem: m.GetZoneProblem()}
 	for _, slot := range m.GetSlots() {
 		view.Slots = append(view.Slots, slotOf(slot))
 	}
 	return view
 }
 
-func calendarOf(m *lockdv1.Job) api.Calendar {
-	c := api.Calendar{
-		Schedule: scheduleOf(m.GetSchedule()), FirstSlot: api.WallTime(m.GetFirstSlotUnixNanos()),
-		Done: api.WallTime(m.GetDoneUnixNanos()), Rival: scheduleOf(m.GetRival()),
-		RivalUntil: api.WallTime(m.GetRivalUntilUnixNanos()),
-	}
-	for _, r := range m.GetResults() {
-		result := api.SlotResult{At: api.WallTime(r.GetAtUnixNanos()), Result: api.RunResult(r.GetResult())}
-		c.Results = append(c.Results, result)
-	}
-	return c
-}
-
-func scheduleMessage(s api.Schedule) *lockdv1.Schedule {
-	return &lockdv1.Schedule{Expression: s.Expression, Zone: s.Zone, WithinNanos: int64(s.Within)}
-}
-
-func scheduleOf(m *lockdv1.Schedule) api.Schedule {
-	return api.Schedule{Expression: m.GetExpression(), Zone: m.GetZone(), Within: api.Duration(m.GetWithinNanos())}
-}
-
 func slotMessage(s api.Slot) *lockdv1.Slot {
 	if s.At == 0 {
 		return nil
 	}
-	return &lockdv1.Slot{AtUnixNanos: int64(s.At), DeadlineUnixNanos: int64(s.Deadline), NextUnixNanos: int64(s.Next)}
+	return &lockdv1.Slot{
+		AtUnixNanos: int64(s.At), DeadlineUnixNanos: int64(s.Deadline), NextUnixNanos: int64(s.Next),
+		Series: s.Series, Optional: s.Optional,
+	}
 }
 
 func slotOf(m *lockdv1.Slot) api.Slot {
 	return api.Slot{
 		At: api.WallTime(m.GetAtUnixNanos()), Deadline: api.WallTime(m.GetDeadlineUnixNanos()),
-		Next: api.WallTime(m.GetNextUnixNanos()),
+		Next: api.WallTime(m.GetNextUnixNanos()), Series: m.GetSeries(), Optional: m.GetOptional(),
 	}
 }
 

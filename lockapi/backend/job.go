@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -8,8 +9,7 @@ import (
 )
 
 // A TickError says why a tick did not start its job. It matches ErrNotDue if there was nothing to
-// do, ErrNotAcquired if the slot was due but could not start, ErrConflict if the job has another
-// schedule, and otherwise ErrInvalid.
+// do, ErrNotAcquired if the slot has not succeeded but could not start, and otherwise ErrInvalid.
 type TickError struct {
 	Verdict api.Verdict
 	// Slot is the tick's slot, Deadline the end of its window, and Next the following slot. They
@@ -42,11 +42,18 @@ func (e *TickError) Error() string {
 	case api.TickClaimed:
 		return "not due: another tick has claimed " + slot
 	case api.TickClosed:
-		return "not due: " + slot + " could start only until " + e.Deadline.Format(time.RFC3339)
-	case api.TickConflict:
-		return fmt.Sprintf("two schedules: the job has %v, and this tick has %v; give each job its own name, "+
-			"or change the schedule with lockd jobs schedule, or by passing the old one as --replaces (in code: replaces)",
-			t.Stored, t.Given)
+		return "not acquired: " + slot + " has not succeeded, and could start only until " + e.Deadline.Format(time.RFC3339)
+	case api.TickSkipped:
+		return "not due: " + slot + " began during an earlier run, within its time limit"
+	case api.TickPredates:
+		return "not due: " + slot + " is older than the job's schedule"
+	case api.TickExhausted:
+		return "not acquired: " + slot + " has not succeeded, and has no attempts left"
+	case api.TickForgotten:
+		return "not acquired: the job was forgotten while this tick waited for " + slot
+	case api.TickOtherWork:
+		return "different work under one name: another command, or a call with other arguments, has ticked for " + slot +
+			"; give each its own job name (lockd run --job)"
 	case api.TickSkewed:
 		return fmt.Sprintf("clock skew: the tick's time is %v from the node's, and the limit is %v; synchronize the clocks",
 			time.Duration(t.Skew).Abs().Round(time.Second), time.Duration(api.TickSkewMax))
@@ -54,21 +61,17 @@ func (e *TickError) Error() string {
 		return "clock skew: the job's last successful slot is in the node's future; " +
 			"synchronize the clocks, and then run lockd jobs schedule if this persists"
 	case api.TickBadZone:
-		return fmt.Sprintf("unknown time zone %q: use an IANA name, such as Europe/Berlin; "+
-			"an embedded node needs the host's zone database, or an import of time/tzdata", t.Given.Zone)
+		return cmp.Or(t.Cause, fmt.Sprintf("unknown time zone %q", t.Given.Zone))
 	default:
-		return fmt.Sprintf("invalid schedule %q: use a cron expression that matches at least once a year, "+
-			"such as \"0 3 * * *\", or @every with a divisor of a day", t.Given.Expression)
+		return fmt.Sprintf("invalid schedule %q: %s", t.Given.Expression, cmp.Or(t.Cause, "the node cannot evaluate it"))
 	}
 }
 
 // Is matches the error that the type's comment names.
 func (e *TickError) Is(target error) bool {
 	switch {
-	case e.Verdict == api.TickDue:
+	case e.Verdict == api.TickDue, e.Verdict.Status() == api.StatusBusy:
 		return target == ErrNotAcquired
-	case e.Verdict == api.TickConflict:
-		return target == ErrConflict
 	case e.Verdict.Status() == api.StatusNotDue:
 		return target == ErrNotDue
 	}

@@ -148,8 +148,9 @@ type Job struct {
 	State State
 	// Judged is false if the name only has a history: see Spec.HistoryOnly.
 	Judged bool
-	// NeedsAttention is set if a judged job is hung, misconfigured or late, or has failed. A
-	// failure that a person saw at a terminal counts only for a job with a deadline.
+	// NeedsAttention is set if a judged job is hung, misconfigured or late, has failed, or was
+	// stopped before its slot had succeeded. A failure that a person saw at a terminal counts only
+	// for a job with a deadline.
 	NeedsAttention bool
 	Now            time.Time // when it was read, by the clock of the node that responded
 
@@ -158,6 +159,12 @@ type Job struct {
 	Next           time.Time // the next slot
 	// Problem says why ticks are rejected or slots cannot be judged, or is "".
 	Problem string
+	// ZoneProblem says how the node's zone database differs from the last tick's, which wins, or is
+	// "". It raises no alarm.
+	ZoneProblem string
+	// Refusals are the latest tick that was rejected, and the latest that was turned away since the
+	// last success, if there are any.
+	Refusals []Refusal
 
 	Expect time.Duration // see Client.ExpectJob; 0 if not set
 	// Deadline is when the job is late unless a run succeeds. It is zero without Schedule and

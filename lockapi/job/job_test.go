@@ -177,18 +177,18 @@ func TestMissedIntervalRaisesTheAlarm(t *testing.T) {
 	})
 }
 
-//fault:job-has-two-schedules
 func TestSecondScheduleRaisesTheAlarm(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
-		a.run(nightly, 0, ok)
-		weekly := job.Spec{Name: "x", Schedule: "0 0 * * 6", Zone: "UTC"}
-		_, err := b.try(weekly)
-		require.ErrorIs(t, err, lockapi.ErrConflict)
-		time.Sleep(day)
-		a.run(nightly, 0, ok)
-		b.want(`!misconfigured (two schedules: "0 0 * * *" in UTC runs, and "0 0 * * 6" in UTC is rejected)`)
-		require.NoError(t, b.ScheduleJob(t.Context(), weekly))
-		time.Sleep(5 * day)
+		noon := job.Spec{Name: "x", Schedule: "0 12 * * *", Zone: "UTC"}
+		for range 2 {
+			a.run(nightly, 0, ok)
+			time.Sleep(day / 2)
+			b.run(noon, 0, ok)
+			time.Sleep(day / 2)
+		}
+		b.want(`!misconfigured (two schedules keep ticking: "0 0 * * *" in UTC and "0 12 * * *" in UTC)`)
+		time.Sleep(day / 2)
+		b.run(noon, 0, ok)
 		b.want("ok (ok)")
 	})
 }

@@ -197,8 +197,10 @@ func (y *year) apply(c api.Command) {
 	schedule.Resolve(&c)
 	entry := &fsm.Entry{Now: api.Instant(max(0, y.now.Sub(y.began))), Commands: []api.Command{c}}
 	for _, o := range y.state.Apply(y.state.Applied()+1, 0, entry) {
-		if !slices.Contains([]api.Status{api.StatusOK, api.StatusQueued, api.StatusNotDue}, o.Result.Status) {
-			y.t.Fatalf("%v: got %+v; want StatusOK, StatusQueued or StatusNotDue", y.now, o)
+		tick, _ := o.Result.Tick()
+		expected := []api.Status{api.StatusOK, api.StatusQueued, api.StatusNotDue}
+		if !slices.Contains(expected, o.Result.Status) && tick.Verdict != api.TickClosed {
+			y.t.Fatalf("%v: got %+v; want one of %v, or a closed window", y.now, o, expected)
 		}
 		if o.Event != 0 {
 			y.seen[o.Key.Session] = o.Event
@@ -226,7 +228,7 @@ func (y *year) check(jobs []*yearJob, settled bool) {
 		if older := len(j.slots) - 3; older >= 0 { // the whole row of marks would take most of the time
 			v.FirstSlot = max(v.FirstSlot, api.WallTime(j.slots[older].UnixNano()))
 		}
-		v.Slots = schedule.Slots(v.Job, now.Wall)
+		v.Slots, v.ZoneProblem = schedule.Slots(v.Job, now.Wall)
 		if shown := jobview.FromView(v, now, false); shown.NeedsAttention != late {
 			y.t.Fatalf("%v: %s is %s", y.now, j.name, jobview.Summary(&shown, y.zone))
 		}

@@ -13,15 +13,19 @@ import (
 
 // A streamJob makes an acquire a run of a job.
 type streamJob struct {
-	Name         string `json:"name"`
-	Host         string `json:"host"`
-	MaxRunMillis int64  `json:"max_run_ms"`
-	Schedule     string `json:"schedule"`
-	Zone         string `json:"tz"`
-	WithinMillis int64  `json:"within_ms"`
-	Replaces     string `json:"replaces"`
-	Force        bool   `json:"force"`
-	ClockMillis  int64  `json:"clock_ms"`
+	Name          string `json:"name"`
+	Host          string `json:"host"`
+	MaxRunMillis  int64  `json:"max_run_ms"`
+	Schedule      string `json:"schedule"`
+	Zone          string `json:"tz"`
+	WithinMillis  int64  `json:"within_ms"`
+	Days          string `json:"days"`
+	Attempts      int    `json:"attempts"`
+	OffsetSeconds *int32 `json:"offset_s"`
+	Caller        string `json:"caller"`
+	Work          string `json:"work"`
+	Force         bool   `json:"force"`
+	ClockMillis   int64  `json:"clock_ms"`
 }
 
 // A streamEnd says how a run ended.
@@ -75,19 +79,42 @@ func (q *streamRequest) addJob(c *api.Command) error {
 // tick returns nil if the job has no schedule.
 func (j *streamJob) tick() (*api.Tick, error) {
 	switch {
-	case j.Schedule == "" && (j.Zone != "" || j.WithinMillis != 0 || j.Replaces != "" || j.Force):
-		return nil, invalid("tz, within_ms, replaces and force need a schedule")
+	case j.Schedule == "" && (j.Zone != "" || j.WithinMillis != 0 || j.Days != "" || j.Attempts != 0 || j.Force):
+		return nil, invalid("tz, within_ms, days, attempts and force need a schedule")
 	case j.Schedule == "":
 		return nil, nil
-	case j.Zone == "" || j.ClockMillis == 0:
-		return nil, invalid("a schedule needs tz and clock_ms")
+	case j.ClockMillis == 0:
+		return nil, invalid("a schedule needs clock_ms")
+	case j.Attempts < 0 || j.Attempts > math.MaxUint8:
+		return nil, invalid("attempts must be 1 to 255")
+	}
+	days, known := map[string]api.Days{"": 0, "either": api.DaysEither, "both": api.DaysBoth}[j.Days]
+	if !known {
+		return nil, invalid("days must be either or both")
+	}
+	var offset api.Offset
+	if j.OffsetSeconds != nil {
+		offset = api.Offset{Seconds: *j.OffsetSeconds, Known: true}
 	}
 	within, err := milliseconds(j.WithinMillis, time.Duration(api.JobIntervalMax), api.LimitSchedule.String())
 	clock, clockErr := milliseconds(j.ClockMillis, math.MaxInt64, "clock_ms must be milliseconds since 1970")
 	return &api.Tick{
-		Schedule: api.Schedule{Expression: j.Schedule, Zone: j.Zone, Within: api.Duration(within)},
-		At:       api.WallTime(clock), Replaces: j.Replaces, Force: j.Force,
+		Schedule: api.Schedule{Expression: j.Schedule, Zone: j.Zone, Days: days, Within: api.Duration(within)},
+		At:       api.WallTime(clock), Offset: offset, Force: j.Force, Attempts: uint8(j.Attempts),
+		Caller: api.HashText(j.Caller), Work: api.HashText(j.Work),
 	}, cmp.Or(err, clockErr)
+}
+
+// addDeclaration adds the job that a client declares.
+func (q *streamRequest) addDeclaration(c *api.Command) error {
+	if q.Job == nil || q.Job.Schedule == "" {
+		return invalid("declare needs a job with a schedule")
+	}
+	if err := q.addJob(c); err != nil {
+		return err
+	}
+	c.Job.Action = api.JobDeclare
+	return nil
 }
 
 // addEnd adds the end of a run, if any.

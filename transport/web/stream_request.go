@@ -116,6 +116,9 @@ func (q *streamRequest) command(session api.SessionID, proof uint64) (api.Comman
 	case "report":
 		c.Op = api.OpJob
 		err = cmp.Or(err, q.addReport(&c))
+	case "declare":
+		c.Op = api.OpJob
+		err = cmp.Or(err, q.addDeclaration(&c))
 	case "watch":
 		c.Op, c.Grant = api.OpKeep, q.Grant
 	case "store":
@@ -132,7 +135,7 @@ func (q *streamRequest) command(session api.SessionID, proof uint64) (api.Comman
 	case "close":
 		c.Op = api.OpClose
 	default:
-		err = invalid("op must be acquire, abandon, release, extend, watch, store, report, inspect, renew or close")
+		err = invalid("op must be acquire, abandon, release, extend, watch, store, declare, report, inspect, renew or close")
 	}
 	return c, err
 }

@@ -154,7 +154,7 @@ type JobGauges struct {
 	Failures      int       `gauge:"lockd_job_consecutive_failures,name" help:"Runs that have failed since the last success."`
 	Running       bool      `gauge:"lockd_job_running,name" help:"1 if the job is running."`
 	Hung          bool      `gauge:"lockd_job_hung,name" help:"1 if a run has outlasted its time limit or, without one, its slot."`
-	Misconfigured bool      `gauge:"lockd_job_misconfigured,name" help:"1 if the job has two schedules, or its slots cannot be judged."`
+	Misconfigured bool      `gauge:"lockd_job_misconfigured,name" help:"1 if the job's ticks are rejected or disagree, or its slots cannot be judged."`
 }
 
 // JobMetrics returns the metrics that a client can read. They are as recent as Jobs, and zero if

@@ -46,6 +46,10 @@ func parseJobOption(t testing.TB, c *api.Command, key, value string) {
 		j.Proof = secret(value).Proof()
 	case "expect":
 		j.Action, j.Expect = api.JobExpect, parseDuration(t, value)
+	case "maxrun":
+		j.MaxRun = parseDuration(t, value)
+	case "declare":
+		j.Action = api.JobDeclare
 	case "forget":
 		j.Action = api.JobForget
 	case "reschedule":
@@ -72,8 +76,15 @@ func parseTickOption(t testing.TB, c *api.Command, key, value string) {
 		tick.Expression = value
 	case "tz":
 		tick.Zone = value
-	case "was":
-		tick.Replaces = value
+	case "shift": // its zone database puts the slot that much later
+		by := api.WallTime(parseDuration(t, value))
+		tick.Slot.At, tick.Slot.Deadline, tick.Slot.Next = tick.Slot.At+by, tick.Slot.Deadline+by, tick.Slot.Next+by
+	case "rules":
+		tick.Rules = Number(t, value, "")
+	case "attempts":
+		tick.Attempts = uint8(Number(t, value, ""))
+	case "work":
+		tick.Caller, tick.Work = api.HashText(c.Job.Host), api.HashText(value)
 	case "forced":
 		tick.Force = true
 	case "badzone":
@@ -81,4 +92,5 @@ func parseTickOption(t testing.TB, c *api.Command, key, value string) {
 	default:
 		t.Fatalf("no option %q", key)
 	}
+	c.Job.Tick.Slot.Series = c.Job.Tick.Series()
 }

@@ -53,6 +53,7 @@
 //	s1#10 force and=nothing of=s2 [target=#SEQ]
 //	s1#11 store NAME within=s1/g1/SECRET,... [value=TEXT] [expires=INSTANT]
 //	s1#12 job NAME expect=D | forget | run=TOKEN END | START result=not_started
+//	s1#12 job NAME TICK declare | TICK reschedule
 //	s1#13 keep g1 [token=TOKEN]
 //	s1#14 recall NAME [notify]
 //	s1 renew NUMBER
@@ -69,8 +70,10 @@
 //
 // An acquire on behalf of another also takes expires=INSTANT and kept=NONCE.
 //
-// An acquire starts a run with START: job=NAME [tick=D] [host=TEXT] [manual]. A release ends it
-// with END: result=ok|failed|... [code=N] [took=D] [output=TEXT]. clock=D is the wall-clock time.
+// An acquire starts a run with START: job=NAME [host=TEXT] [manual] [maxrun=D] [TICK]. A release
+// ends it with END: result=ok|failed|... [code=N] [took=D] [output=TEXT]. clock=D is the wall-clock
+// time. TICK is tick=D [shift=D] [schedule=TEXT] [tz=TEXT] [rules=N] [attempts=N] [work=TEXT]
+// [forced] [badzone].
 //
 // Leases are hexadecimal. A transaction compares version, created, modified, value or lease, using
 // =, >, < or ! (not equal). Its operations are put:KEY[=VALUE][@LEASE], delete:KEY[..END],

@@ -33,49 +33,59 @@ func addSlots(j *job.Job, v *api.JobView, now api.WallTime) {
 	} else if last := len(j.Slots) - 1; last >= 0 && needsRun(j.Slots[last]) {
 		j.Deadline = j.Slots[last].Deadline
 	}
-	switch {
-	case api.IsFuture(v.Done, now) || api.IsFuture(v.FirstSlot, next.Next):
+	if v.Missed != 0 && Running(j) == nil {
+		j.Deadline = backend.TimeOf(v.Missed)
+	}
+	if a, b, found := v.Alternation(now); found {
+		j.Problem = fmt.Sprintf("two schedules keep ticking: %v and %v", a, b)
+	}
+	if api.IsFuture(v.Done.At, now) || api.IsFuture(v.FirstSlot, next.Next) {
 		j.Problem = "it has slots in the future: a clock is wrong, or was"
-	case now < v.RivalUntil:
-		j.Problem = fmt.Sprintf("two schedules: %v runs, and %v is rejected", v.Schedule, v.Rival)
 	}
 }
 
 func slotState(j *api.Job, s api.Slot, now api.WallTime) job.SlotState {
 	var result api.RunResult
-	if at := slices.IndexFunc(j.Results, func(r api.SlotResult) bool { return r.At == s.At }); at >= 0 {
-		result = j.Results[at].Result
+	for _, r := range j.Results {
+		if r.Matches(s) && result != api.RunOK {
+			result = r.Result
+		}
 	}
 	switch {
-	case result == api.RunOK:
+	case result == api.RunOK, s.Series != j.Done.Series && j.Done.At < s.At && s.At <= j.DoneStarted:
 		return job.SlotOK
-	case j.Last(func(r *api.Run) bool { return r.Running() && r.Slot.At == s.At }) != nil:
+	case j.Last(func(r *api.Run) bool { return r.Running() && r.Slot.Matches(s) }) != nil:
 		return job.SlotRunning
 	case result.IsFailure():
 		return job.SlotFailed
+	case result == 0 && (s.Optional || j.Last(func(r *api.Run) bool { return r.Skips(s) }) != nil):
+		return job.SlotSkipped
 	case now >= s.Deadline:
 		return job.SlotMissed
 	}
 	return job.SlotDue
 }
 
-func needsRun(s job.Slot) bool { return s.State != job.SlotOK && s.State != job.SlotRunning }
+func needsRun(s job.Slot) bool {
+	return s.State == job.SlotDue || s.State == job.SlotFailed || s.State == job.SlotMissed
+}
 
 // missedSlots returns the consecutive slots because of which the job is late.
 func missedSlots(j *job.Job) []job.Slot {
-	end := len(j.Slots)
-	if end > 0 && j.Now.Before(j.Slots[end-1].Deadline) {
+	slots := slices.DeleteFunc(slices.Clone(j.Slots), func(s job.Slot) bool { return s.State == job.SlotSkipped })
+	end := len(slots)
+	if end > 0 && j.Now.Before(slots[end-1].Deadline) {
 		end--
 	}
 	start := end
-	for start > 0 && needsRun(j.Slots[start-1]) {
+	for start > 0 && needsRun(slots[start-1]) {
 		start--
 	}
-	if start < end && end < len(j.Slots) && j.Slots[end].State == job.SlotOK {
-		last := j.Slots[end-1]
+	if start < end && end < len(slots) && slots[end].State == job.SlotOK {
+		last := slots[end-1]
 		if j.Now.Sub(last.Deadline) >= min(last.Deadline.Sub(last.At)/2, lingerMax) {
 			return nil
 		}
 	}
-	return j.Slots[start:end]
+	return slots[start:end]
 }

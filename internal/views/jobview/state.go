@@ -47,13 +47,15 @@ func wallTime(t api.Stamp) time.Time { return time.Unix(0, int64(t.Wall)).UTC() 
 func FromView(v api.JobView, now api.Stamp, withOutput bool) job.Job {
 	j := &job.Job{
 		Name: v.Name, Lock: v.Lock, Now: wallTime(now), Schedule: v.Schedule.Expression, Zone: v.Schedule.Zone,
-		Expect: time.Duration(v.Expect), Failures: int(v.Failures),
+		Expect: time.Duration(v.Expect), Failures: int(v.Failures), ZoneProblem: v.ZoneProblem,
 	}
-	j.Judged = j.Schedule != "" || j.Expect > 0 || v.Last(func(r *api.Run) bool { return !r.HistoryOnly }) != nil
+	j.Judged = j.Schedule != "" || j.Expect > 0 || v.Rejected.Verdict != 0 ||
+		v.Last(func(r *api.Run) bool { return !r.HistoryOnly }) != nil
 	addRuns(j, v.Runs, now, withOutput)
 	if j.Schedule != "" {
 		addSlots(j, &v, now.Wall)
 	}
+	addRefusals(j, &v.Calendar)
 	if since := v.Since; v.Expect > 0 {
 		if last := v.Last((*api.Run).Succeeded); last != nil {
 			since = last.Ended
@@ -72,7 +74,7 @@ func FromView(v api.JobView, now api.Stamp, withOutput bool) job.Job {
 		}
 	}
 	j.State = stateOf(j)
-	j.NeedsAttention = j.State == job.StateHung || j.Problem != "" || j.Late() ||
+	j.NeedsAttention = j.State == job.StateHung || j.Problem != "" || j.Late() || isInterrupted(j) ||
 		j.Judged && j.State == job.StateFailed && !failedByHand(j)
 	return *j
 }
@@ -166,6 +168,16 @@ func stateOf(j *job.Job) job.State {
 		return job.StateStopped
 	}
 	return job.StateOK
+}
+
+// isInterrupted reports whether a scheduler's latest run was stopped, as by a deployment, and has
+// left its slot undone. A scheduler that ticks once for each slot will not try again.
+func isInterrupted(j *job.Job) bool {
+	r := latest(j)
+	if r == nil || r.Result != job.Stopped || r.Slot.IsZero() || r.Manual {
+		return false
+	}
+	return j.LastSuccess == nil || j.LastSuccess.Slot.Before(r.Slot)
 }
 
 // hungRun returns a run that is hung, or nil.

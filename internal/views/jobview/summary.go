@@ -29,8 +29,14 @@ func Summary(j *job.Job, zone *time.Location) string {
 	if last := LastFailure(j); j.Failures > 0 && last != nil && j.State != job.StateRunning {
 		parts = append(parts, failure(last, j.Failures))
 	}
-	if (j.Late() || latest(j) == nil) && (j.Schedule == "" || !j.Next.IsZero()) {
+	if isInterrupted(j) {
+		parts = append(parts, fmt.Sprintf("stopped on %s before it had finished", latest(j).Host))
+	}
+	if (j.Late() || latest(j) == nil) && (j.Expect > 0 || !j.Next.IsZero()) {
 		parts = append(parts, lateness(j))
+	}
+	if r := turnedAway(j); r != nil && (j.Late() || j.Failures > 0) {
+		parts = append(parts, "the last tick was turned away: "+r.Cause)
 	}
 	if j.Pause != nil {
 		parts = append(parts, describePause(j.Pause, j.Now.In(zone)))
@@ -38,9 +44,18 @@ func Summary(j *job.Job, zone *time.Location) string {
 	if running != nil && j.State != job.StateHung {
 		parts = append(parts, progress(running))
 	}
+	if len(parts) == 0 {
+		parts = append(parts, quietState(j))
+	}
+	if j.ZoneProblem != "" {
+		parts = append(parts, "zone databases differ")
+	}
+	return strings.Join(parts, "; ")
+}
+
+// quietState describes a job that is neither running nor in trouble.
+func quietState(j *job.Job) string {
 	switch {
-	case len(parts) > 0:
-		return strings.Join(parts, "; ")
 	case j.State == job.StateStopped:
 		return "stopped on request"
 	case j.LastSuccess != nil && j.Usually >= usuallyMin && j.LastSuccess.Took < j.Usually/shortParts:
@@ -95,6 +110,8 @@ func lateness(j *job.Job) string {
 		return fmt.Sprintf("late: missed %d slots", len(missed))
 	case len(missed) == 1:
 		return fmt.Sprintf("late: missed a slot %s ago", FormatDuration(j.Now.Sub(missed[0].At)))
+	case j.Expect == 0 && j.Late():
+		return fmt.Sprintf("late: missed a slot of its previous schedule %s ago", FormatDuration(j.Now.Sub(j.Deadline)))
 	case j.Expect == 0:
 		return "has not run yet"
 	case len(j.Runs) == 0 && j.Late():

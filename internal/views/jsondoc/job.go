@@ -21,6 +21,8 @@ type Job struct {
 	Zone           string    `json:"tz,omitempty"`
 	Slots          []Slot    `json:"slots,omitempty"` // latest last
 	Next           time.Time `json:"next_slot,omitzero"`
+	ZoneProblem    string    `json:"tz_problem,omitempty"`
+	Refusals       []Refusal `json:"refusals,omitempty"`
 	ExpectMS       int64     `json:"expect_ms,omitempty"`
 	Deadline       time.Time `json:"deadline,omitzero"`
 	Late           bool      `json:"late"`
@@ -38,6 +40,15 @@ type Slot struct {
 	At       time.Time     `json:"at"`
 	Deadline time.Time     `json:"deadline"`
 	State    job.SlotState `json:"state"`
+}
+
+// Refusal is the trace of a tick that did not run.
+type Refusal struct {
+	Verdict job.Verdict `json:"verdict"`
+	Cause   string      `json:"cause"`
+	At      time.Time   `json:"at"`
+	Host    string      `json:"host"`
+	Count   int         `json:"count"`
 }
 
 // Run is one execution of a job.
@@ -73,9 +84,14 @@ func NewJob(j *job.Job) Job {
 	for _, slot := range j.Slots {
 		slots = append(slots, Slot(slot))
 	}
+	var refusals []Refusal
+	for _, r := range j.Refusals {
+		refusals = append(refusals, Refusal(r))
+	}
 	return Job{
 		Name: j.Name, Lock: j.Lock, State: j.State, NeedsAttention: j.NeedsAttention, Summary: jobview.Summary(j, time.UTC),
 		Judged: j.Judged, Schedule: j.Schedule, Zone: j.Zone, Slots: slots, Next: j.Next,
+		ZoneProblem: j.ZoneProblem, Refusals: refusals,
 		ExpectMS: j.Expect.Milliseconds(), Deadline: j.Deadline, Late: j.Late(),
 		Failures: j.Failures, UsuallyMS: j.Usually.Milliseconds(), LastSuccess: newRun(j.LastSuccess),
 		LastFailure: newRun(jobview.LastFailure(j)), Running: newRun(jobview.Running(j)), Pause: (*Pause)(j.Pause),

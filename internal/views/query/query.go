@@ -61,7 +61,7 @@ func addSlots(page *backend.View) {
 			return
 		}
 		if j := &page.Jobs[i]; j.Schedule.Expression != "" {
-			j.Slots = schedule.Slots(j.Job, page.Clock)
+			j.Slots, j.ZoneProblem = schedule.Slots(j.Job, page.Clock)
 			evaluated++
 		}
 	}

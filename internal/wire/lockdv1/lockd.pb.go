@@ -17,11 +17,12 @@
 package lockdv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1522,23 +1523,19 @@ func (x *JobPage) GetClockUnixNanos() int64 {
 
 // Job is the history of a recurring task. Package lockapi/job works out its state.
 type Job struct {
-	state               protoimpl.MessageState `protogen:"open.v1"`
-	Name                string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Lock                string                 `protobuf:"bytes,2,opt,name=lock,proto3" json:"lock,omitempty"`                                   // the first name of its latest acquire
-	ExpectNanos         int64                  `protobuf:"varint,4,opt,name=expect_nanos,json=expectNanos,proto3" json:"expect_nanos,omitempty"` // how old its last success can be before it is late, or 0
-	Since               *Stamp                 `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`                                 // when it first had a schedule or an expectation
-	Failures            uint32                 `protobuf:"varint,6,opt,name=failures,proto3" json:"failures,omitempty"`                          // runs that have ended without success since the last success
-	Runs                []*Run                 `protobuf:"bytes,7,rep,name=runs,proto3" json:"runs,omitempty"`                                   // in the order of their start
-	LockNow             *Lock                  `protobuf:"bytes,8,opt,name=lock_now,json=lockNow,proto3" json:"lock_now,omitempty"`              // with at most one holder and one waiter
-	Schedule            *Schedule              `protobuf:"bytes,9,opt,name=schedule,proto3" json:"schedule,omitempty"`
-	FirstSlotUnixNanos  int64                  `protobuf:"varint,10,opt,name=first_slot_unix_nanos,json=firstSlotUnixNanos,proto3" json:"first_slot_unix_nanos,omitempty"`    // earlier slots cannot be missed
-	DoneUnixNanos       int64                  `protobuf:"varint,11,opt,name=done_unix_nanos,json=doneUnixNanos,proto3" json:"done_unix_nanos,omitempty"`                     // the latest slot that has succeeded
-	Results             []*SlotResult          `protobuf:"bytes,12,rep,name=results,proto3" json:"results,omitempty"`                                                         // of the latest slots in which a run has ended, in order
-	Rival               *Schedule              `protobuf:"bytes,13,opt,name=rival,proto3" json:"rival,omitempty"`                                                             // the other schedule of a rejected tick
-	RivalUntilUnixNanos int64                  `protobuf:"varint,14,opt,name=rival_until_unix_nanos,json=rivalUntilUnixNanos,proto3" json:"rival_until_unix_nanos,omitempty"` // when the rival no longer needs attention
-	Slots               []*Slot                `protobuf:"bytes,15,rep,name=slots,proto3" json:"slots,omitempty"`                                                             // the recent slots and the next one; none if the node cannot tell
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Lock          string                 `protobuf:"bytes,2,opt,name=lock,proto3" json:"lock,omitempty"`                                   // the first name of its latest acquire
+	ExpectNanos   int64                  `protobuf:"varint,4,opt,name=expect_nanos,json=expectNanos,proto3" json:"expect_nanos,omitempty"` // how old its last success can be before it is late, or 0
+	Since         *Stamp                 `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`                                 // when it first had a schedule or an expectation
+	Failures      uint32                 `protobuf:"varint,6,opt,name=failures,proto3" json:"failures,omitempty"`                          // runs that have ended without success since the last success
+	Runs          []*Run                 `protobuf:"bytes,7,rep,name=runs,proto3" json:"runs,omitempty"`                                   // in the order of their start
+	LockNow       *Lock                  `protobuf:"bytes,8,opt,name=lock_now,json=lockNow,proto3" json:"lock_now,omitempty"`              // with at most one holder and one waiter
+	Calendar      []byte                 `protobuf:"bytes,9,opt,name=calendar,proto3" json:"calendar,omitempty"`                           // its schedule, and what became of its slots and ticks: see api.Calendar
+	Slots         []*Slot                `protobuf:"bytes,10,rep,name=slots,proto3" json:"slots,omitempty"`                                // the recent slots and the next one; none if the node cannot tell
+	ZoneProblem   string                 `protobuf:"bytes,3,opt,name=zone_problem,json=zoneProblem,proto3" json:"zone_problem,omitempty"`  // how the node's zone database disagrees with the last tick
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Job) Reset() {
@@ -1620,46 +1617,11 @@ func (x *Job) GetLockNow() *Lock {
 	return nil
 }
 
-func (x *Job) GetSchedule() *Schedule {
+func (x *Job) GetCalendar() []byte {
 	if x != nil {
-		return x.Schedule
+		return x.Calendar
 	}
 	return nil
-}
-
-func (x *Job) GetFirstSlotUnixNanos() int64 {
-	if x != nil {
-		return x.FirstSlotUnixNanos
-	}
-	return 0
-}
-
-func (x *Job) GetDoneUnixNanos() int64 {
-	if x != nil {
-		return x.DoneUnixNanos
-	}
-	return 0
-}
-
-func (x *Job) GetResults() []*SlotResult {
-	if x != nil {
-		return x.Results
-	}
-	return nil
-}
-
-func (x *Job) GetRival() *Schedule {
-	if x != nil {
-		return x.Rival
-	}
-	return nil
-}
-
-func (x *Job) GetRivalUntilUnixNanos() int64 {
-	if x != nil {
-		return x.RivalUntilUnixNanos
-	}
-	return 0
 }
 
 func (x *Job) GetSlots() []*Slot {
@@ -1669,65 +1631,11 @@ func (x *Job) GetSlots() []*Slot {
 	return nil
 }
 
-// Schedule says when a job runs.
-type Schedule struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Expression    string                 `protobuf:"bytes,1,opt,name=expression,proto3" json:"expression,omitempty"`
-	Zone          string                 `protobuf:"bytes,2,opt,name=zone,proto3" json:"zone,omitempty"`
-	WithinNanos   int64                  `protobuf:"varint,3,opt,name=within_nanos,json=withinNanos,proto3" json:"within_nanos,omitempty"` // 0 means the default window
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Schedule) Reset() {
-	*x = Schedule{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[15]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Schedule) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Schedule) ProtoMessage() {}
-
-func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[15]
+func (x *Job) GetZoneProblem() string {
 	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
-func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{15}
-}
-
-func (x *Schedule) GetExpression() string {
-	if x != nil {
-		return x.Expression
+		return x.ZoneProblem
 	}
 	return ""
-}
-
-func (x *Schedule) GetZone() string {
-	if x != nil {
-		return x.Zone
-	}
-	return ""
-}
-
-func (x *Schedule) GetWithinNanos() int64 {
-	if x != nil {
-		return x.WithinNanos
-	}
-	return 0
 }
 
 // Slot is one scheduled time, the end of its window, and the following slot.
@@ -1736,13 +1644,15 @@ type Slot struct {
 	AtUnixNanos       int64                  `protobuf:"varint,1,opt,name=at_unix_nanos,json=atUnixNanos,proto3" json:"at_unix_nanos,omitempty"`
 	DeadlineUnixNanos int64                  `protobuf:"varint,2,opt,name=deadline_unix_nanos,json=deadlineUnixNanos,proto3" json:"deadline_unix_nanos,omitempty"`
 	NextUnixNanos     int64                  `protobuf:"varint,3,opt,name=next_unix_nanos,json=nextUnixNanos,proto3" json:"next_unix_nanos,omitempty"`
+	Series            uint64                 `protobuf:"fixed64,4,opt,name=series,proto3" json:"series,omitempty"`    // identifies its expression
+	Optional          bool                   `protobuf:"varint,5,opt,name=optional,proto3" json:"optional,omitempty"` // it is not missed if no tick arrives
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1754,7 +1664,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1767,7 +1677,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{16}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Slot) GetAtUnixNanos() int64 {
@@ -1791,57 +1701,18 @@ func (x *Slot) GetNextUnixNanos() int64 {
 	return 0
 }
 
-// SlotResult is a slot's success, or otherwise the result of its last run.
-type SlotResult struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	AtUnixNanos   int64                  `protobuf:"varint,1,opt,name=at_unix_nanos,json=atUnixNanos,proto3" json:"at_unix_nanos,omitempty"`
-	Result        RunResult              `protobuf:"varint,2,opt,name=result,proto3,enum=lockd.v1.RunResult" json:"result,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *SlotResult) Reset() {
-	*x = SlotResult{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *SlotResult) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*SlotResult) ProtoMessage() {}
-
-func (x *SlotResult) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
+func (x *Slot) GetSeries() uint64 {
 	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use SlotResult.ProtoReflect.Descriptor instead.
-func (*SlotResult) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{17}
-}
-
-func (x *SlotResult) GetAtUnixNanos() int64 {
-	if x != nil {
-		return x.AtUnixNanos
+		return x.Series
 	}
 	return 0
 }
 
-func (x *SlotResult) GetResult() RunResult {
+func (x *Slot) GetOptional() bool {
 	if x != nil {
-		return x.Result
+		return x.Optional
 	}
-	return RunResult_RUN_RESULT_UNSPECIFIED
+	return false
 }
 
 // Run is one execution of a job.
@@ -1856,19 +1727,20 @@ type Run struct {
 	Code          uint32                 `protobuf:"varint,7,opt,name=code,proto3" json:"code,omitempty"` // the exit code or the signal
 	TookNanos     int64                  `protobuf:"varint,8,opt,name=took_nanos,json=tookNanos,proto3" json:"took_nanos,omitempty"`
 	Output        []byte                 `protobuf:"bytes,9,opt,name=output,proto3" json:"output,omitempty"`                                  // the end of a failure's output; only if the request names the job
+	Forced        bool                   `protobuf:"varint,10,opt,name=forced,proto3" json:"forced,omitempty"`                                // its tick was forced
 	MaxRunNanos   int64                  `protobuf:"varint,11,opt,name=max_run_nanos,json=maxRunNanos,proto3" json:"max_run_nanos,omitempty"` // the time limit that its client enforces, or 0
 	Started       *Stamp                 `protobuf:"bytes,12,opt,name=started,proto3" json:"started,omitempty"`
 	Ended         *Stamp                 `protobuf:"bytes,13,opt,name=ended,proto3" json:"ended,omitempty"`
-	Slot          *Slot                  `protobuf:"bytes,15,opt,name=slot,proto3" json:"slot,omitempty"`                                   // unset unless a tick started it
-	GraceNanos    int64                  `protobuf:"varint,16,opt,name=grace_nanos,json=graceNanos,proto3" json:"grace_nanos,omitempty"`    // how long it can take to stop after its time limit
-	HistoryOnly   bool                   `protobuf:"varint,17,opt,name=history_only,json=historyOnly,proto3" json:"history_only,omitempty"` // it raises and clears no alarm
+	Slot          *Slot                  `protobuf:"bytes,14,opt,name=slot,proto3" json:"slot,omitempty"`                                   // unset unless a tick started it
+	GraceNanos    int64                  `protobuf:"varint,15,opt,name=grace_nanos,json=graceNanos,proto3" json:"grace_nanos,omitempty"`    // how long it can take to stop after its time limit
+	HistoryOnly   bool                   `protobuf:"varint,16,opt,name=history_only,json=historyOnly,proto3" json:"history_only,omitempty"` // it raises and clears no alarm
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1880,7 +1752,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1893,7 +1765,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{18}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Run) GetToken() uint64 {
@@ -1959,6 +1831,13 @@ func (x *Run) GetOutput() []byte {
 	return nil
 }
 
+func (x *Run) GetForced() bool {
+	if x != nil {
+		return x.Forced
+	}
+	return false
+}
+
 func (x *Run) GetMaxRunNanos() int64 {
 	if x != nil {
 		return x.MaxRunNanos
@@ -2013,7 +1892,7 @@ type Stamp struct {
 
 func (x *Stamp) Reset() {
 	*x = Stamp{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2025,7 +1904,7 @@ func (x *Stamp) String() string {
 func (*Stamp) ProtoMessage() {}
 
 func (x *Stamp) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2038,7 +1917,7 @@ func (x *Stamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stamp.ProtoReflect.Descriptor instead.
 func (*Stamp) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{19}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Stamp) GetUnixNanos() int64 {
@@ -2079,7 +1958,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2091,7 +1970,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2104,7 +1983,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{20}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Lock) GetName() string {
@@ -2196,7 +2075,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2208,7 +2087,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2221,7 +2100,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{21}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Stored) GetValue() []byte {
@@ -2269,7 +2148,7 @@ type Holder struct {
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2281,7 +2160,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2294,7 +2173,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{22}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Holder) GetSession() uint64 {
@@ -2406,7 +2285,7 @@ type Waiter struct {
 
 func (x *Waiter) Reset() {
 	*x = Waiter{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2418,7 +2297,7 @@ func (x *Waiter) String() string {
 func (*Waiter) ProtoMessage() {}
 
 func (x *Waiter) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2431,7 +2310,7 @@ func (x *Waiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiter.ProtoReflect.Descriptor instead.
 func (*Waiter) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{23}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Waiter) GetSession() uint64 {
@@ -2506,7 +2385,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2518,7 +2397,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2531,7 +2410,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{24}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{22}
 }
 
 // StatusResponse is the state of the cluster as one node sees it.
@@ -2556,7 +2435,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2568,7 +2447,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2581,7 +2460,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{25}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *StatusResponse) GetClusterId() string {
@@ -2689,7 +2568,7 @@ type Fleet struct {
 
 func (x *Fleet) Reset() {
 	*x = Fleet{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[26]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2701,7 +2580,7 @@ func (x *Fleet) String() string {
 func (*Fleet) ProtoMessage() {}
 
 func (x *Fleet) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[26]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2714,7 +2593,7 @@ func (x *Fleet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fleet.ProtoReflect.Descriptor instead.
 func (*Fleet) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{26}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Fleet) GetSpare() bool {
@@ -2773,7 +2652,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[27]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2785,7 +2664,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[27]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2798,7 +2677,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{27}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Condition) GetBuild() string {
@@ -2900,7 +2779,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[28]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2912,7 +2791,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[28]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2925,7 +2804,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{28}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Member) GetId() string {
@@ -3059,7 +2938,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x04jobs\x18\x05 \x01(\v2\x11.lockd.v1.JobPageR\x04jobs\"V\n" +
 	"\aJobPage\x12!\n" +
 	"\x04jobs\x18\x01 \x03(\v2\r.lockd.v1.JobR\x04jobs\x12(\n" +
-	"\x10clock_unix_nanos\x18\x02 \x01(\x03R\x0eclockUnixNanos\"\xa7\x04\n" +
+	"\x10clock_unix_nanos\x18\x02 \x01(\x03R\x0eclockUnixNanos\"\xc6\x02\n" +
 	"\x03Job\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12!\n" +
@@ -3067,29 +2946,17 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x05since\x18\x05 \x01(\v2\x0f.lockd.v1.StampR\x05since\x12\x1a\n" +
 	"\bfailures\x18\x06 \x01(\rR\bfailures\x12!\n" +
 	"\x04runs\x18\a \x03(\v2\r.lockd.v1.RunR\x04runs\x12)\n" +
-	"\block_now\x18\b \x01(\v2\x0e.lockd.v1.LockR\alockNow\x12.\n" +
-	"\bschedule\x18\t \x01(\v2\x12.lockd.v1.ScheduleR\bschedule\x121\n" +
-	"\x15first_slot_unix_nanos\x18\n" +
-	" \x01(\x03R\x12firstSlotUnixNanos\x12&\n" +
-	"\x0fdone_unix_nanos\x18\v \x01(\x03R\rdoneUnixNanos\x12.\n" +
-	"\aresults\x18\f \x03(\v2\x14.lockd.v1.SlotResultR\aresults\x12(\n" +
-	"\x05rival\x18\r \x01(\v2\x12.lockd.v1.ScheduleR\x05rival\x123\n" +
-	"\x16rival_until_unix_nanos\x18\x0e \x01(\x03R\x13rivalUntilUnixNanos\x12$\n" +
-	"\x05slots\x18\x0f \x03(\v2\x0e.lockd.v1.SlotR\x05slotsJ\x04\b\x03\x10\x04\"a\n" +
-	"\bSchedule\x12\x1e\n" +
-	"\n" +
-	"expression\x18\x01 \x01(\tR\n" +
-	"expression\x12\x12\n" +
-	"\x04zone\x18\x02 \x01(\tR\x04zone\x12!\n" +
-	"\fwithin_nanos\x18\x03 \x01(\x03R\vwithinNanos\"\x82\x01\n" +
+	"\block_now\x18\b \x01(\v2\x0e.lockd.v1.LockR\alockNow\x12\x1a\n" +
+	"\bcalendar\x18\t \x01(\fR\bcalendar\x12$\n" +
+	"\x05slots\x18\n" +
+	" \x03(\v2\x0e.lockd.v1.SlotR\x05slots\x12!\n" +
+	"\fzone_problem\x18\x03 \x01(\tR\vzoneProblem\"\xb6\x01\n" +
 	"\x04Slot\x12\"\n" +
 	"\rat_unix_nanos\x18\x01 \x01(\x03R\vatUnixNanos\x12.\n" +
 	"\x13deadline_unix_nanos\x18\x02 \x01(\x03R\x11deadlineUnixNanos\x12&\n" +
-	"\x0fnext_unix_nanos\x18\x03 \x01(\x03R\rnextUnixNanos\"]\n" +
-	"\n" +
-	"SlotResult\x12\"\n" +
-	"\rat_unix_nanos\x18\x01 \x01(\x03R\vatUnixNanos\x12+\n" +
-	"\x06result\x18\x02 \x01(\x0e2\x13.lockd.v1.RunResultR\x06result\"\xcf\x03\n" +
+	"\x0fnext_unix_nanos\x18\x03 \x01(\x03R\rnextUnixNanos\x12\x16\n" +
+	"\x06series\x18\x04 \x01(\x06R\x06series\x12\x1a\n" +
+	"\boptional\x18\x05 \x01(\bR\boptional\"\xdb\x03\n" +
 	"\x03Run\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x04R\x05token\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
@@ -3100,15 +2967,16 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x04code\x18\a \x01(\rR\x04code\x12\x1d\n" +
 	"\n" +
 	"took_nanos\x18\b \x01(\x03R\ttookNanos\x12\x16\n" +
-	"\x06output\x18\t \x01(\fR\x06output\x12\"\n" +
+	"\x06output\x18\t \x01(\fR\x06output\x12\x16\n" +
+	"\x06forced\x18\n" +
+	" \x01(\bR\x06forced\x12\"\n" +
 	"\rmax_run_nanos\x18\v \x01(\x03R\vmaxRunNanos\x12)\n" +
 	"\astarted\x18\f \x01(\v2\x0f.lockd.v1.StampR\astarted\x12%\n" +
 	"\x05ended\x18\r \x01(\v2\x0f.lockd.v1.StampR\x05ended\x12\"\n" +
-	"\x04slot\x18\x0f \x01(\v2\x0e.lockd.v1.SlotR\x04slot\x12\x1f\n" +
-	"\vgrace_nanos\x18\x10 \x01(\x03R\n" +
+	"\x04slot\x18\x0e \x01(\v2\x0e.lockd.v1.SlotR\x04slot\x12\x1f\n" +
+	"\vgrace_nanos\x18\x0f \x01(\x03R\n" +
 	"graceNanos\x12!\n" +
-	"\fhistory_only\x18\x11 \x01(\bR\vhistoryOnlyJ\x04\b\n" +
-	"\x10\vJ\x04\b\x0e\x10\x0f\"A\n" +
+	"\fhistory_only\x18\x10 \x01(\bR\vhistoryOnly\"A\n" +
 	"\x05Stamp\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x19\n" +
@@ -3286,7 +3154,7 @@ func file_lockd_v1_lockd_proto_rawDescGZIP() []byte {
 }
 
 var file_lockd_v1_lockd_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_lockd_v1_lockd_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_lockd_v1_lockd_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_lockd_v1_lockd_proto_goTypes = []any{
 	(Kind)(0),               // 0: lockd.v1.Kind
 	(Mode)(0),               // 1: lockd.v1.Mode
@@ -3309,20 +3177,18 @@ var file_lockd_v1_lockd_proto_goTypes = []any{
 	(*InspectResponse)(nil), // 18: lockd.v1.InspectResponse
 	(*JobPage)(nil),         // 19: lockd.v1.JobPage
 	(*Job)(nil),             // 20: lockd.v1.Job
-	(*Schedule)(nil),        // 21: lockd.v1.Schedule
-	(*Slot)(nil),            // 22: lockd.v1.Slot
-	(*SlotResult)(nil),      // 23: lockd.v1.SlotResult
-	(*Run)(nil),             // 24: lockd.v1.Run
-	(*Stamp)(nil),           // 25: lockd.v1.Stamp
-	(*Lock)(nil),            // 26: lockd.v1.Lock
-	(*Stored)(nil),          // 27: lockd.v1.Stored
-	(*Holder)(nil),          // 28: lockd.v1.Holder
-	(*Waiter)(nil),          // 29: lockd.v1.Waiter
-	(*StatusRequest)(nil),   // 30: lockd.v1.StatusRequest
-	(*StatusResponse)(nil),  // 31: lockd.v1.StatusResponse
-	(*Fleet)(nil),           // 32: lockd.v1.Fleet
-	(*Condition)(nil),       // 33: lockd.v1.Condition
-	(*Member)(nil),          // 34: lockd.v1.Member
+	(*Slot)(nil),            // 21: lockd.v1.Slot
+	(*Run)(nil),             // 22: lockd.v1.Run
+	(*Stamp)(nil),           // 23: lockd.v1.Stamp
+	(*Lock)(nil),            // 24: lockd.v1.Lock
+	(*Stored)(nil),          // 25: lockd.v1.Stored
+	(*Holder)(nil),          // 26: lockd.v1.Holder
+	(*Waiter)(nil),          // 27: lockd.v1.Waiter
+	(*StatusRequest)(nil),   // 28: lockd.v1.StatusRequest
+	(*StatusResponse)(nil),  // 29: lockd.v1.StatusResponse
+	(*Fleet)(nil),           // 30: lockd.v1.Fleet
+	(*Condition)(nil),       // 31: lockd.v1.Condition
+	(*Member)(nil),          // 32: lockd.v1.Member
 }
 var file_lockd_v1_lockd_proto_depIdxs = []int32{
 	8,  // 0: lockd.v1.ServerFrame.hello:type_name -> lockd.v1.Hello
@@ -3338,45 +3204,41 @@ var file_lockd_v1_lockd_proto_depIdxs = []int32{
 	2,  // 10: lockd.v1.Event.why:type_name -> lockd.v1.Status
 	1,  // 11: lockd.v1.Event.mode:type_name -> lockd.v1.Mode
 	9,  // 12: lockd.v1.Event.within:type_name -> lockd.v1.GrantRef
-	26, // 13: lockd.v1.InspectResponse.locks:type_name -> lockd.v1.Lock
+	24, // 13: lockd.v1.InspectResponse.locks:type_name -> lockd.v1.Lock
 	19, // 14: lockd.v1.InspectResponse.jobs:type_name -> lockd.v1.JobPage
 	20, // 15: lockd.v1.JobPage.jobs:type_name -> lockd.v1.Job
-	25, // 16: lockd.v1.Job.since:type_name -> lockd.v1.Stamp
-	24, // 17: lockd.v1.Job.runs:type_name -> lockd.v1.Run
-	26, // 18: lockd.v1.Job.lock_now:type_name -> lockd.v1.Lock
-	21, // 19: lockd.v1.Job.schedule:type_name -> lockd.v1.Schedule
-	23, // 20: lockd.v1.Job.results:type_name -> lockd.v1.SlotResult
-	21, // 21: lockd.v1.Job.rival:type_name -> lockd.v1.Schedule
-	22, // 22: lockd.v1.Job.slots:type_name -> lockd.v1.Slot
-	5,  // 23: lockd.v1.SlotResult.result:type_name -> lockd.v1.RunResult
-	5,  // 24: lockd.v1.Run.result:type_name -> lockd.v1.RunResult
-	25, // 25: lockd.v1.Run.started:type_name -> lockd.v1.Stamp
-	25, // 26: lockd.v1.Run.ended:type_name -> lockd.v1.Stamp
-	22, // 27: lockd.v1.Run.slot:type_name -> lockd.v1.Slot
-	0,  // 28: lockd.v1.Lock.kind:type_name -> lockd.v1.Kind
-	28, // 29: lockd.v1.Lock.holders:type_name -> lockd.v1.Holder
-	29, // 30: lockd.v1.Lock.waiters:type_name -> lockd.v1.Waiter
-	12, // 31: lockd.v1.Lock.why:type_name -> lockd.v1.Link
-	27, // 32: lockd.v1.Lock.stored:type_name -> lockd.v1.Stored
-	26, // 33: lockd.v1.Lock.overlaps:type_name -> lockd.v1.Lock
-	1,  // 34: lockd.v1.Holder.mode:type_name -> lockd.v1.Mode
-	1,  // 35: lockd.v1.Waiter.mode:type_name -> lockd.v1.Mode
-	34, // 36: lockd.v1.StatusResponse.members:type_name -> lockd.v1.Member
-	33, // 37: lockd.v1.StatusResponse.condition:type_name -> lockd.v1.Condition
-	32, // 38: lockd.v1.StatusResponse.fleet:type_name -> lockd.v1.Fleet
-	6,  // 39: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
-	17, // 40: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
-	14, // 41: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
-	30, // 42: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
-	7,  // 43: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
-	18, // 44: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
-	15, // 45: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
-	31, // 46: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
-	43, // [43:47] is the sub-list for method output_type
-	39, // [39:43] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	23, // 16: lockd.v1.Job.since:type_name -> lockd.v1.Stamp
+	22, // 17: lockd.v1.Job.runs:type_name -> lockd.v1.Run
+	24, // 18: lockd.v1.Job.lock_now:type_name -> lockd.v1.Lock
+	21, // 19: lockd.v1.Job.slots:type_name -> lockd.v1.Slot
+	5,  // 20: lockd.v1.Run.result:type_name -> lockd.v1.RunResult
+	23, // 21: lockd.v1.Run.started:type_name -> lockd.v1.Stamp
+	23, // 22: lockd.v1.Run.ended:type_name -> lockd.v1.Stamp
+	21, // 23: lockd.v1.Run.slot:type_name -> lockd.v1.Slot
+	0,  // 24: lockd.v1.Lock.kind:type_name -> lockd.v1.Kind
+	26, // 25: lockd.v1.Lock.holders:type_name -> lockd.v1.Holder
+	27, // 26: lockd.v1.Lock.waiters:type_name -> lockd.v1.Waiter
+	12, // 27: lockd.v1.Lock.why:type_name -> lockd.v1.Link
+	25, // 28: lockd.v1.Lock.stored:type_name -> lockd.v1.Stored
+	24, // 29: lockd.v1.Lock.overlaps:type_name -> lockd.v1.Lock
+	1,  // 30: lockd.v1.Holder.mode:type_name -> lockd.v1.Mode
+	1,  // 31: lockd.v1.Waiter.mode:type_name -> lockd.v1.Mode
+	32, // 32: lockd.v1.StatusResponse.members:type_name -> lockd.v1.Member
+	31, // 33: lockd.v1.StatusResponse.condition:type_name -> lockd.v1.Condition
+	30, // 34: lockd.v1.StatusResponse.fleet:type_name -> lockd.v1.Fleet
+	6,  // 35: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
+	17, // 36: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
+	14, // 37: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
+	28, // 38: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
+	7,  // 39: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
+	18, // 40: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
+	15, // 41: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
+	29, // 42: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
+	39, // [39:43] is the sub-list for method output_type
+	35, // [35:39] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_lockd_v1_lockd_proto_init() }
@@ -3390,7 +3252,7 @@ func file_lockd_v1_lockd_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_lockd_v1_lockd_proto_rawDesc), len(file_lockd_v1_lockd_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   29,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,113 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
+
+// A schedule is deployed with the program that ticks, and rolled back with it. So every valid tick
+// is judged by its own schedule, and the job's only says when it is late. The job adopts the
+// schedule that was last declared or has last ticked.
+
+// noteTick records a scheduler's valid tick.
+func (j *jobRecord) noteTick(c *api.Command, isDue bool) {
+	t := c.Job.Tick
+	first := t.Slot.Next
+	if isDue {
+		first = t.Slot.At
+	}
+	// In a rolling deployment, an old replica can tick after the last new one has started. If the
+	// new schedule's next tick is a week away, the old one would raise false alarms until then.
+	sinceDeclared := api.Duration(c.Clock - j.Declared)
+	isRollout := j.Declared != 0 && sinceDeclared >= -api.TickSkewMax && sinceDeclared < api.RolloutMax
+	if !isRollout || j.Schedule.SameSlots(t.Schedule) {
+		j.adopt(c, first)
+	}
+	j.extendStreak(t)
+	j.noteWork(t)
+	if j.Rejected.Host == c.Job.Host {
+		j.clearRejected()
+	}
+}
+
+// adopt gives the job the schedule of a command's tick, of which first is the first slot that must
+// succeed.
+func (j *jobRecord) adopt(c *api.Command, first api.WallTime) {
+	t := c.Job.Tick
+	if !j.Schedule.SameSlots(t.Schedule) {
+		j.Missed = cmp.Or(j.Missed, j.overdue(c.Clock))
+		j.FirstSlot = first
+	}
+	j.FirstSlot = min(j.FirstSlot, first)
+	j.Schedule = cloneSchedule(t.Schedule)
+	j.Ticked, j.Offset = t.At, t.Offset
+	if len(c.Specs) > 0 {
+		j.Lock = strings.Clone(c.Specs[0].Name)
+	}
+}
+
+// overdue returns the first slot after the last success if its ticks should have arrived by now,
+// and no run explains that they have not succeeded. Otherwise it returns 0.
+func (j *jobRecord) overdue(now api.WallTime) api.WallTime {
+	next := api.Slot{At: max(j.FirstSlot, j.Done.Next)}
+	explains := func(r *runRecord) bool { return r.runsOnSchedule() || r.Skips(next) }
+	if j.Schedule.Expression == "" || api.Duration(now-next.At) <= api.TickSkewMax || j.last(explains) != nil {
+		return 0
+	}
+	return next.At
+}
+
+// extendStreak records a tick for Calendar.Alternation.
+func (j *jobRecord) extendStreak(t *api.Tick) {
+	streak := api.Streak{
+		Schedule: cloneSchedule(t.Schedule), Began: t.At, Last: t.Slot.At,
+		Until: t.Slot.Next + t.Slot.Deadline - t.Slot.At,
+	}
+	var others []api.Streak
+	for _, old := range j.Streaks {
+		switch {
+		case t.At >= old.Until:
+		case old.Schedule.SameSlots(t.Schedule):
+			streak.Began = old.Began
+		default:
+			others = append(others, old)
+		}
+	}
+	j.Streaks = slices.Concat(others[max(0, len(others)+1-api.StreaksKept):], []api.Streak{streak})
+}
+
+// declare executes JobDeclare.
+func (s *State) declare(c *api.Command, by *identity) api.Result {
+	if fault := tickFault(c); fault != 0 {
+		return s.reject(c, by, fault)
+	}
+	return s.monitor(strings.Clone(c.Job.Name), by, api.Stamp{Wall: c.Clock, At: s.now}, func(j *jobRecord) {
+		j.adopt(c, c.Job.Tick.Slot.Next)
+		j.Declared = c.Clock
+		j.clearRejected()
+	})
+}
+
+// setSchedule executes JobSchedule.
+func (s *State) setSchedule(c *api.Command, by *identity) api.Result {
+	if fault := tickFault(c); fault != 0 {
+		return badTick(c, fault).Result()
+	}
+	return s.monitor(strings.Clone(c.Job.Name), by, api.Stamp{Wall: c.Clock, At: s.now}, func(j *jobRecord) {
+		j.adopt(c, c.Job.Tick.Slot.Next)
+		j.Declared = c.Clock
+		j.Missed, j.Streaks, j.Rejected, j.callers = 0, nil, api.Refusal{}, nil
+		if api.IsFuture(j.Done.At, c.Clock) {
+			j.forgetFuture(c.Clock)
+		}
+	})
+}
+
+// cloneSchedule copies the strings, which might alias an entry.
+func cloneSchedule(s api.Schedule) api.Schedule {
+	s.Expression, s.Zone = strings.Clone(s.Expression), strings.Clone(s.Zone)
+	return s
+}

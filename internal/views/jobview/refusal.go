@@ -1,0 +1,64 @@
+package jobview
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/job"
+)
+
+// addRefusals adds the ticks that did not run. A rejected one is a problem in itself. The others
+// only explain why the job is late.
+func addRefusals(j *job.Job, c *api.Calendar) {
+	for _, r := range []*api.Refusal{&c.Rejected, &c.TurnedAway} {
+		if r.Verdict != 0 {
+			j.Refusals = append(j.Refusals, job.Refusal{
+				Verdict: job.Verdict(r.Verdict.String()), Cause: cause(r), At: backend.TimeOf(r.At), Host: r.Host,
+				Count: int(r.Count),
+			})
+		}
+	}
+	if c.Rejected.Verdict != 0 {
+		j.Problem = cmp.Or(j.Problem, fmt.Sprintf("rejected on %s: %s", c.Rejected.Host, cause(&c.Rejected)))
+	}
+}
+
+// cause says why a tick did not run.
+func cause(r *api.Refusal) string {
+	switch r.Verdict {
+	case api.TickDue:
+		return "it did not get its lock within the window"
+	case api.TickExhausted:
+		return "its slot had no attempts left"
+	case api.TickClosed, api.TickPredates:
+		late, early := time.Duration(r.At-r.Slot.Deadline), time.Duration(r.Slot.Next-r.At)
+		if early < late {
+			return fmt.Sprintf("it arrived %s before the next slot", FormatDuration(roundGap(early)))
+		}
+		return fmt.Sprintf("it arrived %s after the window", FormatDuration(roundGap(late)))
+	default:
+		return backend.NewTickError(r.TickResult).Error()
+	}
+}
+
+// roundGap keeps a tick that is an hour early from reading as 59m.
+func roundGap(d time.Duration) time.Duration {
+	if d > time.Minute {
+		return d.Round(time.Minute)
+	}
+	return d.Round(time.Second)
+}
+
+// turnedAway returns the refusal that is not a rejection, or nil.
+func turnedAway(j *job.Job) *job.Refusal {
+	for i, r := range j.Refusals {
+		switch string(r.Verdict) {
+		case api.TickDue.String(), api.TickExhausted.String(), api.TickClosed.String(), api.TickPredates.String():
+			return &j.Refusals[i]
+		}
+	}
+	return nil
+}
