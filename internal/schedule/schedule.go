@@ -1,14 +1,14 @@
 // Package schedule evaluates the schedules of jobs. Only nodes do that: the state machine compares
-// the resulting times, and clients need neither a cron parser nor a zone database.
+// the resulting times, and clients need no cron parser.
 //
-// Expressions mean what they do to Debian's cron, since a slot at which cron does not tick would be
-// a false alarm. That includes daylight saving time: see zone.go.
+// Debian's cron is the reference, but other schedulers tick too. Where they disagree by design on
+// whether a time exists, its slot is optional: it runs if a tick comes, and is not missed if none
+// does. That concerns clock changes (clock.go), and Sunday in a weekday such as 1/2.
 package schedule
 
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -19,25 +19,29 @@ import (
 
 const (
 	day = 24 * time.Hour
-	// searchYears and specialDaysMax bound the search for a slot, which tests each L and # on each
-	// day until the end of the adjacent year.
+	// searchYears and specialDaysMax bound the search for a slot, which tests each L, W and # on
+	// each day until the end of the adjacent year.
 	searchYears    = 1
 	specialDaysMax = 5
 
-	syntax = cron.SecondOptional | cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow |
-		cron.DomL | cron.DowNth | cron.DowLast | cron.DowOrDom | cron.StepWildcard | cron.LenientSteps
+	syntax = cron.Second | cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow |
+		cron.DomL | cron.DomW | cron.DowNth | cron.DowLast | cron.LenientSteps
 )
 
-// ErrZone means that a schedule's time zone is not in this host's database.
-var ErrZone = errors.New("unknown time zone")
+var (
+	errFields = errors.New("need five fields (minute, hour, day, month, weekday), or six with the second first")
+	errDays   = errors.New("it restricts both the day of the month and the weekday, which schedulers combine " +
+		`differently: set the job's days to "either" or "both"`)
+)
 
 // A Schedule is a parsed api.Schedule. It is immutable.
 type Schedule struct {
 	pattern  pattern
+	agreed   pattern // the part of pattern that all schedulers have; nil means all of it
 	zone     *time.Location
+	series   uint64
 	periodic bool          // it keeps its pace when the clocks change, instead of its times of day
 	within   time.Duration // 0 means the default
-	series   uint64
 }
 
 // A pattern is a set of clock readings, as times in UTC. Its methods return the nearest one after
@@ -45,6 +49,10 @@ type Schedule struct {
 type pattern interface {
 	Next(time.Time) time.Time
 	Prev(time.Time) time.Time
+}
+
+func matches(p pattern, reading time.Time) bool {
+	return p.Next(reading.Add(-time.Second)).Equal(reading)
 }
 
 // An interval is the pattern of @every. It divides a day.
@@ -56,18 +64,29 @@ func (i interval) Next(t time.Time) time.Time {
 
 func (i interval) Prev(t time.Time) time.Time { return t.Add(-time.Second).Truncate(time.Duration(i)) }
 
-// Parse parses a schedule. The error says what is wrong with the expression, or matches ErrZone.
+// Parse parses a schedule, for this host's zone database. The error says what is wrong with the
+// expression, or matches ErrZone.
 func Parse(given api.Schedule) (*Schedule, error) {
-	zone, err := loadZone(given.Zone)
+	return parse(canonical(given), 0, api.Offset{})
+}
+
+// parse parses a canonical schedule for a client that had the given offset at a time.
+func parse(given api.Schedule, at api.WallTime, offset api.Offset) (*Schedule, error) {
+	zone, err := chooseZone(given.Zone, at, offset)
 	if err != nil {
 		return nil, err
 	}
-	s := &Schedule{zone: zone, within: time.Duration(given.Within), series: given.Series()}
-	expression := canonical(given.Expression)
-	if text, found := strings.CutPrefix(expression, "@every "); found {
-		return s, s.parseInterval(text)
+	s := &Schedule{zone: zone, series: given.Series(), within: time.Duration(given.Within)}
+	switch fields := strings.Fields(given.Expression); {
+	case given.Expression == "@reboot":
+		return nil, errors.New("@reboot has no scheduled times: run it without a schedule")
+	case len(fields) > 0 && fields[0] == "@every":
+		return s, s.parseInterval(strings.Join(fields[1:], " "))
+	case strings.HasPrefix(given.Expression, "@"):
+		return nil, errors.New("the names are @hourly, @daily, @weekly, @monthly, @yearly and @every")
+	default:
+		return s, s.parseFields(fields, given.Days)
 	}
-	return s, s.parseFields(expression)
 }
 
 func (s *Schedule) parseInterval(text string) error {
@@ -82,58 +101,29 @@ func (s *Schedule) parseInterval(text string) error {
 	return nil
 }
 
-func (s *Schedule) parseFields(expression string) error {
-	fields := strings.Fields(expression)
-	if len(fields) != 5 && len(fields) != 6 || strings.Contains(expression, "=") {
-		return errors.New("need five fields (minute, hour, day, month, weekday), or six with the second first")
+func (s *Schedule) parseFields(texts []string, days api.Days) error {
+	f, ok := fieldsOf(texts)
+	if !ok {
+		return errFields
 	}
-	// The search is bounded only if every field has a value, which the parser does not check.
-	if slices.Contains(strings.Split(strings.Join(fields, ","), ","), "") {
-		return errors.New("a list has an empty element")
-	}
-	parsed, err := cron.MustNewParser(syntax).WithMaxSearchYears(searchYears).Parse(expression)
-	if err != nil {
-		return err
-	}
-	spec, ok := parsed.(*cron.SpecSchedule)
-	if !ok || len(spec.DomConstraints)+len(spec.DowConstraints) > specialDaysMax {
-		return fmt.Errorf("at most %d days can use L or #", specialDaysMax)
-	}
-	spec.Location = time.UTC
-	minute, hour := fields[len(fields)-5], fields[len(fields)-4]
-	s.pattern, s.periodic = spec, minute[0] == '*' || hour[0] == '*'
-	return nil
-}
-
-// canonical removes differences in spelling, so that "@daily" in a crontab and "0 0 0 * * *" in a
-// program are one schedule. Its result is part of a command's hash, so it must never change.
-func canonical(expression string) string {
-	fields := strings.Fields(expression)
+	spec, err := f.parse(0)
 	switch {
-	case len(fields) == 6 && fields[0] == "0":
-		fields = fields[1:]
-	case len(fields) == 2 && fields[0] == "@every":
-		if every, err := time.ParseDuration(fields[1]); err == nil {
-			fields[1] = formatInterval(every)
+	case err != nil:
+		return f.explain()
+	case len(spec.DomConstraints)+len(spec.DowConstraints) > specialDaysMax:
+		return fmt.Errorf("at most %d days can use L, W or #", specialDaysMax)
+	case f.restrictsBothDays() && days != api.DaysEither && days != api.DaysBoth:
+		return errDays
+	}
+	spec.DowOrDom = days == api.DaysEither
+	s.pattern, s.periodic = spec, f[minutes][0] == '*' || f[hours][0] == '*'
+
+	// The weekdays 1/2 end on Friday for gocron, and on Sunday for NestJS.
+	if strings.Contains(f[weekdays], "/") {
+		if agreed, err := f.parse(cron.DowStepToSaturday); err == nil && agreed.Dow != spec.Dow {
+			agreed.DowOrDom = spec.DowOrDom
+			s.agreed = agreed
 		}
 	}
-	expression = strings.Join(fields, " ")
-	switch expression {
-	case "@hourly":
-		return "0 * * * *"
-	case "@daily", "@midnight":
-		return "0 0 * * *"
-	case "@weekly":
-		return "0 0 * * 0"
-	case "@monthly":
-		return "0 0 1 * *"
-	case "@yearly", "@annually":
-		return "0 0 1 1 *"
-	}
-	return expression
-}
-
-// formatInterval omits trailing units that are zero.
-func formatInterval(d time.Duration) string {
-	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
+	return nil
 }

@@ -39,29 +39,47 @@ func (s *Schedule) SlotOf(tick time.Time) (api.Slot, error) {
 
 func (s *Schedule) slot(at, next time.Time) api.Slot {
 	gap := next.Sub(at)
-	window := cmp.Or(s.within, min(max(gap/2, windowMin), windowMax))
-	return api.Slot{At: wall(at), Deadline: wall(at.Add(min(window, gap))), Next: wall(next), Series: s.series}
+	window := min(cmp.Or(s.within, min(max(gap/2, windowMin), windowMax)), gap) + s.delay(at)
+	slot := api.Slot{
+		At: wall(at), Deadline: wall(at.Add(min(window, gap))), Next: wall(next),
+		Series: s.series, Optional: s.isOptional(at),
+	}
+	// The zone might be wrong about a change before the next slot. If the clocks stayed, 01:30 would
+	// be followed by 02:00 after 30 minutes instead of 90, and must not cover it.
+	if offset := s.offset(at); offset > s.offset(next) {
+		sooner := s.pattern.Next(s.reading(at)).Add(-offset)
+		if slot.Covers(api.Slot{At: wall(sooner), Series: s.series}) {
+			slot.Series = ^s.series
+		}
+	}
+	return slot
 }
 
 func wall(t time.Time) api.WallTime { return api.WallTime(t.UnixNano()) }
 
+func timeOf(t api.WallTime) time.Time { return time.Unix(0, int64(t)) }
+
 // Resolve finds the slot of a valid command's tick, if it has one. A backend with jobs calls it
 // before it orders or forwards c.
 //
-// It leaves even an invalid schedule for the state machine to reject. The command might be a retry
-// of one that another node, which knows the zone, has had granted.
+// It leaves even an invalid schedule for the state machine to reject and record. The command might
+// also be a retry of one that another node, which knows the zone, has had granted.
 func Resolve(c *api.Command) {
 	if c.Job == nil || c.Job.Tick == nil {
 		return
 	}
 	report, t := *c.Job, *c.Job.Tick // the sender still uses its own
 	c.Job, report.Tick = &report, &t
-	t.Expression, t.Days = canonical(t.Expression), 0
-	t.Zone = canonicalZone(t.Zone)
-	t.Slot, t.Invalid, t.Cause, t.Rules = api.Slot{}, 0, "", 0
-	s, err := Parse(t.Schedule)
+	givenZone := t.Zone
+	t.Schedule = canonical(t.Schedule)
+	if t.Zone != canonicalZone(givenZone) {
+		t.Offset = api.Offset{} // it belongs to the zone that the expression's prefix has replaced
+	}
+	t.Rules = findZone(t.Zone).rules
+	t.Slot, t.Invalid, t.Cause = api.Slot{}, 0, ""
+	s, err := parse(t.Schedule, t.At, t.Offset)
 	if err == nil {
-		t.Slot, err = s.SlotOf(time.Unix(0, int64(t.At)))
+		t.Slot, err = s.SlotOf(timeOf(t.At))
 	}
 	switch {
 	case errors.Is(err, ErrZone):
@@ -74,26 +92,42 @@ func Resolve(c *api.Command) {
 
 // Slots returns api.JobView.Slots and ZoneProblem for a job with a schedule.
 func Slots(j *api.Job, clock api.WallTime) (slots []api.Slot, zoneProblem string) {
-	s, err := Parse(j.Schedule)
+	zoneProblem = describeDifference(j.Schedule.Zone, j.Ticked, j.Offset)
+	s, err := parse(j.Schedule, j.Ticked, j.Offset)
 	if err != nil {
-		return nil, ""
+		return nil, zoneProblem
 	}
-	at := s.next(time.Unix(0, int64(clock)).Truncate(time.Second))
+	at := s.next(timeOf(clock).Truncate(time.Second))
 	if at.IsZero() {
-		return nil, ""
+		return nil, zoneProblem
 	}
 	next := s.next(at)
 	if next.IsZero() {
-		return nil, ""
+		return nil, zoneProblem
 	}
 	slots = []api.Slot{s.slot(at, next)}
-	for len(slots) <= api.SlotsKept && wall(at) > j.FirstSlot {
+	for range api.SlotsKept {
+		if wall(at) <= j.FirstSlot {
+			break
+		}
 		at, next = s.latest(at.Add(-time.Second)), at
 		if at.IsZero() || wall(at) < j.FirstSlot {
 			break
 		}
-		slots = append(slots, s.slot(at, next))
+		slots = append(slots, s.asTicked(j, s.slot(at, next)))
 	}
 	slices.Reverse(slots)
-	return slots, ""
+	return slices.Compact(slots), zoneProblem
+}
+
+// asTicked returns the slot as which a past one has run. They differ if the ticks then had an
+// offset that contradicted the zone, and now have one that does not, or the reverse.
+func (s *Schedule) asTicked(j *api.Job, slot api.Slot) api.Slot {
+	for _, r := range j.Results {
+		contains := r.Series == s.series && r.At < slot.At && slot.At < min(r.Next, j.Ticked)
+		if contains && wall(s.latest(timeOf(r.At))) != r.At {
+			return r.Slot
+		}
+	}
+	return slot
 }

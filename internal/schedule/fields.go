@@ -1,0 +1,77 @@
+package schedule
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	cron "github.com/netresearch/go-cron"
+)
+
+// fields are the parts of a cron expression.
+type fields [6]string
+
+// The indexes of fields.
+const (
+	seconds = iota
+	minutes
+	hours
+	monthDays
+	months
+	weekdays
+)
+
+// element matches what a field can list, in canonical spelling. The parser also accepts empty
+// elements, and its search is bounded only if every field has a value.
+var element = regexp.MustCompile(`^((\*|\d+(-\d+)?)(/\d+)?|L(-\d+|W)?|\d+[LW]|\d+#\d)$`)
+
+// fieldsOf accepts five fields, or six with the second first.
+func fieldsOf(texts []string) (fields, bool) {
+	f := fields{seconds: "0"}
+	if len(texts) != len(f) && len(texts) != len(f)-1 {
+		return f, false
+	}
+	copy(f[len(f)-len(texts):], texts)
+	return f, true
+}
+
+func (f fields) String() string { return strings.TrimPrefix(strings.Join(f[:], " "), "0 ") }
+
+func (f fields) restrictsBothDays() bool { return f[monthDays] != "*" && f[weekdays] != "*" }
+
+// parse returns the readings that match all fields. Its error is not fit for users: see explain.
+func (f fields) parse(options cron.ParseOption) (*cron.SpecSchedule, error) {
+	for text := range strings.SplitSeq(strings.Join(f[:], ","), ",") {
+		if !element.MatchString(text) {
+			return nil, errFields
+		}
+	}
+	f[weekdays] = strings.ReplaceAll(f[weekdays], "L", "#L")
+	parsed, err := cron.MustNewParser(syntax | options).WithMaxSearchYears(searchYears).Parse(strings.Join(f[:], " "))
+	spec, ok := parsed.(*cron.SpecSchedule)
+	if err != nil || !ok {
+		return nil, errFields
+	}
+	spec.Location = time.UTC
+	return spec, nil
+}
+
+// explain names the first element that parse rejects.
+func (f fields) explain() error {
+	names := fields{"second", "minute", "hour", "day of the month", "month", "weekday"}
+	values := fields{
+		"0 to 59", "0 to 59", "0 to 23", "1 to 31, L or 15W", "1 to 12 or a name", "0 to 7, a name, 5L or 5#2",
+	}
+	for i := range f {
+		for text := range strings.SplitSeq(f[i], ",") {
+			alone := fields{"*", "*", "*", "*", "*", "*"}
+			alone[i] = text
+			if _, err := alone.parse(0); err != nil {
+				return fmt.Errorf("invalid %s %.20q: use %s, or a list, range or step such as 1,3 or 1-5 or */2",
+					names[i], text, values[i])
+			}
+		}
+	}
+	return errFields
+}

@@ -1,0 +1,84 @@
+package schedule
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// In these tests, Los Angeles stands for an old database's Vancouver, which has stayed at -07:00.
+const stale = "America/Los_Angeles"
+
+func summerTick(t *testing.T, expression, zone, at string) *api.Tick {
+	return resolveTick(api.Tick{
+		Schedule: api.Schedule{Expression: expression, Zone: zone}, At: wall(utc(t, at)),
+		Offset: api.Offset{Seconds: -7 * 3600, Known: true},
+	})
+}
+
+//fault:node-overrules-offset
+func TestTheTicksOffsetWins(t *testing.T) {
+	for zone, problem := range map[string]string{
+		stale:              "is UTC-07:00 for the last tick's host, but UTC-08:00 for this node",
+		"America/Atlantis": "does not know the zone",
+	} {
+		tick := summerTick(t, "0 3 * * *", zone, "2027-01-05 10:00:00")
+		require.True(t, tick.Slot.At == tick.At, "want a slot at the tick; got "+describe(tick.Slot)+tick.Cause)
+
+		calendar := api.Calendar{Schedule: tick.Schedule, FirstSlot: tick.At, Ticked: tick.At, Offset: tick.Offset}
+		slots, got := Slots(&api.Job{Calendar: calendar}, tick.At)
+		require.True(t, len(slots) == 2 && slots[0] == tick.Slot, "want the tick's slot and the next in the row")
+		require.True(t, strings.Contains(got, problem), "got "+got+"; want "+problem)
+	}
+}
+
+func TestAnOffsetBelongsToItsZone(t *testing.T) {
+	tick := summerTick(t, "CRON_TZ=UTC 0 3 * * *", stale, "2027-01-05 03:00:00")
+	require.True(t, tick.Zone == "UTC" && tick.Slot.At == tick.At, "want 03:00 UTC; got "+describe(tick.Slot))
+	for _, zone := range []string{"", "Local"} {
+		require.True(t, summerTick(t, "@daily", zone, "2027-01-05 03:00:00").Invalid == api.TickBadZone, "want a bad zone")
+	}
+}
+
+// The node expects the clocks to go back at 09:00 UTC, but the host's do not.
+func TestAChangeThatDoesNotHappenDropsNoRun(t *testing.T) {
+	before := summerTick(t, "0,30 1,2 * * *", stale, "2027-11-07 08:30:00").Slot
+	after := summerTick(t, "0,30 1,2 * * *", stale, "2027-11-07 09:00:00").Slot
+	require.True(t, !before.Matches(after), "01:30 counts for 02:00; want two runs")
+}
+
+// Once node and host agree again, the node's zone has the earlier slots an hour after their runs.
+func TestPastSlotsStayAsTheyRan(t *testing.T) {
+	j := &api.Job{}
+	for _, at := range []string{"05:00", "07:00", "09:00", "11:00"} {
+		tick := summerTick(t, "0 */2 * * *", stale, "2027-03-14 "+at+":00")
+		j.Schedule, j.Ticked, j.Offset = tick.Schedule, tick.At, tick.Offset
+		j.Results = append(j.Results, api.SlotResult{Slot: tick.Slot, Result: api.RunOK})
+	}
+	j.FirstSlot = j.Results[0].At
+	slots, problem := Slots(j, j.Ticked)
+	require.True(t, problem == "" && len(slots) == 5, "want five slots and no problem; got "+problem)
+	for i, r := range j.Results {
+		require.True(t, slots[i] == r.Slot, "got "+describe(slots[i])+"; want "+describe(r.Slot))
+	}
+}
+
+func TestAliasesAreOneZone(t *testing.T) {
+	for pair, want := range map[[2]string]bool{
+		{"Asia/Kolkata", "Asia/Calcutta"}: true, {"UTC", "Etc/GMT+0"}: true, {"US/Pacific", stale}: true,
+		{berlin, "Africa/Lagos"}: false, {"UTC", "Europe/London"}: false, {"UTC", "Asia/Tokyo"}: false,
+	} {
+		a, b := resolve("@daily", pair[0], time.Now()), resolve("@daily", pair[1], time.Now())
+		if got := a.SameSlots(b.Schedule); got != want {
+			t.Errorf("%v are one zone: got %v; want %v", pair, got, want)
+		}
+	}
+}
+
+func TestAZoneIsReadOnce(t *testing.T) {
+	first := findZone(berlin).location
+	require.True(t, first != nil && findZone(berlin).location == first, "want the same location again")
+}
