@@ -13,8 +13,8 @@ import (
 // is safe for concurrent use, and a process needs only one. Commands from different goroutines
 // take effect in no particular order.
 //
-// Connect or the first acquire opens the session. If the session is lost, so are all its grants,
-// and the next acquire opens a new one.
+// Connect, the first acquire or the first scheduled job opens the session. If the session is lost,
+// so are all its grants, and the next acquire opens a new one.
 type Client struct{ engine *session.Client }
 
 // Open returns a client for the backend that rawURL names. The scheme selects the backend, whose
@@ -85,7 +85,8 @@ func (c *Client) Session() uint64 { return uint64(c.engine.SessionID()) }
 
 // Close closes the session, which releases its locks and withdraws its waiting acquires. All grants
 // end before the command is sent, and waiting acquires return ErrClosed. Close does not wait for
-// functions that run under Do: call Drain first.
+// functions that run under Do: call Drain first. Before all that, it waits for the results of
+// finished jobs to be recorded: until ctx's deadline, or without one for a TTL.
 //
 // If ctx ends first, or the service does not respond for a TTL, the error matches ErrUnknown and a
 // context error. The client is closed regardless, and the session expires with its TTL. Close

@@ -27,8 +27,8 @@ var errNoReturn = errors.New("the function panicked or ended its goroutine")
 //     continues to release in the background.
 //
 // With WithJob, f's result is recorded as the run's: see Grant.Finish and job.EndOf. If f returns
-// the error of a canceled ctx, the run was stopped, and has not failed. To skip the work if the
-// lock is held, call TryAcquire and then Grant.Do.
+// an error after ctx was canceled, or after Drain, the run was stopped, and has not failed. SlotOf
+// returns its slot. To skip the work if the lock is held, call TryAcquire and then Grant.Do.
 func (m *Mutex) Do(ctx context.Context, f func(ctx context.Context, token Token) error) error {
 	return m.q.do(ctx, f)
 }
@@ -81,8 +81,13 @@ func (g *Grant) Do(ctx context.Context, f func(ctx context.Context, token Token)
 	}
 	work, end, draining := g.state.Begin(work)
 	defer end()
+	unused := job.End{Result: job.Stopped}
+	if slot := g.Slot(); !slot.IsZero() {
+		work = context.WithValue(work, slotKey{}, slot)
+		unused = job.End{Result: job.NotStarted, Output: "the program was shutting down"} // uses up no attempt
+	}
 	if draining != nil {
-		return g.conclude(ctx, g.wrapError("use", draining), job.End{Result: job.Stopped})
+		return g.conclude(ctx, g.wrapError("use", draining), unused)
 	}
 	result := errNoReturn
 	defer func() { err = g.conclude(ctx, result, endUnder(work, result)) }()
@@ -100,8 +105,8 @@ func endUnder(work context.Context, result error) job.End {
 	case errors.Is(cause, ErrLost):
 		end.Result = job.Interrupted
 	case errors.Is(work.Err(), context.Canceled) && !errors.Is(cause, context.DeadlineExceeded) &&
-		(errors.Is(result, context.Canceled) || errors.Is(result, cause)):
-		end.Result = job.Stopped
+		!errors.Is(result, errNoReturn):
+		end.Result = job.Stopped // whatever the error: os/exec and gRPC do not return the context's
 	}
 	return end
 }

@@ -14,6 +14,15 @@ func (c *Client) Internal() any { return oneShot{c} }
 // them.
 type oneShot struct{ *Client }
 
+func (oneShot) WithJob(a *All, s job.Spec, work string) *All {
+	q := a.q
+	q.Job = startOf(s, q.firstName())
+	if t := q.Job.Tick; t != nil {
+		t.Caller, t.Work = api.HashText(q.Job.Host), api.HashText(work)
+	}
+	return &All{q}
+}
+
 func (c oneShot) FinishAndClose(ctx context.Context, g *Grant, end job.End) error {
 	return wrapError("close", "", c.engine.FinishAndClose(ctx, g.state, endOf(end)))
 }

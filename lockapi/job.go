@@ -14,14 +14,13 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
-// ErrNotDue means that a scheduled job has nothing to do: its slot has succeeded, another tick has
-// claimed it, or its window has ended. The lock was not acquired. See job.Spec.Schedule.
+// ErrNotDue means that a scheduled job leaves nothing to do: its slot has succeeded, is in the hands
+// of a connected client, or needs no run. The lock was not acquired. See job.Spec.Schedule.
 var ErrNotDue = backend.ErrNotDue
 
 // A TickError says why an acquire did not start a scheduled job, and names its slot. It matches
-// ErrNotDue, ErrNotAcquired if the slot was due but could not start in time, ErrConflict if the job
-// has another schedule, or ErrInvalid if the schedule or a clock is wrong. Report all but the
-// first.
+// ErrNotDue, ErrNotAcquired if the slot has not succeeded but cannot start, or ErrInvalid if the
+// schedule, the job's name or a clock is wrong. Report all but the first.
 type TickError struct {
 	Verdict job.Verdict
 	// Slot is the tick's slot, Deadline the end of its window, and Next the following slot. They
@@ -33,27 +32,47 @@ type TickError struct {
 // WithJob returns a copy of m whose grants are recorded as runs of a job: see package job. End them
 // with Grant.Finish; they cannot be upgraded or downgraded. Without capability.Set.Jobs, acquires
 // return ErrUnsupported.
+//
+// A job with a schedule is registered in the background, once for each client, so that it is late
+// even if it never ticks. Call WithJob when the program starts. A rejected schedule goes to
+// Options.Logger, and makes the job misconfigured. Spec.Manual and Spec.Force register nothing.
 func (m *Mutex) WithJob(s job.Spec) *Mutex { return &Mutex{m.q.withJob(s)} }
 
 // WithJob returns a copy of a whose grants are runs of a job: see Mutex.WithJob.
 func (a *All) WithJob(s job.Spec) *All { return &All{a.q.withJob(s)} }
 
 func (q request) withJob(s job.Spec) request {
-	first := q.Spec.Name
-	if len(q.Specs) > 0 {
-		first = q.Specs[0].Name
-	}
-	q.Job = startOf(s, first)
+	q.Job = startOf(s, q.firstName())
+	q.engine.Declare(q.Job)
 	return q
+}
+
+func (q *request) firstName() string {
+	if len(q.Specs) > 0 {
+		return q.Specs[0].Name
+	}
+	return q.Spec.Name
+}
+
+// fit makes a text valid, and at most size bytes long.
+func fit(text string, size int) string {
+	text = strings.ReplaceAll(text, "\x00", "")
+	return strings.ToValidUTF8(text[:min(len(text), size)], "")
+}
+
+// fitOrSpoil is fit for a part of a schedule. If that changes it, the node must reject it, and
+// record that, rather than follow what is left.
+func fitOrSpoil(text string, size int) string {
+	const mark = "..."
+	if api.ValidText(text, size) {
+		return text
+	}
+	return fit(text, size-len(mark)) + mark
 }
 
 func startOf(s job.Spec, lock string) *api.JobReport {
 	if s.Host == "" {
 		s.Host, _ = os.Hostname()
-	}
-	fit := func(text string, size int) string {
-		text = strings.ReplaceAll(text, "\x00", "")
-		return strings.ToValidUTF8(text[:min(len(text), size)], "")
 	}
 	return &api.JobReport{
 		Name: cmp.Or(s.Name, lock), Tick: tickOf(s),
@@ -67,21 +86,29 @@ func startOf(s job.Spec, lock string) *api.JobReport {
 
 func tickOf(s job.Spec) *api.Tick {
 	t := api.Tick{
-		Schedule: api.Schedule{Expression: s.Schedule, Zone: s.Zone, Within: api.Duration(s.Within)},
-		Force:    s.Force,
+		Schedule: api.Schedule{Expression: s.Schedule, Zone: s.Zone, Days: api.Days(s.Days), Within: api.Duration(s.Within)},
+		Force:    s.Force, Attempts: s.Attempts,
 	}
 	if t == (api.Tick{}) {
 		return nil
 	}
-	if t.Zone == "" {
-		t.Zone = jobview.LocalZone()
-	}
+	t.Zone = fitOrSpoil(jobview.ZoneOf(s.Schedule, s.Zone), api.ZoneSizeMax)
+	t.Expression = fitOrSpoil(t.Expression, api.ExpressionSizeMax)
 	return &t
 }
 
 // Slot returns the scheduled time, in UTC, for which the grant runs its job, or the zero time
 // without a schedule. A retry has the same slot, so it can serve as an idempotency key.
 func (g *Grant) Slot() time.Time { return g.state.Slot() }
+
+type slotKey struct{}
+
+// SlotOf returns Grant.Slot for the context of a function that runs under Do, or the zero time if
+// that is not part of a scheduled job's run.
+func SlotOf(ctx context.Context) time.Time {
+	slot, _ := ctx.Value(slotKey{}).(time.Time)
+	return slot
+}
 
 // endOf never returns an invalid end, which would make the state machine reject the release.
 func endOf(e job.End) api.RunEnd {
@@ -100,8 +127,8 @@ func endOf(e job.End) api.RunEnd {
 // job.Failed. If the grant is not for a job, Finish only releases it.
 //
 // The errors are those of Release. After ErrLost, Finish has still reported the result, in a new
-// session if necessary, unless the error also matches ErrUnknown. The client then keeps trying
-// until it is closed. Until a success is reported, another tick can run its slot again.
+// session if necessary, unless the error also matches ErrUnknown. The client then keeps trying,
+// and Close waits for that. Until a success is reported, another tick can run its slot again.
 func (g *Grant) Finish(ctx context.Context, end job.End) error {
 	return wrapError("release", g.Name, g.state.Finish(ctx, endOf(end)))
 }
@@ -127,9 +154,9 @@ func (c *Client) Job(ctx context.Context, name string) (*job.Job, error) {
 	return &all[0], nil
 }
 
-// ScheduleJob sets or replaces the schedule of the job s.Name, from s.Schedule, s.Zone and
-// s.Within. The job is created if necessary, and is late if it misses its next slot, even if it
-// never ticks. Ticks with another schedule are rejected from now on.
+// ScheduleJob sets the schedule of the job s.Name, from s.Schedule, s.Zone, s.Days and s.Within, and
+// clears its alarms about ticks. The job is created if necessary, and is late if it misses its next
+// slot, even if it never ticks. If ticks keep coming with another schedule, the job adopts that.
 //
 // The error is a TickError for an invalid schedule, or one of those of ExpectJob.
 func (c *Client) ScheduleJob(ctx context.Context, s job.Spec) error {
@@ -150,8 +177,8 @@ func (c *Client) ExpectJob(ctx context.Context, name string, d time.Duration) er
 }
 
 // ForgetJob deletes a job with its history and its schedule, so that its current slot is due again.
-// It releases no lock. The error is ErrNotHeld if there is no such job; otherwise it is like
-// ExpectJob.
+// It ends the ticks that wait, but releases no lock. The error is ErrNotHeld if there is no such
+// job; otherwise it is like ExpectJob.
 func (c *Client) ForgetJob(ctx context.Context, name string) error {
 	return wrapError("forget job", name, c.engine.ChangeJob(ctx, &api.JobReport{Name: name, Action: api.JobForget}))
 }

@@ -84,12 +84,13 @@ func TestJobErrors(t *testing.T) {
 	require.ErrorIs(t, err, lockapi.ErrInvalid)
 	for _, spec := range []job.Spec{
 		{MaxRun: -1}, {Force: true}, {Schedule: "daily"}, {Schedule: "@daily", Zone: "Europe/Atlantis"},
-		{Schedule: "@daily", Within: -1}, {Schedule: "@daily", HistoryOnly: true},
+		{Schedule: "@daily", Within: -1}, {Schedule: "@daily", HistoryOnly: true}, {Attempts: 1},
+		{Schedule: "@daily", Days: job.CronDays + 1}, {Schedule: "0 0 1 * MON"},
 	} {
+		spec.Manual = true // so that no rejection registers the job
 		_, err = a.Mutex("x").WithJob(spec).TryAcquire(ctx)
 		require.ErrorIs(t, err, lockapi.ErrInvalid)
 	}
-	require.NoError(t, a.ForgetJob(ctx, "x")) // the node's rejections have registered it
 	require.ErrorIs(t, a.ScheduleJob(ctx, job.Spec{Name: "x"}), lockapi.ErrInvalid)
 	require.ErrorIs(t, a.ExpectJob(ctx, "x", 401*24*time.Hour), lockapi.ErrInvalid)
 	require.ErrorIs(t, a.ExpectJob(ctx, "x", 0), lockapi.ErrNotHeld)

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,7 +29,10 @@ type Client struct {
 	diagnoser    backend.Diagnoser // nil if the backend is none, or without Config.OutageLogger
 	stopReports  func()            // ends the logging of outages
 
-	running running // see Drain
+	running      running // see Drain
+	unreported   unreported
+	declarations declarations
+	zones        sync.Map // of *time.Location, by name
 
 	// spareAcquires holds zeroed *pendingAcquire values, the largest allocation of a lock cycle.
 	spareAcquires sync.Pool
@@ -94,6 +98,7 @@ func (c *Client) SessionID() api.SessionID {
 
 // Close ends all grants and closes the session. See lockapi.Client.Close.
 func (c *Client) Close(ctx context.Context) error {
+	unreported := c.unreported.await(ctx, c.config.TTL)
 	c.mu.Lock()
 	first := !c.closing
 	c.closing = true
@@ -112,7 +117,7 @@ func (c *Client) Close(ctx context.Context) error {
 	var err error
 	if s != nil {
 		_, err = s.close(ctx, nil)
-		err = c.Explain(err)
+		err = c.Explain(cmp.Or(unreported, err))
 	}
 	c.tasks.Wait() // they all end with the session's context
 	if c.config.CloseBackend {

@@ -26,23 +26,29 @@ type Spec struct {
 
 	// Schedule is a cron expression, optionally with a leading field for seconds, or the result of
 	// Every. It makes the acquire a tick for a slot: the latest scheduled time by this host's
-	// clock. The acquire returns ErrNotDue if that slot has succeeded, another tick has claimed it,
-	// or its window has ended. Otherwise it waits for the locks at most until the window ends. A
-	// slot that fails stays due, and one without a success makes the job late. See
+	// clock. The acquire returns ErrNotDue if that slot has succeeded, is in the hands of a
+	// connected client, or needs no run. Otherwise it waits for the locks, and returns
+	// ErrNotAcquired once the slot's window has ended. A slot that fails stays due, and one without
+	// a success makes the job late. The job adopts a new Schedule when it is deployed. See
 	// docs/guide/cron.md.
 	Schedule string
-	// Zone is the schedule's IANA time zone. The default is this process's.
+	// Zone is the schedule's IANA time zone. The default is this process's. A prefix of Schedule,
+	// such as "CRON_TZ=Europe/Berlin ", overrides it.
 	Zone string
+	// Days is required if Schedule restricts both the day of the month and the weekday.
+	Days Days
 	// Within is how long after its time a slot can start, at most until the next one. The default
 	// is half of that, but two minutes to three hours. With Every, it is the whole interval.
 	Within time.Duration
-	// Replaces is the job's previous Schedule. Without it, a tick with a new one gets ErrConflict.
-	Replaces string
+	// Attempts limits how often a slot's work is started, so 1 means at most once, even if that run
+	// is lost or stopped. 0 means no limit.
+	Attempts uint8
 	// Force runs the slot even if it has succeeded, or its window has ended.
 	Force bool
 
 	// MaxRun is the time limit that the caller enforces, if any, and Grace how long the run can
-	// then take to stop. They are only recorded: a run that outlasts both by a minute is hung.
+	// then take to stop. A run that outlasts both by a minute is hung. Slots that begin within a
+	// run's MaxRun are skipped, and not missed.
 	MaxRun, Grace time.Duration
 	// HistoryOnly records a run that is not a job, such as a service or a deployment. It raises and
 	// clears no alarm, unless Client.ExpectJob has made the name a job.
@@ -54,6 +60,16 @@ type Spec struct {
 	Manual bool   // a person started it, and sees its errors
 }
 
+// Days says on which days an expression such as "0 3 1-7 * MON" matches. Schedulers disagree.
+type Days uint8
+
+// The rules for the two day fields.
+const (
+	EitherDay = Days(api.DaysEither) // on days 1 to 7, and on every Monday, as in gocron
+	BothDays  = Days(api.DaysBoth)   // on the first Monday
+	CronDays  = Days(api.DaysCron)   // as in Debian's cron: BothDays if a field begins with *, or EitherDay
+)
+
 // Every returns the Schedule with a slot at midnight and after each interval, which must be whole
 // seconds and divide a day.
 func Every(interval time.Duration) string { return "@every " + interval.String() }
@@ -61,11 +77,29 @@ func Every(interval time.Duration) string { return "@every " + interval.String()
 // A Verdict says why a tick did not start its job: see lockapi.TickError.
 type Verdict string
 
-// The verdicts that match ErrNotDue. The others name a problem, which the error's message explains.
+// The verdicts that match ErrNotDue.
 const (
-	TickDone    Verdict = "done"    // the slot has succeeded
-	TickClaimed Verdict = "claimed" // another tick runs it, or waits for its lock
-	TickClosed  Verdict = "closed"  // its window has ended without a success
+	TickDone     Verdict = "done"     // the slot has succeeded
+	TickClaimed  Verdict = "claimed"  // a connected client runs it, or waits for its lock
+	TickSkipped  Verdict = "skipped"  // it began during an earlier run, within its Spec.MaxRun
+	TickPredates Verdict = "predates" // its window has ended, but it is older than the job's schedule
+)
+
+// The verdicts that match ErrNotAcquired.
+const (
+	TickDue       Verdict = "due"       // the slot is due, but did not get its lock in time
+	TickClosed    Verdict = "closed"    // its window has ended without a success
+	TickExhausted Verdict = "exhausted" // it has used up Spec.Attempts
+	TickForgotten Verdict = "forgotten" // the job was deleted while the tick waited
+)
+
+// The verdicts that match ErrInvalid.
+const (
+	TickOtherWork     Verdict = "other_work"     // its caller has ticked the slot with other work
+	TickSkewed        Verdict = "skewed"         // this host's clock is over two minutes from the node's
+	TickFuture        Verdict = "future"         // the last successful slot is in the node's future
+	TickBadExpression Verdict = "bad_expression" // the node cannot evaluate Spec.Schedule
+	TickBadZone       Verdict = "bad_zone"       // neither this host nor the node knows Spec.Zone
 )
 
 // A Result is the state of a run, by its name in JSON.

@@ -54,8 +54,9 @@ type host struct {
 type line struct {
 	backend.Backend
 	down     atomic.Bool
-	delay    atomic.Int64 // of the responses to acquires, in nanoseconds
-	commands atomic.Int32 // apart from renewals
+	ticks    atomic.Pointer[api.Tick] // the latest
+	delay    atomic.Int64             // of the responses to acquires, in nanoseconds
+	commands atomic.Int32             // apart from renewals
 }
 
 func (l *line) Do(ctx context.Context, c api.Command) (api.Result, error) {
@@ -65,7 +66,8 @@ func (l *line) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if c.Op != api.OpRenew {
 		l.commands.Add(1)
 	}
-	if c.Op == api.OpAcquire {
+	if c.Op == api.OpAcquire && c.Job != nil {
+		l.ticks.Store(c.Job.Tick)
 		defer time.Sleep(time.Duration(l.delay.Load()))
 	}
 	return l.Backend.Do(ctx, c)
@@ -92,7 +94,9 @@ func withHosts(t *testing.T, test func(t *testing.T, a, b *host)) {
 
 func (h *host) try(s job.Spec) (*lockapi.Grant, error) {
 	s.Host = "web"
-	return h.Mutex("x").WithJob(s).TryAcquire(h.t.Context())
+	m := h.Mutex("x").WithJob(s)
+	synctest.Wait() // for its declaration
+	return m.TryAcquire(h.t.Context())
 }
 
 func (h *host) start(s job.Spec) *lockapi.Grant {
@@ -198,11 +202,11 @@ func TestDelayedTick(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
 		brief := nightly
 		brief.Within = 10 * time.Minute
-		a.delay.Store(int64(13 * time.Minute))
+		a.delay.Store(int64(10 * time.Minute))
 		_, err := a.try(brief)
 		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
 		synctest.Wait()
-		b.want("!failed (failed on web: could not start; late: missed a slot 13m ago)")
+		b.want("!failed (failed on web: could not start; late: missed a slot 10m ago)")
 
 		a.delay.Store(0)
 		a.down.Store(true)

@@ -17,6 +17,10 @@ type Client interface {
 	// lock. The errors are ErrConflict and those of Client.Inspect.
 	DryRun(ctx context.Context, a *lockapi.All) (DryRunResult, error)
 
+	// WithJob is a.WithJob, but does not register the job ahead of its tick. If work is not "", it
+	// describes what the tick would run, and this host's ticks for one slot must agree on it.
+	WithJob(a *lockapi.All, s job.Spec, work string) *lockapi.All
+
 	// FinishAndClose is Grant.Finish followed by Client.Close, in a single command. g must be one
 	// of the client's grants. The errors are those of Close; ErrUnknown also means that the result
 	// might not have been reported.

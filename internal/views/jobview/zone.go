@@ -6,6 +6,22 @@ import (
 	"time"
 )
 
+// ZoneOf returns the name of a schedule's time zone: the one in its expression's CRON_TZ= or TZ=
+// prefix, the given one, or LocalZone.
+func ZoneOf(expression, given string) string {
+	for _, word := range strings.Fields(expression) {
+		name, isPrefix := strings.CutPrefix(strings.TrimPrefix(word, "CRON_"), "TZ=")
+		if !isPrefix {
+			break
+		}
+		given = name
+	}
+	if given == "" {
+		return LocalZone()
+	}
+	return given
+}
+
 // LocalZone returns the IANA name of this process's time zone, or "" if it cannot tell.
 func LocalZone() string {
 	link, _ := os.Readlink("/etc/localtime")

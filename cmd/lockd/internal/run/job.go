@@ -56,7 +56,7 @@ func (f *runFlags) jobSpec() job.Spec {
 	s := &f.schedule
 	spec := job.Spec{
 		Name: cmp.Or(f.job.name, f.request.names[0]), HistoryOnly: !f.isJob(), MaxRun: f.job.maxRun,
-		Schedule: s.Expression, Zone: s.Zone, Within: s.Within, Replaces: s.replaces, Force: s.force,
+		Schedule: s.Expression, Zone: s.Zone, Within: s.Within, Force: s.force,
 		User: f.by.Who(), Why: f.by.Why(), Manual: f.job.manual,
 	}
 	if spec.MaxRun > 0 {
@@ -65,14 +65,25 @@ func (f *runFlags) jobSpec() job.Spec {
 	return spec
 }
 
+// work describes what a tick would do, so that two lines of a crontab that share a lock do not pass
+// for one job. With --job, the user has said which runs belong together.
+func (f *runFlags) work() string {
+	if f.job.name != "" {
+		return ""
+	}
+	return fmt.Sprintf("%q %q", f.request.names, f.args)
+}
+
 // isJob reports whether the run declares itself a job. Others, such as services and deployments,
 // are recorded but not judged.
 func (f *runFlags) isJob() bool { return f.schedule.isSet() || f.job.name != "" }
 
 // acquireAsJob acquires the locks for a run. A service that has no jobs still provides the locks,
 // unless the job depends on its history.
-func (f *runFlags) acquireAsJob(ctx context.Context, locks *lockapi.All, stderr io.Writer) (*lockapi.Grant, error) {
-	grant, err := f.acquireInTime(ctx, locks.WithJob(f.jobSpec()))
+func (f *runFlags) acquireAsJob(
+	ctx context.Context, client *lockapi.Client, locks *lockapi.All, stderr io.Writer,
+) (*lockapi.Grant, error) {
+	grant, err := f.acquireInTime(ctx, oneshot.Of(client).WithJob(locks, f.jobSpec(), f.work()))
 	switch {
 	case !errors.Is(err, lockapi.ErrUnsupported):
 		return grant, err

@@ -1,0 +1,150 @@
+package job_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/job"
+)
+
+func (h *host) job() *job.Job {
+	h.t.Helper()
+	j, err := h.Job(h.t.Context(), "x")
+	require.NoError(h.t, err)
+	return j
+}
+
+func (h *host) wantVerdict(s job.Spec, want job.Verdict, kind error) {
+	h.t.Helper()
+	_, err := h.try(s)
+	if e, is := errors.AsType[*lockapi.TickError](err); !is || e.Verdict != want || !errors.Is(err, kind) {
+		h.t.Errorf("got %v; want the verdict %s, which matches %q", err, want, kind)
+	}
+}
+
+func TestDeclaredJobIsLateWithoutATick(t *testing.T) {
+	withHosts(t, func(t *testing.T, a, b *host) {
+		a.Mutex("x").WithJob(job.Spec{Schedule: "@daily", Manual: true})
+		a.Mutex("x").WithJob(job.Spec{Schedule: "@daily", Force: true})
+		a.Mutex("x").WithJob(job.Spec{})
+		synctest.Wait()
+		require.True(t, a.commands.Load() == 0, "only a scheduler's job may be declared")
+		for range 3 {
+			a.Mutex("x").WithJob(nightly)
+			synctest.Wait()
+		}
+		require.True(t, a.commands.Load() == 2, "want a session, and one declaration")
+		time.Sleep(day + 3*time.Hour)
+		require.True(t, b.job().Late(), "a declared job must be late after its first window")
+	})
+}
+
+func TestDeclarationOutlastsAnOutageButNotClose(t *testing.T) {
+	withHosts(t, func(t *testing.T, a, b *host) {
+		require.NoError(t, a.Connect(t.Context()))
+		a.down.Store(true)
+		b.down.Store(true)
+		a.Mutex("x").WithJob(nightly)
+		b.Mutex("y").WithJob(nightly)
+		time.Sleep(5 * time.Minute)
+		began := time.Now()
+		require.NoError(t, b.Client.Close(t.Context()))
+		require.True(t, time.Since(began) == 0, "Close must not wait for a declaration")
+		a.down.Store(false)
+		time.Sleep(time.Minute)
+		a.want("never_ran (has not run yet)") // an outage is not clock skew
+	})
+}
+
+func TestRejectedScheduleLeavesATrace(t *testing.T) {
+	for _, spec := range []job.Spec{
+		{Schedule: "daily"}, {Schedule: "0 0 1 * MON"}, {Schedule: "@daily", Zone: "Europe/Atlantis"},
+		{Schedule: "0 0 * * " + strings.Repeat("01,", 40) + "2"}, {Schedule: "0 0 * * 1" + strings.Repeat(",1", 80)},
+	} {
+		withHosts(t, func(t *testing.T, a, b *host) {
+			a.Mutex("x").WithJob(spec)
+			synctest.Wait()
+			if j := b.job(); j == nil || j.State != job.StateMisconfigured {
+				t.Errorf("%+v: got %+v; want a misconfigured job", spec, j)
+			}
+		})
+	}
+}
+
+func TestTickCarriesItsOffset(t *testing.T) {
+	withHosts(t, func(t *testing.T, a, b *host) {
+		for spec, hours := range map[job.Spec]int32{
+			{Schedule: "@daily", Zone: "America/Vancouver"}:         -8,
+			{Schedule: "CRON_TZ=Europe/Berlin @daily", Zone: "UTC"}: 1,
+			{Schedule: "TZ=Asia/Tokyo @daily"}:                      9,
+		} {
+			spec.Force = true
+			a.run(spec, 0, ok)
+			if got, want := a.ticks.Load().Offset, (api.Offset{Seconds: hours * 3600, Known: true}); got != want {
+				t.Errorf("%+v: got %v; want %v", spec, got, want)
+			}
+		}
+	})
+}
+
+func TestAttempts(t *testing.T) {
+	withHosts(t, func(t *testing.T, a, b *host) {
+		twice := nightly
+		twice.Attempts = 2
+		a.run(twice, 0, failed)
+		b.run(twice, 0, job.End{Result: job.Stopped})
+		a.wantVerdict(twice, job.TickExhausted, lockapi.ErrNotAcquired)
+		time.Sleep(3 * time.Hour)
+		a.wantVerdict(nightly, job.TickClosed, lockapi.ErrNotAcquired)
+	})
+}
+
+//fault:close-drops-result
+func TestCloseWaitsForAResult(t *testing.T) {
+	for _, outage := range []time.Duration{time.Minute, 2 * time.Hour} { // the longer one ends the session
+		withHosts(t, func(t *testing.T, a, b *host) {
+			g := a.start(nightly)
+			a.down.Store(true)
+			time.Sleep(outage)
+			ended, cancel := context.WithCancel(t.Context())
+			cancel()
+			require.ErrorIs(t, g.Finish(ended, ok), lockapi.ErrUnknown)
+			time.AfterFunc(time.Minute, func() { a.down.Store(false) })
+			require.NoError(t, a.Client.Close(t.Context()))
+			b.wantVerdict(nightly, job.TickDone, lockapi.ErrNotDue)
+		})
+	}
+}
+
+func TestDrainStopsTheRun(t *testing.T) {
+	withHosts(t, func(t *testing.T, a, b *host) {
+		began := time.Now()
+		time.Sleep(time.Minute)
+		var slot time.Time
+		g := a.start(nightly)
+		go func() {
+			_ = g.Do(t.Context(), func(ctx context.Context, _ lockapi.Token) error {
+				slot = lockapi.SlotOf(ctx)
+				<-ctx.Done()
+				return errors.New("signal: killed")
+			})
+		}()
+		synctest.Wait()
+		require.NoError(t, a.Drain(t.Context()))
+		require.True(t, slot.Equal(began), "the context must have the slot")
+		j := b.job()
+		require.True(t, j.State == job.StateStopped && j.NeedsAttention, "want a stopped job that needs attention")
+
+		twice := nightly
+		twice.Attempts = 2
+		require.ErrorIs(t, a.start(twice).Do(t.Context(), nil), lockapi.ErrClosed)
+		b.run(twice, 0, ok) // work that was never started is no attempt
+	})
+}
