@@ -114,7 +114,7 @@ groups:
           summary: "The check {{ $labels.check }} fails in {{ $labels.job }}"
           description: "`lockd doctor` has the details and the remedy."
       - alert: LockdFinding
-        expr: lockd:findings{severity="warning", check!~"(client-)?certificate"} > 0
+        expr: lockd:findings{severity="warning", check!~"(client-)?certificate|job"} > 0
         for: 30m
         labels: {severity: ticket}
         annotations:
@@ -144,7 +144,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Ticks of the job {{ $labels.name }} are rejected"
-          description: "It has two schedules, or a clock was wrong. `lockd jobs NAME` says which."
+          description: "Its schedule is invalid, it has two schedules or commands, or a clock is wrong. `lockd jobs NAME` says which."
       - alert: LockdJobsHidden
         expr: max by (namespace, job) (lockd_jobs_hidden) > 0
         for: 10m

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/usage"
@@ -44,6 +45,7 @@ var streamFields = map[string][]string{
 		`"locks":[{"name":"mine/job"}],"job":{"name":NAME}`,
 	},
 	"report":  {`"name":NAME,"token":"1","end":{"result":"ok"},"secret":"` + strings.Repeat("1", 64) + `"`},
+	"declare": {`"job":{"name":NAME,"schedule":"@daily","tz":"UTC","clock_ms":NOW}`},
 	"inspect": {`"name":NAME`},
 	"store":   {`"grant":"1","name":NAME,"value":"v"`},
 	"abandon": nil, "release": nil, "extend": nil, "watch": nil, "renew": nil, "close": nil,
@@ -86,6 +88,7 @@ func namedRequests(t *testing.T) (*Server, map[string]namedRequest) {
 		require.True(t, listed, "add "+op+" to streamFields")
 		for _, fields := range variants {
 			all[op+" "+fields] = func(name string) string {
+				fields := strings.Replace(fields, "NOW", fmt.Sprint(time.Now().UnixMilli()), 1)
 				id++
 				quoted := string(bytes.TrimSpace(encode(name)))
 				c.send(fmt.Sprintf(`{"id":%d,"mark":1,"op":%q,%s}`, id, op, strings.Replace(fields, "NAME", quoted, 1)))

@@ -45,6 +45,8 @@ func Checks() []Check {
 		{"restored-hold", Warning, "a hold from a backup never expires, and might be obsolete", unconfirmedHolds, nil},
 		{"open-files", Warning, "a low open file limit restricts a node's clients", ofNodes(fewDescriptors), nil},
 		{"version", Warning, "an upgrade is unfinished", ofCluster(unfinishedUpgrade), nil},
+		{"job", Warning, "a job's ticks arrive, but are rejected or turned away", refusedTicks, nil},
+		{"time-zone", Warning, "a node and a job's hosts have different zone databases", staleZones, nil},
 		{"deadlock", Advice, "an acquire was rejected as a deadlock within the last day", deadlocks, nil},
 		{"order", Advice, "locks are acquired in conflicting orders", lockOrders, nil},
 		{"wait", Advice, "a client other than a standby has waited for over a minute", longWaits, nil},

@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/internal/serving/clientcerts"
 	"github.com/lockd-io/lockd/internal/serving/contain"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/job"
 )
 
 const (
@@ -29,6 +30,8 @@ type Node struct {
 	Status func(context.Context) (admin.Status, error)
 	Health func(context.Context) []admin.NodeHealth
 	Look   func(func(fsm.BriefView)) error // may be nil
+	// Jobs is service.Service.DiagnosedJobs. It may be nil.
+	Jobs func(context.Context) []job.Job
 }
 
 // A Monitor polls the members of a cluster on demand, and shares the results among its callers.
@@ -90,6 +93,9 @@ func (m *Monitor) poll(s Survey) {
 	health := m.node.Health(ctx)
 	status, _ := m.node.Status(context.Background()) // without a status, there are no members
 	s = Survey{status: status, earlierApplied: earlier, restored: findRestoredHolds(m.node.Look)}
+	if m.node.Jobs != nil {
+		s.jobs = m.node.Jobs(context.Background()) // it reads only this node's state
+	}
 	for _, n := range status.Nodes {
 		if i := slices.IndexFunc(health, func(h admin.NodeHealth) bool { return h.ID == n.ID }); i >= 0 {
 			s.members = append(s.members, Member{n, health[i]})
@@ -112,6 +118,7 @@ type Survey struct {
 	earlierApplied api.Index // the leader's applied index at the previous poll
 	advice         advice.Advice
 	restored       restoredHolds
+	jobs           []job.Job
 	certificates   []admin.ClientCertificate // earliest expiry first
 }
 

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"strings"
@@ -31,7 +32,8 @@ const (
 // A jobScan is every job in this node's own state. It is immutable.
 type jobScan struct {
 	trouble, others []scannedJob         // by name
-	gauges          map[string]JobGauges // of the jobs that have a deadline
+	gauges          map[string]JobGauges // of the jobs that have a deadline or a problem
+	diagnosed       []job.Job            // see DiagnosedJobs
 	expires         time.Time
 }
 
@@ -81,17 +83,32 @@ func (scan *jobScan) add(v scannedJob) {
 	} else {
 		scan.others = append(scan.others, v)
 	}
-	if j.Deadline.IsZero() {
+	if jobview.IsRefused(&j) || j.ZoneProblem != "" {
+		scan.diagnosed = append(scan.diagnosed, j)
+	}
+	if j.Deadline.IsZero() && j.Problem == "" {
 		return
 	}
 	g := JobGauges{
-		Deadline: j.Deadline, Failures: j.Failures, Running: jobview.Running(&j) != nil, Hung: j.State == job.StateHung,
+		Deadline: cmp.Or(j.Deadline, backend.TimeOf(v.Since.Wall)), // its only schedule was rejected
+		Failures: j.Failures, Running: jobview.Running(&j) != nil, Hung: j.State == job.StateHung,
 		Misconfigured: j.Problem != "",
 	}
 	if j.LastSuccess != nil {
 		g.LastSuccess = j.LastSuccess.Ended
 	}
 	scan.gauges[j.Name] = g
+}
+
+// DiagnosedJobs returns the jobs whose ticks are refused, or disagree with this node's zone
+// database. They are as recent as Jobs, and there are none if Jobs would fail. The caller must not
+// modify them, or show them to a client that cannot read their names.
+func (s *Service) DiagnosedJobs(ctx context.Context) []job.Job {
+	scan, err := s.scanJobs(ctx)
+	if err != nil {
+		return nil
+	}
+	return scan.diagnosed
 }
 
 // A JobPage is a part of a list of jobs.

@@ -51,6 +51,25 @@ func withJobs(t *testing.T, test func(s *Service, b *countedQueries, run func(jo
 	})
 }
 
+// A job whose only schedule was rejected has no deadline, and must still reach the alerts.
+func TestRejectedJobIsReported(t *testing.T) {
+	anyone := accesstest.Open(t, "identities: []\nanyone: [{prefix: '', rights: [read]}]\n").Anonymous("test")
+	withJobs(t, func(s *Service, b *countedQueries, run func(job.Spec, job.Result)) {
+		ctx := context.Background()
+		run(job.Spec{Name: "fine", Schedule: "@daily", Zone: "UTC"}, job.OK)
+		client, err := lockapi.New(b.Backend.(*mem.Backend).Another(), lockapi.Options{})
+		require.NoError(t, err)
+		defer client.Close(ctx)
+		_, err = client.Mutex("typo").WithJob(job.Spec{Schedule: "at dawn", Zone: "UTC"}).TryAcquire(ctx)
+		require.ErrorIs(t, err, lockapi.ErrInvalid)
+
+		diagnosed := s.DiagnosedJobs(ctx)
+		require.True(t, len(diagnosed) == 1 && diagnosed[0].Name == "typo", fmt.Sprint("want only typo; got ", diagnosed))
+		gauges := s.JobMetrics(ctx, anyone).ByName["typo"]
+		require.True(t, gauges.Misconfigured && gauges.Deadline.Equal(time.Now()), fmt.Sprintf("got %+v", gauges))
+	})
+}
+
 func TestJobMetrics(t *testing.T) {
 	app := accesstest.Open(t, fmt.Sprintf(
 		"identities: [{name: app, tokens: [%s], rules: [{prefix: app/, rights: [read]}]}]\n", access.HashToken("app"),

@@ -52,11 +52,18 @@ func roundGap(d time.Duration) time.Duration {
 	return d.Round(time.Second)
 }
 
-// turnedAway returns the refusal that is not a rejection, or nil.
+// IsRefused reports whether a job needs attention although its ticks arrive. A pause is meant to
+// turn them away.
+func IsRefused(j *job.Job) bool {
+	return j.Problem != "" || j.NeedsAttention && j.Pause == nil && turnedAway(j) != nil
+}
+
+// turnedAway returns the refusal that is not a rejection, or nil. A tick for a slot that predates
+// the schedule does not count: programs tick when they start.
 func turnedAway(j *job.Job) *job.Refusal {
 	for i, r := range j.Refusals {
 		switch string(r.Verdict) {
-		case api.TickDue.String(), api.TickExhausted.String(), api.TickClosed.String(), api.TickPredates.String():
+		case api.TickDue.String(), api.TickExhausted.String(), api.TickClosed.String():
 			return &j.Refusals[i]
 		}
 	}

@@ -35,7 +35,7 @@ func Summary(j *job.Job, zone *time.Location) string {
 	if (j.Late() || latest(j) == nil) && (j.Expect > 0 || !j.Next.IsZero()) {
 		parts = append(parts, lateness(j))
 	}
-	if r := turnedAway(j); r != nil && (j.Late() || j.Failures > 0) {
+	if r := turnedAway(j); r != nil && j.NeedsAttention && j.Pause == nil {
 		parts = append(parts, "the last tick was turned away: "+r.Cause)
 	}
 	if j.Pause != nil {

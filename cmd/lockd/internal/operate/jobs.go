@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,13 +19,14 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
-const jobsHelp = `List the jobs, those that need attention first: failed, hung, late or
-misconfigured. With NAME, show its runs, and the output of its last failures.
+const jobsHelp = `List the jobs, those that need attention first: failed, hung, late,
+stopped or misconfigured. With NAME, show its runs, the ticks that were refused,
+and the output of its last failures.
 
-Every lockd run is recorded, under --job or its first lock. Only jobs raise
-alarms: runs with --schedule, --every or --job, and names with an expectation.
-To pause one, use lockd hold. For a job that is named like a subcommand, write
-lockd jobs -- NAME. See docs/guide/cron.md.
+Jobs are runs with --schedule, --every or --job, and names with an expectation.
+Every other lockd run is recorded under its first lock, but raises no alarm, and
+is listed only with --all. To pause a job, use lockd hold. For one that is named
+like a subcommand, write lockd jobs -- NAME. See docs/guide/cron.md.
 
 Exits with 65 if --check is set and a job needs attention, and with 66 if there
 is no job NAME, or if --check finds no job to check.`
@@ -32,6 +34,7 @@ is no job NAME, or if --check finds no job to check.`
 type jobsFlags struct {
 	readFlags
 	check  bool
+	all    bool
 	prefix string
 }
 
@@ -61,6 +64,7 @@ func newJobs() *cobra.Command {
 	f.add(command, "print one JSON object per job")
 	command.Flags().BoolVar(&f.check, "check", false,
 		"exit with 65 if a job needs attention, and with 66 if there is none")
+	command.Flags().BoolVar(&f.all, "all", false, "also list the runs that are not jobs")
 	command.Flags().StringVar(&f.prefix, "prefix", "", "only the jobs whose names begin with `PREFIX`")
 	command.AddCommand(newSchedule(), newExpect(), newForget())
 	return command
@@ -73,11 +77,11 @@ func newSchedule() *cobra.Command {
 		Use:   "schedule NAME EXPRESSION",
 		Short: "Set or change a job's schedule",
 		Long: `Give the job NAME a schedule, as in lockd run --schedule, and keep its history.
-Ticks with any other schedule or zone are then rejected, so change the crontabs
-too. This also ends an alarm about two schedules.
+This also ends an alarm about rejected ticks or two schedules.
 
-A job's first tick sets its schedule. Set it in advance to get an alarm even if
-that tick never comes. lockd does not start the job.`,
+A job adopts the schedule of its ticks. Set it in advance to get an alarm even
+if the first tick never comes, and none for the slots of the old schedule.
+lockd does not start the job.`,
 		Example: `  lockd jobs schedule nightly '30 4 * * *' --tz Europe/Berlin
   lockd jobs schedule sync '@every 15m'      # for lockd run --every 15m`,
 		ValidArgsFunction: f.CompleteJobs,
@@ -130,7 +134,8 @@ func newForget() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "forget NAME",
 		Short: "Delete a retired job's history and alarm",
-		Long: `Delete the job NAME with its history and its schedule. No lock is released.
+		Long: `Delete the job NAME with its history and its schedule, and end the ticks
+that wait for its lock. No lock is released.
 
 Remove the job from every crontab first. Its next tick would create it again, and
 run it even if it has just succeeded. Exits with 66 if there is no such job.`,
@@ -188,6 +193,9 @@ func noSuchJob(name string) error {
 
 func (f *jobsFlags) list(ctx context.Context, client *lockapi.Client, out io.Writer) error {
 	all, err := client.Jobs(ctx, f.prefix)
+	if !f.all {
+		all = slices.DeleteFunc(all, func(j job.Job) bool { return !j.Judged })
+	}
 	if err == nil && (len(all) > 0 || !f.check) {
 		err = printJobs(out, all, f.asJSON, time.Local)
 	}

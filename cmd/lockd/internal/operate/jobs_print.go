@@ -16,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
-const noJobs = "No jobs yet. Every lockd run is recorded here: see lockd jobs --help."
+const noJobs = "No jobs yet. Start one with lockd run --schedule, or list other runs with lockd jobs --all."
 
 // printJobs prints a list in which the jobs that need attention come first.
 func printJobs(out io.Writer, all []job.Job, asJSON bool, zone *time.Location) error {
@@ -71,11 +71,12 @@ func printJobs(out io.Writer, all []job.Job, asJSON bool, zone *time.Location) e
 const slotsListed = 10
 
 // The marks are ASCII, because cron mails them.
-const legend = "latest last: + ok, x failed, ! missed, > running, . due"
+const legend = "latest last: + ok, x failed, ! missed, > running, . due, - skipped"
 
 func marks(slots []job.Slot) string {
 	symbols := map[job.SlotState]byte{
 		job.SlotOK: '+', job.SlotFailed: 'x', job.SlotMissed: '!', job.SlotRunning: '>', job.SlotDue: '.',
+		job.SlotSkipped: '-',
 	}
 	row := make([]byte, len(slots))
 	for i, slot := range slots {
@@ -164,8 +165,19 @@ func printSchedule(w io.Writer, j *job.Job, now time.Time) {
 	if len(j.Slots) > 0 {
 		fmt.Fprintf(w, "Slots: %s  (%s)\n", marks(j.Slots), legend)
 	}
+	for _, r := range j.Refusals {
+		ticks := "1 tick was refused,"
+		if r.Count > 1 {
+			ticks = fmt.Sprintf("%d ticks were refused, the last", r.Count)
+		}
+		fmt.Fprintf(w, "%s %s on %s: %s.\n", ticks, jobview.FormatSlot(r.At, now), cli.Printable(r.Host),
+			cli.Printable(r.Cause))
+	}
+	if j.ZoneProblem != "" {
+		fmt.Fprintf(w, "Zone databases differ: %s.\n", cli.Printable(j.ZoneProblem))
+	}
 	if j.Problem != "" {
-		fmt.Fprintf(w, "Correct the hosts, and then confirm the schedule: lockd jobs schedule %s EXPRESSION\n",
+		fmt.Fprintf(w, "Correct the hosts. The alarm then ends by itself, or with: lockd jobs schedule %s EXPRESSION\n",
 			shellWord(j.Name))
 	}
 }

@@ -76,7 +76,7 @@ export function summary({ summary: line, pause }) {
   return line.slice(0, at) + lead + line.slice(at + lead.length).replace(/^.*?\d\d:\d\d/, moment(pause.until));
 }
 
-const symbols = { ok: '✓', failed: '✕', missed: '!', running: '▸', due: '·' };
+const symbols = { ok: '✓', failed: '✕', missed: '!', running: '▸', due: '·', skipped: '–' };
 
 /** slotMarks returns a row with a mark for each slot. They differ in shape as well as in color. */
 export function slotMarks(slots) {
@@ -90,6 +90,8 @@ function facts(job) {
   if (job.slots) parts.push(slotMarks(job.slots), ' ');
   if (job.next_slot) parts.push('Schedule: ', el('code', {}, job.schedule), ` in ${job.tz}. Next: ${moment(job.next_slot)}. `);
   if (job.deadline) parts.push(`${job.late ? 'Late since' : 'Late without a success by'} ${moment(job.deadline)}. `);
+  for (const r of job.refusals ?? []) parts.push(`Ticks refused: ${r.count}, the last ${moment(r.at)} on ${r.host}: ${printable(r.cause)}. `);
+  if (job.tz_problem) parts.push(`Zone databases differ: ${printable(job.tz_problem)}. `);
   if (!job.judged) parts.push('Not a job: its runs raise no alarm. ');
   if (job.lock) parts.push('Lock: ', ...lockLinks([job.lock]));
   return parts;
