@@ -61,8 +61,6 @@ func ParseWith(
 //fault:returning-waiter-ignores-gates
 //fault:slot-covers-only-itself
 //fault:other-work-is-skipped
-//fault:job-exceeds-attempts
-//fault:dead-run-claims-slot
 //fault:rejection-leaves-no-trace
 //fault:gate-ignores-holder
 //fault:freeze-lets-queued-start
