@@ -105,7 +105,17 @@ class JobCall:
         self._started = Future()
         self._order = Future()
         self._returned = Future()
-        function = job(self._work_async if uses_asyncio else self._work)
+
+        # Not methods, because a job would take each call's `self` for other work.
+        def work():
+            self._started.set_result(lockd.current_run())
+            self._order.result()
+
+        async def work_async():
+            self._started.set_result(lockd.asyncio.current_run())
+            await self._wait(self._order)
+
+        function = job(work_async if uses_asyncio else work)
         call = self._call(function.force if force else function)
         if uses_asyncio:
             self._task = asyncio.create_task(call)
@@ -131,14 +141,6 @@ class JobCall:
         except OrderedFailure:
             if self._started.result().grant.lost:
                 raise lockd.LockLost from None
-
-    def _work(self):
-        self._started.set_result(lockd.current_run())
-        self._order.result()
-
-    async def _work_async(self):
-        self._started.set_result(lockd.asyncio.current_run())
-        await self._wait(self._order)
 
     async def _call(self, function):
         try:
@@ -242,9 +244,10 @@ class Driver:
             terms["name"],
             schedule=terms.get("schedule"),
             tz=terms.get("tz"),
+            days=terms.get("days"),
             within=seconds(terms.get("within_ms")),
+            attempts=terms.get("attempts"),
             lock=self.lock(request),
-            replaces=terms.get("replaces"),
         )
         call = JobCall(job, terms.get("force"), self.uses_asyncio)
         try:

@@ -3,6 +3,7 @@
 import asyncio
 import concurrent.futures
 import contextlib
+import functools
 import inspect
 import json
 import os
@@ -12,8 +13,21 @@ import unittest
 from datetime import datetime, timedelta, timezone
 from unittest import mock
 
-from world import PATIENCE, Case, command, directory, in_thread, lockd, until
+from world import (
+    PATIENCE,
+    Case,
+    command,
+    directory,
+    free_address,
+    in_thread,
+    lockd,
+    start_nodes,
+    until,
+)
 
+from lockd._core.job import job_terms
+from lockd._core.work import Work
+from lockd._native import await_native_calls, native_call, start_thread
 from lockd._zone import local_zone
 
 SLOT = datetime.now(timezone.utc).replace(minute=0, second=0, microsecond=0) - timedelta(hours=1)
@@ -24,6 +38,10 @@ UNUSED = lockd.Client()
 @UNUSED.job("decorated")
 def decorated(day=1):
     pass
+
+
+def celery_class(module, name, base):
+    return type(name, (base,), {"__module__": "celery." + module})
 
 
 def work():
@@ -47,8 +65,8 @@ class Contract:
 
     def test_runs_once_unless_forced(self):
         other = self.job()(lambda day: day)
-        self.assertEqual(self.job()(lambda day: [other(0), day])(day=1), [None, 1])
-        self.assertIsNone(other(2))
+        self.assertEqual(self.job()(lambda day: [other(1), day])(day=1), [None, 1])
+        self.assertIsNone(other(day=1))
         self.assertEqual(other.force(3), 3)
         self.assertEqual(self.results(), ["ok", "repeated"])
 
@@ -64,13 +82,16 @@ class Contract:
             long,
             lockd.LockLost("other"),
             SystemExit(2),
+            celery_class("exceptions", "Retry", Exception)(),
             SystemExit(),
+            SystemExit(143),
+            SystemExit(-241),
             KeyboardInterrupt(),
         ):
             with self.assertRaises(type(error)) as caught:
                 job(error)
             self.assertIs(caught.exception, error)
-        self.assertEqual(self.results(), ["failed"] * 3 + ["stopped"] * 2)
+        self.assertEqual(self.results(), ["failed"] * 4 + ["stopped"] * 4)
         outputs = [output for _, output in self.runs()]
         self.assertRegex(outputs[0], r"^€{1300,1365}\\ud800 end\n")
         self.assertRegex(outputs[1], r"^Traceback.*\n.*in throw\n")
@@ -92,42 +113,77 @@ class Contract:
         self.assertRaises(lockd.Deadlock, self.job(client)(client.lock(self.name)(work)))
 
     def test_end_is_reported_after_a_loss(self):
+        checks = [False, True]
+
         @self.job()
-        def job(checks):
+        def job():
             grant = lockd.current_run().grant
             self.revoke()
             grant.lost.wait()
-            if checks:
+            if checks.pop():
                 grant.check()
 
-        self.assertRaises(lockd.LockLost, job, checks=True)
-        self.assertRaises(lockd.LockLost, job, checks=False)
-        self.assertIsNone(job(checks=False))
+        self.assertRaises(lockd.LockLost, job)
+        self.assertRaises(lockd.LockLost, job)
+        self.assertIsNone(job())
         self.assertEqual(self.results(), ["forced", "ok"])
 
-    def test_unrecorded_result_is_logged(self):
-        client = self.client()
-        with self.assertLogs("lockd") as logs:
-            self.assertRaises(lockd.LockLost, self.job(client)(client.close))
-        self.assertIn("might run again", logs.output[0])
-        self.assertEqual(self.results(), ["lost"])
+    def test_result_outlives_close(self):
+        def job(client, checks):
+            @self.job(client)
+            def closes():
+                client.close()
+                if checks:
+                    lockd.current_run().grant.check()
+
+            return closes
+
+        self.assertRaises(lockd.LockLost, job(self.client(), checks=True))
+        self.assertRaises(lockd.LockLost, job(self.client(), checks=False))
+        self.assertEqual(self.results(), ["stopped", "ok"])
+
+    def test_celery_task_that_hands_its_work_on_has_succeeded(self):
+        ignore = celery_class("exceptions", "Ignore", Exception)
+        job = self.job()(lambda: throw(ignore))
+        self.assertRaises(ignore, job)
+        self.assertIsNone(job())
+        self.assertEqual(self.results(), ["ok"])
+
+    def test_attempts(self):
+        job = self.job(attempts=2)(lambda: throw(KeyError))
+        self.assertRaises(KeyError, job)
+        self.assertRaises(KeyError, job)
+        self.assertRaisesRegex(lockd.NotAcquired, "attempts", job)
+        self.assertRaises(KeyError, job.force)
+
+    def test_other_arguments_are_never_skipped_silently(self):
+        self.assertEqual(self.job()(lambda tenant: tenant)("a"), "a")
+        other = self.job()(lambda tenant: tenant)
+        self.assertIsNone(other("a"))
+        self.assertRaisesRegex(lockd.BadTick, "in the name", other, "b")
+
+    def test_name_is_built_from_the_arguments(self):
+        @self.client().job(self.name + "/{tenant}", schedule=DAILY, tz="UTC")
+        def job(tenant="a"):
+            run = lockd.current_run()
+            return run.job, *run.grant.tokens
+
+        a, b = (self.name + "/a",) * 2, (self.name + "/b",) * 2
+        self.assertEqual([job(), job("b"), job("a"), job.force("b")], [a, b, None, b])
 
     def test_waits_for_its_lock_and_never_skips_silently(self):
         client = self.client()
         with self.client().lock(self.name):
             impatient = self.job(client, lock=client.lock(self.name)(timeout=0))
-            self.assertRaisesRegex(lockd.NotAcquired, "skipped", impatient(work))
+            self.assertRaisesRegex(lockd.NotAcquired, "blocked", impatient(work))
             waiting = in_thread(self.job()(work))
             self.until_lock_has(1, 1)
             self.assertIsNone(self.job()(work)())
         self.assertEqual(waiting(), "worked")
 
-    def test_second_schedule_must_replace_the_first(self):
-        self.job()(work)()
-        self.assertRaisesRegex(lockd.BadTick, "@every 1h", self.job(schedule="@every 1h")(work))
-        self.assertRaises(lockd.BadTick, self.job(tz="Asia/Tokyo")(work))
-        self.job(schedule="@every 1h", replaces=DAILY)(work)()
-        self.assertRaises(lockd.BadTick, self.job()(work))
+    def test_schedule_changes_forward_and_back(self):
+        for schedule in DAILY, "@every 24h", DAILY:
+            self.assertRaises(KeyError, self.job(schedule=schedule, within=86400)(throw), KeyError)
 
     def test_hidden_coroutine_is_no_success(self):
         self.assertRaises(TypeError, self.job()(lambda: asyncio.sleep(0)))
@@ -152,9 +208,9 @@ class Contract:
             task.cancel()
             with self.assertRaises(asyncio.CancelledError):
                 await task
-            return [await self.job()(function)(0), await job(0), await job.force(0)]
+            return [await self.job()(function)(0), await job.force(0)]
 
-        self.assertEqual(asyncio.run(main()), ["slept", None, "slept"])
+        self.assertEqual(asyncio.run(main()), ["slept", "slept"])
         self.assertEqual(self.results(), ["stopped", "ok", "repeated"])
 
     def test_undelivered_grant_is_no_run(self):
@@ -169,11 +225,90 @@ class NodeTest(Contract, Case):
         job = json.loads(command("jobs", "--json", "--endpoints", self.address, self.name))
         return [(run["result"], run.get("output", "")) for run in reversed(job.get("runs", []))]
 
-    def test_closed_window_is_logged(self):
+    def view(self, name=None):
+        jobs = json.loads(command("jobs", "--json", "--endpoints", self.address))["jobs"]
+        return next((job for job in jobs if job["name"] == (name or self.name)), None)
+
+    def test_closed_window_is_an_error_unless_it_predates_the_job(self):
         job = self.job(within=60)(lockd.current_run)
-        with self.assertLogs("lockd", "WARNING"):
-            self.assertIsNone(job())
+        self.assertIsNone(job())
+        self.assertRaises(KeyError, self.job(within=60)(throw).force, KeyError)
+        self.assertRaisesRegex(lockd.NotAcquired, "window", job)
         self.assertEqual(job.force().slot, SLOT)
+
+    def test_both_day_fields_need_days(self):
+        schedule = f"0 {SLOT.hour} {SLOT.day} * {(SLOT.isoweekday() + 1) % 7}"
+        with self.assertLogs("lockd", "WARNING") as logs:
+            self.assertRaises(lockd.BadTick, self.job(schedule=schedule)(work))
+            until(lambda: logs.output)
+        self.assertEqual(self.job(schedule=schedule, days="either")(work)(), "worked")
+
+    def test_declaration_registers_the_job_and_leaves_the_client_unused(self):
+        client = self.client()
+        self.job(client)(work)
+        until(self.view)
+        until(lambda: not client._process_engine._declarer.engine.is_running)
+        self.assertFalse(client._engine.is_running)
+
+    def test_rejected_declaration_is_logged_and_registered(self):
+        with self.assertLogs("lockd", "WARNING") as logs:
+            self.job(schedule="at three")(work)
+            until(lambda: logs.output)
+        self.assertIn(self.name, logs.output[0])
+        self.assertEqual(self.view()["state"], "misconfigured")
+
+    def test_declaration_waits_for_a_cluster(self):
+        address = free_address()
+        client = self.client([address])
+        with mock.patch.multiple("lockd._protocol.declarer", _ATTEMPT=1, _PAUSE=0):
+            self.job(client)(work)
+            until(lambda: (e := client._process_engine._declarer.engine) and e.closed)
+        start_nodes([address])
+        self.address = address
+        until(self.view)
+
+    def test_declaration_without_a_cluster_is_quiet_and_lets_the_program_end(self):
+        prelude = f"client = lockd.Client({free_address()!r})\n"
+        self.finish(self.program("client.job(name, schedule='@daily')(lambda: 0)", prelude), "")
+
+    def test_import_then_fork(self):
+        program = self.program(f"""
+            job = client.job(name, schedule={DAILY!r}, tz="UTC")(lambda tenant: print(tenant))
+            for tenant in "aab":
+                if os.fork() == 0:
+                    try:
+                        job(tenant)
+                    except lockd.BadTick:
+                        print("other work")
+                    sys.exit()
+                os.wait()
+        """)
+        self.finish(program, "a\nother work\n")
+
+    def test_exit_stops_a_run_on_another_thread(self):
+        program = self.program("""
+            import threading, time
+            started = threading.Event()
+            job = client.job(name)(lambda: (started.set(), time.sleep(1000)))
+            threading.Thread(target=job, daemon=True).start()
+            lockd._protocol.process._EXIT_TIMEOUT = 120
+            started.wait()
+        """)
+        self.finish(program, "")
+        self.assertEqual(self.results(), ["stopped"])
+
+    def test_unrecorded_result_is_logged(self):
+        client = self.client()
+        with (
+            self.assertLogs("lockd") as logs,
+            mock.patch("lockd._protocol.engine.start_thread") as start,
+        ):
+            start.side_effect = lambda f: (
+                throw(RuntimeError) if client._engine.closed else start_thread(f)
+            )
+            self.assertRaises(lockd.LockLost, client.job(self.name)(client.close))
+        self.assertIn("might run again", logs.output[0])
+        self.assertEqual(self.results(), ["lost"])
 
     def test_bad_schedule(self):
         self.assertRaises(lockd.BadTick, self.job(schedule="at three")(work))
@@ -181,6 +316,7 @@ class NodeTest(Contract, Case):
 
     def test_skewed_tick_is_retried_only_after_an_outage(self):
         job = self.job()(work)
+        until(self.view)  # the declaration has read the clock
         with mock.patch("lockd._protocol.spec.time") as clock:
             clock.time.side_effect = [time.time() - 600, time.time() - 600, time.time()]
             self.assertRaises(lockd.BadTick, job)
@@ -189,7 +325,7 @@ class NodeTest(Contract, Case):
 
     def test_late_grant_does_not_run(self):
         with mock.patch("lockd._core.run.time") as clock:
-            clock.time.return_value = time.time() + 86400
+            clock.time.return_value = (SLOT + timedelta(hours=3)).timestamp()  # the deadline
             self.assertRaises(lockd.NotAcquired, self.job()(self.fail))
         self.assertEqual(self.results(), ["not_started"])
 
@@ -259,8 +395,14 @@ class DecoratorTest(unittest.TestCase):
         self.assertRaises(TypeError, lockd.asyncio.Client().job("a"), work)
         self.assertRaises(TypeError, UNUSED.job, "a", lock=UNUSED.rwlock("a"))
         self.assertRaises(lockd.Invalid, UNUSED.job, "a", lock=lockd.Client().lock("a"))
-        for options in {"tz": "UTC"}, {"within": 5}, {"replaces": DAILY}, {"schedule": ""}:
+        for options in {"tz": "UTC"}, {"within": 5}, {"days": "both"}, {"attempts": 1}:
             self.assertRaises(lockd.Invalid, UNUSED.job, "a", **options)
+        for options in {"days": "or"}, {"attempts": 0}, {"attempts": 256}:
+            self.assertRaises(lockd.Invalid, UNUSED.job, "a", schedule=DAILY, **options)
+        for name in "{tenant}", "{}", "{":
+            self.assertRaisesRegex(lockd.Invalid, "brace", UNUSED.job(name), work)
+        self.assertRaisesRegex(lockd.Invalid, "address", UNUSED.job("{error}")(throw), object())
+        self.assertRaises(lockd.Invalid, UNUSED.job, "a", schedule="")
 
     def test_name_never_leads_to_the_bare_function(self):
         self.assertEqual(str(inspect.signature(decorated)), "(day=1)")
@@ -270,7 +412,78 @@ class DecoratorTest(unittest.TestCase):
             self.assertIn("<locals>", UNUSED.job("a")(function).__qualname__)
 
 
+class WorkTest(unittest.TestCase):
+    terms = job_terms("report", DAILY, "UTC", None, None, None, None)
+
+    def setUp(self):
+        self.work = Work(self.terms, lambda *args, **kwargs: None)
+
+    def call(self, *args, **kwargs):
+        terms = self.work.terms(args, kwargs, force=False)
+        return terms.caller, terms.work
+
+    def test_plain_data_is_compared_across_processes(self):
+        task = celery_class("app.task", "Task", object)
+        first = self.call(task(), (1, {"a", "b"}), day=SLOT, to=None)
+        with mock.patch("os.getpid", return_value=1):
+            self.assertEqual(self.call(task(), [1, {"b", "a"}], to=None, day=SLOT), first)
+        values = (
+            1,
+            "1",
+            b"1",
+            True,
+            [1],
+            ["1,1"],
+            ["1", "1"],
+            {1: 2},
+            {1: 3},
+            lockd.Stored(b"", 1, 0),
+        )
+        self.assertEqual(len({self.call(value) for value in values}), len(values))
+
+    def test_objects_are_compared_within_a_process(self):
+        cycle = []
+        cycle.append(cycle)
+        for value in object(), cycle:
+            first = self.call(value)
+            self.assertEqual(self.call(value), first)
+            with mock.patch("os.getpid", return_value=1):
+                self.assertNotEqual(self.call(value)[0], first[0])
+        self.assertNotEqual(self.call(object()), self.call(object()))
+        self.assertEqual(self.call(range(3)), self.call(range(3)))
+
+    def test_bound_arguments_count(self):
+        functions = [functools.partial(throw, 1), functools.partial(throw, 2)]
+        functions += [mock.patch("a.b").start, mock.patch("a.c").start]
+        works = {Work(self.terms, f).terms((), {}, force=False).work for f in functions}
+        self.assertEqual(len(works), len(functions))
+
+
+class ForkTest(unittest.TestCase):
+    def test_fork_waits_for_the_resolver_and_openssl(self):
+        with contextlib.ExitStack() as call, mock.patch("lockd._native.wait_for_io") as wait:
+            call.enter_context(native_call())
+            wait.side_effect = lambda *_: call.close()
+            with mock.patch("lockd._native._FORK_DELAY_MAX", PATIENCE):
+                await_native_calls()
+            wait.assert_called()
+
+
 class ZoneTest(unittest.TestCase):
+    def test_tick_has_the_offset_at_its_time(self):
+        def sent(schedule, tz, month):
+            terms = job_terms("report", schedule, tz, None, None, None, None)
+            with mock.patch("lockd._protocol.spec.time") as clock:
+                clock.time.return_value = datetime(2024, month, 1).timestamp()
+                line = json.loads(terms.encode())
+            return line["tz"], line.get("offset_s")
+
+        self.assertEqual(sent(DAILY, "Europe/Berlin", 1), ("Europe/Berlin", 3600))
+        self.assertEqual(sent(DAILY, "Europe/Berlin", 7), ("Europe/Berlin", 7200))
+        self.assertEqual(sent(DAILY, "UTC", 7), ("UTC", 0))
+        self.assertEqual(sent(DAILY, "Europe/Atlantis", 7), ("Europe/Atlantis", None))
+        self.assertEqual(sent("CRON_TZ=Asia/Tokyo " + DAILY, None, 7), ("Asia/Tokyo", 32400))
+
     def zone(self, variable):
         self.addCleanup(time.tzset)
         with mock.patch.dict(os.environ, TZ=variable):
@@ -282,7 +495,7 @@ class ZoneTest(unittest.TestCase):
         self.assertEqual(self.zone(":/usr/share/zoneinfo/Europe/Berlin"), "Europe/Berlin")
         self.assertEqual(self.zone(""), "UTC")
         for nameless in "CET-1CEST", "Europe/Atlantis":
-            self.assertRaisesRegex(lockd.Invalid, "pass tz", self.zone, nameless)
+            self.assertEqual(self.zone(nameless), "")
 
     def test_link_counts_only_if_the_local_time_agrees(self):
         link = os.path.join(directory(), "localtime")
@@ -290,4 +503,4 @@ class ZoneTest(unittest.TestCase):
         with mock.patch.multiple("lockd._zone", _LINK=link, _NAME_FILE=os.devnull):
             self.assertEqual(self.zone(link), "Asia/Kathmandu")
             with mock.patch("os.readlink", return_value="/usr/share/zoneinfo/Etc/UTC"):
-                self.assertRaises(lockd.Invalid, self.zone, link)
+                self.assertEqual(self.zone(link), "")

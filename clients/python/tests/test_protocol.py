@@ -11,7 +11,7 @@ from world import lockd
 from lockd._protocol.engine import Engine, EngineOptions
 from lockd._protocol.requests import Acquire, Extend, Inspect, Release, Report, Store, Watch
 from lockd._protocol.session import SessionOptions
-from lockd._protocol.spec import Part, Spec, Terms
+from lockd._protocol.spec import JobTerms, Part, Spec, Terms
 from lockd._protocol.window import WINDOW_SIZE
 
 ENDPOINTS = ["a:1", "b:1"]
@@ -305,6 +305,49 @@ class ProtocolTest(unittest.TestCase):
         self.assertEqual((abandon["op"], abandon["target"]), ("abandon", waiting.id))
         self.assertEqual(self.sent(), [])
         self.receive(id=abandon["id"], status="ok")
+        self.assertEqual([line["op"] for line in self.sent()], ["close"])
+
+    def tick(self):
+        return self.request(Acquire(Spec([Part("a")], Terms(), JobTerms("job")), inf))
+
+    def close_with_a_result(self):
+        hold = self.grant(self.tick())
+        hold.is_delivered = True
+        report = Report("job", hold, {"result": "ok"})
+        release = self.request(Release(hold, report))
+        self.engine.closed = True
+        self.engine._shut_down(10)
+        self.assertEqual(self.sent(), [])
+        return release, report
+
+    def test_close_first_abandons_a_tick(self):
+        tick = self.tick()
+        self.session.close()
+        self.assertEqual(
+            [(line["op"], line["target"]) for line in self.sent()], [("abandon", tick.id)]
+        )
+
+    def test_close_first_delivers_a_result(self):
+        release, report = self.close_with_a_result()
+        self.assertIn(self.line, self.connect())
+        self.receive(id=release.id + 1, status="ok")  # the renewal
+        self.respond(release, "not_held", error="revoked")
+        self.answer("report")
+        self.assertEqual(report.response["status"], "ok")
+        self.assertEqual([line["op"] for line in self.sent()], ["close"])
+
+    def test_result_outlives_a_session_that_expires_during_close(self):
+        _, report = self.close_with_a_result()
+        self.receive(event="ended", status="expired")
+        self.assertGreater(self.engine._stop_at, self.time)
+        self.assertEqual(self.sent(), [])
+        with mock.patch("lockd._protocol.engine.start_thread") as dial:
+            self.engine._maintain_connection()
+        dial.assert_called_once()
+        self.connect()
+        self.receive(event="opened", session="8")
+        self.answer("report")
+        self.assertEqual(report.response["status"], "ok")
         self.assertEqual([line["op"] for line in self.sent()], ["close"])
 
     def test_grant_that_its_caller_has_not_received_leaves_no_min_hold(self):

@@ -9,11 +9,13 @@ from __future__ import annotations
 import _socket
 import _thread
 import importlib
+import os
 import socket
 import sys
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from contextvars import Context
 from typing import Any, Literal
 
@@ -53,6 +55,8 @@ _poll = _original("select", "poll")
 _select = _original("select", "select")
 _POLLIN = 1
 _POLLOUT = 4
+_FORK_DELAY_MAX = 1.0  # seconds
+_native_calls: dict[object, int] = {}  # in progress, each with its PID
 
 # On Linux and macOS, time.monotonic stops while the system sleeps.
 if sys.platform == "linux":
@@ -94,6 +98,24 @@ def start_thread(function: Callable[[], object]) -> None:
 def on_own_thread() -> bool:
     """Returns whether `start_thread` started the current thread."""
     return "is_own" in vars(_this_thread)
+
+
+@contextmanager
+def native_call() -> Iterator[None]:
+    """Marks a call of the resolver or OpenSSL, whose mutexes a forked child would find locked."""
+    key = object()
+    _native_calls[key] = os.getpid()
+    try:
+        yield
+    finally:
+        del _native_calls[key]
+
+
+def await_native_calls() -> None:
+    """Delays a fork, which often follows the import that has started to declare a job."""
+    deadline = now() + _FORK_DELAY_MAX
+    while os.getpid() in _native_calls.copy().values() and now() < deadline:
+        wait_for_io([], [], 0.001)
 
 
 def socket_pair() -> tuple[Socket, Socket]:

@@ -1,4 +1,4 @@
-"""Names the process's time zone, which the standard library cannot do."""
+"""Loads time zones, and names the process's, which the standard library cannot do."""
 
 from __future__ import annotations
 
@@ -6,10 +6,8 @@ import os
 import time
 from collections.abc import Iterator
 from contextlib import suppress
-from datetime import datetime, timezone
+from datetime import datetime, timezone, tzinfo
 from zoneinfo import ZoneInfo
-
-from .errors import Invalid
 
 _LINK = "/etc/localtime"
 _NAME_FILE = "/etc/timezone"
@@ -17,7 +15,7 @@ _WEEK = 7 * 86400
 
 
 def local_zone() -> str:
-    """Returns the zone's IANA name, or raises Invalid."""
+    """Returns the zone's IANA name, or an empty string if it has none."""
     for candidate in _candidates():
         name = candidate.rpartition("zoneinfo/")[2].removeprefix("posix/")
         if name == "Etc/UTC":
@@ -25,7 +23,15 @@ def local_zone() -> str:
         # A container that mounts its host's /etc/localtime still has the image's link and name.
         if _matches_local_time(name):
             return name
-    raise Invalid('cannot name this host\'s time zone: pass tz, such as tz="Europe/Berlin"')
+    return ""
+
+
+def load_zone(name: str) -> tzinfo | None:
+    """Returns a zone's rules, or None if this host's database lacks them."""
+    try:
+        return timezone.utc if name == "UTC" else ZoneInfo(name)  # UTC needs no database
+    except (KeyError, ValueError, OSError):
+        return None
 
 
 def _candidates() -> Iterator[str]:
@@ -42,9 +48,8 @@ def _candidates() -> Iterator[str]:
 
 def _matches_local_time(name: str) -> bool:
     """Returns whether a zone agrees with the local time in each week of the coming year."""
-    try:
-        zone = timezone.utc if name == "UTC" else ZoneInfo(name)  # UTC needs no database
-    except (KeyError, ValueError, OSError):
+    zone = load_zone(name)
+    if zone is None:
         return False
     start = int(time.time())
     return all(

@@ -6,7 +6,7 @@ class Error(Exception):
 
 
 class NotAcquired(Error, TimeoutError):
-    """A `with` block or a due job did not start, because its lock was held for too long."""
+    """A `with` block's lock was held for too long, or a job's slot can no longer start."""
 
 
 class LockLost(Error):
@@ -50,7 +50,7 @@ class Invalid(Error, ValueError):
 class BadTick(Invalid):
     """A job did not run, because the cluster rejects its schedule, its zone or this host's clock.
 
-    The message says which, and what to do.
+    Or a call with other arguments has taken its slot. The message says which, and what to do.
     """
 
 

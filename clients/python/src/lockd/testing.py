@@ -102,7 +102,7 @@ class FakeCluster:
         """
         with self._dialer.mutex:
             job = self._dialer.node.jobs.get(name)
-            if job is None or not job.schedule:
+            if job is None or not job.slot_ms:
                 raise Invalid(f"{name!r} has no slot yet: call the scheduled job first")
             self._dialer.node.next_slot(name)
 

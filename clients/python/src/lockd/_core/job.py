@@ -4,18 +4,21 @@ from __future__ import annotations
 
 import functools
 import inspect
+import re
 import sys
 from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import Future
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar, overload
+from operator import index
+from typing import TYPE_CHECKING, Any, Literal, Protocol, TypeVar, overload
 
 from .._protocol.spec import NAME_SIZE_MAX, JobTerms, check_text, to_milliseconds
 from .._waiting import run, run_async
-from .._zone import local_zone
+from .._zone import load_zone, local_zone
 from ..errors import Invalid
 from .decorator import discard_deferred, is_generator_function
 from .lock import BaseLock
 from .run import Attempt
+from .work import Work
 
 if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec, Self  # not in Python 3.9's typing
@@ -45,43 +48,71 @@ if TYPE_CHECKING:
         ) -> Callable[Rest, T]: ...
 
 
+Days = Literal["either", "both"]
+
+_ATTEMPTS_MAX = 255
+
+_NewAttempt = Callable[[tuple[object, ...], dict[str, object]], Attempt]
+
+
 def job_terms(
     name: str,
     schedule: str | None,
     tz: str | None,
+    days: Days | None,
     within: float | None,
+    attempts: int | None,
     max_run: float | None,
-    replaces: str | None,
 ) -> JobTerms:
-    """Checks the arguments of `Client.job`. Only nodes can evaluate a schedule and its zone."""
+    """Checks the arguments of `Client.job`. Nodes judge the schedule, so that they record it."""
     if callable(name):
         raise TypeError('a job needs a name: write @client.job("NAME", schedule=...)')
     check_text("a job's name", name, NAME_SIZE_MAX)
     max_run_ms = 0 if max_run is None else to_milliseconds("max_run", max_run)
     if schedule is None:
-        if (tz, within, replaces) != (None, None, None):
-            raise Invalid("tz, within and replaces need a schedule")
+        if (tz, days, within, attempts) != (None, None, None, None):
+            raise Invalid("tz, days, within and attempts need a schedule")
         return JobTerms(name, max_run_ms)
+    check_text("schedule", schedule, NAME_SIZE_MAX)
+    if days not in (None, "either", "both"):
+        raise Invalid('days must be "either" or "both"')
+    if attempts is not None and not 0 < index(attempts) <= _ATTEMPTS_MAX:
+        raise Invalid(f"attempts must be 1 to {_ATTEMPTS_MAX}")
+    if tz is not None:
+        check_text("tz", tz, NAME_SIZE_MAX)
+    prefix = re.match(r"\s*(?:CRON_)?TZ=(\S+)", schedule)
+    tz = prefix[1] if prefix else tz or local_zone()
     return JobTerms(
         name,
         max_run_ms,
-        schedule=check_text("schedule", schedule, NAME_SIZE_MAX),
-        tz=local_zone() if tz is None else check_text("tz", tz, NAME_SIZE_MAX),
+        schedule=schedule,
+        tz=tz,
+        zone=load_zone(tz),
+        days=days or "",
         within_ms=0 if within is None else to_milliseconds("within", within),
-        replaces="" if replaces is None else check_text("replaces", replaces, NAME_SIZE_MAX),
+        attempts=index(attempts or 0),
     )
 
 
 class Job:
     """The decorator that `Client.job` returns."""
 
-    def __init__(self, client: BaseClient, terms: JobTerms, lock: BaseLock[Any]) -> None:
-        if not isinstance(lock, BaseLock) or lock._spec.terms.owner:
+    def __init__(
+        self,
+        client: BaseClient,
+        terms: JobTerms,
+        lock: str | BaseLock[Any] | None,
+        new_lock: Callable[[str], BaseLock[Any]],
+    ) -> None:
+        if isinstance(lock, str):
+            lock = new_lock(lock)
+        if lock is not None and (not isinstance(lock, BaseLock) or lock._spec.terms.owner):
             raise TypeError("lock must be a name, a lock, a semaphore, or one side of an RWLock")
-        if lock._client is not client:
+        if lock is not None and lock._client is not client:
             raise Invalid(f"{lock.name!r} belongs to another client")
+        self._client = client
         self._terms = terms
-        self._lock = lock
+        self._lock_for: Callable[[str], BaseLock[Any]] = lambda name: lock or new_lock(name)
 
     def __repr__(self) -> str:
         return f"<Job {self._terms.name!r}>"
@@ -102,11 +133,14 @@ class Job:
         cluster does not confirm the record within the client's `timeout`, they log a warning, and
         the client keeps trying. Besides the errors of `Lock.acquire`, they raise:
 
-        - NotAcquired: The slot was skipped, because the lock was held until its window ended.
-        - BadTick: The cluster rejects the schedule, its zone or this host's clock.
+        - NotAcquired: The slot has not succeeded, and cannot start: its window has ended, even
+          while the call waited for the lock, its attempts are used up, or the job was forgotten.
+        - BadTick: The cluster rejects the schedule, its zone or this host's clock, or a call with
+          other arguments has taken the slot.
         - LockLost: The function has returned, but another run might have overlapped with it.
 
         Raises:
+            Invalid: The job's name refers to a parameter that the function lacks.
             TypeError: The job could not cover the function's work, as with a generator.
         """
         # A Celery task, for example, is callable, but its worker would bypass the job.
@@ -116,18 +150,26 @@ class Job:
         if is_generator_function(function):
             raise TypeError("a generator runs after its call has returned: decorate its consumer")
         is_async = inspect.iscoroutinefunction(function)
-        if not is_async and not self._lock._is_synchronous:
+        if not is_async and not self._lock_for(self._terms.name)._is_synchronous:
             raise TypeError("a job of lockd.asyncio decorates only `async def`: use lockd.Client")
+
+        work = Work(self._terms, function)
+
+        def attempt(force: bool, args: tuple[object, ...], kwargs: dict[str, object]) -> Attempt:
+            terms = work.terms(args, kwargs, force)
+            return Attempt(self._lock_for(terms.name), terms)
 
         # The result is a real function, because schedulers inspect it, and store it by its name.
         wrap = _wrap_async if is_async else _wrap_plain
-        job = wrap(self._lock, self._terms, function)
-        force = wrap(self._lock, self._terms._replace(force=bool(self._terms.schedule)), function)
+        job = wrap(functools.partial(attempt, False), function)
+        force = wrap(functools.partial(attempt, True), function)
         if _keeps_its_name(function):
             # APScheduler's stores would load the bare function. They reject a name like this one.
             job.__qualname__ += ".<locals>.job"
         force.__qualname__ = job.__qualname__ + ".force"
         vars(job)["force"] = force
+        if declaration := work.declaration():
+            self._client._process_engine.declare(declaration)
         return job
 
 
@@ -139,12 +181,10 @@ def _keeps_its_name(function: Callable[..., object]) -> bool:
     return inspect.ismethod(function) or inspect.unwrap(named) is inspect.unwrap(function)
 
 
-def _wrap_plain(
-    lock: BaseLock[Any], terms: JobTerms, function: Callable[..., Any]
-) -> Callable[..., object]:
+def _wrap_plain(new_attempt: _NewAttempt, function: Callable[..., Any]) -> Callable[..., object]:
     @functools.wraps(function)
     def job(*args: object, **kwargs: object) -> object:
-        with Attempt(lock, terms) as attempt:
+        with new_attempt(args, kwargs) as attempt:
             try:
                 started = run(attempt.start(blocks_thread=True))
                 if started is None:
@@ -158,11 +198,11 @@ def _wrap_plain(
 
 
 def _wrap_async(
-    lock: BaseLock[Any], terms: JobTerms, function: Callable[..., Awaitable[object]]
+    new_attempt: _NewAttempt, function: Callable[..., Awaitable[object]]
 ) -> Callable[..., object]:
     @functools.wraps(function)
     async def job(*args: object, **kwargs: object) -> object:
-        with Attempt(lock, terms) as attempt:
+        with new_attempt(args, kwargs) as attempt:
             try:
                 started = await run_async(attempt.start(blocks_thread=False))
                 if started is None:

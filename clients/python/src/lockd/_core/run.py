@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import atexit
 import os
+import signal
 import time
 import traceback
 from collections.abc import Callable, Iterator
@@ -16,20 +18,23 @@ from .._native import now
 from .._protocol.engine import Engine
 from .._protocol.lease import Hold
 from .._protocol.messages import End, Tick
+from .._protocol.process import spare_engine
 from .._protocol.requests import Release, Report
 from .._protocol.spec import JobTerms, Spec
 from .._waiting import Steps
-from ..errors import BadTick, LockLost, NotAcquired, NotHeld
+from ..errors import BadTick, LockLost, NotAcquired, NotHeld, Unavailable
 from .calls import logger, wait_for
 from .grant import BaseGrant
 from .lock import BaseLock
 from .owner import Claim, current_owner
+from .work import is_a
 
 G = TypeVar("G", bound=BaseGrant)
 
 _OUTPUT_SIZE_MAX = 4096  # what a node keeps
 _STALE_TICK = 60  # after this many seconds in flight, a tick's clock can look skewed
-_LATE_START_MAX = 120  # seconds past a deadline; nodes tolerate clocks that are this far off
+# A signal handler exits with 0, with a shell's code for the signal, or with Celery's.
+_SHUTDOWN_CODES = (None, 0, 128 + signal.SIGINT, 128 + signal.SIGTERM, signal.SIGTERM - 256)
 
 
 @dataclass(frozen=True)
@@ -47,6 +52,7 @@ class Run(Generic[G]):
 
 
 _current: ContextVar[Run[BaseGrant]] = ContextVar("lockd.run")
+_running: set[BaseGrant] = set()  # of all threads
 
 
 def current(new_grant: Callable[[Engine, Hold], G]) -> Run[G]:
@@ -79,20 +85,38 @@ class Attempt:
         tick = result.get("tick")
         name = self._job.name
         if result["status"] == "not_due":
-            _log_not_due(name, result["tick"])
+            slot = slot_time(result["tick"]["slot_ms"])
+            logger.debug("job %r is not due for %s: %s", name, slot, result["tick"]["verdict"])
             return None
         if claim.grant is None:
-            raise NotAcquired(
-                f"job {name!r} was skipped: another run, or a holder of {self._lock.name!r}, "
-                "blocked it for as long as it could wait"
-            )
+            raise NotAcquired(f"job {name!r} did not run: {self._obstacle(tick)}")
         if tick is None:
             return Run(name, claim.grant, None)
-        if not self._job.force and time.time() > tick["deadline_ms"] / 1000 + _LATE_START_MAX:
+        if not self._job.force and time.time() * 1000 >= tick["deadline_ms"]:
             reason = "the grant arrived after the slot's window had ended"
             self._end = End(result="not_started", output=reason)
-            raise NotAcquired(f"job {name!r} was skipped: {reason}")
+            raise NotAcquired(f"job {name!r} did not run: {reason}")
         return Run(name, claim.grant, slot_time(tick["slot_ms"]))
+
+    def _obstacle(self, tick: Tick | None) -> str:
+        """Returns why a slot that has not succeeded got no grant."""
+        if tick is None or tick["verdict"] == "due":
+            return (
+                f"another run, or a holder of {self._lock.name!r}, blocked it for as long as it "
+                "could wait"
+            )
+        slot = slot_time(tick["slot_ms"])
+        if tick["verdict"] == "closed":
+            return (
+                f"the window of its slot {slot} ended at {slot_time(tick['deadline_ms'])} without "
+                "a success. Check that the scheduler has the same schedule and time zone, increase "
+                "`within`, or call the function's force()"
+            )
+        if tick["verdict"] == "exhausted":
+            return (
+                f"its slot {slot} has used all its attempts. To run it, call the function's force()"
+            )
+        return f"it was {tick['verdict']} while it waited"
 
     def _tick(self, blocks_thread: bool) -> Steps[Claim[BaseGrant]]:
         while True:
@@ -101,9 +125,13 @@ class Attempt:
             try:
                 yield from self._lock._take(claim, Claim.begin_block)
                 return claim
-            except BadTick:
-                is_skewed = claim.request.response["tick"]["verdict"] == "skewed"
-                if not is_skewed or now() - claim.request.sent < _STALE_TICK:
+            except BadTick as error:
+                verdict = claim.request.response["tick"]["verdict"]
+                if verdict == "other_work":
+                    hint = 'in Python, put the arguments in the name, as in "report/{tenant}"'
+                    raise BadTick(f"{error}; {hint}") from None
+                is_stale = now() - claim.request.sent >= _STALE_TICK
+                if not is_stale or verdict not in ("skewed", "future"):
                     raise
 
     @contextmanager
@@ -112,13 +140,15 @@ class Attempt:
         began = now()
         previous = _current.set(run)
         try:
+            _running.add(run.grant)
             yield
             self._end = End(result="ok")
         except BaseException as error:
             self._is_closing = isinstance(error, GeneratorExit)
-            self._end = _end_of(error, run.grant._hold)
+            self._end = _end_of(error, run.grant)
             raise
         finally:
+            _running.discard(run.grant)
             self._end["took_ms"] = int((now() - began) * 1000)
             with suppress(ValueError):  # a coroutine can be closed in any context
                 _current.reset(previous)
@@ -139,7 +169,10 @@ class Attempt:
         # A coroutine that is being closed must not suspend, and a fork's parent owns the run.
         if self._is_closing or claim.engine.pid != os.getpid():
             return
-        yield from self._confirm(claim.engine, report)
+        if claim.engine.closed:
+            yield from self._report_after_close(claim.engine, hold)
+        else:
+            yield from self._confirm(claim.engine, report)
         loss = release.error if isinstance(release.error, LockLost) else hold.error
         if loss and self._end["result"] == "ok":  # otherwise it would hide the function's exception
             raise claim.grant._loss(loss)
@@ -152,9 +185,22 @@ class Attempt:
         if self._claim is not None and self._claim.grant is not None:
             self._claim.withdraw()
 
+    def _report_after_close(self, closed: Engine, hold: Hold) -> Steps[None]:
+        """Reports in a session of its own. If the closed one has reported too, that is harmless."""
+        yield from wait_for(closed, closed.stopped, closed.options.timeout)
+        engine = spare_engine(closed)
+        report = Report(self._job.name, hold, self._end)
+        try:
+            try:
+                engine.submit(report)
+            except RuntimeError as error:  # no thread can start while the program exits
+                report.fail(Unavailable(str(error)))
+            yield from self._confirm(engine, report)
+        finally:
+            engine.close(engine.options.timeout)
+
     def _confirm(self, engine: Engine, report: Report) -> Steps[None]:
-        if not engine.closed:
-            yield from wait_for(engine, report, engine.options.timeout)
+        yield from wait_for(engine, report, engine.options.timeout)
         if report.response.get("status") in ("ok", "not_held"):  # the latter: reported before
             return
         # It is not raised, because a scheduler might then retry work that has succeeded.
@@ -162,34 +208,36 @@ class Attempt:
             "the result of job %r (%s) might not be recorded, so its slot might run again: %s",
             self._job.name,
             self._end["result"],
-            "the client was closed"
-            if engine.closed
-            else report.error or engine.failover.describe(),
+            report.error or engine.failover.describe(),
         )
 
 
-def _log_not_due(name: str, tick: Tick) -> None:
-    slot = slot_time(tick["slot_ms"])
-    if tick["verdict"] != "closed":
-        logger.debug("job %r is not due: its slot %s is %s", name, slot, tick["verdict"])
-        return
-    logger.warning(
-        "job %r did not run: the window of its slot %s ended at %s. Check that the scheduler has "
-        "the same schedule and time zone, increase `within`, or call the function's force()",
-        name,
-        slot,
-        slot_time(tick["deadline_ms"]),
-    )
+@atexit.register  # it runs before the clients close, because they have registered earlier
+def _stop_all() -> None:
+    """Records the runs on daemon threads and in abandoned tasks, which end with the program."""
+    for grant in _running.copy():
+        job = grant._spec.job
+        if job is not None:
+            report = Report(job.name, grant._hold, End(result="stopped"))
+            grant._engine.submit(Release(grant._hold, report))
 
 
-def _end_of(error: BaseException, hold: Hold) -> End:
+def _end_of(error: BaseException, grant: BaseGrant) -> End:
+    # A Celery task ends in this way once it has handed its work on, as `replace` does. After Retry
+    # and Reject the work is not done, so they are failures, which leave the slot due.
+    if is_a(error, "celery.exceptions.Ignore"):
+        return End(result="ok")
+    is_lost = isinstance(error, LockLost) and grant._hold.error is not None
     # Even sys.exit(0) is no success: a SIGTERM handler can call it halfway through the work.
-    if not isinstance(error, Exception) and not (isinstance(error, SystemExit) and error.code):
+    if isinstance(error, SystemExit):
+        is_stopped = error.code in _SHUTDOWN_CODES
+    else:
+        is_stopped = not isinstance(error, Exception) or (is_lost and grant._engine.closed)
+    if is_stopped:
         return End(result="stopped")
     frames = error.__traceback__
     while frames is not None and frames.tb_frame.f_globals.get("__package__") == __package__:
         frames = frames.tb_next
     text = "".join(traceback.format_exception(type(error), error, frames))
     output = text.encode(errors="backslashreplace")[-_OUTPUT_SIZE_MAX:].decode(errors="ignore")
-    result = "interrupted" if isinstance(error, LockLost) and hold.error else "failed"
-    return End(result=result, code=1, output=output)
+    return End(result="interrupted" if is_lost else "failed", code=1, output=output)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from typing import Any
 
 from .._protocol.messages import End, Message, Tick
 from .._protocol.spec import YEAR
@@ -13,25 +14,32 @@ _SLOT_INTERVAL_MS = 60_000
 
 @dataclass
 class Job:
-    schedule: str = ""
-    tz: str = ""
-    slot_ms: int = 0
+    slot_ms: int = 0  # 0 until a call has a schedule
+    attempts: int = 0
     runs: dict[Entry, End] = field(default_factory=dict)  # oldest first
+    works: dict[str, set[str]] = field(default_factory=dict)  # in this slot, by caller
 
-    def adopt(self, schedule: str, tz: str, replaces: str, clock_ms: int) -> bool:
-        """Registers a tick's schedule, or returns False if the job has another."""
-        is_replaced = replaces == self.schedule != schedule
-        if self.schedule and (schedule, tz) != (self.schedule, self.tz) and not is_replaced:
-            return False
-        self.schedule = schedule
-        self.tz = tz
-        self.slot_ms = self.slot_ms or clock_ms - clock_ms % _SLOT_INTERVAL_MS
-        return True
+    def admit(self, entry: Entry, terms: dict[str, Any], queue: list[Entry]) -> Message | None:
+        """Gives a tick its slot, and returns its result if it is not due."""
+        self.slot_ms = self.slot_ms or terms["clock_ms"] // _SLOT_INTERVAL_MS * _SLOT_INTERVAL_MS
+        self.attempts = terms.get("attempts", 0)
+        entry.slot_ms = self.slot_ms
+        entry.is_forced = terms.get("force", False)
+        if entry.is_forced:
+            return None
+        works = self.works.setdefault(terms["caller"], set())
+        works.add(terms["work"])
+        refusal = self._refusal(entry, queue)
+        if refusal and refusal["status"] == "not_due" and len(works) > 1:
+            error = "a call with other arguments has taken the slot"
+            return Message(status="bad_tick", error=error, tick=tick(entry, "other_work"))
+        return refusal
 
     def next_slot(self) -> None:
         self.slot_ms += _SLOT_INTERVAL_MS
+        self.works.clear()
 
-    def refusal(self, entry: Entry, queue: list[Entry]) -> Message | None:
+    def _refusal(self, entry: Entry, queue: list[Entry]) -> Message | None:
         """Returns a tick's result if it is not due."""
         if not entry.slot_ms or entry.is_forced:
             return None
@@ -41,11 +49,13 @@ class Job:
         is_awaited = any((w.job, w.slot_ms) == (entry.job, entry.slot_ms) for w in queue)
         if "running" in results or is_awaited:
             return Message(status="not_due", tick=tick(entry, "claimed"))
+        if 0 < self.attempts <= len(results):
+            return Message(status="busy", tick=tick(entry, "exhausted"))
         return None
 
     def start(self, entry: Entry) -> Message | None:
         """Records the run of an acquire that has its locks, or returns why it must not run."""
-        if refusal := self.refusal(entry, []):
+        if refusal := self._refusal(entry, []):
             return refusal
         is_running = any(e.slot_ms and end["result"] == "running" for e, end in self.runs.items())
         if entry.slot_ms and is_running:
@@ -66,8 +76,8 @@ class Job:
             return True
         return False
 
-    def _results(self, slot_ms: int) -> set[str]:
-        return {end["result"] for entry, end in self.runs.items() if entry.slot_ms == slot_ms}
+    def _results(self, slot_ms: int) -> list[str]:
+        return [end["result"] for entry, end in self.runs.items() if entry.slot_ms == slot_ms]
 
 
 def tick(entry: Entry, verdict: str) -> Tick:

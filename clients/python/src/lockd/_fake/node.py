@@ -154,19 +154,7 @@ class Node:
         """Makes an acquire a job's, and returns its result if it must not take its locks."""
         entry.job = terms["name"]
         job = self.jobs.setdefault(entry.job, Job())
-        if "schedule" not in terms:
-            return None
-        if not job.adopt(
-            terms["schedule"], terms["tz"], terms.get("replaces", ""), terms["clock_ms"]
-        ):
-            error = (
-                f"the job's schedule is {job.schedule!r} in {job.tz}, not {terms['schedule']!r} "
-                f"in {terms['tz']}: to change it, pass the old expression as `replaces`"
-            )
-            return Message(status="bad_tick", error=error, tick=tick(entry, "conflict"))
-        entry.slot_ms = job.slot_ms
-        entry.is_forced = terms.get("force", False)
-        return job.refusal(entry, self.table.queue)
+        return job.admit(entry, terms, self.table.queue) if "schedule" in terms else None
 
     def _start(self, entry: Entry) -> Message:
         """Returns the result of an acquire that the table has just granted."""

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple, Protocol
 
 from .._config_file import Settings
-from .._native import Socket, new_mutex, now, start_thread
+from .._native import Socket, native_call, new_mutex, now, start_thread
 from ..errors import Error, Forbidden, Invalid, Unavailable, Unsupported
 from .connection import Connection, TLSConnection
 from .messages import error_for
@@ -89,6 +89,7 @@ class NetworkDialer:
             raise Invalid("the token file must contain exactly one token")
         return words[0].decode()
 
+    @native_call()
     def _secure(self, socket: Socket, host: str, deadline: float) -> Connection:
         if not self._uses_tls:
             return Connection(socket)
@@ -178,7 +179,8 @@ def find_leader(
 def _connect(host: str, port: int, timeout: float) -> Socket:
     """Like `socket.create_connection`, which a green library would have replaced."""
     failure = OSError(f"{host} has no address")
-    addresses = _socket.getaddrinfo(host.encode(), port, 0, _socket.SOCK_STREAM)
+    with native_call():
+        addresses = _socket.getaddrinfo(host.encode(), port, 0, _socket.SOCK_STREAM)
     for family, kind, protocol, _, address in addresses:
         try:
             socket = Socket(family, kind, protocol)

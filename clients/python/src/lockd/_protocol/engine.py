@@ -158,6 +158,7 @@ class Engine:
         self._close_sockets()
         self.stopped.settle()
         self._drain_inbox()
+        self._give_up(Unavailable("the client was closed"))
         self.relay.run()
 
     def _drain_inbox(self) -> None:
@@ -247,8 +248,7 @@ class Engine:
             self._overdue = oldest.id
             self._record_failure(TimedOut("timed out"))
 
-        needs_node = self._session.id or (window.unanswered and not self.closed)
-        if self._dialing or not needs_node:
+        if self._dialing or not (self._must_close() or (window.unanswered and not self.closed)):
             return inf
         if now() < self.failover.dial_at:
             return self.failover.dial_at
@@ -257,6 +257,10 @@ class Engine:
         start_thread(partial(self._dial, self.failover.endpoint, self.failover.timeout))
         self._dialing = True
         return inf
+
+    def _must_close(self) -> bool:
+        """Returns whether the cluster must be told something before the engine stops."""
+        return bool(self._session.id) or self._session.has_results
 
     def _needs_connection(self) -> bool:
         return self._connection is None or self._overdue > 0
@@ -356,18 +360,19 @@ class Engine:
     def _give_up(self, error: Error) -> None:
         for request in self._end_session(LockLost(str(error))):
             request.fail(error)
+        if self._stop_at < inf:
+            self._shut_down(0)
 
     def _replace_session(self, loss: Error) -> None:
-        """Continues the unfinished acquires and reads in a new session."""
+        """Continues the unfinished acquires, reads and reports in a new session."""
         for request in self._end_session(loss):
             self._session.submit(request)
+        if self._stop_at < inf:  # the old one was closing
+            self._shut_down(inf)
 
     def _end_session(self, loss: Error) -> list[Request]:
         unfinished = self._session.end(loss)
-        if self._session.closing is None:
-            self._session = Session(self.options.session)
-        else:
-            self._stop_at = now()
+        self._session = Session(self.options.session)
         self._close_connection()
         self.failover.dial_at = 0
         self.failover.failing_since = inf
@@ -376,7 +381,7 @@ class Engine:
     def _shut_down(self, timeout: float) -> None:
         if self._session.closing is None:
             self._session.close()
-        if not self._session.id and self._connection is None:
+        if not self._must_close() and self._connection is None:
             timeout = 0
         self._stop_at = min(self._stop_at, now() + timeout)
 

@@ -6,14 +6,18 @@ import atexit
 import os
 import threading
 import weakref
+from functools import partial
 
-from .._native import allows_daemon_threads
+from .._native import allows_daemon_threads, await_native_calls
 from .._waiting import ThreadWaiter
+from .declarer import Declarer
 from .engine import Engine, EngineOptions
+from .spec import JobTerms
 
 _EXIT_TIMEOUT = 1.0
 
 _engines: weakref.WeakSet[Engine] = weakref.WeakSet()
+_declarers: weakref.WeakSet[Declarer] = weakref.WeakSet()
 
 
 class ProcessEngine:
@@ -22,6 +26,7 @@ class ProcessEngine:
     def __init__(self, options: EngineOptions, cluster: str) -> None:
         self._engine = _new_engine(options, cluster)
         self._successors: dict[tuple[Engine, int], Engine] = {}  # by parent and PID
+        self._declarer: Declarer | None = None
 
     def get(self) -> Engine:
         """Returns this process's engine. It compares PIDs, because uWSGI runs no fork hooks."""
@@ -37,8 +42,21 @@ class ProcessEngine:
         self._engine = self._successors.setdefault((parent, engine.pid), engine)
         return self._engine
 
+    def declare(self, job: JobTerms) -> None:
+        """Registers a job in the background. A forked child leaves earlier ones to its parent."""
+        engine = self.get()
+        if self._declarer is None or self._declarer.client is not engine:
+            self._declarer = Declarer(engine, partial(spare_engine, engine))
+            _declarers.add(self._declarer)
+        self._declarer.add(job)
+
     def __del__(self) -> None:
         self._engine.unreferenced = True
+
+
+def spare_engine(engine: Engine) -> Engine:
+    """Returns an engine for another session with the same cluster. The caller must close it."""
+    return _new_engine(engine.options, engine.cluster)
 
 
 def _new_engine(options: EngineOptions, cluster: str) -> Engine:
@@ -48,10 +66,13 @@ def _new_engine(options: EngineOptions, cluster: str) -> Engine:
 
 
 def _close_all() -> None:
+    for declarer in list(_declarers):
+        declarer.is_canceled = True
     running = [e for e in list(_engines) if e.pid == os.getpid() and e.is_running]
     for engine in running:
         engine.close(_EXIT_TIMEOUT)
-    for engine in running:
+    spares = [declarer.engine for declarer in list(_declarers)]
+    for engine in [e for e in running if e not in spares]:  # a declaration never delays the exit
         ThreadWaiter(engine.relay).wait(engine.stopped, 2 * _EXIT_TIMEOUT)
 
 
@@ -68,4 +89,4 @@ else:
     # is private, but concurrent.futures relies on it for the same reason.
     vars(threading)["_register_atexit"](_close_all)
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_after_fork)
+    os.register_at_fork(before=await_native_calls, after_in_child=_after_fork)

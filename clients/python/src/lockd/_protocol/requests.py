@@ -12,7 +12,7 @@ from ..errors import Error
 from .lease import Hold
 from .messages import End, Message
 from .promise import Promise
-from .spec import Spec
+from .spec import JobTerms, Spec
 
 
 class Request(Promise):
@@ -113,6 +113,18 @@ class Report(Request):
         return "," + json.dumps(self._run)[1:-1] + self.end
 
 
+class Declare(Request):
+    __slots__ = ("_job",)
+    op = "declare"
+
+    def __init__(self, job: JobTerms) -> None:
+        super().__init__()
+        self._job = job
+
+    def fields(self) -> str:
+        return f',"job":{self._job.encode()}'
+
+
 class Release(HoldRequest):
     __slots__ = ("report", "void")
     op = "release"
@@ -121,7 +133,7 @@ class Release(HoldRequest):
         super().__init__(hold)
         self.report = report
         # A grant that no caller has received must not leave its min hold or a lost run behind.
-        self.void = (hold.spec.has_min_hold or hold.spec.job is not None) and not hold.is_delivered
+        self.void = hold.spec.leaves_trace and not hold.is_delivered
 
     def fields(self) -> str:
         if self.report is not None:
@@ -182,3 +194,14 @@ class Renew(Request):
 class Close(Request):
     __slots__ = ()
     op = "close"
+
+
+def has_result(request: Request) -> bool:
+    return isinstance(request, Report) or (isinstance(request, Release) and bool(request.report))
+
+
+def precedes_close(request: Request) -> bool:
+    """Returns whether closing the session instead would record something else."""
+    if isinstance(request, Abandon):
+        return isinstance(request.target, Acquire) and request.target.spec.leaves_trace
+    return has_result(request) or (isinstance(request, Release) and request.void)

@@ -22,9 +22,12 @@ from .requests import (
     HoldRequest,
     Release,
     Renew,
+    Report,
     Request,
     Store,
     Watch,
+    has_result,
+    precedes_close,
 )
 from .window import Window
 
@@ -70,6 +73,11 @@ class Session:
         self._renewal_interval = min(options.ttl / 3, _RENEWAL_INTERVAL_MAX)
         self._renew_at = inf
 
+    @property
+    def has_results(self) -> bool:
+        """Whether the end of a job's run is still to be delivered."""
+        return any(map(has_result, [*self.window.unanswered.values(), *self.window.backlog]))
+
     def connected(self, cluster: str) -> None:
         """Starts the output for a new connection."""
         # The secret is chosen only now, so that copies of an unused client differ.
@@ -95,7 +103,7 @@ class Session:
     def submit(self, request: Request) -> None:
         if isinstance(request, HoldRequest):
             self._submit_for_hold(request)
-        elif self.closing is None:
+        elif self.closing is None or (isinstance(request, Report) and not self.closing.id):
             self.window.backlog.append(request)
         else:
             request.fail(Unavailable("the client was closed"))
@@ -160,24 +168,29 @@ class Session:
             self._handle_response(request, message)
 
     def close(self) -> None:
-        """Ends all grants and fails all requests. `closing` is done once the session has ended."""
+        """Ends all grants, and fails all requests except those that must precede the session's end.
+
+        `closing` is done once the session has ended.
+        """
         window = self.window
         loss = LockLost("the client was closed")
-        # Closing counts every grant as delivered, so first withdraw the others' min holds.
+        # Closing counts every grant as delivered, so first withdraw the others' min holds and runs.
         for acquire in list(self._acquires.values()):
-            if acquire.spec.has_min_hold:
+            if acquire.spec.leaves_trace:
                 self._fail(acquire, Unavailable("the client was closed"))
         for hold in list(self.holds.values()):
             if Release(hold).void:
                 hold.end(loss)
                 self.submit(Release(hold))
-        sent = {r.id: r for r in window.unanswered.values() if _cancels_min_hold(r)}
-        unsent = [r for r in window.backlog if _cancels_min_hold(r)]
-        window.backlog = deque(r for r in window.backlog if not _cancels_min_hold(r))
+        sent = [r for r in window.unanswered.values() if precedes_close(r)]
+        unsent = [r for r in window.backlog if precedes_close(r)]
+        for request in sent:
+            del window.unanswered[request.id]
+        window.backlog = deque(r for r in window.backlog if not precedes_close(r))
 
         for request in self.end(loss):
             request.fail(Unavailable("the client was closed"))
-        window.unanswered.update(sent)
+        window.unanswered.update((request.id, request) for request in sent)
         window.backlog.extend(unsent)
         self._renewal = None
         self._renew_at = inf
@@ -367,12 +380,6 @@ class Session:
     def _forget(self, acquire: Acquire) -> None:
         del self._acquires[acquire.id]
         self._unconfirmed.pop(acquire.id, None)
-
-
-def _cancels_min_hold(request: Request) -> bool:
-    if isinstance(request, Abandon):
-        return isinstance(request.target, Acquire) and request.target.spec.has_min_hold
-    return isinstance(request, Release) and request.void
 
 
 def _finish_without_hold(request: HoldRequest, loss: Error) -> None:

@@ -6,6 +6,7 @@ import json
 import socket
 import time
 from collections.abc import Sequence
+from datetime import datetime, tzinfo
 from math import ceil
 from typing import Literal, NamedTuple
 
@@ -43,21 +44,29 @@ class JobTerms(NamedTuple):
     max_run_ms: int = 0
     schedule: str = ""
     tz: str = ""
+    zone: tzinfo | None = None  # this host's rules for `tz`, of which only the offset is sent
+    days: str = ""
     within_ms: int = 0
-    replaces: str = ""
+    attempts: int = 0
     force: bool = False
+    caller: str = ""
+    work: str = ""
 
     def encode(self) -> str:
         """Returns the JSON for a new request, which has the current wall-clock time."""
-        members = {key: value for key, value in self._asdict().items() if value}
+        members = {key: value for key, value in self._asdict().items() if value and key != "zone"}
         members["host"] = socket.gethostname()
         if self.schedule:
-            members["clock_ms"] = int(time.time() * 1000)
+            clock = time.time()
+            members["clock_ms"] = int(clock * 1000)
+            offset = datetime.fromtimestamp(clock, self.zone).utcoffset()
+            if offset is not None:
+                members["offset_s"] = int(offset.total_seconds())
         return json.dumps(members)
 
 
 class Spec:
-    __slots__ = ("fields", "has_min_hold", "job", "name", "parts", "terms")
+    __slots__ = ("fields", "job", "leaves_trace", "name", "parts", "terms")
 
     def __init__(self, parts: Sequence[Part], terms: Terms, job: JobTerms | None = None) -> None:
         if not 0 < len(parts) <= _LOCKS_MAX:
@@ -68,7 +77,7 @@ class Spec:
         self.terms = terms
         self.job = job
         self.name = ", ".join(part.name for part in parts)
-        self.has_min_hold = terms.min_hold_ms > 0
+        self.leaves_trace = terms.min_hold_ms > 0 or job is not None  # a min hold, or a run
         members = {"locks": [_encode(part) for part in parts]}
         members.update((key, value) for key, value in terms._asdict().items() if value)
         self.fields = "," + json.dumps(members, separators=(",", ":"))[1:-1]

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 
 from .._core.calls import close
 from .._core.client import BaseClient
-from .._core.job import Job, job_terms
+from .._core.job import Days, Job, job_terms
 from .._protocol.spec import Part, Spec
 from .._waiting import run
 from .lock import Election, Lock, RWLock, Semaphore
@@ -102,39 +102,43 @@ class Client(BaseClient):
         *,
         schedule: str | None = None,
         tz: str | None = None,
+        days: Days | None = None,
         within: float | None = None,
+        attempts: int | None = None,
         lock: str | Lock | None = None,
         max_run: float | None = None,
-        replaces: str | None = None,
     ) -> Job:
         """Returns a decorator that runs a function once per slot, however many processes call it.
 
         It starts nothing: a scheduler must call the function. See `Job.__call__` for what a call
-        returns and raises.
+        returns and raises. Decorating registers a scheduled job in the background, and logs a
+        warning if the cluster rejects it.
 
         Args:
-            name: 1 to 512 bytes in UTF-8. It alone identifies the job, whatever a call's arguments.
-            schedule: A cron expression, which the cluster checks at the first call. Without one,
-                every call waits for the lock, runs, and is recorded.
-            tz: The schedule's IANA time zone. The default is this host's.
+            name: 1 to 512 bytes in UTF-8. It is a format string for the call's arguments: with
+                "report/{tenant}", each tenant has its own job, which its first call registers.
+            schedule: A cron expression. Without one, every call waits for the lock, runs, and is
+                recorded.
+            tz: The schedule's IANA time zone. The default is this process's.
+            days: Whether "either" or "both" of the day of the month and the weekday must match.
+                It is required if the schedule restricts both.
             within: The seconds after a scheduled time in which its run can start. The default is
                 half the time to the next one, from 2 minutes to 3 hours.
+            attempts: How often a slot's function can start, from 1 to 255. The default is no limit.
             lock: What a run holds: a name, or one of this client's locks. The default is `name`.
             max_run: The seconds after which a run is shown as hung. It is not stopped.
-            replaces: The job's previous cron expression, to change it on purpose.
 
         Raises:
-            Invalid: An argument is out of range, or `tz` is needed because the host's has no name.
+            Invalid: An argument is out of range.
         """
-        terms = job_terms(name, schedule, tz, within, max_run, replaces)
-        lock = name if lock is None else lock
-        return Job(self, terms, self.lock(lock) if isinstance(lock, str) else lock)
+        terms = job_terms(name, schedule, tz, days, within, attempts, max_run)
+        return Job(self, terms, lock, self.lock)
 
     def close(self) -> None:
         """Ends all grants, and fails all pending and later calls. A second call is harmless.
 
         It waits for up to the client's `timeout`. If no node responds, the locks expire after the
-        TTL.
+        TTL. Jobs' results are delivered first, and a job that is still running reports its own.
         """
         run(close(self._engine))
 

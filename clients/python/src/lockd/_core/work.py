@@ -1,0 +1,146 @@
+"""What a call's arguments say about its job: the job's name, and which work is meant."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import hashlib
+import inspect
+import os
+import re
+import socket
+from collections.abc import Callable
+from contextlib import suppress
+from datetime import date, time, timedelta
+from decimal import Decimal
+from enum import Enum
+from pathlib import PurePath
+from string import Formatter
+from uuid import UUID
+
+from .._protocol.spec import NAME_SIZE_MAX, JobTerms, check_text
+from ..errors import Invalid
+
+_SCALARS = (
+    type(None),
+    int,
+    float,
+    str,
+    bytes,
+    Enum,
+    date,
+    time,
+    timedelta,
+    Decimal,
+    UUID,
+    PurePath,
+)
+
+
+def is_a(value: object, class_name: str) -> bool:
+    """Is `isinstance` for a class whose package must not be imported."""
+    return any(f"{c.__module__}.{c.__qualname__}" == class_name for c in type(value).__mro__)
+
+
+class Work:
+    """Derives the terms of each call of one function."""
+
+    def __init__(self, terms: JobTerms, function: Callable[..., object]) -> None:
+        """Raises Invalid if the job's name refers to anything but the function's parameters."""
+        self._terms = terms
+        self._function = function
+        self._signature = inspect.signature(function)
+        self._parameters = _parameters_in(terms.name)
+        # The last call's objects stay alive, or the next call's could have the same addresses.
+        self._objects: list[object] = []
+        if unknown := self._parameters - self._signature.parameters.keys():
+            raise Invalid(
+                f"the job's name has {{{min(unknown)}}}, but the function has no such parameter: "
+                "for a literal brace, write two"
+            )
+
+    def declaration(self) -> JobTerms | None:
+        """Returns the terms of a scheduled job whose name is known before any call."""
+        if self._parameters or not self._terms.schedule:
+            return None
+        return self._terms._replace(name=self._name({}))
+
+    def terms(self, args: tuple[object, ...], kwargs: dict[str, object], force: bool) -> JobTerms:
+        arguments = self._bind(args, kwargs)
+        terms = self._terms._replace(name=self._name(arguments))
+        if not terms.schedule:
+            return terms
+        if force:
+            return terms._replace(force=True)
+        objects: list[object] = []
+        given = [*_bound_to(self._function), arguments]
+        try:
+            text = _describe(given, objects)
+        except RecursionError:  # an argument contains itself
+            objects = [*given[:-1], *args, *kwargs.values()]
+            text = repr([id(value) for value in objects])
+        self._objects = objects
+        # Arguments can differ between hosts for good reasons, and objects between processes.
+        caller = socket.gethostname() + (f"/{os.getpid()}" if objects else "")
+        return terms._replace(caller=_digest(caller), work=_digest(text))
+
+    def _bind(self, args: tuple[object, ...], kwargs: dict[str, object]) -> dict[str, object]:
+        try:
+            bound = self._signature.bind(*args, **kwargs)
+        except TypeError:
+            if self._parameters:
+                raise
+            return {"*": args, **kwargs}  # if the function rejects them too, that is recorded
+        bound.apply_defaults()
+        return bound.arguments
+
+    def _name(self, arguments: dict[str, object]) -> str:
+        name = self._terms.name.format_map(arguments)
+        if self._parameters and re.search(r" at 0x[0-9a-fA-F]+>", name):
+            raise Invalid(
+                f"the job's name {name!r} has an address, so every process would run it: "
+                "name an attribute, as in {tenant.id}"
+            )
+        return check_text("a job's name", name, NAME_SIZE_MAX)
+
+
+def _parameters_in(name: str) -> set[str]:
+    try:
+        fields = [field for _, field, _, _ in Formatter().parse(name) if field is not None]
+    except ValueError as error:
+        raise Invalid(f"the job's name: {error}: for a literal brace, write two") from None
+    return {re.split(r"[.\[]", field)[0] for field in fields}
+
+
+def _bound_to(function: Callable[..., object]) -> list[object]:
+    """Returns the arguments that a method or a partial hides from its signature."""
+    if isinstance(function, functools.partial):
+        return [*_bound_to(function.func), *function.args]
+    return [function.__self__] if inspect.ismethod(function) else []
+
+
+def _describe(value: object, objects: list[object]) -> str:
+    """Returns a text that is the same for equal data, and collects whatever is not plain data."""
+    kind = type(value).__qualname__
+    if isinstance(value, _SCALARS):
+        return f"{kind}({str(value) if not isinstance(value, bytes) else value.hex()!r})"
+    if isinstance(value, (list, tuple)):  # a task queue turns one into the other
+        return f"[{','.join(_describe(item, objects) for item in value)}]"
+    if isinstance(value, (dict, set, frozenset)):
+        items = value.items() if isinstance(value, dict) else value
+        return f"{{{','.join(sorted(_describe(item, objects) for item in items))}}}"
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        fields = [field.name for field in dataclasses.fields(value) if field.compare]
+        return kind + _describe([getattr(value, name, None) for name in fields], objects)
+    if is_a(value, "celery.app.task.Task"):  # with bind=True; it is the same in every worker
+        return "task"
+    objects.append(value)
+    with suppress(TypeError):
+        if type(value).__hash__ is not object.__hash__:  # such as a database row's
+            return f"{kind}#{hash(value)}"
+    return f"{kind}@{id(value)}"
+
+
+def _digest(text: str) -> str:
+    """Keeps the text, which can be long or secret, from leaving the process."""
+    return hashlib.sha256(text.encode(errors="backslashreplace")).hexdigest()
