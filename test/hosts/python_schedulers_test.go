@@ -3,14 +3,20 @@
 package hosts
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 )
+
+const celeryWorker = "celery -b $BROKER -A tasks worker --without-mingle --without-gossip --concurrency 2 -n $$"
 
 func TestAPScheduler(t *testing.T) {
 	faster := []edit{{"0 3 * * mon-fri", "*/2 * * * * *"}, {`day_of_week="mon-fri", hour=3`, `second="*/2"`}}
@@ -36,15 +42,63 @@ scheduler.add_job`}},
 }
 
 func TestCeleryBeat(t *testing.T) {
-	const (
-		beat   = "celery -b $BROKER -A tasks beat --schedule beat-$$"
-		worker = "celery -b $BROKER -A tasks worker --without-mingle --without-gossip --concurrency 2 -n $$"
-	)
+	const beat = "celery -b $BROKER -A tasks beat --schedule beat-$$"
 	faster := []edit{{"0 3 * * *", "@every 2s"}, {"crontab(minute=0, hour=3)", "2"}}
 	install := func(tr *trial) { installPythonRecipe(tr, "Celery beat", faster) }
 	runSchedulers(t, install, row{
-		name: "prefork", environment: "schedulers", command: "sh -c '" + beat + " & exec " + worker + "'",
+		name: "prefork", environment: "schedulers", command: "sh -c '" + beat + " & exec " + celeryWorker + "'",
 	})
+}
+
+// openSchedule returns a daily schedule in UTC whose window stays open for at least an hour.
+func openSchedule() string { return fmt.Sprintf("0 %d * * *", time.Now().UTC().Add(-time.Hour).Hour()) }
+
+// TestPythonRecipesTickAtStartup stops a replica during its run. Its successor must run the slot,
+// although no scheduler fires.
+func TestPythonRecipesTickAtStartup(t *testing.T) {
+	requireInstalled(t, pins{"schedulers": readPins(t)["schedulers"]})
+	nodes := servers.StartLockd(t, 1).Nodes
+	for _, c := range []struct {
+		heading, schedule, command string
+		signal                     syscall.Signal
+		result                     string
+	}{
+		{"APScheduler", "0 3 * * mon-fri", "python tasks.py", syscall.SIGTERM, "lost"}, // it has no handler
+		{"Celery beat", "0 3 * * *", celeryWorker, syscall.SIGQUIT, "stopped"},         // a cold shutdown
+	} {
+		t.Run(c.heading, func(t *testing.T) {
+			t.Parallel()
+			tr := newSchedulerTrial(t, row{environment: "schedulers", command: c.command}, nodes)
+			installPythonRecipe(tr.trial, c.heading,
+				[]edit{{c.schedule + `", tz="Europe/Berlin`, openSchedule() + `", tz="UTC`}})
+			tr.order("hang")
+			tr.launch()
+			tr.await("the tick at startup runs", func() bool { return tr.slots.hung != 0 })
+			slot, old := tr.slots.running, tr.processes[0]
+			require.NoError(t, tr.slots.apply(fmt.Sprint("kill ", tr.slots.hung)))
+			require.NoError(t, syscall.Kill(old.PID(), c.signal))
+			require.Eventually(t, "the replica exits", func() bool { return !old.Running() })
+			tr.launch()
+			tr.await("the successor runs the slot", func() bool {
+				tr.readHistory()
+				return tr.recorded(slot, "ok") > 0
+			})
+			require.True(t, tr.recorded(slot, c.result) == 1, fmt.Sprintf("got %v, want one run %s", tr.history, c.result))
+		})
+	}
+}
+
+func TestCeleryOutcomes(t *testing.T) {
+	requireInstalled(t, pins{"schedulers": readPins(t)["schedulers"]})
+	// Each task gets a new process, so that only the cluster can compare their arguments.
+	worker := strings.Replace(celeryWorker, "tasks", "celery_outcomes", 1) + " --max-tasks-per-child 1"
+	tr := newTrial(t, row{environment: "schedulers", command: worker},
+		"LOCKD_ENDPOINTS="+servers.StartLockd(t, 1).Nodes.Endpoints())
+	tr.env = append(tr.env, "SCHEDULE="+openSchedule())
+	installPython(tr)
+	tr.launch()
+	out, err := tr.shell("python celery_outcomes.py").CombinedOutput()
+	require.NoError(t, err, string(out))
 }
 
 // An edit adapts a guide's sample to a trial.

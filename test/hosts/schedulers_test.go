@@ -27,13 +27,7 @@ func runSchedulers(t *testing.T, install func(*trial), rows ...row) {
 			t.Parallel()
 			requireInstalled(t, pins{r.environment: all[r.environment]})
 			r.traits |= single
-			tr := schedulerTrial{
-				trial:   newTrial(t, r, "LOCKD_ENDPOINTS="+nodes.Endpoints()),
-				slots:   newSlotJournal(),
-				jobURL:  "http://" + nodes[0].Address + "/v1/jobs/" + url.PathEscape(t.Name()),
-				history: map[string]recordedRun{},
-			}
-			tr.apply = tr.slots.apply
+			tr := newSchedulerTrial(t, r, nodes)
 			install(tr.trial)
 			tr.run()
 		})
@@ -46,6 +40,17 @@ type schedulerTrial struct {
 	slots   *slotJournal
 	jobURL  string
 	history map[string]recordedRun // by token; the cluster keeps only the latest runs
+}
+
+func newSchedulerTrial(t *testing.T, r row, nodes launcher.Cluster) *schedulerTrial {
+	tr := &schedulerTrial{
+		trial:   newTrial(t, r, "LOCKD_ENDPOINTS="+nodes.Endpoints()),
+		slots:   newSlotJournal(),
+		jobURL:  "http://" + nodes[0].Address + "/v1/jobs/" + url.PathEscape(t.Name()),
+		history: map[string]recordedRun{},
+	}
+	tr.apply = tr.slots.apply
+	return tr
 }
 
 type recordedRun struct {

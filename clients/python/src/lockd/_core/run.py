@@ -218,6 +218,7 @@ def _stop_all() -> None:
     for grant in _running.copy():
         job = grant._spec.job
         if job is not None:
+            grant._hold.error = grant._hold.error or LockLost("the program is exiting")
             report = Report(job.name, grant._hold, End(result="stopped"))
             grant._engine.submit(Release(grant._hold, report))
 
