@@ -425,7 +425,7 @@ class WorkTest(unittest.TestCase):
     def test_plain_data_is_compared_across_processes(self):
         task = celery_class("app.task", "Task", object)
         first = self.call(task(), (1, {"a", "b"}), day=SLOT, to=None)
-        with mock.patch("os.getpid", return_value=1):
+        with mock.patch("os.getpid", return_value=1), mock.patch("socket.gethostname"):
             self.assertEqual(self.call(task(), [1, {"b", "a"}], to=None, day=SLOT), first)
         values = (
             1,

@@ -80,9 +80,9 @@ class Work:
             objects = [*given[:-1], *args, *kwargs.values()]
             text = repr([id(value) for value in objects])
         self._objects = objects
-        # Arguments can differ between hosts for good reasons, and objects between processes.
-        caller = socket.gethostname() + (f"/{os.getpid()}" if objects else "")
-        return terms._replace(caller=_digest(caller), work=_digest(text))
+        # A queue hands calls to any worker, so plain data is compared among all of them.
+        caller = _digest(f"{socket.gethostname()}/{os.getpid()}") if objects else "python"
+        return terms._replace(caller=caller, work=_digest(text))
 
     def _bind(self, args: tuple[object, ...], kwargs: dict[str, object]) -> dict[str, object]:
         try:
