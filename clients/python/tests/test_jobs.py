@@ -82,19 +82,20 @@ class Contract:
             long,
             lockd.LockLost("other"),
             SystemExit(2),
-            celery_class("exceptions", "Retry", Exception)(),
-            SystemExit(),
-            SystemExit(143),
-            SystemExit(-241),
-            KeyboardInterrupt(),
         ):
             with self.assertRaises(type(error)) as caught:
                 job(error)
             self.assertIs(caught.exception, error)
-        self.assertEqual(self.results(), ["failed"] * 4 + ["stopped"] * 4)
+        self.assertEqual(self.results(), ["failed"] * 3)
         outputs = [output for _, output in self.runs()]
         self.assertRegex(outputs[0], r"^€{1300,1365}\\ud800 end\n")
         self.assertRegex(outputs[1], r"^Traceback.*\n.*in throw\n")
+
+    def test_shutdown_stops_the_run(self):
+        job = self.job()(throw)
+        for error in KeyboardInterrupt(), SystemExit(), SystemExit(143), SystemExit(-241):
+            self.assertRaises(type(error), job, error)
+        self.assertEqual(self.results(), ["stopped"] * 4)
 
     def test_function_reaches_its_grant(self):
         @self.job(lock=self.name + "/lock")
@@ -144,10 +145,12 @@ class Contract:
 
     def test_celery_task_that_hands_its_work_on_has_succeeded(self):
         ignore = celery_class("exceptions", "Ignore", Exception)
+        retry = celery_class("exceptions", "Retry", Exception)
+        self.assertRaises(retry, self.job()(lambda: throw(retry)))
         job = self.job()(lambda: throw(ignore))
         self.assertRaises(ignore, job)
         self.assertIsNone(job())
-        self.assertEqual(self.results(), ["ok"])
+        self.assertEqual(self.results(), ["failed", "ok"])
 
     def test_attempts(self):
         job = self.job(attempts=2)(lambda: throw(KeyError))
@@ -225,9 +228,9 @@ class NodeTest(Contract, Case):
         job = json.loads(command("jobs", "--json", "--endpoints", self.address, self.name))
         return [(run["result"], run.get("output", "")) for run in reversed(job.get("runs", []))]
 
-    def view(self, name=None):
-        jobs = json.loads(command("jobs", "--json", "--endpoints", self.address))["jobs"]
-        return next((job for job in jobs if job["name"] == (name or self.name)), None)
+    def view(self):
+        lines = command("jobs", "--json", "--endpoints", self.address).splitlines()
+        return next((job for job in map(json.loads, lines) if job["name"] == self.name), None)
 
     def test_closed_window_is_an_error_unless_it_predates_the_job(self):
         job = self.job(within=60)(lockd.current_run)
@@ -238,9 +241,7 @@ class NodeTest(Contract, Case):
 
     def test_both_day_fields_need_days(self):
         schedule = f"0 {SLOT.hour} {SLOT.day} * {(SLOT.isoweekday() + 1) % 7}"
-        with self.assertLogs("lockd", "WARNING") as logs:
-            self.assertRaises(lockd.BadTick, self.job(schedule=schedule)(work))
-            until(lambda: logs.output)
+        self.assert_rejected(schedule=schedule)
         self.assertEqual(self.job(schedule=schedule, days="either")(work)(), "worked")
 
     def test_declaration_registers_the_job_and_leaves_the_client_unused(self):
@@ -250,19 +251,22 @@ class NodeTest(Contract, Case):
         until(lambda: not client._process_engine._declarer.engine.is_running)
         self.assertFalse(client._engine.is_running)
 
-    def test_rejected_declaration_is_logged_and_registered(self):
+    def assert_rejected(self, **options):
+        """Checks that a declaration logs and records the error that a call then raises."""
         with self.assertLogs("lockd", "WARNING") as logs:
-            self.job(schedule="at three")(work)
+            job = self.job(**options)(work)
             until(lambda: logs.output)
         self.assertIn(self.name, logs.output[0])
         self.assertEqual(self.view()["state"], "misconfigured")
+        self.assertRaises(lockd.BadTick, job)
 
     def test_declaration_waits_for_a_cluster(self):
         address = free_address()
         client = self.client([address])
         with mock.patch.multiple("lockd._protocol.declarer", _ATTEMPT=1, _PAUSE=0):
             self.job(client)(work)
-            until(lambda: (e := client._process_engine._declarer.engine) and e.closed)
+            first = until(lambda: client._process_engine._declarer.engine)
+            until(lambda: client._process_engine._declarer.engine is not first)
         start_nodes([address])
         self.address = address
         until(self.view)
@@ -311,8 +315,13 @@ class NodeTest(Contract, Case):
         self.assertEqual(self.results(), ["lost"])
 
     def test_bad_schedule(self):
-        self.assertRaises(lockd.BadTick, self.job(schedule="at three")(work))
-        self.assertRaises(lockd.BadTick, self.job(tz="Europe/Atlantis")(work))
+        self.assert_rejected(schedule="at three")
+        self.assert_rejected(schedule="0," * 200 + DAILY)
+
+    def test_bad_zone(self):
+        self.assert_rejected(tz="Europe/Atlantis")
+        with mock.patch("lockd._core.job.local_zone", return_value=""):
+            self.assert_rejected(tz=None)
 
     def test_skewed_tick_is_retried_only_after_an_outage(self):
         job = self.job()(work)

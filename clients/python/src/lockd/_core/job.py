@@ -51,6 +51,8 @@ if TYPE_CHECKING:
 Days = Literal["either", "both"]
 
 _ATTEMPTS_MAX = 255
+_SCHEDULE_SIZE_MAX = 128
+_ZONE_SIZE_MAX = 64
 
 _NewAttempt = Callable[[tuple[object, ...], dict[str, object]], Attempt]
 
@@ -74,12 +76,16 @@ def job_terms(
             raise Invalid("tz, days, within and attempts need a schedule")
         return JobTerms(name, max_run_ms)
     check_text("schedule", schedule, NAME_SIZE_MAX)
+    if (
+        len(schedule.encode()) > _SCHEDULE_SIZE_MAX
+    ):  # a node records only what fits, and rejects this
+        schedule = f"{schedule[:20]}... (over {_SCHEDULE_SIZE_MAX} bytes)"
     if days not in (None, "either", "both"):
         raise Invalid('days must be "either" or "both"')
     if attempts is not None and not 0 < index(attempts) <= _ATTEMPTS_MAX:
         raise Invalid(f"attempts must be 1 to {_ATTEMPTS_MAX}")
     if tz is not None:
-        check_text("tz", tz, NAME_SIZE_MAX)
+        check_text("tz", tz, _ZONE_SIZE_MAX)
     prefix = re.match(r"\s*(?:CRON_)?TZ=(\S+)", schedule)
     tz = prefix[1] if prefix else tz or local_zone()
     return JobTerms(
