@@ -110,9 +110,9 @@ func TestFailuresAreNoSuccess(t *testing.T) {
 		} {
 			tickAt(t, 1+i, gocronlockd.NewTask(locks.Client(), everyMinute(), f), listeners)
 		}
-		conflicting := everyMinute()
-		conflicting.Schedule = "@hourly"
-		tickAt(t, 10, gocronlockd.NewTask(locks.Client(), conflicting, nil), listeners)
+		invalid := everyMinute()
+		invalid.Schedule = "@reboot"
+		tickAt(t, 10, gocronlockd.NewTask(locks.Client(), invalid, nil), listeners)
 		time.Sleep(30 * time.Second)
 
 		var succeeded []bool

@@ -1,6 +1,7 @@
 package gocronlockd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -13,20 +14,20 @@ import (
 
 // NewTask returns a task that calls f under the mutex spec.Name, if the current slot of
 // spec.Schedule is due, and records its error or panic. Give gocron the same schedule and zone.
-// NewTask panics if the name or the schedule is empty.
+// The default for spec.Days is gocron's, job.EitherDay. NewTask registers the job in the
+// background, so it is late even if it never ticks. It panics if the name or the schedule is empty.
 //
-// If the slot is not due, the task returns nil, so gocron's listeners see a success. Otherwise it
-// returns the result of lockapi.Mutex.Do. After ErrUnknown, the slot might run again.
+// Instead of ErrNotDue, the task returns nil, so gocron's listeners see a success. Otherwise it
+// returns the result of lockapi.Mutex.Do, such as ErrNotAcquired after the window of a slot that
+// has not succeeded. After ErrUnknown, the slot might run again.
 func NewTask(client *lockapi.Client, spec job.Spec, f func(context.Context, lockapi.Token) error) gocron.Task {
 	if spec.Name == "" || spec.Schedule == "" {
 		panic("gocronlockd: NewTask needs a job.Spec with a Name and a Schedule")
 	}
+	spec.Days = cmp.Or(spec.Days, job.EitherDay)
 	mutex := client.Mutex(spec.Name).WithJob(spec)
 	return gocron.NewTask(func(ctx context.Context) error {
 		grant, err := mutex.Acquire(ctx) // apart from Do, because f's error can match ErrNotDue too
-		if tick, ok := errors.AsType[*lockapi.TickError](err); ok && tick.Verdict == job.TickClosed {
-			slog.Warn("gocronlockd: the tick is too late for its slot", "job", spec.Name, "error", err)
-		}
 		if errors.Is(err, lockapi.ErrNotDue) {
 			return nil
 		}

@@ -14,7 +14,8 @@ func TestAdapterSnippets(t *testing.T) {
 	require.NoError(t, err)
 	for heading, path := range map[string]string{
 		"Go adapters":                      "lockapi/gocronlockd/replicas_test.go",
-		"gocron":                           "lockapi/gocronlockd/replicas_test.go",
+		"gocron":                           "lockapi/gocronlockd/task_test.go",
+		"gocron's locker and elector":      "lockapi/gocronlockd/replicas_test.go",
 		"tusd":                             "lockapi/tusdlockd/replicas_test.go",
 		"controller-runtime and client-go": "lockapi/kubelockd/replicas_test.go",
 		"Vault":                            "test/etcdclients/vault_test.go",
