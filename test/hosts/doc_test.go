@@ -38,4 +38,12 @@
 //	hang    It follows the order "hang".
 //	done    It is about to return.
 //	error   A call failed. A window that ends while the killed run holds the lock is no error.
+//
+// # A year
+//
+// TestYear runs six schedulers through 2027 on simulated clocks, with the programs in year. It
+// passes their firings, from two replicas, to a node with last year's zone database and to one with
+// this year's. Each firing must run once, except for a second copy of a run, or one at a time that
+// its expression does not match. The job must need attention if the scheduler has lost a run, and
+// only then. What an expression means is taken from the same scheduler's firings in UTC.
 package hosts
