@@ -3,7 +3,11 @@
 package hosts
 
 import (
+	"fmt"
+	"io"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/servers"
@@ -14,21 +18,67 @@ const (
 	compileModule  = "tsc --module nodenext --strict --skipLibCheck --types node --experimentalDecorators "
 )
 
-func TestJavaScriptSchedulers(t *testing.T) {
-	// The applications are the guide's, apart from their schedule and their job's name.
-	const (
-		adapt      = linkFrameworks + `sed -i -e 's|0 3 \* \* \*|*/2 * * * * *|' -e "s|'report'|'$LOCK'|" `
-		background = `-e "s|writeReport, {|'./reports.mjs', { startTimeout: 120000,|" `
-	)
-	replica := func(name, build, dir string) row {
-		return row{name: name, environment: "node-newest", build: adapt + build, command: "node " + dir + "/main.mjs"}
+// recipe returns a row that runs one of the guide's applications, apart from its schedule and its
+// job's name. build continues sed's arguments.
+func recipe(name, schedule, build, dir string) row {
+	adapt := `sed -i -e 's|0 3 \* \* \*|` + schedule + `|' -e "s|'report'|'$LOCK'|" `
+	return row{
+		name: name, environment: "node-newest", build: linkFrameworks + adapt + build,
+		command: "node " + dir + "/main.mjs",
 	}
-	requireInstalled(t, pins{npm: readPins(t)[npm]})
-	runSchedulers(t, javascriptInstaller(t),
-		replica("node-cron", "node-cron/app.mjs", "node-cron"),
-		replica("node-cron-background", background+"node-cron/app.mjs", "node-cron"),
-		replica("NestJS", "nestjs/report.service.mts && "+compileModule+"nestjs/main.mts", "nestjs"),
+}
+
+func recipes(schedule string) []row {
+	return []row{
+		recipe("node-cron", schedule, "node-cron/app.mjs", "node-cron"),
+		recipe("NestJS", schedule, "nestjs/report.service.mts && "+compileModule+"nestjs/main.mts", "nestjs"),
+	}
+}
+
+func TestJavaScriptSchedulers(t *testing.T) {
+	const (
+		schedule = "*/2 * * * * *"
+		// A background task cannot reach its grant, so it would not know the slot of a catch-up.
+		background = `-e "s|report, {|'./reports.mjs', { startTimeout: 120000,|" -e /catchUp/d node-cron/app.mjs`
 	)
+	requireInstalled(t, pins{npm: readPins(t)[npm]})
+	rows := append(recipes(schedule), recipe("node-cron-background", schedule, background, "node-cron"))
+	runSchedulers(t, javascriptInstaller(t), rows...)
+}
+
+// TestJavaScriptDeployments stops a replica during a run, and starts its successor. The slot was an
+// hour ago, so only their ticks at startup can run it.
+func TestJavaScriptDeployments(t *testing.T) {
+	requireInstalled(t, pins{npm: readPins(t)[npm]})
+	nodes := servers.StartLockd(t, 1).Nodes
+	install := javascriptInstaller(t)
+	slot := time.Now().UTC().Add(-time.Hour).Truncate(time.Minute)
+	for _, r := range recipes(slot.Format("4 15 * * *")) {
+		t.Run(r.name, func(t *testing.T) {
+			tr := newSchedulerTrial(t, r, nodes)
+			tr.env = append(tr.env, "TZ=UTC")
+			install(tr.trial)
+			tr.order("hang")
+			tr.start()
+			tr.await("a run hangs", func() bool { return tr.slots.hung != 0 })
+
+			// The journal ends here for the first replica, whose scheduler logs the interruption.
+			require.NoError(t, syscall.Kill(tr.slots.hung, syscall.SIGTERM))
+			require.Eventually(t, "the replica exits", func() bool { return !tr.processes[0].Running() })
+			_, err := io.Copy(io.Discard, tr.reader)
+			require.NoError(t, err)
+			require.NoError(t, tr.slots.apply(fmt.Sprint("kill ", tr.slots.hung)))
+			tr.readHistory()
+			require.True(t, tr.recorded(slot.UnixMilli(), "stopped") == 1,
+				fmt.Sprint("want one stopped run, got ", tr.history))
+
+			tr.launch()
+			tr.await("the successor runs the slot", func() bool {
+				tr.readHistory()
+				return tr.recorded(slot.UnixMilli(), "ok") == 1
+			})
+		})
+	}
 }
 
 func TestNodeCronOutcomes(t *testing.T) {

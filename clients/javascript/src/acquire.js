@@ -33,8 +33,7 @@ const { validateDuration, validateOptions, validateSignal } = require('./validat
  * @property {string} [who]
  * @property {string} [why]
  * @property {string} [candidate] Makes the acquire a campaign.
- * @property {JobSpec} [job] Makes the grant a run of a job.
- * @property {number} [time] The Unix time in milliseconds for which a scheduler has just fired.
+ * @property {() => JobSpec} [job] Makes the grant a run of a job. It is called for each request.
  */
 
 const OPTIONS = ['timeout', 'signal', 'within'];
@@ -143,14 +142,8 @@ class Acquisition {
       who,
       why,
       within: within.length > 0 ? within.slice(0, LIMITS.within) : undefined,
-      job: job?.schedule ? { ...job, clock_ms: this.#tickTime() } : job,
+      job: job?.(),
     };
-  }
-
-  /** Returns `clock_ms`, which a node compares with its own clock. */
-  #tickTime() {
-    const { time = -Infinity } = this.#target;
-    return Date.now() - time < TICK_AGE_MAX ? time : Date.now();
   }
 
   /** Returns `wait_ms`. A node accepts a timeout of up to a year. */
@@ -249,4 +242,4 @@ function isOutdatedTick({ tick }, sent) {
   return blamesClock && now() - sent > TICK_AGE_MAX;
 }
 
-module.exports = { Acquisition };
+module.exports = { Acquisition, TICK_AGE_MAX };

@@ -1,6 +1,7 @@
 'use strict';
 
 const { Cluster } = require('./cluster.js');
+const { Declarations } = require('./declarations.js');
 const { ClosedError } = require('./errors.js');
 const { Reports } = require('./reports.js');
 const { errorOf } = require('./results.js');
@@ -21,6 +22,10 @@ class Core {
   settings;
   /** @readonly */
   reports = new Reports(() => new Session(this.settings, this.#cluster));
+  /** @readonly */
+  declarations = new Declarations(
+    () => new Session(this.settings, this.#cluster, { isBackground: true }),
+  );
 
   #cluster;
   /** @type {Session | undefined} */
@@ -36,6 +41,10 @@ class Core {
   constructor(settings, network) {
     this.settings = settings;
     this.#cluster = new Cluster(network, settings.cluster);
+  }
+
+  get isClosed() {
+    return this.#isClosed;
   }
 
   /** Returns the current session, which is a new one if the last has ended. */
@@ -67,6 +76,7 @@ class Core {
 
   async close() {
     this.#isClosed = true;
+    this.declarations.close();
     this.#closing ??= this.#session?.close(CLOSED);
     await this.#closing;
     await this.reports.settled();

@@ -4,6 +4,7 @@
 //
 //   client, lock, grant, manager   the public classes, which validate arguments
 //   job, run, reports              run a function once per slot, and record its result
+//   declarations, work, zone       tell the cluster a job's schedule, arguments and UTC offset
 //   acquire                        turns one acquire into requests, and delivers only valid grants
 //   session                        sends requests until they have a result, and renews itself
 //   holds, lease, clock            decide locally whether a grant is still valid
@@ -46,6 +47,7 @@ const { LockManager } = require('./manager.js');
 /** @typedef {import('./client.js').LockOptions} LockOptions */
 /** @typedef {import('./manager.js').ManagerStats} ManagerStats */
 /** @typedef {import('./lock.js').ReadWriteLock} ReadWriteLock */
+/** @typedef {import('./job.js').ScheduledGrant} ScheduledGrant */
 /**
  * @template [Value=string]
  * @typedef {import('./lock.js').Stored<Value>} Stored

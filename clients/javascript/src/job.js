@@ -1,40 +1,52 @@
 // A scheduler ticks on every replica, and the cluster lets each slot succeed once.
 'use strict';
 
-const { Acquisition } = require('./acquire.js');
-const { InvalidError, NotAcquiredError } = require('./errors.js');
+const { Acquisition, TICK_AGE_MAX } = require('./acquire.js');
+const { InvalidError } = require('./errors.js');
 const { Grant } = require('./grant.js');
 const { catchIfIgnored } = require('./ignored.js');
 const { outputOf } = require('./output.js');
 const { LIMITS } = require('./protocol.js');
 const { errorOf } = require('./results.js');
-const { Run } = require('./run.js');
+const { Run, describe } = require('./run.js');
 const { os, warn } = require('./runtime.js');
 const {
   validateDuration,
+  validateNumber,
   validateOptions,
   validateSignal,
   validateText,
   validateWorkResult,
 } = require('./validate.js');
-const { localZone } = require('./zone.js');
+const { workOf } = require('./work.js');
+const { Zone } = require('./zone.js');
 
 /** @import { Core } from './core.js' */
-/** @import { JobSpec, Result } from './protocol.js' */
+/** @import { JobSpec } from './protocol.js' */
 
 /**
  * @typedef {object} JobOptions
  * @property {string} [schedule] A cron expression with five fields, or six with the second first,
  *   or an interval such as `@every 15m`. Without one, every call runs and is recorded.
- * @property {string} [tz] The schedule's IANA time zone. The default is the host's.
+ * @property {string} [tz] The schedule's time zone, as Intl accepts it. The default is the
+ *   process's.
+ * @property {'either' | 'both'} [days] Which must match if the schedule restricts both the day of
+ *   the month and the weekday. Schedulers differ, so such a schedule is rejected without it.
  * @property {number} [within] How long after its time a slot can start, in milliseconds, but never
  *   beyond the next slot. The default is half the time until then, from 2 minutes to 3 hours, or
  *   all of an interval.
- * @property {string} [replaces] The job's previous schedule. Without it, a new one is rejected.
+ * @property {number} [attempts] How often a slot's function can be started, from 1 to 255. 1 means
+ *   at most once. By default, every tick in the window retries a slot until it succeeds.
  * @property {string} [lock] The lock's name. The default is the job's.
  * @property {number} [maxRun] A run that takes more milliseconds is shown as hung, but not ended.
+ *   Until then, it makes later slots skipped instead of late.
  * @property {AbortSignal} [signal] Makes waiting and later calls reject with its reason. A run that
  *   throws that reason is recorded as stopped, which is not a failure.
+ */
+
+/**
+ * The grant of a job that has a schedule.
+ * @typedef {Grant & { readonly slot: Date }} ScheduledGrant
  */
 
 /**
@@ -47,94 +59,129 @@ const { localZone } = require('./zone.js');
  * }} JobFunction
  */
 
-const OPTIONS = ['schedule', 'tz', 'within', 'replaces', 'lock', 'maxRun', 'signal'];
+/**
+ * One call of a job.
+ * @typedef {object} TickOptions
+ * @property {boolean} [force]
+ * @property {unknown[]} [args] The arguments of a JobFunction. An adapter has none.
+ * @property {number} [time] The Unix time in milliseconds for which a scheduler has just fired.
+ */
+
+const SCHEDULE_OPTIONS = /** @type {const} */ (['tz', 'days', 'within', 'attempts']);
+/** All options but `signal`. */
+const TERMS = ['schedule', ...SCHEDULE_OPTIONS, 'lock', 'maxRun'];
+
+/**
+ * What the caller of a JobFunction can do about a verdict.
+ * @type {Map<string | undefined, string>}
+ */
+const ADVICE = new Map([
+  ['closed', '; to run it now, call its force()'],
+  ['other_work', "; build the job's name from its arguments, or pass none that vary"],
+]);
 
 /** A job's validated options. It has no state. */
 class Job {
   #core;
   #lock;
   #signal;
-  /** @type {JobSpec} */
-  #spec;
+  #zone;
+  /** @type {Omit<JobSpec, 'name'>} */
+  #terms;
 
   /**
    * @param {Core} core
-   * @param {string} name
    * @param {JobOptions} options
    */
-  constructor(core, name, options) {
-    const { lock = name, maxRun, signal } = validateOptions(options, OPTIONS);
+  constructor(core, options) {
+    const { schedule, tz, lock, maxRun, signal } = validateOptions(options, [...TERMS, 'signal']);
     this.#core = core;
-    this.#spec = {
-      name: validateText('a name', name, LIMITS.nameSize),
+    this.#terms = {
       host: os.hostname(),
       max_run_ms: optionalInterval('maxRun', maxRun),
       ...scheduleOf(options),
     };
-    this.#lock = validateText('lock', lock, LIMITS.nameSize);
+    this.#zone = schedule ? new Zone(optionalText('tz', tz, LIMITS.zoneSize)) : undefined;
+    this.#terms.tz = this.#zone?.name;
+    this.#lock = optionalText('lock', lock, LIMITS.nameSize);
     this.#signal = validateSignal(signal);
+  }
+
+  /**
+   * Makes the job known to the cluster in the background, if it has a schedule.
+   * @param {string} name
+   */
+  declare(name) {
+    const spec = { name: validateName(name), ...this.#terms };
+    if (spec.schedule) {
+      this.#core.declarations.add(spec, () => this.#withTime(spec));
+    }
   }
 
   /**
    * @template {unknown[]} Args
    * @template Value
-   * @param {(grant: Grant, ...args: Args) => Value} work
+   * @param {string | ((...args: Args) => string)} name
+   * @param {(grant: any, ...args: Args) => Value} work
    * @returns {JobFunction<Args, Awaited<Value>>}
    */
-  wrap(work) {
+  wrap(name, work) {
     if (typeof work !== 'function') {
       throw new InvalidError('job needs a name, options and a function');
+    }
+    if (typeof name !== 'function') {
+      this.declare(name);
     }
     /** @type {(force: boolean) => (...args: Args) => Promise<any>} */
     const ticker =
       force =>
-      (...args) =>
-        catchIfIgnored(
-          this.#run(grant => work(grant, ...args), force),
-          error => warn(this.#describe(outputOf(error))),
-        );
+      (...args) => {
+        let built = '';
+        const tick = async () => {
+          built = typeof name === 'function' ? validateName(name(...args)) : name;
+          return this.#run(built, { force, args }, grant => work(grant, ...args));
+        };
+        return catchIfIgnored(tick(), error => warn(describe(built, outputOf(error))));
+      };
     return Object.assign(ticker(false), { force: ticker(true) });
   }
 
   /**
    * Ticks, and resolves to a run that the caller must finish, or to undefined if none is due.
-   * @param {{ force?: boolean, time?: number }} options `time` replaces the wall clock.
+   * @param {string} name
+   * @param {TickOptions} options
    */
-  async start({ force, time }) {
-    const job = force && this.#spec.schedule ? { ...this.#spec, force } : this.#spec;
-    const target = { locks: [{ name: this.#lock }], job, time };
-    const result = await new Acquisition(
-      this.#core,
-      target,
-      { signal: this.#signal },
-      Infinity,
-    ).run();
-    if (!(result instanceof Grant)) {
-      this.#reportRefusal(result);
+  async start(name, { force, args, time }) {
+    /** @type {JobSpec} */
+    const spec = { name, ...this.#terms };
+    if (spec.schedule) {
+      Object.assign(spec, force ? { force } : workOf(args ?? []));
+    }
+    const target = { locks: [{ name: this.#lock ?? name }], job: () => this.#withTime(spec, time) };
+    const options = { signal: this.#signal };
+    const result = await new Acquisition(this.#core, target, options, Infinity).run();
+    if (result instanceof Grant) {
+      return new Run(spec, result, this.#core.reports);
+    }
+    if (result.status === 'not_due') {
       return undefined;
     }
-    const run = new Run(job.name, result, this.#core.reports);
-    // Machine time stops during an outage, so the cluster might not know that the window has ended.
-    const { tick } = Grant.stateOf(result).hold;
-    if (tick && !force && Date.now() > tick.deadline_ms + LIMITS.skew) {
-      const cause = new NotAcquiredError(
-        this.#describe("the lock arrived after the slot's window had ended"),
-        'timeout',
-      );
-      await run.finish('not_started', { cause });
-      throw cause;
-    }
-    return run;
+    const advice = (args && ADVICE.get(result.tick?.verdict)) ?? '';
+    throw errorOf({ ...result, error: describe(name, `${result.error}${advice}`) });
   }
 
   /**
+   * @param {string} name
+   * @param {TickOptions} options
    * @param {(grant: Grant) => unknown} work
-   * @param {boolean} force
    */
-  async #run(work, force) {
-    const run = await this.start({ force });
+  async #run(name, options, work) {
+    const run = await this.start(name, options);
     if (!run) {
       return undefined;
+    }
+    if (run.isTooLate) {
+      return run.rejectAsLate();
     }
     let value;
     try {
@@ -148,42 +195,53 @@ class Job {
   }
 
   /**
-   * Throws or warns, unless another tick has taken care of the slot.
-   * @param {Result} result
+   * Adds the time, and the zone's offset by this process's database, which the scheduler uses too.
+   * @param {JobSpec} spec
+   * @param {number} [time] Replaces the clock, unless a node could take its age for skew.
+   * @returns {JobSpec}
    */
-  #reportRefusal(result) {
-    const error = this.#describe(result.error);
-    if (result.status !== 'not_due') {
-      throw errorOf({ ...result, error });
+  #withTime(spec, time = -Infinity) {
+    if (!this.#zone) {
+      return spec;
     }
-    if (result.tick?.verdict === 'closed') {
-      warn(`${error}; to run it now, call its force()`);
-    }
-  }
-
-  /** @param {string | undefined} problem */
-  #describe(problem) {
-    return `job ${JSON.stringify(this.#spec.name)}: ${problem}`;
+    const clock = Date.now() - time < TICK_AGE_MAX ? time : Date.now();
+    return { ...spec, clock_ms: clock, offset_s: this.#zone.offsetAt(clock) };
   }
 }
 
 /** @param {JobOptions} options */
-function scheduleOf({ schedule, tz, within, replaces }) {
+function scheduleOf(options) {
+  const { schedule, days, within, attempts } = options;
   if (schedule === undefined) {
-    if ([tz, within, replaces].some(option => option !== undefined)) {
-      throw new InvalidError('tz, within and replaces need a schedule');
+    if (SCHEDULE_OPTIONS.some(option => options[option] !== undefined)) {
+      throw new InvalidError('tz, days, within and attempts need a schedule');
     }
     return {};
   }
-  if (replaces !== undefined) {
-    validateText('replaces', replaces, LIMITS.scheduleSize);
+  if (days !== undefined && days !== 'either' && days !== 'both') {
+    throw new InvalidError("days must be 'either' or 'both'");
   }
   return {
     schedule: validateText('schedule', schedule, LIMITS.scheduleSize),
-    tz: validateText('tz', tz ?? localZone(), LIMITS.zoneSize),
+    days,
     within_ms: optionalInterval('within', within),
-    replaces,
+    attempts:
+      attempts === undefined ? undefined : validateNumber('attempts', attempts, 1, LIMITS.attempts),
   };
+}
+
+/** @param {unknown} name */
+function validateName(name) {
+  return validateText("a job's name", name, LIMITS.nameSize);
+}
+
+/**
+ * @param {string} what
+ * @param {unknown} value
+ * @param {number} sizeMax
+ */
+function optionalText(what, value, sizeMax) {
+  return value === undefined ? undefined : validateText(what, value, sizeMax);
 }
 
 /**
@@ -194,4 +252,4 @@ function optionalInterval(what, value) {
   return value === undefined ? undefined : validateDuration(what, value, 1, LIMITS.jobInterval);
 }
 
-module.exports = { Job };
+module.exports = { Job, TERMS };

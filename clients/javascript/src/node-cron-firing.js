@@ -4,6 +4,7 @@
 'use strict';
 
 const { InvalidError } = require('./errors.js');
+const { describe } = require('./run.js');
 const { messageOf, timers, warn } = require('./runtime.js');
 
 /** @import { Job } from './job.js' */
@@ -19,16 +20,21 @@ const { messageOf, timers, warn } = require('./runtime.js');
 /** @typedef {Record<'on' | 'off', (event: any, listener: Listener) => void>} Emitter */
 
 /**
- * A task. node-cron does not declare `timeMatcher`, or a background task's `forkProcess`.
+ * A task. node-cron does not declare the members that follow `execute`.
  * @typedef {Emitter & {
  *   name?: string,
  *   getPattern(): string,
+ *   getStatus(): string,
+ *   execute(): Promise<unknown>,
  *   timeMatcher?: { timezone?: string },
+ *   runner?: { runCoordinator?: unknown },
+ *   runCoordinator?: unknown,
+ *   startPromise?: Promise<void>,
  *   forkProcess?: Emitter,
  * }} CronTask
  */
 
-/** One scheduled time of a task, from `shouldRun` until its run is reported. */
+/** One tick of a task, until its run is reported. */
 class Firing {
   #task;
   #time;
@@ -43,7 +49,8 @@ class Firing {
 
   /**
    * @param {CronTask} task
-   * @param {number} time The scheduled Unix time, in milliseconds.
+   * @param {number | undefined} time The scheduled Unix time in milliseconds, or undefined if the
+   *   coordinator executes the task itself.
    * @param {AbortController} stop Ends the job's wait for its lock.
    * @param {() => void} onEnd
    */
@@ -67,12 +74,13 @@ class Firing {
   /**
    * Ticks, and resolves to whether the task must run.
    * @param {Job} job
+   * @param {string} name
    */
-  async start(job) {
+  async start(job, name) {
     const { signal } = this.#stop;
     try {
       // The task gets the scheduled time as its date, so a late timer must not claim the next slot.
-      this.#run = await job.start({ time: this.#time });
+      this.#run = await job.start(name, { time: this.#time });
     } catch (error) {
       if (error !== signal.reason) {
         this.#cleanUp();
@@ -87,8 +95,13 @@ class Firing {
       await this.#end(run => run.finish('stopped'));
       return false;
     }
+    if (this.#run.isTooLate) {
+      const rejection = this.#run.rejectAsLate();
+      await this.#end(() => rejection.catch(() => {}));
+      return rejection;
+    }
     const { slot } = this.#run.grant;
-    if (slot?.getTime() !== this.#time) {
+    if (this.#time !== undefined && slot?.getTime() !== this.#time) {
       const cause = new InvalidError(
         `the task "${this.#task.name}" fired for ${new Date(this.#time).toISOString()}, but its ` +
           `job's slot is ${slot?.toISOString()}: unless an outage delayed it, correct the schedule`,
@@ -111,8 +124,12 @@ class Firing {
   #watchExecution() {
     this.#on(this.#task, 'task:stopped', () => this.#stop.abort());
     this.#on(this.#task, 'execution:started', ({ date, execution }) => {
-      if (execution?.reason === 'scheduled' && date.getTime() === this.#time) {
-        this.#execution = execution;
+      const isOwn =
+        this.#time === undefined
+          ? execution?.reason === 'invoked' && this.#run
+          : execution?.reason === 'scheduled' && date.getTime() === this.#time;
+      if (isOwn) {
+        this.#execution ??= execution;
       }
     });
     this.#on(this.#task, 'execution:finished', context => {
@@ -186,7 +203,7 @@ class Firing {
 
   /** @param {string} problem */
   #warn(problem) {
-    warn(`job ${JSON.stringify(this.#task.name)}: ${problem}`);
+    warn(describe(String(this.#task.name), problem));
   }
 }
 

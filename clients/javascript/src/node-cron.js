@@ -3,22 +3,25 @@
 
 const { Client } = require('./client.js');
 const { InvalidError } = require('./errors.js');
-const { Job } = require('./job.js');
+const { Job, TERMS } = require('./job.js');
 const { Firing } = require('./node-cron-firing.js');
-const { messageOf, warn } = require('./runtime.js');
+const { LIMITS } = require('./protocol.js');
+const { messageOf, timers, warn } = require('./runtime.js');
 const { validateOptions } = require('./validate.js');
 
 /** @import { Grant } from './grant.js' */
 /** @import { JobOptions } from './job.js' */
 /** @import { CronContext, CronTask } from './node-cron-firing.js' */
 
-const OPTIONS = ['schedule', 'tz', 'within', 'replaces', 'lock', 'maxRun'];
+/** node-cron has no event for a new task, so the coordinator polls. In milliseconds. */
+const POLL_INTERVAL = 1000;
 
 /** A key is the task's name, which can have colons, and the scheduled time. */
 const KEY = /^(.*):(\d{4}-\d\d-\d\dT[\d:.]+Z)$/s;
 
 /**
  * A RunCoordinator for node-cron 4.6 or later. A job has its task's name, pattern and time zone.
+ * The coordinator declares it within about a second of the task's start.
  *
  * @example
  * cron.setRunCoordinator(new LockdCoordinator(client, cron));
@@ -28,8 +31,14 @@ class LockdCoordinator {
   #core;
   #cron;
   #jobs;
-  /** @type {Map<string, Firing>} */
+  /**
+   * By node-cron's key, or a symbol for `catchUp`.
+   * @type {Map<string | symbol, Firing>}
+   */
   #firings = new Map();
+  /** @type {WeakSet<CronTask>} */
+  #declared = new WeakSet();
+  #timer;
 
   /**
    * @param {Client} client
@@ -44,7 +53,8 @@ class LockdCoordinator {
     this.#core = Client.coreOf(client);
     this.#cron = cron;
     this.#jobs = new Map(Object.entries(jobs));
-    this.#jobs.forEach(options => validateOptions(options, OPTIONS));
+    this.#jobs.forEach(options => validateOptions(options, TERMS));
+    this.#timer = timers.setInterval(() => this.#declareNewTasks(), POLL_INTERVAL).unref();
   }
 
   /**
@@ -55,26 +65,43 @@ class LockdCoordinator {
    */
   async shouldRun(key) {
     const [, name, time] = KEY.exec(key) ?? [];
-    const tasks = [...this.#cron.getTasks().values()].filter(task => task.name === name);
-    if (tasks.length !== 1) {
-      throw new InvalidError(`${tasks.length} tasks match ${key}: give each task its own name`);
-    }
+    const task = this.#taskNamed(name);
     if (this.#firings.has(key)) {
       return false; // the clock has jumped back, and this process still runs the slot
     }
-    const stop = new AbortController();
-    const job = new Job(this.#core, name, {
-      ...this.#optionsOf(name, tasks[0]),
-      signal: stop.signal,
-    });
-    const firing = new Firing(tasks[0], Date.parse(time), stop, () => this.#firings.delete(key));
-    this.#firings.set(key, firing);
-    return firing.start(job).catch(error => {
-      if (tasks[0].forkProcess) {
+    return this.#tick(task, key, Date.parse(time)).catch(error => {
+      if (task.forkProcess) {
         warn(messageOf(error)); // node-cron logs it only for other tasks
       }
       throw error;
     });
+  }
+
+  /**
+   * Ticks for a started task now, and executes it if its current slot is still due. Call it at
+   * startup, to make up for a run that a deployment has stopped. It resolves once the run is
+   * reported, and never rejects: a tick's error becomes a process warning.
+   * @param {CronTask} task
+   * @returns {Promise<void>}
+   */
+  async catchUp(task) {
+    const key = Symbol();
+    try {
+      await task.startPromise;
+      if (!this.#coordinates(task)) {
+        throw new InvalidError('catchUp needs a started, distributed task of this coordinator');
+      }
+      this.#taskNamed(task.name);
+      await new Promise((resolve, reject) => {
+        // A firing ends just before its tick rejects, and that error must win.
+        this.#tick(task, key, undefined, () => timers.setImmediate(resolve))
+          // The task's events end the run. The promise never settles if a background task exits.
+          .then(isDue => isDue && task.execute().catch(() => this.#firings.get(key)?.complete()))
+          .catch(reject);
+      });
+    } catch (error) {
+      warn(messageOf(error));
+    }
   }
 
   /**
@@ -97,20 +124,87 @@ class LockdCoordinator {
   }
 
   /**
-   * @param {string} name
+   * Resolves to whether the task must run.
+   * @param {CronTask} task
+   * @param {string | symbol} key
+   * @param {number | undefined} time
+   * @param {() => void} [onEnd]
+   */
+  async #tick(task, key, time, onEnd) {
+    const stop = new AbortController();
+    const job = new Job(this.#core, { ...this.#optionsOf(task), signal: stop.signal });
+    job.declare(String(task.name));
+    const firing = new Firing(task, time, stop, () => {
+      this.#firings.delete(key);
+      onEnd?.();
+    });
+    this.#firings.set(key, firing);
+    return firing.start(job, String(task.name));
+  }
+
+  #declareNewTasks() {
+    if (this.#core.isClosed) {
+      timers.clearInterval(this.#timer);
+      return;
+    }
+    for (const task of this.#cron.getTasks().values()) {
+      if (this.#declared.has(task) || !this.#coordinates(task)) {
+        continue;
+      }
+      this.#declared.add(task);
+      try {
+        new Job(this.#core, this.#optionsOf(task)).declare(String(task.name));
+        this.#taskNamed(task.name);
+      } catch (error) {
+        warn(`the task "${task.name}" cannot run: ${messageOf(error)}`);
+      }
+    }
+  }
+
+  /**
+   * Reports whether the task is started, and asks this coordinator.
    * @param {CronTask} task
    */
-  #optionsOf(name, task) {
-    const {
-      schedule = task.getPattern(),
-      tz = task.timeMatcher?.timezone,
-      ...rest
-    } = this.#jobs.get(name) ?? {};
-    if (!tz && !task.timeMatcher) {
-      throw new InvalidError(`cannot read the time zone of the task "${name}": set its job's tz`);
-    }
-    return { schedule, tz, ...rest };
+  #coordinates(task) {
+    const isStarted = ['idle', 'running'].includes(task.getStatus());
+    return isStarted && (task.runner ?? task).runCoordinator === this;
   }
+
+  /** @param {string | undefined} name */
+  #taskNamed(name) {
+    const tasks = [...this.#cron.getTasks().values()].filter(task => task.name === name);
+    if (tasks.length !== 1) {
+      throw new InvalidError(`${tasks.length} tasks are named "${name}": give each its own name`);
+    }
+    return tasks[0];
+  }
+
+  /**
+   * @param {CronTask} task
+   * @returns {JobOptions}
+   */
+  #optionsOf(task) {
+    const {
+      schedule = patternOf(task),
+      tz = task.timeMatcher?.timezone || undefined,
+      days = 'both',
+      ...rest
+    } = this.#jobs.get(String(task.name)) ?? {};
+    if (!tz && !task.timeMatcher) {
+      throw new InvalidError(`cannot read the time zone of the task "${task.name}": set its tz`);
+    }
+    return { schedule, tz, days, ...rest };
+  }
+}
+
+/**
+ * No request can carry a pattern that is too long. The cluster rejects the substitute, so that
+ * `lockd jobs` shows the job and the cause.
+ * @param {CronTask} task
+ */
+function patternOf(task) {
+  const pattern = task.getPattern();
+  return pattern.length > LIMITS.scheduleSize ? `(over ${LIMITS.scheduleSize} bytes)` : pattern;
 }
 
 module.exports = { LockdCoordinator };

@@ -34,9 +34,13 @@
  * @property {string} [schedule]
  * @property {string} [tz]
  * @property {number} [within_ms]
- * @property {string} [replaces]
+ * @property {'either' | 'both'} [days]
+ * @property {number} [attempts]
  * @property {boolean} [force]
  * @property {number} [clock_ms]
+ * @property {number} [offset_s]
+ * @property {string} [caller]
+ * @property {string} [work]
  */
 
 /** @typedef {{ verdict: string, slot_ms: number, deadline_ms: number }} Tick */
@@ -72,6 +76,7 @@
  * @typedef {AcquireCommand
  *   | StoreCommand
  *   | ReportCommand
+ *   | { op: 'declare', job: JobSpec }
  *   | { op: 'abandon', target: number }
  *   | { op: 'release', grant: string, void?: true, end?: RunEnd }
  *   | { op: 'extend', grant: string, max_hold_ms: number }
@@ -162,6 +167,7 @@ const LIMITS = Object.freeze({
   outputSize: 4096,
   scheduleSize: 128,
   zoneSize: 64,
+  attempts: 255,
   locks: 64,
   within: 64,
   permits: 2 ** 32 - 1,

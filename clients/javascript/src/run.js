@@ -1,11 +1,11 @@
 'use strict';
 
 const { now } = require('./clock.js');
-const { ClosedError } = require('./errors.js');
+const { ClosedError, NotAcquiredError } = require('./errors.js');
 const { Grant } = require('./grant.js');
 const { outputOf } = require('./output.js');
 
-/** @import { RunEnd } from './protocol.js' */
+/** @import { JobSpec, RunEnd } from './protocol.js' */
 /** @import { Reports } from './reports.js' */
 
 /** One execution of a job, from its grant until its result is reported. */
@@ -13,19 +13,42 @@ class Run {
   /** @readonly */
   grant;
 
-  #name;
+  #spec;
   #reports;
+  #onFinish;
   #began = now();
 
   /**
-   * @param {string} name The job's.
+   * @param {JobSpec} spec
    * @param {Grant} grant
    * @param {Reports} reports
    */
-  constructor(name, grant, reports) {
+  constructor(spec, grant, reports) {
     this.grant = grant;
-    this.#name = name;
+    this.#spec = spec;
     this.#reports = reports;
+    this.#onFinish = reports.expect();
+  }
+
+  /**
+   * Whether the slot's window has ended, on the clock that chose the slot. The cluster cannot tell,
+   * because machine time stops during an outage. Read it immediately before the work: even a
+   * promise's continuation can wait behind another job's function.
+   */
+  get isTooLate() {
+    const { tick } = Grant.stateOf(this.grant).hold;
+    return tick !== undefined && !this.#spec.force && Date.now() > tick.deadline_ms;
+  }
+
+  /**
+   * Finishes a run that is too late.
+   * @returns {Promise<never>}
+   */
+  async rejectAsLate() {
+    const problem = "the lock arrived after the slot's window had ended";
+    const cause = new NotAcquiredError(describe(this.#spec.name, problem), 'timeout');
+    await this.finish('not_started', { cause });
+    throw cause;
   }
 
   /**
@@ -36,6 +59,7 @@ class Run {
   finish(result, failure) {
     const details = failure && { code: 1, output: outputOf(failure.cause) };
     const end = { result, ...details, took_ms: Math.round(now() - this.#began) };
+    this.#onFinish();
     return this.#reports.track(this.#deliver(end, failure));
   }
 
@@ -72,7 +96,7 @@ class Run {
         const [token] = hold.tokens;
         await this.#reports.sendLate(session, {
           op: 'report',
-          name: this.#name,
+          name: this.#spec.name,
           token,
           secret: session.secret,
           end,
@@ -82,4 +106,12 @@ class Run {
   }
 }
 
-module.exports = { Run };
+/**
+ * @param {string} name A job's.
+ * @param {string} problem
+ */
+function describe(name, problem) {
+  return `job ${JSON.stringify(name)}: ${problem}`;
+}
+
+module.exports = { Run, describe };

@@ -56,6 +56,7 @@ class Session {
   #link;
   #window;
   #timer;
+  #isBackground;
   #secret = newSecret();
   /** @type {string | undefined} */
   #id;
@@ -77,15 +78,19 @@ class Session {
    * Starts to connect. Make the first call in the same turn of the event loop.
    * @param {Settings} settings
    * @param {Cluster} cluster
+   * @param {{ isBackground?: boolean }} [options] A background session never delays the exit.
    */
-  constructor(settings, cluster) {
+  constructor(settings, cluster, { isBackground = false } = {}) {
     this.settings = settings;
     this.#cluster = cluster;
     this.holds = new Holds(settings.ttl, command => this.send(command));
     this.#link = new Link(cluster, settings.ttl, this);
     this.#window = new RequestWindow(this.#link, this);
     this.#timer = timers.setInterval(() => this.#tick(), TICK).unref();
-    closeAtExit(this);
+    this.#isBackground = isBackground;
+    if (!isBackground) {
+      closeAtExit(this);
+    }
   }
 
   /** Proves, in a later session, that a run was this session's. */
@@ -285,7 +290,9 @@ class Session {
       request.resolve = resolve;
       const graceLeft = options.grace ?? this.settings.timeout;
       this.#calls.set(request, { options, began: this.awakeTime, graceLeft });
-      this.#timer.ref(); // nothing else keeps the process alive
+      if (!this.#isBackground) {
+        this.#timer.ref(); // nothing else keeps the process alive
+      }
       this.#window.add(request);
     });
   }

@@ -1,52 +1,60 @@
-// The name of the host's time zone, in which schedulers evaluate an expression by default.
+// Time zones, as the schedulers of this process see them: through Intl.
 'use strict';
-
-const { InvalidError } = require('./errors.js');
-const { fs } = require('./runtime.js');
 
 const WEEK = 7 * 86_400_000;
 const WEEKS_PER_YEAR = 53;
-const IANA_NAME = /^[A-Z][\w/+-]*$/;
+const OFFSET = /GMT(?:([+-])(\d+):(\d+)(?::(\d+))?)?$/;
 
-/**
- * Returns the IANA name of the zone that `Date` uses. The system's own name comes first: Intl calls
- * Asia/Kolkata "Asia/Calcutta", which would conflict with ticks from cron or another language.
- * @returns {string}
- */
-function localZone() {
-  const zone = [systemZone(), new Intl.DateTimeFormat().resolvedOptions().timeZone].find(isLocal);
-  if (!zone) {
-    throw new InvalidError("cannot name this host's time zone: set tz, such as 'Europe/Berlin'");
+/** A schedule's time zone. The node rejects one that it cannot use, and records why. */
+class Zone {
+  /**
+   * Undefined if the host's zone has no name.
+   * @readonly
+   * @type {string | undefined}
+   */
+  name;
+
+  #format;
+
+  /** @param {string} [name] In any spelling that Intl accepts. The default is the zone of `Date`. */
+  constructor(name) {
+    this.#format = formatOf(name);
+    this.name = this.#format?.resolvedOptions().timeZone ?? name;
+    if (name === undefined && !this.#isLocal()) {
+      this.#format = undefined;
+      this.name = undefined;
+    }
   }
-  return zone;
+
+  /**
+   * Returns the seconds east of UTC, or undefined if Intl does not know the zone.
+   * @param {number} time A Unix time in milliseconds.
+   * @returns {number | undefined}
+   */
+  offsetAt(time) {
+    const match = OFFSET.exec(this.#format?.format(time) ?? '');
+    if (!match) {
+      return undefined;
+    }
+    const [hours, minutes, seconds] = match.slice(2).map(digits => Number(digits ?? 0));
+    return (match[1] === '-' ? -1 : 1) * (3600 * hours + 60 * minutes + seconds);
+  }
+
+  /** Reports whether the name agrees with `Date` for a year. Intl misreads a TZ such as GMT+3. */
+  #isLocal() {
+    const named = new Zone(this.name ?? '');
+    const times = Array.from({ length: WEEKS_PER_YEAR }, (_, i) => Date.now() + i * WEEK);
+    return times.every(time => named.offsetAt(time) === -60 * new Date(time).getTimezoneOffset());
+  }
 }
 
-function systemZone() {
+/** @param {string | undefined} timeZone */
+function formatOf(timeZone) {
   try {
-    const setting = process.env.TZ ?? fs.readlinkSync('/etc/localtime');
-    return setting.replace(/^.*zoneinfo\/(posix\/)?|^:/, '');
+    return new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' });
   } catch {
-    return ''; // there is no such link, or no permission to read it
+    return undefined; // Intl does not know it
   }
 }
 
-/**
- * Reports whether a zone agrees with `Date` throughout the coming year. A container that mounts
- * its host's /etc/localtime still has the image's link.
- * @param {string} [timeZone]
- */
-function isLocal(timeZone = '') {
-  let format;
-  try {
-    format = new Intl.DateTimeFormat('en-GB', { timeZone, timeStyle: 'short' });
-  } catch {
-    return false; // Intl does not know it
-  }
-  const dates = Array.from({ length: WEEKS_PER_YEAR }, (_, i) => new Date(Date.now() + i * WEEK));
-  return (
-    IANA_NAME.test(timeZone) &&
-    dates.every(date => date.toTimeString().startsWith(format.format(date)))
-  );
-}
-
-module.exports = { localZone };
+module.exports = { Zone };

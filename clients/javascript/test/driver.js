@@ -83,8 +83,8 @@ function deliver({ id, locks: specs }, grant) {
 
 /** Calls a job whose function blocks until `release`. */
 function tick(request, client) {
-  const { name, schedule, tz, within_ms: within, replaces, force } = request.job;
-  const options = { schedule, tz, within, replaces, lock: request.locks[0].name };
+  const { name, schedule, tz, within_ms: within, days, attempts, force } = request.job;
+  const options = { schedule, tz, within, days, attempts, lock: request.locks[0].name };
   return new Promise((respond, reject) => {
     const job = client.job(name, options, async grant => {
       respond({ ...deliver(request, grant), slot_ms: grant.slot?.getTime() });

@@ -1,15 +1,18 @@
 // Jobs during outages that are too long for real time.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { Client } from '../src/index.mjs';
 import { scripted, track } from './script.js';
 
 const OPTIONS = { schedule: '0 3 * * *', tz: 'UTC', maxRun: 5000 };
-const SKEWED = { status: 'bad_tick', error: 'clock skew', tick: { verdict: 'skewed' } };
 const ENDED = { event: 'ended', error: 'expired' };
+
+/** A job with a built name is not declared, which would take a second connection. */
+const NAME = () => 'a';
 
 /** Resolves to a tick's line and its tracked outcome. */
 async function tick(node, work = () => 'done') {
-  const outcome = track(node.client.job('a', OPTIONS, work)());
+  const outcome = track(node.client.job(NAME, OPTIONS, work)());
   return [await node.next('acquire'), outcome];
 }
 
@@ -17,23 +20,65 @@ function due(deadline) {
   return { tick: { verdict: 'due', slot_ms: 1, deadline_ms: deadline } };
 }
 
-scripted('a skewed tick is repeated only if it was delayed', async node => {
-  const [first, outcome] = await tick(node);
-  node.time += 180_000;
-  await node.respond(first, SKEWED);
-  const second = await node.next('acquire');
-  assert.deepEqual([second.job.clock_ms, second.job.max_run_ms], [node.time, 5000]);
-  await node.respond(second, SKEWED);
-  assert.equal(outcome.error.code, 'bad_tick');
-  assert.deepEqual(await node.sent(), []);
-});
+for (const verdict of ['skewed', 'future']) {
+  scripted(`a tick that is ${verdict} is repeated only if it was delayed`, async node => {
+    const rejection = { status: 'bad_tick', error: 'wrong clock', tick: { verdict } };
+    const [first, outcome] = await tick(node);
+    node.time += 180_000;
+    await node.respond(first, rejection);
+    const second = await node.next('acquire');
+    assert.deepEqual([second.job.clock_ms, second.job.max_run_ms], [node.time, 5000]);
+    await node.respond(second, rejection);
+    assert.equal(outcome.error.code, 'bad_tick');
+    assert.deepEqual(await node.sent(), []);
+  });
+}
 
-scripted('a late grant does not run, and is released', async node => {
+scripted('a grant just after the window does not run, and is released', async node => {
   const [line, outcome] = await tick(node, assert.fail);
-  await node.grant(line, due(2));
+  await node.grant(line, due(node.time - 1));
   const release = await node.next('release');
   await node.respond(release);
   assert.deepEqual([release.end.result, outcome.error.code], ['not_started', 'timeout']);
+});
+
+scripted("a window can end during another job's function", async node => {
+  const [first] = await tick(node, () => (node.time += 1000));
+  const [second] = await tick(node, assert.fail);
+  const terms = due(node.time + 500);
+  await Promise.all([node.grant(first, terms), node.grant(second, terms)]);
+  const releases = await node.sent();
+  const results = Object.fromEntries(releases.map(({ grant, end }) => [grant, end.result]));
+  await Promise.all(releases.map(release => node.respond(release)));
+  assert.deepEqual(results, { [first.id]: 'ok', [second.id]: 'not_started' });
+});
+
+scripted('a tick has the offset of its own time', async node => {
+  track(node.client.job(NAME, { ...OPTIONS, tz: 'america/st_johns' }, assert.fail)());
+  const { job } = await node.next('acquire');
+  assert.deepEqual([job.tz, job.offset_s], ['America/St_Johns', -12_600]);
+});
+
+scripted('a declaration is sent once, and quietly retried with the current time', async node => {
+  const warnings = [];
+  process.on('warning', warning => warnings.push(warning.message));
+  const closed = node.client.close();
+  await node.respond(await node.next('close'));
+  await closed;
+  const client = new Client('node:1');
+  client.job('a', OPTIONS, assert.fail);
+  client.job('a', OPTIONS, assert.fail);
+  client.job('unscheduled', {}, assert.fail);
+  await node.pass(70_200);
+  await node.accept();
+  const declaration = await node.next('declare');
+  assert.equal(declaration.job.name, 'a');
+  assert.ok(node.time - declaration.job.clock_ms < 1000);
+  await node.respond(declaration);
+  await node.respond(await node.next('close'));
+  const { connections } = node;
+  await node.pass(70_000);
+  assert.deepEqual([node.connections, warnings], [connections, []]);
 });
 
 scripted('a report follows a failed release', async node => {
@@ -46,7 +91,7 @@ scripted('a report follows a failed release', async node => {
 });
 
 scripted('a forced tick has no deadline', async node => {
-  track(node.client.job('a', OPTIONS, () => {}).force());
+  track(node.client.job(NAME, OPTIONS, () => {}).force());
   await node.grant(await node.next('acquire'), due(2));
   const release = await node.next('release');
   await node.respond(release);

@@ -4,11 +4,14 @@ import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClosedError, InvalidError, LockLostError, NotAcquiredError } from '../src/index.mjs';
 import { outputOf } from '../src/output.js';
+import { timers } from '../src/runtime.js';
 import { FakeCluster } from '../src/testing.mjs';
+import { workOf } from '../src/work.js';
 import test from './timed.js';
 import {
   clientFor,
   freeAddress,
+  get,
   lockd,
   post,
   runProgram,
@@ -22,6 +25,11 @@ const [{ address }] = await startNodes([freeAddress()]);
 /** It was an hour ago, so its window is open at any time of day. */
 const SLOT = new Date(Math.floor(Date.now() / 60_000 - 60) * 60_000);
 const DAILY = { schedule: `${SLOT.getUTCMinutes()} ${SLOT.getUTCHours()} * * *`, tz: 'UTC' };
+
+async function jobOf(name) {
+  const { jobs } = await get(address, 'jobs?limit=1000');
+  return jobs.find(job => job.name === name);
+}
 
 async function runsOf(name) {
   return JSON.parse(await lockd('jobs', name, '--json', '--endpoints', address)).runs.reverse();
@@ -58,15 +66,44 @@ both('a slot runs once, unless forced', ['ok', 'repeated'], async (cluster, name
   assert.equal(await job.force(3, 4), 7);
 });
 
+both('other arguments are never skipped in silence', ['ok'], async (cluster, name) => {
+  const job = cluster.client().job(name, DAILY, () => {});
+  await job({ tenant: 'a' });
+  assert.equal(await job({ tenant: 'a' }), undefined);
+  const elsewhere = cluster.client().job(name, DAILY, assert.fail);
+  await assert.rejects(elsewhere({ tenant: 'b' }), {
+    code: 'bad_tick',
+    message: /from its arguments/,
+  });
+});
+
+both('a name can be built from the arguments', ['ok'], async (cluster, name) => {
+  const job = cluster.client().job(
+    suffix => name + suffix,
+    DAILY,
+    (_grant, suffix) => suffix,
+  );
+  assert.deepEqual([await job(''), await job('/b'), await job('/b')], ['', '/b', undefined]);
+  await assert.rejects(job('\0'), InvalidError);
+});
+
+both('attempts limit the retries', ['failed', 'failed'], async (cluster, name) => {
+  const job = cluster.client().job(name, { ...DAILY, attempts: 2 }, () => assert.fail('no disk'));
+  await assert.rejects(job(), /no disk/);
+  await assert.rejects(job(), /no disk/);
+  await assert.rejects(job(), NotAcquiredError);
+});
+
 both('without a schedule, every call runs', ['ok', 'ok', 'ok'], async (cluster, name) => {
   const job = cluster.client().job(name, {}, grant => assert.equal(grant.slot, undefined));
   await Promise.all([job(), job(), job.force()]);
 });
 
 both('anything that is thrown is a failure', Array(3).fill('failed'), async (cluster, name) => {
-  const job = cluster.client().job(name, DAILY, (_grant, thrown) => Promise.reject(thrown));
+  const client = cluster.client();
   for (const thrown of [undefined, Object.create(null), new Error('outer', { cause: 'inner' })]) {
-    await assert.rejects(job(thrown), error => error === thrown);
+    const job = client.job(name, DAILY, () => Promise.reject(thrown));
+    await assert.rejects(job(), error => error === thrown);
   }
   const runs = await cluster.runs(name);
   assert.match(runs[2].output, /^Error: outer\n +at .*Caused by: inner$/s);
@@ -125,6 +162,19 @@ both('a run outlives its client', ['stopped', 'failed', 'ok'], async (cluster, n
   }
 });
 
+test('close waits for the result of a run that it stops', async t => {
+  t.mock.method(timers, 'setTimeout', (run, ms) => setTimeout(run, ms === 2000 ? 3_600_000 : ms));
+  const cluster = new FakeCluster();
+  const client = cluster.client();
+  const job = client.job('a', DAILY, grant => untilAborted(grant.signal).finally(() => sleep(10)));
+  const ticking = assert.rejects(job(), ClosedError);
+  await until(() => cluster.holders('a'));
+  await sleep(0);
+  await client.close();
+  assert.equal(cluster.runs('a')[0].result, 'stopped');
+  await ticking;
+});
+
 both('a grant that was not delivered is no run', ['ok'], async (cluster, name) => {
   const client = cluster.client();
   await client.lock(name).isLocked();
@@ -171,6 +221,10 @@ test('wrong arguments throw when the job is defined', () => {
     { tz: 'UTC' },
     { ...DAILY, within: 0 },
     { schedule: '' },
+    { attempts: 1 },
+    { ...DAILY, attempts: 0 },
+    { ...DAILY, attempts: 256 },
+    { ...DAILY, days: 'any' },
     { lock: 5 },
     { signal: {} },
   ]) {
@@ -179,7 +233,7 @@ test('wrong arguments throw when the job is defined', () => {
   assert.throws(() => client.job('a', DAILY), InvalidError);
 });
 
-test('only an ignored rejection and a closed window are warnings, and neither is fatal', async () => {
+test('only an ignored rejection is a warning, and it is not fatal', async () => {
   const program = `
     import { Client } from 'lockd';
     const client = new Client(undefined, { timeout: 120_000 });
@@ -188,11 +242,9 @@ test('only an ignored rejection and a closed window are warnings, and neither is
     job('handled').catch(() => {});
     try {
       await job('handled');
-    } catch {}
-    await client.job('closed', ${JSON.stringify({ ...DAILY, within: 1 })}, process.abort)();`;
+    } catch {}`;
   const { stderr } = await runProgram(program, address);
   assert.match(stderr, /LockdWarning: job "warns": ignored/);
-  assert.match(stderr, /LockdWarning: job "closed": .*force/);
   assert.doesNotMatch(stderr, /handled/);
 });
 
@@ -204,17 +256,73 @@ test('the output fits, and leaves out properties', () => {
   assert.doesNotMatch(outputOf(error), /hunter2/);
 });
 
-test('a second schedule must replace the first', async t => {
+test('a tick after the window rejects, unless the slot is older than the job', async t => {
   const client = clientFor(t, address);
-  const tick = options => client.job('replaced', { ...DAILY, ...options }, () => {})();
-  await tick();
-  await assert.rejects(tick({ schedule: '@every 1h' }), { code: 'bad_tick', message: /@every 1h/ });
-  await assert.rejects(tick({ tz: 'Asia/Tokyo' }), { code: 'bad_tick' });
-  await tick({ schedule: '@every 1h', replaces: DAILY.schedule });
-  await assert.rejects(tick(), { code: 'bad_tick' });
+  assert.equal(await client.job('new', { ...DAILY, within: 1 }, assert.fail)(), undefined);
+  await assert.rejects(client.job('closed', DAILY, () => assert.fail('no disk'))(), /no disk/);
+  const late = client.job('closed', { ...DAILY, within: 1 }, assert.fail);
+  await assert.rejects(late(), { name: 'NotAcquiredError', message: /force\(\)/ });
 });
 
-test('the cluster rejects a bad schedule', async t => {
-  const job = clientFor(t, address).job('bad', { schedule: 'at three', tz: 'UTC' }, assert.fail);
-  await assert.rejects(job(), { code: 'bad_tick' });
+test('a schedule changes with a deployment, and changes back', async t => {
+  for (const schedule of ['0 3 * * *', '0 4 * * *', '0 3 * * *']) {
+    clientFor(t, address).job('deployed', { schedule, tz: 'utc' }, assert.fail);
+    await until(async () => (await jobOf('deployed'))?.schedule === schedule);
+  }
+});
+
+test('a rejected schedule warns and leaves a trace before its first tick', async t => {
+  const client = clientFor(t, address);
+  const warnings = [];
+  process.on('warning', ({ message }) => warnings.push(message));
+  for (const [name, wrong] of Object.entries({
+    expression: { schedule: 'at three' },
+    zone: { tz: 'Mars/Base' },
+  })) {
+    const job = client.job(name, { ...DAILY, ...wrong }, assert.fail);
+    await until(() => warnings.some(text => text.startsWith(`job "${name}" was rejected`)));
+    assert.equal((await jobOf(name)).state, 'misconfigured');
+    await assert.rejects(job(), { code: 'bad_tick' });
+  }
+});
+
+test('a declaration neither delays the exit nor warns if the node never responds', async () => {
+  const program = `
+    import { once } from 'node:events';
+    import net from 'node:net';
+    import { Client } from 'lockd';
+    const server = net.createServer(socket => socket.unref());
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    new Client('127.0.0.1:' + server.address().port).job('a', { schedule: '@daily' }, () => {});
+    await once(server, 'connection');
+    server.unref();
+    console.log(process.getActiveResourcesInfo().includes('Timeout'));
+    console.log(process.listenerCount('beforeExit'));`;
+  assert.deepEqual({ ...(await runProgram(program)) }, { stdout: 'false\n0\n', stderr: '' });
+});
+
+test('plain arguments are compared by content, and other objects by identity', () => {
+  const cycle = { a: 1 };
+  cycle.self = cycle;
+  const [first, second] = [new Map(), new Map()];
+  const samples = () => [
+    [],
+    [undefined],
+    [1],
+    ['1'],
+    [1n],
+    [[1], 2],
+    [[1, 2]],
+    [new Date(1)],
+    [new Date(2)],
+    [cycle],
+    [{ first }],
+    [{ first: second }],
+  ];
+  const works = () => samples().map(args => workOf(args).work);
+  assert.deepEqual(works(), works());
+  assert.equal(new Set(works()).size, samples().length);
+  assert.deepEqual(workOf([{ a: 1, b: 2 }]), workOf([{ b: 2, a: 1 }]));
+  assert.equal(workOf([cycle]).caller, workOf([]).caller);
+  assert.notEqual(workOf([first]).caller, workOf([]).caller);
 });

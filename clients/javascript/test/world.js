@@ -149,6 +149,10 @@ export function show(address, name) {
   return call(address, `locks/${encodeURIComponent(name)}`, 'GET');
 }
 
+export function get(address, path) {
+  return call(address, path, 'GET');
+}
+
 export function post(address, path) {
   return call(address, path, 'POST', '{}');
 }

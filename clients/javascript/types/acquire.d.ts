@@ -27,13 +27,9 @@ export type Target = {
      */
     candidate?: string | undefined;
     /**
-     * Makes the grant a run of a job.
+     * Makes the grant a run of a job. It is called for each request.
      */
-    job?: JobSpec | undefined;
-    /**
-     * The Unix time in milliseconds for which a scheduler has just fired.
-     */
-    time?: number | undefined;
+    job?: (() => JobSpec) | undefined;
 };
 /** One call of `acquire`, `tryAcquire` or `run`. It can take several requests and sessions. */
 export class Acquisition {
@@ -51,6 +47,8 @@ export class Acquisition {
     run(): Promise<Grant | Result>;
     #private;
 }
+/** The age, in ms, from which a tick's delay can explain that a node rejects its time. */
+export const TICK_AGE_MAX: number;
 import { Grant } from "./grant.js";
 import type { LockSpec } from './protocol.js';
 import type { JobSpec } from './protocol.js';

@@ -77,23 +77,32 @@ export class Client {
     /**
      * Returns a function for a scheduler to call on every replica. If the current slot is due, it
      * calls `work` under the job's lock, records the outcome, and settles as `lock.run` would.
-     * Otherwise it resolves to undefined. A slot stays due until a run succeeds or its window ends.
+     * It resolves to undefined if the slot is done, claimed by another tick, skipped behind a run
+     * within its `maxRun`, or older than the job. The client declares the job in the background.
      *
-     * The function also rejects with NotAcquiredError if the window ends while it waits for the lock,
-     * and with InvalidError if the cluster rejects the schedule or the clock. A rejection that no
-     * code awaits becomes a process warning. So does a result that no node confirms in time: the
-     * slot might then run again.
+     * The function rejects with NotAcquiredError if the slot's window or attempts end without a
+     * success, and with InvalidError if the cluster rejects the schedule or the clock, or the slot
+     * was used for other arguments. A rejection that no code awaits becomes a process warning. So
+     * does a result that no node confirms in time: the slot might then run again.
      * @template {unknown[]} Args
      * @template Value
-     * @param {string} name
-     * @param {JobOptions} options
-     * @param {(grant: Grant, ...args: Args) => Value} work Also gets the scheduler's arguments.
+     * @template {JobOptions} [Options=JobOptions]
+     * @param {string | ((...args: any[]) => string)} name A function builds the name from each call's
+     *   arguments. The cluster knows such a job from its first tick.
+     * @param {Options & Record<Exclude<keyof Options, keyof JobOptions>, never>} options
+     * @param {(
+     *   grant: Options extends { schedule: string } ? ScheduledGrant : Grant,
+     *   ...args: Args
+     * ) => Value} work Also gets the scheduler's arguments.
      * @returns {JobFunction<Args, Awaited<Value>>}
      */
-    job<Args extends unknown[], Value>(name: string, options: JobOptions, work: (grant: Grant, ...args: Args) => Value): JobFunction<Args, Awaited<Value>>;
+    job<Args extends unknown[], Value, Options extends JobOptions = JobOptions>(name: string | ((...args: any[]) => string), options: Options & Record<Exclude<keyof Options, keyof JobOptions>, never>, work: (grant: Options extends {
+        schedule: string;
+    } ? ScheduledGrant : Grant, ...args: Args) => Value): JobFunction<Args, Awaited<Value>>;
     /**
      * Ends all grants, and rejects pending and later calls with ClosedError. It never rejects itself:
      * if no node responds within the client's timeout, the locks stay held for up to the TTL.
+     * It waits up to 2 s for the functions of running jobs to end, and then for their results.
      * @returns {Promise<void>}
      */
     close(): Promise<void>;
@@ -108,6 +117,7 @@ import { Lock } from "./lock.js";
 import { ReadWriteLock } from "./lock.js";
 import { Election } from "./lock.js";
 import type { JobOptions } from './job.js';
+import type { ScheduledGrant } from './job.js';
 import type { Grant } from './grant.js';
 import type { JobFunction } from './job.js';
 import { Core } from "./core.js";

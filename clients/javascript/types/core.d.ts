@@ -9,6 +9,9 @@ export class Core {
     readonly settings: Settings;
     /** @readonly */
     readonly reports: Reports;
+    /** @readonly */
+    readonly declarations: Declarations;
+    get isClosed(): boolean;
     /** Returns the current session, which is a new one if the last has ended. */
     session(): Session;
     /**
@@ -26,6 +29,7 @@ export class Core {
 export const kNetwork: unique symbol;
 import type { Settings } from './settings.js';
 import { Reports } from "./reports.js";
+import { Declarations } from "./declarations.js";
 import { Session } from "./session.js";
 import type { LockState } from './protocol.js';
 import type { Network } from './cluster.js';

@@ -10,6 +10,7 @@ export type Lock = import("./lock.js").Lock;
 export type LockOptions = import("./client.js").LockOptions;
 export type ManagerStats = import("./manager.js").ManagerStats;
 export type ReadWriteLock = import("./lock.js").ReadWriteLock;
+export type ScheduledGrant = import("./job.js").ScheduledGrant;
 export type Stored<Value = string> = import("./lock.js").Stored<Value>;
 /** @typedef {import('./acquire.js').AcquireOptions} AcquireOptions */
 /** @typedef {import('./settings.js').AcquireReport} AcquireReport */
@@ -26,6 +27,7 @@ export type Stored<Value = string> = import("./lock.js").Stored<Value>;
 /** @typedef {import('./client.js').LockOptions} LockOptions */
 /** @typedef {import('./manager.js').ManagerStats} ManagerStats */
 /** @typedef {import('./lock.js').ReadWriteLock} ReadWriteLock */
+/** @typedef {import('./job.js').ScheduledGrant} ScheduledGrant */
 /**
  * @template [Value=string]
  * @typedef {import('./lock.js').Stored<Value>} Stored

@@ -5,9 +5,15 @@ export type JobOptions = {
      */
     schedule?: string | undefined;
     /**
-     * The schedule's IANA time zone. The default is the host's.
+     * The schedule's time zone, as Intl accepts it. The default is the
+     * process's.
      */
     tz?: string | undefined;
+    /**
+     * Which must match if the schedule restricts both the day of
+     * the month and the weekday. Schedulers differ, so such a schedule is rejected without it.
+     */
+    days?: "either" | "both" | undefined;
     /**
      * How long after its time a slot can start, in milliseconds, but never
      * beyond the next slot. The default is half the time until then, from 2 minutes to 3 hours, or
@@ -15,15 +21,17 @@ export type JobOptions = {
      */
     within?: number | undefined;
     /**
-     * The job's previous schedule. Without it, a new one is rejected.
+     * How often a slot's function can be started, from 1 to 255. 1 means
+     * at most once. By default, every tick in the window retries a slot until it succeeds.
      */
-    replaces?: string | undefined;
+    attempts?: number | undefined;
     /**
      * The lock's name. The default is the job's.
      */
     lock?: string | undefined;
     /**
      * A run that takes more milliseconds is shown as hung, but not ended.
+     * Until then, it makes later slots skipped instead of late.
      */
     maxRun?: number | undefined;
     /**
@@ -33,37 +41,62 @@ export type JobOptions = {
     signal?: AbortSignal | undefined;
 };
 /**
+ * The grant of a job that has a schedule.
+ */
+export type ScheduledGrant = Grant & {
+    readonly slot: Date;
+};
+/**
  * What `client.job` returns. `force` runs even if the slot has succeeded or its window has ended.
  */
 export type JobFunction<Args extends unknown[] = [], Value = unknown> = {
     (...args: Args): Promise<Value | undefined>;
     force(...args: Args): Promise<Value>;
 };
+/**
+ * One call of a job.
+ */
+export type TickOptions = {
+    force?: boolean | undefined;
+    /**
+     * The arguments of a JobFunction. An adapter has none.
+     */
+    args?: unknown[] | undefined;
+    /**
+     * The Unix time in milliseconds for which a scheduler has just fired.
+     */
+    time?: number | undefined;
+};
 /** A job's validated options. It has no state. */
 export class Job {
     /**
      * @param {Core} core
-     * @param {string} name
      * @param {JobOptions} options
      */
-    constructor(core: Core, name: string, options: JobOptions);
+    constructor(core: Core, options: JobOptions);
+    /**
+     * Makes the job known to the cluster in the background, if it has a schedule.
+     * @param {string} name
+     */
+    declare(name: string): void;
     /**
      * @template {unknown[]} Args
      * @template Value
-     * @param {(grant: Grant, ...args: Args) => Value} work
+     * @param {string | ((...args: Args) => string)} name
+     * @param {(grant: any, ...args: Args) => Value} work
      * @returns {JobFunction<Args, Awaited<Value>>}
      */
-    wrap<Args extends unknown[], Value>(work: (grant: Grant, ...args: Args) => Value): JobFunction<Args, Awaited<Value>>;
+    wrap<Args extends unknown[], Value>(name: string | ((...args: Args) => string), work: (grant: any, ...args: Args) => Value): JobFunction<Args, Awaited<Value>>;
     /**
      * Ticks, and resolves to a run that the caller must finish, or to undefined if none is due.
-     * @param {{ force?: boolean, time?: number }} options `time` replaces the wall clock.
+     * @param {string} name
+     * @param {TickOptions} options
      */
-    start({ force, time }: {
-        force?: boolean;
-        time?: number;
-    }): Promise<Run | undefined>;
+    start(name: string, { force, args, time }: TickOptions): Promise<Run | undefined>;
     #private;
 }
+/** All options but `signal`. */
+export const TERMS: string[];
 import { Grant } from "./grant.js";
 import { Run } from "./run.js";
 import type { Core } from './core.js';

@@ -1,5 +1,6 @@
 /**
  * A RunCoordinator for node-cron 4.6 or later. A job has its task's name, pattern and time zone.
+ * The coordinator declares it within about a second of the task's start.
  *
  * @example
  * cron.setRunCoordinator(new LockdCoordinator(client, cron));
@@ -23,6 +24,14 @@ export class LockdCoordinator {
      */
     shouldRun(key: string): Promise<boolean>;
     /**
+     * Ticks for a started task now, and executes it if its current slot is still due. Call it at
+     * startup, to make up for a run that a deployment has stopped. It resolves once the run is
+     * reported, and never rejects: a tick's error becomes a process warning.
+     * @param {CronTask} task
+     * @returns {Promise<void>}
+     */
+    catchUp(task: CronTask): Promise<void>;
+    /**
      * For node-cron. Resolves once the run is reported. It never rejects: a lost lock or an
      * unconfirmed result becomes a process warning.
      * @param {string} key
@@ -37,8 +46,8 @@ export class LockdCoordinator {
     grant(context: CronContext): Grant | undefined;
     #private;
 }
+import type { CronTask } from './node-cron-firing.js';
 import type { CronContext } from './node-cron-firing.js';
 import type { Grant } from './grant.js';
 import { Client } from "./client.js";
-import type { CronTask } from './node-cron-firing.js';
 import type { JobOptions } from './job.js';

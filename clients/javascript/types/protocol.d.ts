@@ -33,9 +33,13 @@ export type JobSpec = {
     schedule?: string | undefined;
     tz?: string | undefined;
     within_ms?: number | undefined;
-    replaces?: string | undefined;
+    days?: "either" | "both" | undefined;
+    attempts?: number | undefined;
     force?: boolean | undefined;
     clock_ms?: number | undefined;
+    offset_s?: number | undefined;
+    caller?: string | undefined;
+    work?: string | undefined;
 };
 export type Tick = {
     verdict: string;
@@ -66,6 +70,9 @@ export type StoreCommand = {
  * A request without its `id`, `mark` and `seen`.
  */
 export type Command = AcquireCommand | StoreCommand | ReportCommand | {
+    op: "declare";
+    job: JobSpec;
+} | {
     op: "abandon";
     target: number;
 } | {
@@ -202,6 +209,7 @@ export const LIMITS: Readonly<{
     outputSize: 4096;
     scheduleSize: 128;
     zoneSize: 64;
+    attempts: 255;
     locks: 64;
     within: 64;
     permits: number;

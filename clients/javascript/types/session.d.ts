@@ -36,8 +36,11 @@ export class Session {
      * Starts to connect. Make the first call in the same turn of the event loop.
      * @param {Settings} settings
      * @param {Cluster} cluster
+     * @param {{ isBackground?: boolean }} [options] A background session never delays the exit.
      */
-    constructor(settings: Settings, cluster: Cluster);
+    constructor(settings: Settings, cluster: Cluster, { isBackground }?: {
+        isBackground?: boolean;
+    });
     /** @readonly */
     readonly settings: Settings;
     /** @readonly */

@@ -23,8 +23,24 @@ export const forced: number = await report.force(3);
 // @ts-expect-error: the result is undefined if the job is not due.
 export const ticked: number = await report(3);
 setInterval(
-  client.job('sync', { schedule: '@every 1m' }, grant => grant.slot?.getTime()),
+  client.job('sync', { schedule: '@every 1m' }, grant => grant.slot.getTime()),
   10_000,
+);
+// @ts-expect-error: a job without a schedule has no slot.
+client.job('import', {}, grant => grant.slot.getTime());
+// @ts-expect-error: there is no such option.
+client.job('import', { schedule: '@daily', every: 5 }, () => {});
+// @ts-expect-error: there is no such rule.
+client.job('import', { schedule: '@daily', days: 'any' }, () => {});
+export const perTenant: JobFunction<[string], Date> = client.job(
+  (tenant: string) => `report/${tenant}`,
+  { schedule: '0 3 1 * 1', days: 'both', attempts: 1 },
+  (grant, _tenant) => grant.slot,
+);
+export const withMore: JobFunction<[string, number], number> = client.job(
+  tenant => `report/${tenant}`,
+  { schedule: '@daily' },
+  (_grant, _tenant: string, pages: number) => pages,
 );
 
 try {

@@ -7,11 +7,11 @@ function record(event, detail = '') {
   appendFileSync('journal', `${event} ${process.pid} ${detail}\n`);
 }
 
-async function hangIfOrdered() {
+async function hangIfOrdered(signal) {
   if (existsSync('hang')) {
     unlinkSync('hang');
     record('hang');
-    await sleep(3_600_000);
+    await sleep(3_600_000, undefined, { signal });
   }
 }
 
@@ -41,9 +41,9 @@ exports.repeat = async function repeat(step) {
 };
 
 /** Works as a scheduled job. */
-exports.runSlot = async function runSlot(slot) {
+exports.runSlot = async function runSlot(slot, signal) {
   record('run', slot.getTime());
-  await hangIfOrdered();
+  await hangIfOrdered(signal);
   record('done');
 };
 

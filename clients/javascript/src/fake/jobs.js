@@ -1,7 +1,9 @@
 // The fake's jobs. It evaluates no schedule: a job has one open slot, until the test moves it on.
 'use strict';
 
-/** @import { JobSpec, Result, RunEnd, Tick } from '../protocol.js' */
+const { ANY_PROCESS } = require('../work.js');
+
+/** @import { Result, RunEnd, Tick } from '../protocol.js' */
 /** @import { Claim } from './claim.js' */
 
 /**
@@ -23,8 +25,11 @@ class FakeJob {
   /** @type {Map<Claim, RecordedRun>} */
   runs = new Map();
 
-  /** @type {JobSpec | undefined} */
-  #stored;
+  /**
+   * The open slot's ticks, even those that have ended.
+   * @type {Claim[]}
+   */
+  #seen = [];
   /** The latest slot that has succeeded. */
   #done = -Infinity;
   /**
@@ -35,6 +40,7 @@ class FakeJob {
 
   /** Opens the next slot, and returns the waiting ticks whose window that ends. */
   nextSlot() {
+    this.#seen = [];
     this.slot = Math.max(this.slot + SECOND, Math.floor(Date.now() / SECOND) * SECOND);
     return [...this.#ticks.keys()].filter(
       ({ state, command }) => state === 'waits' && !command.job?.force,
@@ -50,28 +56,41 @@ class FakeJob {
     if (!given?.schedule) {
       return undefined;
     }
-    const stored = this.#stored ?? given;
-    const isReplaced = given.replaces === stored.schedule && given.schedule !== stored.schedule;
-    if (describe(given) !== describe(stored) && !isReplaced) {
-      const error = `the job has two schedules: ${describe(stored)}, and ${describe(given)}`;
-      return { status: 'bad_tick', error, tick: tickOf('conflict', this.slot) };
-    }
-    this.#stored = given;
     const isClaimed = [...this.#ticks.values()].includes(this.slot);
     this.#ticks.set(claim, this.slot);
-    return (
-      this.refusalIfDone(claim) ??
-      (isClaimed && !given.force ? notDue('claimed', this.slot) : undefined)
-    );
+    if (given.force) {
+      return undefined;
+    }
+    this.#seen.push(claim);
+    const isTaken = isClaimed || this.slot <= this.#done;
+    if (isTaken && this.#seen.some(other => isOtherWork(claim, other))) {
+      return refusal('bad_tick', 'other_work', this.slot, 'the slot was used for other work');
+    }
+    if (isClaimed && this.slot > this.#done) {
+      return refusal('not_due', 'claimed', this.slot, 'another tick has the slot');
+    }
+    return this.refusalIfEnded(claim);
   }
 
   /**
    * A late report can complete a slot even while its retry waits for the lock.
    * @param {Claim} claim
    */
-  refusalIfDone(claim) {
-    const slot = this.#ticks.get(claim) ?? Infinity;
-    return slot <= this.#done && !claim.command.job?.force ? notDue('done', slot) : undefined;
+  refusalIfEnded(claim) {
+    const slot = this.#ticks.get(claim);
+    const { force, attempts = Infinity } = claim.command.job ?? {};
+    if (slot === undefined || force) {
+      return undefined;
+    }
+    if (slot <= this.#done) {
+      return refusal('not_due', 'done', slot, 'the slot has succeeded');
+    }
+    const started = [...this.runs.values()].filter(
+      run => run.slot?.getTime() === slot && run.result !== 'not_started',
+    );
+    return started.length >= attempts
+      ? refusal('busy', 'exhausted', slot, 'the slot has used all its attempts')
+      : undefined;
   }
 
   /**
@@ -123,9 +142,15 @@ class FakeJob {
   }
 }
 
-/** @param {JobSpec} spec */
-function describe({ schedule, tz }) {
-  return `"${schedule}" in ${tz}`;
+/**
+ * Each client stands for another process, with objects of its own.
+ * @param {Claim} a
+ * @param {Claim} b
+ */
+function isOtherWork(a, b) {
+  const [first, second] = [a.command.job, b.command.job];
+  const isComparable = first?.caller === ANY_PROCESS || a.claimant === b.claimant;
+  return isComparable && first?.caller === second?.caller && first?.work !== second?.work;
 }
 
 /**
@@ -138,16 +163,14 @@ function tickOf(verdict, slot) {
 }
 
 /**
- * @param {'done' | 'claimed'} verdict
+ * @param {string} status
+ * @param {string} verdict
  * @param {number} slot
+ * @param {string} error
  * @returns {Result}
  */
-function notDue(verdict, slot) {
-  return {
-    status: 'not_due',
-    error: `not due: the slot is ${verdict}`,
-    tick: tickOf(verdict, slot),
-  };
+function refusal(status, verdict, slot, error) {
+  return { status, error, tick: tickOf(verdict, slot) };
 }
 
 module.exports = { FakeJob };

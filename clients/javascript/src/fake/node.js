@@ -143,6 +143,7 @@ class FakeSession {
         return this.#store(command);
       case 'inspect':
         return { ...OK, lock: this.#inspect(command.name) };
+      case 'declare':
       case 'renew':
         return OK;
       case 'close':

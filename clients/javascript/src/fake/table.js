@@ -193,7 +193,7 @@ class LockTable {
    * @returns {Result}
    */
   #grant(claim) {
-    const refusal = claim.job?.refusalIfDone(claim);
+    const refusal = claim.job?.refusalIfEnded(claim);
     if (refusal) {
       this.#remove(claim);
       return refusal;

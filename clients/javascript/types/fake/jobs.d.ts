@@ -32,7 +32,7 @@ export class FakeJob {
      * A late report can complete a slot even while its retry waits for the lock.
      * @param {Claim} claim
      */
-    refusalIfDone(claim: Claim): Result | undefined;
+    refusalIfEnded(claim: Claim): Result | undefined;
     /**
      * Records the run of a claim that was just granted.
      * @param {Claim} claim

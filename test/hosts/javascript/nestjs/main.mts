@@ -10,6 +10,7 @@ class AppModule {}
 
 const logger = { log: console.log, warn: console.warn, error: tickFailed };
 const app = await NestFactory.createApplicationContext(AppModule, { logger });
+app.enableShutdownHooks();
 for (const job of app.get(SchedulerRegistry).getCronJobs().values()) {
   job.addCallback(tick);
 }

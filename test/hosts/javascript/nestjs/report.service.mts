@@ -1,15 +1,24 @@
-import { Injectable } from '@nestjs/common';
+import { Injectable, Logger } from '@nestjs/common';
 import { Cron } from '@nestjs/schedule';
 import { Client } from 'lockd';
 import { writeReport } from './reports.mjs';
 
 const lockd = new Client();
+const options = { schedule: '0 3 * * *', days: 'either' } as const;
 
 @Injectable()
 export class ReportService {
-  @Cron('0 3 * * *')
+  @Cron(options.schedule)
   async nightly() {
-    const job = lockd.job('report', { schedule: '0 3 * * *' }, grant => writeReport(grant.slot));
+    const job = lockd.job('report', options, grant => writeReport(grant.slot, grant.signal));
     await job();
+  }
+
+  onApplicationBootstrap() {
+    this.nightly().catch(error => Logger.error(error));
+  }
+
+  onApplicationShutdown() {
+    return lockd.close();
   }
 }

@@ -12,6 +12,10 @@ import { LockdCoordinator } from 'lockd/node-cron';
 const PATIENCE = 120_000;
 const quiet = { info() {}, warn() {}, error() {}, debug() {} };
 
+/** It was an hour ago, so its window is open, and its task does not fire. */
+const SLOT = new Date(Math.floor(Date.now() / 60_000 - 60) * 60_000);
+const RECENT = { pattern: `${SLOT.getUTCMinutes()} ${SLOT.getUTCHours()} * * *`, timezone: 'UTC' };
+
 async function get(path, name) {
   const url = `http://${process.env.LOCKD_ENDPOINTS}/v1/${path}/${encodeURIComponent(name)}`;
   return (await fetch(url)).json();
@@ -56,15 +60,17 @@ function create(t, work, { pattern = '* * * * * *', job = {}, ...options } = {})
   return { client, coordinator, task };
 }
 
-/** Waits for the end of the job's first run, and checks it. */
+/** Waits for the end of the job's first run, and checks it. A slow host can miss short windows. */
 async function expectRun(t, result, output = /^$/) {
   let job;
+  let run;
   await until(async () => {
     job = await get('jobs', t.name);
-    return job.runs?.length > 0 && job.runs.at(-1).result !== 'running';
+    run = job.runs?.findLast(({ output }) => !output?.includes('window had ended'));
+    return run && run.result !== 'running';
   });
-  assert.equal(job.runs.at(-1).result, result);
-  assert.match(job.runs.at(-1).output ?? '', output);
+  assert.equal(run.result, result);
+  assert.match(run.output ?? '', output);
   return job;
 }
 
@@ -120,9 +126,7 @@ test('a stop during the random delay', async t => {
 
 test('another schedule than the pattern', async t => {
   const options = { pattern: '1-59 * * * * *', job: { schedule: '@every 1m' } };
-  const { task } = create(t, assert.fail, options);
-  task.on('execution:skipped', () => task.stop());
-  task.start();
+  create(t, assert.fail, options).task.start();
   await expectRun(t, 'not_started', /correct the schedule/);
 });
 
@@ -137,6 +141,38 @@ test('a stop while the tick waits', async t => {
   assert.equal(task.lastRun(), null);
 });
 
+test('a started task is declared before it fires, and needs both days', async t => {
+  const { task } = create(t, assert.fail, { pattern: '0 0 1-7 * 1', timezone: 'utc' });
+  task.start();
+  let job;
+  await until(async () => (job = await get('jobs', t.name)).schedule);
+  assert.deepEqual([job.tz, new Date(job.next_slot)], ['UTC', task.getNextRun()]);
+});
+
+test('a pattern that is too long for a request', async t => {
+  const minutes = Array.from({ length: 60 }, (_, minute) => minute);
+  create(t, assert.fail, { pattern: `${minutes} 0 1 1 *` }).task.start();
+  await until(async () => (await get('jobs', t.name)).state === 'misconfigured');
+});
+
+test('catching up runs a due slot once', async t => {
+  const slots = [];
+  const work = context => slots.push(coordinator.grant(context).slot);
+  const { coordinator, task } = create(t, work, RECENT);
+  task.start();
+  await coordinator.catchUp(task);
+  await coordinator.catchUp(task);
+  assert.deepEqual(slots, [SLOT]);
+  await expectRun(t, 'ok');
+});
+
+test('catching up warns instead of running a stopped task', async t => {
+  const { coordinator, task } = create(t, assert.fail, RECENT);
+  const warn = t.mock.method(process, 'emitWarning', () => {});
+  await coordinator.catchUp(task);
+  assert.ok(warn.mock.calls.some(call => /needs a started/.test(call.arguments[0])));
+});
+
 for (const [name, body, ...expected] of [
   ['returns', 'return 1', 'ok'],
   ['throws', "throw new Error('no disk')", 'failed', /no disk/],
@@ -145,6 +181,13 @@ for (const [name, body, ...expected] of [
 ]) {
   test(`a background task that ${name}`, async t => {
     await create(t, background(t, body)).task.start();
+    await expectRun(t, ...expected);
+  });
+
+  test(`catching up with a background task that ${name}`, async t => {
+    const { coordinator, task } = create(t, background(t, body), RECENT);
+    task.start();
+    await coordinator.catchUp(task);
     await expectRun(t, ...expected);
   });
 }

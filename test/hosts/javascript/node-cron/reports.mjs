@@ -1,7 +1,8 @@
 import journal from '../journal.cjs';
 
-export function writeReport({ date }) {
+export const writeReport = journal.runSlot;
+
+/** For a background task. */
+export function task({ date }) {
   return journal.runSlot(date);
 }
-
-export { writeReport as task }; // for a background task

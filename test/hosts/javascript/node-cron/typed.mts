@@ -5,4 +5,5 @@ import { LockdCoordinator } from 'lockd/node-cron';
 
 const coordinator = new LockdCoordinator(new Client(), cron, { report: { lock: 'database' } });
 cron.setRunCoordinator(coordinator);
-cron.schedule('0 3 * * *', context => coordinator.grant(context)?.check());
+const task = cron.schedule('0 3 * * *', context => coordinator.grant(context)?.check());
+await coordinator.catchUp(task);
