@@ -271,6 +271,15 @@ test('a schedule changes with a deployment, and changes back', async t => {
   }
 });
 
+test('a schedule that restricts both day fields needs days', async t => {
+  const client = clientFor(t, address);
+  const [minute, hour] = DAILY.schedule.split(' ');
+  const schedule = `${minute} ${hour} ${SLOT.getUTCDate()} * ${(SLOT.getUTCDay() + 1) % 7}`;
+  const tick = days => client.job(`days/${days}`, { ...DAILY, schedule, days }, () => 'ran')();
+  await assert.rejects(tick(undefined), { code: 'bad_tick' });
+  assert.deepEqual([await tick('either'), await tick('both')], ['ran', undefined]);
+});
+
 test('a rejected schedule warns and leaves a trace before its first tick', async t => {
   const client = clientFor(t, address);
   const warnings = [];
