@@ -42,7 +42,7 @@ func (m *Mutex) WithJob(s job.Spec) *Mutex { return &Mutex{m.q.withJob(s)} }
 func (a *All) WithJob(s job.Spec) *All { return &All{a.q.withJob(s)} }
 
 func (q request) withJob(s job.Spec) request {
-	q.Job = startOf(s, q.firstName())
+	q.Job = startOf(withZone(s), q.firstName())
 	q.engine.Declare(q.Job)
 	return q
 }
@@ -82,6 +82,14 @@ func startOf(s job.Spec, lock string) *api.JobReport {
 			Manual: s.Manual,
 		},
 	}
+}
+
+// withZone gives a schedule without a zone this process's.
+func withZone(s job.Spec) job.Spec {
+	if s.Schedule != "" && s.Zone == "" {
+		s.Zone = jobview.LocalZone()
+	}
+	return s
 }
 
 func tickOf(s job.Spec) *api.Tick {
@@ -160,7 +168,7 @@ func (c *Client) Job(ctx context.Context, name string) (*job.Job, error) {
 //
 // The error is a TickError for an invalid schedule, or one of those of ExpectJob.
 func (c *Client) ScheduleJob(ctx context.Context, s job.Spec) error {
-	report := &api.JobReport{Name: s.Name, Action: api.JobSchedule, Tick: cmp.Or(tickOf(s), new(api.Tick))}
+	report := &api.JobReport{Name: s.Name, Action: api.JobSchedule, Tick: cmp.Or(tickOf(withZone(s)), new(api.Tick))}
 	return wrapError("schedule job", s.Name, c.engine.ChangeJob(ctx, report))
 }
 

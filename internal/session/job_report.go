@@ -126,7 +126,7 @@ func (c *Client) FinishAndClose(ctx context.Context, h Hold, end api.RunEnd) err
 		reported, err = g.session.close(ctx, report)
 	}
 	if !reported {
-		err = cmp.Or(err, g.reportLate(ctx, *report))
+		err = g.reportLate(ctx, *report) // if it succeeds, the old session has had a TTL to end
 	}
 	return cmp.Or(err, c.Close(ctx))
 }

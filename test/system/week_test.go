@@ -141,7 +141,7 @@ func (w *week) ledger(j weekJob) string { return filepath.Join(w.dir, j.file()+"
 
 func (w *week) jobs() map[string]jsondoc.Job {
 	all := map[string]jsondoc.Job{}
-	for line := range strings.Lines(w.ctl("jobs", "--json")) {
+	for line := range strings.Lines(w.ctl("jobs", "--json", "--all")) {
 		var j jsondoc.Job
 		require.NoError(w.t, json.Unmarshal([]byte(line), &j))
 		all[j.Name] = j

@@ -1,7 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
+	"os"
+	"path/filepath"
+	"strings"
 	"time"
 	_ "time/tzdata" // a node must know every zone, even in a container without a zone database
 
@@ -10,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/schedule"
 	"github.com/lockd-io/lockd/internal/views/jobview"
+	"github.com/lockd-io/lockd/lockapi/job"
 )
 
 // A Schedule is a job's schedule on the command line.
@@ -22,19 +27,32 @@ type Schedule struct {
 // AddFlags adds the flags other than the expression.
 func (s *Schedule) AddFlags(command *cobra.Command) {
 	flags := command.Flags()
-	flags.StringVar(&s.Zone, "tz", "", "the schedule's time `zone`, such as Europe/Berlin (default: this host's)")
+	flags.StringVar(&s.Zone, "tz", "",
+		"the schedule's time `zone`, such as Europe/Berlin (default: this host's; required if TZ names another)")
 	flags.Var((*Duration)(&s.Within), "within",
 		"how long after its time a slot can start (default: half the time to the next, from 2m to 3h)")
 	flags.Lookup("tz").Annotations = map[string][]string{TypedOnly: {}}
 	flags.Lookup("within").Annotations = map[string][]string{TypedOnly: {}} // see WithinVariable
 }
 
-// Check sets the default zone, and returns a usage error that says more than a node's would.
+// Spec returns the schedule as a job's, in the dialect of Debian's cron.
+func (s *Schedule) Spec(name string) job.Spec {
+	return job.Spec{Name: name, Schedule: s.Expression, Zone: s.Zone, Days: job.CronDays, Within: s.Within}
+}
+
+// Check sets the zone, unless it would have to guess, and returns a usage error that says more than
+// a node's would.
 func (s *Schedule) Check() error {
-	if s.Zone == "" {
+	if s.Zone = jobview.ZoneOf(s.Expression, s.Zone); s.Zone == "" {
+		if variable := otherZone(loadZone("/etc/localtime"), os.LookupEnv); variable != "" {
+			return Usagef("%s is not this host's time zone, and schedulers differ on which of them counts: "+
+				"add --tz with the zone in which yours ticks; Debian's cron uses the host's", variable)
+		}
 		s.Zone = jobview.LocalZone()
 	}
-	tick := api.Tick{Schedule: api.Schedule{Expression: s.Expression, Zone: s.Zone, Within: api.Duration(s.Within)}}
+	tick := api.Tick{Schedule: api.Schedule{
+		Expression: s.Expression, Zone: s.Zone, Days: api.DaysCron, Within: api.Duration(s.Within),
+	}}
 	switch {
 	case s.Zone == "":
 		return Usagef("cannot tell the name of this host's time zone: add --tz, such as --tz Europe/Berlin")
@@ -53,6 +71,36 @@ func (s *Schedule) Check() error {
 			s.Expression, err)
 	}
 	return nil
+}
+
+// otherZone returns the environment variable, with its value, that names another zone than the
+// host's, or "". host is nil if it has none, which means UTC.
+func otherZone(host *time.Location, lookup func(string) (string, bool)) string {
+	for _, name := range []string{"CRON_TZ", "TZ"} {
+		value, isSet := lookup(name)
+		if !isSet || value == "" && name == "CRON_TZ" {
+			continue
+		}
+		if zone := loadZone(value); zone == nil || !jobview.SameOffsets(zone, cmp.Or(host, time.UTC)) {
+			return name + "=" + Printable(value)
+		}
+	}
+	return ""
+}
+
+// loadZone returns the zone of a name or a path, as in TZ, or nil.
+func loadZone(name string) *time.Location {
+	name = strings.TrimPrefix(name, ":")
+	if name == "UTC0" {
+		return time.UTC
+	}
+	if !filepath.IsAbs(name) {
+		zone, _ := time.LoadLocation(name)
+		return zone
+	}
+	data, _ := os.ReadFile(name) // no data is no zone
+	zone, _ := time.LoadLocationFromTZData(name, data)
+	return zone
 }
 
 // Format formats a time in the zone of a schedule that has passed Check.

@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
-// A Client has those methods of a lockapi.Client.
+// A Client has those methods of a lockapi.Client. They give a job.Spec no default Zone.
 type Client interface {
 	// DryRun reports whether a.Acquire would wait, and for what, without acquiring anything. The
 	// result can be stale by the time it arrives: to take the locks if they are free, use

@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// ZoneOf returns the name of a schedule's time zone: the one in its expression's CRON_TZ= or TZ=
-// prefix, the given one, or LocalZone.
+// ZoneOf returns the time zone in an expression's CRON_TZ= or TZ= prefix, or otherwise the given one.
 func ZoneOf(expression, given string) string {
 	for _, word := range strings.Fields(expression) {
 		name, isPrefix := strings.CutPrefix(strings.TrimPrefix(word, "CRON_"), "TZ=")
@@ -15,9 +14,6 @@ func ZoneOf(expression, given string) string {
 			break
 		}
 		given = name
-	}
-	if given == "" {
-		return LocalZone()
 	}
 	return given
 }
@@ -39,15 +35,15 @@ func nameOf(local *time.Location, candidates ...string) string {
 		if name == "Etc/UTC" {
 			name = "UTC" // such a mount replaces the file of the former
 		}
-		if zone, err := time.LoadLocation(name); err == nil && name != "" && name != "Local" && sameOffsets(zone, local) {
+		if zone, err := time.LoadLocation(name); err == nil && name != "" && name != "Local" && SameOffsets(zone, local) {
 			return name
 		}
 	}
 	return ""
 }
 
-// sameOffsets reports whether two zones agree in each week of the coming year.
-func sameOffsets(a, b *time.Location) bool {
+// SameOffsets reports whether two zones agree in each week of the coming year.
+func SameOffsets(a, b *time.Location) bool {
 	now := time.Now().UTC()
 	for week := range 53 {
 		t := now.AddDate(0, 0, 7*week)

@@ -92,7 +92,7 @@ lockd does not start the job.`,
 			}
 			done := fmt.Sprintf("has the schedule %q in %s", s.Expression, s.Zone)
 			return f.change(command, args[0], done, func(ctx context.Context, client *lockapi.Client) error {
-				return client.ScheduleJob(ctx, job.Spec{Name: args[0], Schedule: s.Expression, Zone: s.Zone, Within: s.Within})
+				return client.ScheduleJob(ctx, s.Spec(args[0]))
 			})
 		},
 	}

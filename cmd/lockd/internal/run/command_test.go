@@ -33,6 +33,8 @@ func TestMain(m *testing.M) {
 	backend.Register("fake", func(ctx context.Context, _ *url.URL) (backend.Backend, error) {
 		return ctx.Value(serviceKey{}).(backend.Backend), nil
 	})
+	// Otherwise a schedule could need --tz.
+	_, _ = os.Unsetenv("TZ"), os.Unsetenv("CRON_TZ")
 	m.Run()
 }
 

@@ -1,7 +1,6 @@
 package run
 
 import (
-	"cmp"
 	"errors"
 	"math"
 	"os"
@@ -61,12 +60,13 @@ The run is recorded for lockd jobs. For crontab lines, see docs/guide/cron.md; f
 signals, job control and setuid programs, docs/guide/run.md.
 
 Exit codes: COMMAND's own, 128+n if signal n killed it, or
-  0    the job is not due (--schedule, --every)
-  64   invalid command line, NAME is in use as another kind of lock, the job
-       has another schedule, or a clock is wrong
+  0    the job's slot has succeeded, is running elsewhere, or needs no run
+  64   invalid command line or schedule, NAME is in use as another kind of lock,
+       another command uses the job's name, or a clock is wrong
   69   the service is unavailable, so the holder is unknown
   74   the lock was lost before COMMAND exited
-  75   another client holds the lock (or --busy-exit)
+  75   another client holds the lock, or the job's slot has not succeeded and
+       can no longer start (or --busy-exit)
   76   an enclosing lockd run holds the lock, or waiting would deadlock
   77   the cluster's policy denies the request
   124  COMMAND was terminated after --max-run
@@ -103,7 +103,7 @@ func Command() *cobra.Command {
 		{Title: "Holding", Flags: "ttl at-least max-run grace on-wanted"},
 		{Title: "Who holds it", Flags: "as why mine hold-key"},
 		{Title: "Jobs", Flags: "job ok-exit keep-output"},
-		{Title: "Schedules", Flags: "schedule every tz within replaces force"},
+		{Title: "Schedules", Flags: "schedule every tz within attempts force"},
 		{Title: "Connection", Flags: "endpoints backend config connect-timeout"},
 		{Title: "Credentials", Flags: "ca cert key token-file fleet-key-file fleet-other-key-file fleet-name"},
 	}...)
@@ -120,8 +120,8 @@ func (f *runFlags) addFlags(command *cobra.Command) {
 		"acquire only this many of the names, whichever are free first (default: all)")
 	flags.BoolVar(&f.dry, "dry-run", false, "only report whether the lock is free, and exit with 0 or 75")
 	flags.BoolVar(&f.quiet, "quiet", false,
-		"print nothing if another client holds the lock, unless that makes a job miss a slot")
-	flags.Uint8Var(&f.busyExit, "busy-exit", cli.ExitNotAcquired, "the exit `code` if another client holds the lock")
+		"print nothing if another client holds the lock, unless that makes a job miss a slot; nor for later ticks")
+	flags.Uint8Var(&f.busyExit, "busy-exit", cli.ExitNotAcquired, "the exit `code` instead of 75")
 	flags.DurationVar(&f.connectTimeout, "connect-timeout", contactTimeout,
 		"how long to look for a node with a leader, in addition to --wait")
 	flags.Var(&f.onDeadlock, "on-deadlock", "what to do if waiting would deadlock: refuse or wait")
@@ -174,7 +174,7 @@ func (f *runFlags) validate(given func(flag string) bool) error {
 	if f.minHold < 0 || api.Duration(f.minHold) > api.MaxHoldMax {
 		return cli.Usagef("--at-least %v: must be 0 to %v", f.minHold, time.Duration(api.MaxHoldMax))
 	}
-	if err := cmp.Or(f.job.check(), f.schedule.check(given)); err != nil {
+	if err := f.job.check(); err != nil {
 		return err
 	}
 	if f.connectTimeout <= 0 {
@@ -189,6 +189,9 @@ func (f *runFlags) validate(given func(flag string) bool) error {
 	}
 	if err := f.describeHolder(); err != nil {
 		return err
+	}
+	if err := f.schedule.check(given); err != nil { // last, because reportNotStarted needs the other flags
+		return scheduleError{err}
 	}
 	if len(f.args) == 0 { // a dry run
 		return nil

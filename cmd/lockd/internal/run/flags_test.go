@@ -134,7 +134,7 @@ func TestFinishGivesUp(t *testing.T) {
 			grant, err := f.acquireLocks(t.Context(), b, client, io.Discard)
 			require.NoError(t, err)
 			start := time.Now()
-			err = f.finish(client, grant, c.end, nil)
+			err = f.finish(client, grant, c.end, c.end.Result == job.Interrupted, nil)
 			if took := time.Since(start); err == nil || took.Round(time.Second) != c.took {
 				t.Errorf("%+v: %v after %v", c, err, took)
 			}

@@ -53,12 +53,13 @@ func (j *jobFlags) check() error {
 }
 
 func (f *runFlags) jobSpec() job.Spec {
-	s := &f.schedule
-	spec := job.Spec{
-		Name: cmp.Or(f.job.name, f.request.names[0]), HistoryOnly: !f.isJob(), MaxRun: f.job.maxRun,
-		Schedule: s.Expression, Zone: s.Zone, Within: s.Within, Force: s.force,
-		User: f.by.Who(), Why: f.by.Why(), Manual: f.job.manual,
+	var spec job.Spec
+	if s := &f.schedule; s.isSet() {
+		spec = s.Spec("")
+		spec.Attempts, spec.Force = s.attempts, s.force
 	}
+	spec.Name, spec.HistoryOnly, spec.MaxRun = cmp.Or(f.job.name, f.request.names[0]), !f.isJob(), f.job.maxRun
+	spec.User, spec.Why, spec.Manual = f.by.Who(), f.by.Why(), f.job.manual
 	if spec.MaxRun > 0 {
 		_, spec.Grace = f.gracePeriods()
 	}
@@ -95,12 +96,18 @@ func (f *runFlags) acquireAsJob(
 	return f.acquireInTime(ctx, locks)
 }
 
-// reportNotStarted records that a job's command cannot be executed here, as with cron's short
-// PATH. The lock is left to the hosts that can. Other commands are probably just mistyped.
+// reportNotStarted leaves a trace of a job whose schedule is invalid, or whose command cannot be
+// executed here, as with cron's short PATH: cron might discard the error. The lock is left to the
+// hosts that can. Other commands are probably just mistyped.
 func (f *runFlags) reportNotStarted(ctx context.Context, cause error) {
+	_, isSchedule := errors.AsType[scheduleError](cause)
 	code := cli.ExitCode(cause)
-	if code != cli.ExitNoCommand && code != cli.ExitNoExecute || f.dry || f.job.manual || !f.isJob() {
+	if !isSchedule && code != cli.ExitNoCommand && code != cli.ExitNoExecute || f.dry || f.job.manual || !f.isJob() {
 		return
+	}
+	spec := f.jobSpec()
+	if spec.Within < 0 || api.Duration(spec.Within) > api.JobIntervalMax {
+		spec.Within = 0 // or the report would be invalid too
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.contactLimit())
 	defer cancel()
@@ -110,39 +117,43 @@ func (f *runFlags) reportNotStarted(ctx context.Context, cause error) {
 	}
 	defer b.Close()
 	if client, err := f.newClient(b); err == nil {
-		_ = oneshot.Of(client).ReportNotStarted(ctx, f.jobSpec(), cause) // the cause is printed either way
+		_ = oneshot.Of(client).ReportNotStarted(ctx, spec, cause) // the cause is printed either way
 		_ = closeClient(client, closeTimeoutLost, nil)
 	}
 }
 
-// endOf returns what the job's history says about a command that was started.
+// endOf returns what the job's history says about a command that was supervised. Its success counts
+// even if the lock was lost meanwhile, or the work would be done again.
 func (j *jobFlags) endOf(result child.Result, output string) job.End {
 	end := job.End{Result: job.Failed, Code: result.Code, Output: output}
+	isOK := result.Code == 0 || !result.Stopped && !result.Signaled && slices.Contains(j.okExits, result.Code)
 	switch {
+	case result.NotStarted:
+		end = job.End{Result: job.NotStarted, Output: "the lock was lost before the command could start"}
+	case isOK && !result.TimedOut && !result.StillRunning:
+		end.Result = job.OK
 	case result.Lost:
 		end.Result = job.Interrupted
 	case result.TimedOut:
 		end.Result = job.TimedOut
-	case result.Code == 0:
-		end.Result = job.OK
 	case result.Stopped:
 		end.Result = job.Stopped
 	case result.Signaled:
 		end.Result, end.Code = job.Signaled, result.Code-128
-	case slices.Contains(j.okExits, result.Code):
-		end.Result = job.OK
 	}
 	return end
 }
 
 // finish reports the run's end and closes the client, which releases the lock.
-func (f *runFlags) finish(client *lockapi.Client, grant *lockapi.Grant, end job.End, signals <-chan os.Signal) error {
+func (f *runFlags) finish(
+	client *lockapi.Client, grant *lockapi.Grant, end job.End, isLost bool, signals <-chan os.Signal,
+) error {
 	timeout := f.ttl
 	switch {
-	case end.Result == job.Interrupted:
-		timeout = closeTimeoutLost
-	case f.schedule.isSet(): // without the report, the job would run again
+	case f.schedule.isSet() && (!isLost || end.Result == job.OK): // without the report, the job would run again
 		timeout += f.contactLimit()
+	case isLost:
+		timeout = closeTimeoutLost
 	}
 	return withTimeout(timeout, signals, func(ctx context.Context) error {
 		return oneshot.Of(client).FinishAndClose(ctx, grant, end)

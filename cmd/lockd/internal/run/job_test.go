@@ -28,7 +28,7 @@ var dryRunFlags = []string{
 	"--wait 1s", "--at-least 1m", "--max-waiters 1", "--need 1", "--quiet", "--busy-exit 3", "--connect-timeout 1m",
 	"--on-deadlock wait", "--on-wanted TERM", "--shared", "--recursive", "--permits 1 --limit 2", "--ttl 1m",
 	"--grace 1s", "--as anna", "--why test", "--hold-key k", "--mine", "--job j", "--every 1d", "--max-run 1h",
-	"--keep-output", "--dry-run", "--ok-exit 24", "--schedule @daily --tz UTC --within 1h --replaces @hourly --force",
+	"--keep-output", "--dry-run", "--ok-exit 24", "--schedule @daily --tz UTC --within 1h --attempts 1 --force",
 }
 
 // A dry run sends no command and starts none, with any flag, even if its command cannot start.
@@ -102,7 +102,9 @@ func TestEveryEndIsRecorded(t *testing.T) {
 		{"--job j a -- /", "", cli.ExitNoExecute, "could not start"},
 		{"j -- /no/such", "", cli.ExitNoCommand, ""},
 		{"--every 1m --at-least 1m j", "true", 0, "ok"},
-		{"--every 1m --wait 0 j", "true", cli.ExitUsage, ""},
+		{"--every 1m --wait 0 j", "true", cli.ExitUsage, "could not start"},
+		{"--every 1m --attempts 0 j", "true", cli.ExitUsage, "could not start"},
+		{"--every 1m --within 401d j", "true", cli.ExitUsage, "could not start"},
 		{"--every 401d j", "true", cli.ExitUsage, ""},
 		{"--max-run 401d j", "true", cli.ExitUsage, ""},
 	} {
@@ -118,17 +120,61 @@ func TestEveryEndIsRecorded(t *testing.T) {
 			}
 		})
 	}
-	if end := new(jobFlags).endOf(child.Result{Lost: true, TimedOut: true}, ""); end.Result != job.Interrupted {
-		t.Errorf("a run that has lost its lock is recorded as %v", end.Result)
+}
+
+// A command that has done its work must not run again because its lock was lost a moment earlier.
+func TestEndAfterALoss(t *testing.T) {
+	flags := jobFlags{okExits: []int{24}}
+	for result, want := range map[child.Result]job.Result{
+		{Lost: true}:                            job.OK,
+		{Lost: true, Code: 24}:                  job.OK,
+		{Lost: true, Code: 1}:                   job.Interrupted,
+		{Lost: true, Code: 143, Signaled: true}: job.Interrupted,
+		{Lost: true, TimedOut: true}:            job.Interrupted,
+		{Lost: true, StillRunning: true}:        job.Interrupted,
+		{Lost: true, NotStarted: true}:          job.NotStarted,
+	} {
+		if got := flags.endOf(result, "").Result; got != want {
+			t.Errorf("%+v is recorded as %s; want %s", result, got, want)
+		}
 	}
+}
+
+// Two lines of a crontab that share a lock are not one job, unless they say so.
+func TestOtherCommandIsAnError(t *testing.T) {
+	const yearly = "--schedule @yearly --within 400d --tz UTC "
+	s := newJobService(t)
+	s.run(yearly+"db -- true", "", 0, "")
+	s.run(yearly+"db -- true", "", 0, "^exit code 0$")
+	s.run(yearly+"--quiet db -- true again", "", cli.ExitUsage, "different work under one name")
+	s.run(yearly+"db tape -- true again", "", cli.ExitUsage, "different work under one name")
+	s.run(yearly+"--job backup db", "echo backup", 0, "^backup\n$")
+	s.run(yearly+"--job backup db", "echo again", 0, "^exit code 0$")
+}
+
+func TestInvalidScheduleLeavesATrace(t *testing.T) {
+	const otherZone = "Pacific/Marquesas" // no host's
+	t.Setenv("CRON_TZ", otherZone)
+	for line, message := range map[string]string{
+		"--schedule daily --tz UTC j":       "invalid schedule",
+		"--every 1h --tz Europe/Atlantis j": "unknown time zone",
+		"--every 1h j":                      "CRON_TZ=" + otherZone + " is not this host's time zone",
+	} {
+		s := newJobService(t)
+		s.run(line, "echo ran", cli.ExitUsage, message)
+		j, err := newClient(t, s.Backend).Job(t.Context(), "j")
+		require.NoError(t, err)
+		require.True(t, j != nil && j.State == job.StateMisconfigured, line+": want a misconfigured job")
+	}
+	newJobService(t).run("--schedule @yearly --within 400d --tz UTC j", "echo ran", 0, "^ran\n$")
 }
 
 // A job is due until it succeeds. After that a tick is silent, because cron would mail any output.
 func TestTickRunsOnlyWhenDue(t *testing.T) {
 	s := newJobService(t)
-	s.run("--schedule @yearly --within 400d j", "exit 1", 1, "")
-	s.run("--schedule @yearly --within 400d j", "echo ran", 0, "^ran\n$")
-	s.run("--schedule @yearly --within 400d j", "echo ran", 0, "^exit code 0$")
+	s.run("--schedule @yearly --within 400d --job j j", "exit 1", 1, "")
+	s.run("--schedule @yearly --within 400d --job j j", "echo ran", 0, "^ran\n$")
+	s.run("--schedule @yearly --within 400d --job j j", "echo ran", 0, "^exit code 0$")
 	s.run("--as anna --why again j", "echo ran", 0, "^ran\n$")
 	if runs := s.runs("j"); len(runs) != 3 || runs[0].User != "anna" || runs[0].Why != "again" {
 		t.Errorf("runs %+v, want three, the last by anna", runs)
@@ -146,7 +192,7 @@ func TestOverlappingTick(t *testing.T) {
 		require.NoError(t, err)
 		time.Sleep(2 * time.Minute)
 		_, err = f.acquireLocks(t.Context(), b, newClient(t, b), io.Discard)
-		wantExit(t, err, "", 9, `skipped the slot of today 00:02 UTC: an earlier run has been running for 3m on `)
+		wantExit(t, err, "", 9, `did not run the slot of today 00:02 UTC: an earlier run has been running for 3m on `)
 	})
 }
 

@@ -94,7 +94,7 @@ func (f *runFlags) execute(
 		end = job.End{Result: job.NotStarted, Output: err.Error()}
 	case result.Lost:
 		err = cli.Error(cli.ExitLost, fmt.Errorf("%s: lock lost (%s); %s %s",
-			f.request, lossReason(grant), f.args[0], commandOutcome(result)))
+			f.request, lossReason(grant), f.args[0], f.commandOutcome(result, end)))
 	case result.TimedOut:
 		err = cli.Error(cli.ExitTimedOut, fmt.Errorf("%s: %s was terminated after --max-run %v",
 			f.request, f.args[0], f.job.maxRun))
@@ -103,11 +103,12 @@ func (f *runFlags) execute(
 	case end.Result != job.OK:
 		err = cli.Error(result.Code, nil)
 	}
-	if failed := f.finish(client, grant, end, signals); failed != nil && !result.Lost {
+	failed := f.finish(client, grant, end, result.Lost, signals)
+	if failed != nil && !result.Lost {
 		fmt.Fprintf(stderr, "lockd: %s: cannot release: the lock will expire after its TTL: %v\n", f.request, failed)
-		if f.schedule.isSet() && end.Result == job.OK {
-			fmt.Fprintf(stderr, "lockd: %s: the success might not be recorded, so the job might run again\n", f.request)
-		}
+	}
+	if failed != nil && f.schedule.isSet() && end.Result == job.OK {
+		fmt.Fprintf(stderr, "lockd: %s: the success might not be recorded, so the job might run again\n", f.request)
 	}
 	return err
 }
@@ -136,12 +137,14 @@ func (f *runFlags) supervise(
 }
 
 // commandOutcome describes what happened to a command after its lock was lost.
-func commandOutcome(result child.Result) string {
+func (f *runFlags) commandOutcome(result child.Result, end job.End) string {
 	switch {
 	case result.NotStarted:
 		return "was not started"
 	case result.StillRunning:
 		return "MAY STILL RUN: this user is not allowed to kill it; use sudo lockd run ... instead"
+	case f.isJob() && end.Result == job.OK:
+		return "has succeeded all the same"
 	}
 	return "was ended"
 }

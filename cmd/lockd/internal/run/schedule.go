@@ -20,7 +20,7 @@ import (
 type scheduleFlags struct {
 	cli.Schedule
 	every    time.Duration
-	replaces string
+	attempts uint8
 	force    bool
 }
 
@@ -30,11 +30,12 @@ func (s *scheduleFlags) add(command *cobra.Command) {
 		"run once for each time of this cron `expression`, however many hosts try, and raise the alarm otherwise")
 	flags.Var((*cli.Duration)(&s.every), "every",
 		"like --schedule: run once in each such part of the day, counted from midnight")
-	flags.StringVar(&s.replaces, "replaces", "", "change the job's schedule if it still is this `expression`")
+	flags.Uint8Var(&s.attempts, "attempts", 0,
+		"start COMMAND at most this often for a slot, on all hosts; 1 means at most once (default: no limit)")
 	flags.BoolVar(&s.force, "force", false, "run a scheduled job now, even if it is not due")
 	s.AddFlags(command)
 	// From the environment, these would also apply to every run that the command starts.
-	for _, name := range []string{"schedule", "every", "replaces", "force"} {
+	for _, name := range []string{"schedule", "every", "attempts", "force"} {
 		flags.Lookup(name).Annotations = map[string][]string{cli.TypedOnly: {}}
 	}
 }
@@ -48,7 +49,7 @@ func (s *scheduleFlags) check(given func(flag string) bool) error {
 	case given("every"):
 		s.Expression = job.Every(s.every)
 	case !given("schedule"):
-		for _, flag := range []string{"tz", "within", "replaces", "force"} {
+		for _, flag := range []string{"tz", "within", "attempts", "force"} {
 			if given(flag) {
 				return cli.Usagef("--%s needs --schedule or --every", flag)
 			}
@@ -58,12 +59,20 @@ func (s *scheduleFlags) check(given func(flag string) bool) error {
 	if err := s.Check(); err != nil {
 		return err
 	}
-	if given("wait") && !s.force {
+	switch {
+	case given("attempts") && s.attempts == 0:
+		return cli.Usagef("--attempts must be 1 to 255; omit it for no limit")
+	case given("wait") && !s.force:
 		return cli.Usagef("omit --wait: a scheduled job exits immediately if another host runs it, " +
 			"and otherwise waits for its lock until its window ends (--within)")
 	}
 	return nil
 }
+
+// A scheduleError is a usage error about a schedule.
+type scheduleError struct{ error }
+
+func (e scheduleError) Unwrap() error { return e.error }
 
 // tickError returns the outcome of a tick that does not run its command.
 func (f *runFlags) tickError(
@@ -76,37 +85,55 @@ func (f *runFlags) tickError(
 	case !errors.Is(e, lockapi.ErrNotAcquired):
 		return cli.Error(cli.ExitUsage, fmt.Errorf("%q: %w", name, e))
 	}
+	mayBeQuiet := !f.job.manual                            // a person always gets the reason, even from a crontab's line
+	if mayBeQuiet && f.quiet && e.Verdict != job.TickDue { // every later tick would repeat it
+		return cli.Error(int(f.busyExit), nil)
+	}
 	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
 	defer cancel()
-	why := "it did not get its lock in time"
-	switch j, _ := client.Job(ctx, name); {
-	case j != nil && j.Pause != nil && f.quiet && !f.job.manual: // an operator wants it skipped
+	j, _ := client.Job(ctx, name)
+	if mayBeQuiet && j != nil && j.Pause != nil && (f.quiet || e.Verdict != job.TickDue) { // an operator wants this
 		return cli.Error(int(f.busyExit), nil)
+	}
+	return cli.Error(int(f.busyExit), fmt.Errorf("%q: did not run the slot of %s: %s",
+		name, f.schedule.Format(e.Slot), f.whyNotRun(ctx, b, j, e)))
+}
+
+// whyNotRun explains a tick that leaves its slot without a success. j can be nil.
+func (f *runFlags) whyNotRun(ctx context.Context, b backend.Backend, j *job.Job, e *lockapi.TickError) string {
+	const force = "; to run it now, use lockd run --force"
+	switch {
+	case e.Verdict == job.TickClosed:
+		return "it could start only until " + f.schedule.Format(e.Deadline) + force
+	case e.Verdict == job.TickExhausted:
+		return fmt.Sprintf("it has used up --attempts %d without a success%s", f.schedule.attempts, force)
+	case e.Verdict == job.TickForgotten:
+		return "the job was forgotten while this tick waited"
 	case j != nil && jobview.Running(j) != nil:
 		r := jobview.Running(j)
-		why = fmt.Sprintf("an earlier run has been running for %s on %s",
+		return fmt.Sprintf("an earlier run has been running for %s on %s; see lockd jobs",
 			jobview.FormatDuration(r.Took), cli.Printable(r.Host))
-	default:
-		if lock, by, _, _ := f.heldBy(ctx, b); by != "" {
-			why = fmt.Sprintf("%q is held by %s", lock, strings.TrimPrefix(by, "held by "))
-		}
 	}
-	return cli.Error(int(f.busyExit), fmt.Errorf("%q: skipped the slot of %s: %s; see lockd jobs",
-		name, f.schedule.Format(e.Slot), why))
+	if lock, by, _, _ := f.heldBy(ctx, b); by != "" {
+		return fmt.Sprintf("%q is held by %s; see lockd jobs", lock, strings.TrimPrefix(by, "held by "))
+	}
+	return "it did not get its lock in time; see lockd jobs"
 }
 
 // notDue explains a tick that has nothing to do, or returns nil because cron would mail that. A
 // person always gets the reason, even from a crontab's line with --quiet.
 func (f *runFlags) notDue(e *lockapi.TickError) error {
-	if !f.job.manual && (f.quiet || e.Verdict != job.TickClosed) {
+	if !f.job.manual && (f.quiet || e.Verdict != job.TickPredates) {
 		return nil
 	}
 	why := "has succeeded"
 	switch e.Verdict {
 	case job.TickClaimed:
 		why = "is already running, or waiting for its lock"
-	case job.TickClosed:
-		why = "could start only until " + f.schedule.Format(e.Deadline)
+	case job.TickSkipped:
+		why = "began during an earlier run, within its --max-run"
+	case job.TickPredates:
+		why = "was over before the job had this schedule"
 	default:
 	}
 	return fmt.Errorf("%q is not due: the slot of %s %s, and the next is %s; to run it now, use lockd run --force",
