@@ -62,7 +62,7 @@ func TestJobRuns(t *testing.T) {
 // A host that cannot start the job says so, but does not spoil another host's run.
 func TestReportNotStarted(t *testing.T) {
 	a, b, history := jobClients(t)
-	yearly := job.Spec{Name: "x", Schedule: "@yearly", Within: 400 * 24 * time.Hour}
+	yearly := job.Spec{Name: "x", Schedule: "@yearly", Zone: "UTC", Within: 400 * 24 * time.Hour}
 	ctx, missing := t.Context(), errors.New("not found")
 	require.NoError(t, oneshot.Of(a).ReportNotStarted(ctx, yearly, missing))
 	g, err := b.Mutex("x").WithJob(yearly).TryAcquire(ctx)
