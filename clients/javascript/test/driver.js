@@ -19,6 +19,7 @@ const FEATURES = [
   'cancel',
   'election',
   'inspect',
+  'job_arguments',
   'jobs',
   'lost',
   'max_hold',
@@ -83,7 +84,7 @@ function deliver({ id, locks: specs }, grant) {
 
 /** Calls a job whose function blocks until `release`. */
 function tick(request, client) {
-  const { name, schedule, tz, within_ms: within, days, attempts, force } = request.job;
+  const { name, schedule, tz, within_ms: within, days, attempts, argument, force } = request.job;
   const options = { schedule, tz, within, days, attempts, lock: request.locks[0].name };
   return new Promise((respond, reject) => {
     const job = client.job(name, options, async grant => {
@@ -93,7 +94,7 @@ function tick(request, client) {
         throw failure;
       }
     });
-    const outcome = force ? job.force() : job();
+    const outcome = force ? job.force(argument) : job(argument);
     outcome.then(
       () => respond({ ok: false, not_due: true }),
       error => (error instanceof NotAcquiredError ? respond({ ok: false }) : reject(error)),

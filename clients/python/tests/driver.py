@@ -25,6 +25,7 @@ FEATURES = [
     "all",
     "election",
     "inspect",
+    "job_arguments",
     "jobs",
     "lost",
     "max_hold",
@@ -100,23 +101,24 @@ class OrderedFailure(Exception):
 class JobCall:
     """Calls a job in the background, with a function that runs until `finish`."""
 
-    def __init__(self, job, force, uses_asyncio):
+    def __init__(self, job, terms, uses_asyncio):
         self._uses_asyncio = uses_asyncio
         self._started = Future()
         self._order = Future()
         self._returned = Future()
 
         # Not methods, because a job would take each call's `self` for other work.
-        def work():
+        def work(_argument):
             self._started.set_result(lockd.current_run())
             self._order.result()
 
-        async def work_async():
+        async def work_async(_argument):
             self._started.set_result(lockd.asyncio.current_run())
             await self._wait(self._order)
 
         function = job(work_async if uses_asyncio else work)
-        call = self._call(function.force if force else function)
+        tick = function.force if terms.get("force") else function
+        call = self._call(tick, terms.get("argument"))
         if uses_asyncio:
             self._task = asyncio.create_task(call)
         else:
@@ -142,9 +144,9 @@ class JobCall:
             if self._started.result().grant.lost:
                 raise lockd.LockLost from None
 
-    async def _call(self, function):
+    async def _call(self, function, argument):
         try:
-            await result(function())
+            await result(function(argument))
         except Exception as error:
             self._outcome().set_exception(error)
         else:
@@ -249,7 +251,7 @@ class Driver:
             attempts=terms.get("attempts"),
             lock=self.lock(request),
         )
-        call = JobCall(job, terms.get("force"), self.uses_asyncio)
+        call = JobCall(job, terms, self.uses_asyncio)
         try:
             run = await call.start()
         except lockd.NotAcquired:

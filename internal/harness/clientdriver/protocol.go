@@ -60,7 +60,9 @@ type Job struct {
 	Schedule     string `json:"schedule,omitempty"`
 	Zone         string `json:"tz,omitempty"`
 	WithinMillis int64  `json:"within_ms,omitempty"`
-	Replaces     string `json:"replaces,omitempty"`
+	Days         string `json:"days,omitempty"` // "either" or "both"
+	Attempts     uint8  `json:"attempts,omitempty"`
+	Argument     string `json:"argument,omitempty"` // of the call
 	Force        bool   `json:"force,omitempty"`
 }
 

@@ -1,7 +1,6 @@
 package conformance
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
@@ -15,15 +14,23 @@ func jobCases() []testCase {
 		{name: "job-expired", run: jobExpired, ttl: time.Second, needs: jobs,
 			rule: "Jobs: a run that outlasts its session is reported in a new one, with the old secret"},
 		{name: "job-window", run: jobWindow, needs: jobs,
-			rule: "Jobs: a slot whose window ends while it waits is an error, and later ticks are not due"},
+			rule: "Jobs: a slot whose window ends while it waits is an error, and so are later ticks"},
 		{name: "job-once", run: jobOnce, needs: jobs, fake: true,
 			rule: "Jobs: a slot runs once, unless a tick is forced"},
 		{name: "job-failure", run: jobFailure, needs: jobs, fake: true,
 			rule: "Jobs: a failure is recorded with its output, and the next tick retries the slot"},
 		{name: "job-waits", run: jobWaits, needs: jobs, fake: true,
 			rule: "Jobs: one due tick waits while another job holds the lock"},
-		{name: "job-conflict", run: jobConflict, needs: jobs, fake: true,
-			rule: "Jobs: a second schedule is an error that names both, unless it replaces the first"},
+		{name: "job-attempts", run: jobAttempts, needs: jobs, fake: true,
+			rule: "Jobs: a slot that has used up its attempts is an error"},
+		{name: "job-arguments", run: jobArguments, needs: []string{"jobs", "job_arguments"}, fake: true,
+			rule: "Jobs: a call with other arguments is an error, and not a tick that has nothing to do"},
+		{name: "job-rejected", run: jobRejected, needs: jobs,
+			rule: "Jobs: an invalid schedule or zone is sent, so that it is an error and leaves a trace"},
+		{name: "job-days", run: jobDays, needs: jobs,
+			rule: "Jobs: days says whether either or both day fields must match"},
+		{name: "job-declared", run: jobDeclared, needs: jobs,
+			rule: "Jobs: a scheduled job is declared, and each tick has its zone's offset"},
 		{name: "job-lost-response", run: jobLostResponse, needs: jobs,
 			rule: "Jobs: a tick and its release are sent again unchanged, so they make one run"},
 		{name: "job-revoked", run: jobRevoked, needs: jobs, fake: true,
@@ -31,7 +38,11 @@ func jobCases() []testCase {
 		{name: "job-release-fails", run: jobReleaseFails, needs: jobs,
 			rule: "Jobs: a run is reported late if its release gets not_held, or its session ends first"},
 		{name: "job-stale", run: jobStale, needs: jobs,
-			rule: "Jobs: a grant that arrives long after its slot's deadline starts no run"},
+			rule: "Jobs: a grant that arrives after its slot's deadline starts no run"},
+		{name: "job-paused", run: jobPaused, needs: jobs,
+			rule: "Jobs: a tick that was granted during a pause checks its slot's deadline afterwards"},
+		{name: "job-closed", run: jobClosed, needs: jobs,
+			rule: "Jobs: closing the client waits for a result that is still being reported"},
 	}
 }
 
@@ -82,46 +93,6 @@ func jobWaits(t *trial) {
 	c.release(c.started(waiting))
 	t.requireRuns(nightly, job.OK)
 	t.requireRuns(weekly, job.OK)
-}
-
-func jobWindow(t *trial) {
-	c, j := t.client(), t.job("report")
-	c.acquire("connected")
-	t.rivalAcquires(jobLock)
-	deadline := time.Now().Add(time.Second << (t.attempt - 1))
-	j.WithinMillis = deadline.Sub(t.slot()).Milliseconds()
-	timeout := newTrap()
-	c.net.intercept(func(m *message) bool {
-		if m.Status == "timeout" {
-			timeout.catch(m)
-		}
-		return true
-	})
-	r, _ := c.result(c.tick(j))
-	t.require(!r.OK, "TWO HOLDERS: the job runs while the rival holds its lock")
-	t.expect(closed(timeout.sprung), "the tick did not wait for the lock") // or it came after the deadline
-	t.require(!r.NotDue, "the skipped slot is reported as not due")
-	t.sleep(time.Until(deadline))
-	c.requireNotDue(j, "its window has ended")
-	t.requireRuns(j)
-}
-
-func jobConflict(t *trial) {
-	c, before := t.client(), t.job("report")
-	c.finish(c.started(c.tick(before)), "a fake's only slot must stay due")
-	after := before
-	after.Schedule = dailyAt(t.slot().Add(time.Minute))
-	call := c.tick(after)
-	_, code := c.result(call, "bad_tick")
-	t.require(code != "", "a second schedule is not an error")
-	_, err := call.Wait(t.ctx)
-	t.require(strings.Contains(err.Error(), before.Schedule) && strings.Contains(err.Error(), after.Schedule),
-		"the error does not name both schedules: %v", err)
-
-	after.Replaces = before.Schedule
-	c.release(c.started(c.tick(after)))
-	_, code = c.result(c.tick(before), "bad_tick")
-	t.require(code != "", "the replaced schedule is not an error")
 }
 
 func jobLostResponse(t *trial) {
@@ -182,19 +153,31 @@ func jobReleaseFails(t *trial) {
 	t.requireRuns(ended, job.OK)
 }
 
-func jobStale(t *trial) {
+// jobClosed ends the session at the release, so that the result needs a new one.
+func jobClosed(t *trial) {
 	c, j := t.client(), t.job("report")
-	slot := t.slot()
+	g := c.started(c.tick(j))
+	reopens, closing := newTrap(), make(chan struct{})
 	c.net.intercept(func(m *message) bool {
-		if m.isGrant() {
-			m.set("tick", fmt.Sprintf(`{"verdict":"due","slot_ms":%d,"deadline_ms":%d,"next_ms":%d}`,
-				slot.UnixMilli(), slot.Add(time.Minute).UnixMilli(), slot.Add(24*time.Hour).UnixMilli()))
+		switch m.Op {
+		case "release":
+			m.conn.reply(`{"event":"ended","status":"expired","error":"the session has expired"}`)
+			return false
+		case "open":
+			reopens.catch(m)
+			select {
+			case <-closing:
+			case <-t.ctx.Done():
+			}
 		}
 		return true
 	})
-	r, _ := c.result(c.tick(j))
-	t.require(!r.OK, "the job started an hour after its deadline")
-	t.require(!r.NotDue, "the skipped slot is reported as not due")
-	t.awaitLock(jobLock, 0, 0)
-	t.requireRuns(j, job.NotStarted)
+	c.send(clientdriver.Request{Op: "release", Grant: g.ID})
+	t.await(reopens.sprung, "a new session for the report")
+	call := c.send(clientdriver.Request{Op: "close"})
+	t.sleep(100 * time.Millisecond) // a client that does not wait can respond meanwhile
+	t.expect(!closed(call.Done()), "the client has closed before its result was recorded")
+	close(closing)
+	c.result(call)
+	t.requireRuns(j, job.OK)
 }

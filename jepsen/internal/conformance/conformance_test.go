@@ -61,7 +61,7 @@ func run(t *testing.T, s Suite, bug, only string) []Result {
 		s.Program.Env = append(s.Program.Env, fakeVariable+"="+s.Endpoints[0])
 		s.Cluster, s.Endpoints = nil, nil
 	}
-	if bug == "sends a watch once" || bug == "revokes nothing" { // only a timeout reveals them
+	if bug == "sends a watch once" || bug == "revokes nothing" || bug == "declares nothing" { // only a timeout shows
 		s.patience = 3 * time.Second
 	}
 	s.Prefix, s.Only = s.Prefix+bug+"/", regexp.MustCompile(only)
@@ -149,12 +149,18 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"reports only failures", "^job-once$", "[failed] instead of [ok]"},
 		{"reports only successes", "^job-failure$", "had to run"},
 		{"only tries a job's lock", "^job-waits$", "did not wait"},
-		{"swallows a tick's errors", "^job-conflict$", "not an error"},
+		{"swallows a tick's errors", "^job-(rejected|attempts|arguments)$", "not an error"},
+		{"drops a job's attempts", "^job-attempts$", "has started its job"},
+		{"drops a job's work", "^job-arguments$", "not an error"},
+		{"drops a job's offset_s", "^job-declared$", "lacks the offset"},
+		{"declares nothing", "^job-declared$", "the job's declaration"},
+		{"takes either day for both", "^job-days$", "only one of its day fields"},
+		{"closes without its results", "^job-closed$", "before its result was recorded"},
 		{"swallows a tick's errors", "^job-window$", "skipped slot"},
 		{"retries with a new id", "^job-lost-response$", "had to run"},
 		{"never reports late", "^job-(revoked|release-fails)$", "instead of [ok]"},
 		{"takes ended for a release", "^job-release-fails$", "instead of [ok]"},
-		{"ignores deadlines", "^job-stale$", "after its deadline"},
+		{"ignores deadlines", "^job-(stale|paused)$", "after its deadline"},
 	})
 }
 

@@ -51,7 +51,11 @@ func (c *conn) serve(s state) {
 		c.net.t.note(c.net.name, "%v", err)
 		return
 	}
-	_, _ = io.WriteString(c.Server, head) // the read reports a failure
+	_, _ = io.WriteString(c.Server, head)        // the read reports a failure
+	if strings.HasPrefix(head, "PRI * HTTP/2") { // gRPC, for which only the endpoint's state applies
+		c.Relay(func(tcpproxy.Chunk) bool { return !c.silent.Load() })
+		return
+	}
 	if head, err = readHead(c.FromServer); err != nil {
 		return
 	}

@@ -50,24 +50,36 @@ func (c *client) requireNotDue(j clientdriver.Job, because string) {
 	c.t.require(r.NotDue && !r.OK, "tick %d is not reported as not due, although %s", r.ID, because)
 }
 
+// requireSkipped checks a tick that must neither run nor pass for a success.
+func (c *client) requireSkipped(call *clientdriver.Call, because string) {
+	r, _ := c.result(call)
+	c.t.require(!r.OK, "tick %d has started its job, although %s", call.ID, because)
+	c.t.require(!r.NotDue, "tick %d is not an error, although %s", call.ID, because)
+}
+
 // finish makes a job's function raise the failure, or return if that is "". It reports whether the
 // client considers the lock to have been held throughout.
 func (c *client) finish(g *clientdriver.Grant, failure string) bool {
 	return c.ask(clientdriver.Request{Op: "release", Grant: g.ID, Fail: failure}).OK
 }
 
+// recorded reads a job from the cluster.
+func (t *trial) recorded(j clientdriver.Job) *job.Job {
+	ctx, cancel := t.step()
+	defer cancel()
+	recorded, err := t.rival.(*goRival).client.Job(ctx, j.Name)
+	t.must(err)
+	t.require(recorded != nil, "the cluster has no job %q", j.Name)
+	return recorded
+}
+
 // requireRuns checks the results of a job's runs, and returns the runs, oldest first. It does
 // nothing for a fake, whose driver does not expose them.
 func (t *trial) requireRuns(j clientdriver.Job, want ...job.Result) []job.Run {
-	cluster, isReal := t.rival.(*goRival)
-	if !isReal {
+	if t.fake != nil {
 		return nil
 	}
-	ctx, cancel := t.step()
-	defer cancel()
-	recorded, err := cluster.client.Job(ctx, j.Name)
-	t.must(err)
-	t.require(recorded != nil, "the cluster has no job %q", j.Name)
+	recorded := t.recorded(j)
 	slices.Reverse(recorded.Runs)
 	var got []job.Result
 	for _, r := range recorded.Runs {

@@ -4,6 +4,7 @@ package conformance
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/harness/clientdriver"
@@ -11,10 +12,24 @@ import (
 
 // addJob makes an acquire a tick.
 func (s *subject) addJob(request fields, j *clientdriver.Job) {
-	request["job"] = fields{
-		"name": j.Name, "schedule": j.Schedule, "tz": j.Zone, "within_ms": j.WithinMillis, "replaces": j.Replaces,
-		"force": j.Force, "clock_ms": time.Now().UnixMilli(),
+	job := fields{
+		"name": j.Name, "schedule": j.Schedule, "tz": j.Zone, "within_ms": j.WithinMillis, "days": j.Days,
+		"attempts": j.Attempts, "force": j.Force, "clock_ms": time.Now().UnixMilli(), "caller": "any",
+		"work": "(" + j.Argument + ")",
 	}
+	if j.Zone == jobZone {
+		job["offset_s"] = jobZoneOffset.Seconds()
+	}
+	if field, drops := strings.CutPrefix(s.bug, "drops a job's "); drops {
+		delete(job, field)
+	}
+	if s.bug == "takes either day for both" && j.Days != "" {
+		job["days"] = "either"
+	}
+	if !j.Force && s.bug != "declares nothing" {
+		s.send(fields{"op": "declare", "job": job}, nil)
+	}
+	request["job"] = job
 	if s.bug == "only tries a job's lock" {
 		request["wait_ms"] = 0
 	}
@@ -22,7 +37,7 @@ func (s *subject) addJob(request fields, j *clientdriver.Job) {
 
 // skipsTick responds to a tick whose result starts no run, and reports whether it has.
 func (s *subject) skipsTick(h *hold, l line) bool {
-	isStale := time.Since(time.UnixMilli(l.Tick.DeadlineMillis)) > 2*time.Minute && !h.Job.Force
+	isStale := time.Now().UnixMilli() >= l.Tick.DeadlineMillis && !h.Job.Force
 	switch {
 	case l.Status == "not_due", l.Status != "ok" && s.bug == "swallows a tick's errors":
 		s.respond(clientdriver.Response{ID: h.ID, NotDue: true})
@@ -64,7 +79,9 @@ func (s *subject) reportLate(h *hold, end fields, answer func(bool)) {
 		return
 	}
 	report := fields{"op": "report", "name": h.Job.Name, "token": h.result.Tokens[0], "secret": h.secret, "end": end}
+	s.reports++
 	s.send(report, func(l line) {
+		s.reports--
 		if l.Status == "ended" {
 			s.reportLate(h, end, answer)
 		} else {

@@ -28,6 +28,7 @@ type subject struct {
 	endpoints []string
 	ttl       time.Duration
 	closed    bool
+	reports   int // late reports without a response
 	holds     map[clientdriver.ID]*hold
 	stores    map[string][]clientdriver.Request // for each name; the first is in flight
 	session
@@ -91,7 +92,7 @@ func (s *subject) execute(r clientdriver.Request) {
 		s.endpoints, s.ttl = r.Endpoints, time.Duration(r.TTLMillis)*time.Millisecond
 		features := []string{
 			"shared", "permits", "all", "max_hold", "cancel", "lost", "inspect", "election", "within",
-			"min_hold", "note", "wanted", "values", "jobs",
+			"min_hold", "note", "wanted", "values", "jobs", "job_arguments",
 		}
 		if s.bug == "no features" {
 			features = nil
@@ -117,6 +118,14 @@ func (s *subject) execute(r clientdriver.Request) {
 	case "revoke":
 		answer(s.bug == "revokes nothing" || s.revoke(r.Name))
 	case "close":
+		if s.reports > 0 && s.bug == "closes without its results" {
+			answer(true)
+			return
+		}
+		if s.reports > 0 {
+			time.AfterFunc(10*time.Millisecond, func() { s.locked(func() { s.execute(r) }) })
+			return
+		}
 		s.closed = true
 		for _, h := range s.holds {
 			if s.bug == "closes without abandoning" {
