@@ -1,7 +1,6 @@
 package schedule
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -11,8 +10,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// word matches a number or a name.
-var word = regexp.MustCompile(`\d+|[A-Za-z]+`)
+// word matches a number, a name, or a special day such as 5L.
+var word = regexp.MustCompile(`[0-9A-Za-z]+`)
 
 // canonical removes differences in spelling, so that "@daily" in a crontab and "0 0 0 * * *" in a
 // program are one schedule. It accepts any text, and its result is a fixed point. That result is
@@ -26,7 +25,7 @@ func canonical(given api.Schedule) api.Schedule {
 	}
 	s.Zone = canonicalZone(s.Zone)
 	s.Expression = canonicalName(texts)
-	if f, ok := fieldsOf(strings.Fields(s.Expression)); ok {
+	if f, ok := fieldsOf(strings.Fields(s.Expression)); ok && !strings.Contains(s.Expression, "=") {
 		f, s.Days = f.canonical(given.Days)
 		s.Expression = f.String()
 	}
@@ -103,10 +102,15 @@ func canonicalElement(field int, text string) string {
 	return text
 }
 
-// canonicalWord turns a name, whole or of three letters, into its number.
+// canonicalWord drops leading zeros, and turns a name, whole or of three letters, into its number.
 func canonicalWord(field int, w string) string {
-	if w[0] <= '9' {
-		return cmp.Or(strings.TrimLeft(w, "0"), "0")
+	suffix := strings.TrimLeft(w, "0123456789")
+	if upper := strings.ToUpper(suffix); slices.Contains([]string{"", "L", "W", "LW"}, upper) {
+		number := strings.TrimSuffix(w, suffix)
+		for len(number) > 1 && number[0] == '0' {
+			number = number[1:]
+		}
+		return number + upper
 	}
 	is := func(name string) bool { return strings.EqualFold(w, name) || strings.EqualFold(w, name[:3]) }
 	for n := range 12 {
@@ -116,9 +120,6 @@ func canonicalWord(field int, w string) string {
 		case field == weekdays && n < 7 && is(time.Weekday(n).String()):
 			return strconv.Itoa(n)
 		}
-	}
-	if upper := strings.ToUpper(w); upper == "L" || upper == "W" || upper == "LW" {
-		return upper
 	}
 	return w
 }

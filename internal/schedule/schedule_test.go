@@ -95,6 +95,7 @@ func TestInvalidSchedules(t *testing.T) {
 		"0 noon * * *":                  `invalid hour "noon"`,
 		"0 3 * * mon,funday":            `invalid weekday "funday"`,
 		"*/0 3 * * *":                   `invalid minute "*/0"`,
+		"0 3 * 0jan *":                  `invalid month "0jan"`,
 		"0,,30 3 * * *":                 `invalid minute ""`,
 		"0 3 30 2 *":                    "once a year",
 		"0 3 L,L-1,L-2,L-3,L-4,L-5 * *": "at most 5 days",

@@ -117,15 +117,17 @@ func Slots(j *api.Job, clock api.WallTime) (slots []api.Slot, zoneProblem string
 		slots = append(slots, s.asTicked(j, s.slot(at, next)))
 	}
 	slices.Reverse(slots)
-	return slices.Compact(slots), zoneProblem
+	return slices.CompactFunc(slots, func(a, b api.Slot) bool { return a.At == b.At }), zoneProblem
 }
 
 // asTicked returns the slot as which a past one has run. They differ if the ticks then had an
 // offset that contradicted the zone, and now have one that does not, or the reverse.
 func (s *Schedule) asTicked(j *api.Job, slot api.Slot) api.Slot {
+	isSlot := func(t api.WallTime) bool { return wall(s.latest(timeOf(t))) == t }
 	for _, r := range j.Results {
 		contains := r.Series == s.series && r.At < slot.At && slot.At < min(r.Next, j.Ticked)
-		if contains && wall(s.latest(timeOf(r.At))) != r.At {
+		// If only r.Next is wrong, r did not foresee a change of offset, and slot comes after it.
+		if contains && (!isSlot(r.At) || isSlot(r.Next)) {
 			return r.Slot
 		}
 	}

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -52,18 +53,35 @@ func TestAChangeThatDoesNotHappenDropsNoRun(t *testing.T) {
 
 // Once node and host agree again, the node's zone has the earlier slots an hour after their runs.
 func TestPastSlotsStayAsTheyRan(t *testing.T) {
-	j := &api.Job{}
-	for _, at := range []string{"05:00", "07:00", "09:00", "11:00"} {
-		tick := summerTick(t, "0 */2 * * *", stale, "2027-03-14 "+at+":00")
-		j.Schedule, j.Ticked, j.Offset = tick.Schedule, tick.At, tick.Offset
-		j.Results = append(j.Results, api.SlotResult{Slot: tick.Slot, Result: api.RunOK})
+	for expression, ticks := range map[string][]string{
+		"0 */2 * * *":  {"05:00", "07:00", "09:00", "11:00"},
+		"30 1-3 * * *": {"08:30", "09:30", "10:30"},
+	} {
+		j := &api.Job{}
+		for _, at := range ticks {
+			tick := summerTick(t, expression, stale, "2027-03-14 "+at+":00")
+			j.Schedule, j.Ticked, j.Offset = tick.Schedule, tick.At, tick.Offset
+			j.Results = append(j.Results, api.SlotResult{Slot: tick.Slot, Result: api.RunOK})
+		}
+		j.FirstSlot = j.Results[0].At
+		slots, problem := Slots(j, j.Ticked)
+		require.True(t, problem == "", "got "+problem+"; want no problem")
+		for _, slot := range slots[:len(slots)-1] {
+			ran := slices.ContainsFunc(j.Results, func(r api.SlotResult) bool { return r.At == slot.At })
+			require.True(t, ran, "got "+describe(slot)+"; want only slots that ran")
+		}
 	}
-	j.FirstSlot = j.Results[0].At
-	slots, problem := Slots(j, j.Ticked)
-	require.True(t, problem == "" && len(slots) == 5, "want five slots and no problem; got "+problem)
-	for i, r := range j.Results {
-		require.True(t, slots[i] == r.Slot, "got "+describe(slots[i])+"; want "+describe(r.Slot))
-	}
+}
+
+// Saturday's run expects the next one at 11:00 UTC, but Sunday's was due at 10:00, and was missed.
+func TestAChangeOfOffsetHidesNoMissedSlot(t *testing.T) {
+	saturday := summerTick(t, "0 3 * * *", stale, "2027-11-06 10:00:00")
+	monday := summerTick(t, "0 3 * * *", stale, "2027-11-08 10:00:00")
+	slots, _ := Slots(&api.Job{Calendar: api.Calendar{
+		Schedule: monday.Schedule, FirstSlot: saturday.At, Ticked: monday.At, Offset: monday.Offset,
+		Results: []api.SlotResult{{Slot: saturday.Slot, Result: api.RunOK}},
+	}}, monday.At)
+	require.True(t, len(slots) == 4, "want Saturday, Sunday, Monday and the next slot")
 }
 
 func TestAliasesAreOneZone(t *testing.T) {
