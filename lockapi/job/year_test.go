@@ -90,7 +90,8 @@ func (y *year) runUntil(end time.Time) {
 		for _, j := range jobs {
 			if j.isReached(reached, y.reading(at)) {
 				j.slots = append(j.slots, at)
-				j.wasDown, j.down = j.down, len(j.slots) > 1 && rng.IntN(8) == 0
+				optional := j.name == "hourly" && !y.reading(at).Equal(reached.Add(yearStep)) // missing it is no alarm
+				j.wasDown, j.down = j.down, len(j.slots) > 1 && rng.IntN(8) == 0 && !optional
 				slots++
 				if j.down {
 					missed++
@@ -113,10 +114,10 @@ func (y *year) reading(t time.Time) time.Time {
 	return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), 0, 0, time.UTC)
 }
 
-// isReached follows cron(8), which catches up on skipped times of day, and does not repeat any.
+// isReached catches up on skipped times, and repeats only those of the hourly job.
 func (j *yearJob) isReached(before, reading time.Time) bool {
-	if j.name == "hourly" {
-		return j.matches(reading)
+	if j.name == "hourly" && j.matches(reading) {
+		return true
 	}
 	for t := before.Add(yearStep); !t.After(reading); t = t.Add(yearStep) {
 		if j.matches(t) {

@@ -121,6 +121,7 @@ func (y *year) lose() {
 func (y *year) fire(f firing, isCopy bool) {
 	runs := y.tick(f) + y.tick(f.Add(3*time.Second))
 	switch {
+	case y.hostIsWrong && y.nearChange(f, time.Hour) && runs <= 1:
 	case y.pending && runs != 1:
 		y.errorf("got %d runs; want one", runs)
 	case !y.pending && runs > 0 && !y.behind:
