@@ -65,7 +65,7 @@ func (f fields) canonical(days api.Days) (fields, api.Days) {
 		for k := range list {
 			list[k] = canonicalElement(i, list[k])
 		}
-		// Debian's cron reads only a field's first character: the day "3,*" restricts, but to any day.
+		// Debian's cron reads only the first character: the day "3,*" restricts, but to any day.
 		restricts := days == api.DaysCron && !strings.HasPrefix(list[0], "*")
 		switch {
 		case !slices.Contains(list, "*"):

@@ -19,7 +19,8 @@ func resolveTick(tick api.Tick) *api.Tick {
 }
 
 func resolve(expression, zone string, at time.Time) *api.Tick {
-	return resolveTick(api.Tick{Schedule: api.Schedule{Expression: expression, Zone: zone, Days: api.DaysCron}, At: wall(at)})
+	given := api.Schedule{Expression: expression, Zone: zone, Days: api.DaysCron}
+	return resolveTick(api.Tick{Schedule: given, At: wall(at)})
 }
 
 func utc(t *testing.T, text string) time.Time {
@@ -80,7 +81,8 @@ func TestDays(t *testing.T) {
 	for days, want := range map[api.Days]string{
 		api.DaysEither: "01-08 03:00", api.DaysBoth: "01-01 03:00", api.DaysCron: "01-01 03:00", 0: "either",
 	} {
-		tick := resolveTick(api.Tick{Schedule: api.Schedule{Expression: "0 3 */2 * fri", Zone: "UTC", Days: days}, At: friday})
+		given := api.Schedule{Expression: "0 3 */2 * fri", Zone: "UTC", Days: days}
+		tick := resolveTick(api.Tick{Schedule: given, At: friday})
 		if got := describe(tick.Slot); !strings.HasPrefix(got, want) && !strings.Contains(tick.Cause, want) {
 			t.Errorf("days %v: got %s %s; want %s", days, got, tick.Cause, want)
 		}
@@ -106,7 +108,8 @@ func TestInvalidSchedules(t *testing.T) {
 		"@reboot":                       "@reboot has no scheduled times",
 		"@nightly":                      "@daily",
 	} {
-		if tick := resolve(expression, "UTC", time.Now()); tick.Invalid != api.TickBadExpression || !strings.Contains(tick.Cause, want) {
+		tick := resolve(expression, "UTC", time.Now())
+		if tick.Invalid != api.TickBadExpression || !strings.Contains(tick.Cause, want) {
 			t.Errorf("%q: got %v, %q; want a bad expression, and %q", expression, tick.Invalid, tick.Cause, want)
 		}
 	}
@@ -124,7 +127,8 @@ func TestSpellingsAreOneSchedule(t *testing.T) {
 		"0 3 * * 5L":    {"0 3 * * fri#L", "0 3 * * 5l"},
 	} {
 		for _, spelling := range spellings {
-			if got := resolve(spelling, "utc", time.Now()).Schedule; got != resolve(want, "Etc/UTC", time.Now()).Schedule || got.Expression != want {
+			got := resolve(spelling, "utc", time.Now()).Schedule
+			if got != resolve(want, "Etc/UTC", time.Now()).Schedule || got.Expression != want {
 				t.Errorf("%q: got %+v; want %q in UTC", spelling, got, want)
 			}
 		}

@@ -44,8 +44,9 @@ func (s *Schedule) slot(at, next time.Time) api.Slot {
 		At: wall(at), Deadline: wall(at.Add(min(window, gap))), Next: wall(next),
 		Series: s.series, Optional: s.isOptional(at),
 	}
-	// The zone might be wrong about a change before the next slot. If the clocks stayed, 01:30 would
-	// be followed by 02:00 after 30 minutes instead of 90, and must not cover it.
+	// The zone might be wrong about a change before the next slot. If the clocks stayed, 02:00
+	// would follow 01:30 after 30 minutes instead of 90. A series of its own keeps 01:30 from
+	// covering it.
 	if offset := s.offset(at); offset > s.offset(next) {
 		sooner := s.pattern.Next(s.reading(at)).Add(-offset)
 		if slot.Covers(api.Slot{At: wall(sooner), Series: s.series}) {

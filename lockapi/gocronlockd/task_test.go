@@ -24,7 +24,9 @@ const (
 )
 
 // deploy follows the guide's recipe, and returns the function that stops the scheduler.
-func deploy(t *testing.T, client *lockapi.Client, schedule string, report func(context.Context, lockapi.Token) error) func() {
+func deploy(
+	t *testing.T, client *lockapi.Client, schedule string, report func(context.Context, lockapi.Token) error,
+) (stop func()) {
 	scheduler, failure := gocron.NewScheduler()
 	require.NoError(t, failure)
 	task := gocronlockd.NewTask(client, job.Spec{Name: "report", Schedule: schedule}, report)

@@ -51,7 +51,7 @@ func TestYear(t *testing.T) {
 					if zone == "Europe/Berlin" {
 						s.checkDialect(t, fired)
 					}
-					// Node.js has a database of its own, in which Vancouver still changes its clocks.
+					// In Node.js's own database, Vancouver still changes its clocks.
 					// Whitehorse has the offsets that Vancouver should have.
 					if outdated := s.checkYear(t, zone, meant, fired); outdated {
 						require.True(t, !s.checkYear(t, zone, meant, s.fire(t, "America/Whitehorse")), "want current offsets")
