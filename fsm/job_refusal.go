@@ -32,7 +32,7 @@ func (s *State) reject(c *api.Command, by *identity, fault api.Verdict) api.Resu
 	return result.Result()
 }
 
-// clearRejected follows a valid tick or declaration that takes the place of the rejected one. That
+// clearRejected follows a valid tick or declaration that replaces the rejected one. That
 // proves nothing about other work, whose rival's ticks are valid.
 func (j *jobRecord) clearRejected() {
 	if j.Rejected.Verdict != api.TickOtherWork {

@@ -125,7 +125,7 @@ func (s *State) verdict(q *runRequest) api.Verdict {
 	return api.TickDue
 }
 
-// lateVerdict tells a slot that nobody expects to run from one that has failed or was missed, after
+// lateVerdict distinguishes a slot that needs no run from one that has failed or was missed, after
 // its window. j can be nil.
 func (j *jobRecord) lateVerdict(slot api.Slot) api.Verdict {
 	switch {

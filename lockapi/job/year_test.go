@@ -114,7 +114,7 @@ func (y *year) reading(t time.Time) time.Time {
 	return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), 0, 0, time.UTC)
 }
 
-// isReached catches up on skipped times, and repeats only those of the hourly job.
+// isReached catches up on skipped times, and repeats only the hourly job's.
 func (j *yearJob) isReached(before, reading time.Time) bool {
 	if j.name == "hourly" && j.matches(reading) {
 		return true
