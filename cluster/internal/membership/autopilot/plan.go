@@ -34,9 +34,11 @@ type fleet struct {
 
 // next returns the next step toward the goal, if there is one now. It keeps A2 and A3. A leaving
 // leader finds the missing voters before it transfers, because its successor knows no spares yet.
+// It also demotes a leaving follower first. That takes one entry, while a transfer takes an
+// election, during which killing both would cost the quorum.
 func (f *fleet) next() (_ planner.Step, ok bool) {
 	for _, try := range []func() (planner.Step, bool){
-		f.promote, f.recruit, f.transfer, f.retireVoter, f.removeStandby, f.addStandby,
+		f.promote, f.recruit, f.retireVoter, f.transfer, f.removeStandby, f.addStandby,
 	} {
 		if step, ok := try(); ok {
 			return step, true
