@@ -376,6 +376,14 @@ class FakeTest(Contract, unittest.TestCase):
     def until_lock_has(self, *counts):
         until(lambda: (self.cluster.holders(self.name), self.cluster.waiters(self.name)) == counts)
 
+    def test_future_tick_is_retried_only_after_an_outage(self):
+        future = {"status": "bad_tick", "error": "future", "tick": {"verdict": "future"}}
+        job = self.job()(work)
+        with mock.patch("lockd._fake.jobs.Job.admit", side_effect=[{**future}, {**future}, None]):
+            self.assertRaises(lockd.BadTick, job)
+            with mock.patch("lockd._core.run._STALE_TICK", 0):
+                self.assertEqual(job(), "worked")
+
     def test_next_slot(self):
         self.assertRaises(lockd.Invalid, self.cluster.next_slot, self.name)
         job = self.job()(lockd.current_run)
