@@ -10,6 +10,9 @@
 //	}
 //	return err
 //
+// WithJob registers the job in the background, so call it when the program starts, and tick once
+// then too: that makes up for a run that a deployment has stopped.
+//
 // `lockd run` does the same for a command. Client.Jobs and `lockd jobs` read the history.
 package job
 

@@ -85,11 +85,15 @@ function deliver({ id, locks: specs }, grant) {
 /** Calls a job whose function blocks until `release`. */
 function tick(request, client) {
   const { name, schedule, tz, within_ms: within, days, attempts, argument, force } = request.job;
-  const options = { schedule, tz, within, days, attempts, lock: request.locks[0].name };
+  const stopper = new AbortController();
+  const lock = request.locks[0].name;
+  const options = { schedule, tz, within, days, attempts, lock, signal: stopper.signal };
   return new Promise((respond, reject) => {
     const job = client.job(name, options, async grant => {
       respond({ ...deliver(request, grant), slot_ms: grant.slot?.getTime() });
-      const failure = await new Promise(finish => runs.set(request.id, { finish, outcome }));
+      const failure = await new Promise(finish => {
+        runs.set(request.id, { finish, outcome, stopper });
+      });
       if (failure) {
         throw failure;
       }
@@ -103,10 +107,13 @@ function tick(request, client) {
 }
 
 /** Makes a job's function return or throw, and waits for its wrapper. */
-async function finishRun(id, text) {
-  const { finish, outcome } = runs.get(id);
+async function finishRun(id, text, stop) {
+  const { finish, outcome, stopper } = runs.get(id);
   const failure = text && new Error(text);
   runs.delete(id);
+  if (stop) {
+    stopper.abort(failure);
+  }
   finish(failure);
   await outcome.catch(error => {
     if (error !== failure) {
@@ -183,10 +190,10 @@ const operations = {
     return whileHeld(grant, held => held.extend(maxHold));
   },
 
-  release({ grant, fail }) {
+  release({ grant, fail, stop }) {
     return whileHeld(grant, held => {
       grants.delete(grant);
-      return runs.has(grant) ? finishRun(grant, fail) : held.release();
+      return runs.has(grant) ? finishRun(grant, fail, stop) : held.release();
     });
   },
 

@@ -98,6 +98,10 @@ class OrderedFailure(Exception):
     """What a job's function raises for a `release` with `fail`."""
 
 
+class OrderedStop(asyncio.CancelledError):
+    """What it raises for a `release` with `stop`."""
+
+
 class JobCall:
     """Calls a job in the background, with a function that runs until `finish`."""
 
@@ -133,8 +137,10 @@ class JobCall:
             await asyncio.wait([self._task])
             raise
 
-    async def finish(self, failure):
-        if failure:
+    async def finish(self, failure, stop):
+        if stop:
+            self._order.set_exception(OrderedStop(failure))
+        elif failure:
             self._order.set_exception(OrderedFailure(failure))
         else:
             self._order.set_result(None)
@@ -147,6 +153,8 @@ class JobCall:
     async def _call(self, function, argument):
         try:
             await result(function(argument))
+        except OrderedStop as stop:
+            self._returned.set_exception(OrderedFailure(stop))
         except Exception as error:
             self._outcome().set_exception(error)
         else:
@@ -288,7 +296,8 @@ class Driver:
     async def op_release(self, request):
         grant = self.grants.pop(request["grant"], None)
         if call := self.job_calls.pop(request["grant"], None):
-            return await self.while_held(grant, lambda _: call.finish(request.get("fail")))
+            failure, stop = request.get("fail"), request.get("stop")
+            return await self.while_held(grant, lambda _: call.finish(failure, stop))
         return await self.while_held(grant, lambda g: g.release())
 
     async def op_watch(self, request):

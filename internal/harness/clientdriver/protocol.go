@@ -41,6 +41,7 @@ type Request struct {
 	Value         string   `json:"value,omitempty"`
 	Job           *Job     `json:"job,omitempty"`  // makes an acquire a tick
 	Fail          string   `json:"fail,omitempty"` // makes a release raise this text in the job's function
+	Stop          bool     `json:"stop,omitempty"` // makes that failure a reaction to a request to stop
 
 	Fake   bool `json:"fake,omitempty"`   // makes connect create a client of the program's in-memory fake
 	Client int  `json:"client,omitempty"` // which client of the fake

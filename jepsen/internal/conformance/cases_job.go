@@ -19,6 +19,8 @@ func jobCases() []testCase {
 			rule: "Jobs: a slot runs once, unless a tick is forced"},
 		{name: "job-failure", run: jobFailure, needs: jobs, fake: true,
 			rule: "Jobs: a failure is recorded with its output, and the next tick retries the slot"},
+		{name: "job-stopped", run: jobStopped, needs: jobs,
+			rule: "Jobs: a run that gives up on request is recorded as stopped, and its slot stays due"},
 		{name: "job-waits", run: jobWaits, needs: jobs, fake: true,
 			rule: "Jobs: one due tick waits while another job holds the lock"},
 		{name: "job-attempts", run: jobAttempts, needs: jobs, fake: true,
@@ -77,6 +79,13 @@ func jobFailure(t *trial) {
 	}
 	c.release(c.started(c.tick(j)))
 	c.requireNotDue(j, "its retry has succeeded")
+}
+
+func jobStopped(t *trial) {
+	c, j := t.client(), t.job("report")
+	c.ask(clientdriver.Request{Op: "release", Grant: c.started(c.tick(j)).ID, Fail: "shutting down", Stop: true})
+	t.requireRuns(j, job.Stopped)
+	c.release(c.started(c.tick(j)))
 }
 
 func jobWaits(t *trial) {

@@ -148,6 +148,7 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"stores after a loss", "^values-lost$", "stored a value"},
 		{"reports only failures", "^job-once$", "[failed] instead of [ok]"},
 		{"reports only successes", "^job-failure$", "had to run"},
+		{"takes a stop for a failure", "^job-stopped$", "[failed] instead of [stopped]"},
 		{"only tries a job's lock", "^job-waits$", "did not wait"},
 		{"swallows a tick's errors", "^job-(rejected|attempts|arguments)$", "not an error"},
 		{"drops a job's attempts", "^job-attempts$", "has started its job"},

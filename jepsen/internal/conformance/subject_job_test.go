@@ -54,10 +54,13 @@ func (s *subject) skipsTick(h *hold, l line) bool {
 }
 
 // finishRun releases a job's grant with its result.
-func (s *subject) finishRun(h *hold, failure string, answer func(bool)) {
+func (s *subject) finishRun(h *hold, r clientdriver.Request, answer func(bool)) {
 	end := fields{"result": "ok"}
-	if failure != "" && s.bug != "reports only successes" || s.bug == "reports only failures" {
-		end = fields{"result": "failed", "code": 1, "output": fmt.Sprintf("%.1024s", failure)}
+	if r.Fail != "" && s.bug != "reports only successes" || s.bug == "reports only failures" {
+		end = fields{"result": "failed", "code": 1, "output": fmt.Sprintf("%.1024s", r.Fail)}
+	}
+	if r.Stop && s.bug != "takes a stop for a failure" {
+		end = fields{"result": "stopped"}
 	}
 	if !s.check(h) {
 		s.reportLate(h, end, answer)

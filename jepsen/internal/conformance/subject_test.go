@@ -215,7 +215,7 @@ func (s *subject) notifyWanted(grant string) {
 // change releases or extends a grant.
 func (s *subject) change(r clientdriver.Request, h *hold, answer func(bool)) {
 	if h.Job != nil {
-		s.finishRun(h, r.Fail, answer)
+		s.finishRun(h, r, answer)
 		return
 	}
 	if !s.check(h) {

@@ -54,7 +54,11 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 	}
 	grant, err := f.acquire(ctx, b, client, signals, stderr)
 	if err != nil {
-		_ = closeClient(client, closeTimeoutLost, signals) // the acquire's error is the one to report
+		timeout := closeTimeoutLost
+		if f.schedule.isSet() && cli.ExitCode(err) == int(f.busyExit) {
+			timeout = f.ttl // a grant that came too late must not count as an attempt for lack of its report
+		}
+		_ = closeClient(client, timeout, signals) // the acquire's error is the one to report
 		return err
 	}
 	return f.execute(client, grant, signals, stderr)

@@ -1,0 +1,109 @@
+//go:build linux
+
+package ticks
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/harness/clientdriver"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/job"
+	_ "github.com/lockd-io/lockd/lockapi/remote"
+)
+
+type goDriver struct{ client *lockapi.Client }
+
+func (d *goDriver) connect(r clientdriver.Request) clientdriver.Response {
+	options := lockapi.Options{TTL: time.Duration(r.TTLMillis) * time.Millisecond}
+	var err error
+	if d.client, err = lockapi.Open(context.Background(), "lockd://"+strings.Join(r.Endpoints, ","), options); err != nil {
+		return clientdriver.Response{Error: "invalid", Message: err.Error()}
+	}
+	return clientdriver.Response{OK: true, Features: []string{"jobs"}}
+}
+
+func specOf(j clientdriver.Job) job.Spec {
+	return job.Spec{
+		Name: j.Name, Schedule: j.Schedule, Zone: j.Zone, Within: time.Duration(j.WithinMillis) * time.Millisecond,
+		Days: map[string]job.Days{"either": job.EitherDay, "both": job.BothDays}[j.Days], Attempts: j.Attempts,
+		Force: j.Force,
+	}
+}
+
+func (d *goDriver) tick(r clientdriver.Request) (clientdriver.Response, work) {
+	ctx, stop := context.WithCancel(context.Background())
+	if r.WaitMillis > 0 {
+		time.AfterFunc(time.Duration(r.WaitMillis)*time.Millisecond, stop)
+	}
+	grant, err := d.client.Mutex(r.Locks[0].Name).WithJob(specOf(*r.Job)).Acquire(ctx)
+	if err != nil {
+		stop()
+		return responseOf(err), nil
+	}
+	w := &goWork{grant: grant, stop: stop, order: make(chan error, 1), result: make(chan error, 1)}
+	slot := make(chan time.Time)
+	go func() {
+		w.result <- grant.Do(ctx, func(ctx context.Context, _ lockapi.Token) error {
+			slot <- lockapi.SlotOf(ctx)
+			return <-w.order
+		})
+	}()
+	select {
+	case at := <-slot:
+		tokens := []clientdriver.Token{clientdriver.Token(grant.Token)}
+		return clientdriver.Response{OK: true, Tokens: tokens, SlotMillis: at.UnixMilli()}, w
+	case err := <-w.result:
+		return responseOf(err), nil
+	}
+}
+
+// responseOf describes a tick that has not started its work. The message is its verdict, if any.
+func responseOf(err error) (r clientdriver.Response) {
+	if e, is := errors.AsType[*lockapi.TickError](err); is {
+		r.Message = string(e.Verdict)
+	}
+	switch {
+	case errors.Is(err, lockapi.ErrNotDue):
+		r.NotDue = true
+	case errors.Is(err, lockapi.ErrNotAcquired):
+	case errors.Is(err, lockapi.ErrInvalid):
+		r.Error = "bad_tick"
+	case errors.Is(err, lockapi.ErrUnavailable):
+		r.Error = "unavailable"
+	case errors.Is(err, lockapi.ErrLost):
+		r.Error = "lost"
+	default:
+		r.Error, r.Message = "other", err.Error()
+	}
+	return r
+}
+
+type goWork struct {
+	grant         *lockapi.Grant
+	stop          context.CancelFunc
+	order, result chan error
+}
+
+func (w *goWork) isValid() bool { return w.grant.Valid() }
+
+func (w *goWork) finish(r clientdriver.Request) clientdriver.Response {
+	defer w.stop()
+	var failure error
+	if r.Fail != "" {
+		failure = errors.New(r.Fail)
+	}
+	if r.Stop {
+		w.stop()
+	}
+	w.order <- failure
+	switch err := <-w.result; {
+	case errors.Is(err, lockapi.ErrLost):
+		return clientdriver.Response{}
+	case !errors.Is(err, failure):
+		return responseOf(err)
+	}
+	return clientdriver.Response{OK: true}
+}

@@ -1,0 +1,181 @@
+//go:build linux
+
+package ticks
+
+import (
+	"errors"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/harness/clientdriver"
+	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+const failure = "the disk is full"
+
+// scenarios bring about the table's rows.
+var scenarios = map[string]func(*scene) ending{
+	"success": func(s *scene) ending { return s.finish(clientdriver.Request{Grant: s.start()}) },
+	"failure": func(s *scene) ending { return s.finish(clientdriver.Request{Grant: s.start(), Fail: failure}) },
+	"stop": func(s *scene) ending {
+		return s.finish(clientdriver.Request{Grant: s.start(), Fail: failure, Stop: true})
+	},
+	"time limit": func(s *scene) ending {
+		return s.run(nil, []string{"--tz=UTC", "--max-run=1ms"}, "sleep", "600")
+	},
+	"lock lost": func(s *scene) ending {
+		s.job.Argument = givesUp
+		work := s.start()
+		s.revoke(work)
+		return s.finish(clientdriver.Request{Grant: work, Fail: failure})
+	},
+	"success, lock lost": successAfterLoss,
+	"crash":              crash,
+
+	"done": func(s *scene) ending {
+		s.rivalRuns(nil)
+		return s.refused(s.tick())
+	},
+	"claimed": func(s *scene) ending {
+		_, err := s.rivalTicks(0)
+		require.NoError(s.t, err)
+		return s.refused(s.tick())
+	},
+	"skipped": skipped,
+	"predates": func(s *scene) ending {
+		s.job.WithinMillis = time.Minute.Milliseconds()
+		return s.refused(s.tick())
+	},
+
+	"due": func(s *scene) ending {
+		s.job.Schedule = "@every 1s" // whenever the tick comes, a window is open, and about to end
+		s.rivalHolds()
+		return s.refused(s.tick())
+	},
+	"late grant": lateGrant,
+	"closed": func(s *scene) ending {
+		s.rivalRuns(errors.New(failure))
+		s.job.WithinMillis = time.Minute.Milliseconds()
+		return s.refused(s.tick())
+	},
+	"exhausted": func(s *scene) ending {
+		s.job.Attempts = 1
+		s.rivalRuns(errors.New(failure))
+		return s.refused(s.tick())
+	},
+	"forgotten": forgotten,
+
+	"other_work": func(s *scene) ending {
+		s.job.Argument = "acme"
+		s.finish(clientdriver.Request{Grant: s.start()})
+		s.job.Argument = "globex"
+		return s.refused(s.tick())
+	},
+	"skewed": func(s *scene) ending {
+		s.moveTo(s.wrongClocks, ttl)
+		return s.refused(s.tick())
+	},
+	"future": func(s *scene) ending {
+		s.moveTo(s.wrongClocks, ttl)
+		s.rivalRuns(nil)
+		return s.refused(s.tick())
+	},
+	"bad_expression": func(s *scene) ending {
+		s.job.Schedule = "at night"
+		return s.refused(s.tick())
+	},
+	"bad_zone": func(s *scene) ending {
+		s.job.Zone = "Europe/Atlantis"
+		return s.refused(s.tick())
+	},
+	"two zones":  func(s *scene) ending { return s.run([]string{"TZ=Pacific/Marquesas"}, nil, "true") },
+	"no command": func(s *scene) ending { return s.run(nil, []string{"--tz=UTC"}, "no-such-command") },
+	"outage": func(s *scene) ending {
+		s.process = s.client.start(s.t, porttest.Addresses(s.t, 1)[0], time.Second)
+		s.waitMillis = 100
+		return s.refused(s.tick())
+	},
+}
+
+// shortTTL is for a session that must expire.
+const shortTTL = 4 * time.Second
+
+func crash(s *scene) ending {
+	s.moveTo(s.node, shortTTL)
+	s.job.Argument = givesUp
+	s.start()
+	s.process.Kill()
+	return ending{noEnding, noEnding}
+}
+
+// successAfterLoss needs an outage for lockd run, which kills its command immediately if the lock is
+// revoked. It starts over, with a longer grace period, if the command was too slow for that.
+func successAfterLoss(s *scene) ending {
+	if s.client.command == nil {
+		work := s.start()
+		s.revoke(work)
+		return s.finish(clientdriver.Request{Grant: work})
+	}
+	for ttl := shortTTL; ; ttl *= 2 {
+		n := startNode(s.t)
+		s.moveTo(n, ttl)
+		work := s.start()
+		require.NoError(s.t, n.process.Pause())
+		s.awaitLoss(work)
+		n.process.Signal(syscall.SIGCONT)
+		if e := s.finish(clientdriver.Request{Grant: work}); ttl > 2*shortTTL || !strings.Contains(e.message, "was ended") {
+			return e
+		}
+	}
+}
+
+func skipped(s *scene) ending {
+	s.job.Schedule = "@every 1s"
+	g, err := s.rivalTicks(time.Hour)
+	for errors.Is(err, lockapi.ErrNotAcquired) { // the grant came after its second
+		require.NoError(s.t, s.node.rival.ForgetJob(s.t.Context(), s.job.Name))
+		g, err = s.rivalTicks(time.Hour)
+	}
+	require.NoError(s.t, err)
+	time.Sleep(time.Until(g.Slot().Add(time.Second)))
+	return s.refused(s.tick())
+}
+
+// lateGrant pauses a tick that waits. It starts over, with a longer window, if it was too slow.
+func lateGrant(s *scene) ending {
+	s.moveTo(s.node, ttl)
+	for left := time.Second; ; left *= 2 {
+		s.job.Name += "+"
+		g, deadline := s.rivalHolds(), time.Now().Add(left)
+		s.job.WithinMillis = deadline.Sub(s.slot).Milliseconds()
+		call := s.tick()
+		if !s.waits(call) {
+			continue
+		}
+		require.NoError(s.t, s.process.Pause())
+		require.NoError(s.t, g.Release(s.t.Context()))
+		isGranted := s.inspect().HolderCount > 0
+		time.Sleep(time.Until(deadline))
+		require.NoError(s.t, s.process.Resume())
+		if e := s.refused(call); isGranted {
+			return e
+		}
+	}
+}
+
+func forgotten(s *scene) ending {
+	s.rivalHolds()
+	call := s.tick()
+	require.True(s.t, s.waits(call), "the tick must wait for its lock")
+	require.Eventually(s.t, "a library's declaration, which would create the job again", func() bool {
+		view, err := s.node.backend.Inspect(s.t.Context(), backend.Query{Jobs: true, Name: s.job.Name, Limit: 1})
+		require.NoError(s.t, err)
+		return s.client.command != nil || view.Jobs[0].Declared != 0
+	})
+	require.NoError(s.t, s.node.rival.ForgetJob(s.t.Context(), s.job.Name))
+	return s.refused(call)
+}
