@@ -14,8 +14,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
-// ErrNotDue means that a scheduled job leaves nothing to do: its slot has succeeded, is in the hands
-// of a connected client, or needs no run. The lock was not acquired. See job.Spec.Schedule.
+// ErrNotDue means that a scheduled job leaves nothing to do: its slot has succeeded, is in the
+// hands of a connected client, or needs no run. The lock was not acquired. See job.Spec.Schedule.
 var ErrNotDue = backend.ErrNotDue
 
 // A TickError says why an acquire did not start a scheduled job, and names its slot. It matches
@@ -162,9 +162,9 @@ func (c *Client) Job(ctx context.Context, name string) (*job.Job, error) {
 	return &all[0], nil
 }
 
-// ScheduleJob sets the schedule of the job s.Name, from s.Schedule, s.Zone, s.Days and s.Within, and
-// clears its alarms about ticks. The job is created if necessary, and is late if it misses its next
-// slot, even if it never ticks. If ticks keep coming with another schedule, the job adopts that.
+// ScheduleJob sets the schedule of the job s.Name, from s.Schedule, s.Zone, s.Days and s.Within,
+// and clears its alarms about ticks. The job is created if necessary, and is late if it misses its
+// next slot, even if it never ticks. If ticks keep coming with another schedule, it adopts that.
 //
 // The error is a TickError for an invalid schedule, or one of those of ExpectJob.
 func (c *Client) ScheduleJob(ctx context.Context, s job.Spec) error {

@@ -40,7 +40,7 @@ func (u *unreported) done() {
 	}
 }
 
-// await waits until every result is confirmed or ctx ends, and without a deadline at most for limit.
+// await waits until every result is confirmed or ctx ends. Without a deadline, limit applies.
 func (u *unreported) await(ctx context.Context, limit time.Duration) error {
 	u.mu.Lock()
 	count, none := u.count, u.none

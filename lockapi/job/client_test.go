@@ -94,6 +94,14 @@ func TestTickCarriesItsOffset(t *testing.T) {
 	})
 }
 
+func TestDaysAreTheWireValues(t *testing.T) {
+	for days, want := range map[job.Days]api.Days{
+		job.EitherDay: api.DaysEither, job.BothDays: api.DaysBoth, job.CronDays: api.DaysCron,
+	} {
+		require.True(t, api.Days(days) == want, "a job.Days must convert to its api.Days")
+	}
+}
+
 func TestAttempts(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
 		twice := nightly

@@ -68,9 +68,10 @@ type Days uint8
 
 // The rules for the two day fields.
 const (
-	EitherDay = Days(api.DaysEither) // on days 1 to 7, and on every Monday, as in gocron
-	BothDays  = Days(api.DaysBoth)   // on the first Monday
-	CronDays  = Days(api.DaysCron)   // as in Debian's cron: BothDays if a field begins with *, or EitherDay
+	_         Days = iota
+	EitherDay      // on days 1 to 7, and on every Monday, as in gocron
+	BothDays       // on the first Monday
+	CronDays       // as in Debian's cron: BothDays if a field begins with *, and otherwise EitherDay
 )
 
 // Every returns the Schedule with a slot at midnight and after each interval, which must be whole

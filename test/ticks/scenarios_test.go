@@ -112,8 +112,8 @@ func crash(s *scene) ending {
 	return ending{noEnding, noEnding}
 }
 
-// successAfterLoss needs an outage for lockd run, which kills its command immediately if the lock is
-// revoked. It starts over, with a longer grace period, if the command was too slow for that.
+// successAfterLoss needs an outage for lockd run, which kills its command immediately if the lock
+// is revoked. It starts over, with a longer grace period, if the command was too slow for that.
 func successAfterLoss(s *scene) ending {
 	if s.client.command == nil {
 		work := s.start()

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// ZoneOf returns the time zone in an expression's CRON_TZ= or TZ= prefix, or otherwise the given one.
+// ZoneOf returns the zone in an expression's CRON_TZ= or TZ= prefix, or otherwise the given one.
 func ZoneOf(expression, given string) string {
 	for _, word := range strings.Fields(expression) {
 		name, isPrefix := strings.CutPrefix(strings.TrimPrefix(word, "CRON_"), "TZ=")
