@@ -209,7 +209,7 @@ func (y *year) checkAlarm(at time.Time) {
 	v.Slots, v.ZoneProblem = schedule.Slots(v.Job, now.Wall)
 	shown := jobview.FromView(v, now, false)
 	if y.hostIsWrong && y.nearChange(at, day/2) {
-		y.unreported = false
+		y.unreported, y.behind = false, y.behind || shown.NeedsAttention
 		return
 	}
 	if !shown.NeedsAttention {
