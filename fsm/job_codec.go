@@ -76,6 +76,7 @@ func codeWaitingRun(x *codec.Coder[[]byte], w *waitingRun) {
 	codeStamp(x, &w.asked)
 	codeSlotAndTerms(x, &w.slot, &w.RunTerms)
 	x.Flag(&w.force)
+	x.Flag(&w.catchUp)
 	codec.Number(x, &w.attempts)
 	x.Check(api.ValidName(w.name))
 }

@@ -15,6 +15,7 @@ type runRequest struct {
 	api.RunTerms
 	slot     api.Slot // zero unless it is a tick
 	force    bool     // see api.Tick
+	catchUp  bool     // see api.Tick
 	attempts uint8    // see api.Tick
 	asked    api.Stamp
 }
@@ -23,7 +24,7 @@ type runRequest struct {
 func (q *runRequest) isScheduled() bool { return q != nil && q.slot.At != 0 }
 
 // isRoutine reports whether a tick is a scheduler's. Others change no schedule or deadline.
-func (q *runRequest) isRoutine() bool { return !q.Manual && !q.force }
+func (q *runRequest) isRoutine() bool { return !q.Manual && !q.force && !q.catchUp }
 
 // requestRun returns the run that a command asks for.
 func (s *State) requestRun(c *api.Command) *runRequest {
@@ -32,7 +33,8 @@ func (s *State) requestRun(c *api.Command) *runRequest {
 		asked: api.Stamp{Wall: c.Clock, At: s.now},
 	}
 	if t := c.Job.Tick; t != nil {
-		q.slot, q.force, q.attempts = t.Slot, t.Force, t.Attempts
+		q.slot, q.attempts = t.Slot, t.Attempts
+		q.force, q.catchUp = t.Force, t.CatchUp
 	}
 	return q
 }

@@ -83,21 +83,30 @@ func (j *jobRecord) objection(c *api.Command) api.Verdict {
 
 // firstVerdict is verdict for a tick that has just arrived.
 func (s *State) firstVerdict(q *runRequest, t *api.Tick) api.Verdict {
-	verdict := s.verdict(q)
+	j, verdict := s.job(q.name), s.verdict(q)
 	isOpen := t.At < t.Slot.Deadline
+	if t.CatchUp && isOpen && verdict == api.TickClaimed {
+		verdict = api.TickDue // it is checked again when the lock is free
+	}
 	switch {
-	case verdict != api.TickDue || t.Force:
+	case t.Force:
+		return verdict
+	// Before the job had this schedule, a release without lockd might have run the slot.
+	//fault:catch-up-repeats-work false
+	case t.CatchUp && (j == nil || !j.Schedule.SameSlots(t.Schedule) || t.Slot.At < j.FirstSlot):
+		return api.TickPredates
+	//fault:other-work-is-skipped false
+	case isOpen && j.hasOtherWork(t):
+		return api.TickOtherWork
+	case verdict != api.TickDue:
+		return verdict
 	//fault:job-ignores-window false
 	case !isOpen:
-		verdict = api.TickClosed
+		return api.TickClosed
 	case s.isAwaited(q):
-		verdict = api.TickClaimed
+		return api.TickClaimed
 	}
-	//fault:other-work-is-skipped false
-	if isOpen && (verdict == api.TickDone || verdict == api.TickClaimed) && s.job(q.name).hasOtherWork(t) {
-		return api.TickOtherWork
-	}
-	return verdict
+	return api.TickDue
 }
 
 // verdict returns whether the job's runs leave a tick anything to do.

@@ -61,6 +61,7 @@ func ParseWith(
 //fault:returning-waiter-ignores-gates
 //fault:slot-covers-only-itself
 //fault:other-work-is-skipped
+//fault:catch-up-repeats-work
 //fault:rejection-leaves-no-trace
 //fault:gate-ignores-holder
 //fault:freeze-lets-queued-start

@@ -95,7 +95,7 @@ func withZone(s job.Spec) job.Spec {
 func tickOf(s job.Spec) *api.Tick {
 	t := api.Tick{
 		Schedule: api.Schedule{Expression: s.Schedule, Zone: s.Zone, Days: api.Days(s.Days), Within: api.Duration(s.Within)},
-		Force:    s.Force, Attempts: s.Attempts,
+		Force:    s.Force, CatchUp: s.CatchUp, Attempts: s.Attempts,
 	}
 	if t == (api.Tick{}) {
 		return nil

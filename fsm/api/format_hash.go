@@ -2,4 +2,4 @@
 
 package api
 
-const formatHash = 0x43a519
+const formatHash = 0x8aa0b2

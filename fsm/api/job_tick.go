@@ -9,6 +9,9 @@ type Tick struct {
 	Offset   Offset   // Zone's at At. If it is known, it wins over the node's zone database.
 	Force    bool     // run even if the slot has succeeded, or its window has ended
 	Attempts uint8    // how often the slot's work may be started; 0 means no limit
+	// CatchUp marks a program's tick at its start, for which no scheduler has fired. It runs only a
+	// slot that the job already expected, and waits behind a run that a deployment might yet stop.
+	CatchUp bool
 	// Work is a hash of what the tick would run, and Caller one of who asks, such as the host. One
 	// caller's ticks for a slot must have the same Work. If that is 0, it is not checked.
 	Caller, Work uint64
@@ -40,7 +43,7 @@ const (
 	TickDone     // its slot, or a later one, has succeeded
 	TickClaimed  // a connected client runs its slot, or waits to
 	TickSkipped  // its slot began during an earlier run, within that run's time limit
-	TickPredates // its window has ended, but the slot is older than the job's schedule
+	TickPredates // the slot is older than the job's schedule, and the tick is late or a catch-up
 
 	TickClosed    // its window has ended without a success
 	TickExhausted // its slot has used up Tick.Attempts
@@ -134,6 +137,7 @@ func (t *Tick) codeRequest(x *codec.Coder[string]) {
 	codec.Fixed(x, &t.At)
 	codeOffset(x, &t.Offset)
 	x.Flag(&t.Force)
+	x.Flag(&t.CatchUp)
 	codec.Number(x, &t.Attempts)
 	codec.Fixed(x, &t.Caller)
 	codec.Fixed(x, &t.Work)
@@ -151,6 +155,6 @@ func (t *Tick) code(x *codec.Coder[string]) {
 func (t *Tick) Valid() bool {
 	offset := Duration(t.Offset.Seconds) * Second
 	return t.Expression != "" && t.At >= 0 && t.Within >= 0 && t.Within <= JobIntervalMax && t.Days <= DaysCron &&
-		offset > -24*Hour && offset < 24*Hour &&
+		offset > -24*Hour && offset < 24*Hour && (!t.Force || !t.CatchUp) &&
 		ValidText(t.Expression, ExpressionSizeMax) && ValidText(t.Zone, ZoneSizeMax) && len(t.Cause) <= CauseSizeMax
 }

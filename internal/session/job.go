@@ -31,10 +31,12 @@ func (c *Client) checkJob(j *api.JobReport) error {
 		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitJobInterval)
 	case j.Tick == nil:
 	case j.Tick.Expression == "":
-		return fmt.Errorf("%w: the job has no Schedule, which Zone, Days, Within, Attempts and Force need",
+		return fmt.Errorf("%w: the job has no Schedule, which Zone, Days, Within, Attempts, Force and CatchUp need",
 			backend.ErrInvalid)
 	case j.HistoryOnly:
 		return fmt.Errorf("%w: a job with a Schedule cannot be HistoryOnly", backend.ErrInvalid)
+	case j.Tick.Force && j.Tick.CatchUp:
+		return fmt.Errorf("%w: set either Force or CatchUp, not both", backend.ErrInvalid)
 	case !j.Tick.Valid():
 		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitSchedule)
 	}

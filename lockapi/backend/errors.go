@@ -64,9 +64,12 @@ func (e *LimitError) Error() string {
 	if e.Identity == "" {
 		return fmt.Sprintf("limit exceeded (%s); asked for %d", e.Limit, e.Value)
 	}
+	remedy := "release or close what it does not need: lockd sessions --identity " + e.Identity
+	if e.Limit == api.LimitJobs {
+		remedy = "retire jobs with lockd jobs forget"
+	}
 	return fmt.Sprintf("quota of %s exceeded (%s): it may have %d now, as much as is free for all "+
-		"clients, and asked for %d; "+
-		"release or close what it does not need: lockd sessions --identity %[1]s", e.Identity, e.Limit, e.Allowed, e.Value)
+		"clients, and asked for %d; %s", e.Identity, e.Limit, e.Allowed, e.Value, remedy)
 }
 
 // Result returns the result for which ErrorOf returns e.

@@ -2,6 +2,7 @@ package gocronlockd_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -29,10 +30,12 @@ func deploy(
 ) (stop func()) {
 	scheduler, failure := gocron.NewScheduler()
 	require.NoError(t, failure)
-	task := gocronlockd.NewTask(client, job.Spec{Name: "report", Schedule: schedule}, report)
-	atStartup := gocron.WithStartAt(gocron.WithStartImmediately())
-	_, err := scheduler.NewJob(gocron.CronJob(schedule, false), task, atStartup)
-	require.NoError(t, err)
+	spec := job.Spec{Name: "report", Schedule: schedule}
+	_, err := scheduler.NewJob(gocron.CronJob(schedule, false), gocronlockd.NewTask(client, spec, report))
+	spec.CatchUp = true
+	atStartup := gocron.OneTimeJob(gocron.OneTimeJobStartImmediately())
+	_, catchUpErr := scheduler.NewJob(atStartup, gocronlockd.NewTask(client, spec, report))
+	require.NoError(t, errors.Join(err, catchUpErr))
 	scheduler.Start()
 	return func() { require.NoError(t, scheduler.Shutdown()) }
 }
@@ -65,6 +68,17 @@ func TestExpressionsMeanWhatTheyDoToGocron(t *testing.T) {
 			require.True(t, runs.Load() == want, fmt.Sprintf("%s: %d runs, want %d", schedule, runs.Load(), want))
 		})
 	}
+}
+
+// The release before it had no lockd, and has run the slot.
+func TestFirstDeploymentRepeatsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := locktest.New(t).ClientWith(lockapi.Options{TTL: day})
+		time.Sleep(3*time.Hour + time.Minute)
+		defer deploy(t, client, nightly, func(context.Context, lockapi.Token) error { return nil })()
+		time.Sleep(time.Minute)
+		requireState(t, client, job.StateNeverRan)
+	})
 }
 
 func TestStartupMakesUpForAnInterruptedRun(t *testing.T) {

@@ -10,8 +10,8 @@
 //	}
 //	return err
 //
-// WithJob registers the job in the background, so call it when the program starts, and tick once
-// then too: that makes up for a run that a deployment has stopped.
+// WithJob registers the job in the background, so call it when the program starts. Tick once then
+// too, with Spec.CatchUp: that makes up for a run that a deployment stops.
 //
 // `lockd run` does the same for a command. Client.Jobs and `lockd jobs` read the history.
 package job
@@ -48,6 +48,9 @@ type Spec struct {
 	Attempts uint8
 	// Force runs the slot even if it has succeeded, or its window has ended.
 	Force bool
+	// CatchUp is for a tick at the program's start. It runs no slot from before the job had its
+	// schedule. If the slot is running elsewhere, it waits, and takes over unless that run succeeds.
+	CatchUp bool
 
 	// MaxRun is the time limit that the caller enforces, if any, and Grace how long the run can
 	// then take to stop. A run that outlasts both by a minute is hung. Slots that begin within a

@@ -25,6 +25,7 @@ type streamJob struct {
 	Caller        string `json:"caller"`
 	Work          string `json:"work"`
 	Force         bool   `json:"force"`
+	CatchUp       bool   `json:"catch_up"`
 	ClockMillis   int64  `json:"clock_ms"`
 }
 
@@ -78,11 +79,14 @@ func (q *streamRequest) addJob(c *api.Command) error {
 
 // tick returns nil if the job has no schedule.
 func (j *streamJob) tick() (*api.Tick, error) {
+	isSpecial := j.Force || j.CatchUp
 	switch {
-	case j.Schedule == "" && (j.Zone != "" || j.WithinMillis != 0 || j.Days != "" || j.Attempts != 0 || j.Force):
-		return nil, invalid("tz, within_ms, days, attempts and force need a schedule")
+	case j.Schedule == "" && (j.Zone != "" || j.WithinMillis != 0 || j.Days != "" || j.Attempts != 0 || isSpecial):
+		return nil, invalid("tz, within_ms, days, attempts, force and catch_up need a schedule")
 	case j.Schedule == "":
 		return nil, nil
+	case j.Force && j.CatchUp:
+		return nil, invalid("set either force or catch_up, not both")
 	case j.ClockMillis == 0:
 		return nil, invalid("a schedule needs clock_ms")
 	case j.Attempts < 0 || j.Attempts > math.MaxUint8:
@@ -100,7 +104,7 @@ func (j *streamJob) tick() (*api.Tick, error) {
 	clock, clockErr := milliseconds(j.ClockMillis, math.MaxInt64, "clock_ms must be milliseconds since 1970")
 	return &api.Tick{
 		Schedule: api.Schedule{Expression: j.Schedule, Zone: j.Zone, Days: days, Within: api.Duration(within)},
-		At:       api.WallTime(clock), Offset: offset, Force: j.Force, Attempts: uint8(j.Attempts),
+		At:       api.WallTime(clock), Offset: offset, Force: j.Force, CatchUp: j.CatchUp, Attempts: uint8(j.Attempts),
 		Caller: api.HashText(j.Caller), Work: api.HashText(j.Work),
 	}, cmp.Or(err, clockErr)
 }

@@ -85,6 +85,8 @@ func parseTickOption(t testing.TB, c *api.Command, key, value string) {
 		tick.Attempts = uint8(Number(t, value, ""))
 	case "work":
 		tick.Caller, tick.Work = api.HashText(c.Job.Host), api.HashText(value)
+	case "catchup":
+		tick.CatchUp = true
 	case "forced":
 		tick.Force = true
 	case "badzone":

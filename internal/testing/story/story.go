@@ -73,7 +73,7 @@
 // An acquire starts a run with START: job=NAME [host=TEXT] [manual] [maxrun=D] [TICK]. A release
 // ends it with END: result=ok|failed|... [code=N] [took=D] [output=TEXT]. clock=D is the wall-clock
 // time. TICK is tick=D [shift=D] [schedule=TEXT] [tz=TEXT] [rules=N] [attempts=N] [work=TEXT]
-// [forced] [badzone].
+// [forced] [catchup] [badzone].
 //
 // Leases are hexadecimal. A transaction compares version, created, modified, value or lease, using
 // =, >, < or ! (not equal). Its operations are put:KEY[=VALUE][@LEASE], delete:KEY[..END],
