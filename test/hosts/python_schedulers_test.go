@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/servers"
 )
@@ -30,6 +31,10 @@ scheduler.add_job`}},
 			{"blocking import BlockingScheduler", "asyncio import AsyncIOScheduler, asyncio"},
 			{"def report", "async def report"},
 			{"BlockingScheduler(", "AsyncIOScheduler(event_loop=(loop := asyncio.new_event_loop()), "},
+			{
+				"threading.Thread(target=report.catch_up, daemon=True).start()",
+				"scheduler.add_job(report.catch_up, misfire_grace_time=None)",
+			},
 			{"scheduler.start()", "scheduler.start()\nloop.run_forever()"},
 		},
 	}
@@ -53,8 +58,8 @@ func TestCeleryBeat(t *testing.T) {
 // openSchedule returns a daily schedule in UTC whose window stays open for at least an hour.
 func openSchedule() string { return fmt.Sprintf("0 %d * * *", time.Now().UTC().Add(-time.Hour).Hour()) }
 
-// TestPythonRecipesTickAtStartup stops a replica during its run. Its successor must run the slot,
-// although no scheduler fires.
+// TestPythonRecipesTickAtStartup stops a replica during its run, after its successor has started. The
+// successor must run the slot, although no scheduler fires.
 func TestPythonRecipesTickAtStartup(t *testing.T) {
 	requireInstalled(t, pins{"schedulers": readPins(t)["schedulers"]})
 	nodes := servers.StartLockd(t, 1).Nodes
@@ -69,16 +74,24 @@ func TestPythonRecipesTickAtStartup(t *testing.T) {
 		t.Run(c.heading, func(t *testing.T) {
 			t.Parallel()
 			tr := newSchedulerTrial(t, row{environment: "schedulers", command: c.command}, nodes)
+			schedule := openSchedule()
 			installPythonRecipe(tr.trial, c.heading,
-				[]edit{{c.schedule + `", tz="Europe/Berlin`, openSchedule() + `", tz="UTC`}})
+				[]edit{{c.schedule + `", tz="Europe/Berlin`, schedule + `", tz="UTC`}})
+			// A scheduler's tick that fails leaves something to catch up with.
+			out, err := tr.shell(`python fail_once.py "$LOCK" '` + schedule + "'").CombinedOutput()
+			require.NoError(t, err, string(out))
 			tr.order("hang")
 			tr.launch()
 			tr.await("the tick at startup runs", func() bool { return tr.slots.hung != 0 })
 			slot, old := tr.slots.running, tr.processes[0]
+			tr.launch()
+			tr.await("the successor waits", func() bool {
+				body, _ := launcher.Get(t.Context(), strings.Replace(tr.jobURL, "/jobs/", "/locks/", 1))
+				return strings.Contains(string(body), `"waiter_count":1`)
+			})
 			require.NoError(t, tr.slots.apply(fmt.Sprint("kill ", tr.slots.hung)))
 			require.NoError(t, syscall.Kill(old.PID(), c.signal))
 			require.Eventually(t, "the replica exits", func() bool { return !old.Running() })
-			tr.launch()
 			tr.await("the successor runs the slot", func() bool {
 				tr.readHistory()
 				return tr.recorded(slot, "ok") > 0

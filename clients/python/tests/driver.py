@@ -12,6 +12,7 @@ import queue
 import sys
 import threading
 from concurrent.futures import Future
+from contextvars import ContextVar
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "src"))
 
@@ -105,22 +106,15 @@ class OrderedStop(asyncio.CancelledError):
 class JobCall:
     """Calls a job in the background, with a function that runs until `finish`."""
 
+    _current = ContextVar("call")  # a job would take each call's `self` or closure for other work
+
     def __init__(self, job, terms, uses_asyncio):
         self._uses_asyncio = uses_asyncio
         self._started = Future()
         self._order = Future()
         self._returned = Future()
 
-        # Not methods, because a job would take each call's `self` for other work.
-        def work(_argument):
-            self._started.set_result(lockd.current_run())
-            self._order.result()
-
-        async def work_async(_argument):
-            self._started.set_result(lockd.asyncio.current_run())
-            await self._wait(self._order)
-
-        function = job(work_async if uses_asyncio else work)
+        function = job(self._work_async if uses_asyncio else self._work)
         tick = function.force if terms.get("force") else function
         call = self._call(tick, terms.get("argument"))
         if uses_asyncio:
@@ -150,7 +144,20 @@ class JobCall:
             if self._started.result().grant.lost:
                 raise lockd.LockLost from None
 
+    @staticmethod
+    def _work(_argument):
+        call = JobCall._current.get()
+        call._started.set_result(lockd.current_run())
+        call._order.result()
+
+    @staticmethod
+    async def _work_async(_argument):
+        call = JobCall._current.get()
+        call._started.set_result(lockd.asyncio.current_run())
+        await call._wait(call._order)
+
     async def _call(self, function, argument):
+        self._current.set(self)
         try:
             await result(function(argument))
         except OrderedStop as stop:

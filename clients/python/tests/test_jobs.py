@@ -3,6 +3,7 @@
 import asyncio
 import concurrent.futures
 import contextlib
+import dataclasses
 import functools
 import inspect
 import json
@@ -25,6 +26,7 @@ from world import (
     until,
 )
 
+from lockd._core.functions import Functions
 from lockd._core.job import job_terms
 from lockd._core.work import Work
 from lockd._native import await_native_calls, native_call, start_thread
@@ -52,6 +54,15 @@ def throw(error):
     raise error
 
 
+def act(steps):
+    """Returns a function whose calls all look like the same work, and each take the next step."""
+    return lambda: steps.pop(0)()
+
+
+def throwing(*errors):
+    return act([functools.partial(throw, error) for error in errors])
+
+
 class Contract:
     """What holds for both kinds of cluster."""
 
@@ -76,25 +87,23 @@ class Contract:
         self.assertEqual(self.results(), ["ok"] * 3)
 
     def test_exceptions_are_recorded_and_leave_the_slot_due(self):
-        job = self.job()(throw)
         long = ValueError("€" * 5000 + "\ud800 end")
-        for error in (
-            long,
-            lockd.LockLost("other"),
-            SystemExit(2),
-        ):
+        errors = long, lockd.LockLost("other"), SystemExit(2)
+        job = self.job()(throwing(*errors))
+        for error in errors:
             with self.assertRaises(type(error)) as caught:
-                job(error)
+                job()
             self.assertIs(caught.exception, error)
         self.assertEqual(self.results(), ["failed"] * 3)
         outputs = [output for _, output in self.runs()]
         self.assertRegex(outputs[0], r"^€{1300,1365}\\ud800 end\n")
-        self.assertRegex(outputs[1], r"^Traceback.*\n.*in throw\n")
+        self.assertRegex(outputs[1], r"^Traceback.*\n.*in <lambda>\n")
 
     def test_shutdown_stops_the_run(self):
-        job = self.job()(throw)
-        for error in KeyboardInterrupt(), SystemExit(), SystemExit(143), SystemExit(-241):
-            self.assertRaises(type(error), job, error)
+        errors = KeyboardInterrupt(), SystemExit(), SystemExit(143), SystemExit(-241)
+        job = self.job()(throwing(*errors))
+        for error in errors:
+            self.assertRaises(type(error), job)
         self.assertEqual(self.results(), ["stopped"] * 4)
 
     def test_function_reaches_its_grant(self):
@@ -165,6 +174,34 @@ class Contract:
         self.assertIsNone(other("a"))
         self.assertRaisesRegex(lockd.BadTick, "in the name", other, "b")
 
+    def test_other_arguments_do_not_take_over_a_failed_slot(self):
+        job = self.job()(lambda tenant: throw(KeyError))
+        self.assertRaises(KeyError, job, "a")
+        self.assertRaises(lockd.BadTick, job, "b")
+        self.assertRaises(KeyError, job, "a")
+        self.assertRaises(KeyError, job.force, "b")
+
+    def test_other_functions_are_never_skipped_silently(self):
+        client = self.client()
+
+        def send(tenant):
+            return self.job(client)(lambda *_: tenant)
+
+        first = send("a")
+        with self.client().lock(self.name):
+            waiting = in_thread(first)
+            self.until_lock_has(1, 1)
+            self.assertRaisesRegex(lockd.BadTick, "define each job once", send("b"))
+        self.assertEqual(waiting(), "a")
+        self.assertRaises(lockd.BadTick, send("b"))
+        self.assertRaises(lockd.BadTick, send("b"), object())
+        self.assertIsNone(first())
+        self.assertEqual(send("b").force(), "b")
+
+    def test_one_function_can_be_decorated_again(self):
+        client = self.client()
+        self.assertEqual([self.job(client)(self.id)() for _ in "ab"], [self.id(), None])
+
     def test_name_is_built_from_the_arguments(self):
         @self.client().job(self.name + "/{tenant}", schedule=DAILY, tz="UTC")
         def job(tenant="a"):
@@ -200,18 +237,20 @@ class Contract:
         async def main():
             started = asyncio.Event()
 
-            async def function(seconds):
+            sleeps = [PATIENCE, 0, 0]
+
+            async def function():
                 await lockd.asyncio.current_run().grant.store("checkpoint")
                 started.set()
-                return await asyncio.sleep(seconds, "slept")
+                return await asyncio.sleep(sleeps.pop(0), "slept")
 
             job = self.job(self.client(kind=lockd.asyncio.Client))(function)
-            task = asyncio.create_task(job(PATIENCE))
+            task = asyncio.create_task(job())
             await started.wait()
             task.cancel()
             with self.assertRaises(asyncio.CancelledError):
                 await task
-            return [await self.job()(function)(0), await job.force(0)]
+            return [await self.job()(function)(), await job.force()]
 
         self.assertEqual(asyncio.run(main()), ["slept", "slept"])
         self.assertEqual(self.results(), ["stopped", "ok", "repeated"])
@@ -238,6 +277,39 @@ class NodeTest(Contract, Case):
         self.assertRaises(KeyError, self.job(within=60)(throw).force, KeyError)
         self.assertRaisesRegex(lockd.NotAcquired, "window", job)
         self.assertEqual(job.force().slot, SLOT)
+
+    def test_catch_up_runs_no_slot_from_before_the_job(self):
+        job = self.job()(work)
+        self.assertEqual([job.catch_up(), job.catch_up(), job()], [None, None, "worked"])
+
+    def test_catch_up_takes_over_an_interrupted_run(self):
+        def job():  # it is not declared, so it begins with this slot
+            return self.client().job("{name}", schedule=DAILY, tz="UTC")
+
+        successor = []
+
+        @job()
+        def old(name):
+            successor.append(in_thread(job()(lambda name: "worked").catch_up, name))
+            self.until_lock_has(1, 1)
+            raise SystemExit
+
+        self.assertRaises(SystemExit, old, self.name)
+        self.assertEqual(successor[0](), "worked")
+
+    def test_exit_ends_ticks_that_wait_in_a_pool(self):
+        with self.client().lock(self.name):
+            program = self.program("""
+                from concurrent.futures import ThreadPoolExecutor
+                pool = ThreadPoolExecutor(1)
+                for _ in "ab":
+                    future = pool.submit(client.job(name)(lambda: print("ran")))
+                    future.add_done_callback(lambda f: print(type(f.exception()).__name__))
+                sys.stdin.read()
+            """)
+            self.until_lock_has(1, 1)
+            self.finish(program, "NotAcquired\n" * 2)
+            self.until_lock_has(1, 0)
 
     def test_both_day_fields_need_days(self):
         schedule = f"0 {SLOT.hour} {SLOT.day} * {(SLOT.isoweekday() + 1) % 7}"
@@ -384,6 +456,13 @@ class FakeTest(Contract, unittest.TestCase):
             with mock.patch("lockd._core.run._STALE_TICK", 0):
                 self.assertEqual(job(), "worked")
 
+    def test_decorating_again_for_each_slot(self):
+        old = self.client()
+        for clients in [old], [old, self.client()]:
+            results = [self.job(client)(lambda: "worked").catch_up() for client in clients]
+            self.assertEqual(results, ["worked", None][: len(clients)])
+            self.cluster.next_slot(self.name)
+
     def test_next_slot(self):
         self.assertRaises(lockd.Invalid, self.cluster.next_slot, self.name)
         job = self.job()(lockd.current_run)
@@ -423,7 +502,7 @@ class DecoratorTest(unittest.TestCase):
 
     def test_name_never_leads_to_the_bare_function(self):
         self.assertEqual(str(inspect.signature(decorated)), "(day=1)")
-        for function in decorated, decorated.force:
+        for function in decorated, decorated.force, decorated.catch_up:
             self.assertIs(pickle.loads(pickle.dumps(function)), function)
         for function in work, self.setUp:
             self.assertIn("<locals>", UNUSED.job("a")(function).__qualname__)
@@ -436,7 +515,7 @@ class WorkTest(unittest.TestCase):
         self.work = Work(self.terms, lambda *args, **kwargs: None)
 
     def call(self, *args, **kwargs):
-        terms = self.work.terms(args, kwargs, force=False)
+        terms = self.work.terms(args, kwargs, "tick")
         return terms.caller, terms.work
 
     def test_plain_data_is_compared_across_processes(self):
@@ -469,10 +548,40 @@ class WorkTest(unittest.TestCase):
         self.assertNotEqual(self.call(object()), self.call(object()))
         self.assertEqual(self.call(range(3)), self.call(range(3)))
 
+    def test_defaults_do_not_count(self):
+        first = self.call()
+        self.work = Work(self.terms, lambda log=self: None)
+        self.assertEqual(self.call(), first)
+
+    def test_parameters_in_the_name_do_not_count(self):
+        first = self.call()
+        self.work = Work(self.terms._replace(name="{self.id}"), lambda self: None)
+        self.assertEqual(self.call(mock.Mock(id=1)), first)
+
+    def test_self_can_change(self):
+        service = dataclasses.make_dataclass("Service", ["runs"])
+        instance = service(0)
+        self.work = Work(self.terms, lambda self: None)
+        first = self.call(instance)
+        instance.runs += 1
+        self.assertEqual(self.call(instance), first)
+        self.assertNotEqual(self.call(service(0)), first)
+
+    def test_another_function_is_other_work_until_the_next_slot_can_begin(self):
+        functions = Functions()
+        terms = self.work.terms((), {}, "tick")
+        functions.begin(1, work, terms)
+        functions.end(1, terms.name, {"slot_ms": 0, "next_ms": 60_000})
+        with mock.patch("lockd._core.functions.time") as clock:
+            clock.time.side_effect = [57.9, 58]
+            self.assertNotEqual(functions.begin(2, throw, terms), terms)
+            self.assertEqual(functions.begin(3, throw, terms), terms)
+
     def test_bound_arguments_count(self):
         functions = [functools.partial(throw, 1), functools.partial(throw, 2)]
+        functions += [functools.partial(throw, error=1), functools.partial(throw, error=2)]
         functions += [mock.patch("a.b").start, mock.patch("a.c").start]
-        works = {Work(self.terms, f).terms((), {}, force=False).work for f in functions}
+        works = {Work(self.terms, f).terms((), {}, "tick").work for f in functions}
         self.assertEqual(len(works), len(functions))
 
 

@@ -10,6 +10,11 @@ client = lockd.Client()
 lock = client.lock(os.environ["LOCK"])
 
 
+@client.job(os.environ["LOCK"] + "/job", schedule="@daily", tz="UTC")
+def never_called():
+    """Its declaration starts threads and a connection during the import, just before a fork."""
+
+
 def work(grant):
     for seconds in journal.hold(grant):
         time.sleep(seconds)

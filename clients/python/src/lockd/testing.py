@@ -56,16 +56,19 @@ class FakeCluster:
         self._dialer = FakeDialer()
         # Not the clients, because a grant can outlive its client.
         self._engines: weakref.WeakSet[Engine] = weakref.WeakSet()
+        self._clients: weakref.WeakSet[Client | AsyncClient] = weakref.WeakSet()
 
     def client(self, *, ttl: float = _TTL, on_acquire: Hook | None = None) -> Client:
         """Returns a new `lockd.Client` of this cluster. The arguments are as for that class."""
         client = Client._with_dialer(self._dialer, ttl, on_acquire)
+        self._clients.add(client)
         self._engines.add(client._engine)
         return client
 
     def async_client(self, *, ttl: float = _TTL, on_acquire: Hook | None = None) -> AsyncClient:
         """Returns a new `lockd.asyncio.Client` of this cluster."""
         client = AsyncClient._with_dialer(self._dialer, ttl, on_acquire)
+        self._clients.add(client)
         self._engines.add(client._engine)
         return client
 
@@ -105,6 +108,8 @@ class FakeCluster:
             if job is None or not job.slot_ms:
                 raise Invalid(f"{name!r} has no slot yet: call the scheduled job first")
             self._dialer.node.next_slot(name)
+        for client in list(self._clients):
+            client._functions.forget(name)
 
     def runs(self, name: str) -> list[RecordedRun]:
         """Returns a job's runs, oldest first. A call that was not due is not a run."""

@@ -19,6 +19,7 @@ from .._protocol.spec import YEAR, Part, Spec, Terms, check_text, to_millisecond
 from .._records import AcquireEvent
 from ..errors import Invalid
 from .calls import refuse_pickling
+from .functions import Functions
 from .lock import BaseLock
 
 Self = TypeVar("Self", bound="BaseClient")
@@ -106,6 +107,7 @@ class BaseClient:
         self._process_engine = ProcessEngine(options, str(cluster or ""))
         self._ttl = ttl
         self._on_acquire = on_acquire
+        self._functions = Functions()
 
     @property
     def _engine(self) -> Engine:

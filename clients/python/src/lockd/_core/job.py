@@ -18,7 +18,7 @@ from ..errors import Invalid
 from .decorator import discard_deferred, is_generator_function
 from .lock import BaseLock
 from .run import Attempt
-from .work import Work
+from .work import Kind, Work
 
 if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec, Self  # not in Python 3.9's typing
@@ -38,6 +38,8 @@ if TYPE_CHECKING:
         def __call__(self, *args: P.args, **kwargs: P.kwargs) -> R_co: ...
 
         def force(self, *args: P.args, **kwargs: P.kwargs) -> R_co: ...
+
+        def catch_up(self, *args: P.args, **kwargs: P.kwargs) -> R_co: ...
 
         @overload
         def __get__(self, instance: None, owner: type, /) -> Self: ...
@@ -134,15 +136,19 @@ class Job:
     def __call__(self, function: Callable[..., Any], /) -> Any:
         """Returns a function that calls `function` if the job is due, and otherwise returns None.
 
-        Its attribute `force` takes the same arguments, and runs even if the slot has succeeded or
-        its window has ended. Both record the result or the exception, and pass it on. If the
-        cluster does not confirm the record within the client's `timeout`, they log a warning, and
-        the client keeps trying. Besides the errors of `Lock.acquire`, they raise:
+        Two of its attributes take the same arguments. `force` runs even if the slot has succeeded
+        or its window has ended. `catch_up` is for the program's start: it runs no slot from before
+        the job had its schedule, and waits behind a run in progress, in case that is interrupted.
+
+        All three record the result or the exception, and pass it on. If the cluster does not
+        confirm the record within the client's `timeout`, they log a warning, and the client keeps
+        trying. Besides the errors of `Lock.acquire`, they raise:
 
         - NotAcquired: The slot has not succeeded, and cannot start: its window has ended, even
-          while the call waited for the lock, its attempts are used up, or the job was forgotten.
+          while the call waited for the lock, its attempts are used up, the job was forgotten, or
+          the program exits while the call waits in a thread pool.
         - BadTick: The cluster rejects the schedule, its zone or this host's clock, or a call with
-          other arguments has taken the slot.
+          other arguments or of another function has ticked for the slot.
         - LockLost: The function has returned, but another run might have overlapped with it.
 
         Raises:
@@ -161,19 +167,20 @@ class Job:
 
         work = Work(self._terms, function)
 
-        def attempt(force: bool, args: tuple[object, ...], kwargs: dict[str, object]) -> Attempt:
-            terms = work.terms(args, kwargs, force)
-            return Attempt(self._lock_for(terms.name), terms)
+        def attempt(kind: Kind, args: tuple[object, ...], kwargs: dict[str, object]) -> Attempt:
+            terms = work.terms(args, kwargs, kind)
+            return Attempt(self._lock_for(terms.name), terms, work.function)
 
         # The result is a real function, because schedulers inspect it, and store it by its name.
         wrap = _wrap_async if is_async else _wrap_plain
-        job = wrap(functools.partial(attempt, False), function)
-        force = wrap(functools.partial(attempt, True), function)
+        job = wrap(functools.partial(attempt, "tick"), function)
         if _keeps_its_name(function):
             # APScheduler's stores would load the bare function. They reject a name like this one.
             job.__qualname__ += ".<locals>.job"
-        force.__qualname__ = job.__qualname__ + ".force"
-        vars(job)["force"] = force
+        for kind in "force", "catch_up":
+            variant = wrap(functools.partial(attempt, kind), function)
+            variant.__qualname__ = f"{job.__qualname__}.{kind}"
+            setattr(job, kind, variant)
         if declaration := work.declaration():
             self._client._process_engine.declare(declaration)
         return job

@@ -5,10 +5,12 @@ from __future__ import annotations
 import atexit
 import os
 import signal
+import sys
+import threading
 import time
 import traceback
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 from datetime import datetime, timezone
@@ -17,7 +19,7 @@ from typing import Any, Generic, TypeVar
 from .._native import now
 from .._protocol.engine import Engine
 from .._protocol.lease import Hold
-from .._protocol.messages import End, Tick
+from .._protocol.messages import End, Message, Tick
 from .._protocol.process import spare_engine
 from .._protocol.requests import Release, Report
 from .._protocol.spec import JobTerms, Spec
@@ -70,8 +72,9 @@ def slot_time(slot_ms: int) -> datetime:
 class Attempt:
     """Its caller runs `start`, then the function inside `running`, and always `finish`."""
 
-    def __init__(self, lock: BaseLock[Any], job: JobTerms) -> None:
-        self._lock = type(lock)(lock._client, Spec(lock._spec.parts, lock._spec.terms, job))
+    def __init__(self, lock: BaseLock[Any], job: JobTerms, function: object) -> None:
+        self._lock = lock
+        self._function = function
         self._wait = lock._block_timeout
         self._job = job
         self._claim: Claim[BaseGrant] | None = None
@@ -80,7 +83,13 @@ class Attempt:
 
     def start(self, *, blocks_thread: bool) -> Steps[Run[BaseGrant] | None]:
         """Returns the run, or None if the job is not due."""
-        claim = yield from self._tick(blocks_thread)
+        functions = self._lock._client._functions
+        try:
+            job = functions.begin(self, self._function, self._job)
+            claim = yield from self._until_exit(self._tick(job, blocks_thread))
+        finally:
+            response = self._claim.request.response if self._claim else Message()
+            functions.end(self, self._job.name, response.get("tick"))
         result = claim.request.response
         tick = result.get("tick")
         name = self._job.name
@@ -118,18 +127,35 @@ class Attempt:
             )
         return f"it was {tick['verdict']} while it waited"
 
-    def _tick(self, blocks_thread: bool) -> Steps[Claim[BaseGrant]]:
+    def _until_exit(self, steps: Steps[Claim[BaseGrant]]) -> Steps[Claim[BaseGrant]]:
+        """Withdraws a tick that would keep the program from exiting."""
+        with closing(steps):
+            while True:
+                try:
+                    wait = next(steps)
+                except StopIteration as finished:
+                    claim: Claim[BaseGrant] = finished.value
+                    return claim
+                yield wait
+                if not wait[0].done and _exit_awaits_this_thread():
+                    raise NotAcquired(f"job {self._job.name!r} did not run: the program is exiting")
+
+    def _tick(self, job: JobTerms, blocks_thread: bool) -> Steps[Claim[BaseGrant]]:
+        spec = self._lock._spec
+        lock = type(self._lock)(self._lock._client, Spec(spec.parts, spec.terms, job))
         while True:
-            claim = self._lock._claim(current_owner(), self._wait, blocks_thread)
+            claim = lock._claim(current_owner(), self._wait, blocks_thread)
             self._claim = claim
             try:
-                yield from self._lock._take(claim, Claim.begin_block)
+                yield from lock._take(claim, Claim.begin_block)
                 return claim
             except BadTick as error:
                 verdict = claim.request.response["tick"]["verdict"]
                 if verdict == "other_work":
-                    hint = 'in Python, put the arguments in the name, as in "report/{tenant}"'
-                    raise BadTick(f"{error}; {hint}") from None
+                    raise BadTick(
+                        f"{error}; in Python, define each job once and give each its own name: "
+                        'put the arguments in the name, as in "report/{tenant}"'
+                    ) from None
                 is_stale = now() - claim.request.sent >= _STALE_TICK
                 if not is_stale or verdict not in ("skewed", "future"):
                     raise
@@ -210,6 +236,17 @@ class Attempt:
             self._end["result"],
             report.error or engine.failover.describe(),
         )
+
+
+def _exit_awaits_this_thread() -> bool:
+    """Returns whether the main thread has ended, and is joining this thread of a pool.
+
+    That precedes atexit, and has no public hook. Other threads are either daemons, or meant to keep
+    the program running.
+    """
+    pools = sys.modules.get("concurrent.futures.thread")
+    threads = getattr(pools, "_threads_queues", ())
+    return getattr(pools, "_shutdown", False) and threading.current_thread() in threads
 
 
 @atexit.register  # it runs before the clients close, because they have registered earlier

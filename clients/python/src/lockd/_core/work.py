@@ -16,10 +16,13 @@ from decimal import Decimal
 from enum import Enum
 from pathlib import PurePath
 from string import Formatter
+from typing import Literal
 from uuid import UUID
 
 from .._protocol.spec import NAME_SIZE_MAX, JobTerms, check_text
 from ..errors import Invalid
+
+Kind = Literal["tick", "catch_up", "force"]
 
 _SCALARS = (
     type(None),
@@ -39,7 +42,8 @@ _SCALARS = (
 
 def is_a(value: object, class_name: str) -> bool:
     """Is `isinstance` for a class whose package must not be imported."""
-    return any(f"{c.__module__}.{c.__qualname__}" == class_name for c in type(value).__mro__)
+    classes = value.__class__.__mro__  # unlike `type`, it sees through Celery's proxies
+    return any(f"{c.__module__}.{c.__qualname__}" == class_name for c in classes)
 
 
 class Work:
@@ -48,7 +52,7 @@ class Work:
     def __init__(self, terms: JobTerms, function: Callable[..., object]) -> None:
         """Raises Invalid if the job's name refers to anything but the function's parameters."""
         self._terms = terms
-        self._function = function
+        self.function, self._bound = _unbind(function)
         self._signature = inspect.signature(function)
         self._parameters = _parameters_in(terms.name)
         # The last call's objects stay alive, or the next call's could have the same addresses.
@@ -65,34 +69,41 @@ class Work:
             return None
         return self._terms._replace(name=self._name({}))
 
-    def terms(self, args: tuple[object, ...], kwargs: dict[str, object], force: bool) -> JobTerms:
-        arguments = self._bind(args, kwargs)
+    def terms(self, args: tuple[object, ...], kwargs: dict[str, object], kind: Kind) -> JobTerms:
+        passed, arguments = self._bind(args, kwargs)
         terms = self._terms._replace(name=self._name(arguments))
         if not terms.schedule:
             return terms
-        if force:
+        if kind == "force":
             return terms._replace(force=True)
         objects: list[object] = []
-        given = [*_bound_to(self._function), arguments]
+        # Defaults belong to the code, which can differ between releases. The name has the rest.
+        given = {k: v for k, v in {**self._bound, **passed}.items() if k not in self._parameters}
+        # An instance stays the same while its methods change it.
+        instance = _identify(given.pop("self"), objects) if "self" in given else ""
         try:
-            text = _describe(given, objects)
+            text = instance + _describe(given, objects)
         except RecursionError:  # an argument contains itself
-            objects = [*given[:-1], *args, *kwargs.values()]
+            objects = [*self._bound.values(), *args, *kwargs.values()]
             text = repr([id(value) for value in objects])
         self._objects = objects
         # A queue hands calls to any worker, so plain data is compared among all of them.
         caller = _digest(f"{socket.gethostname()}/{os.getpid()}") if objects else "python"
-        return terms._replace(caller=caller, work=_digest(text))
+        return terms._replace(caller=caller, work=_digest(text), catch_up=kind == "catch_up")
 
-    def _bind(self, args: tuple[object, ...], kwargs: dict[str, object]) -> dict[str, object]:
+    def _bind(
+        self, args: tuple[object, ...], kwargs: dict[str, object]
+    ) -> tuple[dict[str, object], dict[str, object]]:
+        """Returns the arguments by name: those that were passed, and those with the defaults."""
         try:
             bound = self._signature.bind(*args, **kwargs)
         except TypeError:
             if self._parameters:
                 raise
-            return {"*": args, **kwargs}  # if the function rejects them too, that is recorded
+            return {"*": args, **kwargs}, {}  # if the function rejects them too, that is recorded
+        passed = bound.arguments.copy()
         bound.apply_defaults()
-        return bound.arguments
+        return passed, bound.arguments
 
     def _name(self, arguments: dict[str, object]) -> str:
         name = self._terms.name.format_map(arguments)
@@ -112,11 +123,14 @@ def _parameters_in(name: str) -> set[str]:
     return {re.split(r"[.\[]", field)[0] for field in fields}
 
 
-def _bound_to(function: Callable[..., object]) -> list[object]:
-    """Returns the arguments that a method or a partial hides from its signature."""
+def _unbind(function: object) -> tuple[object, dict[str, object]]:
+    """Returns the function within a method or a partial, and the arguments that these pass."""
     if isinstance(function, functools.partial):
-        return [*_bound_to(function.func), *function.args]
-    return [function.__self__] if inspect.ismethod(function) else []
+        inner, bound = _unbind(function.func)
+        return inner, {**bound, f"*{len(bound)}": function.args, **function.keywords}
+    if inspect.ismethod(function):
+        return function.__func__, {"self": function.__self__}
+    return function, {}
 
 
 def _describe(value: object, objects: list[object]) -> str:
@@ -132,6 +146,12 @@ def _describe(value: object, objects: list[object]) -> str:
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         fields = [field.name for field in dataclasses.fields(value) if field.compare]
         return kind + _describe([getattr(value, name, None) for name in fields], objects)
+    return _identify(value, objects)
+
+
+def _identify(value: object, objects: list[object]) -> str:
+    """Returns a text that is the same for one object in one process, and collects it."""
+    kind = type(value).__qualname__
     if is_a(value, "celery.app.task.Task"):  # with bind=True; it is the same in every worker
         return "task"
     objects.append(value)

@@ -17,7 +17,7 @@ class Job:
     slot_ms: int = 0  # 0 until a call has a schedule
     attempts: int = 0
     runs: dict[Entry, End] = field(default_factory=dict)  # oldest first
-    works: dict[str, set[str]] = field(default_factory=dict)  # in this slot, by caller
+    works: dict[str, str] = field(default_factory=dict)  # the first in this slot, by caller
 
     def admit(self, entry: Entry, terms: dict[str, Any], queue: list[Entry]) -> Message | None:
         """Gives a tick its slot, and returns its result if it is not due."""
@@ -27,13 +27,10 @@ class Job:
         entry.is_forced = terms.get("force", False)
         if entry.is_forced:
             return None
-        works = self.works.setdefault(terms["caller"], set())
-        works.add(terms["work"])
-        refusal = self._refusal(entry, queue)
-        if refusal and refusal["status"] == "not_due" and len(works) > 1:
-            error = "a call with other arguments has taken the slot"
+        if self.works.setdefault(terms["caller"], terms["work"]) != terms["work"]:
+            error = "different work under one name has ticked for the slot"
             return Message(status="bad_tick", error=error, tick=tick(entry, "other_work"))
-        return refusal
+        return self._refusal(entry, queue)
 
     def next_slot(self) -> None:
         self.slot_ms += _SLOT_INTERVAL_MS
@@ -82,4 +79,5 @@ class Job:
 
 def tick(entry: Entry, verdict: str) -> Tick:
     # No test's clock reaches the deadline, even a simulated one.
-    return Tick(verdict=verdict, slot_ms=entry.slot_ms, deadline_ms=entry.slot_ms + 100_000 * YEAR)
+    never = entry.slot_ms + 100_000 * YEAR
+    return Tick(verdict=verdict, slot_ms=entry.slot_ms, deadline_ms=never, next_ms=never)

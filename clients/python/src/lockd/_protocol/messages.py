@@ -45,6 +45,7 @@ class Tick(TypedDict):
     verdict: str
     slot_ms: int
     deadline_ms: int
+    next_ms: int
 
 
 class End(TypedDict, total=False):

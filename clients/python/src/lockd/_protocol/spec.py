@@ -49,6 +49,7 @@ class JobTerms(NamedTuple):
     within_ms: int = 0
     attempts: int = 0
     force: bool = False
+    catch_up: bool = False
     caller: str = ""
     work: str = ""
 
