@@ -3,12 +3,14 @@
 package hosts
 
 import (
+	"encoding/json"
 	"fmt"
-	"io"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/servers"
 )
@@ -46,14 +48,18 @@ func TestJavaScriptSchedulers(t *testing.T) {
 	runSchedulers(t, javascriptInstaller(t), rows...)
 }
 
-// TestJavaScriptDeployments stops a replica during a run, and starts its successor. The slot was an
-// hour ago, so only their ticks at startup can run it.
+// TestJavaScriptDeployments starts a replica's successor during a run, and then stops the replica.
+// The slot has failed an hour ago, so only their ticks at startup can run it.
 func TestJavaScriptDeployments(t *testing.T) {
+	const failSlot = `node -e "new (require('lockd').Client)()` +
+		`.job(process.env.LOCK, { schedule: '%s' }, () => Promise.reject('no disk'))()"`
 	requireInstalled(t, pins{npm: readPins(t)[npm]})
 	nodes := servers.StartLockd(t, 1).Nodes
 	install := javascriptInstaller(t)
 	slot := time.Now().UTC().Add(-time.Hour).Truncate(time.Minute)
-	for _, r := range recipes(slot.Format("4 15 * * *")) {
+	schedule := slot.Format("4 15 * * *")
+	for _, r := range recipes(schedule) {
+		r.build += " && " + fmt.Sprintf(failSlot, schedule)
 		t.Run(r.name, func(t *testing.T) {
 			tr := newSchedulerTrial(t, r, nodes)
 			tr.env = append(tr.env, "TZ=UTC")
@@ -61,21 +67,19 @@ func TestJavaScriptDeployments(t *testing.T) {
 			tr.order("hang")
 			tr.start()
 			tr.await("a run hangs", func() bool { return tr.slots.hung != 0 })
+			tr.launch()
+			tr.await("the successor waits", func() bool {
+				var lock struct{ Waiters []any }
+				body, err := launcher.Get(t.Context(), strings.Replace(tr.jobURL, "/jobs/", "/locks/", 1))
+				return err == nil && json.Unmarshal(body, &lock) == nil && len(lock.Waiters) == 1
+			})
 
-			// The journal ends here for the first replica, whose scheduler logs the interruption.
+			// The journal ends here, because the first replica's scheduler logs the interruption.
 			require.NoError(t, syscall.Kill(tr.slots.hung, syscall.SIGTERM))
 			require.Eventually(t, "the replica exits", func() bool { return !tr.processes[0].Running() })
-			_, err := io.Copy(io.Discard, tr.reader)
-			require.NoError(t, err)
-			require.NoError(t, tr.slots.apply(fmt.Sprint("kill ", tr.slots.hung)))
-			tr.readHistory()
-			require.True(t, tr.recorded(slot.UnixMilli(), "stopped") == 1,
-				fmt.Sprint("want one stopped run, got ", tr.history))
-
-			tr.launch()
-			tr.await("the successor runs the slot", func() bool {
+			require.Eventually(t, "its run is stopped, and the successor runs the slot", func() bool {
 				tr.readHistory()
-				return tr.recorded(slot.UnixMilli(), "ok") == 1
+				return tr.recorded(slot.UnixMilli(), "stopped") == 1 && tr.recorded(slot.UnixMilli(), "ok") == 1
 			})
 		})
 	}

@@ -6,6 +6,7 @@ const { ClosedError } = require('./errors.js');
 const { Reports } = require('./reports.js');
 const { errorOf } = require('./results.js');
 const { Session } = require('./session.js');
+const { SlotOwners } = require('./slot-owners.js');
 
 /** @import { Network } from './cluster.js' */
 /** @import { LockState } from './protocol.js' */
@@ -26,6 +27,8 @@ class Core {
   declarations = new Declarations(
     () => new Session(this.settings, this.#cluster, { isBackground: true }),
   );
+  /** @readonly */
+  slotOwners = new SlotOwners();
 
   #cluster;
   /** @type {Session | undefined} */

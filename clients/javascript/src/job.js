@@ -2,7 +2,7 @@
 'use strict';
 
 const { Acquisition, TICK_AGE_MAX } = require('./acquire.js');
-const { InvalidError } = require('./errors.js');
+const { ClosedError, InvalidError } = require('./errors.js');
 const { Grant } = require('./grant.js');
 const { catchIfIgnored } = require('./ignored.js');
 const { outputOf } = require('./output.js');
@@ -51,11 +51,16 @@ const { Zone } = require('./zone.js');
 
 /**
  * What `client.job` returns. `force` runs even if the slot has succeeded or its window has ended.
+ *
+ * `catchUp` is the tick for a program's start, and needs a schedule. It runs no slot from before
+ * the job had its schedule. It waits behind a run in progress, at most until the window ends, and
+ * takes over unless that succeeds. If the client closes during the wait, it resolves to undefined.
  * @template {unknown[]} [Args=[]]
  * @template [Value=unknown]
  * @typedef {{
  *   (...args: Args): Promise<Value | undefined>,
  *   force(...args: Args): Promise<Value>,
+ *   catchUp(...args: Args): Promise<Value | undefined>,
  * }} JobFunction
  */
 
@@ -63,7 +68,9 @@ const { Zone } = require('./zone.js');
  * One call of a job.
  * @typedef {object} TickOptions
  * @property {boolean} [force]
- * @property {unknown[]} [args] The arguments of a JobFunction. An adapter has none.
+ * @property {boolean} [catchUp]
+ * @property {Function} [work] The function of a JobFunction. An adapter has none.
+ * @property {unknown[]} [args] The arguments that distinguish its work.
  * @property {number} [time] The Unix time in milliseconds for which a scheduler has just fired.
  */
 
@@ -77,7 +84,10 @@ const TERMS = ['schedule', ...SCHEDULE_OPTIONS, 'lock', 'maxRun'];
  */
 const ADVICE = new Map([
   ['closed', '; to run it now, call its force()'],
-  ['other_work', "; build the job's name from its arguments, or pass none that vary"],
+  [
+    'other_work',
+    '; define each job once and give each its own name, which you can build from its arguments',
+  ],
 ]);
 
 /** A job's validated options. It has no state. */
@@ -132,18 +142,23 @@ class Job {
     if (typeof name !== 'function') {
       this.declare(name);
     }
-    /** @type {(force: boolean) => (...args: Args) => Promise<any>} */
+    /** @type {(options: TickOptions) => (...args: Args) => Promise<any>} */
     const ticker =
-      force =>
+      options =>
       (...args) => {
         let built = '';
         const tick = async () => {
           built = typeof name === 'function' ? validateName(name(...args)) : name;
-          return this.#run(built, { force, args }, grant => work(grant, ...args));
+          // A built name says what the work is, even if its arguments are new objects each time.
+          const call = { ...options, work, args: typeof name === 'function' ? [] : args };
+          return this.#run(built, call, grant => work(grant, ...args));
         };
         return catchIfIgnored(tick(), error => warn(describe(built, outputOf(error))));
       };
-    return Object.assign(ticker(false), { force: ticker(true) });
+    return Object.assign(ticker({}), {
+      force: ticker({ force: true }),
+      catchUp: ticker({ catchUp: true }),
+    });
   }
 
   /**
@@ -151,22 +166,39 @@ class Job {
    * @param {string} name
    * @param {TickOptions} options
    */
-  async start(name, { force, args, time }) {
+  async start(name, { force, catchUp, work, args = [], time }) {
     /** @type {JobSpec} */
     const spec = { name, ...this.#terms };
-    if (spec.schedule) {
-      Object.assign(spec, force ? { force } : workOf(args ?? []));
+    let owner;
+    if (spec.schedule && force) {
+      spec.force = true;
+    } else if (spec.schedule) {
+      const usual = workOf(args); // before the claim, because a getter can throw
+      owner = work && this.#core.slotOwners.claim(name, work);
+      Object.assign(spec, owner ? usual : workOf(args, work), { catch_up: catchUp });
+    } else if (catchUp) {
+      throw new InvalidError(describe(name, 'catchUp needs a schedule'));
     }
     const target = { locks: [{ name: this.#lock ?? name }], job: () => this.#withTime(spec, time) };
     const options = { signal: this.#signal };
-    const result = await new Acquisition(this.#core, target, options, Infinity).run();
+    let result;
+    try {
+      result = await new Acquisition(this.#core, target, options, Infinity).run();
+    } catch (error) {
+      if (catchUp && error instanceof ClosedError) {
+        return undefined; // a replica that only stands by has nothing to report when it stops
+      }
+      throw error;
+    } finally {
+      owner?.endTick(result instanceof Grant ? Grant.stateOf(result).hold.tick : result?.tick);
+    }
     if (result instanceof Grant) {
       return new Run(spec, result, this.#core.reports);
     }
     if (result.status === 'not_due') {
       return undefined;
     }
-    const advice = (args && ADVICE.get(result.tick?.verdict)) ?? '';
+    const advice = (work && ADVICE.get(result.tick?.verdict)) ?? '';
     throw errorOf({ ...result, error: describe(name, `${result.error}${advice}`) });
   }
 

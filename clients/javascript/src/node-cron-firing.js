@@ -80,7 +80,7 @@ class Firing {
     const { signal } = this.#stop;
     try {
       // The task gets the scheduled time as its date, so a late timer must not claim the next slot.
-      this.#run = await job.start(name, { time: this.#time });
+      this.#run = await job.start(name, { time: this.#time, catchUp: this.#time === undefined });
     } catch (error) {
       if (error !== signal.reason) {
         this.#cleanUp();

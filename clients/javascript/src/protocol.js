@@ -37,13 +37,14 @@
  * @property {'either' | 'both'} [days]
  * @property {number} [attempts]
  * @property {boolean} [force]
+ * @property {boolean} [catch_up]
  * @property {number} [clock_ms]
  * @property {number} [offset_s]
  * @property {string} [caller]
  * @property {string} [work]
  */
 
-/** @typedef {{ verdict: string, slot_ms: number, deadline_ms: number }} Tick */
+/** @typedef {{ verdict: string, slot_ms: number, deadline_ms: number, next_ms: number }} Tick */
 
 /**
  * @typedef {object} RunEnd

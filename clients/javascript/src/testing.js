@@ -87,6 +87,7 @@ class FakeCluster {
    */
   nextSlot(name) {
     this.#table.nextSlot(name);
+    this.#clients.forEach(client => Client.coreOf(client).slotOwners.forget(name));
   }
 
   /**

@@ -82,13 +82,14 @@ function identityOf(value) {
 /**
  * Returns a tick's `caller` and `work`.
  * @param {unknown[]} args
+ * @param {Function} [rival] The tick's function, if another one has ticked its slot in this client.
  */
-function workOf(args) {
+function workOf(args, rival) {
   const fingerprint = new Fingerprint();
   fingerprint.add(args, 0);
   return {
     caller: fingerprint.isPlain ? ANY_PROCESS : THIS_PROCESS,
-    work: fingerprint.hash.digest('hex'),
+    work: fingerprint.hash.digest('hex') + (rival ? `/${identityOf(rival)}` : ''),
   };
 }
 

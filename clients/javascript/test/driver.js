@@ -1,5 +1,6 @@
 // Lets `lockd-jepsen --client` drive this package through JSON lines: see "Write a driver" in
 // docs/reference/client-protocol.md.
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { createInterface } from 'node:readline';
 import {
   Client,
@@ -82,6 +83,10 @@ function deliver({ id, locks: specs }, grant) {
   return { ok: true, tokens: specs.map(({ name }) => String(tokens[name])) };
 }
 
+/** A client rejects a slot's second function, so all jobs share one, which calls its request's. */
+const requestWork = new AsyncLocalStorage();
+const sharedWork = grant => requestWork.getStore()(grant);
+
 /** Calls a job whose function blocks until `release`. */
 function tick(request, client) {
   const { name, schedule, tz, within_ms: within, days, attempts, argument, force } = request.job;
@@ -89,7 +94,8 @@ function tick(request, client) {
   const lock = request.locks[0].name;
   const options = { schedule, tz, within, days, attempts, lock, signal: stopper.signal };
   return new Promise((respond, reject) => {
-    const job = client.job(name, options, async grant => {
+    const job = client.job(name, options, sharedWork);
+    const work = async grant => {
       respond({ ...deliver(request, grant), slot_ms: grant.slot?.getTime() });
       const failure = await new Promise(finish => {
         runs.set(request.id, { finish, outcome, stopper });
@@ -97,8 +103,8 @@ function tick(request, client) {
       if (failure) {
         throw failure;
       }
-    });
-    const outcome = force ? job.force(argument) : job(argument);
+    };
+    const outcome = requestWork.run(work, force ? job.force : job, argument);
     outcome.then(
       () => respond({ ok: false, not_due: true }),
       error => (error instanceof NotAcquiredError ? respond({ ok: false }) : reject(error)),

@@ -42,6 +42,20 @@ scripted('a grant just after the window does not run, and is released', async no
   assert.deepEqual([release.end.result, outcome.error.code], ['not_started', 'timeout']);
 });
 
+scripted('a job can be defined again for each slot, even if its timer is early', async node => {
+  const works = [];
+  const next = node.time + 60_000;
+  const done = { status: 'not_due', tick: { verdict: 'done', slot_ms: node.time, next_ms: next } };
+  for (const early of [60_000, 2001, 2000]) {
+    node.time = next - early;
+    const [line] = await tick(node, () => {});
+    await node.respond(line, done);
+    works.push(line.job.work);
+  }
+  assert.notEqual(works[1], works[0]);
+  assert.equal(works[2], works[0]);
+});
+
 scripted("a window can end during another job's function", async node => {
   const [first] = await tick(node, () => (node.time += 1000));
   const [second] = await tick(node, assert.fail);

@@ -77,6 +77,70 @@ both('other arguments are never skipped in silence', ['ok'], async (cluster, nam
   });
 });
 
+both('neither are they after a failure', ['failed', 'ok'], async (cluster, name) => {
+  let isBroken = true;
+  const job = cluster.client().job(name, DAILY, () => assert.ok(!isBroken));
+  await assert.rejects(job('a'), assert.AssertionError);
+  isBroken = false;
+  await assert.rejects(job('b'), { code: 'bad_tick' });
+  await job('a');
+});
+
+both('neither is another function', ['ok'], async (cluster, name) => {
+  const client = cluster.client();
+  const [first, second] = ['a', 'b'].map(tenant => client.job(name, DAILY, () => tenant));
+  const rejection = { code: 'bad_tick', message: /define each job once/ };
+  await Promise.all([first(), assert.rejects(second(), rejection)]);
+  await assert.rejects(second(), rejection);
+  assert.equal(await first(), undefined);
+  assert.equal(await cluster.client().job(name, DAILY, assert.fail)(), undefined);
+});
+
+test("replicas can define a job again for each of the fake's slots", async () => {
+  const cluster = new FakeCluster();
+  const clients = [cluster.client(), cluster.client()];
+  for (const slot of [1, 2]) {
+    const ticks = clients.map(client => client.job('a', DAILY, () => slot)());
+    assert.deepEqual((await Promise.all(ticks)).sort(), [slot, undefined]);
+    cluster.nextSlot('a');
+  }
+});
+
+both('a built name alone says what the work is', ['ok'], async (cluster, name) => {
+  const job = cluster.client().job(
+    ({ id }) => id,
+    DAILY,
+    () => 'ran',
+  );
+  const tenant = () => Object.assign(new (class {})(), { id: name });
+  assert.deepEqual([await job(tenant()), await job(tenant())], ['ran', undefined]);
+});
+
+test('a catch-up runs no slot from before its job, and needs a schedule', async t => {
+  const client = clientFor(t, address);
+  assert.equal(await client.job('first', DAILY, assert.fail).catchUp(), undefined);
+  await assert.rejects(client.job('first', {}, assert.fail).catchUp(), /needs a schedule/);
+});
+
+test('a catch-up waits behind a run until its client closes, or takes over', async t => {
+  const [old, leaving, successor] = [1, 2, 3].map(() => clientFor(t, address));
+  const waiters = count =>
+    until(async () => (await show(address, 'surge')).waiters.length === count);
+  const running = old.job('surge', DAILY, grant => untilAborted(grant.signal))();
+  const stopped = assert.rejects(running, ClosedError);
+  await until(async () => (await show(address, 'surge')).holders.length);
+  const standby = leaving.job('surge', DAILY, assert.fail).catchUp();
+  await waiters(1);
+  await leaving.close();
+  assert.equal(await standby, undefined);
+  await waiters(0);
+  const takeover = successor.job('surge', DAILY, grant => grant.slot).catchUp();
+  await waiters(1);
+  await old.close();
+  await stopped;
+  assert.deepEqual(await takeover, SLOT);
+});
+
 both('a name can be built from the arguments', ['ok'], async (cluster, name) => {
   const job = cluster.client().job(
     suffix => name + suffix,
@@ -100,9 +164,8 @@ both('without a schedule, every call runs', ['ok', 'ok', 'ok'], async (cluster, 
 });
 
 both('anything that is thrown is a failure', Array(3).fill('failed'), async (cluster, name) => {
-  const client = cluster.client();
   for (const thrown of [undefined, Object.create(null), new Error('outer', { cause: 'inner' })]) {
-    const job = client.job(name, DAILY, () => Promise.reject(thrown));
+    const job = cluster.client().job(name, DAILY, () => Promise.reject(thrown));
     await assert.rejects(job(), error => error === thrown);
   }
   const runs = await cluster.runs(name);
@@ -133,7 +196,7 @@ both('a late success ends the wait of its retry', ['ok'], async (cluster, name) 
   const job = client.job(name, DAILY, async () => {
     await cluster.revoke(name);
     blocker = await client.lock(name).acquire();
-    retry = client.job(name, DAILY, assert.fail)();
+    retry = cluster.client().job(name, DAILY, assert.fail)();
     await until(() => cluster.waiters(name));
   });
   await assert.rejects(job(), LockLostError);

@@ -82,13 +82,14 @@ export class Client {
      *
      * The function rejects with NotAcquiredError if the slot's window or attempts end without a
      * success, and with InvalidError if the cluster rejects the schedule or the clock, or the slot
-     * was used for other arguments. A rejection that no code awaits becomes a process warning. So
-     * does a result that no node confirms in time: the slot might then run again.
+     * was used for other arguments or, in this client, by another function. A rejection that no code
+     * awaits becomes a process warning. So does a result that no node confirms in time: the slot
+     * might then run again.
      * @template {unknown[]} Args
      * @template Value
      * @template {JobOptions} [Options=JobOptions]
      * @param {string | ((...args: any[]) => string)} name A function builds the name from each call's
-     *   arguments. The cluster knows such a job from its first tick.
+     *   arguments, which are then not compared. The cluster knows such a job from its first tick.
      * @param {Options & Record<Exclude<keyof Options, keyof JobOptions>, never>} options
      * @param {(
      *   grant: Options extends { schedule: string } ? ScheduledGrant : Grant,

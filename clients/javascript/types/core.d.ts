@@ -11,6 +11,8 @@ export class Core {
     readonly reports: Reports;
     /** @readonly */
     readonly declarations: Declarations;
+    /** @readonly */
+    readonly slotOwners: SlotOwners;
     get isClosed(): boolean;
     /** Returns the current session, which is a new one if the last has ended. */
     session(): Session;
@@ -30,6 +32,7 @@ export const kNetwork: unique symbol;
 import type { Settings } from './settings.js';
 import { Reports } from "./reports.js";
 import { Declarations } from "./declarations.js";
+import { SlotOwners } from "./slot-owners.js";
 import { Session } from "./session.js";
 import type { LockState } from './protocol.js';
 import type { Network } from './cluster.js';

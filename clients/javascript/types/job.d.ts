@@ -48,18 +48,28 @@ export type ScheduledGrant = Grant & {
 };
 /**
  * What `client.job` returns. `force` runs even if the slot has succeeded or its window has ended.
+ *
+ * `catchUp` is the tick for a program's start, and needs a schedule. It runs no slot from before
+ * the job had its schedule. It waits behind a run in progress, at most until the window ends, and
+ * takes over unless that succeeds. If the client closes during the wait, it resolves to undefined.
  */
 export type JobFunction<Args extends unknown[] = [], Value = unknown> = {
     (...args: Args): Promise<Value | undefined>;
     force(...args: Args): Promise<Value>;
+    catchUp(...args: Args): Promise<Value | undefined>;
 };
 /**
  * One call of a job.
  */
 export type TickOptions = {
     force?: boolean | undefined;
+    catchUp?: boolean | undefined;
     /**
-     * The arguments of a JobFunction. An adapter has none.
+     * The function of a JobFunction. An adapter has none.
+     */
+    work?: Function | undefined;
+    /**
+     * The arguments that distinguish its work.
      */
     args?: unknown[] | undefined;
     /**
@@ -92,7 +102,7 @@ export class Job {
      * @param {string} name
      * @param {TickOptions} options
      */
-    start(name: string, { force, args, time }: TickOptions): Promise<Run | undefined>;
+    start(name: string, { force, catchUp, work, args, time }: TickOptions): Promise<Run | undefined>;
     #private;
 }
 /** All options but `signal`. */

@@ -24,9 +24,10 @@ export class LockdCoordinator {
      */
     shouldRun(key: string): Promise<boolean>;
     /**
-     * Ticks for a started task now, and executes it if its current slot is still due. Call it at
-     * startup, to make up for a run that a deployment has stopped. It resolves once the run is
-     * reported, and never rejects: a tick's error becomes a process warning.
+     * Ticks like a job's `catchUp`, and executes the started task if its slot is due. Call it at
+     * startup without awaiting it: it waits behind a run that a deployment might yet stop, until the
+     * task is stopped or the client closed. It resolves once its own run is reported, and never
+     * rejects: a tick's error becomes a process warning.
      * @param {CronTask} task
      * @returns {Promise<void>}
      */

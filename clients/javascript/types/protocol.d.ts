@@ -36,6 +36,7 @@ export type JobSpec = {
     days?: "either" | "both" | undefined;
     attempts?: number | undefined;
     force?: boolean | undefined;
+    catch_up?: boolean | undefined;
     clock_ms?: number | undefined;
     offset_s?: number | undefined;
     caller?: string | undefined;
@@ -45,6 +46,7 @@ export type Tick = {
     verdict: string;
     slot_ms: number;
     deadline_ms: number;
+    next_ms: number;
 };
 export type RunEnd = {
     result: "ok" | "failed" | "not_started" | "interrupted" | "stopped";

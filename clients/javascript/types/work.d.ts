@@ -3,8 +3,9 @@ export const ANY_PROCESS: "javascript";
 /**
  * Returns a tick's `caller` and `work`.
  * @param {unknown[]} args
+ * @param {Function} [rival] The tick's function, if another one has ticked its slot in this client.
  */
-export function workOf(args: unknown[]): {
+export function workOf(args: unknown[], rival?: Function): {
     caller: string;
     work: string;
 };

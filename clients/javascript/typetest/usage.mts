@@ -20,6 +20,7 @@ const report = client.job(
 );
 export const named: JobFunction<[number], number> = report;
 export const forced: number = await report.force(3);
+export const caughtUp: number | undefined = await report.catchUp(3);
 // @ts-expect-error: the result is undefined if the job is not due.
 export const ticked: number = await report(3);
 setInterval(

@@ -26,7 +26,7 @@ class FakeJob {
   runs = new Map();
 
   /**
-   * The open slot's ticks, even those that have ended.
+   * The open slot's valid ticks, even those that have ended.
    * @type {Claim[]}
    */
   #seen = [];
@@ -61,11 +61,10 @@ class FakeJob {
     if (given.force) {
       return undefined;
     }
-    this.#seen.push(claim);
-    const isTaken = isClaimed || this.slot <= this.#done;
-    if (isTaken && this.#seen.some(other => isOtherWork(claim, other))) {
+    if (this.#seen.some(other => isOtherWork(claim, other))) {
       return refusal('bad_tick', 'other_work', this.slot, 'the slot was used for other work');
     }
+    this.#seen.push(claim);
     if (isClaimed && this.slot > this.#done) {
       return refusal('not_due', 'claimed', this.slot, 'another tick has the slot');
     }
@@ -159,7 +158,7 @@ function isOtherWork(a, b) {
  * @returns {Tick}
  */
 function tickOf(verdict, slot) {
-  return { verdict, slot_ms: slot, deadline_ms: NEVER };
+  return { verdict, slot_ms: slot, deadline_ms: NEVER, next_ms: NEVER };
 }
 
 /**

@@ -8,14 +8,15 @@ const options = { schedule: '0 3 * * *', days: 'either' } as const;
 
 @Injectable()
 export class ReportService {
+  private job = lockd.job('report', options, grant => writeReport(grant.slot, grant.signal));
+
   @Cron(options.schedule)
   async nightly() {
-    const job = lockd.job('report', options, grant => writeReport(grant.slot, grant.signal));
-    await job();
+    await this.job();
   }
 
   onApplicationBootstrap() {
-    this.nightly().catch(error => Logger.error(error));
+    this.job.catchUp().catch(error => Logger.error(error));
   }
 
   onApplicationShutdown() {

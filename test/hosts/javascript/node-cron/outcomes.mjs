@@ -66,7 +66,7 @@ async function expectRun(t, result, output = /^$/) {
   let run;
   await until(async () => {
     job = await get('jobs', t.name);
-    run = job.runs?.findLast(({ output }) => !output?.includes('window had ended'));
+    run = job.runs?.findLast(({ output }) => !/window had ended|earlier replica/.test(output));
     return run && run.result !== 'running';
   });
   assert.equal(run.result, result);
@@ -155,10 +155,25 @@ test('a pattern that is too long for a request', async t => {
   await until(async () => (await get('jobs', t.name)).state === 'misconfigured');
 });
 
+/** Leaves the recent slot due for a catch-up. */
+function failRecentSlot(t, client) {
+  const options = { schedule: RECENT.pattern, tz: RECENT.timezone };
+  const job = client.job(t.name, options, () => assert.fail('an earlier replica'));
+  return assert.rejects(job(), /earlier replica/);
+}
+
+test('catching up runs no slot from before the job', async t => {
+  const { coordinator, task } = create(t, assert.fail, RECENT);
+  task.start();
+  await coordinator.catchUp(task);
+  assert.equal((await get('jobs', t.name)).runs?.[0], undefined);
+});
+
 test('catching up runs a due slot once', async t => {
   const slots = [];
   const work = context => slots.push(coordinator.grant(context).slot);
-  const { coordinator, task } = create(t, work, RECENT);
+  const { client, coordinator, task } = create(t, work, RECENT);
+  await failRecentSlot(t, client);
   task.start();
   await coordinator.catchUp(task);
   await coordinator.catchUp(task);
@@ -185,7 +200,8 @@ for (const [name, body, ...expected] of [
   });
 
   test(`catching up with a background task that ${name}`, async t => {
-    const { coordinator, task } = create(t, background(t, body), RECENT);
+    const { client, coordinator, task } = create(t, background(t, body), RECENT);
+    await failRecentSlot(t, client);
     task.start();
     await coordinator.catchUp(task);
     await expectRun(t, ...expected);
