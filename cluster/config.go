@@ -113,11 +113,11 @@ type Config struct {
 	Discover func(ctx context.Context) ([]string, error)
 
 	// RecoverAfter, if not 0, lets the survivors of quorum loss form a new cluster, which keeps the
-	// stored values and jobs, once discovery has not listed the lost nodes for one and a half times
-	// this long. It asserts that such nodes are dead. A leader then stops serving once discovery
-	// has not listed a quorum of its voters for half this time, and longer TTLs than that half are
-	// rejected. It must be at least 30 heartbeat timeouts, twice the time for which discovery's
-	// answers are cached, and the same on all nodes.
+	// stored values, jobs and holds without a session, once discovery has not listed the lost nodes
+	// for one and a half times this long. It asserts that such nodes are dead. A leader then stops
+	// serving once discovery has not listed a quorum of its voters for half this time, and longer
+	// TTLs than that half are rejected. It must be at least 30 heartbeat timeouts, twice the time
+	// for which discovery's answers are cached, and the same on all nodes.
 	RecoverAfter time.Duration
 
 	// ClusterKey is the shared secret with which nodes authenticate each other on every connection:

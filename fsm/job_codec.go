@@ -46,7 +46,7 @@ func codeRun[T string | []byte](x *codec.Coder[T], r *runRecord) {
 	codec.Number(x, &r.grant.Grant)
 	codeCredential(x, &r.proof)
 	codeSlotAndTerms(x, &r.Slot, &r.RunTerms)
-	x.Flag(&r.Forced)
+	x.Flag(&r.Force)
 	x.Check(r.Result > 0 && r.Result <= api.RunRepeated && r.Running() == (r.grant.Grant != 0))
 }
 

@@ -56,7 +56,7 @@ func (s *State) monitor(name string, by *identity, now api.Stamp, set func(*jobR
 func (j *jobRecord) newRun(q *runRequest, now api.Instant) *runRecord {
 	r := &runRecord{Run: api.Run{
 		Origin: q.Origin, RunEnd: api.RunEnd{Result: api.RunRunning}, RunTerms: q.RunTerms, Slot: q.slot,
-		Forced: q.force, Started: stampAt(q.asked, now),
+		Force: q.force, Started: stampAt(q.asked, now),
 	}}
 	r.HistoryOnly = q.HistoryOnly && j.Expect == 0
 	return r

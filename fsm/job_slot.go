@@ -8,13 +8,9 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// isDone reports whether the last success counts for a slot. Under another expression, it counts
-// for every slot up to its start, so that a change of schedule does not repeat the work.
+// isDone reports whether the last success counts for a slot.
 func (j *jobRecord) isDone(slot api.Slot) bool {
-	if slot.Series != j.Done.Series && slot.At <= j.DoneStarted {
-		return true
-	}
-	return slot.At <= j.Done.At || j.Done.Covers(slot)
+	return slot.At <= j.Done.At || j.Done.Covers(slot) || j.Inherits(slot)
 }
 
 // attempts returns how many runs that have started a slot's work have ended.

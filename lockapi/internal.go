@@ -2,6 +2,9 @@ package lockapi
 
 import (
 	"context"
+	"crypto/rand"
+	"fmt"
+	"os"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/job"
@@ -10,8 +13,8 @@ import (
 // Internal is for lockd's own packages. What it returns can change in any release.
 func (c *Client) Internal() any { return oneShot{c} }
 
-// A oneShot has the methods that only `lockd run` needs. Package internal/session/oneshot documents
-// them.
+// A oneShot has the methods that only `lockd run` and the adapters need. Package
+// internal/session/oneshot documents them.
 type oneShot struct{ *Client }
 
 func (oneShot) WithJob(a *All, s job.Spec, work string) *All {
@@ -21,6 +24,14 @@ func (oneShot) WithJob(a *All, s job.Spec, work string) *All {
 		t.Caller, t.Work = api.HashText(q.Job.Host), api.HashText(work)
 	}
 	return &All{q}
+}
+
+func (c oneShot) Distinct(m *Mutex) *Mutex {
+	q, report, tick := m.q, *m.q.Job, *m.q.Job.Tick
+	q.Job, report.Tick = &report, &tick
+	tick.Caller = api.HashText(fmt.Sprintf("%s/%d/%p", report.Host, os.Getpid(), c.Client))
+	tick.Work = api.HashText(rand.Text())
+	return &Mutex{q}
 }
 
 func (c oneShot) FinishAndClose(ctx context.Context, g *Grant, end job.End) error {

@@ -56,11 +56,11 @@ type Config struct {
 	MinReplicas int
 
 	// RecoverAfter, if not 0, lets the survivors of quorum loss form a new cluster, which keeps the
-	// stored values and jobs. They do so once they have had no leader for this long, and discovery
-	// has not listed the lost replicas for one and a half times as long. It asserts that such
-	// replicas are dead, and makes the fleet depend on discovery: if that fails for half this time,
-	// the leader stops serving. It must be at least 21 s, twice the TTL, and twice the time for
-	// which discovery's answers are cached.
+	// stored values, jobs and holds without a session. They do so once they have had no leader for
+	// this long, and discovery has not listed the lost replicas for one and a half times as long.
+	// It asserts that such replicas are dead, and makes the fleet depend on discovery: if that
+	// fails for half this time, the leader stops serving. It must be at least 21 s, twice the TTL,
+	// and twice the time for which discovery's answers are cached.
 	RecoverAfter time.Duration
 
 	// Listen is the HOST:PORT to listen on. The default is all addresses, at the port in Peers or

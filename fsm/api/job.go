@@ -24,7 +24,7 @@ type Run struct {
 	RunEnd
 	RunTerms
 	Slot    Slot // zero unless a tick started it
-	Forced  bool // see Tick.Force
+	Force   bool // see Tick.Force
 	Started Stamp
 	Ended   Stamp // zero while it is running
 }
@@ -131,7 +131,7 @@ func (r *Run) Failed() bool { return r.Result.IsFailure() }
 // Skips reports whether a later slot began during the run, and within its time limit. That limit
 // says that such a run is expected, so the slot is not missed.
 func (r *Run) Skips(s Slot) bool {
-	if r.Slot.At == 0 || r.Forced || s.At <= r.Slot.At || r.Slot.Covers(s) {
+	if r.Slot.At == 0 || r.Force || s.At <= r.Slot.At || r.Slot.Covers(s) {
 		return false
 	}
 	return r.MaxRun > 0 && Duration(s.At-r.Started.Wall) < r.MaxRun && (r.Running() || s.At < r.Ended.Wall)

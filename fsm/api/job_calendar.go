@@ -50,6 +50,12 @@ type Refusal struct {
 	Count uint32 // how many ticks in a row have had this verdict
 }
 
+// Inherits reports whether the last success counts for a later slot of another expression. It does
+// up to its own start, so that a change of schedule does not repeat the work.
+func (c *Calendar) Inherits(s Slot) bool {
+	return s.Series != c.Done.Series && c.Done.At < s.At && s.At <= c.DoneStarted
+}
+
 // Alternation returns two schedules that have both been ticking for longer than a deployment takes,
 // and are both expected to tick again.
 func (c *Calendar) Alternation(now WallTime) (a, b Schedule, found bool) {

@@ -11,7 +11,7 @@ const (
 	StatusOK
 	// StatusQueued: the acquire is waiting; its outcome follows as an event.
 	StatusQueued
-	// StatusBusy: the name is not free, and the acquire does not wait.
+	// StatusBusy: the name is not free, and the acquire does not wait. For a tick, see Result.Tick.
 	StatusBusy
 	// StatusTimeout: the wait timed out.
 	StatusTimeout

@@ -41,7 +41,7 @@ func jobMessage(j *api.JobView, withOutput bool) *lockdv1.Job {
 			Token: uint64(r.Token), Host: r.Host, User: r.User, Why: r.Why, Manual: r.Manual,
 			Result: lockdv1.RunResult(r.Result), Code: uint32(r.Code), TookNanos: int64(r.Took), Slot: slotMessage(r.Slot),
 			MaxRunNanos: int64(r.MaxRun), Started: stampMessage(r.Started), Ended: stampMessage(r.Ended),
-			GraceNanos: int64(r.Grace), HistoryOnly: r.HistoryOnly, Forced: r.Forced,
+			GraceNanos: int64(r.Grace), HistoryOnly: r.HistoryOnly, Force: r.Force,
 		}
 		if withOutput {
 			run.Output = []byte(r.Output)
@@ -67,7 +67,7 @@ func jobOf(m *lockdv1.Job) api.JobView {
 			RunTerms: api.RunTerms{
 				MaxRun: api.Duration(r.GetMaxRunNanos()), Grace: api.Duration(r.GetGraceNanos()), HistoryOnly: r.GetHistoryOnly(),
 			},
-			Slot: slotOf(r.GetSlot()), Forced: r.GetForced(), Started: stampOf(r.GetStarted()), Ended: stampOf(r.GetEnded()),
+			Slot: slotOf(r.GetSlot()), Force: r.GetForce(), Started: stampOf(r.GetStarted()), Ended: stampOf(r.GetEnded()),
 		})
 	}
 	view := api.JobView{Job: j, LockNow: LockOf(m.GetLockNow()), ZoneProblem: m.GetZoneProblem()}

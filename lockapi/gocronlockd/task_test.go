@@ -116,3 +116,15 @@ func TestTaskThatNeverTicksIsLate(t *testing.T) {
 		require.True(t, report != nil && report.Late(), fmt.Sprintf("got %+v; want a late job", report))
 	})
 }
+
+// A loop over tenants that forgets to vary the name would otherwise run only the first.
+func TestTwoTasksOfOneNameRaiseTheAlarm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := locktest.New(t).ClientWith(lockapi.Options{TTL: day})
+		for range 2 {
+			defer deploy(t, client, nightly, func(context.Context, lockapi.Token) error { return nil })()
+		}
+		time.Sleep(4 * time.Hour)
+		requireState(t, client, job.StateMisconfigured)
+	})
+}

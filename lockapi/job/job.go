@@ -24,7 +24,8 @@ import (
 
 // A Spec makes each grant of an acquire a run of a job. Texts that are too long are truncated.
 type Spec struct {
-	// Name is the job's name. The default is the first lock's.
+	// Name is the job's name. The default is the first lock's. It alone says what the work is: give
+	// each tenant its own, or all but the first get ErrNotDue.
 	Name string
 
 	// Schedule is a cron expression, optionally with a leading field for seconds, or the result of
@@ -49,7 +50,8 @@ type Spec struct {
 	// Force runs the slot even if it has succeeded, or its window has ended.
 	Force bool
 	// CatchUp is for a tick at the program's start. It runs no slot from before the job had its
-	// schedule. If the slot is running elsewhere, it waits, and takes over unless that run succeeds.
+	// schedule. If the slot is running elsewhere, it waits, and takes over unless that run
+	// succeeds.
 	CatchUp bool
 
 	// MaxRun is the time limit that the caller enforces, if any, and Grace how long the run can
@@ -89,7 +91,7 @@ const (
 	TickDone     Verdict = "done"     // the slot has succeeded
 	TickClaimed  Verdict = "claimed"  // a connected client runs it, or waits for its lock
 	TickSkipped  Verdict = "skipped"  // it began during an earlier run, within its Spec.MaxRun
-	TickPredates Verdict = "predates" // its window has ended, but it is older than the job's schedule
+	TickPredates Verdict = "predates" // it is older than the job's schedule: see also Spec.CatchUp
 )
 
 // The verdicts that match ErrNotAcquired.

@@ -84,7 +84,8 @@ func TestNewScheduleDoesNotHideAMissedSlot(t *testing.T) {
 		noon := job.Spec{Schedule: "0 12 * * *", Zone: "UTC"}
 		_, err := b.try(noon)
 		require.ErrorIs(t, err, lockapi.ErrNotDue)
-		b.want("!late (late: missed a slot of its previous schedule 10h ago)")
+		b.want("!late (late: missed a slot of its previous schedule 10h ago; " +
+			"the last tick was turned away: it arrived 2h before the next slot)")
 		time.Sleep(2 * time.Hour)
 		b.run(noon, 0, ok)
 		b.want("ok (ok)")

@@ -157,7 +157,7 @@ func (s *Service) Jobs(ctx context.Context, who *access.Caller, prefix string, o
 // JobMetrics are the metrics of all jobs. The field tags are as in admin.Metrics.
 type JobMetrics struct {
 	Total         int `gauge:"lockd_jobs" help:"Jobs that the cluster remembers."`
-	NeedAttention int `gauge:"lockd_jobs_needing_attention" help:"Jobs that are hung, late or misconfigured, or have failed."`
+	NeedAttention int `gauge:"lockd_jobs_needing_attention" help:"Jobs that are hung, late, misconfigured or stopped, or have failed."`
 	Hidden        int `gauge:"lockd_jobs_hidden" help:"Jobs with a deadline whose metrics this client lacks the right to read."`
 
 	ByName map[string]JobGauges

@@ -1,5 +1,5 @@
 // Package oneshot exposes what a client can do for `lockd run`: a process that runs one job and
-// exits.
+// exits. Adapters for schedulers use it too.
 package oneshot
 
 import (
@@ -20,6 +20,10 @@ type Client interface {
 	// WithJob is a.WithJob, but does not register the job ahead of its tick. If work is not "", it
 	// describes what the tick would run, and this host's ticks for one slot must agree on it.
 	WithJob(a *lockapi.All, s job.Spec, work string) *lockapi.All
+
+	// Distinct returns a copy of a scheduled job's mutex that stands for work of its own. If two
+	// such mutexes of one client tick for the same job and slot, the second is rejected.
+	Distinct(m *lockapi.Mutex) *lockapi.Mutex
 
 	// FinishAndClose is Grant.Finish followed by Client.Close, in a single command. g must be one
 	// of the client's grants. The errors are those of Close; ErrUnknown also means that the result

@@ -58,13 +58,13 @@ func IsRefused(j *job.Job) bool {
 	return j.Problem != "" || j.NeedsAttention && j.Pause == nil && turnedAway(j) != nil
 }
 
-// turnedAway returns the refusal that is not a rejection, or nil. A tick for a slot that predates
-// the schedule does not count: programs tick when they start.
+// turnedAway returns the refusal that is not a rejection, or nil.
 func turnedAway(j *job.Job) *job.Refusal {
 	for i, r := range j.Refusals {
-		switch string(r.Verdict) {
-		case api.TickDue.String(), api.TickExhausted.String(), api.TickClosed.String():
+		switch r.Verdict {
+		case job.TickDue, job.TickExhausted, job.TickClosed, job.TickPredates:
 			return &j.Refusals[i]
+		default:
 		}
 	}
 	return nil

@@ -52,7 +52,7 @@ func slotState(j *api.Job, s api.Slot, now api.WallTime) job.SlotState {
 		}
 	}
 	switch {
-	case result == api.RunOK, s.Series != j.Done.Series && j.Done.At < s.At && s.At <= j.DoneStarted:
+	case result == api.RunOK, j.Inherits(s):
 		return job.SlotOK
 	case j.Last(func(r *api.Run) bool { return r.Running() && r.Slot.Matches(s) }) != nil:
 		return job.SlotRunning

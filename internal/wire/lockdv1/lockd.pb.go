@@ -1727,7 +1727,7 @@ type Run struct {
 	Code          uint32                 `protobuf:"varint,7,opt,name=code,proto3" json:"code,omitempty"` // the exit code or the signal
 	TookNanos     int64                  `protobuf:"varint,8,opt,name=took_nanos,json=tookNanos,proto3" json:"took_nanos,omitempty"`
 	Output        []byte                 `protobuf:"bytes,9,opt,name=output,proto3" json:"output,omitempty"`                                  // the end of a failure's output; only if the request names the job
-	Forced        bool                   `protobuf:"varint,10,opt,name=forced,proto3" json:"forced,omitempty"`                                // its tick was forced
+	Force         bool                   `protobuf:"varint,10,opt,name=force,proto3" json:"force,omitempty"`                                  // its tick was forced
 	MaxRunNanos   int64                  `protobuf:"varint,11,opt,name=max_run_nanos,json=maxRunNanos,proto3" json:"max_run_nanos,omitempty"` // the time limit that its client enforces, or 0
 	Started       *Stamp                 `protobuf:"bytes,12,opt,name=started,proto3" json:"started,omitempty"`
 	Ended         *Stamp                 `protobuf:"bytes,13,opt,name=ended,proto3" json:"ended,omitempty"`
@@ -1831,9 +1831,9 @@ func (x *Run) GetOutput() []byte {
 	return nil
 }
 
-func (x *Run) GetForced() bool {
+func (x *Run) GetForce() bool {
 	if x != nil {
-		return x.Forced
+		return x.Force
 	}
 	return false
 }
@@ -2956,7 +2956,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x13deadline_unix_nanos\x18\x02 \x01(\x03R\x11deadlineUnixNanos\x12&\n" +
 	"\x0fnext_unix_nanos\x18\x03 \x01(\x03R\rnextUnixNanos\x12\x16\n" +
 	"\x06series\x18\x04 \x01(\x06R\x06series\x12\x1a\n" +
-	"\boptional\x18\x05 \x01(\bR\boptional\"\xdb\x03\n" +
+	"\boptional\x18\x05 \x01(\bR\boptional\"\xd9\x03\n" +
 	"\x03Run\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x04R\x05token\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
@@ -2967,9 +2967,9 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x04code\x18\a \x01(\rR\x04code\x12\x1d\n" +
 	"\n" +
 	"took_nanos\x18\b \x01(\x03R\ttookNanos\x12\x16\n" +
-	"\x06output\x18\t \x01(\fR\x06output\x12\x16\n" +
-	"\x06forced\x18\n" +
-	" \x01(\bR\x06forced\x12\"\n" +
+	"\x06output\x18\t \x01(\fR\x06output\x12\x14\n" +
+	"\x05force\x18\n" +
+	" \x01(\bR\x05force\x12\"\n" +
 	"\rmax_run_nanos\x18\v \x01(\x03R\vmaxRunNanos\x12)\n" +
 	"\astarted\x18\f \x01(\v2\x0f.lockd.v1.StampR\astarted\x12%\n" +
 	"\x05ended\x18\r \x01(\v2\x0f.lockd.v1.StampR\x05ended\x12\"\n" +
