@@ -14,9 +14,10 @@ import (
 )
 
 // A node that dies cannot report that its clients' connections have ended, and its embedded clients
-// and its agent die with it. Their waiters would be granted locks that stay idle. So the leader
-// reports the waiting sessions of every node that has no stream to it. A node that restarts before
-// the leader notices reports its earlier runs' sessions. A wrong report is undone: see reattach.
+// and its agent die with it. Their waiters would be granted locks that stay idle, and their runs
+// would claim jobs' slots. So the leader reports such sessions of every node that has no stream to
+// it. A node that restarts before the leader notices reports its earlier runs' sessions. A wrong
+// report is undone: see reattach.
 //
 // The state keeps the low half of each session's last attach nonce, whose bits say where it was
 // attached. If two nodes or runs have the same bits, a report is omitted or wrong, which is safe.
@@ -54,7 +55,7 @@ func (n *Node) reportDeadNodes(ctx context.Context, current *leader.Leader) {
 				continue
 			}
 			live, _ = n.liveTags() // the read can take long
-			n.reportWaiting(view, isDead)
+			n.reportClaims(view, isDead)
 		}
 		before, endedBefore = live, ended
 	}
@@ -73,7 +74,7 @@ func (n *Node) liveTags() (tags []uint64, ended uint64) {
 // reportEarlierRuns reports the sessions that were attached through this node before it restarted.
 func (n *Node) reportEarlierRuns(ctx context.Context) {
 	if n.awaitCaughtUp(ctx) {
-		n.reportWaiting(n.machine.View(), func(attach uint64) bool {
+		n.reportClaims(n.machine.View(), func(attach uint64) bool {
 			return attach&nodeBits == nodeTag(n.cfg.ID) && attach&bootBits != n.boot&bootBits
 		})
 	}
@@ -88,8 +89,8 @@ func (n *Node) awaitCaughtUp(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-func (n *Node) reportWaiting(view *fsm.View, ended func(attach uint64) bool) {
-	for id, attach := range view.WaitingAttachments {
+func (n *Node) reportClaims(view *fsm.View, ended func(attach uint64) bool) {
+	for id, attach := range view.ClaimingAttachments {
 		if ended(attach) {
 			n.reportDisconnect(id, attach, "")
 		}

@@ -31,6 +31,27 @@ func (w *testCluster) awaitWaiters(at *testNode, connected, disconnected int) {
 	})
 }
 
+// A supervisor restarts a job that has died with its node. The tick must not find its slot claimed.
+func TestDeadNodesRunClaimsNothing(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	lives, dies := w.leaderAndFollower()
+	tick := func(p *testSession) api.Command {
+		c := p.acquire("n", 0)
+		c.Job = &api.JobReport{Name: "n", Tick: &api.Tick{
+			Schedule: api.Schedule{Expression: "@yearly", Zone: "UTC", Within: api.JobIntervalMax},
+			At:       api.WallTime(time.Now().UnixNano()),
+		}}
+		return c
+	}
+	first, restart := w.open(dies, time.Hour), w.open(lives, time.Hour)
+	_, err := dies.Attach(t.Context(), first.attachment(1))
+	require.NoError(t, err)
+	w.want(dies, tick(first), api.StatusOK)
+	w.want(lives, tick(restart), api.StatusNotDue)
+	w.kill(dies)
+	w.until("the claim to end", func() bool { return w.do(lives, tick(restart)).Status == api.StatusBusy })
+}
+
 // A node dies with an embedded waiter and a sessionless one.
 func TestDeadNodesWaitersAreSkipped(t *testing.T) {
 	for _, role := range []string{"leader", "follower"} {

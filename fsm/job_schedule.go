@@ -23,7 +23,10 @@ func (j *jobRecord) noteTick(c *api.Command, isDue bool) {
 	// new schedule's next tick is a week away, the old one would raise false alarms until then.
 	sinceDeclared := api.Duration(c.Clock - j.Declared)
 	isRollout := j.Declared != 0 && sinceDeclared >= -api.TickSkewMax && sinceDeclared < api.RolloutMax
-	if !isRollout || j.Schedule.SameSlots(t.Schedule) {
+	isOld := slices.ContainsFunc(j.Streaks, func(s api.Streak) bool {
+		return s.Began <= j.Declared && s.Schedule.SameSlots(t.Schedule)
+	})
+	if !isRollout || !isOld || j.Schedule.SameSlots(t.Schedule) {
 		j.adopt(c, first)
 	}
 	j.extendStreak(t)
@@ -99,7 +102,11 @@ func (s *State) setSchedule(c *api.Command, by *identity) api.Result {
 	return s.monitor(strings.Clone(c.Job.Name), by, api.Stamp{Wall: c.Clock, At: s.now}, func(j *jobRecord) {
 		j.adopt(c, c.Job.Tick.Slot.Next)
 		j.Declared = c.Clock
-		j.Missed, j.Streaks, j.Rejected, j.callers = 0, nil, api.Refusal{}, nil
+		j.Missed, j.Rejected, j.callers = 0, api.Refusal{}, nil
+		j.Streaks = slices.Clone(j.Streaks)
+		for i := range j.Streaks {
+			j.Streaks[i].Began = c.Clock // only an overlap from now on counts
+		}
 		if api.IsFuture(j.Done.At, c.Clock) {
 			j.forgetFuture(c.Clock)
 		}

@@ -61,8 +61,11 @@ func (j *jobRecord) recordSlot(run *api.Run, isNew bool) api.RunResult {
 func (j *jobRecord) succeed(run *api.Run) {
 	j.Done, j.DoneStarted = run.Slot, run.Started.Wall
 	j.Missed, j.TurnedAway = 0, api.Refusal{}
-	// Another host's tick for the same slot can have been rejected, and would be again.
-	if run.Slot.At > max(j.Rejected.At, j.Rejected.Slot.At) {
+	// Another host's tick for the same slot can have been rejected, and would be again. Other work
+	// can have a schedule of its own, and is not seen again before its next slot.
+	rejected := &j.Rejected
+	isRivalsTurn := rejected.Verdict != api.TickOtherWork || run.Slot.At >= rejected.Slot.Next
+	if run.Slot.At > rejected.At && run.Slot.At != rejected.Slot.At && isRivalsTurn {
 		j.Rejected = api.Refusal{}
 	}
 }

@@ -95,8 +95,9 @@ func (s *State) firstVerdict(q *runRequest, t *api.Tick) api.Verdict {
 	//fault:catch-up-repeats-work false
 	case t.CatchUp && (j == nil || !j.Schedule.SameSlots(t.Schedule) || t.Slot.At < j.FirstSlot):
 		return api.TickPredates
+	// A person who retries a failure by hand need not repeat the crontab's directory and user.
 	//fault:other-work-is-skipped false
-	case isOpen && j.hasOtherWork(t):
+	case isOpen && j.hasOtherWork(t) && (!q.Manual || verdict != api.TickDue):
 		return api.TickOtherWork
 	case verdict != api.TickDue:
 		return verdict

@@ -136,11 +136,17 @@ func (s *State) updateLine(e *queueEntry) {
 	}
 }
 
-// WaitingAttachments yields the sessions that have waits, each with the Command.Proof that would
-// report its connection as ended.
-func (v *View) WaitingAttachments(yield func(api.SessionID, uint64) bool) {
+// ClaimingAttachments yields the sessions that have waits or run a job's slot, each with the
+// Command.Proof that would report its connection as ended.
+func (v *View) ClaimingAttachments(yield func(api.SessionID, uint64) bool) {
+	running := make(map[api.SessionID]bool)
+	for j := range v.jobs.Ascend {
+		if r := j.last((*runRecord).runsOnSchedule); r != nil {
+			running[r.grant.Session] = true
+		}
+	}
 	v.sessions.Ascend(func(ss *session) bool {
-		return ss.attachment == 0 || ss.waiting == 0 || yield(ss.id, ss.attachment)
+		return ss.attachment == 0 || ss.waiting == 0 && !running[ss.id] || yield(ss.id, ss.attachment)
 	})
 }
 

@@ -2,4 +2,4 @@
 
 package api
 
-const formatHash = 0x8aa0b2
+const formatHash = 0x393b36

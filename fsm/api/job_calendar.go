@@ -50,7 +50,7 @@ type Refusal struct {
 	Count uint32 // how many ticks in a row have had this verdict
 }
 
-// Inherits reports whether the last success counts for a later slot of another expression. It does
+// Inherits reports whether the last success counts for a later slot of another schedule. It does
 // up to its own start, so that a change of schedule does not repeat the work.
 func (c *Calendar) Inherits(s Slot) bool {
 	return s.Series != c.Done.Series && c.Done.At < s.At && s.At <= c.DoneStarted

@@ -30,8 +30,10 @@ const (
 	DaysCron        // as in Debian's cron: both if one of them begins with *, and otherwise either
 )
 
-// Series identifies the schedule's clock readings, whatever its zone.
-func (s Schedule) Series() uint64 { return codec.MixString(uint64(s.Days), s.Expression) }
+// Series identifies the schedule's slots, whatever a zone database makes of them.
+func (s Schedule) Series() uint64 {
+	return codec.MixString(codec.MixString(uint64(s.Days), s.Expression), s.Zone)
+}
 
 // SameSlots reports whether two schedules differ at most in their windows and their zones' names.
 func (s Schedule) SameSlots(o Schedule) bool {

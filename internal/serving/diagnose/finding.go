@@ -10,6 +10,7 @@
 package diagnose
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/lockd-io/lockd/internal/serving/access"
@@ -57,12 +58,39 @@ type Report struct {
 // name other clients.
 func Visible(all []Finding, caller *access.Caller) []Finding {
 	denied := func(name string) bool { return !caller.May(access.Read, name) }
-	return slices.DeleteFunc(append([]Finding{}, all...), func(f Finding) bool {
+	visible := slices.DeleteFunc(append([]Finding{}, all...), func(f Finding) bool {
 		if f.Severity == Advice && len(f.Locks) == 0 || f.Check == ClientCertificate {
 			return denied("")
 		}
 		return slices.ContainsFunc(f.Locks, denied)
 	})
+	return limitEach(visible)
+}
+
+// findingsMax is how many findings of one check a caller gets. It applies after the others' findings
+// are removed, so that one client's cannot displace another's.
+const findingsMax = 50
+
+// limitEach replaces each check's findings beyond findingsMax with their number.
+func limitEach(all []Finding) []Finding {
+	total, seen := make(map[string]int), make(map[string]int)
+	for _, f := range all {
+		total[f.Check]++
+	}
+	kept := all[:0]
+	for _, f := range all {
+		seen[f.Check]++
+		switch n := seen[f.Check]; {
+		case n <= findingsMax:
+			kept = append(kept, f)
+		case n == findingsMax+1:
+			kept = append(kept, Finding{
+				Check: f.Check, Severity: f.Severity, Remedy: "resolve the others first",
+				Problem: fmt.Sprintf("%d more findings of this kind", total[f.Check]-findingsMax),
+			})
+		}
+	}
+	return kept
 }
 
 // A Count is the number of findings of one check. Its strings are metric labels.

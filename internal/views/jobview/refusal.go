@@ -30,7 +30,7 @@ func addRefusals(j *job.Job, c *api.Calendar) {
 func cause(r *api.Refusal) string {
 	switch r.Verdict {
 	case api.TickDue:
-		return "it did not get its lock within the window"
+		return "it did not get its lock in time, or an earlier run had not ended"
 	case api.TickExhausted:
 		return "its slot had no attempts left"
 	case api.TickClosed, api.TickPredates:

@@ -1644,7 +1644,7 @@ type Slot struct {
 	AtUnixNanos       int64                  `protobuf:"varint,1,opt,name=at_unix_nanos,json=atUnixNanos,proto3" json:"at_unix_nanos,omitempty"`
 	DeadlineUnixNanos int64                  `protobuf:"varint,2,opt,name=deadline_unix_nanos,json=deadlineUnixNanos,proto3" json:"deadline_unix_nanos,omitempty"`
 	NextUnixNanos     int64                  `protobuf:"varint,3,opt,name=next_unix_nanos,json=nextUnixNanos,proto3" json:"next_unix_nanos,omitempty"`
-	Series            uint64                 `protobuf:"fixed64,4,opt,name=series,proto3" json:"series,omitempty"`    // identifies its expression
+	Series            uint64                 `protobuf:"fixed64,4,opt,name=series,proto3" json:"series,omitempty"`    // identifies its schedule
 	Optional          bool                   `protobuf:"varint,5,opt,name=optional,proto3" json:"optional,omitempty"` // it is not missed if no tick arrives
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache

@@ -72,7 +72,8 @@ func (f *runFlags) work() string {
 	if f.job.name != "" {
 		return ""
 	}
-	return fmt.Sprintf("%q %q", f.request.names, f.args)
+	dir, _ := os.Getwd() // a relative command means something else in each
+	return fmt.Sprintf("%q %q %q %d", f.request.names, f.args, dir, os.Getuid())
 }
 
 // isJob reports whether the run declares itself a job. Others, such as services and deployments,

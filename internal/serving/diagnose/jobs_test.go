@@ -1,0 +1,27 @@
+package diagnose
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/accesstest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/job"
+)
+
+func TestOtherClientsJobsDisplaceNoFinding(t *testing.T) {
+	var s Survey
+	for i := range findingsMax + 7 {
+		s.jobs = append(s.jobs, job.Job{Name: fmt.Sprint("a/", i), Problem: "rejected"})
+	}
+	s.jobs = append(s.jobs, job.Job{Name: "b/own", Problem: "rejected", Pause: &job.Pause{By: "a secret holder"}})
+	visibleTo := func(prefix string) []Finding {
+		policy := fmt.Sprintf("identities: []\nanyone: [{prefix: %s, rights: [read]}]\n", prefix)
+		return Visible(refusedTicks(&s), accesstest.Open(t, policy).Anonymous("test"))
+	}
+	a, b := visibleTo("a/"), visibleTo("b/")
+	require.True(t, len(a) == findingsMax+1 && a[findingsMax].Problem == "7 more findings of this kind",
+		fmt.Sprint("want the list abridged; got ", a))
+	require.True(t, len(b) == 1 && b[0].Problem == `job "b/own": rejected`,
+		fmt.Sprint("want only its own job, without the holder of its lock; got ", b))
+}
