@@ -49,6 +49,11 @@ func (s *State) checkTick(q *runRequest, c *api.Command, by *identity) api.Resul
 			return refusal
 		}
 	}
+	if t.CatchUp && verdict == api.TickDue {
+		j := s.editJob(q.name, s.job(q.name).owner)
+		j.noteWork(t)
+		s.putJob(j)
+	}
 	if verdict == api.TickClosed {
 		verdict = s.job(q.name).lateVerdict(q.slot)
 	}
@@ -104,7 +109,7 @@ func (s *State) firstVerdict(q *runRequest, t *api.Tick) api.Verdict {
 	//fault:job-ignores-window false
 	case !isOpen:
 		return api.TickClosed
-	case s.isAwaited(q):
+	case !t.CatchUp && s.isAwaited(q): // the deployment might stop the replica that waits, too
 		return api.TickClaimed
 	}
 	return api.TickDue

@@ -2,4 +2,4 @@
 
 package api
 
-const formatHash = 0x393b36
+const formatHash = 0xa0d0d8
