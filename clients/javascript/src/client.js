@@ -133,7 +133,8 @@ class Client {
    * @template Value
    * @template {JobOptions} [Options=JobOptions]
    * @param {string | ((...args: any[]) => string)} name A function builds the name from each call's
-   *   arguments, which are then not compared. The cluster knows such a job from its first tick.
+   *   arguments, of which only plain data is then compared. The cluster knows such a job from its
+   *   first tick.
    * @param {Options & Record<Exclude<keyof Options, keyof JobOptions>, never>} options
    * @param {(
    *   grant: Options extends { schedule: string } ? ScheduledGrant : Grant,
@@ -148,7 +149,8 @@ class Client {
   /**
    * Ends all grants, and rejects pending and later calls with ClosedError. It never rejects itself:
    * if no node responds within the client's timeout, the locks stay held for up to the TTL.
-   * It waits up to 2 s for the functions of running jobs to end, and then for their results.
+   * It waits up to 2 s for the functions of running jobs to end, and then for their results. If one
+   * runs on, the client's locks stay held until it ends, or the TTL has passed.
    * @returns {Promise<void>}
    */
   close() {

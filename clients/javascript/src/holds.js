@@ -31,6 +31,8 @@ class Hold {
    */
   leavesTrace;
   /** @readonly */
+  isRun;
+  /** @readonly */
   tick;
   /**
    * The result of the job's run, once it has one.
@@ -70,6 +72,7 @@ class Hold {
     this.until = granted.until_ms ?? Infinity;
     this.isReentry = granted.count > 1;
     this.leavesTrace = Boolean(command.min_hold_ms || command.job);
+    this.isRun = Boolean(command.job);
     this.tick = granted.tick;
     this.candidacy = command.owner && `${command.owner}\0${command.locks[0].name}`;
   }
@@ -196,6 +199,13 @@ class Holds {
       this.check(hold);
       this.end(hold, reason);
     }
+  }
+
+  /** Returns the valid holds under which a job's function runs. */
+  runs() {
+    return [...this.#active.values()].filter(
+      hold => hold.isRun && hold.isDelivered && !this.check(hold),
+    );
   }
 
   /** Returns the releases that would cancel the min holds and runs of undelivered grants. */

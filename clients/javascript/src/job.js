@@ -2,7 +2,7 @@
 'use strict';
 
 const { Acquisition, TICK_AGE_MAX } = require('./acquire.js');
-const { ClosedError, InvalidError } = require('./errors.js');
+const { ClosedError, InvalidError, UnavailableError } = require('./errors.js');
 const { Grant } = require('./grant.js');
 const { catchIfIgnored } = require('./ignored.js');
 const { outputOf } = require('./output.js');
@@ -21,6 +21,7 @@ const {
 const { workOf } = require('./work.js');
 const { Zone } = require('./zone.js');
 
+/** @import { Target } from './acquire.js' */
 /** @import { Core } from './core.js' */
 /** @import { JobSpec } from './protocol.js' */
 
@@ -54,7 +55,8 @@ const { Zone } = require('./zone.js');
  *
  * `catchUp` is the tick for a program's start, and needs a schedule. It runs no slot from before
  * the job had its schedule. It waits behind a run in progress, at most until the window ends, and
- * takes over unless that succeeds. If the client closes during the wait, it resolves to undefined.
+ * takes over unless that succeeds. During an outage, it warns once and keeps trying. If the client
+ * closes during either wait, it resolves to undefined.
  * @template {unknown[]} [Args=[]]
  * @template [Value=unknown]
  * @typedef {{
@@ -71,6 +73,7 @@ const { Zone } = require('./zone.js');
  * @property {boolean} [catchUp]
  * @property {Function} [work] The function of a JobFunction. An adapter has none.
  * @property {unknown[]} [args] The arguments that distinguish its work.
+ * @property {boolean} [isNameBuilt] Whether the name says which objects the work is for.
  * @property {number} [time] The Unix time in milliseconds for which a scheduler has just fired.
  */
 
@@ -149,8 +152,7 @@ class Job {
         let built = '';
         const tick = async () => {
           built = typeof name === 'function' ? validateName(name(...args)) : name;
-          // A built name says what the work is, even if its arguments are new objects each time.
-          const call = { ...options, work, args: typeof name === 'function' ? [] : args };
+          const call = { ...options, work, args, isNameBuilt: typeof name === 'function' };
           return this.#run(built, call, grant => work(grant, ...args));
         };
         return catchIfIgnored(tick(), error => warn(describe(built, outputOf(error))));
@@ -166,24 +168,23 @@ class Job {
    * @param {string} name
    * @param {TickOptions} options
    */
-  async start(name, { force, catchUp, work, args = [], time }) {
+  async start(name, { force, catchUp, work, args = [], isNameBuilt, time }) {
     /** @type {JobSpec} */
     const spec = { name, ...this.#terms };
     let owner;
     if (spec.schedule && force) {
       spec.force = true;
     } else if (spec.schedule) {
-      const usual = workOf(args); // before the claim, because a getter can throw
+      const usual = workOf(args, isNameBuilt); // before the claim, because a getter can throw
       owner = work && this.#core.slotOwners.claim(name, work);
-      Object.assign(spec, owner ? usual : workOf(args, work), { catch_up: catchUp });
+      Object.assign(spec, owner ? usual : workOf(args, isNameBuilt, work), { catch_up: catchUp });
     } else if (catchUp) {
       throw new InvalidError(describe(name, 'catchUp needs a schedule'));
     }
     const target = { locks: [{ name: this.#lock ?? name }], job: () => this.#withTime(spec, time) };
-    const options = { signal: this.#signal };
     let result;
     try {
-      result = await new Acquisition(this.#core, target, options, Infinity).run();
+      result = await this.#acquire(name, target, catchUp);
     } catch (error) {
       if (catchUp && error instanceof ClosedError) {
         return undefined; // a replica that only stands by has nothing to report when it stops
@@ -200,6 +201,26 @@ class Job {
     }
     const advice = (work && ADVICE.get(result.tick?.verdict)) ?? '';
     throw errorOf({ ...result, error: describe(name, `${result.error}${advice}`) });
+  }
+
+  /**
+   * @param {string} name
+   * @param {Target} target
+   * @param {boolean} [catchUp] No later tick follows one, so it outlasts an outage.
+   */
+  async #acquire(name, target, catchUp) {
+    for (let isFirst = true; ; isFirst = false) {
+      try {
+        return await new Acquisition(this.#core, target, { signal: this.#signal }, Infinity).run();
+      } catch (error) {
+        if (!catchUp || !(error instanceof UnavailableError) || error === this.#signal?.reason) {
+          throw error;
+        }
+        if (isFirst) {
+          warn(describe(name, `catchUp keeps trying: ${error.message}`));
+        }
+      }
+    }
   }
 
   /**

@@ -92,6 +92,7 @@ class Run {
     try {
       await Grant.releaseAfterWork(this.grant, failure);
     } finally {
+      await session.closing?.release(hold);
       if (!hold.isReported) {
         const [token] = hold.tokens;
         await this.#reports.sendLate(session, {

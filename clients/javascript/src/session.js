@@ -2,6 +2,7 @@
 'use strict';
 
 const { now } = require('./clock.js');
+const { Closing } = require('./closing.js');
 const { cancelCloseAtExit, closeAtExit } = require('./exit.js');
 const { Holds } = require('./holds.js');
 const { Link } = require('./link.js');
@@ -49,6 +50,8 @@ class Session {
    * @type {Result | undefined}
    */
   ended;
+  /** @type {Closing | undefined} */
+  closing;
   /** A clock that stops while the event loop is blocked, which is no node's fault. */
   awakeTime = 0;
 
@@ -124,7 +127,7 @@ class Session {
   }
 
   /**
-   * Ends all grants and calls, and then the session in the cluster.
+   * Ends all grants and calls, and then the session in the cluster: see Closing.
    * @param {string} why
    * @param {number} [timeout]
    */
@@ -133,20 +136,17 @@ class Session {
       return;
     }
     const reason = { status: 'closed', error: why };
-    // `close` treats every grant as delivered, and would leave the others' min holds in place.
-    const withdrawals = [
-      ...this.#unfinished().flatMap(request => request.withdrawal() ?? []),
-      ...this.holds.voidReleases(),
-    ];
-    this.#failAll(reason);
-    if (this.#id) {
-      const options = { grace: timeout };
-      const results = await Promise.all(withdrawals.map(command => this.#call(command, options)));
-      if (results.every(isFromNode) && !this.#isDisconnected) {
-        await this.#call({ op: 'close' }, options);
-      }
+    if (!this.#id) {
+      return this.#end(reason);
     }
-    this.#end(reason);
+    const call = async (/** @type {Command} */ command) =>
+      this.#isDisconnected ? reason : this.#call(command, { grace: timeout });
+    this.closing = new Closing(this.holds.runs(), call, () => this.#end(reason));
+    // `close` treats every grant as delivered, and would leave the others' min holds in place.
+    const withdrawals = this.#unfinished().flatMap(request => request.withdrawal() ?? []);
+    withdrawals.push(...this.holds.voidReleases());
+    this.#failAll(reason);
+    await this.closing.step(withdrawals);
   }
 
   /** Returns the first line for a connection. */

@@ -23,6 +23,12 @@ class Fingerprint {
 
   /** @type {Map<object, number>} */
   #visited = new Map();
+  #ignoresIdentity;
+
+  /** @param {boolean} ignoresIdentity Whether all objects other than plain data are equal. */
+  constructor(ignoresIdentity) {
+    this.#ignoresIdentity = ignoresIdentity;
+  }
 
   /**
    * @param {any} value
@@ -37,13 +43,13 @@ class Fingerprint {
       this.#write('again', this.#visited.get(value));
       return;
     }
-    this.#visited.set(value, this.#visited.size);
     const entries = depth < DEPTH_MAX ? entriesOf(value) : undefined;
     if (!entries) {
-      this.isPlain = false;
-      this.#write('object', identityOf(value));
+      this.isPlain &&= this.#ignoresIdentity;
+      this.#write('object', this.#ignoresIdentity ? 0 : identityOf(value));
       return;
     }
+    this.#visited.set(value, this.#visited.size);
     this.#write('entries', entries.length);
     for (const [key, member] of entries) {
       this.#write('key', key);
@@ -82,10 +88,11 @@ function identityOf(value) {
 /**
  * Returns a tick's `caller` and `work`.
  * @param {unknown[]} args
+ * @param {boolean} [isNameBuilt] Such a name stands for the objects, which can be new each time.
  * @param {Function} [rival] The tick's function, if another one has ticked its slot in this client.
  */
-function workOf(args, rival) {
-  const fingerprint = new Fingerprint();
+function workOf(args, isNameBuilt = false, rival) {
+  const fingerprint = new Fingerprint(isNameBuilt);
   fingerprint.add(args, 0);
   return {
     caller: fingerprint.isPlain ? ANY_PROCESS : THIS_PROCESS,

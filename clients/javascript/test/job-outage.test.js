@@ -158,3 +158,72 @@ scripted('close does not overtake a result', async node => {
   await node.respond(await node.next('close'));
   assert.deepEqual(closed, { value: undefined });
 });
+
+for (const [how, close] of [
+  ['close', node => node.client.close()],
+  ['the exit', async () => process.listeners('beforeExit').at(-1)()],
+]) {
+  scripted(`${how} releases a run with its result, and only then ends the session`, async node => {
+    let signal;
+    let finish;
+    const [line] = await tick(node, grant => {
+      signal = grant.signal;
+      return new Promise(resolve => (finish = resolve));
+    });
+    await node.grant(line, due(node.time));
+    const closed = track(close(node));
+    await node.pass(1500);
+    assert.deepEqual([signal.aborted, await node.sent()], [true, []]);
+    finish();
+    const release = await node.next('release');
+    assert.equal(release.end.result, 'ok');
+    await node.respond(release);
+    await node.respond(await node.next('close'));
+    assert.deepEqual([closed, node.connections], [{ value: undefined }, 1]);
+  });
+}
+
+scripted('a run that outlasts close is not renewed, and is still reported', async node => {
+  let finish;
+  const [line] = await tick(node, () => new Promise(resolve => (finish = resolve)));
+  await node.grant(line, due(node.time));
+  const closed = track(node.client.close());
+  await node.pass(10_000);
+  assert.deepEqual([closed, await node.sent()], [{ value: undefined }, []]);
+  await node.send(ENDED);
+  finish();
+  await node.accept();
+  const report = await node.next('report');
+  await node.respond(report);
+  await node.respond(await node.next('close'));
+  assert.equal(report.end.result, 'ok');
+});
+
+scripted('a catch-up outlasts an outage at startup, unless it is stopped', async node => {
+  track(node.client.close());
+  await node.respond(await node.next('close'));
+  const [closing, patient] = [1, 2].map(() => new Client('node:1', { timeout: 1000 }));
+  const stop = new AbortController();
+  const closed = track(closing.job(NAME, OPTIONS, assert.fail).catchUp());
+  const aborted = track(
+    closing.job(() => 'b', { ...OPTIONS, signal: stop.signal }, assert.fail).catchUp(),
+  );
+  const warned = once(process, 'warning');
+  await node.pass(3000);
+  assert.deepEqual([closed, aborted], [{}, {}]);
+  assert.match((await warned)[0].message, /catchUp keeps trying/);
+  stop.abort();
+  await node.pass(100);
+  await closing.close();
+  await node.sent();
+  assert.deepEqual([closed, aborted], [{ value: undefined }, { error: stop.signal.reason }]);
+
+  const outcome = track(patient.job(NAME, OPTIONS, () => 'done').catchUp());
+  await node.pass(3000);
+  await node.accept();
+  await node.grant(await node.next('acquire'), due(node.time));
+  await node.respond(await node.next('release'));
+  assert.deepEqual(outcome, { value: 'done' });
+  track(patient.close());
+  await node.respond(await node.next('close'));
+});

@@ -116,6 +116,34 @@ both('a built name alone says what the work is', ['ok'], async (cluster, name) =
   assert.deepEqual([await job(tenant()), await job(tenant())], ['ran', undefined]);
 });
 
+both('a built name does not hide plain arguments', ['ok'], async (cluster, name) => {
+  const job = cluster.client().job(
+    () => name,
+    DAILY,
+    () => 'ran',
+  );
+  assert.equal(await job({ kind: 'invoices', db: new Map() }), 'ran');
+  assert.equal(await job({ kind: 'invoices', db: new Map() }), undefined);
+  await assert.rejects(job({ kind: 'reminders', db: new Map() }), InvalidError);
+});
+
+test('a run that outlasts close keeps its lock, so its slot succeeds once', async t => {
+  const [old, successor] = [1, 2].map(() => clientFor(t, address, { ttl: 120_000 }));
+  let finish;
+  const running = old.job('deaf', DAILY, () => new Promise(resolve => (finish = resolve)))();
+  await until(() => finish);
+  const standby = successor.job('deaf', DAILY, () => 'ran again').catchUp();
+  await until(async () => (await show(address, 'deaf')).waiters.length === 1);
+  await old.close();
+  finish();
+  await assert.rejects(running, ClosedError);
+  assert.equal(await standby, undefined);
+  assert.deepEqual(
+    (await runsOf('deaf')).map(run => run.result),
+    ['ok'],
+  );
+});
+
 test('a catch-up runs no slot from before its job, and needs a schedule', async t => {
   const client = clientFor(t, address);
   assert.equal(await client.job('first', DAILY, assert.fail).catchUp(), undefined);
@@ -353,7 +381,8 @@ test('a rejected schedule warns and leaves a trace before its first tick', async
   })) {
     const job = client.job(name, { ...DAILY, ...wrong }, assert.fail);
     await until(() => warnings.some(text => text.startsWith(`job "${name}" was rejected`)));
-    assert.equal((await jobOf(name)).state, 'misconfigured');
+    // The node can reuse its list of jobs, but reads a single one afresh.
+    assert.equal((await get(address, `jobs/${name}`)).state, 'misconfigured');
     await assert.rejects(job(), { code: 'bad_tick' });
   }
 });

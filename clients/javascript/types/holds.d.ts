@@ -24,6 +24,8 @@ export class Hold {
      */
     readonly leavesTrace: boolean;
     /** @readonly */
+    readonly isRun: boolean;
+    /** @readonly */
     readonly tick: import("./protocol.js").Tick | undefined;
     /**
      * The result of the job's run, once it has one.
@@ -103,6 +105,8 @@ export class Holds {
      * @param {Result} reason
      */
     endAll(reason: Result): void;
+    /** Returns the valid holds under which a job's function runs. */
+    runs(): Hold[];
     /** Returns the releases that would cancel the min holds and runs of undelivered grants. */
     voidReleases(): Command[];
     /**

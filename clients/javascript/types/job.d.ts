@@ -51,7 +51,8 @@ export type ScheduledGrant = Grant & {
  *
  * `catchUp` is the tick for a program's start, and needs a schedule. It runs no slot from before
  * the job had its schedule. It waits behind a run in progress, at most until the window ends, and
- * takes over unless that succeeds. If the client closes during the wait, it resolves to undefined.
+ * takes over unless that succeeds. During an outage, it warns once and keeps trying. If the client
+ * closes during either wait, it resolves to undefined.
  */
 export type JobFunction<Args extends unknown[] = [], Value = unknown> = {
     (...args: Args): Promise<Value | undefined>;
@@ -72,6 +73,10 @@ export type TickOptions = {
      * The arguments that distinguish its work.
      */
     args?: unknown[] | undefined;
+    /**
+     * Whether the name says which objects the work is for.
+     */
+    isNameBuilt?: boolean | undefined;
     /**
      * The Unix time in milliseconds for which a scheduler has just fired.
      */
@@ -102,7 +107,7 @@ export class Job {
      * @param {string} name
      * @param {TickOptions} options
      */
-    start(name: string, { force, catchUp, work, args, time }: TickOptions): Promise<Run | undefined>;
+    start(name: string, { force, catchUp, work, args, isNameBuilt, time }: TickOptions): Promise<Run | undefined>;
     #private;
 }
 /** All options but `signal`. */

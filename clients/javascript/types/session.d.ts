@@ -50,6 +50,8 @@ export class Session {
      * @type {Result | undefined}
      */
     ended: Result | undefined;
+    /** @type {Closing | undefined} */
+    closing: Closing | undefined;
     /** A clock that stops while the event loop is blocked, which is no node's fault. */
     awakeTime: number;
     /** Proves, in a later session, that a run was this session's. */
@@ -68,7 +70,7 @@ export class Session {
      */
     send(command: Command, onResult?: (result: Result, request: Request) => void): void;
     /**
-     * Ends all grants and calls, and then the session in the cluster.
+     * Ends all grants and calls, and then the session in the cluster: see Closing.
      * @param {string} why
      * @param {number} [timeout]
      */
@@ -95,6 +97,7 @@ export class Session {
 import type { Settings } from './settings.js';
 import { Holds } from "./holds.js";
 import type { Result } from './protocol.js';
+import { Closing } from "./closing.js";
 import type { Command } from './protocol.js';
 import { Request } from "./requests.js";
 import type { Message } from './protocol.js';
