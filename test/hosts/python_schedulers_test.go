@@ -58,6 +58,12 @@ func TestCeleryBeat(t *testing.T) {
 // openSchedule returns a daily schedule in UTC whose window stays open for at least an hour.
 func openSchedule() string { return fmt.Sprintf("0 %d * * *", time.Now().UTC().Add(-time.Hour).Hour()) }
 
+// otherQueue starts the Celery recipe as a worker with -Q mail does.
+const otherQueue = `import tasks
+tasks.app.amqp.queues.select(["mail"])
+tasks.threading = None  # a worker of another queue must start no catch-up
+tasks.catch_up()`
+
 // TestPythonRecipesTickAtStartup stops a replica during its run, after its successor has started. The
 // successor must run the slot, although no scheduler fires.
 func TestPythonRecipesTickAtStartup(t *testing.T) {
@@ -80,6 +86,10 @@ func TestPythonRecipesTickAtStartup(t *testing.T) {
 			// A scheduler's tick that fails leaves something to catch up with.
 			out, err := tr.shell(`python fail_once.py "$LOCK" '` + schedule + "'").CombinedOutput()
 			require.NoError(t, err, string(out))
+			if c.command == celeryWorker {
+				out, err = tr.shell("python -c '" + otherQueue + "'").CombinedOutput()
+				require.NoError(t, err, string(out))
+			}
 			tr.order("hang")
 			tr.launch()
 			tr.await("the tick at startup runs", func() bool { return tr.slots.hung != 0 })

@@ -9,6 +9,8 @@ import inspect
 import json
 import os
 import pickle
+import subprocess
+import sys
 import time
 import unittest
 from datetime import datetime, timedelta, timezone
@@ -149,8 +151,47 @@ class Contract:
             return closes
 
         self.assertRaises(lockd.LockLost, job(self.client(), checks=True))
+        self.revoke()  # instead of waiting for the TTL
         self.assertRaises(lockd.LockLost, job(self.client(), checks=False))
         self.assertEqual(self.results(), ["stopped", "ok"])
+
+    def test_close_frees_every_lock_but_a_running_jobs(self):
+        client = self.client()
+        held, awaited = self.name + "/held", self.name + "/awaited"
+        client.lock(held).acquire()
+        self.client().lock(awaited).acquire()
+        waiting = in_thread(client.lock(awaited).acquire)
+        self.until_lock_has(1, 1, name=awaited)
+
+        @self.job(client)
+        def job():
+            client.close()
+            self.assertFalse(self.client().lock(self.name).acquire(blocking=False))
+            self.until_lock_has(0, 0, name=held)
+            self.until_lock_has(1, 0, name=awaited)
+
+        self.assertRaises(lockd.LockLost, job)
+        self.assertRaises(lockd.Unavailable, waiting)
+        self.assertEqual(self.results(), ["ok"])
+
+    def test_function_does_not_start_after_close(self):
+        client = self.client(on_acquire=lambda _: client.close())
+        self.assertRaises(lockd.Unavailable, self.job(client)(self.fail))
+
+    def test_call_that_cannot_be_bound_does_not_tick(self):
+        class Service:
+            @self.job(attempts=1)
+            def report(self):
+                return "worked"
+
+        service = Service()
+        for call in service.report.catch_up, service.report.force:
+            self.assertRaisesRegex(TypeError, "pass the instance", call)
+        self.assertEqual([service.report(), Service.report.force(service)], ["worked"] * 2)
+
+    def test_decorator_can_supply_arguments(self):
+        supplied = functools.wraps(throw)(lambda: "worked")
+        self.assertEqual(self.job()(supplied)(), "worked")
 
     def test_celery_task_that_hands_its_work_on_has_succeeded(self):
         ignore = celery_class("exceptions", "Ignore", Exception)
@@ -301,6 +342,8 @@ class NodeTest(Contract, Case):
         with self.client().lock(self.name):
             program = self.program("""
                 from concurrent.futures import ThreadPoolExecutor
+                import logging
+                logging.basicConfig(format="%(message)s")
                 pool = ThreadPoolExecutor(1)
                 for _ in "ab":
                     future = pool.submit(client.job(name)(lambda: print("ran")))
@@ -308,7 +351,8 @@ class NodeTest(Contract, Case):
                 sys.stdin.read()
             """)
             self.until_lock_has(1, 1)
-            self.finish(program, "NotAcquired\n" * 2)
+            warning = f"job {self.name!r} did not run: the program is exiting\n"
+            self.finish(program, (warning + "NotAcquired\n") * 2)
             self.until_lock_has(1, 0)
 
     def test_both_day_fields_need_days(self):
@@ -361,6 +405,40 @@ class NodeTest(Contract, Case):
         """)
         self.finish(program, "a\nother work\n")
 
+    def test_second_function_is_other_work_in_every_child(self):
+        program = self.program(f"""
+            job = client.job(name, schedule={DAILY!r}, tz="UTC")
+            def invoices(): print("invoices")
+            def reminders(): print("reminders")
+            for function in [job(invoices), job(reminders), job(invoices)]:
+                if os.fork() == 0:
+                    try:
+                        function()
+                    except lockd.BadTick:
+                        print("other work")
+                    sys.exit()
+                os.wait()
+        """)
+        self.finish(program, "invoices\nother work\n")
+
+    def test_catch_up_outlasts_an_outage_at_startup(self):
+        address = free_address()
+        events = []
+
+        def catch_up():
+            events.clear()
+            client = self.client([address], timeout=0.1, on_acquire=events.append)
+            result = in_thread(self.job(client)(work).catch_up)
+            until(lambda: events)
+            return client, result
+
+        client, result = catch_up()
+        client.close()
+        self.assertRaisesRegex(lockd.Unavailable, "closed", result)
+        _, result = catch_up()
+        start_nodes([address])
+        self.assertIsNone(result())
+
     def test_exit_stops_a_run_on_another_thread(self):
         program = self.program("""
             import threading, time
@@ -372,6 +450,7 @@ class NodeTest(Contract, Case):
         """)
         self.finish(program, "")
         self.assertEqual(self.results(), ["stopped"])
+        self.assertEqual(self.http(self.name)["holder_count"], 1, "the thread outlives atexit")
 
     def test_unrecorded_result_is_logged(self):
         client = self.client()
@@ -384,7 +463,7 @@ class NodeTest(Contract, Case):
             )
             self.assertRaises(lockd.LockLost, client.job(self.name)(client.close))
         self.assertIn("might run again", logs.output[0])
-        self.assertEqual(self.results(), ["lost"])
+        self.assertEqual(self.results(), ["running"])
 
     def test_bad_schedule(self):
         self.assert_rejected(schedule="at three")
@@ -445,8 +524,8 @@ class FakeTest(Contract, unittest.TestCase):
     def revoke(self):
         self.cluster.revoke(self.name)
 
-    def until_lock_has(self, *counts):
-        until(lambda: (self.cluster.holders(self.name), self.cluster.waiters(self.name)) == counts)
+    def until_lock_has(self, *counts, name=name):
+        until(lambda: (self.cluster.holders(name), self.cluster.waiters(name)) == counts)
 
     def test_future_tick_is_retried_only_after_an_outage(self):
         future = {"status": "bad_tick", "error": "future", "tick": {"verdict": "future"}}
@@ -553,6 +632,43 @@ class WorkTest(unittest.TestCase):
         self.work = Work(self.terms, lambda log=self: None)
         self.assertEqual(self.call(), first)
 
+    def test_argument_that_equals_its_default_does_not_count(self):
+        self.work = Work(self.terms, lambda kinds=("daily",), *, copies=1: None)
+        self.assertEqual(self.call(["daily"], copies=1), self.call())
+        self.assertNotEqual(self.call(["full"]), self.call())
+
+    def test_positions_count_instead_of_names(self):
+        self.work = Work(self.terms, lambda tenant=None, day=None: None)
+        first = self.call(tenant="a")
+        self.work = Work(self.terms, lambda customer=None, day=None: None)
+        self.assertEqual(self.call("a"), first)
+        self.assertNotEqual(self.call(day="a"), first)
+
+    def test_process_with_the_same_host_and_pid_is_another_caller(self):
+        source = """if True:
+            import os, sys
+            sys.path.insert(0, sys.argv[1])
+            from lockd._core.job import Work, job_terms
+            os.getpid = lambda: 1
+            work = Work(job_terms("a", "@daily", "UTC", None, None, None, None), lambda self: 0)
+            print(work.terms((object(),), {}, "tick").caller, flush=True)
+            if os.fork() == 0:
+                print(work.terms((object(),), {}, "tick").caller)
+        """
+        arguments = [sys.executable, "-c", source, os.path.dirname(lockd.__path__[0])]
+        callers = b"".join(subprocess.check_output(arguments) for _ in "ab").split()
+        self.assertEqual(len(set(callers)), 4)
+
+    def test_ended_slots_are_forgotten(self):
+        functions = Functions()
+        terms = self.work.terms((), {}, "tick")
+        functions.begin("waiting", work, terms)
+        for name in map(str, range(1000)):
+            functions.begin(name, work, terms._replace(name=name))
+            functions.end(name, name, {"slot_ms": 0, "next_ms": 60_000})
+        self.assertLess(len(functions._uses), 10)
+        self.assertNotEqual(functions.begin("other", throw, terms), terms)
+
     def test_parameters_in_the_name_do_not_count(self):
         first = self.call()
         self.work = Work(self.terms._replace(name="{self.id}"), lambda self: None)
@@ -573,8 +689,9 @@ class WorkTest(unittest.TestCase):
         functions.begin(1, work, terms)
         functions.end(1, terms.name, {"slot_ms": 0, "next_ms": 60_000})
         with mock.patch("lockd._core.functions.time") as clock:
-            clock.time.side_effect = [57.9, 58]
+            clock.time.return_value = 57.9
             self.assertNotEqual(functions.begin(2, throw, terms), terms)
+            clock.time.return_value = 58
             self.assertEqual(functions.begin(3, throw, terms), terms)
 
     def test_bound_arguments_count(self):

@@ -138,7 +138,8 @@ class Job:
 
         Two of its attributes take the same arguments. `force` runs even if the slot has succeeded
         or its window has ended. `catch_up` is for the program's start: it runs no slot from before
-        the job had its schedule, and waits behind a run in progress, in case that is interrupted.
+        the job had its schedule, and waits through an outage, and behind a run in progress, in case
+        that is interrupted. For a method, pass the instance: `Service.report.force(service)`.
 
         All three record the result or the exception, and pass it on. If the cluster does not
         confirm the record within the client's `timeout`, they log a warning, and the client keeps
@@ -166,6 +167,8 @@ class Job:
             raise TypeError("a job of lockd.asyncio decorates only `async def`: use lockd.Client")
 
         work = Work(self._terms, function)
+        if self._terms.schedule:
+            work.rank = self._client._functions.rank(self._terms.name, work.function)
 
         def attempt(kind: Kind, args: tuple[object, ...], kwargs: dict[str, object]) -> Attempt:
             terms = work.terms(args, kwargs, kind)

@@ -99,6 +99,9 @@ class Attempt:
             return None
         if claim.grant is None:
             raise NotAcquired(f"job {name!r} did not run: {self._obstacle(tick)}")
+        if claim.engine.closed:  # it might have released the grant as undelivered
+            self._end = End(result="not_started", output="the client was closed")
+            raise Unavailable("the client was closed")
         if tick is None:
             return Run(name, claim.grant, None)
         if not self._job.force and time.time() * 1000 >= tick["deadline_ms"]:
@@ -138,7 +141,9 @@ class Attempt:
                     return claim
                 yield wait
                 if not wait[0].done and _exit_awaits_this_thread():
-                    raise NotAcquired(f"job {self._job.name!r} did not run: the program is exiting")
+                    text = f"job {self._job.name!r} did not run: the program is exiting"
+                    logger.warning("%s", text)  # a pool keeps the exception in an unread future
+                    raise NotAcquired(text)
 
     def _tick(self, job: JobTerms, blocks_thread: bool) -> Steps[Claim[BaseGrant]]:
         spec = self._lock._spec
@@ -149,6 +154,10 @@ class Attempt:
             try:
                 yield from lock._take(claim, Claim.begin_block)
                 return claim
+            except Unavailable:
+                # Nothing calls a catch-up again, so it waits until a node responds.
+                if not job.catch_up or claim.engine.closed or claim.request.response:
+                    raise
             except BadTick as error:
                 verdict = claim.request.response["tick"]["verdict"]
                 if verdict == "other_work":
@@ -251,13 +260,15 @@ def _exit_awaits_this_thread() -> bool:
 
 @atexit.register  # it runs before the clients close, because they have registered earlier
 def _stop_all() -> None:
-    """Records the runs on daemon threads and in abandoned tasks, which end with the program."""
+    """Records the runs on daemon threads and in abandoned tasks, which end with the program.
+
+    They can run until then, so their locks are left to expire. If a lock is not exclusive, only the
+    run's record keeps a successor out, so that is left too.
+    """
     for grant in _running.copy():
         job = grant._spec.job
-        if job is not None:
-            grant._hold.error = grant._hold.error or LockLost("the program is exiting")
-            report = Report(job.name, grant._hold, End(result="stopped"))
-            grant._engine.submit(Release(grant._hold, report))
+        if job is not None and any(part.mode == "exclusive" for part in grant._spec.parts):
+            grant._engine.submit(Report(job.name, grant._hold, End(result="stopped")))
 
 
 def _end_of(error: BaseException, grant: BaseGrant) -> End:

@@ -8,7 +8,6 @@ import hashlib
 import inspect
 import os
 import re
-import socket
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import date, time, timedelta
@@ -39,6 +38,15 @@ _SCALARS = (
     PurePath,
 )
 
+_process_ids: dict[int, str] = {}  # by PID, because uWSGI runs no fork hooks
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_process_ids.clear)
+
+
+def process_id() -> str:
+    """Returns a random ID, because a restarted container has the same host name and PID."""
+    return _process_ids.setdefault(os.getpid(), os.urandom(16).hex())
+
 
 def is_a(value: object, class_name: str) -> bool:
     """Is `isinstance` for a class whose package must not be imported."""
@@ -54,6 +62,9 @@ class Work:
         self._terms = terms
         self.function, self._bound = _unbind(function)
         self._signature = inspect.signature(function)
+        # A decorator in between can supply arguments, so only its own signature binds the caller.
+        self._outer_signature = inspect.signature(function, follow_wrapped=False)
+        self.rank = 0  # among the different functions under the job's name
         self._parameters = _parameters_in(terms.name)
         # The last call's objects stay alive, or the next call's could have the same addresses.
         self._objects: list[object] = []
@@ -70,6 +81,12 @@ class Work:
         return self._terms._replace(name=self._name({}))
 
     def terms(self, args: tuple[object, ...], kwargs: dict[str, object], kind: Kind) -> JobTerms:
+        """Raises TypeError if the function does not take the arguments."""
+        try:
+            self._outer_signature.bind(*args, **kwargs)
+        except TypeError as error:
+            hint = "" if kind == "tick" else f". For a method, pass the instance to {kind}()"
+            raise TypeError(f"job {self._terms.name!r}: {error}{hint}") from None
         passed, arguments = self._bind(args, kwargs)
         terms = self._terms._replace(name=self._name(arguments))
         if not terms.schedule:
@@ -77,19 +94,36 @@ class Work:
         if kind == "force":
             return terms._replace(force=True)
         objects: list[object] = []
-        # Defaults belong to the code, which can differ between releases. The name has the rest.
-        given = {k: v for k, v in {**self._bound, **passed}.items() if k not in self._parameters}
-        # An instance stays the same while its methods change it.
-        instance = _identify(given.pop("self"), objects) if "self" in given else ""
         try:
+            given = self._given(passed)
+            # An instance stays the same while its methods change it.
+            instance = _identify(given.pop("self"), objects) if "self" in given else ""
             text = instance + _describe(given, objects)
         except RecursionError:  # an argument contains itself
             objects = [*self._bound.values(), *args, *kwargs.values()]
             text = repr([id(value) for value in objects])
         self._objects = objects
         # A queue hands calls to any worker, so plain data is compared among all of them.
-        caller = _digest(f"{socket.gethostname()}/{os.getpid()}") if objects else "python"
-        return terms._replace(caller=caller, work=_digest(text), catch_up=kind == "catch_up")
+        caller = process_id() if objects else "python"
+        work = _digest(f"{self.rank}/{text}")
+        return terms._replace(caller=caller, work=work, catch_up=kind == "catch_up")
+
+    def _given(self, passed: dict[str, object]) -> dict[object, object]:
+        """Returns the arguments that say which work is meant, by position if they have one.
+
+        Defaults and parameters' names belong to the code, which can differ between releases.
+        """
+        given = {**self._bound, **passed}
+        positions: dict[object, object] = {}
+        for position, (name, parameter) in enumerate(self._signature.parameters.items()):
+            if name not in given or name == "self":
+                continue
+            if _describe(given[name], []) == _describe(parameter.default, []):
+                if name not in self._bound:  # a partial's keywords look like defaults
+                    del given[name]
+            elif parameter.kind is not parameter.KEYWORD_ONLY:
+                positions[name] = "**" if parameter.kind is parameter.VAR_KEYWORD else position
+        return {positions.get(k, k): v for k, v in given.items() if k not in self._parameters}
 
     def _bind(
         self, args: tuple[object, ...], kwargs: dict[str, object]
@@ -100,7 +134,7 @@ class Work:
         except TypeError:
             if self._parameters:
                 raise
-            return {"*": args, **kwargs}, {}  # if the function rejects them too, that is recorded
+            return {"*": args, **kwargs}, {}  # a decorator supplies the rest
         passed = bound.arguments.copy()
         bound.apply_defaults()
         return passed, bound.arguments

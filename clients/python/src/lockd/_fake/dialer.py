@@ -57,6 +57,6 @@ class FakeDialer:
             pass  # the client has closed the connection
         finally:
             with self.mutex:
-                self.node.end_session(send)
+                self.node.disconnect(send)
                 self.node.advance()
                 connection.close()

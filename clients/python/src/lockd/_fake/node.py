@@ -48,6 +48,13 @@ class Node:
             if entry.session is session:
                 self._release(entry)
 
+    def disconnect(self, session: Session) -> None:
+        """Ends a session. Sessions never expire here, so a run's grant lasts until its report."""
+        for entry in self.table.grants.values():
+            if entry.session is session and entry.job:
+                entry.session = None
+        self.end_session(session)
+
     def revoke(self, name: str) -> int:
         holders = self.table.holders(name).copy()
         for entry in holders:
@@ -88,8 +95,7 @@ class Node:
         if op == "inspect":
             return Message(status="ok", lock=self._inspect(line["name"]))
         if op == "report":
-            is_new = self.jobs[line["name"]].end(int(line["token"]), line["end"])
-            return Message(status="ok") if is_new else _NOT_HELD.copy()
+            return self._report(line["name"], int(line["token"]), line["end"])
         if "grant" in line:
             entry = self.table.grants.get(line["grant"])
             if entry is None or entry.session is not session:
@@ -162,6 +168,13 @@ class Node:
             self.table.remove(entry)
             return refusal
         return _granted(entry)
+
+    def _report(self, job: str, token: int, end: End) -> Message:
+        is_new = self.jobs[job].end(token, end)
+        for entry in list(self.table.grants.values()):
+            if entry.session is None and (entry.job, entry.tokens[0]) == (job, token):
+                self._release(entry)
+        return Message(status="ok") if is_new else _NOT_HELD.copy()
 
     def _end_run(self, entry: Entry, end: End) -> None:
         if entry.job:

@@ -14,7 +14,7 @@ from .._protocol.spec import Part
 class Entry:
     """An acquire, first as a waiter and then as a grant. Times are in milliseconds."""
 
-    session: Callable[[Message], None] | None  # None once only its min hold keeps the locks
+    session: Callable[[Message], None] | None  # None once only a min hold or a run remains
     request_id: int
     parts: list[Part]
     owner: str = ""

@@ -139,7 +139,7 @@ class Engine:
                 socket.close()
             return
         self._wakeup = wakeup
-        while now() < self._stop_at:
+        while now() < self._stop_at and not (self._session.closing and self._session.closing.done):
             try:
                 self._drain_inbox()
                 due = min(self._session.advance(), self._maintain_connection(), self._stop_at)
@@ -205,8 +205,6 @@ class Engine:
         for message in json.loads("[" + lines.decode().replace("\n", ",") + "]"):
             if not self._handle(message):
                 break
-        if self._session.closing is not None and self._session.closing.done:
-            self._stop_at = now()
 
     def _handle(self, message: Message) -> bool:
         """Handles a message, and returns whether the connection is still in use."""

@@ -75,6 +75,11 @@ class Hold(Promise):
         self.error: Error | None = None  # why it was lost
         self.wanted = Wanted()
 
+    @property
+    def is_running(self) -> bool:
+        """Whether a job's function might still be using the grant."""
+        return self.spec.job is not None and self.is_delivered and not self.released
+
     def remaining(self) -> float:
         """Reads the clock, and returns the seconds left, or 0 if the grant has ended."""
         if self.released or self.error:

@@ -99,7 +99,7 @@ class HoldRequest(Request):
 
 
 class Report(Request):
-    """The end of a run. It is sent, in any session, only if its `Release` does not succeed."""
+    """The end of a run. It is sent, in any session, only if no `Release` has delivered it."""
 
     __slots__ = ("_run", "end")
     op = "report"
@@ -192,16 +192,23 @@ class Renew(Request):
 
 
 class Close(Request):
-    __slots__ = ()
+    """Unless it `is_sent`, it is done once all other requests are, and the session expires."""
+
+    __slots__ = ("is_sent",)
     op = "close"
+
+    def __init__(self, *, is_sent: bool) -> None:
+        super().__init__()
+        self.is_sent = is_sent
+
+    def follows(self, request: Request) -> bool:
+        """Returns whether the session's end cannot stand in for a request."""
+        if not self.is_sent and isinstance(request, (Abandon, Release)):
+            return True
+        if isinstance(request, Abandon):
+            return isinstance(request.target, Acquire) and request.target.spec.leaves_trace
+        return has_result(request) or (isinstance(request, Release) and request.void)
 
 
 def has_result(request: Request) -> bool:
     return isinstance(request, Report) or (isinstance(request, Release) and bool(request.report))
-
-
-def precedes_close(request: Request) -> bool:
-    """Returns whether closing the session instead would record something else."""
-    if isinstance(request, Abandon):
-        return isinstance(request.target, Acquire) and request.target.spec.leaves_trace
-    return has_result(request) or (isinstance(request, Release) and request.void)

@@ -27,7 +27,6 @@ from .requests import (
     Store,
     Watch,
     has_result,
-    precedes_close,
 )
 from .window import Window
 
@@ -150,6 +149,9 @@ class Session:
             for acquire in self.window.send_backlog():
                 self._acquires[acquire.id] = acquire
         elif self.closing is not None and not self.closing.id and not self.window.unanswered:
+            if not self.closing.is_sent:
+                self.closing.settle()
+                return time
             self.window.send(self.closing)
 
         due = self.window.retry_at
@@ -170,23 +172,25 @@ class Session:
     def close(self) -> None:
         """Ends all grants, and fails all requests except those that must precede the session's end.
 
-        `closing` is done once the session has ended.
+        That end would free the lock of a job that is still running, so its session is left to
+        expire instead. `closing` is done once there is nothing more to send.
         """
         window = self.window
         loss = LockLost("the client was closed")
+        closing = Close(is_sent=not any(hold.is_running for hold in self.holds.values()))
         # Closing counts every grant as delivered, so first withdraw the others' min holds and runs.
         for acquire in list(self._acquires.values()):
-            if acquire.spec.leaves_trace:
+            if closing.follows(Abandon(acquire)):
                 self._fail(acquire, Unavailable("the client was closed"))
         for hold in list(self.holds.values()):
-            if Release(hold).void:
+            if not hold.is_running and closing.follows(Release(hold)):
                 hold.end(loss)
                 self.submit(Release(hold))
-        sent = [r for r in window.unanswered.values() if precedes_close(r)]
-        unsent = [r for r in window.backlog if precedes_close(r)]
+        sent = [r for r in window.unanswered.values() if closing.follows(r)]
+        unsent = [r for r in window.backlog if closing.follows(r)]
         for request in sent:
             del window.unanswered[request.id]
-        window.backlog = deque(r for r in window.backlog if not precedes_close(r))
+        window.backlog = deque(r for r in window.backlog if not closing.follows(r))
 
         for request in self.end(loss):
             request.fail(Unavailable("the client was closed"))
@@ -194,7 +198,7 @@ class Session:
         window.backlog.extend(unsent)
         self._renewal = None
         self._renew_at = inf
-        self.closing = Close()
+        self.closing = closing
 
     def end(self, loss: Error) -> list[Request]:
         """Ends all grants, and returns the unfinished requests that another session can serve."""

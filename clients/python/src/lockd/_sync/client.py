@@ -138,7 +138,8 @@ class Client(BaseClient):
         """Ends all grants, and fails all pending and later calls. A second call is harmless.
 
         It waits for up to the client's `timeout`. If no node responds, the locks expire after the
-        TTL. Jobs' results are delivered first, and a job that is still running reports its own.
+        TTL. Jobs' results are delivered first. A job that is still running sees its grant as lost,
+        and reports its own result. Its lock is not released, but expires after the TTL.
         """
         run(close(self._engine))
 
