@@ -119,7 +119,8 @@ func (c *Calendar) Encode() []byte {
 // DecodeCalendar is the inverse of Calendar.Encode. A malformed calendar is zero.
 func DecodeCalendar(encoded []byte) (c Calendar) {
 	x := codec.Coder[[]byte]{In: encoded, Reads: true}
-	if CodeCalendar(&x, &c); x.Bad {
+	CodeCalendar(&x, &c)
+	if x.Bad {
 		return Calendar{}
 	}
 	return c

@@ -10,7 +10,8 @@ type JobReport struct {
 	// For OpAcquire and JobNotStarted.
 	Origin
 	RunTerms
-	// Tick, if not nil, starts the run only if its slot is due. JobSchedule and JobDeclare need one.
+	// Tick, if not nil, starts the run only if its slot is due. JobSchedule and JobDeclare need
+	// one.
 	Tick *Tick
 
 	End    RunEnd   // OpRelease, OpClose, JobEnded and JobNotStarted
@@ -38,8 +39,9 @@ const (
 	// JobSchedule sets or replaces the schedule, and creates the job if necessary. It is an
 	// operator's word, so it also clears the alarms about ticks, and successes in the future.
 	JobSchedule
-	// JobDeclare is a program's announcement, at its start, of the schedule with which it will tick.
-	// It sets the schedule, and creates the job if necessary, even if the schedule is rejected.
+	// JobDeclare is a program's announcement, at its start, of the schedule with which it will
+	// tick. It sets the schedule, and creates the job if necessary, even if the schedule is
+	// rejected.
 	JobDeclare
 	jobActionEnd
 )

@@ -64,8 +64,8 @@ tasks.app.amqp.queues.select(["mail"])
 tasks.threading = None  # a worker of another queue must start no catch-up
 tasks.catch_up()`
 
-// TestPythonRecipesTickAtStartup stops a replica during its run, after its successor has started. The
-// successor must run the slot, although no scheduler fires.
+// TestPythonRecipesTickAtStartup stops a replica during its run, after its successor has started.
+// The successor must run the slot, although no scheduler fires.
 func TestPythonRecipesTickAtStartup(t *testing.T) {
 	requireInstalled(t, pins{"schedulers": readPins(t)["schedulers"]})
 	nodes := servers.StartLockd(t, 1).Nodes

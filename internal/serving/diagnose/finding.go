@@ -67,8 +67,8 @@ func Visible(all []Finding, caller *access.Caller) []Finding {
 	return limitEach(visible)
 }
 
-// findingsMax is how many findings of one check a caller gets. It applies after the others' findings
-// are removed, so that one client's cannot displace another's.
+// findingsMax is how many findings of one check a caller gets. It applies after the others'
+// findings are removed, so that one client's cannot displace another's.
 const findingsMax = 50
 
 // limitEach replaces each check's findings beyond findingsMax with their number.
