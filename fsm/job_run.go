@@ -195,7 +195,10 @@ func (s *State) changeJob(c *api.Command) api.Result {
 // reportLate executes JobEnded. The report can arrive before the run's session has expired.
 func (s *State) reportLate(j *jobRecord, report *api.JobReport, now api.Stamp) api.Result {
 	at := slices.IndexFunc(j.Runs, func(r *runRecord) bool {
-		return r.Token == report.Run && (r.Running() || r.Result == api.RunLost || r.Result == api.RunForced)
+		// A program that exits reports a stop, and its work can still finish before the process
+		// ends.
+		finishes := r.Result == api.RunStopped && report.End.Result == api.RunOK
+		return r.Token == report.Run && (r.Running() || r.Result == api.RunLost || r.Result == api.RunForced || finishes)
 	})
 	if at < 0 {
 		return api.Result{Status: api.StatusNotHeld}

@@ -16,9 +16,9 @@ import (
 
 // These are the memory use of a job and its parts, apart from their strings.
 const (
-	jobOverhead    = 700
-	runOverhead    = 220
-	slotOverhead   = 48
+	jobOverhead    = 750
+	runOverhead    = 240
+	slotOverhead   = 64
 	streakOverhead = 80
 	callerOverhead = 24
 )

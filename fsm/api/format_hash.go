@@ -2,4 +2,4 @@
 
 package api
 
-const formatHash = 0xa0d0d8
+const formatHash = 0xf8d95d

@@ -53,7 +53,7 @@ type Refusal struct {
 // Inherits reports whether the last success counts for a later slot of another schedule. It does
 // up to its own start, so that a change of schedule does not repeat the work.
 func (c *Calendar) Inherits(s Slot) bool {
-	return s.Series != c.Done.Series && c.Done.At < s.At && s.At <= c.DoneStarted
+	return !s.Series.Equal(c.Done.Series) && c.Done.At < s.At && s.At <= c.DoneStarted
 }
 
 // Alternation returns two schedules that have both been ticking for longer than a deployment takes,

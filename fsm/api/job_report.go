@@ -31,7 +31,8 @@ const (
 	// JobForget deletes a job. The status is StatusNotHeld if there is none.
 	JobForget
 	// JobEnded reports the end of a run whose grant was lost. The status is StatusNotHeld if the
-	// run is unknown, is another session's, or has been reported before.
+	// run is unknown, is another session's, or has been reported before. Only a success replaces
+	// RunStopped.
 	JobEnded
 	// JobNotStarted records a run that failed before it requested its lock. The status is
 	// StatusNotDue if another host has taken care of it.

@@ -30,16 +30,26 @@ const (
 	DaysCron        // as in Debian's cron: both if one of them begins with *, and otherwise either
 )
 
-// Series identifies the schedule's slots, whatever a zone database makes of them.
-func (s Schedule) Series() uint64 {
-	return codec.MixString(codec.MixString(uint64(s.Days), s.Expression), s.Zone)
+// A Series identifies a schedule's slots, whatever a zone database makes of them. Compare it with
+// Equal.
+type Series struct {
+	Expression, Zone uint64 // hashes of the expression with its Days, and of the zone's name
+	Rules            uint64 // see Schedule
+}
+
+// Series returns the schedule's series.
+func (s Schedule) Series() Series {
+	return Series{codec.MixString(uint64(s.Days), s.Expression), codec.MixString(0, s.Zone), s.Rules}
+}
+
+// Equal reports whether two series have the same expression and zone. A zone has several names, and
+// different rules on a node with an older database, so either suffices.
+func (s Series) Equal(o Series) bool {
+	return s.Expression == o.Expression && (s.Zone == o.Zone || s.Rules != 0 && s.Rules == o.Rules)
 }
 
 // SameSlots reports whether two schedules differ at most in their windows and their zones' names.
-func (s Schedule) SameSlots(o Schedule) bool {
-	sameZone := s.Zone == o.Zone || s.Rules != 0 && s.Rules == o.Rules
-	return s.Expression == o.Expression && s.Days == o.Days && sameZone
-}
+func (s Schedule) SameSlots(o Schedule) bool { return s.Series().Equal(o.Series()) }
 
 // String returns the quoted expression and the zone.
 func (s Schedule) String() string {
@@ -65,7 +75,7 @@ type Slot struct {
 	At       WallTime
 	Deadline WallTime // the end of the window in which a run can start; at most Next
 	Next     WallTime // the following slot
-	Series   uint64   // its Schedule.Series
+	Series   Series
 	// Optional marks a time that only some schedulers have, as in a repeated hour. It runs if a
 	// tick arrives, and is not missed otherwise.
 	Optional bool
@@ -75,7 +85,7 @@ type Slot struct {
 // after it. Hosts whose zone databases are an hour apart then still run a nightly job once.
 func (s Slot) Covers(o Slot) bool {
 	//fault:slot-covers-only-itself false
-	if s.Series == o.Series && s.At < o.At {
+	if s.Series.Equal(o.Series) && s.At < o.At {
 		return o.At-s.At < (s.Next-s.At)/2
 	}
 	return s.At == o.At
@@ -113,6 +123,8 @@ func CodeSlot[T string | []byte](x *codec.Coder[T], s *Slot) {
 	codec.Fixed(x, &s.At)
 	codec.Fixed(x, &s.Deadline)
 	codec.Fixed(x, &s.Next)
-	codec.Fixed(x, &s.Series)
+	codec.Fixed(x, &s.Series.Expression)
+	codec.Fixed(x, &s.Series.Zone)
+	codec.Fixed(x, &s.Series.Rules)
 	x.Flag(&s.Optional)
 }

@@ -39,7 +39,7 @@ type Schedule struct {
 	pattern  pattern
 	agreed   pattern // the part of pattern that all schedulers have; nil means all of it
 	zone     *time.Location
-	series   uint64
+	series   api.Series
 	periodic bool          // it keeps its pace when the clocks change, instead of its times of day
 	within   time.Duration // 0 means the default
 }

@@ -50,7 +50,7 @@ func (s *Schedule) slot(at, next time.Time) api.Slot {
 	if offset := s.offset(at); offset > s.offset(next) {
 		sooner := s.pattern.Next(s.reading(at)).Add(-offset)
 		if slot.Covers(api.Slot{At: wall(sooner), Series: s.series}) {
-			slot.Series = ^s.series
+			slot.Series.Expression = ^s.series.Expression
 		}
 	}
 	return slot
@@ -126,7 +126,7 @@ func Slots(j *api.Job, clock api.WallTime) (slots []api.Slot, zoneProblem string
 func (s *Schedule) asTicked(j *api.Job, slot api.Slot) api.Slot {
 	isSlot := func(t api.WallTime) bool { return wall(s.latest(timeOf(t))) == t }
 	for _, r := range j.Results {
-		contains := r.Series == s.series && r.At < slot.At && slot.At < min(r.Next, j.Ticked)
+		contains := r.Series.Equal(s.series) && r.At < slot.At && slot.At < min(r.Next, j.Ticked)
 		// If only r.Next is wrong, r did not foresee a change of offset, and slot comes after it.
 		if contains && (!isSlot(r.At) || isSlot(r.Next)) {
 			return r.Slot

@@ -83,14 +83,15 @@ func slotMessage(s api.Slot) *lockdv1.Slot {
 	}
 	return &lockdv1.Slot{
 		AtUnixNanos: int64(s.At), DeadlineUnixNanos: int64(s.Deadline), NextUnixNanos: int64(s.Next),
-		Series: s.Series, Optional: s.Optional,
+		Optional: s.Optional, Expression: s.Series.Expression, Zone: s.Series.Zone, Rules: s.Series.Rules,
 	}
 }
 
 func slotOf(m *lockdv1.Slot) api.Slot {
 	return api.Slot{
 		At: api.WallTime(m.GetAtUnixNanos()), Deadline: api.WallTime(m.GetDeadlineUnixNanos()),
-		Next: api.WallTime(m.GetNextUnixNanos()), Series: m.GetSeries(), Optional: m.GetOptional(),
+		Next: api.WallTime(m.GetNextUnixNanos()), Optional: m.GetOptional(),
+		Series: api.Series{Expression: m.GetExpression(), Zone: m.GetZone(), Rules: m.GetRules()},
 	}
 }
 

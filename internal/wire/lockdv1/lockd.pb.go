@@ -17,12 +17,11 @@
 package lockdv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1644,10 +1643,13 @@ type Slot struct {
 	AtUnixNanos       int64                  `protobuf:"varint,1,opt,name=at_unix_nanos,json=atUnixNanos,proto3" json:"at_unix_nanos,omitempty"`
 	DeadlineUnixNanos int64                  `protobuf:"varint,2,opt,name=deadline_unix_nanos,json=deadlineUnixNanos,proto3" json:"deadline_unix_nanos,omitempty"`
 	NextUnixNanos     int64                  `protobuf:"varint,3,opt,name=next_unix_nanos,json=nextUnixNanos,proto3" json:"next_unix_nanos,omitempty"`
-	Series            uint64                 `protobuf:"fixed64,4,opt,name=series,proto3" json:"series,omitempty"`    // identifies its schedule
-	Optional          bool                   `protobuf:"varint,5,opt,name=optional,proto3" json:"optional,omitempty"` // it is not missed if no tick arrives
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	Optional          bool                   `protobuf:"varint,4,opt,name=optional,proto3" json:"optional,omitempty"` // it is not missed if no tick arrives
+	// These identify its schedule: see api.Series.
+	Expression    uint64 `protobuf:"fixed64,5,opt,name=expression,proto3" json:"expression,omitempty"`
+	Zone          uint64 `protobuf:"fixed64,6,opt,name=zone,proto3" json:"zone,omitempty"`
+	Rules         uint64 `protobuf:"fixed64,7,opt,name=rules,proto3" json:"rules,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Slot) Reset() {
@@ -1701,18 +1703,32 @@ func (x *Slot) GetNextUnixNanos() int64 {
 	return 0
 }
 
-func (x *Slot) GetSeries() uint64 {
-	if x != nil {
-		return x.Series
-	}
-	return 0
-}
-
 func (x *Slot) GetOptional() bool {
 	if x != nil {
 		return x.Optional
 	}
 	return false
+}
+
+func (x *Slot) GetExpression() uint64 {
+	if x != nil {
+		return x.Expression
+	}
+	return 0
+}
+
+func (x *Slot) GetZone() uint64 {
+	if x != nil {
+		return x.Zone
+	}
+	return 0
+}
+
+func (x *Slot) GetRules() uint64 {
+	if x != nil {
+		return x.Rules
+	}
+	return 0
 }
 
 // Run is one execution of a job.
@@ -2950,13 +2966,17 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\bcalendar\x18\t \x01(\fR\bcalendar\x12$\n" +
 	"\x05slots\x18\n" +
 	" \x03(\v2\x0e.lockd.v1.SlotR\x05slots\x12!\n" +
-	"\fzone_problem\x18\x03 \x01(\tR\vzoneProblem\"\xb6\x01\n" +
+	"\fzone_problem\x18\x03 \x01(\tR\vzoneProblem\"\xe8\x01\n" +
 	"\x04Slot\x12\"\n" +
 	"\rat_unix_nanos\x18\x01 \x01(\x03R\vatUnixNanos\x12.\n" +
 	"\x13deadline_unix_nanos\x18\x02 \x01(\x03R\x11deadlineUnixNanos\x12&\n" +
-	"\x0fnext_unix_nanos\x18\x03 \x01(\x03R\rnextUnixNanos\x12\x16\n" +
-	"\x06series\x18\x04 \x01(\x06R\x06series\x12\x1a\n" +
-	"\boptional\x18\x05 \x01(\bR\boptional\"\xd9\x03\n" +
+	"\x0fnext_unix_nanos\x18\x03 \x01(\x03R\rnextUnixNanos\x12\x1a\n" +
+	"\boptional\x18\x04 \x01(\bR\boptional\x12\x1e\n" +
+	"\n" +
+	"expression\x18\x05 \x01(\x06R\n" +
+	"expression\x12\x12\n" +
+	"\x04zone\x18\x06 \x01(\x06R\x04zone\x12\x14\n" +
+	"\x05rules\x18\a \x01(\x06R\x05rules\"\xd9\x03\n" +
 	"\x03Run\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x04R\x05token\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
