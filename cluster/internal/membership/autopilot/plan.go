@@ -34,11 +34,9 @@ type fleet struct {
 
 // next returns the next step toward the goal, if there is one now. It keeps A2 and A3. A leaving
 // leader finds the missing voters before it transfers, because its successor knows no spares yet.
-// It also demotes a leaving follower first. That takes one entry, while a transfer takes an
-// election, during which killing both would cost the quorum.
 func (f *fleet) next() (_ planner.Step, ok bool) {
 	for _, try := range []func() (planner.Step, bool){
-		f.promote, f.recruit, f.retireVoter, f.transfer, f.removeStandby, f.addStandby,
+		f.promote, f.recruit, f.finishChange, f.transfer, f.retireVoter, f.removeStandby, f.addStandby,
 	} {
 		if step, ok := try(); ok {
 			return step, true
@@ -137,6 +135,16 @@ func (f *fleet) promote() (_ planner.Step, ok bool) {
 		return f.checked(planner.Promote, best)
 	}
 	return planner.Step{}, false
+}
+
+// finishChange is retireVoter for four or six voters, ahead of a transfer. A demotion takes one
+// entry. A transfer takes an election, during which killing two leaving voters of four would cost
+// the quorum. From an odd number the transfer is first, because one voter fewer tolerates less.
+func (f *fleet) finishChange() (_ planner.Step, ok bool) {
+	if !isChanging(f.replicas) || f.count(isVoter) < votersTolerant {
+		return planner.Step{}, false
+	}
+	return f.retireVoter()
 }
 
 // retireVoter takes the vote from a voter that is not needed, or ends a cluster that no replica

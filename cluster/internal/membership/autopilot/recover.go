@@ -100,7 +100,9 @@ func (s *State) checkLost() {
 	for _, r := range reports {
 		// A spare that has just started has had no leader either, and it stores no renewal.
 		recent := r.Leaderless == 0 || r.Member && r.Leaderless < s.RecoverAfter
-		if r.Cluster.Known() && (r.Cluster != s.cluster || recent || isElectable(&r, reports)) {
+		// That goes for another cluster's replicas too: two lost clusters must not wait for each
+		// other.
+		if r.Cluster.Known() && (recent || isElectable(&r, reports)) {
 			return
 		}
 	}

@@ -41,3 +41,25 @@ func TestLeaderNeedsAListedQuorum(t *testing.T) {
 		}
 	}
 }
+
+// The survivors of two clusters, of which neither can elect a leader, must not wait for each other.
+// One that still has a leader does hold up a recovery.
+func TestTwoLostClustersRecover(t *testing.T) {
+	const recoverAfter = 20 * time.Second
+	for leaderless, want := range map[time.Duration]bool{0: false, time.Hour: true} {
+		s := newLeader(Config{RecoverAfter: recoverAfter}, "a", "b", "c")
+		facts := s.facts
+		facts.Leads, facts.Leader = false, ""
+		s.Update(facts)
+		other := Report{Ref: ref("x"), Address: "x", Cluster: oldest, Member: true, Leaderless: leaderless}
+		for range 3 * recoverAfter / time.Second {
+			s.pass(time.Second, "a", "x")
+			other.Uptime = time.Hour + s.now
+			s.ReceiveReply("x", s.now, other)
+			s.checkLost()
+		}
+		if got := s.hasEnded(facts.Cluster); got != want {
+			t.Errorf("next to a replica that is leaderless for %v, the cluster is lost: %v, want %v", leaderless, got, want)
+		}
+	}
+}
