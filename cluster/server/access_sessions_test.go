@@ -5,12 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/coder/websocket"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
@@ -55,17 +58,21 @@ func TestSessionsBelongToIdentities(t *testing.T) {
 	}
 }
 
+// dialStream opens a WebSocket, on which each write is a message.
+func (s *guardedServer) dialStream(t *testing.T, token string) net.Conn {
+	t.Helper()
+	ws, _, err := websocket.Dial(t.Context(), "ws://"+s.address()+"/v1/stream",
+		&websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"Bearer " + token}}})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = ws.CloseNow() })
+	return websocket.NetConn(t.Context(), ws, websocket.MessageText)
+}
+
 // openStream attaches a stream to a session, and returns the first event.
 func (s *guardedServer) openStream(t *testing.T, token, session, secret string) string {
 	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+s.address()+"/v1/stream", nil)
-	require.NoError(t, err)
-	request.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {"lockd"}, "Authorization": {"Bearer " + token}}
-	response, err := http.DefaultClient.Do(request)
-	require.NoError(t, err)
-	defer response.Body.Close()
-	stream, upgraded := response.Body.(io.ReadWriter)
-	require.True(t, upgraded, response.Status)
+	stream := s.dialStream(t, token)
+	defer stream.Close()
 	open := map[string]string{"op": "open", "session": session, "secret": secret}
 	require.NoError(t, json.NewEncoder(stream).Encode(open))
 	var first struct{ Event string }

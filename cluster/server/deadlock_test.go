@@ -1,10 +1,8 @@
 package server
 
 import (
-	"bufio"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -88,15 +86,10 @@ func nestOverHTTP(t *testing.T, s *guardedServer) func() string {
 // newStreamSession opens a session as the identity "acquire". The returned function sends a line,
 // and returns a field of the first message that has it.
 func (s *guardedServer) newStreamSession(t *testing.T) func(field, format string, args ...any) any {
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+s.address()+"/v1/stream", nil)
-	require.NoError(t, err)
-	r.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {"lockd"}, "Authorization": {"Bearer acquire"}}
-	response, err := http.DefaultClient.Do(r)
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = response.Body.Close() })
-	in := json.NewDecoder(bufio.NewReader(response.Body))
+	stream := s.dialStream(t, "acquire")
+	in := json.NewDecoder(stream)
 	call := func(field, format string, args ...any) any {
-		_, err := fmt.Fprintf(response.Body.(io.Writer), format+"\n", args...)
+		_, err := fmt.Fprintf(stream, format+"\n", args...)
 		require.NoError(t, err)
 		var message map[string]any
 		for message[field] == nil {

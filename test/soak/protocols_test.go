@@ -9,11 +9,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
+	"net/http"
 	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/coder/websocket"
 
 	"github.com/lockd-io/lockd/internal/testing/etcdclient"
 )
@@ -102,18 +106,24 @@ func (c *clients) crash(ctx context.Context, name string) error {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	const (
-		upgrade = "GET /v1/stream HTTP/1.1\r\nHost: %s\r\nConnection: Upgrade\r\nUpgrade: lockd\r\n\r\n"
 		open    = `{"op":"open","secret":"%x","ttl_ms":%d}` + "\n"
 		acquire = `{"op":"acquire","id":%d,"mark":1,"seen":0,"locks":[{"name":%q}],"wait_ms":-1}` + "\n"
 	)
-	lines := bufio.NewReader(conn)
+	dial := func(context.Context, string, string) (net.Conn, error) { return conn, nil }
+	ws, _, err := websocket.Dial(ctx, "ws://"+c.oldest.Address+"/v1/stream",
+		&websocket.DialOptions{HTTPClient: &http.Client{Transport: &http.Transport{DialContext: dial}}})
+	if err != nil {
+		return err
+	}
+	defer ws.CloseNow()
+	stream := websocket.NetConn(ctx, ws, websocket.MessageText)
+	lines := bufio.NewReader(stream)
 	for _, step := range []struct{ request, response string }{
-		{fmt.Sprintf(upgrade, c.oldest.Address), "101 Switching"},
 		{fmt.Sprintf(open, sha256.Sum256([]byte(name)), shortTTL.Milliseconds()), `"opened"`},
 		{fmt.Sprintf(acquire, 1, name), `"ok"`},
 		{fmt.Sprintf(acquire, 2, heldThroughout), `"queued"`},
 	} {
-		_, err := fmt.Fprint(conn, step.request)
+		_, err := fmt.Fprint(stream, step.request)
 		for line := ""; err == nil && !strings.Contains(line, step.response); {
 			line, err = lines.ReadString('\n')
 		}

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -99,8 +100,7 @@ func (s *Server) refreshStatus(ctx context.Context) {
 		s.health.SetServingStatus("", serving)
 		s.health.SetServingStatus(lockdv1.Lockd_ServiceDesc.ServiceName, serving)
 	}
-	isSpare := now.Fleet != nil && now.Fleet.Spare
-	h.Draining = s.draining || now.Condition.Stalled || isSpare // clients then use another node
+	h.Draining = s.draining || service.RoleOf(now) == service.RoleDraining
 	if !proto.Equal(h, s.hello) {
 		s.broadcast(h)
 	}
@@ -116,9 +116,7 @@ func (s *Server) broadcast(h *lockdv1.Hello) {
 
 // helloOf returns the Hello for a cluster status.
 func helloOf(s admin.Status) *lockdv1.Hello {
-	// A client keeps to the first cluster that it hears of, and no successor lists a copy's.
-	//fault:copy-names-its-cluster false
-	if s.Fleet != nil && s.Fleet.Unconfirmed {
+	if service.MightBeCopy(s) {
 		return &lockdv1.Hello{Node: s.Node}
 	}
 	h := &lockdv1.Hello{

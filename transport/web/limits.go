@@ -76,10 +76,18 @@ const (
 	streamEventsMax = 4096
 	// streamReadsMax is how many locks a stream reads at a time. Each is charged pageMemory.
 	streamReadsMax = 4
-	// streamLinger is how long a stream discards input after its last message, up to streamDrainMax
-	// bytes. Closing a socket with unread input resets it, and the client might lose that message.
-	streamLinger   = time.Second
-	streamDrainMax = 1 << 20
+	// streamMessageSize is the size at which the node starts another message for its next line.
+	streamMessageSize = 64 << 10
+	// streamControlsMax is how many pings and pongs can arrive between two lines. It permits two
+	// pings per second until idleTimeout.
+	streamControlsMax = 256
+	// streamLinger is how long a stream waits for the closing handshake after its last message.
+	streamLinger = time.Second
+	// streamDrainTimeout is how long a stopping node serves its streams, whose clients might have no
+	// other node.
+	streamDrainTimeout = time.Second
+	// roleInterval is how often the node checks its role while it has streams.
+	roleInterval = 250 * time.Millisecond
 	// streamBackoff selects a delay of about 0.1 s before a retry, and streamRetryMax caps the
 	// longer one of an overloaded node, since the request might be a renewal.
 	streamBackoff  = 4

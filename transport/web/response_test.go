@@ -15,7 +15,6 @@ import (
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -42,7 +41,7 @@ func TestResponseHeaders(t *testing.T) {
 		{"GET /v1/locks", "", "Lockd-Applied-Index: 12"},
 		{"GET /v1/jobs", "", "Content-Type: " + typeJSON},
 		{"GET /v1/jobs/x", "", "Lockd-Applied-Index: 12"},
-		{"GET /v1/stream", "", "Upgrade: lockd"},
+		{"GET /v1/stream", "", "Upgrade: websocket"},
 		{"GET /v1/members", "", "Allow: POST"},
 		{"POST /v1/members", "", "Connection: close"},
 		{"GET /v1/status", "User-Agent: Mozilla/5.0", "Connection: close"},
@@ -123,13 +122,6 @@ func TestIdleEventStream(t *testing.T) {
 	wantEqual(t, w.Body.String(), ": events\nid: 7\n\n: still here\n\n")
 	wantEqual(t, w.Header().Get("Content-Type"), typeEvents)
 	wantEqual(t, w.Header().Get("Lockd-Cluster-Id"), "c1")
-}
-
-func TestUpgradeNamesOnlyASettledCluster(t *testing.T) {
-	for _, awaits := range []bool{false, true} {
-		s := serverFor(t, &fakeNode{status: admin.Status{ClusterID: "c1", AwaitsBackup: awaits}}, fixture{})
-		wantEqual(t, strings.Contains(s.upgradeResponse(), "\r\nLockd-Cluster: c1\r\n"), !awaits)
-	}
 }
 
 func TestLockHidesUnreadableNames(t *testing.T) {

@@ -53,6 +53,10 @@ const (
 	restoreBackup = "POST /v1/restore"
 )
 
+// needsOwnHost reports whether the route needs protection from DNS rebinding. The stream admits no
+// page at all, and WebSocket libraries send some of a browser's headers.
+func (r *route) needsOwnHost() bool { return r.limit > 0 && r.action != openStream }
+
 // routes returns all routes, in the order in which GET / lists them.
 func routes() []route {
 	return []route{
@@ -86,7 +90,7 @@ func routes() []route {
 		{"POST /v1/sessions", `{"ttl_ms","label"}`, changeTimeout, (*Server).openSession},
 		{"POST /v1/sessions/{id}/renew", `{"seen","stamp","wait_ms"}`, waitMax + changeTimeout, (*Server).renewSession},
 		{"DELETE /v1/sessions/{id}", "", changeTimeout, (*Server).closeSession},
-		{openStream, "a session's requests and events, for client libraries: Upgrade: lockd", readTimeout, nil},
+		{openStream, "a session's requests and events, for client libraries: a WebSocket", readTimeout, nil},
 		{overview.Revoke, `for operators: {"session","token"}`, changeTimeout, (*Server).revoke},
 		{"POST /v1/locks/{name}/ask", "asks the holders to release the lock", changeTimeout, (*Server).ask},
 		{"POST /v1/locks/{name}/hold", `a manual hold: {"key","as","user","why","max_hold_ms","wait_ms","recursive"}`,
@@ -157,7 +161,7 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 		}
 	}
 	switch sub := s.subHandler(r.URL.Path); {
-	case (at < 0 || s.routes[at].limit > 0) && !s.isOwnHost(r.Host) && mightBeBrowser(r):
+	case (at < 0 || s.routes[at].needsOwnHost()) && !s.isOwnHost(r.Host) && mightBeBrowser(r):
 		w.Header().Set("Connection", "close")
 		return errHost
 	case sub != nil:

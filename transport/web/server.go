@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -73,10 +72,11 @@ type Server struct {
 	toMembers *host.Relay  // nil if membership is manual
 	relays    atomic.Int32 // in progress
 
-	stopping context.Context // ends when Shutdown is called
-	stop     context.CancelFunc
-	streams  sync.WaitGroup // session streams, which the HTTP server does not track
-	role     role
+	stopping   context.Context // ends when Shutdown is called
+	stop       context.CancelFunc
+	stopped    context.Context // ends when the streams have had time to move
+	endStreams context.CancelFunc
+	streams    streamSet
 }
 
 // New returns a server, for package cluster/server. It starts no goroutines.
@@ -89,6 +89,8 @@ func New(h *host.Host, o Options) (*Server, error) {
 		advisor: h.Advice, origins: map[string]bool{}, toMembers: h.Relay,
 	}
 	s.stopping, s.stop = context.WithCancel(context.Background())
+	s.stopped, s.endStreams = context.WithCancel(context.Background())
+	s.streams.all = map[*sessionStream]struct{}{}
 	if h.Overview.Look != nil {
 		s.board, s.survey = overview.New(h.Overview, h.Service.Panics), h.Overview.Survey
 	}
@@ -130,13 +132,16 @@ func (s *Server) Serve(l net.Listener) error {
 // ones when ctx ends. Close the service first: that ends requests that wait for a lock. The server
 // cannot be used again.
 func (s *Server) Shutdown(ctx context.Context) error {
-	s.stop() // ends session streams, and the renewals that wait
+	s.stop() // asks the clients of session streams to move, and ends the renewals that wait
+	drain, cancel := context.WithTimeout(ctx, streamDrainTimeout)
+	defer cancel()
+	context.AfterFunc(drain, s.endStreams)
 	if s.board != nil {
 		s.board.Close() // ends the streams
 	}
 	if err := s.http.Shutdown(ctx); err != nil {
 		return errors.Join(err, s.http.Close())
 	}
-	s.streams.Wait()
+	s.streams.handlers.Wait()
 	return nil
 }

@@ -1,16 +1,11 @@
 package web
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,21 +14,17 @@ import (
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/views/jsondoc"
-	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// streamProtocol is the value of the Upgrade header.
-const streamProtocol = "lockd"
-
-// A sessionStream serves one session over an upgraded connection, as
+// A sessionStream serves one session over a WebSocket, as
 // docs/reference/client-protocol.md describes. It translates JSON lines to the commands that a Go
 // client would send, so the client has the same guarantees. The handler's goroutine reads, and a
 // second one writes.
 type sessionStream struct {
 	server *Server
 	who    *access.Caller
-	socket net.Conn
+	socket *lineSocket
 	conn   *service.Conn
 	ctx    context.Context // ends with the stream
 	end    context.CancelFunc
@@ -42,6 +33,8 @@ type sessionStream struct {
 	session api.SessionID // set before the first request
 	cluster string        // in which the session is
 	proof   uint64        // of the session's grants
+
+	roleSent service.Role // used only by the writer
 
 	opening  chan api.Result // the response to the open or the attach
 	inFlight chan struct{}   // a slot for each request whose response the writer has not taken yet
@@ -55,90 +48,84 @@ type sessionStream struct {
 	seen   api.EventID // the last event that was queued for the client
 	latest api.EventID // the last event that is known to exist
 	closed bool        // the last message is queued
+	role   service.Role
 }
 
-// openStream upgrades the connection, and serves it until it ends.
+// openStream upgrades the connection, and serves it until it ends. The response names the cluster
+// and the node's role, so that a client can compare nodes without opening sessions.
 func (s *Server) openStream(w http.ResponseWriter, r *http.Request) error {
-	if r.Method != http.MethodGet || !strings.EqualFold(r.Header.Get("Upgrade"), streamProtocol) {
-		w.Header().Set("Upgrade", streamProtocol)
-		return &httpError{http.StatusUpgradeRequired, "upgrade", "this path needs the headers Connection: Upgrade and " +
-			"Upgrade: " + streamProtocol + "; a proxy must forward them (docs/reference/client-protocol.md)"}
-	}
-	s.streams.Add(1) // while the HTTP server still waits for this request
-	defer s.streams.Done()
-	socket, buffered, err := http.NewResponseController(w).Hijack()
-	if err != nil {
+	if err := checkUpgrade(w, r); err != nil {
 		return err
 	}
-	defer socket.Close()
-	_ = socket.SetDeadline(time.Now().Add(headerTimeout))
-	if _, err := io.WriteString(socket, s.upgradeResponse()); err != nil {
-		return nil // the client has disconnected
+	s.streams.handlers.Add(1) // while the HTTP server still waits for this request
+	defer s.streams.handlers.Done()
+	role, cluster := s.standing()
+	w.Header().Set(headerRole, string(role))
+	if cluster != "" {
+		w.Header().Set(headerCluster, cluster)
 	}
+	socket, err := acceptLines(w, r)
+	if err != nil {
+		return nil // the client has been told
+	}
+	defer socket.release()
 	st := &sessionStream{
 		server: s, who: access.From(r.Context()), socket: socket, opening: make(chan api.Result, 1),
 		inFlight: make(chan struct{}, streamInFlightMax), reads: make(chan struct{}, streamReadsMax),
-		wake: make(chan struct{}, 1), written: make(chan struct{}),
+		wake: make(chan struct{}, 1), written: make(chan struct{}), role: role, roleSent: role,
 	}
-	st.ctx, st.end = context.WithCancel(s.stopping)
+	st.ctx, st.end = context.WithCancel(s.stopped)
 	st.conn = s.service.NewConn(st.who, st, 1)
-	st.run(buffered.Reader)
+	st.run()
 	return nil
 }
 
-func (st *sessionStream) run(in *bufio.Reader) {
+func (st *sessionStream) run() {
 	defer st.work.Wait()
 	defer st.end()
 	defer st.conn.Close()
-	context.AfterFunc(st.ctx, func() { _ = st.socket.Close() })
+	context.AfterFunc(st.ctx, st.socket.abort)
 	st.work.Go(func() {
 		defer st.server.service.Panics.Contain(protocolName, st.End)
 		defer st.end()
 		if st.write() {
-			wait.For(st.ctx, nil, streamLinger)
+			st.socket.finish()
 		}
 	})
+	err := st.read()
+	if !errors.Is(err, errDisconnected) {
+		st.fail(err)
+		<-st.ctx.Done()
+	}
+}
+
+// errDisconnected means that a stream can no longer be read.
+var errDisconnected = errors.New("the connection has ended")
+
+// read serves the client's lines until there is an error.
+func (st *sessionStream) read() error {
+	line, err := st.readLine()
+	if err != nil {
+		return err
+	}
+	defer st.server.followRole(st)()
 	for serve := st.open; ; serve = st.submit {
-		line, err := st.readLine(in)
-		if _, refused := errors.AsType[*httpError](err); err != nil && !refused {
-			return // the connection has ended
+		if err := serve(line); err != nil {
+			return err
 		}
-		if err == nil {
-			err = serve(line)
-		}
-		if err != nil {
-			st.fail(err)
-			<-st.written
-			_, _ = io.CopyN(io.Discard, in, streamDrainMax) // see streamLinger
-			return
-		}
-		if rest, _ := in.Peek(in.Buffered()); bytes.IndexByte(rest, '\n') < 0 { // the next line needs a read
-			_ = st.socket.SetReadDeadline(time.Now().Add(idleTimeout))
+		st.socket.expectLine()
+		if line, err = st.readLine(); err != nil {
+			return err
 		}
 	}
 }
 
-// readLine returns the next line, which is valid until the next read. A line that exceeds the
-// buffer counts against the client's quota while it arrives.
-func (st *sessionStream) readLine(in *bufio.Reader) ([]byte, error) {
-	line, err := in.ReadSlice('\n')
-	if !errors.Is(err, bufio.ErrBufferFull) {
-		return line, err
+func (st *sessionStream) readLine() ([]byte, error) {
+	line, err := st.socket.readLine(st)
+	if _, refused := errors.AsType[*httpError](err); err != nil && !refused {
+		return nil, errDisconnected
 	}
-	if err := st.charge(streamLineSizeMax); err != nil {
-		return nil, &httpError{http.StatusTooManyRequests, statusRetry, err.Error()}
-	}
-	defer st.refund(streamLineSizeMax)
-	_ = st.socket.SetReadDeadline(time.Now().Add(writeTimeout))
-	long := append([]byte(nil), line...)
-	for errors.Is(err, bufio.ErrBufferFull) {
-		line, err = in.ReadSlice('\n')
-		long = append(long, line...)
-		if len(long) > streamLineSizeMax {
-			return nil, invalid(fmt.Sprintf("a line exceeds %d bytes", streamLineSizeMax))
-		}
-	}
-	return long, err
+	return line, err
 }
 
 // open handles the first line. It opens a session unless the line names one, and attaches to it.
@@ -160,7 +147,8 @@ func (st *sessionStream) open(line []byte) error {
 			return err
 		}
 	}
-	st.cluster, _ = st.server.clusterID() // only now, because a new node might not have had one
+	now, _ := st.server.service.Status(st.ctx) // only now, because a new node might have had no cluster
+	st.cluster = now.ClusterID
 	_, err = st.call(&api.Command{
 		Op: api.OpAttach, Nonce: backend.NewNonce(), Session: st.session, Seq: randomSeq(),
 		Seen: c.Seen, Observed: c.Observed, Secret: c.Secret,
@@ -203,9 +191,6 @@ func (st *sessionStream) submit(line []byte) error {
 		err = st.inspect(q.ID, q.Name)
 	default:
 		if c, err = q.command(st.session, st.proof); err == nil {
-			if c.Op == api.OpRenew {
-				st.server.refreshRole() // here, because Respond must not call the service
-			}
 			st.conn.Submit(&c)
 		}
 	}

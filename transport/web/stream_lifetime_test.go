@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -19,7 +18,6 @@ import (
 func TestStreamOutlivesItsLimits(t *testing.T) {
 	s, address := serveStreams(t, newBackend(t))
 	c, _ := openStreamAs(t, address, 1, "")
-	require.NoError(t, c.socket.SetDeadline(time.Now().Add(require.Timeout)))
 	c.call(1, waitForA, "ok")
 	id := 1
 	for range 2 * streamReadsMax {

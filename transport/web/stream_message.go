@@ -8,7 +8,6 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
-	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
@@ -39,8 +38,7 @@ type streamMessage struct {
 	Count   uint32          `json:"count,omitempty"`
 	Lock    json.RawMessage `json:"lock,omitempty"`
 	Tick    *streamTick     `json:"tick,omitempty"`
-
-	Follower bool `json:"follower,omitempty"` // see role
+	Role    service.Role    `json:"role,omitempty"`
 }
 
 // A stamp is the exact machine time of a result, for api.Command.Observed. It has a fixed width,
@@ -152,7 +150,6 @@ func (st *sessionStream) respond(k api.Key, r *api.Result) {
 		m.Stamp = stamp(r.At)
 	default: // other statuses might come from the node, without a machine time
 	}
-	m.Follower = k.Class == api.ClassRenewal && st.server.role.follows.Load()
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	st.queue(m)
@@ -238,7 +235,7 @@ func (st *sessionStream) queue(m streamMessage) {
 	wait.Wake(st.wake)
 }
 
-// write sends all queued messages in one write, until the stream ends. It reports whether it has
+// write sends the queued messages in batches, until the stream ends. It reports whether it has
 // written the last message.
 func (st *sessionStream) write() (closed bool) {
 	defer close(st.written)
@@ -253,24 +250,42 @@ func (st *sessionStream) write() (closed bool) {
 		st.out = nil
 		st.events = 0
 		closed = st.closed
+		role := st.role
 		st.mu.Unlock()
-		var lines bytes.Buffer
-		lines.Grow(len(batch) * streamLineSizeUsual)
-		encoder, size := json.NewEncoder(&lines), 0
-		for i := range batch {
-			_ = encoder.Encode(&batch[i]) // its types cannot fail
-			size += batch[i].size()
-			if batch[i].Event == "" {
-				<-st.inFlight
-			}
-		}
-		_ = st.socket.SetWriteDeadline(time.Now().Add(writeTimeout))
-		if _, err := st.socket.Write(lines.Bytes()); err != nil {
+		if st.writeBatch(role, batch) != nil {
 			return false
 		}
-		st.refund(size)
 	}
 	return true
+}
+
+// writeBatch sends the role if it has changed, and then the batch.
+func (st *sessionStream) writeBatch(role service.Role, batch []streamMessage) error {
+	var lines bytes.Buffer
+	lines.Grow(min(len(batch)*streamLineSizeUsual, streamMessageSize))
+	encoder, size := json.NewEncoder(&lines), 0
+	if role != st.roleSent {
+		st.roleSent = role
+		_ = encoder.Encode(&streamMessage{Event: "role", Role: role})
+	}
+	for i := range batch {
+		if lines.Len() >= streamMessageSize {
+			if err := st.socket.write(lines.Bytes()); err != nil {
+				return err
+			}
+			lines.Reset()
+		}
+		_ = encoder.Encode(&batch[i]) // its types cannot fail
+		size += batch[i].size()
+		if batch[i].Event == "" {
+			<-st.inFlight
+		}
+	}
+	defer st.refund(size)
+	if lines.Len() == 0 {
+		return nil
+	}
+	return st.socket.write(lines.Bytes())
 }
 
 // charge counts memory against the client's quota, until refund or the end of the connection.

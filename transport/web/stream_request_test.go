@@ -1,7 +1,6 @@
 package web
 
 import (
-	"bufio"
 	"io"
 	"net"
 	"strings"
@@ -85,28 +84,27 @@ func TestStreamSaysWhyItEnds(t *testing.T) {
 }
 
 func TestLongStreamLinesAreCharged(t *testing.T) {
-	st, _, table := newMeteredStream(t)
+	st, c, table := newMeteredStream(t)
 	line := strings.Repeat("x", 10_000) + "\n"
-	in := bufio.NewReader(strings.NewReader(line + line))
-	got, err := st.readLine(in)
+	c.send(line + line)
+	got, err := st.readLine()
 	require.NoError(t, err)
 	wantEqual(t, string(got), line)
 	wantEqual(t, table.Total(usage.UnreadBytes), 0)
 	st.who.Usage().Add(usage.UnreadBytes, 1<<20)
-	_, err = st.readLine(in)
+	_, err = st.readLine()
 	require.True(t, err != nil, "a long line was read beyond the quota")
 }
 
 func TestStalledConnectionsEnd(t *testing.T) {
-	const upgrade = "GET /v1/stream HTTP/1.1\r\nHost: node\r\nConnection: Upgrade\r\nUpgrade: lockd\r\n\r\n"
 	for sent, want := range map[string]time.Duration{
 		"GET /healthz HTTP/1.1\r\nHost: node\r\n\r\n": idleTimeout,
 		"POST /v1/sessions HTTP/1.1\r\nHost: node\r\nContent-Type: application/json\r\n" +
 			"Content-Length: 2\r\n\r\n{": headerTimeout,
-		upgrade:                               headerTimeout,
-		upgrade + strings.Repeat(" ", 10_000): writeTimeout,
-		upgrade + openLine(1, "") + "\n":      idleTimeout,
-		upgrade + "{}\n":                      streamLinger,
+		upgrade: headerTimeout,
+		upgrade + frame(firstText, strings.Repeat(" ", 10_000)): writeTimeout,
+		upgrade + frame(wholeText, openLine(1, "")):             idleTimeout,
+		upgrade + frame(wholeText, "{}"):                        streamLinger,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ts := newTestServer(t, newBackend(t))

@@ -1,41 +1,93 @@
 package web
 
 import (
-	"sync/atomic"
-	"time"
+	"errors"
+	"sync"
+
+	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A session on a follower costs an extra round trip to the leader, and that follower might be a
-// distant or lossy node that has just given up leadership. So a follower marks its responses to
-// renewals, and the leader its upgrades. Neither names an address, because a client might know the
-// nodes only through proxies.
+// A node reports its role when it accepts a stream, and whenever that changes. It names no other
+// node's address, because a client might know the nodes only through proxies.
 
-// headerLeader is in the leader's upgrade responses.
-const headerLeader = "Lockd-Leader"
+// headerRole is in the response to an upgrade.
+const headerRole = "Lockd-Role"
 
-// roleInterval limits how often renewals read the node's status, which is costly to compute.
-const roleInterval = time.Second
+// A streamSet is the server's session streams, which the HTTP server does not track.
+type streamSet struct {
+	handlers sync.WaitGroup // of the streams, and watchRole
 
-// A role is a recent answer to whether another node leads.
-type role struct {
-	follows atomic.Bool
-	checked atomic.Pointer[time.Time]
+	mu       sync.Mutex // guards the fields below; locked before a stream's mu
+	all      map[*sessionStream]struct{}
+	watching bool // watchRole is running
 }
 
-// refreshRole updates s.role, unless it is recent.
-func (s *Server) refreshRole() {
-	last := s.role.checked.Load()
-	if last != nil && time.Since(*last) < roleInterval {
-		return
+// standing returns this node's role, and the ID of its cluster if a new client can rely on it.
+func (s *Server) standing() (role service.Role, cluster string) {
+	now, err := s.service.Status(s.stopping)
+	switch {
+	case s.stopping.Err() != nil:
+		role = service.RoleDraining
+	case errors.Is(err, backend.ErrUnsupported):
+		role = service.RoleLeader
+	default:
+		role = service.RoleOf(now)
 	}
-	if now := time.Now(); s.role.checked.CompareAndSwap(last, &now) {
-		status, _ := s.service.Status(s.stopping) // a backend that is no cluster has no leader
-		s.role.follows.Store(status.Leader != "" && status.Leader != status.Node)
+	if now.AwaitsBackup || service.MightBeCopy(now) {
+		return role, ""
+	}
+	return role, now.ClusterID
+}
+
+// followRole notifies a stream of changes of the role, until the returned function is called.
+func (s *Server) followRole(st *sessionStream) (stop func()) {
+	set := &s.streams
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	set.all[st] = struct{}{}
+	if !set.watching {
+		set.watching = true
+		set.handlers.Go(s.watchRole)
+	}
+	return func() {
+		set.mu.Lock()
+		defer set.mu.Unlock()
+		delete(set.all, st)
 	}
 }
 
-// leads reports whether this node is its cluster's leader.
-func (s *Server) leads() bool {
-	status, _ := s.service.Status(s.stopping)
-	return status.Leader != "" && status.Leader == status.Node
+// watchRole runs for as long as there are streams, and until it has announced a shutdown.
+func (s *Server) watchRole() {
+	for {
+		last := s.stopping.Err() != nil
+		changed := s.service.LeaderChanges()
+		role, _ := s.standing()
+		if !s.streams.announce(role) || last {
+			return
+		}
+		wait.For(s.stopping, changed, wait.Tick(roleInterval))
+	}
+}
+
+// announce passes the role to every stream, and reports whether there is any.
+func (set *streamSet) announce(role service.Role) bool {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	for st := range set.all {
+		st.setRole(role)
+	}
+	set.watching = len(set.all) > 0
+	return set.watching
+}
+
+// setRole records the node's role. The writer sends a change ahead of the queued messages.
+func (st *sessionStream) setRole(role service.Role) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if st.role != role {
+		st.role = role
+		wait.Wake(st.wake)
+	}
 }

@@ -2,28 +2,77 @@ package web
 
 import (
 	"context"
-	"strings"
+	"fmt"
+	"sync/atomic"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A ledNode is node n1 of a cluster with the given leader.
-type ledNode struct {
+// A changingNode is node n1 of cluster c1, with the status that a test gives it.
+type changingNode struct {
 	backend.Backend
-	leader string
+	status atomic.Pointer[admin.Status]
 }
 
-func (n ledNode) Status(context.Context) (admin.Status, error) {
-	return admin.Status{ClusterID: "c1", Node: "n1", Leader: n.leader}, nil
+func (n *changingNode) set(now admin.Status) {
+	now.ClusterID, now.Node = "c1", "n1"
+	n.status.Store(&now)
 }
+
+func (n *changingNode) Status(context.Context) (admin.Status, error) { return *n.status.Load(), nil }
 
 func TestStreamReportsItsNodesRole(t *testing.T) {
-	for _, leader := range []string{"", "n1", "n2"} {
-		s, address := serveStreams(t, ledNode{newBackend(t), leader})
-		wantEqual(t, strings.Contains(s.upgradeResponse(), "\r\nLockd-Leader: true\r\n"), leader == "n1")
-		c, _ := openStreamAs(t, address, 1, "")
-		wantEqual(t, c.call(1, `"op":"renew"`, "ok")["follower"] == true, leader == "n2")
+	node := &changingNode{Backend: newBackend(t)}
+	node.set(admin.Status{})
+	_, address := serveStreams(t, node)
+	earlier, _ := openStreamAs(t, address, 1, "")
+	wantEqual(t, earlier.header.Get("Lockd-Role"), "leaderless")
+	for _, step := range []struct {
+		status        admin.Status
+		role, cluster string
+	}{
+		{admin.Status{Leader: "n1"}, "leader", "c1"},
+		{admin.Status{Leader: "n2"}, "follower", "c1"},
+		{admin.Status{Leader: "n2", Condition: admin.Condition{Stalled: true}}, "draining", "c1"},
+		{admin.Status{Leader: "n1", Fleet: &admin.FleetStatus{Unconfirmed: true}}, "leaderless", ""},
+		{admin.Status{Leader: "n2", Fleet: &admin.FleetStatus{Spare: true}}, "draining", "c1"},
+		{admin.Status{Leader: "n1", AwaitsBackup: true}, "leader", ""},
+	} {
+		node.set(step.status)
+		wantEqual(t, earlier.expect(`{"event":"role"}`)["role"], any(step.role))
+		later := dialStream(t, address)
+		wantEqual(t, later.header.Get("Lockd-Role"), step.role)
+		wantEqual(t, later.header.Get("Lockd-Cluster"), step.cluster)
 	}
+}
+
+func TestStoppingNodeAsksStreamsToMove(t *testing.T) {
+	s, address := serveStreams(t, newBackend(t))
+	c, _ := openStreamAs(t, address, 1, "")
+	wantEqual(t, c.header.Get("Lockd-Role"), "leader")
+	s.stop()
+	c.expect(`{"event":"role","role":"draining"}`)
+	c.call(1, waitForA, "ok")
+}
+
+func TestRoleOvertakesQueuedMessages(t *testing.T) {
+	st, c, _ := newMeteredStream(t)
+	const events = 800 // more than one message
+	for id := range api.EventID(events) {
+		st.Event(lossEvent(id + 1))
+	}
+	require.NoError(t, st.ctx.Err())
+	st.setRole(service.RoleDraining)
+	st.Event(&api.Outcome{Kind: api.OutcomeEnded})
+	go st.write()
+	require.True(t, c.expect(`{}`)["role"] == "draining", "the notice waited behind other messages")
+	for id := range events {
+		wantEqual(t, fmt.Sprint(c.expect(`{}`)["seen"]), fmt.Sprint(id+1))
+	}
+	<-st.written
 }

@@ -5,13 +5,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/coder/websocket"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -43,24 +44,25 @@ func serveStreams(t *testing.T, b backend.Backend, prepare ...func(*Server)) (s 
 // A streamClient sends raw lines.
 type streamClient struct {
 	t      *testing.T
-	socket net.Conn
+	header http.Header // of the upgrade's response
+	ws     *websocket.Conn
 	in     *bufio.Reader
 	early  []document // read, but not yet expected
 }
 
 func dialStream(t *testing.T, address string) *streamClient {
 	t.Helper()
-	socket, err := net.Dial("tcp", address)
+	return dialStreamWith(t, address, nil)
+}
+
+func dialStreamWith(t *testing.T, address string, o *websocket.DialOptions) *streamClient {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), require.Timeout)
+	t.Cleanup(cancel)
+	ws, r, err := websocket.Dial(ctx, "ws://"+address+"/v1/stream", o)
 	require.NoError(t, err)
-	t.Cleanup(func() { _ = socket.Close() })
-	require.NoError(t, socket.SetDeadline(time.Now().Add(time.Minute)))
-	c := &streamClient{t: t, socket: socket, in: bufio.NewReader(socket)}
-	c.send("GET /v1/stream HTTP/1.1\r\nHost: node\r\nConnection: Upgrade\r\nUpgrade: lockd\r\n\r")
-	r, err := http.ReadResponse(c.in, nil)
-	require.NoError(t, err)
-	require.NoError(t, r.Body.Close())
-	c.check(r.StatusCode == http.StatusSwitchingProtocols, "the status is %s", r.Status)
-	return c
+	t.Cleanup(func() { _ = ws.CloseNow() })
+	return &streamClient{t: t, header: r.Header, ws: ws, in: bufio.NewReader(websocket.NetConn(ctx, ws, websocket.MessageText))}
 }
 
 // openLine opens a session whose secret repeats a digit.
@@ -77,8 +79,7 @@ func openStreamAs(t *testing.T, address string, digit int, more string) (c *stre
 
 func (c *streamClient) send(line string) {
 	c.t.Helper()
-	_, err := io.WriteString(c.socket, line+"\n")
-	require.NoError(c.t, err)
+	require.NoError(c.t, c.ws.Write(c.t.Context(), websocket.MessageText, []byte(line)))
 }
 
 func (c *streamClient) check(ok bool, format string, args ...any) {
@@ -158,7 +159,7 @@ func TestStreamRetriesOnAnotherConnection(t *testing.T) {
 	first := c.call(1, waitForA, "ok")
 	c.call(2, waitForA, "queued")
 	c.call(3, releaseOf(first), "ok")
-	require.NoError(t, c.socket.Close())
+	require.NoError(t, c.ws.CloseNow())
 
 	c, same := openStreamAs(t, address, 1, "") // as if opened had been lost
 	c.check(same == session, "a retry opened session %s next to %s", same, session)
@@ -255,12 +256,12 @@ func TestStreamEndsOnBadLines(t *testing.T) {
 	for _, lines := range []string{
 		`{"op":"renew","id":1}`, `{"op":"open","secret":"12"}`, openLine(0, ""), openLine(1, `,"seen":1`),
 		openLine(1, `,"ttl_ms":1`), openLine(1, "") + "\n{}", openLine(1, "") + "\nhello",
-		openLine(1, "") + "\n" + strings.Repeat(" ", streamLineSizeMax),
+		openLine(1, "") + "\n" + strings.Repeat(" ", streamLineSizeMax+1), "",
 	} {
 		c := dialStream(t, address)
 		c.send(lines)
 		c.expect(`{"event":"error","status":"invalid"}`)
-		require.NoError(t, c.socket.Close())
+		require.NoError(t, c.ws.CloseNow())
 	}
 	require.Eventually(t, "all streams have ended", func() bool { return s.service.Usage.Total(usage.Requests) == 0 })
 	require.True(t, get(s.Handler(), "/v1/stream").Code == http.StatusUpgradeRequired, "no Upgrade header is needed")
@@ -329,10 +330,9 @@ func TestStreamReadsOnAfterSlowOpen(t *testing.T) {
 	c := dialStream(t, address)
 	expire := func(*api.Result) error { return (<-sockets).SetReadDeadline(time.Unix(1, 0)) }
 	b.alter.Store(&expire)
-	_, err := io.WriteString(c.socket, openLine(1, "")+"\n"+`{"id":1,`)
-	require.NoError(t, err)
+	c.send(openLine(1, ""))
 	c.expect(`{"event":"opened"}`)
-	c.send(waitForA + "}")
+	c.send(`{"id":1,` + waitForA + "}")
 	c.expect(`{"id":1,"status":"ok"}`)
 }
 
