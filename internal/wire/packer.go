@@ -17,9 +17,10 @@ import (
 //
 // A Packer is not safe for concurrent use: its owner's mutex must guard it.
 type Packer struct {
-	wake     chan struct{}
-	complete []proto.Message
-	size     int // bytes in complete and in the current frame
+	wake      chan struct{}
+	heartbeat proto.Message // or nil
+	complete  []proto.Message
+	size      int // bytes in complete and in the current frame
 
 	// The current frame: commands on a client, the rest on a server.
 	commands, outcomes []byte
@@ -75,6 +76,12 @@ func (p *Packer) Hello(h *lockdv1.Hello) {
 	p.added(1 + proto.Size(h))
 }
 
+// Heartbeat adds an empty frame, ahead of the waiting messages. Heartbeats do not pile up.
+func (p *Packer) Heartbeat(empty proto.Message) {
+	p.heartbeat = empty
+	wait.Wake(p.wake)
+}
+
 func (p *Packer) added(size int) {
 	if p.size == 0 {
 		wait.Wake(p.wake)
@@ -110,6 +117,10 @@ func spareRoom(b []byte) []byte {
 
 // Take removes the waiting frames from the Packer and appends them to dst, in order.
 func (p *Packer) Take(dst []proto.Message) []proto.Message {
+	if p.heartbeat != nil {
+		dst = append(dst, p.heartbeat)
+		p.heartbeat = nil
+	}
 	if p.frameSize > 0 {
 		p.seal()
 	}

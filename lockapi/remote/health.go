@@ -1,17 +1,13 @@
 package remote
 
-import (
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/status"
-)
+import "github.com/lockd-io/lockd/internal/wire/lockdv1"
 
 // linkHealth is the state of a link's periodic checks.
 //
 // A session that holds or waits for a lock might send nothing until its next renewal, many minutes
 // away. If its node hangs with connections open or loses the leader, grants and losses would be
 // delayed until then. So when a link with sessions has been quiet for a while, the client sends one
-// health check for the whole link.
+// heartbeat for the whole link.
 //
 // It does the same while a command is pending, which can take seconds on slow disks. Abandoning the
 // link and resending everything through another node would only add writes.
@@ -73,18 +69,12 @@ func (h *linkHealth) giveUps() (n int) {
 	return n
 }
 
-// ping sends a health check unless one is in flight. Any response from the node counts, even an
-// error.
+// ping sends a heartbeat, unless nothing has arrived since the last one.
 func (b *Backend) ping(l *link) {
 	if l.pinging.Swap(true) {
 		return
 	}
-	b.work.Go(func() {
-		_, err := grpc_health_v1.NewHealthClient(l.conn).Check(l.ctx, &grpc_health_v1.HealthCheckRequest{})
-		if code := status.Code(err); code != codes.Unavailable && code != codes.Canceled {
-			l.pongs.Add(1)
-			l.received.Add(1)
-			l.pinging.Store(false)
-		}
-	})
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	l.out.Heartbeat(new(lockdv1.ClientFrame))
 }

@@ -72,7 +72,7 @@ func TestNodeWithoutLeaderIsReplaced(t *testing.T) {
 	})
 }
 
-// A node that responds to health checks gets longer. Each further link gets twice as long.
+// A node that responds to heartbeats gets longer. Each further link gets twice as long.
 func TestUnresponsiveLinksAreReplaced(t *testing.T) {
 	for hung, checks := range map[bool]time.Duration{true: silentChecks, false: responseChecks} {
 		scripted(t, func(t *testing.T, s *script, b *Backend) {

@@ -39,7 +39,7 @@ const (
 	sessionsPerCheck = 4096
 	extraChecksMax   = 8
 	// idleChecks is how many checks (two seconds) a link with sessions may stay quiet, with no
-	// response due, before the client sends a health check.
+	// response due, before the client sends a heartbeat.
 	idleChecks = 8
 	// leaderlessChecks is how many checks the node may go without a leader, which is longer than an
 	// election takes. It doubles like silentChecks.

@@ -35,15 +35,15 @@ type link struct {
 	established time.Time                     // when useLink was called
 	hello       atomic.Pointer[lockdv1.Hello] // the latest from the node
 	changed     chan struct{}                 // capacity 1: hello, suspect or outdated has changed
-	received    atomic.Uint64                 // frames and pongs
+	received    atomic.Uint64                 // frames, including pongs
 	responded   atomic.Bool                   // the state machine has responded to a command
 	suspect     atomic.Bool                   // see markSuspect and markStuck
 	failed      atomic.Bool                   // it is suspect, and not just because of markStuck
 	outdated    atomic.Bool                   // see isOutdated
 	kept        atomic.Bool                   // see keep
-	silent      atomic.Bool                   // a health check is overdue; see check
-	pinging     atomic.Bool                   // a health check is in flight
-	pongs       atomic.Uint64                 // responses to health checks
+	silent      atomic.Bool                   // a heartbeat is overdue; see check
+	pinging     atomic.Bool                   // nothing has arrived since the last heartbeat
+	pongs       atomic.Uint64                 // the node's heartbeats
 	broken      chan struct{}                 // closed when the stream has ended
 
 	// Backend.mu guards the fields below.
@@ -185,7 +185,11 @@ func (b *Backend) receiveLoop(l *link) {
 			b.linkLost(l, err)
 			return
 		}
+		if len(outcomes) == 0 && f.GetHello() == nil {
+			l.pongs.Add(1)
+		}
 		l.received.Add(1)
+		l.pinging.Store(false)
 		if len(outcomes) > 0 {
 			b.checkIdentity(l, outcomes)
 			b.receive(l, outcomes, &out)

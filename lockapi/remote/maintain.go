@@ -17,9 +17,9 @@ var (
 // run keeps the backend connected until it is closed. It replaces the link when:
 //
 //   - the connection breaks;
-//   - a command is pending and nothing has arrived for a second, not even the response to a health
-//     check, or only such responses have arrived for four seconds. A link with sessions but no
-//     pending commands sends a health check after two idle seconds;
+//   - a command is pending and nothing has arrived for a second, not even the response to a
+//     heartbeat, or only such responses have arrived for four seconds. A link with sessions but no
+//     pending commands sends a heartbeat after two idle seconds;
 //   - the node has had no leader for four seconds;
 //   - a command is stuck: a caller has called Do for it again, and either later commands have got
 //     responses or nothing has arrived at all;

@@ -24,6 +24,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -69,7 +70,7 @@ type script struct {
 	hellos chan *lockdv1.Hello // sent on the link
 	links  atomic.Int32        // how many there have been
 	pings  atomic.Int32
-	hung   atomic.Bool // health checks get no response
+	hung   atomic.Bool // heartbeats get no response
 	log    logtest.Buffer
 }
 
@@ -94,12 +95,6 @@ func (s *script) serve(_ any, stream grpc.ServerStream) error {
 	switch method {
 	case lockdv1.Lockd_Stream_FullMethodName:
 		return s.greet(stream)
-	case "/grpc.health.v1.Health/Check":
-		s.pings.Add(1)
-		if s.hung.Load() {
-			return hang(stream)
-		}
-		return status.Error(codes.Unimplemented, "even an error is a sign of life")
 	case lockdv1.Lockd_Status_FullMethodName: // statusAt works for any cluster's node
 	default:
 		wantEqual(s.t, metadata.ValueFromIncomingContext(ctx, wire.ClusterKey), []string{"c1"})
@@ -116,10 +111,23 @@ func (s *script) serve(_ any, stream grpc.ServerStream) error {
 func (s *script) greet(stream grpc.ServerStream) error {
 	s.links.Add(1)
 	_ = stream.SetHeader(wire.Format()) // it fails only if the stream has ended
+	pinged := make(chan struct{}, 1)
+	go func() {
+		for frame := new(lockdv1.ClientFrame); stream.RecvMsg(frame) == nil; frame.Reset() {
+			if len(frame.GetCommands()) == 0 {
+				s.pings.Add(1)
+				if !s.hung.Load() {
+					wait.Wake(pinged)
+				}
+			}
+		}
+	}()
 	hello := &lockdv1.Hello{ClusterId: "c1", Node: "n1", Leader: "n1"}
 	for stream.SendMsg(&lockdv1.ServerFrame{Hello: hello}) == nil {
 		select {
 		case hello = <-s.hellos:
+		case <-pinged:
+			hello = nil
 		case <-stream.Context().Done():
 			return nil
 		}

@@ -48,6 +48,11 @@ package rpc
 // unchanged. No command is lost or executed twice. A refusal says whether the command may have been
 // executed.
 //
+// # Heartbeats
+//
+// The node responds to an empty frame with an empty frame. That travels on the stream itself, because
+// a proxy would send a separate call to any node, and closes streams that are idle.
+//
 // # Overload
 //
 // The node stops reading a stream that has InFlightMax pending commands. If a client's identity has

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -61,6 +62,10 @@ func (s *stream) run() error {
 		}
 		if err == nil && s.received == 0 { // not sooner: the hello tells a client what is wrong
 			err = s.server.checkCluster(s.ctx)
+		}
+		if err == nil && len(frame.GetCommands()) == 0 {
+			s.sendHeartbeat()
+			continue
 		}
 		if err == nil {
 			commands.Reset(&frame)
@@ -163,7 +168,15 @@ func (s *stream) sendHello(h *lockdv1.Hello) {
 	}
 }
 
-// waitLocked releases mu until there may be capacity, then reacquires it.
+// sendHeartbeat responds to the client's.
+func (s *stream) sendHeartbeat() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.out.Heartbeat(new(lockdv1.ServerFrame))
+}
+
+// waitLocked releases mu until there may be capacity, then reacquires it. The client's heartbeats
+// are not read meanwhile, so the node sends its own.
 func (s *stream) waitLocked() error {
 	if s.capacity == nil {
 		s.capacity = make(chan struct{})
@@ -173,6 +186,9 @@ func (s *stream) waitLocked() error {
 	defer s.mu.Lock()
 	select {
 	case <-capacity:
+		return nil
+	case <-time.After(heartbeatInterval):
+		s.sendHeartbeat()
 		return nil
 	case <-s.ctx.Done():
 		return s.ctx.Err()

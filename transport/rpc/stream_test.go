@@ -4,10 +4,14 @@ import (
 	"context"
 	"testing"
 	"testing/synctest"
+	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 )
 
 func TestEndedStreamUnsubscribes(t *testing.T) {
@@ -36,4 +40,31 @@ func TestFullStreamDropsEvents(t *testing.T) {
 	require.True(t, st.Event(&api.Outcome{Kind: api.OutcomeEnded}), "the end of a session was dropped")
 	st.End()
 	require.ErrorIs(t, st.ctx.Err(), context.Canceled)
+}
+
+func TestHeartbeatIsAnswered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, conn := serve(t, newMachine(), service.Options{})
+		c := dial(t, conn)
+		require.NoError(t, c.stream.Send(new(lockdv1.ClientFrame)))
+		frame, err := c.stream.Recv()
+		require.NoError(t, err)
+		wantEqual(t, proto.Size(frame), 0)
+	})
+}
+
+// The client's heartbeat is behind commands that the node does not read yet.
+func TestFullStreamSendsHeartbeats(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, newMachine(), service.Options{})
+		defer s.Close()
+		st := newStream(s, idleStream{ctx: t.Context()})
+		defer st.cancel()
+		st.received = InFlightMax
+		go st.waitForCapacity()
+		time.Sleep(4 * heartbeatInterval)
+		st.mu.Lock()
+		defer st.mu.Unlock()
+		wantEqual(t, len(st.out.Take(nil)), 1)
+	})
 }

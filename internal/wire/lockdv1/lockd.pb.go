@@ -17,11 +17,12 @@
 package lockdv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -454,7 +455,8 @@ func (RunResult) EnumDescriptor() ([]byte, []int) {
 	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{5}
 }
 
-// ClientFrame is a batch of commands, at most 1 MiB.
+// ClientFrame is a batch of commands, at most 1 MiB. An empty frame is a heartbeat, to which the
+// node responds with an empty frame.
 type ClientFrame struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Encoded commands, each preceded by its length as a uvarint. The node rejects commands other than
