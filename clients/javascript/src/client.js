@@ -1,10 +1,10 @@
 'use strict';
 
 const { resolveConfig } = require('./config.js');
-const { socketNetwork } = require('./connection.js');
 const { Core, kNetwork } = require('./core.js');
 const { Job } = require('./job.js');
 const { Election, Lock, ReadWriteLock } = require('./lock.js');
+const { SocketNetwork } = require('./network.js');
 const { LIMITS } = require('./protocol.js');
 const { settingsOf } = require('./settings.js');
 const {
@@ -51,6 +51,8 @@ class Client {
 
   /**
    * Arguments override the `LOCKD_*` variables, which override the client configuration file.
+   * It reads that file synchronously, like `require`, to report a mistake at the program's start.
+   * No later call blocks the event loop.
    * @param {string | readonly string[]} [endpoints] The nodes, as HOST:PORT.
    * @param {ClientOptions} [options]
    * @throws {InvalidError} An argument or the configuration is wrong.
@@ -58,7 +60,7 @@ class Client {
   constructor(endpoints, options = {}) {
     const settings = settingsOf(options);
     const network =
-      Reflect.get(options, kNetwork) ?? socketNetwork(resolveConfig(endpoints, options));
+      Reflect.get(options, kNetwork) ?? new SocketNetwork(resolveConfig(endpoints, options));
     this.#core = new Core(settings, network);
   }
 

@@ -1,9 +1,12 @@
-// Two clusters would grant the same lock, so a client stays with one.
+// What a client knows about its cluster. Two clusters would grant the same lock, so a client stays
+// with one.
 'use strict';
 
-const { timers, warn } = require('./runtime.js');
+const { now } = require('./clock.js');
+const { warn } = require('./runtime.js');
 
-/** @import { Message } from './protocol.js' */
+/** @import { Message, Result } from './protocol.js' */
+/** @import { Greeting } from './upgrade.js' */
 
 /**
  * @typedef {object} Endpoint
@@ -13,11 +16,23 @@ const { timers, warn } = require('./runtime.js');
  */
 
 /**
+ * One of an endpoint's IP addresses: the unit of failure and of failover.
+ * @typedef {object} Address
+ * @property {string} label Identifies it, also in errors.
+ * @property {Endpoint} endpoint
+ * @property {string} ip
+ * @property {Result} [unresolved] It only stands for an endpoint without addresses, and says why.
+ */
+
+/**
  * How a client reaches its nodes: through sockets, or in memory.
  * @typedef {object} Network
- * @property {Endpoint[]} endpoints
- * @property {(endpoint: Endpoint, handler: ConnectionHandler) => Connection} connect
+ * @property {() => Address[]} addresses The last known ones.
+ * @property {boolean} isResolving Whether a lookup might soon change them.
+ * @property {(onAnswer: () => void) => Connect} startRound Starts new lookups.
  */
+
+/** @typedef {(address: Address, handler: ConnectionHandler) => Connection} Connect */
 
 /**
  * @typedef {object} Connection
@@ -26,17 +41,16 @@ const { timers, warn } = require('./runtime.js');
  */
 
 /**
- * A connection never calls its handler from within `connect`, `write` or `destroy`.
+ * A connection never calls its handler from within `Connect`, `write` or `destroy`.
  * @typedef {object} ConnectionHandler
- * @property {(cluster: string | undefined, leads?: boolean) => void} upgraded The node is ready
- *   for `open`.
+ * @property {(greeting: Greeting) => void} upgraded The node is ready for `open`.
  * @property {(message: Message) => void} receive A broken connection is an `error` event too.
  */
 
-/** How long a new client waits for its other endpoints to name their cluster, in ms. */
-const SURVEY_TIMEOUT = 500;
+/** How long an address is a suspect after a failure, in milliseconds. */
+const SUSPICION = 10_000;
 
-/** What a client knows about its cluster. It outlives the client's sessions. */
+/** It outlives the client's sessions. */
 class Cluster {
   /** @readonly */
   network;
@@ -44,6 +58,13 @@ class Cluster {
   id;
   /** Whether a node has ever served this client. Until then, the endpoints might be wrong. */
   wasReached = false;
+
+  /**
+   * The local time of each suspect's last failure, by label.
+   * @type {Map<string, number>}
+   */
+  #suspects = new Map();
+  #hasWarned = false;
 
   /**
    * @param {Network} network
@@ -54,70 +75,58 @@ class Cluster {
     this.id = id;
   }
 
-  /** Whether `survey` must precede the next `open`. */
-  get needsSurvey() {
-    return !this.id && this.network.endpoints.length > 1;
-  }
-
-  /**
-   * Chooses the cluster of the lowest endpoint that responds. If the endpoints name several
-   * clusters, all clients then choose the same one, in whatever order they list them.
-   * @param {Endpoint} reached An endpoint that has already responded.
-   * @param {string | undefined} reachedId The cluster that it named.
-   */
-  async survey(reached, reachedId) {
-    const endpoints = [...this.network.endpoints].sort((a, b) => (a.address < b.address ? -1 : 1));
-    const responses = await Promise.all(
-      endpoints.map(async endpoint => ({
-        address: endpoint.address,
-        id: endpoint === reached ? reachedId : (await this.#ask(endpoint, SURVEY_TIMEOUT)).id,
-      })),
-    );
-    const members = responses.filter(({ id }) => id);
-    if (members.some(({ id }) => id !== members[0].id)) {
-      const list = members.map(({ address, id }) => `${address} to ${id}`).join(', ');
-      warn(
-        `the endpoints belong to different clusters, which would grant the same locks: ${list}. ` +
-          'Using only the first; remove the others',
-      );
-    }
-    this.id ??= members[0]?.id;
-  }
-
-  /**
-   * Returns the endpoint of this cluster's leader, if it is among the candidates.
-   * @param {Endpoint[]} candidates
-   * @param {number} timeout For each of them, in ms.
-   */
-  async findLeader(candidates, timeout) {
-    for (const endpoint of candidates) {
-      const { id, leads } = await this.#ask(endpoint, timeout);
-      if (leads && id === this.id) {
-        return endpoint;
+  /** @param {Address} address */
+  suspect({ label }) {
+    const time = now();
+    for (const [other, failed] of this.#suspects) {
+      if (time - failed >= SUSPICION) {
+        this.#suspects.delete(other);
       }
     }
-    return undefined;
+    this.#suspects.set(label, time);
+  }
+
+  /** @param {Address} address */
+  acquit({ label }) {
+    this.#suspects.delete(label);
   }
 
   /**
-   * @param {Endpoint} endpoint
-   * @param {number} timeout
-   * @returns {Promise<{ id?: string, leads?: boolean }>} Empty unless the node responds in time.
+   * Returns 0 unless the address is a suspect, and more the later it has failed.
+   * @param {Address} address
+   * @param {number} time The local time.
    */
-  #ask(endpoint, timeout) {
-    return new Promise(resolve => {
-      /** @type {(id?: string, leads?: boolean) => void} */
-      const finish = (id, leads) => {
-        timers.clearTimeout(timer);
-        connection.destroy();
-        resolve({ id, leads });
-      };
-      const timer = timers.setTimeout(() => finish(), timeout).unref();
-      const connection = this.network.connect(endpoint, {
-        upgraded: finish,
-        receive: () => finish(),
-      });
-    });
+  suspicion({ label }, time = now()) {
+    return Math.max(0, (this.#suspects.get(label) ?? -Infinity) + SUSPICION - time);
+  }
+
+  /**
+   * Reports whether a node names this cluster, or the client has none yet.
+   * @param {Greeting} greeting
+   */
+  includes({ cluster }) {
+    return !this.id || cluster === this.id;
+  }
+
+  /**
+   * Chooses the cluster of the lowest address, unless the client has one. If the endpoints name
+   * several clusters, all clients then choose the same one, in whatever order they list them.
+   * @param {{ address: Address, greeting: Greeting }[]} nodes
+   */
+  choose(nodes) {
+    const members = nodes
+      .map(({ address, greeting }) => ({ label: address.label, id: greeting.cluster }))
+      .filter(({ id }) => id)
+      .sort((a, b) => (a.label < b.label ? -1 : 1));
+    this.id ??= members[0]?.id;
+    if (!this.#hasWarned && members.some(({ id }) => id !== members[0].id)) {
+      this.#hasWarned = true;
+      const list = members.map(({ label, id }) => `${label} to ${id}`).join(', ');
+      warn(
+        `the endpoints belong to different clusters, which would grant the same locks: ${list}. ` +
+          `Using only ${this.id}; remove the others`,
+      );
+    }
   }
 }
 

@@ -1,104 +1,60 @@
-// JSON lines to and from one node, over TCP or TLS.
+// JSON lines to and from one node, in a WebSocket over TCP or TLS.
 'use strict';
 
-const { CertificateWatch } = require('./expiry.js');
-const { describeReadError, fs, isDenied, messageOf, net, timers, tls } = require('./runtime.js');
-const { MALFORMED, parseObject, parseUpgradeResponse, upgradeRequest } = require('./upgrade.js');
+const { FrameDecoder, OPCODE, encodeFrame } = require('./frames.js');
+const { networkFailure } = require('./results.js');
+const { isDenied, messageOf, net, timers, tls } = require('./runtime.js');
+const {
+  MALFORMED,
+  newKey,
+  parseObject,
+  parseUpgradeResponse,
+  upgradeRequest,
+} = require('./upgrade.js');
 
-/** @import { Connection, ConnectionHandler, Endpoint, Network } from './cluster.js' */
-/** @import { Config } from './config.js' */
+/** @import { Address, ConnectionHandler } from './cluster.js' */
+/** @import { Secrets } from './credentials.js' */
 /** @import { Result } from './protocol.js' */
 
 // Deno sets no authorizationError, so this includes OpenSSL's codes for certificates.
 const TLS_ERROR_CODE = /^ERR_(SSL|TLS)_|^EPROTO$|^UNABLE_TO_|CERT/;
-const CERTIFICATE_INTERVAL = 60_000;
+/** The payload of a close frame: status 1000. */
+const NORMAL_CLOSURE = Uint8Array.of(0x03, 0xe8);
 
-/**
- * Returns the network of real nodes.
- * @param {Config} config
- * @returns {Network}
- */
-function socketNetwork(config) {
-  const watch = new CertificateWatch(config);
-  return {
-    endpoints: config.endpoints,
-    connect: (endpoint, handler) =>
-      config.usesTls
-        ? watchedConnection(config, endpoint, handler, watch)
-        : new SocketConnection(config, endpoint, handler),
-  };
-}
+/** @type {Result} */
+const CLOSED = { status: 'retry', error: 'connection closed' };
 
-/**
- * Returns a connection that checks the certificate for as long as it lasts. It shows a renewed one
- * to its node on a brief second connection, or the node would keep reporting the old one.
- * @param {Config} config
- * @param {Endpoint} endpoint
- * @param {ConnectionHandler} handler
- * @param {CertificateWatch} watch
- * @returns {Connection}
- */
-function watchedConnection(config, endpoint, handler, watch) {
-  let presented = watch.check();
-  const connection = new SocketConnection(config, endpoint, handler);
-  /** @type {SocketConnection | undefined} */
-  let second;
-  let isDestroyed = false;
-  const timer = timers.setInterval(recheck, CERTIFICATE_INTERVAL).unref();
-
-  async function recheck() {
-    const current = watch.check();
-    const isRenewed = (await current) !== (await presented);
-    second?.destroy();
-    if (!isRenewed || isDestroyed) {
-      return;
-    }
-    second = new SocketConnection(config, endpoint, {
-      upgraded() {
-        presented = current;
-        second?.destroy();
-      },
-      receive() {}, // the next check retries
-    });
-  }
-
-  return {
-    write: line => connection.write(line),
-    destroy() {
-      isDestroyed = true;
-      timers.clearInterval(timer);
-      second?.destroy();
-      connection.destroy();
-    },
-  };
-}
-
-/** @implements {Connection} */
+/** A Connection to a real node. */
 class SocketConnection {
   #handler;
   /** @type {import('node:net').Socket | undefined} */
   #socket;
-  #isUpgraded = false;
-  /** The incomplete response or line that has arrived. */
-  #input = '';
+  #key = newKey();
+  /** The incomplete response to the upgrade request. */
+  #response = Buffer.alloc(0);
+  /**
+   * Exists once the node has upgraded the connection.
+   * @type {FrameDecoder | undefined}
+   */
+  #decoder;
   /** The lines of this turn of the event loop. */
   #output = '';
+  #isDestroyed = false;
 
   /**
-   * @param {Config} config
-   * @param {Endpoint} endpoint
+   * @param {Address} address
+   * @param {Promise<Secrets | Result>} credentials Or why there are none.
    * @param {ConnectionHandler} handler
    */
-  constructor(config, endpoint, handler) {
+  constructor(address, credentials, handler) {
     this.#handler = handler;
-    try {
-      this.#dial(config, endpoint);
-    } catch (cause) {
-      const failure = isDenied(cause)
-        ? networkDenied(cause)
-        : { status: 'invalid', error: messageOf(cause), cause };
-      timers.setImmediate(() => this.#fail(failure));
-    }
+    credentials.then(secrets => {
+      if ('status' in secrets) {
+        this.#fail(secrets);
+      } else if (!this.#isDestroyed) {
+        this.#dial(address, secrets);
+      }
+    });
   }
 
   /**
@@ -114,112 +70,127 @@ class SocketConnection {
   }
 
   destroy() {
+    this.#send(OPCODE.close, NORMAL_CLOSURE); // otherwise proxies log an error
+    this.#isDestroyed = true;
     this.#socket?.destroy();
   }
 
   #flush = () => {
-    this.#socket?.write(this.#output);
+    this.#send(OPCODE.text, Buffer.from(this.#output));
     this.#output = '';
   };
 
   /**
-   * Reads the credentials for each connection, so that they can be rotated.
-   * @param {Config} config
-   * @param {Endpoint} endpoint
+   * @param {number} opcode
+   * @param {Uint8Array} payload
    */
-  #dial(config, { address, host, port }) {
-    const request = upgradeRequest(address, readToken(config.tokenFile));
-    const socket = config.usesTls ? connectTls(config, host, port) : net.connect({ host, port });
+  #send(opcode, payload) {
+    if (this.#decoder && !this.#isDestroyed) {
+      this.#socket?.write(encodeFrame(opcode, payload));
+    }
+  }
+
+  /**
+   * @param {Address} address
+   * @param {Secrets} secrets
+   */
+  #dial(address, secrets) {
+    let socket;
+    try {
+      socket = connect(address, secrets);
+    } catch (cause) {
+      const invalid = { status: 'invalid', error: messageOf(cause), cause };
+      this.#fail(isDenied(cause) ? networkFailure(cause) : invalid);
+      return;
+    }
     this.#socket = socket;
     socket.unref(); // only a pending call keeps the process alive
-    socket.setEncoding('utf8');
     // The request has the token, so it waits until the node's certificate is verified.
-    socket.once(config.usesTls ? 'secureConnect' : 'connect', () => {
+    socket.once(secrets.tls ? 'secureConnect' : 'connect', () => {
       socket.setNoDelay(true);
-      socket.write(request);
+      socket.write(upgradeRequest(address.endpoint.address, this.#key, secrets.token));
     });
-    socket.on('data', text => this.#read(String(text)));
+    socket.on('data', chunk => this.#read(chunk));
     socket.on('error', error => this.#fail(failureOf(socket, error)));
-    socket.on('close', () => this.#fail({ status: 'retry', error: 'connection closed' }));
+    socket.on('close', () => this.#fail(CLOSED));
+  }
+
+  /** @param {Buffer} chunk */
+  #read(chunk) {
+    if (!this.#decoder) {
+      this.#readUpgrade(chunk);
+      return;
+    }
+    for (const { opcode, payload } of this.#decoder.decode(chunk)) {
+      if (opcode === OPCODE.text) {
+        this.#readLines(payload.toString());
+      } else if (opcode === OPCODE.ping) {
+        this.#send(OPCODE.pong, payload);
+      } else if (opcode === OPCODE.close) {
+        this.#fail(CLOSED);
+      }
+    }
+    if (this.#decoder.isBroken) {
+      this.#fail(MALFORMED);
+    }
+  }
+
+  /** @param {Buffer} chunk */
+  #readUpgrade(chunk) {
+    this.#response = Buffer.concat([this.#response, chunk]);
+    const response = parseUpgradeResponse(this.#response, this.#key);
+    if (!response || this.#isDestroyed) {
+      return;
+    }
+    if ('refusal' in response) {
+      this.#fail(response.refusal);
+      return;
+    }
+    this.#decoder = new FrameDecoder();
+    this.#handler.upgraded(response.greeting);
+    this.#read(response.rest);
   }
 
   /** @param {string} text */
-  #read(text) {
-    this.#input += text;
-    if (this.#isUpgraded) {
-      this.#readLines();
-    } else {
-      this.#readUpgrade();
-    }
-  }
-
-  #readUpgrade() {
-    const response = parseUpgradeResponse(this.#input);
-    if (response?.refusal) {
-      this.#fail(response.refusal);
-    } else if (response) {
-      this.#input = '';
-      this.#isUpgraded = true;
-      this.#handler.upgraded(response.cluster, response.leads);
-    }
-  }
-
-  #readLines() {
-    const lines = this.#input.split('\n');
-    this.#input = lines.pop() ?? '';
-    for (const line of lines) {
-      const message = parseObject(line);
-      if (!message) {
-        this.#fail(MALFORMED);
-        return;
+  #readLines(text) {
+    for (const line of text.split('\n')) {
+      if (line === '' || this.#isDestroyed) {
+        continue;
       }
-      this.#handler.receive(message);
+      const message = parseObject(line);
+      if (message) {
+        this.#handler.receive(message);
+      } else {
+        this.#fail(MALFORMED);
+      }
     }
   }
 
   /** @param {Result} failure */
   #fail(failure) {
-    this.#handler.receive({ event: 'error', ...failure });
+    if (!this.#isDestroyed) {
+      this.destroy();
+      this.#handler.receive({ event: 'error', ...failure });
+    }
   }
 }
 
 /**
- * @param {Config} config
- * @param {string} host
- * @param {number} port
+ * @param {Address} address
+ * @param {Secrets} secrets
  */
-function connectTls(config, host, port) {
+function connect({ ip, endpoint: { host, port } }, secrets) {
+  if (!secrets.tls) {
+    return net.connect({ host: ip, port });
+  }
   return tls.connect({
-    host,
+    ...secrets.tls,
+    host: ip,
     port,
-    servername: net.isIP(host) ? undefined : host,
+    servername: net.isIP(host) ? undefined : host, // the certificate must have this name
     ALPNProtocols: ['http/1.1'],
-    ca: readCredential(config.ca),
-    cert: readCredential(config.cert),
-    key: readCredential(config.key),
     rejectUnauthorized: true, // whatever NODE_TLS_REJECT_UNAUTHORIZED says
   });
-}
-
-/** @param {string | undefined} file */
-function readCredential(file) {
-  if (file === undefined) {
-    return undefined;
-  }
-  try {
-    return fs.readFileSync(file, 'utf8');
-  } catch (cause) {
-    throw new Error(`${file}: ${describeReadError(file, cause)}`, { cause });
-  }
-}
-
-/** @param {string | undefined} file */
-function readToken(file) {
-  const token = readCredential(file)?.trim();
-  if (token !== undefined && !/^[!-~]+$/.test(token)) {
-    throw new Error(`${file} must contain one token`);
-  }
-  return token;
 }
 
 /**
@@ -229,21 +200,9 @@ function readToken(file) {
  * @returns {Result}
  */
 function failureOf(socket, cause) {
-  if (isDenied(cause)) {
-    return networkDenied(cause);
-  }
   const isUnverified = 'authorizationError' in socket && Boolean(socket.authorizationError);
   const isTlsFailure = isUnverified || TLS_ERROR_CODE.test(cause.code ?? '');
-  return { status: isTlsFailure ? 'tls' : 'retry', error: messageOf(cause), cause };
+  return isTlsFailure ? { status: 'tls', error: messageOf(cause), cause } : networkFailure(cause);
 }
 
-/**
- * @param {unknown} cause
- * @returns {Result}
- */
-function networkDenied(cause) {
-  const error = 'the permission model denies the connection: pass --allow-net';
-  return { status: 'invalid', error, cause };
-}
-
-module.exports = { socketNetwork };
+module.exports = { SocketConnection };

@@ -9,8 +9,9 @@
 //   session                        sends requests until they have a result, and renews itself
 //   holds, lease, clock            decide locally whether a grant is still valid
 //   requests                       numbers requests, so that a retry executes only once
-//   link, cluster                  fail over between the nodes of one cluster
-//   connection, upgrade            JSON lines over TCP or TLS
+//   link, round, cluster           decide when to dial, and pick the best node of one cluster
+//   network, resolver, credentials look up addresses and read files, off the event loop
+//   connection, upgrade, frames    JSON lines in a WebSocket, over TCP or TLS
 //
 // The manual is docs/guide/javascript.md, and the protocol is docs/reference/client-protocol.md.
 

@@ -1,10 +1,12 @@
-// Failover between nodes. Times are in milliseconds, on the session's awake clock.
+// When a session needs a round of dials. Times are in milliseconds, on the session's awake clock.
 'use strict';
 
+const { NO_RESPONSE, Round } = require('./round.js');
 const { timers } = require('./runtime.js');
 
-/** @import { Cluster, Connection, Endpoint } from './cluster.js' */
+/** @import { Address, Cluster } from './cluster.js' */
 /** @import { Message, Result } from './protocol.js' */
+/** @import { Dial } from './round.js' */
 
 /**
  * What a link needs from its session.
@@ -15,51 +17,54 @@ const { timers } = require('./runtime.js');
  * @property {(failure: Result) => void} rejected Every node has refused the session for good.
  */
 
-/** The mean pause after every node has failed. */
-const ROUND_PAUSE = 100;
 const FIRST_TIMEOUT = { min: 250, max: 2000 };
 const LONGEST_TIMEOUT = { min: 4000, max: 16_000 };
-/** The least time between searches for the leader, which might not be among the endpoints. */
-const SEARCH_INTERVAL = 10_000;
+const LINGER_MAX = 500;
+/** The mean pause after a failed round. */
+const ROUND_PAUSE = 100;
+/**
+ * The roles from which a client looks for a better node, and the pause between such rounds. It
+ * grows, because no endpoint might lead to one. Overdue requests move a client off any other node.
+ */
+const SEARCH_PAUSES = new Map([
+  ['draining', { min: 1000, max: 30_000 }],
+  ['follower', { min: 10_000, max: 60_000 }],
+]);
 
-/** @type {Result} */
-const NO_RESPONSE = { status: 'retry', error: 'no response' };
-
-/** Keeps a session connected, to each node in turn. */
+/** Keeps a session connected to the best node. */
 class Link {
   /** Whether the current node serves the session, so that requests can be written. */
   isReady = false;
 
   #cluster;
   #owner;
-  /** @type {Connection | undefined} */
-  #connection;
   /**
-   * A connection that has timed out on the request from time `written`. It stays in use until the
-   * next is established, because the whole network might be slow. For a follower's connection,
-   * `written` is -Infinity, so that no response cancels the move to the leader.
-   * @type {{ connection: Connection, endpointIndex: number, written: number } | undefined}
+   * It stays in use until a round has picked another.
+   * @type {Dial | undefined}
    */
-  #slow;
-  #searchAt = 0;
-  /** @type {NodeJS.Timeout | undefined} */
-  #redialTimer;
+  #current;
   /** When the current node's timeout last started. */
-  #dialed = 0;
-  #endpointIndex = 0;
+  #since = 0;
+  /**
+   * When the request that the current node has left overdue was written.
+   * @type {number | undefined}
+   */
+  #overdue;
+  /** @type {Round | undefined} */
+  #round;
+  /** @type {NodeJS.Timeout | undefined} */
+  #pause;
+  /** The earliest time for an optional round, and how many have begun in the node's role. */
+  #searchAt = 0;
+  #searches = 0;
 
   /** How long a node may take to respond. It grows while every node is slow. */
   #timeout;
   #timeoutMin;
-  #timeoutMax;
+  #requestTimeoutMax;
 
   /**
-   * The failures in the current round through all nodes.
-   * @type {Result[]}
-   */
-  #round = [];
-  /**
-   * Each address's latest failure since the last response.
+   * Each address's latest failure since the last response, by label.
    * @type {Map<string, Result>}
    */
   #failures = new Map();
@@ -75,9 +80,9 @@ class Link {
     this.#owner = owner;
     this.#timeoutMin = clamp(ttl / 6, FIRST_TIMEOUT);
     // Opening takes two commits, which slow disks stretch. A hung node delays recovery this long.
-    this.#timeoutMax = clamp(ttl / 3, LONGEST_TIMEOUT);
+    this.#requestTimeoutMax = clamp(ttl / 3, LONGEST_TIMEOUT);
     this.#timeout = this.#timeoutMin;
-    this.#dial();
+    this.#startRound();
   }
 
   /**
@@ -86,7 +91,7 @@ class Link {
    */
   write(line) {
     if (this.isReady) {
-      (this.#slow?.connection ?? this.#connection)?.write(line);
+      this.#current?.connection.write(line);
     }
   }
 
@@ -95,16 +100,15 @@ class Link {
    * @param {number} written When its request was written to this connection.
    */
   responded(written) {
-    if (this.#slow && written <= this.#slow.written) {
-      this.#dropConnection();
-      this.#connection = this.#slow.connection;
-      this.#endpointIndex = this.#slow.endpointIndex;
-      this.#slow = undefined;
-      this.#dialed = this.#owner.awakeTime; // later requests are as slow
+    if (this.#current && this.#overdue !== undefined && written <= this.#overdue) {
+      this.#overdue = undefined;
+      this.#since = this.#owner.awakeTime; // later requests are as slow
+      this.#cluster.acquit(this.#current.address);
+      this.#postponeSearch(this.#current);
+      this.#cancelRound();
     }
     if (this.#failures.size > 0) {
       this.#failures.clear();
-      this.#round = [];
     }
     if (this.#owner.awakeTime - written < this.#timeoutMin / 2) {
       this.#timeout = this.#timeoutMin;
@@ -112,151 +116,207 @@ class Link {
   }
 
   /**
-   * Moves on if the node is slow to connect or to respond.
+   * Checks the deadlines, and starts a round if the node is slow or another might be better.
    * @param {number} oldest When the oldest request without a response was written, or Infinity.
    */
-  checkTimeout(oldest) {
-    const connection = this.#connection;
-    const isServing = this.isReady && !this.#slow;
-    const since = isServing ? Math.max(oldest, this.#dialed) : this.#dialed;
-    if (!connection || this.#owner.awakeTime - since <= this.#timeout) {
-      return;
+  tick(oldest) {
+    const current = this.#current;
+    const since = this.isReady ? Math.max(oldest, this.#since) : this.#since;
+    const isLate = this.#owner.awakeTime - since > Math.min(this.#timeout, this.#requestTimeoutMax);
+    if (current && isLate && this.#overdue === undefined) {
+      this.#timeOut(current, oldest);
     }
-    if (isServing) {
-      this.#slow = { connection, endpointIndex: this.#endpointIndex, written: oldest };
-      this.#connection = undefined;
-    }
-    this.#searchAt = this.#owner.awakeTime + SEARCH_INTERVAL; // this node might be the leader
-    this.fail(NO_RESPONSE);
-  }
-
-  /** Moves from a follower to the leader, if that is among the endpoints. It never rejects. */
-  async seekLeader() {
-    const connection = this.#connection;
-    if (this.#slow || this.#owner.awakeTime < this.#searchAt) {
-      return;
-    }
-    this.#searchAt = this.#owner.awakeTime + SEARCH_INTERVAL;
-    const { endpoints } = this.#cluster.network;
-    const others = endpoints.filter((_, index) => index !== this.#endpointIndex);
-    const leader = await this.#cluster.findLeader(others, this.#timeout);
-    if (leader && connection && connection === this.#connection && this.isReady) {
-      // A dial can take longer than a disconnected session's waiters keep their positions.
-      this.#slow = { connection, endpointIndex: this.#endpointIndex, written: -Infinity };
-      this.#endpointIndex = endpoints.indexOf(leader);
-      this.#dial();
-    }
+    this.#round?.advance();
+    this.#seekBetterNode();
   }
 
   /**
-   * Disconnects from the current node, and connects to the next.
-   * @param {Result} failure
-   */
-  fail(failure) {
-    const { endpoints } = this.#cluster.network;
-    this.#failures.set(endpoints[this.#endpointIndex].address, failure);
-    this.#endpointIndex = (this.#endpointIndex + 1) % endpoints.length;
-    this.#round.push(failure);
-    this.#dropConnection();
-
-    const isRoundComplete = this.#round.length === endpoints.length;
-    const pause = isRoundComplete ? ROUND_PAUSE * (0.5 + Math.random()) : 0;
-    this.#redialTimer = timers.setTimeout(() => this.#dial(), pause).unref();
-    if (isRoundComplete) {
-      this.#endRound();
-    }
-  }
-
-  /**
-   * Describes each node's latest failure.
+   * Describes each address's latest failure.
    * @returns {{ error: string, cause: unknown }}
    */
   describeFailures() {
-    const failures = [...this.#failures];
-    const errors = failures.map(([address, { error }]) => `${address}: ${error?.trim()}`);
+    const latest = this.#latestFailures();
+    const errors = latest.flatMap(({ label, failure }) =>
+      failure ? `${label}: ${failure.error?.trim()}` : [],
+    );
     return {
       error: errors.join('; ') || 'no response',
-      cause: failures.map(([, { cause }]) => cause).find(Boolean),
+      cause: latest.map(({ failure }) => failure?.cause).find(Boolean),
     };
   }
 
   close() {
-    this.#dropSlow();
-    this.#dropConnection();
+    this.#cancelRound();
+    this.#disconnect();
   }
 
-  #dropSlow() {
-    this.#slow?.connection.destroy();
-    this.#slow = undefined;
+  /**
+   * @param {Dial} current
+   * @param {number} oldest
+   */
+  #timeOut(current, oldest) {
+    const { label } = current.address;
+    const isRepeat = this.#failures.get(label) === NO_RESPONSE;
+    if (isRepeat || this.#latestFailures().every(each => each.failure || each.label === label)) {
+      this.#doubleTimeout();
+    }
+    if (this.isReady) {
+      this.#overdue = oldest; // the connection stays, because the whole network might be slow
+    } else {
+      this.#disconnect();
+    }
+    this.#replace(current.address, NO_RESPONSE);
+  }
+
+  /**
+   * @param {Dial} current
+   * @param {Message} message
+   */
+  #receive(current, message) {
+    switch (message.event) {
+      case 'error':
+        this.#disconnect();
+        return this.#replace(current.address, message);
+      case 'role':
+        return this.#changeRole(current, message.role);
+      default:
+        return this.#owner.receive(message);
+    }
+  }
+
+  /**
+   * Looks for another node after the current one has failed.
+   * @param {Address} address
+   * @param {Result} failure
+   */
+  #replace(address, failure) {
+    const isFirst = this.#failures.size === 0;
+    this.#failures.set(address.label, failure);
+    this.#cluster.suspect(address);
+    if (this.#round && !this.#round.isOptional) {
+      return;
+    }
+    if (isFirst) {
+      this.#startRound();
+    } else {
+      this.#startRoundSoon();
+    }
+    this.#checkRejection();
+  }
+
+  /**
+   * @param {Dial} current
+   * @param {string} role
+   */
+  #changeRole(current, role) {
+    current.greeting.role = role;
+    this.#searches = 0;
+    if (current.role === 'draining') {
+      this.#searchAt = 0;
+    }
+    if (this.#round?.isOptional) {
+      this.#cancelRound(); // it might wait for a silent address
+    }
+    this.#seekBetterNode();
+  }
+
+  #seekBetterNode() {
+    const current = this.#current;
+    const isIdle = this.isReady && !this.#round && this.#overdue === undefined;
+    const isDue = this.#owner.awakeTime >= this.#searchAt;
+    if (current && isIdle && isDue && SEARCH_PAUSES.has(current.role)) {
+      this.#postponeSearch(current);
+      this.#searches++;
+      this.#startRound(current);
+    }
+  }
+
+  /** @param {Dial} current */
+  #postponeSearch({ role }) {
+    const range = SEARCH_PAUSES.get(role);
+    const pause = range ? clamp(range.min * 2 ** this.#searches, range) : 0;
+    this.#searchAt = this.#owner.awakeTime + pause * (1 + Math.random() / 4);
+  }
+
+  /** @param {Dial} [current] Makes the round optional: its failures have no consequences. */
+  #startRound(current) {
+    this.#cancelRound();
+    this.#round = new Round(this.#cluster, this.#owner, {
+      timeout: this.#timeout,
+      linger: Math.min(LINGER_MAX, this.#timeoutMin / 2),
+      current,
+      failed: ({ label }, failure) => current || this.#failures.set(label, failure),
+      ended: (picked, hasTimedOut) => {
+        this.#round = undefined;
+        if (picked) {
+          this.#open(picked);
+        } else if (!current) {
+          this.#retry(hasTimedOut);
+        }
+      },
+    });
+    this.#round.advance();
+  }
+
+  /** @param {boolean} hasTimedOut */
+  #retry(hasTimedOut) {
+    if (hasTimedOut) {
+      this.#doubleTimeout();
+    }
+    this.#startRoundSoon();
+    this.#checkRejection();
+  }
+
+  #startRoundSoon() {
+    this.#cancelRound();
+    const pause = ROUND_PAUSE * (0.5 + Math.random());
+    this.#pause = timers.setTimeout(() => this.#startRound(), pause).unref();
+  }
+
+  #cancelRound() {
+    timers.clearTimeout(this.#pause);
+    this.#round?.cancel();
+    this.#round = undefined;
+  }
+
+  /** @param {Dial} picked */
+  #open(picked) {
+    this.#disconnect();
+    this.#current = picked;
+    this.#since = this.#owner.awakeTime;
+    this.#searches = 0;
+    this.#postponeSearch(picked); // the round has just looked
+    picked.receive = message => this.#receive(picked, message);
+    picked.connection.write(this.#owner.openLine());
+  }
+
+  #disconnect() {
+    this.#current?.end();
+    this.#current = undefined;
+    this.#overdue = undefined;
     this.isReady = false;
   }
 
-  #dropConnection() {
-    timers.clearTimeout(this.#redialTimer);
-    this.#connection?.destroy();
-    this.#connection = undefined;
-    this.isReady = this.#slow !== undefined;
+  #doubleTimeout() {
+    this.#timeout = Math.min(2 * this.#timeout, LONGEST_TIMEOUT.max);
   }
 
-  #endRound() {
-    const round = this.#round;
-    this.#round = [];
-    if (round.includes(NO_RESPONSE)) {
-      this.#timeout = Math.min(2 * this.#timeout, this.#timeoutMax);
-    }
-    if (!round.some(isTemporary)) {
+  /** One node's refusal is final only if no address might still serve the session. */
+  #checkRejection() {
+    const statuses = this.#latestFailures().map(({ failure }) => failure?.status ?? 'retry');
+    if (!this.#current && !statuses.includes('retry')) {
       // A node's reason is more useful than another server's 404.
-      const { status } = round.find(failure => failure.status !== 'unsupported') ?? round[0];
+      const status = statuses.find(each => each !== 'unsupported') ?? statuses[0];
       this.#owner.rejected({ status, ...this.describeFailures() });
     }
   }
 
-  #dial() {
-    const { network } = this.#cluster;
-    const endpoint = network.endpoints[this.#endpointIndex];
-    const connection = network.connect(endpoint, {
-      upgraded: clusterId => this.#open(connection, endpoint, clusterId),
-      receive: message => {
-        const isSlow = connection === this.#slow?.connection;
-        if (isSlow && message.event === 'error') {
-          this.#dropSlow();
-        } else if (isSlow || connection === this.#connection) {
-          this.#owner.receive(message);
-        }
-      },
-    });
-    this.#connection = connection;
-    this.#dialed = this.#owner.awakeTime;
+  #latestFailures() {
+    return this.#cluster.network.addresses().map(({ label, unresolved }) => ({
+      label,
+      failure: unresolved ?? this.#failures.get(label),
+    }));
   }
-
-  /**
-   * @param {Connection} connection
-   * @param {Endpoint} endpoint
-   * @param {string | undefined} clusterId
-   */
-  async #open(connection, endpoint, clusterId) {
-    if (connection !== this.#connection) {
-      return;
-    }
-    this.#dropSlow();
-    if (this.#cluster.needsSurvey) {
-      this.#dialed = Infinity; // the wait for the other nodes is not this one's fault
-      await this.#cluster.survey(endpoint, clusterId);
-      if (connection !== this.#connection) {
-        return;
-      }
-      this.#dialed = this.#owner.awakeTime;
-    }
-    connection.write(this.#owner.openLine());
-  }
-}
-
-/**
- * Reports whether a node, or the connection to it, might recover by itself.
- * @param {Result} failure
- */
-function isTemporary(failure) {
-  return failure.status === 'retry';
 }
 
 /**

@@ -107,9 +107,9 @@
  * @property {number} [id] Absent in a local failure.
  * @property {string} [error]
  * @property {unknown} [cause] The exception behind a local failure.
+ * @property {boolean} [isFromProxy] An HTTP error without a node's JSON.
  * @property {number} [at_ms]
  * @property {number} [retry_ms]
- * @property {boolean} [follower] In a renewal's response: another node leads.
  * @property {number} [until_ms]
  * @property {string} [grant]
  * @property {string[]} [tokens]
@@ -151,6 +151,7 @@
  *   | { event: 'lost', grant: string, status: string }
  *   | { event: 'wanted', grant: string }
  *   | { event: 'behind' }
+ *   | { event: 'role', role: string }
  *   | { event: 'ended', status: string, error: string }
  * )} Message
  */

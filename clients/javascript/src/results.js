@@ -2,6 +2,7 @@
 'use strict';
 
 const errors = require('./errors.js');
+const { isDenied, messageOf } = require('./runtime.js');
 
 /** @import { Result } from './protocol.js' */
 
@@ -41,6 +42,19 @@ function lost(why) {
 }
 
 /**
+ * Returns the failure of a lookup or a socket, which is temporary unless a permission is missing.
+ * @param {unknown} cause
+ * @returns {Result}
+ */
+function networkFailure(cause) {
+  if (isDenied(cause)) {
+    const error = 'the permission model denies the connection: pass --allow-net';
+    return { status: 'invalid', error, cause };
+  }
+  return { status: 'retry', error: messageOf(cause), cause };
+}
+
+/**
  * Reports whether a result is a node's, and not a local failure.
  * @param {Result} result
  */
@@ -68,4 +82,4 @@ function errorOf({ status, error = status, cause }, options = cause ? { cause } 
   return new ErrorClass(error, status, options);
 }
 
-module.exports = { RELEASED, errorOf, isFromNode, isRefusal, lost };
+module.exports = { RELEASED, errorOf, isFromNode, isRefusal, lost, networkFailure };

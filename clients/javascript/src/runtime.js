@@ -3,6 +3,7 @@
 
 // A bundle in ES module format has no `require`, so prefer getBuiltinModule (Node.js 20.16).
 const crypto = process.getBuiltinModule?.('node:crypto') ?? require('node:crypto');
+const dns = process.getBuiltinModule?.('node:dns') ?? require('node:dns');
 const fs = process.getBuiltinModule?.('node:fs') ?? require('node:fs');
 const net = process.getBuiltinModule?.('node:net') ?? require('node:net');
 const os = process.getBuiltinModule?.('node:os') ?? require('node:os');
@@ -69,6 +70,7 @@ function describeReadError(file, error) {
 module.exports = {
   TIMER_MAX,
   crypto,
+  dns,
   fs,
   net,
   os,

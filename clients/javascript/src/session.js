@@ -212,8 +212,6 @@ class Session {
         return this.#renewIfDue();
       case 'ended':
         return this.#end(lost(message.error));
-      case 'error':
-        return this.#link.fail(message);
     }
   }
 
@@ -245,9 +243,6 @@ class Session {
       return;
     }
     this.#link.responded(request.written);
-    if (response.follower) {
-      this.#link.seekLeader();
-    }
     if (response.at_ms !== undefined) {
       this.holds.credit(request.sent, response.at_ms);
     }
@@ -332,7 +327,7 @@ class Session {
     this.holds.checkAll();
     this.holds.forgetLosses(this.#window.mark);
     this.#window.retry(time);
-    this.#link.checkTimeout(this.#window.oldestWritten());
+    this.#link.tick(this.#window.oldestWritten());
     this.#expireCalls(time, step);
     if (this.#id || this.#calls.size > 0) {
       this.#renewIfDue();

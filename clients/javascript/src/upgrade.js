@@ -1,32 +1,50 @@
-// The HTTP exchange that turns a socket into a session stream. It does not use node:http, whose
+// The HTTP exchange that turns a socket into a WebSocket. It does not use node:http, whose
 // upgrades other runtimes support only in part, and which mocking libraries intercept.
 'use strict';
+
+const { crypto } = require('./runtime.js');
 
 /** @import { Result } from './protocol.js' */
 
 const END_OF_HEAD = '\r\n\r\n';
 const RESPONSE_SIZE_MAX = 65_536;
+/** RFC 6455, section 1.3. */
+const ACCEPT_SUFFIX = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
+const PROXY_ADVICE = ': a proxy in front of the node must pass WebSockets';
+const NOT_A_NODE = 'not a lockd node, or a proxy that does not pass /v1/stream: check the endpoint';
 
 /** @type {Result} */
 const MALFORMED = { status: 'retry', error: 'malformed response' };
 
 /**
- * @typedef {object} UpgradeResponse
- * @property {Result} [refusal] Why the node did not upgrade the connection.
+ * What a node says about itself when it upgrades a connection.
+ * @typedef {object} Greeting
  * @property {string} [cluster] The ID of the node's cluster, if it has one.
- * @property {boolean} [leads] Whether the node is the leader.
+ * @property {string} [role]
  */
 
 /**
- * @param {string} address
+ * Either why the node did not upgrade the connection, or its greeting and the bytes after that.
+ * @typedef {{ refusal: Result } | { greeting: Greeting, rest: Buffer }} UpgradeResponse
+ */
+
+function newKey() {
+  return crypto.randomBytes(16).toString('base64');
+}
+
+/**
+ * @param {string} host The endpoint as it was configured.
+ * @param {string} key
  * @param {string | undefined} token
  */
-function upgradeRequest(address, token) {
+function upgradeRequest(host, key, token) {
   const lines = [
     'GET /v1/stream HTTP/1.1',
-    `Host: ${address}`,
+    `Host: ${host}`,
     'Connection: Upgrade',
-    'Upgrade: lockd',
+    'Upgrade: websocket',
+    'Sec-WebSocket-Version: 13',
+    `Sec-WebSocket-Key: ${key}`,
   ];
   if (token !== undefined) {
     lines.push(`Authorization: Bearer ${token}`);
@@ -35,31 +53,40 @@ function upgradeRequest(address, token) {
 }
 
 /**
- * Parses what the node has sent so far. After an upgrade, it sends nothing until the client does.
- * @param {string} text
+ * Parses what the node has sent so far.
+ * @param {Buffer} input
+ * @param {string} key The request's.
  * @returns {UpgradeResponse | undefined} Undefined if the response is incomplete.
  */
-function parseUpgradeResponse(text) {
-  if (text.length > RESPONSE_SIZE_MAX || !'HTTP/1.'.startsWith(text.slice(0, 7))) {
+function parseUpgradeResponse(input, key) {
+  if (input.length > RESPONSE_SIZE_MAX || !'HTTP/1.'.startsWith(input.toString('latin1', 0, 7))) {
     return { refusal: MALFORMED };
   }
-  const headSize = text.indexOf(END_OF_HEAD);
+  const headSize = input.indexOf(END_OF_HEAD);
   if (headSize < 0) {
     return undefined;
   }
-  const head = text.slice(0, headSize);
+  const head = input.toString('latin1', 0, headSize);
+  const rest = input.subarray(headSize + END_OF_HEAD.length);
   const code = Number(/^\S+ (\d{3})\b/.exec(head)?.[1]);
-  if (!code) {
+  if (code === 101 && header(head, 'Sec-WebSocket-Accept') === acceptOf(key)) {
+    const greeting = { cluster: header(head, 'Lockd-Cluster'), role: header(head, 'Lockd-Role') };
+    return { greeting, rest };
+  }
+  if (!code || code === 101) {
     return { refusal: MALFORMED };
   }
-  if (code === 101) {
-    return { cluster: header(head, 'Lockd-Cluster'), leads: Boolean(header(head, 'Lockd-Leader')) };
-  }
-  const body = text.slice(headSize + END_OF_HEAD.length);
-  if (Buffer.byteLength(body) < Number(header(head, 'Content-Length') ?? 0)) {
+  // Only a node's body is worth waiting for.
+  const isJson = header(head, 'Content-Type')?.toLowerCase().startsWith('application/json');
+  if (isJson && rest.length < Number(header(head, 'Content-Length') ?? 0)) {
     return undefined;
   }
-  return { refusal: refusalOf(code, parseObject(body)) };
+  return { refusal: refusalOf(code, parseObject(rest.toString())) };
+}
+
+/** @param {string} key */
+function acceptOf(key) {
+  return crypto.createHash('sha1').update(`${key}${ACCEPT_SUFFIX}`).digest('base64');
 }
 
 /**
@@ -76,18 +103,18 @@ function header(head, name) {
  * @returns {Result}
  */
 function refusalOf(code, body) {
+  const isFromProxy = typeof body?.code !== 'string' || typeof body.error !== 'string';
   if (code === 404) {
-    return {
-      status: 'unsupported',
-      error: 'not a lockd node, or a proxy that does not pass /v1/stream: check the endpoint',
-    };
+    return { status: 'unsupported', error: NOT_A_NODE, isFromProxy };
   }
   // A proxy or another program can respond with anything while a node restarts.
   const isTemporary = code !== 401 && code !== 403;
-  return {
-    status: isTemporary ? 'retry' : (body?.code ?? 'forbidden'),
-    error: String(body?.error ?? `HTTP status ${code}`),
-  };
+  if (!isFromProxy) {
+    return { status: isTemporary ? 'retry' : String(body.code), error: body.error };
+  }
+  const advice = [400, 403, 426].includes(code) ? PROXY_ADVICE : '';
+  const error = `HTTP status ${code}${advice}`;
+  return { status: isTemporary ? 'retry' : 'forbidden', error, isFromProxy };
 }
 
 /**
@@ -103,4 +130,4 @@ function parseObject(text) {
   }
 }
 
-module.exports = { MALFORMED, parseObject, parseUpgradeResponse, upgradeRequest };
+module.exports = { MALFORMED, newKey, parseObject, parseUpgradeResponse, upgradeRequest };

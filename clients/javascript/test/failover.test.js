@@ -1,9 +1,5 @@
 import assert from 'node:assert/strict';
 import { UnavailableError, UnsupportedError } from '../src/index.mjs';
-import { Cluster } from '../src/cluster.js';
-import { resolveConfig } from '../src/config.js';
-import { socketNetwork } from '../src/connection.js';
-import { Link } from '../src/link.js';
 import test from './timed.js';
 import {
   clientFor,
@@ -90,22 +86,6 @@ test('an endpoint that responds with 404 is skipped', async t => {
     error => error instanceof UnsupportedError && /not a lockd node/.test(error.message),
   );
   await clientFor(t, [other.address, address]).lock('absent').acquire();
-});
-
-test('with a long TTL, the timeout grows until a cluster with slow disks can open a session', async t => {
-  const proxy = await startProxy(address, () => '');
-  const session = { awakeTime: 0, openLine: () => '', receive() {}, rejected() {} };
-  const cluster = new Cluster(socketNetwork(resolveConfig(proxy.address, {})), undefined);
-  const link = new Link(cluster, 60_000, session);
-  const fail = t.mock.method(link, 'fail');
-  t.after(() => link.close());
-  // The attempts are allowed 2, 4, 8 and 16 s.
-  for (let attempt = 1; attempt <= 4; attempt++) {
-    await until(() => proxy.connections === attempt);
-    session.awakeTime += 12_000;
-    link.checkTimeout(Infinity);
-    assert.equal(fail.mock.callCount(), Math.min(attempt, 3));
-  }
 });
 
 for (const signal of ['SIGSTOP', 'SIGKILL']) {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { Client } from '../src/index.mjs';
 import { scripted, track } from './script.js';
+import { serverFrame } from './websocket.js';
 
 const OPTIONS = { schedule: '0 3 * * *', tz: 'UTC', maxRun: 5000 };
 const ENDED = { event: 'ended', error: 'expired' };
@@ -79,7 +80,7 @@ scripted('a declaration is sent once, and quietly retried with the current time'
   const closed = node.client.close();
   await node.respond(await node.next('close'));
   await closed;
-  const client = new Client('node:1');
+  const client = new Client('192.0.2.1:1');
   client.job('a', OPTIONS, assert.fail);
   client.job('a', OPTIONS, assert.fail);
   client.job('unscheduled', {}, assert.fail);
@@ -151,7 +152,7 @@ scripted('close does not overtake a result', async node => {
     first.lines.map(({ op }) => op),
     ['release'],
   );
-  first.emit('data', `${JSON.stringify(ENDED)}\n`);
+  first.emit('data', serverFrame(1, JSON.stringify(ENDED)));
   await node.sent();
   assert.deepEqual(closed, {});
   await node.respond(report);
@@ -202,7 +203,7 @@ scripted('a run that outlasts close is not renewed, and is still reported', asyn
 scripted('a catch-up outlasts an outage at startup, unless it is stopped', async node => {
   track(node.client.close());
   await node.respond(await node.next('close'));
-  const [closing, patient] = [1, 2].map(() => new Client('node:1', { timeout: 1000 }));
+  const [closing, patient] = [1, 2].map(() => new Client('192.0.2.1:1', { timeout: 1000 }));
   const stop = new AbortController();
   const closed = track(closing.job(NAME, OPTIONS, assert.fail).catchUp());
   const aborted = track(

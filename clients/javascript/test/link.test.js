@@ -1,66 +1,273 @@
-// Which node a link uses, on a network whose connections the test completes by hand.
+// Which node a link uses, in virtual time, on a network whose nodes the test describes.
 import assert from 'node:assert/strict';
 import { Cluster } from '../src/cluster.js';
 import { Link } from '../src/link.js';
-import { parseUpgradeResponse } from '../src/upgrade.js';
+import { Resolver } from '../src/resolver.js';
+import { dns } from '../src/runtime.js';
+import { VirtualTime } from './script.js';
 import test from './timed.js';
-import { until } from './world.js';
 
-/** Returns a link that is ready on the first of three nodes. Its timeout is 1 s. */
-function start(t) {
-  const dials = [];
-  const connect = ({ address }, handler) => {
-    const connection = { ...handler, address, lines: [], isOpen: true };
-    connection.write = line => connection.lines.push(line);
-    connection.destroy = () => Object.assign(connection, { isOpen: false });
-    dials.push(connection);
-    return connection;
-  };
-  const endpoints = ['a', 'b', 'c'].map(address => ({ address }));
-  const session = { awakeTime: 0, openLine: () => 'open', receive: () => link.responded(0) };
-  const link = new Link(new Cluster({ endpoints, connect }, 'c1'), 6000, session);
-  t.after(() => link.close());
-  dials[0].upgraded('c1');
-  link.isReady = true;
-  return { link, session, dials };
+const REFUSED = { status: 'retry', error: 'refused' };
+const FORBIDDEN = { status: 'forbidden', error: 'denied' };
+
+/** A link with a timeout of 1 s. Its endpoint is one name, which has an address for each node. */
+class World {
+  /** By address: a role, a greeting with a delay, a failure, or nothing for a silent node. */
+  nodes;
+  dials = [];
+  lookupDelay = 0;
+  lookupError;
+  lookups = 0;
+  /** When the oldest request without a response was written. */
+  oldest = Infinity;
+  awakeTime = 0;
+  rejections = [];
+
+  constructor(t, nodes) {
+    this.nodes = nodes;
+    this.time = new VirtualTime(t);
+    this.time.replace(dns, 'lookup', (_host, _options, done) => {
+      const answers = Object.keys(this.nodes).map(address => ({ address }));
+      this.lookups++;
+      this.time.after(this.lookupDelay, () => done(this.lookupError, answers));
+    });
+  }
+
+  static async start(t, nodes) {
+    const world = new World(t, nodes);
+    world.connect();
+    await world.pass(700);
+    return world;
+  }
+
+  connect(hosts = ['lockd']) {
+    const resolver = new Resolver(hosts.map(host => ({ address: `${host}:1`, host, port: 1 })));
+    this.resolver = resolver;
+    const network = {
+      get isResolving() {
+        return resolver.isPending;
+      },
+      addresses: () => resolver.addresses(),
+      startRound: onAnswer => {
+        resolver.refresh(onAnswer);
+        return (address, handler) => this.#dial(address, handler);
+      },
+    };
+    this.cluster = new Cluster(network, undefined);
+    this.link = new Link(this.cluster, 6000, this);
+    this.time.every(50, () => {
+      this.awakeTime += 50;
+      this.link.tick(this.oldest);
+    });
+  }
+
+  pass(ms) {
+    return this.time.pass(ms);
+  }
+
+  /** The open connection that has the session. */
+  get current() {
+    return this.dials.find(({ isOpen, lines }) => isOpen && lines.length > 0);
+  }
+
+  /** The addresses of all open connections. */
+  get open() {
+    return this.dials.filter(({ isOpen }) => isOpen).map(({ ip }) => ip);
+  }
+
+  /** Leaves a request without a response until the link has noticed. */
+  async hang() {
+    const written = this.awakeTime;
+    this.oldest = written;
+    await this.pass(1100);
+    this.oldest = Infinity;
+    return written;
+  }
+
+  openLine() {
+    return 'open';
+  }
+
+  receive() {
+    this.cluster.wasReached = true;
+    this.link.isReady = true;
+  }
+
+  rejected({ status }) {
+    this.rejections.push(status);
+  }
+
+  #dial({ ip }, handler) {
+    const node = typeof this.nodes[ip] === 'string' ? { role: this.nodes[ip] } : this.nodes[ip];
+    const dial = { ...handler, ip, lines: [], isOpen: true };
+    const fail = failure => handler.receive({ event: 'error', ...failure });
+    dial.destroy = () => Object.assign(dial, { isOpen: false });
+    dial.write = line => {
+      dial.lines.push(line);
+      if (line === 'open') {
+        this.time.after(0, () => (node.open ? fail(node.open) : dial.receive({ event: 'opened' })));
+      }
+    };
+    if (node) {
+      const upgrade = () => handler.upgraded({ cluster: 'c1', ...node });
+      this.time.after(node.delay ?? 0, node.status ? () => fail(node) : upgrade);
+    }
+    this.dials.push(dial);
+    return dial;
+  }
 }
 
-async function startOverdue(t) {
-  const { link, session, dials } = start(t);
-  session.awakeTime = 1500;
-  link.checkTimeout(0);
-  await until(() => dials[1]);
-  return { link, slow: dials[0], next: dials[1] };
+for (const [want, nodes] of [
+  ['b', { a: 'follower', b: { role: 'leader', delay: 300 }, c: undefined }],
+  ['b', { a: 'draining', b: 'an unknown role', c: 'leaderless' }],
+  ['b', { a: 'leaderless', b: 'draining', c: REFUSED }],
+  ['a', { b: { role: 'leader', cluster: 'c2' }, a: { role: 'follower', delay: 300 } }],
+]) {
+  test(`the first round picks ${want} from ${JSON.stringify(nodes)}`, async t => {
+    t.mock.method(process, 'emitWarning', () => {});
+    assert.deepEqual((await World.start(t, nodes)).open, [want]);
+  });
 }
+
+test('a client leaves a silent leader for another address of the same name', async t => {
+  const world = await World.start(t, { a: 'leader', b: 'follower' });
+  await world.hang(); // it still upgrades, and calls itself the leader
+  assert.deepEqual(world.open, ['b']);
+});
+
+test('if all nodes are suspects, each gets its turn', async t => {
+  const world = await World.start(t, { a: 'leader', b: 'follower' });
+  const visited = [];
+  for (let i = 0; i < 4; i++) {
+    world.current.receive({ event: 'error', ...REFUSED });
+    await world.pass(300);
+    visited.push(...world.open);
+  }
+  assert.deepEqual(visited, ['b', 'a', 'b', 'a']);
+});
 
 test('a slow connection stays if it responds before the next is established', async t => {
-  const { link, slow, next } = await startOverdue(t);
-  link.write('during');
-  slow.receive({ id: 1, status: 'ok' });
-  link.write('after');
-  assert.deepEqual(slow.lines, ['open', 'during', 'after']);
-  assert.deepEqual([slow.isOpen, next.isOpen], [true, false]);
+  const world = await World.start(t, { a: 'leader', b: { role: 'follower', delay: 900 } });
+  world.nodes.a = undefined;
+  const written = await world.hang();
+  world.link.write('during');
+  world.link.responded(written);
+  await world.pass(2000);
+  assert.deepEqual([world.open, world.current.lines], [['a'], ['open', 'during']]);
 });
 
-test('a silent connection ends when the next is established', async t => {
-  const { link, slow, next } = await startOverdue(t);
-  next.upgraded('c1');
-  assert.deepEqual([slow.isOpen, link.isReady, next.lines], [false, false, ['open']]);
+test('an address in front of a hung node is dialed again before the deadline', async t => {
+  const world = await World.start(t, { a: 'leader' });
+  world.nodes.a = undefined;
+  world.current.receive({ event: 'error', ...REFUSED });
+  world.nodes.a = 'leader';
+  await world.pass(1000);
+  assert.deepEqual([world.open, world.link.isReady], [['a'], true]);
 });
 
-test("a link moves to its own cluster's leader, and works until it is connected", async t => {
-  const { link, dials } = start(t);
-  const { leads } = parseUpgradeResponse('HTTP/1.1 101 OK\r\nLockd-Leader: true\r\n\r\n');
-  const search = link.seekLeader();
-  dials[1].upgraded('other', leads);
-  await new Promise(setImmediate);
-  dials[2].upgraded('c1', leads);
-  await search;
-  await link.seekLeader(); // too soon for another search
-  dials[0].receive({ id: 1, status: 'ok' });
-  link.write('during');
-  assert.deepEqual([dials[0].isOpen, dials[0].lines], [true, ['open', 'during']]);
-  dials[3].upgraded('c1', leads);
-  const open = dials.filter(({ isOpen }) => isOpen).map(({ address }) => address);
-  assert.deepEqual([open, dials.length], [['c'], 4]);
+test('deadlines grow until a slow node connects, with few dials pending', async t => {
+  const world = await World.start(t, { a: { role: 'leader', delay: 12_000 }, b: REFUSED });
+  await world.pass(25_000);
+  assert.deepEqual(world.open, ['a', 'a', 'a', 'a']);
+  await world.pass(5000);
+  assert.deepEqual([world.open, world.link.isReady], [['a'], true]);
+});
+
+test('a follower works while it looks for the leader, less and less often', async t => {
+  const world = await World.start(t, { a: 'leader', b: REFUSED, c: undefined });
+  const [first, lookups] = [world.current, world.lookups];
+  first.receive({ event: 'role', role: 'follower' });
+  world.link.write('during');
+  await world.pass(69_000);
+  assert.deepEqual([world.current, first.lines], [first, ['open', 'during']]);
+  assert.deepEqual([world.lookups - lookups, world.rejections], [3, []]);
+  Object.assign(world.nodes, { b: { role: 'leader', cluster: 'c2' }, c: 'leader' });
+  t.mock.method(process, 'emitWarning', () => {});
+  await world.pass(25_000);
+  assert.deepEqual(world.open, ['c']);
+});
+
+test('a client leaves a draining node at once, but only for one that knows a leader', async t => {
+  const world = await World.start(t, { a: 'leader', b: 'leaderless' });
+  const first = world.current;
+  world.nodes.a = 'draining';
+  first.receive({ event: 'role', role: 'draining' });
+  await world.pass(500);
+  assert.equal(world.current, first);
+  world.nodes.a = 'follower'; // as behind a load balancer
+  await world.pass(1000);
+  assert.deepEqual([first.isOpen, world.open], [false, ['a']]);
+});
+
+test('a slow lookup has no deadline, and a later one delays no dial', async t => {
+  const world = new World(t, { a: 'leader' });
+  world.lookupDelay = 20_000;
+  world.connect();
+  await world.pass(19_000);
+  assert.match(world.link.describeFailures().error, /^lockd:1: no response from the DNS/);
+  await world.pass(1500);
+  world.current.receive({ event: 'error', ...REFUSED });
+  await world.pass(100);
+  assert.deepEqual([world.link.isReady, world.lookups], [true, 2]);
+});
+
+test('a failed lookup keeps the last answer, and a new answer replaces it', async t => {
+  const world = await World.start(t, { a: 'leader' });
+  world.lookupError = new Error('no resolver');
+  for (let i = 0; i < 2; i++) {
+    world.current.receive({ event: 'error', ...REFUSED });
+    await world.pass(300);
+    assert.deepEqual(world.open, ['a']);
+  }
+  Object.assign(world, { lookupError: undefined, nodes: { b: 'leader' } });
+  world.current.receive({ event: 'error', ...REFUSED });
+  await world.pass(300);
+  assert.deepEqual(world.open, ['b']);
+});
+
+test('slow lookups that overlap leave a moment in which the process can exit', async t => {
+  const world = new World(t, {});
+  const delays = { x: 5000, y: 7300, z: 3100 };
+  world.time.replace(dns, 'lookup', (host, _options, done) =>
+    world.time.after(delays[host], () => done(new Error('no resolver'))),
+  );
+  world.connect(Object.keys(delays));
+  let idle = 0;
+  world.time.every(10, () => (idle += !world.resolver.isPending));
+  await world.pass(20_000);
+  assert.ok(idle > 0, 'want a moment without a pending lookup');
+});
+
+test('a refusal is final only if every address refuses', async t => {
+  const nodes = { a: { role: 'leader', open: FORBIDDEN }, b: FORBIDDEN, c: REFUSED };
+  const world = await World.start(t, nodes);
+  assert.deepEqual(world.rejections, []);
+  assert.equal(
+    world.link.describeFailures().error,
+    'lockd:1 (a): denied; lockd:1 (b): denied; lockd:1 (c): refused',
+  );
+  nodes.c = FORBIDDEN;
+  await world.pass(300);
+  assert.equal(world.rejections[0], 'forbidden');
+});
+
+test("a proxy's refusal is temporary once the client has connected", async t => {
+  const world = await World.start(t, { a: 'leader' });
+  world.nodes.a = { ...FORBIDDEN, isFromProxy: true };
+  world.current.receive({ event: 'error', ...REFUSED });
+  await world.pass(1000);
+  assert.deepEqual(world.rejections, []);
+});
+
+test('a node that names another cluster is the last resort, as after a restore', async t => {
+  t.mock.method(process, 'emitWarning', () => {});
+  const world = await World.start(t, { a: 'leader', b: REFUSED });
+  world.nodes = { a: { role: 'leaderless', delay: 700 }, b: { role: 'leader', cluster: 'c2' } };
+  world.current.receive({ event: 'error', ...REFUSED });
+  await world.pass(1000);
+  assert.deepEqual(world.open, ['a']);
+  world.nodes.a = REFUSED;
+  world.current.receive({ event: 'error', ...REFUSED });
+  await world.pass(300);
+  assert.deepEqual(world.open, ['b']);
 });

@@ -55,7 +55,7 @@ test('under the permission model, an error names the flag', async () => {
   const dir = directory();
   const search = await runRestricted('new Client()', dir);
   assert.match(search, /^true .*--allow-fs-read=\/hidden\/lockd\/client\.json/);
-  const code = "await new Client('a:1', { ca: '/ca.pem' }).lock('a').acquire()";
+  const code = "await new Client('127.0.0.1:1', { ca: '/ca.pem' }).lock('a').acquire()";
   assert.match(await runRestricted(code, dir), /^true .*--allow-fs-read=\/ca\.pem/);
 });
 

@@ -5,8 +5,10 @@ import net from 'node:net';
 import os from 'node:os';
 import { setImmediate } from 'node:timers/promises';
 import { Client } from '../src/index.mjs';
+import { OPCODE } from '../src/frames.js';
 import { timers } from '../src/runtime.js';
 import test from './timed.js';
+import { accept, clientFrame, serverFrame } from './websocket.js';
 import './world.js';
 
 const STEP = 10;
@@ -19,18 +21,22 @@ async function settle() {
 
 class Socket extends EventEmitter {
   lines = [];
+  frames = [];
 
   unref() {}
   setNoDelay() {}
-  setEncoding() {}
   destroy() {}
 
-  write(text) {
-    if (text.startsWith('GET ')) {
-      queueMicrotask(() => this.emit('data', 'HTTP/1.1 101 Switching Protocols\r\n\r\n'));
+  write(data) {
+    if (typeof data === 'string') {
+      queueMicrotask(() =>
+        this.emit('data', accept(data, 'Lockd-Role: leader', 'Lockd-Cluster: c1')),
+      );
       return;
     }
-    for (const line of text.trim().split('\n')) {
+    const { opcode, payload } = clientFrame(data);
+    this.frames.push({ opcode, payload });
+    for (const line of opcode === OPCODE.text ? String(payload).trim().split('\n') : []) {
       this.lines.push(JSON.parse(line));
     }
   }
@@ -51,41 +57,88 @@ export function scripted(name, run) {
   test(name, async t => run(await Script.start(t)));
 }
 
-/** The client's TTL is 10 s, so its safety margin is 1 s. Machine time equals the local time. */
-class Script {
+/** Replaces the clocks and the client's timers for one test. */
+export class VirtualTime {
   time = 1_000_000;
-  client = new Client('node:1', { ttl: 10_000 });
+
+  #timers = new Set();
+  #originals = [];
+
+  constructor(t) {
+    this.replace(performance, 'now', () => this.time);
+    this.replace(Date, 'now', () => this.time);
+    this.replace(os, 'uptime', () => Math.floor(this.time / 10) / 100);
+    this.replace(timers, 'setTimeout', (run, ms) => this.after(ms, run));
+    this.replace(timers, 'setInterval', (run, ms) => this.every(ms, run));
+    this.replace(timers, 'clearTimeout', timer => this.#timers.delete(timer));
+    this.replace(timers, 'clearInterval', timer => this.#timers.delete(timer));
+    t.after(() => this.restore());
+  }
+
+  /** t.mock would record a stack for each call. */
+  replace(object, name, value) {
+    this.#originals.unshift({ object, name, value: object[name] });
+    object[name] = value;
+  }
+
+  restore() {
+    for (const { object, name, value } of this.#originals) {
+      object[name] = value;
+    }
+  }
+
+  after(ms, run, interval = Infinity) {
+    const timer = { run, due: this.time + ms, interval, ref: () => timer, unref: () => timer };
+    this.#timers.add(timer);
+    return timer;
+  }
+
+  every(ms, run) {
+    return this.after(ms, run, ms);
+  }
+
+  /** Advances the time, and runs the timers. */
+  async pass(ms) {
+    await settle();
+    for (let left = ms; left > 0; left -= STEP) {
+      this.time += STEP;
+      for (const timer of [...this.#timers]) {
+        if (timer.due <= this.time && this.#timers.has(timer)) {
+          timer.due = this.time + timer.interval;
+          timer.run();
+          await settle();
+        }
+      }
+    }
+  }
+}
+
+/** The client's TTL is 10 s, so its safety margin is 1 s. Machine time equals the local time. */
+class Script extends VirtualTime {
+  client = new Client('192.0.2.1:1', { ttl: 10_000 });
   connections = 0;
   /** The client's first `open`. */
   hello;
 
   #socket;
-  #timers = new Set();
 
   static async start(t) {
-    const script = new Script();
-    script.#install(t);
+    const script = new Script(t);
+    script.replace(net, 'connect', () => script.#connect());
     track(script.client.lock('a').isLocked());
     script.hello = await script.accept();
     await script.respond(await script.next('inspect'), { lock: { holders: [] } });
     return script;
   }
 
+  restore() {
+    track(this.client.close());
+    super.restore();
+  }
+
   /** The latest connection. */
   get socket() {
     return this.#socket;
-  }
-
-  /** Advances the time, and runs the timers. */
-  async pass(ms) {
-    for (let left = ms; left > 0; left -= STEP) {
-      this.time += STEP;
-      for (const timer of [...this.#timers].filter(({ due }) => due <= this.time)) {
-        timer.due = this.time + timer.interval;
-        timer.run();
-        await settle();
-      }
-    }
   }
 
   /** Resolves to the lines that the client has written since the last call. */
@@ -104,9 +157,9 @@ class Script {
 
   /** Sends a message in two pieces, as a network can. */
   async send(message) {
-    const line = `${JSON.stringify(message)}\n`;
-    this.#socket.emit('data', line.slice(0, 5));
-    this.#socket.emit('data', line.slice(5));
+    const frame = serverFrame(OPCODE.text, `${JSON.stringify(message)}\n`);
+    this.#socket.emit('data', frame.subarray(0, 5));
+    this.#socket.emit('data', frame.subarray(5));
     await settle();
   }
 
@@ -149,40 +202,11 @@ class Script {
     return outcome.value;
   }
 
-  #install(t) {
-    const originals = [];
-    // t.mock would record a stack for each call.
-    const replace = (object, name, value) => {
-      originals.push({ object, name, value: object[name] });
-      object[name] = value;
-    };
-    replace(performance, 'now', () => this.time);
-    replace(Date, 'now', () => this.time);
-    replace(os, 'uptime', () => Math.floor(this.time / 10) / 100);
-    replace(timers, 'setTimeout', (run, ms) => this.#addTimer(run, ms, Infinity));
-    replace(timers, 'setInterval', (run, ms) => this.#addTimer(run, ms, ms));
-    replace(timers, 'clearTimeout', timer => this.#timers.delete(timer));
-    replace(timers, 'clearInterval', timer => this.#timers.delete(timer));
-    replace(net, 'connect', () => this.#connect());
-    t.after(() => {
-      track(this.client.close());
-      for (const { object, name, value } of originals) {
-        object[name] = value;
-      }
-    });
-  }
-
   #connect() {
     const socket = new Socket();
     this.#socket = socket;
     this.connections++;
     queueMicrotask(() => socket.emit('connect'));
     return socket;
-  }
-
-  #addTimer(run, ms, interval) {
-    const timer = { run, due: this.time + ms, interval, ref: () => timer, unref: () => timer };
-    this.#timers.add(timer);
-    return timer;
   }
 }

@@ -51,7 +51,7 @@ test('the configuration from lockd cert works, within the policy', async t => {
   await grant.release();
 });
 
-test('the token is read for each connection, and never shown', async t => {
+test('the token is read for each round of dials, and never shown', async t => {
   const tokenFile = file('rotated');
   const client = clientFor(t, address, { ca, tokenFile });
   const lock = client.lock('app/b');

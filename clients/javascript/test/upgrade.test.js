@@ -2,34 +2,52 @@ import assert from 'node:assert/strict';
 import { parseUpgradeResponse } from '../src/upgrade.js';
 import test from './timed.js';
 
-test('a response is complete only with its last character', () => {
+// The example of RFC 6455, section 1.3.
+const KEY = 'dGhlIHNhbXBsZSBub25jZQ==';
+const UPGRADED = 'HTTP/1.1 101 OK\r\nsec-websocket-accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n';
+
+const parse = text => parseUpgradeResponse(Buffer.from(text), KEY);
+
+test('a response is complete only with its last byte', () => {
   const body = '{"code":"unauthenticated","error":"ü"}';
-  const length = Buffer.byteLength(body);
+  const head = `Content-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}`;
   const responses = new Map([
     [
-      'HTTP/1.1 101 Switching Protocols\r\nlockd-cluster: c1\r\n\r\n',
-      { cluster: 'c1', leads: false },
+      `${UPGRADED}lockd-cluster: c1\r\nLockd-Role: draining\r\n\r\n`,
+      { greeting: { cluster: 'c1', role: 'draining' }, rest: Buffer.alloc(0) },
     ],
     [
-      `HTTP/1.1 401 Unauthorized\r\nContent-Length: ${length}\r\n\r\n${body}`,
+      `HTTP/1.1 401 Unauthorized\r\n${head}\r\n\r\n${body}`,
       { refusal: { status: 'unauthenticated', error: 'ü' } },
     ],
   ]);
   for (const [text, expected] of responses) {
-    for (let size = 0; size < text.length; size++) {
-      assert.equal(parseUpgradeResponse(text.slice(0, size)), undefined);
+    for (let size = 0; size < Buffer.byteLength(text); size++) {
+      assert.equal(parse(Buffer.from(text).subarray(0, size)), undefined);
     }
-    assert.deepEqual(parseUpgradeResponse(text), expected);
+    assert.deepEqual(parse(text), expected);
   }
 });
 
-test('an overloaded proxy or another kind of server means that the next node is tried', () => {
+test('the bytes after an upgrade are kept', () => {
+  assert.equal(String(parse(`${UPGRADED}\r\nframe`).rest), 'frame');
+});
+
+test('an overloaded proxy or another kind of server is a temporary failure', () => {
   for (const text of [
     'HTTP/1.1 502 Bad Gateway\r\nTransfer-Encoding: chunked\r\n\r\n6\r\n<html>',
+    'HTTP/1.1 503 Unavailable\r\nContent-Type: text/html\r\nContent-Length: 500\r\n\r\n',
     'HTTP/1.1 429 Too Many Requests\r\n\r\n',
+    'HTTP/1.1 101 OK\r\nSec-WebSocket-Accept: another\r\n\r\n',
     'SSH-2.0-OpenSSH\r\n',
     `HTTP/1.1 200 ${'x'.repeat(100_000)}`,
   ]) {
-    assert.equal(parseUpgradeResponse(text).refusal.status, 'retry');
+    assert.equal(parse(text).refusal.status, 'retry');
+  }
+});
+
+test('a proxy that refuses the upgrade is named in the error', () => {
+  for (const code of [400, 403, 426]) {
+    assert.match(parse(`HTTP/1.1 ${code} No\r\n\r\n`).refusal.error, /must pass WebSockets/);
   }
 });

@@ -192,8 +192,8 @@ export async function startProxy(target, rewrite = text => text) {
     proxy.connections++;
     pair(client, node);
     pair(node, client);
-    client.setEncoding('utf8');
-    client.on('data', text => node.write(rewrite(text)));
+    client.setEncoding('latin1');
+    client.on('data', text => node.write(rewrite(text), 'latin1'));
     node.on('data', data => {
       if (proxy.muted) {
         node.removeAllListeners('data'); // a stream cannot continue after a gap

@@ -37,6 +37,8 @@ export class Client {
     static coreOf(client: Client): Core;
     /**
      * Arguments override the `LOCKD_*` variables, which override the client configuration file.
+     * It reads that file synchronously, like `require`, to report a mistake at the program's start.
+     * No later call blocks the event loop.
      * @param {string | readonly string[]} [endpoints] The nodes, as HOST:PORT.
      * @param {ClientOptions} [options]
      * @throws {InvalidError} An argument or the configuration is wrong.

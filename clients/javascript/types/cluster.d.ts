@@ -7,12 +7,38 @@ export type Endpoint = {
     port: number;
 };
 /**
+ * One of an endpoint's IP addresses: the unit of failure and of failover.
+ */
+export type Address = {
+    /**
+     * Identifies it, also in errors.
+     */
+    label: string;
+    endpoint: Endpoint;
+    ip: string;
+    /**
+     * It only stands for an endpoint without addresses, and says why.
+     */
+    unresolved?: Result | undefined;
+};
+/**
  * How a client reaches its nodes: through sockets, or in memory.
  */
 export type Network = {
-    endpoints: Endpoint[];
-    connect: (endpoint: Endpoint, handler: ConnectionHandler) => Connection;
+    /**
+     * The last known ones.
+     */
+    addresses: () => Address[];
+    /**
+     * Whether a lookup might soon change them.
+     */
+    isResolving: boolean;
+    /**
+     * Starts new lookups.
+     */
+    startRound: (onAnswer: () => void) => Connect;
 };
+export type Connect = (address: Address, handler: ConnectionHandler) => Connection;
 export type Connection = {
     /**
      * Call it only after `upgraded`.
@@ -21,20 +47,19 @@ export type Connection = {
     destroy: () => void;
 };
 /**
- * A connection never calls its handler from within `connect`, `write` or `destroy`.
+ * A connection never calls its handler from within `Connect`, `write` or `destroy`.
  */
 export type ConnectionHandler = {
     /**
-     * The node is ready
-     * for `open`.
+     * The node is ready for `open`.
      */
-    upgraded: (cluster: string | undefined, leads?: boolean) => void;
+    upgraded: (greeting: Greeting) => void;
     /**
      * A broken connection is an `error` event too.
      */
     receive: (message: Message) => void;
 };
-/** What a client knows about its cluster. It outlives the client's sessions. */
+/** It outlives the client's sessions. */
 export class Cluster {
     /**
      * @param {Network} network
@@ -47,21 +72,32 @@ export class Cluster {
     id: string | undefined;
     /** Whether a node has ever served this client. Until then, the endpoints might be wrong. */
     wasReached: boolean;
-    /** Whether `survey` must precede the next `open`. */
-    get needsSurvey(): boolean;
+    /** @param {Address} address */
+    suspect({ label }: Address): void;
+    /** @param {Address} address */
+    acquit({ label }: Address): void;
     /**
-     * Chooses the cluster of the lowest endpoint that responds. If the endpoints name several
-     * clusters, all clients then choose the same one, in whatever order they list them.
-     * @param {Endpoint} reached An endpoint that has already responded.
-     * @param {string | undefined} reachedId The cluster that it named.
+     * Returns 0 unless the address is a suspect, and more the later it has failed.
+     * @param {Address} address
+     * @param {number} time The local time.
      */
-    survey(reached: Endpoint, reachedId: string | undefined): Promise<void>;
+    suspicion({ label }: Address, time?: number): number;
     /**
-     * Returns the endpoint of this cluster's leader, if it is among the candidates.
-     * @param {Endpoint[]} candidates
-     * @param {number} timeout For each of them, in ms.
+     * Reports whether a node names this cluster, or the client has none yet.
+     * @param {Greeting} greeting
      */
-    findLeader(candidates: Endpoint[], timeout: number): Promise<Endpoint | undefined>;
+    includes({ cluster }: Greeting): boolean;
+    /**
+     * Chooses the cluster of the lowest address, unless the client has one. If the endpoints name
+     * several clusters, all clients then choose the same one, in whatever order they list them.
+     * @param {{ address: Address, greeting: Greeting }[]} nodes
+     */
+    choose(nodes: {
+        address: Address;
+        greeting: Greeting;
+    }[]): void;
     #private;
 }
+import type { Result } from './protocol.js';
+import type { Greeting } from './upgrade.js';
 import type { Message } from './protocol.js';

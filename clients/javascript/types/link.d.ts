@@ -16,7 +16,7 @@ export type LinkOwner = {
      */
     rejected: (failure: Result) => void;
 };
-/** Keeps a session connected, to each node in turn. */
+/** Keeps a session connected to the best node. */
 export class Link {
     /**
      * Starts to connect.
@@ -38,19 +38,12 @@ export class Link {
      */
     responded(written: number): void;
     /**
-     * Moves on if the node is slow to connect or to respond.
+     * Checks the deadlines, and starts a round if the node is slow or another might be better.
      * @param {number} oldest When the oldest request without a response was written, or Infinity.
      */
-    checkTimeout(oldest: number): void;
-    /** Moves from a follower to the leader, if that is among the endpoints. It never rejects. */
-    seekLeader(): Promise<void>;
+    tick(oldest: number): void;
     /**
-     * Disconnects from the current node, and connects to the next.
-     * @param {Result} failure
-     */
-    fail(failure: Result): void;
-    /**
-     * Describes each node's latest failure.
+     * Describes each address's latest failure.
      * @returns {{ error: string, cause: unknown }}
      */
     describeFailures(): {

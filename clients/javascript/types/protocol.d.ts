@@ -124,12 +124,12 @@ export type Result = {
      * The exception behind a local failure.
      */
     cause?: unknown;
+    /**
+     * An HTTP error without a node's JSON.
+     */
+    isFromProxy?: boolean | undefined;
     at_ms?: number | undefined;
     retry_ms?: number | undefined;
-    /**
-     * In a renewal's response: another node leads.
-     */
-    follower?: boolean | undefined;
     until_ms?: number | undefined;
     grant?: string | undefined;
     tokens?: string[] | undefined;
@@ -195,6 +195,9 @@ export type Message = {
     grant: string;
 } | {
     event: "behind";
+} | {
+    event: "role";
+    role: string;
 } | {
     event: "ended";
     status: string;

@@ -26,5 +26,11 @@ export function isRefusal(result: Result): boolean;
  * @returns {Result}
  */
 export function lost(why: string): Result;
+/**
+ * Returns the failure of a lookup or a socket, which is temporary unless a permission is missing.
+ * @param {unknown} cause
+ * @returns {Result}
+ */
+export function networkFailure(cause: unknown): Result;
 import type { Result } from './protocol.js';
 import errors = require("./errors.js");

@@ -1,6 +1,7 @@
 /** A timer with a longer delay fires immediately. */
 export const TIMER_MAX: number;
 export const crypto: typeof import("node:crypto");
+export const dns: typeof import("node:dns");
 export const fs: typeof import("node:fs");
 export const net: typeof import("node:net");
 export const os: typeof import("node:os");

@@ -1,39 +1,51 @@
-export type UpgradeResponse = {
-    /**
-     * Why the node did not upgrade the connection.
-     */
-    refusal?: Result | undefined;
+/**
+ * What a node says about itself when it upgrades a connection.
+ */
+export type Greeting = {
     /**
      * The ID of the node's cluster, if it has one.
      */
     cluster?: string | undefined;
-    /**
-     * Whether the node is the leader.
-     */
-    leads?: boolean | undefined;
+    role?: string | undefined;
+};
+/**
+ * Either why the node did not upgrade the connection, or its greeting and the bytes after that.
+ */
+export type UpgradeResponse = {
+    refusal: Result;
+} | {
+    greeting: Greeting;
+    rest: Buffer;
 };
 /** @type {Result} */
 export const MALFORMED: Result;
+/**
+ * What a node says about itself when it upgrades a connection.
+ * @typedef {object} Greeting
+ * @property {string} [cluster] The ID of the node's cluster, if it has one.
+ * @property {string} [role]
+ */
+/**
+ * Either why the node did not upgrade the connection, or its greeting and the bytes after that.
+ * @typedef {{ refusal: Result } | { greeting: Greeting, rest: Buffer }} UpgradeResponse
+ */
+export function newKey(): string;
 /**
  * @param {string} text
  * @returns {any} Undefined unless the text is a JSON object.
  */
 export function parseObject(text: string): any;
 /**
- * Parses what the node has sent so far. After an upgrade, it sends nothing until the client does.
- * @param {string} text
+ * Parses what the node has sent so far.
+ * @param {Buffer} input
+ * @param {string} key The request's.
  * @returns {UpgradeResponse | undefined} Undefined if the response is incomplete.
  */
-export function parseUpgradeResponse(text: string): UpgradeResponse | undefined;
+export function parseUpgradeResponse(input: Buffer, key: string): UpgradeResponse | undefined;
 /**
- * @typedef {object} UpgradeResponse
- * @property {Result} [refusal] Why the node did not upgrade the connection.
- * @property {string} [cluster] The ID of the node's cluster, if it has one.
- * @property {boolean} [leads] Whether the node is the leader.
- */
-/**
- * @param {string} address
+ * @param {string} host The endpoint as it was configured.
+ * @param {string} key
  * @param {string | undefined} token
  */
-export function upgradeRequest(address: string, token: string | undefined): string;
+export function upgradeRequest(host: string, key: string, token: string | undefined): string;
 import type { Result } from './protocol.js';

@@ -5,7 +5,7 @@ const { now } = require('../clock.js');
 const { Claim } = require('./claim.js');
 const { Values } = require('./values.js');
 
-/** @import { Connection, ConnectionHandler, Endpoint } from '../cluster.js' */
+/** @import { Address, Connect, Connection } from '../cluster.js' */
 /** @import { AcquireCommand, Command, LockState, Message } from '../protocol.js' */
 /** @import { OpenCommand, Result, StoreCommand } from '../protocol.js' */
 /** @import { Claimant } from './claim.js' */
@@ -18,8 +18,7 @@ const NOT_HELD = { status: 'not_held', error: 'the grant is not held' };
 
 /** The Network of a fake cluster's clients. */
 class FakeNode {
-  /** @type {Endpoint[]} */
-  endpoints = [{ address: 'fake:7600', host: 'fake', port: 7600 }];
+  isResolving = false;
 
   #table;
   #values = new Values();
@@ -31,16 +30,20 @@ class FakeNode {
     this.#table = table;
   }
 
-  /**
-   * @param {Endpoint} _endpoint
-   * @param {ConnectionHandler} handler
-   * @returns {Connection}
-   */
-  connect(_endpoint, handler) {
-    this.#post(() => handler.upgraded(undefined));
-    return new FakeSession(this.#table, this.#values, message => {
-      this.#post(() => handler.receive(message));
-    });
+  /** @returns {Address[]} */
+  addresses() {
+    const endpoint = { address: 'fake:7600', host: 'fake', port: 7600 };
+    return [{ label: endpoint.address, endpoint, ip: '' }];
+  }
+
+  /** @returns {Connect} */
+  startRound() {
+    return (_address, handler) => {
+      this.#post(() => handler.upgraded({ role: 'leader' }));
+      return new FakeSession(this.#table, this.#values, message => {
+        this.#post(() => handler.receive(message));
+      });
+    };
   }
 
   /** Gives the clients all messages that are on their way, in order. */

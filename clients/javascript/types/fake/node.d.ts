@@ -2,19 +2,15 @@
 export class FakeNode {
     /** @param {LockTable} table */
     constructor(table: LockTable);
-    /** @type {Endpoint[]} */
-    endpoints: Endpoint[];
-    /**
-     * @param {Endpoint} _endpoint
-     * @param {ConnectionHandler} handler
-     * @returns {Connection}
-     */
-    connect(_endpoint: Endpoint, handler: ConnectionHandler): Connection;
+    isResolving: boolean;
+    /** @returns {Address[]} */
+    addresses(): Address[];
+    /** @returns {Connect} */
+    startRound(): Connect;
     /** Gives the clients all messages that are on their way, in order. */
     deliver(): void;
     #private;
 }
-import type { Endpoint } from '../cluster.js';
-import type { ConnectionHandler } from '../cluster.js';
-import type { Connection } from '../cluster.js';
+import type { Address } from '../cluster.js';
+import type { Connect } from '../cluster.js';
 import type { LockTable } from './table.js';

@@ -1,0 +1,103 @@
+// The token and the PEM files. They are read again for each round of dials, so they can be rotated.
+'use strict';
+
+const { describeReadError, fs, messageOf, timers, tls, warn } = require('./runtime.js');
+
+/** @import { Config } from './config.js' */
+/** @import { Result } from './protocol.js' */
+
+/**
+ * The contents of the files.
+ * @typedef {object} Secrets
+ * @property {string} [token]
+ * @property {{ ca?: string, cert?: string, key?: string }} [tls] Absent without TLS.
+ */
+
+/** How long a dial waits for a read, in milliseconds: well within the shortest deadline. */
+const STALL_TIMEOUT = 100;
+
+/** Reads a client's files one at a time, so a stalled disk occupies only one of libuv's threads. */
+class CredentialReader {
+  #config;
+  /** @type {Secrets | undefined} */
+  #latest;
+  /** @type {Promise<Result | undefined> | undefined} */
+  #reading;
+  #file = '';
+  #hasWarned = false;
+
+  /** @param {Config} config */
+  constructor(config) {
+    this.#config = config;
+  }
+
+  /**
+   * Resolves to the files' contents. If reading fails or stalls, it resolves to their last
+   * contents, or to the failure if there are none.
+   * @returns {Promise<Secrets | Result>}
+   */
+  async read() {
+    const failure = await (this.#reading ??= this.#start());
+    if (failure && this.#latest && !this.#hasWarned) {
+      this.#hasWarned = true;
+      warn(`using the credentials that were read earlier: ${failure.error}`);
+    }
+    return this.#latest ?? /** @type {Result} */ (failure);
+  }
+
+  /** @returns {Promise<Result | undefined>} The failure. A stalled read continues after it. */
+  #start() {
+    return new Promise(resolve => {
+      const stall = () => resolve({ status: 'retry', error: `${this.#file}: the read is stalled` });
+      const timer = timers.setTimeout(stall, STALL_TIMEOUT).unref();
+      this.#readAll().then(failure => {
+        timers.clearTimeout(timer);
+        this.#reading = undefined;
+        resolve(failure);
+      });
+    });
+  }
+
+  /** @returns {Promise<Result | undefined>} */
+  async #readAll() {
+    const { usesTls, ca, cert, key, tokenFile } = this.#config;
+    try {
+      const token = (await this.#readFile(tokenFile))?.trim();
+      if (token !== undefined && !/^[!-~]+$/.test(token)) {
+        throw new Error(`${tokenFile} must contain one token`);
+      }
+      const pem = {
+        ca: await this.#readFile(ca),
+        cert: await this.#readFile(cert),
+        key: await this.#readFile(key),
+      };
+      if (cert) {
+        tls.createSecureContext(pem); // during a rotation, the key might not match yet
+      }
+      this.#latest = { token, tls: usesTls ? pem : undefined };
+      return undefined;
+    } catch (cause) {
+      return { status: 'invalid', error: messageOf(cause), cause };
+    }
+  }
+
+  /** @param {string | undefined} file */
+  async #readFile(file) {
+    if (file === undefined) {
+      return undefined;
+    }
+    this.#file = file;
+    let text;
+    try {
+      text = await fs.promises.readFile(file, 'utf8');
+    } catch (cause) {
+      throw new Error(`${file}: ${describeReadError(file, cause)}`, { cause });
+    }
+    if (text === '') {
+      throw new Error(`${file} is empty`); // an empty `ca` would select the system's CAs
+    }
+    return text;
+  }
+}
+
+module.exports = { CredentialReader };

@@ -1,0 +1,96 @@
+'use strict';
+
+const { SocketConnection } = require('./connection.js');
+const { CredentialReader } = require('./credentials.js');
+const { CertificateWatch } = require('./expiry.js');
+const { Resolver } = require('./resolver.js');
+const { timers } = require('./runtime.js');
+
+/** @import { Connect } from './cluster.js' */
+/** @import { Config } from './config.js' */
+
+const CERTIFICATE_INTERVAL = 60_000;
+
+/** The Network of real nodes. */
+class SocketNetwork {
+  #usesTls;
+  #resolver;
+  #credentials;
+  #watch;
+
+  /** @param {Config} config */
+  constructor(config) {
+    this.#usesTls = config.usesTls;
+    this.#resolver = new Resolver(config.endpoints);
+    this.#credentials = new CredentialReader(config);
+    this.#watch = new CertificateWatch(config);
+  }
+
+  get isResolving() {
+    return this.#resolver.isPending;
+  }
+
+  addresses() {
+    return this.#resolver.addresses();
+  }
+
+  /** @param {() => void} onAnswer */
+  startRound(onAnswer) {
+    this.#resolver.refresh(onAnswer);
+    const connect = this.#connector();
+    return this.#usesTls ? this.#watched(connect) : connect;
+  }
+
+  /** @returns {Connect} It reads the credentials for its first connection. */
+  #connector() {
+    /** @type {ReturnType<CredentialReader['read']> | undefined} */
+    let credentials;
+    return (address, handler) =>
+      new SocketConnection(address, (credentials ??= this.#credentials.read()), handler);
+  }
+
+  /**
+   * Makes connections check the certificate for as long as they last. Each shows a renewed one to
+   * its node on a brief second connection, or the node would keep reporting the old one.
+   * @param {Connect} connect
+   * @returns {Connect}
+   */
+  #watched(connect) {
+    return (address, handler) => {
+      let presented = this.#watch.check();
+      const connection = connect(address, handler);
+      /** @type {ReturnType<Connect> | undefined} */
+      let second;
+      let isDestroyed = false;
+
+      const recheck = async () => {
+        const current = this.#watch.check();
+        const isRenewed = (await current) !== (await presented);
+        second?.destroy();
+        if (!isRenewed || isDestroyed) {
+          return;
+        }
+        second = this.#connector()(address, {
+          upgraded() {
+            presented = current;
+            second?.destroy();
+          },
+          receive() {}, // the next check retries
+        });
+      };
+      const timer = timers.setInterval(recheck, CERTIFICATE_INTERVAL).unref();
+
+      return {
+        write: line => connection.write(line),
+        destroy() {
+          isDestroyed = true;
+          timers.clearInterval(timer);
+          second?.destroy();
+          connection.destroy();
+        },
+      };
+    };
+  }
+}
+
+module.exports = { SocketNetwork };

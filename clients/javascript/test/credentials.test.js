@@ -1,0 +1,39 @@
+import assert from 'node:assert/strict';
+import { CredentialReader } from '../src/credentials.js';
+import { fs } from '../src/runtime.js';
+import { VirtualTime, track } from './script.js';
+import test from './timed.js';
+
+/** Returns a reader of one token, whose reads of the file the test completes. */
+function start(t) {
+  const time = new VirtualTime(t);
+  const reads = [];
+  const readFile = () => new Promise((resolve, reject) => reads.push({ resolve, reject }));
+  time.replace(fs.promises, 'readFile', readFile);
+  const reader = new CredentialReader({ tokenFile: '/token' });
+  const read = async complete => {
+    const outcome = track(reader.read());
+    complete?.(reads.at(-1));
+    await time.pass(110);
+    return outcome.value.token ?? outcome.value.status;
+  };
+  return { read, reads, warnings: t.mock.method(process, 'emitWarning', () => {}).mock };
+}
+
+test('a stalled read occupies one thread, and delays no dial that has credentials', async t => {
+  const { read, reads, warnings } = start(t);
+  assert.deepEqual([await read(), await read(), reads.length], ['retry', 'retry', 1]);
+  await read(({ resolve }) => resolve('old'));
+  assert.deepEqual([await read(), await read(), reads.length], ['old', 'old', 2]);
+  assert.equal(warnings.callCount(), 1);
+});
+
+test('a failed read is an error only without earlier credentials', async t => {
+  const { read } = start(t);
+  const missing = ({ reject }) => reject(new Error('missing'));
+  assert.equal(await read(missing), 'invalid');
+  assert.equal(await read(({ resolve }) => resolve('old\n')), 'old');
+  assert.equal(await read(missing), 'old');
+  assert.equal(await read(({ resolve }) => resolve('')), 'old');
+  assert.equal(await read(({ resolve }) => resolve('new')), 'new');
+});
