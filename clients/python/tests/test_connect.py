@@ -12,7 +12,7 @@ from contextlib import closing
 from http.client import HTTPSConnection
 from unittest import mock
 
-from world import ROOT, Case, command, directory, free_address, lockd, start_nodes, until
+from world import PATIENCE, ROOT, Case, command, directory, free_address, lockd, start_nodes, until
 
 from lockd import _config_file
 from lockd._protocol import expiry
@@ -182,15 +182,16 @@ class SecurityTest(Case):
     def test_token_is_read_for_each_connection(self):
         file = self.dir / "rotated"
         token = (self.dir / "token").read_text()
-        file.write_text("lockd_WRONG")
-        lock = self.client([self.node], ca=self.ca, token_file=file).lock("app/b")
-        self.assertRaises(lockd.Forbidden, lock.acquire)
         file.write_text(token + "\n" + token)
+        lock = self.client([self.node], ca=self.ca, token_file=file).lock("app/b")
         with self.assertRaises(lockd.Invalid) as raised:
             lock.acquire()
         self.assertNotIn(token.strip(), str(raised.exception))
-        file.write_text(token)
-        self.assertTrue(lock.acquire())
+        with mock.patch("lockd._protocol.credentials._STALL", PATIENCE):
+            file.write_text("lockd_WRONG")
+            self.assertRaises(lockd.Forbidden, lock.acquire)
+            file.write_text(token)
+            self.assertTrue(lock.acquire())
 
     def test_rejection_needs_no_timeout(self):
         self.assertRaisesRegex(
@@ -202,16 +203,12 @@ class SecurityTest(Case):
         self.assertRaisesRegex(lockd.Forbidden, "not trusted", distrustful.lock("app/c").acquire)
 
     def test_token_needs_tls_off_loopback(self):
-        class Remote(lockd._native.Socket):
-            def getpeername(self):
-                return "192.0.2.1", 7600
-
-        lock = self.client(token_file=self.dir / "token").lock(self.name)
-        with mock.patch("lockd._protocol.dialer.Socket", Remote):
+        lock = self.client(["192.0.2.1:7600"], token_file=self.dir / "token").lock(self.name)
+        with mock.patch("lockd._protocol.dialer.Socket", side_effect=AssertionError):
             self.assertRaisesRegex(lockd.Invalid, "unencrypted", lock.acquire)
 
     def test_unreachable_cluster(self):
-        nodes = [free_address(), free_address()]
+        nodes = sorted([free_address(), free_address()])
         lock = self.client(nodes, timeout=0.1).lock(self.name)
         self.assertRaisesRegex(
             lockd.Unavailable, f"{nodes[0]}: .*refused.*{nodes[1]}", lock.acquire

@@ -8,13 +8,16 @@ from unittest import mock
 
 from world import lockd
 
+from lockd._protocol.addresses import Directory
+from lockd._protocol.connection import Role
 from lockd._protocol.engine import Engine, EngineOptions
 from lockd._protocol.requests import Acquire, Extend, Inspect, Release, Report, Store, Watch
 from lockd._protocol.session import SessionOptions
 from lockd._protocol.spec import JobTerms, Part, Spec, Terms
 from lockd._protocol.window import WINDOW_SIZE
 
-ENDPOINTS = ["a:1", "b:1"]
+ENDPOINTS = ["192.0.2.1:1", "192.0.2.2:1"]
+ADDRESSES = Directory(ENDPOINTS, None).addresses
 
 
 def acquire(deadline=inf, within=(), **terms):
@@ -29,7 +32,7 @@ class ProtocolTest(unittest.TestCase):
         clock = mock.patch("time.clock_gettime", lambda _: self.time)
         clock.start()
         self.addCleanup(clock.stop)
-        dialer = mock.Mock(endpoints=ENDPOINTS, can_hang=True)
+        dialer = mock.Mock(endpoints=ENDPOINTS, files={}, can_hang=True)
         self.engine = Engine(EngineOptions(dialer, SessionOptions(10, lambda: "test"), 10), "")
         [self.hello] = self.connect()
         self.receive(event="opened", session="7", cluster="c1")
@@ -41,8 +44,9 @@ class ProtocolTest(unittest.TestCase):
     def ms(self, ahead=0):
         return round((self.time + ahead) * 1000)
 
-    def connect(self):
-        self.engine._connect(self.engine.failover.endpoint, mock.Mock())
+    def connect(self, address=ADDRESSES[0]):
+        self.engine._link.connect(mock.Mock(address=address, role=Role.LEADER))
+        self.session.connected(self.engine.cluster)
         return self.sent()
 
     def sent(self, op=None):
@@ -53,7 +57,7 @@ class ProtocolTest(unittest.TestCase):
         return [line for line in lines if op in (None, line["op"])]
 
     def receive(self, **message):
-        self.engine._receive(json.dumps(message).encode() + b"\n")
+        self.engine._handle(message)
 
     def submit(self, request):
         self.session.submit(request)
@@ -85,7 +89,6 @@ class ProtocolTest(unittest.TestCase):
         self.receive(event="other", seen=3, stamp="01")
         self.request()
         self.assertEqual(self.line["seen"], 3)
-        self.engine._receive(b'{"half a li')
         self.time += 1
         hello, retry, renewal = self.connect()
         self.assertEqual(
@@ -95,49 +98,6 @@ class ProtocolTest(unittest.TestCase):
         self.assertEqual(renewal["op"], "renew")
         self.receive(event="opened", session="7")
         self.assertEqual(self.sent(), [])
-
-    def time_out(self):
-        """Returns an overdue request, and its connection. The dial of the next node is pending."""
-        request, connection = self.request(), self.engine._connection
-        self.time += 2
-        with mock.patch("lockd._protocol.engine.start_thread") as dial:
-            self.engine._maintain_connection()
-        dial.assert_called_once()
-        return request, connection
-
-    def test_slow_connection_stays_if_it_responds_first(self):
-        request, slow = self.time_out()
-        self.grant(request)
-        spare = mock.Mock()
-        self.engine._dialed("b:1", spare)
-        spare.close.assert_called_once()
-        self.assertIs(self.engine._connection, slow)
-        self.assertEqual(self.engine.failover.endpoint, "a:1")
-
-    def test_connection_with_a_stuck_request_is_replaced(self):
-        request, stuck = self.time_out()
-        self.respond(self.request(Inspect("a")))
-        self.engine._dialed("b:1", mock.Mock())
-        stuck.close.assert_called_once()
-        self.assertEqual([line["id"] for line in self.sent("acquire")], [request.id])
-
-    def test_moves_only_to_its_own_clusters_leader(self):
-        dial = self.engine.options.dialer.dial
-        for pause, cluster, leads, endpoint in [
-            (11, "other", True, "a:1"),
-            (11, "c1", False, "a:1"),
-            (4, "c1", True, "a:1"),  # too soon for another search
-            (11, "c1", True, "b:1"),
-        ]:
-            self.time += pause
-            dial.return_value = mock.Mock(cluster=cluster, leads=leads)
-            [renewal] = self.sent("renew")
-            threads = mock.patch("lockd._protocol.engine.start_thread", lambda run: run())
-            with threads, mock.patch.object(self.engine, "_post", self.engine._inbox.append):
-                self.receive(id=renewal["id"], status="ok", at_ms=self.ms(), follower=True)
-            self.engine._drain_inbox()
-            self.assertEqual(self.engine.failover.endpoint, endpoint)
-        self.assertEqual(self.sent("open")[0]["session"], "7")
 
     def release_run(self):
         hold = self.grant(self.request())
@@ -165,15 +125,6 @@ class ProtocolTest(unittest.TestCase):
             self.receive(event="opened", session=session)
             [line] = self.sent("report")
             self.assertEqual((line["token"], line["secret"]), ("5", self.hello["secret"]))
-
-    def test_message_split_across_reads(self):
-        request = self.request()
-        response = dict(
-            id=request.id, status="ok", at_ms=self.ms(), grant="9", tokens=["5"], count=1
-        )
-        for byte in json.dumps(response).encode() + b"\n":
-            self.engine._receive(bytes([byte]))
-        self.assertEqual(request.hold.id, "9")
 
     def test_lease_counts_from_the_first_attempt(self):
         request = self.request()
@@ -341,9 +292,7 @@ class ProtocolTest(unittest.TestCase):
         self.receive(event="ended", status="expired")
         self.assertGreater(self.engine._stop_at, self.time)
         self.assertEqual(self.sent(), [])
-        with mock.patch("lockd._protocol.engine.start_thread") as dial:
-            self.engine._maintain_connection()
-        dial.assert_called_once()
+        self.assertLessEqual(self.engine._next_round_at(), self.time)
         self.connect()
         self.receive(event="opened", session="8")
         self.answer("report")
@@ -440,30 +389,12 @@ class ProtocolTest(unittest.TestCase):
     def test_rejection_by_all_nodes_spares_a_valid_lease(self):
         hold = self.grant(self.request())
         waiting = self.request()
-        for _ in ENDPOINTS:
+        for address in ADDRESSES:
+            self.connect(address)
             self.receive(event="error", status="forbidden", error="revoked")
         self.assertGreater(hold.remaining(), 0)
         self.time += 10
-        for _ in ENDPOINTS:
-            self.assertFalse(waiting.done)
-            self.receive(event="error", status="forbidden", error="revoked")
+        self.connect()
+        self.assertFalse(waiting.done)
+        self.receive(event="error", status="forbidden", error="revoked")
         self.assertIsInstance(waiting.error, lockd.Forbidden)
-
-    def test_timeout_grows_with_each_silent_round_and_resets(self):
-        def times_out_after(seconds, next_node):
-            self.assertAlmostEqual(self.engine._maintain_connection(), self.time + seconds)
-            self.time += seconds + 0.01
-            with mock.patch("threading.Thread"):
-                self.engine._maintain_connection()
-            self.assertEqual(self.engine.failover.endpoint, next_node)
-            self.connect()
-
-        self.request(Inspect("a"))
-        times_out_after(10 / 6, "b:1")
-        times_out_after(10 / 6, "a:1")
-        times_out_after(10 / 3, "b:1")
-        for request in list(self.session.window.unanswered.values()):
-            self.respond(request)
-        self.respond(self.request(Inspect("a")))
-        self.request(Inspect("a"))
-        times_out_after(10 / 6, "a:1")

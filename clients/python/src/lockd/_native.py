@@ -130,12 +130,12 @@ def socket_pair() -> tuple[Socket, Socket]:
 def wait_for_io(reading: list[int], writing: list[int], timeout: float) -> list[int]:
     """Waits up to `timeout` seconds, and returns the descriptors that are ready or have failed."""
     if _poll is None:
-        readable, writable, _ = _select(reading, writing, [], timeout)
-        return [*readable, *writable]
+        # Windows reports a failed `connect` as an exceptional condition.
+        readable, writable, failed = _select(reading, writing, writing, timeout)
+        return [*readable, *writable, *failed]
     poller = _poll()  # not epoll, which a forked child would share
-    for descriptor in {*reading, *writing}:
-        events = _POLLIN if descriptor in reading else 0
-        if descriptor in writing:
-            events |= _POLLOUT
-        poller.register(descriptor, events)
+    for descriptor in reading:
+        poller.register(descriptor, _POLLIN)
+    for descriptor in writing:
+        poller.register(descriptor, _POLLOUT | (_POLLIN if descriptor in reading else 0))
     return [descriptor for descriptor, _ in poller.poll(timeout * 1000)]

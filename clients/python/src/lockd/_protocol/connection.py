@@ -1,25 +1,72 @@
-"""A byte stream to a node, with or without TLS."""
+"""A WebSocket to a node, with or without TLS."""
 
 from __future__ import annotations
 
+import json
+from collections.abc import Iterator
+from contextlib import suppress
+from enum import IntEnum
 from typing import TYPE_CHECKING
 
-from .._native import Socket, now, wait_for_io
+from .._native import Socket, native_call
+from ..errors import Forbidden
+from .addresses import Address
+from .messages import Message
+from .websocket import CLOSE, PONG, TEXT, Decoder, Encoder
 
 if TYPE_CHECKING:
     import ssl
 
 _READ_SIZE = 1 << 16
+_NORMAL_CLOSURE = (1000).to_bytes(2, "big")
+
+_parse_json = json.JSONDecoder().raw_decode
+
+
+class Role(IntEnum):
+    """How well a node can serve a session. Lower is better."""
+
+    LEADER = 0
+    FOLLOWER = 1
+    DRAINING = 2
+    LEADERLESS = 3
+
+    @property
+    def can_serve(self) -> bool:
+        return self <= Role.FOLLOWER
+
+    @classmethod
+    def parse(cls, name: str) -> Role:
+        return cls.__members__.get(name.upper(), cls.FOLLOWER)
 
 
 class Connection:
-    """A non-blocking connection. Its methods raise OSError once it has failed."""
+    """A non-blocking connection. Its methods raise OSError or ValueError once it has failed."""
 
-    def __init__(self, socket: Socket) -> None:
+    def __init__(self, socket: Socket, address: Address) -> None:
         self.socket = socket
+        self.address = address
         self.cluster = ""  # the ID of the node's cluster, if it has one yet
-        self.leads = False  # the node was the leader when it accepted the connection
+        self.role = Role.FOLLOWER
+        self.is_upgraded = False  # from HTTP
         self.unsent = bytearray()  # what the kernel has not accepted yet
+        self.decoder = Decoder()
+        self._encoder = Encoder()
+
+    def send(self, lines: bytes | bytearray) -> None:
+        """Writes complete lines, as one message."""
+        self.write(self._encoder.frame(TEXT, lines))
+
+    def receive(self) -> list[Message]:
+        """Returns the responses and events that have arrived, and answers a ping."""
+        decoder = self.decoder
+        messages: list[Message] = []
+        for text in decoder.feed(self.read()):
+            messages += parse_lines(text)
+        if decoder.ping is not None:
+            self.write(self._encoder.frame(PONG, decoder.ping))
+            decoder.ping = None
+        return messages
 
     def write(self, data: bytes | bytearray) -> None:
         self.unsent += data
@@ -34,7 +81,7 @@ class Connection:
             del self.unsent[:sent]
 
     def read(self) -> bytes:
-        """Returns what has arrived, which might be nothing."""
+        """Returns the bytes that have arrived, which might be none."""
         try:
             data = self.socket.recv(_READ_SIZE)
         except BlockingIOError:
@@ -43,40 +90,49 @@ class Connection:
             raise ConnectionError("the node closed the connection")
         return data
 
-    def wait(self, deadline: float) -> None:
-        """Flushes, and waits until there might be something to read. Raises TimeoutError."""
-        self.flush()
-        descriptor = self.socket.fileno()
-        writing = [descriptor] if self.unsent else []
-        if not wait_for_io([descriptor], writing, max(deadline - now(), 0)):
-            raise TimeoutError("timed out")
+    def secure(self) -> Iterator[None]:
+        """Runs the TLS handshake, if there is one, and yields whenever it needs input."""
+        yield from ()
 
     def close(self) -> None:
-        self.socket.close()  # without a shutdown, which would affect a parent process
+        """Closes without waiting. A forked child must close only the socket."""
+        # Unsent requests are dropped, because a later connection repeats those that still apply.
+        if self.is_upgraded and not self.unsent:
+            with suppress(OSError):
+                self.write(self._encoder.frame(CLOSE, _NORMAL_CLOSURE))
+                self.flush()
+        self.socket.close()
 
 
 class TLSConnection(Connection):
     """Encrypts in memory, because gevent and eventlet replace `ssl.SSLSocket`."""
 
-    def __init__(self, socket: Socket, context: ssl.SSLContext, host: str) -> None:
+    def __init__(self, socket: Socket, address: Address, context: ssl.SSLContext) -> None:
         import ssl
 
-        super().__init__(socket)
+        super().__init__(socket, address)
         self._incoming = ssl.MemoryBIO()
         self._outgoing = ssl.MemoryBIO()
         self._needs_input = ssl.SSLWantReadError
-        self._tls = context.wrap_bio(self._incoming, self._outgoing, server_hostname=host)
+        with native_call():
+            self._tls = context.wrap_bio(
+                self._incoming, self._outgoing, server_hostname=address.host
+            )
 
-    def handshake(self, deadline: float) -> None:
+    def secure(self) -> Iterator[None]:
+        import ssl
+
         while True:
             try:
-                self._tls.do_handshake()
+                with native_call():
+                    self._tls.do_handshake()
+                return
+            except ssl.SSLCertVerificationError as error:
+                raise Forbidden(f"its certificate is not trusted: {error.verify_message}") from None
             except self._needs_input:
                 self.unsent += self._outgoing.read()
-                self.wait(deadline)
-                self._incoming.write(super().read())
-            else:
-                return
+            yield
+            self._incoming.write(super().read())
 
     def write(self, data: bytes | bytearray) -> None:
         self._tls.write(data)
@@ -92,3 +148,10 @@ class TLSConnection(Connection):
             pass
         self.unsent += self._outgoing.read()  # a key update has a reply
         return data
+
+
+def parse_lines(lines: bytes | bytearray) -> list[Message]:
+    """Decodes JSON lines as one array, which halves the cost of a line."""
+    text = lines.decode().rstrip("\n").replace("\n", ",")
+    messages: list[Message] = _parse_json(f"[{text}]")[0]
+    return messages

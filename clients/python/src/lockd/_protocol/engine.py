@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import json
 import logging
 import os
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -15,11 +14,10 @@ from typing import NamedTuple
 
 from .._native import Socket, new_mutex, now, socket_pair, start_thread, wait_for_io
 from ..errors import Error, LockLost, Unavailable
-from .connection import Connection
-from .dialer import Dialer, TimedOut, find_leader, survey
-from .expiry import CertificateWatch
-from .failover import Failover
+from .connection import Connection, Role
+from .dialer import Dialer
 from .lease import Hold
+from .link import Link
 from .messages import Message, error_for
 from .promise import Promise
 from .relay import Relay
@@ -30,7 +28,7 @@ from .spec import Spec
 SLEEP_MAX = 1.0
 """Every wait is split into steps of this many seconds, because timers stop in system sleep."""
 
-_ROUNDS_BEFORE_WARNING = 10
+_SETBACKS_BEFORE_WARNING = 10
 _NOTICES_MAX = 10
 _WAKEUP_READ_SIZE = 4096
 
@@ -50,8 +48,13 @@ class Notice(NamedTuple):
     error: Exception | None = None
 
 
+def _log(notices: deque[Notice], level: int, text: str) -> None:
+    if level > logging.DEBUG or not notices:  # it must not displace a warning
+        notices.append(Notice(level, text))
+
+
 class Engine:
-    """Runs a session on its own thread, and dials on short-lived helper threads.
+    """Runs a session on its own thread. Short-lived helper threads read names and files.
 
     Callers and helpers pass it work through the inbox. That takes no mutex, so the public methods
     are safe in a signal handler, in a finalizer and after a KeyboardInterrupt at any point.
@@ -60,7 +63,6 @@ class Engine:
     def __init__(self, options: EngineOptions, cluster: str) -> None:
         self.options = options
         self.pid = os.getpid()  # the only process that can use it
-        self.cluster = cluster  # its ID, once known; it outlives sessions
         self.closed = False
         self.unreferenced = False  # the application has dropped the client
         self.has_connected = False
@@ -71,21 +73,17 @@ class Engine:
         self._started = new_mutex()  # locked by the thread that runs the engine
         self._wakeup: tuple[Socket, Socket] | None = None
         self._asleep = False
-        notices = self.notices  # avoids a reference cycle
-        self._certificate = CertificateWatch(
-            options.dialer, lambda text: notices.append(Notice(logging.WARNING, text))
-        )
+        log = partial(_log, self.notices)  # a method would create a reference cycle
 
         # Only the engine's thread changes the fields below.
-        self.failover = Failover(options.dialer.endpoints, options.session.ttl)
+        self._link = Link(options.dialer, options.session.ttl, cluster, log)
+        self.failover = self._link.failover
         self._session = Session(options.session)
-        self._connection: Connection | None = None
-        self._endpoint = ""  # of the connection
-        self._connected_at = 0.0
-        self._overdue = 0  # the id of the request for which the connection is being replaced
-        self._dialing = False
-        self._partial_line = b""
         self._stop_at = inf
+
+    @property
+    def cluster(self) -> str:
+        return self._link.cluster
 
     @property
     def is_running(self) -> bool:
@@ -119,7 +117,8 @@ class Engine:
         """In a forked child, closes the parent's sockets, so that nodes see the parent exit."""
         self.pid = 0  # in a new PID namespace, the child can have its parent's PID
         self._session.lease.pid = 0
-        self._close_sockets()
+        self._link.disown()
+        self._close_wakeup()
 
     def _post(self, item: Request | Callable[[], None]) -> None:
         if self.stopped.done or self.pid != os.getpid():
@@ -139,14 +138,13 @@ class Engine:
                 socket.close()
             return
         self._wakeup = wakeup
+        ready: Sequence[int] = ()
         while now() < self._stop_at and not (self._session.closing and self._session.closing.done):
             try:
                 self._drain_inbox()
-                due = min(self._session.advance(), self._maintain_connection(), self._stop_at)
-                self._write()
-                self._certificate.poll(self._endpoint)
-                if not self.relay.run():
-                    self._wait_and_read(wakeup[0], due)
+                due = min(self._session.advance(), self._maintain_connection(ready), self._stop_at)
+                self._link.send(self._session.window.output)
+                ready = () if self.relay.run() else self._wait_and_read(wakeup[0], due)
             except (OSError, ValueError) as error:
                 self._disconnect(Unavailable(str(error)))
             except Exception as error:  # a bug or a malformed message, but renewals must continue
@@ -155,7 +153,8 @@ class Engine:
         self._stop()
 
     def _stop(self) -> None:
-        self._close_sockets()
+        self._link.close()
+        self._close_wakeup()
         self.stopped.settle()
         self._drain_inbox()
         self._give_up(Unavailable("the client was closed"))
@@ -172,23 +171,15 @@ class Engine:
             self.closed = True
             self._shut_down(self.options.timeout)
 
-    def _write(self) -> None:
-        if self._connection is None:
-            return
-        output = self._session.window.output
-        if output:
-            self._connection.write(output)
-            output.clear()
-        self._connection.flush()
-
-    def _wait_and_read(self, wakeup: Socket, due: float) -> None:
-        connection = self._connection
+    def _wait_and_read(self, wakeup: Socket, due: float) -> list[int]:
+        """Returns the descriptors that were ready."""
+        connection = self._link.connection
         reading = [wakeup.fileno()]
         writing = []
-        if connection is not None:
-            reading.append(connection.socket.fileno())
-            if connection.unsent:
-                writing.append(connection.socket.fileno())
+        for other in self._link.watched:
+            reading.append(other.socket.fileno())
+            if other.unsent:
+                writing.append(other.socket.fileno())
 
         self._asleep = True  # before the inbox is checked, so that no wakeup is missed
         timeout = 0.0 if self._inbox else min(max(due - now(), 0), SLEEP_MAX)
@@ -197,14 +188,15 @@ class Engine:
         if wakeup.fileno() in ready:
             wakeup.recv(_WAKEUP_READ_SIZE)
         if connection is not None and connection.socket.fileno() in ready:
-            self._receive(connection.read())
+            self._receive(connection)
+        return ready
 
-    def _receive(self, data: bytes) -> None:
-        lines, _, self._partial_line = (self._partial_line + data).rpartition(b"\n")
-        # Decoding them as one array halves the cost of a line.
-        for message in json.loads("[" + lines.decode().replace("\n", ",") + "]"):
+    def _receive(self, connection: Connection) -> None:
+        for message in connection.receive():
             if not self._handle(message):
-                break
+                return
+        if connection.decoder.is_closed:
+            raise ConnectionError("the node closed the connection")
 
     def _handle(self, message: Message) -> bool:
         """Handles a message, and returns whether the connection is still in use."""
@@ -224,134 +216,66 @@ class Engine:
             return False
         if event == "opened":
             self.has_connected = True
-            self.cluster = message.get("cluster", self.cluster)
-            self._connected_at = now()  # restart the timeout: opening has used one commit
+            self._link.cluster = message.get("cluster", self.cluster)
+            self._link.restart_timeout()  # opening has used one commit
+        elif event == "role":
+            self._link.change_role(Role.parse(message["role"]))
         elif request is not None and status != "retry":
-            self.failover.record_response(request.sent)
-            self._review_connection(request, message)
+            self._link.record_response(request, self._session.window)
         self._session.receive(message)
         return True
 
-    def _maintain_connection(self) -> float:
-        """Replaces a missing or silent connection, and returns when to call it again."""
+    def _maintain_connection(self, ready: Sequence[int]) -> float:
+        """Replaces a missing, silent or inferior connection, and returns when to call it again."""
+        link = self._link
         window = self._session.window
-        if not self._needs_connection():
-            if not window.unanswered or not self.options.dialer.can_hang:
-                return inf
-            oldest = window.unanswered[window.mark]
-            deadline = max(oldest.sent, self._connected_at) + self.failover.timeout
-            if now() < deadline:
-                return deadline
-            # It stays in use until there is another, because the whole network might be slow.
-            self._overdue = oldest.id
-            self._record_failure(TimedOut("timed out"))
+        due = link.response_deadline(window)
+        if due < inf and now() >= due:
+            link.time_out(window)
+            self._record_setback()
+            return 0
 
-        if self._dialing or not (self._must_close() or (window.unanswered and not self.closed)):
-            return inf
-        if now() < self.failover.dial_at:
+        current = link.round
+        if current is None:
+            dial_at = self._next_round_at()
+            if dial_at == inf or now() < dial_at:
+                return min(due, dial_at)
+            current = link.start_round(partial(self._post, lambda: None))
+        advance_at = current.advance(ready)
+        if advance_at is not None:
+            return min(due, advance_at)
+        if link.finish_round(current):
+            self._session.connected(self.cluster)
+        elif not current.is_optional:
+            self._record_setback()
+        return 0
+
+    def _next_round_at(self) -> float:
+        session = self._session
+        if working := self._link.working:
+            is_open = session.id and session.closing is None
+            return self.failover.search_at[working.role] if is_open else inf
+        if self._must_close() or (session.window.unanswered and not self.closed):
             return self.failover.dial_at
-        self.failover.failing_since = min(self.failover.failing_since, now())
-        # On another thread, so that grants expire on time meanwhile.
-        start_thread(partial(self._dial, self.failover.endpoint, self.failover.timeout))
-        self._dialing = True
         return inf
 
     def _must_close(self) -> bool:
         """Returns whether the cluster must be told something before the engine stops."""
         return bool(self._session.id) or self._session.has_results
 
-    def _needs_connection(self) -> bool:
-        return self._connection is None or self._overdue > 0
-
-    def _review_connection(self, request: Request, response: Message) -> None:
-        """Keeps a connection that was only slow, and looks for the leader if it is a follower's."""
-        if not self._overdue:
-            if response.get("follower") and (others := self.failover.begin_search()):
-                start_thread(partial(self._search, others))
-        elif request.id == self._overdue or self._overdue not in self._session.window.unanswered:
-            self._overdue = 0
-            self._connected_at = now()  # restart the timeout, because later requests are as slow
-            self.failover.select(self._endpoint)
-
-    def _search(self, endpoints: list[str]) -> None:
-        found = find_leader(self.options.dialer, endpoints, self.cluster, self.failover.timeout)
-        if found is not None:
-            self._post(partial(self._found_leader, *found))
-            if self.stopped.done:
-                found[1].close()
-
-    def _found_leader(self, endpoint: str, connection: Connection) -> None:
-        if self._session.id and self._session.closing is None:
-            self._connect(endpoint, connection)
-        else:
-            connection.close()
-
-    def _dial(self, endpoint: str, timeout: float) -> None:
-        connection = None
-        try:
-            self._certificate.before_dial()
-            connection = self.options.dialer.dial(endpoint, timeout)
-            if not self.cluster:
-                self.cluster = self._choose_cluster(endpoint, connection.cluster)
-        except Exception as error:  # the engine waits for an outcome
-            if connection is not None:
-                connection.close()
-            failure = error if isinstance(error, Error) else Unavailable(str(error))
-            self._post(partial(self._dial_failed, failure))
-        else:
-            self._post(partial(self._dialed, endpoint, connection))
-            if self.stopped.done:
-                connection.close()
-
-    def _choose_cluster(self, endpoint: str, cluster: str) -> str:
-        """Returns the lowest endpoint's cluster, which all clients with these endpoints choose."""
-        clusters = survey(self.options.dialer, set(self.options.dialer.endpoints) - {endpoint})
-        if cluster:
-            clusters[endpoint] = cluster
-        if len(set(clusters.values())) > 1:
-            text = (
-                "the endpoints belong to different clusters, which would grant the same locks: "
-                f"{dict(sorted(clusters.items()))}. Using only the first; remove the others"
-            )
-            self.notices.append(Notice(logging.ERROR, text))
-        return clusters[min(clusters)] if clusters else ""
-
-    def _dialed(self, endpoint: str, connection: Connection) -> None:
-        self._dialing = False
-        if self._needs_connection() and not self.stopped.done:
-            self._connect(endpoint, connection)
-        else:
-            connection.close()
-
-    def _connect(self, endpoint: str, connection: Connection) -> None:
-        self._close_connection()
-        self.failover.select(endpoint)
-        self._endpoint = endpoint
-        self._connection = connection
-        self._connected_at = now()
-        self._partial_line = b""
-        self._session.connected(self.cluster)
-
-    def _dial_failed(self, error: Error) -> None:
-        self._dialing = False
-        if self._needs_connection():
-            self._record_failure(error)
-
     def _disconnect(self, error: Error) -> None:
-        is_recorded = self._overdue > 0
-        self._close_connection()
-        if not is_recorded:
-            self._record_failure(error)
+        self._link.disconnect(error)
+        self._record_setback()
 
-    def _record_failure(self, error: Error) -> None:
+    def _record_setback(self) -> None:
         failover = self.failover
-        if not failover.record_failure(error):
-            return
-        if failover.failed_rounds == _ROUNDS_BEFORE_WARNING:
+        failover.record_setback()
+        if failover.setbacks == _SETBACKS_BEFORE_WARNING:
             text = f"lockd is unavailable; retrying: {failover.describe()}"
             self.notices.append(Notice(logging.WARNING, text))
-        if failover.is_rejected() and now() >= self._session.lease.deadline():
-            self._give_up(type(error)(failover.describe()))
+        rejection = failover.rejection(has_connected=self.has_connected)
+        if rejection and now() >= self._session.lease.deadline():
+            self._give_up(rejection)
         elif not self.has_connected and now() - failover.failing_since >= self.options.timeout:
             self._give_up(Unavailable(failover.describe()))
 
@@ -371,7 +295,7 @@ class Engine:
     def _end_session(self, loss: Error) -> list[Request]:
         unfinished = self._session.end(loss)
         self._session = Session(self.options.session)
-        self._close_connection()
+        self._link.close()
         self.failover.dial_at = 0
         self.failover.failing_since = inf
         return unfinished
@@ -379,17 +303,10 @@ class Engine:
     def _shut_down(self, timeout: float) -> None:
         if self._session.closing is None:
             self._session.close()
-        if not self._must_close() and self._connection is None:
+        if not self._must_close() and self._link.connection is None:
             timeout = 0
         self._stop_at = min(self._stop_at, now() + timeout)
 
-    def _close_connection(self) -> None:
-        self._overdue = 0
-        if self._connection is not None:
-            self._connection.close()
-            self._connection = None
-
-    def _close_sockets(self) -> None:
-        self._close_connection()
+    def _close_wakeup(self) -> None:
         for socket in self._wakeup or ():
             socket.close()

@@ -15,7 +15,9 @@ from typing import NamedTuple
 
 from .._native import green_library, now, start_thread
 from ..errors import Error
-from .dialer import Dialer, NetworkDialer
+from .addresses import Address
+from .credentials import Credentials, read_credentials
+from .dialer import Dial, Dialer
 
 CHECK_INTERVAL = 60.0  # seconds
 _DIAL_TIMEOUT = 30.0
@@ -35,31 +37,33 @@ class CertificateWatch:
 
     def __init__(self, dialer: Dialer, notify: Callable[[str], None]) -> None:
         self._dialer = dialer
-        self._files = dialer.files if isinstance(dialer, NetworkDialer) else {}
+        self._files = dialer.files
         self._notify = notify  # has the next caller log a warning
         self._checked = now()
         self._warned = ("", 0)
         self._presented: list[_Validity] = []
 
-    def before_dial(self) -> None:
-        """Checks the files on the calling thread, so that even the shortest program warns."""
+    def read_credentials(self) -> Credentials:
+        """Blocks. It checks the files too, so that even the shortest program warns."""
         own = self._check(self._notify)
         self._presented = self._presented or own
+        return read_credentials(self._files)
 
-    def poll(self, endpoint: str) -> None:
-        """Starts a check if one is due. `endpoint` is the connection's, or empty."""
-        if self._files and endpoint and now() - self._checked >= CHECK_INTERVAL:
+    def poll(self, address: Address) -> None:
+        """Starts a check if one is due. `address` is the connection's."""
+        if self._files and now() - self._checked >= CHECK_INTERVAL:
             self._checked = now()
             with suppress(RuntimeError):  # no thread is available, or the program is exiting
-                start_thread(partial(self._recheck, endpoint))
+                start_thread(partial(self._recheck, address))
 
-    def _recheck(self, endpoint: str) -> None:
+    def _recheck(self, address: Address) -> None:
         # A leader might make no call for months. But green handlers need a green thread.
         own = self._check(self._notify if green_library() else logging.getLogger("lockd").warning)
         if own != self._presented:
             # The node would otherwise keep reporting the certificate that opened the connection.
             with suppress(Error):  # the next check retries
-                self._dialer.dial(endpoint, _DIAL_TIMEOUT).close()
+                credentials = read_credentials(self._files)
+                Dial(self._dialer, address, credentials, _DIAL_TIMEOUT).finish().close()
                 self._presented = own
 
     def _check(self, warn: Callable[[str], None]) -> list[_Validity]:

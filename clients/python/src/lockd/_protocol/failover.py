@@ -1,89 +1,118 @@
-"""Chooses the node to connect to, and decides how long to wait for it."""
+"""Remembers how each address has failed, and decides when to dial and how long to wait."""
 
 from __future__ import annotations
 
-import os
-from collections import deque
-from collections.abc import Sequence
 from math import inf
+from random import SystemRandom
 
 from .._native import now
 from ..errors import Error, Unavailable
-from .dialer import TimedOut
+from .addresses import Address, Directory
+from .connection import Role
+from .dialer import NotLockd, TimedOut
 
+# All in seconds.
 _TIMEOUT_MIN = 0.25
 _FIRST_TIMEOUT_MAX = 2.0
-_TIMEOUT_MAX = 8.0
-_PAUSE_PER_ROUND = 0.02
+_TIMEOUT_MAX = 16.0
+_GRACE_MAX = 0.5
+_PAUSE_PER_SETBACK = 0.02
 _PAUSE_MAX = 0.4
-_SEARCH_INTERVAL = 10.0  # seconds; the leader might be unreachable, or not among the endpoints
+_SUSPICION = 10.0
+# The first and the longest pause between optional rounds, for the roles that have any.
+_SEARCH_PAUSES = {Role.FOLLOWER: (10.0, 60.0), Role.DRAINING: (1.0, 30.0)}
+
+random = SystemRandom()
+"""The shared generator belongs to the application, which might seed all its processes alike."""
 
 
 class Failover:
-    """Tries the nodes in turn. A round is one attempt on each of them."""
+    """A setback is a round without a connection, or a connection that has failed or timed out."""
 
-    def __init__(self, endpoints: Sequence[str], ttl: float) -> None:
-        self.dial_at = 0.0  # the earliest time for the next attempt
+    def __init__(self, directory: Directory, ttl: float) -> None:
+        self.directory = directory
+        self.dial_at = 0.0  # the earliest time for a required round
+        self.search_at = dict.fromkeys(Role, inf) | dict.fromkeys(_SEARCH_PAUSES, 0.0)
+        """The earliest time for an optional round, by the current node's role."""
         self.failing_since = inf
-        self.first_timeout = min(max(ttl / 6, _TIMEOUT_MIN), _FIRST_TIMEOUT_MAX)
-        self._endpoints = deque(endpoints)  # the current one first
-        self._errors: dict[str, Error] = {}  # by endpoint, since the last response
-        self._failures = 0  # since the last response
+        self.setbacks = 0  # since the last response
+        self._first_timeout = min(max(ttl / 6, _TIMEOUT_MIN), _FIRST_TIMEOUT_MAX)
+        self._errors: dict[Address, Error] = {}  # since the last response
+        self._suspects: dict[Address, float] = {}  # each until a time
         self._timeouts = 0  # since the last prompt response
-        self._search_at = 0.0  # the earliest time to look for the leader
-
-    @property
-    def endpoint(self) -> str:
-        return self._endpoints[0]
+        self._doublings = 0
+        self._searches = 0  # since the node or its role has changed
 
     @property
     def timeout(self) -> float:
         """How long a node has to respond. If all time out, the cluster might just be slow."""
-        doublings = min(self._timeouts // len(self._endpoints), 5)
-        return min(self.first_timeout * 2.0**doublings, _TIMEOUT_MAX)
+        return min(self._first_timeout * 2.0**self._doublings, _TIMEOUT_MAX)
 
     @property
-    def failed_rounds(self) -> int:
-        return self._failures // len(self._endpoints)
+    def grace(self) -> float:
+        """How long a round that has a connection waits for a better one."""
+        return min(self._first_timeout / 2, _GRACE_MAX)
 
-    def select(self, endpoint: str) -> None:
-        self._endpoints.rotate(-self._endpoints.index(endpoint))
+    def suspicion(self, address: Address) -> float:
+        """Returns 0 unless the address has failed recently, and more for a later failure."""
+        end = self._suspects.get(address, 0)
+        return end if now() < end else 0
 
-    def begin_search(self) -> list[str]:
-        """Returns the endpoints at which to look for the leader, or none if that is not due."""
-        if now() < self._search_at:
-            return []
-        self._search_at = now() + _SEARCH_INTERVAL
-        return list(self._endpoints)[1:]
+    def record_role(self, role: Role) -> None:
+        """Notes a change of role. All of a node's clients learn of it together, so they spread."""
+        self._searches = 0
+        if role in _SEARCH_PAUSES:
+            soon = now() + random.uniform(0, _SEARCH_PAUSES[role][0] / 10)
+            earliest = 0 if role is Role.DRAINING else self.search_at[role]
+            self.search_at[role] = max(earliest, soon)
+
+    def record_search(self, role: Role, *, is_fruitless: bool) -> None:
+        """Notes that a round has left the client at a node with the given role."""
+        self._searches = min(self._searches + 1, 6) if is_fruitless else 0
+        self._postpone_search(role, max(self._searches - 1, 0))
 
     def record_response(self, sent: float) -> None:
-        if self._failures:
-            self._failures = 0
+        if self.setbacks or self._errors:
+            self.setbacks = 0
             self._errors = {}
-        if self._timeouts and now() - sent <= self.first_timeout:
+        if self._timeouts and now() - sent <= self._first_timeout:
             self._timeouts = 0
+            self._doublings = 0
 
-    def record_failure(self, error: Error) -> bool:
-        """Moves on to the next node, and returns whether that completes a round."""
-        self._errors[self.endpoint] = error
-        self._endpoints.rotate(-1)
-        self._failures += 1
+    def record_failure(self, address: Address, error: Error) -> None:
+        self._suspects = {other: end for other, end in self._suspects.items() if now() < end}
+        self._suspects[address] = now() + _SUSPICION
+        self._errors[address] = error
         if isinstance(error, TimedOut):
+            self._postpone_search(Role.FOLLOWER, 0)  # that node might be the leader
             self._timeouts += 1
-            self._search_at = now() + _SEARCH_INTERVAL  # that node might be the leader
-        if self._failures % len(self._endpoints):
-            return False
-        jitter = 1 + os.urandom(1)[0] / 512
-        self.dial_at = now() + min(_PAUSE_PER_ROUND * self.failed_rounds, _PAUSE_MAX) * jitter
-        return True
+            if self.timeout < _TIMEOUT_MAX and not self._timeouts % len(self.directory.addresses):
+                self._doublings += 1
 
-    def is_rejected(self) -> bool:
-        """Returns whether no node's error is temporary."""
-        return not any(isinstance(error, Unavailable) for error in self._errors.values())
+    def record_setback(self) -> None:
+        self.dial_at = now() + _jitter(min(_PAUSE_PER_SETBACK * self.setbacks, _PAUSE_MAX))
+        self.setbacks += 1
+
+    def rejection(self, *, has_connected: bool) -> Error | None:
+        """Returns an error if every address has failed, and none of them only temporarily."""
+        # If the endpoints have worked before, a proxy is probably being reconfigured.
+        temporary = (Unavailable, NotLockd) if has_connected else Unavailable
+        errors = [self._errors.get(address) for address in self.directory.addresses]
+        errors += self.directory.unresolved.values()
+        final = [error for error in errors if error and not isinstance(error, temporary)]
+        return type(final[0])(self.describe()) if len(final) == len(errors) else None
 
     def describe(self) -> str:
-        """Returns each node's error. Any thread can call it."""
-        errors = self._errors.copy()
-        if not errors:
-            return "no node responded in time"
-        return "; ".join(f"{endpoint}: {error}" for endpoint, error in errors.items())
+        """Returns each address's last error. Any thread can call it."""
+        errors = [f"{address}: {error}" for address, error in self._errors.copy().items()]
+        errors += [f"{name}: {error}" for name, error in self.directory.unresolved.items()]
+        return "; ".join(sorted(errors)) or "no node responded in time"
+
+    def _postpone_search(self, role: Role, doublings: int) -> None:
+        if role in _SEARCH_PAUSES:
+            first, longest = _SEARCH_PAUSES[role]
+            self.search_at[role] = now() + _jitter(min(first * 2**doublings, longest))
+
+
+def _jitter(pause: float) -> float:
+    return pause * random.uniform(1, 1.25)

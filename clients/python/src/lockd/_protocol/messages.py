@@ -61,6 +61,7 @@ class Message(TypedDict, total=False):
     """A response, or an event."""
 
     event: str
+    role: str
     seen: int
     id: int
     status: str

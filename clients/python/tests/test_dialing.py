@@ -1,0 +1,265 @@
+"""The engine without its thread, against scripted addresses in virtual time."""
+
+import itertools
+import logging
+import unittest
+from math import inf
+from unittest import mock
+
+from world import lockd
+
+from lockd._protocol.addresses import Address
+from lockd._protocol.connection import Role
+from lockd._protocol.credentials import Credentials
+from lockd._protocol.dialer import NotLockd
+from lockd._protocol.engine import Engine, EngineOptions
+from lockd._protocol.requests import Inspect
+from lockd._protocol.session import SessionOptions
+
+HUNG = "hung"
+REFUSED = ConnectionRefusedError("refused")
+TIMEOUT = 10 / 6
+
+
+class Network:
+    """One name has all addresses. A node is a role, an exception or HUNG."""
+
+    endpoints = ("lockd.test:1",)
+    can_hang = True
+
+    def __init__(self):
+        self.files = {}
+        self.nodes = {}
+        self.clusters = {}
+        self.dialed = []
+
+    def look_up(self, endpoint):
+        return [Address(endpoint, ip, 0, ()) for ip in self.nodes]
+
+    def connect(self, address, credentials):
+        connection = mock.Mock(address=address, credentials=credentials)
+        connection.socket.fileno.return_value = 7
+        self.dialed.append(connection)
+        return connection
+
+    def upgrade(self, connection, credentials):
+        node = self.nodes[connection.address.ip]
+        yield
+        if node is HUNG:
+            yield from itertools.repeat(None)
+        if isinstance(node, Exception):
+            raise node
+        connection.role = node
+        connection.cluster = self.clusters.get(connection.address.ip, "c1")
+
+
+class DialingTest(unittest.TestCase):
+    def setUp(self):
+        self.time = 1000.0
+        self.patch("time.clock_gettime", lambda _: self.time)
+        self.threads = self.patch("lockd._protocol.refreshed.start_thread")
+        self.threads.side_effect = lambda run: run()
+        self.network = Network()
+
+    def patch(self, *args):
+        patch = mock.patch(*args)
+        self.addCleanup(patch.stop)
+        return patch.start()
+
+    def create(self, **nodes):
+        self.network.nodes = nodes
+        self.engine = Engine(EngineOptions(self.network, SessionOptions(10, str), 60), "")
+        self.engine._post = lambda _: None
+        return self.request()
+
+    def start(self, **nodes):
+        request = self.create(**nodes)
+        self.wait(0.6)
+        self.engine._handle({"event": "opened", "session": "7"})
+        self.respond(request)
+        self.network.dialed.clear()
+
+    def request(self):
+        request = Inspect("a")
+        self.engine._session.window.send(request)
+        return request
+
+    def respond(self, request):
+        self.engine._handle({"id": request.id, "status": "ok"})
+
+    def wait(self, seconds):
+        for _ in range(round(seconds * 100)):
+            self.engine._maintain_connection([7])
+            self.time += 0.01
+
+    def break_connection(self):
+        self.engine._disconnect(lockd.Unavailable("reset"))
+
+    def change_role(self, role):
+        self.engine._handle({"event": "role", "role": role})
+
+    @property
+    def connection(self):
+        return self.engine._link.connection
+
+    def assert_at(self, ip):
+        self.assertEqual(self.connection and self.connection.address.ip, ip)
+        still_open = [other for other in self.network.dialed if not other.close.called]
+        self.assertIn(still_open, [[], [self.connection]], "the round must close the others")
+
+    def test_best_role_wins(self):
+        nodes = {"a": HUNG, "b": REFUSED, "c": Role.LEADERLESS}
+        for best, role in zip("cdef", reversed(Role)):
+            nodes[best] = role
+            self.start(**nodes)
+            self.assert_at(best)
+
+    def test_hung_node_is_left_although_it_claims_to_lead(self):
+        self.start(a=Role.LEADER, b=Role.FOLLOWER)
+        request = self.request()
+        self.wait(TIMEOUT + 0.1)
+        self.assert_at("b")
+        self.assertIn(request.line, self.engine._session.window.output)
+
+    def test_suspects_take_turns(self):
+        self.start(a=Role.LEADER, b=Role.FOLLOWER, c=Role.FOLLOWER)
+        visited = []
+        for _ in range(6):
+            visited.append(self.connection.address.ip)
+            self.break_connection()
+            self.wait(0.7)
+        self.assertEqual((sorted(visited[:3]), visited[3:]), (["a", "b", "c"], visited[:3]))
+
+    def test_slow_connection_stays_only_if_the_overdue_response_arrives_first(self):
+        self.start(a=Role.LEADER, b=HUNG)
+        slow = self.connection
+        request = self.request()
+        self.wait(TIMEOUT + 0.1)
+        self.respond(request)
+        self.wait(1)
+        self.assertIs(self.connection, slow)
+        self.assert_at("a")
+
+        self.request()
+        self.wait(TIMEOUT + 0.1)
+        self.respond(self.request())
+        self.wait(0.6)
+        slow.close.assert_called_once()
+
+    def test_timeout_doubles_while_all_time_out_and_resets(self):
+        self.start(a=Role.LEADER, b=Role.FOLLOWER)
+        request = self.request()
+        timeouts = [TIMEOUT]
+        for _ in range(70):
+            self.wait(1)
+            if self.engine.failover.timeout != timeouts[-1]:
+                timeouts.append(self.engine.failover.timeout)
+        self.assertEqual(timeouts, [TIMEOUT, 2 * TIMEOUT, 4 * TIMEOUT, 8 * TIMEOUT, 16])
+        self.respond(request)
+        self.respond(self.request())
+        self.assertEqual(self.engine.failover.timeout, TIMEOUT)
+
+    def test_pending_dial_does_not_hide_a_node_that_has_returned(self):
+        self.start(a=Role.LEADER)
+        self.network.nodes["a"] = HUNG
+        self.break_connection()
+        self.wait(0.3)
+        self.network.nodes["a"] = Role.LEADER
+        self.wait(0.3)
+        self.assert_at("a")
+
+    def test_failed_rounds_pause(self):
+        self.create(a=REFUSED)
+        self.wait(10)
+        self.assertIn(len(self.network.dialed), range(20, 40))
+        self.assertRegex(self.engine.failover.describe(), r"^lockd.test:1 \(a\): refused")
+
+    def test_other_cluster_is_a_last_resort_and_logged_once(self):
+        self.network.clusters = {"b": "c2"}
+        self.start(a=Role.FOLLOWER, b=Role.LEADER)
+        self.wait(60)
+        self.assert_at("a")
+        for node, expected in (Role.LEADERLESS, "a"), (REFUSED, "b"):
+            self.network.nodes["a"] = node
+            self.break_connection()
+            self.wait(1)
+            self.assert_at(expected)
+        self.assertIn(b'"cluster": "c1"', self.engine._session.window.output)
+        self.assertEqual([n.level for n in self.engine.notices].count(logging.ERROR), 1)
+
+    def test_refusal_is_final_only_if_all_addresses_refuse(self):
+        request = self.create(a=lockd.Forbidden("no"), b=REFUSED)
+        self.wait(2)
+        self.assertFalse(request.done)
+        self.network.nodes["b"] = lockd.Forbidden("no")
+        self.wait(1)
+        self.assertIsInstance(request.error, lockd.Forbidden)
+
+    def test_refusal_by_a_proxy_is_final_only_before_the_first_connection(self):
+        request = self.create(a=NotLockd("404"))
+        self.wait(0.1)
+        self.assertIsInstance(request.error, lockd.Unsupported)
+        self.start(a=Role.LEADER)
+        self.network.nodes["a"] = NotLockd("404")
+        request = self.request()
+        self.wait(20)
+        self.assertFalse(request.done)
+
+    def test_draining_node_is_left_for_one_that_can_serve(self):
+        self.start(a=Role.LEADER, b=Role.LEADERLESS)
+        draining = self.connection
+        self.network.nodes["a"] = Role.DRAINING
+        self.change_role("draining")
+        self.wait(0.3)
+        self.assertIs(self.connection, draining)
+        self.network.nodes["b"] = Role.FOLLOWER
+        self.wait(1.5)
+        self.assert_at("b")
+
+    def test_fruitless_searches_back_off_and_cost_nothing(self):
+        self.start(a=Role.FOLLOWER, b=REFUSED)
+        working = self.connection
+        self.wait(110)
+        self.assertEqual([other.address.ip for other in self.network.dialed], ["b"] * 4)
+        self.assertIs(self.connection, working)
+        self.assertEqual([n.level for n in self.engine.notices], [logging.DEBUG])
+
+    def test_round_needs_no_thread(self):
+        self.threads.side_effect = RuntimeError("can't start new thread")
+        self.start(a=Role.LEADER, b=Role.FOLLOWER)
+        self.network.look_up = self.fail
+        self.network.nodes = {"a": Role.FOLLOWER, "b": Role.LEADER, "c": Role.LEADER}
+        self.change_role("follower")
+        self.wait(1.1)
+        self.assert_at("b")
+        self.assertEqual(len(self.engine.failover.directory.addresses), 2)
+
+    def test_slow_lookup_is_awaited_once_and_then_never(self):
+        lookups = []
+        self.threads.side_effect = lookups.append
+        self.create(a=Role.LEADER)
+        self.wait(30)
+        self.assertRegex(self.engine.failover.describe(), "lookup")
+        self.assertEqual(len(lookups), 1)
+        lookups.pop()()
+        self.wait(0.6)
+        self.assert_at("a")
+        self.break_connection()
+        self.wait(0.6)
+        self.assert_at("a")
+
+    def test_earlier_credentials_serve_if_reading_fails_or_stalls(self):
+        self.network.files = {"token-file": "token"}
+        read = self.patch("lockd._protocol.expiry.read_credentials")
+        read.side_effect = [Credentials("first"), lockd.Invalid("gone")]
+        self.start(a=Role.LEADER)
+        for start_thread in self.threads.side_effect, None:
+            self.threads.side_effect = start_thread
+            self.break_connection()
+            self.wait(0.2)
+            self.assertEqual(self.connection.credentials.token, "first")
+        self.assertEqual([n.level for n in self.engine.notices], [logging.WARNING])
+
+    def test_idle_leaders_client_sleeps(self):
+        self.start(a=Role.LEADER, b=Role.FOLLOWER)
+        self.assertEqual(self.engine._maintain_connection([]), inf)
