@@ -1,6 +1,7 @@
 // Lets `lockd-jepsen --client` drive this package through JSON lines: see "Write a driver" in
 // docs/reference/client-protocol.md.
 import { AsyncLocalStorage } from 'node:async_hooks';
+import dns from 'node:dns';
 import { createInterface } from 'node:readline';
 import {
   Client,
@@ -19,6 +20,7 @@ const FEATURES = [
   'all',
   'cancel',
   'election',
+  'hosts',
   'inspect',
   'job_arguments',
   'jobs',
@@ -41,6 +43,29 @@ const cancels = new Map();
 /** The jobs whose functions are running, by the ID of the acquire. */
 const runs = new Map();
 let fakeCluster;
+
+/** The last request that has set `hosts` and `lookup_ms`. */
+let resolver = {};
+const systemLookup = dns.lookup;
+
+/** Stands in for the system's resolver, for the names that the suite gives it. */
+dns.lookup = (host, options, callback) => {
+  const addresses = resolver.hosts?.[host]?.map(address => ({ address, family: 4 }));
+  if (!addresses) {
+    systemLookup(host, options, callback);
+    return;
+  }
+  const answer = () => {
+    if (addresses.length === 0) {
+      callback(Object.assign(new Error(`getaddrinfo ENOTFOUND ${host}`), { code: 'ENOTFOUND' }));
+    } else if (options.all) {
+      callback(null, addresses);
+    } else {
+      callback(null, addresses[0].address, addresses[0].family);
+    }
+  };
+  setTimeout(answer, resolver.lookup_ms ?? 0).unref();
+};
 
 function print(message) {
   process.stdout.write(`${JSON.stringify(message)}\n`);
@@ -179,7 +204,14 @@ const operations = {
     return request.job ? tick(request, client) : acquire(request, client);
   },
 
-  connect({ client = 0, endpoints, ttl_ms: ttl, fake }) {
+  hosts(request) {
+    resolver = request;
+    return { ok: true };
+  },
+
+  connect(request) {
+    const { client = 0, endpoints, ttl_ms: ttl, fake } = request;
+    resolver = request;
     const options = { ttl: ttl || undefined };
     if (fake) {
       fakeCluster ??= new FakeCluster();

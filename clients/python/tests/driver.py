@@ -4,6 +4,7 @@ With --asyncio, each request is a task. Otherwise each gets a thread, which runs
 without ever suspending it.
 """
 
+import _socket
 import asyncio
 import inspect
 import json
@@ -11,6 +12,7 @@ import os
 import queue
 import sys
 import threading
+import time
 from concurrent.futures import Future
 from contextvars import ContextVar
 
@@ -25,6 +27,7 @@ from lockd._protocol.requests import Acquire
 FEATURES = [
     "all",
     "election",
+    "hosts",
     "inspect",
     "job_arguments",
     "jobs",
@@ -93,6 +96,26 @@ def pose_as_inside(grants):
         request = Acquire(grant._spec, deadline=None)
         request.hold = grant._hold
         owner.blocks[Claim(owner, grant._engine, request)] = None
+
+
+class Resolver:
+    """Stands in for the system's resolver, for the names that the suite gives it."""
+
+    def __init__(self):
+        self.request = {}
+        self._system = _socket.getaddrinfo
+        _socket.getaddrinfo = self._getaddrinfo
+
+    def _getaddrinfo(self, host, port, family=0, type=0, proto=0, flags=0):
+        request = self.request
+        name = host.decode() if isinstance(host, bytes) else host
+        addresses = request.get("hosts", {}).get(name)
+        if addresses is None or flags & _socket.AI_NUMERICHOST:
+            return self._system(host, port, family, type, proto, flags)
+        time.sleep(request.get("lookup_ms", 0) / 1000)
+        if not addresses:
+            raise _socket.gaierror(_socket.EAI_NONAME, "Name or service not known")
+        return [info for a in addresses for info in self._system(a, port, family, type, proto)]
 
 
 class OrderedFailure(Exception):
@@ -186,6 +209,7 @@ class Driver:
         self.tasks = {}
         self.job_calls = {}
         self.fake = None
+        self.resolver = Resolver()
 
     async def serve(self, request):
         request_id = request["id"]
@@ -243,7 +267,12 @@ class Driver:
             return {"ok": False}
         return {"ok": True}
 
+    async def op_hosts(self, request):
+        self.resolver.request = request
+        return {"ok": True}
+
     async def op_connect(self, request):
+        self.resolver.request = request
         ttl = seconds(request.get("ttl_ms")) or 10
         if request.get("fake"):
             self.fake = self.fake or lockd.testing.FakeCluster()

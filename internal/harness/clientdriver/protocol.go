@@ -43,6 +43,10 @@ type Request struct {
 	Fail          string   `json:"fail,omitempty"` // makes a release raise this text in the job's function
 	Stop          bool     `json:"stop,omitempty"` // makes that failure a reaction to a request to stop
 
+	// Hosts has the addresses of names, for connect and hosts. A name without any does not resolve.
+	Hosts        map[string][]string `json:"hosts,omitempty"`
+	LookupMillis int64               `json:"lookup_ms,omitempty"` // how long a lookup of these names takes
+
 	Fake   bool `json:"fake,omitempty"`   // makes connect create a client of the program's in-memory fake
 	Client int  `json:"client,omitempty"` // which client of the fake
 }

@@ -2,9 +2,13 @@ package conformance
 
 import (
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 )
+
+// otherID is the ID of a cluster that only the proxies claim to be.
+const otherID = "0123456789abcdef"
 
 // identityCases check that a request reaches only its own cluster and session, and a grant only its
 // own process.
@@ -12,6 +16,12 @@ func identityCases() []testCase {
 	return []testCase{
 		{name: "same-cluster", run: sameCluster, ttl: time.Second,
 			rule: "One cluster: every open after the first opened names its cluster, even for a new session"},
+		{name: "first-cluster", run: firstCluster,
+			rule: "One cluster: a new client uses the cluster of the endpoint that sorts first, not of the fastest"},
+		{name: "other-cluster", run: otherCluster, ttl: failoverTTL,
+			rule: "One cluster: a node of another cluster does not keep a client from its own, even if it is a leader"},
+		{name: "restored-cluster", run: restoredCluster,
+			rule: "One cluster: a cluster with another ID might have been restored from the client's, and then accepts it"},
 		{name: "late-open", run: lateOpen,
 			rule: "Connect: a client sends no request until it knows its session"},
 		{name: "rollback", run: rollback,
@@ -46,6 +56,62 @@ func sameCluster(t *trial) {
 	c.net.setAll(up)
 	c.granted(c.wait("b"))
 	t.require(!closed(unnamed.sprung), "an open did not name the cluster, so any cluster would accept it")
+}
+
+// poseAsOtherCluster is a filter for the endpoints that are disguised as another cluster. They
+// reject an open that names a cluster, and catch one that does not.
+func poseAsOtherCluster(unnamed *trap) filter {
+	return func(m *message) bool {
+		if m.conn.net.disguiseOf(m.conn.endpoint).cluster == "" {
+			return true
+		}
+		if m.Op == "open" {
+			if m.Cluster == "" || m.Cluster == otherID {
+				unnamed.catch(m)
+			}
+			m.conn.reply(`{"event":"error","status":"wrong_cluster","error":"this is another cluster"}`)
+			m.conn.Close()
+		}
+		return false
+	}
+}
+
+func firstCluster(t *trial) {
+	accepted := newTrap()
+	c := t.client(func(n *network) {
+		first := slices.Index(n.addresses, slices.Min(n.addresses))
+		n.intercept(poseAsOtherCluster(accepted))
+		n.disguise(func(i int, d *disguise) {
+			*d = disguise{role: "leader", cluster: otherID}
+			if i == first {
+				*d = disguise{role: "follower", delay: 30 * time.Millisecond}
+			}
+		})
+	})
+	call := c.wait("a")
+	t.poll("the acquire", func() bool { return closed(call.Done()) || closed(accepted.sprung) })
+	t.expect(!closed(accepted.sprung), "the client chose the cluster that responded first")
+	c.granted(call)
+}
+
+func otherCluster(t *trial) {
+	c := t.client(states(up, dead, dead))
+	g := c.acquire("a")
+	c.net.intercept(poseAsOtherCluster(newTrap()))
+	disguised(disguise{}, disguise{role: "leader", cluster: otherID},
+		disguise{role: "follower", delay: 50 * time.Millisecond})(c.net)
+	states(dead, up, up)(c.net)
+	c.keeps(g, "a node of its cluster works")
+}
+
+// restoredCluster changes only the ID in the handshake, so the node still accepts the client's.
+func restoredCluster(t *trial) {
+	c := t.client()
+	c.acquire("a")
+	c.net.setAll(dead)
+	c.net.disguise(func(_ int, d *disguise) { d.cluster = otherID })
+	c.net.heal()
+	c.acquire("b")
 }
 
 func lateOpen(t *trial) {

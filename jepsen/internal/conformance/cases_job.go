@@ -45,6 +45,8 @@ func jobCases() []testCase {
 			rule: "Jobs: a tick that was granted during a pause checks its slot's deadline afterwards"},
 		{name: "job-closed", run: jobClosed, needs: jobs,
 			rule: "Jobs: closing the client waits for a result that is still being reported"},
+		{name: "job-outlasts-close", run: jobOutlastsClose, ttl: 2 * time.Second, needs: jobs,
+			rule: "Jobs: a closed client stops waiting, but keeps its locks until its last run has reported"},
 	}
 }
 
@@ -188,5 +190,25 @@ func jobClosed(t *trial) {
 	t.expect(!closed(call.Done()), "the client has closed before its result was recorded")
 	close(closing)
 	c.result(call)
+	t.requireRuns(j, job.OK)
+}
+
+func jobOutlastsClose(t *trial) {
+	c, j := t.client(), t.job("report")
+	t.rivalAcquires("awaited")
+	run := c.started(c.tick(j))
+	other, waiting := c.acquire("other"), c.wait("awaited")
+	t.awaitLock("awaited", 1, 1)
+	closing := c.send(clientdriver.Request{Op: "close"})
+	_, code := c.result(waiting, "closed")
+	t.require(code != "", "acquire %d of a closed client returned without an error", waiting.ID)
+	t.awaitLock("awaited", 1, 0)
+	c.keeps(run, "its job still runs")
+	t.expect(t.rivalTries(jobLock) == nil, "the job runs without its lock")
+	t.expect(c.valid(other) && t.rivalTries("other") == nil, "grant %d has ended, although the job might use it", other.ID)
+	c.release(run)
+	c.result(closing)
+	t.awaitLock(jobLock, 0, 0)
+	t.awaitLock("other", 0, 0)
 	t.requireRuns(j, job.OK)
 }

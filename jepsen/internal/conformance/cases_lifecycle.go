@@ -14,6 +14,8 @@ func lifecycleCases() []testCase {
 			rule: "The local lease: renewals do not keep a program alive, and its locks expire after it exits"},
 		{name: "close", run: closeReleases, fake: true,
 			rule: "Requests: close ends the session, with its grants and waits"},
+		{name: "close-unreachable", run: closeUnreachable, ttl: time.Second,
+			rule: "Requests: closing a client that reaches no node returns, because its session expires anyway"},
 		{name: "cancel-wait", run: cancelWait, needs: cancel, fake: true, rule: abandon + "which leaves the queue"},
 		{name: "cancel-granted", run: cancelGranted, needs: cancel, rule: abandon + "which releases a grant in transit"},
 		{name: "cancel-delayed", run: cancelDelayed, needs: cancel, rule: abandon + "which stops an acquire in transit"},
@@ -44,6 +46,14 @@ func closeReleases(t *trial) {
 		t.require(code != "", "acquire %d of a closed client returned without an error", call.ID)
 	}
 	t.awaitLock("awaited", 1, 0)
+}
+
+func closeUnreachable(t *trial) {
+	c := t.client()
+	g := c.acquire("a")
+	c.net.setAll(hung)
+	c.result(c.send(clientdriver.Request{Op: "close"}), "unavailable")
+	t.require(!c.valid(g), "grant %d passed a check after the client had closed", g.ID)
 }
 
 // cancel cancels an acquire that cannot have finished.

@@ -1,13 +1,18 @@
 package conformance
 
 import (
+	"bytes"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
-	"time"
+	"sync/atomic"
 
 	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 )
+
+// pingPayload identifies the pongs that answer a proxy.
+const pingPayload = "conformance"
 
 func messageCases() []testCase {
 	return []testCase{
@@ -21,8 +26,16 @@ func messageCases() []testCase {
 			rule: "Events: lost can overtake the response that delivers the grant"},
 		{name: "unknown-messages", run: unknownMessages,
 			rule: "Requests: the client ignores unknown fields, unknown events and unexpected responses"},
-		{name: "split-lines", run: splitLines,
-			rule: "Connect: a message ends at its newline, wherever TCP splits it"},
+		{name: "frames", run: frames,
+			rule: "Connect: a client accepts fragments, several lines in a message, and all lengths, and answers pings"},
+		{name: "close-frame", run: closeFrame,
+			rule: "Connect: a close frame is a broken connection, whatever its code"},
+		{name: "behind", run: behind,
+			rule: "Events: after behind, the client renews without waiting for its next renewal"},
+		{name: "refused-retry", run: refusedRetry,
+			rule: "Responses: an acquire that fails is abandoned, because an earlier attempt might have been granted"},
+		{name: "overloaded-renewal", run: overloadedRenewal, ttl: failoverTTL,
+			rule: "Reconnect: retry is no response, so a long retry_ms does not cost a client its lease"},
 		{name: "large-token", run: largeToken,
 			rule: "Requests: tokens can exceed 2^53"},
 	}
@@ -129,23 +142,109 @@ func unknownMessages(t *trial) {
 	c.release(c.granted(c.try("a")))
 }
 
-func splitLines(t *trial) {
+// frames sends each line in the most awkward way that RFC 6455 allows.
+func frames(t *trial) {
 	c := t.client()
+	pinged := newTrap()
 	c.net.intercept(func(m *message) bool {
 		if m.isRequest {
 			return true
 		}
-		m.set("padding", `"`+strings.Repeat("é", 100)+`"`)
+		m.set("padding", `"`+strings.Repeat("é", 40_000)+`"`)
 		m.note("(in pieces) ")
-		line := append(m.line, '\n')
-		inCharacter := strings.Index(string(line), "é") + 1
-		for _, piece := range [][]byte{line[:1], line[1:inCharacter], line[inCharacter : len(line)-1], {'\n'}} {
-			_, _ = m.conn.Client.Write(piece)
-			time.Sleep(10 * time.Millisecond) // or the client would read them all at once
+		text := append([]byte(`{"event":"from_the_future"}`+"\n"), m.line...) // the last newline is optional
+		short := bytes.Index(text, []byte("é")) + 201                         // inside a character
+		long := frame{opcode: opContinuation, more: true, payload: text[short:]}.bytes()
+		head := slices.Concat(
+			frame{opcode: opPong}.bytes(),
+			frame{opcode: opText, more: true, payload: text[:1]}.bytes(),
+			frame{opcode: opPing, payload: []byte(pingPayload)}.bytes(),
+			frame{opcode: opContinuation, more: true, payload: text[1:short]}.bytes())
+		m.conn.sendPieces(head[:1], append(head[1:], long[:5]...), long[5:100], long[100:],
+			frame{opcode: opContinuation}.bytes())
+		if m.isGrant() {
+			pinged.catch(m)
 		}
 		return false
 	})
 	c.release(c.acquire("a"))
+	t.await(pinged.sprung, "the ping")
+	t.poll("a pong with the ping's payload", pinged.message.conn.ponged.Load)
+}
+
+// closeFrame leaves the TCP connection open, and sends nothing more on it.
+func closeFrame(t *trial) {
+	c := t.client()
+	g := c.acquire("held")
+	for i, code := range []string{"", "\x03\xe8", "\x03\xf0a policy"} { // none, 1000 and 1008
+		first := newTrap()
+		c.net.intercept(func(m *message) bool {
+			if m.Op == "acquire" && first.catch(m) {
+				m.conn.silent.Store(true)
+				m.conn.send(frame{opcode: opClose, payload: []byte(code)})
+				return false
+			}
+			return true
+		})
+		c.acquire(fmt.Sprint(i))
+	}
+	c.release(g)
+}
+
+// behind asks for more renewals than are due within one step.
+func behind(t *trial) {
+	const renewals = 10
+	c := t.client()
+	var count atomic.Int64
+	c.net.intercept(func(m *message) bool {
+		if m.Op == "renew" {
+			count.Add(1)
+		}
+		return true
+	})
+	c.acquire("a")
+	t.poll("a renewal after each behind", func() bool {
+		if conn := c.net.serving(); conn != nil { // the client ignores one during a renewal
+			conn.reply(`{"event":"behind"}`)
+		}
+		return count.Load() >= renewals
+	})
+}
+
+func refusedRetry(t *trial) {
+	c := t.client()
+	c.acquire("held")
+	granted := newTrap()
+	c.net.intercept(func(m *message) bool {
+		switch {
+		case m.isGrant():
+			if granted.catch(m) {
+				m.conn.Close()
+			}
+		case m.Op == "acquire" && closed(granted.sprung):
+			m.conn.reply(`{"id":%d,"status":"forbidden","error":"this node has another policy"}`, m.ID)
+		default:
+			return true
+		}
+		return false
+	})
+	_, code := c.result(c.wait("a"), "forbidden")
+	t.require(code != "", "a forbidden acquire returned without an error")
+	t.awaitLock("a", 0, 0)
+}
+
+func overloadedRenewal(t *trial) {
+	c := t.client()
+	g := c.acquire("a")
+	first := newTrap()
+	c.net.intercept(func(m *message) bool {
+		if m.Op == "renew" && first.catch(m) {
+			m.conn.reply(`{"id":%d,"status":"retry","retry_ms":60000,"error":"the node is overloaded"}`, m.ID)
+			return false
+		}
+		return true
+	})
+	c.keeps(g, "only one renewal was rejected")
 }
 
 func largeToken(t *trial) {

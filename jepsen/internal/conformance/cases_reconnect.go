@@ -47,15 +47,9 @@ func waitSurvives(t *trial, fault state) {
 	t.awaitLock("a", 1, 1)
 	behind := t.rivalWaits("a")
 	t.awaitLock("a", 1, 2)
-	t.poll("the client to be connected", func() bool {
-		endpoint, ok := c.net.inUse()
-		if ok {
-			c.net.set(endpoint, fault)
-		}
-		return ok
-	})
+	c.net.set(c.awaitInUse(), fault)
 	t.poll("the client to wait through another node", func() bool {
-		_, connected := c.net.inUse()
+		connected := c.net.serving() != nil
 		waiters := t.inspect("a").Waiters
 		return connected && len(waiters) == 2 && !waiters[0].Disconnected && !waiters[1].Disconnected
 	})

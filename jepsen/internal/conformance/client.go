@@ -28,11 +28,15 @@ func (t *trial) client(prepare ...func(*network)) *client {
 	t.mu.Lock()
 	t.clients = append(t.clients, c)
 	t.mu.Unlock()
-	t.must(c.net.listen())
+	if t.named {
+		c.net.listenAsName()
+	} else {
+		t.must(c.net.listen())
+	}
 	for _, f := range prepare {
 		f(c.net)
 	}
-	c.ask(clientdriver.Request{Op: "connect", Endpoints: c.net.addresses, TTLMillis: t.ttl.Milliseconds()})
+	c.ask(c.net.connect())
 	return c
 }
 

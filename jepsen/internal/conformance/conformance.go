@@ -104,8 +104,8 @@ func Cases(only *regexp.Regexp) (names []string) {
 }
 
 func selectCases(only *regexp.Regexp) []testCase {
-	all := slices.Concat(leaseCases(), reconnectCases(), identityCases(), holdCases(), jobCases(),
-		messageCases(), lockCases(), lifecycleCases(), loadCases())
+	all := slices.Concat(nodeCases(), nameCases(), leaseCases(), reconnectCases(), identityCases(), holdCases(),
+		jobCases(), messageCases(), lockCases(), lifecycleCases(), loadCases())
 	return slices.DeleteFunc(all, func(c testCase) bool { return only != nil && !only.MatchString(c.name) })
 }
 
@@ -186,7 +186,7 @@ func (s *Suite) runCase(ctx context.Context, c testCase, features []string) Resu
 	began := time.Now()
 	for ttl := cmp.Or(c.ttl, longTTL); ctx.Err() == nil; ttl = min(2*ttl, longTTL) {
 		r.Attempts++
-		t := &trial{suite: s, features: features, ttl: ttl, attempt: r.Attempts}
+		t := &trial{suite: s, features: features, ttl: ttl, attempt: r.Attempts, named: slices.Contains(c.needs, "hosts")}
 		t.prefix = fmt.Sprintf("%s%s/%d/", s.Prefix, c.name, r.Attempts)
 		end, _ := errors.AsType[*ending](t.run(ctx, c.run))
 		if end == nil { // ctx has ended

@@ -61,7 +61,11 @@ func run(t *testing.T, s Suite, bug, only string) []Result {
 		s.Program.Env = append(s.Program.Env, fakeVariable+"="+s.Endpoints[0])
 		s.Cluster, s.Endpoints = nil, nil
 	}
-	if bug == "sends a watch once" || bug == "revokes nothing" || bug == "declares nothing" { // only a timeout shows
+	if slices.Contains([]string{ // only a timeout shows
+		"sends a watch once", "revokes nothing", "declares nothing", "dials one address", "waits for lookups",
+		"ignores roles", "ignores behind", "forgets a refused acquire",
+		"trusts the handshake's cluster", "does not hedge",
+	}, bug) {
 		s.patience = 3 * time.Second
 	}
 	s.Prefix, s.Only = s.Prefix+bug+"/", regexp.MustCompile(only)
@@ -161,6 +165,24 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"retries with a new id", "^job-lost-response$", "had to run"},
 		{"never reports late", "^job-(revoked|release-fails)$", "instead of [ok]"},
 		{"takes ended for a release", "^job-release-fails$", "instead of [ok]"},
+		{"closes under a job", "^job-outlasts-close$", "its job still runs"},
+		{"dials one address", "^name-hung-address$", "timed out"},
+		{"waits for lookups", "^lookup-other-endpoint$", "timed out"},
+		{"forgets addresses", "^lookup-fails$", "an earlier lookup"},
+		{"ignores roles", "^(best-role|draining-node)$", "timed out"},
+		{"suspects no node", "^mute-leader$", "two followers work"},
+		{"leaves at a timeout", "^catches-up$", "before it had another"},
+		{"switches to any node", "^all-draining$", "replaced a working connection"},
+		{"leaves for a search", "^search-fails$", "replaced a working connection"},
+		{"believes one refusal", "^one-refusal$", "unsupported"},
+		{"believes a proxy", "^proxy-no-route$", "unsupported"},
+		{"does not hedge", "^hedged-dial$", "timed out"},
+		{"takes the fastest cluster", "^first-cluster$", "responded first"},
+		{"trusts the handshake's cluster", "^restored-cluster$", "timed out"},
+		{"names the address as Host", "^name-failover$", "the Host"},
+		{"masks nothing", "^exclusion$", "an unmasked frame"},
+		{"ignores behind", "^behind$", "timed out"},
+		{"forgets a refused acquire", "^refused-retry$", "0 holders"},
 		{"ignores deadlines", "^job-(stale|paused)$", "after its deadline"},
 	})
 }

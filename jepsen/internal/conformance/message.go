@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"encoding/json"
-	"fmt"
 	"slices"
 )
 
@@ -34,11 +33,7 @@ func (m *message) isGrant() bool { return m.isResponse() && m.Status == "ok" && 
 
 func (m *message) forward() {
 	m.note("")
-	to := m.conn.Client
-	if m.isRequest {
-		to = m.conn.Server
-	}
-	_, _ = to.Write(append(slices.Clip(m.line), '\n')) // the reader of that side sees the failure
+	m.conn.send(frame{opcode: opText, masked: m.isRequest, payload: append(slices.Clip(m.line), '\n')})
 }
 
 func (m *message) note(remark string) {
@@ -82,7 +77,7 @@ func (n *network) observe(m *message) filter {
 	if m.isRequest {
 		if rule := n.brokenRule(m, err); rule != "" {
 			m.note("")
-			n.t.end(ending{outcome: Violated, rule: rule, detail: fmt.Sprintf("the client sent %.300s", m.line)})
+			m.conn.violate(rule, "%.300s", m.line)
 		}
 	}
 	return n.filter

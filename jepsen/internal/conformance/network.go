@@ -1,10 +1,15 @@
 package conformance
 
 import (
+	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"syscall"
 
+	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/internal/harness/tcpproxy"
 )
 
@@ -15,10 +20,14 @@ const endpointCount = 3
 type state string
 
 const (
-	up       state = "up"
-	dead     state = "dead"      // closes every connection
-	hung     state = "hung"      // accepts connections, and never forwards or sends anything
-	notFound state = "not found" // responds with 404
+	up         state = "up"
+	dead       state = "dead"        // closes every connection
+	hung       state = "hung"        // accepts connections, and never forwards or sends anything
+	notFound   state = "not found"   // responds with 404
+	forbidden  state = "forbidden"   // responds with 403
+	badGateway state = "bad gateway" // responds with a page: 502, 503, or a 504 that never ends
+	noRoute    state = "no route"    // responds with a page: 404
+	firstHangs state = "first hangs" // up while the client waits for a hung connection, and otherwise hung
 )
 
 // A filter reports whether to forward a message. It can also change it, delay it by blocking, or
@@ -29,37 +38,84 @@ type filter func(*message) bool
 type network struct {
 	t         *trial
 	name      string
-	addresses []string
+	addresses []string             // the client's endpoints
+	resolver  clientdriver.Request // the client's first hosts and lookup_ms
 	proxies   []*tcpproxy.Proxy
+	hungDials atomic.Int64 // hung since they were accepted, and not closed by the client
 
-	mu       sync.Mutex // guards the fields below; never held across a filter or a write
-	states   [endpointCount]state
-	upcoming []state // for the endpoints that have no state yet, in the order of first contact
-	filter   filter
-	conns    []*conn
-	opened   []byte // the last such event
-	requests map[requestKey]string
+	mu        sync.Mutex // guards the fields below; never held across a filter or a write
+	states    [endpointCount]state
+	upcoming  []state // for the endpoints that have no state yet, in the order of first contact
+	turns     []state // for the next connections, instead of their endpoints' states
+	disguises [endpointCount]disguise
+	filter    filter
+	conns     []*conn
+	opened    []byte // the last such event
+	requests  map[requestKey]string
 }
 
 func newNetwork(t *trial, number int) *network {
 	return &network{t: t, name: fmt.Sprint("wire ", number), requests: map[requestKey]string{}}
 }
 
+// listen starts the proxies as separate endpoints.
 func (n *network) listen() error {
-	for i := range endpointCount {
-		proxy, err := tcpproxy.Listen("127.0.0.1:0", func(accepted *tcpproxy.Conn) {
-			c := &conn{Conn: accepted, net: n, endpoint: i}
-			if s := n.admit(c); s != dead {
-				c.serve(s)
-			}
-		})
-		if err != nil {
+	for range endpointCount {
+		if err := n.addProxy("127.0.0.1:0"); err != nil {
 			return err
 		}
-		n.proxies = append(n.proxies, proxy)
-		n.addresses = append(n.addresses, proxy.Address())
 	}
 	return nil
+}
+
+// listenAsName starts the proxies as the addresses of hostName, which share a port.
+func (n *network) listenAsName() {
+	port := "0"
+	for i := range endpointCount {
+		err := n.addProxy(net.JoinHostPort(addressOf(i), port))
+		if errors.Is(err, syscall.EADDRNOTAVAIL) {
+			n.t.exit(ending{outcome: Unsupported, detail: "this system lacks the loopback address " + addressOf(i)})
+		}
+		n.t.must(err)
+		_, port, _ = net.SplitHostPort(n.addresses[0])
+	}
+	n.addresses = []string{net.JoinHostPort(hostName, port)}
+	n.resolver = resolving(0, 0, 1, 2)
+}
+
+// addressOf returns an endpoint's address under hostName. It avoids 127.0.0.1, where the shared
+// port might be in use.
+func addressOf(endpoint int) string { return fmt.Sprint("127.0.0.", 101+endpoint) }
+
+func (n *network) addProxy(address string) error {
+	endpoint := len(n.proxies)
+	proxy, err := tcpproxy.Listen(address, func(accepted *tcpproxy.Conn) {
+		c := &conn{Conn: accepted, net: n, endpoint: endpoint}
+		if s := n.admit(c); s != dead {
+			c.serve(s)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	n.proxies = append(n.proxies, proxy)
+	n.addresses = append(n.addresses, proxy.Address())
+	return nil
+}
+
+// connect returns the request that creates the client. The addresses must not change afterwards.
+func (n *network) connect() clientdriver.Request {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	r := n.resolver
+	r.Op, r.Endpoints, r.TTLMillis = "connect", n.addresses, n.t.ttl.Milliseconds()
+	return r
+}
+
+func (n *network) hasEndpoint(host string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Contains(n.addresses, host)
 }
 
 // admit returns the state of a new connection's endpoint, and records the connection unless that is
@@ -75,6 +131,15 @@ func (n *network) admit(c *conn) state {
 		}
 	}
 	s := n.states[endpoint]
+	if len(n.turns) > 0 {
+		s, n.turns = n.turns[0], n.turns[1:]
+	}
+	if s == firstHangs {
+		s = hung
+		if n.hungDials.Load() > 0 {
+			s = up
+		}
+	}
 	n.t.note(n.name, "connects to endpoint %d, which is %s", endpoint+1, s)
 	if s != dead {
 		c.silent.Store(s == hung)
@@ -89,6 +154,46 @@ func meet(states ...state) func(*network) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		n.upcoming = states
+	}
+}
+
+// states gives each endpoint a state.
+func states(all ...state) func(*network) {
+	return func(n *network) {
+		for i, s := range all {
+			n.set(i, s)
+		}
+	}
+}
+
+// admitNext gives the next connections these states, and leaves the current ones alone.
+func (n *network) admitNext(states ...state) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.turns = states
+}
+
+func (n *network) turnsLeft() int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return len(n.turns)
+}
+
+// accepted counts the connections so far.
+func (n *network) accepted() (count int) {
+	for _, proxy := range n.proxies {
+		count += proxy.Accepted()
+	}
+	return count
+}
+
+// silence makes the current connections hang.
+func (n *network) silence() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.t.note(n.name, "the current connections hang")
+	for _, c := range n.conns {
+		c.silent.Store(true)
 	}
 }
 
@@ -125,6 +230,7 @@ func (n *network) setAll(s state) {
 // heal ends all faults.
 func (n *network) heal() {
 	n.intercept(nil)
+	n.admitNext()
 	n.setAll(up)
 }
 
@@ -134,16 +240,16 @@ func (n *network) isPartitioned() bool {
 	return n.states == [endpointCount]state{hung, hung, hung}
 }
 
-// inUse returns the endpoint of the newest working connection that serves the session, if any.
-func (n *network) inUse() (endpoint int, ok bool) {
+// serving returns the newest working connection that serves the session, or nil.
+func (n *network) serving() *conn {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, c := range slices.Backward(n.conns) {
 		if c.opened && c.Context().Err() == nil && !c.silent.Load() {
-			return c.endpoint, true
+			return c
 		}
 	}
-	return 0, false
+	return nil
 }
 
 func (n *network) close() {

@@ -62,12 +62,15 @@ func (s *subject) finishRun(h *hold, r clientdriver.Request, answer func(bool)) 
 	if r.Stop && s.bug != "takes a stop for a failure" {
 		end = fields{"result": "stopped"}
 	}
+	h.running = false
 	if !s.check(h) {
 		s.reportLate(h, end, answer)
 		return
 	}
 	h.ended = true
+	s.reports++
 	s.send(fields{"op": "release", "grant": h.result.Grant, "end": end}, func(l line) {
+		s.reports--
 		if l.Status == "ok" || l.Status == "ended" && s.bug == "takes ended for a release" {
 			answer(true)
 		} else {

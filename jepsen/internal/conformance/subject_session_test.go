@@ -3,14 +3,9 @@
 package conformance
 
 import (
-	"bufio"
 	"crypto/rand"
 	"encoding/hex"
-	"encoding/json"
-	"fmt"
 	"maps"
-	"net"
-	"net/http"
 	"slices"
 	"time"
 
@@ -24,7 +19,7 @@ type line struct {
 	Stamp                         string
 	ID, Seen                      int64
 	Event, Status, Session, Grant string
-	Cluster, Error                string
+	Cluster, Error, Role          string
 	Tokens                        []clientdriver.Token
 	AtMillis                      int64 `json:"at_ms"`
 	UntilMillis                   int64 `json:"until_ms"`
@@ -54,17 +49,9 @@ type session struct {
 type pending struct {
 	request     fields
 	first, last time.Time // when it was sent; last is zero if it is to be sent again
+	since       time.Time // when it was first sent on this connection
 	then        func(line)
 	early       *line // an event that has overtaken the response
-}
-
-// A link is the subject's connection.
-type link struct {
-	conn     net.Conn
-	cluster  string
-	dials    int
-	failures int      // since the last response
-	notFound []string // the endpoints that have responded with 404
 }
 
 func discount(d time.Duration) time.Duration { return d - d/1024 }
@@ -88,12 +75,15 @@ func (s *subject) transmit(id int64) {
 		return
 	}
 	p.last = time.Now()
+	if p.since.IsZero() {
+		p.since = p.last
+	}
 	if p.first.IsZero() || s.bug == "counts from the retry" {
 		p.first = p.last
 	}
 	p.request["id"], p.request["mark"], p.request["seen"] = id, s.mark, s.seen
 	if s.id != "" || s.bug == "sends before opened" {
-		_ = json.NewEncoder(s.conn).Encode(p.request) // the reader sees a failure
+		s.write(p.request)
 	}
 }
 
@@ -105,96 +95,15 @@ func (s *subject) tick() {
 	if time.Since(s.renewed) > min(s.ttl/3, 10*time.Second) {
 		s.renew()
 	}
-	if s.conn == nil {
-		s.dial()
-	}
-	timeout := min(max(s.ttl/6, 250*time.Millisecond), 2*time.Second) << min(s.failures/len(s.endpoints), 2)
 	for _, id := range slices.Sorted(maps.Keys(s.pending)) {
 		s.transmit(id)
-		if last := s.pending[id].last; !last.IsZero() && time.Since(last) > timeout {
-			s.disconnect()
-		}
 	}
+	s.maintain()
 }
 
 func (s *subject) renew() {
 	if s.pending[s.renewal] == nil {
 		s.renewal, s.renewed = s.send(fields{"op": "renew"}, nil), time.Now()
-	}
-}
-
-func (s *subject) dial() {
-	s.dials++
-	conn, err := net.Dial("tcp", s.endpoints[s.dials%len(s.endpoints)])
-	if err != nil {
-		return
-	}
-	s.conn = conn
-	open := fields{"op": "open", "secret": s.secret, "ttl_ms": s.ttl.Milliseconds()}
-	if s.bug != "forgets its cluster" {
-		open["cluster"] = s.cluster
-	}
-	if s.id != "" {
-		open["session"], open["seen"] = s.id, s.seen
-	}
-	if s.stamp != "" && s.bug != "forgets its stamp" {
-		open["stamp"] = s.stamp
-	}
-	fmt.Fprint(conn, "GET /v1/stream HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: lockd\r\n\r\n")
-	_ = json.NewEncoder(conn).Encode(open)
-	go s.read(conn)
-}
-
-func (s *subject) read(conn net.Conn) {
-	ifCurrent := func(f func()) {
-		s.locked(func() {
-			if s.conn == conn {
-				f()
-			}
-		})
-	}
-	defer ifCurrent(s.disconnect)
-	in := bufio.NewReader(conn)
-	response, err := http.ReadResponse(in, nil)
-	if err != nil {
-		return
-	}
-	if response.StatusCode == http.StatusNotFound {
-		ifCurrent(func() { s.notFound = append(s.notFound, conn.RemoteAddr().String()) })
-		return
-	}
-	for lines := json.NewDecoder(in); ; {
-		var l line
-		if lines.Decode(&l) != nil {
-			return
-		}
-		ifCurrent(func() { s.receive(l) })
-	}
-}
-
-func (s *subject) disconnect() {
-	if s.conn != nil {
-		s.conn.Close()
-	}
-	s.conn = nil
-	s.failures++
-	for id, p := range maps.Clone(s.pending) {
-		p.last = (time.Time{})
-		if s.bug == "sends a watch once" && p.request["op"] == "watch" {
-			delete(s.pending, id)
-		}
-		if s.bug == "retries with a new id" && p.request["op"] == "acquire" {
-			delete(s.pending, id)
-			s.send(p.request, p.then)
-		}
-	}
-	for _, h := range s.holds {
-		switch {
-		case len(slices.Compact(slices.Sorted(slices.Values(s.notFound)))) == len(s.endpoints):
-			s.fail(h, "unsupported")
-		case s.failures > 3*len(s.endpoints) && h.WaitMillis != clientdriver.Forever:
-			s.fail(h, "unavailable")
-		}
 	}
 }
 
@@ -209,7 +118,7 @@ func (s *subject) receive(l line) {
 				p.last = time.Time{}
 			}
 		}
-		s.id, s.cluster = l.Session, l.Cluster
+		s.id, s.cluster, s.conn.opening = l.Session, l.Cluster, time.Time{}
 	case "done":
 		if p := s.pending[l.ID]; p != nil && s.bug != "trusts an early done" {
 			p.early = &l
@@ -225,7 +134,14 @@ func (s *subject) receive(l line) {
 	case "wanted":
 		s.notifyWanted(l.Grant)
 	case "behind":
-		s.renew()
+		if s.bug != "ignores behind" {
+			s.renew()
+		}
+	case "role":
+		s.conn.role = l.Role
+		s.searched = time.Time{}
+	case "error":
+		s.disconnect()
 	case "ended":
 		s.endSession()
 	}
@@ -236,11 +152,11 @@ func (s *subject) receiveResponse(l line) {
 	if p == nil {
 		return
 	}
-	s.failures = 0
 	if l.Status == "retry" {
 		p.last = time.Time{}
 		return
 	}
+	s.failures, s.timeouts = 0, 0
 	if l.Status == "old_seq" {
 		s.endSession()
 		return
@@ -270,7 +186,7 @@ func (s *subject) receiveResponse(l line) {
 func (s *subject) endSession() {
 	unanswered := s.pending
 	s.session = session{}
-	s.disconnect()
+	s.closeConn()
 	s.checkAll()
 	for _, p := range unanswered {
 		if p.then != nil {

@@ -28,7 +28,7 @@ type subject struct {
 	endpoints []string
 	ttl       time.Duration
 	closed    bool
-	reports   int // late reports without a response
+	reports   int // results of runs without a response
 	holds     map[clientdriver.ID]*hold
 	stores    map[string][]clientdriver.Request // for each name; the first is in flight
 	session
@@ -42,6 +42,7 @@ type hold struct {
 	result    line
 	secret    string // of the session that sent it
 	delivered bool
+	running   bool // its job's function
 	ended     bool
 }
 
@@ -67,6 +68,7 @@ func newSubject(bug string) *subject {
 	s := &subject{
 		bug: bug, out: json.NewEncoder(os.Stdout), holds: map[clientdriver.ID]*hold{},
 		stores: map[string][]clientdriver.Request{},
+		link:   link{known: map[string][]string{}, resolving: map[string]bool{}, suspects: map[string]time.Time{}},
 	}
 	go func() {
 		for range time.Tick(10 * time.Millisecond) {
@@ -88,11 +90,15 @@ func (s *subject) execute(r clientdriver.Request) {
 	h := s.holds[r.Grant]
 	answer := func(ok bool) { s.respond(clientdriver.Response{ID: r.ID, OK: ok}) }
 	switch r.Op {
+	case "hosts":
+		s.resolver = r
+		answer(true)
 	case "connect":
+		s.resolver = r
 		s.endpoints, s.ttl = r.Endpoints, time.Duration(r.TTLMillis)*time.Millisecond
 		features := []string{
 			"shared", "permits", "all", "max_hold", "cancel", "lost", "inspect", "election", "within",
-			"min_hold", "note", "wanted", "values", "jobs", "job_arguments",
+			"min_hold", "note", "wanted", "values", "jobs", "job_arguments", "hosts",
 		}
 		if s.bug == "no features" {
 			features = nil
@@ -118,24 +124,34 @@ func (s *subject) execute(r clientdriver.Request) {
 	case "revoke":
 		answer(s.bug == "revokes nothing" || s.revoke(r.Name))
 	case "close":
-		if s.reports > 0 && s.bug == "closes without its results" {
-			answer(true)
-			return
-		}
-		if s.reports > 0 {
-			time.AfterFunc(10*time.Millisecond, func() { s.locked(func() { s.execute(r) }) })
-			return
-		}
-		s.closed = true
-		for _, h := range s.holds {
-			if s.bug == "closes without abandoning" {
-				h.call = 0
-			}
-			s.fail(h, "closed")
-			h.ended = true
-		}
-		s.closeSession(func() { answer(true) })
+		s.close(sync.OnceFunc(func() { answer(true) }))
 	}
+}
+
+// close ends the waits, and the session once the running jobs have reported.
+func (s *subject) close(then func()) {
+	s.closed = true
+	if s.reports > 0 && s.bug == "closes without its results" {
+		then()
+		return
+	}
+	busy := s.reports > 0
+	for _, h := range s.holds {
+		busy = busy || h.running && s.bug != "closes under a job"
+	}
+	for _, h := range s.holds {
+		if s.bug == "closes without abandoning" {
+			h.call = 0
+		}
+		s.fail(h, "closed")
+		h.ended = h.ended || !busy
+	}
+	if busy {
+		time.AfterFunc(10*time.Millisecond, func() { s.locked(func() { s.close(then) }) })
+		return
+	}
+	time.AfterFunc(s.ttl, func() { s.locked(then) })
+	s.closeSession(then)
 }
 
 // closeSession sends close once every abandon has its response.
@@ -307,7 +323,7 @@ func (s *subject) deliver(h *hold) {
 	if h.ended {
 		return
 	}
-	h.delivered = true
+	h.delivered, h.running = true, h.Job != nil
 	if s.bug == "tokens are floats" {
 		h.result.Tokens[0] = clientdriver.Token(float64(h.result.Tokens[0]))
 	}
@@ -320,6 +336,9 @@ func (s *subject) fail(h *hold, code string) {
 		return
 	}
 	h.ended = true
+	if code == "forbidden" && s.bug == "forgets a refused acquire" {
+		h.call = 0
+	}
 	if h.call != 0 && s.bug != "releases instead of abandoning" {
 		s.send(fields{"op": "abandon", "target": h.call}, nil)
 	} else if h.result.Grant != "" {

@@ -26,6 +26,7 @@ type trial struct {
 	prefix   string
 	ttl      time.Duration
 	attempt  int
+	named    bool // its clients know the proxies only as hostName
 
 	ctx    context.Context // its cause is the first ending
 	cancel context.CancelCauseFunc
