@@ -30,7 +30,7 @@ type Attempt struct {
 	Converted bool `json:"converted,omitempty"`
 	// With is the other lock of an atomic acquire of two. A forced release of either ends both.
 	With string `json:"with,omitempty"`
-	// Lost means that a check reported the loss of the lock. Not all clients record it.
+	// Lost means that the client reported the loss of the lock. Not all clients record it.
 	Lost bool `json:"lost,omitempty"`
 	// Revision means that Token is an etcd revision, which is not unique across names.
 	Revision bool `json:"revision,omitempty"`

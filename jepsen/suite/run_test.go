@@ -138,6 +138,9 @@ func (run *trial) startClients() func(context.Context) clientResult {
 	if run.workload == loss {
 		return run.startLoss()
 	}
+	if run.workload == dnsName {
+		return run.startByName()
+	}
 	t, load := run.t, run.workload
 	if settingOf(load) != nil {
 		load = "mixed"
@@ -197,12 +200,15 @@ func (run *trial) injectFaults(ctx context.Context, faults []testbed.Fault) []te
 		PauseMax: 2 * time.Second,
 		Log:      func(text string) { t.Log(text) },
 	}
+	if run.workload == dnsName { // a majority is always reachable, and most faults outlast a TTL
+		n.Single, n.FaultMax, n.PauseMax = true, 20*time.Second, 6*time.Second
+	}
 	events, err := n.Run(ctx, some)
 	if err != nil {
 		run.events, run.broken = events, true
 		t.Fatalf("the nemesis: %v", err)
 	}
-	if *only == "" {
+	if *only == "" && !n.Single {
 		at := time.Now()
 		require.NoError(t, run.rig.FailPower(run.rig.Nodes...))
 		events = append(events, testbed.Event{Fault: powerFailure, Target: "all nodes", Begin: at, End: time.Now()})

@@ -32,6 +32,10 @@ func defaultFaults(workload string) []string {
 			"old-disk-returns",
 			"disk-loss-after-replace", "blocked-log", testbed.LostAndRestored,
 		}
+	case dnsName:
+		return []string{
+			"leader-pause", "follower-pause", "leader-partition", "server-partition", "leader-isolation", "server-isolation",
+		}
 	case loss:
 		return []string{testbed.AllDisksLost, testbed.AllDisksOld}
 	}
@@ -196,17 +200,23 @@ func (run *trial) judgeTogether(trace *history.Trace, began time.Time) clientRes
 	saveFile(t, filepath.Join(run.dir, "trace.json"), func(w io.Writer) error { return history.SaveTrace(w, trace) })
 	run.page.Holds, run.page.History = true, holdsOf(trace, began)
 	got := clientResult{Verdict: checker.Pass.String(), Began: began, Operations: len(trace.Attempts)}
-	for _, found := range checker.CrossProtocol(trace, togetherIdleMax) {
+	findings := checker.CrossProtocol(trace, togetherIdleMax)
+	if run.workload == dnsName {
+		findings = append(findings, run.lostLocks(trace, began)...)
+	}
+	for _, found := range findings {
 		got.Verdict = checker.Violated.String()
 		got.Findings = append(got.Findings, found.String())
 		t.Error(found)
 	}
 	t.Log(holdsByClient(trace))
-	caching := cachingOf(trace)
-	t.Log(caching)
-	run.page.Facts = append(run.page.Facts, caching.String())
-	if *clients == "" && *lockd == "" && !run.broken { // another build might not cache
-		caching.checkEnough(t, time.Since(began))
+	if run.workload != dnsName {
+		caching := cachingOf(trace)
+		t.Log(caching)
+		run.page.Facts = append(run.page.Facts, caching.String())
+		if *clients == "" && *lockd == "" && !run.broken { // another build might not cache
+			caching.checkEnough(t, time.Since(began))
+		}
 	}
 	run.reportTallies(trace)
 	if *lockd == "" {
@@ -228,8 +238,11 @@ const talliedAfter = 2 * time.Minute
 // reportTallies reports how much a trace has tested, and fails a full run that omitted something.
 func (run *trial) reportTallies(trace *history.Trace) {
 	all := featureTallies(trace)
-	if run.workload == loss {
+	switch run.workload {
+	case loss:
 		all = append(all, lossTallies(trace)...)
+	case dnsName:
+		all = spanTallies(trace)
 	}
 	full := *duration >= talliedAfter && *clients == "" && *only == "" && *lockd == "" && !run.broken
 	for _, n := range all {

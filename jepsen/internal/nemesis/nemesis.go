@@ -66,6 +66,8 @@ func NetworkFaults() []Fault {
 	return []Fault{
 		{"leader-partition", Leader, drop(100, withPeers), "the leader is partitioned from its peers, not from clients"},
 		{"server-partition", AnyServer, drop(100, withPeers), "a server is partitioned from its peers, not from clients"},
+		{"leader-isolation", Leader, drop(100, bothWays), "the leader is partitioned from its peers and from clients"},
+		{"server-isolation", AnyServer, drop(100, bothWays), "a server is partitioned from its peers and from clients"},
 		{"leader-inbound-loss", Leader, drop(100, fromPeers), "the peers' packets to the leader are lost"},
 		{"leader-outbound-loss", Leader, drop(100, toPeers), "the leader's packets to its peers are lost"},
 		{"one-way-loss", Leader, drop(100, inbound), "all packets to the leader are lost, but its own arrive"},

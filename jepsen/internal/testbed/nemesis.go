@@ -30,6 +30,7 @@ type Nemesis struct {
 	Skip     int           // faults to skip at first, so that runs with one seed cover all faults
 	FaultMax time.Duration // maximum duration of a fault
 	PauseMax time.Duration // maximum time between faults
+	Single   bool          // never inject several faults together
 	Log      func(string)  // called for each fault; may be nil
 
 	rng    *rand.Rand
@@ -52,7 +53,7 @@ func (n *Nemesis) Run(ctx context.Context, lasts time.Duration) ([]Event, error)
 		}
 		together := 1 + n.rng.IntN(3)
 		switch gone := time.Since(n.start); {
-		case gone < lasts/3:
+		case n.Single || gone < lasts/3:
 			together = 1
 		case gone < lasts*2/3:
 			together = 2

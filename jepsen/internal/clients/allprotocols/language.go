@@ -25,6 +25,10 @@ const (
 	languagesLock = "languages"
 	// resendMin is how long these clients wait for a response before they try another node.
 	resendMin = ttl / 6
+	// defaultTTL is the packages' own.
+	defaultTTL = 10 * time.Second
+	// longHold is how long, at least, the first worker keeps its lock with -dns-name. It outlasts a fault.
+	longHold = 3 * defaultTTL
 )
 
 // A language is a client package in another language, run by its driver program.
@@ -50,6 +54,15 @@ func (w *world) languages() (selected []language, err error) {
 		selected = append(selected, l)
 	}
 	return selected, nil
+}
+
+// runByName runs only the languages, until ctx ends.
+func (w *world) runByName(ctx context.Context, seed uint64) error {
+	all, err := w.languages()
+	if err != nil {
+		return err
+	}
+	return w.runLanguages(ctx, all, seed)
 }
 
 // runLanguages runs one process after another for each language, until ctx ends.
@@ -101,30 +114,27 @@ func (p *process) run(ctx context.Context, number int) (err error) {
 	life, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	p.end = end
-	if p.link, err = newLink(life, p.nodes.addresses); err != nil {
-		return err
-	}
-	files := p.nodes.files
-	p.program, err = clientdriver.Start(clientdriver.Options{
-		Command: p.command, Env: []string{"LOCKD_CA=" + files.CA, "LOCKD_CERT=" + files.Cert, "LOCKD_KEY=" + files.Key},
-	})
+	endpoints, err := p.start(life)
 	if err != nil {
 		return err
 	}
 	defer p.program.Kill()
-	p.features, err = p.program.Connect(life, p.link.addresses, p.sessionTTL())
+	p.features, err = p.program.Connect(life, endpoints, p.sessionTTL())
 	p.expect(err)
 	var working sync.WaitGroup
 	for i := range workersEach {
-		c := client{world: p.world, number: number + i, rng: rand.New(rand.NewPCG(p.rng.Uint64(), 0))}
-		names := p.names
-		if i == 0 {
-			names = []string{languagesLock}
+		c := &worker{process: p, names: p.names}
+		c.client = client{world: p.world, number: number + i, rng: rand.New(rand.NewPCG(p.rng.Uint64(), 0))}
+		switch {
+		case i == 0 && p.dnsName != "": // so the process nearly always has a lock to lose
+			c.names, c.holdsLong = []string{p.by}, true
+		case i == 0:
+			c.names = []string{languagesLock}
 		}
-		working.Go(func() { (&worker{client: c, process: p, names: names}).run(life) })
+		working.Go(func() { c.run(life) })
 	}
 	for wait.For(life, nil, p.between(p.calm/2, 3*p.calm/2)) {
-		if !p.losses { // otherwise its session must live to see the old disks
+		if !p.losses && p.dnsName == "" { // otherwise its session must survive
 			p.disturb(life)
 		}
 	}
@@ -135,8 +145,27 @@ func (p *process) run(ctx context.Context, number int) (err error) {
 	return nil
 }
 
+// start starts the program, and returns its endpoints.
+func (p *process) start(ctx context.Context) (endpoints []string, err error) {
+	options := clientdriver.Options{Command: p.command}
+	endpoints = []string{p.dnsName}
+	if p.dnsName == "" {
+		if p.link, err = newLink(ctx, p.nodes.addresses); err != nil {
+			return nil, err
+		}
+		files := p.nodes.files
+		options.Env = []string{"LOCKD_CA=" + files.CA, "LOCKD_CERT=" + files.Cert, "LOCKD_KEY=" + files.Key}
+		endpoints = p.link.addresses
+	}
+	p.program, err = clientdriver.Start(options)
+	return endpoints, err
+}
+
 func (p *process) sessionTTL() time.Duration {
-	if p.losses {
+	switch {
+	case p.dnsName != "":
+		return defaultTTL
+	case p.losses:
 		return survivorTTL
 	}
 	return ttl

@@ -18,8 +18,9 @@ const checkEvery = 20 * time.Millisecond
 // lasts from the acquire's response until the last check that the client confirmed was sent.
 type worker struct {
 	client
-	process *process
-	names   []string // the locks that it usually takes
+	process   *process
+	names     []string // the locks that it usually takes
+	holdsLong bool     // see longHold
 }
 
 func (c *worker) run(ctx context.Context) {
@@ -55,7 +56,8 @@ func (c *worker) request() (q clientdriver.Request, cancelAfter time.Duration) {
 			q.Locks[i].Mode = "shared"
 		}
 	}
-	if len(q.Locks) == 1 && q.Locks[0].Mode == "" && c.rng.IntN(4) == 0 {
+	// With -dns-name, every loss is a failure.
+	if c.dnsName == "" && len(q.Locks) == 1 && q.Locks[0].Mode == "" && c.rng.IntN(4) == 0 {
 		q.MaxHoldMillis = (c.process.sessionTTL()/6 + c.upTo(ttl)).Milliseconds()
 	}
 	if slices.Contains(c.process.features, "note") && c.rng.IntN(2) == 0 {
@@ -95,10 +97,15 @@ func (c *worker) attempt(ctx context.Context) {
 		if disturbed || offer(p.holds) {
 			lasts = 2 * ttl
 		}
+		if c.holdsLong {
+			lasts = longHold + c.upTo(longHold)
+		}
 		c.work(ctx, grant, lasts, q.MaxHoldMillis > 0, &t)
-		_, err = grant.Release(ctx)
+		held, err := grant.Release(ctx)
 		p.expect(err)
+		t.Lost = t.Lost || err == nil && !held
 	}
+	t.Lost = t.Lost || clientdriver.Code(err) == "lost"
 	t.Left = history.HostClock()
 	for i, lock := range q.Locks {
 		t.Name, t.Shared = lock.Name, lock.Mode == "shared"

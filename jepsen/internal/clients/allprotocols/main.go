@@ -14,7 +14,7 @@
 // requests are replayed later.
 //
 // With -clients, the Python and JavaScript packages take part too, in processes that are paused,
-// partitioned and killed.
+// partitioned and killed. With -dns-name, only they run, undisturbed and with their defaults.
 //
 // Each client knows only what its protocol reports. It considers a lock held from the
 // response until it sends the release, its lease expires, or it is notified of the loss. The
@@ -95,6 +95,7 @@ type world struct {
 	// between two faults of one of their processes.
 	sources string
 	calm    time.Duration
+	dnsName string // if set, their only endpoint
 	// guarded is a lock that also excludes clients of the Redis server at server; "" if there is
 	// none.
 	guarded, server string
@@ -143,6 +144,9 @@ func run() error {
 	defer cancel()
 	if w.dir != "" {
 		return w.save(w.runCachers(ctx, target{dir: w.dir}, *seed))
+	}
+	if w.dnsName != "" {
+		return w.save(w.runByName(ctx, *seed))
 	}
 	if w.nodes, err = reach(strings.Split(*endpoints, ","), files); err != nil {
 		return err
@@ -235,6 +239,7 @@ func (w *world) addFlags() {
 	flag.BoolVar(&w.losses, "losses", false, "expect the cluster to lose its state, as announced on standard input")
 	flag.StringVar(&w.dir, "dir", "", "run only the caching clients, on this lock `directory`")
 	flag.StringVar(&w.sources, "clients", "", "`directory` of the Python and JavaScript packages")
+	flag.StringVar(&w.dnsName, "dns-name", "", "run only those packages, with this `endpoint` and without their faults")
 	flag.DurationVar(&w.calm, "calm", 8*time.Second, "mean time between two faults of a Python or JavaScript process")
 	flag.StringVar(&w.guest.policy, "policy", "",
 		"the policy of the nodes, to be replaced by `FILE`.with and FILE.without")
