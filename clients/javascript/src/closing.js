@@ -1,5 +1,6 @@
 // `close` frees a session's locks. Another replica would then repeat the slot of a job whose
-// function still runs, so a session closes only after each of its runs is released with a result.
+// function still runs, and that function might hold further locks. So a session stays open until
+// each of its runs is released with a result.
 'use strict';
 
 const { isFromNode } = require('./results.js');
@@ -7,7 +8,7 @@ const { isFromNode } = require('./results.js');
 /** @import { Hold } from './holds.js' */
 /** @import { Command, Result } from './protocol.js' */
 
-/** The last commands of a session. It is no longer renewed, and expires if a run does not end. */
+/** The last commands of a session. */
 class Closing {
   #runs;
   #call;
@@ -26,6 +27,11 @@ class Closing {
     this.#call = call;
     this.#onEnd = onEnd;
     this.#stepsLeft = 1 + runs.length;
+  }
+
+  /** Whether a job's function still runs, for which the session must be renewed. */
+  get hasRuns() {
+    return this.#runs.size > 0;
   }
 
   /**

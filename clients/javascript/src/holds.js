@@ -208,10 +208,13 @@ class Holds {
     );
   }
 
-  /** Returns the releases that would cancel the min holds and runs of undelivered grants. */
-  voidReleases() {
+  /**
+   * Returns the releases of undelivered grants that must precede `close`: see Request.withdrawal.
+   * @param {boolean} staysOpen
+   */
+  withdrawals(staysOpen) {
     return [...this.#active.values()]
-      .filter(hold => hold.isVoid)
+      .filter(hold => (staysOpen ? !hold.isDelivered : hold.isVoid))
       .map(hold => hold.releaseCommand());
   }
 

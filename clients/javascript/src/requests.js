@@ -38,20 +38,20 @@ class Request {
   }
 
   /**
-   * Returns what must execute before the session closes, if this unfinished request could
-   * otherwise leave the min hold or the run of a grant that no caller has received, or lose a
-   * run's result.
+   * Returns what must execute before the session closes, for this unfinished request. `close` would
+   * leave the min hold or the run of a grant that no caller has received, and lose a run's result.
+   * @param {boolean} staysOpen Whether `close` has to wait, so that it ends no wait and no grant.
    * @returns {Command | undefined}
    */
-  withdrawal() {
+  withdrawal(staysOpen) {
     const { command, id } = this;
     switch (command.op) {
       case 'acquire':
-        return (command.min_hold_ms || command.job) && id !== 0
+        return (staysOpen || command.min_hold_ms || command.job) && id !== 0
           ? { op: 'abandon', target: id }
           : undefined;
       case 'release':
-        return command.void || command.end ? command : undefined;
+        return staysOpen || command.void || command.end ? command : undefined;
       case 'abandon':
       case 'report':
         return command;

@@ -45,7 +45,7 @@ class Dial {
   /** Whether the round had already dialed the address. */
   isHedge = false;
   /**
-   * Whoever owns the dial sets this.
+   * The round sets this, and then the link.
    * @type {(message: Message) => void}
    */
   receive = () => {};

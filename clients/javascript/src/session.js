@@ -142,9 +142,9 @@ class Session {
     const call = async (/** @type {Command} */ command) =>
       this.#isDisconnected ? reason : this.#call(command, { grace: timeout });
     this.closing = new Closing(this.holds.runs(), call, () => this.#end(reason));
-    // `close` treats every grant as delivered, and would leave the others' min holds in place.
-    const withdrawals = this.#unfinished().flatMap(request => request.withdrawal() ?? []);
-    withdrawals.push(...this.holds.voidReleases());
+    const { hasRuns } = this.closing;
+    const withdrawals = this.#unfinished().flatMap(request => request.withdrawal(hasRuns) ?? []);
+    withdrawals.push(...this.holds.withdrawals(hasRuns));
     this.#failAll(reason);
     await this.closing.step(withdrawals);
   }
@@ -307,8 +307,8 @@ class Session {
         this.send({ op: 'abandon', target: request.id });
       }
     }
-    // A release must free the lock even if its caller has given up.
-    if (command.op !== 'release' || isFromNode(result)) {
+    // These must free the lock even if their caller has given up.
+    if ((command.op !== 'release' && command.op !== 'abandon') || isFromNode(result)) {
       this.#window.remove(request);
     }
     this.#queued.delete(request.id);
@@ -357,7 +357,8 @@ class Session {
   #renewIfDue() {
     const interval = Math.min(this.settings.ttl / 3, RENEWAL_INTERVAL_MAX);
     const isDue = now() + TICK >= this.#renewed + interval;
-    if (isDue && this.#link.isReady && !this.ended && !this.#window.get(this.#renewalId)) {
+    const isNeeded = !this.ended || this.closing?.hasRuns;
+    if (isDue && isNeeded && this.#link.isReady && !this.#window.get(this.#renewalId)) {
       const renewal = new Request({ op: 'renew' });
       this.#window.issue(renewal);
       this.#renewalId = renewal.id;

@@ -184,20 +184,55 @@ for (const [how, close] of [
   });
 }
 
-scripted('a run that outlasts close is not renewed, and is still reported', async node => {
+scripted(
+  'a run that outlasts close is renewed, and reported even if its session ends',
+  async node => {
+    let finish;
+    const [line] = await tick(node, () => new Promise(resolve => (finish = resolve)));
+    await node.grant(line, due(node.time));
+    const closed = track(node.client.close());
+    for (let round = 0; round < 5; round++) {
+      await node.pass(3300);
+      await node.respond(await node.next('renew'));
+    }
+    assert.deepEqual(closed, { value: undefined });
+    await node.send(ENDED);
+    finish();
+    await node.accept();
+    const report = await node.next('report');
+    await node.respond(report);
+    await node.respond(await node.next('close'));
+    assert.equal(report.end.result, 'ok');
+  },
+);
+
+scripted('close during a run withdraws the waiters, and keeps the other locks', async node => {
   let finish;
+  await node.hold();
   const [line] = await tick(node, () => new Promise(resolve => (finish = resolve)));
   await node.grant(line, due(node.time));
-  const closed = track(node.client.close());
-  await node.pass(10_000);
-  assert.deepEqual([closed, await node.sent()], [{ value: undefined }, []]);
-  await node.send(ENDED);
+  const [waiter, waiting] = await node.acquire();
+  await node.respond(waiter, { status: 'queued' });
+  track(node.client.close());
+  const abandon = await node.next('abandon');
+  assert.deepEqual([abandon.target, waiting.error.code], [waiter.id, 'closed']);
+
+  await node.pass(11_000); // an outage that outlasts the client's timeout
+  await node.reconnect();
+  const resent = await node.sent();
+  assert.deepEqual(resent[0], abandon);
   finish();
-  await node.accept();
-  const report = await node.next('report');
-  await node.respond(report);
+  assert.equal((await node.next('release')).end.result, 'ok');
+});
+
+scripted('a job can await the close of its own client', async node => {
+  const [line] = await tick(node, () => node.client.close());
+  await node.grant(line, due(node.time));
+  await node.pass(2000);
+  const release = await node.next('release');
+  assert.equal(release.end.result, 'ok');
+  await node.respond(release);
   await node.respond(await node.next('close'));
-  assert.equal(report.end.result, 'ok');
 });
 
 scripted('a catch-up outlasts an outage at startup, unless it is stopped', async node => {

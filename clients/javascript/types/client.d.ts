@@ -107,7 +107,7 @@ export class Client {
      * Ends all grants, and rejects pending and later calls with ClosedError. It never rejects itself:
      * if no node responds within the client's timeout, the locks stay held for up to the TTL.
      * It waits up to 2 s for the functions of running jobs to end, and then for their results. If one
-     * runs on, the client's locks stay held until it ends, or the TTL has passed.
+     * runs on, the client keeps renewing all its locks until that function ends.
      * @returns {Promise<void>}
      */
     close(): Promise<void>;

@@ -1,6 +1,6 @@
 /** @import { Hold } from './holds.js' */
 /** @import { Command, Result } from './protocol.js' */
-/** The last commands of a session. It is no longer renewed, and expires if a run does not end. */
+/** The last commands of a session. */
 export class Closing {
     /**
      * @param {Hold[]} runs The holds of the functions that still run.
@@ -8,6 +8,8 @@ export class Closing {
      * @param {() => void} onEnd
      */
     constructor(runs: Hold[], call: (command: Command) => Promise<Result>, onEnd: () => void);
+    /** Whether a job's function still runs, for which the session must be renewed. */
+    get hasRuns(): boolean;
     /**
      * Sends one step's commands, and closes the session if it is the last.
      * @param {Command[]} commands

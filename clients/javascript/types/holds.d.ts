@@ -107,8 +107,11 @@ export class Holds {
     endAll(reason: Result): void;
     /** Returns the valid holds under which a job's function runs. */
     runs(): Hold[];
-    /** Returns the releases that would cancel the min holds and runs of undelivered grants. */
-    voidReleases(): Command[];
+    /**
+     * Returns the releases of undelivered grants that must precede `close`: see Request.withdrawal.
+     * @param {boolean} staysOpen
+     */
+    withdrawals(staysOpen: boolean): Command[];
     /**
      * Handles the event `lost`.
      * @param {{ grant: string, status: string }} event

@@ -27,12 +27,12 @@ export class Request {
      */
     resolve: ((result: Result) => void) | undefined;
     /**
-     * Returns what must execute before the session closes, if this unfinished request could
-     * otherwise leave the min hold or the run of a grant that no caller has received, or lose a
-     * run's result.
+     * Returns what must execute before the session closes, for this unfinished request. `close` would
+     * leave the min hold or the run of a grant that no caller has received, and lose a run's result.
+     * @param {boolean} staysOpen Whether `close` has to wait, so that it ends no wait and no grant.
      * @returns {Command | undefined}
      */
-    withdrawal(): Command | undefined;
+    withdrawal(staysOpen: boolean): Command | undefined;
 }
 /** The requests of a session that have no response yet. */
 export class RequestWindow {

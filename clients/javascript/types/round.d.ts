@@ -34,7 +34,7 @@ export class Dial {
     /** Whether the round had already dialed the address. */
     isHedge: boolean;
     /**
-     * Whoever owns the dial sets this.
+     * The round sets this, and then the link.
      * @type {(message: Message) => void}
      */
     receive: (message: Message) => void;
