@@ -76,10 +76,12 @@ func javascriptInstaller(t *testing.T) func(*trial) {
 	require.NoError(t, os.CopyFS(project, os.DirFS("javascript")))
 	require.NoError(t, os.WriteFile(filepath.Join(project, "package.json"), []byte("{}"), 0o600))
 
+	// Packing writes the types, so parallel tests each need a copy of the source.
 	pack := exec.Command("npm", "pack", "--offline", "--pack-destination", project)
-	pack.Dir = filepath.Join(*clients, "javascript")
+	pack.Dir = t.TempDir()
+	require.Command(t, "cp", "-R", filepath.Join(*clients, "javascript")+"/.", pack.Dir)
 	out, err := pack.CombinedOutput()
-	require.NoError(t, err, string(out))
+	require.NoError(t, err, "packing needs the compiler from .ci/deps hosts: "+string(out))
 	tarballs, err := filepath.Glob(filepath.Join(project, "*.tgz"))
 	require.NoError(t, err)
 	require.Command(t, "npm", "install", "--offline", "--no-audit", "--prefix", project, tarballs[0])

@@ -6,7 +6,6 @@ const { now } = require('./clock.js');
 const { warn } = require('./runtime.js');
 
 /** @import { Message, Result } from './protocol.js' */
-/** @import { Greeting } from './upgrade.js' */
 
 /**
  * @typedef {object} Endpoint
@@ -38,6 +37,13 @@ const { warn } = require('./runtime.js');
  * @typedef {object} Connection
  * @property {(line: string) => void} write Call it only after `upgraded`.
  * @property {() => void} destroy
+ */
+
+/**
+ * What a node says about itself when it upgrades a connection.
+ * @typedef {object} Greeting
+ * @property {string} [cluster] The ID of the node's cluster, if it has one.
+ * @property {string} [role]
  */
 
 /**

@@ -5,9 +5,8 @@
 const { now } = require('./clock.js');
 const { timers } = require('./runtime.js');
 
-/** @import { Address, Cluster, Connect } from './cluster.js' */
+/** @import { Address, Cluster, Connect, Greeting } from './cluster.js' */
 /** @import { Message, Result } from './protocol.js' */
-/** @import { Greeting } from './upgrade.js' */
 
 /**
  * @typedef {object} RoundOptions

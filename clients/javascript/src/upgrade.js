@@ -4,6 +4,7 @@
 
 const { crypto } = require('./runtime.js');
 
+/** @import { Greeting } from './cluster.js' */
 /** @import { Result } from './protocol.js' */
 
 const END_OF_HEAD = '\r\n\r\n';
@@ -15,13 +16,6 @@ const NOT_A_NODE = 'not a lockd node, or a proxy that does not pass /v1/stream: 
 
 /** @type {Result} */
 const MALFORMED = { status: 'retry', error: 'malformed response' };
-
-/**
- * What a node says about itself when it upgrades a connection.
- * @typedef {object} Greeting
- * @property {string} [cluster] The ID of the node's cluster, if it has one.
- * @property {string} [role]
- */
 
 /**
  * Either why the node did not upgrade the connection, or its greeting and the bytes after that.

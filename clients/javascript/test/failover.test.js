@@ -4,6 +4,7 @@ import test from './timed.js';
 import {
   clientFor,
   freeAddress,
+  get,
   large,
   post,
   short,
@@ -90,6 +91,10 @@ test('an endpoint that responds with 404 is skipped', async t => {
 
 for (const signal of ['SIGSTOP', 'SIGKILL']) {
   test(`a waiter keeps its position when its node gets ${signal}`, large, async t => {
+    // A client with several endpoints uses the leader.
+    const leader = await until(async () => (await get(endpoints[0], 'status')).leader);
+    const victim = nodes[Number(leader.slice(1))];
+    const { address } = nodes.find(node => node !== victim);
     const holding = clientFor(t, endpoints).lock(signal);
     const holder = await holding.acquire();
     const order = [];
@@ -100,14 +105,14 @@ for (const signal of ['SIGSTOP', 'SIGKILL']) {
       .lock(signal)
       .run(() => order.push('second'));
     await untilWaiters(address, signal, 2);
-    await (signal === 'SIGSTOP' ? nodes[0].pause() : nodes[0].kill(signal));
+    await (signal === 'SIGSTOP' ? victim.pause() : victim.kill(signal));
     // The waiter reconnects first, because one that is still away could be skipped. Without these
     // requests, the clients would detect a paused node only at their next renewal.
     await Promise.all([lock.isLocked(), holding.isLocked()]);
     await holder.release();
     await first;
     await second;
-    nodes[0].kill('SIGCONT');
+    victim.kill('SIGCONT');
     assert.deepEqual(order, ['first', 'second']);
   });
 }

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { inspect } from 'node:util';
 import { Client, ForbiddenError, InvalidError } from '../src/index.mjs';
-import { fs, timers } from '../src/runtime.js';
+import { dns, fs, timers } from '../src/runtime.js';
 import test from './timed.js';
 import { clientFor, directory, freeAddress, lockd, startNodes, until } from './world.js';
 
@@ -21,7 +21,7 @@ function issue(kind, name, ...flags) {
 
 await issue('ca', 'ca');
 await issue('ca', 'other');
-await issue('node', 'n0', '--ca', file('ca'), '--id', 'n0', '--host', host);
+await issue('node', 'n0', '--ca', file('ca'), '--id', 'n0', '--host', host, '--host', 'lockd.test');
 await issue('client', 'app', '--ca', file('ca'), '--name', 'app', '--endpoints', address);
 const [hash] = /[0-9a-f]{64}/.exec(await lockd('token', file('token')));
 const token = readFileSync(file('token'), 'utf8').trim();
@@ -76,6 +76,14 @@ test('a client that every node rejects fails without waiting', async t => {
     name: 'ForbiddenError',
     code: 'tls',
   });
+});
+
+test('the certificate must have the name of the endpoint, not only its address', async t => {
+  t.mock.method(dns, 'lookup', (_name, _options, done) => done(null, [{ address: host }]));
+  const lockAt = name =>
+    clientFor(t, address.replace(host, name), { ca, tokenFile: file('token') }).lock('app/g');
+  await assert.rejects(lockAt('other.test').acquire(), { code: 'tls' });
+  await lockAt('lockd.test').acquire();
 });
 
 test('a token is not sent to another host without TLS', () => {
