@@ -84,7 +84,7 @@ class AsyncioTest(Case):
         slots = self.async_client.semaphore(self.name, 2)
 
         async def dependency():
-            async with slots as grant:
+            async with slots() as grant:
                 yield grant
 
         async def main():

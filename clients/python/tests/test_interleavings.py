@@ -44,13 +44,17 @@ def assert_released(grant):
         raise AssertionError("a grant outlived its block")
 
 
-def assert_not_owned(lock):
+def assert_nothing_to_release(lock):
     """The caller has no grant, except perhaps in a suspended generator."""
-    with contextlib.suppress(lockd.Ambiguous):
-        assert not lock.owned()
     with contextlib.suppress(lockd.Ambiguous, lockd.NotHeld):
         lock.release()
         raise AssertionError("a stranger released a grant")
+
+
+def finish_interrupted(handle):
+    """An interrupt can strike before the first instruction of `__exit__`."""
+    if handle._blocks._claims:
+        handle.__exit__(None, None, None)
 
 
 class Threads:
@@ -61,18 +65,24 @@ class Threads:
         self.suspended = deque()
 
     def step(self):
-        actions = [self.block, self.by_hand, self.suspend, self.resume, assert_not_owned]
+        actions = [self.block, self.by_hand, self.suspend, self.resume, assert_nothing_to_release]
         with contextlib.suppress(*REFUSALS):
             random.choice(actions)(random.choice(self.locks))
 
     def block(self, lock, depth=0):
-        with lock(timeout()) as grant:
-            time.sleep(random.random() / 1000)
-            if depth < 2 and random.random() < 0.3:
-                with contextlib.suppress(*REFUSALS):
-                    self.block(random.choice(self.locks), depth + 1)
-            assert lock.grant is grant
-            grant.check()
+        handle = lock(timeout())
+        try:
+            with handle as grant:
+                time.sleep(random.random() / 1000)
+                if depth < 2 and random.random() < 0.3:
+                    with contextlib.suppress(*REFUSALS):
+                        self.block(random.choice(self.locks), depth + 1)
+                with contextlib.suppress(lockd.Ambiguous):  # it has other blocks
+                    assert lock.grant is grant
+                grant.check()
+        except KeyboardInterrupt:
+            finish_interrupted(handle)
+            raise
         assert_released(grant)
 
     def by_hand(self, lock):
@@ -85,9 +95,14 @@ class Threads:
 
     def suspend(self, lock):
         def dependency():
-            with lock as grant:  # on the shared handle itself
-                yield
-                grant.check()
+            handle = lock()
+            try:
+                with handle as grant:
+                    yield
+                    grant.check()
+            except KeyboardInterrupt:
+                finish_interrupted(handle)
+                raise
             assert_released(grant)
 
         if len(self.suspended) >= SUSPENDED_MAX or not isinstance(lock, lockd.Semaphore):
@@ -127,7 +142,8 @@ class Tasks:
         if random.random() < 0.3:
             asyncio.get_running_loop().call_later(random.random() / 300, task.cancel)
         await asyncio.sleep(0)
-        assert_not_owned(lock)
+        assert not lock.owned()
+        assert_nothing_to_release(lock)
         with contextlib.suppress(asyncio.CancelledError, *REFUSALS):
             await task
 

@@ -13,6 +13,7 @@ import subprocess
 import sys
 import time
 import unittest
+from contextvars import Context
 from datetime import datetime, timedelta, timezone
 from unittest import mock
 
@@ -140,39 +141,48 @@ class Contract:
         self.assertIsNone(job())
         self.assertEqual(self.results(), ["forced", "ok"])
 
-    def test_result_outlives_close(self):
+    def test_result_outlives_the_exit(self):
         def job(client, checks):
             @self.job(client)
-            def closes():
-                client.close()
+            def exits():
+                client._engine.close(PATIENCE, is_exit=True)
+                lockd.current_run().grant.lost.wait()
                 if checks:
                     lockd.current_run().grant.check()
 
-            return closes
+            return exits
 
         self.assertRaises(lockd.LockLost, job(self.client(), checks=True))
         self.revoke()  # instead of waiting for the TTL
         self.assertRaises(lockd.LockLost, job(self.client(), checks=False))
         self.assertEqual(self.results(), ["stopped", "ok"])
 
-    def test_close_frees_every_lock_but_a_running_jobs(self):
+    def test_close_during_a_run_fails_waiters_and_releases_nothing_until_its_end(self):
         client = self.client()
         held, awaited = self.name + "/held", self.name + "/awaited"
-        client.lock(held).acquire()
         self.client().lock(awaited).acquire()
         waiting = in_thread(client.lock(awaited).acquire)
         self.until_lock_has(1, 1, name=awaited)
 
         @self.job(client)
         def job():
+            inner = client.lock(held)
+            inner.acquire()
+            in_thread(client.close)()
             client.close()
-            self.assertFalse(self.client().lock(self.name).acquire(blocking=False))
-            self.until_lock_has(0, 0, name=held)
+            self.assertRaises(lockd.Unavailable, waiting)
             self.until_lock_has(1, 0, name=awaited)
+            self.assertRaises(lockd.Unavailable, Context().run, client.lock(awaited).acquire, 0)
+            self.assertRaises(lockd.Unavailable, client.job(self.name + "/new")(self.fail))
+            with client.lock(self.name + "/later") as later:
+                later.store("value")
+            inner.grant.check()
+            return lockd.current_run().grant.check() > 0
 
-        self.assertRaises(lockd.LockLost, job)
-        self.assertRaises(lockd.Unavailable, waiting)
+        self.assertTrue(job())
         self.assertEqual(self.results(), ["ok"])
+        self.until_lock_has(0, 0, name=held)
+        until(lambda: client._engine.stopped.done)
 
     def test_function_does_not_start_after_close(self):
         client = self.client(on_acquire=lambda _: client.close())
@@ -461,7 +471,13 @@ class NodeTest(Contract, Case):
             start.side_effect = lambda f: (
                 throw(RuntimeError) if client._engine.closed else start_thread(f)
             )
-            self.assertRaises(lockd.LockLost, client.job(self.name)(client.close))
+
+            @client.job(self.name)
+            def exits():
+                client._engine.close(PATIENCE, is_exit=True)
+                until(lambda: client._engine.stopped.done)
+
+            self.assertRaises(lockd.LockLost, exits)
         self.assertIn("might run again", logs.output[0])
         self.assertEqual(self.results(), ["running"])
 

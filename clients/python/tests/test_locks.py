@@ -110,7 +110,7 @@ class LockTests:
 
     def test_rwlock(self):
         both = self.client().rwlock(self.name)
-        with both.read, both.read:
+        with both.read, both.read():
             self.assertFalse(both.acquire_write(timeout=0))
         self.assertTrue(both.acquire_read() and both.acquire_read(blocking=False))
         self.assertRaises(lockd.NotHeld, both.release_write)

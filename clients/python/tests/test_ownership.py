@@ -8,6 +8,7 @@ import sys
 import weakref
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
+from functools import partial
 
 from world import Case, cpython_only, in_thread, lockd, until
 
@@ -102,7 +103,7 @@ class OwnershipTest(Case):
             return in_thread(function, *args)()
 
         for order, place in itertools.product(itertools.permutations(range(3)), [here, elsewhere]):
-            blocks = [block(self.slots) for _ in order]
+            blocks = [block(self.slots()) for _ in order]
             grants = [place(next, generator) for generator in blocks]
             expected = [True, True, True]
             for i in order:
@@ -113,7 +114,7 @@ class OwnershipTest(Case):
     def test_exit_stacks_end_in_any_order(self):
         first = contextlib.ExitStack()
         second = contextlib.ExitStack()
-        grants = [first.enter_context(self.slots), second.enter_context(self.slots)]
+        grants = [first.enter_context(self.slots()), second.enter_context(self.slots())]
         in_thread(first.pop_all().close)()
         self.assertEqual([is_held(grant) for grant in grants], [False, True])
         second.close()
@@ -146,7 +147,54 @@ class OwnershipTest(Case):
         self.assertEqual(observed, [True])
         self.until_lock_has(holders=0, waiters=0)
 
-    def test_suspended_block_is_ambiguous(self):
+    def test_only_block_can_end_anywhere(self):
+        generator = block(self.slots)
+        grant = next(generator)
+        self.assertRaises(lockd.Ambiguous, self.slots.release)
+        in_thread(next, generator, None)()
+        self.assertFalse(is_held(grant))
+        self.assert_caller_has_nothing()
+
+    def test_threads_end_their_own_blocks_on_a_shared_handle(self):
+        with ThreadPoolExecutor(1) as pool:
+            theirs = block(self.slots)
+            other = pool.submit(next, theirs).result()
+            with self.slots as own:
+                pool.submit(next, theirs, None).result()
+                self.assertEqual([is_held(other), is_held(own)], [False, True])
+
+    def test_unidentified_end_raises_and_releases_once_all_have_ended(self):
+        for end in next, lambda generator: generator.close():
+            generator = block(self.slots)
+            first = in_thread(next, generator)()
+            with self.slots as second:
+                # A collected generator is closed on any thread.
+                place = in_thread(end, generator) if end is next else partial(end, generator)
+                self.assertRaisesRegex(lockd.Ambiguous, r"lock\(\)", place)
+                self.until_lock_has(holders=2, waiters=0)
+                self.assertEqual([is_held(first), is_held(second)], [True, True])
+            self.until_lock_has(holders=0, waiters=0)
+
+    def test_second_block_of_a_caller_needs_its_own_handle(self):
+        with self.slots as outer:
+            self.assertRaisesRegex(lockd.Ambiguous, r"lock\(\)", next, block(self.slots))
+            self.until_lock_has(holders=1, waiters=0)
+            self.assertIs(self.slots.grant, outer)
+            with self.slots():
+                self.assertRaises(lockd.Ambiguous, self.slots.owned)
+            outer.check()
+        self.until_lock_has(holders=0, waiters=0)
+
+    def test_decorated_function_can_recurse(self):
+        @self.slots
+        def descend(depth):
+            return descend(depth - 1) if depth else len(self.slots.grants)
+
+        self.assertEqual(descend(2), 3)
+        self.until_lock_has(holders=0, waiters=0)
+
+    def test_block_after_an_acquire_might_be_suspended(self):
+        self.slots.acquire()
         generator = block(self.slots)
         grant = next(generator)
         self.assertRaises(lockd.Ambiguous, self.slots.owned)
@@ -155,21 +203,6 @@ class OwnershipTest(Case):
         self.slots.acquire()
         self.slots.release()
         grant.check()
-
-    def test_innermost_block_is_the_callers(self):
-        def work():
-            with self.slots as grant:
-                yield
-                yield self.slots.grant is grant
-
-        generator = work()
-        next(generator)
-        self.slots.acquire()
-        with self.slots(timeout=60) as outer:
-            self.assertIs(self.slots.grant, outer)
-        self.slots.release()
-        with self.slots:
-            self.assertTrue(next(generator))
 
     def test_early_release_spares_the_next_holder(self):
         lock = self.client().lock(self.name)
@@ -181,7 +214,7 @@ class OwnershipTest(Case):
 
     def test_calls_by_hand_are_exact_or_refused(self):
         first = self.slots.__enter__()
-        with self.slots:
+        with self.slots():
             self.assertRaisesRegex(lockd.Ambiguous, r"lock\(\)", self.slots.__enter__)
             separate = self.slots()
             second = separate.__enter__()
@@ -191,33 +224,17 @@ class OwnershipTest(Case):
         in_thread(separate.__exit__, None, None, None)()
         self.until_lock_has(holders=0, waiters=0)
 
-    def test_call_by_hand_is_not_paired_with_an_earlier_lookup(self):
-        other = self.client().lock(self.name + "2")
-        first = self.slots.__enter__()
-        end_first = self.slots.__exit__
-        second = other.__enter__()
-        end_first(None, None, None)
-        self.assertEqual([is_held(first), is_held(second)], [False, True])
-
     def test_cleanup_of_a_failed_call_by_hand_releases_nothing(self):
-        def fail_and_clean_up():
-            self.assertRaises(lockd.Ambiguous, self.slots.__enter__)
-            self.assertRaises(lockd.Ambiguous, self.slots.__exit__, None, None, None)
+        lock = self.client().lock(self.name)(timeout=0)
 
-        grant = self.slots.__enter__()
+        def fail_and_clean_up():
+            self.assertRaises(lockd.NotAcquired, lock.__enter__)
+            self.assertRaises(lockd.Ambiguous, lock.__exit__, None, None, None)
+
+        grant = lock.__enter__()
         in_thread(fail_and_clean_up)()
         grant.check()
-        self.slots.__exit__(None, None, None)
-
-    def test_statement_with_a_long_body_is_paired(self):
-        """Its first instruction needs a prefix."""
-        source = "def block(lock):\n with lock as grant:\n  yield grant" + "\n  lock.name" * 500
-        scope = {}
-        exec(source, scope)
-        blocks = [scope["block"](self.slots) for _ in range(2)]
-        grants = [next(generator) for generator in blocks]
-        next(blocks[0], None)
-        self.assertEqual([is_held(grant) for grant in grants], [False, True])
+        lock.__exit__(None, None, None)
 
     def test_handle_does_not_retain_its_past_callers(self):
         def work():
@@ -246,6 +263,10 @@ class OwnershipTest(Case):
             def trace(frame, event, arg):
                 if not frame.f_globals["__name__"].startswith("lockd"):
                     return None
+                # No `try` can cover the first lines of `__exit__`, or the return of `__enter__`.
+                name = frame.f_code.co_name
+                if name == "__exit__" or (name in ("__enter__", "_enter") and event == "return"):
+                    return trace
                 if next(events) == position:
                     raise KeyboardInterrupt
                 return trace

@@ -13,7 +13,7 @@ with_asyncio = FastAPI()
 
 
 def locked():
-    with journal.attempt(), app.lock as grant:
+    with journal.attempt(), app.lock() as grant:
         yield grant
 
 

@@ -21,9 +21,9 @@ class NotHeld(Error, RuntimeError):
 
 
 class Ambiguous(Error, RuntimeError):
-    """The call could refer to a grant that is not the caller's. Nothing was changed.
+    """The call could refer to a grant that is not the caller's, so it has released none.
 
-    Call the `Grant`'s methods instead of the lock's.
+    Call the `Grant`'s methods instead of the lock's, and give each block its own `lock()`.
     """
 
 

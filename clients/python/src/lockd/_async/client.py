@@ -138,8 +138,10 @@ class Client(BaseClient):
         """Ends all grants, and fails all pending and later calls. A second call is harmless.
 
         It waits for up to the client's `timeout`. If no node responds, the locks expire after the
-        TTL. Jobs' results are delivered first. A job that is still running sees its grant as lost,
-        and reports its own result. Its lock is not released, but expires after the TTL.
+        TTL. Jobs' results are delivered first.
+
+        If a job's function is running, it fails the acquires outside jobs and returns immediately.
+        The client keeps all its grants, and ends them once the last run has reported.
         """
         await run_async(close(self._engine))
 

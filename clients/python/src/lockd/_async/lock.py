@@ -1,11 +1,9 @@
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable, Coroutine
 from typing import Any, NoReturn, TypeVar, overload
 
-from .._core.block import Block, exit_method
-from .._core.decorator import decorate, exit_async
+from .._core.decorator import decorate
 from .._core.lock import BaseLock
 from .._protocol.engine import Engine
 from .._protocol.lease import Hold
@@ -27,8 +25,11 @@ class Lock(BaseLock[Grant]):
     Threads and tasks can share a handle. Each acquire is a separate holder, so they exclude each
     other, and the lock is not reentrant.
 
-    `async with lock as grant:` waits for the lock, and releases exactly that grant at the end, even
-    if the task is canceled. It then raises LockLost if the grant was lost, unless the block raised.
+    `async with lock as grant:` waits for the lock, and releases the grant at the end, even if the
+    task is canceled. It then raises LockLost if the grant was lost, unless the block raised. The
+    task identifies the block. So in a generator, or to nest blocks, write `async with lock()`,
+    which gives the block a handle of its own. A block that could be confused with another raises
+    Ambiguous.
     """
 
     _is_synchronous = False
@@ -126,13 +127,12 @@ class Lock(BaseLock[Grant]):
         return self._with_timeout(timeout if function_or_timeout is None else function_or_timeout)
 
     async def __aenter__(self) -> Grant:
-        return await run_async(self._enter(sys._getframe().f_back, blocks_thread=False))
+        return await self._enter_async()
 
-    @exit_method
     def __aexit__(
-        self, block: Block, error_type: type[BaseException] | None
+        self, error_type: type[BaseException] | None, *_: object
     ) -> Coroutine[Any, Any, None]:
-        return exit_async(self, block, error_type)
+        return self._exit_async(error_type)
 
     def _new_grant(self, engine: Engine, hold: Hold) -> Grant:
         return Grant(engine, hold)

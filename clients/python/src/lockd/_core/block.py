@@ -1,133 +1,93 @@
-"""Pairs the end of a `with` block with its start.
+"""Decides which grant the end of a `with` block releases.
 
-Python passes `__exit__` nothing that identifies the block. Blocks on one handle can overlap, as on
-a semaphore, and a block in a generator can end on another thread, in another context and in any
-order. So neither the caller nor the order says which grant to release.
+Python passes `__exit__` nothing that identifies the block, and blocks on one handle can overlap, as
+on a semaphore. So the caller identifies it, and each caller can have only one open block per
+handle. A block in a generator can end under another caller, as in FastAPI. That is certain only if
+it is the handle's only block, which it always is on a new handle from `lock()`.
 
-But a `with` statement looks up `__exit__` before it calls `__enter__`, and keeps the result until
-the block ends. `contextlib.ExitStack` does the same. So each lookup returns a new function with its
-own `Block`, which the `__enter__` that follows fills in. Other code can look up the two methods in
-any order, so its calls are never paired.
+There is no mutex, because a signal handler or a finalizer can end a block at any time.
 """
 
 from __future__ import annotations
 
-import dis
-import sys
-import threading
-import weakref
-from collections.abc import Callable
-from functools import partial
-from types import FrameType, TracebackType
-from typing import Any, NamedTuple, Optional, TypeVar, cast
+from typing import Generic
 
-from .owner import Claim, Scope
+from ..errors import Ambiguous, NotHeld
+from .owner import Claim, G, Owner, current_owner
 
-L = TypeVar("L")
-R = TypeVar("R")
-
-ExitMethod = Callable[
-    [L, Optional[type[BaseException]], Optional[BaseException], Optional[TracebackType]], R
-]
-
-_WITH_OPCODES = {
-    dis.opmap.get(name)
-    for name in ("SETUP_WITH", "BEFORE_WITH", "BEFORE_ASYNC_WITH", "LOAD_SPECIAL")  # by version
-}
-_EXIT_STACK_MODULES = ("contextlib", "unittest.case")
+_ADVICE = "give each block a handle of its own, as in `with lock() as grant:`"
 
 
-class Block:
-    """What one lookup of `__exit__` releases."""
+class Blocks(Generic[G]):
+    """The blocks that have been entered on one handle."""
 
-    __slots__ = ("_guard", "claim")
+    __slots__ = ("_claims", "_name", "_running")
 
-    def __init__(self) -> None:
-        self.claim: Claim[Any] | None = None  # None if no `__enter__` has followed the lookup
-        self._guard: weakref.ref[object] | None = None
+    def __init__(self, name: str) -> None:
+        self._name = name
+        self._claims: dict[Claim[G], None] = {}  # with grants that no `__exit__` has released
+        # An atomic count of the blocks that have not ended. An interrupt can leave it too high.
+        self._running: list[None] = []
 
-    def guard(self, exit_function: object, claim: Claim[Any]) -> None:
-        """Withdraws the claim if its `with` statement ends without having released it.
+    def begin(self, claim: Claim[G]) -> None:
+        """Opens a block that has its grant. A nested wait that could never end has failed."""
+        if claim.blocks and self._opened_by(claim.blocks) is not None:
+            raise Ambiguous(
+                f"this thread or task already has an open block on this handle of {self._name!r}, "
+                f"so their ends could be confused: {_ADVICE}"
+            )
+        self._running.append(None)
+        self._claims[claim] = None
+        claim.begin_block()
 
-        KeyboardInterrupt can strike at the first instruction of `__exit__`, before any `try`. The
-        statement still drops the function. If the cycle collector finds a suspended block instead,
-        this reference is garbage too and stays silent, so the block's cleanup runs under the lock.
-        """
-        self._guard = weakref.ref(exit_function, lambda _: claim.withdraw())
+    def ending(self, error_type: type[BaseException] | None) -> Claim[G] | None:
+        """Returns the block that the caller is ending, or None if it could be any of several."""
+        owner = current_owner()
+        own = self._opened_by(owner.blocks)
+        # The garbage collector closes generators on any thread, even inside that thread's block.
+        if own is not None and error_type is not GeneratorExit:
+            return own
+        claims = list(self._claims)
+        if not claims:
+            raise NotHeld(f"__exit__ was called without an open block on {self._name!r}")
+        if own is None and owner.failed_entry is self:
+            raise Ambiguous(
+                "__exit__ might be the cleanup of an __enter__ that failed to acquire "
+                f"{self._name!r}: {_ADVICE}"
+            )
+        return claims[0] if len(claims) == 1 else None
 
-    def finish(self) -> None:
-        self._guard = None
-        self.claim = None
+    def end(self, claim: Claim[G]) -> None:
+        """Forgets a block, whose grant the caller must release. A second call is harmless."""
+        claim.end_block()
+        if self._claims.pop(claim, False) is None:
+            self._count_end()
 
+    def end_unknown(self) -> Ambiguous:
+        """Notes that one of the blocks has ended, and returns the error to raise."""
+        self._count_end()
+        return Ambiguous(
+            f"cannot tell which of several blocks on {self._name!r} has ended, so its grant stays "
+            f"held until they all have, or until grant.release(): {_ADVICE}"
+        )
 
-class _Lookup(NamedTuple):
-    function: weakref.ref[object]
-    block: Block
-    statement: Scope | None  # the frame, if its `with` statement made the lookup
+    def fail(self, claim: Claim[G], owner: Owner) -> None:
+        """Undoes an `__enter__` that has raised."""
+        self.end(claim)
+        owner.failed_entry = self
+        claim.withdraw()
 
-
-class _Thread(threading.local):
-    lookup: _Lookup | None = None  # the latest
-
-
-_thread = _Thread()
-
-
-class _ExitDescriptor:
-    def __init__(self, method: Callable[..., object]) -> None:
-        self._method = method
-
-    def __get__(self, handle: object, owner: type | None = None) -> Callable[..., object]:
-        block = Block()
-        # Unlike a closure, a partial is not kept alive by the frame that it calls.
-        function = partial(_call_exit, self._method, block)
-        if handle is not None:
-            function = partial(function, handle)
-        _thread.lookup = _Lookup(weakref.ref(function), block, _statement(sys._getframe().f_back))
-        return function
-
-
-def _call_exit(
-    method: Callable[..., object],
-    block: Block,
-    handle: object,
-    error_type: type[BaseException] | None,
-    *_: object,
-) -> object:
-    return method(handle, block, error_type)
-
-
-def exit_method(method: Callable[[L, Block, type[BaseException] | None], R]) -> ExitMethod[L, R]:
-    """Decorates an `__exit__` or `__aexit__`, which gets its block and the exception's type."""
-    return cast("ExitMethod[L, R]", _ExitDescriptor(method))
-
-
-def pair(claim: Claim[Any], frame: FrameType | None) -> bool:
-    """Gives a claim to the exit function that `frame`, the caller of `__enter__`, has looked up.
-
-    Returns False if the caller invokes the two methods by hand.
-    """
-    lookup = _thread.lookup
-    _thread.lookup = None
-    function = None if lookup is None else lookup.function()
-    if lookup is None or function is None or frame is None:
-        return False
-    if lookup.statement == Scope.of(frame):
-        claim.scope = lookup.statement
-        lookup.block.guard(function, claim)
-    elif frame.f_globals.get("__name__") not in _EXIT_STACK_MODULES:
-        return False
-    # An ExitStack gets no guard, because `pop_all` drops the function in order to keep the lock.
-    lookup.block.claim = claim
-    return True
-
-
-def _statement(frame: FrameType | None) -> Scope | None:
-    """Returns a frame's scope if it is executing the start of a `with` statement."""
-    if frame is None:
+    def _opened_by(self, blocks: dict[Claim[G], None]) -> Claim[G] | None:
+        """Returns the one among an owner's blocks that is on this handle, if any."""
+        for claim in list(blocks):  # another thread can end one
+            if claim in self._claims:
+                return claim
         return None
-    code = frame.f_code.co_code
-    offset = frame.f_lasti
-    while code[offset] == dis.EXTENDED_ARG:
-        offset += 2
-    return Scope.of(frame) if code[offset] in _WITH_OPCODES else None
+
+    def _count_end(self) -> None:
+        del self._running[-1:]
+        remaining = list(self._claims)  # before the count is read, which `begin` raises first
+        if not self._running:
+            for claim in remaining:
+                self._claims.pop(claim, None)
+                claim.withdraw()

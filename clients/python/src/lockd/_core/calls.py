@@ -33,7 +33,7 @@ def wait_for(engine: Engine, promise: Promise, timeout: float) -> Steps[None]:
 def call(engine: Engine, request: Request, timeout: float) -> Steps[None]:
     """Submits a request, and returns once it has succeeded."""
     engine.submit(request)
-    if engine.closed:  # checked second, because the engine can stop at any time
+    if engine.is_ending:  # checked second, because the engine can stop at any time
         raise Unavailable("the client was closed")
     yield from wait_for(engine, request, timeout)
     if not request.done:
@@ -44,7 +44,8 @@ def call(engine: Engine, request: Request, timeout: float) -> Steps[None]:
 
 def close(engine: Engine) -> Steps[None]:
     engine.close(engine.options.timeout)
-    yield from wait_for(engine, engine.stopped, engine.options.timeout + SLEEP_MAX)
+    if not engine.runs:  # the caller might be one, or block one
+        yield from wait_for(engine, engine.stopped, engine.options.timeout + SLEEP_MAX)
 
 
 def refuse_pickling(what: object) -> NoReturn:

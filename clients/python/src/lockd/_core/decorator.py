@@ -4,13 +4,10 @@ from __future__ import annotations
 
 import functools
 import inspect
-import sys
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable
 from contextlib import AbstractContextManager
 from typing import Any, Generic, TypeVar, cast
 
-from .._waiting import run_async
-from .block import Block, exit_method
 from .grant import BaseGrant
 from .lock import BaseLock
 
@@ -18,28 +15,17 @@ F = TypeVar("F", bound=Callable[..., Any])
 G = TypeVar("G", bound=BaseGrant)
 
 
-def exit_async(
-    lock: BaseLock[Any], block: Block, error_type: type[BaseException] | None
-) -> Coroutine[Any, Any, None]:
-    """Starts to release a block's grant now, and returns what `__aexit__` returns."""
-    steps = lock._exit(block, error_type)
-    if error_type is GeneratorExit:
-        steps.close()  # a coroutine that is being closed must not suspend
-    return run_async(steps)
-
-
 class _AsyncBlock(Generic[G]):
     """Lets an `async` function wait for a synchronous lock without blocking its event loop."""
 
     def __init__(self, lock: BaseLock[G]) -> None:
-        self._lock = lock
+        self._lock = lock._for_one_block()
 
     async def __aenter__(self) -> G:
-        return await run_async(self._lock._enter(sys._getframe().f_back, blocks_thread=False))
+        return await self._lock._enter_async()
 
-    @exit_method
-    def __aexit__(self, block: Block, error_type: type[BaseException] | None) -> Awaitable[None]:
-        return exit_async(self._lock, block, error_type)
+    def __aexit__(self, error_type: type[BaseException] | None, *_: object) -> Awaitable[None]:
+        return self._lock._exit_async(error_type)
 
 
 def is_generator_function(function: Callable[..., object]) -> bool:
@@ -79,12 +65,10 @@ def _decorate_async(
     return locked
 
 
-def _decorate_plain(
-    lock: AbstractContextManager[object], function: Callable[..., object]
-) -> Callable[..., object]:
+def _decorate_plain(lock: BaseLock[Any], function: Callable[..., object]) -> Callable[..., object]:
     @functools.wraps(function)
     def locked(*args: object, **kwargs: object) -> object:
-        with lock:
+        with cast("AbstractContextManager[object]", lock._for_one_block()):
             result = function(*args, **kwargs)
         if not discard_deferred(result):
             return result

@@ -109,7 +109,7 @@ class BaseGrant:
             if self._hold.error:
                 raise self._loss(self._hold.error)
             return  # it was released before
-        if engine.closed:
+        if engine.is_ending:
             return
         yield from wait_for(engine, request, engine.options.timeout)
         if not request.done:

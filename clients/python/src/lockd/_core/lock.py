@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import weakref
 from base64 import b64decode
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from math import inf
-from types import FrameType
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, NoReturn, TypeVar
 
 from .._native import green_library, now
@@ -16,12 +15,12 @@ from .._protocol.messages import LockView
 from .._protocol.requests import Acquire, Inspect
 from .._protocol.spec import YEAR, Part, Spec
 from .._records import AcquireEvent, Outcome, Stored
-from .._waiting import Steps
+from .._waiting import Steps, run, run_async
 from ..errors import Ambiguous, Error, Invalid, LockLost, NotAcquired, NotHeld, Unavailable
-from .block import Block, pair
+from .block import Blocks
 from .calls import call, logger, refuse_pickling
 from .grant import BaseGrant
-from .owner import Claim, Owner, current_owner, innermost
+from .owner import Claim, Owner, active_run, current_owner
 
 if TYPE_CHECKING:
     from .client import BaseClient
@@ -47,10 +46,7 @@ class BaseLock(Generic[G]):
         # Each owner's claims from `acquire`. Only an owner changes its list, so no mutex is needed.
         self._acquired: weakref.WeakKeyDictionary[Owner, list[Claim[G]]]
         self._acquired = weakref.WeakKeyDictionary()
-        # The one block that was entered by a call of `__enter__`, rather than by a statement.
-        # It is a dict for the sake of the atomic `setdefault`.
-        self._unpaired: dict[None, Claim[G]] = {}
-        self._unpaired_has_failed = False
+        self._blocks: Blocks[G] = Blocks(spec.name)
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.name!r}>"
@@ -65,15 +61,15 @@ class BaseLock(Generic[G]):
 
     @property
     def grant(self) -> G:
-        """The caller's grant: from its `acquire`, or from the `with` block that it is inside.
+        """The caller's grant: from its `acquire`, or from its open `with` block.
 
         The caller is the thread, greenlet or task. If it has acquired several times, this is its
         latest grant. To act for it elsewhere, pass the grant there.
 
         Raises:
             NotHeld: The caller has none, even if another thread or task has.
-            Ambiguous: Its only grant belongs to a block in a suspended generator or an
-                `ExitStack`, which might serve other code.
+            Ambiguous: It has several, and the latest is a block's, which might be in a suspended
+                generator.
         """
         return self._grant_of(self._current_claim(current_owner()))
 
@@ -108,6 +104,9 @@ class BaseLock(Generic[G]):
         handle._block_timeout = wait_seconds(timeout, blocking=True)
         return handle
 
+    def _for_one_block(self: Self) -> Self:
+        return self._with_timeout(self._block_timeout)
+
     def _grant_of(self, claim: Claim[G] | None) -> G:
         grant = None if claim is None else claim.grant
         if grant is None:
@@ -118,21 +117,18 @@ class BaseLock(Generic[G]):
         return grant
 
     def _current_claim(self, owner: Owner) -> Claim[G] | None:
-        """Returns the later of the owner's last `acquire` and the block that it is inside."""
+        """Returns the owner's last `acquire`, or its only block."""
         claims = self._open_claims(owner)
         acquired = claims[-1] if claims else None
         blocks = self._open_blocks(owner) if owner.blocks else None
-        if not blocks:
+        if not blocks or (acquired is not None and acquired.start > blocks[-1].start):
             return acquired
-        block = innermost(blocks)
-        if block is None and acquired is None:
+        if acquired is not None or len(blocks) > 1:
             raise Ambiguous(
-                f"the open block on {self.name!r} might not be the caller's: "
-                "use the grant from `with lock as grant`"
+                f"this thread or task has several grants of {self.name!r}: "
+                "use the one from `with lock as grant`"
             )
-        if block is None or (acquired is not None and acquired.start > block.start):
-            return acquired
-        return block
+        return blocks[0]
 
     def _open_claims(self, owner: Owner) -> list[Claim[G]]:
         return [claim for claim in self._acquired.get(owner, ()) if claim.is_open]
@@ -156,7 +152,10 @@ class BaseLock(Generic[G]):
             if claim.engine is engine and claim.request.hold is not None
         ]
         deadline = now() + wait if wait else None
-        return Claim(owner, engine, Acquire(self._spec, deadline, within[-_WITHIN_MAX:]))
+        request = Acquire(self._spec, deadline, within[-_WITHIN_MAX:])
+        if (job := active_run.get()) and self._spec.job is None:
+            request.is_for_run = job.grant._engine is engine
+        return Claim(owner, engine, request)
 
     def _take(self, claim: Claim[G], register: Callable[[Claim[G]], None]) -> Steps[G | None]:
         """Runs an acquire. After any exception, neither a grant nor a queue position remains."""
@@ -206,7 +205,7 @@ class BaseLock(Generic[G]):
 
     def _release(self) -> Steps[None]:
         claim = self._current_claim(current_owner())
-        if claim is not None and claim.scope is not None:
+        if claim is not None and claim.handle is not None:
             # With threading.Lock, the block would go on to release the caller's next acquire.
             raise Ambiguous(
                 f"the `with` block releases {self.name!r} itself: to end it early, use "
@@ -214,50 +213,48 @@ class BaseLock(Generic[G]):
             )
         return self._grant_of(claim)._release()
 
-    def _enter(self, frame: FrameType | None, *, blocks_thread: bool) -> Steps[G]:
-        claim = self._claim(current_owner(), self._block_timeout, blocks_thread)
-        claim.handle = self._identity
-        is_paired = pair(claim, frame)
-        grant = None
+    def _enter(self) -> G:
+        owner = current_owner()
+        claim = self._claim(owner, self._block_timeout, blocks_thread=True)
         try:
-            register = Claim.begin_block if is_paired else self._register_unpaired
-            grant = yield from self._take(claim, register)
-        finally:
-            if grant is None and not is_paired:
-                self._unpaired_has_failed = True
+            return run(self._begin_block(claim, owner))
+        except BaseException:  # even KeyboardInterrupt after the last step
+            self._blocks.fail(claim, owner)
+            raise
+
+    async def _enter_async(self) -> G:
+        owner = current_owner()
+        claim = self._claim(owner, self._block_timeout, blocks_thread=False)
+        try:
+            return await run_async(self._begin_block(claim, owner))
+        except BaseException:
+            self._blocks.fail(claim, owner)
+            raise
+
+    def _begin_block(self, claim: Claim[G], owner: Owner) -> Steps[G]:
+        claim.handle = self._identity
+        owner.failed_entry = None
+        grant = yield from self._take(claim, self._blocks.begin)
         if grant is None:
             raise NotAcquired(f"{self.name!r} was still held after {self._block_timeout:g} s")
         return grant
 
-    def _register_unpaired(self, claim: Claim[G]) -> None:
-        earlier = self._unpaired.get(None)
-        if earlier is not None and earlier.grant is None:  # its `__enter__` was interrupted
-            self._unpaired.pop(None, None)
-        if self._unpaired.setdefault(None, claim) is not claim:
-            raise Ambiguous(
-                f"__enter__ was called by hand while another such block on {self.name!r} is open, "
-                "so __exit__ could not tell them apart: call both on a new `lock()` for each block"
-            )
-        claim.begin_block()
+    def _exit_async(self, error_type: type[BaseException] | None) -> Coroutine[Any, Any, None]:
+        """Starts to release the block's grant now, and returns what `__aexit__` returns."""
+        steps = self._end_block(self._blocks.ending(error_type), error_type)
+        if error_type is GeneratorExit:
+            steps.close()  # a coroutine that is being closed must not suspend
+        return run_async(steps)
 
-    def _end_unpaired(self) -> Claim[G] | None:
-        claim = self._unpaired.get(None)
-        if claim and self._unpaired_has_failed and claim.blocks is not current_owner().blocks:
-            raise Ambiguous(
-                f"__exit__ might be the cleanup of an __enter__ that failed to acquire "
-                f"{self.name!r}: call both on a new `lock()` for each block"
-            )
-        return self._unpaired.pop(None, None)
-
-    def _exit(self, block: Block, error_type: type[BaseException] | None) -> Steps[None]:
+    def _end_block(
+        self, claim: Claim[G] | None, error_type: type[BaseException] | None
+    ) -> Steps[None]:
         """Starts to release the block's grant now, and returns the steps that await the result."""
-        claim = block.claim or self._end_unpaired()
-        if claim is None or claim.grant is None:
-            raise NotHeld(f"__exit__ was called without an open block on {self.name!r}")
-        release = claim.grant._release()
-        claim.end_block()
-        block.finish()
-        return _end_block(release, error_type)
+        if claim is None:
+            raise self._blocks.end_unknown()
+        grant = self._grant_of(claim)
+        self._blocks.end(claim)  # first, because the next holder might end its block at once
+        return _await_release(grant._release(), error_type)
 
     def _extend(self, grant: G, ttl: float) -> Steps[bool]:
         try:
@@ -336,7 +333,7 @@ def _excludes(lock: LockView, part: Part) -> bool:
     return any(part.mode != "shared" or holder["mode"] != "shared" for holder in lock["holders"])
 
 
-def _end_block(release: Steps[None], error_type: type[BaseException] | None) -> Steps[None]:
+def _await_release(release: Steps[None], error_type: type[BaseException] | None) -> Steps[None]:
     try:
         yield from release
     except Unavailable as error:

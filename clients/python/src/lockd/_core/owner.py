@@ -6,13 +6,15 @@ import sys
 import threading
 import weakref
 from contextvars import ContextVar
-from types import CodeType, FrameType
-from typing import Any, Generic, NamedTuple, Optional, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, Optional, TypeVar
 
 from .._native import now
 from .._protocol.engine import Engine
 from .._protocol.requests import Acquire
 from .grant import BaseGrant
+
+if TYPE_CHECKING:
+    from .run import Run
 
 G = TypeVar("G", bound=BaseGrant)
 
@@ -21,16 +23,8 @@ _Blocks = dict["Claim[Any]", None]
 
 _probe: ContextVar[None] = ContextVar("lockd.probe")
 
-
-class Scope(NamedTuple):
-    """Identifies a live frame, without keeping it or its variables alive."""
-
-    frame_id: int
-    code: CodeType
-
-    @classmethod
-    def of(cls, frame: FrameType | None) -> Scope | None:
-        return None if frame is None else cls(id(frame), frame.f_code)
+active_run: ContextVar[Run[BaseGrant] | None] = ContextVar("lockd.run", default=None)
+"""The run of the job whose function the caller is inside."""
 
 
 class Owner:
@@ -39,11 +33,12 @@ class Owner:
     The context matters for a thread pool that gives each job its own, as web frameworks do.
     """
 
-    __slots__ = ("__weakref__", "_token", "blocks", "loop_blocks")
+    __slots__ = ("__weakref__", "_token", "blocks", "failed_entry", "loop_blocks")
 
     def __init__(self, loop_blocks: _Blocks | None) -> None:
         self.blocks: _Blocks = {}
         self.loop_blocks = loop_blocks  # for a task, the blocks of all tasks on its thread
+        self.failed_entry: object = None  # the handle's blocks, if its last `__enter__` raised
         self._token = _probe.set(None)
 
     def is_in_its_context(self) -> bool:
@@ -62,7 +57,7 @@ class Owner:
 class Claim(Generic[G]):
     """One acquire, from before it is submitted until its grant is released."""
 
-    __slots__ = ("blocks", "engine", "grant", "handle", "loop_blocks", "request", "scope", "start")
+    __slots__ = ("blocks", "engine", "grant", "handle", "loop_blocks", "request", "start")
 
     def __init__(self, owner: Owner, engine: Engine, request: Acquire) -> None:
         self.blocks = owner.blocks  # not the owner, which is the weak key of its claims
@@ -70,7 +65,6 @@ class Claim(Generic[G]):
         self.engine = engine
         self.request = request
         self.start = now()
-        self.scope: Scope | None = None  # of its `with` statement
         self.handle: object = None  # of its `with` block; the same for all copies of a handle
         self.grant: G | None = None
 
@@ -94,17 +88,6 @@ class Claim(Generic[G]):
         self.blocks.pop(self, None)
         if self.loop_blocks is not None:
             self.loop_blocks.pop(self, None)
-
-
-def innermost(blocks: list[Claim[G]]) -> Claim[G] | None:
-    """Returns the block that the caller is inside. A suspended generator is not on the stack."""
-    by_scope = {block.scope: block for block in blocks}  # the latest of each
-    frame: FrameType | None = sys._getframe()
-    while frame is not None:
-        if block := by_scope.get(Scope.of(frame)):
-            return block
-        frame = frame.f_back
-    return None
 
 
 # References to a thread's marker, its greenlet and its task. They are equal only while their

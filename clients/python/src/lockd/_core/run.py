@@ -11,7 +11,6 @@ import time
 import traceback
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
-from contextvars import ContextVar
 from dataclasses import dataclass
 from datetime import datetime, timezone
 from typing import Any, Generic, TypeVar
@@ -28,7 +27,7 @@ from ..errors import BadTick, LockLost, NotAcquired, NotHeld, Unavailable
 from .calls import logger, wait_for
 from .grant import BaseGrant
 from .lock import BaseLock
-from .owner import Claim, current_owner
+from .owner import Claim, active_run, current_owner
 from .work import is_a
 
 G = TypeVar("G", bound=BaseGrant)
@@ -53,13 +52,12 @@ class Run(Generic[G]):
     """The scheduled time that the run is for, in UTC, or None if the job has no schedule."""
 
 
-_current: ContextVar[Run[BaseGrant]] = ContextVar("lockd.run")
 _running: set[BaseGrant] = set()  # of all threads
 
 
 def current(new_grant: Callable[[Engine, Hold], G]) -> Run[G]:
     """Returns the caller's run, with a grant of the caller's API."""
-    run = _current.get(None)
+    run = active_run.get()
     if run is None:
         raise NotHeld("not inside a job: call current_run() in the job's function, and pass it on")
     return Run(run.job, new_grant(run.grant._engine, run.grant._hold), run.slot)
@@ -152,7 +150,7 @@ class Attempt:
             claim = lock._claim(current_owner(), self._wait, blocks_thread)
             self._claim = claim
             try:
-                yield from lock._take(claim, Claim.begin_block)
+                yield from lock._take(claim, self._register)
                 return claim
             except Unavailable:
                 # Nothing calls a catch-up again, so it waits until a node responds.
@@ -169,11 +167,15 @@ class Attempt:
                 if not is_stale or verdict not in ("skewed", "future"):
                     raise
 
+    def _register(self, claim: Claim[BaseGrant]) -> None:
+        claim.engine.runs.add(self)  # before `start` checks whether the client is closed
+        claim.begin_block()
+
     @contextmanager
     def running(self, run: Run[BaseGrant]) -> Iterator[None]:
         """Makes the run current, and notes how the function ends."""
         began = now()
-        previous = _current.set(run)
+        previous = active_run.set(run)
         try:
             _running.add(run.grant)
             yield
@@ -186,7 +188,7 @@ class Attempt:
             _running.discard(run.grant)
             self._end["took_ms"] = int((now() - began) * 1000)
             with suppress(ValueError):  # a coroutine can be closed in any context
-                _current.reset(previous)
+                active_run.reset(previous)
 
     def finish(self) -> Steps[None]:
         """Releases the grant, if any, and waits until the cluster has recorded the run's end."""
@@ -201,10 +203,12 @@ class Attempt:
         if was_valid:
             hold.released = True
         claim.end_block()
+        was_ending = claim.engine.is_ending
+        claim.engine.end_run(self)
         # A coroutine that is being closed must not suspend, and a fork's parent owns the run.
         if self._is_closing or claim.engine.pid != os.getpid():
             return
-        if claim.engine.closed:
+        if was_ending:
             yield from self._report_after_close(claim.engine, hold)
         else:
             yield from self._confirm(claim.engine, report)
@@ -217,8 +221,11 @@ class Attempt:
 
     def __exit__(self, *exception: object) -> None:
         """Frees the lock if KeyboardInterrupt has cut `finish` short."""
-        if self._claim is not None and self._claim.grant is not None:
+        if self._claim is None:
+            return
+        if self._claim.grant is not None:
             self._claim.withdraw()
+        self._claim.engine.end_run(self)
 
     def _report_after_close(self, closed: Engine, hold: Hold) -> Steps[None]:
         """Reports in a session of its own. If the closed one has reported too, that is harmless."""
@@ -281,7 +288,7 @@ def _end_of(error: BaseException, grant: BaseGrant) -> End:
     if isinstance(error, SystemExit):
         is_stopped = error.code in _SHUTDOWN_CODES
     else:
-        is_stopped = not isinstance(error, Exception) or (is_lost and grant._engine.closed)
+        is_stopped = not isinstance(error, Exception) or (is_lost and grant._engine.is_ending)
     if is_stopped:
         return End(result="stopped")
     frames = error.__traceback__

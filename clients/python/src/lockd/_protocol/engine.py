@@ -63,7 +63,9 @@ class Engine:
     def __init__(self, options: EngineOptions, cluster: str) -> None:
         self.options = options
         self.pid = os.getpid()  # the only process that can use it
-        self.closed = False
+        self.closed = False  # it takes no new work
+        self.is_ending = False  # the session's end has begun
+        self.runs: set[object] = set()  # of jobs; each postpones that end
         self.unreferenced = False  # the application has dropped the client
         self.has_connected = False
         self.stopped = Promise()
@@ -104,14 +106,23 @@ class Engine:
         """Undoes an acquire, even one that has been granted or was never submitted."""
         self._post(lambda: self._session.withdraw(acquire))
 
-    def close(self, timeout: float) -> None:
-        """Ends the session, and settles `stopped` within `timeout` seconds."""
+    def close(self, timeout: float, *, is_exit: bool = False) -> None:
+        """Ends the session, and settles `stopped` within `timeout` seconds of the last run's end.
+
+        If the program is exiting, it does not wait for runs.
+        """
         self.closed = True
         if self._started.acquire(blocking=False):  # no thread has started, and now none can
             self._shut_down(0)
             self._stop()
         else:
-            self._post(partial(self._shut_down, timeout))
+            self._post(partial(self._shut_down if is_exit else self._close_after_runs, timeout))
+
+    def end_run(self, run: object) -> None:
+        """Lets a postponed `close` continue. A second call is harmless."""
+        self.runs.discard(run)
+        if self.closed:
+            self.close(self.options.timeout)
 
     def disown(self) -> None:
         """In a forked child, closes the parent's sockets, so that nodes see the parent exit."""
@@ -163,7 +174,9 @@ class Engine:
     def _drain_inbox(self) -> None:
         while self._inbox:
             item = self._inbox.popleft()
-            if isinstance(item, Request):
+            if self.closed and isinstance(item, Acquire) and not item.is_for_run:
+                item.fail(Unavailable("the client was closed"))
+            elif isinstance(item, Request):
                 self._session.submit(item)
             else:
                 item()
@@ -255,7 +268,7 @@ class Engine:
         if working := self._link.working:
             is_open = session.id and session.closing is None
             return self.failover.search_at[working.role] if is_open else inf
-        if self._must_close() or (session.window.unanswered and not self.closed):
+        if self._must_close() or (session.window.unanswered and not self.is_ending):
             return self.failover.dial_at
         return inf
 
@@ -300,7 +313,15 @@ class Engine:
         self.failover.failing_since = inf
         return unfinished
 
+    def _close_after_runs(self, timeout: float) -> None:
+        """Releases nothing during a run, because the job's function can hold further locks."""
+        if self.runs:
+            self._session.fail_waiters()
+        else:
+            self._shut_down(timeout)
+
     def _shut_down(self, timeout: float) -> None:
+        self.is_ending = True
         if self._session.closing is None:
             self._session.close()
         if not self._must_close() and self._link.connection is None:

@@ -70,7 +70,7 @@ def _close_all() -> None:
         declarer.is_canceled = True
     running = [e for e in list(_engines) if e.pid == os.getpid() and e.is_running]
     for engine in running:
-        engine.close(_EXIT_TIMEOUT)
+        engine.close(_EXIT_TIMEOUT, is_exit=True)
     spares = [declarer.engine for declarer in list(_declarers)]
     for engine in [e for e in running if e not in spares]:  # a declaration never delays the exit
         ThreadWaiter(engine.relay).wait(engine.stopped, 2 * _EXIT_TIMEOUT)

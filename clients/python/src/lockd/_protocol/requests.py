@@ -42,7 +42,16 @@ class Request(Promise):
 class Acquire(Request):
     """If it succeeds without a `hold`, another holder has the lock, or its job is not due."""
 
-    __slots__ = ("deadline", "early_result", "hold", "queued", "salt", "spec", "within")
+    __slots__ = (
+        "deadline",
+        "early_result",
+        "hold",
+        "is_for_run",
+        "queued",
+        "salt",
+        "spec",
+        "within",
+    )
     op = "acquire"
 
     def __init__(self, spec: Spec, deadline: float | None, within: Sequence[Hold] = ()) -> None:
@@ -51,6 +60,7 @@ class Acquire(Request):
         self.spec = spec
         self.deadline = deadline
         self.within = within
+        self.is_for_run = False  # it comes from a job's function, which `close` lets finish
         self.salt = 0
         self.queued = False  # at any time
         self.early_result: Message | None = None  # a `done` event that overtook the response
@@ -96,6 +106,13 @@ class HoldRequest(Request):
 
     def fields(self) -> str:
         return f',"grant":"{self.hold.id}"'
+
+    def finish_without_hold(self, loss: Error) -> None:
+        """Finishes after its grant has ended. A release succeeds unless the grant was lost."""
+        if isinstance(self, Release) and not self.hold.error:
+            self.settle()
+        else:
+            self.fail(loss)
 
 
 class Report(Request):

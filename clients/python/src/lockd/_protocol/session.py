@@ -111,7 +111,7 @@ class Session:
         hold = request.hold
         if self.holds.get(hold.id) is not hold:
             # It was released or lost. Its ID could belong to another grant by now.
-            _finish_without_hold(request, hold.error or LockLost("it was released"))
+            request.finish_without_hold(hold.error or LockLost("it was released"))
             if isinstance(request, Release) and request.report:
                 self.submit(request.report)
             return
@@ -169,11 +169,18 @@ class Session:
         elif request := self.window.unanswered.get(message["id"]):
             self._handle_response(request, message)
 
+    def fail_waiters(self) -> None:
+        """Fails the acquires that no job's function has made."""
+        for request in [*self._acquires.values(), *self.window.backlog]:
+            if isinstance(request, Acquire) and not request.is_for_run:
+                request.fail(Unavailable("the client was closed"))
+                self.withdraw(request)
+
     def close(self) -> None:
         """Ends all grants, and fails all requests except those that must precede the session's end.
 
-        That end would free the lock of a job that is still running, so its session is left to
-        expire instead. `closing` is done once there is nothing more to send.
+        If the program exits during a job's run, that end would free the job's lock, so the session
+        is left to expire instead. `closing` is done once there is nothing more to send.
         """
         window = self.window
         loss = LockLost("the client was closed")
@@ -219,7 +226,7 @@ class Session:
         unfinished: list[Request] = []
         for request in requests:
             if isinstance(request, HoldRequest):
-                _finish_without_hold(request, loss)
+                request.finish_without_hold(loss)
                 if isinstance(request, Release) and request.report:
                     unfinished.append(request.report)
             elif not isinstance(request, (Renew, Abandon, Close)) and not request.done:
@@ -384,11 +391,3 @@ class Session:
     def _forget(self, acquire: Acquire) -> None:
         del self._acquires[acquire.id]
         self._unconfirmed.pop(acquire.id, None)
-
-
-def _finish_without_hold(request: HoldRequest, loss: Error) -> None:
-    """Finishes a request whose grant has ended. A release succeeds unless the grant was lost."""
-    if isinstance(request, Release) and not request.hold.error:
-        request.settle()
-    else:
-        request.fail(loss)

@@ -1,16 +1,16 @@
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any, NoReturn, TypeVar, overload
 
-from .._core.block import Block, exit_method
 from .._core.decorator import decorate
 from .._core.lock import BaseLock
 from .._protocol.engine import Engine
 from .._protocol.lease import Hold
 from .._records import Stored
 from .._waiting import run
+from ..errors import Error
 from .grant import Grant
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -23,8 +23,10 @@ class Lock(BaseLock[Grant]):
     Threads and tasks can share a handle. Each acquire is a separate holder, so they exclude each
     other, and the lock is not reentrant.
 
-    `with lock as grant:` waits for the lock, and releases exactly that grant at the end, wherever
-    the block ends. It then raises LockLost if the grant was lost, unless the block itself raised.
+    `with lock as grant:` waits for the lock, and releases the grant at the end. It then raises
+    LockLost if the grant was lost, unless the block itself raised. The thread or task identifies
+    the block. So in a generator, or to nest blocks, write `with lock() as grant:`, which gives the
+    block a handle of its own. A block that could be confused with another raises Ambiguous.
     """
 
     _is_synchronous = True
@@ -120,11 +122,22 @@ class Lock(BaseLock[Grant]):
         return self._with_timeout(timeout if function_or_timeout is None else function_or_timeout)
 
     def __enter__(self) -> Grant:
-        return run(self._enter(sys._getframe().f_back, blocks_thread=True))
+        return self._enter()
 
-    @exit_method
-    def __exit__(self, block: Block, error_type: type[BaseException] | None) -> None:
-        run(self._exit(block, error_type))
+    def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
+        claim = None
+        try:
+            claim = self._blocks.ending(error_type)
+            run(self._end_block(claim, error_type))
+        except Error:
+            raise
+        except BaseException:
+            # Wherever KeyboardInterrupt has struck, the grant is released, without waiting.
+            with suppress(Error):
+                if claim := claim or self._blocks.ending(error_type):
+                    self._blocks.end(claim)
+                    claim.withdraw()
+            raise
 
     def _new_grant(self, engine: Engine, hold: Hold) -> Grant:
         return Grant(engine, hold)
