@@ -27,11 +27,12 @@
 //
 //   - Locks exclude each other, and clients that lock with SET name value NX PX. Any other key with
 //     a lock's name counts as a held lock.
-//   - Fencing tokens increase. They do so even after data loss, unless the server's clock goes
-//     back. With Redlock, two readers whose acquires overlap can get the same token.
+//   - Fencing tokens are unique and increase. They do so even after data loss, unless the server's
+//     clock goes back.
 //   - Keys outlive the client's local lease. If a process dies, its locks are free within 1.25
 //     times its TTL, or when a longer MinHold expires.
-//   - Processes that wait for a single exclusive lock get it in FIFO order, except with Redlock.
+//   - Processes that wait for a single exclusive lock get it in FIFO order, even after its holder
+//     has died, except with Redlock.
 //   - Redlock tolerates the failure of a minority of its servers.
 //
 // # What breaks them

@@ -134,28 +134,36 @@ func TestKeyIsRecreated(t *testing.T) {
 	require.NoError(t, storetest.Hold(t, storetest.User(t, s.url(), longTTL).Mutex("x")).Release(ctx))
 	id := value[:strings.LastIndexByte(value, ':')+1]
 	require.NoError(t, s.client.Eval(ctx, redis.AcquireScript, []string{"x", "lockd:queue:x", "lockd:token"},
-		id, 60000, 0, id, 3000, -1, 1).Err())
+		id, 60000, 0, id, 3000, 0, -1, 1, "lockd:released:", "", 0).Err())
 	storetest.AwaitLost(t, g)
 }
 
-// Two readers reach different quorums, whose highest counters are equal.
+// Two readers reach different quorums, whose highest counters are equal. The faster one might be
+// gone by the time that the slower one confirms its token.
 func TestRedlockReadersGetDistinctTokens(t *testing.T) {
-	all, ctx := startServers(t, 3), storetest.Context(t)
-	var lag storetest.Lag
-	unreachable := "127.0.0.1:" + freePort(t)
-	far := storetest.User(t, redlockAt(lag.Proxy(t, all[0].address), all[1].address, unreachable), longTTL)
-	near := storetest.User(t, redlockAt(unreachable, all[1].address, all[2].address), longTTL)
-	storetest.Hold(t, far.Mutex("z")) // connects, and loads the script
-	ahead := time.Now().Add(time.Hour).UnixMicro()
-	all[0].client.Set(ctx, "lockd:token", ahead, 0)
-	all[2].client.Set(ctx, "lockd:token", ahead, 0)
-	lag.Set(time.Second)
-	slow := far.All(lockapi.Shared("x")).AcquireAsync(ctx)
-	time.Sleep(200 * time.Millisecond)
-	lag.Set(0)
-	first := storetest.Hold(t, near.All(lockapi.Shared("x")))
-	if storetest.Granted(t, slow).Token == first.Token {
-		t.Errorf("two readers have token %v", first.Token)
+	for _, releases := range []bool{false, true} {
+		all, ctx := startServers(t, 3), storetest.Context(t)
+		var lag storetest.Lag
+		unreachable := "127.0.0.1:" + freePort(t)
+		far := storetest.User(t, redlockAt(lag.Proxy(t, all[0].address), all[1].address, unreachable), longTTL)
+		near := storetest.User(t, redlockAt(unreachable, all[1].address, all[2].address), longTTL)
+		for _, u := range []*lockapi.Client{far, near} { // connects, and loads the scripts
+			require.NoError(t, storetest.Hold(t, u.Mutex("z")).Release(ctx))
+		}
+		ahead := time.Now().Add(time.Hour).UnixMicro()
+		all[0].client.Set(ctx, "lockd:token", ahead, 0)
+		all[2].client.Set(ctx, "lockd:token", ahead, 0)
+		lag.Set(2 * time.Second)
+		slow := far.All(lockapi.Shared("x")).AcquireAsync(ctx)
+		time.Sleep(200 * time.Millisecond)
+		lag.Set(0)
+		first := storetest.Hold(t, near.All(lockapi.Shared("x")))
+		if releases {
+			require.NoError(t, first.Release(ctx))
+		}
+		if storetest.Granted(t, slow).Token == first.Token {
+			t.Errorf("the first reader releases: %t: both have token %v; want distinct ones", releases, first.Token)
+		}
 	}
 }
 

@@ -128,3 +128,26 @@ func TestLateRelease(t *testing.T) {
 		t.Errorf("the key %q ends with the release of %q", keys[0], released[0])
 	}
 }
+
+// The second round claims its token for longer than two overlapping acquires can take.
+//
+//fault:redlock-readers-share-token
+func TestSecondRoundClaimsToken(t *testing.T) {
+	var m masters
+	for range 3 {
+		m = append(m, newScripted(t, func(script *redis.Script, _, arguments []any) any {
+			if script.Hash() != m[0].acquiring.Hash() {
+				return nil
+			}
+			first, claim := arguments[2].(uint64), time.Duration(arguments[5].(int64))*time.Millisecond
+			if first != 0 && claim <= 2*roundsMax {
+				return []any{int64(1), "busy", int64(0), "0"}
+			}
+			return []any{int64(0), int64(5)}
+		}))
+	}
+	reader := []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Shared}}
+	if got, err := m.acquire(t.Context(), "id", reader, time.Minute, ""); err != nil || got.refusal.Status != 0 {
+		t.Errorf("got %+v, %v; want a grant from servers that insist on a lasting claim", got, err)
+	}
+}

@@ -22,6 +22,13 @@ const (
 	triesMax = 4
 	// triesPause is the maximum backoff between these attempts.
 	triesPause = 30 * time.Millisecond
+	// roundsMax bounds the two rounds of an acquire.
+	roundsMax = 2 * callTimeout
+	// claimTTL is how long a server remembers which reader has a token. Two servers can choose the
+	// same token for two readers. Their second rounds meet at some server, which refuses the later
+	// one, even if the earlier one has released. A reader that arrives there more than twice roundsMax
+	// later began after the other had finished, and so has a higher token.
+	claimTTL = 3 * roundsMax
 )
 
 // masters are independent Redis servers. A client holds a name if it has the key on a quorum of

@@ -16,6 +16,8 @@ import (
 // that process's channel, lockd:released:PREFIXlockd:PROCESS. A contended lock therefore costs two
 // requests per hold and is granted in FIFO order. Failures are handled as follows:
 //
+//   - The key has expired, after a crash or a MinHold: the next request for the name, usually a
+//     waiter's poll, hands it off in the same way.
 //   - The process has died: the message has no subscriber, so the next waiter gets the lock. A
 //     Cluster server does not know all subscribers, so there the dead process keeps the lock until
 //     the key expires, unless its position expired first.

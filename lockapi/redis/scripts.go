@@ -9,12 +9,14 @@ package redis
 //   - lockd:queue:NAME is a hash with a field for each waiting process.
 //   - lockd:token is the token counter. A token is also at least the server's time in microseconds,
 //     so tokens increase even if the counter is lost.
+//   - lockd:token:TOKEN:KEY is a Redlock reader's claim to a token: see claimTTL. Its value is a
+//     digest of the id, since a key that holds an id is listed as a lock.
 //
 // In a Redis Cluster, the queue and counter keys also contain a hash tag.
 //
 // Each script is atomic and idempotent. acquireScript and releaseScript take the lock keys, their
 // queues in the same order, and then the counter. redis.call dominates the cost: an uncontended
-// lock takes six calls to acquire and four to release.
+// lock takes seven calls to acquire and four to release.
 const (
 	// times defines helpers that extend a key's TTL and read the server's clock.
 	times = `
@@ -27,18 +29,71 @@ local function look()
   now = clock[1] * 1000 + math.floor(clock[2] / 1000)
 end
 `
+	// handoff defines draw, which returns the next token, and pass, which every script that frees a
+	// lock or finds it free calls. The last three of ARGV are the channel prefix, the key prefix, and
+	// 1 if the server does not know all subscribers.
+	//
+	// pass gives the lock to the first waiter that is still subscribed, which skips dead processes,
+	// and returns 'handed'. If there are also waiters that cannot receive a handoff, it only notifies
+	// the first waiter, which competes with them, and returns 'notified'. It returns nothing if no
+	// waiter is ahead of caller, which is an id, 'others' or ''.
+	handoff = `
+local channel, prefix, spread = ARGV[#ARGV - 2], ARGV[#ARGV - 1], ARGV[#ARGV] == '1'
+local function draw()
+  local last = tonumber(redis.call('GET', KEYS[#KEYS]) or 0)
+  return string.format('%.0f', math.max(last + 1, clock[1] * 1000000 + clock[2]))
+end
+local function pass(key, queue, caller)
+  local fields, waiting, others = redis.pcall('HGETALL', queue), {}, false
+  for k = 1, #fields, 2 do
+    local since, ends, life = string.match(fields[k + 1], '^(%d+) (%d+) (%d+)$')
+    if tonumber(ends or 0) <= now then
+      redis.call('HDEL', queue, fields[k])
+    elseif fields[k] == 'others' then
+      others = true
+    else
+      waiting[#waiting + 1] = {since = tonumber(since), id = fields[k], life = life}
+    end
+  end
+  if others and caller == 'others' then return end
+  table.sort(waiting, function(a, b) return a.since < b.since end)
+  for _, first in ipairs(waiting) do
+    if first.id == caller then return end
+    local token = others and '0' or draw()
+    local process = string.match(first.id, '^lockd:%w+')
+    if redis.call('PUBLISH', channel .. prefix .. process, key .. '\0' .. first.id .. token) > 0 or spread then
+      if others then return 'notified' end
+      redis.call('SET', key, first.id .. token, 'PX', first.life)
+      redis.call('SET', KEYS[#KEYS], token)
+      redis.call('HDEL', queue, first.id)
+      return 'handed'
+    end
+  end
+end
+`
 	// acquireScript sets all locks or none. ARGV: the id; the TTL in ms; the first token or 0; what
-	// to enqueue for a busy lock (the id, 'others' or ''), and for how many ms; then each lock's
-	// limit (limitOf) and permits. It returns 0 and the tokens, or the index of the first
-	// conflicting lock, the reason, that lock's limit and the last token.
-	acquireScript = times + `
+	// to enqueue for a busy lock (the id, 'others' or ''), and for how many ms; for how many ms a
+	// reader claims a given token, or 0; each lock's limit (limitOf) and permits; then handoff's. It
+	// returns 0 and the tokens, or the index of the first conflicting lock, the reason, that lock's
+	// limit and the last token.
+	acquireScript = times + handoff + `
 look()
 local id, life, who, keys = ARGV[1], ARGV[2], ARGV[4], (#KEYS - 1) / 2
 local tokens = {}
+local function claimOf(i) -- the key with which lock i claims its token, if it must
+  if ARGV[6] == '0' or ARGV[5 + 2 * i] ~= '0' then return end
+  return string.format('%s:%.0f:%s', KEYS[#KEYS], ARGV[3] + i - 1, KEYS[i])
+end
+local function awaited(i, limit) -- the obstacle to a lock that has no holder
+  local passed = pass(KEYS[i], KEYS[keys + i], who)
+  return passed and (passed == 'handed' and limit > 0 and 'kind' or 'busy')
+end
 local function obstacle(i)
-  local key, limit, permits = KEYS[i], tonumber(ARGV[4 + 2 * i]), tonumber(ARGV[5 + 2 * i])
+  local key, limit, permits = KEYS[i], tonumber(ARGV[5 + 2 * i]), tonumber(ARGV[6 + 2 * i])
+  local claim = claimOf(i) and redis.call('GET', claimOf(i))
+  if claim and claim ~= redis.sha1hex(id) then return 'busy' end
   local value = redis.pcall('GET', key)
-  if not value then return end
+  if not value then return awaited(i, limit) end
   if type(value) == 'string' then
     if limit < 0 and string.sub(value, 1, #id) == id then
       tokens[i] = string.sub(value, #id + 1)
@@ -56,15 +111,15 @@ local function obstacle(i)
       tokens[i] = token
     elseif tonumber(ends) <= now then
       redis.call('HDEL', key, fields[k])
-    elseif ARGV[3] ~= '0' and tonumber(token) == ARGV[3] + i - 1 then
-      return 'busy' -- another Redlock reader has chosen the same token
     else
       taken = taken + of
     end
   end
   there = tonumber(there)
   if taken == 0 then
-    if not tokens[i] then redis.call('DEL', key) end
+    if tokens[i] then return end
+    redis.call('DEL', key)
+    return awaited(i, limit)
   elseif (there > 0) ~= (limit > 0) then
     return 'kind'
   elseif limit > 0 and there ~= limit then
@@ -90,7 +145,7 @@ local next = tonumber(ARGV[3])
 if next > 0 then tokens = {} else next = math.max(last + 1, clock[1] * 1000000 + clock[2]) end
 local response = {0}
 for i = 1, keys do
-  local key, limit, permits = KEYS[i], ARGV[4 + 2 * i], ARGV[5 + 2 * i]
+  local key, limit, permits = KEYS[i], ARGV[5 + 2 * i], ARGV[6 + 2 * i]
   if not tokens[i] then
     tokens[i] = string.format('%.0f', next)
     last, next = math.max(last, next), next + 1
@@ -102,6 +157,7 @@ for i = 1, keys do
     redis.call('HSET', key, 'lockd:limit', limit)
     redis.call('HSET', key, id, string.format('%.0f %s %s', now + life, permits, tokens[i]))
     live(key, life)
+    if claimOf(i) then redis.call('SET', claimOf(i), redis.sha1hex(id), 'PX', ARGV[6]) end
   end
   response[i + 1] = tokens[i]
 end
@@ -129,20 +185,11 @@ for i, key in ipairs(KEYS) do
 end
 return lost`
 
-	// releaseScript removes the ids from their locks and queues. ARGV: the channel prefix; the key
-	// prefix; 1 if the server does not know all subscribers; the ids; then each id's remaining
-	// MinHold in ms. For that time a placeholder (see minHoldOwner) holds the name
+	// releaseScript removes the ids from their locks and queues. ARGV: the ids; each id's remaining
+	// MinHold in ms; then handoff's. During a MinHold, a placeholder (see minHoldOwner) holds the name
 	// with its own token.
-	//
-	// A lock that becomes free goes to the first waiter that is still subscribed, which skips dead
-	// processes. If there are also waiters that cannot receive a handoff, they and the first waiter
-	// are only notified, and compete.
-	releaseScript = times + `
-local channel, prefix, spread, keys = ARGV[1], ARGV[2], ARGV[3] == '1', (#KEYS - 1) / 2
-local function draw()
-  local last = tonumber(redis.call('GET', KEYS[#KEYS]) or 0)
-  return string.format('%.0f', math.max(last + 1, clock[1] * 1000000 + clock[2]))
-end
+	releaseScript = times + handoff + `
+local keys = (#KEYS - 1) / 2
 local function keep(key, id, permits, left)
   local token = draw()
   local placeholder = string.gsub(id, '^lockd:(%w+):(%d+):.*', 'lockd:minhold:%1.%2::') -- the same on several servers
@@ -154,34 +201,8 @@ local function keep(key, id, permits, left)
   end
   redis.call('SET', KEYS[#KEYS], token)
 end
-local function pass(key, queue)
-  local fields, waiting, others = redis.pcall('HGETALL', queue), {}, false
-  for k = 1, #fields, 2 do
-    local since, ends, life = string.match(fields[k + 1], '^(%d+) (%d+) (%d+)$')
-    if tonumber(ends or 0) <= now then
-      redis.call('HDEL', queue, fields[k])
-    elseif fields[k] == 'others' then
-      others = true
-    else
-      waiting[#waiting + 1] = {since = tonumber(since), id = fields[k], life = life}
-    end
-  end
-  table.sort(waiting, function(a, b) return a.since < b.since end)
-  for _, first in ipairs(waiting) do
-    local token = others and '0' or draw()
-    local process = string.match(first.id, '^lockd:%w+')
-    if redis.call('PUBLISH', channel .. prefix .. process, key .. '\0' .. first.id .. token) > 0 or spread then
-      if others then return false end
-      redis.call('SET', key, first.id .. token, 'PX', first.life)
-      redis.call('SET', KEYS[#KEYS], token)
-      redis.call('HDEL', queue, first.id)
-      return true
-    end
-  end
-  return false
-end
 for i = 1, keys do
-  local key, queue, id, left = KEYS[i], KEYS[keys + i], ARGV[i + 3], tonumber(ARGV[keys + i + 3])
+  local key, queue, id, left = KEYS[i], KEYS[keys + i], ARGV[i], tonumber(ARGV[keys + i])
   local value = redis.pcall('GET', key)
   local part = type(value) ~= 'string' and redis.pcall('HGET', key, id)
   local released, queued = true, redis.call('EXISTS', queue) == 1
@@ -197,7 +218,9 @@ for i = 1, keys do
   if released and left > 0 then keep(key, id, part and string.match(part, '^%d+ (%d+)'), left) end
   if part and redis.pcall('HLEN', key) == 1 then redis.call('DEL', key) end
   local free = not part and left == 0 or redis.call('EXISTS', key) == 0
-  if released and not (free and queued and pass(key, queue)) then redis.call('PUBLISH', channel .. key, '') end
+  if released and not (free and queued and pass(key, queue, '') == 'handed') then
+    redis.call('PUBLISH', channel .. key, '')
+  end
 end
 return 0`
 )

@@ -88,11 +88,18 @@ var refusals = map[any]api.Status{
 func (s *server) acquire(
 	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, first api.Token, who string,
 ) (acquireReply, error) {
-	c := call{arguments: []any{id, life.Milliseconds(), uint64(first), who, positionTTL.Milliseconds()}}
+	claim := time.Duration(0)
+	if first != 0 {
+		//fault:redlock-readers-share-token skip
+		claim = claimTTL
+	}
+	c := call{arguments: []any{
+		id, life.Milliseconds(), uint64(first), who, positionTTL.Milliseconds(), claim.Milliseconds(),
+	}}
 	for i := range wants {
 		w := &wants[i]
 		if w.Name == counterKey || s.spread && strings.HasPrefix(w.Name, counterKey+"{") ||
-			strings.HasPrefix(w.Name, queueKey) {
+			strings.HasPrefix(w.Name, counterKey+":") || strings.HasPrefix(w.Name, queueKey) {
 			return acquireReply{refusal: api.Result{Status: api.StatusBusy, Position: uint32(i + 1)}}, nil
 		}
 		c.keys, c.arguments = append(c.keys, s.prefix+w.Name), append(c.arguments, limitOf(w), uint32(max(1, w.Permits)))
@@ -122,8 +129,11 @@ func (s *server) acquire(
 	return t, nil
 }
 
-// addOwn appends the queue keys and the token counter to a call whose keys share a slot.
+// addOwn appends the queue keys, the token counter and the arguments for a handoff to a call whose
+// keys share a slot.
 func (s *server) addOwn(c *call) {
+	_, cluster := s.client.(*redis.ClusterClient) // there, PUBLISH counts only one server's subscribers
+	c.arguments = append(c.arguments, channelPrefix, s.prefix, cluster)
 	tag := ""
 	if s.spread {
 		tag = "{" + tags()[slotOf(c.keys[0])] + "}"
@@ -162,12 +172,8 @@ func (s *server) renew(ctx context.Context, holds []*hold, life time.Duration) (
 // release ends the holds and their queue positions. Each name goes to its waiters, or stays locked
 // for its remaining MinHold.
 func (s *server) release(ctx context.Context, holds []*hold) error {
-	spread := 0
-	if _, cluster := s.client.(*redis.ClusterClient); cluster { // PUBLISH counts only that server's subscribers
-		spread = 1
-	}
 	batches := s.batches(holds)
-	calls := batchCalls(s.prefix, batches, channelPrefix, s.prefix, spread)
+	calls := batchCalls(s.prefix, batches)
 	for i := range calls {
 		for _, h := range batches[i] {
 			calls[i].arguments = append(calls[i].arguments, h.left.Milliseconds())
