@@ -3,6 +3,9 @@ package data
 import (
 	"math"
 	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // A Foreign key has no type of its own. Each command sees it as a lock of the type that it expects,
@@ -24,6 +27,17 @@ func foreignAs(like value, holder string) value {
 		return sorted{{holder, foreignScore}}
 	}
 	return text(holder)
+}
+
+// isNote reports whether a key is a manual hold or a Terraform lock. Those are stored as strings,
+// but no Redis client chose that type, so a command that expects another finds them Foreign.
+func (tx *Tx) isNote(k *key) bool {
+	if k.changed {
+		return false
+	}
+	tx.spend(len(k.was.Value))
+	_, noted := admin.NoteOf(&api.HolderView{Owner: k.was.Value})
+	return noted
 }
 
 // isForeign reports whether a key that the current command has read is Foreign.

@@ -187,14 +187,16 @@ func get[V value](tx *Tx, name string) (v V, held bool) {
 		return v, false
 	}
 	v, ok := k.value.(V)
-	switch {
-	case ok:
-	case k.was.Foreign:
-		v = foreignAs(v, k.was.Value).(V)
-	default:
+	if ok {
+		return v, true
+	}
+	if !k.was.Foreign && !tx.isNote(k) {
 		fail(errWrongType)
 	}
-	return v, true
+	//fault:hash-replaces-manual-hold skip
+	k.was.Foreign = true
+	tx.anyForeign = true
+	return foreignAs(v, k.was.Value).(V), true
 }
 
 // put sets a key's value. An empty collection deletes the key.
