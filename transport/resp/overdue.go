@@ -40,12 +40,12 @@ func (c *conn) disconnected() {
 
 // isWithdrawn reports whether the command must have no effect because its client has left. Neither
 // must the connection's other commands from then on, since they might depend on it.
-func (e *entry) isWithdrawn(waited bool) bool {
-	c := e.conn
-	if !c.isBroken() || e.undoes {
+func (x *call) isWithdrawn(waited bool) bool {
+	c := x.conn
+	if !c.isBroken() || x.undoes {
 		return false
 	}
-	if waited || time.Since(e.arrived) > promptTime {
+	if waited || time.Since(x.arrived) > promptTime {
 		c.withdrawn.Store(true)
 	}
 	return c.withdrawn.Load()

@@ -34,7 +34,7 @@ func (r *Runner) Start(
 	}
 	x.restart(false, false)
 	x.worker = w
-	x.job = w.add(c.Script, &x.script)
+	x.job = w.add(c.Identity, c.Script, &x.script)
 	c.started = x
 	if !slices.Contains(b.workers, w) {
 		b.workers = append(b.workers, w)

@@ -31,7 +31,8 @@
 // shared worker never waits for the node: a script that needs a key it was not sent aborts, and
 // reruns with that key. A script that lists keys or needs many runs solo and requests them as it
 // goes. Solo scripts are scheduled round-robin by identity, with separate workers for short and
-// long ones (lane.go).
+// long ones (lane.go). A script that other identities' scripts hold up in a shared worker for
+// yieldMax runs solo too, so identities take turns whenever they compete.
 //
 // An account (account.go) limits the cost that an identity can impose on other identities, however
 // many connections it has. For slowTime after a script exceeds a limit, its connection runs all

@@ -84,11 +84,12 @@ var (
 	// ErrQueued means that the script would block its key queues for too long. It had no effect.
 	ErrQueued = errors.New("script would block other clients for too long")
 	errStale  = data.Error("TRYAGAIN a solo script needs the latest keys") // never reaches a client; see Call.Latest
+	errLeft   = errors.New("client has disconnected")
 	errWait   = data.Error("TRYAGAIN timed out waiting to run the script")
 )
 
 // execute runs a script in a worker. It retries if the worker exits, unless the script is at fault.
-// An error is a data.Error or ErrQueued, or comes from x.peek.
+// An error is a data.Error, ErrQueued or errLeft, or comes from x.peek.
 func (r *Runner) execute(ctx context.Context, c *Call, x *exchange) (*frame.Result, *worker, error) {
 	r.counts.scripts.Add(1)
 	account := r.accountOf(c.Identity)
@@ -101,7 +102,7 @@ func (r *Runner) execute(ctx context.Context, c *Call, x *exchange) (*frame.Resu
 			}
 		}
 		w, alone := x.worker, x.lane
-		result, j, took := x.run(c.Script)
+		result, j, took := x.run(c)
 		if alone == nil {
 			took = account.sharedTime(took, result, j)
 		}
@@ -110,7 +111,7 @@ func (r *Runner) execute(ctx context.Context, c *Call, x *exchange) (*frame.Resu
 			account.charge(c, took, alone != nil)
 		}
 		switch {
-		case x.failed == errBrief:
+		case x.failed == errBrief, w.brief && j.fate == fate{suspected: true, cause: tooLong}:
 			c.long = true
 		case result != nil && result.Outcome == frame.UnknownText:
 			w.forget(c.Script.Sum)
@@ -170,7 +171,7 @@ func (r *Runner) assign(ctx context.Context, c *Call, x *exchange) (err error) {
 
 // run runs the script and then releases the lane, if any, even if serving a request panics. In that
 // case it also stops the worker, which would otherwise wait forever.
-func (x *exchange) run(s *Script) (result *frame.Result, j *job, took time.Duration) {
+func (x *exchange) run(c *Call) (result *frame.Result, j *job, took time.Duration) {
 	defer func() {
 		if j == nil {
 			x.worker.stop(invalid)
@@ -182,8 +183,15 @@ func (x *exchange) run(s *Script) (result *frame.Result, j *job, took time.Durat
 		}
 	}()
 	if x.job == nil {
-		x.job = x.worker.add(s, &x.script)
+		x.job = x.worker.add(c.Identity, c.Script, &x.script)
 		x.worker.flush()
+	}
+	// The wait counts across workers, or scripts that keep killing them could stay ahead forever.
+	patience := max(yieldMax-time.Since(x.firstSent), checkInterval)
+	//fault:flood-starves-shared-worker false
+	if x.lane == nil && x.worker.isHeldUp(x.job, patience) {
+		c.alone = true
+		return nil, new(job), 0 // the worker still owns x.job
 	}
 	return x.worker.await(x.job, x.respond), x.job, 0
 }
@@ -252,7 +260,7 @@ func sharedSlotOf(c *Call) (name, shared string) {
 func (r *Runner) workerFor(ctx context.Context, c *Call, alone *lane, slow bool) (*worker, error) {
 	if alone == nil {
 		name, shared := sharedSlotOf(c)
-		return r.worker(ctx, name, shared)
+		return r.workerUnlessLeft(ctx, c, name, shared)
 	}
 	turn := ctx
 	if c.Queued {
@@ -266,9 +274,19 @@ func (r *Runner) workerFor(ctx context.Context, c *Call, alone *lane, slow bool)
 		}
 		return nil, errWait
 	}
-	w, err := r.worker(ctx, alone.slot, alone.slot)
+	w, err := r.workerUnlessLeft(ctx, c, alone.slot, alone.slot)
 	if err != nil {
 		alone.turns.Leave()
+	}
+	return w, err
+}
+
+// workerUnlessLeft is like worker, but drops the script if its client has left meanwhile.
+func (r *Runner) workerUnlessLeft(ctx context.Context, c *Call, name, shared string) (*worker, error) {
+	w, err := r.worker(ctx, name, shared)
+	//fault:withdrawn-script-runs false
+	if err == nil && c.isWithdrawn() {
+		return nil, errLeft
 	}
 	return w, err
 }

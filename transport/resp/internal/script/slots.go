@@ -101,7 +101,8 @@ func (r *Runner) fill(name string, s *slot) {
 		close(s.ready)
 		return
 	}
-	w.alone = name == briefSlot || name == longSlot
+	w.brief = name == briefSlot
+	w.alone = w.brief || name == longSlot
 	s.worker = w
 	r.mu.Lock()
 	close(s.ready)

@@ -21,6 +21,9 @@ type Call struct {
 	Latest   bool // the keys were read after the call arrived; otherwise it might rerun
 	// Arguments is ARGV.
 	Arguments []string
+	// Withdrawn, if not nil, reports whether the client has left, so that a script that has had to
+	// wait need not run.
+	Withdrawn func() bool
 	// Earlier is the time used by earlier scripts in the same transaction. The limits on blocking
 	// key queues apply to the total.
 	Earlier time.Duration
@@ -39,6 +42,8 @@ type Call struct {
 
 // WaitsForTurn reports whether the script must wait for its turn in a lane.
 func (c *Call) WaitsForTurn() bool { return c.alone || c.Client.IsSlow() }
+
+func (c *Call) isWithdrawn() bool { return c.Withdrawn != nil && c.Withdrawn() }
 
 // Run runs a script as part of a transaction. peek returns a key without adding it to the
 // transaction, and a later tx.Read must return the same. The reply is as for data.Tx.Run. After an
@@ -116,7 +121,8 @@ type exchange struct {
 	requests  int
 	took      time.Duration // time spent between requests
 	responded time.Time     // when the last response was sent
-	began     time.Time
+	began     time.Time     // when the current run was assigned
+	firstSent time.Time     // when the first one was
 }
 
 func newExchange(ctx context.Context, c *Call, tx *data.Tx, peek func(name string) (data.Key, error)) *exchange {
@@ -170,6 +176,9 @@ func (x *exchange) restart(alone, brief bool) {
 	x.script.Interactive = alone
 	x.brief = brief
 	x.began = time.Now()
+	if x.firstSent.IsZero() {
+		x.firstSent = x.began
+	}
 }
 
 // mayAsk returns an error if the script must abort. Each request resets the worker's watchdog, so a

@@ -99,7 +99,10 @@ func (w *worker) check(s *stall) cause {
 		s.usage, s.measured = usage, true
 	}
 	limit := shareMax
-	if w.alone {
+	switch {
+	case w.brief:
+		limit = briefMax
+	case w.alone:
 		limit = timeMax
 	}
 	used, took := usage.CPU-s.usage.CPU, time.Since(s.since)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"runtime"
 	"sync"
+	"time"
 
 	"github.com/lockd-io/lockd/transport/resp/internal/script/frame"
 )
@@ -16,6 +17,7 @@ const pipeBuffer = 64 << 10
 type worker struct {
 	*Process
 	alone bool          // it gets one script at a time, which can make requests and takes all blame
+	brief bool          // it serves the brief lane
 	ended chan struct{} // closed once the process has exited and its jobs are notified
 	wake  chan struct{} // wakes a dozing watch when a script arrives
 	spawn func(func())  // starts a goroutine that Close waits for; requires mu and !broken
@@ -23,6 +25,7 @@ type worker struct {
 	mu       sync.Mutex // guards the fields below; never held across I/O
 	jobs     map[uint64]*job
 	lastID   uint64
+	oldest   uint64 // no job has a lower ID
 	unsent   []byte
 	spare    []byte // reusable write buffer
 	writing  bool
@@ -36,6 +39,7 @@ type worker struct {
 // A job is a script that was sent to a worker and has no result yet.
 type job struct {
 	id       uint64
+	identity string
 	result   *frame.Result      // set if Batch.Await has received it
 	messages chan frame.Message // closed if the worker exits
 	asks     bool               // it is waiting for the node's response
@@ -68,6 +72,32 @@ func newWorker(p *Process, alone bool) *worker {
 	}
 }
 
+// isHeldUp waits for a job in a shared worker, and returns false once it has ended. It returns true
+// if, after patience, it finds the worker busy for another identity. The caller can then abandon
+// the job.
+func (w *worker) isHeldUp(j *job, patience time.Duration) bool {
+	if j.result != nil {
+		return false
+	}
+	timer := time.NewTimer(patience)
+	defer timer.Stop()
+	for {
+		select {
+		case m := <-j.messages:
+			j.result, _ = m.(*frame.Result) // a shared worker delivers nothing else
+			return false
+		case <-timer.C:
+		}
+		w.mu.Lock()
+		first := w.running()
+		w.mu.Unlock()
+		if first != nil && first.id < j.id && first.identity != j.identity {
+			return true
+		}
+		timer.Reset(shareMax)
+	}
+}
+
 // await returns a job's result, and serves its requests meanwhile. If the worker exits first, the
 // result is nil and the job's fate is set.
 func (w *worker) await(j *job, respond func(*frame.Request) *frame.Response) *frame.Result {
@@ -94,8 +124,8 @@ func (w *worker) await(j *job, respond func(*frame.Request) *frame.Response) *fr
 
 // add buffers a script for flush, including its text if the worker lacks it. If the worker accepts
 // no more scripts, the job has already ended.
-func (w *worker) add(s *Script, m *frame.Script) *job {
-	j := &job{messages: make(chan frame.Message, 1)}
+func (w *worker) add(identity string, s *Script, m *frame.Script) *job {
+	j := &job{identity: identity, messages: make(chan frame.Message, 1)}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.broken {
@@ -228,14 +258,11 @@ func (w *worker) stop(why cause) {
 }
 
 // running returns the job that the worker is executing, which is the oldest, or nil.
-func (w *worker) running() (first *job) {
-	var least uint64
-	for id, j := range w.jobs {
-		if first == nil || id < least {
-			first, least = j, id
-		}
+func (w *worker) running() *job {
+	for w.oldest < w.lastID && w.jobs[w.oldest] == nil {
+		w.oldest++
 	}
-	return first
+	return w.jobs[w.oldest]
 }
 
 // end notifies all jobs that the worker has exited.

@@ -24,7 +24,7 @@ func (p *busyPipe) Write(b []byte) (int, error) {
 		}
 	}
 	if p.wrote < 5 {
-		p.w.add(new(Script), new(frame.Script))
+		p.w.add("", new(Script), new(frame.Script))
 		p.w.flush()
 	}
 	return len(b), nil
@@ -40,7 +40,7 @@ func TestScriptsOfOthersAreSentByTheWorker(t *testing.T) {
 		p.w = newWorker(&Process{In: p}, false)
 		p.w.spawn = func(f func()) { go f() }
 		began := time.Now()
-		p.w.add(new(Script), new(frame.Script))
+		p.w.add("", new(Script), new(frame.Script))
 		p.w.flush()
 		if waited := time.Since(began); waited > 0 {
 			t.Errorf("the first script was sent after those of others, %v later", waited)
