@@ -36,6 +36,9 @@ type command struct {
 	beforeAuth bool
 }
 
+// accepts reports whether the command can have n arguments, including its name.
+func (k *command) accepts(n int) bool { return n == k.arity || k.arity < 0 && n >= -k.arity }
+
 // A step is what a command does in a transaction.
 type step func(*attempt) (reply any, err error)
 
@@ -107,6 +110,7 @@ func servedCommands() map[string]command {
 		"subscribe": {arity: -2, run: subscribe}, "unsubscribe": {arity: -1, run: unsubscribe}, "psubscribe": {arity: -2,
 			run: psubscribe}, "punsubscribe": {arity: -1, run: punsubscribe}, "reset": {arity: 1, run: reset, beforeAuth: true},
 		"readonly": {arity: 1, run: ok}, "readwrite": {arity: 1, run: ok},
+		"multi": {arity: 1}, "discard": {arity: 1}, "unwatch": {arity: 1}, // see inTransaction
 	}
 	for _, name := range data.Names() {
 		c, _ := data.Find([]string{name})
@@ -158,7 +162,7 @@ func (c *conn) dispatch(args []string, now time.Time) {
 	case !known:
 		x.fail(fmt.Sprintf("ERR unknown command '%.64s': lockd supports only lock commands; see docs/guide/redis.md",
 			args[0]))
-	case k.arity > 0 && len(args) != k.arity, len(args) < -k.arity:
+	case !k.accepts(len(args)):
 		x.fail(fmt.Sprintf("ERR wrong number of arguments for '%s' command", name))
 	case !k.beforeAuth && !x.allowed(actionOther):
 	case k.plan == nil:

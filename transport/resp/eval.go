@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 
@@ -55,7 +54,10 @@ func (x *call) script(s *script.Script) ([]string, step) {
 }
 
 func (x *call) scriptCall(s *script.Script) *script.Call {
-	return &script.Call{Client: &x.conn.scripts, Identity: x.identity(), Known: x.who.Identity() != "", Script: s}
+	return &script.Call{
+		Client: &x.conn.scripts, Identity: x.identity(), Known: x.who.Identity() != "", Script: s,
+		Withdrawn: func() bool { return x.isWithdrawn(false) },
+	}
 }
 
 // runScript runs a script on the attempt's keys in a worker process.
@@ -114,6 +116,6 @@ func scriptCommand(x *call) {
 		scripts.Clear(x.identity())
 		x.status("OK")
 	default:
-		x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/guide/redis.md lists the commands", x.args[1]))
+		x.failSubcommand()
 	}
 }

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,16 +19,27 @@ func ok(x *call) { x.status("OK") }
 // config implements CONFIG. There is nothing to configure, but clients enable keyspace events
 // before they wait for them.
 func config(x *call) {
-	events := len(x.args) > 2 && strings.EqualFold(x.args[2], "notify-keyspace-events")
-	switch {
-	case events && strings.EqualFold(x.args[1], "get"):
-		x.mapHeader(1)
-		x.values([]any{"notify-keyspace-events", "AKE"})
-	case events && strings.EqualFold(x.args[1], "set"):
+	const events = "notify-keyspace-events"
+	isEvents := func(name string) bool { return strings.EqualFold(name, events) }
+	switch sub := strings.ToLower(x.args[1]); {
+	case sub != "get" && sub != "set":
+		x.failSubcommand()
+	case len(x.args) == 2:
+		x.fail("ERR wrong number of arguments for 'config|" + sub + "' command")
+	case sub == "get" && slices.ContainsFunc(x.args[2:], isEvents):
+		x.value(data.Map{events, "AKE"})
+	case sub == "get":
+		x.mapHeader(0)
+	case len(x.args) == 4 && isEvents(x.args[2]):
 		x.status("OK")
 	default:
-		x.mapHeader(0)
+		x.fail("ERR CONFIG SET supports only " + events)
 	}
+}
+
+// failSubcommand replies that the command's first argument is not supported.
+func (x *call) failSubcommand() {
+	x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/guide/redis.md lists the commands", x.args[1]))
 }
 
 func ping(x *call) {
@@ -172,7 +184,7 @@ func client(x *call) {
 	case sub == "tracking" && len(x.args) > 2:
 		x.track(x.args[2:])
 	default:
-		x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/guide/redis.md lists the commands", x.args[1]))
+		x.failSubcommand()
 	}
 }
 
@@ -180,7 +192,7 @@ func client(x *call) {
 // cluster support.
 func info(x *call) {
 	shards := min(1, len(x.conn.server.members()))
-	x.bulk("# Server\r\nredis_version:" + serverVersion + "\r\nredis_mode:standalone\r\nserver_name:lockd\r\n" +
+	x.verbatim("# Server\r\nredis_version:" + serverVersion + "\r\nredis_mode:standalone\r\nserver_name:lockd\r\n" +
 		"# Persistence\r\nloading:0\r\n# Replication\r\nrole:master\r\nconnected_slaves:0\r\n# Cluster\r\ncluster_enabled:" +
 		strconv.Itoa(shards) + "\r\n")
 }

@@ -5,7 +5,6 @@ import (
 	"crypto/sha1"
 	"encoding/hex"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -104,7 +103,7 @@ func cluster(x *call) {
 	case sub == "slots":
 		shard := []any{0, slotsMax - 1}
 		for _, m := range all {
-			shard = append(shard, []any{m.host, m.port, m.id, []any{}})
+			shard = append(shard, []any{m.host, m.port, m.id, data.Map{}})
 		}
 		x.value([]any{shard})
 	case sub == "shards":
@@ -123,15 +122,17 @@ func cluster(x *call) {
 				fmt.Fprintf(&b, " %s 0 0 1 connected\n", all[0].id)
 			}
 		}
-		x.bulk(b.String())
+		x.verbatim(b.String())
 	case sub == "info":
-		x.bulk(fmt.Sprintf("cluster_enabled:1\r\ncluster_state:ok\r\ncluster_slots_assigned:%d\r\n"+
-			"cluster_slots_ok:%[1]d\r\ncluster_known_nodes:%d\r\ncluster_size:1\r\n", slotsMax, len(all)))
+		x.verbatim(fmt.Sprintf("cluster_enabled:1\r\ncluster_state:ok\r\ncluster_slots_assigned:%d\r\n"+
+			"cluster_slots_ok:%[1]d\r\ncluster_slots_pfail:0\r\ncluster_slots_fail:0\r\ncluster_known_nodes:%d\r\n"+
+			"cluster_size:1\r\ncluster_current_epoch:1\r\ncluster_my_epoch:1\r\n"+
+			"cluster_stats_messages_sent:0\r\ncluster_stats_messages_received:0\r\n", slotsMax, len(all)))
 	case sub == "myid":
 		at := slices.IndexFunc(all, func(m member) bool { return m.own })
 		x.bulk(all[max(at, 0)].id) // a removed node reports the master's ID
 	default:
-		x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/guide/redis.md lists the commands", x.args[1]))
+		x.failSubcommand()
 	}
 }
 
@@ -147,22 +148,4 @@ func shardOf(all []member) data.Map {
 			"replication-offset", 0, "health", "online"})
 	}
 	return data.Map{"slots", []any{0, slotsMax - 1}, "nodes", nodes}
-}
-
-// commands implements COMMAND, from which Redis Cluster clients learn key positions.
-func commands(x *call) {
-	if len(x.args) > 1 {
-		x.array(0)
-		return
-	}
-	known := x.conn.server.commands
-	x.array(len(known))
-	for _, name := range slices.Sorted(maps.Keys(known)) {
-		k := known[name]
-		flags := []any{}
-		if strings.HasPrefix(name, "eval") {
-			flags = append(flags, data.Status("movablekeys"))
-		}
-		x.list(name, k.arity, flags, k.keys[0], k.keys[1], k.keys[2])
-	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
-// A reply is an encoded reply or message. RESP2 and RESP3 encode nulls and maps differently.
+// A reply is an encoded reply or message. RESP2 and RESP3 encode some types differently.
 type reply struct {
 	bytes   []byte
 	version int // 2 or 3
@@ -42,6 +42,17 @@ func (r *reply) boolean(yes bool) {
 
 func (r *reply) bulk(text string) {
 	r.line('$', strconv.Itoa(len(text)))
+	r.bytes = append(append(r.bytes, text...), '\r', '\n')
+}
+
+// verbatim encodes plain text for display, which RESP3 distinguishes from data.
+func (r *reply) verbatim(text string) {
+	if r.version != 3 {
+		r.bulk(text)
+		return
+	}
+	text = "txt:" + text
+	r.line('=', strconv.Itoa(len(text)))
 	r.bytes = append(append(r.bytes, text...), '\r', '\n')
 }
 
@@ -87,6 +98,9 @@ func (r *reply) values(values []any) {
 	}
 }
 
+// unordered is a set in RESP3, and an array in RESP2.
+type unordered []any
+
 // encoded is an already encoded reply.
 type encoded []byte
 
@@ -107,6 +121,13 @@ func (r *reply) value(v any) {
 		r.fail(string(v))
 	case data.Map:
 		r.mapHeader(len(v) / 2)
+		r.values(v)
+	case unordered:
+		kind := byte('*')
+		if r.version == 3 {
+			kind = '~'
+		}
+		r.line(kind, strconv.Itoa(len(v)))
 		r.values(v)
 	case []any:
 		r.list(v...)

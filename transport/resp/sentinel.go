@@ -47,7 +47,7 @@ func sentinel(x *call) {
 	case "ckquorum":
 		x.status(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", len(all)))
 	default:
-		x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/guide/redis.md lists the commands", x.args[1]))
+		x.failSubcommand()
 	}
 }
 

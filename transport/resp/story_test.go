@@ -175,7 +175,7 @@ func (c *testClient) readReply() string {
 	line = strings.TrimSuffix(line, "\r\n")
 	n, _ := strconv.Atoi(line[1:])
 	switch line[0] {
-	case '$':
+	case '$', '=':
 		if n < 0 {
 			return "null"
 		}
@@ -189,7 +189,7 @@ func (c *testClient) readReply() string {
 	case '%':
 		n *= 2
 		fallthrough
-	case '*', '>':
+	case '*', '~', '>':
 		var all []string
 		for range n {
 			all = append(all, c.readReply())

@@ -54,7 +54,7 @@ func (c *conn) inTransaction(x *call, name string, k command) bool {
 		x.fail(fmt.Sprintf("LOCKD '%.64s' is not supported between MULTI and EXEC, or the transaction is too large",
 			x.args[0]))
 		t.broken = true
-	case k.arity > 0 && len(x.args) != k.arity, len(x.args) < -k.arity:
+	case !k.accepts(len(x.args)):
 		x.fail(fmt.Sprintf("ERR wrong number of arguments for '%s' command", name))
 		t.broken = true
 	case !x.allowed(actionOther), !x.retain(&t.kept, sizeOf(x.args)):

@@ -30,17 +30,19 @@ type Server struct {
 	// Client is connected to it.
 	Client *redis.Client
 
-	t       *testing.T
-	dir     string
-	persist bool
-	process *exec.Cmd
-	output  bytes.Buffer // read it only after Kill
+	t         *testing.T
+	dir       string
+	persist   bool
+	arguments []string
+	process   *exec.Cmd
+	output    bytes.Buffer // read it only after Kill
 }
 
 // Start starts a server that stops when the test ends. If persist is set, its keys survive Kill.
-func Start(t *testing.T, persist bool) *Server {
+// The arguments come first on its command line.
+func Start(t *testing.T, persist bool, arguments ...string) *Server {
 	t.Helper()
-	s := &Server{Address: porttest.Address(t), t: t, dir: t.TempDir(), persist: persist}
+	s := &Server{Address: porttest.Address(t), t: t, dir: t.TempDir(), persist: persist, arguments: arguments}
 	s.Client = redis.NewClient(&redis.Options{
 		Addr: s.Address, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	})
@@ -61,8 +63,9 @@ func (s *Server) Restart() {
 		keep = "yes"
 	}
 	_, port, _ := net.SplitHostPort(s.Address)
-	s.process = exec.Command("redis-server", "--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", keep,
-		"--dir", s.dir)
+	s.process = exec.Command("redis-server", s.arguments...)
+	s.process.Args = append(s.process.Args,
+		"--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", keep, "--dir", s.dir)
 	s.process.Stdout, s.process.Stderr = &s.output, &s.output
 	if err := s.process.Start(); err != nil {
 		s.t.Fatalf("%v: install redis-server", err)
