@@ -13,7 +13,8 @@ const { validateDuration, validateOptions, validateSignal } = require('./validat
 /** @import { Core } from './core.js' */
 /** @import { Hold } from './holds.js' */
 /** @import { AcquireCommand, JobSpec, LockSpec, Result } from './protocol.js' */
-/** @import { CallOptions, Session } from './session.js' */
+/** @import { CallOptions } from './requests.js' */
+/** @import { Session } from './session.js' */
 /** @import { AcquireReport } from './settings.js' */
 
 /**
@@ -176,7 +177,7 @@ class Acquisition {
       session.holds.drop(hold, failure ?? RELEASED);
       return failure;
     }
-    hold.isDelivered = true;
+    session.holds.deliver(hold);
     return new Grant(session, hold, this.#target.locks);
   }
 

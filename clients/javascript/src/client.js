@@ -151,8 +151,9 @@ class Client {
   /**
    * Ends all grants, and rejects pending and later calls with ClosedError. It never rejects itself:
    * if no node responds within the client's timeout, the locks stay held for up to the TTL.
-   * It waits up to 2 s for the functions of running jobs to end, and then for their results. If one
-   * runs on, the client keeps renewing all its locks until that function ends.
+   *
+   * While jobs run, all grants stay valid until the last of them has reported. It aborts their
+   * signals, and waits up to 2 s for their functions, and then for their results.
    * @returns {Promise<void>}
    */
   close() {

@@ -40,6 +40,7 @@ class SocketConnection {
   /** The lines of this turn of the event loop. */
   #output = '';
   #isDestroyed = false;
+  #hasStaleSecrets = false;
 
   /**
    * @param {Address} address
@@ -104,6 +105,7 @@ class SocketConnection {
       return;
     }
     this.#socket = socket;
+    this.#hasStaleSecrets = Boolean(secrets.isStale);
     socket.unref(); // only a pending call keeps the process alive
     // The request has the token, so it waits until the node's certificate is verified.
     socket.once(secrets.tls ? 'secureConnect' : 'connect', () => {
@@ -170,7 +172,9 @@ class SocketConnection {
   #fail(failure) {
     if (!this.#isDestroyed) {
       this.destroy();
-      this.#handler.receive({ event: 'error', ...failure });
+      // The node might accept the credentials that are still being read.
+      const status = this.#hasStaleSecrets ? 'retry' : failure.status;
+      this.#handler.receive({ ...failure, event: 'error', status });
     }
   }
 }

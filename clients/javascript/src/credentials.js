@@ -11,17 +11,23 @@ const { describeReadError, fs, messageOf, timers, tls, warn } = require('./runti
  * @typedef {object} Secrets
  * @property {string} [token]
  * @property {{ ca?: string, cert?: string, key?: string }} [tls] Absent without TLS.
+ * @property {boolean} [isStale] Whether a read that is still pending might find newer ones.
  */
 
 /** How long a dial waits for a read, in milliseconds: well within the shortest deadline. */
 const STALL_TIMEOUT = 100;
+/** A busy event loop or thread pool delays reads too, so only a longer stall deserves a warning. */
+const STALL_WARNING = 5000;
 
 /** Reads a client's files one at a time, so a stalled disk occupies only one of libuv's threads. */
 class CredentialReader {
   #config;
   /** @type {Secrets | undefined} */
   #latest;
-  /** @type {Promise<Result | undefined> | undefined} */
+  /**
+   * The pending read. `done` resolves to its failure, and so does `bounded` unless it stalls.
+   * @type {Record<'done' | 'bounded', Promise<Result | undefined>> | undefined}
+   */
   #reading;
   #file = '';
   #hasWarned = false;
@@ -37,25 +43,49 @@ class CredentialReader {
    * @returns {Promise<Secrets | Result>}
    */
   async read() {
-    const failure = await (this.#reading ??= this.#start());
-    if (failure && this.#latest && !this.#hasWarned) {
-      this.#hasWarned = true;
-      warn(`using the credentials that were read earlier: ${failure.error}`);
+    const failure = await (this.#reading ??= this.#start()).bounded;
+    if (!this.#latest) {
+      return /** @type {Result} */ (failure);
     }
-    return this.#latest ?? /** @type {Result} */ (failure);
+    if (failure?.status === 'invalid') {
+      this.#warn(failure);
+    }
+    return { ...this.#latest, isStale: failure?.status === 'retry' };
   }
 
-  /** @returns {Promise<Result | undefined>} The failure. A stalled read continues after it. */
+  /**
+   * Resolves to the files' current contents, however long that takes, or to the failure.
+   * @returns {Promise<Secrets | Result>}
+   */
+  async readCurrent() {
+    const failure = await (this.#reading ??= this.#start()).done;
+    return failure ?? { ...this.#latest };
+  }
+
   #start() {
-    return new Promise(resolve => {
-      const stall = () => resolve({ status: 'retry', error: `${this.#file}: the read is stalled` });
-      const timer = timers.setTimeout(stall, STALL_TIMEOUT).unref();
-      this.#readAll().then(failure => {
-        timers.clearTimeout(timer);
-        this.#reading = undefined;
+    const done = this.#readAll().finally(() => {
+      this.#reading = undefined;
+    });
+    const stall = () => ({ status: 'retry', error: `${this.#file}: the read has stalled` });
+    /** @type {Promise<Result | undefined>} */
+    const bounded = new Promise(resolve => {
+      const giveUp = timers.setTimeout(() => resolve(stall()), STALL_TIMEOUT).unref();
+      const warning = timers.setTimeout(() => this.#warn(stall()), STALL_WARNING).unref();
+      done.then(failure => {
+        timers.clearTimeout(giveUp);
+        timers.clearTimeout(warning);
         resolve(failure);
       });
     });
+    return { done, bounded };
+  }
+
+  /** @param {Result} failure */
+  #warn({ error }) {
+    if (this.#latest && !this.#hasWarned) {
+      this.#hasWarned = true;
+      warn(`using the credentials that were read earlier: ${error}`);
+    }
   }
 
   /** @returns {Promise<Result | undefined>} */

@@ -69,6 +69,7 @@ class Grant {
   /**
    * Aborts when the grant ends, with the error that `check` then throws. Reading it consults the
    * clock, but a signal that you stored earlier cannot abort while the event loop is blocked.
+   * A job's signal also aborts when the client is closed, although its grant stays valid.
    * @returns {AbortSignal}
    */
   get signal() {

@@ -39,6 +39,8 @@ class Hold {
    * @type {RunEnd | undefined}
    */
   runEnd;
+  /** Whether closing the client has asked the run to stop. */
+  isStopped = false;
   /** Whether the release has delivered `runEnd`. */
   isReported = false;
   /**
@@ -92,6 +94,12 @@ class Hold {
 class Holds {
   /** @readonly */
   lease;
+  /**
+   * The holds of the runs that have not reported their result, even if they have ended.
+   * @readonly
+   * @type {Set<Hold>}
+   */
+  runs = new Set();
 
   #send;
   /** @type {Map<string, Hold>} */
@@ -201,20 +209,34 @@ class Holds {
     }
   }
 
-  /** Returns the valid holds under which a job's function runs. */
-  runs() {
-    return [...this.#active.values()].filter(
-      hold => hold.isRun && hold.isDelivered && !this.check(hold),
-    );
+  /**
+   * Asks the runs to stop, and lets no other work start. Delivered grants stay valid.
+   * @param {Result} reason
+   */
+  stopRuns(reason) {
+    for (const hold of this.#active.values()) {
+      if (!hold.isDelivered) {
+        this.drop(hold, reason);
+      }
+    }
+    for (const hold of this.runs) {
+      hold.isStopped = true;
+      (hold.endController ??= new AbortController()).abort(errorOf(this.check(hold) ?? reason));
+    }
   }
 
-  /**
-   * Returns the releases of undelivered grants that must precede `close`: see Request.withdrawal.
-   * @param {boolean} staysOpen
-   */
-  withdrawals(staysOpen) {
+  /** @param {Hold} hold */
+  deliver(hold) {
+    hold.isDelivered = true;
+    if (hold.isRun) {
+      this.runs.add(hold);
+    }
+  }
+
+  /** Returns the releases that would cancel the min holds and runs of undelivered grants. */
+  voidReleases() {
     return [...this.#active.values()]
-      .filter(hold => (staysOpen ? !hold.isDelivered : hold.isVoid))
+      .filter(hold => hold.isVoid)
       .map(hold => hold.releaseCommand());
   }
 

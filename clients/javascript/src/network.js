@@ -37,16 +37,12 @@ class SocketNetwork {
   /** @param {() => void} onAnswer */
   startRound(onAnswer) {
     this.#resolver.refresh(onAnswer);
-    const connect = this.#connector();
-    return this.#usesTls ? this.#watched(connect) : connect;
-  }
-
-  /** @returns {Connect} It reads the credentials for its first connection. */
-  #connector() {
     /** @type {ReturnType<CredentialReader['read']> | undefined} */
     let credentials;
-    return (address, handler) =>
+    /** @type {Connect} */
+    const connect = (address, handler) =>
       new SocketConnection(address, (credentials ??= this.#credentials.read()), handler);
+    return this.#usesTls ? this.#watched(connect) : connect;
   }
 
   /**
@@ -59,7 +55,7 @@ class SocketNetwork {
     return (address, handler) => {
       let presented = this.#watch.check();
       const connection = connect(address, handler);
-      /** @type {ReturnType<Connect> | undefined} */
+      /** @type {SocketConnection | undefined} */
       let second;
       let isDestroyed = false;
 
@@ -70,7 +66,7 @@ class SocketNetwork {
         if (!isRenewed || isDestroyed) {
           return;
         }
-        second = this.#connector()(address, {
+        second = new SocketConnection(address, this.#credentials.readCurrent(), {
           upgraded() {
             presented = current;
             second?.destroy();

@@ -8,7 +8,7 @@ const { timers, warn } = require('./runtime.js');
 /** @import { ReportCommand, Result } from './protocol.js' */
 /** @import { Session } from './session.js' */
 
-/** How long a closing client waits for the functions whose grants it has ended, in ms. */
+/** How long a closing client waits for the functions that it has asked to stop, in ms. */
 const STOP_TIMEOUT = 2000;
 
 /** Delivers the results of a client's runs. */

@@ -7,6 +7,23 @@ const { LIMITS } = require('./protocol.js');
 /** @import { Link } from './link.js' */
 /** @import { Command, Result } from './protocol.js' */
 
+/**
+ * How long a caller waits: until the deadline, and then for the grace period.
+ * @typedef {object} CallOptions
+ * @property {number} [deadline] A local time. By default, the grace period starts immediately.
+ * @property {number} [grace] On the awake clock. The default is the client's timeout.
+ * @property {AbortSignal} [signal] Ends the wait early.
+ * @property {() => void} [onQueued] Called if an acquire has to wait in the lock's queue.
+ */
+
+/**
+ * A caller that waits for a request.
+ * @typedef {object} Call
+ * @property {CallOptions} options
+ * @property {number} began On the awake clock.
+ * @property {number} graceLeft
+ */
+
 /** One command, from its first attempt to its result. */
 class Request {
   /** @readonly */
@@ -38,20 +55,20 @@ class Request {
   }
 
   /**
-   * Returns what must execute before the session closes, for this unfinished request. `close` would
-   * leave the min hold or the run of a grant that no caller has received, and lose a run's result.
-   * @param {boolean} staysOpen Whether `close` has to wait, so that it ends no wait and no grant.
+   * Returns what must execute before the session closes, if this unfinished request could
+   * otherwise leave the min hold or the run of a grant that no caller has received, or lose a
+   * run's result.
    * @returns {Command | undefined}
    */
-  withdrawal(staysOpen) {
+  withdrawal() {
     const { command, id } = this;
     switch (command.op) {
       case 'acquire':
-        return (staysOpen || command.min_hold_ms || command.job) && id !== 0
+        return (command.min_hold_ms || command.job) && id !== 0
           ? { op: 'abandon', target: id }
           : undefined;
       case 'release':
-        return staysOpen || command.void || command.end ? command : undefined;
+        return command.void || command.end ? command : undefined;
       case 'abandon':
       case 'report':
         return command;

@@ -69,15 +69,15 @@ class Run {
    * @param {AbortSignal} [stop] The application's request to stop.
    */
   fail(cause, stop) {
-    const status = Grant.endOf(this.grant)?.status;
-    if (status === 'lost') {
+    if (Grant.endOf(this.grant)?.status === 'lost') {
       return this.finish('interrupted', { cause });
     }
     // The functions of Node.js wrap a signal's reason in an AbortError.
+    const { hold } = Grant.stateOf(this.grant);
     const isStopped = [cause, cause?.cause].some(
       error =>
         (stop?.aborted && error === stop.reason) ||
-        (status === 'closed' && error instanceof ClosedError),
+        (hold.isStopped && error instanceof ClosedError),
     );
     return this.finish(isStopped ? 'stopped' : 'failed', { cause });
   }
@@ -92,7 +92,6 @@ class Run {
     try {
       await Grant.releaseAfterWork(this.grant, failure);
     } finally {
-      await session.closing?.release(hold);
       if (!hold.isReported) {
         const [token] = hold.tokens;
         await this.#reports.sendLate(session, {
@@ -103,6 +102,7 @@ class Run {
           end,
         });
       }
+      await session.endRun(hold);
     }
   }
 }

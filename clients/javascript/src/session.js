@@ -2,7 +2,6 @@
 'use strict';
 
 const { now } = require('./clock.js');
-const { Closing } = require('./closing.js');
 const { cancelCloseAtExit, closeAtExit } = require('./exit.js');
 const { Holds } = require('./holds.js');
 const { Link } = require('./link.js');
@@ -12,25 +11,10 @@ const { timers } = require('./runtime.js');
 const { newSecret } = require('./unique.js');
 
 /** @import { Cluster } from './cluster.js' */
+/** @import { Hold } from './holds.js' */
 /** @import { Command, Granted, Message, OpenCommand, Result } from './protocol.js' */
+/** @import { Call, CallOptions } from './requests.js' */
 /** @import { Settings } from './settings.js' */
-
-/**
- * How long a caller waits: until the deadline, and then for the grace period.
- * @typedef {object} CallOptions
- * @property {number} [deadline] A local time. By default, the grace period starts immediately.
- * @property {number} [grace] On the awake clock. The default is the client's timeout.
- * @property {AbortSignal} [signal] Ends the wait early.
- * @property {() => void} [onQueued] Called if an acquire has to wait in the lock's queue.
- */
-
-/**
- * A caller that waits for a request.
- * @typedef {object} Call
- * @property {CallOptions} options
- * @property {number} began On the awake clock.
- * @property {number} graceLeft
- */
 
 /**
  * One timer serves all deadlines, and fires well within the safety margin. It polls abort signals
@@ -50,8 +34,6 @@ class Session {
    * @type {Result | undefined}
    */
   ended;
-  /** @type {Closing | undefined} */
-  closing;
   /** A clock that stops while the event loop is blocked, which is no node's fault. */
   awakeTime = 0;
 
@@ -73,6 +55,8 @@ class Session {
    */
   #queued = new Map();
   #isDisconnected = false;
+  /** @type {(() => Promise<void>) | undefined} */
+  #deferredClose;
   #renewalId = 0;
   #renewed = now();
   #ticked = now();
@@ -127,7 +111,9 @@ class Session {
   }
 
   /**
-   * Ends all grants and calls, and then the session in the cluster: see Closing.
+   * Ends all grants and calls, and then the session in the cluster. While a job's function runs, it
+   * only ends the acquires: another replica would repeat the slot if its lock were released, and
+   * the function might hold further locks.
    * @param {string} why
    * @param {number} [timeout]
    */
@@ -136,17 +122,35 @@ class Session {
       return;
     }
     const reason = { status: 'closed', error: why };
-    if (!this.#id) {
-      return this.#end(reason);
+    if (this.holds.runs.size > 0) {
+      this.#deferredClose ??= () => this.close(why, timeout);
+      for (const request of this.#unfinished().filter(({ command }) => command.op === 'acquire')) {
+        this.#finish(request, reason);
+      }
+      return this.holds.stopRuns(reason);
     }
-    const call = async (/** @type {Command} */ command) =>
-      this.#isDisconnected ? reason : this.#call(command, { grace: timeout });
-    this.closing = new Closing(this.holds.runs(), call, () => this.#end(reason));
-    const { hasRuns } = this.closing;
-    const withdrawals = this.#unfinished().flatMap(request => request.withdrawal(hasRuns) ?? []);
-    withdrawals.push(...this.holds.withdrawals(hasRuns));
-    this.#failAll(reason);
-    await this.closing.step(withdrawals);
+    if (this.#id) {
+      // `close` treats every grant as delivered, and would leave the others' min holds in place.
+      const withdrawals = this.#unfinished().flatMap(request => request.withdrawal() ?? []);
+      withdrawals.push(...this.holds.voidReleases());
+      this.#failAll(reason);
+      const results = await Promise.all(
+        withdrawals.map(each => this.#call(each, { grace: timeout })),
+      );
+      if (results.every(isFromNode) && !this.#isDisconnected) {
+        await this.#call({ op: 'close' }, { grace: timeout });
+      }
+    }
+    this.#end(reason);
+  }
+
+  /**
+   * Records that a run has reported its result.
+   * @param {Hold} hold
+   */
+  async endRun(hold) {
+    this.holds.runs.delete(hold);
+    await this.#deferredClose?.();
   }
 
   /** Returns the first line for a connection. */
@@ -307,8 +311,8 @@ class Session {
         this.send({ op: 'abandon', target: request.id });
       }
     }
-    // These must free the lock even if their caller has given up.
-    if ((command.op !== 'release' && command.op !== 'abandon') || isFromNode(result)) {
+    // A release must free the lock even if its caller has given up.
+    if (command.op !== 'release' || isFromNode(result)) {
       this.#window.remove(request);
     }
     this.#queued.delete(request.id);
@@ -357,8 +361,7 @@ class Session {
   #renewIfDue() {
     const interval = Math.min(this.settings.ttl / 3, RENEWAL_INTERVAL_MAX);
     const isDue = now() + TICK >= this.#renewed + interval;
-    const isNeeded = !this.ended || this.closing?.hasRuns;
-    if (isDue && isNeeded && this.#link.isReady && !this.#window.get(this.#renewalId)) {
+    if (isDue && this.#link.isReady && !this.ended && !this.#window.get(this.#renewalId)) {
       const renewal = new Request({ op: 'renew' });
       this.#window.issue(renewal);
       this.#renewalId = renewal.id;

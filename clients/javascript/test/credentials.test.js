@@ -17,14 +17,16 @@ function start(t) {
     await time.pass(110);
     return outcome.value.token ?? outcome.value.status;
   };
-  return { read, reads, warnings: t.mock.method(process, 'emitWarning', () => {}).mock };
+  return { time, read, reads, warnings: t.mock.method(process, 'emitWarning', () => {}).mock };
 }
 
 test('a stalled read occupies one thread, and delays no dial that has credentials', async t => {
-  const { read, reads, warnings } = start(t);
+  const { time, read, reads, warnings } = start(t);
   assert.deepEqual([await read(), await read(), reads.length], ['retry', 'retry', 1]);
   await read(({ resolve }) => resolve('old'));
   assert.deepEqual([await read(), await read(), reads.length], ['old', 'old', 2]);
+  assert.equal(warnings.callCount(), 0);
+  await time.pass(5000);
   assert.equal(warnings.callCount(), 1);
 });
 

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { Client } from '../src/index.mjs';
 import { scripted, track } from './script.js';
-import { serverFrame } from './websocket.js';
 
 const OPTIONS = { schedule: '0 3 * * *', tz: 'UTC', maxRun: 5000 };
 const ENDED = { event: 'ended', error: 'expired' };
@@ -144,16 +143,11 @@ scripted('close does not overtake a result', async node => {
   const [line] = await tick(node);
   await node.grant(line, due(node.time));
   await node.next('release');
-  const first = node.socket;
   const closed = track(node.client.close());
+  assert.deepEqual(await node.sent(), []);
+  await node.send(ENDED);
   await node.accept();
   const report = await node.next('report');
-  assert.deepEqual(
-    first.lines.map(({ op }) => op),
-    ['release'],
-  );
-  first.emit('data', serverFrame(1, JSON.stringify(ENDED)));
-  await node.sent();
   assert.deepEqual(closed, {});
   await node.respond(report);
   await node.respond(await node.next('close'));
@@ -208,7 +202,7 @@ scripted(
 
 scripted('close during a run withdraws the waiters, and keeps the other locks', async node => {
   let finish;
-  await node.hold();
+  const other = await node.hold();
   const [line] = await tick(node, () => new Promise(resolve => (finish = resolve)));
   await node.grant(line, due(node.time));
   const [waiter, waiting] = await node.acquire();
@@ -216,13 +210,13 @@ scripted('close during a run withdraws the waiters, and keeps the other locks', 
   track(node.client.close());
   const abandon = await node.next('abandon');
   assert.deepEqual([abandon.target, waiting.error.code], [waiter.id, 'closed']);
-
-  await node.pass(11_000); // an outage that outlasts the client's timeout
-  await node.reconnect();
-  const resent = await node.sent();
-  assert.deepEqual(resent[0], abandon);
+  await node.respond(abandon);
+  await node.pass(2500);
+  assert.equal(other.signal.aborted, false);
   finish();
-  assert.equal((await node.next('release')).end.result, 'ok');
+  await node.respond(await node.next('release'));
+  await node.respond(await node.next('close'));
+  assert.equal(other.signal.reason.code, 'closed');
 });
 
 scripted('a job can await the close of its own client', async node => {

@@ -136,7 +136,7 @@ test('a run that outlasts close keeps its lock, so its slot succeeds once', asyn
   await until(async () => (await show(address, 'deaf')).waiters.length === 1);
   await old.close();
   finish();
-  await assert.rejects(running, ClosedError);
+  await running;
   assert.equal(await standby, undefined);
   assert.deepEqual(
     (await runsOf('deaf')).map(run => run.result),
@@ -155,7 +155,7 @@ test('a catch-up waits behind a run until its client closes, or takes over', asy
   const waiters = count =>
     until(async () => (await show(address, 'surge')).waiters.length === count);
   const running = old.job('surge', DAILY, grant => untilAborted(grant.signal))();
-  const stopped = assert.rejects(running, ClosedError);
+  const stopped = assert.rejects(running, { name: 'AbortError' });
   await until(async () => (await show(address, 'surge')).holders.length);
   const standby = leaving.job('surge', DAILY, assert.fail).catchUp();
   await waiters(1);
@@ -243,13 +243,18 @@ both('a signal stops a run and later ticks', ['stopped'], async (cluster, name) 
 });
 
 both('a run outlives its client', ['stopped', 'failed', 'ok'], async (cluster, name) => {
-  for (const rest of [untilAborted, () => assert.fail(), () => {}]) {
+  for (const [rest, want] of [
+    [untilAborted, 'AbortError'],
+    [() => assert.fail(), 'AssertionError'],
+    [() => {}, undefined],
+  ]) {
     const client = cluster.client();
     const job = client.job(name, DAILY, async grant => {
       await client.close();
+      grant.check();
       await rest(grant.signal);
     });
-    await assert.rejects(job(), ClosedError);
+    assert.equal(await job().catch(error => error.name), want);
   }
 });
 
@@ -258,7 +263,7 @@ test('close waits for the result of a run that it stops', async t => {
   const cluster = new FakeCluster();
   const client = cluster.client();
   const job = client.job('a', DAILY, grant => untilAborted(grant.signal).finally(() => sleep(10)));
-  const ticking = assert.rejects(job(), ClosedError);
+  const ticking = assert.rejects(job(), { name: 'AbortError' });
   await until(() => cluster.holders('a'));
   await sleep(0);
   await client.close();

@@ -4,6 +4,7 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { Client, ForbiddenError, InvalidError } from '../src/index.mjs';
 import { dns, fs, timers } from '../src/runtime.js';
@@ -67,6 +68,17 @@ test('the token is read for each round of dials, and never shown', async t => {
     getters: true,
   });
   assert.doesNotMatch(shown, /lockd_|[0-9a-f]{64}/);
+});
+
+test('a refusal of old credentials is not final while the new ones are being read', async t => {
+  const tokenFile = file('slow');
+  writeFileSync(tokenFile, `${token.slice(0, -4)}2222`);
+  const lock = clientFor(t, address, { ca, tokenFile }).lock('app/h');
+  await assert.rejects(lock.acquire(), ForbiddenError);
+  writeFileSync(tokenFile, token);
+  const { readFile } = fs.promises;
+  t.mock.method(fs.promises, 'readFile', (...args) => sleep(500).then(() => readFile(...args)));
+  await lock.acquire();
 });
 
 test('a client that every node rejects fails without waiting', async t => {
