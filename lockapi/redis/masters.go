@@ -26,8 +26,8 @@ const (
 	roundsMax = 2 * callTimeout
 	// claimTTL is how long a server remembers which reader has a token. Two servers can choose the
 	// same token for two readers. Their second rounds meet at some server, which refuses the later
-	// one, even if the earlier one has released. A reader that arrives there more than twice roundsMax
-	// later began after the other had finished, and so has a higher token.
+	// one, even if the earlier one has released. A reader that arrives there more than twice
+	// roundsMax later began after the other had finished, and so has a higher token.
 	claimTTL = 3 * roundsMax
 )
 

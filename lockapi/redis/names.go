@@ -185,8 +185,8 @@ func (b *Backend) request(
 		sent = b.now()
 		taken, err = b.masters.acquire(b.ctx, p.id, missing, a.session.life, who)
 		if err == nil && len(b.masters) > 1 && b.now()-sent > min(a.session.life-a.session.spare, roundsMax) {
-			// Between the two rounds, the keys might have expired and gone to a higher token, or another
-			// reader's claim to the same token might have expired.
+			// Between the two rounds, the keys might have expired and gone to a higher token, or
+			// another reader's claim to the same token might have expired.
 			return p.id, sent, acquireReply{}, context.DeadlineExceeded
 		}
 		if err != nil || taken.refusal.Status != api.StatusBusy || len(b.masters) == 1 || try == triesMax {

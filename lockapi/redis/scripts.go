@@ -30,13 +30,13 @@ local function look()
 end
 `
 	// handoff defines draw, which returns the next token, and pass, which every script that frees a
-	// lock or finds it free calls. The last three of ARGV are the channel prefix, the key prefix, and
-	// 1 if the server does not know all subscribers.
+	// lock or finds it free calls. The last three of ARGV are the channel prefix, the key prefix,
+	// and 1 if the server does not know all subscribers.
 	//
 	// pass gives the lock to the first waiter that is still subscribed, which skips dead processes,
-	// and returns 'handed'. If there are also waiters that cannot receive a handoff, it only notifies
-	// the first waiter, which competes with them, and returns 'notified'. It returns nothing if no
-	// waiter is ahead of caller, which is an id, 'others' or ''.
+	// and returns 'handed'. If there are also waiters that cannot receive a handoff, it only
+	// notifies the first waiter, which competes with them, and returns 'notified'. It returns
+	// nothing if no waiter is ahead of caller, which is an id, 'others' or ''.
 	handoff = `
 local channel, prefix, spread = ARGV[#ARGV - 2], ARGV[#ARGV - 1], ARGV[#ARGV] == '1'
 local function draw()
@@ -186,8 +186,8 @@ end
 return lost`
 
 	// releaseScript removes the ids from their locks and queues. ARGV: the ids; each id's remaining
-	// MinHold in ms; then handoff's. During a MinHold, a placeholder (see minHoldOwner) holds the name
-	// with its own token.
+	// MinHold in ms; then handoff's. During a MinHold, a placeholder (see minHoldOwner) holds the
+	// name with its own token.
 	releaseScript = times + handoff + `
 local keys = (#KEYS - 1) / 2
 local function keep(key, id, permits, left)

@@ -21,12 +21,14 @@ func TestNotesAreForeignToOtherTypes(t *testing.T) {
 		return []any{reply, err, tx.Changes()[0].Effect}
 	}
 	for _, line := range []string{
-		"hexists k me", "hget k mode", "hgetall k", "hlen k", "hsetnx k me 1", "hincrby k me 1", "hset k me 1", "hdel k me",
+		"hexists k me", "hget k mode", "hgetall k", "hlen k", "hsetnx k me 1", "hincrby k me 1",
+		"hset k me 1", "hdel k me",
 		"llen k", "lpop k", "rpush k me", "lrem k 0 me", "rpoplpush k other", "ltrim k 1 0",
 		"scard k", "sismember k me", "sadd k me", "srem k me",
 		"zcard k", "zcount k -inf +inf", "zadd k 1 me", "zpopmin k", "zremrangebyscore k -inf 1", "zrem k me",
 	} {
-		got, want := run(data.Key{Held: true, Value: note}, line), run(data.Key{Held: true, Value: note, Foreign: true}, line)
+		got := run(data.Key{Held: true, Value: note}, line)
+		want := run(data.Key{Held: true, Value: note, Foreign: true}, line)
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %v; want %v", line, got, want)
 		}
