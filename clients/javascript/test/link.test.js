@@ -167,7 +167,7 @@ test('an address in front of a hung node is dialed again before the deadline', a
 
 test('deadlines grow until a slow node connects, with few dials pending', async t => {
   const world = await World.start(t, { a: { role: 'leader', delay: 12_000 }, b: REFUSED });
-  await world.pass(25_000);
+  await world.pass(14_000);
   assert.deepEqual(world.open, ['a', 'a', 'a', 'a']);
   await world.pass(5000);
   assert.deepEqual([world.open, world.link.isReady], [['a'], true]);
