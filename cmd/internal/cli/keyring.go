@@ -11,8 +11,9 @@ import (
 // savedKeysMax bounds the saved hold keys, since a hold that expires leaves its key behind.
 const savedKeysMax = 1000
 
-// A keyring saves hold keys between commands, in one file each. A key is found by its hash, which
-// the hold shows, so a saved key never applies to another hold or another cluster.
+// A keyring saves hold keys between commands, in one file per hold, because holds that share a key
+// end separately. A key is found by the lock's name and by its own hash, which the hold shows, so a
+// saved key never applies to another hold or another cluster.
 type keyring struct {
 	// scope separates those that share an account, such as two pipelines on one CI host.
 	scope string
@@ -26,15 +27,15 @@ func keyringDir() (string, error) {
 	return filepath.Join(home, ".local", "state", "lockd", "holds"), err
 }
 
-// path returns the file for the key with this hash. The hash comes from the network, so it is not
+// path returns the file for a hold whose key has this hash. The hash comes from the network, so it is not
 // used as a file name directly.
-func (k keyring) path(hash string) (string, error) {
+func (k keyring) path(name, hash string) (string, error) {
 	dir, err := keyringDir()
-	return filepath.Join(dir, api.HashHoldKey(k.scope+"\x00"+hash)), err
+	return filepath.Join(dir, api.HashHoldKey(k.scope+"\x00"+name+"\x00"+hash)), err
 }
 
-func (k keyring) save(key string) error {
-	path, err := k.path(api.HashHoldKey(key))
+func (k keyring) save(name, key string) error {
+	path, err := k.path(name, api.HashHoldKey(key))
 	if err != nil {
 		return err
 	}
@@ -46,8 +47,8 @@ func (k keyring) save(key string) error {
 }
 
 // find returns the saved key with this hash, or "".
-func (k keyring) find(hash string) string {
-	path, err := k.path(hash)
+func (k keyring) find(name, hash string) string {
+	path, err := k.path(name, hash)
 	if err != nil {
 		return ""
 	}
@@ -58,8 +59,8 @@ func (k keyring) find(hash string) string {
 	return string(key)
 }
 
-func (k keyring) remove(key string) {
-	if path, err := k.path(api.HashHoldKey(key)); err == nil {
+func (k keyring) remove(name, key string) {
+	if path, err := k.path(name, api.HashHoldKey(key)); err == nil {
 		_ = os.Remove(path) // a key without its hold is harmless
 	}
 }

@@ -84,11 +84,11 @@ func (r *Requester) keyring() keyring {
 	return keyring{scope: currentPipeline(os.Getenv).url + "\x00" + r.as}
 }
 
-// SaveKey saves a hold key for later commands with the same account, pipeline and --as.
-func (r *Requester) SaveKey(key string) error { return r.keyring().save(key) }
+// SaveKey saves the key of a lock's hold for later commands with the same account, pipeline and --as.
+func (r *Requester) SaveKey(name, key string) error { return r.keyring().save(name, key) }
 
-// RemoveKey removes a saved key, if there is one.
-func (r *Requester) RemoveKey(key string) { r.keyring().remove(key) }
+// RemoveKey removes the saved key of a lock's hold, if there is one.
+func (r *Requester) RemoveKey(name, key string) { r.keyring().remove(name, key) }
 
 // KeyOf returns the key of a lock's manual hold, or else of the innermost prefix above it, if the
 // requester has it, and otherwise "". With --hold-key, saved keys do not count.
@@ -98,7 +98,7 @@ func (r *Requester) KeyOf(lock *api.LockView) string {
 		if n.KeyHash == "" {
 			continue
 		}
-		if key := cmp.Or(r.Key, r.keyring().find(n.KeyHash)); api.HashHoldKey(key) == n.KeyHash {
+		if key := cmp.Or(r.Key, r.keyring().find(lock.Name, n.KeyHash)); api.HashHoldKey(key) == n.KeyHash {
 			return key
 		}
 	}

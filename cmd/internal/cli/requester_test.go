@@ -38,21 +38,23 @@ func TestCurrentPipeline(t *testing.T) {
 func TestKeyring(t *testing.T) {
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	mine, hash := keyring{"pipeline 1"}, api.HashHoldKey("k")
-	require.NoError(t, mine.save("k"))
-	if mine.find(hash) != "k" || (keyring{"pipeline 2"}).find(hash) != "" || mine.find("../x") != "" {
+	require.NoError(t, mine.save("x", "k"))
+	require.NoError(t, mine.save("sibling", "k"))
+	mine.remove("sibling", "k")
+	if mine.find("x", hash) != "k" || (keyring{"pipeline 2"}).find("x", hash) != "" || mine.find("x", "../x") != "" {
 		t.Error("the key is not found, or is found by another pipeline or hash")
 	}
-	path, err := mine.path(hash)
+	path, err := mine.path("x", hash)
 	require.NoError(t, err)
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("got %v, %v; want mode 0600", info, err)
 	}
 	require.NoError(t, os.Chtimes(path, time.Time{}, time.Unix(1, 0)))
-	require.NoError(t, mine.save("newer"))
+	require.NoError(t, mine.save("x", "newer"))
 	dir, err := keyringDir()
 	require.NoError(t, err)
 	removeOldest(dir, 1)
-	if mine.find(hash) != "" || mine.find(api.HashHoldKey("newer")) == "" {
+	if mine.find("x", hash) != "" || mine.find("x", api.HashHoldKey("newer")) == "" {
 		t.Error("the wrong key was removed")
 	}
 }

@@ -76,7 +76,7 @@ func TestRequesterInPipeline(t *testing.T) {
 		!strings.HasSuffix(r.Why(), "/runs/7") || r.GivenWhy() != "" {
 		t.Errorf("got %q, %q, %+v; want anna as carl, with the pipeline's URL", r.Who(), r.Why(), p)
 	}
-	require.NoError(t, r.SaveKey("k"))
+	require.NoError(t, r.SaveKey("a/x", "k"))
 	note := admin.Note{KeyHash: api.HashHoldKey("k"), Operation: admin.NoteByHand, Who: "anna"}
 	lock := api.LockView{Name: "a/x", Holders: []api.HolderView{{Owner: note.String()}}}
 	require.True(t, r.KeyOf(&lock) == "k", "the saved key is not found")

@@ -71,9 +71,7 @@ func (f *holdFlags) free(ctx context.Context, cluster *operator.Client, q admin.
 	case !freed:
 		return notMine(&lock, backend.Exclusive(lock.Name), instead(&lock))
 	}
-	if len(lock.Overlaps) == 0 { // a hold above or below it might have the same key
-		f.by.RemoveKey(key)
-	}
+	f.by.RemoveKey(q.Name, key)
 	if f.asJSON {
 		return cli.PrintJSON(out, document)
 	}

@@ -165,13 +165,13 @@ func (h *holdCommand) setExpiry(hasLife bool) (err error) {
 func (h *holdCommand) lifeLeft() api.Duration { return api.Duration(max(time.Until(h.end), holdMin)) }
 
 func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stderr io.Writer) error {
-	generated, err := h.chooseKey(ctx, cluster)
+	saves, err := h.chooseKey(ctx, cluster)
 	if err != nil {
 		return err
 	}
 	var unsaved error
-	if generated { // before the request, whose outcome can be unknown
-		unsaved = h.by.SaveKey(h.By.Key)
+	if saves { // before the request, whose outcome can be unknown
+		unsaved = h.by.SaveKey(h.Name, h.By.Key)
 	}
 	held, document, err := cluster.Hold(ctx, h.Hold)
 	if held && err == nil && !h.end.IsZero() && h.Life-h.lifeLeft() > api.Duration(holdMin) {
@@ -189,8 +189,8 @@ func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stder
 	case err != nil:
 		return err
 	case !held:
-		if generated {
-			h.by.RemoveKey(h.By.Key)
+		if saves {
+			h.by.RemoveKey(h.Name, h.By.Key)
 		}
 		return notMine(&lock, h.spec(), h.hint(&lock))
 	case unsaved != nil:
@@ -207,8 +207,9 @@ func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stder
 	return printHeld(out, &lock)
 }
 
-// chooseKey sets the request's holder and reason, and reports whether its key is a new one.
-func (h *holdCommand) chooseKey(ctx context.Context, cluster manualHolder) (generated bool, err error) {
+// chooseKey sets the request's holder and reason, and reports whether the key must be saved:
+// the hold is a new one, and the user has not supplied the key.
+func (h *holdCommand) chooseKey(ctx context.Context, cluster manualHolder) (saves bool, err error) {
 	if !h.by.Mine && h.by.Key == "" {
 		h.By, h.Why = h.by.Person(rand.Text()), h.by.Why()
 		return true, nil
@@ -220,6 +221,7 @@ func (h *holdCommand) chooseKey(ctx context.Context, cluster manualHolder) (gene
 	switch lock := new(document.View()); {
 	case h.by.KeyOf(lock) != "":
 		h.By, h.Why = h.by.Person(h.by.KeyOf(lock)), h.by.GivenWhy() // a default would replace the reason
+		return h.by.Key == "" && len(lock.Holders) == 0, nil
 	case !h.by.Mine:
 		h.By, h.Why = h.by.Person(h.by.Key), h.by.Why()
 	case len(lock.Holders) == 0: // holding it again would hide that others could get in

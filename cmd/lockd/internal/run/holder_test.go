@@ -26,7 +26,7 @@ func (frozenService) Inspect(_ context.Context, q backend.Query) (backend.View, 
 
 func TestSavedKeyNeedsMine(t *testing.T) {
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
-	require.NoError(t, new(cli.Requester).SaveKey("k"))
+	require.NoError(t, new(cli.Requester).SaveKey("b", "k"))
 	for line, want := range map[string]string{"b": "", "--mine b": "k", "--mine a b": "k", "--mine --hold-key j b": "j"} {
 		f, b := parsed(t, line), newJobService(t).Backend
 		_, err := f.acquireLocks(t.Context(), frozenService{b}, newClient(t, b), io.Discard)
