@@ -110,3 +110,24 @@ func TestBlockedLeaderTransfersOnRequest(t *testing.T) {
 	require.NoError(t, blocked.Transfer(ctx))
 	wantEqual(t, "the last move", blocked.prober.LastMove().Number, move)
 }
+
+// An operator drains the preferred voter, and then restarts the next leader.
+func TestRespiteOutlastsTheNextTransfer(t *testing.T) {
+	w := newTestCluster(t, 3, func(c *Config) {
+		if c.ID == "c" {
+			c.LeaderPriority = 1
+		}
+	})
+	w.until("c to lead", func() bool { return w.leader().id == "c" })
+	preferred := w.leader()
+	w.awaitReports(preferred)
+	require.NoError(t, preferred.Transfer(w.ctx()))
+	second := w.successorOf(preferred)
+	w.until("the next leader to learn of the move", func() bool { return second.prober.LastMove().From == "c" })
+	second.prober.RecordMove(placement.Requested)
+	w.until("c to learn of the later move", func() bool { return preferred.prober.LastMove().From == second.id })
+	w.until("c to have no priority", func() bool {
+		report, known := second.prober.Reports()["c"]
+		return known && report.Priority == 0
+	})
+}

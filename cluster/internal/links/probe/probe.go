@@ -44,11 +44,12 @@ type Options struct {
 type Prober struct {
 	Options
 
-	mu      sync.Mutex // guards the fields below; never held across I/O
-	peers   map[member.Ref]*peer
-	delays  placement.Delays
-	move    placement.Move
-	movedAt time.Duration // when move.Age was right
+	mu         sync.Mutex // guards the fields below; never held across I/O
+	peers      map[member.Ref]*peer
+	delays     placement.Delays
+	move       placement.Move
+	movedAt    time.Duration // when move.Age was right
+	respiteEnd time.Duration // see placement.Respite
 }
 
 // A peer is another voter.
@@ -134,8 +135,12 @@ func (p *Prober) report() placement.Report {
 			r.Links[who.ID] = *other.link
 		}
 	}
+	resting := p.Now() < p.respiteEnd
 	p.mu.Unlock()
 	p.Complete(&r)
+	if resting && p.LeadingTerm() == 0 {
+		r.Priority = 0
+	}
 	return r
 }
 
@@ -163,6 +168,9 @@ func (p *Prober) RecordMove(why placement.Reason) {
 	defer p.mu.Unlock()
 	p.move = p.move.After(p.Now()-p.movedAt).Next(why, p.Self.ID)
 	p.movedAt = p.Now()
+	if why == placement.Requested {
+		p.respiteEnd = p.movedAt + placement.Respite
+	}
 }
 
 // record stores a message, unless this node does not know its sender as a voter.

@@ -90,7 +90,6 @@ func (v *View) claimOf(voter Voter, last Move) (c claim) {
 	if !voter.CaughtUp || report.Unfit || own == never || leaders == never {
 		return claim{}
 	}
-	excused := last.Reason == Requested && last.From == voter.ID && last.Age < min(respite, report.Uptime)
 	switch lead := v.priority(voter.ID) - v.priority(v.Leader); {
 	case lead >= 0 && clearlyBetter(own, leaders):
 		c = claim{why: Faster, gain: leaders - own}
@@ -100,7 +99,7 @@ func (v *View) claimOf(voter Voter, last Move) (c claim) {
 				c.why = UndoneUrgently
 			}
 		}
-	case lead > 0 && !excused:
+	case lead > 0:
 		c = claim{why: Preferred}
 	}
 	if last.backsOff(c.why, c.gain) || c.gain < urgentGain && v.strands(voter.ID) {

@@ -11,7 +11,7 @@ import (
 // decision describes the first decision about a view that does not change, or returns "stays".
 func decision(v *View, last Move) string {
 	var j Judge
-	for now := time.Duration(0); now < respite+time.Minute; now += beat {
+	for now := time.Duration(0); now < Respite+time.Minute; now += beat {
 		if to, why := j.Decide(now, v, last.After(now)); to != "" {
 			return fmt.Sprint(to, " ", why, " ", now)
 		}
@@ -76,8 +76,6 @@ func TestDecisionsAfterMoves(t *testing.T) {
 		{[]Reason{Preferred, Preferred}, three(prefer("c")), "c preferred 2m5s"},
 		{[]Reason{Preferred, Preferred}, hung, "b faster 500ms"},
 		{[]Reason{Requested}, slow, "b faster 5s"},
-		{[]Reason{Requested}, three(prefer("c")), "c preferred 10m5s"},
-		{[]Reason{Requested}, three(prefer("c"), uptime("c", stableAfter)), "c preferred 35s"},
 	} {
 		var last Move
 		for _, why := range c.moves {

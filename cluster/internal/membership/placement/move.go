@@ -37,9 +37,9 @@ func (r Reason) undoes() bool { return r == Undone || r == UndoneUrgently }
 const (
 	// trial is how long a new leader must remain the best for its move to have helped.
 	trial = 5 * time.Minute
-	// respite is how long a voter's priority does not bring back a leadership that it was asked to
-	// give up, unless it restarts.
-	respite = 10 * time.Minute
+	// Respite is how long a voter that was asked to give up its leadership reports no priority,
+	// unless it restarts, and except while it leads.
+	Respite = 10 * time.Minute
 
 	// The backoff doubles from backoffMin, or from urgentBackoffMin if commits would be faster by
 	// urgentGain. Leases are then at risk.
