@@ -80,6 +80,16 @@ func (n internalNode) Look(f func(fsm.BriefView)) error {
 	return nil
 }
 
+// LookAtCopy is Look for a longer read, which does not delay the node. It costs more, because later
+// entries must copy what they change.
+func (n internalNode) LookAtCopy(f func(fsm.BriefView)) error {
+	if err := n.checkTrusted(); err != nil {
+		return err
+	}
+	f(n.machine.Copy(n.lastLeaderTime().Time))
+	return nil
+}
+
 // HasCached reports whether the local state has any cached grant. Unlike Look, it does not wait for
 // the entry that is being applied.
 func (n internalNode) HasCached() bool { return n.machine.HasCached() }

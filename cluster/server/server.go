@@ -130,7 +130,7 @@ func (s *Server) openHost(c *Config) error {
 		Node: node, Service: svc, Logger: s.log, Metrics: metricsHandler(s.counts), Advice: advisor,
 		Overview: overview.Node{
 			Follow:  func(after api.Index) (overview.Changes, error) { return node.Follow(after) },
-			Look:    node.Look,
+			Look:    node.LookAtCopy,
 			Past:    node.Past,
 			History: node.History(),
 			Status:  node.Status,

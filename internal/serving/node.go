@@ -53,6 +53,7 @@ type Node interface {
 	Past(name string, limit int) feed.Past
 	History() *history.Recorder
 	Look(func(fsm.BriefView)) error
+	LookAtCopy(func(fsm.BriefView)) error
 	Health(context.Context) []admin.NodeHealth
 	CheckDataDir() error
 	Guarded() []string

@@ -21,7 +21,8 @@ import (
 // Node is the part of a serving.Node that a Board needs.
 type Node struct {
 	// Follow returns the changes after a log index, or from now on if the index is 0.
-	Follow  func(after api.Index) (Changes, error)
+	Follow func(after api.Index) (Changes, error)
+	// Look must not block the node, because one call reads a whole page.
 	Look    func(func(fsm.BriefView)) error
 	Past    func(name string, limit int) feed.Past
 	History *history.Recorder

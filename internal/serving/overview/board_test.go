@@ -306,7 +306,7 @@ func TestReadsLittle(t *testing.T) {
 			looks[i] = m.looked() - before
 		})
 	}
-	if looks[1] > looks[0]+10 || looks[1] > 10*2*rowsMax {
+	if max(looks[0], looks[1]) > 11 { // one per page, which therefore shows one moment
 		t.Errorf("looks in ten seconds with 200 and with 20,000 locks: %v", looks)
 	}
 }

@@ -45,9 +45,6 @@ const (
 	clientShownMax = 512
 	// ownerShownMax truncates long values and reasons. An owner, which can end in a URL, fits.
 	ownerShownMax = api.OwnerSizeMax
-	// readBatchSize is how many locks or sessions are read while blocking the state machine, for
-	// about 20 µs.
-	readBatchSize = 8
 	// seedBatchSize is the batch size for the initial scan, which reads only counts.
 	seedBatchSize = 1000
 

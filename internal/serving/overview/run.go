@@ -103,7 +103,7 @@ func drain(changes Changes, t *tally, buffer []api.Change) error {
 func (w *summarizer) seed(ctx context.Context) {
 	var names []nameCount
 	for after, more := "", true; more && ctx.Err() == nil; more = after != "" {
-		names = names[:0] // counted outside Look, which must be brief
+		names = names[:0]
 		if w.board.node.Look(func(v fsm.BriefView) {
 			after = v.Names(after, seedBatchSize, func(name string, grants, waits uint32) {
 				names = append(names, nameCount{name: name, held: int(grants), waits: int(waits), read: v.Applied()})

@@ -35,7 +35,6 @@ type summary struct {
 type lockRow struct {
 	api.LockView
 	at      api.Instant         // when it was read
-	index   api.Index           // the applied index at that time
 	rate    float64             // grants per second
 	past    past                // if it is chosen
 	stopped []fsm.StoppedWaiter // if it is chosen
@@ -73,9 +72,15 @@ func (w *summarizer) summarize(ctx context.Context) *summary {
 	}
 	chosen := chosenBy(viewers)
 	w.choose(chosen)
+	names := append(w.namesFor(viewers), chosen...)
+	// One read, or a lock and the sessions could disagree about its holder.
 	if err := w.board.node.Look(func(v fsm.BriefView) {
 		s.at = v.Now()
 		s.totals.Sessions, s.totals.Held, s.totals.Waiting = v.Sizes()
+		w.readLocks(v, s, names)
+		w.readSessions(v, s)
+		s.chains = s.chained()
+		w.readLocks(v, s, s.chains)
 	}); err != nil {
 		s.problem = err.Error()
 		s.trends = s.trendsOf(nil)
@@ -83,11 +88,6 @@ func (w *summarizer) summarize(ctx context.Context) *summary {
 	}
 	s.totals.Grants = round(t.rate(t.grants))
 	s.trends = s.trendsOf(w.board.node.History.Samples(s.at))
-	names := append(w.namesFor(viewers), chosen...)
-	w.readLocks(s, names)
-	w.readSessions(s, viewers)
-	s.chains = s.chained()
-	w.readLocks(s, slices.Clone(s.chains))
 	return s
 }
 
@@ -112,28 +112,20 @@ func (w *summarizer) namesFor(viewers []*Viewer) (names []string) {
 	return names
 }
 
-// readLocks reads locks in small batches, and corrects their counts.
-func (w *summarizer) readLocks(s *summary, names []string) {
-	slices.Sort(names)
-	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool { return s.locks[name] != nil })
-	for part := range slices.Chunk(names, readBatchSize) {
-		_ = w.board.node.Look(func(v fsm.BriefView) { // the next summary reports an untrusted state
-			for _, name := range part {
-				row, listed := &lockRow{at: v.Now(), index: v.Applied()}, listedMax
-				if slices.Contains(s.chosen, name) {
-					row.stopped, listed = v.Stopped(name, detailMax), detailMax
-				}
-				row.LockView = v.Summary(name, listed)
-				s.locks[name] = row
-			}
-		})
-	}
+// readLocks adds locks to the summary, and corrects their counts.
+func (w *summarizer) readLocks(v fsm.BriefView, s *summary, names []string) {
 	for _, name := range names {
-		row, n := s.locks[name], w.tally.name(name)
-		if row == nil {
+		if s.locks[name] != nil {
 			continue
 		}
-		n.waits, n.read = int(row.Waits), row.index
+		row, listed := &lockRow{at: v.Now()}, listedMax
+		if slices.Contains(s.chosen, name) {
+			row.stopped, listed = v.Stopped(name, detailMax), detailMax
+		}
+		row.LockView = v.Summary(name, listed)
+		s.locks[name] = row
+		n := w.tally.name(name)
+		n.waits, n.read = int(row.Waits), v.Applied()
 		if row.Holds == 0 {
 			n.held = 0
 		} else {
@@ -147,12 +139,12 @@ func (w *summarizer) readLocks(s *summary, names []string) {
 }
 
 // readSessions reads the heaviest sessions, and those that block other clients.
-func (w *summarizer) readSessions(s *summary, viewers []*Viewer) {
+func (w *summarizer) readSessions(v fsm.BriefView, s *summary) {
 	var ids []api.SessionID
 	for _, ss := range topN(rowsMax, maps.Values(w.tally.sessions), byLoad, (*load).shown) {
 		ids = append(ids, ss.id)
 	}
-	restricted := slices.ContainsFunc(viewers, func(v *Viewer) bool { return !v.seesAll() })
+	restricted := slices.ContainsFunc(s.viewers, func(v *Viewer) bool { return !v.seesAll() })
 	for _, l := range s.locks {
 		if restricted || l.Waits > 0 {
 			for i := range l.Holders {
@@ -161,20 +153,12 @@ func (w *summarizer) readSessions(s *summary, viewers []*Viewer) {
 		}
 	}
 	slices.Sort(ids)
-	var read []load
-	for part := range slices.Chunk(slices.Compact(ids), readBatchSize) {
-		_ = w.board.node.Look(func(v fsm.BriefView) {
-			for _, id := range part {
-				row := readSession(v, id)
-				read = append(read, row.load)
-				if row.lasts(v) {
-					s.sessions = append(s.sessions, row)
-				}
-			}
-		})
-	}
-	for _, now := range read {
-		*w.tally.session(now.id) = now
+	for _, id := range slices.Compact(ids) {
+		row := readSession(v, id)
+		*w.tally.session(id) = row.load
+		if row.lasts(v) {
+			s.sessions = append(s.sessions, row)
+		}
 	}
 	slices.SortStableFunc(s.sessions, func(a, b *sessionRow) int { return byLoad(&a.load, &b.load) })
 }

@@ -94,6 +94,21 @@ func TestDashboard(t *testing.T) {
 		quiet(t)
 	})
 
+	t.Run("one moment", func(t *testing.T) {
+		const holders = `[...document.querySelectorAll('#sessions tbody tr')].filter((row) => row.innerText.includes('turns'))`
+		for _, label := range []string{"anna", "berta", "carl"} {
+			grant := c.hold(c.client(label), "turns")
+			b.until(label, fmt.Sprintf(`%s.some((row) => row.innerText.includes(%q))`, holders, label))
+			if n := ask[int](b, holders+".length"); n != 1 {
+				t.Errorf("%d sessions hold one exclusive lock", n)
+			}
+			if err := grant.Release(context.Background()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		quiet(t)
+	})
+
 	t.Run("another leader", func(t *testing.T) {
 		before := ask[string](b, `document.querySelector('#leader').textContent`)
 		b.click(`#nodes tr:not([hidden]) button:not([hidden])`)

@@ -238,6 +238,13 @@ func (m *Machine) Look(now api.Instant, f func(fsm.BriefView)) {
 	f(m.state.PeekAt(now))
 }
 
+// Copy returns what Look would show, as a view that stays valid.
+func (m *Machine) Copy(now api.Instant) fsm.BriefView {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.state.ViewAt(now).Brief()
+}
+
 // ViewAt returns a view of the state as of the last entry, at a later machine time. It returns nil
 // if an expiry is due by then, which only an entry can apply, or if this node has failed or has a
 // mismatch.

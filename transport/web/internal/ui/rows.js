@@ -1,5 +1,6 @@
 // Live tables. A row keeps its element, and with it the focus and the selection. Rows are not moved
-// or removed while the pointer or the focus is in the table; obsolete rows are marked instead.
+// or removed while the pointer or the focus is in the table. An obsolete row then keeps its place
+// and its header, but shows no data, which would contradict the rest of the page.
 //
 // To add a column, add an object to the table's list of columns:
 //   title    the heading
@@ -89,10 +90,13 @@ export class Rows {
       for (let n = 2; keys.has(item.key); n++) item.key = `${key} ${n}`;
       keys.add(item.key);
     }
-    const free = this.#free();
+    const [free, held] = [this.#free(), this.#ordered !== -Infinity && this.held];
     for (const [key, { row }] of this.#rows) {
-      if (keys.has(key)) row.classList.remove('gone');
-      else if (free) { row.remove(); this.#rows.delete(key); } else row.classList.add('gone');
+      row.classList.toggle('gone', !keys.has(key));
+      if (!keys.has(key) && !held) {
+        row.remove();
+        this.#rows.delete(key);
+      }
     }
     let before = null;
     for (const item of items) {

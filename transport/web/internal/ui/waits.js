@@ -18,14 +18,13 @@ const columns = [
 export class Waits {
   #graph = find('#waits .graph');
   #rows = new Rows(find('#waits table'), columns, '', REORDER_DELAY);
-  #drawn = { what: '', at: -Infinity };
+  #drawn = '';
 
   show(page) {
     const queues = queuesOf(page);
     const what = JSON.stringify(queues);
-    const busy = this.#graph.matches(':hover') || performance.now() - this.#drawn.at < REORDER_DELAY;
-    if (what !== this.#drawn.what && (!busy || this.#drawn.what === '')) {
-      this.#drawn = { what, at: performance.now() };
+    if (what !== this.#drawn) {
+      this.#drawn = what;
       this.#graph.replaceChildren(...(queues.length ? draw(queues) : [el('p', { class: 'hint' }, 'No client is waiting.')]));
     }
     find('#waits details').hidden = queues.length === 0;
