@@ -25,6 +25,7 @@ type Lock struct {
 
 	grant    *lockapi.Grant // set only once the previous leader's term has ended
 	seen     observation
+	pace     pace
 	renewals uint64
 	renewed  bool      // the latest renewal that was not canceled has succeeded
 	termEnd  time.Time // until then, no other candidate can change the record
@@ -54,6 +55,7 @@ func (l *Lock) Token() lockapi.Token { return lockapi.Token(l.token.Load()) }
 // Get returns the election's record, which is empty before the first leader. It fails if the
 // stored value is not a record, or with the errors of lockapi.Client.Load.
 func (l *Lock) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
+	l.pace.observe(ctx)
 	// A leader must not wait for the service here. With ReleaseOnCancel, client-go calls Get after
 	// it has failed to renew, and stops the leader's work only afterwards.
 	if !time.Now().Before(l.termEnd) {
@@ -74,8 +76,10 @@ func (l *Lock) Create(ctx context.Context, r resourcelock.LeaderElectionRecord) 
 // have been stored; the other candidates then wait for at most one term.
 func (l *Lock) Update(ctx context.Context, r resourcelock.LeaderElectionRecord) error {
 	if r.HolderIdentity == "" {
+		l.pace = pace{}
 		return l.stepDown(ctx, r)
 	}
+	l.pace.observe(ctx)
 	err := l.renew(ctx, r)
 	// A shutdown cancels ctx, and must still be able to step down. RenewDeadline makes it expire.
 	if err == nil || !errors.Is(ctx.Err(), context.Canceled) {
@@ -85,7 +89,7 @@ func (l *Lock) Update(ctx context.Context, r resourcelock.LeaderElectionRecord) 
 }
 
 func (l *Lock) renew(ctx context.Context, r resourcelock.LeaderElectionRecord) error {
-	term := termOf(r)
+	term, grace := l.pace.term(r), l.pace.grace(r)
 	if err := l.hold(ctx, term); err != nil {
 		return err
 	}
@@ -94,10 +98,12 @@ func (l *Lock) renew(ctx context.Context, r resourcelock.LeaderElectionRecord) e
 	if err := l.store(ctx, r); err != nil {
 		return err
 	}
-	if took := time.Since(started); took > storeTimeMax {
-		return fmt.Errorf("kubelockd: renewing %q took %v, over the limit of %v: run lockd doctor",
-			l.name, took, storeTimeMax)
+	l.pace.store = time.Since(started)
+	if l.pace.store+grace > term {
+		return fmt.Errorf("kubelockd: renewing %q took %v, so the next attempt asks for a term of over %v",
+			l.name, l.pace.store, term)
 	}
+	l.pace.renewed = time.Now()
 	l.termEnd = started.Add(term)
 	l.token.Store(uint64(l.grant.Token))
 	return nil

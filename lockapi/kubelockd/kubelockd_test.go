@@ -85,7 +85,8 @@ func TestNeverTwoLeaders(t *testing.T) {
 				for round := range 20 { // the candidates poll at random times
 					synctest.Test(t, func(t *testing.T) {
 						e, first := elect(t, times, round%2 == 0)
-						time.Sleep(3*times.lease + times.retry*time.Duration(round)/20 + time.Millisecond)
+						settled := 3 * times.lease * time.Duration(min(round%3, 1)) // or its timings are still unknown
+						time.Sleep(settled + times.retry*time.Duration(round)/10 + time.Millisecond)
 						require.True(t, e.leader.Load() == first, "a healthy leader was replaced")
 						fault(e, first)
 						time.Sleep(2*times.lease + 5*times.retry + 5*time.Second)
@@ -96,6 +97,55 @@ func TestNeverTwoLeaders(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestFailoverMatchesALease(t *testing.T) {
+	for _, times := range []timing{
+		{15 * time.Second, 10 * time.Second, 2 * time.Second},
+		{137 * time.Second, 107 * time.Second, 26 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			e, first := elect(t, times, false)
+			time.Sleep(times.lease)
+			e.Partition(first.client)
+			const jitter = 2.2 // a candidate polls to see the last renewal, and again after the term
+			time.Sleep(times.lease + time.Duration(2*jitter*float64(times.retry)))
+			next := e.leader.Load()
+			require.True(t, next != nil && next != first, "no successor after LeaseDuration")
+		})
+	}
+}
+
+func TestLeaderOutlastsSlowResponses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		service := mem.New()
+		defer service.Close()
+		link := slowResponses{service, new(atomic.Int64)}
+		client, err := lockapi.New(link, lockapi.Options{TTL: 5 * time.Minute})
+		require.NoError(t, err)
+		defer client.Close(t.Context())
+		ctx, stop := context.WithCancel(klog.NewContext(t.Context(), klog.Logger{}))
+		stopped := make(chan struct{})
+		go leaderelection.RunOrDie(ctx, leaderelection.LeaderElectionConfig{
+			Lock:          kubelockd.New(client, name),
+			LeaseDuration: 137 * time.Second, RenewDeadline: 107 * time.Second, RetryPeriod: 26 * time.Second,
+			Callbacks: leaderelection.LeaderCallbacks{
+				OnStartedLeading: func(context.Context) {},
+				OnStoppedLeading: func() { close(stopped) },
+			},
+		})
+		for _, delay := range []time.Duration{0, 2500 * time.Millisecond, 15 * time.Second, 0} {
+			link.delay.Store(int64(delay))
+			time.Sleep(10 * time.Minute)
+			select {
+			case <-stopped:
+				t.Fatalf("responses that take %v have deposed the leader", delay)
+			default:
+			}
+		}
+		stop()
+		<-stopped
+	})
 }
 
 func TestLeaderOutlastsItsSession(t *testing.T) {
@@ -145,10 +195,13 @@ func TestShutdownDuringRenewal(t *testing.T) {
 }
 
 // slowResponses delays each response after its command has taken effect.
-type slowResponses struct{ backend.Backend }
+type slowResponses struct {
+	backend.Backend
+	delay *atomic.Int64
+}
 
 func (s slowResponses) Do(ctx context.Context, c api.Command) (api.Result, error) {
-	defer time.Sleep(3 * time.Second)
+	defer time.Sleep(time.Duration(s.delay.Load()))
 	return s.Backend.Do(ctx, c)
 }
 
@@ -156,7 +209,9 @@ func TestLateResponseIsNoRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		service := mem.New()
 		defer service.Close()
-		client, err := lockapi.New(slowResponses{service}, lockapi.Options{TTL: time.Minute})
+		link := slowResponses{service, new(atomic.Int64)}
+		link.delay.Store(int64(3 * time.Second))
+		client, err := lockapi.New(link, lockapi.Options{TTL: time.Minute})
 		require.NoError(t, err)
 		defer client.Close(t.Context())
 		lock := kubelockd.New(client, name)
