@@ -36,7 +36,8 @@ type Delay struct {
 	Availability api.Availability
 	Guarded      bool
 	// Patient means that the request is like a campaign in an election: it is for this one mutex,
-	// has no timeout, is not a job's run or a manual hold, and is not nested in another hold.
+	// has no timeout, is not a job's run or a manual hold, and keeps no other lock held
+	// (Command.Within, Command.Detect).
 	Patient bool
 }
 
@@ -54,7 +55,7 @@ func (b BriefView) FirstDelay(name string) (Delay, bool) {
 	d := Delay{Waiter: b.of.showWaiter(e, 1), Availability: l.Obstacle(l.Kind), Guarded: b.of.guardsSpec(e.spec)}
 	w := e.waiter
 	d.Patient = len(w.specs) == 1 && e.spec.Kind == api.KindLock && e.spec.Mode == api.Exclusive &&
-		w.deadline == 0 && !w.run.isScheduled() && w.manual == nil && len(w.within) == 0
+		w.deadline == 0 && !w.run.isScheduled() && w.manual == nil && len(w.within) == 0 && !w.detect
 	if own.holds > 0 && !own.fits(e.spec.Mode, e.spec.Permits, e.spec.Limit) {
 		d.Availability = api.Availability{Reason: api.ReasonHeld, Name: name, Holder: &l.Holders[0]}
 	}

@@ -64,7 +64,7 @@ func newPendingAcquire(ctx context.Context, c *Client, q *Request, wait bool) *p
 	a.observer = q.Observer
 	a.cmd.HoldKey = q.HoldKey
 	a.cmd.Job = c.tickNow(q.Job)
-	a.nest(ctx, c, q.Owner != "")
+	a.nest(ctx, c, q.Owner != "" && ctx.Value(campaignKey{}) == nil)
 	a.cmd.MaxWaiters, a.cmd.Need = uint32(q.MaxWaiters), uint32(q.Need)
 	if q.Specs == nil {
 		a.cmd.Specs = []api.LockSpec{q.Spec} // not part of a, because a backend may retain it

@@ -15,6 +15,14 @@ import (
 
 type withinKey struct{}
 
+type campaignKey struct{}
+
+// AsCampaign returns a context whose acquire is a campaign. Its owner is a candidate, which gives
+// up one leadership whether or not it gets another, so the owner's other locks cause no deadlock.
+func AsCampaign(ctx context.Context) context.Context {
+	return context.WithValue(ctx, campaignKey{}, true)
+}
+
 // A chain lists the grants in which work is nested, outermost first. It is immutable.
 type chain []link
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -35,7 +36,7 @@ func (e *Election) Campaign(ctx context.Context) (*Leadership, error) {
 	if e.candidate == "" {
 		return nil, e.wrapError(fmt.Errorf("%w: the candidate has no name", lockapi.ErrInvalid))
 	}
-	grant, err := e.client.Mutex(e.name).WithOwner(e.candidate).Acquire(ctx)
+	grant, err := e.client.Mutex(e.name).WithOwner(e.candidate).Acquire(session.AsCampaign(ctx))
 	if err != nil {
 		return nil, e.wrapError(err)
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
@@ -11,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/election"
+	"github.com/lockd-io/lockd/lockapi/locktest"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
@@ -135,4 +138,21 @@ func TestRunAfterDrain(t *testing.T) {
 	})
 	assert.ErrorIs(t, err, lockapi.ErrClosed)
 	require.True(t, campaigns == 1, "it has campaigned again")
+}
+
+func TestLeadersStandByForEachOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		locks := locktest.New(t)
+		anna, ben := locks.Client(), locks.Client()
+		_, err := election.New(anna, "a", "anna").Campaign(t.Context())
+		require.NoError(t, err)
+		_, err = election.New(ben, "b", "ben").Campaign(t.Context())
+		require.NoError(t, err)
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(time.Minute, cancel)
+		go election.New(anna, "b", "anna").Campaign(ctx)
+		synctest.Wait()
+		_, err = election.New(ben, "a", "ben").Campaign(ctx)
+		require.ErrorIs(t, err, context.Canceled)
+	})
 }

@@ -2,8 +2,12 @@ package web
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 const tryA = `"op":"acquire","locks":[{"name":"a"}]`
@@ -102,4 +106,45 @@ func TestStreamStoresValues(t *testing.T) {
 	c.call(13, releaseOf(grant), "ok")
 	c.call(14, store(`"name":"a","value":"v"`), "not_held")
 	wantStored(15, "value", "last")
+}
+
+// Both owners ask for deploy/api and db in that order, which cannot deadlock. But the freeze holds
+// back anna's first request, and lets ben's pass, because ben has a deployment to finish.
+func TestStreamReportsADeadlockThatAFreezeCauses(t *testing.T) {
+	s, address := serveStreams(t, newBackend(t))
+	c, _ := openStreamAs(t, address, 1, "")
+	acquire := func(name, owner string) string {
+		return fmt.Sprintf(`"op":"acquire","wait_ms":-1,"locks":[{"name":%q}],"owner":%q`, name, owner)
+	}
+	api, db := c.call(1, acquire("deploy/api", "first"), "ok"), c.call(2, acquire("db", "first"), "ok")
+	c.call(3, acquire("deploy/web", "ben"), "ok")
+	c.call(4, acquire("deploy/api", "anna"), "queued")
+	c.call(5, acquire("db", "anna"), "queued")
+	c.call(6, acquire("deploy/api", "ben"), "queued")
+	c.call(7, acquire("db", "ben"), "queued")
+	freeze := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://localhost/v1/locks/deploy%2F/hold",
+		strings.NewReader(`{"as":"operator","key":"k","recursive":true,"wait_ms":600000}`))
+	freeze.Header.Set("Content-Type", typeJSON)
+	go s.Handler().ServeHTTP(httptest.NewRecorder(), freeze)
+	require.Eventually(t, "the freeze waits", func() bool {
+		return strings.Contains(get(s.Handler(), "/v1/locks/deploy%2F").Body.String(), "operator")
+	})
+	c.call(8, releaseOf(api), "ok")
+	c.call(9, releaseOf(db), "ok")
+	c.expect(`{"event":"done","status":"deadlock"}`)
+}
+
+// A candidate gives up one leadership whether or not it gets another.
+func TestStreamCampaignsDoNotDeadlock(t *testing.T) {
+	_, address := serveStreams(t, newBackend(t))
+	c, _ := openStreamAs(t, address, 1, "")
+	for field, last := range map[string]string{"candidate": "queued", "owner": "deadlock"} {
+		id := len(field) * 10
+		for i, step := range []struct{ who, name, status string }{
+			{"anna", "a", "ok"}, {"ben", "b", "ok"}, {"anna", "b", "queued"}, {"ben", "a", last},
+		} {
+			c.call(id+i, fmt.Sprintf(`"op":"acquire","wait_ms":-1,"locks":[{"name":%q}],%q:%q`,
+				field+step.name, field, field+step.who), step.status)
+		}
+	}
 }

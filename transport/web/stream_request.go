@@ -62,6 +62,7 @@ type streamRequest struct {
 	MaxHoldMillis int64        `json:"max_hold_ms"`
 	MinHoldMillis int64        `json:"min_hold_ms"`
 	Owner         string       `json:"owner"`
+	Candidate     string       `json:"candidate"`
 	Who           string       `json:"who"`
 	Why           string       `json:"why"`
 	Salt          uint32       `json:"salt"`
@@ -155,16 +156,18 @@ func (q *streamRequest) addLocks(c *api.Command) (err error) {
 // addOwner adds an acquire's owner. Unless the client names one, it is unique, even with a note:
 // otherwise the session's acquires would re-enter each other's locks.
 func (q *streamRequest) addOwner(c *api.Command) error {
-	hasNote := q.Who != "" || q.Why != ""
+	hasNote, named := q.Who != "" || q.Why != "", cmp.Or(q.Owner, q.Candidate)
 	switch {
-	case strings.HasPrefix(q.Owner, admin.OwnerPrefix):
+	case strings.HasPrefix(named, admin.OwnerPrefix):
 		return invalid(fmt.Sprintf("an owner must not begin with %q", admin.OwnerPrefix))
-	case hasNote && q.Owner != "":
-		return invalid("who and why cannot be used with owner")
+	case q.Owner != "" && q.Candidate != "":
+		return invalid("use either owner or candidate, not both")
+	case hasNote && named != "":
+		return invalid("who and why cannot be used with owner or candidate")
 	case strings.Contains(q.Who, "\x00") || strings.Contains(q.Why, "\x00"):
 		return invalid("who and why must not contain NUL")
 	}
-	c.Owner = cmp.Or(q.Owner, admin.OwnerPrefix+"1."+strconv.FormatUint(uint64(q.ID), 10))
+	c.Owner = cmp.Or(named, admin.OwnerPrefix+"1."+strconv.FormatUint(uint64(q.ID), 10))
 	if hasNote {
 		c.Owner = admin.NotedOwner(c.Owner, q.Who, q.Why)
 	}
@@ -207,6 +210,7 @@ func (q *streamRequest) addWait(c *api.Command, proof uint64) error {
 		}
 		c.Within = append(c.Within, api.GrantRef{Session: c.Session, Grant: api.GrantID(id), Proof: proof})
 	}
-	c.Detect = len(c.Within) > 0 && c.Wait != 0
+	// An owner that holds nothing yet can still get another lock while this acquire waits.
+	c.Detect = (len(c.Within) > 0 || q.Owner != "") && c.Wait != 0
 	return nil
 }

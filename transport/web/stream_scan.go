@@ -60,7 +60,7 @@ func (q *streamRequest) scan(line []byte) bool {
 			return false
 		}
 	}
-	return !s.failed && string(s.rest) == "\n"
+	return !s.failed && (len(s.rest) == 0 || string(s.rest) == "\n")
 }
 
 // A scanner reads the JSON that scan accepts. After a failure, its results are meaningless.

@@ -139,7 +139,7 @@ class Acquisition {
       salt: newSalt(),
       max_hold_ms: maxHold,
       min_hold_ms: minHold,
-      owner: candidate,
+      candidate,
       who,
       why,
       within: within.length > 0 ? within.slice(0, LIMITS.within) : undefined,

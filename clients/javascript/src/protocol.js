@@ -18,7 +18,7 @@
  * @property {number} salt
  * @property {number} [max_hold_ms]
  * @property {number} [min_hold_ms]
- * @property {string} [owner]
+ * @property {string} [candidate]
  * @property {string} [who]
  * @property {string} [why]
  * @property {string[]} [within]

@@ -173,8 +173,12 @@ func (w *longWait) document() Wait {
 		d.Explanation = explain(fmt.Sprintf("%s, behind %d other clients", waited, w.granted),
 			"hold the lock for less time, or spread the work over several locks")
 	case a.Reason == api.ReasonHeld:
+		remedy := "check that the holder is making progress"
+		if w.Patient {
+			remedy += ", unless the waiter is its standby"
+		}
 		d.Explanation = explain(fmt.Sprintf("%s, and %s has held it for %s", waited, d.Holder, duration(a.Holder.Held)),
-			"check that the holder is making progress")
+			remedy)
 	case w.Guarded:
 		d.Explanation = explain(waited+"; the lock is guarded, and its key in Redis has not been acquired",
 			"check who holds that key, and that the mirror can reach Redis")

@@ -50,8 +50,6 @@ const (
 	// examinedMax is how many of the longest waits a scan examines. It exceeds listMax, because
 	// the longest ones tend to be standbys.
 	examinedMax = 1000
-	// standbysMax is the longest queue that passes for an election without named candidates.
-	standbysMax = 4
 	// timeoutAge is how long a session is reported after its last recall timeout.
 	timeoutAge = api.Hour
 	// listMax limits the length of each list.

@@ -24,12 +24,15 @@ func TestStandbys(t *testing.T) {
 			}
 		}
 		for i := range listMax {
-			queue(fmt.Sprint("election", i), "~1", 1, api.Forever)
+			queue(fmt.Sprint("election", i), "web", 1, api.Forever)
 		}
-		queue("lockd run", "for anna", standbysMax, api.Forever)
+		queue("hung", "~1", 1, api.Forever)
+		queue("lockd run", "for anna", 1, api.Forever)
+		request(m.open("worker", api.Hour), "named owners", "one", api.Forever)
+		m.apply(api.Command{Op: api.OpAcquire, Session: m.open("worker", api.Hour), Owner: "two", Wait: api.Forever,
+			Detect: true, Specs: []api.LockSpec{backend.Exclusive("named owners")}})
 		queue("many candidates", "web", 20, api.Forever)
-		queue("pile-up", "for anna", standbysMax+1, api.Forever)
-		queue("timeout", "~1", 1, api.Hour)
+		queue("timeout", "web", 1, api.Hour)
 		m.acquire(m.open("reader", api.Hour), "~1", "r:writer")
 		request(m.open("writer", api.Hour), "writer", "~1", api.Forever)
 		one, two := m.open("one", api.Hour), m.open("two", api.Hour)
@@ -43,7 +46,8 @@ func TestStandbys(t *testing.T) {
 		for _, w := range a.All().Waits {
 			got = append(got, w.Name)
 		}
-		if !slices.Equal(got, []string{"pile-up", "timeout", "undeclared/a", "undeclared/b", "writer"}) {
+		want := []string{"hung", "lockd run", "named owners", "timeout", "undeclared/a", "undeclared/b", "writer"}
+		if !slices.Equal(got, want) {
 			t.Errorf("got %q; want only the waits that are not standbys", got)
 		}
 	})

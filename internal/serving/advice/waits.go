@@ -73,7 +73,7 @@ func (q *queues) scan(node *Node) error {
 	var listed []longWait
 	for i := 0; i < len(long) && len(listed) < listMax; i++ {
 		if err := node.Look(func(v fsm.BriefView) {
-			if w := &long[i]; q.examine(v, w) && !w.isStandby(v) {
+			if w := &long[i]; q.examine(v, w) && !w.isStandby() {
 				listed = append(listed, *w)
 			}
 		}); err != nil {

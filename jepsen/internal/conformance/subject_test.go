@@ -268,7 +268,8 @@ func (s *subject) acquire(h *hold) {
 	}
 	request := fields{
 		"op": "acquire", "locks": h.Locks, "wait_ms": h.WaitMillis, "max_hold_ms": h.MaxHoldMillis,
-		"owner": h.Candidate, "within": within, "salt": salt, "min_hold_ms": h.MinHoldMillis, "who": h.Who, "why": h.Why,
+		"candidate": h.Candidate, "within": within, "salt": salt,
+		"min_hold_ms": h.MinHoldMillis, "who": h.Who, "why": h.Why,
 	}
 	switch s.bug {
 	case "drops min holds":

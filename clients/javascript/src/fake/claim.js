@@ -103,16 +103,18 @@ class FakeLock {
   }
 
   /**
-   * Returns the holders whose lock a claim re-enters, because they have the same owner.
+   * Returns the holders whose lock a claim re-enters, because they have the same candidate.
    * @param {Claim} claim
    */
-  reenteredBy({ claimant, command: { owner } }) {
-    if (!owner) {
+  reenteredBy({ claimant, command: { candidate } }) {
+    if (!candidate) {
       return [];
     }
     return [...this.holders.keys()].filter(
       holder =>
-        holder.state === 'holds' && holder.claimant === claimant && holder.command.owner === owner,
+        holder.state === 'holds' &&
+        holder.claimant === claimant &&
+        holder.command.candidate === candidate,
     );
   }
 

@@ -212,7 +212,7 @@ class FakeSession {
     const holders = [...lock.holders].map(([claim, { mode = 'exclusive', permits }]) => ({
       mode,
       permits,
-      owner: claim.command.owner,
+      owner: claim.command.candidate,
     }));
     return {
       holders,
@@ -227,11 +227,12 @@ class FakeSession {
  * Applies the node's rules that the client does not check itself.
  * @param {AcquireCommand} command
  */
-function problemOf({ locks, owner, min_hold_ms: minHold = 0, max_hold_ms: maxHold = Infinity }) {
+function problemOf(command) {
+  const { locks, candidate, min_hold_ms: minHold = 0, max_hold_ms: maxHold = Infinity } = command;
   if (new Set(locks.map(({ name }) => name)).size < locks.length) {
     return 'an acquire must not name a lock twice';
   }
-  if (owner?.startsWith('~')) {
+  if (candidate?.startsWith('~')) {
     return 'a candidate must not start with "~"';
   }
   return minHold > maxHold ? 'the min hold must not exceed the max hold' : undefined;

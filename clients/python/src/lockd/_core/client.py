@@ -135,7 +135,8 @@ class BaseClient:
         return Spec([Part(name, "permits", index(permits), index(limit))], terms)
 
     def _election_spec(self, name: str, candidate: str) -> Spec:
-        return Spec([Part(name)], Terms(owner=check_text("candidate", candidate, _LABEL_SIZE_MAX)))
+        terms = Terms(candidate=check_text("candidate", candidate, _LABEL_SIZE_MAX))
+        return Spec([Part(name)], terms)
 
     def _combined_spec(self, locks: Iterable[str | BaseLock[Any]], terms: Terms) -> Spec:
         if isinstance(locks, str):

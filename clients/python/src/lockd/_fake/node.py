@@ -130,7 +130,7 @@ class Node:
             session,
             line["id"],
             [Part(**lock) for lock in line["locks"]],
-            owner=line.get("owner", ""),
+            owner=line.get("candidate", ""),
             within=line.get("within", []),
             timeout_at=inf if wait_ms < 0 else _time() + wait_ms,
             max_hold=line.get("max_hold_ms", 0),

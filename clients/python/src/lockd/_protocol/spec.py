@@ -32,7 +32,7 @@ class Terms(NamedTuple):
 
     max_hold_ms: int = 0
     min_hold_ms: int = 0
-    owner: str = ""
+    candidate: str = ""
     who: str = ""
     why: str = ""
 
