@@ -150,11 +150,11 @@ func (s *State) checkWait(ss *session, r *request, c *api.Command, blocked int) 
 	}
 	key := idempotencyKey{r.session, c.Nonce}
 	if position := s.longestQueue(c.Specs) + 1; c.MaxWaiters > 0 && position > c.MaxWaiters && !s.isDuplicate(key) {
-		s.refuseKey(key, api.StatusBusy)
+		s.refuseKey(r, api.StatusBusy)
 		return api.Result{Status: api.StatusBusy, Position: uint32(max(blocked, 1)), Value: uint64(position)}
 	}
 	if cycle, closes := s.deadlock(r, c, blocked > 0); closes {
-		s.refuseKey(key, api.StatusDeadlock)
+		s.refuseKey(r, api.StatusDeadlock)
 		return api.Result{Status: api.StatusDeadlock, Position: uint32(blocked), Body: api.EncodeLinks(cycle)}
 	}
 	return api.Result{}

@@ -64,10 +64,11 @@ func openKey(n api.Nonce, secret *api.Secret) idempotencyKey {
 
 // refuseKey ends an acquire on behalf of another whose client was refused the lock. Its waiting
 // duplicates leave the queue, and later ones have no effect.
-func (s *State) refuseKey(k idempotencyKey, why api.Status) {
-	if !k.key.IsRemembered() {
+func (s *State) refuseKey(r *request, why api.Status) {
+	if !r.key.IsRemembered() || r.manual != nil && r.manual.Polls {
 		return
 	}
+	k := idempotencyKey{r.session, r.key}
 	s.remember(k)
 	for _, w := range s.duplicatesOf(k) {
 		s.refuseWaiter(w, why)

@@ -29,7 +29,7 @@ func (s *State) tryBlocked(ss *session, r *request, c *api.Command, hash uint64,
 		}
 		return refusal
 	}
-	s.refuseKey(idempotencyKey{r.session, c.Nonce}, refusal.Status)
+	s.refuseKey(r, refusal.Status)
 	return refusal
 }
 
@@ -150,7 +150,7 @@ func (s *State) reviewTries(l *lock) {
 func (s *State) reviewTry(name string, scan int) {
 	if w := s.firstTry(name); w != nil && !s.isEnding(w) && !s.mayYetBeGranted(&w.request, w.specs, scan) {
 		s.refuseWaiter(w, api.StatusBusy)
-		s.refuseKey(idempotencyKey{w.session, w.key}, api.StatusBusy)
+		s.refuseKey(&w.request, api.StatusBusy)
 	}
 }
 

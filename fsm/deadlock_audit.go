@@ -121,7 +121,7 @@ func (s *State) breakCycle(graph *waitGraph, stuck *waitNode) bool {
 		s.wakeQueues(w)
 		s.endWait(w, refusal)
 	}
-	s.refuseKey(key, api.StatusDeadlock)
+	s.refuseKey(&victim.request, api.StatusDeadlock)
 	return true
 }
 

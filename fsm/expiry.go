@@ -82,7 +82,7 @@ func (s *State) expire(t *timer) {
 			why = api.StatusBusy
 		}
 		s.refuseWaiter(w, why)
-		s.refuseKey(idempotencyKey{w.session, w.key}, why)
+		s.refuseKey(&w.request, why)
 	case timerGrant:
 		s.loseGrant(s.grant(t.session, api.GrantID(t.number)), api.StatusMaxHold)
 	case timerRecall:

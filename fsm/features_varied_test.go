@@ -58,6 +58,7 @@ func (b *blend) manualHold(other *api.Command) api.Command {
 		Nonce:  api.Nonce{Hi: codec.MixString(1, name+key), Lo: b.Uint64N(6)}.Remembered(),
 		Manual: &api.ManualHold{Value: keyHashMark + key + anyOf(b, "", "why"), TTL: anyOf(b, 0, api.KeepTTL, 3*api.Second)},
 	}
+	c.Manual.Polls = c.Nonce.Lo == 0
 	if api.ValidPrefix(name) {
 		c.Specs[0].Kind = api.KindPrefix
 	}

@@ -19,9 +19,8 @@ func (s *State) force(c *api.Command) api.Result {
 		if w == nil || w.isEtcdKey() { // an etcd client's wait ends with its key
 			return api.Result{Status: api.StatusNotHeld}
 		}
-		key := idempotencyKey{w.session, w.key}
 		s.refuseWaiter(w, api.StatusForced)
-		s.refuseKey(key, api.StatusForced)
+		s.refuseKey(&w.request, api.StatusForced)
 		return api.Result{Status: api.StatusOK, Value: 1}
 	}
 	if len(c.Specs) == 0 {

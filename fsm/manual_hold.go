@@ -16,6 +16,7 @@ import (
 //   - A holder never waits for itself. All its requests succeed with the first that is granted.
 //   - A request takes effect once, like any with a Remembered key. If one attempt is refused, the
 //     others leave the queue. A delayed one neither takes a freed lock nor undoes a later change.
+//     A request that polls (api.ManualHold.Polls) survives its refusals.
 //   - Abandoning an attempt does not end its hold, which another attempt might have reported.
 
 // holdManually executes an acquire with a ManualHold. A successful result has the key's token.
@@ -42,7 +43,7 @@ func (s *State) holdManually(ss *session, c *api.Command, hash uint64) api.Resul
 	r := request{
 		holder: holder{api.ReservedSession, holderPending, c.Owner}, identity: s.quotas.Identify(c.Identity),
 		turn: turnLast, sender: ss.id, seq: c.Seq, key: c.Nonce, keyHash: presentedKeyHash(c),
-		manual: &api.ManualHold{Value: strings.Clone(c.Manual.Value), TTL: c.Manual.TTL},
+		manual: &api.ManualHold{Value: strings.Clone(c.Manual.Value), TTL: c.Manual.TTL, Polls: c.Manual.Polls},
 	}
 	return s.admit(ss, s.session(api.ReservedSession), &r, c, hash)
 }

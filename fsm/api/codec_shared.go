@@ -65,6 +65,7 @@ func CodeManualHold[T string | []byte](x *codec.Coder[T], m *ManualHold) {
 	x.Text(&m.Value, ValueSizeMax)
 	codec.Signed(x, &m.TTL)
 	codec.Number(x, &m.Replaces)
+	x.Flag(&m.Polls)
 }
 
 // CodeResult codes a result. It is for package fsm. It accepts only the canonical form: a known

@@ -2,4 +2,4 @@
 
 package api
 
-const formatHash = 0xf8d95d
+const formatHash = 0x228825

@@ -88,6 +88,9 @@ func (c *Command) hashOptional(h uint64) uint64 {
 	}
 	if m := c.Manual; m != nil {
 		h = codec.Mix(codec.Mix(codec.MixString(h, m.Value), uint64(m.TTL)), uint64(m.Replaces))
+		if m.Polls {
+			h = codec.Mix(h, 1)
+		}
 	}
 	return h
 }

@@ -17,6 +17,9 @@ type ManualHold struct {
 	// waiting. If the key has another token, the status is StatusBusy and the request can be
 	// resent.
 	Replaces Token
+	// Polls means that the client sends the same request again after a refusal, as Terraform does.
+	// Only a hold then uses up the request.
+	Polls bool
 }
 
 func (c *Command) validateManualHold() flaw {

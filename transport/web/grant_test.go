@@ -72,8 +72,8 @@ func TestRequestFieldsReachTheBackend(t *testing.T) {
 		sent := []api.Command{b.last(api.OpAcquire), b.last(api.OpStore)}
 		for _, method := range []string{"LOCK", "UNLOCK"} {
 			wantEqual(t, askForState(server, method, "state", `{"ID":"1"}`).Code, 200)
-			sent = append(sent, b.last(api.OpWrite))
 		}
+		sent = append(sent, b.last(api.OpAcquire), b.last(api.OpWrite))
 		for _, c := range sent {
 			wantEqual(t, []any{c.Op, c.Expires, c.Identity}, []any{c.Op, requestExpiry, identity})
 		}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
-	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -16,7 +15,8 @@ import (
 
 // The http backend of Terraform and OpenTofu locks a state by sending LOCK and UNLOCK to
 // lock_address. The lock is a key that never expires. Its value is the client's lock info, which
-// other clients and lockd ls display. A retried request is recognized by the ID in that info.
+// other clients and lockd ls display. A retried request is recognized by the ID in that info, even
+// after its UNLOCK.
 
 const (
 	actionLockState = "LOCK /v1/terraform/{name}"
@@ -27,6 +27,9 @@ const (
 
 // lockRetryDelay is the delay before LOCK retries a lock that was busy but is available now.
 const lockRetryDelay = 20 * time.Millisecond
+
+// stateLockEnded is what a run's user sees if it sends the LOCK of a hold that has ended.
+const stateLockEnded = "none: this request's lock has already been released; lock again with a new ID"
 
 // A stateLock is the part of the lock info that lockd reads.
 type stateLock struct{ ID string }
@@ -41,23 +44,17 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 	if err := json.Unmarshal(body, &by); err != nil || by.ID == "" {
 		return invalid("the body must be a JSON object with the ID of the lock, as Terraform sends it")
 	}
-	write := api.Write{Name: name, Kind: api.WritePut, Value: string(body)}
-	identity, recalled := access.From(r.Context()).IdentityOrAddress(), false
-	for expires := s.service.Expiry(r.Context()); ; {
-		result, err := s.service.Agent.Write(r.Context(), identity, []api.Write{write}, expires)
+	for {
+		result, err := s.service.LockState(r.Context(), access.From(r.Context()), name, by.ID, string(body),
+			s.service.Expiry(r.Context()))
+		if err == nil && result.Status == api.StatusNotHeld {
+			ended := admin.Note{ID: "lockd-ended", Who: "nobody", Operation: stateLockEnded}
+			return respondLocked(w, ended.String())
+		}
 		if err != nil || result.Status != api.StatusBusy {
-			return outcome([]api.LockSpec{backend.Exclusive(write.Name)}, result, err)
+			return outcome([]api.LockSpec{backend.Exclusive(name)}, result, err)
 		}
-		k, err := s.stateKey(r, write.Name)
-		if err == nil && k.cached && !recalled {
-			result, err = s.service.ReplaceCached(r.Context(), identity, name, write.Value, expires)
-			if err != nil || result.Status != api.StatusBusy {
-				return outcome([]api.LockSpec{backend.Exclusive(name)}, result, err)
-			}
-			recalled, expires = true, s.service.Expiry(r.Context())
-			k, err = s.stateKey(r, write.Name)
-		}
-		switch {
+		switch k, err := s.stateKey(r, name); {
 		case err != nil:
 			return err
 		case k.isOwn(r, by.ID):
@@ -118,11 +115,10 @@ func (s *Server) unlockState(w http.ResponseWriter, r *http.Request, name string
 
 // A stateKey is the current status of a state's lock.
 type stateKey struct {
-	held   bool
-	cached bool      // its holders might not be using it
-	token  api.Token // 0 if the holder uses another protocol
-	info   string    // the holder's lock info, as JSON
-	by     stateLock
+	held  bool
+	token api.Token // 0 if the holder uses another protocol
+	info  string    // the holder's lock info, as JSON
+	by    stateLock
 	// identity is the holder's identity, or "" if it is unknown.
 	identity string
 	blocker  api.Availability // a prefix lock or a waiter, if the state is not held
@@ -145,7 +141,6 @@ func (s *Server) stateKey(r *http.Request, name string) (k stateKey, err error) 
 	}
 	h := a.Holder
 	k.held = true
-	k.cached = service.OnlyCached(&view.Locks[0])
 	k.identity = h.Identity
 	if h.ByValue && json.Unmarshal([]byte(h.Value), &k.by) == nil {
 		k.info, k.token = h.Value, h.Token

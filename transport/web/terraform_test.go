@@ -49,9 +49,11 @@ func TestTerraform(t *testing.T) {
 		{"UNLOCK", "prod", two, http.StatusLocked, one},
 		{"UNLOCK", "prod", one, http.StatusOK, ""},
 		{"UNLOCK", "prod", one, http.StatusOK, ""},
-		{"LOCK", "prod", two, http.StatusOK, ""},
-		{"UNLOCK", "prod", "", http.StatusOK, ""}, // tofu force-unlock
-		{"LOCK", "prod", one, http.StatusOK, ""},
+		{"LOCK", "prod", one, http.StatusLocked, "already been released"}, // delayed in a paused node
+		{"LOCK", "prod", two, http.StatusOK, ""},                          // -lock-timeout repeats the refused request
+		{"UNLOCK", "prod", "", http.StatusOK, ""},                         // tofu force-unlock
+		{"LOCK", "prod", two, http.StatusLocked, "already been released"},
+		{"LOCK", "prod", `{"ID":"3"}`, http.StatusOK, ""},
 		{"UNLOCK", "json", "{}", http.StatusBadRequest, "the ID of the lock"},
 		{"UNLOCK", "json", one, http.StatusLocked, "{}"},
 		{"LOCK", "other", one, http.StatusLocked, `"ID":"lockd-`},
@@ -130,8 +132,8 @@ func TestStateOfAnotherIdentity(t *testing.T) {
 	}{
 		{"anna", "LOCK", http.StatusOK}, {"ben", "LOCK", http.StatusLocked}, {"ben", "UNLOCK", http.StatusForbidden},
 		{"anna", "LOCK", http.StatusOK},
-		{"anna", "UNLOCK", http.StatusOK}, {"anna", "LOCK", http.StatusOK}, {"root", "UNLOCK", http.StatusOK},
-		{"ben", "LOCK", http.StatusOK},
+		{"anna", "UNLOCK", http.StatusOK}, {"ben", "LOCK", http.StatusOK}, {"root", "UNLOCK", http.StatusOK},
+		{"root", "LOCK", http.StatusOK},
 	} {
 		r := httptest.NewRequest(step.method, "http://localhost/v1/terraform/prod",
 			strings.NewReader(`{"ID":"1","Who":"a@b"}`))

@@ -3,6 +3,8 @@ package service
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"time"
 
@@ -69,6 +71,29 @@ func (s *Service) Hold(
 			return status == api.StatusOK, lock, nil
 		}
 	}
+}
+
+// LockState tries to take a lock as a key without an expiry, for a client that repeats one request
+// until it succeeds, as Terraform does. id identifies the holder, and info is the key's value. A
+// cached lock is recalled first.
+//
+// The status is StatusOK if the holder has the lock, StatusBusy if the name is taken, and
+// StatusNotHeld if this request's hold has already ended.
+func (s *Service) LockState(
+	ctx context.Context, who *access.Caller, name, id, info string, expires api.Instant,
+) (api.Result, error) {
+	Yield(ctx)
+	defer s.postpone(ctx)
+	holder := []string{"state", id}
+	if who.HasPolicy() { // every rejected client learns the ID
+		holder = append(holder, who.IdentityOrAddress())
+	}
+	request := sha256.Sum256([]byte(info))
+	return s.Agent.Acquire(ctx, agent.Request{
+		For: agent.Beneficiary{Identity: who.IdentityOrAddress()}, Specs: []api.LockSpec{backend.Exclusive(name)},
+		Key:    agent.ManualKey(name, binary.LittleEndian.Uint64(request[:]), holder...),
+		Manual: &api.ManualHold{Value: info, Polls: true}, Expires: expires,
+	})
 }
 
 // sendHold returns StatusOK, a status that means that the lock was not acquired, or an error.

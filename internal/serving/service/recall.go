@@ -111,19 +111,6 @@ func (s *Service) localLock(ctx context.Context, name string) (backend.View, err
 	return s.Inspect(ctx, backend.Query{Name: name, Stale: true, Optimistic: true, Brief: true})
 }
 
-// ReplaceCached recalls a cached lock and, in the same command, makes it a key without an expiry.
-// The status is StatusBusy if the lock is in use or goes to an earlier waiter.
-func (s *Service) ReplaceCached(
-	ctx context.Context, identity, name, value string, expires api.Instant,
-) (api.Result, error) {
-	Yield(ctx)
-	defer s.postpone(ctx)
-	return s.Agent.Acquire(ctx, agent.Request{
-		For: agent.Beneficiary{Identity: identity}, Specs: []api.LockSpec{backend.Exclusive(name)}, Expires: expires,
-		Key: agent.ManualKey(name, 0, "value", value, identity), Manual: &api.ManualHold{Value: value},
-	})
-}
-
 // A Claim is a brief hold without a session, which an api.WritePut with its Token replaces.
 type Claim struct {
 	Name  string

@@ -53,7 +53,7 @@ func TestSessionlessCommandsHaveAnIdentityAndAnExpiry(t *testing.T) {
 		claim, err := p.ClaimCached(ctx, identity, "x", b.Expiry())
 		require.True(p, err == nil && claim.Token != 0, fmt.Sprint(claim, err))
 		p.Unclaim(ctx, claim)
-		_, err = p.ReplaceCached(ctx, identity, "x", "value", b.Expiry())
+		_, err = p.LockState(ctx, p.as(""), "x", "id", "value", b.Expiry())
 		require.NoError(p, err)
 		p.want(p.free("anna", false), "value")
 		for i, c := range b.sent {
@@ -65,15 +65,15 @@ func TestSessionlessCommandsHaveAnIdentityAndAnExpiry(t *testing.T) {
 }
 
 func TestTakingACachedLockYieldsAndPostpones(t *testing.T) {
-	for _, take := range []func(context.Context, *Service){
-		func(ctx context.Context, s *Service) { _, _ = s.ClaimCached(ctx, "i", "x", 0) },
-		func(ctx context.Context, s *Service) { _, _ = s.ReplaceCached(ctx, "i", "x", "v", 0) },
+	for _, take := range []func(context.Context, *people){
+		func(ctx context.Context, p *people) { _, _ = p.ClaimCached(ctx, "i", "x", 0) },
+		func(ctx context.Context, p *people) { _, _ = p.LockState(ctx, p.as(""), "x", "id", "v", 0) },
 	} {
 		withLog(t, func(p *people, b *loggingBackend) {
 			ctx, _ := p.Arrived(p.Context())
 			p.Service.Run(ctx, p.as(""))
 			p.expiry = func() api.Instant { return b.Expiry() + 1 }
-			take(ctx, p.Service)
+			take(ctx, p)
 			require.True(p, requestOf(ctx).gate == nil, "the request keeps its turn")
 			require.True(p, p.Expiry(ctx) == b.Expiry()+1, "the expiry is not postponed")
 		})

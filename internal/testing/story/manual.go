@@ -18,6 +18,8 @@ func parseManualOption(t testing.TB, c *api.Command, key, value string) {
 		c.Manual.Value = parseText(t, value)
 	case "life":
 		c.Manual.TTL = parseDuration(t, value)
+	case "polls":
+		c.Manual.Polls = true
 	case "replaces":
 		c.Manual.Replaces = api.Token(1<<48 + Number(t, value, "t"))
 	default:
