@@ -58,7 +58,8 @@ func pythonServers() []host {
 	}, {
 		name: "FastAPI", title: "FastAPI: a dependency with `yield`, and `lockd.asyncio`",
 		packages: []string{"fastapi", "uvicorn"},
-		setting: "`lockd.asyncio` if 40 requests can wait in one worker: " +
+		setting: "[`with lock():`](#share-a-handle) in a dependency. " +
+			"`lockd.asyncio` if 40 requests can wait in one worker: " +
 			"synchronous waiters would occupy all threads, and the holder's endpoint needs one",
 		rows: []row{
 			web("dependency", uvicorn+"fastapi_app:with_dependency", 0),

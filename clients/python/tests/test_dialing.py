@@ -198,7 +198,7 @@ class DialingTest(unittest.TestCase):
     def test_refusal_by_a_proxy_is_final_only_before_the_first_connection(self):
         request = self.create(a=NotLockd("404"))
         self.wait(0.1)
-        self.assertIsInstance(request.error, lockd.Unsupported)
+        self.assertIs(type(request.error), lockd.Unsupported)
         self.start(a=Role.LEADER)
         self.network.nodes["a"] = NotLockd("404")
         request = self.request()

@@ -6,7 +6,7 @@ from math import inf
 from random import SystemRandom
 
 from .._native import now
-from ..errors import Error, Unavailable
+from ..errors import Error, Unavailable, Unsupported
 from .addresses import Address, Directory
 from .connection import Role
 from .dialer import NotLockd, TimedOut
@@ -100,7 +100,10 @@ class Failover:
         errors = [self._errors.get(address) for address in self.directory.addresses]
         errors += self.directory.unresolved.values()
         final = [error for error in errors if error and not isinstance(error, temporary)]
-        return type(final[0])(self.describe()) if len(final) == len(errors) else None
+        if len(final) < len(errors):
+            return None
+        public_class = Unsupported if isinstance(final[0], NotLockd) else type(final[0])
+        return public_class(self.describe())
 
     def describe(self) -> str:
         """Returns each address's last error. Any thread can call it."""
