@@ -158,7 +158,7 @@ class Link {
     const { label } = current.address;
     const isRepeat = this.#failures.get(label) === NO_RESPONSE;
     if (isRepeat || this.#latestFailures().every(each => each.failure || each.label === label)) {
-      this.#raiseTimeout();
+      this.#doubleTimeout();
     }
     if (this.isReady) {
       this.#overdue = oldest; // the connection stays, because the whole network might be slow
@@ -261,7 +261,7 @@ class Link {
   /** @param {boolean} hasTimedOut */
   #retry(hasTimedOut) {
     if (hasTimedOut) {
-      this.#raiseTimeout();
+      this.#doubleTimeout();
     }
     this.#startRoundSoon();
     this.#checkRejection();
@@ -297,10 +297,8 @@ class Link {
     this.isReady = false;
   }
 
-  #raiseTimeout() {
-    // A new client has no lease to lose by waiting, but its calls fail after its own timeout.
-    const factor = this.#cluster.wasReached ? 2 : 4;
-    this.#timeout = Math.min(factor * this.#timeout, LONGEST_TIMEOUT.max);
+  #doubleTimeout() {
+    this.#timeout = Math.min(2 * this.#timeout, LONGEST_TIMEOUT.max);
   }
 
   /** One node's refusal is final only if no address might still serve the session. */

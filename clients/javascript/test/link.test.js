@@ -26,6 +26,7 @@ class World {
   constructor(t, nodes) {
     this.nodes = nodes;
     this.time = new VirtualTime(t);
+    this.time.replace(Math, 'random', () => 0.5);
     this.time.replace(dns, 'lookup', (_host, _options, done) => {
       const answers = Object.keys(this.nodes).map(address => ({ address }));
       this.lookups++;
@@ -167,7 +168,7 @@ test('an address in front of a hung node is dialed again before the deadline', a
 
 test('deadlines grow until a slow node connects, with few dials pending', async t => {
   const world = await World.start(t, { a: { role: 'leader', delay: 12_000 }, b: REFUSED });
-  await world.pass(14_000);
+  await world.pass(25_000);
   assert.deepEqual(world.open, ['a', 'a', 'a', 'a']);
   await world.pass(5000);
   assert.deepEqual([world.open, world.link.isReady], [['a'], true]);
@@ -205,7 +206,7 @@ test('a slow lookup has no deadline, and a later one delays no dial', async t =>
   world.connect();
   await world.pass(19_000);
   assert.match(world.link.describeFailures().error, /^lockd:1: no response from the DNS/);
-  await world.pass(1500);
+  await world.pass(2000);
   world.current.receive({ event: 'error', ...REFUSED });
   await world.pass(100);
   assert.deepEqual([world.link.isReady, world.lookups], [true, 2]);
