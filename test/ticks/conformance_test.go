@@ -20,14 +20,20 @@ func TestConformance(t *testing.T) {
 	t.Parallel()
 	// These cases read or change JSON lines, and both clients speak gRPC.
 	needJSON := []string{"job-declared", "job-lost-response", "job-release-fails", "job-stale", "job-closed"}
+	// The other cases about dialing need JSON lines or HTTP/1.1 too. Package remote has their like.
+	dialing := []string{
+		"name-.*", "lookup-.*", "bad-endpoints", "idle-hung-node", "slow-handshake", "load-balancer", "hedged-dial",
+		"proxy-.*", "one-refusal", "close-unreachable",
+	}
 	node := startNode(t)
 	for _, c := range []struct {
 		name, driver string
-		omits        []string
+		omits, adds  []string
 	}{
-		// It reads the day fields as cron does, and kills its command when the lock is revoked.
-		{"lockd run", servers.Program(t) + "\nrun", []string{"job-days", "job-revoked"}},
-		{"Go", "go", []string{"job-arguments"}},
+		// It reads the day fields as cron does, and kills its command when the lock is revoked. It
+		// has no client to close.
+		{"lockd run", servers.Program(t) + "\nrun", []string{"job-days", "job-revoked", "job-outlasts-close"}, nil},
+		{"Go", "go", []string{"job-arguments"}, dialing},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cases := slices.DeleteFunc(jepsen.Cases(regexp.MustCompile("^job-")), func(name string) bool {
@@ -36,7 +42,7 @@ func TestConformance(t *testing.T) {
 			suite := jepsen.Conformance{
 				Command: os.Args[:1], Env: []string{driverVariable + "=" + c.driver}, Prefix: c.name + "/",
 				Cluster: node.backend, Endpoints: []string{node.address},
-				Only: regexp.MustCompile("^(" + strings.Join(cases, "|") + ")$"),
+				Only: regexp.MustCompile("^(" + strings.Join(append(cases, c.adds...), "|") + ")$"),
 			}
 			result, err := suite.Run(t.Context(), nil)
 			require.NoError(t, err)

@@ -14,15 +14,49 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 )
 
-type goDriver struct{ client *lockapi.Client }
+type goDriver struct {
+	client *lockapi.Client
+	names  nameServer
+}
 
 func (d *goDriver) connect(r clientdriver.Request) clientdriver.Response {
 	options := lockapi.Options{TTL: time.Duration(r.TTLMillis) * time.Millisecond}
-	var err error
+	err := d.names.install(r)
+	if err != nil {
+		return responseOf(err)
+	}
 	if d.client, err = lockapi.Open(context.Background(), "lockd://"+strings.Join(r.Endpoints, ","), options); err != nil {
 		return clientdriver.Response{Error: "invalid", Message: err.Error()}
 	}
-	return clientdriver.Response{OK: true, Features: []string{"jobs"}}
+	return clientdriver.Response{OK: true, Features: []string{"hosts", "jobs"}}
+}
+
+func (d *goDriver) serve(r clientdriver.Request) (clientdriver.Response, work) {
+	switch {
+	case r.Op == "hosts":
+		d.names.hosts.Store(&r)
+		return clientdriver.Response{OK: true}, nil
+	case r.Op == "close":
+		_ = d.client.Close(context.Background()) // it is closed even if no node has confirmed that
+		return clientdriver.Response{OK: true}, nil
+	case r.Op == "acquire" && r.Job != nil:
+		return d.tick(r)
+	case r.Op == "acquire" && r.WaitMillis == clientdriver.Forever:
+		grant, err := d.client.Mutex(r.Locks[0].Name).Acquire(context.Background())
+		if err != nil {
+			return responseOf(err), nil
+		}
+		return clientdriver.Response{OK: true, Tokens: []clientdriver.Token{clientdriver.Token(grant.Token)}}, goHold{grant}
+	}
+	return clientdriver.Response{Error: "unsupported"}, nil
+}
+
+type goHold struct{ grant *lockapi.Grant }
+
+func (h goHold) isValid() bool { return h.grant.Valid() }
+
+func (h goHold) finish(clientdriver.Request) clientdriver.Response {
+	return clientdriver.Response{OK: h.grant.Release(context.Background()) == nil}
 }
 
 func specOf(j clientdriver.Job) job.Spec {
@@ -68,6 +102,8 @@ func responseOf(err error) (r clientdriver.Response) {
 	switch {
 	case errors.Is(err, lockapi.ErrNotDue):
 		r.NotDue = true
+	case errors.Is(err, lockapi.ErrClosed):
+		r.Error = "closed"
 	case errors.Is(err, lockapi.ErrNotAcquired):
 	case errors.Is(err, lockapi.ErrInvalid):
 		r.Error = "bad_tick"

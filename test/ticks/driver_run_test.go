@@ -64,7 +64,10 @@ func (d *runDriver) arguments(r clientdriver.Request) []string {
 	return append(args, j.Name, r.Locks[0].Name, "--", "sh", "-c", script, "sh", j.Argument)
 }
 
-func (d *runDriver) tick(r clientdriver.Request) (clientdriver.Response, work) {
+func (d *runDriver) serve(r clientdriver.Request) (clientdriver.Response, work) {
+	if r.Job == nil {
+		return clientdriver.Response{Error: "unsupported"}, nil
+	}
 	args := d.arguments(r)
 	w := &runWork{cmd: exec.Command(args[0], args[1:]...)}
 	w.cmd.Env, w.cmd.Stderr = append(os.Environ(), "LOCKD_CONFIG="+os.DevNull), &w.stderr

@@ -27,14 +27,15 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// A driver implements the feature "jobs" of docs/reference/client-protocol.md.
+// A driver implements at least the feature "jobs" of docs/reference/client-protocol.md.
 type driver interface {
 	connect(clientdriver.Request) clientdriver.Response
-	// tick returns once the work has started, or, with a nil work, once the tick has ended.
-	tick(clientdriver.Request) (clientdriver.Response, work)
+	// serve handles the requests that name no grant. For an acquire, it returns once the work has
+	// started, or, with a nil work, once the acquire has failed.
+	serve(clientdriver.Request) (clientdriver.Response, work)
 }
 
-// A work is a job's run that waits for its order.
+// A work is a job's run or a hold, which waits for its order.
 type work interface {
 	isValid() bool
 	// finish ends the work, and returns once its tick has ended.
@@ -48,18 +49,16 @@ func drive(d driver) {
 		switch {
 		case r.Op == "connect":
 			return d.connect(r)
-		case r.Op == "acquire" && r.Job != nil:
-			response, started := d.tick(r)
-			if started != nil {
-				works.Store(r.ID, started)
-			}
-			return response
 		case r.Op == "check" && isRunning:
 			return clientdriver.Response{OK: w.(work).isValid()}
 		case r.Op == "release" && isRunning:
 			return w.(work).finish(r)
 		}
-		return clientdriver.Response{Error: "unsupported"}
+		response, started := d.serve(r)
+		if started != nil {
+			works.Store(r.ID, started)
+		}
+		return response
 	}
 	var writing sync.Mutex
 	for requests := json.NewDecoder(bufio.NewReader(os.Stdin)); ; {
