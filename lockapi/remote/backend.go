@@ -47,6 +47,7 @@ type Backend struct {
 
 	openSlots  chan struct{} // limits concurrent opens
 	handshakes handshakes
+	names      sync.Map // host -> *name
 
 	// mu guards the fields below, all calls and sessions, and each link's send buffer. It is never
 	// held during I/O. A link's goroutines lock it once per frame.

@@ -229,6 +229,7 @@ func TestConfiguredCluster(t *testing.T) {
 func TestConflictEndsWithItsCause(t *testing.T) {
 	resolveTo := func(hosts ...string) func(*Backend) {
 		return func(b *Backend) {
+			b.options.raceWait = patient.raceWait
 			b.options.lookup = func(context.Context, string) ([]string, error) { return hosts, nil }
 			b.resolve(t.Context(), "b:1")
 		}

@@ -24,6 +24,8 @@ const (
 	// raceWait is how long the client waits for a better node after the first one responds. Before
 	// the first link, it also waits this long for the other endpoints to report their cluster.
 	raceWait = 500 * time.Millisecond
+	// lookupWait is how long a dial waits for a lookup if an earlier one has succeeded.
+	lookupWait = 100 * time.Millisecond
 	// checkInterval is the period of the link checks.
 	checkInterval = 250 * time.Millisecond
 	// silentChecks is how many checks (one second) may pass with nothing received while a response
