@@ -37,6 +37,7 @@ func (d *goDriver) serve(r clientdriver.Request) (clientdriver.Response, work) {
 		d.names.hosts.Store(&r)
 		return clientdriver.Response{OK: true}, nil
 	case r.Op == "close":
+		_ = d.client.Drain(context.Background()) // it fails only with its context
 		_ = d.client.Close(context.Background()) // it is closed even if no node has confirmed that
 		return clientdriver.Response{OK: true}, nil
 	case r.Op == "acquire" && r.Job != nil:

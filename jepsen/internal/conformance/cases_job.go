@@ -46,7 +46,9 @@ func jobCases() []testCase {
 		{name: "job-closed", run: jobClosed, needs: jobs,
 			rule: "Jobs: closing the client waits for a result that is still being reported"},
 		{name: "job-outlasts-close", run: jobOutlastsClose, ttl: 2 * time.Second, needs: jobs,
-			rule: "Jobs: a closed client stops waiting, but keeps its locks until its last run has reported"},
+			rule: "Jobs: a closed client keeps its locks until its last run has reported"},
+		{name: "job-close-ends-waits", run: jobCloseEndsWaits, needs: jobs,
+			rule: "Jobs: closing a client fails its waiting acquires immediately, even while a job runs"},
 	}
 }
 
@@ -193,16 +195,22 @@ func jobClosed(t *trial) {
 	t.requireRuns(j, job.OK)
 }
 
-func jobOutlastsClose(t *trial) {
-	c, j := t.client(), t.job("report")
+func jobCloseEndsWaits(t *trial) {
+	c := t.client()
 	t.rivalAcquires("awaited")
-	run := c.started(c.tick(j))
-	other, waiting := c.acquire("other"), c.wait("awaited")
+	run, waiting := c.started(c.tick(t.job("report"))), c.wait("awaited")
 	t.awaitLock("awaited", 1, 1)
-	closing := c.send(clientdriver.Request{Op: "close"})
+	c.send(clientdriver.Request{Op: "close"})
 	_, code := c.result(waiting, "closed")
 	t.require(code != "", "acquire %d of a closed client returned without an error", waiting.ID)
 	t.awaitLock("awaited", 1, 0)
+	c.release(run)
+}
+
+func jobOutlastsClose(t *trial) {
+	c, j := t.client(), t.job("report")
+	run, other := c.started(c.tick(j)), c.acquire("other")
+	closing := c.send(clientdriver.Request{Op: "close"})
 	c.keeps(run, "its job still runs")
 	t.expect(t.rivalTries(jobLock) == nil, "the job runs without its lock")
 	t.expect(c.valid(other) && t.rivalTries("other") == nil, "grant %d has ended, although the job might use it", other.ID)
