@@ -74,7 +74,7 @@ func idleHungNode(t *trial) {
 
 func slowHandshake(t *trial) {
 	slow := disguise{delay: slowStep}
-	t.client(disguised(slow, slow, slow)).acquire("a")
+	t.client(disguised(slow, slow, slow)).eventuallyAcquires("a")
 }
 
 // slowResponses delays grants by more than the first timeout, on every connection.
