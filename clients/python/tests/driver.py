@@ -226,7 +226,7 @@ class Driver:
         except asyncio.CancelledError:
             emit(id=request_id, error="canceled")
         except lockd.Error as error:
-            code = ERROR_CODES.get(type(error), "other")
+            code = next((ERROR_CODES[c] for c in type(error).__mro__ if c in ERROR_CODES), "other")
             if "client was closed" in str(error):
                 code = "closed"
             emit(id=request_id, error=code, message=str(error))
