@@ -273,6 +273,8 @@ func checkForeignPage(t *testing.T, b *browser, c *testCluster) {
 			`fetch(node + '/v1/locks/victim/revoke', {method: 'POST', mode: 'no-cors', body: '{}'}).then((r) => r.text())`,
 			`fetch(node + '/v1/locks/victim/revoke', {method: 'POST', headers: {'Content-Type': 'application/json'}, body: '{}'}).then((r) => r.text())`,
 			`fetch(node + '/v1/members', {method: 'POST', mode: 'no-cors', body: '{}'}).then((r) => r.text())`,
+			`new Promise((resolve, reject) => Object.assign(new WebSocket(node.replace('http', 'ws') + '/v1/stream'),
+				{onopen: () => resolve('a stream'), onerror: reject}))`,
 		} {
 			if read := ask[string](b, fmt.Sprintf(`((node) => %s)(%q).catch(() => '')`, attempt, c.url())); read != "" {
 				t.Errorf("%s: %s reads %q", host, attempt, read)

@@ -1,4 +1,5 @@
-# Routes clients to any ready node, from which they discover the other nodes.
+# Routes clients to any ready node, from which they discover the other nodes. One port serves several
+# protocols, so a mesh must pass its TLS connections on unparsed.
 apiVersion: v1
 kind: Service
 {{ include "lockd.metadata" (list . "") }}
@@ -10,7 +11,7 @@ spec:
   selector:
     {{- include "lockd.nodeLabels" . | nindent 4 }}
   ports:
-    - {name: lockd, port: 7600, targetPort: lockd}
+    - {name: lockd, port: 7600, targetPort: lockd, appProtocol: tls}
 ---
 # Gives each pod a stable DNS name. Nodes use these names to find each other before any is ready.
 apiVersion: v1
@@ -22,6 +23,6 @@ spec:
   selector:
     {{- include "lockd.nodeLabels" . | nindent 4 }}
   ports:
-    - {name: peer, port: 7600, targetPort: lockd}
-    - {name: gossip, port: 7601, targetPort: gossip}
-    - {name: gossip-udp, port: 7601, targetPort: gossip-udp, protocol: UDP}
+    - {name: peer, port: 7600, targetPort: lockd, appProtocol: tls}
+    - {name: gossip, port: 7601, targetPort: gossip, appProtocol: tcp}
+    - {name: gossip-udp, port: 7601, targetPort: gossip-udp, protocol: UDP, appProtocol: udp}
