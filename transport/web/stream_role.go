@@ -60,6 +60,7 @@ func (s *Server) followRole(st *sessionStream) (stop func()) {
 
 // watchRole runs for as long as there are streams, and until it has announced a shutdown.
 func (s *Server) watchRole() {
+	defer s.service.Panics.Contain(protocolName, s.streams.endAll)
 	for {
 		last := s.stopping.Err() != nil
 		changed := s.service.LeaderChanges()
@@ -80,6 +81,16 @@ func (set *streamSet) announce(role service.Role) bool {
 	}
 	set.watching = len(set.all) > 0
 	return set.watching
+}
+
+// endAll ends the streams that watchRole has failed. Their clients reconnect.
+func (set *streamSet) endAll() {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	for st := range set.all {
+		st.end()
+	}
+	set.watching = false
 }
 
 // setRole records the node's role. The writer sends a change ahead of the queued messages.

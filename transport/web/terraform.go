@@ -28,8 +28,9 @@ const (
 // lockRetryDelay is the delay before LOCK retries a lock that was busy but is available now.
 const lockRetryDelay = 20 * time.Millisecond
 
-// stateLockEnded is what a run's user sees if it sends the LOCK of a hold that has ended.
-const stateLockEnded = "none: this request's lock has already been released; lock again with a new ID"
+// errStateLockEnded is not a 409 or 423, after which Terraform would retry.
+var errStateLockEnded = &httpError{http.StatusGone, "ended",
+	"this request's lock has already been released: lock again with a new ID"}
 
 // A stateLock is the part of the lock info that lockd reads.
 type stateLock struct{ ID string }
@@ -47,11 +48,8 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 	for {
 		result, err := s.service.LockState(r.Context(), access.From(r.Context()), name, by.ID, string(body),
 			s.service.Expiry(r.Context()))
-		if err == nil && result.Status == api.StatusNotHeld {
-			ended := admin.Note{ID: "lockd-ended", Who: "nobody", Operation: stateLockEnded}
-			return respondLocked(w, ended.String())
-		}
-		if err != nil || result.Status != api.StatusBusy {
+		ended := result.Status == api.StatusNotHeld
+		if err != nil || result.Status != api.StatusBusy && !ended {
 			return outcome([]api.LockSpec{backend.Exclusive(name)}, result, err)
 		}
 		switch k, err := s.stateKey(r, name); {
@@ -63,6 +61,8 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 			return respondLocked(w, k.info)
 		case k.blocker.Taken():
 			return respondLocked(w, blockerInfo(k.blocker))
+		case ended:
+			return errStateLockEnded
 		case !wait.For(r.Context(), nil, lockRetryDelay): // just released
 			return r.Context().Err()
 		}

@@ -49,10 +49,10 @@ func TestTerraform(t *testing.T) {
 		{"UNLOCK", "prod", two, http.StatusLocked, one},
 		{"UNLOCK", "prod", one, http.StatusOK, ""},
 		{"UNLOCK", "prod", one, http.StatusOK, ""},
-		{"LOCK", "prod", one, http.StatusLocked, "already been released"}, // delayed in a paused node
-		{"LOCK", "prod", two, http.StatusOK, ""},                          // -lock-timeout repeats the refused request
-		{"UNLOCK", "prod", "", http.StatusOK, ""},                         // tofu force-unlock
-		{"LOCK", "prod", two, http.StatusLocked, "already been released"},
+		{"LOCK", "prod", one, http.StatusGone, "already been released"}, // delayed in a paused node
+		{"LOCK", "prod", two, http.StatusOK, ""},                        // -lock-timeout repeats the refused request
+		{"UNLOCK", "prod", "", http.StatusOK, ""},                       // tofu force-unlock
+		{"LOCK", "prod", two, http.StatusGone, "already been released"},
 		{"LOCK", "prod", `{"ID":"3"}`, http.StatusOK, ""},
 		{"UNLOCK", "json", "{}", http.StatusBadRequest, "the ID of the lock"},
 		{"UNLOCK", "json", one, http.StatusLocked, "{}"},
