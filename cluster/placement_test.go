@@ -123,11 +123,8 @@ func TestRespiteOutlastsTheNextTransfer(t *testing.T) {
 	w.awaitReports(preferred)
 	require.NoError(t, preferred.Transfer(w.ctx()))
 	second := w.successorOf(preferred)
-	w.until("the next leader to learn of the move", func() bool { return second.prober.LastMove().From == "c" })
-	second.prober.RecordMove(placement.Requested)
-	w.until("c to learn of the later move", func() bool { return preferred.prober.LastMove().From == second.id })
-	w.until("c to have no priority", func() bool {
-		report, known := second.prober.Reports()["c"]
-		return known && report.Priority == 0
-	})
+	w.awaitReports(second)
+	w.until("c's report", func() bool { return second.prober.Reports()["c"].Resting })
+	require.NoError(t, second.Transfer(w.ctx()))
+	require.True(t, w.successorOf(second) != preferred, "the drained voter leads again")
 }

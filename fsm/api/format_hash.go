@@ -2,4 +2,4 @@
 
 package api
 
-const formatHash = 0x228825
+const formatHash = 0x3f5219

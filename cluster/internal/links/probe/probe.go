@@ -135,12 +135,9 @@ func (p *Prober) report() placement.Report {
 			r.Links[who.ID] = *other.link
 		}
 	}
-	resting := p.Now() < p.respiteEnd
+	r.Resting = p.Now() < p.respiteEnd
 	p.mu.Unlock()
 	p.Complete(&r)
-	if resting && p.LeadingTerm() == 0 {
-		r.Priority = 0
-	}
 	return r
 }
 

@@ -76,6 +76,8 @@ func TestDecisionsAfterMoves(t *testing.T) {
 		{[]Reason{Preferred, Preferred}, three(prefer("c")), "c preferred 2m5s"},
 		{[]Reason{Preferred, Preferred}, hung, "b faster 500ms"},
 		{[]Reason{Requested}, slow, "b faster 5s"},
+		{[]Reason{Requested}, three(disk("a", time.Second), resting("bc")), "b faster 750ms"},
+		{[]Reason{Requested, Requested}, three(prefer("c"), resting("c")), "stays"},
 	} {
 		var last Move
 		for _, why := range c.moves {

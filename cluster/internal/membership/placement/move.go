@@ -37,8 +37,8 @@ func (r Reason) undoes() bool { return r == Undone || r == UndoneUrgently }
 const (
 	// trial is how long a new leader must remain the best for its move to have helped.
 	trial = 5 * time.Minute
-	// Respite is how long a voter that was asked to give up its leadership reports no priority,
-	// unless it restarts, and except while it leads.
+	// Respite is how long a voter that was asked to give up its leadership has no priority, and is
+	// the last choice as a successor, unless it restarts.
 	Respite = 10 * time.Minute
 
 	// The backoff doubles from backoffMin, or from urgentBackoffMin if commits would be faster by

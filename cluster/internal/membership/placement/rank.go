@@ -117,7 +117,7 @@ func clearlyBetter(a, than time.Duration) bool { return than-a >= gainMin && tha
 // says where the clients are. It does not override a fault that another voter is free of.
 func (v *View) priority(id string) int {
 	r := v.Reports[id]
-	if r.Priority == 0 || r.Unfit || id != v.Leader && r.Uptime < stableAfter {
+	if r.Priority == 0 || r.Unfit || id != v.Leader && (r.Resting || r.Uptime < stableAfter) {
 		return 0
 	}
 	own := v.commitTime(id, false)
@@ -130,12 +130,16 @@ func (v *View) priority(id string) int {
 }
 
 // Ranks returns, by ID, how many voters would make a better leader: by priority, and then by commit
-// time. Voters that report nothing follow those that do, and unfit ones come last.
+// time. Voters that report nothing follow those that do, then come resting ones, and
+// unfit ones last.
 func (v *View) Ranks() map[string]int {
 	priorities, times := make(map[string]int), make(map[string]time.Duration)
 	for _, voter := range v.Voters {
 		priorities[voter.ID], times[voter.ID] = v.priority(voter.ID), v.CommitTime(voter.ID)
-		if v.Reports[voter.ID].Unfit {
+		switch r := v.Reports[voter.ID]; {
+		case r.Unfit:
+			priorities[voter.ID] = -2
+		case r.Resting && voter.ID != v.Leader:
 			priorities[voter.ID] = -1
 		}
 	}

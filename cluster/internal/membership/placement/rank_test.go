@@ -56,6 +56,8 @@ func starved(ids string, d time.Duration) change {
 
 func prefer(id string) change { return reports(id, func(r *Report) { r.Priority = 1 }) }
 
+func resting(id string) change { return reports(id, func(r *Report) { r.Resting = true }) }
+
 func unfit(id string) change { return reports(id, func(r *Report) { r.Unfit = true }) }
 
 func uptime(id string, d time.Duration) change { return reports(id, func(r *Report) { r.Uptime = d }) }
@@ -97,6 +99,7 @@ func TestRanks(t *testing.T) {
 		"a preferred distant follower":  {three(far("b"), prefer("b")), "bac"},
 		"a silent voter":                {three(silent("b"), far("c")), "acb"},
 		"an unfit voter":                {three(unfit("a"), silent("b")), "cba"},
+		"a resting voter":               {three(prefer("b"), resting("b")), "acb"},
 		"three sites":                   {sites, "bcdea"},
 	} {
 		ranks, ids := c.view.Ranks(), strings.Split(c.want, "")
