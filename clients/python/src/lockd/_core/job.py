@@ -114,7 +114,7 @@ class Job:
     ) -> None:
         if isinstance(lock, str):
             lock = new_lock(lock)
-        if lock is not None and (not isinstance(lock, BaseLock) or lock._spec.terms.owner):
+        if lock is not None and (not isinstance(lock, BaseLock) or lock._spec.terms.candidate):
             raise TypeError("lock must be a name, a lock, a semaphore, or one side of an RWLock")
         if lock is not None and lock._client is not client:
             raise Invalid(f"{lock.name!r} belongs to another client")

@@ -73,7 +73,7 @@ class BaseLockManager(Generic[G]):
     def _register(self, name: str, lock: BaseLock[G]) -> None:
         if not isinstance(lock, BaseLock):
             raise TypeError("expected a lock or a semaphore, or an RWLock's `read` or `write`")
-        if lock._spec.terms.owner:
+        if lock._spec.terms.candidate:
             raise Invalid("an election cannot be registered")
         with self._mutex:
             self._client = self._client or lock._client
