@@ -76,7 +76,7 @@ class Hold {
     this.leavesTrace = Boolean(command.min_hold_ms || command.job);
     this.isRun = Boolean(command.job);
     this.tick = granted.tick;
-    this.candidacy = command.owner && `${command.owner}\0${command.locks[0].name}`;
+    this.candidacy = command.candidate && `${command.candidate}\0${command.locks[0].name}`;
   }
 
   /** Whether the release must cancel a min hold or a run, because no work has begun. */
