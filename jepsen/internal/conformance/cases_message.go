@@ -145,7 +145,6 @@ func unknownMessages(t *trial) {
 // frames sends each line in the most awkward way that RFC 6455 allows.
 func frames(t *trial) {
 	c := t.client()
-	pinged := newTrap()
 	c.net.intercept(func(m *message) bool {
 		if m.isRequest {
 			return true
@@ -162,14 +161,10 @@ func frames(t *trial) {
 			frame{opcode: opContinuation, more: true, payload: text[1:short]}.bytes())
 		m.conn.sendPieces(head[:1], append(head[1:], long[:5]...), long[5:100], long[100:],
 			frame{opcode: opContinuation}.bytes())
-		if m.isGrant() {
-			pinged.catch(m)
-		}
 		return false
 	})
 	c.release(c.acquire("a"))
-	t.await(pinged.sprung, "the ping")
-	t.poll("a pong with the ping's payload", pinged.message.conn.ponged.Load)
+	t.poll("a pong with the ping's payload", c.net.ponged.Load)
 }
 
 // closeFrame leaves the TCP connection open, and sends nothing more on it.

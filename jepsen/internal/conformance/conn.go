@@ -34,7 +34,6 @@ type conn struct {
 
 	silent  atomic.Bool // nothing is forwarded, not even a close
 	lingers atomic.Bool // the node's side outlives the client's
-	ponged  atomic.Bool // the client has answered pingPayload
 	writing sync.Mutex  // keeps a frame that is sent to the client in pieces together
 
 	// Guarded by net.mu.
@@ -191,7 +190,7 @@ func (s *stream) handle(f frame) {
 			s.text = nil
 		}
 	case f.opcode == opPong && string(f.payload) == pingPayload:
-		c.ponged.Store(true)
+		c.net.ponged.Store(true)
 	case f.opcode == opClose && c.forwardsEnd(s.fromClient), f.opcode != opClose && !c.silent.Load():
 		c.send(f) // the node rejects binary messages and extensions
 	}

@@ -41,6 +41,7 @@ type network struct {
 	addresses []string             // the client's endpoints
 	resolver  clientdriver.Request // the client's first hosts and lookup_ms
 	proxies   []*tcpproxy.Proxy
+	ponged    atomic.Bool  // the client has answered pingPayload
 	hungDials atomic.Int64 // hung since they were accepted, and not closed by the client
 
 	mu        sync.Mutex // guards the fields below; never held across a filter or a write

@@ -175,6 +175,8 @@ func (c *socket) hedge(ctx context.Context, bug string) *socket {
 }
 
 func (c *socket) dial(ctx context.Context, bug string) {
+	deadline, _ := ctx.Deadline()
+	defer func() { c.timedOut = c.ws == nil && !time.Now().Before(deadline) }()
 	tcp, err := new(net.Dialer).DialContext(ctx, "tcp", c.address)
 	if err != nil {
 		return
@@ -189,7 +191,6 @@ func (c *socket) dial(ctx context.Context, bug string) {
 	if err != nil {
 		c.refused = response != nil &&
 			(response.Header.Get("Content-Type") == "application/json" || bug == "believes a proxy")
-		c.timedOut = ctx.Err() != nil
 		_ = tcp.Close()
 		return
 	}

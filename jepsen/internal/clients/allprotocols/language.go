@@ -27,7 +27,7 @@ const (
 	resendMin = ttl / 6
 	// defaultTTL is the packages' own.
 	defaultTTL = 10 * time.Second
-	// longHold is how long, at least, the first worker keeps its lock with -dns-name. It outlasts a fault.
+	// longHold is how long, at least, the first worker keeps its lock with -dns-name.
 	longHold = 3 * defaultTTL
 )
 
