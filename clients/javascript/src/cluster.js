@@ -64,6 +64,11 @@ class Cluster {
   id;
   /** Whether a node has ever served this client. Until then, the endpoints might be wrong. */
   wasReached = false;
+  /**
+   * The timeout that dials have grown to, in milliseconds. Until a node is reached, a session ends
+   * when its calls give up, and the next one must not start with a timeout that was too short.
+   */
+  grownTimeout = 0;
 
   /**
    * The local time of each suspect's last failure, by label.

@@ -81,7 +81,7 @@ class Link {
     this.#timeoutMin = clamp(ttl / 6, FIRST_TIMEOUT);
     // Opening takes two commits, which slow disks stretch. A hung node delays recovery this long.
     this.#requestTimeoutMax = clamp(ttl / 3, LONGEST_TIMEOUT);
-    this.#timeout = this.#timeoutMin;
+    this.#timeout = Math.max(this.#timeoutMin, cluster.wasReached ? 0 : cluster.grownTimeout);
     this.#startRound();
   }
 
@@ -299,6 +299,7 @@ class Link {
 
   #doubleTimeout() {
     this.#timeout = Math.min(2 * this.#timeout, LONGEST_TIMEOUT.max);
+    this.#cluster.grownTimeout = this.#timeout;
   }
 
   /** One node's refusal is final only if no address might still serve the session. */
