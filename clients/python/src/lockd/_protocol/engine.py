@@ -190,9 +190,10 @@ class Engine:
         reading = [wakeup.fileno()]
         writing = []
         for other in self._link.watched:
-            reading.append(other.socket.fileno())
+            descriptor = other.socket.fileno()
+            reading.append(descriptor)
             if other.unsent:
-                writing.append(other.socket.fileno())
+                writing.append(descriptor)
 
         self._asleep = True  # before the inbox is checked, so that no wakeup is missed
         timeout = 0.0 if self._inbox else min(max(due - now(), 0), SLEEP_MAX)
@@ -242,7 +243,7 @@ class Engine:
         """Replaces a missing, silent or inferior connection, and returns when to call it again."""
         link = self._link
         window = self._session.window
-        due = link.response_deadline(window)
+        due = link.response_deadline(window) if window.unanswered else inf
         if due < inf and now() >= due:
             link.time_out(window)
             self._record_setback()
@@ -266,6 +267,8 @@ class Engine:
     def _next_round_at(self) -> float:
         session = self._session
         if working := self._link.working:
+            if working.role is Role.LEADER:
+                return inf
             is_open = session.id and session.closing is None
             return self.failover.search_at[working.role] if is_open else inf
         if self._must_close() or (session.window.unanswered and not self.is_ending):

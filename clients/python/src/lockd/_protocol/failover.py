@@ -37,16 +37,12 @@ class Failover:
         self.failing_since = inf
         self.setbacks = 0  # since the last response
         self._first_timeout = min(max(ttl / 6, _TIMEOUT_MIN), _FIRST_TIMEOUT_MAX)
+        self.timeout = self._first_timeout
+        """How long a node has to respond. If all time out, the cluster might just be slow."""
         self._errors: dict[Address, Error] = {}  # since the last response
         self._suspects: dict[Address, float] = {}  # each until a time
         self._timeouts = 0  # since the last prompt response
-        self._doublings = 0
         self._searches = 0  # since the node or its role has changed
-
-    @property
-    def timeout(self) -> float:
-        """How long a node has to respond. If all time out, the cluster might just be slow."""
-        return min(self._first_timeout * 2.0**self._doublings, _TIMEOUT_MAX)
 
     @property
     def grace(self) -> float:
@@ -77,7 +73,7 @@ class Failover:
             self._errors = {}
         if self._timeouts and now() - sent <= self._first_timeout:
             self._timeouts = 0
-            self._doublings = 0
+            self.timeout = self._first_timeout
 
     def record_failure(self, address: Address, error: Error) -> None:
         self._suspects = {other: end for other, end in self._suspects.items() if now() < end}
@@ -86,8 +82,8 @@ class Failover:
         if isinstance(error, TimedOut):
             self._postpone_search(Role.FOLLOWER, 0)  # that node might be the leader
             self._timeouts += 1
-            if self.timeout < _TIMEOUT_MAX and not self._timeouts % len(self.directory.addresses):
-                self._doublings += 1
+            if not self._timeouts % len(self.directory.addresses):
+                self.timeout = min(2 * self.timeout, _TIMEOUT_MAX)
 
     def record_setback(self) -> None:
         self.dial_at = now() + _jitter(min(_PAUSE_PER_SETBACK * self.setbacks, _PAUSE_MAX))

@@ -57,12 +57,10 @@ class Link:
         self._certificate.poll(connection.address)
 
     def response_deadline(self, window: Window) -> float:
-        """Returns when the oldest request becomes overdue."""
-        if self.connection is None or self._overdue or not window.unanswered:
+        """Returns when the oldest request becomes overdue. The window must have one."""
+        if self.connection is None or self._overdue or not self._context.dialer.can_hang:
             return inf
-        if not self._context.dialer.can_hang:
-            return inf
-        oldest = window.unanswered[window.mark]
+        oldest = next(iter(window.unanswered.values()))
         return max(oldest.sent, self._connected_at) + self.failover.timeout
 
     def time_out(self, window: Window) -> None:
