@@ -65,10 +65,10 @@ class Cluster {
   /** Whether a node has ever served this client. Until then, the endpoints might be wrong. */
   wasReached = false;
   /**
-   * The timeout that dials have grown to, in milliseconds. Until a node is reached, a session ends
-   * when its calls give up, and the next one must not start with a timeout that was too short.
+   * How long a node may take to respond, in milliseconds. Links raise it while every node is slow.
+   * On a slow network, a session can end before that is enough, so the next one continues from it.
    */
-  grownTimeout = 0;
+  timeout = 0;
 
   /**
    * The local time of each suspect's last failure, by label.

@@ -58,8 +58,6 @@ class Link {
   #searchAt = 0;
   #searches = 0;
 
-  /** How long a node may take to respond. It grows while every node is slow. */
-  #timeout;
   #timeoutMin;
   #requestTimeoutMax;
 
@@ -81,7 +79,7 @@ class Link {
     this.#timeoutMin = clamp(ttl / 6, FIRST_TIMEOUT);
     // Opening takes two commits, which slow disks stretch. A hung node delays recovery this long.
     this.#requestTimeoutMax = clamp(ttl / 3, LONGEST_TIMEOUT);
-    this.#timeout = Math.max(this.#timeoutMin, cluster.wasReached ? 0 : cluster.grownTimeout);
+    cluster.timeout ||= this.#timeoutMin;
     this.#startRound();
   }
 
@@ -111,7 +109,7 @@ class Link {
       this.#failures.clear();
     }
     if (this.#owner.awakeTime - written < this.#timeoutMin / 2) {
-      this.#timeout = this.#timeoutMin;
+      this.#cluster.timeout = this.#timeoutMin;
     }
   }
 
@@ -122,7 +120,8 @@ class Link {
   tick(oldest) {
     const current = this.#current;
     const since = this.isReady ? Math.max(oldest, this.#since) : this.#since;
-    const isLate = this.#owner.awakeTime - since > Math.min(this.#timeout, this.#requestTimeoutMax);
+    const isLate =
+      this.#owner.awakeTime - since > Math.min(this.#cluster.timeout, this.#requestTimeoutMax);
     if (current && isLate && this.#overdue === undefined) {
       this.#timeOut(current, oldest);
     }
@@ -242,7 +241,7 @@ class Link {
   #startRound(current) {
     this.#cancelRound();
     this.#round = new Round(this.#cluster, this.#owner, {
-      timeout: this.#timeout,
+      timeout: this.#cluster.timeout,
       linger: Math.min(LINGER_MAX, this.#timeoutMin / 2),
       current,
       failed: ({ label }, failure) => current || this.#failures.set(label, failure),
@@ -298,8 +297,7 @@ class Link {
   }
 
   #doubleTimeout() {
-    this.#timeout = Math.min(2 * this.#timeout, LONGEST_TIMEOUT.max);
-    this.#cluster.grownTimeout = this.#timeout;
+    this.#cluster.timeout = Math.min(2 * this.#cluster.timeout, LONGEST_TIMEOUT.max);
   }
 
   /** One node's refusal is final only if no address might still serve the session. */

@@ -174,6 +174,17 @@ test('deadlines grow until a slow node connects, with few dials pending', async 
   assert.deepEqual([world.open, world.link.isReady], [['a'], true]);
 });
 
+test('a new session keeps the deadline that its predecessor has reached', async t => {
+  const world = await World.start(t, { a: 'leader' });
+  world.nodes.a = { role: 'leader', delay: 3000 };
+  world.current.receive({ event: 'error', ...REFUSED });
+  await world.pass(3700);
+  world.link.close();
+  world.link = new Link(world.cluster, 6000, world);
+  await world.pass(3500);
+  assert.equal(world.link.isReady, true);
+});
+
 test('a follower works while it looks for the leader, less and less often', async t => {
   const world = await World.start(t, { a: 'leader', b: REFUSED, c: undefined });
   const [first, lookups] = [world.current, world.lookups];
