@@ -45,7 +45,7 @@ var products = []product{
 	{
 		name: "nginx", language: "nginx", file: "nginx.conf", program: "proxies/sbin/nginx", reload: syscall.SIGHUP,
 		args: "-c /etc/proxy/nginx.conf -e stderr", reloaded: "gracefully shutting down",
-		frame: `daemon off; user nobody nogroup; error_log stderr notice; pid /etc/proxy/pid; events {}
+		frame: `daemon off; user daemon; error_log stderr notice; pid /etc/proxy/pid; events {}
 			http {
 				access_log off;
 				client_body_temp_path /etc/proxy/body; proxy_temp_path /etc/proxy/proxy;

@@ -14,7 +14,7 @@ package web
 // request, and ends when the connection closes.
 //
 // Client libraries use a session stream instead (stream.go, docs/reference/client-protocol.md):
-// they upgrade one connection to JSON lines, and number their own commands, like the Go client.
+// they send JSON lines on one WebSocket, and number their own commands, like the Go client.
 //
 // Third-party web pages cannot use this API through a visitor's browser. To prevent DNS rebinding,
 // every path except the probes rejects unrecognized host names if the client might be a browser. No

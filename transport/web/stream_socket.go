@@ -38,7 +38,7 @@ var (
 	errNotWebSocket = &httpError{http.StatusUpgradeRequired, "upgrade", "this path is a WebSocket; " +
 		"a proxy must forward the headers Connection and Upgrade (docs/operate/proxies.md)"}
 	errPageSocket = newHTTPError(http.StatusForbidden,
-		"a web page cannot open a session; other clients must send no Origin header")
+		"a web page cannot open a session; other clients must send neither Origin nor a browser's User-Agent")
 )
 
 // checkUpgrade rejects a request that is not for a WebSocket, or that comes from a web page.

@@ -45,9 +45,8 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 	if err := json.Unmarshal(body, &by); err != nil || by.ID == "" {
 		return invalid("the body must be a JSON object with the ID of the lock, as Terraform sends it")
 	}
-	for {
-		result, err := s.service.LockState(r.Context(), access.From(r.Context()), name, by.ID, string(body),
-			s.service.Expiry(r.Context()))
+	for expires := s.service.Expiry(r.Context()); ; {
+		result, err := s.service.LockState(r.Context(), access.From(r.Context()), name, by.ID, string(body), expires)
 		ended := result.Status == api.StatusNotHeld
 		if err != nil || result.Status != api.StatusBusy && !ended {
 			return outcome([]api.LockSpec{backend.Exclusive(name)}, result, err)

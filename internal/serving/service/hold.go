@@ -82,8 +82,7 @@ func (s *Service) Hold(
 func (s *Service) LockState(
 	ctx context.Context, who *access.Caller, name, id, info string, expires api.Instant,
 ) (api.Result, error) {
-	Yield(ctx)
-	defer s.postpone(ctx)
+	Yield(ctx) // a recall can take seconds
 	holder := []string{"state", id}
 	if who.HasPolicy() { // every rejected client learns the ID
 		holder = append(holder, who.IdentityOrAddress())

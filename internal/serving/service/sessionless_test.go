@@ -65,19 +65,14 @@ func TestSessionlessCommandsHaveAnIdentityAndAnExpiry(t *testing.T) {
 }
 
 func TestTakingACachedLockYieldsAndPostpones(t *testing.T) {
-	for _, take := range []func(context.Context, *people){
-		func(ctx context.Context, p *people) { _, _ = p.ClaimCached(ctx, "i", "x", 0) },
-		func(ctx context.Context, p *people) { _, _ = p.LockState(ctx, p.as(""), "x", "id", "v", 0) },
-	} {
-		withLog(t, func(p *people, b *loggingBackend) {
-			ctx, _ := p.Arrived(p.Context())
-			p.Service.Run(ctx, p.as(""))
-			p.expiry = func() api.Instant { return b.Expiry() + 1 }
-			take(ctx, p)
-			require.True(p, requestOf(ctx).gate == nil, "the request keeps its turn")
-			require.True(p, p.Expiry(ctx) == b.Expiry()+1, "the expiry is not postponed")
-		})
-	}
+	withLog(t, func(p *people, b *loggingBackend) {
+		ctx, _ := p.Arrived(p.Context())
+		p.Service.Run(ctx, p.as(""))
+		p.expiry = func() api.Instant { return b.Expiry() + 1 }
+		_, _ = p.ClaimCached(ctx, "i", "x", 0)
+		require.True(p, requestOf(ctx).gate == nil, "the request keeps its turn")
+		require.True(p, p.Expiry(ctx) == b.Expiry()+1, "the expiry is not postponed")
+	})
 }
 
 // A turn that is not returned would eventually block all of an identity's requests.
