@@ -60,6 +60,7 @@ func (l *Lock) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []b
 	// it has failed to renew, and stops the leader's work only afterwards.
 	if !time.Now().Before(l.termEnd) {
 		if err := l.load(ctx); err != nil {
+			l.pace.forget()
 			return nil, nil, err
 		}
 	}
@@ -76,11 +77,14 @@ func (l *Lock) Create(ctx context.Context, r resourcelock.LeaderElectionRecord) 
 // have been stored; the other candidates then wait for at most one term.
 func (l *Lock) Update(ctx context.Context, r resourcelock.LeaderElectionRecord) error {
 	if r.HolderIdentity == "" {
-		l.pace = pace{}
+		l.pace.forget()
 		return l.stepDown(ctx, r)
 	}
 	l.pace.observe(ctx)
 	err := l.renew(ctx, r)
+	if err != nil {
+		l.pace.forget()
+	}
 	// A shutdown cancels ctx, and must still be able to step down. RenewDeadline makes it expire.
 	if err == nil || !errors.Is(ctx.Err(), context.Canceled) {
 		l.renewed = err == nil

@@ -223,3 +223,27 @@ func TestLateResponseIsNoRenewal(t *testing.T) {
 		require.True(t, record.HolderIdentity == lock.Identity(), "the record does not name the leader")
 	})
 }
+
+// An elector with a RenewDeadline of 14 s and a RetryPeriod of 10 s is elected twice in a row. It
+// has then shown no pause between two renewals.
+func TestSecondElectionKeepsTheLongTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		locks := locktest.New(t)
+		client := locks.Client()
+		lock := kubelockd.New(client, name)
+		update := func() error {
+			ctx, cancel := context.WithTimeout(t.Context(), 14*time.Second)
+			defer cancel()
+			return lock.Update(ctx, resourcelock.LeaderElectionRecord{HolderIdentity: lock.Identity(), LeaseDurationSeconds: 15})
+		}
+		require.NoError(t, renew(t, lock))
+		locks.Partition(client)
+		require.True(t, update() != nil, "a renewal succeeds in a partition")
+		locks.Heal(client)
+		require.NoError(t, renew(t, lock))
+		require.NoError(t, update())
+		record, _, err := lock.Get(t.Context())
+		require.NoError(t, err)
+		require.True(t, record.LeaseDurationSeconds > 24, fmt.Sprint("the term is ", record.LeaseDurationSeconds, " s"))
+	})
+}

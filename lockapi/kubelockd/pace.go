@@ -36,6 +36,10 @@ func (p *pace) observe(ctx context.Context) {
 	p.renewed = time.Time{}
 }
 
+// forget is called whenever the next success might be an election. Otherwise both graces could be
+// those of first renewals.
+func (p *pace) forget() { *p = pace{store: p.store} }
+
 // grace returns how long the leader might work after a successful Update.
 func (p *pace) grace(r resourcelock.LeaderElectionRecord) time.Duration {
 	// LeaseDuration is rounded down to seconds. It exceeds RenewDeadline, which exceeds RetryPeriod.
