@@ -141,14 +141,19 @@ func (s *Server) stateKey(r *http.Request, name string) (k stateKey, err error) 
 	h := a.Holder
 	k.held = true
 	k.identity = h.Identity
+	info := map[string]any{"Who": h.Label + " " + h.Owner, "Operation": "a lockd client", "Created": time.Time{}}
 	if h.ByValue && json.Unmarshal([]byte(h.Value), &k.by) == nil {
-		k.info, k.token = h.Value, h.Token
-		return k, nil
+		k.token = h.Token
+		if k.by.ID != "" {
+			k.info = h.Value
+			return k, nil
+		}
+		if note, noted := admin.NoteOf(h); noted {
+			info = map[string]any{"Who": note.Who, "Operation": note.Operation, "Info": note.Info, "Created": note.Created}
+		}
 	}
-	said, err := json.Marshal(map[string]any{
-		"ID": fmt.Sprint("lockd-", uint64(h.Token)), "Who": h.Label + " " + h.Owner, "Operation": "a lockd client",
-		"Created": time.Time{},
-	})
+	info["ID"] = fmt.Sprint("lockd-", uint64(h.Token)) // without one, -lock-timeout does not wait
+	said, err := json.Marshal(info)
 	k.info = string(said)
 	return k, err
 }

@@ -55,7 +55,7 @@ func TestTerraform(t *testing.T) {
 		{"LOCK", "prod", two, http.StatusGone, "already been released"},
 		{"LOCK", "prod", `{"ID":"3"}`, http.StatusOK, ""},
 		{"UNLOCK", "json", "{}", http.StatusBadRequest, "the ID of the lock"},
-		{"UNLOCK", "json", one, http.StatusLocked, "{}"},
+		{"UNLOCK", "json", one, http.StatusLocked, `"ID":"lockd-`},
 		{"LOCK", "other", one, http.StatusLocked, `"ID":"lockd-`},
 		{"UNLOCK", "own", "", http.StatusLocked, `"Who":"me`},
 		{"LOCK", "x", "{}", http.StatusBadRequest, "the ID of the lock"},
@@ -66,6 +66,16 @@ func TestTerraform(t *testing.T) {
 		if got := w.Body.String(); w.Code != step.status || !strings.Contains(got, step.answer) {
 			t.Errorf("%s %s %s: %d %s, want %d %s", step.method, step.name, step.body, w.Code, got, step.status, step.answer)
 		}
+	}
+}
+
+// OpenTofu gives up at once on a holder without an ID, whatever -lock-timeout says.
+func TestManualHoldHasAnID(t *testing.T) {
+	ts := newTestServer(t, newBackend(t))
+	ts.expect(http.StatusOK, "", "POST", "/v1/locks/prod/hold", `{"as":"anna","key":"k","why":"incident"}`)
+	got := askForState(ts.Server, "LOCK", "prod", `{"ID":"1"}`).Body.String()
+	for _, want := range []string{`"ID":"lockd-`, `"Who":"anna"`, `"Info":"incident"`} {
+		require.True(t, strings.Contains(got, want), got+" lacks "+want)
 	}
 }
 
