@@ -69,7 +69,7 @@ func TestTerraform(t *testing.T) {
 	}
 }
 
-// OpenTofu gives up at once on a holder without an ID, whatever -lock-timeout says.
+// OpenTofu 1.11.5 gives up immediately on a holder without an ID, whatever -lock-timeout says.
 func TestManualHoldHasAnID(t *testing.T) {
 	ts := newTestServer(t, newBackend(t))
 	ts.expect(http.StatusOK, "", "POST", "/v1/locks/prod/hold", `{"as":"anna","key":"k","why":"incident"}`)
