@@ -101,7 +101,7 @@ class Acquisition {
     let outcome = 'failed';
     try {
       while (!this.#signal?.aborted) {
-        const session = this.#core.session();
+        const session = this.#core.session(this.#within);
         const sent = now();
         const response = await session.call(this.#command(session), this.#callOptions);
         const result = response.hold ? await this.#accept(session, response.hold) : response;

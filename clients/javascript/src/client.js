@@ -153,7 +153,8 @@ class Client {
    * if no node responds within the client's timeout, the locks stay held for up to the TTL.
    *
    * While jobs run, all grants stay valid until the last of them has reported. It aborts their
-   * signals, and waits up to 2 s for their functions, and then for their results.
+   * signals, and waits up to 2 s for their functions, and then for their results. Acquires
+   * whose `within` has a running job's grant continue.
    * @returns {Promise<void>}
    */
   close() {

@@ -3,6 +3,7 @@
 const { Cluster } = require('./cluster.js');
 const { Declarations } = require('./declarations.js');
 const { ClosedError } = require('./errors.js');
+const { Grant } = require('./grant.js');
 const { Reports } = require('./reports.js');
 const { errorOf } = require('./results.js');
 const { Session } = require('./session.js');
@@ -50,9 +51,13 @@ class Core {
     return this.#isClosed;
   }
 
-  /** Returns the current session, which is a new one if the last has ended. */
-  session() {
-    if (this.#isClosed) {
+  /**
+   * Returns the current session, which is a new one if the last has ended.
+   * @param {readonly Grant[]} within A running job's grant among them outlasts `close`.
+   */
+  session(within = []) {
+    const last = this.#session;
+    if (this.#isClosed && !last?.holds.hasRun(within.map(grant => Grant.idIn(last, grant)))) {
       throw new ClosedError(CLOSED);
     }
     if (!this.#session || this.#session.ended) {

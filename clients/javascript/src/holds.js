@@ -233,6 +233,14 @@ class Holds {
     }
   }
 
+  /**
+   * Reports whether one of the grants is a running job's.
+   * @param {readonly (string | undefined)[]} ids
+   */
+  hasRun(ids = []) {
+    return [...this.runs].some(hold => ids.includes(hold.id));
+  }
+
   /** Returns the releases that would cancel the min holds and runs of undelivered grants. */
   voidReleases() {
     return [...this.#active.values()]

@@ -210,13 +210,13 @@ class Link {
   #changeRole(current, role) {
     current.greeting.role = role;
     this.#searches = 0;
-    if (current.role === 'draining') {
-      this.#searchAt = 0;
-    }
+    // All of a node's clients learn of the change together, so they spread.
+    const spread = (SEARCH_PAUSES.get(current.role)?.min ?? 0) / 10;
+    const soon = this.#owner.awakeTime + spread * Math.random();
+    this.#searchAt = current.role === 'draining' ? soon : Math.max(this.#searchAt, soon);
     if (this.#round?.isOptional) {
       this.#cancelRound(); // it might wait for a silent address
     }
-    this.#seekBetterNode();
   }
 
   #seekBetterNode() {
@@ -244,7 +244,7 @@ class Link {
       timeout: this.#cluster.timeout,
       linger: Math.min(LINGER_MAX, this.#timeoutMin / 2),
       current,
-      failed: ({ label }, failure) => current || this.#failures.set(label, failure),
+      failed: ({ label }, failure) => this.#failures.set(label, failure),
       ended: (picked, hasTimedOut) => {
         this.#round = undefined;
         if (picked) {

@@ -107,7 +107,7 @@
  * @property {number} [id] Absent in a local failure.
  * @property {string} [error]
  * @property {unknown} [cause] The exception behind a local failure.
- * @property {boolean} [isFromProxy] An HTTP error without a node's JSON.
+ * @property {boolean} [isFromProxy] An HTTP error that a proxy or another server has caused.
  * @property {number} [at_ms]
  * @property {number} [retry_ms]
  * @property {number} [until_ms]

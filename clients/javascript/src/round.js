@@ -13,7 +13,7 @@ const { timers } = require('./runtime.js');
  * @property {number} timeout For each dial.
  * @property {number} linger How long to wait for a better node, or for a lookup.
  * @property {Dial} [current] A working connection. Only a node with a better role is picked.
- * @property {(address: Address, failure: Result) => void} failed
+ * @property {(address: Address, failure: Result) => void} failed Never in an optional round.
  * @property {(picked: Dial | undefined, hasTimedOut: boolean) => void} ended
  */
 
@@ -191,13 +191,13 @@ class Round {
   }
 
   /** @param {Dial} dial */
-  #isImprovement({ address, role, tier }) {
+  #isImprovement({ role, tier }) {
     const { current } = this.#options;
     if (!current) {
       return true;
     }
     const isBetter = tier < current.tier || (role === 'leader' && current.role !== 'leader');
-    return isBetter && tier === 0 && this.#cluster.suspicion(address) === 0;
+    return isBetter && tier === 0;
   }
 
   /**
@@ -223,6 +223,7 @@ class Round {
       .addresses()
       .filter(({ label, unresolved }) => !unresolved && label !== skipped)
       .filter(address => this.#dialsTo(address).length === 0)
+      .filter(address => !current || this.#cluster.suspicion(address) === 0)
       .map(address => ({ address, order: this.#cluster.suspicion(address) + Math.random() }))
       .sort((a, b) => a.order - b.order)
       .map(({ address }) => address);
@@ -234,7 +235,7 @@ class Round {
         continue;
       }
       this.#dial(address);
-      if (this.#cluster.wasReached) {
+      if (this.#cluster.id) {
         this.#stagger = timers.setTimeout(() => this.#dialNext(), STAGGER).unref();
       }
     }
@@ -270,6 +271,9 @@ class Round {
       if (message.event === 'error') {
         this.#fail(dial, message);
         this.#dialNext();
+      } else if (message.event === 'role') {
+        dial.greeting.role = message.role; // the node will not repeat it
+        this.advance();
       }
     };
     this.#dials.push(dial);
@@ -282,6 +286,9 @@ class Round {
    */
   #fail(dial, failure) {
     dial.end();
+    if (this.isOptional) {
+      return;
+    }
     this.#cluster.suspect(dial.address);
     // Once the endpoints have worked, a proxy's refusal is more likely a reload than a mistake.
     const isTemporary = failure.isFromProxy && this.#cluster.wasReached;

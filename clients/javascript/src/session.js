@@ -112,8 +112,8 @@ class Session {
 
   /**
    * Ends all grants and calls, and then the session in the cluster. While a job's function runs, it
-   * only ends the acquires: another replica would repeat the slot if its lock were released, and
-   * the function might hold further locks.
+   * only ends the acquires outside that run: another replica would repeat the slot if its lock were
+   * released, and the function might hold further locks.
    * @param {string} why
    * @param {number} [timeout]
    */
@@ -124,9 +124,9 @@ class Session {
     const reason = { status: 'closed', error: why };
     if (this.holds.runs.size > 0) {
       this.#deferredClose ??= () => this.close(why, timeout);
-      for (const request of this.#unfinished().filter(({ command }) => command.op === 'acquire')) {
-        this.#finish(request, reason);
-      }
+      this.#unfinished()
+        .filter(({ command }) => command.op === 'acquire' && !this.holds.hasRun(command.within))
+        .forEach(request => this.#finish(request, reason));
       return this.holds.stopRuns(reason);
     }
     if (this.#id) {

@@ -11,7 +11,9 @@ const END_OF_HEAD = '\r\n\r\n';
 const RESPONSE_SIZE_MAX = 65_536;
 /** RFC 6455, section 1.3. */
 const ACCEPT_SUFFIX = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
-const PROXY_ADVICE = ': a proxy in front of the node must pass WebSockets';
+/** The HTTP statuses that suggest a wrong endpoint, or a proxy that is not set up for lockd. */
+const MISCONFIGURED = [400, 401, 403, 404, 426];
+const PROXY_ADVICE = 'a proxy in front of the node must pass WebSockets';
 const NOT_A_NODE = 'not a lockd node, or a proxy that does not pass /v1/stream: check the endpoint';
 
 /** @type {Result} */
@@ -97,18 +99,16 @@ function header(head, name) {
  * @returns {Result}
  */
 function refusalOf(code, body) {
-  const isFromProxy = typeof body?.code !== 'string' || typeof body.error !== 'string';
-  if (code === 404) {
-    return { status: 'unsupported', error: NOT_A_NODE, isFromProxy };
+  const isFromNode = typeof body?.code === 'string' && typeof body.error === 'string';
+  if (isFromNode && (code === 401 || code === 403)) {
+    return { status: String(body.code), error: body.error };
   }
-  // A proxy or another program can respond with anything while a node restarts.
-  const isTemporary = code !== 401 && code !== 403;
-  if (!isFromProxy) {
-    return { status: isTemporary ? 'retry' : String(body.code), error: body.error };
+  const error = isFromNode ? `HTTP status ${code}: ${body.error}` : `HTTP status ${code}`;
+  if (!MISCONFIGURED.includes(code)) {
+    return { status: 'retry', error };
   }
-  const advice = [400, 403, 426].includes(code) ? PROXY_ADVICE : '';
-  const error = `HTTP status ${code}${advice}`;
-  return { status: isTemporary ? 'retry' : 'forbidden', error, isFromProxy };
+  const advice = code === 404 ? NOT_A_NODE : PROXY_ADVICE;
+  return { status: 'unsupported', error: `${error} (${advice})`, isFromProxy: true };
 }
 
 /**

@@ -258,6 +258,22 @@ both('a run outlives its client', ['stopped', 'failed', 'ok'], async (cluster, n
   }
 });
 
+both('after close, only acquires within a run continue', ['ok'], async (cluster, name) => {
+  const client = cluster.client();
+  const [busy, free] = ['busy', 'free'].map(suffix => client.lock(name + suffix));
+  const blocker = await cluster.client().lock(`${name}busy`).acquire();
+  let closing;
+  await client.job(name, DAILY, async grant => {
+    const waiting = busy.acquire({ within: grant });
+    const outside = assert.rejects(busy.acquire(), ClosedError);
+    closing = client.close();
+    await Promise.all([waiting, outside, blocker.release()]);
+    await assert.rejects(free.acquire({ within: await waiting }), ClosedError);
+    await free.acquire({ within: grant });
+  })();
+  await closing;
+});
+
 test('close waits for the result of a run that it stops', async t => {
   t.mock.method(timers, 'setTimeout', (run, ms) => setTimeout(run, ms === 2000 ? 3_600_000 : ms));
   const cluster = new FakeCluster();

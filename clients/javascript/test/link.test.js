@@ -41,7 +41,7 @@ class World {
     return world;
   }
 
-  connect(hosts = ['lockd']) {
+  connect(hosts = ['lockd'], cluster = undefined) {
     const resolver = new Resolver(hosts.map(host => ({ address: `${host}:1`, host, port: 1 })));
     this.resolver = resolver;
     const network = {
@@ -54,7 +54,7 @@ class World {
         return (address, handler) => this.#dial(address, handler);
       },
     };
-    this.cluster = new Cluster(network, undefined);
+    this.cluster = new Cluster(network, cluster);
     this.link = new Link(this.cluster, 6000, this);
     this.time.every(50, () => {
       this.awakeTime += 50;
@@ -130,6 +130,27 @@ for (const [want, nodes] of [
   });
 }
 
+test('a role that changes during a round counts', async t => {
+  const world = new World(t, { a: 'leader', b: { role: 'follower', delay: 300 } });
+  world.connect();
+  await world.pass(100);
+  world.dials[0].receive({ event: 'role', role: 'draining' });
+  await world.pass(300);
+  assert.deepEqual(world.open, ['b']);
+});
+
+for (const [cluster, want] of [
+  [undefined, ['a', 'b']],
+  ['c1', ['a']],
+]) {
+  test(`the first round for the cluster ${cluster} starts with dials to ${want}`, async t => {
+    const world = new World(t, { a: undefined, b: undefined });
+    world.connect(['lockd'], cluster);
+    await world.pass(10);
+    assert.deepEqual(world.open, want);
+  });
+}
+
 test('a client leaves a silent leader for another address of the same name', async t => {
   const world = await World.start(t, { a: 'leader', b: 'follower' });
   await world.hang(); // it still upgrades, and calls itself the leader
@@ -199,7 +220,7 @@ test('a follower works while it looks for the leader, less and less often', asyn
   assert.deepEqual(world.open, ['c']);
 });
 
-test('a client leaves a draining node at once, but only for one that knows a leader', async t => {
+test('a client leaves a draining node, but only for one that knows a leader', async t => {
   const world = await World.start(t, { a: 'leader', b: 'leaderless' });
   const first = world.current;
   world.nodes.a = 'draining';
@@ -209,6 +230,30 @@ test('a client leaves a draining node at once, but only for one that knows a lea
   world.nodes.a = 'follower'; // as behind a load balancer
   await world.pass(1000);
   assert.deepEqual([first.isOpen, world.open], [false, ['a']]);
+});
+
+test('a client waits for a random moment before it leaves a draining node', async t => {
+  const world = await World.start(t, { a: 'leader', b: 'follower' });
+  const { lookups } = world;
+  world.current.receive({ event: 'role', role: 'draining' });
+  assert.equal(world.lookups, lookups);
+  await world.pass(100);
+  assert.equal(world.lookups, lookups + 1);
+});
+
+test('an optional round dials no suspect, and adds none', async t => {
+  const world = await World.start(t, { a: 'leader', b: REFUSED, c: 'follower' });
+  const dials = world.dials.length;
+  Object.assign(world.nodes, { a: 'draining', c: REFUSED });
+  world.current.receive({ event: 'role', role: 'draining' });
+  await world.pass(500);
+  assert.deepEqual(
+    world.dials.slice(dials).map(({ ip }) => ip),
+    ['a', 'c'],
+  );
+  world.nodes.c = 'leader';
+  await world.pass(1000);
+  assert.deepEqual(world.open, ['c']);
 });
 
 test('a slow lookup has no deadline, and a later one delays no dial', async t => {

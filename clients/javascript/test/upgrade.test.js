@@ -51,3 +51,17 @@ test('a proxy that refuses the upgrade is named in the error', () => {
     assert.match(parse(`HTTP/1.1 ${code} No\r\n\r\n`).refusal.error, /must pass WebSockets/);
   }
 });
+
+test("only some statuses end a new client's attempts, even with a node's JSON", () => {
+  const verdict = (code, body = '') => {
+    const { status, isFromProxy } = parse(`HTTP/1.1 ${code} No\r\n\r\n${body}`).refusal;
+    return isFromProxy ? status : `always ${status}`;
+  };
+  for (const code of [400, 401, 403, 404, 426]) {
+    assert.equal(verdict(code), 'unsupported', `status ${code}`);
+  }
+  for (const code of [400, 404, 426]) {
+    assert.equal(verdict(code, '{"code":"invalid","error":"no"}'), 'unsupported');
+  }
+  assert.equal(verdict(502), 'always retry');
+});

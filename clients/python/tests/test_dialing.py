@@ -159,6 +159,47 @@ class DialingTest(unittest.TestCase):
         self.respond(self.request())
         self.assertEqual(self.engine.failover.timeout, TIMEOUT)
 
+    def test_timeout_doubles_at_once_if_no_other_address_works(self):
+        self.start(a=Role.LEADER, b=REFUSED, c=REFUSED)
+        self.network.nodes["a"] = HUNG
+        self.break_connection()
+        self.wait(TIMEOUT + 0.1)
+        self.assertEqual(self.engine.failover.timeout, 2 * TIMEOUT)
+
+    def test_only_a_prompt_response_resets_the_timeout(self):
+        self.start(a=Role.LEADER)
+        request = self.request()
+        self.wait(TIMEOUT + 0.1)
+        self.respond(request)
+        for share, expected in (0.6, 2 * TIMEOUT), (0.4, TIMEOUT):
+            request = self.request()
+            self.wait(share * TIMEOUT)
+            self.respond(request)
+            self.assertEqual(self.engine.failover.timeout, expected)
+
+    def test_grown_timeout_does_not_keep_a_request_at_a_hung_node(self):
+        self.start(a=Role.LEADER, b=Role.FOLLOWER)
+        self.engine.failover.timeout = 16
+        self.request()
+        self.wait(4.1)
+        self.assert_at("b")
+
+    def test_overdue_response_acquits_its_node(self):
+        self.start(a=Role.LEADER, b=HUNG)
+        request = self.request()
+        self.wait(TIMEOUT + 0.1)
+        self.assertTrue(self.engine.failover.suspicion(self.connection.address))
+        self.respond(request)
+        self.assertFalse(self.engine.failover.suspicion(self.connection.address))
+
+    def test_forked_child_closes_each_socket_once(self):
+        self.start(a=Role.LEADER, b=HUNG)
+        self.request()
+        self.wait(TIMEOUT + 0.1)
+        connections = [self.connection, *self.network.dialed]
+        self.engine._link.disown()
+        self.assertEqual([each.socket.close.call_count for each in connections], [1, 1, 1])
+
     def test_pending_dial_does_not_hide_a_node_that_has_returned(self):
         self.start(a=Role.LEADER)
         self.network.nodes["a"] = HUNG
@@ -188,7 +229,7 @@ class DialingTest(unittest.TestCase):
         self.assertEqual([n.level for n in self.engine.notices].count(logging.ERROR), 1)
 
     def test_refusal_is_final_only_if_all_addresses_refuse(self):
-        request = self.create(a=lockd.Forbidden("no"), b=REFUSED)
+        request = self.create(a=NotLockd("404"), b=REFUSED)
         self.wait(2)
         self.assertFalse(request.done)
         self.network.nodes["b"] = lockd.Forbidden("no")

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import gc
+import inspect
 import itertools
 import sys
 import weakref
@@ -256,6 +257,8 @@ class OwnershipTest(Case):
         lock = self.client().lock(self.name)
         rival = self.client().lock(self.name)
         lock.is_locked()
+        lines, first = inspect.getsourcelines(lock.__exit__)
+        try_line = first + [line.strip() for line in lines].index("try:")
 
         def interrupt_at(position):
             events = itertools.count()
@@ -264,8 +267,9 @@ class OwnershipTest(Case):
                 if not frame.f_globals["__name__"].startswith("lockd"):
                     return None
                 # No `try` can cover the first lines of `__exit__`, or the return of `__enter__`.
-                name = frame.f_code.co_name
-                if name == "__exit__" or (name in ("__enter__", "_enter") and event == "return"):
+                if frame.f_code is lock.__exit__.__code__ and frame.f_lineno <= try_line:
+                    return trace
+                if frame.f_code.co_name in ("__enter__", "_enter") and event == "return":
                     return trace
                 if next(events) == position:
                     raise KeyboardInterrupt

@@ -149,8 +149,10 @@ class HandshakeTest(unittest.TestCase):
         for response, error, text in [
             ("101|Sec-WebSocket-Accept: wrong||", lockd.Unavailable, "WebSocket"),
             ("502|Content-Type: text/html|Content-Length: 99||", lockd.Unavailable, "502"),
-            ("403|Content-Type: text/html||", lockd.Unavailable, "must pass WebSockets"),
-            ("400||", lockd.Unavailable, "must pass WebSockets"),
+            ("401||", lockd.Unsupported, "must pass WebSockets"),
+            ("403|Content-Type: text/html||", lockd.Unsupported, "must pass WebSockets"),
+            ("404||", lockd.Unsupported, "not a lockd node"),
+            ("400||", lockd.Unsupported, "must pass WebSockets"),
             ("426||", lockd.Unsupported, "must pass WebSockets"),
             ("403|Content-Type: application/json||" + chunk, lockd.Forbidden, "no"),
         ]:

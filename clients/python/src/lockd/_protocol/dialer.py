@@ -22,6 +22,9 @@ from .websocket import accept_for, new_key
 _RESPONSE_SIZE_MAX = 1 << 16
 _THIS_HOST = ("::1", "::", "0.0.0.0")  # besides 127.0.0.0/8
 _PROXY_ADVICE = "a proxy in front of the node must pass WebSockets"
+_NOT_A_NODE = "not a lockd node, or a proxy that does not pass /v1/stream: check the endpoint"
+# The HTTP statuses that suggest a wrong endpoint, or a proxy that is not set up for lockd.
+_MISCONFIGURED = (400, 401, 403, 404, 426)
 
 
 class TimedOut(Unavailable):
@@ -172,15 +175,11 @@ def _refusal(response: _Response) -> Error:
     details = _details(response)
     if status in (401, 403) and "code" in details:
         return error_for(details["code"], details["error"])
-    if status == 404:
-        return NotLockd(
-            "not a lockd node, or a proxy that does not pass /v1/stream: check the endpoint"
-        )
-    if status == 426:
-        return NotLockd(f"HTTP 426: {_PROXY_ADVICE}")
     text = details.get("error") or " ".join(response.body.decode(errors="replace").split())
-    advice = f" ({_PROXY_ADVICE})" if status in (400, 403) else ""
-    return Unavailable(f"HTTP {status}: {text[:300]}{advice}")
+    text = f"HTTP {status}: {text[:300]}" if text else f"HTTP {status}"
+    if status not in _MISCONFIGURED:
+        return Unavailable(text)
+    return NotLockd(f"{text} ({_NOT_A_NODE if status == 404 else _PROXY_ADVICE})")
 
 
 def _details(response: _Response) -> dict[str, str]:

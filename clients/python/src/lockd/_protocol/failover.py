@@ -15,6 +15,7 @@ from .dialer import NotLockd, TimedOut
 _TIMEOUT_MIN = 0.25
 _FIRST_TIMEOUT_MAX = 2.0
 _TIMEOUT_MAX = 16.0
+_REQUEST_LIMIT_MIN = 4.0  # opening takes two commits, which slow disks stretch
 _GRACE_MAX = 0.5
 _PAUSE_PER_SETBACK = 0.02
 _PAUSE_MAX = 0.4
@@ -41,13 +42,24 @@ class Failover:
         """How long a node has to respond. If all time out, the cluster might just be slow."""
         self._errors: dict[Address, Error] = {}  # since the last response
         self._suspects: dict[Address, float] = {}  # each until a time
-        self._timeouts = 0  # since the last prompt response
+        self._request_limit = max(ttl / 3, _REQUEST_LIMIT_MIN)
         self._searches = 0  # since the node or its role has changed
 
     @property
     def grace(self) -> float:
         """How long a round that has a connection waits for a better one."""
         return min(self._first_timeout / 2, _GRACE_MAX)
+
+    @property
+    def request_timeout(self) -> float:
+        """It grows less than a dial's, because a hung node would otherwise outlast the lease."""
+        return min(self.timeout, self._request_limit)
+
+    def double_timeout(self) -> None:
+        self.timeout = min(2 * self.timeout, _TIMEOUT_MAX)
+
+    def acquit(self, address: Address) -> None:
+        self._suspects.pop(address, None)
 
     def suspicion(self, address: Address) -> float:
         """Returns 0 unless the address has failed recently, and more for a later failure."""
@@ -71,9 +83,15 @@ class Failover:
         if self.setbacks or self._errors:
             self.setbacks = 0
             self._errors = {}
-        if self._timeouts and now() - sent <= self._first_timeout:
-            self._timeouts = 0
+        if self.timeout > self._first_timeout and now() - sent < self._first_timeout / 2:
             self.timeout = self._first_timeout
+
+    def record_overdue(self, address: Address) -> None:
+        """Notes that a request has timed out, and waits longer if moving on cannot help."""
+        is_repeat = isinstance(self._errors.get(address), TimedOut)
+        self.record_failure(address, TimedOut("timed out"))
+        if is_repeat or all(other in self._errors for other in self.directory.addresses):
+            self.double_timeout()
 
     def record_failure(self, address: Address, error: Error) -> None:
         self._suspects = {other: end for other, end in self._suspects.items() if now() < end}
@@ -81,9 +99,6 @@ class Failover:
         self._errors[address] = error
         if isinstance(error, TimedOut):
             self._postpone_search(Role.FOLLOWER, 0)  # that node might be the leader
-            self._timeouts += 1
-            if not self._timeouts % len(self.directory.addresses):
-                self.timeout = min(2 * self.timeout, _TIMEOUT_MAX)
 
     def record_setback(self) -> None:
         self.dial_at = now() + _jitter(min(_PAUSE_PER_SETBACK * self.setbacks, _PAUSE_MAX))
@@ -98,7 +113,8 @@ class Failover:
         final = [error for error in errors if error and not isinstance(error, temporary)]
         if len(final) < len(errors):
             return None
-        public_class = Unsupported if isinstance(final[0], NotLockd) else type(final[0])
+        # A node's reason is more useful than another server's 404.
+        public_class = next((type(e) for e in final if not isinstance(e, NotLockd)), Unsupported)
         return public_class(self.describe())
 
     def describe(self) -> str:

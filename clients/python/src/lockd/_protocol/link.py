@@ -12,7 +12,7 @@ from ..errors import Error
 from .addresses import Directory
 from .connection import Connection, Role
 from .credentials import CredentialCache
-from .dialer import Dialer, TimedOut
+from .dialer import Dialer
 from .expiry import CertificateWatch
 from .failover import Failover
 from .requests import Request
@@ -61,11 +61,12 @@ class Link:
         if self.connection is None or self._overdue or not self._context.dialer.can_hang:
             return inf
         oldest = next(iter(window.unanswered.values()))
-        return max(oldest.sent, self._connected_at) + self.failover.timeout
+        return max(oldest.sent, self._connected_at) + self.failover.request_timeout
 
     def time_out(self, window: Window) -> None:
         """The connection stays in use until there is another, because the network might be slow."""
-        self._fail(TimedOut("timed out"))
+        if self.connection is not None:
+            self.failover.record_overdue(self.connection.address)
         self._overdue = window.mark
         self._cancel_round()
 
@@ -79,6 +80,8 @@ class Link:
             request.id == self._overdue or self._overdue not in window.unanswered
         ):
             self._overdue = 0
+            if self.connection is not None:
+                self.failover.acquit(self.connection.address)
             self._cancel_round()
             self.restart_timeout()  # later requests are as slow
 
@@ -109,6 +112,8 @@ class Link:
         self.cluster = finished.cluster
         if best is not None:
             self.connect(best)
+        elif finished.has_timed_out:
+            self.failover.double_timeout()
         if self.working is not None:
             self.failover.record_search(self.working.role, is_fruitless=best is None)
         return best is not None
@@ -119,7 +124,8 @@ class Link:
         self.restart_timeout()
 
     def disconnect(self, error: Error) -> None:
-        self._fail(error)
+        if self.working is not None:
+            self.failover.record_failure(self.working.address, error)
         if not self._overdue:  # otherwise the round is already replacing this connection
             self._cancel_round()
         self._close_connection()
@@ -130,14 +136,12 @@ class Link:
 
     def disown(self) -> None:
         """In a forked child, closes the sockets without a close frame, which is the parent's."""
-        for connection in self.watched + (self.round.connections if self.round else []):
+        if self.connection is not None:
+            self.connection.socket.close()
+        for connection in self.round.connections if self.round else ():
             connection.socket.close()
         self.connection = None
         self.round = None
-
-    def _fail(self, error: Error) -> None:
-        if self.working is not None:
-            self.failover.record_failure(self.working.address, error)
 
     def _close_connection(self) -> None:
         self._overdue = 0

@@ -13,7 +13,7 @@ from ..errors import Error
 from .addresses import Address
 from .connection import Connection, Role
 from .credentials import CredentialCache
-from .dialer import Dial, Dialer
+from .dialer import Dial, Dialer, TimedOut
 from .failover import Failover, random
 
 _STAGGER = 0.02  # seconds between dials
@@ -50,6 +50,7 @@ class Round:
         self.cluster = cluster  # without one, the round waits for all nodes, and chooses it
         self.is_optional = current is not None
         self.dials: list[Dial] = []  # in progress
+        self.has_timed_out = False  # any dial, unless the round is optional
         self._context = context
         self._failover = context.failover
         self._current = current
@@ -169,6 +170,7 @@ class Round:
             self._context.log(logging.DEBUG, f"no better node at {address}: {error}")
         else:
             self._failover.record_failure(address, error)
+            self.has_timed_out |= isinstance(error, TimedOut)
 
     def _is_usable(self, connection: Connection) -> bool:
         if self._current is None:
