@@ -188,7 +188,7 @@ function connect({ ip, endpoint: { host, port } }, secrets) {
     return net.connect({ host: ip, port });
   }
   return tls.connect({
-    ...secrets.tls,
+    secureContext: secrets.tls,
     host: ip,
     port,
     servername: net.isIP(host) ? undefined : host, // the certificate must have this name

@@ -10,7 +10,7 @@ const { describeReadError, fs, messageOf, timers, tls, warn } = require('./runti
  * The contents of the files.
  * @typedef {object} Secrets
  * @property {string} [token]
- * @property {{ ca?: string, cert?: string, key?: string }} [tls] Absent without TLS.
+ * @property {import('node:tls').SecureContext} [tls] Absent without TLS.
  * @property {boolean} [isStale] Whether a read that is still pending might find newer ones.
  */
 
@@ -29,6 +29,8 @@ class CredentialReader {
    * @type {Record<'done' | 'bounded', Promise<Result | undefined>> | undefined}
    */
   #reading;
+  /** What the latest TLS context was made from. Parsing a CA bundle blocks the event loop. */
+  #pem = '';
   #file = '';
   #hasWarned = false;
 
@@ -101,10 +103,13 @@ class CredentialReader {
         cert: await this.#readFile(cert),
         key: await this.#readFile(key),
       };
-      if (cert) {
-        tls.createSecureContext(pem); // during a rotation, the key might not match yet
+      const content = JSON.stringify(pem);
+      let context = this.#latest?.tls;
+      if (usesTls && content !== this.#pem) {
+        context = tls.createSecureContext(pem); // during a rotation, the key might not match yet
+        this.#pem = content;
       }
-      this.#latest = { token, tls: usesTls ? pem : undefined };
+      this.#latest = { token, tls: context };
       return undefined;
     } catch (cause) {
       return { status: 'invalid', error: messageOf(cause), cause };

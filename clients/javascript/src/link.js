@@ -1,7 +1,7 @@
 // When a session needs a round of dials. Times are in milliseconds, on the session's awake clock.
 'use strict';
 
-const { NO_RESPONSE, Round } = require('./round.js');
+const { NO_RESPONSE, Round, lacksDescriptor } = require('./round.js');
 const { timers } = require('./runtime.js');
 
 /** @import { Address, Cluster } from './cluster.js' */
@@ -244,7 +244,13 @@ class Link {
       timeout: this.#cluster.timeout,
       linger: Math.min(LINGER_MAX, this.#timeoutMin / 2),
       current,
-      failed: ({ label }, failure) => this.#failures.set(label, failure),
+      failed: ({ label }, failure) => {
+        this.#failures.set(label, failure);
+        if (this.#current && lacksDescriptor(failure)) {
+          this.#disconnect(); // the overdue connection has a descriptor
+          this.#startRound();
+        }
+      },
       ended: (picked, hasTimedOut) => {
         this.#round = undefined;
         if (picked) {

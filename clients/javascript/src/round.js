@@ -289,7 +289,9 @@ class Round {
     if (this.isOptional) {
       return;
     }
-    this.#cluster.suspect(dial.address);
+    if (!lacksDescriptor(failure)) {
+      this.#cluster.suspect(dial.address); // otherwise a hung node would be dialed first
+    }
     // Once the endpoints have worked, a proxy's refusal is more likely a reload than a mistake.
     const isTemporary = failure.isFromProxy && this.#cluster.wasReached;
     this.#options.failed(dial.address, isTemporary ? { ...failure, status: 'retry' } : failure);
@@ -306,4 +308,13 @@ class Round {
   }
 }
 
-module.exports = { Dial, NO_RESPONSE, Round };
+/**
+ * Reports whether a dial has failed at the limit of open files, which says nothing about the node.
+ * @param {Result} failure
+ */
+function lacksDescriptor({ cause }) {
+  const code = /** @type {NodeJS.ErrnoException | undefined} */ (cause)?.code;
+  return code === 'EMFILE' || code === 'ENFILE';
+}
+
+module.exports = { Dial, NO_RESPONSE, Round, lacksDescriptor };

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { CredentialReader } from '../src/credentials.js';
-import { fs } from '../src/runtime.js';
+import { fs, tls } from '../src/runtime.js';
 import { VirtualTime, track } from './script.js';
 import test from './timed.js';
 
@@ -38,4 +38,15 @@ test('a failed read is an error only without earlier credentials', async t => {
   assert.equal(await read(missing), 'old');
   assert.equal(await read(({ resolve }) => resolve('')), 'old');
   assert.equal(await read(({ resolve }) => resolve('new')), 'new');
+});
+
+test('certificates are parsed once for each content', async t => {
+  let content = 'old';
+  t.mock.method(fs.promises, 'readFile', async () => content);
+  t.mock.method(tls, 'createSecureContext', ({ ca }) => ({ parsed: ca }));
+  const reader = new CredentialReader({ usesTls: true, ca: '/ca' });
+  const first = (await reader.readCurrent()).tls;
+  assert.equal((await reader.readCurrent()).tls, first);
+  content = 'new';
+  assert.deepEqual((await reader.readCurrent()).tls, { parsed: 'new' });
 });

@@ -8,6 +8,7 @@ import { VirtualTime } from './script.js';
 import test from './timed.js';
 
 const REFUSED = { status: 'retry', error: 'refused' };
+const EXHAUSTED = { status: 'retry', error: 'too many open files', cause: { code: 'EMFILE' } };
 const FORBIDDEN = { status: 'forbidden', error: 'denied' };
 
 /** A link with a timeout of 1 s. Its endpoint is one name, which has an address for each node. */
@@ -22,6 +23,7 @@ class World {
   oldest = Infinity;
   awakeTime = 0;
   rejections = [];
+  descriptors = Infinity;
 
   constructor(t, nodes) {
     this.nodes = nodes;
@@ -99,8 +101,10 @@ class World {
   }
 
   #dial({ ip }, handler) {
-    const node = typeof this.nodes[ip] === 'string' ? { role: this.nodes[ip] } : this.nodes[ip];
-    const dial = { ...handler, ip, lines: [], isOpen: true };
+    const isOpen = this.open.length < this.descriptors;
+    const described = isOpen ? this.nodes[ip] : EXHAUSTED;
+    const node = typeof described === 'string' ? { role: described } : described;
+    const dial = { ...handler, ip, lines: [], isOpen };
     const fail = failure => handler.receive({ event: 'error', ...failure });
     dial.destroy = () => Object.assign(dial, { isOpen: false });
     dial.write = line => {
@@ -327,4 +331,15 @@ test('a node that names another cluster is the last resort, as after a restore',
   world.current.receive({ event: 'error', ...REFUSED });
   await world.pass(300);
   assert.deepEqual(world.open, ['b']);
+});
+
+test('the only descriptor goes from a hung node to another, but never to a search', async t => {
+  const world = await World.start(t, { a: 'leader', b: 'follower' });
+  Object.assign(world, { descriptors: 1, nodes: { a: undefined, b: 'follower' } });
+  await world.hang();
+  await world.pass(200);
+  const { current } = world;
+  assert.equal(current?.ip, 'b');
+  await world.pass(30_000);
+  assert.equal(world.current, current);
 });

@@ -50,6 +50,7 @@ test('a proxy that refuses the upgrade is named in the error', () => {
   for (const code of [400, 403, 426]) {
     assert.match(parse(`HTTP/1.1 ${code} No\r\n\r\n`).refusal.error, /must pass WebSockets/);
   }
+  assert.match(parse('HTTP/1.1 400 No\r\n\r\n').refusal.error, /TLS.*LOCKD_CA/);
 });
 
 test("only some statuses end a new client's attempts, even with a node's JSON", () => {

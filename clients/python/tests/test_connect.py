@@ -170,6 +170,15 @@ class SecurityTest(Case):
                 until(lambda: self.earliest_expiry() > start + 300 * DAY)
         self.assertEqual(len(logs.output), 2)
 
+    def test_certificates_are_parsed_once_for_each_content(self):
+        file = self.dir / "bundle.pem"
+        shutil.copy(self.ca, file)
+        watch = expiry.CertificateWatch(mock.Mock(files={"ca": str(file)}), print)
+        first = watch.read_credentials().tls
+        self.assertIs(watch.read_credentials().tls, first)
+        file.write_text(file.read_text() * 2)
+        self.assertIsNot(watch.read_credentials().tls, first)
+
     def earliest_expiry(self):
         time.sleep(0.3)  # scrapes are expensive, and the node caches this for seconds
         context = ssl.create_default_context(cafile=self.ca)

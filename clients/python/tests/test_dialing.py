@@ -1,5 +1,6 @@
 """The engine without its thread, against scripted addresses in virtual time."""
 
+import errno
 import itertools
 import logging
 import unittest
@@ -32,11 +33,14 @@ class Network:
         self.nodes = {}
         self.clusters = {}
         self.dialed = []
+        self.descriptors = inf
 
     def look_up(self, endpoint):
         return [Address(endpoint, ip, 0, ()) for ip in self.nodes]
 
     def connect(self, address, credentials):
+        if sum(not other.close.called for other in self.dialed) >= self.descriptors:
+            raise OSError(errno.EMFILE, "too many open files")
         connection = mock.Mock(address=address, credentials=credentials)
         connection.socket.fileno.return_value = 7
         self.dialed.append(connection)
@@ -120,6 +124,21 @@ class DialingTest(unittest.TestCase):
         self.wait(TIMEOUT + 0.1)
         self.assert_at("b")
         self.assertIn(request.line, self.engine._session.window.output)
+
+    def test_only_descriptor_goes_from_a_hung_node_to_another_but_never_to_a_search(self):
+        self.start(a=Role.LEADER, b=Role.FOLLOWER)
+        self.network.dialed.append(self.connection)
+        self.network.descriptors = 1
+        self.network.nodes["a"] = HUNG
+        request = self.request()
+        self.wait(TIMEOUT + 0.2)
+        self.assert_at("b")
+        moved = self.connection
+        self.engine._handle({"event": "opened", "session": "7"})
+        self.respond(request)
+        self.engine._session.window.unanswered.clear()
+        self.wait(30)
+        self.assertIs(self.connection, moved)
 
     def test_suspects_take_turns(self):
         self.start(a=Role.LEADER, b=Role.FOLLOWER, c=Role.FOLLOWER)

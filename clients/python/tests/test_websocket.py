@@ -152,7 +152,7 @@ class HandshakeTest(unittest.TestCase):
             ("401||", lockd.Unsupported, "must pass WebSockets"),
             ("403|Content-Type: text/html||", lockd.Unsupported, "must pass WebSockets"),
             ("404||", lockd.Unsupported, "not a lockd node"),
-            ("400||", lockd.Unsupported, "must pass WebSockets"),
+            ("400||", lockd.Unsupported, "TLS.*LOCKD_CA.*must pass WebSockets"),
             ("426||", lockd.Unsupported, "must pass WebSockets"),
             ("403|Content-Type: application/json||" + chunk, lockd.Forbidden, "no"),
         ]:

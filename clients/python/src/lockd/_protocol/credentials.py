@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -19,6 +20,7 @@ _STALL = 0.1  # seconds, after which a read is not awaited if an earlier one has
 class Credentials(NamedTuple):
     token: str = ""
     tls: ssl.SSLContext | None = None
+    digest: int | None = None  # of the files that `tls` was made from, if known
 
 
 class CredentialCache:
@@ -59,10 +61,25 @@ def uses_tls(files: Mapping[str, str]) -> bool:
     return bool(files.keys() & {"ca", "cert", "key"})
 
 
-def read_credentials(files: Mapping[str, str]) -> Credentials:
+def read_credentials(files: Mapping[str, str], previous: Credentials) -> Credentials:
     """Blocks. Raises Invalid if a file cannot be used."""
     token = _read_token(files["token-file"]) if "token-file" in files else ""
-    return Credentials(token, _read_certificates(files) if uses_tls(files) else None)
+    if not uses_tls(files):
+        return Credentials(token)
+    digest = _digest(files)
+    if digest is not None and digest == previous.digest:
+        return previous._replace(token=token)  # a CA bundle is slow to parse
+    context = _read_certificates(files)
+    return Credentials(token, context, digest if digest == _digest(files) else None)
+
+
+def _digest(files: Mapping[str, str]) -> int | None:
+    """Ignores errors, which loading reports, and leaves a pipe unread."""
+    paths = [Path(files[key]) for key in ("ca", "cert", "key") if key in files]
+    with suppress(OSError):
+        if all(path.is_file() for path in paths):
+            return hash(tuple(path.read_bytes() for path in paths))
+    return None
 
 
 def _read_token(file: str) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import _socket
+import errno
 import importlib
 import json
 import re
@@ -22,6 +23,7 @@ from .websocket import accept_for, new_key
 _RESPONSE_SIZE_MAX = 1 << 16
 _THIS_HOST = ("::1", "::", "0.0.0.0")  # besides 127.0.0.0/8
 _PROXY_ADVICE = "a proxy in front of the node must pass WebSockets"
+_TLS_ADVICE = "if the endpoint expects TLS, set LOCKD_CA"
 _NOT_A_NODE = "not a lockd node, or a proxy that does not pass /v1/stream: check the endpoint"
 # The HTTP statuses that suggest a wrong endpoint, or a proxy that is not set up for lockd.
 _MISCONFIGURED = (400, 401, 403, 404, 426)
@@ -29,6 +31,10 @@ _MISCONFIGURED = (400, 401, 403, 404, 426)
 
 class TimedOut(Unavailable):
     """A node did not respond, as opposed to refusing the connection."""
+
+
+class NoDescriptor(Unavailable):
+    """A dial has failed at the limit of open files, which says nothing about the node."""
 
 
 class NotLockd(Unsupported):
@@ -167,6 +173,8 @@ class NetworkDialer:
 def _translate(error: Exception) -> Error:
     if isinstance(error, Error):
         return error
+    if isinstance(error, OSError) and error.errno in (errno.EMFILE, errno.ENFILE):
+        return NoDescriptor(str(error))
     return Unavailable(f"{error}: is lockd running there?")
 
 
@@ -179,7 +187,8 @@ def _refusal(response: _Response) -> Error:
     text = f"HTTP {status}: {text[:300]}" if text else f"HTTP {status}"
     if status not in _MISCONFIGURED:
         return Unavailable(text)
-    return NotLockd(f"{text} ({_NOT_A_NODE if status == 404 else _PROXY_ADVICE})")
+    advice = {400: f"{_TLS_ADVICE}; {_PROXY_ADVICE}", 404: _NOT_A_NODE}.get(status, _PROXY_ADVICE)
+    return NotLockd(f"{text} ({advice})")
 
 
 def _details(response: _Response) -> dict[str, str]:

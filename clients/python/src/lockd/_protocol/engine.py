@@ -256,6 +256,9 @@ class Engine:
                 return min(due, dial_at)
             current = link.start_round(partial(self._post, lambda: None))
         advance_at = current.advance(ready)
+        if current.lacks_descriptor and link.connection is not None:
+            link.close()  # the next round gets the overdue connection's descriptor
+            return 0
         if advance_at is not None:
             return min(due, advance_at)
         if link.finish_round(current):

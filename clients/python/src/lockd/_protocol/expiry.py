@@ -42,12 +42,14 @@ class CertificateWatch:
         self._checked = now()
         self._warned = ("", 0)
         self._presented: list[_Validity] = []
+        self._latest = Credentials()
 
     def read_credentials(self) -> Credentials:
         """Blocks. It checks the files too, so that even the shortest program warns."""
         own = self._check(self._notify)
         self._presented = self._presented or own
-        return read_credentials(self._files)
+        self._latest = read_credentials(self._files, self._latest)
+        return self._latest
 
     def poll(self, address: Address) -> None:
         """Starts a check if one is due. `address` is the connection's."""
@@ -62,7 +64,7 @@ class CertificateWatch:
         if own != self._presented:
             # The node would otherwise keep reporting the certificate that opened the connection.
             with suppress(Error):  # the next check retries
-                credentials = read_credentials(self._files)
+                credentials = read_credentials(self._files, self._latest)
                 Dial(self._dialer, address, credentials, _DIAL_TIMEOUT).finish().close()
                 self._presented = own
 

@@ -9,7 +9,7 @@ from .._native import now
 from ..errors import Error, Unavailable, Unsupported
 from .addresses import Address, Directory
 from .connection import Role
-from .dialer import NotLockd, TimedOut
+from .dialer import NoDescriptor, NotLockd, TimedOut
 
 # All in seconds.
 _TIMEOUT_MIN = 0.25
@@ -95,7 +95,8 @@ class Failover:
 
     def record_failure(self, address: Address, error: Error) -> None:
         self._suspects = {other: end for other, end in self._suspects.items() if now() < end}
-        self._suspects[address] = now() + _SUSPICION
+        if not isinstance(error, NoDescriptor):  # otherwise a hung node would be dialed first
+            self._suspects[address] = now() + _SUSPICION
         self._errors[address] = error
         if isinstance(error, TimedOut):
             self._postpone_search(Role.FOLLOWER, 0)  # that node might be the leader

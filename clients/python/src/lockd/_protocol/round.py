@@ -13,7 +13,7 @@ from ..errors import Error
 from .addresses import Address
 from .connection import Connection, Role
 from .credentials import CredentialCache
-from .dialer import Dial, Dialer, TimedOut
+from .dialer import Dial, Dialer, NoDescriptor, TimedOut
 from .failover import Failover, random
 
 _STAGGER = 0.02  # seconds between dials
@@ -51,6 +51,7 @@ class Round:
         self.is_optional = current is not None
         self.dials: list[Dial] = []  # in progress
         self.has_timed_out = False  # any dial, unless the round is optional
+        self.lacks_descriptor = False  # likewise
         self._context = context
         self._failover = context.failover
         self._current = current
@@ -171,6 +172,7 @@ class Round:
         else:
             self._failover.record_failure(address, error)
             self.has_timed_out |= isinstance(error, TimedOut)
+            self.lacks_descriptor |= isinstance(error, NoDescriptor)
 
     def _is_usable(self, connection: Connection) -> bool:
         if self._current is None:
