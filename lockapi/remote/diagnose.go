@@ -113,8 +113,11 @@ func (e *UnreachedError) likelyCause() (problem, remedy string) {
 	case otherService >= 0:
 		return notFound, "that is not a lockd node; for an etcd server, use the backend etcd://" +
 			e.Endpoints[otherService].Endpoint
+	case some(isWebServer):
+		return notFound, proxyAdvice
 	case some(is(errOtherProtocol)), some(is(syscall.ECONNRESET)), some(is(io.EOF)):
-		return notFound, "is that the right port? Clients use a node's --listen port, not the gossip port above it"
+		return notFound, "is that the right port? Clients use a node's --listen port, not the gossip port above it; " +
+			proxyAdvice
 	case some(is(syscall.ECONNREFUSED)):
 		return notFound, "is it running? Check the port too, which is usually 7600"
 	case some(func(err error) bool { return errors.As(err, new(*net.DNSError)) }):
@@ -131,6 +134,14 @@ func (e *UnreachedError) responder() string {
 		}
 	}
 	return e.connected
+}
+
+const proxyAdvice = "a proxy must pass gRPC (docs/operate/proxies.md)"
+
+// isWebServer reports whether err comes from a server that speaks HTTP, but not gRPC.
+func isWebServer(err error) bool {
+	return strings.Contains(err.Error(), "unexpected HTTP status code") ||
+		strings.Contains(err.Error(), "no application protocol")
 }
 
 // needsTLS reports whether err is a node's response to a plaintext request, over gRPC or HTTP.

@@ -41,6 +41,9 @@ func TestLikelyCause(t *testing.T) {
 			"check --ca, --cert and --key"},
 		{status.Error(codes.Unimplemented, "unknown service lockd.v1.Lockd"), "etcd://b:1"},
 		{status.Error(codes.Unavailable, "error reading server preface: EOF"), "not the gossip port"},
+		{errors.New("tls: no application protocol"), "a proxy must pass gRPC"},
+		{status.Error(codes.Unimplemented, "unexpected HTTP status code received from server: 404 (Not Found); "+
+			"transport: received unexpected content-type"), "(Not Found)): a proxy must pass gRPC"},
 		{syscall.ECONNRESET, "not the gossip port"},
 		{&net.OpError{Err: &net.DNSError{Err: "no such host"}}, "check the host name"},
 		{context.DeadlineExceeded, "firewall"},

@@ -105,7 +105,8 @@ func reason(err error) error {
 	case strings.Contains(s.Message(), "server preface"):
 		return errOtherProtocol
 	}
-	return errors.New(s.Message())
+	message, _, _ := strings.Cut(s.Message(), "; transport: ") // a proxy's error page follows
+	return errors.New(message)
 }
 
 var errOtherProtocol = errors.New("the server closed the connection, or uses another protocol")
