@@ -43,6 +43,15 @@ func TestProxies(t *testing.T) {
 				{"idle", func() { time.Sleep(idleTimeout) }},
 				{"reload", p.reloadConfiguration},
 				{"restart", p.restart},
+				{"rolling-restart", func() {
+					for range 2 { // a proxy that bans failed nodes soon has none left
+						for _, node := range cluster.Nodes {
+							(&servers.Process{Process: node.Latest()}).Interrupt()
+							p.passOtherTraffic()
+							cluster.Restart(t, node)
+						}
+					}
+				}},
 				{"hung-leader", func() {
 					_, leader := cluster.Roles(t)
 					leader.Signal(syscall.SIGSTOP)

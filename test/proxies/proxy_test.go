@@ -11,6 +11,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -89,6 +90,7 @@ type proxy struct {
 	dir      string
 	endpoint string
 	local    *strings.Replacer // from the guide's addresses and paths to the test's
+	trust    *tls.Config
 	process  *servers.Process
 }
 
@@ -129,12 +131,8 @@ func (p *proxy) start() {
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	p.process = servers.LaunchCmd(p.t, command)
 	p.t.Cleanup(p.kill)
-	roots := x509.NewCertPool()
-	ca, err := os.ReadFile(p.ca())
-	require.NoError(p.t, err)
-	roots.AppendCertsFromPEM(ca)
 	p.process.Await(p.t, p.name+" has its certificate", func() bool {
-		conn, err := tls.Dial("tcp", p.endpoint, &tls.Config{RootCAs: roots})
+		conn, err := tls.Dial("tcp", p.endpoint, p.trust)
 		return err == nil && conn.Close() == nil
 	})
 }
@@ -166,6 +164,16 @@ func (p *proxy) reloadConfiguration() {
 	p.process.AwaitText(p.t, p.reloaded)
 }
 
+// passOtherTraffic lets the proxy notice a node that is down.
+func (p *proxy) passOtherTraffic() {
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: p.trust.Clone(), DisableKeepAlives: true}}
+	for range 6 {
+		response, err := client.Get("https://" + p.endpoint + "/healthz")
+		require.NoError(p.t, err)
+		require.NoError(p.t, response.Body.Close())
+	}
+}
+
 func (p *proxy) ca() string { return filepath.Join(p.dir, "cert.pem") }
 
 // writeCertificate issues an ordinary web server's certificate, which is its own CA.
@@ -185,6 +193,8 @@ func (p *proxy) writeCertificate() {
 	require.NoError(p.t, err)
 	certPEM := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}))
 	keyPEM := string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))
+	p.trust = &tls.Config{RootCAs: x509.NewCertPool()}
+	p.trust.RootCAs.AppendCertsFromPEM([]byte(certPEM))
 	p.write("cert.pem", certPEM)
 	p.write("key.pem", keyPEM)
 	p.write("cert-and-key.pem", certPEM+keyPEM)
