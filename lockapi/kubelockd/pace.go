@@ -42,7 +42,8 @@ func (p *pace) forget() { *p = pace{store: p.store} }
 
 // grace returns how long the leader might work after a successful Update.
 func (p *pace) grace(r resourcelock.LeaderElectionRecord) time.Duration {
-	// LeaseDuration is rounded down to seconds. It exceeds RenewDeadline, which exceeds RetryPeriod.
+	// LeaseDuration is rounded down to seconds. It exceeds RenewDeadline, which exceeds
+	// RetryPeriod.
 	longest := 2 * time.Duration(r.LeaseDurationSeconds+1) * time.Second
 	if min(p.graces[0], p.graces[1]) <= 0 {
 		return longest

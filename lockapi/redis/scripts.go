@@ -73,9 +73,9 @@ end
 `
 	// acquireScript sets all locks or none. ARGV: the id; the TTL in ms; the first token or 0; what
 	// to enqueue for a busy lock (the id, 'others' or ''), and for how many ms; for how many ms a
-	// reader claims a given token, or 0; each lock's limit (limitOf) and permits; then handoff's. It
-	// returns 0 and the tokens, or the index of the first conflicting lock, the reason, that lock's
-	// limit and the last token.
+	// reader claims a given token, or 0; each lock's limit (limitOf) and permits; then handoff's.
+	// It returns 0 and the tokens, or the index of the first conflicting lock, the reason, that
+	// lock's limit and the last token.
 	acquireScript = times + handoff + `
 look()
 local id, life, who, keys = ARGV[1], ARGV[2], ARGV[4], (#KEYS - 1) / 2

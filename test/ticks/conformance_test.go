@@ -32,7 +32,8 @@ func TestConformance(t *testing.T) {
 	}{
 		// It reads the day fields as cron does, and kills its command when the lock is revoked. It
 		// has no client to close.
-		{"lockd run", servers.Program(t) + "\nrun", []string{"job-days", "job-revoked", "job-close-ends-waits", "job-outlasts-close"}, nil},
+		{"lockd run", servers.Program(t) + "\nrun",
+			[]string{"job-days", "job-revoked", "job-close-ends-waits", "job-outlasts-close"}, nil},
 		// Its waits end with their contexts or with Close, which follows Drain.
 		{"Go", "go", []string{"job-arguments", "job-close-ends-waits"}, dialing},
 	} {

@@ -50,8 +50,8 @@ package rpc
 //
 // # Heartbeats
 //
-// The node responds to an empty frame with an empty frame. That travels on the stream itself, because
-// a proxy would send a separate call to any node, and closes streams that are idle.
+// The node responds to an empty frame with an empty frame. That travels on the stream itself,
+// because a proxy would send a separate call to any node, and closes streams that are idle.
 //
 // # Overload
 //

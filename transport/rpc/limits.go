@@ -35,8 +35,8 @@ const (
 	// pingIntervalMin is the minimum interval between a client's pings. A client that pings more
 	// often is disconnected.
 	pingIntervalMin = 5 * time.Second
-	// heartbeatInterval is how often a stream that is not being read shows that the node is alive. A
-	// client gives up after a silent second.
+	// heartbeatInterval is how often a stream that is not being read shows that the node is alive.
+	// A client gives up after a silent second.
 	heartbeatInterval = 250 * time.Millisecond
 	// statusInterval is how often the node polls the cluster status for its streams.
 	statusInterval = 250 * time.Millisecond

@@ -83,8 +83,8 @@ const (
 	streamControlsMax = 256
 	// streamLinger is how long a stream waits for the closing handshake after its last message.
 	streamLinger = time.Second
-	// streamDrainTimeout is how long a stopping node serves its streams, whose clients might have no
-	// other node.
+	// streamDrainTimeout is how long a stopping node serves its streams, whose clients might have
+	// no other node.
 	streamDrainTimeout = time.Second
 	// roleInterval is how often the node checks its role while it has streams.
 	roleInterval = 250 * time.Millisecond

@@ -55,7 +55,7 @@ const (
 
 // needsOwnHost reports whether the route needs protection from DNS rebinding. The stream admits no
 // page at all, and WebSocket libraries send some of a browser's headers.
-func (r *route) needsOwnHost() bool { return r.limit > 0 && r.action != openStream }
+func (to *route) needsOwnHost() bool { return to.limit > 0 && to.action != openStream }
 
 // routes returns all routes, in the order in which GET / lists them.
 func routes() []route {

@@ -62,7 +62,8 @@ func dialStreamWith(t *testing.T, address string, o *websocket.DialOptions) *str
 	ws, r, err := websocket.Dial(ctx, "ws://"+address+"/v1/stream", o)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = ws.CloseNow() })
-	return &streamClient{t: t, header: r.Header, ws: ws, in: bufio.NewReader(websocket.NetConn(ctx, ws, websocket.MessageText))}
+	in := bufio.NewReader(websocket.NetConn(ctx, ws, websocket.MessageText))
+	return &streamClient{t: t, header: r.Header, ws: ws, in: in}
 }
 
 // openLine opens a session whose secret repeats a digit.

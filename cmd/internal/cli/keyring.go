@@ -27,8 +27,8 @@ func keyringDir() (string, error) {
 	return filepath.Join(home, ".local", "state", "lockd", "holds"), err
 }
 
-// path returns the file for a hold whose key has this hash. The hash comes from the network, so it is not
-// used as a file name directly.
+// path returns the file for a hold whose key has this hash. The hash comes from the network, so it
+// is not used as a file name directly.
 func (k keyring) path(name, hash string) (string, error) {
 	dir, err := keyringDir()
 	return filepath.Join(dir, api.HashHoldKey(k.scope+"\x00"+name+"\x00"+hash)), err

@@ -84,7 +84,8 @@ func (r *Requester) keyring() keyring {
 	return keyring{scope: currentPipeline(os.Getenv).url + "\x00" + r.as}
 }
 
-// SaveKey saves the key of a lock's hold for later commands with the same account, pipeline and --as.
+// SaveKey saves the key of a lock's hold for later commands with the same account, pipeline and
+// --as.
 func (r *Requester) SaveKey(name, key string) error { return r.keyring().save(name, key) }
 
 // RemoveKey removes the saved key of a lock's hold, if there is one.

@@ -15,8 +15,8 @@ const (
 	timeMax = 250 * time.Millisecond
 	// shareMax limits a script's CPU time in a shared worker. A script that needs more reruns solo.
 	shareMax = 50 * time.Millisecond
-	// yieldMax is how long a script waits behind other identities' scripts in a shared worker. After
-	// that it runs solo, where identities take turns.
+	// yieldMax is how long a script waits behind other identities' scripts in a shared worker.
+	// After that it runs solo, where identities take turns.
 	yieldMax = 2 * shareMax
 	// briefMax is how long a script can run in the brief lane, excluding the node's response time,
 	// before it reruns in the long lane.
