@@ -97,7 +97,7 @@ func (s *Server) unlockState(w http.ResponseWriter, r *http.Request, name string
 			return err
 		case !k.held, len(body) == 0 && k.token != first: // a force-unlock must not release the next holder
 			return nil
-		case len(body) > 0 && k.by.ID != by.ID, k.token == 0:
+		case len(body) > 0 && k.shownID != by.ID, k.token == 0:
 			return respondLocked(w, k.info)
 		case !own:
 			if err := access.From(r.Context()).Check(actionForceUnlock, name); err != nil {
@@ -118,6 +118,8 @@ type stateKey struct {
 	token api.Token // 0 if the holder uses another protocol
 	info  string    // the holder's lock info, as JSON
 	by    stateLock
+	// shownID is the ID in info. lockd supplies one if the holder has none.
+	shownID string
 	// identity is the holder's identity, or "" if it is unknown.
 	identity string
 	blocker  api.Availability // a prefix lock or a waiter, if the state is not held
@@ -145,14 +147,15 @@ func (s *Server) stateKey(r *http.Request, name string) (k stateKey, err error) 
 	if h.ByValue && json.Unmarshal([]byte(h.Value), &k.by) == nil {
 		k.token = h.Token
 		if k.by.ID != "" {
-			k.info = h.Value
+			k.info, k.shownID = h.Value, k.by.ID
 			return k, nil
 		}
 		if note, noted := admin.NoteOf(h); noted {
 			info = map[string]any{"Who": note.Who, "Operation": note.Operation, "Info": note.Info, "Created": note.Created}
 		}
 	}
-	info["ID"] = fmt.Sprint("lockd-", uint64(h.Token)) // without one, -lock-timeout does not wait
+	k.shownID = fmt.Sprint("lockd-", uint64(h.Token))
+	info["ID"] = k.shownID // without one, -lock-timeout does not wait
 	said, err := json.Marshal(info)
 	k.info = string(said)
 	return k, err

@@ -77,6 +77,9 @@ func TestManualHoldHasAnID(t *testing.T) {
 	for _, want := range []string{`"ID":"lockd-`, `"Who":"anna"`, `"Info":"incident"`} {
 		require.True(t, strings.Contains(got, want), got+" lacks "+want)
 	}
+	wantEqual(t, askForState(ts.Server, "LOCK", "prod", got).Code, http.StatusLocked)
+	wantEqual(t, askForState(ts.Server, "UNLOCK", "prod", got).Code, http.StatusOK) // tofu force-unlock
+	wantEqual(t, askForState(ts.Server, "LOCK", "prod", `{"ID":"1"}`).Code, http.StatusOK)
 }
 
 func askForState(s *Server, method, name, body string) *httptest.ResponseRecorder {
