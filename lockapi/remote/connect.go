@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"syscall"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -16,18 +18,18 @@ import (
 //
 // A draining node is either stopping or stalled. A stopping node accepts no new links and waits for
 // l to close, so connect closes l if no node is reachable. Otherwise l is as good as a link to any
-// other draining node. It stays in use until there is a better one, and connect returns l itself if
-// its node stops draining. It also returns l if that was only slow.
+// other draining node, and the same goes for nodes without a leader. It stays in use until there is
+// a better one, and connect returns l itself if its node recovers, or was only slow.
 func (b *Backend) connect(l *link, failures int) *link {
 	var overload error // from a node that refused the connection; says when to retry
-	draining := l != nil && l.hello.Load().GetDraining()
+	unfit := l != nil && isUnfit(l.hello.Load())
 	doubt := b.doubt(l)
 	for {
 		if failures > 0 &&
 			!wait.For(b.ctx, nil, max(wait.Backoff(failures-1, backoffMin, backoffMax), backend.PauseAfter(overload, 0))) {
 			return nil
 		}
-		if draining && l.works() && !l.hello.Load().GetDraining() {
+		if unfit && l.works() && !isUnfit(l.hello.Load()) {
 			return l
 		}
 		r := b.race()
@@ -44,18 +46,32 @@ func (b *Backend) connect(l *link, failures int) *link {
 		}
 		overload = r.overload
 		switch {
-		case next != nil && draining && l.works() && next.hello.Load().GetDraining():
+		case next != nil && unfit && l.works() && l.isAsGoodAs(next):
 			next.close()
 		case next != nil:
 			return next
 		case l != nil:
 			b.keep(l)
-			if l.hello.Load().GetDraining() && overload == nil {
+			if r.exhausted || l.hello.Load().GetDraining() && overload == nil {
 				l.close()
 			}
 		}
 		failures++
 	}
+}
+
+// isLeaderless reports whether a hello comes from a cluster's node that knows no leader.
+func isLeaderless(h *lockdv1.Hello) bool { return h.GetNode() != "" && h.GetLeader() == "" }
+
+// isUnfit reports whether a node's clients should look for another.
+func isUnfit(h *lockdv1.Hello) bool { return h.GetDraining() || isLeaderless(h) }
+
+// isAsGoodAs reports whether another link's node has the same problem. Moving there would only
+// send every pending command again.
+func (l *link) isAsGoodAs(other *link) bool {
+	own, others := l.hello.Load(), other.hello.Load()
+	return own.GetDraining() && others.GetDraining() ||
+		isLeaderless(own) && isLeaderless(others) && clusterOf(own) == clusterOf(others) && !l.failed.Load()
 }
 
 // A dialResult is the result of dialing one of an endpoint's addresses.
@@ -77,6 +93,9 @@ type race struct {
 	best     *link          // among the nodes that have responded
 	deadline *time.Timer    // when to settle for best
 	overload error          // from a node that was too busy to accept the connection
+	// exhausted means that the process has no descriptor to spare, so the old link must give up its
+	// own.
+	exhausted bool
 }
 
 func (b *Backend) race() *race {
@@ -145,6 +164,7 @@ func (r *race) handle(done dialResult) bool {
 	if errors.Is(done.err, backend.ErrOverloaded) {
 		r.overload = done.err
 	}
+	r.exhausted = r.exhausted || errors.Is(done.err, syscall.EMFILE) || errors.Is(done.err, syscall.ENFILE)
 	return r.best != nil && !r.betterMayRespond(r.best)
 }
 

@@ -39,7 +39,7 @@ func (b *Backend) Diagnose() error {
 	switch h := l.hello.Load(); {
 	case h.GetAwaitsBackup():
 		return errAwaitsBackup
-	case h.GetNode() != "" && h.GetLeader() == "":
+	case isLeaderless(h):
 		return b.unreachedError(nil)
 	case h.GetInGracePeriod():
 		return errGracePeriod

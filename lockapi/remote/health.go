@@ -52,9 +52,8 @@ func (b *Backend) check(l *link, h *linkHealth) (sessions int) {
 		h.silent, h.idle = 0, 0
 	}
 	l.silent.Store(h.silent > silentChecks/2) // a node that only withholds a response has answered the ping by then
-	hello := l.hello.Load()
 	h.leaderless++
-	if hello.GetNode() == "" || hello.GetLeader() != "" || sessions == 0 {
+	if !isLeaderless(l.hello.Load()) || sessions == 0 {
 		h.leaderless = 0
 	}
 	return sessions

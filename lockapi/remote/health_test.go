@@ -1,11 +1,17 @@
 package remote
 
 import (
+	"context"
+	"net"
+	"sync"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/dial"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 )
 
 // wantGrant waits for the grant of a queued acquire.
@@ -120,4 +126,57 @@ func TestManySessionsAllowLongerSilence(t *testing.T) {
 		wantEqual(t, new(link).giveUpReason(&linkHealth{silent: silentChecks + extra - 1}, 0, sessions), "")
 		wantEqual(t, new(link).giveUpReason(&linkHealth{silent: silentChecks + extra}, 0, sessions), "the node is silent")
 	}
+}
+
+// One address leads to a partitioned node, and later to a healthy one. The client keeps dialing,
+// but sends its commands to neither of them twice.
+func TestLeaderlessNodeIsKeptUntilOneHasALeader(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, b *Backend) {
+		b.mu.Lock()
+		b.addSession(7)
+		b.mu.Unlock()
+		first, err := b.currentLink(t.Context())
+		require.NoError(t, err)
+		s.leaderless.Store(true)
+		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1"}
+		pass(2 * time.Second)
+		require.True(t, s.links.Load() > 1, "the client does not look for another node")
+		pass(time.Minute)
+		require.NoError(t, first.ctx.Err(), "the client has moved to a node that is no better")
+		s.leaderless.Store(false)
+		pass(2 * backoffMax)
+		require.True(t, first.ctx.Err() != nil, "the client stays with a node without a leader")
+	})
+}
+
+// The process can have only one connection at a time.
+func TestHungLinkGivesUpItsDescriptor(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 2)
+	var descriptor sync.Mutex
+	b := w.open(Options{Spread: true, Dial: func(ctx context.Context, address string) (net.Conn, error) {
+		if !descriptor.TryLock() {
+			return nil, &net.OpError{Op: "dial", Err: syscall.EMFILE}
+		}
+		conn, err := dial.TCP(ctx, address)
+		if err != nil {
+			descriptor.Unlock()
+			return nil, err
+		}
+		return &countedConn{conn, sync.OnceFunc(descriptor.Unlock)}, nil
+	}}, 0, 1)
+	w.user(b, 1).attach()
+	before := b.connectedTo()
+	w.nodes[before[1]-'0'].proxy.SetFrozen(true)
+	until(t, "connected to the other node", func() bool { return b.connectedTo() != "" && b.connectedTo() != before })
+}
+
+type countedConn struct {
+	net.Conn
+	closed func()
+}
+
+func (c *countedConn) Close() error {
+	defer c.closed()
+	return c.Conn.Close()
 }

@@ -43,9 +43,9 @@ const (
 	// idleChecks is how many checks (two seconds) a link with sessions may stay quiet, with no
 	// response due, before the client sends a heartbeat.
 	idleChecks = 8
-	// leaderlessChecks is how many checks the node may go without a leader, which is longer than an
-	// election takes. It doubles like silentChecks.
-	leaderlessChecks = 16
+	// leaderlessChecks is how many checks (one second) the node may go without a leader before the
+	// client looks for one that has. If it is partitioned, a lease has only a few seconds left.
+	leaderlessChecks = 4
 	// suspectAfter is the minimum age at which a link is abandoned because of a stuck command.
 	suspectAfter = 250 * time.Millisecond
 	// avoidMin and avoidMax bound how long a failed address is tried last. The period doubles with

@@ -20,7 +20,7 @@ var (
 //   - a command is pending and nothing has arrived for a second, not even the response to a
 //     heartbeat, or only such responses have arrived for four seconds. A link with sessions but no
 //     pending commands sends a heartbeat after two idle seconds;
-//   - the node has had no leader for four seconds;
+//   - the node has had no leader for a second, and another node has one;
 //   - a command is stuck: a caller has called Do for it again, and either later commands have got
 //     responses or nothing has arrived at all;
 //   - the node is shutting down;
@@ -67,8 +67,8 @@ func (b *Backend) run() {
 
 // maintain monitors l until it must be replaced. It returns a link to the leader if it already has
 // one. Otherwise it returns nil, and the caller must connect to another node while l might still
-// work. giveUps counts the consecutive links abandoned because their node was silent or had no
-// leader.
+// work. giveUps counts the consecutive links abandoned because their node was silent or did not
+// respond to commands.
 func (b *Backend) maintain(l *link, giveUps *int) (better *link) {
 	if l == nil {
 		return nil
@@ -107,7 +107,7 @@ func (b *Backend) maintain(l *link, giveUps *int) (better *link) {
 			return nil
 		}
 		if reason := l.giveUpReason(&health, *giveUps, sessions); reason != "" {
-			if health.silent > 0 || health.waited > 0 || health.leaderless > 0 {
+			if health.silent > 0 || health.waited > 0 {
 				*giveUps++
 			}
 			b.log.Info("remote: connecting to another node", "address", l.address, "node", l.hello.Load().GetNode(),
@@ -135,7 +135,7 @@ func (l *link) giveUpReason(h *linkHealth, giveUps, sessions int) string {
 		return "the node is silent"
 	case h.waited >= responseChecks<<min(giveUps, silenceDoublings):
 		return "the node does not respond to commands"
-	case h.leaderless >= leaderlessChecks<<min(giveUps, silenceDoublings):
+	case h.leaderless >= leaderlessChecks:
 		return "the node has no leader"
 	default:
 		return ""

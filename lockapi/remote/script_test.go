@@ -65,13 +65,14 @@ type step func(grpc.ServerStream) error
 // A script is a node that never responds to commands, and handles each other call with the next
 // step. Its client has the token "secret".
 type script struct {
-	t      *testing.T
-	steps  chan step
-	hellos chan *lockdv1.Hello // sent on the link
-	links  atomic.Int32        // how many there have been
-	pings  atomic.Int32
-	hung   atomic.Bool // heartbeats get no response
-	log    logtest.Buffer
+	t          *testing.T
+	steps      chan step
+	hellos     chan *lockdv1.Hello // sent on the link
+	links      atomic.Int32        // how many there have been
+	pings      atomic.Int32
+	leaderless atomic.Bool // for new links
+	hung       atomic.Bool // heartbeats get no response
+	log        logtest.Buffer
 }
 
 // scripted runs a test in virtual time, with a connected backend.
@@ -123,6 +124,9 @@ func (s *script) greet(stream grpc.ServerStream) error {
 		}
 	}()
 	hello := &lockdv1.Hello{ClusterId: "c1", Node: "n1", Leader: "n1"}
+	if s.leaderless.Load() {
+		hello.Leader = ""
+	}
 	for stream.SendMsg(&lockdv1.ServerFrame{Hello: hello}) == nil {
 		select {
 		case hello = <-s.hellos:
