@@ -18,6 +18,11 @@ class CertificateWatch {
   #warned = '';
   /** @type {Promise<number | undefined> | undefined} */
   #checking;
+  /**
+   * By file. Every dial checks, and parsing a CA bundle blocks the event loop.
+   * @type {Map<string, { text: string, periods: { start: number, end: number }[] }>}
+   */
+  #parsed = new Map();
 
   /** @param {Config} config */
   constructor(config) {
@@ -37,9 +42,9 @@ class CertificateWatch {
   }
 
   async #read() {
-    const own = await readValidity(this.#config.cert);
+    const own = await this.#readValidity(this.#config.cert);
     // A file can contain CAs that are no longer used, so only the last to expire counts.
-    const trusted = (await readValidity(this.#config.ca)).sort(byEnd).slice(-1);
+    const trusted = (await this.#readValidity(this.#config.ca)).sort(byEnd).slice(-1);
     const now = Date.now();
     const [first] = [...own, ...trusted]
       .filter(({ start, end }) => end - now <= Math.min(NOTICE_MAX, (end - start) / 3))
@@ -48,6 +53,25 @@ class CertificateWatch {
       this.#warn(first === own[0] ? 'certificate' : 'CA certificate', first.end, now);
     }
     return own[0]?.end;
+  }
+
+  /**
+   * Ignores errors, which connecting reports, and leaves a pipe unread.
+   * @param {string | undefined} file
+   */
+  async #readValidity(file) {
+    try {
+      if (file === undefined || !(await fs.promises.stat(file)).isFile()) {
+        return [];
+      }
+      const text = await fs.promises.readFile(file, 'utf8');
+      const last = this.#parsed.get(file);
+      const periods = last?.text === text ? last.periods : parseValidity(text);
+      this.#parsed.set(file, { text, periods });
+      return [...periods];
+    } catch {
+      return [];
+    }
   }
 
   /**
@@ -75,23 +99,12 @@ function byEnd(a, b) {
   return a.end - b.end;
 }
 
-/**
- * Ignores errors, which connecting reports, and leaves a pipe unread.
- * @param {string | undefined} file
- */
-async function readValidity(file) {
-  try {
-    if (file === undefined || !(await fs.promises.stat(file)).isFile()) {
-      return [];
-    }
-    const text = await fs.promises.readFile(file, 'utf8');
-    return Array.from(text.matchAll(PEM), ([pem]) => {
-      const { validFrom, validTo } = new crypto.X509Certificate(pem);
-      return { start: Date.parse(validFrom), end: Date.parse(validTo) };
-    });
-  } catch {
-    return [];
-  }
+/** @param {string} text */
+function parseValidity(text) {
+  return Array.from(text.matchAll(PEM), ([pem]) => {
+    const { validFrom, validTo } = new crypto.X509Certificate(pem);
+    return { start: Date.parse(validFrom), end: Date.parse(validTo) };
+  });
 }
 
 module.exports = { CertificateWatch };

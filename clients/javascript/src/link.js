@@ -24,9 +24,10 @@ const LINGER_MAX = 500;
 const ROUND_PAUSE = 100;
 /**
  * The roles from which a client looks for a better node, and the pause between such rounds. It
- * grows, because no endpoint might lead to one. Overdue requests move a client off any other node.
+ * grows, because no endpoint might lead to one.
  */
 const SEARCH_PAUSES = new Map([
+  ['leaderless', { min: 250, max: 4000 }],
   ['draining', { min: 1000, max: 30_000 }],
   ['follower', { min: 10_000, max: 60_000 }],
 ]);
@@ -57,6 +58,8 @@ class Link {
   /** The earliest time for an optional round, and how many have begun in the node's role. */
   #searchAt = 0;
   #searches = 0;
+  /** The role of the latest node. */
+  #role = '';
 
   #timeoutMin;
   #requestTimeoutMax;
@@ -209,11 +212,15 @@ class Link {
    */
   #changeRole(current, role) {
     current.greeting.role = role;
+    this.#role = current.role;
     this.#searches = 0;
     // All of a node's clients learn of the change together, so they spread.
     const spread = (SEARCH_PAUSES.get(current.role)?.min ?? 0) / 10;
     const soon = this.#owner.awakeTime + spread * Math.random();
     this.#searchAt = current.role === 'draining' ? soon : Math.max(this.#searchAt, soon);
+    if (current.role === 'leaderless') {
+      this.#postponeSearch(current); // an election might end first
+    }
     if (this.#round?.isOptional) {
       this.#cancelRound(); // it might wait for a silent address
     }
@@ -221,7 +228,8 @@ class Link {
 
   #seekBetterNode() {
     const current = this.#current;
-    const isIdle = this.isReady && !this.#round && this.#overdue === undefined;
+    const canSearch = this.isReady || current?.role === 'leaderless'; // which opens nothing
+    const isIdle = canSearch && !this.#round && this.#overdue === undefined;
     const isDue = this.#owner.awakeTime >= this.#searchAt;
     if (current && isIdle && isDue && SEARCH_PAUSES.has(current.role)) {
       this.#postponeSearch(current);
@@ -289,7 +297,10 @@ class Link {
     this.#disconnect();
     this.#current = picked;
     this.#since = this.#owner.awakeTime;
-    this.#searches = 0;
+    if (picked.role !== 'leaderless' || this.#role !== 'leaderless') {
+      this.#searches = 0;
+    }
+    this.#role = picked.role;
     this.#postponeSearch(picked); // the round has just looked
     picked.receive = message => this.#receive(picked, message);
     picked.connection.write(this.#owner.openLine());

@@ -196,8 +196,7 @@ class Round {
     if (!current) {
       return true;
     }
-    const isBetter = tier < current.tier || (role === 'leader' && current.role !== 'leader');
-    return isBetter && tier === 0;
+    return tier < current.tier || (role === 'leader' && current.role !== 'leader');
   }
 
   /**
@@ -216,7 +215,9 @@ class Round {
 
   /** Returns the addresses without a dial, in random order with the suspects last. */
   #undialed() {
-    const { current } = this.#options;
+    // Any address might be better than a leaderless node.
+    const current =
+      this.#options.current?.role === 'leaderless' ? undefined : this.#options.current;
     // Behind a load balancer, the address of a draining node leads to other nodes too.
     const skipped = current?.role === 'draining' ? undefined : current?.address.label;
     return this.#cluster.network

@@ -109,7 +109,7 @@ class World {
     dial.destroy = () => Object.assign(dial, { isOpen: false });
     dial.write = line => {
       dial.lines.push(line);
-      if (line === 'open') {
+      if (line === 'open' && !node.isMute) {
         this.time.after(0, () => (node.open ? fail(node.open) : dial.receive({ event: 'opened' })));
       }
     };
@@ -234,6 +234,32 @@ test('a client leaves a draining node, but only for one that knows a leader', as
   world.nodes.a = 'follower'; // as behind a load balancer
   await world.pass(1000);
   assert.deepEqual([first.isOpen, world.open], [false, ['a']]);
+});
+
+test('a client leaves a leaderless node for a suspect at the same address', async t => {
+  const world = await World.start(t, { a: 'leader' });
+  world.nodes.a = { role: 'leaderless', isMute: true };
+  world.current.receive({ event: 'error', ...REFUSED });
+  await world.pass(100);
+  const leaderless = world.current;
+  await world.pass(400);
+  assert.equal(world.current, leaderless);
+  world.nodes.a = 'follower';
+  await world.pass(400);
+  assert.deepEqual([world.open, world.link.isReady, world.cluster.timeout], [['a'], true, 1000]);
+});
+
+test('searches without a quorum start soon and back off', async t => {
+  const world = await World.start(t, { a: 'leader' });
+  world.nodes.a = { role: 'leaderless', isMute: true };
+  world.current.receive({ event: 'role', role: 'leaderless' });
+  await world.pass(200);
+  assert.equal(world.dials.length, 1);
+  await world.pass(200);
+  assert.equal(world.dials.length, 2);
+  await world.hang();
+  await world.pass(60_000);
+  assert.ok(world.dials.length < 30, `${world.dials.length} dials; want fewer than 30`);
 });
 
 test('a client waits for a random moment before it leaves a draining node', async t => {

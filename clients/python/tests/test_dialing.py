@@ -276,6 +276,31 @@ class DialingTest(unittest.TestCase):
         self.wait(1.5)
         self.assert_at("b")
 
+    def test_leaderless_node_is_left_for_a_suspect_at_the_same_address(self):
+        self.start(a=Role.LEADER)
+        self.network.nodes["a"] = Role.LEADERLESS
+        self.break_connection()
+        self.wait(0.1)
+        leaderless = self.connection
+        self.wait(0.4)
+        self.assertIs(self.connection, leaderless)
+        self.network.nodes["a"] = Role.FOLLOWER
+        self.wait(0.8)
+        self.assertIs(self.connection.role, Role.FOLLOWER)
+        self.assertEqual(self.engine.failover.timeout, TIMEOUT)
+
+    def test_searches_without_a_quorum_start_soon_and_back_off(self):
+        self.start(a=Role.LEADER)
+        self.network.nodes["a"] = Role.LEADERLESS
+        self.change_role("leaderless")
+        self.wait(0.2)
+        self.assertEqual(len(self.network.dialed), 0)
+        self.wait(0.2)
+        self.assertEqual(len(self.network.dialed), 1)
+        self.request()
+        self.wait(60)
+        self.assertLess(len(self.network.dialed), 30)
+
     def test_fruitless_searches_back_off_and_cost_nothing(self):
         self.start(a=Role.FOLLOWER, b=REFUSED)
         working = self.connection

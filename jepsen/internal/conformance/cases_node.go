@@ -36,6 +36,8 @@ func nodeCases() []testCase {
 			rule: "Dial: an optional round never costs the working connection"},
 		{name: "load-balancer", run: loadBalancer, ttl: 2 * failoverTTL,
 			rule: "Dial: a suspect is dialed again, because one address can lead to several nodes"},
+		{name: "leaderless-node", run: leaderlessNode, ttl: 2 * failoverTTL,
+			rule: "Dial: a client on a leaderless node keeps dialing, even its own address"},
 		{name: "hedged-dial", run: hedgedDial,
 			rule: "Dial: while no node has upgraded, a round dials an address again without waiting for a timeout"},
 		{name: "proxy-errors", run: func(t *trial) { waitOutlasts(t, badGateway, badGateway, badGateway) },
@@ -210,6 +212,17 @@ func loadBalancer(t *trial) {
 	c.net.admitNext(hung)
 	c.net.silence()
 	c.keeps(g, "its address leads to a working node again")
+}
+
+// leaderlessNode has one address, which leads to a partitioned node so often that the lease cannot
+// outlast a request's timeout on each connection.
+func leaderlessNode(t *trial) {
+	c := t.client(oneAddress)
+	g := c.acquire("a")
+	c.net.admitNext(leaderless, leaderless, leaderless)
+	c.net.set(0, dead)
+	c.net.set(0, up)
+	c.keeps(g, "its address also leads to a node that knows a leader")
 }
 
 // waitOutlasts gives the endpoints these states for a while, in which a wait must not fail.

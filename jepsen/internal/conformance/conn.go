@@ -54,7 +54,7 @@ func (c *conn) serve(s state) {
 	if err != nil || !wait.For(c.Context(), nil, c.net.disguiseOf(c.endpoint).delay) {
 		return
 	}
-	if s != up {
+	if s != up && s != leaderless {
 		c.refuse(s)
 		return
 	}
@@ -82,7 +82,11 @@ func (c *conn) serve(s state) {
 		c.Relay(func(chunk tcpproxy.Chunk) bool { return !chunk.FromClient })
 		return
 	}
-	_, _ = io.WriteString(c.Client, c.disguise(head))
+	head = c.disguise(head)
+	if s == leaderless {
+		head = withHeader(head, roleHeader, "leaderless")
+	}
+	_, _ = io.WriteString(c.Client, head)
 	requests, responses := stream{conn: c, fromClient: true}, stream{conn: c}
 	c.Relay(func(chunk tcpproxy.Chunk) bool {
 		switch {

@@ -23,6 +23,7 @@ const (
 	up         state = "up"
 	dead       state = "dead"        // closes every connection
 	hung       state = "hung"        // accepts connections, and never forwards or sends anything
+	leaderless state = "leaderless"  // upgrades with that role, and then forwards nothing
 	notFound   state = "not found"   // responds with 404
 	forbidden  state = "forbidden"   // responds with 403
 	badGateway state = "bad gateway" // responds with a page: 502, 503, or a 504 that never ends
@@ -143,7 +144,7 @@ func (n *network) admit(c *conn) state {
 	}
 	n.t.note(n.name, "connects to endpoint %d, which is %s", endpoint+1, s)
 	if s != dead {
-		c.silent.Store(s == hung)
+		c.silent.Store(s == hung || s == leaderless)
 		n.conns = append(n.conns, c)
 	}
 	return s

@@ -273,7 +273,8 @@ class Engine:
             if working.role is Role.LEADER:
                 return inf
             is_open = session.id and session.closing is None
-            return self.failover.search_at[working.role] if is_open else inf
+            can_search = is_open or working.role is Role.LEADERLESS  # which opens nothing
+            return self.failover.search_at[working.role] if can_search else inf
         if self._must_close() or (session.window.unanswered and not self.is_ending):
             return self.failover.dial_at
         return inf

@@ -21,7 +21,11 @@ _PAUSE_PER_SETBACK = 0.02
 _PAUSE_MAX = 0.4
 _SUSPICION = 10.0
 # The first and the longest pause between optional rounds, for the roles that have any.
-_SEARCH_PAUSES = {Role.FOLLOWER: (10.0, 60.0), Role.DRAINING: (1.0, 30.0)}
+_SEARCH_PAUSES = {
+    Role.FOLLOWER: (10.0, 60.0),
+    Role.DRAINING: (1.0, 30.0),
+    Role.LEADERLESS: (0.25, 4.0),
+}
 
 random = SystemRandom()
 """The shared generator belongs to the application, which might seed all its processes alike."""
@@ -44,6 +48,7 @@ class Failover:
         self._suspects: dict[Address, float] = {}  # each until a time
         self._request_limit = max(ttl / 3, _REQUEST_LIMIT_MIN)
         self._searches = 0  # since the node or its role has changed
+        self._role = Role.FOLLOWER  # of the latest node
 
     @property
     def grace(self) -> float:
@@ -69,13 +74,18 @@ class Failover:
     def record_role(self, role: Role) -> None:
         """Notes a change of role. All of a node's clients learn of it together, so they spread."""
         self._searches = 0
-        if role in _SEARCH_PAUSES:
+        self._role = role
+        if role is Role.LEADERLESS:
+            self._postpone_search(role, 0)  # an election might end first
+        elif role in _SEARCH_PAUSES:
             soon = now() + random.uniform(0, _SEARCH_PAUSES[role][0] / 10)
             earliest = 0 if role is Role.DRAINING else self.search_at[role]
             self.search_at[role] = max(earliest, soon)
 
     def record_search(self, role: Role, *, is_fruitless: bool) -> None:
         """Notes that a round has left the client at a node with the given role."""
+        is_fruitless |= role is self._role is Role.LEADERLESS
+        self._role = role
         self._searches = min(self._searches + 1, 6) if is_fruitless else 0
         self._postpone_search(role, max(self._searches - 1, 0))
 

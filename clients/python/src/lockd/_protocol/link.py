@@ -89,7 +89,7 @@ class Link:
         if self.connection is not None:
             self.connection.role = role
         self.failover.record_role(role)
-        if role is Role.DRAINING and not self._overdue:
+        if not role.can_serve and not self._overdue:
             self._cancel_round()  # it has rejected nodes that are better now
 
     @property

@@ -112,7 +112,7 @@ class Round:
     def _untried(self) -> list[Address]:
         """Returns them in random order, with suspects last."""
         untried = [a for a in self._failover.directory.addresses if a not in self._tried]
-        if self._current is not None:
+        if self._current is not None and self._current.role is not Role.LEADERLESS:
             # A draining node's address might be a load balancer's, which has other nodes.
             own = None if self._current.role is Role.DRAINING else self._current.address
             untried = [a for a in untried if a != own and not self._failover.suspicion(a)]
@@ -177,7 +177,7 @@ class Round:
     def _is_usable(self, connection: Connection) -> bool:
         if self._current is None:
             return True
-        is_better = connection.role.can_serve and connection.role < self._current.role
+        is_better = connection.role < self._current.role
         return is_better and not self._is_foreign(connection)
 
     def _is_foreign(self, connection: Connection) -> bool:
