@@ -219,7 +219,8 @@ func loadBalancer(t *trial) {
 func leaderlessNode(t *trial) {
 	c := t.client(oneAddress)
 	g := c.acquire("a")
-	c.net.admitNext(leaderless, leaderless, leaderless)
+	turns := 2 + int(t.ttl/(2*failoverTTL)) // a later attempt has a longer TTL
+	c.net.admitNext(slices.Repeat([]state{leaderless}, turns)...)
 	c.net.set(0, dead)
 	c.net.set(0, up)
 	c.keeps(g, "its address also leads to a node that knows a leader")

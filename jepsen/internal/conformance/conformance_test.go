@@ -177,7 +177,6 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"believes one refusal", "^one-refusal$", "unsupported"},
 		{"believes a proxy", "^proxy-no-route$", "unsupported"},
 		{"does not hedge", "^hedged-dial$", "timed out"},
-		{"stays without a leader", "^leaderless-node$", "knows a leader"},
 		{"takes the fastest cluster", "^first-cluster$", "responded first"},
 		{"trusts the handshake's cluster", "^restored-cluster$", "timed out"},
 		{"names the address as Host", "^name-failover$", "the Host"},

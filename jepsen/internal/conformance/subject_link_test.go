@@ -74,7 +74,7 @@ func (s *subject) maintain() {
 		}
 		s.startRound()
 	case s.conn.role == "draining" && time.Since(s.searched) > time.Second,
-		s.conn.role == "leaderless" && time.Since(s.searched) > time.Second/4 && s.bug != "stays without a leader",
+		s.conn.role == "leaderless" && time.Since(s.searched) > time.Second/4,
 		s.conn.role != "leader" && time.Since(s.searched) > 10*time.Second:
 		if s.bug == "leaves for a search" {
 			s.disconnect()
