@@ -99,6 +99,7 @@ class Acquisition {
   async run() {
     /** @type {AcquireReport['outcome']} */
     let outcome = 'failed';
+    this.#countAsEnclosed(1);
     try {
       while (!this.#signal?.aborted) {
         const session = this.#core.session(this.#within);
@@ -121,7 +122,15 @@ class Acquisition {
       }
       throw this.#signal.reason;
     } finally {
+      this.#countAsEnclosed(-1);
       this.#report(outcome);
+    }
+  }
+
+  /** @param {number} change */
+  #countAsEnclosed(change) {
+    for (const grant of this.#within) {
+      Grant.stateOf(grant).hold.enclosed += change;
     }
   }
 

@@ -162,9 +162,9 @@ class Grant {
   }
 
   /**
-   * Ends the grant, and resolves once the cluster has confirmed it. Whatever the outcome, the
-   * grant is no longer valid. A second call does nothing, and neither does one after
-   * `client.close()`.
+   * Ends the grant, and resolves once the cluster has confirmed it, or immediately with the option
+   * `backgroundRelease`. Whatever the outcome, the grant is no longer valid. A second call does
+   * nothing, and neither does one after `client.close()`.
    * @returns {Promise<void>}
    * @throws {LockLostError} The grant had been lost, so another holder might have run concurrently.
    * @throws {UnavailableError} The outcome is unknown. The client keeps trying in the background.
@@ -216,7 +216,7 @@ class Grant {
   }
 
   /**
-   * Not public. Returns what a job needs to report its run.
+   * Not public. Returns the grant's session and hold.
    * @param {Grant} grant
    */
   static stateOf(grant) {
@@ -258,6 +258,10 @@ class Grant {
     this.#onRelease?.();
     if (ended) {
       return ended.status === 'closed' ? undefined : ended;
+    }
+    if (this.#session.releases?.admits(this.#hold)) {
+      this.#session.call(this.#hold.releaseCommand(), { released: this.#locks });
+      return undefined;
     }
     const hasResult = this.#hold.runEnd !== undefined;
     const result = await this.#session.call(this.#hold.releaseCommand());

@@ -20,6 +20,8 @@ class Hold {
   until;
   /** Whether the caller has received the grant. */
   isDelivered = false;
+  /** How many unfinished acquires have the grant in `within`. */
+  enclosed = 0;
   /**
    * Whether the same owner already held the lock.
    * @readonly

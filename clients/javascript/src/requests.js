@@ -5,7 +5,8 @@ const { now } = require('./clock.js');
 const { LIMITS } = require('./protocol.js');
 
 /** @import { Link } from './link.js' */
-/** @import { Command, Result } from './protocol.js' */
+/** @import { Command, LockSpec, Result } from './protocol.js' */
+/** @import { PendingReleases } from './releases.js' */
 
 /**
  * How long a caller waits: until the deadline, and then for the grace period.
@@ -14,6 +15,7 @@ const { LIMITS } = require('./protocol.js');
  * @property {number} [grace] On the awake clock. The default is the client's timeout.
  * @property {AbortSignal} [signal] Ends the wait early.
  * @property {() => void} [onQueued] Called if an acquire has to wait in the lock's queue.
+ * @property {readonly LockSpec[]} [released] Makes the call a background release of these locks.
  */
 
 /**
@@ -28,6 +30,11 @@ const { LIMITS } = require('./protocol.js');
 class Request {
   /** @readonly */
   command;
+  /**
+   * The locks of a background release.
+   * @readonly
+   */
+  released;
   /** 0 until the request is first sent. */
   id = 0;
   line = '';
@@ -49,9 +56,13 @@ class Request {
    */
   resolve;
 
-  /** @param {Command} command */
-  constructor(command) {
+  /**
+   * @param {Command} command
+   * @param {readonly LockSpec[]} [released]
+   */
+  constructor(command, released) {
     this.command = command;
+    this.released = released;
   }
 
   /**
@@ -85,6 +96,7 @@ class RequestWindow {
 
   #link;
   #clock;
+  #releases;
   #nextId = 1;
   #mark = 1;
   /**
@@ -98,10 +110,12 @@ class RequestWindow {
   /**
    * @param {Link} link
    * @param {{ awakeTime: number }} clock
+   * @param {PendingReleases} [releases]
    */
-  constructor(link, clock) {
+  constructor(link, clock, releases) {
     this.#link = link;
     this.#clock = clock;
+    this.#releases = releases;
   }
 
   /** The ID that the next request gets. */
@@ -127,6 +141,9 @@ class RequestWindow {
    * @param {Request} request
    */
   add(request) {
+    if (this.#releases?.defers(request)) {
+      return;
+    }
     if (this.#backlog.size === 0 && this.#hasRoom()) {
       this.issue(request);
     } else {
@@ -153,24 +170,25 @@ class RequestWindow {
    * @param {Request} request
    */
   remove(request) {
-    if (!this.#inFlight.delete(request.id) && !this.#backlog.delete(request)) {
-      return;
+    if (this.#forget(request)) {
+      this.#advance();
     }
-    while (this.#mark < this.#nextId && !this.#inFlight.has(this.#mark)) {
-      this.#mark++;
-    }
-    this.#issueBacklog();
   }
 
   requests() {
-    return [...this.#inFlight.values(), ...this.#backlog];
+    return [...(this.#releases?.deferred() ?? []), ...this.#inFlight.values(), ...this.#backlog];
   }
 
-  /** Stops sending all requests. */
-  clear() {
-    this.#inFlight.clear();
-    this.#backlog.clear();
-    this.#mark = this.#nextId;
+  /**
+   * Stops sending all requests, and returns them.
+   * @param {boolean} sparesReleases Whether background releases continue.
+   */
+  clear(sparesReleases) {
+    // Deferred requests come first, so forgetting a release resumes none.
+    const cleared = this.requests().filter(({ released }) => !(sparesReleases && released));
+    cleared.forEach(request => this.#forget(request));
+    this.#advance();
+    return cleared;
   }
 
   /** Sends everything to a new connection. */
@@ -198,6 +216,19 @@ class RequestWindow {
   oldestWritten() {
     const [oldest] = this.#inFlight.values();
     return oldest?.written ?? Infinity;
+  }
+
+  /** @param {Request} request */
+  #forget(request) {
+    this.#releases?.remove(request).forEach(ready => this.#backlog.add(ready));
+    return this.#inFlight.delete(request.id) || this.#backlog.delete(request);
+  }
+
+  #advance() {
+    while (this.#mark < this.#nextId && !this.#inFlight.has(this.#mark)) {
+      this.#mark++;
+    }
+    this.#issueBacklog();
   }
 
   #hasRoom() {

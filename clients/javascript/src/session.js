@@ -5,6 +5,7 @@ const { now } = require('./clock.js');
 const { cancelCloseAtExit, closeAtExit } = require('./exit.js');
 const { Holds } = require('./holds.js');
 const { Link } = require('./link.js');
+const { PendingReleases } = require('./releases.js');
 const { Request, RequestWindow } = require('./requests.js');
 const { isFromNode, isRefusal, lost } = require('./results.js');
 const { timers } = require('./runtime.js');
@@ -29,6 +30,8 @@ class Session {
   settings;
   /** @readonly */
   holds;
+  /** @readonly */
+  releases;
   /**
    * Why the session has ended. It is the result of every further call.
    * @type {Result | undefined}
@@ -72,7 +75,8 @@ class Session {
     this.#cluster = cluster;
     this.holds = new Holds(settings.ttl, command => this.send(command));
     this.#link = new Link(cluster, settings.ttl, this);
-    this.#window = new RequestWindow(this.#link, this);
+    this.releases = settings.backgroundRelease ? new PendingReleases() : undefined;
+    this.#window = new RequestWindow(this.#link, this, this.releases);
     this.#timer = timers.setInterval(() => this.#tick(), TICK).unref();
     this.#isBackground = isBackground;
     if (!isBackground) {
@@ -155,15 +159,9 @@ class Session {
 
   /** Returns the first line for a connection. */
   openLine() {
-    const { ttl, label } = this.settings;
+    const { ttl: ttl_ms, label } = this.settings;
     /** @type {OpenCommand} */
-    const open = {
-      op: 'open',
-      secret: this.#secret,
-      ttl_ms: ttl,
-      label,
-      cluster: this.#cluster.id,
-    };
+    const open = { op: 'open', secret: this.#secret, ttl_ms, label, cluster: this.#cluster.id };
     if (this.#id) {
       open.session = this.#id;
       open.seen = this.#window.seen;
@@ -285,7 +283,7 @@ class Session {
    */
   #call(command, options) {
     return new Promise(resolve => {
-      const request = new Request(command);
+      const request = new Request(command, options.released);
       request.resolve = resolve;
       const graceLeft = options.grace ?? this.settings.timeout;
       this.#calls.set(request, { options, began: this.awakeTime, graceLeft });
@@ -319,6 +317,7 @@ class Session {
     if (this.#calls.delete(request) && this.#calls.size === 0) {
       this.#timer.unref();
     }
+    this.releases?.report(request, result);
     request.resolve?.(result);
   }
 
@@ -376,9 +375,8 @@ class Session {
   /** @param {Result} reason */
   #failAll(reason) {
     this.ended ??= reason;
-    const unfinished = this.#unfinished();
-    this.#window.clear();
-    for (const request of unfinished) {
+    const sparesReleases = !this.#isDisconnected; // `close` follows them
+    for (const request of [...this.#window.clear(sparesReleases), ...this.#queued.values()]) {
       this.#finish(request, this.ended);
     }
     this.holds.endAll(this.ended);

@@ -22,6 +22,10 @@ const { validateDuration, validateOptions, validateText } = require('./validate.
  * @property {(report: AcquireReport) => unknown} [onAcquire] Called after each acquire has settled,
  *   in a later turn of the event loop. Nothing waits for a promise that it returns, and its
  *   exceptions become process warnings.
+ * @property {boolean} [backgroundRelease] Whether releasing a valid grant resolves without waiting
+ *   for the cluster. A forced release that the client has not yet learned of is then a process
+ *   warning instead of an error, and another client's try can fail just after the release. This
+ *   client's own tries and reads wait for it. Jobs and elections are unaffected.
  */
 
 /**
@@ -42,6 +46,7 @@ const { validateDuration, validateOptions, validateText } = require('./validate.
  * @property {string} label
  * @property {string | undefined} cluster
  * @property {ClientOptions['onAcquire']} onAcquire
+ * @property {boolean} backgroundRelease
  */
 
 const OPTIONS = [
@@ -55,6 +60,7 @@ const OPTIONS = [
   'tokenFile',
   'config',
   'onAcquire',
+  'backgroundRelease',
 ];
 
 /**
@@ -67,6 +73,10 @@ function settingsOf(options) {
   if (onAcquire !== undefined && typeof onAcquire !== 'function') {
     throw new InvalidError('onAcquire must be a function');
   }
+  const { backgroundRelease = false } = options;
+  if (typeof backgroundRelease !== 'boolean') {
+    throw new InvalidError('backgroundRelease must be true or false');
+  }
   if (cluster !== undefined) {
     validateText('cluster', cluster, LIMITS.clusterSize);
   }
@@ -76,6 +86,7 @@ function settingsOf(options) {
     label: validateText('label', label ?? defaultLabel(), LIMITS.labelSize),
     cluster,
     onAcquire,
+    backgroundRelease,
   };
 }
 

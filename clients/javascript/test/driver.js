@@ -18,6 +18,7 @@ import { FakeCluster } from '../src/testing.mjs';
 
 const FEATURES = [
   'all',
+  'background_release',
   'cancel',
   'election',
   'hosts',
@@ -212,7 +213,7 @@ const operations = {
   connect(request) {
     const { client = 0, endpoints, ttl_ms: ttl, fake } = request;
     resolver = request;
-    const options = { ttl: ttl || undefined };
+    const options = { ttl: ttl || undefined, backgroundRelease: request.background_release };
     if (fake) {
       fakeCluster ??= new FakeCluster();
     }

@@ -26,6 +26,7 @@ from lockd._protocol.requests import Acquire
 
 FEATURES = [
     "all",
+    "background_release",
     "election",
     "hosts",
     "inspect",
@@ -273,14 +274,17 @@ class Driver:
 
     async def op_connect(self, request):
         self.resolver.request = request
-        ttl = seconds(request.get("ttl_ms")) or 10
+        options = {
+            "ttl": seconds(request.get("ttl_ms")) or 10,
+            "background_release": request.get("background_release", False),
+        }
         if request.get("fake"):
             self.fake = self.fake or lockd.testing.FakeCluster()
             create = self.fake.async_client if self.uses_asyncio else self.fake.client
-            client = create(ttl=ttl)
+            client = create(**options)
         else:
             package = lockd.asyncio if self.uses_asyncio else lockd
-            client = package.Client(request["endpoints"], ttl=ttl)
+            client = package.Client(request["endpoints"], **options)
         self.clients[request.get("client", 0)] = client
         return {"ok": True, "features": [*FEATURES, "cancel"] if self.uses_asyncio else FEATURES}
 

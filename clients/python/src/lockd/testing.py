@@ -58,16 +58,20 @@ class FakeCluster:
         self._engines: weakref.WeakSet[Engine] = weakref.WeakSet()
         self._clients: weakref.WeakSet[Client | AsyncClient] = weakref.WeakSet()
 
-    def client(self, *, ttl: float = _TTL, on_acquire: Hook | None = None) -> Client:
+    def client(
+        self, *, ttl: float = _TTL, on_acquire: Hook | None = None, background_release: bool = False
+    ) -> Client:
         """Returns a new `lockd.Client` of this cluster. The arguments are as for that class."""
-        client = Client._with_dialer(self._dialer, ttl, on_acquire)
+        client = Client._with_dialer(self._dialer, ttl, on_acquire, background_release)
         self._clients.add(client)
         self._engines.add(client._engine)
         return client
 
-    def async_client(self, *, ttl: float = _TTL, on_acquire: Hook | None = None) -> AsyncClient:
+    def async_client(
+        self, *, ttl: float = _TTL, on_acquire: Hook | None = None, background_release: bool = False
+    ) -> AsyncClient:
         """Returns a new `lockd.asyncio.Client` of this cluster."""
-        client = AsyncClient._with_dialer(self._dialer, ttl, on_acquire)
+        client = AsyncClient._with_dialer(self._dialer, ttl, on_acquire, background_release)
         self._clients.add(client)
         self._engines.add(client._engine)
         return client

@@ -92,6 +92,8 @@ class Grant(BaseGrant):
     async def release(self) -> None:
         """Releases the grant, which is no longer valid whatever happens. A second call is harmless.
 
+        It waits for the cluster's confirmation, unless the client has `background_release`.
+
         Raises:
             Ambiguous: The grant is a job's, which releases it itself.
             LockLost: The grant had already been lost, so another holder might have overlapped.

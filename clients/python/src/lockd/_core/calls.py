@@ -25,9 +25,11 @@ def wait_for(engine: Engine, promise: Promise, timeout: float) -> Steps[None]:
     while not promise.done and left > 0:
         yield promise, min(left, SLEEP_MAX), engine.relay
         if engine.notices:
-            _log_notices(engine)
+            engine.log_notices()
         if not promise.done:
             left = deadline - now()
+    if engine.notices:  # the promise might have been done from the start
+        engine.log_notices()
 
 
 def call(engine: Engine, request: Request, timeout: float) -> Steps[None]:
@@ -53,12 +55,3 @@ def refuse_pickling(what: object) -> NoReturn:
         f"cannot pickle or copy a lockd {type(what).__name__}, which belongs to one process: "
         "create the client at module level, and pass a lock's name or grant.token instead"
     )
-
-
-def _log_notices(engine: Engine) -> None:
-    while True:
-        try:
-            notice = engine.notices.popleft()
-        except IndexError:
-            return
-        logger.log(notice.level, "%s", notice.text, exc_info=notice.error)

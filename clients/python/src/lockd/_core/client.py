@@ -46,6 +46,7 @@ class BaseClient:
         token_file: FileName | None = None,
         config: FileName | None = None,
         on_acquire: Hook | None = None,
+        background_release: bool = False,
     ) -> None:
         """Creates a client, which connects on first use.
 
@@ -65,6 +66,10 @@ class BaseClient:
             config: The configuration file, or its directory.
             on_acquire: A function that each acquire's caller runs just before it returns or
                 raises. Its exceptions are logged, and do not affect the acquire.
+            background_release: Whether releasing a valid grant returns without waiting for the
+                cluster. A forced release that the client has not yet learned of is then logged
+                instead of raised, and another client's try can fail just after the release. This
+                client's own tries and reads wait for it. Jobs and elections are unaffected.
 
         Raises:
             Invalid: An argument or the configuration is wrong.
@@ -72,7 +77,7 @@ class BaseClient:
         """
         files = {"ca": ca, "cert": cert, "key": key, "token-file": token_file}
         dialer = NetworkDialer(resolve(endpoints, files, config))
-        self._configure(dialer, ttl, timeout, label, cluster, on_acquire)
+        self._configure(dialer, ttl, timeout, label, cluster, on_acquire, background_release)
 
     def __repr__(self) -> str:
         return f"<Client {','.join(self._engine.options.dialer.endpoints)}>"
@@ -81,10 +86,16 @@ class BaseClient:
         refuse_pickling(self)
 
     @classmethod
-    def _with_dialer(cls: type[Self], dialer: Dialer, ttl: float, on_acquire: Hook | None) -> Self:
+    def _with_dialer(
+        cls: type[Self],
+        dialer: Dialer,
+        ttl: float,
+        on_acquire: Hook | None,
+        background_release: bool,
+    ) -> Self:
         """Creates a client that reads no configuration."""
         client = cls.__new__(cls)
-        client._configure(dialer, ttl, YEAR, None, None, on_acquire)
+        client._configure(dialer, ttl, YEAR, None, None, on_acquire, background_release)
         return client
 
     def _configure(
@@ -95,6 +106,7 @@ class BaseClient:
         label: str | None,
         cluster: str | None,
         on_acquire: Hook | None,
+        background_release: bool,
     ) -> None:
         if not _TTL_MIN <= ttl <= _TTL_MAX:
             raise Invalid(f"ttl must be {_TTL_MIN} seconds to a day")
@@ -103,7 +115,7 @@ class BaseClient:
         if label:
             check_text("label", label, _LABEL_SIZE_MAX)
         session = SessionOptions(float(ttl), lambda: label or _default_label())
-        options = EngineOptions(dialer, session, float(timeout))
+        options = EngineOptions(dialer, session, float(timeout), bool(background_release))
         self._process_engine = ProcessEngine(options, str(cluster or ""))
         self._ttl = ttl
         self._on_acquire = on_acquire

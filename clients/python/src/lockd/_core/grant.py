@@ -96,6 +96,8 @@ class BaseGrant:
         hold = self._hold
         was_valid = hold.remaining() > 0
         request = Release(hold)
+        if was_valid and self._engine.options.background_release:
+            request.is_background = self._engine.admits_background_release(hold)
         self._engine.submit(request)
         # Only now, so that a release that KeyboardInterrupt has cut short can be repeated.
         self._release_began = True
@@ -109,7 +111,7 @@ class BaseGrant:
             if self._hold.error:
                 raise self._loss(self._hold.error)
             return  # it was released before
-        if engine.is_ending:
+        if request.is_background or engine.is_ending:
             return
         yield from wait_for(engine, request, engine.options.timeout)
         if not request.done:

@@ -153,6 +153,9 @@ class BaseLock(Generic[G]):
         ]
         deadline = now() + wait if wait else None
         request = Acquire(self._spec, deadline, within[-_WITHIN_MAX:])
+        if within and engine.options.background_release:
+            for hold in within:
+                hold.enclosed = (*(other for other in hold.enclosed if not other.done), request)
         if (job := active_run.get()) and self._spec.job is None:
             request.is_for_run = job.grant._engine is engine
         return Claim(owner, engine, request)

@@ -21,9 +21,12 @@ from .link import Link
 from .messages import Message, error_for
 from .promise import Promise
 from .relay import Relay
-from .requests import Acquire, Request
+from .releases import PENDING_MAX, PendingReleases
+from .requests import Acquire, Release, Request
 from .session import Session, SessionOptions
 from .spec import Spec
+
+logger = logging.getLogger("lockd")
 
 SLEEP_MAX = 1.0
 """Every wait is split into steps of this many seconds, because timers stop in system sleep."""
@@ -38,6 +41,7 @@ class EngineOptions:
     dialer: Dialer
     session: SessionOptions
     timeout: float  # for the first connection, and for a response
+    background_release: bool = False
 
 
 class Notice(NamedTuple):
@@ -81,6 +85,7 @@ class Engine:
         self._link = Link(options.dialer, options.session.ttl, cluster, log)
         self.failover = self._link.failover
         self._session = Session(options.session)
+        self._releases = PendingReleases(partial(log, logging.WARNING))
         self._stop_at = inf
 
     @property
@@ -98,6 +103,26 @@ class Engine:
             for hold in self._session.holds.copy().values()
             if hold.spec.fields == spec.fields and hold.is_delivered and hold.remaining()
         ]
+
+    def admits_background_release(self, hold: Hold) -> bool:
+        """Returns whether the caller of a valid grant's release need not wait for it.
+
+        A candidate could re-enter its term, and an enclosed acquire could cause a false deadlock.
+        """
+        return (
+            not hold.spec.terms.candidate
+            and all(acquire.done for acquire in hold.enclosed)
+            and len(self._inbox) + len(self._releases.pending) < PENDING_MAX
+        )
+
+    def log_notices(self) -> None:
+        """Emits the notices on the caller's thread."""
+        while True:
+            try:
+                notice = self.notices.popleft()
+            except IndexError:
+                return
+            logger.log(notice.level, "%s", notice.text, exc_info=notice.error)
 
     def submit(self, request: Request) -> None:
         self._post(request)
@@ -169,20 +194,34 @@ class Engine:
         self.stopped.settle()
         self._drain_inbox()
         self._give_up(Unavailable("the client was closed"))
+        for request in self._releases.advance(self._refuses):
+            request.fail(Unavailable("the client was closed"))
         self.relay.run()
 
     def _drain_inbox(self) -> None:
         while self._inbox:
             item = self._inbox.popleft()
-            if self.closed and isinstance(item, Acquire) and not item.is_for_run:
-                item.fail(Unavailable("the client was closed"))
-            elif isinstance(item, Request):
-                self._session.submit(item)
-            else:
+            if not isinstance(item, Request):
                 item()
+            elif not (self._releases.pending and self._releases.defers(item)):
+                self._submit(item)
+        if self._releases.pending:
+            for request in self._releases.advance(self._refuses):
+                self._submit(request)
         if self.unreferenced and not self._session.holds:
             self.closed = True
             self._shut_down(self.options.timeout)
+
+    def _refuses(self, request: Request) -> bool:
+        return self.closed and isinstance(request, Acquire) and not request.is_for_run
+
+    def _submit(self, request: Request) -> None:
+        if self.closed and self._refuses(request):
+            request.fail(Unavailable("the client was closed"))
+            return
+        self._session.submit(request)
+        if isinstance(request, Release) and request.is_background:
+            self._releases.add(request)
 
     def _wait_and_read(self, wakeup: Socket, due: float) -> list[int]:
         """Returns the descriptors that were ready."""

@@ -52,6 +52,7 @@ class Hold(Promise):
     """
 
     __slots__ = (
+        "enclosed",
         "error",
         "id",
         "is_delivered",
@@ -71,6 +72,7 @@ class Hold(Promise):
         self.tokens = result["tokens"]
         self.until_ms: float = result.get("until_ms", inf)
         self.is_delivered = False  # its caller has received it
+        self.enclosed: tuple[Promise, ...] = ()  # acquires within it, with background releases
         self.released = False
         self.error: Error | None = None  # why it was lost
         self.wanted = Wanted()

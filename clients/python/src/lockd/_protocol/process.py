@@ -74,6 +74,8 @@ def _close_all() -> None:
     spares = [declarer.engine for declarer in list(_declarers)]
     for engine in [e for e in running if e not in spares]:  # a declaration never delays the exit
         ThreadWaiter(engine.relay).wait(engine.stopped, 2 * _EXIT_TIMEOUT)
+        if engine.options.background_release:  # no later call can log a failed one
+            engine.log_notices()
 
 
 def _after_fork() -> None:

@@ -143,12 +143,13 @@ class Declare(Request):
 
 
 class Release(HoldRequest):
-    __slots__ = ("report", "void")
+    __slots__ = ("is_background", "report", "void")
     op = "release"
 
     def __init__(self, hold: Hold, report: Report | None = None) -> None:
         super().__init__(hold)
         self.report = report
+        self.is_background = False  # its caller does not wait for it
         # A grant that no caller has received must not leave its min hold or a lost run behind.
         self.void = hold.spec.leaves_trace and not hold.is_delivered
 
@@ -192,15 +193,15 @@ class Store(HoldRequest):
 
 
 class Inspect(Request):
-    __slots__ = ("_name",)
+    __slots__ = ("name",)
     op = "inspect"
 
     def __init__(self, name: str) -> None:
         super().__init__()
-        self._name = name
+        self.name = name
 
     def fields(self) -> str:
-        return f',"name":{json.dumps(self._name)}'
+        return f',"name":{json.dumps(self.name)}'
 
 
 class Renew(Request):
@@ -224,7 +225,9 @@ class Close(Request):
             return True
         if isinstance(request, Abandon):
             return isinstance(request.target, Acquire) and request.target.spec.leaves_trace
-        return has_result(request) or (isinstance(request, Release) and request.void)
+        if isinstance(request, Release) and (request.void or request.is_background):
+            return True
+        return has_result(request)
 
 
 def has_result(request: Request) -> bool:

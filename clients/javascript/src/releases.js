@@ -1,0 +1,108 @@
+// Keeps a client from seeing the releases for which its callers do not wait.
+'use strict';
+
+const { isFromNode } = require('./results.js');
+const { warn } = require('./runtime.js');
+
+/** @import { Hold } from './holds.js' */
+/** @import { Command, LockSpec, Result } from './protocol.js' */
+/** @import { Request } from './requests.js' */
+
+/** It leaves most of the window to other requests. */
+const PENDING_MAX = 256;
+
+/** A session's background releases, and the requests that wait for them. */
+class PendingReleases {
+  /** @type {Set<Request>} */
+  #pending = new Set();
+  /**
+   * The releases for which each request still waits. Later ones do not prolong its wait.
+   * @type {Map<Request, Set<Request>>}
+   */
+  #deferred = new Map();
+
+  /**
+   * Reports whether a hold's release can run in the background. A run's result must be recorded, a
+   * candidate could re-enter its term, and an enclosed acquire could cause a false deadlock.
+   * @param {Hold} hold
+   */
+  admits(hold) {
+    return !hold.isRun && !hold.candidacy && !hold.enclosed && this.#pending.size < PENDING_MAX;
+  }
+
+  /**
+   * Notes a new request, and reports whether it must wait.
+   * @param {Request} request
+   */
+  defers(request) {
+    if (request.released) {
+      this.#pending.add(request);
+      return false;
+    }
+    const earlier = [...this.#pending].filter(({ released = [] }) =>
+      wouldSee(request.command, released),
+    );
+    if (earlier.length > 0) {
+      this.#deferred.set(request, new Set(earlier));
+    }
+    return earlier.length > 0;
+  }
+
+  /**
+   * Forgets a request, and returns those that need wait no longer.
+   * @param {Request} request
+   */
+  remove(request) {
+    const ready = [];
+    this.#deferred.delete(request);
+    if (this.#pending.delete(request)) {
+      for (const [other, earlier] of this.#deferred) {
+        if (earlier.delete(request) && earlier.size === 0) {
+          this.#deferred.delete(other);
+          ready.push(other);
+        }
+      }
+    }
+    return ready;
+  }
+
+  deferred() {
+    return [...this.#deferred.keys()];
+  }
+
+  /**
+   * Warns if a background release has finally failed. After a timeout, it is still being sent.
+   * @param {Request} request
+   * @param {Result} result
+   */
+  report({ released }, result) {
+    const isFinal = isFromNode(result) || result.status !== 'unavailable';
+    if (released && isFinal && result.status !== 'ok') {
+      const names = released.map(({ name }) => JSON.stringify(name)).join(', ');
+      warn(`the background release of ${names} failed: ${result.error}`);
+    }
+  }
+}
+
+/**
+ * Reports whether a command's result could differ if it overtook a release.
+ * @param {Command} command
+ * @param {readonly LockSpec[]} released
+ */
+function wouldSee(command, released) {
+  switch (command.op) {
+    case 'inspect':
+      return released.some(({ name }) => name === command.name);
+    case 'acquire': {
+      // A plain acquire just queues behind the release, unless the kinds or limits conflict.
+      const isPlain = command.wait_ms !== 0 && !command.candidate && !command.job;
+      return command.locks.some(({ name, limit }) =>
+        released.some(other => other.name === name && (!isPlain || other.limit !== limit)),
+      );
+    }
+    default:
+      return command.op === 'close';
+  }
+}
+
+module.exports = { PendingReleases };
