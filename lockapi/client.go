@@ -86,7 +86,8 @@ func (c *Client) Session() uint64 { return uint64(c.engine.SessionID()) }
 // Close closes the session, which releases its locks and withdraws its waiting acquires. All grants
 // end before the command is sent, and waiting acquires return ErrClosed. Close does not wait for
 // functions that run under Do: call Drain first. Before all that, it waits for the results of
-// finished jobs to be recorded: until ctx's deadline, or without one for a TTL.
+// finished jobs to be recorded: until ctx's deadline, or without one for a TTL. It also waits for
+// pending background releases, for at most a TTL.
 //
 // If ctx ends first, or the service does not respond for a TTL, the error matches ErrUnknown and a
 // context error. The client is closed regardless, and the session expires with its TTL. Close

@@ -26,6 +26,9 @@ var errNoReturn = errors.New("the function panicked or ended its goroutine")
 //     The lease was valid throughout, but an operator might have forced a release. The client
 //     continues to release in the background.
 //
+// With Options.BackgroundRelease, Do does not wait for that confirmation: it returns f's result if
+// the grant was still valid when f returned.
+//
 // With WithJob, f's result is recorded as the run's: see Grant.Finish and job.EndOf. If f returns
 // an error after ctx was canceled, or after Drain, the run was stopped, and has not failed. SlotOf
 // returns its slot. To skip the work if the lock is held, call TryAcquire and then Grant.Do.
@@ -114,7 +117,7 @@ func endUnder(work context.Context, result error) job.End {
 // Drain prepares for Close. It cancels the context of every function that runs under Do, or under
 // an election's Run, with the cause ErrClosed. It then waits until they have returned and their
 // locks are released. From now on, Do calls no function and returns ErrClosed. Grants that are used
-// without Do are not affected.
+// without Do are not affected, but Drain also waits for their pending background releases.
 //
 // If ctx ends first, the error matches its cause, and a function is still running: Close would
 // release its lock. A function that runs under Do must not call Drain, which would wait for it.

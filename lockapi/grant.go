@@ -71,7 +71,7 @@ func publicGrants(all []*session.Grant) []*Grant { return convertAll(all, public
 // The error is nil if this call or an earlier one released the grant. ErrLost means that the grant
 // had already ended, so the next holder might have worked concurrently. If there is no response
 // within 100 ms after ctx ends, the error matches ErrUnknown and ctx's error; another call waits
-// for the same response.
+// for the same response. With Options.BackgroundRelease, Release does not wait for the response.
 func (g *Grant) Release(ctx context.Context) error {
 	return g.wrapError("release", g.state.Release(ctx))
 }

@@ -38,6 +38,22 @@ type Options struct {
 	// context, or another acquire's in the cycle, ends.
 	WaitInDeadlocks bool
 
+	// BackgroundRelease makes Release and Do return as soon as the grant has ended locally and its
+	// release is on its way, so that a lock costs one round trip instead of two. Two things change:
+	//
+	//   - They do not report a forced release that the client has not learned of yet. It is logged,
+	//     and passed to OnReport. They still report an expired lease or max hold.
+	//   - Another client can find the lock held just after they have returned. If the process exits
+	//     without Close, the lock can stay held for a TTL.
+	//
+	// This client never sees its own pending release: Acquire queues behind it, and TryAcquire,
+	// upgrades and reads of that lock wait for it. If their context ends first, the error matches
+	// ErrUnavailable. Drain and Close wait for pending releases, for at most a TTL.
+	//
+	// A release still waits for its response if 256 are pending, or if its grant is a job's run, is
+	// cached, has an explicit owner (as in an election), or has an unfinished acquire nested in it.
+	BackgroundRelease bool
+
 	// OnWarning, if set, is called when the client will lose all its grants within WarnBefore
 	// unless the service responds, and again when the service has responded or the grants are lost.
 	// The end of a max hold causes no warning (see Grant.ValidUntil), and neither does Close, or
@@ -66,8 +82,9 @@ type Options struct {
 
 	// Logger receives the start and end of sessions, lost grants, and a cluster's outages: within
 	// two seconds, a warning says that no node responds, at which address, and the likely cause.
-	// Another warns before the client's certificate expires. If Logger is nil, only these two are
-	// logged, to slog.Default. To log nothing, use slog.New(slog.DiscardHandler).
+	// Another warns before the client's certificate expires. If Logger is nil, only these two and
+	// failed background releases are logged, to slog.Default. To log nothing, use
+	// slog.New(slog.DiscardHandler).
 	//
 	// Except for Enabled, its handler is called on another goroutine and may block: up to 1,024
 	// records wait for it, and further ones are dropped and counted. Close waits at most a second
@@ -80,7 +97,7 @@ func (o *Options) config() session.Config {
 		TTL: o.TTL, Label: o.Label, Require: o.Require,
 		WaitInDeadlocks: o.WaitInDeadlocks, WarnBefore: o.WarnBefore, Logger: o.Logger,
 		OutageLogger: cmp.Or(o.Logger, slog.Default()), NewGrant: newGrant, NewHold: newHold,
-		OnReport: engineHook(o.OnReport),
+		OnReport: engineHook(o.OnReport), BackgroundRelease: o.BackgroundRelease,
 	}
 	if notify := o.OnWarning; notify != nil {
 		c.OnWarning = func(w session.Warning) {

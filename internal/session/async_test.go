@@ -47,7 +47,7 @@ func withAsync(t *testing.T, test func(t *testing.T, s *Session, b *scriptedAsyn
 			mailboxes: make(chan *mailbox.Mailbox, 100),
 		}
 		b.async.Owner = b
-		b.async.Renew = func(c api.Command, respond func(api.Key, api.Result, error)) (func(), error) {
+		b.async.Start = func(c api.Command, respond func(api.Key, api.Result, error)) (func(), error) {
 			b.first <- firstAttempt{c, respond}
 			return func() { b.withdrawn.Add(1) }, nil
 		}

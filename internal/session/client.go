@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,6 +29,7 @@ type Client struct {
 	warnings     warningQueue
 	diagnoser    backend.Diagnoser // nil if the backend is none, or without Config.OutageLogger
 	stopReports  func()            // ends the logging of outages
+	releaseLog   *slog.Logger      // gets the failures of pending releases
 
 	running      running // see Drain
 	unreported   unreported
@@ -66,6 +68,10 @@ func NewClient(b backend.Backend, o Config) (*Client, error) {
 	}
 	c.async = async.Of(c.backend)
 	c.config, c.warnings.call = o.withDefaults(), o.OnWarning
+	c.releaseLog = c.config.Logger
+	if o.BackgroundRelease && o.Logger == nil { // the application might have no other way to notice
+		c.releaseLog = logqueue.New(o.OutageLogger)
+	}
 	if d, ok := c.backend.(backend.Diagnoser); ok && o.OutageLogger != nil {
 		c.diagnoser, c.stopReports = d, d.ReportOutages(o.OutageLogger)
 	}
@@ -99,6 +105,8 @@ func (c *Client) SessionID() api.SessionID {
 // Close ends all grants and closes the session. See lockapi.Client.Close.
 func (c *Client) Close(ctx context.Context) error {
 	unreported := c.unreported.await(ctx, c.config.TTL)
+	//fault:close-ignores-pending-release skip
+	_ = c.awaitAllReleases(ctx) // closing the session releases the rest, but would hide their failures
 	c.mu.Lock()
 	first := !c.closing
 	c.closing = true
@@ -126,6 +134,9 @@ func (c *Client) Close(ctx context.Context) error {
 	c.err = err
 	var flushes sync.WaitGroup // each can wait a second for the same blocked logger
 	flushes.Go(c.stopReports)
+	if c.releaseLog != c.config.Logger {
+		flushes.Go(func() { logqueue.Flush(c.releaseLog) })
+	}
 	logqueue.Flush(c.config.Logger)
 	flushes.Wait()
 	close(c.closed)

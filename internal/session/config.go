@@ -28,6 +28,8 @@ type Config struct {
 	OnReport        Hook
 	Logger          *slog.Logger
 
+	BackgroundRelease bool
+
 	// OutageLogger, if set, gets the diagnoses of a backend.Diagnoser, and enables Client.Explain.
 	OutageLogger *slog.Logger
 	// CloseBackend makes Client.Close close the backend.

@@ -35,6 +35,10 @@ func (g *Grant) Upgrade(ctx context.Context, wait bool) (*Grant, error) {
 		err = g.awaitDecided(ctx)
 	}
 	if err == nil {
+		q := Request{Specs: a.cmd.Specs}
+		err = g.session.client.awaitReleases(ctx, func(w *api.LockSpec) bool { return q.isAffectedBy(w, false) })
+	}
+	if err == nil {
 		err = g.endedError()
 	}
 	if err != nil {

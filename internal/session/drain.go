@@ -47,8 +47,8 @@ func (r *running) end(cancel *context.CancelCauseFunc) {
 	}
 }
 
-// Drain cancels the functions that have begun, lets no other begin, and waits until all have ended.
-// The error is the cause of ctx.
+// Drain cancels the functions that have begun, lets no other begin, and waits until all have ended
+// and no release is pending. The error is the cause of ctx.
 func (c *Client) Drain(ctx context.Context) error {
 	drained := c.running.cancel()
 	select {
@@ -57,10 +57,11 @@ func (c *Client) Drain(ctx context.Context) error {
 	}
 	select {
 	case <-drained: // even if ctx has ended too
-		return nil
 	default:
 		return context.Cause(ctx)
 	}
+	//fault:drain-ignores-pending-release return
+	return c.awaitAllReleases(ctx)
 }
 
 func (r *running) cancel() (drained <-chan struct{}) {

@@ -64,6 +64,7 @@ func (s *Session) issue(ctx context.Context, c *api.Command, a *pendingAcquire, 
 			c.Salt = max(uint32(now), 1) // see Client.saltsAcquires
 		}
 		s.acquires[c.Seq] = a
+		a.within.markEnclosing(s)
 		s.delegate = s.delegate || c.Behalf != api.BehalfSelf
 	}
 	s.unlock()

@@ -60,6 +60,8 @@ func (c chain) refs(to *Client) (all []api.GrantRef) {
 		switch g := l.hold.grant; {
 		case g == nil:
 			all = append(all, l.ref)
+		//fault:pending-release-encloses false
+		case g.release.background.Load(): // the service might still have it
 		//fault:ended-hold-encloses false
 		case !l.hold.pin():
 		case g.session.client == to:
@@ -69,6 +71,15 @@ func (c chain) refs(to *Client) (all []api.GrantRef) {
 		}
 	}
 	return all
+}
+
+// markEnclosing records that an acquire of s is nested in the chain. s.mu must be held.
+func (c chain) markEnclosing(s *Session) {
+	for _, l := range c {
+		if g := l.hold.grant; g != nil && g.session == s {
+			g.release.enclosed = true
+		}
+	}
 }
 
 func chainOf(ctx context.Context) chain {

@@ -24,8 +24,12 @@ func Inspect(ctx context.Context, b backend.Backend, q backend.Query) (backend.V
 	}
 }
 
-// Inspect calls the function Inspect with the client's backend.
+// Inspect calls the function Inspect with the client's backend, after the pending releases that
+// the result could show.
 func (c *Client) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
+	if err := c.awaitReleases(ctx, func(w *api.LockSpec) bool { return shows(&q, w.Name) }); err != nil {
+		return backend.View{}, err
+	}
 	return Inspect(ctx, c.backend, q)
 }
 

@@ -3,6 +3,8 @@ package session
 import (
 	"context"
 	"fmt"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -14,8 +16,20 @@ type releaseState struct {
 	begun bool
 	waits bool // deferred until an abandoned upgrade is withdrawn
 	over  bool
-	err   error         // the result
-	done  chan struct{} // closed when over; nil until a caller waits
+	// enclosed means that an acquire has been nested in the grant.
+	enclosed bool
+	// background means that Release has not waited for the response. It can be read without mu.
+	background atomic.Bool
+	err        error         // the result
+	done       chan struct{} // closed when over; nil until a caller waits
+}
+
+// await returns a channel that is closed when a release that is not over yet ends.
+func (r *releaseState) await() <-chan struct{} {
+	if r.done == nil {
+		r.done = make(chan struct{})
+	}
+	return r.done
 }
 
 // Release ends the grant, and retries in the background if ctx ends before the response. See
@@ -33,8 +47,8 @@ func (g *Grant) Release(ctx context.Context) error {
 	if first {
 		g.release.begun, g.release.waits = true, g.upgrades.undecided != nil
 		s.finish(g, context.Canceled)
-		if !g.release.waits {
-			s.stampUrgent(&c)
+		if !g.release.waits && s.stampUrgent(&c) && s.client.config.BackgroundRelease && s.mayLeavePending(g) {
+			s.leavePending(g, &c, now)
 		}
 	}
 	begun := g.release.begun
@@ -42,6 +56,8 @@ func (g *Grant) Release(ctx context.Context) error {
 	switch {
 	case !begun:
 		return cause
+	case g.release.background.Load():
+		return nil
 	case first:
 		g.sendRelease(ctx, &c, now)
 	}
@@ -90,11 +106,9 @@ func (g *Grant) released(r *api.Result, over error) {
 	s := g.session
 	s.mu.Lock()
 	defer s.unlock()
-	switch {
-	case over != nil:
-		g.release.err = fmt.Errorf("%w: %w", backend.ErrLost, over)
-	case r.Status != api.StatusOK:
-		g.release.err = fmt.Errorf("%w: %w", backend.ErrLost, backend.ErrorOf(*r))
+	g.release.err = releaseError(r, over)
+	if i := slices.Index(s.pendingReleases, g); i >= 0 {
+		s.pendingReleases = slices.Delete(s.pendingReleases, i, i+1)
 	}
 	if g.release.err != nil && !s.closing { // Close ends a release that has no response yet
 		g.lost(g.release.err)
@@ -105,19 +119,28 @@ func (g *Grant) released(r *api.Result, over error) {
 	}
 }
 
+// releaseError returns the error of a release, given its response r or the end of the session.
+func releaseError(r *api.Result, over error) error {
+	switch {
+	case over != nil:
+		return fmt.Errorf("%w: %w", backend.ErrLost, over)
+	case r.Status != api.StatusOK:
+		return fmt.Errorf("%w: %w", backend.ErrLost, backend.ErrorOf(*r))
+	}
+	return nil
+}
+
 // awaitRelease waits for the result of the release, or until ctx ends.
 func (g *Grant) awaitRelease(ctx context.Context) error {
 	s := g.session
 	s.mu.Lock()
 	r := &g.release
-	if !r.over && r.done == nil {
-		r.done = make(chan struct{})
-	}
-	over, done := r.over, r.done
-	s.unlock()
-	if over {
+	if r.over {
+		s.unlock()
 		return r.err
 	}
+	done := r.await()
+	s.unlock()
 	select {
 	case <-done:
 		return r.err

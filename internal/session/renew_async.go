@@ -28,7 +28,7 @@ func (s *Session) tryStart(r *renewal) (started bool) {
 	if s.client.async == nil || s.renewals.started != nil {
 		return false
 	}
-	withdraw, err := s.client.async.Renew(s.renewalCommand(r), func(_ api.Key, result api.Result, err error) {
+	withdraw, err := s.client.async.Start(s.renewalCommand(r), func(_ api.Key, result api.Result, err error) {
 		s.handleStarted(r, &result, err)
 	})
 	if err != nil {

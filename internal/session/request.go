@@ -53,6 +53,9 @@ func (c *Client) acquire(ctx context.Context, q *Request, wait bool, queued *boo
 	if err := c.Validate(q); err != nil {
 		return nil, err
 	}
+	if err := c.awaitReleases(ctx, func(w *api.LockSpec) bool { return q.isAffectedBy(w, wait) }); err != nil {
+		return nil, err
+	}
 	for {
 		if err := ctx.Err(); err != nil {
 			return nil, err // nothing was sent, or the caller has given up

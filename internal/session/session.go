@@ -67,6 +67,8 @@ type Session struct {
 	releasers int                 // goroutines that release them
 	expired   int                 // releases of expired grants without a response yet
 
+	pendingReleases []*Grant // see pendingRelease
+
 	seen      api.EventID               // every event up to this one has arrived
 	ahead     map[api.EventID]struct{}  // later events that have arrived
 	lostEarly map[api.GrantID]earlyLoss // losses that overtook their grant

@@ -14,8 +14,8 @@ import (
 // API.
 func (b *Backend) Internal() *async.Backend { return &b.async }
 
-// renewAsync is async.Backend.Renew.
-func (b *Backend) renewAsync(c api.Command, respond pending.Func) (withdraw func(), err error) {
+// startAsync is async.Backend.Start.
+func (b *Backend) startAsync(c api.Command, respond pending.Func) (withdraw func(), err error) {
 	ticket, err := b.submit(&c, nil, respond)
 	if err != nil {
 		return nil, err

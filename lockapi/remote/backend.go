@@ -106,7 +106,7 @@ func newBackend(known *addressBook, o Options) *Backend {
 		}
 		b.options.Dial = dial.TCP
 	}
-	b.async = async.Backend{Owner: b, Renew: b.renewAsync, Attach: b.attachAsync}
+	b.async = async.Backend{Owner: b, Start: b.startAsync, Attach: b.attachAsync}
 	b.attachNonce.Hi = rand.Uint64()
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.work.Go(b.run)

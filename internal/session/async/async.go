@@ -15,13 +15,13 @@ import (
 type Backend struct {
 	// Owner is the backend that has these methods.
 	Owner backend.Backend
-	// Renew is Do for an OpRenew, but does not block. After an error, c was not sent. Otherwise
-	// another goroutine calls respond once, without a lock that Renew or withdraw needs. respond
-	// must not block.
+	// Start is Do for an OpRenew or an OpRelease, but does not block. After an error, c was not
+	// sent. Otherwise another goroutine calls respond once, without a lock that Start or withdraw
+	// needs. respond must not block.
 	//
 	// withdraw does not block either. Afterwards c is not resent for this call, but might still
 	// take effect, and respond might still be called.
-	Renew func(c api.Command, respond func(api.Key, api.Result, error)) (withdraw func(), err error)
+	Start func(c api.Command, respond func(api.Key, api.Result, error)) (withdraw func(), err error)
 	// Attach is the backend's Attach, but returns a mailbox for Mailbox.Listen.
 	Attach func(ctx context.Context, a backend.Attachment) (*mailbox.Mailbox, error)
 	// Timers are shared by the backend's sessions.

@@ -1,0 +1,208 @@
+package session_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/sessiontest"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/job"
+)
+
+// releaseDelay is how long a release of slowReleaser takes to reach the service.
+const releaseDelay = time.Second
+
+// slowReleaser returns a client with background releases, which every other command overtakes.
+func (w *world) slowReleaser(o lockapi.Options) (*lockapi.Client, *sessiontest.Line) {
+	o.BackgroundRelease = true
+	c, l := w.Client(o)
+	l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+		if c.Op == api.OpRelease {
+			select {
+			case <-time.After(releaseDelay):
+			case <-ctx.Done():
+				return api.Result{}, errors.Join(sessiontest.ErrLine, ctx.Err())
+			}
+		}
+		return pass()
+	}, nil)
+	return c, l
+}
+
+func timeOf(f func()) time.Duration {
+	began := time.Now()
+	f()
+	return time.Since(began)
+}
+
+func TestBackgroundReleaseReturnsAtOnce(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.slowReleaser(lockapi.Options{})
+		g := w.Acquire(c.Mutex("x"))
+		took := timeOf(func() {
+			w.Release(g)
+			w.Release(g)
+			assert.NoError(t, errorOf(c.Mutex("xy").TryAcquire(w.Ctx)))
+		})
+		require.True(t, took == 0, "two releases and a try of another name have waited; want none to")
+		require.True(t, !g.Valid() && g.Context().Err() != nil, "the grant has not ended")
+		next := w.Begin(c.Mutex("x"))
+		synctest.Wait()
+		require.True(t, len(w.Show("x").Waiters) == 1, "want the next acquire in the queue, behind the release")
+		require.True(t, (<-next).Token > g.Token, "want a higher token")
+		require.True(t, len(l.Executed(api.OpRelease)) == 1, "want one release")
+	})
+}
+
+//fault:pending-release-visible
+//fault:every-acquire-overtakes-release
+func TestClientNeverSeesItsPendingRelease(t *testing.T) {
+	type call func(context.Context, *lockapi.Client) error
+	isFree := func(name string) call {
+		return func(ctx context.Context, c *lockapi.Client) error {
+			info, err := c.Inspect(ctx, name)
+			if info.HolderCount > 0 || len(info.Overlaps) > 0 {
+				return fmt.Errorf("got %+v; want a free lock", info)
+			}
+			return err
+		}
+	}
+	for name, next := range map[string]call{
+		"try": func(ctx context.Context, c *lockapi.Client) error { return errorOf(c.Mutex("p/x").TryAcquire(ctx)) },
+		"try of its prefix": func(ctx context.Context, c *lockapi.Client) error {
+			return errorOf(c.Prefix("p/").TryAcquire(ctx))
+		},
+		"another kind": func(ctx context.Context, c *lockapi.Client) error {
+			return errorOf(c.Semaphore("p/x", 2).Acquire(ctx, 1))
+		},
+		"read":               isFree("p/x"),
+		"read of its prefix": isFree("p/"),
+		"listing": func(ctx context.Context, c *lockapi.Client) error {
+			for info, err := range c.List(ctx, "p") {
+				return errors.Join(err, fmt.Errorf("%q is listed; want no lock", info.Name))
+			}
+			return nil
+		},
+	} {
+		inWorld(t, func(t *testing.T, w *world) {
+			c, _ := w.slowReleaser(lockapi.Options{})
+			w.Release(w.Acquire(c.Mutex("p/x")))
+			short, cancel := context.WithTimeout(w.Ctx, releaseDelay/2)
+			defer cancel()
+			err := next(short, c)
+			assert.ErrorIs(t, err, lockapi.ErrUnavailable, name)
+			require.True(t, !errors.Is(err, lockapi.ErrNotAcquired), name+": the lock is reported as busy")
+			assert.NoError(t, next(w.Ctx, c), name)
+		})
+	}
+}
+
+//fault:pending-release-visible
+func TestPendingReleaseOfAPrefixOrAReader(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.slowReleaser(lockapi.Options{})
+		w.Release(w.Acquire(c.Prefix("p/")))
+		assert.NoError(t, errorOf(c.Mutex("p/x").TryAcquire(w.Ctx)), "a try below the prefix")
+		stays, err := c.RWMutex("rw").RAcquire(w.Ctx)
+		require.NoError(t, err)
+		leaves, err := c.RWMutex("rw").RAcquire(w.Ctx)
+		require.NoError(t, err)
+		w.Release(leaves)
+		assert.NoError(t, errorOf(stays.TryUpgrade(w.Ctx)), "an upgrade of the last reader")
+	})
+}
+
+//fault:pending-release-encloses
+func TestPendingReleaseEnclosesNothing(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.slowReleaser(lockapi.Options{})
+		g := w.Acquire(c.Mutex("x"))
+		nested := context.WithoutCancel(g.Context())
+		w.Release(g)
+		assert.NoError(t, errorOf(c.Mutex("x").Acquire(nested)))
+	})
+}
+
+//fault:job-result-left-pending
+func TestReleasesThatStillWait(t *testing.T) {
+	for name, acquire := range map[string]func(*world, *lockapi.Client) *lockapi.Grant{
+		"a job": func(w *world, c *lockapi.Client) *lockapi.Grant {
+			return w.Acquire(c.Mutex("x").WithJob(job.Spec{Name: "j"}))
+		},
+		"an owner": func(w *world, c *lockapi.Client) *lockapi.Grant { return w.Acquire(c.Mutex("x").WithOwner("o")) },
+		"a nested wait": func(w *world, c *lockapi.Client) *lockapi.Grant {
+			g := w.Acquire(c.Mutex("x"))
+			w.Acquire(c.Mutex("y"))
+			c.Mutex("y").AcquireAsync(context.WithoutCancel(g.Context()))
+			synctest.Wait()
+			return g
+		},
+	} {
+		inWorld(t, func(t *testing.T, w *world) {
+			c, _ := w.slowReleaser(lockapi.Options{})
+			w.Release(acquire(w, c))
+			require.True(t, len(w.Show("x").Holders) == 0, name+": the release returned before it took effect")
+		})
+	}
+}
+
+//fault:pending-releases-unbounded
+func TestPendingReleasesAreBounded(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.slowReleaser(lockapi.Options{})
+		for i := range 258 {
+			g := w.Acquire(c.Mutex(fmt.Sprint(i)))
+			if took := timeOf(func() { w.Release(g) }); (took > 0) != (i == 256) {
+				t.Fatalf("release %d took %v; want only release 256 to wait", i, took)
+			}
+		}
+	})
+}
+
+//fault:drain-ignores-pending-release
+//fault:close-ignores-pending-release
+func TestDrainAndCloseWaitForPendingReleases(t *testing.T) {
+	for name, end := range map[string]func(*lockapi.Client, context.Context) error{
+		"Drain": (*lockapi.Client).Drain, "Close": (*lockapi.Client).Close,
+	} {
+		inWorld(t, func(t *testing.T, w *world) {
+			c, l := w.slowReleaser(lockapi.Options{})
+			require.NoError(t, c.Mutex("x").Do(w.Ctx, func(context.Context, lockapi.Token) error { return nil }))
+			require.NoError(t, end(c, w.Ctx))
+			require.True(t, len(l.Executed(api.OpRelease)) == 1, name+" returned before the release took effect")
+		})
+	}
+}
+
+//fault:failed-release-not-logged
+func TestBackgroundReleaseOfALostGrant(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var log strings.Builder
+		c, l := w.slowReleaser(lockapi.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		expired := w.Acquire(c.Mutex("expired"))
+		w.Stall(ttl)
+		assert.ErrorIs(t, expired.Release(w.Ctx), lockapi.ErrLost)
+		forced := w.Acquire(c.Mutex("forced"))
+		l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			r, err := pass()
+			if c.Op == api.OpRelease {
+				r.Status = api.StatusNotHeld
+			}
+			return r, err
+		}, nil)
+		w.Release(forced)
+		require.NoError(t, c.Close(w.Ctx))
+		if want := `msg="background release failed" name=forced`; !strings.Contains(log.String(), want) {
+			t.Errorf("the log is %s; want %s", &log, want)
+		}
+	})
+}
