@@ -37,6 +37,7 @@ func targets(ctx context.Context, e *bench.Env) error {
 		localTable(e, now, before),
 		etcdBudgetTable(e, now, before),
 		goTable(now, before),
+		backgroundTable(e, now, before),
 		networkTable(e, now),
 		sessionsTable(*sessions, now),
 	)

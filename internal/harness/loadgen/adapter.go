@@ -63,13 +63,17 @@ func URL(url string) Dial {
 }
 
 // Backend is the adapter for lockapi with backends from open. Each Conn owns its backend.
-func Backend(open func() (backend.Backend, error)) Dial {
+func Backend(open func() (backend.Backend, error)) Dial { return BackendWith(lockapi.Options{}, open) }
+
+// BackendWith is Backend for clients with these options, apart from the logger.
+func BackendWith(o lockapi.Options, open func() (backend.Backend, error)) Dial {
+	o.Logger = slog.New(slog.DiscardHandler)
 	return func(context.Context) (Conn, error) {
 		b, err := open()
 		if err != nil {
 			return Conn{}, err
 		}
-		client, err := lockapi.New(b, lockapi.Options{Logger: slog.New(slog.DiscardHandler)})
+		client, err := lockapi.New(b, o)
 		if err != nil {
 			return Conn{}, errors.Join(err, b.Close())
 		}

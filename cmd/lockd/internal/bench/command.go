@@ -17,6 +17,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/harness/loadgen"
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -33,6 +34,7 @@ type benchFlags struct {
 	processes int
 	plan      loadgen.Plan
 	cached    bool
+	options   lockapi.Options
 	asJSON    bool
 	profile   string
 	worker    bool // this process is a worker of another lockd bench
@@ -49,7 +51,8 @@ acquire and its release) per second and their latencies. A client is a
 goroutine that runs cycles back to back; the clients of a stream share a session
 and a connection. Each client has its own lock. With --contended they all share
 one, so cycles per second are handoffs per second. With --cached, a client
-reacquires its lock locally for as long as no other wants it.
+reacquires its lock locally for as long as no other wants it. With
+--background-release, a release returns before the service has confirmed it.
 
 A cycle counts if its acquire and release both complete within --duration. P50
 and P99 are accurate to 1%; measuring adds about 0.15 microseconds per cycle.
@@ -64,6 +67,7 @@ On a violation it exits with 1. Ctrl-C prints the results so far and exits with
   lockd bench --clients 1,16,64,256,1024 --duration 5s --json
   lockd bench --contended --clients 16
   lockd bench --cached --clients 1,64
+  lockd bench --background-release --clients 1,64
   lockd bench --clients 1024 --processes 2     # when one process is too slow
   lockd bench --backend local:///run/locks --clients 1  # host-local locks`,
 		RunE: func(command *cobra.Command, _ []string) error {
@@ -81,6 +85,7 @@ On a violation it exits with 1. Ctrl-C prints the results so far and exits with
 	flags.IntVar(&f.processes, "processes", 1, "number of processes to spread clients and streams over")
 	flags.BoolVar(&f.plan.Contended, "contended", false, "all clients use the same lock")
 	flags.BoolVar(&f.cached, "cached", false, "keep each lock in the client between cycles, until it is wanted")
+	flags.BoolVar(&f.options.BackgroundRelease, "background-release", false, "do not wait for the response to a release")
 	flags.DurationVar(&f.plan.Duration, "duration", 10*time.Second, "how long to measure")
 	flags.DurationVar(&f.plan.Warmup, "warmup", time.Second, "how long to run before measuring")
 	flags.StringVar(&f.plan.Prefix, "prefix", "", "prefix of the lock names (default: bench/ and a random string)")
@@ -178,7 +183,7 @@ func (f *benchFlags) measure(ctx context.Context, clients int, stderr io.Writer)
 }
 
 func (f *benchFlags) dial(ctx context.Context) loadgen.Dial {
-	return loadgen.Backend(func() (backend.Backend, error) { return f.Open(ctx) })
+	return loadgen.BackendWith(f.options, func() (backend.Backend, error) { return f.Open(ctx) })
 }
 
 func profileTo(path string) (stop func(), err error) {

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 
@@ -44,7 +45,7 @@ func (f *benchFlags) start(stderr io.Writer) (loadgen.Worker, *exec.Cmd, error) 
 	if err != nil {
 		return loadgen.Worker{}, nil, err
 	}
-	c := exec.Command(path, "bench", "--worker")
+	c := exec.Command(path, "bench", "--worker", "--background-release="+strconv.FormatBool(f.options.BackgroundRelease))
 	c.Args[0] = os.Args[0]
 	c.Stderr = cli.Direct(stderr)
 	c.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "LOCKD_") })
