@@ -20,7 +20,7 @@ type goDriver struct {
 }
 
 func (d *goDriver) connect(r clientdriver.Request) clientdriver.Response {
-	options := lockapi.Options{TTL: time.Duration(r.TTLMillis) * time.Millisecond}
+	options := lockapi.Options{TTL: time.Duration(r.TTLMillis) * time.Millisecond, BackgroundRelease: r.BackgroundRelease}
 	err := d.names.install(r)
 	if err != nil {
 		return responseOf(err)
@@ -28,7 +28,7 @@ func (d *goDriver) connect(r clientdriver.Request) clientdriver.Response {
 	if d.client, err = lockapi.Open(context.Background(), "lockd://"+strings.Join(r.Endpoints, ","), options); err != nil {
 		return clientdriver.Response{Error: "invalid", Message: err.Error()}
 	}
-	return clientdriver.Response{OK: true, Features: []string{"hosts", "jobs"}}
+	return clientdriver.Response{OK: true, Features: []string{"hosts", "jobs", "background_release"}}
 }
 
 func (d *goDriver) serve(r clientdriver.Request) (clientdriver.Response, work) {

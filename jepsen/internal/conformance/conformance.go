@@ -105,7 +105,7 @@ func Cases(only *regexp.Regexp) (names []string) {
 
 func selectCases(only *regexp.Regexp) []testCase {
 	all := slices.Concat(nodeCases(), nameCases(), leaseCases(), reconnectCases(), identityCases(), holdCases(),
-		jobCases(), messageCases(), lockCases(), lifecycleCases(), loadCases())
+		jobCases(), messageCases(), lockCases(), lifecycleCases(), backgroundCases(), loadCases())
 	return slices.DeleteFunc(all, func(c testCase) bool { return only != nil && !only.MatchString(c.name) })
 }
 

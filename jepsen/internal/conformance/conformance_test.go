@@ -183,6 +183,9 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"masks nothing", "^exclusion$", "an unmasked frame"},
 		{"ignores behind", "^behind$", "timed out"},
 		{"forgets a refused acquire", "^refused-retry$", "0 holders"},
+		{"overtakes its release", "^background-(try|read|kind|close)$", "its release was pending"},
+		{"leaves a job's result pending", "^background-job$", "its release was pending"},
+		{"hides an expired lease", "^background-lost$", "an expired grant"},
 		{"ignores deadlines", "^job-(stale|paused)$", "after its deadline"},
 	})
 }

@@ -54,6 +54,8 @@ type network struct {
 	conns     []*conn
 	opened    []byte // the last such event
 	requests  map[requestKey]string
+
+	background bool // the client releases in the background
 }
 
 func newNetwork(t *trial, number int) *network {
@@ -111,6 +113,7 @@ func (n *network) connect() clientdriver.Request {
 	defer n.mu.Unlock()
 	r := n.resolver
 	r.Op, r.Endpoints, r.TTLMillis = "connect", n.addresses, n.t.ttl.Milliseconds()
+	r.BackgroundRelease = n.background
 	return r
 }
 

@@ -68,6 +68,10 @@ func (s *subject) finishRun(h *hold, r clientdriver.Request, answer func(bool)) 
 		return
 	}
 	h.ended = true
+	if s.background && s.bug == "leaves a job's result pending" {
+		answer(true)
+		answer = func(bool) {}
+	}
 	s.reports++
 	s.send(fields{"op": "release", "grant": h.result.Grant, "end": end}, func(l line) {
 		s.reports--

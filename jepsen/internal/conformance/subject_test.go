@@ -25,12 +25,14 @@ type subject struct {
 	bug string
 	out *json.Encoder
 
-	endpoints []string
-	ttl       time.Duration
-	closed    bool
-	reports   int // results of runs without a response
-	holds     map[clientdriver.ID]*hold
-	stores    map[string][]clientdriver.Request // for each name; the first is in flight
+	endpoints  []string
+	ttl        time.Duration
+	closed     bool
+	reports    int            // results of runs without a response
+	background bool           // releases return before their responses
+	releasing  map[*hold]bool // the pending ones
+	holds      map[clientdriver.ID]*hold
+	stores     map[string][]clientdriver.Request // for each name; the first is in flight
 	session
 	link
 }
@@ -67,8 +69,8 @@ func runSubject(bug string) {
 func newSubject(bug string) *subject {
 	s := &subject{
 		bug: bug, out: json.NewEncoder(os.Stdout), holds: map[clientdriver.ID]*hold{},
-		stores: map[string][]clientdriver.Request{},
-		link:   link{known: map[string][]string{}, resolving: map[string]bool{}, suspects: map[string]time.Time{}},
+		stores: map[string][]clientdriver.Request{}, releasing: map[*hold]bool{},
+		link: link{known: map[string][]string{}, resolving: map[string]bool{}, suspects: map[string]time.Time{}},
 	}
 	go func() {
 		for range time.Tick(10 * time.Millisecond) {
@@ -87,6 +89,10 @@ func (s *subject) locked(f func()) {
 func (s *subject) respond(r clientdriver.Response) { _ = s.out.Encode(r) }
 
 func (s *subject) execute(r clientdriver.Request) {
+	if s.awaitsRelease(r) {
+		time.AfterFunc(10*time.Millisecond, func() { s.locked(func() { s.execute(r) }) })
+		return
+	}
 	h := s.holds[r.Grant]
 	answer := func(ok bool) { s.respond(clientdriver.Response{ID: r.ID, OK: ok}) }
 	switch r.Op {
@@ -95,10 +101,11 @@ func (s *subject) execute(r clientdriver.Request) {
 		answer(true)
 	case "connect":
 		s.resolver = r
+		s.background = r.BackgroundRelease
 		s.endpoints, s.ttl = r.Endpoints, time.Duration(r.TTLMillis)*time.Millisecond
 		features := []string{
 			"shared", "permits", "all", "max_hold", "cancel", "lost", "inspect", "election", "within",
-			"min_hold", "note", "wanted", "values", "jobs", "job_arguments", "hosts",
+			"min_hold", "note", "wanted", "values", "jobs", "job_arguments", "hosts", "background_release",
 		}
 		if s.bug == "no features" {
 			features = nil
@@ -126,6 +133,21 @@ func (s *subject) execute(r clientdriver.Request) {
 	case "close":
 		s.close(sync.OnceFunc(func() { answer(true) }))
 	}
+}
+
+// awaitsRelease reports whether a pending release must finish before a request.
+func (s *subject) awaitsRelease(r clientdriver.Request) bool {
+	for h := range s.releasing {
+		for _, released := range h.Locks {
+			conflicts := func(l clientdriver.Lock) bool {
+				return l.Name == released.Name && (r.WaitMillis == 0 || l.Limit != released.Limit)
+			}
+			if r.Op == "close" || r.Name == released.Name || slices.ContainsFunc(r.Locks, conflicts) {
+				return s.bug != "overtakes its release"
+			}
+		}
+	}
+	return false
 }
 
 // close ends the waits, and the session once the running jobs have reported.
@@ -235,13 +257,19 @@ func (s *subject) change(r clientdriver.Request, h *hold, answer func(bool)) {
 		return
 	}
 	if !s.check(h) {
-		answer(false)
+		answer(s.background && s.bug == "hides an expired lease")
 		return
 	}
 	request := fields{"op": r.Op, "grant": h.result.Grant}
 	h.ended = r.Op == "release"
 	if !h.ended {
 		request["max_hold_ms"] = r.MaxHoldMillis
+	}
+	if h.ended && s.background {
+		s.releasing[h] = true
+		s.send(request, func(line) { delete(s.releasing, h) })
+		answer(true)
+		return
 	}
 	s.send(request, func(l line) {
 		h.result.UntilMillis = max(h.result.UntilMillis, l.UntilMillis)
