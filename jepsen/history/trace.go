@@ -98,6 +98,9 @@ const (
 	// Unanswered means that a client kept a cached grant that was wanted, although it was running
 	// and the service executed its commands promptly.
 	Unanswered EventKind = "unanswered"
+	// OwnReleaseSeen means that a client released a lock that no other client uses, and then found
+	// it held, in the same session.
+	OwnReleaseSeen EventKind = "own release seen"
 )
 
 // A Listed is a person's hold that a linearizable read returned between From and To.
@@ -118,6 +121,8 @@ type Trace struct {
 	Losses []StateLoss `json:"losses,omitempty"` // oldest first
 	// Writes went to one fenced resource per lock, in this order.
 	Writes []Use `json:"writes,omitempty"`
+	// Probes counts, by kind of client, the checks that would have recorded an OwnReleaseSeen.
+	Probes map[string]int `json:"probes,omitempty"`
 	// Replays are extensions and releases of holds that had ended.
 	Replays []Use `json:"replays,omitempty"`
 }

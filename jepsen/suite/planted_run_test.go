@@ -43,6 +43,8 @@ func (e *experiment) run(t *testing.T, lasts time.Duration) (shows string) {
 		finding = e.runLanguage(t, lasts)
 	case e.workload == loss:
 		finding = e.runLoss(t, lasts)
+	case e.workload == background:
+		_, finding = e.runTogether(t, lasts, "-background-release", "-only", "^lockapi$")
 	case e.only != "":
 		_, finding = e.runTogether(t, lasts, "-only", e.only)
 	case e.workload == together:
@@ -210,6 +212,7 @@ func findingKinds() map[string]string {
 		"a recall of":              "a recall got no response",
 		"is only cached":           "an unused cached lock failed a try",
 		"runs again at most":       "a job ran too soon after a success",
+		"sees its own release":     "a client saw its own pending release",
 		"is orphaned":              "a manual hold outlived its key",
 		"is issued twice":          "an ID was issued twice",
 		"matches a new one":        "an old request matched a new hold",

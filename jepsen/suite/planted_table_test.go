@@ -16,6 +16,10 @@ const together = "together"
 // loss is the workload in which such clients keep running while the cluster loses its state.
 const loss = "loss"
 
+// background is the workload in which the Go, Python and JavaScript clients release in the
+// background.
+const background = "background"
+
 // fleet is the workload in which replicas that embed lockd come and go.
 const fleet = "fleet"
 
@@ -68,6 +72,7 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "gate-ignores-holder", workload: together, only: "prefix|^lockapi$|^HTTP$|fenced"},
 		{name: "job-runs-twice", workload: together, only: "job"},
 		{name: "job-runs-overlap", workload: together, only: "job"},
+		{name: "pending-release-visible", workload: background, clients: true},
 		{name: "floor-ignored", workload: loss, faults: "all-disks-old"},
 		{name: "floor-spares-sessions", workload: loss, faults: "all-disks-lost"},
 		{name: "floor-spares-grants", workload: loss, faults: "all-disks-lost"},

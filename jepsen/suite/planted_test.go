@@ -27,7 +27,9 @@ var (
 )
 
 // isTraced reports whether the command allprotocols runs the workload's clients.
-func (p *plantedFault) isTraced() bool { return p.workload == together || p.workload == loss }
+func (p *plantedFault) isTraced() bool {
+	return p.workload == together || p.workload == loss || p.workload == background
+}
 
 // command returns the equivalent shell command.
 func (p *plantedFault) command() string {
@@ -35,7 +37,7 @@ func (p *plantedFault) command() string {
 	if p.isLocal() {
 		text = "make jepsen WORKLOAD=local/" + p.workload
 	}
-	if protocolOf(p.workload) != nil {
+	if protocolOf(p.workload) != nil || p.workload == background {
 		text = "make jepsen WORKLOAD=" + p.workload
 	}
 	if p.workload == together {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -59,7 +60,7 @@ func (run *trial) isIdle(ctx context.Context, n *testbed.Node) bool {
 		return false
 	}
 	gauges := []string{"lockd_grants", "lockd_waiters", "lockd_sessions"}
-	if protocolOf(run.workload) != nil || run.workload == together || run.workload == loss {
+	if protocolOf(run.workload) != nil || slices.Contains([]string{together, loss, background}, run.workload) {
 		gauges = gauges[:2] // each node keeps a session for these clients' commands
 	}
 	for _, gauge := range gauges {

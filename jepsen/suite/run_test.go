@@ -138,6 +138,9 @@ func (run *trial) startClients() func(context.Context) clientResult {
 	if run.workload == loss {
 		return run.startLoss()
 	}
+	if run.workload == background {
+		return run.startBackground()
+	}
 	if run.workload == dnsName {
 		return run.startByName()
 	}

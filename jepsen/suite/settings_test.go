@@ -25,6 +25,7 @@ var settings = []setting{
 	{together, prepareTogether},
 	{loss, func(*testing.T, *testbed.Rig, string) error { return nil }},
 	{dnsName, prepareHosts},
+	{background, func(*testing.T, *testbed.Rig, string) error { return nil }},
 }
 
 // settingOf returns the setting with this name, or nil if the name is a plain workload.

@@ -36,6 +36,11 @@ func defaultFaults(workload string) []string {
 		return []string{
 			"leader-pause", "follower-pause", "leader-partition", "server-partition", "leader-isolation", "server-isolation",
 		}
+	case background:
+		return []string{
+			"leader-kill", "follower-kill", "all-kill", "rolling-restart", "follower-pause", "leader-pause",
+			"leader-partition", "server-partition", "leader-isolation", "server-isolation", powerFailure,
+		}
 	case loss:
 		return []string{testbed.AllDisksLost, testbed.AllDisksOld}
 	}
@@ -210,7 +215,7 @@ func (run *trial) judgeTogether(trace *history.Trace, began time.Time) clientRes
 		t.Error(found)
 	}
 	t.Log(holdsByClient(trace))
-	if run.workload != dnsName {
+	if run.workload != dnsName && run.workload != background {
 		caching := cachingOf(trace)
 		t.Log(caching)
 		run.page.Facts = append(run.page.Facts, caching.String())
@@ -243,6 +248,8 @@ func (run *trial) reportTallies(trace *history.Trace) {
 		all = append(all, lossTallies(trace)...)
 	case dnsName:
 		all = spanTallies(trace)
+	case background:
+		all = probeTallies(trace)
 	}
 	full := *duration >= talliedAfter && *clients == "" && *only == "" && *lockd == "" && !run.broken
 	for _, n := range all {

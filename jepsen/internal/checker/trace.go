@@ -22,6 +22,7 @@ import (
 //     passed over for longer than that.
 //   - While it is healthy, a responsive client responds to a recall, and an unused cached lock
 //     fails no try.
+//   - A client never sees its own pending release.
 //   - A prefix counts as a hold of every name below it.
 //   - A job has one run at a time, and none too soon after a success.
 //   - A manual hold that was refused or freed does not exist, unless a restore has revived it.
@@ -57,6 +58,11 @@ func CrossProtocol(s *history.Trace, timeout time.Duration) (found []Finding) {
 			known[a.What] = true
 			found = append(found,
 				Finding{What: fmt.Sprintf("%.3f s: %s, without a right on %q", seconds(a.From), a.What, a.Name)})
+		}
+		if a.Kind == history.OwnReleaseSeen && !known[a.By] {
+			known[a.By] = true
+			found = append(found,
+				Finding{What: fmt.Sprintf("%.3f s: %s sees its own release of %q: %s", seconds(a.From), a.By, a.Name, a.What)})
 		}
 	}
 	return found

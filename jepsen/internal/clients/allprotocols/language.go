@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -119,8 +120,7 @@ func (p *process) run(ctx context.Context, number int) (err error) {
 		return err
 	}
 	defer p.program.Kill()
-	p.features, err = p.program.Connect(life, endpoints, p.sessionTTL())
-	p.expect(err)
+	p.connect(life, endpoints)
 	var working sync.WaitGroup
 	for i := range workersEach {
 		c := &worker{process: p, names: p.names}
@@ -159,6 +159,18 @@ func (p *process) start(ctx context.Context) (endpoints []string, err error) {
 	}
 	p.program, err = clientdriver.Start(options)
 	return endpoints, err
+}
+
+// connect creates the program's client.
+func (p *process) connect(ctx context.Context, endpoints []string) {
+	r, err := p.program.Send(clientdriver.Request{
+		Op: "connect", Endpoints: endpoints, TTLMillis: p.sessionTTL().Milliseconds(), BackgroundRelease: p.background,
+	}).Wait(ctx)
+	p.expect(err)
+	p.features = r.Features
+	if err == nil && p.background && !slices.Contains(p.features, "background_release") {
+		p.end(errors.New("its driver lacks the feature background_release"))
+	}
 }
 
 func (p *process) sessionTTL() time.Duration {

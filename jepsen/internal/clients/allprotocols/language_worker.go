@@ -25,6 +25,9 @@ type worker struct {
 
 func (c *worker) run(ctx context.Context) {
 	for ctx.Err() == nil {
+		if c.background {
+			c.probe(ctx, c.process, c.process.by)
+		}
 		c.attempt(ctx)
 		wait.For(ctx, nil, c.upTo(ttl/10))
 	}

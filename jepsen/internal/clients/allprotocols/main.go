@@ -16,6 +16,9 @@
 // With -clients, the Python and JavaScript packages take part too, in processes that are paused,
 // partitioned and killed. With -dns-name, only they run, undisturbed and with their defaults.
 //
+// With -background-release, the clients of these packages and of lockapi do not wait for their
+// releases, and check that they never see their own.
+//
 // Each client knows only what its protocol reports. It considers a lock held from the
 // response until it sends the release, its lease expires, or it is notified of the loss. The
 // command writes a history.Trace to standard output, for checker.CrossProtocol to check.
@@ -104,6 +107,7 @@ type world struct {
 	guest           guest
 	match           *regexp.Regexp // selects clients, "operator" and "intruder PATH"
 	losses          bool           // the cluster can lose its state
+	background      bool           // lockd's client libraries release in the background
 	lostAt          atomic.Int64   // when it last did
 	wipedAt         atomic.Int64   // when it last lost all disks
 
@@ -237,6 +241,7 @@ func (w *world) addFlags() {
 		return nil
 	})
 	flag.BoolVar(&w.losses, "losses", false, "expect the cluster to lose its state, as announced on standard input")
+	flag.BoolVar(&w.background, "background-release", false, "turn on the background releases of lockd's libraries")
 	flag.StringVar(&w.dir, "dir", "", "run only the caching clients, on this lock `directory`")
 	flag.StringVar(&w.sources, "clients", "", "`directory` of the Python and JavaScript packages")
 	flag.StringVar(&w.dnsName, "dns-name", "", "run only those packages, with this `endpoint` and without their faults")

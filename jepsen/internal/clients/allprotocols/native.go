@@ -29,6 +29,10 @@ func native(ctx context.Context, c *client, name string) (h *hold, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.background {
+		c.probe(ctx, goProber{client}, c.way.name)
+		c.request(name)
+	}
 	return c.acquire(ctx, client, name)
 }
 
@@ -116,5 +120,5 @@ func (c *client) open(log *slog.Logger) (*lockapi.Client, error) {
 		return nil, err
 	}
 	c.backend = b
-	return lockapi.New(b, lockapi.Options{TTL: cmp.Or(c.way.ttl, ttl), Logger: log})
+	return lockapi.New(b, lockapi.Options{TTL: cmp.Or(c.way.ttl, ttl), Logger: log, BackgroundRelease: c.background})
 }
