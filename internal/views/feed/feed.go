@@ -89,7 +89,7 @@ func (f *Feed) change(number uint64) api.Change {
 // entry returns the log index of a retained change.
 func (f *Feed) entry(number uint64) api.Index {
 	at := number - f.first
-	return f.chunks[at/chunkSize].records[at%chunkSize].index
+	return f.chunks[at/chunkSize].index(at % chunkSize)
 }
 
 // since returns the number of the first change after an entry.
@@ -103,22 +103,21 @@ func (f *Feed) since(after api.Index) uint64 {
 // room returns a chunk that is not full. It discards the oldest chunks if there are too many, or
 // their strings are too large.
 func (f *Feed) room() *chunk {
-	if last := len(f.chunks) - 1; last >= 0 && f.chunks[last].size < chunkSize {
-		return f.chunks[last]
+	var buffer []byte
+	if last := len(f.chunks) - 1; last >= 0 {
+		if f.chunks[last].size < chunkSize {
+			return f.chunks[last]
+		}
+		buffer = f.chunks[last].seal()
 	}
-	var c *chunk
 	for len(f.chunks) > Size/chunkSize || f.text > textMax {
-		c = f.chunks[0]
+		oldest := f.chunks[0]
 		f.chunks = slices.Delete(f.chunks, 0, 1)
 		f.first += chunkSize
-		f.after = c.records[chunkSize-1].index
-		f.text -= c.text
+		f.after = oldest.index(chunkSize - 1)
+		f.text -= oldest.text
 	}
-	if c == nil {
-		c = new(chunk)
-	} else {
-		c.reset()
-	}
+	c := &chunk{data: buffer}
 	f.chunks = append(f.chunks, c)
 	return c
 }

@@ -36,11 +36,10 @@ func (f *Feed) search(p *Past, name string, limit int, end uint64) bool {
 			return false
 		}
 		end--
-		at := end - f.first
-		r := &f.chunks[at/chunkSize].records[at%chunkSize]
-		p.Since = r.at
-		if r.name == name && r.kind.HasParty() {
-			p.Changes = append(p.Changes, f.change(end))
+		c := f.change(end)
+		p.Since = c.At
+		if c.Name == name && c.Kind.HasParty() {
+			p.Changes = append(p.Changes, c)
 		}
 	}
 	return true
