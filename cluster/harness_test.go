@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -90,6 +89,15 @@ type testFSM struct {
 	alter atomic.Pointer[func(*raft.Log)]
 	// onRestore is called before a snapshot is restored, and delays it.
 	onRestore atomic.Pointer[func()]
+	// onSnapshot is called before a snapshot is taken.
+	onSnapshot atomic.Pointer[func()]
+}
+
+func (b *testFSM) Snapshot() (raft.FSMSnapshot, error) {
+	if observe := b.onSnapshot.Load(); observe != nil {
+		(*observe)()
+	}
+	return b.FSM.Snapshot()
 }
 
 func (b *testFSM) Restore(r io.ReadCloser) error {
@@ -180,7 +188,6 @@ func newTestClusterWith(t testing.TB, n int, tune func(*Config), change func(*te
 	for id := range w.nodes {
 		w.start(id)
 	}
-	w.elect()
 	for _, c := range w.all() {
 		if w.awaiting {
 			w.awaits(c)
@@ -189,27 +196,6 @@ func newTestClusterWith(t testing.TB, n int, tune func(*Config), change func(*te
 		w.ready(c)
 	}
 	return w
-}
-
-// elect makes the bootstrap node, which starts alone, campaign immediately instead of after a
-// heartbeat timeout.
-func (w *testCluster) elect() {
-	w.t.Helper()
-	w.until("a founder", func() bool {
-		for _, c := range w.all() {
-			if known := c.raft.GetConfiguration(); known.Error() != nil || len(known.Configuration().Servers) == 0 {
-				continue
-			}
-			config := c.raft.ReloadableConfig()
-			longer := config
-			longer.HeartbeatTimeout++
-			longer.ElectionTimeout++
-			// shortening it resets Raft's timer
-			require.NoError(w.t, errors.Join(c.raft.ReloadConfig(longer), c.raft.ReloadConfig(config)))
-			return true
-		}
-		return false
-	})
 }
 
 // shortHeartbeat is for tests that wait for many heartbeat timeouts. They must tolerate an election

@@ -264,6 +264,7 @@ func (n *Node) start() {
 		n.background.Go(func() { n.gossip.Run(n.ctx) })
 	}
 	n.background.Go(func() {
+		n.resumeAlone()
 		if !n.awaitConfirmed(n.ctx) {
 			return
 		}

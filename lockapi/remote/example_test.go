@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log"
 	"os"
-	"time"
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/server"
@@ -24,7 +23,6 @@ func Example() {
 	node, err := server.Open(server.Config{
 		Node: cluster.Config{
 			ID: "n1", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true,
-			HeartbeatTimeout: 50 * time.Millisecond, // for a quick first election
 		},
 	})
 	if err != nil {

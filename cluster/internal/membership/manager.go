@@ -92,7 +92,7 @@ func (m *Manager) Nodes() (all planner.Nodes) {
 	return all
 }
 
-// Bootstrap creates a cluster with this node as its only member. It is idempotent.
+// Bootstrap creates a cluster with this node as its only member, and campaigns. It is idempotent.
 func (m *Manager) Bootstrap() error {
 	at := member.ServerAddress{Ref: m.Self(), Address: m.Address}
 	self := raft.Server{Suffrage: raft.Voter, ID: at.Server(), Address: at.Raft()}
@@ -100,7 +100,20 @@ func (m *Manager) Bootstrap() error {
 	if errors.Is(err, raft.ErrCantBootstrap) {
 		return nil
 	}
+	if err == nil {
+		m.CampaignIfAlone()
+	}
 	return err
+}
+
+// CampaignIfAlone starts an election if this node is the only member, and so has no leader to wait
+// for. If Raft does not accept the request, it campaigns after its timeout.
+func (m *Manager) CampaignIfAlone() {
+	members := m.Members()
+	alone := len(members) == 1 && members[0].Ref == m.Self() && members[0].Voter
+	if alone && m.Raft().State() == raft.Follower { // the request would depose a leader
+		m.Transport.Campaign()
+	}
 }
 
 // NoLeaderReason explains why this node has no leader, or returns "" if it knows no reason.

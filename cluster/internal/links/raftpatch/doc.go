@@ -72,7 +72,7 @@
 //     TestStoredByOthers, TestOnlySyncedEntriesAreSentAsCommitted.
 //   - A follower learns of a commit on the stream that forwards its commands (learn.go), and so
 //     applies the entry without waiting for the next request. TestLearn.
-//   - A node campaigns immediately once it knows that the leader is down (pause.go), and a
+//   - A node campaigns immediately once it knows that no leader is up (pause.go), and a
 //     successor without waiting for the leader's disk (transfer.go).
 //     TestNoCampaignAgainstACandidate, TestAbdicate.
 //   - Flow control by bytes and fsyncs: requests are filled with further entries (fill.go), and few

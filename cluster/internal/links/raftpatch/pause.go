@@ -60,7 +60,7 @@ func (s *pauseDetector) recent() bool {
 var errStaleTakeover = errors.New("this node was paused: the leadership transfer request might be stale")
 
 // Campaign makes Raft campaign immediately, as in a leadership transfer. The other nodes then vote
-// even if they are in contact with a leader, so call it only when the leader is down.
+// even if they are in contact with a leader, so call it only when no leader is up.
 //
 // It does nothing if another node has requested this node's vote, or might have while Raft is
 // blocked on a slow disk. This node would vote for itself first, and both candidates would lose, at
