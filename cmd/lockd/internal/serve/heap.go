@@ -7,11 +7,11 @@ import (
 	"runtime/metrics"
 )
 
-// By default, Go lets the heap double between collections. A large heap is mostly sessions and
-// locks, which stay, so that would spend hundreds of megabytes to save a rare collection.
+// By default, Go lets the heap double between collections. A large heap is mostly sessions, locks
+// and histories, which stay, so that would spend much memory to save a rare collection.
 const (
 	// heapGrowth is how many bytes the heap may grow by, within the percentages below.
-	heapGrowth   = 80 << 20
+	heapGrowth   = 32 << 20
 	gcPercentMin = 50
 	gcPercentMax = 100
 )
