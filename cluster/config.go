@@ -148,15 +148,17 @@ type Config struct {
 	// A priority counts only while the node votes, and does not make it a voter.
 	LeaderPriority int
 
-	// SnapshotBytes is how many bytes of log are applied between snapshots. The default is 64 MiB.
+	// SnapshotBytes is the most bytes of log that are applied between snapshots. The default is
+	// 64 MiB. A node also takes one after 16,384 entries, once they are twice as large as the last.
 	SnapshotBytes int64
 
 	// SnapshotInterval is the longest time between snapshots while entries are being applied. It
-	// must be at least 100 ms, or 0 to take snapshots by size only.
+	// must be at least 100 ms, or 0 to take snapshots only as the log grows.
 	SnapshotInterval time.Duration
 
 	// TrailingLogs is how many entries are kept behind a snapshot, so that a briefly disconnected
-	// follower can catch up from the log. The default is 1,024 and the maximum 65,536.
+	// follower can catch up from the log. The default is 1,024 and the maximum 65,536. A
+	// snapshot that is taken for the number of entries keeps at least 16,384.
 	TrailingLogs uint64
 
 	// Internal is for lockd's own packages. Leave it nil.

@@ -14,8 +14,6 @@ import (
 const (
 	// diskInterval is how often a node checks its free space.
 	diskInterval = time.Second
-	// lowTrailingLogs is how many entries are kept behind a snapshot while disk space is low.
-	lowTrailingLogs = 16
 	// transferInterval is the time between attempts to transfer leadership because of low disk
 	// space. Each attempt briefly delays commands.
 	transferInterval = 10 * time.Second
@@ -53,13 +51,7 @@ func (n *Node) adaptToSpace(before, now storage.Space) {
 	if now.Low == before.Low && now.Full == before.Full {
 		return
 	}
-	trailing := n.cfg.TrailingLogs
-	if now.Low {
-		trailing = min(trailing, lowTrailingLogs)
-	}
-	if err := n.storage.SetTrailingLogs(trailing); err != nil {
-		n.cfg.Logger.Warn("cannot set the number of trailing log entries", "error", err)
-	}
+	n.changeRetention(func(r *retention) { r.diskLow = now.Low })
 	if problem := diskProblem(now); problem != "" {
 		n.cfg.Logger.Warn(problem, "data_dir", n.cfg.DataDir)
 	} else {

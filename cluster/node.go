@@ -75,6 +75,7 @@ type Node struct {
 	leaving              atomic.Bool                          // see Leave
 	diskLow, diskFull    atomic.Bool                          // readable while the disk hangs
 	boot                 uint64                               // random; see attachNonce
+	retention            retention
 	counters             counters
 	writes               writeTimes  // see writeTime
 	formed               atomic.Bool // see forming
@@ -166,21 +167,6 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 	n.start()
 	close(n.opened)
 	return n, nil
-}
-
-// takeSnapshots requests a snapshot whenever the state machine has applied enough bytes. Raft
-// itself takes the periodic snapshots.
-func (n *Node) takeSnapshots(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-n.machine.SnapshotDue:
-		}
-		if err := n.raft.Snapshot().Error(); err != nil && ctx.Err() == nil {
-			n.cfg.Logger.Warn("snapshot failed", "error", err)
-		}
-	}
 }
 
 // now returns the monotonic time since the node was opened.

@@ -74,7 +74,7 @@ func (m *Machine) Apply(log *raft.Log) any {
 	m.Subs.deliver(outcomes, fromApply)
 	m.Subs.reported(m, m.entry.Commands[:m.state.Ran()])
 	m.Callers.Respond(nil)
-	m.addLogBytes(len(log.Data))
+	m.countEntry(len(log.Data))
 	if m.proposing.Load() {
 		timings := m.state.Timings()
 		timings.Waits, timings.Holds = slices.Clone(timings.Waits), slices.Clone(timings.Holds)

@@ -78,11 +78,11 @@ type Machine struct {
 	logged     atomic.Uint64            // see SetLogged
 
 	// Guarded by applyMu:
-	entry              fsm.Entry // reused by Apply
-	term               api.Term  // of the last entry; 0 after a snapshot
-	installs           int       // snapshots installed since the last entry was applied
-	lastRestore        time.Duration
-	bytesSinceSnapshot int64 // bytes of log applied since the last snapshot
+	entry         fsm.Entry // reused by Apply
+	term          api.Term  // of the last entry; 0 after a snapshot
+	installs      int       // snapshots installed since the last entry was applied
+	lastRestore   time.Duration
+	sinceSnapshot logSize // what has been applied since the last snapshot
 
 	level          atomic.Uint32 // copy of facts.Level, readable without the lock
 	index          atomic.Uint64 // copy of facts.Applied, likewise
@@ -91,6 +91,8 @@ type Machine struct {
 	gaps           atomic.Pointer[publishedGaps]
 	proposing      atomic.Bool   // this node is the leader, so Apply returns outcomes
 	outcomeBuffers sync.Pool     // of *[]api.Outcome; see Applied.Recycle
+	snapshotSize   atomic.Int64  // bytes in the last snapshot, taken or restored
+	dueByCount     atomic.Bool   // see TrailingEntries
 	SnapshotDue    chan struct{} // capacity 1; signals that a snapshot should be taken
 
 	Options
@@ -100,7 +102,7 @@ type Machine struct {
 type Options struct {
 	Callers Callers
 	Subs    *Subscriptions
-	// SnapshotBytes is how many bytes of log are applied between snapshots.
+	// SnapshotBytes is the most bytes of log that are applied between snapshots.
 	SnapshotBytes int64
 	// DigestEvery is the machine time between state digests. The default is one minute.
 	DigestEvery time.Duration

@@ -304,9 +304,9 @@ func TestSnapshotIsDueBySize(t *testing.T) {
 	m := newTestMachine(t)
 	m.SnapshotBytes = 10
 	for _, want := range []int{0, 1} {
-		m.addLogBytes(5)
+		m.countEntry(5)
 		if len(m.SnapshotDue) != want {
-			t.Errorf("%d requests after %d bytes", len(m.SnapshotDue), m.bytesSinceSnapshot)
+			t.Errorf("%d requests after %d bytes", len(m.SnapshotDue), m.sinceSnapshot.bytes)
 		}
 	}
 }

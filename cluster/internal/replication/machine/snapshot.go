@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -21,12 +22,42 @@ const installsMax = 5
 // heartbeats do not get through meanwhile.
 const slowRestore = 2 * time.Second
 
-// addLogBytes counts log bytes since the last snapshot and signals when the next is due.
-func (m *Machine) addLogBytes(bytes int) {
-	m.bytesSinceSnapshot += int64(bytes)
-	if m.bytesSinceSnapshot >= m.SnapshotBytes {
+const (
+	// SnapshotEntries is how many small entries are applied between snapshots. Each costs memory in
+	// the log's index, and time at a restart.
+	SnapshotEntries = 1 << 14
+	// snapshotExpansion is how many times larger than the last snapshot those entries must be, so
+	// that a large state is not rewritten constantly (Ongaro's thesis, section 5.1.3).
+	snapshotExpansion = 2
+)
+
+type logSize struct{ entries, bytes int64 }
+
+// countEntry counts an applied entry, and signals when a snapshot is due.
+func (m *Machine) countEntry(bytes int) {
+	log := &m.sinceSnapshot
+	log.entries++
+	log.bytes += int64(bytes)
+	bySize := log.bytes >= m.SnapshotBytes
+	if bySize || log.entries >= SnapshotEntries && log.bytes >= snapshotExpansion*m.snapshotSize.Load() {
+		m.dueByCount.Store(!bySize)
 		m.RequestSnapshot()
 	}
+}
+
+func (m *Machine) restartCount() {
+	m.sinceSnapshot = logSize{}
+	m.dueByCount.Store(false)
+}
+
+// TrailingEntries returns how many entries should stay in the log behind the snapshot that is due,
+// or 0 if it needs none. Snapshots by count are frequent, so a follower that lags by seconds would
+// often have to install one. Their entries take less than SnapshotBytes.
+func (m *Machine) TrailingEntries() uint64 {
+	if m.dueByCount.Load() {
+		return SnapshotEntries
+	}
+	return 0
 }
 
 // RequestSnapshot signals that a snapshot is due.
@@ -48,7 +79,7 @@ func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
 	if d := m.Mismatch(); d != nil {
 		return nil, d.Why
 	}
-	m.bytesSinceSnapshot = 0
+	m.restartCount()
 	start := time.Now()
 	view := m.View()
 	m.notePause(time.Since(start))
@@ -78,7 +109,8 @@ func (m *Machine) Restore(r io.ReadCloser) error {
 		return m.failWith(m.stuck())
 	}
 	start := time.Now()
-	state, err := fsm.Restore(r)
+	counted := &io.LimitedReader{R: r, N: math.MaxInt64}
+	state, err := fsm.Restore(counted)
 	if err != nil {
 		return m.failWith(unreadable("snapshot", err))
 	}
@@ -96,7 +128,9 @@ func (m *Machine) Restore(r io.ReadCloser) error {
 	}
 	m.mu.Unlock()
 	m.Journal(state.Chain())
-	m.bytesSinceSnapshot, m.term = 0, 0
+	m.restartCount()
+	m.snapshotSize.Store(math.MaxInt64 - counted.N)
+	m.term = 0
 	m.Logger.Info("snapshot restored", "index", state.Applied())
 	if d == nil {
 		m.deliverState()
@@ -144,12 +178,14 @@ type fsmSnapshot struct {
 
 // Persist writes the snapshot. After an error, no snapshot remains.
 func (f fsmSnapshot) Persist(sink raft.SnapshotSink) error {
-	if _, err := f.view.WriteTo(sink); err != nil {
+	size, err := f.view.WriteTo(sink)
+	if err != nil {
 		return errors.Join(err, sink.Cancel())
 	}
 	if err := sink.Close(); err != nil {
 		return err
 	}
+	f.machine.snapshotSize.Store(size)
 	f.machine.mu.Lock()
 	defer f.machine.mu.Unlock()
 	f.machine.counts.SnapshotsTaken++

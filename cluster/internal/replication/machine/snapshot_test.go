@@ -20,7 +20,7 @@ func TestSnapshotRestartsTheByteCount(t *testing.T) {
 	taker, installer := newTestMachine(t), newTestMachine(t)
 	both := map[string]*testMachine{"taking": taker, "installing": installer}
 	for _, m := range both {
-		m.addLogBytes(int(m.SnapshotBytes) - 1)
+		m.countEntry(int(m.SnapshotBytes) - 1)
 	}
 	installer.installSnapshotOf(taker)
 	for what, m := range both {
@@ -33,11 +33,46 @@ func TestSnapshotRestartsTheByteCount(t *testing.T) {
 	}
 }
 
+func TestSnapshotIsDueByCount(t *testing.T) {
+	m := newTestMachine(t)
+	for range 2 {
+		for range SnapshotEntries - 1 {
+			m.countEntry(100)
+		}
+		require.True(t, len(m.SnapshotDue) == 0 && m.TrailingEntries() == 0, "a snapshot is due too early")
+		m.countEntry(100)
+		require.True(t, len(m.SnapshotDue) == 1, "no snapshot is due")
+		require.True(t, m.TrailingEntries() == SnapshotEntries, "small entries are not kept")
+		_, err := m.Snapshot()
+		require.NoError(t, err)
+	}
+	m.countEntry(int(m.SnapshotBytes))
+	require.True(t, len(m.SnapshotDue) == 1 && m.TrailingEntries() == 0, "want a snapshot that keeps no large entries")
+}
+
+// However many entries there are, they must outweigh the state that a snapshot would rewrite.
+func TestSnapshotByCountWaitsForTwiceTheState(t *testing.T) {
+	taker, installer := newTestMachine(t), newTestMachine(t)
+	taker.run(fsm.Check{}, openCommand(1))
+	size, err := taker.View().WriteTo(io.Discard)
+	require.NoError(t, err)
+	installer.installSnapshotOf(taker)
+	for what, m := range map[string]*testMachine{"taking": taker, "installing": installer} {
+		for range SnapshotEntries {
+			m.countEntry(0)
+		}
+		m.countEntry(2*int(size) - 1)
+		require.True(t, len(m.SnapshotDue) == 0, "a snapshot is due too early after "+what+" one")
+		m.countEntry(1)
+		require.True(t, len(m.SnapshotDue) == 1, "no snapshot is due after "+what+" one")
+	}
+}
+
 // On a busy node, Raft applies more entries before it takes the requested snapshot. They must not
 // cause a second one, which would truncate the log under a follower that is installing the first.
 func TestSnapshotSatisfiesEarlierRequests(t *testing.T) {
 	m := newTestMachine(t)
-	m.addLogBytes(int(m.SnapshotBytes))
+	m.countEntry(int(m.SnapshotBytes))
 	<-m.SnapshotDue
 	m.run(fsm.Check{}, openCommand(1))
 	_, err := m.Snapshot()

@@ -163,7 +163,7 @@ func (f *serveFlags) add(flags *pflag.FlagSet) {
 		"start an election after this long without a heartbeat; must match on all nodes (default 700ms)")
 	flags.IntVar(&f.config.LeaderPriority, "leader-priority", 0,
 		"0 to 100; the healthy voter with the highest priority leads, from about 35s after its start")
-	flags.Int64Var(&f.config.SnapshotBytes, "snapshot-bytes", 0, "bytes of log between snapshots (default 64 MiB)")
+	flags.Int64Var(&f.config.SnapshotBytes, "snapshot-bytes", 0, "most bytes of log between snapshots (default 64 MiB)")
 	flags.DurationVar(&f.config.SnapshotInterval, "snapshot-interval", 0,
 		"take a snapshot at least this often if anything has changed")
 	flags.Uint64Var(&f.config.TrailingLogs, "trailing-logs", 0, "log entries to keep after a snapshot (default 1024)")
