@@ -53,8 +53,8 @@ export function track(promise) {
 }
 
 /** Defines a test that gets a Script whose client has an open session. */
-export function scripted(name, run) {
-  test(name, async t => run(await Script.start(t)));
+export function scripted(name, run, options) {
+  test(name, async t => run(await Script.start(t, options)));
 }
 
 /** Replaces the clocks and the client's timers for one test. */
@@ -115,15 +115,16 @@ export class VirtualTime {
 
 /** The client's TTL is 10 s, so its safety margin is 1 s. Machine time equals the local time. */
 class Script extends VirtualTime {
-  client = new Client('192.0.2.1:1', { ttl: 10_000 });
+  client;
   connections = 0;
   /** The client's first `open`. */
   hello;
 
   #socket;
 
-  static async start(t) {
+  static async start(t, options) {
     const script = new Script(t);
+    script.client = new Client('192.0.2.1:1', { ttl: 10_000, ...options });
     script.replace(net, 'connect', () => script.#connect());
     track(script.client.lock('a').isLocked());
     script.hello = await script.accept();

@@ -6,13 +6,13 @@ import logging
 import os
 from collections import deque
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass
 from functools import partial
 from math import inf
 from typing import NamedTuple
 
-from .._native import Socket, new_mutex, now, socket_pair, start_thread, wait_for_io
+from .._native import Mutex, Socket, new_mutex, now, socket_pair, start_thread, wait_for_io
 from ..errors import Error, LockLost, Unavailable
 from .connection import Connection, Role
 from .dialer import Dialer
@@ -34,6 +34,7 @@ SLEEP_MAX = 1.0
 _SETBACKS_BEFORE_WARNING = 10
 _NOTICES_MAX = 10
 _WAKEUP_READ_SIZE = 4096
+_WAKER_WAIT_MAX = 0.002  # seconds
 
 
 @dataclass(frozen=True)
@@ -79,6 +80,7 @@ class Engine:
         self._started = new_mutex()  # locked by the thread that runs the engine
         self._wakeup: tuple[Socket, Socket] | None = None
         self._asleep = False
+        self._waker: Mutex | None = None  # locked while a background release wakes the thread
         log = partial(_log, self.notices)  # a method would create a reference cycle
 
         # Only the engine's thread changes the fields below.
@@ -164,7 +166,10 @@ class Engine:
             start_thread(partial(self._run, socket_pair()))
         elif self._asleep and self._wakeup is not None:
             self._asleep = False
-            with suppress(OSError):  # a full buffer wakes the thread too
+            waker = None
+            if isinstance(item, Release) and item.is_background:
+                waker = self._waker = new_mutex()
+            with waker or nullcontext(), suppress(OSError):  # a full buffer wakes the thread too
                 self._wakeup[1].send(b"!")
 
     def _run(self, wakeup: tuple[Socket, Socket]) -> None:
@@ -240,6 +245,11 @@ class Engine:
         self._asleep = False
         if wakeup.fileno() in ready:
             wakeup.recv(_WAKEUP_READ_SIZE)
+            if waker := self._waker:
+                # Waking this thread cost the caller the GIL. Once it has that back, it runs until
+                # it blocks, so an acquire that follows shares the release's write and log entry.
+                self._waker = None
+                waker.acquire(True, _WAKER_WAIT_MAX)
         if connection is not None and connection.socket.fileno() in ready:
             self._receive(connection)
         return ready
