@@ -178,3 +178,36 @@ func TestListenerThatIsBehindRequestsARenewal(t *testing.T) {
 		}
 	}
 }
+
+// A pending release is handed to the backend before Release returns, and outlives a failed attempt.
+func TestAsyncPendingRelease(t *testing.T) {
+	for _, outcome := range []string{"response", "failure", "end"} {
+		withAsync(t, func(t *testing.T, s *Session, b *scriptedAsync, renewal firstAttempt) {
+			renewal.respond(renewal.Key(), api.Result{Status: api.StatusOK}, nil)
+			s.client.config.BackgroundRelease = true
+			g := s.allocGrant(1, api.LockSpec{Name: "x"}, 1, 0, 0)
+			g.owner = s.generatedOwner(&api.Command{})
+			if err := g.Release(t.Context()); err != nil || len(b.first) != 1 {
+				t.Fatalf("got %v and %d commands; want the release to be sent", err, len(b.first))
+			}
+			a := <-b.first
+			done := s.pendingOn(func(*api.LockSpec) bool { return true })[0]
+			switch outcome {
+			case "response":
+				a.respond(a.Key(), api.Result{Status: api.StatusOK}, nil)
+			case "failure":
+				a.respond(a.Key(), api.Result{}, backend.ErrUnknown)
+				if again := <-b.retries; again.Key() != a.Key() || len(s.pendingReleases) != 1 {
+					t.Errorf("got %+v; want the same release, still pending", again)
+				}
+				return
+			default:
+				s.end(backend.ErrSessionGone)
+			}
+			<-done
+			if failed := outcome == "end"; (g.release.err != nil) != failed || (b.withdrawn.Load() == 1) != failed {
+				t.Errorf("%s: got %v and %d withdrawals; want both only at the end", outcome, g.release.err, b.withdrawn.Load())
+			}
+		})
+	}
+}

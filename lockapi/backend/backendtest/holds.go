@@ -24,9 +24,27 @@ func holdClauses() []clause {
 		{"only the session that has a grant can extend it", 0, extendsOwnOnly},
 		{"a released grant cannot be extended", 0, extendsNoReleased},
 		{"only the session that has a grant can release it", 0, releasesOwnOnly},
+		{"an acquire may overtake its client's background release", 0, releasesInBackground},
 		{"a min hold outlives its holder", keeps, minHold},
 		{"the next waiter is granted when a min hold expires", keeps, minHoldLetsNextIn},
 	}
+}
+
+func releasesInBackground(t *testing.T, b backend.Backend) {
+	u, n := newUserWith(t, b, lockapi.Options{BackgroundRelease: true}), name("background")
+	for range 3 {
+		u.release(u.take(u.Mutex(n)))
+		g, err := u.Mutex(n).Acquire(u.ctx)
+		if err != nil {
+			t.Fatalf("got %v; want the lock that the client has just released", err)
+		}
+		u.release(g)
+	}
+	if err := u.Drain(u.ctx); err != nil {
+		t.Fatal(err)
+	}
+	other := newUser(t, b)
+	other.take(other.Mutex(n))
 }
 
 func minHold(t *testing.T, b backend.Backend) {
