@@ -8,5 +8,6 @@
 //	go test -tags long -timeout 0 -v ./test/soak
 //	gnuplot -c test/soak/graphs.gnuplot bin/soak/samples.csv >soak.svg
 //
+// A shorter run needs more load to fill the histories in time, such as -duration 40m -pace 2.5.
 // bin/soak also gets the nodes' logs, and heap profiles for `go tool pprof -diff_base`.
 package soak
