@@ -52,6 +52,7 @@ type Options struct {
 	//
 	// A release still waits for its response if 256 are pending, or if its grant is a job's run, is
 	// cached, has an explicit owner (as in an election), or has an unfinished acquire nested in it.
+	// On local://, where a release takes microseconds, the option has no effect.
 	BackgroundRelease bool
 
 	// OnWarning, if set, is called when the client will lose all its grants within WarnBefore

@@ -25,6 +25,8 @@ const pendingReleasesMax = api.WindowSize / 4
 // before its response. mu must be held.
 func (s *Session) mayLeavePending(g *Grant) bool {
 	switch {
+	case !s.client.capabilities.Expiry: // a host-local release is faster than a switch of goroutines
+		return false
 	//fault:pending-releases-unbounded false
 	case len(s.pendingReleases) >= pendingReleasesMax:
 		return false
@@ -68,24 +70,31 @@ type attempt struct {
 	err    error
 }
 
-// leavePending sends g's release c without waiting. An async.Backend gets it before the caller's
-// next command. mu must be held, and the session must not have ended.
-func (s *Session) leavePending(g *Grant, c *api.Command, sent time.Duration) {
+// leavePending sends g's release c without waiting for the response. mu must be held, and the
+// session must not have ended.
+//
+// An acquire that overtakes the release must queue, which costs more. An async.Backend gets the
+// release immediately. For any other, the caller gives it a head start by waiting for started.
+func (s *Session) leavePending(g *Grant, c *api.Command, sent time.Duration) (started <-chan struct{}) {
 	p := &pendingRelease{grant: g, cmd: *c, sent: sent}
 	g.release.background.Store(true)
 	s.pendingReleases = append(s.pendingReleases, g)
-	if s.client.async != nil {
-		p.first = make(chan attempt, 1)
+	if s.client.async == nil {
+		running := make(chan struct{})
+		s.spawn(func() {
+			close(running)
+			p.confirm()
+		})
+		return running
 	}
+	p.first = make(chan attempt, 1)
 	s.spawn(p.confirm)
-	if p.first == nil {
-		return
-	}
 	var err error
 	p.withdraw, err = s.client.async.Start(p.cmd, func(_ api.Key, r api.Result, err error) { p.first <- attempt{r, err} })
 	if err != nil {
 		p.first <- attempt{err: err}
 	}
+	return nil
 }
 
 // confirm waits for the result of the release, and logs a failure.

@@ -44,15 +44,19 @@ func (g *Grant) Release(ctx context.Context) error {
 	if g.run != nil {
 		c.Job = g.run.end
 	}
+	var started <-chan struct{}
 	if first {
 		g.release.begun, g.release.waits = true, g.upgrades.undecided != nil
 		s.finish(g, context.Canceled)
 		if !g.release.waits && s.stampUrgent(&c) && s.client.config.BackgroundRelease && s.mayLeavePending(g) {
-			s.leavePending(g, &c, now)
+			started = s.leavePending(g, &c, now)
 		}
 	}
 	begun := g.release.begun
 	s.unlock()
+	if started != nil {
+		<-started
+	}
 	switch {
 	case !begun:
 		return cause

@@ -2,8 +2,8 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 
@@ -24,9 +24,11 @@ func backgroundTable(e *bench.Env, now, before *build) bench.Table {
 		for _, n := range []int{1, 64} {
 			with := trial{measure: cyclesAndEntries("--clients", strconv.Itoa(n), "--background-release")}
 			without := trial{measure: cyclesAndEntries("--clients", strconv.Itoa(n))}
+			plan := loadgen.Plan{Clients: n, Streams: etcdStreams, Counter: func() float64 {
+				return metric(ctx, members[0], "etcd_server_proposals_applied_total")
+			}}
 			all = append(all, bench.Case{Name: fmt.Sprint(n, " clients"), Contenders: []bench.Contender{
-				with.on(now), without.on(before),
-				e.Cycles("etcd", loadgen.Plan{Clients: n, Streams: etcdStreams}, etcdMutex(members)),
+				with.on(now), without.on(before), e.Cycles("etcd", plan, etcdMutex(members)),
 			}})
 		}
 		return all, err
@@ -42,22 +44,21 @@ func cyclesAndEntries(flags ...string) measureFunc {
 		if err != nil {
 			return nil, err
 		}
-		first, err := appliedEntries(ctx, leader)
-		if err != nil {
-			return nil, err
-		}
-		r, failed := runBench(ctx, b.binary, b.Duration, append([]string{"--endpoints", b.nodes.Endpoints()}, flags...)...)
-		last, err := appliedEntries(ctx, leader)
-		return []float64{r.CyclesPerSecond, (last - first) / float64(r.Cycles)}, errors.Join(failed, err)
+		first := metric(ctx, leader, "lockd_entries_total")
+		r, err := runBench(ctx, b.binary, b.Duration, append([]string{"--endpoints", b.nodes.Endpoints()}, flags...)...)
+		entries := metric(ctx, leader, "lockd_entries_total") - first
+		return []float64{r.CyclesPerSecond, entries / float64(r.Cycles)}, err
 	}
 }
 
-func appliedEntries(ctx context.Context, node *bench.Server) (float64, error) {
-	text, err := launcher.Get(ctx, "http://"+node.Address+"/metrics")
-	if err != nil {
-		return 0, err
-	}
-	_, rest, _ := strings.Cut(string(text), "\nlockd_entries_total ")
+// metric returns a server's Prometheus metric, or NaN if it cannot be read.
+func metric(ctx context.Context, s *bench.Server, name string) float64 {
+	text, _ := launcher.Get(ctx, "http://"+s.Address+"/metrics") // the parse fails too
+	_, rest, _ := strings.Cut(string(text), "\n"+name+" ")
 	number, _, _ := strings.Cut(rest, "\n")
-	return strconv.ParseFloat(number, 64)
+	value, err := strconv.ParseFloat(number, 64)
+	if err != nil {
+		return math.NaN()
+	}
+	return value
 }
