@@ -89,18 +89,18 @@ func TestExtendedGrantExpiresLast(t *testing.T) {
 func TestDeadlinePassed(t *testing.T) {
 	const deadline = 100
 	for _, test := range []struct {
-		g             Grant
+		g             *Grant
 		now, credited time.Duration
 		valid, passed bool
 	}{
-		{Grant{}, deadline, deadline, true, false},
-		{Grant{until: deadline}, deadline - 1, deadline, true, false},
-		{Grant{until: deadline}, deadline, deadline, false, true},
-		{Grant{until: deadline}, deadline, deadline - 1, false, false},
-		{Grant{since: 1, ends: deadline}, deadline, 0, false, true},
+		{&Grant{}, deadline, deadline, true, false},
+		{&Grant{until: deadline}, deadline - 1, deadline, true, false},
+		{&Grant{until: deadline}, deadline, deadline, false, true},
+		{&Grant{until: deadline}, deadline, deadline - 1, false, false},
+		{&Grant{since: 1, ends: deadline}, deadline, 0, false, true},
 	} {
 		s := &Session{lease: localLease{ends: 2 * deadline}, creditedSent: test.credited}
-		if passed, valid := s.deadlinePassed(&test.g, test.now, deadline), s.hold(&test.g, test.now); valid != test.valid ||
+		if passed, valid := s.deadlinePassed(test.g, test.now, deadline), s.hold(test.g, test.now); valid != test.valid ||
 			passed != test.passed {
 			t.Errorf("until %d, at %d, credited %d: valid %t, passed %t", test.g.until, test.now, test.credited, valid, passed)
 		}
