@@ -8,12 +8,13 @@ import (
 )
 
 // By default, Go lets the heap double between collections. A large heap is mostly sessions, locks
-// and histories, which stay, so that would spend much memory to save a rare collection.
+// and histories, which stay, so that would spend much memory to save a rare collection. A small one
+// would be collected constantly under load.
 const (
 	// heapGrowth is how many bytes the heap may grow by, within the percentages below.
 	heapGrowth   = 32 << 20
 	gcPercentMin = 50
-	gcPercentMax = 100
+	gcPercentMax = 200
 )
 
 // gcPercent returns the GOGC for a heap with this many live bytes.
