@@ -168,8 +168,9 @@ class Engine:
             self._asleep = False
             waker = None
             if isinstance(item, Release) and item.is_background:
-                waker = self._waker = new_mutex()
+                waker = new_mutex()
             with waker or nullcontext(), suppress(OSError):  # a full buffer wakes the thread too
+                self._waker = waker  # only now, because the thread locks it for good
                 self._wakeup[1].send(b"!")
 
     def _run(self, wakeup: tuple[Socket, Socket]) -> None:
@@ -221,7 +222,7 @@ class Engine:
         return self.closed and isinstance(request, Acquire) and not request.is_for_run
 
     def _submit(self, request: Request) -> None:
-        if self.closed and self._refuses(request):
+        if self._refuses(request):
             request.fail(Unavailable("the client was closed"))
             return
         self._session.submit(request)
