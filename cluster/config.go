@@ -149,7 +149,8 @@ type Config struct {
 	LeaderPriority int
 
 	// SnapshotBytes is the most bytes of log that are applied between snapshots. The default is
-	// 64 MiB. A node also takes one after 16,384 entries, once they are twice as large as the last.
+	// 64 MiB. A node also takes one after 16,384 entries, once they are twice as large as the last
+	// snapshot.
 	SnapshotBytes int64
 
 	// SnapshotInterval is the longest time between snapshots while entries are being applied. It

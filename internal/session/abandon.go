@@ -65,11 +65,11 @@ func (s *Session) withdraw(ctx context.Context, a *pendingAcquire, why error) er
 		return rejection(a)
 	case a.grant == nil: // granted to another session
 		a.jobs++
-		s.releaseLater(backgroundRelease{grant: a.result.Grant, withdraws: a})
+		s.releaseLater(orphanRelease{grant: a.result.Grant, withdraws: a})
 	case a.grant.cause == nil:
 		s.finish(a.grant, context.Canceled)
 		a.jobs++
-		s.releaseLater(backgroundRelease{grant: a.grant.id, withdraws: a})
+		s.releaseLater(orphanRelease{grant: a.grant.id, withdraws: a})
 	default:
 		close(a.withdrawn)
 		s.unlock()

@@ -221,7 +221,7 @@ func (s *Session) settle(a *pendingAcquire, r *api.Result) {
 func (s *Session) granted(a *pendingAcquire, r *api.Result) {
 	if a.abandoned {
 		a.jobs++
-		s.releaseLater(backgroundRelease{grant: r.Grant, withdraws: a})
+		s.releaseLater(orphanRelease{grant: r.Grant, withdraws: a})
 		return
 	}
 	if a.cmd.Behalf != api.BehalfSelf {
@@ -279,7 +279,7 @@ func (s *Session) awaitGrant(ctx context.Context, a *pendingAcquire) (*Grant, er
 			}
 			if s.deadlinePassed(a.grant, now, asked) {
 				s.finish(a.grant, fmt.Errorf("%w: its max hold expired before the response arrived", backend.ErrLost))
-				s.releaseLater(backgroundRelease{grant: a.grant.id})
+				s.releaseLater(orphanRelease{grant: a.grant.id})
 				s.unlock()
 				return nil, a.grant.cause
 			}

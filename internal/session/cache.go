@@ -209,7 +209,7 @@ func (s *Session) retire(g *Grant) (idle bool) {
 func (s *Session) discard(g *Grant) {
 	if g.cause == nil {
 		s.finish(g, context.Canceled)
-		s.releaseLater(backgroundRelease{grant: g.id, used: true, awaited: g.wanted})
+		s.releaseLater(orphanRelease{grant: g.id, used: true, awaited: g.wanted})
 	}
 }
 

@@ -112,7 +112,7 @@ func (g *Grant) upgradeAbandoned(upgrade *pendingAcquire) {
 		}
 		ended := g.cause != nil
 		if ended && !g.release.waits {
-			s.releaseLater(backgroundRelease{grant: g.id, used: true})
+			s.releaseLater(orphanRelease{grant: g.id, used: true})
 		}
 		if r := g.recall; !ended && !g.wanted && r != nil && r.kept != nil { // a recall might have named the upgrade
 			r.kept = nil
@@ -167,7 +167,7 @@ func (g *Grant) Downgrade(ctx context.Context) (*Grant, error) {
 		return next, nil
 	}
 	s.mu.Lock()
-	s.releaseLater(backgroundRelease{grant: g.id, used: true}) // in case it was not converted
+	s.releaseLater(orphanRelease{grant: g.id, used: true}) // in case it was not converted
 	s.unlock()
 	return nil, err
 }

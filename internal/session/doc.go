@@ -10,7 +10,8 @@
 //	send.go      sends the same command until there is a response
 //	acquire.go   turns a response or an event (event.go) into a Grant
 //	abandon.go   withdraws an acquire whose context has ended
-//	release.go   releases a grant; background_release.go those that no caller has
+//	release.go   releases a grant; orphan_release.go those that no caller has,
+//	             and pending_release.go without waiting for the response
 //	renew.go     renews the session; renew_async.go without a goroutine, if the backend can
 //	lease.go     computes how long the local clock allows relying on a renewal
 //	expire.go    ends grants when that time has passed

@@ -48,7 +48,7 @@ func (r *running) end(cancel *context.CancelCauseFunc) {
 }
 
 // Drain cancels the functions that have begun, lets no other begin, and waits until all have ended
-// and no release is pending. The error is the cause of ctx.
+// and, for at most a TTL, until no release is pending. The error is the cause of ctx.
 func (c *Client) Drain(ctx context.Context) error {
 	drained := c.running.cancel()
 	select {

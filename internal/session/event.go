@@ -172,7 +172,7 @@ func (s *Session) handleGranted(o *api.Outcome) {
 		return
 	}
 	if o.Result.Status == api.StatusOK && s.grants[o.Result.Grant] == nil && !s.delegate {
-		s.releaseLater(backgroundRelease{grant: o.Result.Grant})
+		s.releaseLater(orphanRelease{grant: o.Result.Grant})
 	}
 }
 

@@ -34,7 +34,7 @@ func (s *Session) expire(now time.Duration) {
 
 func (s *Session) expireGrant(g *Grant, cause error) {
 	s.finish(g, cause)
-	s.releaseLater(backgroundRelease{grant: g.id, expired: true, used: true, awaited: g.cached != nil})
+	s.releaseLater(orphanRelease{grant: g.id, expired: true, used: true, awaited: g.cached != nil})
 }
 
 // nextExpiry returns when expire will next end a grant.

@@ -191,7 +191,7 @@ func (h Hold) Downgrade(ctx context.Context) (*Grant, error) {
 		g.session.mu.Lock()
 		if g.cause == nil {
 			g.superseded()
-			g.session.releaseLater(backgroundRelease{grant: g.id, used: true})
+			g.session.releaseLater(orphanRelease{grant: g.id, used: true})
 		}
 		g.session.unlock()
 	}

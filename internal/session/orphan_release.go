@@ -3,15 +3,15 @@ package session
 import "github.com/lockd-io/lockd/fsm/api"
 
 const (
-	// backgroundReleasesMax limits how many background releases a session has in flight.
-	backgroundReleasesMax = 32
+	// orphanReleasesMax limits how many orphan releases a session has in flight.
+	orphanReleasesMax = 32
 	// awaitedReleasesMax is the limit if an acquire waits for them: a writer for a thousand cached
 	// readers, or any of the session's own after its whole cache has expired.
 	awaitedReleasesMax = api.WindowSize / 2
 )
 
-// A backgroundRelease is a grant that the session holds but the application does not.
-type backgroundRelease struct {
+// An orphanRelease ends a grant that the session holds but the application does not.
+type orphanRelease struct {
 	grant     api.GrantID
 	expired   bool
 	awaited   bool            // it was recalled, or has expired in the cache
@@ -20,7 +20,7 @@ type backgroundRelease struct {
 }
 
 // command returns the release, with the beneficiary and credentials of the original acquire.
-func (d *backgroundRelease) command() api.Command {
+func (d *orphanRelease) command() api.Command {
 	c := api.Command{Op: api.OpRelease, Grant: d.grant, Void: !d.used}
 	if d.withdraws != nil && d.withdraws.cmd.Behalf != api.BehalfSelf {
 		of := &d.withdraws.cmd
@@ -33,7 +33,7 @@ func (d *backgroundRelease) command() api.Command {
 	return c
 }
 
-func (s *Session) runBackgroundReleases() {
+func (s *Session) runOrphanReleases() {
 	s.mu.Lock()
 	for len(s.releases) > 0 && s.over == nil {
 		d := s.releases[0]
@@ -58,7 +58,7 @@ func (s *Session) runBackgroundReleases() {
 }
 
 // releaseLater releases a grant in the background, retrying until it succeeds. mu must be held.
-func (s *Session) releaseLater(d backgroundRelease) {
+func (s *Session) releaseLater(d orphanRelease) {
 	if s.over != nil {
 		return
 	}
@@ -66,16 +66,16 @@ func (s *Session) releaseLater(d backgroundRelease) {
 		s.expired++
 	}
 	s.releases = append(s.releases, d)
-	if s.releasers < backgroundReleasesMax || d.awaited && s.releasers < awaitedReleasesMax {
+	if s.releasers < orphanReleasesMax || d.awaited && s.releasers < awaitedReleasesMax {
 		s.releasers++
-		s.spawn(s.runBackgroundReleases)
+		s.spawn(s.runOrphanReleases)
 	}
 }
 
-// hurryReleases treats all queued background releases as awaited. mu must be held.
+// hurryReleases treats all queued orphan releases as awaited. mu must be held.
 func (s *Session) hurryReleases() {
 	for range min(len(s.releases), awaitedReleasesMax-s.releasers) {
 		s.releasers++
-		s.spawn(s.runBackgroundReleases)
+		s.spawn(s.runOrphanReleases)
 	}
 }

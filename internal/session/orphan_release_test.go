@@ -13,7 +13,7 @@ import (
 )
 
 // A min hold applies exactly if the application has had the grant, however the grant ends.
-func TestMinHoldAfterABackgroundRelease(t *testing.T) {
+func TestMinHoldAfterAnOrphanRelease(t *testing.T) {
 	for name, c := range map[string]struct {
 		end  func(*world, *sessiontest.Line, *lockapi.Pending)
 		want error

@@ -101,7 +101,7 @@ func (s *Session) leavePending(g *Grant, c *api.Command, sent time.Duration) (st
 func (p *pendingRelease) confirm() {
 	g, s := p.grant, p.grant.session
 	r, over := p.complete()
-	if err := releaseError(&r, over); err != nil && !s.isClosing() {
+	if err := releaseError(&r, over); err != nil {
 		//fault:failed-release-not-logged skip
 		s.client.releaseLog.Warn("background release failed", "name", g.spec.Name, "token", g.token, "cause", err)
 	}
@@ -128,12 +128,6 @@ func (p *pendingRelease) complete() (api.Result, error) {
 		}
 	}
 	return s.complete(&p.cmd, p.sent)
-}
-
-func (s *Session) isClosing() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.closing
 }
 
 // awaitReleases waits for the releases that are pending now and have a lock that matches. Later

@@ -63,9 +63,9 @@ type Session struct {
 	guards   guardHeap                   // held grants of guarded names
 	cache    cache
 
-	releases  []backgroundRelease // grants to release in the background
-	releasers int                 // goroutines that release them
-	expired   int                 // releases of expired grants without a response yet
+	releases  []orphanRelease // grants to release in the background
+	releasers int             // goroutines that release them
+	expired   int             // releases of expired grants without a response yet
 
 	pendingReleases []*Grant // see pendingRelease
 

@@ -19,7 +19,7 @@ func TestWithdrawalCarriesTheBeneficiary(t *testing.T) {
 	}
 	a := &pendingAcquire{cmd: want}
 	a.cmd.Op, a.cmd.Specs = api.OpAcquire, append(a.cmd.Specs, backend.Exclusive("b"))
-	release := backgroundRelease{grant: 9, withdraws: a}
+	release := orphanRelease{grant: 9, withdraws: a}
 	if got := release.command(); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

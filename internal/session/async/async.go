@@ -1,6 +1,7 @@
 // Package async defines what a backend provides so that its idle sessions need no goroutines. One
 // connection can carry thousands of sessions, and their stacks, channels and timers would cost
-// several times as much as their renewals.
+// several times as much as their renewals. A background release uses it too, to be sent before its
+// caller's next command.
 package async
 
 import (
