@@ -25,8 +25,7 @@ func (b *Backend) connect(l *link, failures int) *link {
 	unfit := l != nil && isUnfit(l.hello.Load())
 	doubt := b.doubt(l)
 	for {
-		if failures > 0 &&
-			!wait.For(b.ctx, nil, max(wait.Backoff(failures-1, backoffMin, backoffMax), backend.PauseAfter(overload, 0))) {
+		if failures > 0 && !b.pause(l, failures, overload) {
 			return nil
 		}
 		if unfit && l.works() && !isUnfit(l.hello.Load()) {
@@ -52,12 +51,23 @@ func (b *Backend) connect(l *link, failures int) *link {
 			return next
 		case l != nil:
 			b.keep(l)
-			if r.exhausted || l.hello.Load().GetDraining() && overload == nil {
+			seemsHung := l.silent.Load() || l.suspect.Load()
+			if r.exhausted && seemsHung || l.hello.Load().GetDraining() && overload == nil {
 				l.close()
 			}
 		}
 		failures++
 	}
+}
+
+// pause waits before the next round, and reports false if the backend is closed. A cluster can be
+// without a quorum for long, and l shows when that ends, so its clients search less often.
+func (b *Backend) pause(l *link, failures int, overload error) bool {
+	longest, broken := backoffMax, (<-chan struct{})(nil)
+	if l != nil && l.works() && isLeaderless(l.hello.Load()) {
+		longest, broken = leaderlessBackoffMax, l.broken
+	}
+	return wait.For(b.ctx, broken, max(wait.Backoff(failures-1, backoffMin, longest), backend.PauseAfter(overload, 0)))
 }
 
 // isLeaderless reports whether a hello comes from a cluster's node that knows no leader.
@@ -93,8 +103,8 @@ type race struct {
 	best     *link          // among the nodes that have responded
 	deadline *time.Timer    // when to settle for best
 	overload error          // from a node that was too busy to accept the connection
-	// exhausted means that the process has no descriptor to spare, so the old link must give up its
-	// own.
+	// exhausted means that the process has no descriptor to spare, so a silent link must give up
+	// its own.
 	exhausted bool
 }
 

@@ -143,8 +143,9 @@ func TestLeaderlessNodeIsKeptUntilOneHasALeader(t *testing.T) {
 		require.True(t, s.links.Load() > 1, "the client does not look for another node")
 		pass(time.Minute)
 		require.NoError(t, first.ctx.Err(), "the client has moved to a node that is no better")
+		require.True(t, s.links.Load() < 45, "the client dials a cluster without a quorum every second")
 		s.leaderless.Store(false)
-		pass(2 * backoffMax)
+		pass(2 * leaderlessBackoffMax)
 		require.True(t, first.ctx.Err() != nil, "the client stays with a node without a leader")
 	})
 }

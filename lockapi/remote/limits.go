@@ -57,6 +57,8 @@ const (
 	// backoffMin and backoffMax bound the delay between rounds over all endpoints.
 	backoffMin = 50 * time.Millisecond
 	backoffMax = time.Second
+	// leaderlessBackoffMax replaces backoffMax while the client is connected to a leaderless node.
+	leaderlessBackoffMax = 4 * time.Second
 	// inspectTimeout is how long one node may take to respond to Inspect or Status. It doubles with
 	// each attempt, at most inspectDoublings times, because on slow disks every node may need
 	// longer.
