@@ -35,7 +35,11 @@ var ErrNoSuccessor = errors.New("no other voter is reachable and caught up")
 func (m *Manager) Transfer(ctx context.Context, to string) error {
 	var last error = ErrNoSuccessor
 	for start, applied := m.Now(), m.Machine.AppliedIndex(); ctx.Err() == nil; {
-		successors := slices.DeleteFunc(m.Successors(), func(node member.Member) bool {
+		successors := m.Successors()
+		if to == "" && m.Now()-start < m.HeartbeatTimeout {
+			successors = m.withoutResting(successors)
+		}
+		successors = slices.DeleteFunc(successors, func(node member.Member) bool {
 			return to != "" && node.ID != to || !m.hasStored(node.Ref, applied)
 		})
 		for _, successor := range successors {
@@ -58,6 +62,17 @@ func (m *Manager) Transfer(ctx context.Context, to string) error {
 		wait.For(ctx, nil, retryPause(m.Now()-start))
 	}
 	return fmt.Errorf("cluster: transfer leadership: %w: %w", context.Cause(ctx), last)
+}
+
+// withoutResting removes the voters in their respite, unless there is no other. Otherwise one of
+// them would lead whenever it is the first to store the latest entry.
+func (m *Manager) withoutResting(successors []member.Member) []member.Member {
+	reports := m.Prober.Reports()
+	isResting := func(node member.Member) bool { return reports[node.ID].Resting }
+	if others := slices.DeleteFunc(slices.Clone(successors), isResting); len(others) > 0 {
+		return others
+	}
+	return successors
 }
 
 // follows reports whether another node leads. On a slow disk, Raft learns that later.
