@@ -25,6 +25,13 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 	port, data := porttest.Port(t), filepath.Join(disk, "data")
 	n := start(t, exec.Command(binary, singleNode(data, port, "--snapshot-interval", "200ms", "--log-level", "info")...))
 	n.AwaitReady(t)
+	snapshots := func(ending string) []string {
+		found, err := filepath.Glob(filepath.Join(data, "snapshots", "*"+ending))
+		require.NoError(t, err)
+		return found
+	}
+	// A node is ready within milliseconds, and might still be creating files that it will delete.
+	require.Eventually(t, "the first snapshot", func() bool { return len(snapshots("[0-9]")) > 0 })
 	fillDisk(t, disk, 48<<10)
 
 	client, err := lockapi.Open(t.Context(), fmt.Sprintf("lockd://127.0.0.1:%d", port), lockapi.Options{})
@@ -41,14 +48,9 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 		}
 	})
 	n.awaitLog(t, "failed to take snapshot")
-	snapshots := func(ending string) []string {
-		found, err := filepath.Glob(filepath.Join(data, "snapshots", "*"+ending))
-		require.NoError(t, err)
-		return found
-	}
 	// Each retry briefly creates a file.
 	require.Eventually(t, "nothing is left of it", func() bool { return len(snapshots(".tmp")) == 0 })
-	before := snapshots("[0-9]") // one might predate the full disk
+	before := snapshots("[0-9]")
 	require.NoError(t, os.Remove(filepath.Join(disk, "filler")))
 	require.Eventually(t, "a snapshot is taken", func() bool {
 		return slices.ContainsFunc(snapshots("[0-9]"), func(taken string) bool { return !slices.Contains(before, taken) })

@@ -23,12 +23,14 @@ const debianPython = "/usr/bin/python3 -B "
 // a time, and not next to the tests that need the CPU for elections.
 func TestLanguages(t *testing.T) {
 	const conformance = `"$JEPSEN" --client `
+	const python = "'/usr/bin/python3 driver.py"
+	bytecode := t.TempDir() // or each of a hundred processes would compile the package
 	for _, run := range []struct{ name, dir, command string }{
-		{"Python conforms", "python/tests", conformance + "'" + debianPython + "driver.py'"},
-		{"asyncio conforms", "python/tests", conformance + "'" + debianPython + "driver.py --asyncio'"},
+		{"Python conforms", "python/tests", conformance + python + "'"},
+		{"asyncio conforms", "python/tests", conformance + python + " --asyncio'"},
 		{"JavaScript conforms", "javascript", conformance + "'node test/driver.js'"},
-		{"Python's fake conforms", "python/tests", conformance + "'" + debianPython + "driver.py' --fake"},
-		{"asyncio's fake conforms", "python/tests", conformance + "'" + debianPython + "driver.py --asyncio' --fake"},
+		{"Python's fake conforms", "python/tests", conformance + python + "' --fake"},
+		{"asyncio's fake conforms", "python/tests", conformance + python + " --asyncio' --fake"},
 		{"JavaScript's fake conforms", "javascript", conformance + "'node test/driver.js' --fake"},
 	} {
 		t.Run(run.name, func(t *testing.T) {
@@ -37,7 +39,9 @@ func TestLanguages(t *testing.T) {
 			}
 			// After a hang, timeout ends the nodes too, and the output shows how far the run got.
 			cmd := exec.Command("timeout", "--kill-after=30s", "10m", "sh", "-c", run.command)
-			cmd.Dir, cmd.Env = "../../clients/"+run.dir, append(os.Environ(), "JEPSEN="+servers.Jepsen(t))
+			cmd.Dir = "../../clients/" + run.dir
+			cmd.Env = append(os.Environ(), "JEPSEN="+servers.Jepsen(t), "PYTHONPYCACHEPREFIX="+bytecode,
+				"PYTHONDONTWRITEBYTECODE=")
 			out, err := cmd.CombinedOutput()
 			if err != nil {
 				t.Fatalf("%s: got %v\n%s\nwant no error", run.command, err, out)
