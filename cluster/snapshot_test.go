@@ -7,13 +7,12 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // A snapshot after many small entries leaves them in the log, for followers that lag.
 func TestSnapshotByCountKeepsItsEntries(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writes many entries")
-	}
+	testsize.Large(t)
 	w := newTestCluster(t, 1, nil)
 	c := w.leader()
 	kept := make(chan uint64, 1)
