@@ -35,13 +35,14 @@ var ErrNoSuccessor = errors.New("no other voter is reachable and caught up")
 func (m *Manager) Transfer(ctx context.Context, to string) error {
 	var last error = ErrNoSuccessor
 	for start, applied := m.Now(), m.Machine.AppliedIndex(); ctx.Err() == nil; {
-		successors := m.Successors()
-		if to == "" && m.Now()-start < m.HeartbeatTimeout {
-			successors = m.withoutResting(successors)
-		}
-		successors = slices.DeleteFunc(successors, func(node member.Member) bool {
+		all := m.Successors()
+		successors := slices.DeleteFunc(slices.Clone(all), func(node member.Member) bool {
 			return to != "" && node.ID != to || !m.hasStored(node.Ref, applied)
 		})
+		// A resting voter must not lead just because it is the first to store the latest entry.
+		if to == "" && m.Now()-start < m.HeartbeatTimeout && m.allRest(successors) && !m.allRest(all) {
+			successors = nil
+		}
 		for _, successor := range successors {
 			if !m.leads() || m.OnlyVoter() {
 				return nil
@@ -64,15 +65,10 @@ func (m *Manager) Transfer(ctx context.Context, to string) error {
 	return fmt.Errorf("cluster: transfer leadership: %w: %w", context.Cause(ctx), last)
 }
 
-// withoutResting removes the voters in their respite, unless there is no other. Otherwise one of
-// them would lead whenever it is the first to store the latest entry.
-func (m *Manager) withoutResting(successors []member.Member) []member.Member {
+// allRest reports whether each of the voters is in its respite.
+func (m *Manager) allRest(voters []member.Member) bool {
 	reports := m.Prober.Reports()
-	isResting := func(node member.Member) bool { return reports[node.ID].Resting }
-	if others := slices.DeleteFunc(slices.Clone(successors), isResting); len(others) > 0 {
-		return others
-	}
-	return successors
+	return !slices.ContainsFunc(voters, func(node member.Member) bool { return !reports[node.ID].Resting })
 }
 
 // follows reports whether another node leads. On a slow disk, Raft learns that later.
