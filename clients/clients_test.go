@@ -28,7 +28,8 @@ func TestPython(t *testing.T) {
 	t.Parallel()
 	python := needInterpreter(t, "Python 3.9", "python3", "-c",
 		"import sys; print(sys.executable); sys.exit(sys.version_info < (3, 9))")
-	dependOn(t, "python/src", "python/tests", "testdata", "../docs/guide/python.md")
+	dependOn(t, "python/src", "python/tests", "testdata", "../docs/guide/python.md",
+		"../docs/reference/libraries.md", "../docs/reference/python-runtimes.md")
 	runFiles(t, "python/tests/test_*.py", python, "-m", "unittest", "--verbose", "--failfast")
 }
 
@@ -37,7 +38,7 @@ func TestJavaScript(t *testing.T) {
 	node := needInterpreter(t, "Node.js 20", "node", "-e",
 		"console.log(process.execPath); process.exitCode = parseInt(process.versions.node) < 20 ? 1 : 0")
 	dependOn(t, "javascript/src", "javascript/test", "javascript/package.json", "javascript/README.md",
-		"testdata", "../docs/guide/javascript.md")
+		"testdata", "../docs/guide/javascript.md", "../docs/reference/libraries.md")
 	runFiles(t, "javascript/test/*.test.js", node, "--test-reporter=spec")
 }
 

@@ -13,7 +13,7 @@ import (
 
 const (
 	resultsFile = "testdata/clients.txt"
-	manual      = "../../docs/guide/etcd.md"
+	manual      = "../../docs/reference/tested-clients.md"
 	tableBegin  = "<!-- clients: TestTable writes this table -->\n"
 	tableEnd    = "<!-- end of clients -->\n"
 )

@@ -13,16 +13,16 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-var update = flag.Bool("update", false, "rewrite the tables of hosts in docs/guide")
+var update = flag.Bool("update", false, "rewrite the tables of hosts in docs/reference")
 
 const tableHead = "| host | tested with | what it needs |\n|---|---|---|\n"
 
-// TestGuides compares each guide's table with the rows and their pinned versions.
+// TestGuides compares each page's table with the rows and their pinned versions.
 func TestGuides(t *testing.T) {
 	written := regexp.MustCompile(regexp.QuoteMeta(tableHead) + `(\|.*\n)*`)
 	for path, hosts := range map[string][]host{
-		"../../docs/guide/python.md":     pythonHosts(),
-		"../../docs/guide/javascript.md": javascriptHosts(),
+		"../../docs/reference/python-runtimes.md":     pythonHosts(),
+		"../../docs/reference/javascript-runtimes.md": javascriptHosts(),
 	} {
 		text, err := os.ReadFile(path)
 		require.NoError(t, err)

@@ -44,7 +44,7 @@ func cached(t *testing.T, path ...string) string {
 	return dir
 }
 
-// requireInstalled makes sure that the rows run the versions that the guides name.
+// requireInstalled makes sure that the rows run the versions that the tables name.
 func requireInstalled(t *testing.T, all pins) {
 	for environment, versions := range all {
 		version := condaVersion(cached(t, environment))

@@ -1,10 +1,10 @@
 package hosts
 
-// A host is one line of a guide's table.
+// A host is one line of a table in docs/reference.
 type host struct {
 	name     string   // of its subtest
-	title    string   // in the guide
-	packages []string // whose versions the guide lists
+	title    string   // in the table
+	packages []string // whose versions the table lists
 	setting  string   // what its users must know; "" if it needs nothing
 	rows     []row
 }

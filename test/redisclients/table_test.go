@@ -13,7 +13,7 @@ import (
 )
 
 var update = flag.Bool("update", false,
-	"write what the clients print with redis-server to testdata, and the table in docs/guide/redis.md")
+	"write what the clients print with redis-server to testdata, and the table in docs/reference/tested-clients.md")
 
 // operations are the table's columns. A program's step belongs to the last one that it matches.
 var operations = []struct {
@@ -32,7 +32,7 @@ var operations = []struct {
 }
 
 const (
-	manual     = "../../docs/guide/redis.md"
+	manual     = "../../docs/reference/tested-clients.md"
 	tableBegin = "| client |"
 )
 

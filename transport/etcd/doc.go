@@ -6,8 +6,8 @@
 //
 //	s, err := server.Open(server.Config{Node: node, Protocols: []server.Protocol{etcd.Protocol{}}})
 //
-// docs/guide/etcd.md says which keys are locks, and lists the differences from etcd. To use an etcd
-// cluster from lockd's client instead, see package lockapi/etcd.
+// docs/reference/etcd-protocol.md says which keys are locks, and lists the differences from etcd.
+// To use an etcd cluster from lockd's client instead, see package lockapi/etcd.
 package etcd
 
 // The keys live in package keyspace, a small store alongside the locks in the state machine; its

@@ -13,7 +13,7 @@
 // can extend and release the lock, over any connection to any node. Redis clients and lockd clients
 // that use the same name exclude each other.
 //
-// docs/guide/redis.md lists the commands, and the differences from Redis.
+// docs/reference/redis-protocol.md lists the commands, and the differences from Redis.
 package resp
 
 // The design, for contributors.

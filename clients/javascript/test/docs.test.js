@@ -7,6 +7,7 @@ import api from '../src/index.js';
 import testing from '../src/testing.js';
 
 const GUIDE = '../../docs/guide/javascript.md';
+const REFERENCE = '../../docs/reference/libraries.md';
 /** Later samples use the client from the first one. */
 const PRELUDE = "import { Client } from 'lockd';\nconst client = new Client();\n";
 const hasUsing = Number.parseInt(process.versions.node) >= 24;
@@ -15,7 +16,7 @@ function read(name) {
   return readFileSync(join(root, name), 'utf8');
 }
 
-for (const page of ['README.md', GUIDE]) {
+for (const page of ['README.md', GUIDE, REFERENCE]) {
   test(`the samples in ${page} run`, large, async () => {
     const [{ address }] = await startNodes([freeAddress()]);
     const samples = [...read(page).matchAll(/^```js\n(.*?)^```/gms)].map(match => match[1]);
@@ -28,9 +29,9 @@ for (const page of ['README.md', GUIDE]) {
   });
 }
 
-test('the guide covers every export', () => {
-  const guide = read(GUIDE);
+test('the reference covers every export', () => {
+  const reference = read(REFERENCE);
   for (const name of Object.keys({ ...api, ...testing })) {
-    assert.ok(guide.includes(name), name);
+    assert.ok(reference.includes(name), name);
   }
 });
