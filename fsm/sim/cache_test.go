@@ -7,7 +7,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// A cache is what a process knows about recalls: see docs/guide/caching.md.
+// A cache is what a process knows about recalls: see docs/reference/cached-locks.md.
 type cache struct {
 	caches    bool
 	deafUntil time.Duration               // in simulated time; until then all of its events are lost

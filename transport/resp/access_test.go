@@ -227,7 +227,7 @@ func TestReleaseWithoutTheRight(t *testing.T) {
 	}
 }
 
-// Releasing by script needs only the script right, as docs/operate/access.md says. The read right
+// Releasing by script needs only the script right, as docs/reference/rights.md says. The read right
 // is not enough.
 func TestReleaseByScriptAlone(t *testing.T) {
 	b := newBackend(t)

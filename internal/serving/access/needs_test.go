@@ -11,11 +11,11 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the table of rights into docs/operate/access.md")
+var rewrite = flag.Bool("rewrite", false, "write the table of rights into docs/reference/rights.md")
 
-// The table in docs/operate/access.md matches the code.
+// The table in docs/reference/rights.md matches the code.
 func TestRightsInDocumentation(t *testing.T) {
-	const page, begin = "../../../docs/operate/access.md", "| protocol | what | needs |\n"
+	const page, begin = "../../../docs/reference/rights.md", "| protocol | what | needs |\n"
 	table := begin + "|---|---|---|\n"
 	all := Needs()
 	for i := 0; i < len(all); {

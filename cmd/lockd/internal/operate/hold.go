@@ -83,7 +83,7 @@ If the lock is held, even by the same user, hold names the holder and exits with
 With --recursive, NAME is a prefix that ends with / or :, and the hold excludes
 every lock that begins with it. With --wait, their current holders finish, and
 no new ones start. Requests that were already queued wait too, and keep their
-order. For the exceptions, see docs/guide/prefixes.md.
+order. For the exceptions, see docs/reference/prefix-locks.md.
 
 A hold is identified by its key. hold generates the key and saves it for
 your account, separately for each CI pipeline and each --as. "lockd free" uses
