@@ -24,7 +24,7 @@ CORE := ./cluster ./internal/session ./lockapi
 CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/... ./test/scenarios ./jepsen/workload
 
 .PHONY: build run install test test-full test-race test-system jepsen faults fuzz bench nightly
-.PHONY: compile-race lint lint-adapters apidiff fmt proto deps package release clean help
+.PHONY: goflags compile-race lint lint-adapters apidiff fmt proto deps package release clean help
 
 build: ## build bin/lockd and bin/lockd-jepsen
 	@.ci/build ./cmd/lockd ./cmd/lockd-jepsen
@@ -89,8 +89,12 @@ fuzz: ## run each fuzz target for FUZZTIME
 bench: build ## compare this tree's speed with that of .ci/baseline, or ARGS=-before=COMMIT
 	go run ./tools/bench before $(ARGS)
 
-nightly: ## all suites that are too slow for .ci/run (root; hours)
-	env -u CGO_ENABLED .ci/nightly
+nightly: ## all suites that are too slow for .ci/run (root; hours); see .ci/nightly --help
+	.ci/nightly $(ARGS)
+
+# For scripts that run the go command themselves.
+goflags:
+	@printenv GOFLAGS
 
 lint: lint-adapters ## run the linters for Go, Python and JavaScript, and check the terminology
 	.ci/phrases

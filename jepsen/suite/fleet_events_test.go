@@ -87,6 +87,13 @@ func (f fleetTrial) runFor(lasts time.Duration, events []fleetEvent) {
 	}
 }
 
+// runEach runs each event once, in random order.
+func (f fleetTrial) runEach(events []fleetEvent) {
+	for _, i := range f.random.Perm(len(events)) {
+		f.run(events[i])
+	}
+}
+
 func (f fleetTrial) run(e fleetEvent) {
 	f.scale(max(e.sizeMin, len(f.Running())))
 	before, since, began := len(f.Running()), history.HostClock(), time.Now()

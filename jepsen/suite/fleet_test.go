@@ -3,14 +3,18 @@
 package suite_test
 
 import (
+	"flag"
 	"math/rand/v2"
 	"path/filepath"
 	"regexp"
 	"testing"
+	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/internal/fleetbed"
 )
+
+var everyEvent = flag.Bool("every-event", false, "run each event of the workload fleet, even if that exceeds -duration")
 
 // TestFleet deploys, scales and breaks replicas that embed lockd, within what package fleet
 // guarantees. Holds must not overlap, tokens must increase, one cluster must grant at a time and
@@ -35,7 +39,11 @@ func TestFleet(t *testing.T) {
 			}
 		}()
 		f.scale(*nodeCount)
-		f.runFor(*duration, events)
+		began := time.Now()
+		if *everyEvent {
+			f.runEach(events)
+		}
+		f.runFor(*duration-time.Since(began), events)
 	})
 }
 
