@@ -2,12 +2,14 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -60,6 +62,12 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
+	indirect := isIndirect(probes)
+	if indirect {
+		probes = nil
+		_, _ = fetch() // the first of the two polls
+		wait.For(ctx, nil, probeInterval)
+	}
 	var reachable []string
 	for _, p := range probes {
 		switch {
@@ -76,10 +84,22 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 	}
 	all := filter(diagnose.AddProbes(fromNode, probes), false)
 	r := &report{
-		Healthy: len(all) == 0, Nodes: max(1, len(reachable)), Findings: all, status: status,
+		Healthy: len(all) == 0, Nodes: max(1, len(reachable)), Findings: all, Indirect: indirect, status: status,
+	}
+	if indirect {
+		alive := slices.DeleteFunc(slices.Clone(status.Nodes), func(n admin.NodeStatus) bool { return !n.Alive })
+		r.Nodes = max(1, len(alive))
 	}
 	r.addFleet(probes)
 	return r, nil
+}
+
+// isIndirect reports whether no member has responded at its own address. The status then came
+// through a proxy, a load balancer or a tunnel, and the failed probes say nothing about the members.
+func isIndirect(probes []diagnose.Probe) bool {
+	return len(probes) > 0 && !slices.ContainsFunc(probes, func(p diagnose.Probe) bool {
+		return p.First.Node != "" || errors.Is(p.Err, lockapi.ErrForbidden)
+	})
 }
 
 func sample(ctx context.Context, c cluster, address string) (s diagnose.Sample, err error) {

@@ -25,6 +25,8 @@ type report struct {
 	Healthy  bool               `json:"healthy"`
 	Nodes    int                `json:"nodes"`    // how many responded
 	Findings []diagnose.Finding `json:"findings"` // most severe first; never null
+	// Indirect means that no member is reachable at its own address, so only the nodes' checks ran.
+	Indirect bool `json:"indirect,omitempty"`
 	// Fleet is set if the nodes manage their own membership.
 	Fleet *fleet `json:"fleet,omitempty"`
 
@@ -50,7 +52,8 @@ func (r *report) addFleet(probes []diagnose.Probe) {
 	r.status.Nodes = slices.Clone(r.status.Nodes)
 	for i := range r.status.Nodes {
 		n := &r.status.Nodes[i]
-		if p := &probes[i]; r.status.Leader == "" { // then no node knows which others are alive
+		if r.status.Leader == "" && !r.Indirect { // then no node knows which others are alive
+			p := &probes[i]
 			n.Alive = p.Err == nil && p.Second.Node == n.ID && p.Second.Fleet != nil && !p.Second.Fleet.Spare
 		}
 		r.Fleet.Members = append(r.Fleet.Members, member{*n, diagnose.Role(&r.status, *n)})
@@ -78,9 +81,11 @@ func Command() *cobra.Command {
 first. It takes a few seconds and changes nothing. The checks are:
 
 ` + checksHelp(false) + `
-Run it where your clients run: it also tests that every node is reachable. Run it
-before you restart a node: each node validates the configuration file, policy,
-certificates and keys that it would read then.
+Run it before you restart a node: each node validates the configuration file,
+policy, certificates and keys that it would read then.
+
+The checks address, clock and data-dir connect to each node's own address. If no
+such address is reachable, as behind a proxy, doctor says so and runs the others.
 
 For a fleet, doctor first lists the roles and zones, and how many voters can fail
 right now. It checks the members, not the replicas that have no log.
@@ -163,8 +168,17 @@ func (r *report) printText(out io.Writer) error {
 			return err
 		}
 	}
-	return printList(out, r.Findings, fmt.Sprintf("All is well. Nodes: %d. Leader: %s.", r.Nodes, r.status.Leader))
+	err := printList(out, r.Findings, fmt.Sprintf("All is well. Nodes: %d. Leader: %s.", r.Nodes, r.status.Leader))
+	if err == nil && r.Indirect {
+		_, err = io.WriteString(out, indirectNote)
+	}
+	return err
 }
+
+const indirectNote = `
+The nodes' own addresses are not reachable from here, which is normal behind a
+proxy or a port-forward. The checks address, clock and data-dir did not run.
+`
 
 func printList(out io.Writer, all []diagnose.Finding, ifEmpty string) error {
 	var text strings.Builder

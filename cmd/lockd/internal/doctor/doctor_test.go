@@ -57,6 +57,13 @@ func (w *fakeCluster) die(id string) {
 	w.Nodes[slices.IndexFunc(w.Nodes, func(n admin.NodeStatus) bool { return n.ID == id })].Alive = false
 }
 
+// hide puts the cluster behind a proxy.
+func (w *fakeCluster) hide() {
+	for _, n := range w.Nodes {
+		w.silent[n.ID] = true
+	}
+}
+
 // empty restarts a node with an empty data directory.
 func (w *fakeCluster) empty(id string) {
 	w.die(id)
@@ -221,6 +228,9 @@ func TestChecks(t *testing.T) {
 		{"one node", func(w *fakeCluster) { w.Nodes = w.Nodes[:1] }, ""},
 		{"a firewall", func(w *fakeCluster) { w.silent["n2"] = true },
 			"address n2: running, but unreachable at n2:7600: connection refused"},
+		{"a proxy", (*fakeCluster).hide, ""},
+		{"a proxy, and a node is down", func(w *fakeCluster) { w.hide(); w.die("n3") }, "down : no response from n3"},
+		{"a proxy, and a slow node", func(w *fakeCluster) { w.hide(); w.applied["n2"] = 900 }, "lag n2: lags behind"},
 		{"a wrong address", func(w *fakeCluster) { w.at["n2"] = "n3" }, "address n2: leads to node n3"},
 		{"too many sessions", func(w *fakeCluster) {
 			for _, id := range []string{"n1", "n2", "n3"} {
@@ -290,6 +300,19 @@ func TestChecks(t *testing.T) {
 			t.Errorf("no test produces what the check %q finds", row.Name)
 		}
 	}
+}
+
+// Behind a proxy, the doctor counts the nodes that the cluster reaches, and says what it left out.
+func TestBehindAProxy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newFakeCluster()
+		w.hide()
+		var out strings.Builder
+		require.NoError(t, w.examine(t).print(&out, false))
+		if want := "All is well. Nodes: 3. Leader: n1.\n" + indirectNote; out.String() != want {
+			t.Errorf("got %q; want %q", &out, want)
+		}
+	})
 }
 
 // The doctor lists the first restored holds, and counts the rest.
