@@ -5,6 +5,7 @@ import (
 	"context"
 	"os"
 	"os/user"
+	"strconv"
 	"slices"
 	"unicode/utf8"
 
@@ -77,7 +78,7 @@ func userName() string {
 	if own, err := user.Current(); name == "" && err == nil {
 		name = own.Username
 	}
-	return cmp.Or(name, "unknown")
+	return cmp.Or(name, "uid "+strconv.Itoa(os.Getuid())) // many images have no user database
 }
 
 func (r *Requester) keyring() keyring {
