@@ -11,10 +11,19 @@ import (
 // nodeRole, followed by the node ID, is the URI that marks a node certificate.
 const nodeRole = "lockd:node:"
 
+// nodeDomain, after the node ID, is a DNS name that does the same, for issuers that cannot write a
+// URI, such as Helm. The domain is reserved (RFC 6761), so no host's certificate has such a name.
+const nodeDomain = ".node.lockd.invalid"
+
 // NodeID returns the node ID in a certificate, or an error if it is not a node certificate.
 func NodeID(c *x509.Certificate) (string, error) {
 	for _, uri := range c.URIs {
 		if id, ok := strings.CutPrefix(uri.String(), nodeRole); ok && id != "" {
+			return id, nil
+		}
+	}
+	for _, name := range c.DNSNames {
+		if id, ok := strings.CutSuffix(name, nodeDomain); ok && id != "" {
 			return id, nil
 		}
 	}
