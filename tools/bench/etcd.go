@@ -11,7 +11,10 @@ import (
 	"github.com/lockd-io/lockd/internal/harness/loadgen"
 	"github.com/lockd-io/lockd/internal/testing/etcdclient"
 	"github.com/lockd-io/lockd/internal/testing/installed"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	_ "github.com/lockd-io/lockd/lockapi/etcd" // etcd://
+	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
 const (
@@ -27,37 +30,27 @@ func etcdMutex(c bench.Cluster) loadgen.Dial {
 	return bench.EtcdMutex(etcdclient.Config(c.Addresses()), time.Minute)
 }
 
-// etcd compares three lockd nodes with three etcd members under etcd's unmodified client, and
-// lockapi/etcd with that client on etcd servers.
+// etcd compares three lockd nodes with three etcd members, and lockapi/etcd with etcd's own client
+// on etcd servers.
 func etcd(ctx context.Context, e *bench.Env) error {
 	e.BenchFlags(2 * time.Second)
 	binary := e.Flags.String("etcd", installed.Etcd("etcd"), "`path` of the etcd binary; make deps builds one")
 	items := e.Flags.Int("items", 20_000, "number of held keys and of idle leases in the memory table")
-	if err := e.Parse("tables: speed, memory, library"); err != nil {
+	if err := e.Parse("tables: speed, run, memory, library"); err != nil {
 		return err
 	}
 	lockd, etcd := bench.Lockd(e.Lockd, nil), bench.Etcd(*binary)
-	// cases has one case per client count, and one in which 16 clients contend.
-	cases := func(names [2]string, dials [2]loadgen.Dial, counts ...int) (all []bench.Case) {
-		for i, n := range append(counts, 16) {
-			plan := loadgen.Plan{Clients: n, Streams: etcdStreams, Contended: i == len(counts)}
-			name := fmt.Sprint(n, " clients")
-			if plan.Contended {
-				name += ", one name"
-			}
-			all = append(all, bench.Case{Name: name, Contenders: []bench.Contender{
-				e.Cycles(names[0], plan, dials[0]), e.Cycles(names[1], plan, dials[1])}})
-		}
-		return all
-	}
 	speed := func(ctx context.Context) ([]bench.Case, error) {
 		nodes, err := e.Start(ctx, lockd)
 		if err != nil {
 			return nil, err
 		}
 		members, err := e.Start(ctx, etcd)
-		dials := [2]loadgen.Dial{etcdMutex(nodes), etcdMutex(members)}
-		return cases([2]string{"lockd", "etcd"}, dials, 1, 16, 64, 256, 1024), err
+		return speedCases(e, []int{1, 16, 64, 256, 1024},
+			library{"lockd", goClient(nodes, lockapi.Options{}), 0},
+			library{"lockd, background releases", goClient(nodes, lockapi.Options{BackgroundRelease: true}), 0},
+			library{"lockd, etcd's client", etcdMutex(nodes), etcdStreams},
+			library{"etcd", etcdMutex(members), etcdStreams}), err
 	}
 	memory := func(context.Context) (all []bench.Case, _ error) {
 		for i, name := range []string{"held key", "idle lease"} {
@@ -67,16 +60,59 @@ func etcd(ctx context.Context, e *bench.Env) error {
 		}
 		return all, nil
 	}
-	library := func(ctx context.Context) ([]bench.Case, error) {
+	onEtcd := func(ctx context.Context) ([]bench.Case, error) {
 		members, err := e.Start(ctx, etcd)
-		dials := [2]loadgen.Dial{loadgen.URL("etcd://" + members.Endpoints()), etcdMutex(members)}
-		return cases([2]string{"lockapi/etcd", "concurrency.Mutex"}, dials, 1, 64), err
+		return speedCases(e, []int{1, 64},
+			library{"lockapi/etcd", loadgen.URL("etcd://" + members.Endpoints()), etcdStreams},
+			library{"concurrency.Mutex", etcdMutex(members), etcdStreams}), err
 	}
 	bytesColumn := []bench.Column{{Name: "bytes", Ratio: true}}
 	return e.Print(ctx,
-		bench.Table{Name: "speed", Title: "concurrency.Mutex", Columns: cyclesColumn, Cases: speed},
+		bench.Table{Name: "speed", Title: "three servers", Columns: speedColumns, Cases: speed},
+		runTable(e, etcd),
 		bench.Table{Name: "memory", Title: "memory per server", Columns: bytesColumn, Cases: memory},
-		bench.Table{Name: "library", Title: "etcd servers", Columns: cyclesColumn, Cases: library})
+		bench.Table{Name: "library", Title: "etcd servers", Columns: speedColumns, Cases: onEtcd})
+}
+
+// A library is a lock client, and the servers that it dials.
+type library struct {
+	name    string
+	dial    loadgen.Dial
+	streams int // see loadgen.Plan
+}
+
+func goClient(nodes bench.Cluster, o lockapi.Options) loadgen.Dial {
+	return loadgen.BackendWith(o, func() (backend.Backend, error) {
+		return remote.Open(nodes.Addresses(), remote.Options{})
+	})
+}
+
+var speedColumns = []bench.Column{{Name: "cycles/s", Ratio: true}, {Name: "p50, ms"}, {Name: "p99, ms"}}
+
+// speedCases has one case per number of clients, and one in which 16 clients contend.
+func speedCases(e *bench.Env, counts []int, libraries ...library) (all []bench.Case) {
+	for i, n := range append(counts, 16) {
+		plan := loadgen.Plan{
+			Clients: n, Contended: i == len(counts), Prefix: "lock/", Warmup: e.Duration / 4, Duration: e.Duration,
+		}
+		c := bench.Case{Name: fmt.Sprint(n, " clients")}
+		if plan.Contended {
+			c.Name += ", one name"
+		}
+		for _, l := range libraries {
+			c.Contenders = append(c.Contenders, l.contender(plan))
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+func (l library) contender(plan loadgen.Plan) bench.Contender {
+	plan.Streams = l.streams
+	return bench.Contender{Name: l.name, Measure: func(ctx context.Context) ([]float64, error) {
+		s, err := loadgen.Measure(ctx, plan, l.dial)
+		return []float64{s.CyclesPerSecond, s.Cycle.P50, s.Cycle.P99}, err
+	}}
 }
 
 // bytesPerItem measures how much each server of a new cluster grows per lease or, if keys is set,

@@ -15,7 +15,7 @@ func TestEtcd(t *testing.T) {
 	var out strings.Builder
 	args := strings.Fields("-lockd ../../bin/lockd -rounds 1 -time 100ms -items 100")
 	require.NoError(t, bench.Run(t.Context(), etcd, args, &out))
-	for _, row := range []string{"256 clients", "one name", "held key", "idle lease", "lockapi/etcd"} {
+	for _, row := range []string{"256 clients", "one name", "etcdctl lock", "held key", "idle lease", "lockapi/etcd"} {
 		if !strings.Contains(out.String(), row) {
 			t.Errorf("no row %q", row)
 		}

@@ -1,12 +1,14 @@
 // Command bench runs the benchmarks that need no third-party Go lock library:
 //
-//	bench before  this tree against an earlier commit; fails on a regression
-//	bench cached  cached locks against ordinary ones
-//	bench etcd    lockd against etcd, and lockapi/etcd against etcd's own client
-//	bench python  the Python client against redis-py's Lock
-//	bench secure  the cost of TLS and of a policy
-//	bench sites   clusters that span sites (needs root)
-//	bench targets every protocol against an earlier commit and against its peer
+//	bench before    this tree against an earlier commit; fails on a regression
+//	bench cached    cached locks against ordinary ones
+//	bench etcd      lockd against etcd, and lockapi/etcd against etcd's own client
+//	bench network   a leader whose network degrades (needs root)
+//	bench python    the Python client against redis-py's Lock
+//	bench redis     lockd's Redis port against redis-server
+//	bench secure    the cost of TLS and of a policy
+//	bench sessions  the cost of idle sessions
+//	bench sites     clusters that span sites (needs root)
 //
 // `make bench` runs the first. For the others, run `make build` and `go run ./tools/bench NAME`.
 package main
@@ -26,13 +28,11 @@ import (
 
 func main() {
 	programs := map[string]bench.Program{
-		"before": before, "cached": cached, "etcd": etcd, "python": python, "secure": secure,
-		"sites":   sites,
-		"targets": targets, "echo": echo,
-		"etcd-floor": serveEtcdFloor, "hold-sessions": holdSessions,
+		"before": before, "cached": cached, "etcd": etcd, "network": network, "python": python, "redis": redis,
+		"secure": secure, "sessions": sessions, "sites": sites, "hold-sessions": holdSessions,
 	}
 	if len(os.Args) < 2 || programs[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: bench before|cached|etcd|python|secure|sites|targets [FLAG...]")
+		fmt.Fprintln(os.Stderr, "usage: bench before|cached|etcd|network|python|redis|secure|sessions|sites [FLAG...]")
 		os.Exit(2)
 	}
 	bench.Main(programs[os.Args[1]], os.Args[2:])

@@ -36,10 +36,14 @@ var leaderFaults = []leaderFault{
 	}},
 }
 
-// networkTable compares a client's speed some time after its leader's network has degraded with
-// its speed just before. If leadership does not move, the time until it did is +Inf.
-func networkTable(e *bench.Env, now *build) bench.Table {
-	return bench.Table{
+// network compares a client's speed some time after its leader's network has degraded with its
+// speed just before. If leadership does not move, the time until it did is +Inf.
+func network(ctx context.Context, e *bench.Env) error {
+	e.BenchFlags(2 * time.Second)
+	if err := e.Parse("nothing"); err != nil {
+		return err
+	}
+	return e.Print(ctx, bench.Table{
 		Name: "network", Title: "Bad network, 1 client",
 		Columns: []bench.Column{
 			{Name: "acquire, ms"}, {Name: "over baseline"}, {Name: "cycles/s"}, {Name: "over baseline"},
@@ -47,10 +51,10 @@ func networkTable(e *bench.Env, now *build) bench.Table {
 		},
 		Cases: func(ctx context.Context) (cases []bench.Case, _ error) {
 			if err := netns.Supported(); err != nil {
-				return nil, fmt.Errorf("NOT MEASURED: %w; use sudo, or select the other tables with -only", err)
+				return nil, err
 			}
 			for _, f := range leaderFaults {
-				c, err := f.measure(ctx, e, now)
+				c, err := f.measure(ctx, e)
 				if err != nil {
 					return nil, fmt.Errorf("%s: %w", f.name, err)
 				}
@@ -58,16 +62,16 @@ func networkTable(e *bench.Env, now *build) bench.Table {
 			}
 			return cases, nil
 		},
-	}
+	})
 }
 
 // measure runs all rounds in advance, so that their waits overlap. The contender replays them.
-func (f leaderFault) measure(ctx context.Context, e *bench.Env, b *build) (bench.Case, error) {
+func (f leaderFault) measure(ctx context.Context, e *bench.Env) (bench.Case, error) {
 	var samples bench.Samples
 	// A batch's last baseline must end before its first cluster has settled.
 	batchSize := max(1, int(f.settle/(e.Duration+measurementGap)))
 	for len(samples) < e.Rounds {
-		figures, err := f.runBatch(ctx, e, b, min(batchSize, e.Rounds-len(samples)))
+		figures, err := f.runBatch(ctx, e, min(batchSize, e.Rounds-len(samples)))
 		if err != nil {
 			return bench.Case{}, err
 		}
@@ -78,16 +82,16 @@ func (f leaderFault) measure(ctx context.Context, e *bench.Env, b *build) (bench
 		samples = samples[1:]
 		return next, nil
 	}
-	return bench.Case{Name: f.name, Contenders: []bench.Contender{{Name: b.name, Measure: replay}}}, nil
+	return bench.Case{Name: f.name, Contenders: []bench.Contender{{Name: "lockd", Measure: replay}}}, nil
 }
 
 // runBatch runs several clusters, staggered so that only one at a time is being measured.
-func (f leaderFault) runBatch(ctx context.Context, e *bench.Env, b *build, size int) ([][]float64, error) {
+func (f leaderFault) runBatch(ctx context.Context, e *bench.Env, size int) ([][]float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute+2*e.Duration) // an acquire can wait forever
 	defer cancel()
 	var clusters []*hostedCluster
 	for range size {
-		c, err := newHostedCluster(e, b.binary, 3, 1)
+		c, err := newHostedCluster(e, e.Lockd, 3, 1)
 		if err != nil {
 			return nil, err
 		}

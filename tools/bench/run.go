@@ -13,19 +13,20 @@ import (
 // executionsMin keeps a median meaningful when -time is short or the host is slow.
 const executionsMin = 5
 
-// runTable compares lockd run with etcdctl lock, which uses the nodes of this tree.
-func runTable(e *bench.Env, now, before *build) bench.Table {
-	etcdctl := bench.Contender{Name: "etcdctl lock", Measure: func(ctx context.Context) ([]float64, error) {
-		return timeCommand(ctx, e.Duration,
-			installed.Etcd("etcdctl"), "lock", "--endpoints", now.nodes.Endpoints(), "y", "--", "true")
-	}}
+// runTable compares lockd run on lockd with etcdctl lock on etcd.
+func runTable(e *bench.Env, etcd bench.Service) bench.Table {
 	cases := func(ctx context.Context) ([]bench.Case, error) {
+		members, err := e.Start(ctx, etcd)
+		etcdctl := bench.Contender{Name: "etcdctl lock", Measure: func(ctx context.Context) ([]float64, error) {
+			return timeCommand(ctx, e.Duration,
+				installed.Etcd("etcdctl"), "lock", "--endpoints", members.Endpoints(), "x", "--", "true")
+		}}
 		t := trial{measure: lockdRun}
-		contenders := []bench.Contender{t.on(now), t.on(before), etcdctl}
-		return []bench.Case{{Name: "true", Contenders: contenders}}, restart(ctx, now, before)
+		run := t.on(&build{Env: e, name: "lockd run", binary: e.Lockd})
+		return []bench.Case{{Name: "true", Contenders: []bench.Contender{run, etcdctl}}}, err
 	}
 	columns := []bench.Column{{Name: "ms", Ratio: true}, {Name: "CPU ms", Ratio: true}}
-	return bench.Table{Name: "run", Title: "lockd run", Columns: columns, Cases: cases}
+	return bench.Table{Name: "run", Title: "one command", Columns: columns, Cases: cases}
 }
 
 // lockdRun times lockd run with a command that does nothing.

@@ -35,13 +35,19 @@ var sessionsColumns = []bench.Column{
 	{Name: "speed of 64 active clients"}, {Name: "locks lost"},
 }
 
-// sessionsTable measures what idle sessions with a lock each cost.
-func sessionsTable(sessions int, now *build) bench.Table {
-	cases := func(context.Context) ([]bench.Case, error) {
-		name := fmt.Sprintf("%d on %d connections", sessions, idleConnections)
-		return []bench.Case{{Name: name, Contenders: []bench.Contender{idleContender(now, sessions)}}}, nil
+// sessions measures what idle sessions with a lock each cost.
+func sessions(ctx context.Context, e *bench.Env) error {
+	e.BenchFlags(renewalPeriod)
+	count := e.Flags.Int("sessions", 100_000, "number of idle sessions")
+	if err := e.Parse("nothing"); err != nil {
+		return err
 	}
-	return bench.Table{Name: "sessions", Title: "idle sessions", Columns: sessionsColumns, Cases: cases}
+	cases := func(context.Context) ([]bench.Case, error) {
+		name := fmt.Sprintf("%d on %d connections", *count, idleConnections)
+		idle := idleContender(&build{Env: e, name: "lockd", binary: e.Lockd}, *count)
+		return []bench.Case{{Name: name, Contenders: []bench.Contender{idle}}}, nil
+	}
+	return e.Print(ctx, bench.Table{Name: "sessions", Title: "idle sessions", Columns: sessionsColumns, Cases: cases})
 }
 
 // idleContender measures all its rounds when it is asked for the first. Opening the sessions takes
@@ -62,16 +68,16 @@ func idleContender(b *build, sessions int) bench.Contender {
 
 // idleRounds measures the active clients alone on a new cluster, and then among the idle sessions.
 func idleRounds(ctx context.Context, b *build, sessions int) (rounds bench.Samples, err error) {
-	ctx, cancel := context.WithTimeout(ctx, openingMax+time.Duration(b.Rounds)*3*renewalPeriod)
+	ctx, cancel := context.WithTimeout(ctx, openingMax+time.Duration(b.Rounds)*(2*b.Duration+renewalPeriod))
 	defer cancel()
-	if err := restart(ctx, b); err != nil {
+	if _, err := b.leader(ctx); err != nil {
 		return nil, err
 	}
 	defer b.nodes.Stop()
 	active := []string{"--endpoints", b.nodes.Endpoints(), "--clients", "64"}
 	alone := make([]benchResult, b.Rounds)
 	for i := range alone {
-		if alone[i], err = runBench(ctx, b.binary, renewalPeriod, active...); err != nil {
+		if alone[i], err = runBench(ctx, b.binary, b.Duration, active...); err != nil {
 			return nil, err
 		}
 	}
@@ -87,7 +93,7 @@ func idleRounds(ctx context.Context, b *build, sessions int) (rounds bench.Sampl
 	leader := bench.Cluster{server}.Processes()
 	for i := range alone {
 		cores := coresUsed(ctx, leader, b.nodes.Processes(), holders)
-		among, err := runBench(ctx, b.binary, renewalPeriod, active...)
+		among, err := runBench(ctx, b.binary, b.Duration, active...)
 		if err != nil {
 			return nil, cmp.Or(err, stop())
 		}

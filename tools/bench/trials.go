@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// A build is one of the two lockd binaries that before compares.
+// A build is a lockd binary, and its cluster.
 type build struct {
 	*bench.Env
 	name, binary string

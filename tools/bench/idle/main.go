@@ -1,10 +1,7 @@
 // Command idle measures the CPU time and the wakeups of idle replicas. A replica is a process that
 // serves a node with TLS, and holds one lock through a remote client.
 //
-//	go run ./tools/bench/idle [-before PROGRAM]
-//
-// PROGRAM is this command, built in another source tree. Both builds then run at the same time, so
-// that other load on the host affects them equally.
+//	go run ./tools/bench/idle
 package main
 
 import (
@@ -39,7 +36,6 @@ type subject struct {
 }
 
 func compare(ctx context.Context, e *bench.Env) error {
-	before := e.Flags.String("before", "", "this `program`, built in another source tree")
 	duration := e.Flags.Duration("time", 10*time.Second, "duration of each measurement")
 	rounds := e.Flags.Int("rounds", 3, "number of measurements")
 	if err := e.Parse("nothing"); err != nil {
@@ -50,17 +46,12 @@ func compare(ctx context.Context, e *bench.Env) error {
 		return err
 	}
 	var subjects []*subject
-	for _, build := range [][2]string{{"before", *before}, {"now", self}} {
-		if build[1] == "" {
-			continue
+	for _, roles := range [][]string{{voter, voter, voter}, {voter, voter, voter, nonVoter, nonVoter, empty}} {
+		started, err := start(ctx, e, self, roles)
+		if err != nil {
+			return err
 		}
-		for _, roles := range [][]string{{voter, voter, voter}, {voter, voter, voter, nonVoter, nonVoter, empty}} {
-			started, err := start(ctx, e, build[0], build[1], roles)
-			if err != nil {
-				return err
-			}
-			subjects = append(subjects, started...)
-		}
+		subjects = append(subjects, started...)
 	}
 	time.Sleep(settleTime)
 	for range *rounds {
@@ -89,7 +80,7 @@ func measure(subjects []*subject, d time.Duration) {
 }
 
 // start starts one replica per role, and returns once each holds its lock.
-func start(ctx context.Context, e *bench.Env, build, program string, roles []string) (all []*subject, err error) {
+func start(ctx context.Context, e *bench.Env, program string, roles []string) (all []*subject, err error) {
 	ca, err := pki.NewCA(pki.Days(3650))
 	if err != nil {
 		return nil, err
@@ -119,7 +110,7 @@ func start(ctx context.Context, e *bench.Env, build, program string, roles []str
 		}); err != nil {
 			return nil, err
 		}
-		name := fmt.Sprintf("%d replicas, %s, %s", len(roles), role, build)
+		name := fmt.Sprintf("%d replicas, %s", len(roles), role)
 		all = append(all, &subject{name: name, process: servers.Processes()[i : i+1]})
 	}
 	return all, nil
