@@ -12,7 +12,7 @@ import (
 // A run is never rejected for lack of space. Instead, history beyond JobBytesMax is evicted from
 // the identity that has the most, so that a client that invents names loses only its own. Its jobs
 // that are not monitored go first, least recently used first. Then its monitored jobs are cut down
-// to their essential runs, which always fit: see quota.JobsMax.
+// to their essential runs, which quota.JobsMax bounds instead.
 
 // These are the memory use of a job and its parts, apart from their strings.
 const (
@@ -25,7 +25,7 @@ const (
 
 // jobIndex is derived from the tables of jobs and of waiters.
 type jobIndex struct {
-	jobBytes    int
+	jobBytes    int                      // evictable bytes of all owners
 	jobBytesMax int                      // JobBytesMax, except in tests
 	running     map[api.GrantID]string   // the job of each running run
 	evictable   ordered.Tree[*jobRecord] // in the order of eviction, for each owner
@@ -110,7 +110,7 @@ func (s *State) putJob(j *jobRecord) {
 	}
 	j.used = s.applied
 	s.insertJob(j)
-	for s.jobBytes > s.jobBytesMax && s.bySpare.Len() > 0 {
+	for s.jobBytes > s.jobBytesMax {
 		most, _ := s.bySpare.Max()
 		s.evict(most.owner)
 	}
@@ -153,11 +153,11 @@ func (s *State) deleteJob(j *jobRecord) {
 // countJob charges (1) or refunds (-1) a job, and returns its spare bytes.
 func (s *State) countJob(j *jobRecord, sign int) (spare int) {
 	s.steps += changeSteps + len(j.Runs)
-	s.jobBytes += sign * j.size()
 	if j.isMonitored() {
 		s.quotas.Add(s.quotas.Identify(j.owner), quota.Jobs, sign)
 	}
 	spare = j.spare()
+	s.jobBytes += sign * spare
 	all := ownerSpare{s.spareOf[j.owner], j.owner}
 	s.bySpare.Delete(all)
 	delete(s.spareOf, j.owner)
@@ -172,10 +172,9 @@ func (s *State) countJob(j *jobRecord, sign int) (spare int) {
 // jobs checks I14, and the index.
 func (c *checker) jobs() {
 	bytes := 0
-	spare := 0
 	running := 0
 	for j := range c.s.jobs.Ascend {
-		bytes, spare = bytes+j.size(), spare+j.spare()
+		bytes += j.spare()
 		scheduled := 0
 		for _, r := range j.Runs {
 			if r.runsOnSchedule() {
@@ -195,11 +194,11 @@ func (c *checker) jobs() {
 		}
 	}
 	c.waitingTicks()
+	owned := 0
 	for o := range c.s.bySpare.Ascend {
-		spare -= o.bytes
+		owned += o.bytes
 	}
-	if bytes != c.s.jobBytes || spare != 0 || running != len(c.s.running) ||
-		bytes > c.s.jobBytesMax && c.s.bySpare.Len() > 0 {
+	if bytes != c.s.jobBytes || bytes != owned || bytes > c.s.jobBytesMax || running != len(c.s.running) {
 		c.broken("I14: jobs take %d bytes, counted as %d; %d of %d runs are indexed", bytes, c.s.jobBytes,
 			len(c.s.running), running)
 	}

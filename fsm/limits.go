@@ -65,9 +65,10 @@ const (
 	// TombstonesMax bounds the remembered keys, of about 150 bytes each. Above 3,400 keys per
 	// second, the oldest are forgotten early.
 	TombstonesMax = 1 << 20
-	// JobBytesMax bounds the history of all jobs, which every node keeps in memory and in
-	// snapshots.
-	JobBytesMax = 32 << 20
+	// JobBytesMax bounds the evictable history of all jobs, which every node keeps in memory and in
+	// snapshots. Names that are used once fill it eventually, so it is no larger than the latest
+	// runs of a thousand jobs require.
+	JobBytesMax = 8 << 20
 	// JobRunsKept is how many of a job's latest runs are kept, and how many of its latest failures.
 	JobRunsKept = 20
 	// JobOutputsKept is how many of a job's latest failures keep their output.

@@ -2,4 +2,4 @@
 
 package api
 
-const formatHash = 0x3f5219
+const formatHash = 0xac43e8

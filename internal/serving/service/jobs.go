@@ -16,12 +16,12 @@ import (
 )
 
 // A job becomes late without a log entry, so no index has the jobs that need attention: finding
-// them takes a scan of all jobs, of which there can be tens of thousands. All readers therefore
+// them takes a scan of all jobs, of which there can be ten thousand. All readers therefore
 // share one scan, which is reused for longer the more it cost. That keeps scans to a few percent of
 // a CPU, however often clients ask.
 const (
 	// scanReusePerItem is how long a scan is reused for each job and run in it. fsm.JobBytesMax
-	// makes that at most about eight seconds, and schedules add up to ten.
+	// makes that at most about two seconds, and schedules add up to ten.
 	scanReusePerItem = 50 * time.Microsecond
 	// itemsPerSchedule is the cost of evaluating a schedule.
 	itemsPerSchedule = 100
