@@ -203,6 +203,23 @@ class ThreadTest(Case):
                     pass
             self.assertFalse(lock.is_locked())
 
+    def test_forked_worker_leaves_no_release_pending(self):
+        source = """
+            import multiprocessing
+            client = lockd.Client(ttl=120, timeout=120, background_release=True)
+
+            def work():
+                with client.lock(name) as grant:
+                    print(client._engine.admits_background_release(grant._hold), flush=True)
+
+            worker = multiprocessing.get_context("fork").Process(target=work)
+            worker.start()
+            worker.join()
+            print(client.lock(name).is_locked())
+            work()
+        """
+        self.finish(self.program(source, prelude=""), "False\nFalse\nTrue\n")
+
     def test_child_inherits_no_release_and_the_exit_logs_a_failure(self):
         source = """
             client = lockd.Client(ttl=120, timeout=120, background_release=True)

@@ -69,7 +69,8 @@ class BaseClient:
             background_release: Whether releasing a valid grant returns without waiting for the
                 cluster. A forced release that the client has not yet learned of is then logged
                 instead of raised, and another client's try can fail just after the release. This
-                client's own tries and reads wait for it. Jobs and elections are unaffected.
+                client's own tries and reads wait for it. Jobs, elections and forked
+                `multiprocessing` workers are unaffected.
 
         Raises:
             Invalid: An argument or the configuration is wrong.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import os
+import sys
 from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext, suppress
@@ -35,6 +36,15 @@ _SETBACKS_BEFORE_WARNING = 10
 _NOTICES_MAX = 10
 _WAKEUP_READ_SIZE = 4096
 _WAKER_WAIT_MAX = 0.002  # seconds
+
+
+def _is_forked_worker() -> bool:
+    """Returns whether multiprocessing will end this process without running its exit handlers."""
+    module = sys.modules.get("multiprocessing")
+    # Another thread might still be importing the module, but not in a worker.
+    if module is None or not hasattr(module, "parent_process") or module.parent_process() is None:
+        return False
+    return bool(module.get_start_method(allow_none=True) != "spawn")
 
 
 @dataclass(frozen=True)
@@ -110,10 +120,12 @@ class Engine:
         """Returns whether the caller of a valid grant's release need not wait for it.
 
         A candidate could re-enter its term, and an enclosed acquire could cause a false deadlock.
+        A forked worker could end before its last release is sent.
         """
         return (
             not hold.spec.terms.candidate
             and all(acquire.done for acquire in hold.enclosed)
+            and not _is_forked_worker()
             and len(self._inbox) + len(self._releases.pending) < PENDING_MAX
         )
 
