@@ -93,7 +93,7 @@ type Config struct {
 	// Voters, if not 0, makes the nodes manage their own membership, and is how many of them vote:
 	// 1, 3, 5 or 7. All nodes must have the same. They form a cluster, add every node that they
 	// find, replace dead members, and hand over their votes in Node.Leave. Package cluster/fleet
-	// builds on this, and docs/guide/embedding.md says what it guarantees.
+	// builds on this, and docs/reference/fleet.md says what it guarantees.
 	//
 	// Join or Discover must then list every running node, or the node is alone. BootstrapExpect is
 	// the minimum number of nodes to form a cluster, and defaults to 1. There is no gossip. A node

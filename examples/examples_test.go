@@ -46,7 +46,7 @@ func buildAndRun(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", dir, // links faster without symbols
-		"./twobackends", "./nightly", "./caching", "./printer", "./scheduler", "./serve", "./fleet")
+		"./twobackends", "./nightly", "./caching", "./printer", "./serve", "./fleet")
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "%v\n%s", err, out)
 		return 1
@@ -327,28 +327,6 @@ func TestTwoBackends(t *testing.T) {
 		p.success()
 	}
 	wantFile(t, archive, "backup 1\nbackup 2\nbackup 3\n")
-}
-
-// One process leads; when it exits, the next takes over.
-func TestScheduler(t *testing.T) {
-	testsize.Large(t)
-	everywhere(t, func(t *testing.T, url string) {
-		anna := start(t, "scheduler", url, "anna")
-		first := anna.await("leading with token ")
-		anna.await("job 1")
-		berta := start(t, "scheduler", url, "berta")
-		berta.await(`the leader is "anna"`)
-		anna.signal(syscall.SIGINT)
-		if lines := anna.success(); !slices.ContainsFunc(lines, func(l string) bool {
-			return strings.HasPrefix(l, "no longer leading: ")
-		}) {
-			t.Errorf("anna: %q", lines)
-		}
-		if second := berta.await("leading with token "); second <= first {
-			t.Errorf("token %s after %s", second, first)
-		}
-		berta.await("job 1")
-	})
 }
 
 // A node that serves clients exits on a signal.

@@ -9,13 +9,15 @@ import (
 )
 
 // TestJavaScriptRecipes checks that the guide has the code and the versions that
-// TestJavaScriptSchedulers runs.
+// TestJavaScriptSchedulers and TestNestJSUnitTest run.
 func TestJavaScriptRecipes(t *testing.T) {
 	guide, err := os.ReadFile("../../docs/guide/frameworks.md")
 	require.NoError(t, err)
-	for framework, path := range map[string]string{
-		"node-cron":        "javascript/node-cron/app.mjs",
-		"@nestjs/schedule": "javascript/nestjs/report.service.mts",
+	for path, framework := range map[string]string{
+		"javascript/node-cron/app.mjs":         "node-cron",
+		"javascript/nestjs/lockd.module.mts":   "@nestjs/schedule",
+		"javascript/nestjs/report.service.mts": "@nestjs/schedule",
+		"javascript/nestjs/report.spec.mts":    "@nestjs/schedule",
 	} {
 		code, err := os.ReadFile(path)
 		require.NoError(t, err)

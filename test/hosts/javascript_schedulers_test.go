@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	linkFrameworks = `ln -s "$TOOLS/node-cron" "$TOOLS/@nestjs" "$TOOLS/@types" node_modules && `
-	compileModule  = "tsc --module nodenext --strict --skipLibCheck --types node --experimentalDecorators "
+	linkFrameworks = `ln -s "$TOOLS/node-cron" "$TOOLS/@nestjs" "$TOOLS/@types" "$TOOLS/vitest" node_modules && `
+	compileModule  = "tsc --module nodenext --strict --skipLibCheck --types node " +
+		"--experimentalDecorators --emitDecoratorMetadata "
 )
 
 // recipe returns a row that runs one of the guide's applications, apart from its schedule and its
@@ -83,6 +84,16 @@ func TestJavaScriptDeployments(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The guide's unit test passes without a cluster.
+func TestNestJSUnitTest(t *testing.T) {
+	requireInstalled(t, pins{npm: readPins(t)[npm]})
+	tr := newTrial(t, row{environment: "node-newest"}, "LOCKD_ENDPOINTS=127.0.0.1:1")
+	javascriptInstaller(t)(tr)
+	script := linkFrameworks + compileModule + "nestjs/report.spec.mts && vitest run nestjs/report.spec.mjs"
+	out, err := tr.shell(script).CombinedOutput()
+	require.NoError(t, err, string(out))
 }
 
 func TestNodeCronOutcomes(t *testing.T) {

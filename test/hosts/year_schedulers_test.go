@@ -121,7 +121,7 @@ func (s scheduler) checkDialect(t *testing.T, all map[string][]firing) {
 		s.title, days("0 3 13 * fri"), days("0 3 */2 * fri"), spring,
 		repeated("30 2 * * *", "30"), repeated("30 * * * sun", "30"), repeated("*/20 * * 3,4,10,11 sun", "20"),
 	}, " | ") + " |"
-	guide, err := os.ReadFile("../../docs/guide/cron.md")
+	guide, err := os.ReadFile("../../docs/reference/jobs.md")
 	require.NoError(t, err)
 	if got := regexp.MustCompile(`(?m)^\| ` + regexp.QuoteMeta(s.title) + ` \|.*`).Find(guide); string(got) != want {
 		t.Errorf("the guide's table of schedulers has %q; want %q", got, want)

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
@@ -45,50 +48,82 @@ var embedded = []string{
 	"golang.org/x/tools", // for dns's generators: required, not linked
 }
 
-// TestReadme compiles the programs in README.md and docs/guide/go.md, outside this tree.
+// inFleet lists the further modules of a program with a fleet, or with a node that serves clients.
+var inFleet = []string{
+	"github.com/beorn7/perks",
+	"github.com/cespare/xxhash/v2",
+	"github.com/coder/websocket",
+	"github.com/munnerz/goautoneg",
+	"github.com/prometheus/client_golang",
+	"github.com/prometheus/client_model",
+	"github.com/prometheus/common",
+	"github.com/prometheus/procfs",
+	"go.yaml.in/yaml/v3",
+	"golang.org/x/text",
+	"google.golang.org/genproto/googleapis/rpc",
+	"google.golang.org/grpc",
+	"google.golang.org/protobuf",
+}
+
+// packagesPage lists those modules for users.
+const packagesPage = "docs/reference/go-packages.md"
+
+// The README's Go sample compiles.
 func TestReadme(t *testing.T) {
 	testsize.Large(t)
-	for _, page := range []string{"README.md", "docs/guide/go.md"} {
-		programs := programsOf(t, page)
-		if len(programs) == 0 {
-			t.Errorf("%s shows no program", page)
-		}
-		for _, program := range programs {
-			run(t, ".", "list", "-export", filepath.Join(writeFiles(t, map[string]string{"main.go": program}), "main.go"))
+	const program = `package sample
+import ("context"; "github.com/lockd-io/lockd/cluster/fleet"; "github.com/lockd-io/lockd/lockapi")
+func sample(ctx context.Context, key []byte, bill func(context.Context, lockapi.Token) error) error {
+%s}`
+	samples := programsOf(t, "README.md")
+	require.True(t, len(samples) == 1, "want one Go sample in README.md")
+	dir := writeFiles(t, map[string]string{"sample.go": fmt.Sprintf(program, samples[0])})
+	run(t, ".", "list", "-export", filepath.Join(dir, "sample.go"))
+}
+
+// Each line of Go in these pages is in a program that a test runs.
+func TestEmbeddingSnippets(t *testing.T) {
+	for page, path := range map[string]string{
+		"docs/guide/embedding.md":          "examples/fleet/main.go",
+		"docs/reference/embedded-nodes.md": "examples/embed/main.go",
+		"docs/guide/go.md":                 "test/integration/postgresql/guide_test.go",
+	} {
+		source, err := os.ReadFile(path)
+		require.NoError(t, err)
+		words := func(code string) string { return strings.Join(strings.Fields(code), " ") }
+		snippets := programsOf(t, page)
+		require.True(t, len(snippets) > 0, "want Go code in "+page)
+		for line := range strings.Lines(strings.Join(snippets, "")) {
+			if !strings.Contains(words(string(source)), words(line)) {
+				t.Errorf("%s does not have this line of %s: %s", path, page, line)
+			}
 		}
 	}
 }
 
-// TestEmbedding checks that the program in docs/guide/embedding.md matches examples/embed, and what
-// it depends on in a module of its own.
+// An example in a module of its own requires exactly the modules that the documents list.
 func TestEmbedding(t *testing.T) {
 	testsize.Large(t)
-	const page = "docs/guide/embedding.md"
-	example, err := os.ReadFile("examples/embed/main.go")
+	text, err := os.ReadFile(packagesPage)
 	require.NoError(t, err)
-	inFleet, err := os.ReadFile("examples/fleet/main.go")
-	require.NoError(t, err)
-	if programs := programsOf(t, page); !slices.Equal(programs, []string{string(inFleet), string(example)}) {
-		t.Errorf("%s does not show the programs of examples/fleet and examples/embed, or shows others", page)
-	}
-	text, err := os.ReadFile(page)
-	require.NoError(t, err)
-	if want := "\n    " + strings.Join(embedded, "\n    ") + "\n\n"; !strings.Contains(string(text), want) {
-		t.Errorf("%s does not list what is linked:%s", page, want)
-	}
-	dir := newModule(t, string(example))
-	linked := strings.Fields(run(t, dir, "list", "-deps", "-f={{with .Module}}{{if not .Main}}{{.Path}}{{end}}{{end}}"))
-	if !slices.Contains(linked, module) {
-		t.Errorf("a program that embeds a node links only %v", linked)
-	}
-	for _, m := range slices.Compact(linked) {
-		if m != module && !slices.Contains(embedded, m) {
-			t.Errorf("a program that embeds a node links %s", m)
+	for _, modules := range [][]string{embedded, inFleet} {
+		if want := "\n\n    " + strings.Join(modules, "\n    ") + "\n\n"; !strings.Contains(string(text), want) {
+			t.Errorf("%s does not have this list:%s", packagesPage, want)
 		}
 	}
-	for _, m := range required(t, dir) {
-		if m != module && !slices.Contains(embedded, m) {
-			t.Errorf("the go.mod of a program that embeds a node requires %s", m)
+	for example, listed := range map[string][]string{
+		"embed": embedded,
+		"fleet": slices.Concat(embedded, inFleet),
+		"serve": slices.Concat(embedded, inFleet),
+	} {
+		source, err := os.ReadFile("examples/" + example + "/main.go")
+		require.NoError(t, err)
+		dir := newModule(t, string(source))
+		run(t, dir, "list", "-deps") // fails unless go.mod has every module that is linked
+		got := slices.Sorted(slices.Values(required(t, dir)))
+		want := slices.Sorted(slices.Values(append([]string{module}, listed...)))
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("the requirements of examples/%s (-want +got):\n%s", example, diff)
 		}
 	}
 }
@@ -131,35 +166,34 @@ func TestLaboratoryIsNotInTheProduct(t *testing.T) {
 // droppedPackage is missing from go-metrics 0.7.0.
 const droppedPackage = "github.com/hashicorp/go-metrics/compat"
 
-// docs/guide/embedding.md pins go-metrics to the version that lockd is tested with, and only as
+// go-packages.md pins go-metrics to the version that lockd is tested with, and only as
 // long as a dependency imports the package that later versions lack.
 func TestReplaceIsNeeded(t *testing.T) {
 	want := run(t, ".", "list", "-deps", `-f={{if eq .ImportPath "`+droppedPackage+
 		`"}}{{.Module.Path}}={{.Module.Path}}@{{.Module.Version}}{{end}}`, "./cluster")
 	want = strings.TrimSpace(want)
 	if want == "" {
-		t.Fatalf("nothing imports %s: remove the replace directive from docs/guide/embedding.md, and this test",
+		t.Fatalf("nothing imports %s: remove the replace directive from go-packages.md, and this test",
 			droppedPackage)
 	}
 	if documented := documentedReplace(t); documented != want {
-		t.Errorf("docs/guide/embedding.md replaces %s, want %s", documented, want)
+		t.Errorf("go-packages.md replaces %s, want %s", documented, want)
 	}
 }
 
-// documentedReplace returns the replace directive in docs/guide/embedding.md, as go mod edit takes
-// it.
+// documentedReplace returns the replace directive in go-packages.md, as go mod edit takes it.
 func documentedReplace(t *testing.T) string {
 	t.Helper()
-	text, err := os.ReadFile("docs/guide/embedding.md")
+	text, err := os.ReadFile(packagesPage)
 	require.NoError(t, err)
 	m := regexp.MustCompile(`(?m)^    replace (\S+) => (\S+) (\S+)$`).FindStringSubmatch(string(text))
 	if m == nil {
-		t.Fatal("docs/guide/embedding.md has no replace directive")
+		t.Fatal("go-packages.md has no replace directive")
 	}
 	return m[1] + "=" + m[2] + "@" + m[3]
 }
 
-// programsOf lists the Go programs that a page shows.
+// programsOf lists a page's fenced blocks of Go.
 func programsOf(t *testing.T, page string) []string {
 	t.Helper()
 	text, err := os.ReadFile(page)

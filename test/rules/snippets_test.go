@@ -8,9 +8,12 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-// Each line of code in these sections of the frameworks guide is run by a nightly test.
+// Each line of code in these sections of the frameworks guide and its reference page is run by a
+// nightly test.
 func TestAdapterSnippets(t *testing.T) {
 	guide, err := os.ReadFile("docs/guide/frameworks.md")
+	require.NoError(t, err)
+	reference, err := os.ReadFile("docs/reference/integrations.md")
 	require.NoError(t, err)
 	for heading, path := range map[string]string{
 		"Go adapters":                      "lockapi/gocronlockd/replicas_test.go",
@@ -22,7 +25,7 @@ func TestAdapterSnippets(t *testing.T) {
 	} {
 		tested, err := os.ReadFile(path)
 		require.NoError(t, err)
-		_, section, _ := strings.Cut(string(guide), "# "+heading+"\n")
+		_, section, _ := strings.Cut(string(guide)+string(reference), "# "+heading+"\n")
 		section, _, _ = strings.Cut(section, "\n#")
 		parts := strings.Split(section, "```")
 		require.True(t, len(parts) > 1, "the guide has no code under the heading "+heading)

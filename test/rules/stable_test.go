@@ -15,13 +15,13 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-// listedPackages returns the two tables of packages in the Go guide. .ci/apidiff reads them too.
+// listedPackages returns the two tables of packages in the reference. .ci/apidiff reads them too.
 func listedPackages(t *testing.T) (stable, unstable []string) {
 	t.Helper()
-	guide, err := os.ReadFile("docs/guide/go.md")
+	guide, err := os.ReadFile("docs/reference/go-packages.md")
 	require.NoError(t, err)
 	tables := regexp.MustCompile(`(?s)\n\*\*Stable\.\*\*(.*?)\n\*\*Not stable\.\*\*(.*?)\n## `).FindSubmatch(guide)
-	require.True(t, tables != nil, "want a table of stable packages in the Go guide, and one of the others")
+	require.True(t, tables != nil, "want a table of stable packages in go-packages.md, and one of the others")
 	firstColumn := func(table []byte) (dirs []string) {
 		for _, cell := range regexp.MustCompile(`(?m)^\|[^|]*`).FindAll(table, -1) {
 			for _, name := range regexp.MustCompile("`([a-z/]+)`").FindAllSubmatch(cell, -1) {
@@ -40,7 +40,7 @@ func TestPackagesAreListed(t *testing.T) {
 	for _, f := range sources(t) {
 		importable := !f.test && f.ast.Name.Name != "main" && !slices.Contains(strings.Split(f.dir, "/"), "internal")
 		if importable && !slices.Contains(listed, f.dir) {
-			t.Errorf("%s can be imported: want it in one of the tables of docs/guide/go.md", f.dir)
+			t.Errorf("%s can be imported: want it in one of the tables of docs/reference/go-packages.md", f.dir)
 			listed = append(listed, f.dir)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-// The replace directive in docs/guide/embedding.md is still needed with the newest raft-boltdb, and
+// The replace directive in go-packages.md is still needed with the newest raft-boltdb, and
 // still helps. This test needs the module proxy.
 func TestUpstreamNeedsReplace(t *testing.T) {
 	example, err := os.ReadFile("examples/embed/main.go")
@@ -35,7 +35,7 @@ func TestUpstreamNeedsReplace(t *testing.T) {
 	}
 	if out, err := online("list", "-mod=mod", "-deps"); err == nil {
 		t.Fatal("the newest memberlist and raft-boltdb build together: upgrade them along with raft and go-hclog, " +
-			"and remove the replace directive from docs/guide/embedding.md")
+			"and remove the replace directive from go-packages.md")
 	} else if !strings.Contains(out, droppedPackage) {
 		t.Fatalf("the build fails for another reason: %s", out)
 	}

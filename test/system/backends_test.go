@@ -28,7 +28,7 @@ import (
 var rewrite = flag.Bool("rewrite", false, "regenerate the documentation tables that tests check")
 
 // TestBackends checks that one program prints the same output with five backend URLs, and that the
-// table in docs/guide/go.md matches each backend's capabilities.
+// table in docs/reference/go-packages.md matches each backend's capabilities.
 func TestBackends(t *testing.T) {
 	program := require.Build(t, "github.com/lockd-io/lockd/examples/tour")
 	t.Parallel()
@@ -64,7 +64,7 @@ func TestBackends(t *testing.T) {
 		table += row(url, backend.Capabilities())
 		assert.NoError(t, backend.Close())
 	}
-	checkTable(t, "../../docs/guide/go.md", "| URL | fair queues |", table)
+	checkTable(t, "../../docs/reference/go-packages.md", "| URL | fair queues |", table)
 }
 
 // row returns a backend's row of the table.

@@ -111,8 +111,8 @@ func startTokenNode(t *testing.T, dir string) *node {
 	return startNode(t, append(tlsArgs(files), "--cluster-key-file", key, "--policy", policy)...)
 }
 
-// Every sample in docs/guide/tasks.md, and the Python and JavaScript samples in the READMEs, run
-// against real nodes.
+// Every sample in docs/guide/tasks.md, and the Python and JavaScript samples in the packages'
+// READMEs, run against real nodes.
 func TestSamples(t *testing.T) {
 	t.Parallel()
 	dir := sampleDirectory(t)
@@ -155,7 +155,6 @@ func TestSamples(t *testing.T) {
 	if n := writes.Load(); n != 4 {
 		t.Errorf("the fenced resource accepted %d writes, want one for each language", n)
 	}
-	runScripts("README.md", "fencing token", codeBlocks(readFile(t, "../../README.md")))
 	runScripts("the packages' READMEs", "token",
 		codeBlocks(readFile(t, "../../clients/python/README.md")+readFile(t, "../../clients/javascript/README.md")))
 }

@@ -57,7 +57,7 @@ Examples:
 COMMAND gets the lock's name in LOCKD_NAME and its fencing token in LOCKD_TOKEN.
 If the lock is lost, COMMAND is terminated before another client can acquire it.
 The run is recorded for lockd jobs. For crontab lines, see docs/guide/cron.md; for
-signals, job control and setuid programs, docs/guide/run.md.
+signals, job control and setuid programs, docs/reference/lockd-run.md.
 
 Exit codes: COMMAND's own, 128+n if signal n killed it, or
   0    the job's slot has succeeded, is running elsewhere, or needs no run

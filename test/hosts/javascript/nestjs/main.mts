@@ -3,9 +3,10 @@ import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { ScheduleModule, SchedulerRegistry } from '@nestjs/schedule';
 import { tick, tickFailed } from '../journal.cjs';
+import { LockdModule } from './lockd.module.mjs';
 import { ReportService } from './report.service.mjs';
 
-@Module({ imports: [ScheduleModule.forRoot()], providers: [ReportService] })
+@Module({ imports: [ScheduleModule.forRoot(), LockdModule], providers: [ReportService] })
 class AppModule {}
 
 const logger = { log: console.log, warn: console.warn, error: tickFailed };

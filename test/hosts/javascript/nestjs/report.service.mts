@@ -3,23 +3,41 @@ import { Cron } from '@nestjs/schedule';
 import { Client } from 'lockd';
 import { writeReport } from './reports.mjs';
 
-const lockd = new Client();
-const options = { schedule: '0 3 * * *', days: 'either' } as const;
+const schedule = '0 3 * * *';
 
 @Injectable()
 export class ReportService {
-  private job = lockd.job('report', options, grant => writeReport(grant.slot, grant.signal));
+  private readonly stopping = new AbortController();
+  private readonly job;
+  private idle: Promise<unknown> = Promise.resolve();
 
-  @Cron(options.schedule)
-  async nightly() {
-    await this.job();
+  constructor(lockd: Client) {
+    const { signal } = this.stopping;
+    this.job = lockd.job('report', { schedule, days: 'either', signal }, grant =>
+      writeReport(grant.slot, AbortSignal.any([grant.signal, signal])),
+    );
+  }
+
+  @Cron(schedule)
+  nightly() {
+    return this.track(this.job());
   }
 
   onApplicationBootstrap() {
-    this.job.catchUp().catch(error => Logger.error(error));
+    void this.track(this.job.catchUp());
   }
 
-  onApplicationShutdown() {
-    return lockd.close();
+  onModuleDestroy() {
+    this.stopping.abort();
+    return this.idle;
+  }
+
+  /** Logs a tick's error, and makes a shutdown wait for the tick. */
+  private track(tick: Promise<unknown>) {
+    const ended = tick.catch(error => {
+      if (!this.stopping.signal.aborted) Logger.error(error);
+    });
+    this.idle = this.idle.then(() => ended);
+    return ended;
   }
 }

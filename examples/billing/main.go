@@ -1,0 +1,42 @@
+// Command billing is the service that docs/tutorial.md builds. Its replicas elect a leader, run a
+// scheduled job, and fence their writes to invoices.txt in the current directory. To run it alone:
+//
+//	go run ./examples/billing
+package main
+
+import (
+	"context"
+	"errors"
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/lockd-io/lockd/cluster/fleet"
+	"github.com/lockd-io/lockd/lockapi/election"
+)
+
+func main() {
+	log.SetFlags(0)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	locks, err := fleet.Open(ctx, fleet.Config{
+		Peers:  os.Getenv("LOCKD_PEERS"),
+		Key:    []byte(os.Getenv("LOCKD_FLEET_KEY")),
+		Listen: os.Getenv("LOCKD_LISTEN"),
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	go scheduleReports(ctx, locks.Client)
+	err = election.New(locks.Client, "invoicer", locks.ID()).Run(ctx, lead)
+	if ctx.Err() != nil {
+		err = nil // a signal has ended the campaign
+	}
+
+	if err := errors.Join(err, locks.Leave(context.Background())); err != nil {
+		log.Fatal(err)
+	}
+	log.Println("left the fleet")
+}

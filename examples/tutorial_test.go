@@ -1,0 +1,255 @@
+//go:build linux
+
+package examples_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
+)
+
+const tutorialPage = "../docs/tutorial.md"
+
+// A newcomer can read the README and the tutorial in ten minutes.
+func TestTutorialIsShort(t *testing.T) {
+	const wordsMax = 3000
+	if n := len(strings.Fields(read(t, "../README.md") + read(t, tutorialPage))); n > wordsMax {
+		t.Errorf("the README and the tutorial have %d words; want at most %d", n, wordsMax)
+	}
+}
+
+// TestTutorial follows the page from top to bottom, in an empty directory. It uses each fenced
+// block once: it saves the files, runs the commands, and waits for the output that the page shows.
+func TestTutorial(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	r := newReader(t)
+	r.run(r.next("sh")) // creates the module
+	r.dir = filepath.Join(r.dir, "billing")
+	r.save("invoices.go")
+	r.save("report.go")
+	r.save("main.go")
+	r.build(r.next("sh"))
+
+	alone := r.start(r.next("sh"))
+	r.await(r.next("text"), alone)
+	r.interrupt(alone, r.next("text"))
+
+	r.save("invoices_test.go")
+	r.expect(r.run(r.next("sh")), r.next("text"))
+
+	r.run(r.next("sh")) // writes fleet.env
+	var fleet []*servers.Process
+	for line := range strings.Lines(r.next("sh")) {
+		fleet = append(fleet, r.start(line))
+	}
+	first := r.await(r.next("text"), fleet...)
+	r.await(r.next("text"), fleet...) // a report
+	r.inspect(r.next("sh"), r.next("text"))
+
+	r.freeze(first)
+	second := r.await(r.next("text"), without(fleet, first)...)
+	first.Signal(syscall.SIGCONT)
+	r.await(r.next("text"), first) // the fence rejects its write
+
+	fleet = without(fleet, second)
+	first.Stderr.Take() // it has led before, and might lead again
+	r.interrupt(second, r.next("text"))
+	r.await(r.next("text"), fleet...)
+	for _, replica := range fleet {
+		r.interrupt(replica, "left the fleet")
+	}
+	duplicates := r.run(r.next("sh"))
+	if want := r.next("text"); strings.TrimSpace(duplicates) != want {
+		t.Errorf("got %s duplicate invoices; want %s", duplicates, want)
+	}
+	require.True(t, len(r.blocks) == 0, fmt.Sprintf("want a step for each of the remaining blocks: %q", r.blocks))
+}
+
+func read(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	return string(text)
+}
+
+func without(all []*servers.Process, one *servers.Process) []*servers.Process {
+	return slices.DeleteFunc(slices.Clone(all), func(p *servers.Process) bool { return p == one })
+}
+
+// A reader follows the tutorial.
+type reader struct {
+	t      *testing.T
+	page   string
+	blocks [][]string // the remaining ones: the whole block, its language, and its text
+	clone  string
+	dir    string
+	env    []string
+}
+
+func newReader(t *testing.T) *reader {
+	clone, err := filepath.Abs("..")
+	require.NoError(t, err)
+	changes := []string{
+		"/path/to/lockd/bin/lockd", servers.Program(t),
+		"/path/to/lockd", clone,
+		"go mod tidy", "go mod tidy -e", // the dependencies' own tests need modules that are not cached
+	}
+	for i, address := range porttest.Addresses(t, 3) {
+		changes = append(changes, fmt.Sprint("127.0.0.1:", 7701+i), address)
+	}
+	page := strings.NewReplacer(changes...).Replace(read(t, tutorialPage))
+	return &reader{
+		t: t, page: page, clone: clone, dir: t.TempDir(),
+		blocks: regexp.MustCompile("(?s)```(\\w*)\n(.*?)\n```").FindAllStringSubmatch(page, -1),
+		env:    append(os.Environ(), "GOPROXY=off", "GOSUMDB=off", "GOWORK=off", "TMPDIR="+t.TempDir()),
+	}
+}
+
+// next returns the text of the page's next block.
+func (r *reader) next(language string) string {
+	r.t.Helper()
+	require.True(r.t, len(r.blocks) > 0, "want another block of "+language)
+	block := r.blocks[0]
+	r.blocks = r.blocks[1:]
+	require.True(r.t, block[1] == language, fmt.Sprintf("want a block of %s, got %s", language, block[0]))
+	return block[2]
+}
+
+// save saves the next block, which must be that file of examples/billing.
+func (r *reader) save(name string) {
+	r.t.Helper()
+	code := r.next("go") + "\n"
+	require.True(r.t, strings.Contains(r.page, "`"+name+"`:\n\n```go\n"+code), "want the page to name "+name)
+	_, example, _ := strings.Cut(read(r.t, "billing/"+name), "package main")
+	require.True(r.t, code == "package main"+example, "want the same "+name+" in the page and in examples/billing")
+	require.NoError(r.t, os.WriteFile(filepath.Join(r.dir, name), []byte(code), 0o600))
+}
+
+func (r *reader) command(script string) *exec.Cmd {
+	cmd := exec.Command("sh", "-ec", script)
+	cmd.Dir = r.dir
+	cmd.Env = r.env
+	return cmd
+}
+
+func (r *reader) run(script string) (output string) {
+	r.t.Helper()
+	out, err := r.command(script).CombinedOutput()
+	require.NoError(r.t, err, script+"\n"+string(out))
+	return string(out)
+}
+
+// build runs the commands that tidy and build the module. It checks that go.mod is sufficient, but
+// compiles in a workspace, because only there does Go reuse this tree's compiled packages.
+func (r *reader) build(script string) {
+	r.t.Helper()
+	tidy, build, _ := strings.Cut(script, "\n")
+	r.run(tidy + " && go list -deps")
+	r.env = append(r.env, "GOWORK="+filepath.Join(r.t.TempDir(), "go.work"))
+	r.run(fmt.Sprintf("go work init %q %q && %s", r.dir, r.clone, build))
+}
+
+// start runs a line whose last word is a program, so that signals reach that program.
+func (r *reader) start(line string) *servers.Process {
+	return servers.LaunchCmd(r.t, r.command(strings.Replace(line, "./billing", "exec ./billing", 1)))
+}
+
+// varying matches the words that differ between runs: those with a number, the host's name, a date,
+// or a job's slots.
+var varying = regexp.MustCompile(`\d|laptop|^(today|\(Tue|Dec|UTC\)|\+\++)$`)
+
+// matches reports whether the output has each of the lines that the page shows.
+func matches(output, shown string) bool {
+	for line := range strings.Lines(shown) {
+		words := strings.Fields(line)
+		for i, word := range words {
+			words[i] = regexp.QuoteMeta(word)
+			if varying.MatchString(word) {
+				words[i] = `\S+`
+			}
+		}
+		if !regexp.MustCompile(`(?m)^\s*` + strings.Join(words, `[ \t]+`) + `$`).MatchString(output) {
+			return false
+		}
+	}
+	return true
+}
+
+func (r *reader) expect(output, shown string) {
+	r.t.Helper()
+	require.True(r.t, matches(output, shown), fmt.Sprintf("got\n%s\nwant\n%s", output, shown))
+}
+
+// await returns the replica that prints what the page shows.
+func (r *reader) await(shown string, replicas ...*servers.Process) (found *servers.Process) {
+	r.t.Helper()
+	defer func() {
+		for _, replica := range replicas {
+			if found == nil {
+				r.t.Logf("a replica printed:\n%s", replica.Output())
+			}
+		}
+	}()
+	require.Eventually(r.t, "a replica prints "+shown, func() bool {
+		for _, replica := range replicas {
+			if matches(replica.Output(), shown) {
+				found = replica
+			}
+		}
+		return found != nil
+	})
+	return found
+}
+
+// inspect repeats the commands until they print what the page shows.
+func (r *reader) inspect(script, shown string) {
+	r.t.Helper()
+	var output string
+	defer func() { r.t.Log(output) }()
+	require.Eventually(r.t, "the commands print\n"+shown, func() bool {
+		output = r.run(script)
+		// The next step needs this number, which matches ignores.
+		return matches(output, shown) && strings.Contains(output, "tolerates the failure of 1 voter")
+	})
+}
+
+// freeze stops the leader between its read and its write, as nearly every Ctrl-Z does. To rule out
+// the other moments, it holds the fence's own file lock, and checks that the invoice is unwritten.
+func (r *reader) freeze(leader *servers.Process) {
+	r.t.Helper()
+	ledger := filepath.Join(r.dir, "invoices.txt")
+	require.Eventually(r.t, "the leader is frozen during an invoice", func() bool {
+		fence, err := os.Open(ledger + ".fence")
+		require.NoError(r.t, err)
+		defer fence.Close()
+		require.NoError(r.t, syscall.Flock(int(fence.Fd()), syscall.LOCK_EX))
+		invoices, _ := os.ReadFile(ledger) // there might be none yet
+		next := strings.Count(string(invoices), "\n") + 1
+		if !strings.Contains(leader.Output(), fmt.Sprintln("preparing invoice", next)) {
+			return false
+		}
+		require.NoError(r.t, leader.Pause())
+		return true
+	})
+}
+
+// interrupt presses Ctrl-C, and checks the replica's last words and its exit code.
+func (r *reader) interrupt(replica *servers.Process, shown string) {
+	r.t.Helper()
+	replica.Signal(os.Interrupt)
+	require.Eventually(r.t, "the replica exits", func() bool { return !replica.Running() })
+	r.expect(replica.Output(), shown)
+	require.True(r.t, replica.Cmd.ProcessState.Success(), "want exit code 0 after\n"+replica.Output())
+}
