@@ -4,8 +4,10 @@ package kubernetes
 
 import (
 	"crypto/tls"
+	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -13,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 const dryRun = "?fieldValidation=Strict&dryRun=All"
@@ -52,6 +56,54 @@ func TestFleetExampleOnAnAPIServer(t *testing.T) {
 	privileged := strings.Replace(objects[last], "runAsNonRoot: true", "runAsNonRoot: false", 1)
 	if problem := api.send(http.MethodPost, paths[last]+dryRun, privileged); !strings.Contains(problem, "PodSecurity") {
 		t.Errorf("the profile is not checked: %q", problem)
+	}
+}
+
+const kubeconfig = `
+clusters: [{name: test, cluster: {server: %q, insecure-skip-tls-verify: true}}]
+users: [{name: test, user: {token: test}}]
+contexts: [{name: test, context: {cluster: test, user: test, namespace: billing}}]
+current-context: test
+`
+
+// With the CRDs of cert-manager and the Prometheus operator, it also accepts the chart with every
+// value changed, without a warning.
+func TestChartOnAnAPIServer(t *testing.T) {
+	api, config := startAPIServer(t), filepath.Join(t.TempDir(), "kubeconfig")
+	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, kubeconfig, api.url), 0o600))
+	_, _, err := api.do(http.MethodPost, "/api/v1/namespaces", namespace)
+	require.NoError(t, err)
+	api.define(t, "github.com/cert-manager/cert-manager@v1.21.3", "deploy/crds/cert-manager.io_*.yaml")
+	for _, kind := range []string{"podmonitors", "prometheusrules"} {
+		api.define(t, "github.com/prometheus-operator/prometheus-operator@v0.93.0",
+			"example/prometheus-operator-crd/*"+kind+".yaml")
+	}
+	install := func(flags ...string) ([]byte, error) {
+		args := []string{"install", "lockd", chart, "-f", everything, "--kubeconfig", config}
+		return exec.Command("helm", append(args, flags...)...).CombinedOutput()
+	}
+	require.Eventually(t, "Helm discovers the definitions", func() bool {
+		_, err := install("--dry-run=server")
+		return err == nil
+	})
+	if out, err := install(); err != nil || strings.Contains(strings.ToLower(string(out)), "warn") {
+		t.Errorf("got %v\n%s\nwant no error and no warning", err, out)
+	}
+}
+
+// define installs the CRDs in a Go module's files.
+func (a *apiServer) define(t *testing.T, module, pattern string) {
+	download := exec.Command("go", "mod", "download", "-json", module)
+	download.Dir = t.TempDir() // so that no go.sum changes
+	out, err := download.Output()
+	require.NoError(t, err, string(out))
+	var source struct{ Dir string }
+	require.NoError(t, json.Unmarshal(out, &source))
+	definitions, err := filepath.Glob(filepath.Join(source.Dir, pattern))
+	require.NoError(t, err)
+	for _, path := range definitions {
+		_, _, err := a.do(http.MethodPost, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", string(file(t, path)))
+		require.NoError(t, err)
 	}
 }
 
@@ -117,7 +169,7 @@ func (a *apiServer) send(method, path, yaml string) (problem string) {
 	return strings.Join(warnings, "\n")
 }
 
-// do sends YAML, or with PATCH a JSON merge patch.
+// do sends YAML.
 func (a *apiServer) do(method, path, text string) (body []byte, warnings []string, err error) {
 	request, err := http.NewRequest(method, a.url+path, strings.NewReader(text))
 	if err != nil {
@@ -125,9 +177,6 @@ func (a *apiServer) do(method, path, text string) (body []byte, warnings []strin
 	}
 	request.Header.Set("Authorization", "Bearer test")
 	request.Header.Set("Content-Type", "application/yaml")
-	if method == http.MethodPatch {
-		request.Header.Set("Content-Type", "application/merge-patch+json")
-	}
 	response, err := a.client.Do(request)
 	if err != nil {
 		return nil, nil, err
@@ -138,4 +187,12 @@ func (a *apiServer) do(method, path, text string) (body []byte, warnings []strin
 		err = fmt.Errorf("%s: %s", response.Status, body)
 	}
 	return body, response.Header.Values("Warning"), err
+}
+
+// freePort returns :PORT for a port that is free.
+func freePort(t *testing.T) string {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer listener.Close()
+	return fmt.Sprintf(":%d", listener.Addr().(*net.TCPAddr).Port)
 }

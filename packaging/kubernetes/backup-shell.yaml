@@ -6,10 +6,12 @@ metadata:
   name: backup-shell
 spec:
   restartPolicy: Never
+  terminationGracePeriodSeconds: 1 # as process 1, sleep ignores SIGTERM
   automountServiceAccountToken: false
   securityContext:
     runAsNonRoot: true
     runAsUser: 65532
+    runAsGroup: 65532 # the volume can be closed to all but the backup jobs' fsGroup
     seccompProfile: {type: RuntimeDefault}
   containers:
     - name: shell

@@ -7,8 +7,8 @@ metadata:
   name: lockd-backups
   namespace: "lockd"
   labels:
+    app.kubernetes.io/instance: lockd
     app.kubernetes.io/name: lockd
-    app.kubernetes.io/instance: "lockd"
   annotations:
     helm.sh/resource-policy: keep
 spec:
@@ -22,8 +22,8 @@ metadata:
   name: lockd-backup
   namespace: "lockd"
   labels:
+    app.kubernetes.io/instance: lockd
     app.kubernetes.io/name: lockd
-    app.kubernetes.io/instance: "lockd"
 spec:
   schedule: "17 3 * * *"
   timeZone: Etc/UTC
@@ -35,11 +35,12 @@ spec:
       template:
         metadata:
           labels:
-            app.kubernetes.io/name: lockd
-            app.kubernetes.io/instance: "lockd"
             app.kubernetes.io/component: backup
+            app.kubernetes.io/instance: lockd
+            app.kubernetes.io/name: lockd
         spec:
           restartPolicy: Never
+          serviceAccountName: "lockd"
           automountServiceAccountToken: false
           enableServiceLinks: false
           securityContext:
@@ -86,7 +87,7 @@ spec:
                 sources:
                   - secret:
                       name: lockd-client-backup
-                      items: [{key: ca.pem, path: ca.pem}]
+                      items: [{key: ca.crt, path: ca.pem}]
                   - secret:
                       name: lockd-client-backup
-                      items: [{key: cert.pem, path: cert.pem}, {key: key.pem, path: key.pem}]
+                      items: [{key: tls.crt, path: cert.pem}, {key: tls.key, path: key.pem}]

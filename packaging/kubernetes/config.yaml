@@ -7,8 +7,8 @@ metadata:
   name: lockd
   namespace: "lockd"
   labels:
+    app.kubernetes.io/instance: lockd
     app.kubernetes.io/name: lockd
-    app.kubernetes.io/instance: "lockd"
 data:
   # How many nodes form a new cluster. It is not in the pod template, so that scaling restarts no pod.
   replicas: "3"

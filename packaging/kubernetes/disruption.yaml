@@ -8,8 +8,8 @@ metadata:
   name: lockd
   namespace: "lockd"
   labels:
+    app.kubernetes.io/instance: lockd
     app.kubernetes.io/name: lockd
-    app.kubernetes.io/instance: "lockd"
 spec:
   maxUnavailable: 1
   selector:

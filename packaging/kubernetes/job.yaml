@@ -1,5 +1,4 @@
-# An example client that runs a command while holding the lock "app/hello". The secret contains the
-# files from `lockd cert client`. cert-manager names them ca.crt, tls.crt and tls.key instead.
+# An example client that runs a command while holding the lock "app/hello".
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -19,9 +18,9 @@ spec:
           args: [run, app/hello, --, lockd, version]
           env:
             - {name: LOCKD_ENDPOINTS, value: "lockd.lockd:7600"} # service.namespace
-            - {name: LOCKD_CA, value: /secret/ca.pem}
-            - {name: LOCKD_CERT, value: /secret/cert.pem}
-            - {name: LOCKD_KEY, value: /secret/key.pem}
+            - {name: LOCKD_CA, value: /secret/ca.crt}
+            - {name: LOCKD_CERT, value: /secret/tls.crt}
+            - {name: LOCKD_KEY, value: /secret/tls.key}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -1,7 +1,7 @@
-// Package kubernetes checks the manifests: Kubernetes' types know every field, cross-references
-// match, and a node accepts the pods' arguments with the files that the commands in
-// docs/operate/kubernetes.md create. With the tag external, it generates them from the chart. With
-// root as well, it runs both on a real control plane.
+// Package kubernetes checks the manifests and the chart without running a pod: Kubernetes' types
+// know every field, and cross-references match. With the tag external, it renders the chart, and
+// generates the manifests from it. With root as well, a real API server validates it. The tests in
+// test/kubernetes run both on a kubelet.
 package kubernetes
 
 import (
@@ -25,7 +25,6 @@ import (
 
 // manifests are what kubectl apply -k sends.
 type manifests struct {
-	all        [][]byte
 	config     *corev1.ConfigMap
 	nodes      *appsv1.StatefulSet
 	services   []*corev1.Service
@@ -65,7 +64,6 @@ func read(t *testing.T) *manifests {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m.all = append(m.all, text)
 		switch object := decode(t, text).(type) {
 		case *appsv1.StatefulSet:
 			m.nodes = object
@@ -75,12 +73,12 @@ func read(t *testing.T) *manifests {
 			m.disruption = object
 		case *corev1.ConfigMap:
 			m.config = object
-		case *batchv1.CronJob, *corev1.PersistentVolumeClaim, *networkingv1.NetworkPolicy:
+		case *batchv1.CronJob, *corev1.PersistentVolumeClaim, *corev1.ServiceAccount, *networkingv1.NetworkPolicy:
 		default:
 			t.Errorf("%T is not expected", object)
 		}
 	}
-	if m.nodes == nil || len(m.services) != 2 || m.disruption == nil || m.config == nil {
+	if m.nodes == nil || len(m.services) != 4 || m.disruption == nil || m.config == nil {
 		t.Fatalf("something is missing: %+v", m)
 	}
 	return m
@@ -92,15 +90,21 @@ func TestSelectors(t *testing.T) {
 	selectors := map[string]*metav1.LabelSelector{"nodes": m.nodes.Spec.Selector, "disruption": m.disruption.Spec.Selector}
 	for _, s := range m.services {
 		selectors[s.Name] = &metav1.LabelSelector{MatchLabels: s.Spec.Selector}
+		if s.Name != m.nodes.Name { // a node's own Service
+			if pod := s.Spec.Selector[appsv1.StatefulSetPodNameLabel]; pod != s.Name || !s.Spec.PublishNotReadyAddresses {
+				t.Errorf("service %s selects the pod %q; want its own, even before it is ready", s.Name, pod)
+			}
+			delete(s.Spec.Selector, appsv1.StatefulSetPodNameLabel) // the controller adds that label
+		}
 	}
-	for _, term := range m.pod().Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
-		selectors[term.TopologyKey] = term.LabelSelector
+	for _, term := range m.pod().Affinity.PodAntiAffinity.PreferredDuringSchedulingIgnoredDuringExecution {
+		selectors[term.PodAffinityTerm.TopologyKey] = term.PodAffinityTerm.LabelSelector
 	}
 	for _, spread := range m.pod().TopologySpreadConstraints {
 		selectors[spread.TopologyKey] = spread.LabelSelector
 	}
-	if len(selectors) != 6 {
-		t.Errorf("%d selectors", len(selectors))
+	if len(selectors) != 8 {
+		t.Errorf("got %d selectors; want 8", len(selectors))
 	}
 	for name, s := range selectors {
 		selector, err := metav1.LabelSelectorAsSelector(s)
@@ -123,10 +127,6 @@ func TestPorts(t *testing.T) {
 			if !has(p.TargetPort.StrVal, p.Port, p.Protocol) {
 				t.Errorf("service %s: the pods have no port %+v", s.Name, p)
 			}
-		}
-		if s.Name == m.nodes.Spec.ServiceName &&
-			(s.Spec.ClusterIP != corev1.ClusterIPNone || !s.Spec.PublishNotReadyAddresses) {
-			t.Errorf("service %s gives no names to pods that are not ready", s.Name)
 		}
 	}
 	for _, p := range []*corev1.Probe{m.container().StartupProbe, m.container().ReadinessProbe,

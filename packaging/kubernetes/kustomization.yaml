@@ -1,6 +1,6 @@
 # Create the secrets as in docs/operate/kubernetes.md, then run: kubectl apply -k packaging/kubernetes
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-resources: [config.yaml, services.yaml, statefulset.yaml, disruption.yaml, network.yaml, backup.yaml]
+resources: [serviceaccount.yaml, config.yaml, services.yaml, statefulset.yaml, disruption.yaml, network.yaml, backup.yaml]
 images:
   - {name: ghcr.io/lockd-io/lockd, newName: ghcr.io/lockd-io/lockd}

@@ -7,8 +7,8 @@ metadata:
   name: lockd
   namespace: "lockd"
   labels:
+    app.kubernetes.io/instance: lockd
     app.kubernetes.io/name: lockd
-    app.kubernetes.io/instance: "lockd"
 spec:
   podSelector:
     matchLabels:
@@ -17,13 +17,6 @@ spec:
       app.kubernetes.io/component: node
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: 7601}, {port: 7601, protocol: UDP}] # gossip
-      from:
-        - podSelector:
-            matchLabels:
-              app.kubernetes.io/name: lockd
-              app.kubernetes.io/instance: "lockd"
-              app.kubernetes.io/component: node
     - ports: [{port: 7600}]
       from:
         - podSelector: # nodes and backup jobs

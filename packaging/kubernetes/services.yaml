@@ -9,8 +9,8 @@ metadata:
   name: lockd
   namespace: "lockd"
   labels:
+    app.kubernetes.io/instance: lockd
     app.kubernetes.io/name: lockd
-    app.kubernetes.io/instance: "lockd"
 spec:
   type: ClusterIP
   selector:
@@ -20,23 +20,62 @@ spec:
   ports:
     - {name: lockd, port: 7600, targetPort: lockd, appProtocol: tls}
 ---
-# Gives each pod a stable DNS name. Nodes use these names to find each other before any is ready.
+# Gives a node an IP address that outlives its pod. A headless Service would return the pod's own,
+# which DNS caches keep for 30 s after it has changed. Nodes connect before any of them is ready.
 apiVersion: v1
 kind: Service
 metadata:
-  name: lockd-nodes
+  name: lockd-0
   namespace: "lockd"
   labels:
+    app.kubernetes.io/instance: lockd
     app.kubernetes.io/name: lockd
-    app.kubernetes.io/instance: "lockd"
 spec:
-  clusterIP: None
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: lockd
     app.kubernetes.io/instance: "lockd"
     app.kubernetes.io/component: node
+    statefulset.kubernetes.io/pod-name: lockd-0
   ports:
-    - {name: peer, port: 7600, targetPort: lockd, appProtocol: tls}
-    - {name: gossip, port: 7601, targetPort: gossip, appProtocol: tcp}
-    - {name: gossip-udp, port: 7601, targetPort: gossip-udp, protocol: UDP, appProtocol: udp}
+    - {name: lockd, port: 7600, targetPort: lockd, appProtocol: tls}
+---
+# Gives a node an IP address that outlives its pod. A headless Service would return the pod's own,
+# which DNS caches keep for 30 s after it has changed. Nodes connect before any of them is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: lockd-1
+  namespace: "lockd"
+  labels:
+    app.kubernetes.io/instance: lockd
+    app.kubernetes.io/name: lockd
+spec:
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: lockd
+    app.kubernetes.io/instance: "lockd"
+    app.kubernetes.io/component: node
+    statefulset.kubernetes.io/pod-name: lockd-1
+  ports:
+    - {name: lockd, port: 7600, targetPort: lockd, appProtocol: tls}
+---
+# Gives a node an IP address that outlives its pod. A headless Service would return the pod's own,
+# which DNS caches keep for 30 s after it has changed. Nodes connect before any of them is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: lockd-2
+  namespace: "lockd"
+  labels:
+    app.kubernetes.io/instance: lockd
+    app.kubernetes.io/name: lockd
+spec:
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: lockd
+    app.kubernetes.io/instance: "lockd"
+    app.kubernetes.io/component: node
+    statefulset.kubernetes.io/pod-name: lockd-2
+  ports:
+    - {name: lockd, port: 7600, targetPort: lockd, appProtocol: tls}

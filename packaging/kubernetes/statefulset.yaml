@@ -7,11 +7,11 @@ metadata:
   name: lockd
   namespace: "lockd"
   labels:
+    app.kubernetes.io/instance: lockd
     app.kubernetes.io/name: lockd
-    app.kubernetes.io/instance: "lockd"
 spec:
   replicas: 3
-  serviceName: lockd-nodes
+  serviceName: lockd
   # A node is ready only with a quorum, so the first pods must start in parallel. Updates still
   # replace one pod at a time.
   podManagementPolicy: Parallel
@@ -23,12 +23,13 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: lockd
-        app.kubernetes.io/instance: "lockd"
         app.kubernetes.io/component: node
+        app.kubernetes.io/instance: lockd
+        app.kubernetes.io/name: lockd
     spec:
       # A stopping node transfers leadership within seconds; the rest allows for a slow disk.
       terminationGracePeriodSeconds: 30
+      serviceAccountName: "lockd"
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -41,22 +42,24 @@ spec:
           type: RuntimeDefault
       affinity:
         podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  app.kubernetes.io/name: lockd
-                  app.kubernetes.io/instance: "lockd"
-                  app.kubernetes.io/component: node
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/component: node
+                    app.kubernetes.io/instance: lockd
+                    app.kubernetes.io/name: lockd
+                topologyKey: kubernetes.io/hostname
       topologySpreadConstraints:
-        - topologyKey: topology.kubernetes.io/zone
-          maxSkew: 1
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
+        - labelSelector:
             matchLabels:
-              app.kubernetes.io/name: lockd
-              app.kubernetes.io/instance: "lockd"
               app.kubernetes.io/component: node
+              app.kubernetes.io/instance: lockd
+              app.kubernetes.io/name: lockd
+          maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
       containers:
         - name: lockd
           image: ghcr.io/lockd-io/lockd:0.1.0
@@ -69,14 +72,15 @@ spec:
             - serve
             - --node-id=$(POD_NAME)
             - --listen=:7600
-            - --advertise=$(POD_NAME).lockd-nodes.$(POD_NAMESPACE).svc:7600
-            - --join=lockd-0.lockd-nodes:7600,lockd-1.lockd-nodes:7600,lockd-2.lockd-nodes:7600
+            - --advertise=$(POD_NAME).$(POD_NAMESPACE).svc:7600
+            - --join=lockd-0.$(POD_NAMESPACE).svc:7600,lockd-1.$(POD_NAMESPACE).svc:7600,lockd-2.$(POD_NAMESPACE).svc:7600
+            - --no-gossip # all addresses are known
             - --bootstrap-expect=$(REPLICAS)
             - --data-dir=/data/node # not /data itself, whose mode Kubernetes controls
             - --cluster-key-file=/secret/key
             - --tls-ca=/secret/ca.pem
-            - --tls-cert=/secret/$(POD_NAME).pem
-            - --tls-key=/secret/$(POD_NAME)-key.pem
+            - --tls-cert=/own/cert.pem
+            - --tls-key=/own/key.pem
             - --policy=/config/policy.yaml
           env:
             - name: REPLICAS
@@ -87,8 +91,6 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
           ports:
             - {name: lockd, containerPort: 7600}
-            - {name: gossip, containerPort: 7601}
-            - {name: gossip-udp, containerPort: 7601, protocol: UDP}
           # Probes need no certificate. A node without a quorum is live but not ready.
           startupProbe: # a large state takes a while to load
             httpGet: {path: /healthz, port: lockd, scheme: HTTPS}
@@ -112,15 +114,29 @@ spec:
             - {name: data, mountPath: /data}
             - {name: secret, mountPath: /secret, readOnly: true}
             - {name: config, mountPath: /config, readOnly: true}
+            # All pods share this template, so the container picks its own key by name. Such a mount
+            # is never updated: a new key needs a new pod.
+            - {name: nodes, mountPath: /own/key.pem, subPathExpr: $(POD_NAME)-key.pem, readOnly: true}
+            - {name: nodes, mountPath: /own/cert.pem, subPathExpr: $(POD_NAME).pem, readOnly: true}
       volumes:
         - name: config
           configMap: {name: lockd}
         - name: secret
+          secret:
+            secretName: "lockd"
+            defaultMode: 0440
+            items: [{key: ca.pem, path: ca.pem}, {key: key, path: key}]
+        - name: nodes
           secret: {secretName: "lockd", defaultMode: 0440}
+  # This is immutable, so it has no labels. It spells out what the API server would add, which
+  # Argo CD would report as drift.
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
       spec:
+        volumeMode: Filesystem
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 2Gi}

@@ -1,7 +1,8 @@
 //go:build root && external && long
 
-// Package kubernetes runs examples/fleet on a real Kubernetes of one node: a kubelet, containerd,
-// kube-proxy and CoreDNS. The script node starts it, and this test runs inside its namespaces.
+// Package kubernetes runs the Helm chart, the plain manifests and examples/fleet on a real Kubernetes
+// of one node: a kubelet, containerd, kube-proxy and CoreDNS. The script node starts it, and this
+// test runs inside its namespaces.
 package kubernetes
 
 import (
@@ -40,39 +41,55 @@ func kubectl(t *testing.T, args ...string) []byte {
 	return out
 }
 
-// importImages gives the node the example's image, under the manifest's name, and other releases.
-func importImages(t *testing.T) {
+// An image has the fields of an image's configuration that the tests set.
+type image struct {
+	Entrypoint []string `json:",omitempty"`
+	Env        []string `json:",omitempty"`
+	User       string   `json:",omitempty"`
+}
+
+// build returns a program for an image.
+func build(t *testing.T, source string) []byte {
 	t.Setenv("CGO_ENABLED", "0") // the images have no C library
-	programs := make(map[string][]byte)
-	for _, source := range []string{"../../examples/fleet", "./testdata/release"} {
-		program, err := os.ReadFile(require.Build(t, source))
-		require.NoError(t, err)
-		programs[filepath.Base(source)] = program
-	}
-	layer := archive(t, programs)
+	return readFile(t, require.Build(t, source))
+}
+
+func readFile(t *testing.T, path string) []byte {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	require.NoError(t, err)
+	return content
+}
+
+// importImages gives the node images that all have the same files.
+func importImages(t *testing.T, content map[string][]byte, images map[string]image) {
+	layer := archive(t, content)
 	files := map[string][]byte{"layer.tar": layer}
 	var manifest []any
-	for name, entrypoint := range map[string]string{
-		"example.com/billing:1": "/fleet",
-		"localhost/pause:1":     "/release pause",
-		"localhost/plain:1":     "/release plain",
-		"localhost/crash:0s":    "/release crash 0s /fleet",
-		"localhost/crash:2.5s":  "/release crash 2.5s /fleet",
-		"localhost/crash:20s":   "/release crash 20s /fleet",
-	} {
+	for name, image := range images {
 		config := fmt.Sprintf("config%d.json", len(manifest))
 		files[config] = encode(t, map[string]any{
-			"os": "linux", "architecture": runtime.GOARCH,
-			"config": map[string]any{"Entrypoint": strings.Fields(entrypoint)},
+			"os": "linux", "architecture": runtime.GOARCH, "config": image,
 			"rootfs": map[string]any{"type": "layers", "diff_ids": []string{fmt.Sprintf("sha256:%x", sha256.Sum256(layer))}},
 		})
 		manifest = append(manifest,
 			map[string]any{"Config": config, "RepoTags": []string{name}, "Layers": []string{"layer.tar"}})
 	}
 	files["manifest.json"] = encode(t, manifest)
-	images := filepath.Join(t.TempDir(), "images.tar") // in the format of "docker save"
-	require.NoError(t, os.WriteFile(images, archive(t, files), 0o600))
-	require.Command(t, "ctr", "images", "import", images)
+	path := filepath.Join(t.TempDir(), "images.tar") // in the format of "docker save"
+	require.NoError(t, os.WriteFile(path, archive(t, files), 0o600))
+	require.Command(t, "ctr", "images", "import", path)
+}
+
+// importBusybox gives the node the image that holds a pod's namespaces, and that of backup-shell.yaml.
+func importBusybox(t *testing.T) {
+	path, err := exec.LookPath("busybox")
+	require.NoError(t, err)
+	busybox := readFile(t, path)
+	importImages(t, map[string][]byte{"bin/sleep": busybox, "bin/tar": busybox}, map[string]image{
+		"localhost/pause:1": {Entrypoint: []string{"/bin/sleep", "2147483647"}},
+		"busybox:1.37":      {},
+	})
 }
 
 func archive(t *testing.T, files map[string][]byte) []byte {

@@ -34,7 +34,15 @@ type service struct {
 
 // startService deploys the release without lockd, and sends requests until the test ends.
 func startService(t *testing.T) *service {
-	importImages(t)
+	importBusybox(t)
+	programs := map[string][]byte{"fleet": build(t, "../../examples/fleet"), "release": build(t, "./testdata/release")}
+	importImages(t, programs, map[string]image{
+		"example.com/billing:1": {Entrypoint: []string{"/fleet"}},
+		"localhost/plain:1":     {Entrypoint: []string{"/release", "plain"}},
+		"localhost/crash:0s":    {Entrypoint: []string{"/release", "crash", "0s", "/fleet"}},
+		"localhost/crash:2.5s":  {Entrypoint: []string{"/release", "crash", "2.5s", "/fleet"}},
+		"localhost/crash:20s":   {Entrypoint: []string{"/release", "crash", "20s", "/fleet"}},
+	})
 	for _, name := range []string{"billing-lockd", "wrong"} {
 		kubectl(t, "create", "secret", "generic", name, "--from-literal=key="+rand.Text()+rand.Text())
 	}

@@ -28,8 +28,8 @@ const (
 	balancer  = "10.78.0.200" // the address of the service
 )
 
-// pods are the nodes from packaging/kubernetes, in the namespace lockd. Each has its own host,
-// whose address is the pod's.
+// pods are the nodes of a StatefulSet with a headless Service, in the namespace lockd. Unlike the
+// chart's, their names resolve to addresses that change. Each pod has its own host.
 type pods struct {
 	*cluster
 	w         *network
@@ -78,11 +78,14 @@ func (p *pods) add() *node {
 	for from, to := range map[string]string{f.CA: "ca.pem", f.Cert: name + ".pem", f.Key: name + "-key.pem"} {
 		require.Command(p.t, "cp", from, filepath.Join(p.dir, "secret", to))
 	}
-	values := strings.NewReplacer("$(POD_NAME)", name, "$(POD_NAMESPACE)", "lockd", "=/secret/", "="+p.dir+"/secret/",
-		"=/data/", "="+p.dir+"/"+name+"/", "=/config/", "="+p.dir+"/", "$(REPLICAS)", "3")
+	secret := p.dir + "/secret/"
 	n := &node{Node: &launcher.Node{ID: name, Program: binary}, t: p.t}
-	for _, arg := range podArgs(p.t) {
-		n.Args = append(n.Args, values.Replace(arg))
+	n.Args = []string{
+		"serve", "--node-id=" + name, "--listen=:7600", "--advertise=" + name + podDomain + ":7600",
+		"--join=lockd-0.lockd-nodes:7600,lockd-1.lockd-nodes:7600,lockd-2.lockd-nodes:7600", "--bootstrap-expect=3",
+		"--data-dir=" + p.dir + "/" + name + "/node", "--policy=" + p.dir + "/policy.yaml",
+		"--cluster-key-file=" + secret + "key", "--tls-ca=" + secret + "ca.pem",
+		"--tls-cert=" + secret + name + ".pem", "--tls-key=" + secret + name + "-key.pem",
 	}
 	p.nodes = append(p.nodes, n)
 	return n
@@ -93,20 +96,6 @@ func readManifest(t *testing.T, name string, into any) {
 	text, err := os.ReadFile("../../packaging/kubernetes/" + name)
 	require.NoError(t, err)
 	require.NoError(t, yaml.Unmarshal(text, into))
-}
-
-// podArgs returns the container's arguments.
-func podArgs(t *testing.T) []string {
-	t.Helper()
-	var set struct {
-		Spec struct {
-			Template struct {
-				Spec struct{ Containers []struct{ Args []string } }
-			}
-		}
-	}
-	readManifest(t, "statefulset.yaml", &set)
-	return set.Spec.Template.Spec.Containers[0].Args
 }
 
 // place assigns the pods their addresses. All other addresses drop traffic.

@@ -1,11 +1,14 @@
-# A release that differs from the defaults wherever it can. It shares the CA of the release "lockd".
+# A release that differs from the defaults wherever it can.
+global: {imageRegistry: mirror.example.com}
 fullnameOverride: other
+commonLabels: {owner: locks, app.kubernetes.io/name: ignored}
 image: {repository: "registry.example.com:5000/lockd", tag: test, pullPolicy: Always, pullSecrets: [{name: registry}]}
 replicas: 5
 storage: {size: 5Gi, className: fast}
 tls:
   certManager:
-    issuerRef: {kind: Issuer, name: lockd-ca}
+    enabled: true
+    issuerRef: {kind: ClusterIssuer, name: internal}
     caConfigMap: bundle
     days: 7
     dnsNames: [locks.example.com]
@@ -21,9 +24,24 @@ applications:
 service: {type: LoadBalancer, annotations: {example.com/internal: "true"}}
 networkPolicy: {clients: [{ipBlock: {cidr: 192.0.2.0/24}}]}
 podMonitor: {enabled: true, labels: {release: prometheus}, interval: 1m, prometheusNamespace: metrics}
-backup: {schedule: "@yearly", keep: 3, existingClaim: archive}
+prometheusRule: {enabled: true, labels: {release: prometheus}}
+backup:
+  schedule: "@yearly"
+  keep: 3
+  existingClaim: archive
+  podLabels: {mesh: none}
+  podAnnotations: {example.com/inject: "false"}
+serviceAccount: {name: locks, annotations: {example.com/role: locks}}
 extraArgs: [--log-format=json]
-onePerHost: false
+extraEnv: [{name: GOMEMLIMIT, value: 1GiB}]
+extraVolumes: [{name: audit, emptyDir: {}}]
+extraVolumeMounts: [{name: audit, mountPath: /audit}]
+podAntiAffinityPreset: hard
+affinity:
+  nodeAffinity:
+    requiredDuringSchedulingIgnoredDuringExecution:
+      nodeSelectorTerms: [{matchExpressions: [{key: disk, operator: In, values: [ssd]}]}]
+topologySpreadConstraints: [{topologyKey: rack, maxSkew: 1, whenUnsatisfiable: DoNotSchedule}]
 priorityClassName: system-cluster-critical
 podAnnotations: {example.com/a: b}
 podLabels: {team: platform}

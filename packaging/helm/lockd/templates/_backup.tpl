@@ -1,14 +1,10 @@
 {{/* The spec of a Job that saves a backup. */}}
 {{- define "lockd.backupJob" -}}
 {{- $name := include "lockd.name" . -}}
-{{- $keys := include "lockd.clientKeys" . | fromYaml -}}
 activeDeadlineSeconds: 3600 # otherwise a pod that cannot start would block all later backups
 backoffLimit: 15 # keeps retrying for that hour, as while a new cluster starts
 template:
-  metadata:
-    labels:
-      {{- include "lockd.labels" . | nindent 6 }}
-      app.kubernetes.io/component: backup
+  {{- include "lockd.podMetadata" (list . "backup" .Values.backup) | nindent 2 }}
   spec:
     restartPolicy: Never
     {{- include "lockd.pod" . | nindent 4 }}
@@ -40,5 +36,5 @@ template:
             {{- include "lockd.caSource" (list . (print $name "-client-backup")) | nindent 12 }}
             - secret:
                 name: {{ $name }}-client-backup
-                items: [{key: {{ $keys.cert }}, path: cert.pem}, {key: {{ $keys.key }}, path: key.pem}]
+                items: [{key: tls.crt, path: cert.pem}, {key: tls.key, path: key.pem}]
 {{- end }}

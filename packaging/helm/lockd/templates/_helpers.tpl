@@ -9,25 +9,83 @@
 {{ include "lockd.name" . }}.{{ .Release.Namespace }}
 {{- end }}
 
-{{- define "lockd.labels" -}}
+{{/* A node's DNS name, which is its own Service's. Takes (list $ NODE). */}}
+{{- define "lockd.nodeHost" -}}
+{{ last . }}.{{ (first .).Release.Namespace }}.svc
+{{- end }}
+
+{{/* The names at which clients reach a node, as a list. Takes (list $ NODE). */}}
+{{- define "lockd.nodeNames" -}}
+{{- $host := include "lockd.host" (first .) -}}
+- {{ include "lockd.nodeHost" . }}
+- {{ include "lockd.name" (first .) }}
+- {{ $host }}
+- {{ $host }}.svc
+- {{ $host }}.svc.cluster.local
+{{- end }}
+
+{{/* Selects all pods of this release. Selectors are immutable, so they have no other labels. */}}
+{{- define "lockd.releaseSelector" -}}
 app.kubernetes.io/name: lockd
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
 {{/* Selects this release's nodes, but not its backup jobs. */}}
-{{- define "lockd.nodeLabels" -}}
-{{ include "lockd.labels" . }}
+{{- define "lockd.nodeSelector" -}}
+{{ include "lockd.releaseSelector" . }}
 app.kubernetes.io/component: node
 {{- end }}
 
-{{/* An object's metadata, ending with its labels. Takes (list $ SUFFIX). */}}
+{{- define "lockd.standardLabels" -}}
+{{- $version := .Values.image.tag | default .Chart.AppVersion | splitList "@" | first -}}
+{{ include "lockd.releaseSelector" . }}
+app.kubernetes.io/version: {{ $version | replace "+" "_" | trunc 63 | trimAll "-_." | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ print .Chart.Name "-" .Chart.Version | replace "+" "_" | trunc 63 | trimAll "-_." }}
+{{- end }}
+
+{{/* An object's labels. Takes (list $ LABELS...), which cannot replace those that selectors use. */}}
+{{- define "lockd.labels" -}}
+{{- $ := first . -}}
+{{- $labels := include "lockd.standardLabels" $ | fromYaml -}}
+{{- range concat (list $.Values.commonLabels) (rest .) (list (include "lockd.releaseSelector" $ | fromYaml)) -}}
+{{- $labels = mergeOverwrite $labels (default dict .) -}}
+{{- end -}}
+{{ toYaml $labels }}
+{{- end }}
+
+{{/* An object's metadata. Takes (list $ SUFFIX LABELS...). */}}
 {{- define "lockd.metadata" -}}
 {{- $ := first . -}}
 metadata:
-  name: {{ include "lockd.name" $ }}{{ last . }}
+  name: {{ include "lockd.name" $ }}{{ index . 1 }}
   namespace: {{ $.Release.Namespace | quote }}
   labels:
-    {{- include "lockd.labels" $ | nindent 4 }}
+    {{- include "lockd.labels" (prepend (rest (rest .)) $) | nindent 4 }}
+{{- end }}
+
+{{/* A pod template's metadata. Takes (list $ COMPONENT VALUES), with podLabels and podAnnotations. */}}
+{{- define "lockd.podMetadata" -}}
+{{- $component := dict "app.kubernetes.io/component" (index . 1) -}}
+metadata:
+  labels:
+    {{- include "lockd.labels" (list (first .) (last .).podLabels $component) | nindent 4 }}
+  {{- with (last .).podAnnotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
+{{- end }}
+
+{{- define "lockd.serviceAccountName" -}}
+{{ .Values.serviceAccount.name | default (.Values.serviceAccount.create | ternary (include "lockd.name" .) "default") }}
+{{- end }}
+
+{{/* As in Docker, a repository's first part is a registry only if it looks like a host. */}}
+{{- define "lockd.image" -}}
+{{- $repository := .Values.image.repository -}}
+{{- with (.Values.global | default dict).imageRegistry -}}
+{{- $repository = print (trimSuffix "/" .) "/" (regexReplaceAll "^(localhost|[^/]*[.:][^/]*)/" $repository "") -}}
+{{- end -}}
+{{ $repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}{{ with .Values.image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
 {{/* All identities, in the form of .Values.applications. Prometheus reads names to alert on jobs. */}}
@@ -44,15 +102,6 @@ backup: {rules: [{prefix: "", rights: [backup]}]}
 {{- end }}
 {{- end }}
 
-{{/* The keys in a client's Secret, as `lockd cert client` or cert-manager names them. */}}
-{{- define "lockd.clientKeys" -}}
-{{- if .Values.tls.secretName -}}
-{ca: ca.pem, cert: cert.pem, key: key.pem}
-{{- else -}}
-{ca: ca.crt, cert: tls.crt, key: tls.key}
-{{- end }}
-{{- end }}
-
 {{/* The source of ca.pem in a projected volume. Takes (list $ SECRET). */}}
 {{- define "lockd.caSource" -}}
 {{- $ := first . -}}
@@ -63,11 +112,12 @@ backup: {rules: [{prefix: "", rights: [backup]}]}
 - secret:
     name: {{ last . }}
 {{- end }}
-    items: [{key: {{ (include "lockd.clientKeys" $ | fromYaml).ca }}, path: ca.pem}]
+    items: [{key: ca.crt, path: ca.pem}]
 {{- end }}
 
 {{/* The fields that all pods share. */}}
 {{- define "lockd.pod" -}}
+serviceAccountName: {{ include "lockd.serviceAccountName" . | quote }}
 automountServiceAccountToken: false
 enableServiceLinks: false
 securityContext:
@@ -85,7 +135,7 @@ tolerations: {{ toJson . }}
 
 {{/* The fields that all containers share. */}}
 {{- define "lockd.container" -}}
-image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+image: {{ include "lockd.image" . }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 securityContext:
   allowPrivilegeEscalation: false

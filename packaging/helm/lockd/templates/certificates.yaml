@@ -2,14 +2,13 @@
 {{- $settings := .Values.tls.certManager -}}
 duration: {{ mul $settings.days 24 }}h
 renewBefore: {{ mul $settings.days 12 }}h # by default, renewal would begin just as lockd warns
-privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Always}
 issuerRef: {{ $settings.issuerRef | default (dict "name" (print (include "lockd.name" .) "-ca")) | toJson }}
 {{- end }}
 
-{{- if not .Values.tls.secretName }}
+{{- if .Values.tls.certManager.enabled }}
 {{- $name := include "lockd.name" . }}
 {{- $host := include "lockd.host" . }}
-{{- range $i := until (int .Values.replicas) }}
+{{- range $i := until 5 }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -19,11 +18,7 @@ spec:
   commonName: {{ $name }}-{{ $i }}
   uris: ["lockd:node:{{ $name }}-{{ $i }}"]
   dnsNames:
-    - {{ $name }}-{{ $i }}.{{ $name }}-nodes.{{ $.Release.Namespace }}.svc
-    - {{ $name }}
-    - {{ $host }}
-    - {{ $host }}.svc
-    - {{ $host }}.svc.cluster.local
+    {{- include "lockd.nodeNames" (list $ (print $name "-" $i)) | nindent 4 }}
     {{- range $.Values.tls.certManager.dnsNames }}
     - {{ quote . }}
     {{- end }}
@@ -33,6 +28,8 @@ spec:
     - {{ quote . }}
     {{- end }}
   usages: [digital signature, server auth, client auth]
+  # A running pod sees a renewed certificate, but would not see a new key.
+  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Never}
   {{- include "lockd.certificate" $ | nindent 2 }}
 {{- end }}
 {{- range $client, $identity := include "lockd.identities" . | fromYaml }}
@@ -48,6 +45,7 @@ spec:
   {{- end }}
   commonName: {{ $client }}@{{ $host }}
   usages: [digital signature, client auth]
+  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Always}
   {{- include "lockd.certificate" $ | nindent 2 }}
 {{- end }}
 {{- end }}

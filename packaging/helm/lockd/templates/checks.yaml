@@ -9,20 +9,24 @@
     "hyphens, beginning with a letter") }}
 {{- end }}
 
-{{- if .Values.tls.secretName }}
+{{- if not $certManager.enabled }}
   {{- range list "issuerRef" "caConfigMap" "dnsNames" "ipAddresses" }}
     {{- if get $certManager . }}
-      {{- fail (print "tls.certManager." . " has no effect with tls.secretName: remove one of them") }}
+      {{- fail (print "tls.certManager." . " has no effect: remove it, or set tls.certManager.enabled=true") }}
     {{- end }}
   {{- end }}
+{{- else if .Values.tls.secretName }}
+  {{- fail "tls.secretName and tls.certManager.enabled exclude each other: remove one of them" }}
 {{- else if not (.Capabilities.APIVersions.Has "cert-manager.io/v1") }}
-  {{- fail (print "cert-manager is not installed: install it, or set tls.secretName to a Secret with your own "
-    "certificates (docs/operate/kubernetes.md). With helm template, add --api-versions cert-manager.io/v1") }}
+  {{- fail (print "cert-manager is not installed: install it, or set tls.certManager.enabled=false. "
+    "With helm template, add --api-versions cert-manager.io/v1") }}
 {{- end }}
 
-{{- if and .Values.podMonitor.enabled (not (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1")) }}
-  {{- fail (print "the Prometheus operator is not installed: install it, or set podMonitor.enabled=false. "
-    "With helm template, add --api-versions monitoring.coreos.com/v1") }}
+{{- range list "podMonitor" "prometheusRule" }}
+  {{- if and (get $.Values .).enabled (not ($.Capabilities.APIVersions.Has "monitoring.coreos.com/v1")) }}
+    {{- fail (print "the Prometheus operator is not installed: install it, or set " . ".enabled=false. "
+      "With helm template, add --api-versions monitoring.coreos.com/v1") }}
+  {{- end }}
 {{- end }}
 
 {{- /* Running nodes ignore an invalid policy, and then fail at their next start, perhaps months later. */}}
@@ -39,7 +43,7 @@
       "fullnameOverride or the namespace") }}
   {{- end }}
   {{- if and $identity.secretAnnotations (or $identity.tokens $.Values.tls.secretName) }}
-    {{- fail (print "applications." $client " gets no Secret from cert-manager: remove its secretAnnotations") }}
+    {{- fail (print "applications." $client " gets no Secret from this chart: remove its secretAnnotations") }}
   {{- end }}
   {{- range $identity.tokens }}
     {{- if has . $tokens }}

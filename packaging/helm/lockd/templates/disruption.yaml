@@ -6,4 +6,4 @@ spec:
   maxUnavailable: 1
   selector:
     matchLabels:
-      {{- include "lockd.nodeLabels" . | nindent 6 }}
+      {{- include "lockd.nodeSelector" . | nindent 6 }}

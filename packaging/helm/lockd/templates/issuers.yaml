@@ -1,4 +1,4 @@
-{{- if not .Values.tls.secretName -}}
+{{- if .Values.tls.certManager.enabled -}}
 {{- $name := include "lockd.name" . -}}
 apiVersion: cert-manager.io/v1
 kind: Issuer

@@ -5,19 +5,14 @@ kind: NetworkPolicy
 spec:
   podSelector:
     matchLabels:
-      {{- include "lockd.nodeLabels" . | nindent 6 }}
+      {{- include "lockd.nodeSelector" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: 7601}, {port: 7601, protocol: UDP}] # gossip
-      from:
-        - podSelector:
-            matchLabels:
-              {{- include "lockd.nodeLabels" . | nindent 14 }}
     - ports: [{port: 7600}]
       from:
         - podSelector: # nodes and backup jobs
             matchLabels:
-              {{- include "lockd.labels" . | nindent 14 }}
+              {{- include "lockd.releaseSelector" . | nindent 14 }}
         {{- if .Values.podMonitor.enabled }}
         - namespaceSelector:
             matchLabels: {kubernetes.io/metadata.name: {{ quote .Values.podMonitor.prometheusNamespace }}}

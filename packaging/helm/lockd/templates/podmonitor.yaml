@@ -1,17 +1,13 @@
 {{- if .Values.podMonitor.enabled -}}
 {{- $secret := print (include "lockd.name" .) "-client-prometheus" -}}
-{{- $keys := include "lockd.clientKeys" . | fromYaml -}}
 # The operator sets the label job to NAMESPACE/NAME, which differs for each cluster.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
-{{ include "lockd.metadata" (list . "") }}
-    {{- with .Values.podMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+{{ include "lockd.metadata" (list . "" .Values.podMonitor.labels) }}
 spec:
   selector:
     matchLabels:
-      {{- include "lockd.nodeLabels" . | nindent 6 }}
+      {{- include "lockd.nodeSelector" . | nindent 6 }}
   podMetricsEndpoints:
     - port: lockd
       path: /metrics
@@ -23,11 +19,11 @@ spec:
           {{- with .Values.tls.certManager.caConfigMap }}
           configMap: {name: {{ quote . }}, key: ca.crt}
           {{- else }}
-          secret: {name: {{ $secret }}, key: {{ $keys.ca }}}
+          secret: {name: {{ $secret }}, key: ca.crt}
           {{- end }}
         cert:
-          secret: {name: {{ $secret }}, key: {{ $keys.cert }}}
-        keySecret: {name: {{ $secret }}, key: {{ $keys.key }}}
+          secret: {name: {{ $secret }}, key: tls.crt}
+        keySecret: {name: {{ $secret }}, key: tls.key}
       relabelings:
         # The default, the pod's IP, would start new series at every restart.
         - {action: replace, sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}

@@ -9,20 +9,21 @@ kind: Service
 spec:
   type: {{ .Values.service.type }}
   selector:
-    {{- include "lockd.nodeLabels" . | nindent 4 }}
+    {{- include "lockd.nodeSelector" . | nindent 4 }}
   ports:
     - {name: lockd, port: 7600, targetPort: lockd, appProtocol: tls}
+{{- range until (int .Values.replicas) }}
 ---
-# Gives each pod a stable DNS name. Nodes use these names to find each other before any is ready.
+# Gives a node an IP address that outlives its pod. A headless Service would return the pod's own,
+# which DNS caches keep for 30 s after it has changed. Nodes connect before any of them is ready.
 apiVersion: v1
 kind: Service
-{{ include "lockd.metadata" (list . "-nodes") }}
+{{ include "lockd.metadata" (list $ (print "-" .)) }}
 spec:
-  clusterIP: None
   publishNotReadyAddresses: true
   selector:
-    {{- include "lockd.nodeLabels" . | nindent 4 }}
+    {{- include "lockd.nodeSelector" $ | nindent 4 }}
+    statefulset.kubernetes.io/pod-name: {{ include "lockd.name" $ }}-{{ . }}
   ports:
-    - {name: peer, port: 7600, targetPort: lockd, appProtocol: tls}
-    - {name: gossip, port: 7601, targetPort: gossip, appProtocol: tcp}
-    - {name: gossip-udp, port: 7601, targetPort: gossip-udp, protocol: UDP, appProtocol: udp}
+    - {name: lockd, port: 7600, targetPort: lockd, appProtocol: tls}
+{{- end }}

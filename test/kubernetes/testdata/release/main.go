@@ -1,6 +1,5 @@
-// Release is the entry point of the test's images, other than the example's own.
+// Release is the entry point of the fleet test's images, other than the example's own.
 //
-//	release pause                      holds a pod's namespaces
 //	release plain ADDRESS              the service before it had lockd
 //	release crash AFTER PROGRAM ARG... runs a program, and crashes after that time
 package main
@@ -20,8 +19,6 @@ func main() {
 	terminated := make(chan os.Signal, 1)
 	signal.Notify(terminated, syscall.SIGTERM)
 	switch mode, args := os.Args[1], os.Args[2:]; mode {
-	case "pause":
-		<-terminated
 	case "plain":
 		http.HandleFunc("GET /prices", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "9 EUR a month") })
 		go func() { log.Fatal(http.ListenAndServe(args[0], nil)) }()

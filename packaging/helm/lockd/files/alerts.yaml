@@ -1,0 +1,154 @@
+# Prometheus rules for any number of lockd clusters. Scrape each node once, and give each cluster its
+# own label `job` or `namespace`. See docs/reference/metrics.md for the metrics, and
+# docs/operate/runbook.md for what to do.
+groups:
+  - name: lockd
+    rules:
+      # `up` for the targets that are lockd nodes: those that have ever responded like one, and those
+      # whose job is named after lockd.
+      - record: lockd:up
+        expr: >-
+          up and on (namespace, job, instance)
+          (lockd_leader or last_over_time(lockd:up[1d]) or up{job=~"(.*[/-])?lockd"})
+      - alert: LockdNoLeader
+        # A cluster whose targets have all disappeared is missed for an hour.
+        expr: >-
+          group by (namespace, job) (last_over_time(lockd:up[1h]))
+          unless on (namespace, job) lockd_leader == 1
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "Prometheus sees no leader in {{ $labels.job }}"
+          description: "Without one, locks are neither granted nor expired. Run `lockd status` to see which nodes are up. A quorum must be running and connected."
+      - alert: LockdSeveralLeaders
+        expr: sum by (namespace, job) (lockd_leader) > 1
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.job }} has {{ $value }} leaders"
+          description: "Its nodes form separate clusters, which grant the same locks, or Prometheus scrapes a node twice."
+      - alert: LockdNotScraped
+        expr: absent(lockd:up)
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Prometheus has no lockd target"
+          description: "No other alert can fire. Check the scrape configuration."
+      - alert: LockdNodeDown
+        expr: lockd:up == 0 or lockd_ready == 0
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready"
+          description: "GET /readyz on that node gives the reason. One more failure could cost the cluster its quorum."
+      - alert: LockdDiskLow
+        expr: lockd_disk_low == 1
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} is running out of disk space"
+          description: Free up space or move the data directory before the node stops.
+      - alert: LockdDiskSlow
+        expr: histogram_quantile(0.99, sum by (namespace, job, instance, le) (rate(lockd_log_write_seconds_bucket[5m]))) > 0.1
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} takes {{ $value | humanizeDuration }} per disk write"
+          description: Every lock operation waits for these writes, and a leader stops if one takes too long.
+      - alert: LockdLeaderChanges
+        expr: max by (namespace, job) (increase(lockd_leader_changes_total[1h])) > 5
+        labels: {severity: ticket}
+        annotations:
+          summary: The leader changed {{ $value | humanize }} times within an hour
+          description: A disk, CPU or network stall is exceeding the heartbeat timeout.
+      - alert: LockdOverloaded
+        expr: rate(lockd_pending_refused_total[5m]) + rate(lockd_inbox_refused_total[5m]) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} is rejecting commands because too many are in flight"
+          description: Clients back off and retry.
+      - alert: LockdTimeNotCounted
+        expr: rate(lockd_machine_time_uncounted_seconds_total[10m]) > 0.01
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: Dead clients' locks are expiring late
+          description: The leader is short of CPU time, or its disk is stalling.
+      - alert: LockdMirrorDown
+        expr: lockd_mirror_redis_up == 0 and on (namespace, job, instance) lockd_leader == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "The leader of {{ $labels.job }} cannot reach Redis"
+          description: "Guarded locks are not granted, and held ones are lost."
+  # Every node reports the findings of its whole cluster. A partitioned node would blame the others,
+  # so only ready nodes and the leader count. A fixed threshold for certificates would always fire for
+  # short-lived ones.
+  - name: lockd-findings
+    rules:
+      - record: lockd:findings
+        expr: >-
+          max by (namespace, job, check, severity)
+          (lockd_findings and on (namespace, job, instance) (lockd_ready == 1 or lockd_leader == 1))
+      - alert: LockdCertificateEnds
+        # All nodes count, because none is ready once the certificates have expired.
+        expr: max by (namespace, job, check) (lockd_findings{check="certificate"}) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A node's certificate expires soon in {{ $labels.job }}"
+          description: "`lockd doctor` names the node and the date. Replace its files; they are reloaded without a restart."
+      - alert: LockdClientCertificateEnds
+        expr: lockd:findings{check="client-certificate"} > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A client's certificate expires soon in {{ $labels.job }}"
+          description: "`lockd doctor` names the client, its hosts and the date."
+      - alert: LockdCriticalFinding
+        expr: lockd:findings{severity="critical"} > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "The check {{ $labels.check }} fails in {{ $labels.job }}"
+          description: "`lockd doctor` has the details and the remedy."
+      - alert: LockdFinding
+        expr: lockd:findings{severity="warning", check!~"(client-)?certificate|job"} > 0
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The check {{ $labels.check }} warns in {{ $labels.job }}"
+          description: "`lockd doctor` has the details and the remedy."
+  # Every node exports all jobs from its own state, which is old if the node is partitioned.
+  - name: lockd-jobs
+    rules:
+      - alert: LockdJobLate
+        # The highest deadline is from a node that has seen the latest success.
+        expr: time() - max by (namespace, job, name) (lockd_job_deadline_timestamp_seconds) > 0
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The job {{ $labels.name }} is {{ $value | humanizeDuration }} late"
+          description: "No run has succeeded in time. `lockd jobs NAME` shows the runs and their output. If the job is retired, run `lockd jobs forget NAME`."
+      - alert: LockdJobHung
+        expr: max by (namespace, job, name) (lockd_job_hung and on (namespace, job, instance) lockd_ready == 1) == 1
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The job {{ $labels.name }} is hung"
+          description: "A run is blocking later ones, or has outlasted its time limit. `lockd jobs NAME` shows its host, and how to end it."
+      - alert: LockdJobMisconfigured
+        expr: max by (namespace, job, name) (lockd_job_misconfigured and on (namespace, job, instance) lockd_ready == 1) == 1
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Ticks of the job {{ $labels.name }} are rejected"
+          description: "Its schedule is invalid, it has two schedules or commands, or a clock is wrong. `lockd jobs NAME` says which."
+      - alert: LockdJobsHidden
+        expr: max by (namespace, job) (lockd_jobs_hidden) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Jobs that cannot raise alerts: {{ $value }}"
+          description: In the nodes' policy, give Prometheus the right to read the names of these jobs.
