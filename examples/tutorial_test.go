@@ -105,6 +105,8 @@ func newReader(t *testing.T) *reader {
 		"/path/to/lockd/bin/lockd", servers.Program(t),
 		"/path/to/lockd", clone,
 		"go mod tidy", "go mod tidy -e", // the dependencies' own tests need modules that are not cached
+		"go build\n", "go build -ldflags='-s -w'\n", // links faster
+		"go test\n", "go test -vet=off\n", // vet would analyze every dependency
 	}
 	for i, address := range porttest.Addresses(t, 3) {
 		changes = append(changes, fmt.Sprint("127.0.0.1:", 7701+i), address)
