@@ -104,7 +104,7 @@ lint: lint-adapters ## run the linters for Go, Python and JavaScript, and check 
 lint-adapters:
 	for adapter in $(ADAPTERS); do (cd $$adapter && $(GOLANGCI_LINT) run) || exit; done
 
-apidiff: ## check that the stable Go packages are compatible with the last release
+apidiff: ## check that no stable name has changed; ARGS=-rewrite lists new ones in test/stable
 	.ci/apidiff $(ARGS)
 
 fmt: ## format the Go, Python and JavaScript source

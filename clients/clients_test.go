@@ -26,8 +26,7 @@ const fileTimeout = 5 * time.Minute
 
 func TestPython(t *testing.T) {
 	t.Parallel()
-	python := needInterpreter(t, "Python 3.9", "python3", "-c",
-		"import sys; print(sys.executable); sys.exit(sys.version_info < (3, 9))")
+	python := needPython(t)
 	dependOn(t, "python/src", "python/tests", "testdata", "../docs/guide/python.md",
 		"../docs/reference/libraries.md", "../docs/reference/python-runtimes.md")
 	runFiles(t, "python/tests/test_*.py", python, "-m", "unittest", "--verbose", "--failfast")
@@ -35,11 +34,22 @@ func TestPython(t *testing.T) {
 
 func TestJavaScript(t *testing.T) {
 	t.Parallel()
-	node := needInterpreter(t, "Node.js 20", "node", "-e",
-		"console.log(process.execPath); process.exitCode = parseInt(process.versions.node) < 20 ? 1 : 0")
+	node := needNode(t)
 	dependOn(t, "javascript/src", "javascript/test", "javascript/package.json", "javascript/README.md",
 		"testdata", "../docs/guide/javascript.md", "../docs/reference/libraries.md")
 	runFiles(t, "javascript/test/*.test.js", node, "--test-reporter=spec")
+}
+
+func needPython(t *testing.T) string {
+	t.Helper()
+	return needInterpreter(t, "Python 3.9", "python3", "-c",
+		"import sys; print(sys.executable); sys.exit(sys.version_info < (3, 9))")
+}
+
+func needNode(t *testing.T) string {
+	t.Helper()
+	return needInterpreter(t, "Node.js 20", "node", "-e",
+		"console.log(process.execPath); process.exitCode = parseInt(process.versions.node) < 20 ? 1 : 0")
 }
 
 // needInterpreter skips the test unless the command succeeds. In CI, the test fails instead. It

@@ -16,8 +16,8 @@
 // Deadlines are measured in machine time: the leader's clock, as the log records it. It never goes
 // backward, and it advances only when an entry is applied (see [Entry]).
 //
-// Any change to what Apply does with the same bytes changes [api.FormatVersion] or, after a
-// release, needs a new feature level: see [api.LevelFirst].
+// Any change to what Apply does with the same bytes needs a new feature level: see
+// [api.LevelFirst].
 //
 // # Example
 //

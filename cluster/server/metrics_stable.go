@@ -6,7 +6,7 @@ import "slices"
 const experimentalMark = "Experimental. "
 
 // stableMetrics returns the metrics that the alerts and the dashboard in packaging/monitoring use.
-// After the first release, none can leave this list.
+// None can leave this list.
 func stableMetrics() []string {
 	return []string{
 		"lockd_applied_index",

@@ -10,15 +10,14 @@ import (
 // encodings: data directories, backups, local:// directories, streams between nodes, and the Go
 // client's commands. A reader checks it before it decodes anything else, and accepts only its own.
 //
-// Its low byte is FormatNumber. The other three are a hash of the storybooks and golden files, so
-// two builds that encode or apply anything in them differently refuse each other. The first release
-// fixes the version for good. Later changes use a feature level instead: see LevelFirst.
+// It is frozen: a change of format uses a feature level instead. See LevelFirst.
 const FormatVersion = FormatNumber | formatHash<<8
 
 const (
-	// FormatNumber must be raised for a change of format that no golden file shows, such as a new
-	// meaning of a field. A log entry carries only this byte.
+	// FormatNumber is the low byte of FormatVersion. A log entry carries only this byte.
 	FormatNumber = 1
+	// formatHash is the other three bytes.
+	formatHash = 0xac43e8
 	// FormatSize is the size of the encoded FormatVersion.
 	FormatSize = 4
 )

@@ -5,9 +5,9 @@ import "errors"
 // LevelFirst is the feature level of a cluster before its first OpLevel.
 //
 // During a rolling upgrade, two builds apply the same log and must produce the same state and
-// outcomes. After a release, any change in how a build handles the same bytes (a new command, a new
-// result, a bug fix) therefore takes effect only at a new level. OpLevel raises the level of a
-// state once every node supports it.
+// outcomes. Any change in how a build handles the same bytes (a new command, a new result, a bug
+// fix) therefore takes effect only at a new level. OpLevel raises the level of a state once every
+// node supports it.
 const LevelFirst Level = 1
 
 // ErrLevel is wrapped by the errors of decoders and Restore if the data was written at a feature

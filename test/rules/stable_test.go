@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-// listedPackages returns the two tables of packages in the reference. .ci/apidiff reads them too.
+// listedPackages returns the two tables of packages in the reference.
 func listedPackages(t *testing.T) (stable, unstable []string) {
 	t.Helper()
 	guide, err := os.ReadFile("docs/reference/go-packages.md")

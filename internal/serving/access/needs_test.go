@@ -1,17 +1,15 @@
 package access
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"strings"
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/golden"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write the table of rights into docs/reference/rights.md")
 
 // The table in docs/reference/rights.md matches the code.
 func TestRightsInDocumentation(t *testing.T) {
@@ -33,7 +31,7 @@ func TestRightsInDocumentation(t *testing.T) {
 	case !found:
 		t.Fatalf("%s has no table that begins with %q", page, begin)
 	case old+"\n" == table:
-	case *rewrite:
+	case golden.Rewriting():
 		require.NoError(t, os.WriteFile(page, []byte(before+table+"\n"+after), 0o644))
 	default:
 		t.Errorf("the table in %s differs (write it with -args -rewrite):\n%s", page, table)

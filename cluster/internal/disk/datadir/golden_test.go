@@ -19,6 +19,6 @@ func TestGoldenFormat(t *testing.T) {
 		})
 		require.NoError(t, err)
 		fmt.Fprintf(w, "%s", identity)
-		golden.Fields(w, Record{})
+		golden.Fields(w, "identity", Record{})
 	})
 }

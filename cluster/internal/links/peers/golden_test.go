@@ -9,6 +9,9 @@ import (
 
 func TestGoldenFormat(t *testing.T) {
 	golden.Check(t, "peers", func(w io.Writer) {
-		golden.Fields(w, announcement{}, welcome{}, Request{}, Reply{})
+		golden.Fields(w, "announcement", announcement{})
+		golden.Fields(w, "welcome", welcome{})
+		golden.Fields(w, "request", Request{})
+		golden.Fields(w, "reply", Reply{})
 	})
 }

@@ -9,6 +9,6 @@ import (
 
 func TestGoldenFormat(t *testing.T) {
 	golden.Check(t, "probe", func(w io.Writer) {
-		golden.Fields(w, message{})
+		golden.Fields(w, "message", message{})
 	})
 }

@@ -1,0 +1,14 @@
+package doctor
+
+import (
+	"io"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/golden"
+)
+
+func TestStableJSON(t *testing.T) {
+	golden.Names(t, "json-doctor", func(w io.Writer) {
+		golden.Fields(w, "report", report{})
+	})
+}

@@ -1,0 +1,17 @@
+package operate
+
+import (
+	"io"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/golden"
+)
+
+// The other commands print documents of the HTTP API.
+func TestStableJSON(t *testing.T) {
+	golden.Names(t, "json-operate", func(w io.Writer) {
+		golden.Fields(w, "member", member{})
+		golden.Fields(w, "backup", contents{})
+		golden.Fields(w, "restore", restoreReport{})
+	})
+}

@@ -1,0 +1,14 @@
+package run
+
+import (
+	"io"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/golden"
+)
+
+func TestStableJSON(t *testing.T) {
+	golden.Names(t, "json-run", func(w io.Writer) {
+		golden.Fields(w, "LOCKD_GRANTS", heldName{})
+	})
+}
