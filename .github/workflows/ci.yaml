@@ -19,7 +19,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the benchmark builds an earlier commit, and apidiff needs the tags
+          fetch-depth: 0 # the benchmark builds an earlier commit
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
