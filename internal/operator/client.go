@@ -181,8 +181,15 @@ func (c *Client) connect(ctx context.Context, to target) (net.Conn, error) {
 		_ = conn.Close()
 		return nil, err
 	}
-	return secure, nil
+	return silentClose{secure}, nil
 }
+
+// A silentClose closes without TLS's closing alert, which HTTP does not need. A node closes after
+// its response without reading again, so an alert that arrives first would make its kernel reset
+// the connection. One reset ends a kubectl port-forward.
+type silentClose struct{ *tls.Conn }
+
+func (c silentClose) Close() error { return c.NetConn().Close() }
 
 // explain returns the useful part of a connection's error.
 func (c *Client) explain(err error) error {
