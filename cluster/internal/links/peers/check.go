@@ -2,6 +2,7 @@ package peers
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
@@ -83,14 +84,23 @@ func (p *Peers) checkAnnouncement(ctx context.Context, c *transport.Conn) error 
 	})
 	if err == nil && refusal != (Refusal{}) {
 		err = fmt.Errorf("refused: this node %s", refusal.Reason)
-		p.LogRefusal(c.Peer.ID, err)
+		// A peer that is stopping cannot be dialed back, which needs no warning. Any other tries again.
+		if refusal.Code != RefusedUnavailable || !p.Changed(c.Peer.ID+retrySuffix, errRetry) {
+			p.LogRefusal(c.Peer.ID, err)
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("%s stream from node %s: %w", c.Kind, c.Peer.ID, err)
 	}
 	p.LogRefusal(c.Peer.ID, nil)
+	p.Changed(c.Peer.ID+retrySuffix, nil)
 	return nil
 }
+
+// Under a peer's ID with retrySuffix, Changed records errRetry for a first temporary refusal.
+const retrySuffix = " (retry)"
+
+var errRetry = errors.New("it can try again")
 
 // rememberedMax limits the per-peer state, since peers choose their own IDs.
 const rememberedMax = 256

@@ -250,6 +250,21 @@ func TestPeersWithAnotherKey(t *testing.T) {
 	}
 }
 
+// A peer that closes its port while it dials causes no warning, unless it dials again.
+func TestPeerThatStops(t *testing.T) {
+	known := newMemberList(t)
+	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
+	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
+	b.Address = "127.0.0.1:1"
+	for attempt, want := range []int{0, 1, 1} {
+		clustertest.WantError(t, b.open(t, a), "cannot reach")
+		<-a.errs
+		if got := strings.Count(a.log.String(), "refused a peer"); got != want {
+			t.Fatalf("got %d warnings after %d attempts; want %d", got, attempt+1, want)
+		}
+	}
+}
+
 func TestPreambles(t *testing.T) {
 	var buf bytes.Buffer
 	said := Report{
