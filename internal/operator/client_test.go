@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"io"
@@ -80,4 +81,38 @@ func TestTokenIsNotSentToDistantName(t *testing.T) {
 	defer c.Close()
 	_, err = c.StatusAt(t.Context(), "a:1")
 	assert.ErrorIs(t, err, dial.ErrClear)
+}
+
+// The client sends nothing after its request, because a node would not read it.
+func TestClosesSilently(t *testing.T) {
+	fleet := certs.Fleet{Key: []byte(strings.Repeat("k", 32))}
+	node, err := fleet.Node("n1")
+	require.NoError(t, err)
+	client, err := fleet.Client("ops")
+	require.NoError(t, err)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer listener.Close()
+	unread := make(chan []byte, 1)
+	go func() {
+		raw, err := listener.Accept()
+		if err != nil {
+			return
+		}
+		defer raw.Close()
+		secure := tls.Server(raw, node.Accept(new(tls.ClientHelloInfo)))
+		_, _ = http.ReadRequest(bufio.NewReader(secure)) // the client notices a failure
+		_, _ = io.WriteString(secure, "HTTP/1.1 204 No Content\r\n\r\n")
+		rest, _ := io.ReadAll(raw)
+		unread <- rest
+	}()
+	endpoint := listener.Addr().String()
+	c, err := Open([]string{endpoint}, remote.Options{Credentials: client})
+	require.NoError(t, err)
+	response, err := c.Get(t.Context(), endpoint, "/", nil)
+	require.NoError(t, err)
+	require.NoError(t, response.Body.Close())
+	if rest := <-unread; len(rest) > 0 {
+		t.Errorf("got %d bytes after the request; want none", len(rest))
+	}
 }
