@@ -114,7 +114,7 @@ func (t tier) run(ctx context.Context, name string, long bool) (outcome, error) 
 	if long {
 		size, limit = "long", 0
 	}
-	// timeout(1) signals the group's whole process group, both at the limit and when it is signaled.
+	// timeout(1) ends all processes of the group, both at the limit and when it is signaled.
 	command := exec.CommandContext(ctx, "timeout", "--kill-after=1m", fmt.Sprint(limit.Seconds()),
 		groupsScript, name, size)
 	command.Dir, command.Stdout, command.Stderr = t.root, t.out, t.out

@@ -5,8 +5,8 @@ import (
 	"context"
 	"os"
 	"os/user"
-	"strconv"
 	"slices"
+	"strconv"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
