@@ -39,7 +39,8 @@ func config(x *call) {
 
 // failSubcommand replies that the command's first argument is not supported.
 func (x *call) failSubcommand() {
-	x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/reference/redis-protocol.md lists the commands", x.args[1]))
+	x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/reference/redis-protocol.md lists the commands",
+		x.args[1]))
 }
 
 func ping(x *call) {
