@@ -9,5 +9,6 @@
 //	gnuplot -c test/soak/graphs.gnuplot bin/soak/samples.csv >soak.svg
 //
 // A shorter run needs more load to fill the histories in time, such as -duration 40m -pace 2.5.
+// Other load on the host must be steady, because latencies are measurements too.
 // bin/soak also gets the nodes' logs, and heap profiles for `go tool pprof -diff_base`.
 package soak
