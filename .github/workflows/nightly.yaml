@@ -2,7 +2,8 @@ name: Nightly
 
 on:
   schedule:
-    - cron: "17 2 * * *"
+    - cron: "17 2 * * 1-6"
+    - cron: "17 2 * * 0" # with the long sizes
   workflow_dispatch:
     inputs:
       long:
@@ -28,7 +29,7 @@ jobs:
   nightly:
     needs: groups
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ inputs.long && 300 || 55 }}
+    timeout-minutes: ${{ (inputs.long || github.event.schedule == '17 2 * * 0') && 300 || 55 }}
     # The third-party clients and servers are Debian's packages. The tests create network namespaces
     # and loop devices.
     container:
@@ -50,7 +51,9 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2 # for programs from conda-forge
       - run: rm -rf .ci/results # so that only this run's result is uploaded
       # A group that this host cannot run exits with 3. It leaves a warning, and is not accepted.
-      - run: .ci/nightly ${{ inputs.long && '--long' || '' }} ${{ matrix.group }} || test $? = 3
+      - run: .ci/nightly $SIZE ${{ matrix.group }} || test $? = 3
+        env:
+          SIZE: ${{ (inputs.long || github.event.schedule == '17 2 * * 0') && '--long' || '' }}
       - if: ${{ always() }}
         uses: actions/upload-artifact@v4
         with:

@@ -31,6 +31,7 @@ func TestLocal(t *testing.T) {
 	chooseSeed()
 	ctx, done := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer done()
+	defer failIfInterrupted(ctx, t)
 	t.Run("local", func(t *testing.T) {
 		binary := filepath.Join(t.TempDir(), "clients")
 		buildLocalClients(t, binary)

@@ -46,6 +46,7 @@ func TestSuite(t *testing.T) {
 	binary := lockdBinary(t)
 	ctx, done := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer done()
+	defer failIfInterrupted(ctx, t)
 	workloads := workload.Workloads()
 	for _, p := range protocols {
 		workloads = append(workloads, p.workload)
@@ -81,6 +82,13 @@ func TestSuite(t *testing.T) {
 	}
 	if *enough && ctx.Err() == nil {
 		all.checkEnough(t)
+	}
+}
+
+// failIfInterrupted fails a run that has left out workloads. A run of -hours can be ended early.
+func failIfInterrupted(ctx context.Context, t *testing.T) {
+	if ctx.Err() != nil && *hours == 0 {
+		t.Error("the run was interrupted, want every workload to finish")
 	}
 }
 

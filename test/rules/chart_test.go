@@ -1,30 +1,46 @@
 package rules
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"testing"
-
-	"go.yaml.in/yaml/v3"
 
 	"github.com/lockd-io/lockd/internal/testing/golden"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-func TestStableChartValues(t *testing.T) {
-	text, err := os.ReadFile("packaging/helm/lockd/values.yaml")
-	require.NoError(t, err)
-	var values map[string]any
-	require.NoError(t, yaml.Unmarshal(text, &values))
-	golden.Names(t, "chart", func(w io.Writer) { printKeys(w, "", values) })
+// A schema has the parts of a JSON schema that lead to keys.
+type schema struct {
+	Ref                     string `json:"$ref"`
+	Properties, Definitions map[string]schema
+	Items                   *schema
+	AdditionalProperties    json.RawMessage // a schema or a boolean
 }
 
-func printKeys(w io.Writer, prefix string, values map[string]any) {
-	for key, value := range values {
+func TestStableChartValues(t *testing.T) {
+	text, err := os.ReadFile("packaging/helm/lockd/values.schema.json")
+	require.NoError(t, err)
+	var root schema
+	require.NoError(t, json.Unmarshal(text, &root))
+	golden.Names(t, "chart", func(w io.Writer) { root.printKeys(w, "", root.Definitions) })
+}
+
+func (s schema) printKeys(w io.Writer, prefix string, definitions map[string]schema) {
+	if s.Ref != "" {
+		definitions[path.Base(s.Ref)].printKeys(w, prefix, definitions)
+	}
+	for key, property := range s.Properties {
 		fmt.Fprintln(w, prefix+key)
-		if inner, ok := value.(map[string]any); ok {
-			printKeys(w, prefix+key+".", inner)
-		}
+		property.printKeys(w, prefix+key+".", definitions)
+	}
+	if s.Items != nil {
+		s.Items.printKeys(w, prefix, definitions)
+	}
+	var others schema
+	if json.Unmarshal(s.AdditionalProperties, &others) == nil {
+		others.printKeys(w, prefix+"*.", definitions)
 	}
 }

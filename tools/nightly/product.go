@@ -20,6 +20,12 @@ var notProduct = regexp.MustCompile(strings.Join([]string{
 	`^tools/`, `^\.ci/`, `^\.github/`, `^\.gitignore$`, `^\.golangci\.yaml$`,
 }, "|"))
 
+// The public package backendtest includes the storybooks, so they are the product too.
+func isOutsideProduct(file string) bool {
+	isStory := strings.HasPrefix(file, "internal/testing/story/") && !strings.HasSuffix(file, "_test.go")
+	return !isStory && notProduct.MatchString(file)
+}
+
 // productDigest identifies the product's files in HEAD. It still does so after a rebase, and in a
 // shallow clone, where the commit of a result is missing.
 func (t tier) productDigest() (string, error) {
@@ -29,7 +35,7 @@ func (t tier) productDigest() (string, error) {
 	}
 	sum := sha256.New()
 	for _, entry := range splitAtNul(entries) {
-		if _, file, _ := strings.Cut(entry, "\t"); !notProduct.MatchString(file) {
+		if _, file, _ := strings.Cut(entry, "\t"); !isOutsideProduct(file) {
 			fmt.Fprintln(sum, entry)
 		}
 	}

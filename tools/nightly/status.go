@@ -30,7 +30,7 @@ func (t tier) statusOf(g group, product string) (s status, err error) {
 		return s, nil
 	}
 	changed, err := t.changedSince(base)
-	s.Changed = append([]string{}, slices.DeleteFunc(changed, notProduct.MatchString)...)
+	s.Changed = append([]string{}, slices.DeleteFunc(changed, isOutsideProduct)...)
 	s.Accepted = s.Last.Outcome == passed && len(s.Changed) == 0
 	return s, err
 }
