@@ -47,8 +47,8 @@ func TestChart(t *testing.T) {
 	o.restore(token)
 }
 
-// checkRendering does what Argo CD does. It renders the chart without access to the cluster, compares
-// that with the cluster, and applies it.
+// checkRendering does what Argo CD does. It renders the chart without access to the cluster,
+// compares that with the cluster, and applies it.
 func (o *operator) checkRendering() {
 	type statefulSet struct {
 		Spec struct {

@@ -1,8 +1,8 @@
 //go:build root && external && long
 
-// Package kubernetes runs the Helm chart, the plain manifests and examples/fleet on a real Kubernetes
-// of one node: a kubelet, containerd, kube-proxy and CoreDNS. The script node starts it, and this
-// test runs inside its namespaces.
+// Package kubernetes runs the Helm chart, the plain manifests and examples/fleet on a real
+// Kubernetes of one node: a kubelet, containerd, kube-proxy and CoreDNS. The script node starts it,
+// and this test runs inside its namespaces.
 package kubernetes
 
 import (
@@ -81,7 +81,7 @@ func importImages(t *testing.T, content map[string][]byte, images map[string]ima
 	require.Command(t, "ctr", "images", "import", path)
 }
 
-// importBusybox gives the node the image that holds a pod's namespaces, and that of backup-shell.yaml.
+// importBusybox imports the image that holds a pod's namespaces, and backup-shell.yaml's.
 func importBusybox(t *testing.T) {
 	path, err := exec.LookPath("busybox")
 	require.NoError(t, err)

@@ -167,8 +167,8 @@ func (o *operator) section(heading string) string {
 	return o.commands(string(readFile(o.T, guide)), "# "+heading+"\n", "\n#")
 }
 
-// connect follows the chart's notes, which end with lockd doctor. Their variables stay set, and their
-// port-forward runs until disconnect is called.
+// connect follows the chart's notes, which end with lockd doctor. Their variables stay set, and
+// their port-forward runs until disconnect is called.
 func (o *operator) connect() (disconnect func()) {
 	o.Helper()
 	notes := o.commands(o.run("helm get notes lockd"), "To administer the cluster:", "The policy")

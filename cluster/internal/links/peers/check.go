@@ -84,7 +84,7 @@ func (p *Peers) checkAnnouncement(ctx context.Context, c *transport.Conn) error 
 	})
 	if err == nil && refusal != (Refusal{}) {
 		err = fmt.Errorf("refused: this node %s", refusal.Reason)
-		// A peer that is stopping cannot be dialed back, which needs no warning. Any other tries again.
+		// A stopping peer cannot be dialed back, which needs no warning. Any other tries again.
 		if refusal.Code != RefusedUnavailable || !p.Changed(c.Peer.ID+retrySuffix, errRetry) {
 			p.LogRefusal(c.Peer.ID, err)
 		}

@@ -95,7 +95,7 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 }
 
 // isIndirect reports whether no member has responded at its own address. The status then came
-// through a proxy, a load balancer or a tunnel, and the failed probes say nothing about the members.
+// through a proxy or a tunnel, and the failed probes say nothing about the members.
 func isIndirect(probes []diagnose.Probe) bool {
 	return len(probes) > 0 && !slices.ContainsFunc(probes, func(p diagnose.Probe) bool {
 		return p.First.Node != "" || errors.Is(p.Err, lockapi.ErrForbidden)
