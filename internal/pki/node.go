@@ -27,7 +27,8 @@ func NodeID(c *x509.Certificate) (string, error) {
 			return id, nil
 		}
 	}
-	return "", fmt.Errorf("the certificate of %s is not for a node: it has no URI %sID", nameOf(c), nodeRole)
+	return "", fmt.Errorf("the certificate of %s is not for a node: it has no URI %sID or DNS name ID%s",
+		nameOf(c), nodeRole, nodeDomain)
 }
 
 // CheckNode returns an error unless the certificate belongs to the node with the given ID.

@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -63,7 +64,9 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 		return nil, ctx.Err()
 	}
 	indirect := isIndirect(probes)
+	var example string
 	if indirect {
+		example = fmt.Sprintf("%s at %s: %v", probes[0].ID, probes[0].Address, probes[0].Err)
 		probes = nil
 		_, _ = fetch() // the first of the two polls
 		wait.For(ctx, nil, probeInterval)
@@ -85,6 +88,7 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 	all := filter(diagnose.AddProbes(fromNode, probes), false)
 	r := &report{
 		Healthy: len(all) == 0, Nodes: max(1, len(reachable)), Findings: all, Indirect: indirect, status: status,
+		unreached: example,
 	}
 	if indirect {
 		alive := slices.DeleteFunc(slices.Clone(status.Nodes), func(n admin.NodeStatus) bool { return !n.Alive })

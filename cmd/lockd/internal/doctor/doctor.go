@@ -30,7 +30,8 @@ type report struct {
 	// Fleet is set if the nodes manage their own membership.
 	Fleet *fleet `json:"fleet,omitempty"`
 
-	status admin.Status
+	status    admin.Status
+	unreached string // with Indirect: one member, and why it was not reached
 }
 
 type fleet struct {
@@ -170,14 +171,15 @@ func (r *report) printText(out io.Writer) error {
 	}
 	err := printList(out, r.Findings, fmt.Sprintf("All is well. Nodes: %d. Leader: %s.", r.Nodes, r.status.Leader))
 	if err == nil && r.Indirect {
-		_, err = io.WriteString(out, indirectNote)
+		_, err = fmt.Fprintf(out, indirectNote, cli.Printable(r.unreached))
 	}
 	return err
 }
 
 const indirectNote = `
-The nodes' own addresses are not reachable from here, which is normal behind a
-proxy or a port-forward. The checks address, clock and data-dir did not run.
+The checks address, clock and data-dir did not run, because no node is reachable
+at its own address (%s).
+That is normal behind a proxy or a port-forward. Otherwise, check --advertise.
 `
 
 func printList(out io.Writer, all []diagnose.Finding, ifEmpty string) error {

@@ -309,7 +309,8 @@ func TestBehindAProxy(t *testing.T) {
 		w.hide()
 		var out strings.Builder
 		require.NoError(t, w.examine(t).print(&out, false))
-		if want := "All is well. Nodes: 3. Leader: n1.\n" + indirectNote; out.String() != want {
+		want := "All is well. Nodes: 3. Leader: n1.\n" + fmt.Sprintf(indirectNote, "n1 at n1:7600: connection refused")
+		if out.String() != want {
 			t.Errorf("got %q; want %q", &out, want)
 		}
 	})
