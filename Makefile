@@ -50,6 +50,7 @@ test: ## unit and in-process tests; needs no root and no other servers
 		echo 'WARNING: THE JAVASCRIPT CLIENT WAS NOT TESTED: install Node.js 20 or later'
 
 test-full: build ## those tests at full size and the large ones, with the coverage gate
+	go mod download # the tutorial's test builds a module without the network
 	go test $(TESTFLAGS) -coverprofile=bin/fsm.out -coverpkg=./fsm,./fsm/api ./fsm ./fsm/api $(ARGS)
 	go test $(TESTFLAGS) -coverprofile=bin/core.out $(CORE) $(ARGS)
 	go test $(TESTFLAGS) -coverprofile=bin/fleet.out -coverpkg=./cluster ./cluster/fleet $(ARGS)
