@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"fmt"
 	"sort"
 	"strings"
@@ -178,6 +179,49 @@ func TestChainedWritesAddNoKeys(t *testing.T) {
 					t.Errorf("got %v %s; want StatusLimit: %t", r.Status, r.Body, c.refused)
 				}
 			})
+		}
+	}
+}
+
+// Whichever two kinds of things an identity has, a snapshot restores them into one account. Jobs
+// name their identity, whereas the other records number it.
+//
+//fault:identity-has-two-objects
+func TestSnapshotKeepsAccounts(t *testing.T) {
+	const identities = 600 // more than the table caches
+	inKeyspace := func(r *keyspace.Request) api.Command {
+		return api.Command{Op: api.OpKeyspace, Body: string(AppendKeyspaceRequest(nil, r))}
+	}
+	kinds := map[string]func(name string, n uint64) api.Command{
+		"session": func(_ string, n uint64) api.Command {
+			return api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1, Lo: n}, TTL: api.Hour}
+		},
+		"Redis key": func(name string, _ uint64) api.Command {
+			return api.Command{Op: api.OpWrite, Writes: []api.Write{{Name: name, Kind: api.WritePut, Value: "v"}}}
+		},
+		"job": func(name string, _ uint64) api.Command {
+			return api.Command{Op: api.OpJob, Job: &api.JobReport{Name: name, Action: api.JobExpect, Expect: api.Hour}}
+		},
+		"etcd key": func(name string, _ uint64) api.Command { return inKeyspace(thenRequest(put(name+"/x", "v", 0))) },
+		"etcd lease": func(string, uint64) api.Command {
+			return inKeyspace(&keyspace.Request{Kind: keyspace.Grant, TTL: 60})
+		},
+	}
+	for first := range kinds {
+		for second := range kinds {
+			node := newJobHost(New(), "")
+			for i := range identities {
+				node.name = fmt.Sprint("client", i)
+				for _, kind := range []string{first, second} {
+					n := uint64(node.s.applied)
+					if r := node.do(kinds[kind](fmt.Sprint("name", n), n)); r.Status != api.StatusOK {
+						t.Fatalf("%s of %s: got %v, want ok", kind, node.name, r.Status)
+					}
+				}
+			}
+			if _, err := Restore(bytes.NewReader(snapshot(t, node.s))); err != nil {
+				t.Errorf("%s and %s: %v", first, second, err)
+			}
 		}
 	}
 }

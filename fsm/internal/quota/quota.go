@@ -20,6 +20,7 @@ package quota
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/lockd-io/lockd/fsm/internal/ordered"
 )
@@ -73,7 +74,7 @@ type Account struct {
 // Accounts is the set of non-empty accounts, ordered by name.
 type Accounts = ordered.Tree[*Account]
 
-// idleMax is how many identities with empty accounts are cached, so that a client that only locks
+// idleMax bounds the identities with empty accounts that Trim keeps, so that a client that only locks
 // and unlocks does not allocate a new one each time.
 const idleMax = 256
 
@@ -85,8 +86,7 @@ type Table struct {
 	share    func(*Identity) any
 
 	byName map[string]*Identity // never iterated
-	idle   [idleMax]*Identity   // a ring; some might be in use again
-	next   int
+	idle   []*Identity          // oldest first; some might be in use again
 }
 
 // New returns an empty table. share, if not nil, creates each identity's Shared.
@@ -98,7 +98,7 @@ func New(share func(*Identity) any) *Table {
 }
 
 // Identify returns the identity with a name, or nil (the reserved identity) for "". It copies a new
-// name.
+// name. Until the next Trim, it returns the same object for the name, even if that uses nothing.
 func (t *Table) Identify(name string) *Identity {
 	if name == "" {
 		return nil
@@ -110,6 +110,9 @@ func (t *Table) Identify(name string) *Identity {
 	if t.share != nil {
 		i.Shared = t.share(i)
 	}
+	//fault:identity-has-two-objects skip
+	t.byName[i.Name] = i
+	t.idle = append(t.idle, i)
 	return i
 }
 
@@ -138,18 +141,24 @@ func (t *Table) Add(i *Identity, r Resource, n int) {
 		t.accounts.ReplaceOrInsert(a)
 	case n < 0 && a.Use == Use{}:
 		t.accounts.Delete(a)
-		t.rest(i)
+		t.idle = append(t.idle, i)
 	}
 }
 
-// rest caches an identity whose account is empty, evicting the oldest one.
-func (t *Table) rest(i *Identity) {
-	at := &t.idle[t.next%idleMax]
-	t.next++
-	if old := *at; old != nil && old.account.Use == (Use{}) && t.byName[old.Name] == old {
-		delete(t.byName, old.Name)
+// Trim forgets identities that use nothing, apart from the most recent. The caller must not keep
+// such an identity across the call.
+func (t *Table) Trim() {
+	if len(t.idle) < idleMax {
+		return
 	}
-	*at = i
+	oldest := len(t.idle) - idleMax/2
+	for _, i := range t.idle[:oldest] {
+		isUnused := i.account == nil || i.account.Use == Use{}
+		if isUnused && t.byName[i.Name] == i { // the list can have an identity twice, or its predecessor
+			delete(t.byName, i.Name)
+		}
+	}
+	t.idle = slices.Delete(t.idle, 0, oldest)
 }
 
 // An Excess describes the limit that a request would exceed.

@@ -60,6 +60,8 @@ func TestAccounts(t *testing.T) {
 		i := q.Identify(fmt.Sprint(n))
 		q.Add(i, Grants, 1)
 		q.Add(i, Grants, -1)
+		q.Identify(fmt.Sprint("rejected", n))
+		q.Trim()
 	}
 	if len(q.byName) > idleMax || q.accounts.Len() > 0 || q.total != (Use{}) {
 		t.Errorf("%d identities are remembered, and %d have accounts: %v", len(q.byName), q.accounts.Len(), q.total)
@@ -67,6 +69,9 @@ func TestAccounts(t *testing.T) {
 	q.Add(a, Grants, 1)
 	if q.Identify("a") != a {
 		t.Error("an identity that was forgotten has two objects")
+	}
+	if first, second := q.Identify("new"), q.Identify("new"); first != second {
+		t.Error("an identity that uses nothing yet has two objects")
 	}
 	if n := testing.AllocsPerRun(100, func() { q.Add(a, Waiters, 1); q.Add(a, Waiters, -1); q.Identify("a") }); n > 0 {
 		t.Errorf("%v allocations", n)
