@@ -135,6 +135,18 @@ func TestPodValues(t *testing.T) {
 	}
 }
 
+// Only an anti-affinity with content replaces the preset.
+func TestAntiAffinity(t *testing.T) {
+	const own = `{"preferredDuringSchedulingIgnoredDuringExecution":[{"weight":1}]}`
+	for value, preset := range map[string]bool{"{}": true, "null": true, own: false} {
+		flags := `--set podAntiAffinityPreset=hard --set-json affinity={"podAntiAffinity":` + value + "}"
+		got := object[appsv1.StatefulSet](t, "statefulset.yaml", flags).Spec.Template.Spec.Affinity.PodAntiAffinity
+		if got == nil || (got.RequiredDuringSchedulingIgnoredDuringExecution != nil) != preset {
+			t.Errorf("%s: got %v; want the preset to apply: %v", value, got, preset)
+		}
+	}
+}
+
 func TestAlertRules(t *testing.T) {
 	var want any
 	require.NoError(t, yaml.Unmarshal(file(t, alerts), &want))

@@ -9,6 +9,8 @@ metadata:
   labels:
     app.kubernetes.io/instance: lockd
     app.kubernetes.io/name: lockd
+  annotations:
+    lockd.io/certificates: own
 spec:
   replicas: 3
   serviceName: lockd

@@ -71,6 +71,7 @@ func (o *operator) checkRendering() {
 
 // upgrade replaces every pod while the client works.
 func (o *operator) upgrade() {
+	o.refused(upgrade+"--set tls.secretName=own", "certificates from another source")
 	before, began := o.run(secrets), time.Now()
 	o.timed("upgrade", upgrade+"--set image.tag=next,backup.keep=2\n"+rollout)
 	o.checkClient("the upgrade", began)

@@ -21,7 +21,8 @@ storage:
   size: 2Gi
   className: ""
 
-# By default, Helm generates the certificates.
+# By default, Helm generates the certificates. That does not work with Argo CD or helm template, where
+# an application that you add later would get its certificate from another CA. Choose before you install.
 tls:
   secretName: ""
   certManager:

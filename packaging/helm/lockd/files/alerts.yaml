@@ -98,7 +98,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "A node's certificate expires soon in {{ $labels.job }}"
-          description: "`lockd doctor` names the node and the date. Replace its files; they are reloaded without a restart."
+          description: "`lockd doctor` names the node and the date. Replace its files, which it reloads. In Kubernetes, a new key also needs a new pod."
       - alert: LockdClientCertificateEnds
         expr: lockd:findings{check="client-certificate"} > 0
         for: 10m

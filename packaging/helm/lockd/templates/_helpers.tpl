@@ -102,6 +102,10 @@ backup: {rules: [{prefix: "", rights: [backup]}]}
 {{- end }}
 {{- end }}
 
+{{- define "lockd.certificateSource" -}}
+{{ if .Values.tls.secretName }}own{{ else if .Values.tls.certManager.enabled }}cert-manager{{ else }}helm{{ end }}
+{{- end }}
+
 {{/* The source of ca.pem in a projected volume. Takes (list $ SECRET). */}}
 {{- define "lockd.caSource" -}}
 {{- $ := first . -}}

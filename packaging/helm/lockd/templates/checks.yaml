@@ -67,6 +67,11 @@
 
 {{- /* lookup finds nothing under helm template. */}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+  {{- $source := dig "metadata" "annotations" "lockd.io/certificates" "" . }}
+  {{- if and $source (ne $source (include "lockd.certificateSource" $)) }}
+    {{- fail (print "the running nodes would reject certificates from another source (now: " $source "): "
+      "see \"Change the source of certificates\" in docs/operate/kubernetes.md") }}
+  {{- end }}
   {{- $running := int .spec.replicas }}
   {{- if and (gt $running $replicas) (ne $running (int $.Values.scaleDownFrom)) }}
     {{- fail (print "stopped members still count toward the quorum: first run lockd members remove for " $name "-"

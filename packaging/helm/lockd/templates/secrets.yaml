@@ -43,11 +43,16 @@ data:
     {{- $data = dict "tls.crt" (b64enc $new.Cert) "tls.key" (b64enc $new.Key) }}
   {{- end }}
   {{- $ca := buildCustomCert (get $data "tls.crt") (get $data "tls.key") }}
-  {{- include "lockd.secret" (list . "-helm-ca" (dict "helm.sh/resource-policy" "keep") $data) }}
+  {{- $keep := dict "helm.sh/resource-policy" "keep" }}
+  {{- include "lockd.secret" (list . "-helm-ca" $keep $data) }}
 
-  {{- /* Derived, so that it cannot change while the CA stays. */}}
-  {{- $key := print "lockd cluster key\n" $ca.Key | sha256sum | b64enc }}
-  {{- include "lockd.secret" (list . "-cluster-key" dict (dict "tls.key" $key)) }}
+  {{- $key := (lookup "v1" "Secret" .Release.Namespace (print $name "-cluster-key")).data }}
+  {{- if and (not $key) (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) }}
+    {{- fail (print "the Secret " $name "-cluster-key is missing, and a new key would split the nodes: restore it, or "
+      "see \"Change the source of certificates\" in docs/operate/kubernetes.md") }}
+  {{- end }}
+  {{- $key = $key | default (dict "tls.key" (randBytes 32 | b64enc)) }}
+  {{- include "lockd.secret" (list . "-cluster-key" $keep $key) }}
 
   {{- range until 5 }}
     {{- $node := print $name "-" . }}

@@ -7,6 +7,8 @@
 apiVersion: apps/v1
 kind: StatefulSet
 {{ include "lockd.metadata" (list . "") }}
+  annotations:
+    lockd.io/certificates: {{ include "lockd.certificateSource" . }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}
@@ -27,13 +29,14 @@ spec:
       {{- end }}
       affinity:
         {{- $affinity := .Values.affinity | default dict }}
-        {{- with $affinity }}
+        {{- with omit $affinity "podAntiAffinity" }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-        {{- if not (hasKey $affinity "podAntiAffinity") }}
         {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector }}
         podAntiAffinity:
-          {{- if eq .Values.podAntiAffinityPreset "hard" }}
+          {{- if $affinity.podAntiAffinity }}
+          {{- toYaml $affinity.podAntiAffinity | nindent 10 }}
+          {{- else if eq .Values.podAntiAffinityPreset "hard" }}
           requiredDuringSchedulingIgnoredDuringExecution:
             {{- list $term | toYaml | nindent 12 }}
           {{- else }}
@@ -42,7 +45,6 @@ spec:
               podAffinityTerm:
                 {{- toYaml $term | nindent 16 }}
           {{- end }}
-        {{- end }}
       {{- with .Values.topologySpreadConstraints }}
       topologySpreadConstraints:
         {{- range . }}
