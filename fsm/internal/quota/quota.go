@@ -74,8 +74,8 @@ type Account struct {
 // Accounts is the set of non-empty accounts, ordered by name.
 type Accounts = ordered.Tree[*Account]
 
-// idleMax bounds the identities with empty accounts that Trim keeps, so that a client that only locks
-// and unlocks does not allocate a new one each time.
+// idleMax bounds the identities with empty accounts that Trim keeps, so that a client that only
+// locks and unlocks does not allocate a new one each time.
 const idleMax = 256
 
 // A Table holds the accounts of all identities.
