@@ -225,3 +225,16 @@ func TestSnapshotKeepsAccounts(t *testing.T) {
 		}
 	}
 }
+
+// Clients that come and go, or are only ever rejected, must not make a node grow.
+func TestUnusedIdentitiesAreForgotten(t *testing.T) {
+	node := newJobHost(New(), "")
+	first := node.s.quotas.Identify("first")
+	for i := range 600 { // more than the table caches
+		node.name = fmt.Sprint("client", i)
+		node.do(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1, Lo: uint64(i)}, TTL: api.Hour})
+	}
+	if node.s.quotas.Identify("first") == first {
+		t.Error("the table still has an identity that never used anything; want it forgotten")
+	}
+}
