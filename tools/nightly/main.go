@@ -42,7 +42,7 @@ Exit codes:
 
 Examples:
   .ci/nightly modules
-  .ci/nightly week & .ci/nightly soak & wait
+  .ci/nightly week & .ci/nightly fleet & wait
   .ci/nightly --status --json | jq -r '.[] | select(.accepted | not) | .group'
 
 Groups:
