@@ -68,17 +68,18 @@ type redisLock struct {
 // deleteOwn deletes a key if it has the value.
 const deleteOwn = `if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end return 0`
 
-func (l *redisLock) lock(ctx context.Context) {
+func (l *redisLock) lock(ctx context.Context) error {
 	for ctx.Err() == nil {
 		set, err := l.client.SetNX(ctx, l.key, l.value, 30*time.Second).Result()
 		if err == nil && set {
-			return
+			return nil
 		}
 		if err != nil { // it might have been set
 			l.unlock(ctx)
 		}
 		time.Sleep(rand.N(20 * time.Millisecond))
 	}
+	return ctx.Err()
 }
 
 func (l *redisLock) unlock(ctx context.Context) {
@@ -106,7 +107,10 @@ func TestMigration(t *testing.T) {
 		all.Go(func() {
 			l := &redisLock{client: server.Client, key: "lock:n", value: fmt.Sprint("program ", i)}
 			for range each {
-				l.lock(ctx)
+				if err := l.lock(ctx); err != nil {
+					t.Error(err)
+					return
+				}
 				if err := number.increment(); err != nil {
 					t.Error(err)
 					return
