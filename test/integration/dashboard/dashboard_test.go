@@ -182,7 +182,7 @@ func TestDashboard(t *testing.T) {
 		for i := range 30 {
 			c.work(first, fmt.Sprintf("work/%d", i), time.Duration(i)*time.Millisecond)
 		}
-		time.Sleep(8 * time.Second)
+		b.until("a full list of locks", `document.querySelectorAll('#locks tbody tr').length >= 50`)
 		before := elements(b)
 		time.Sleep(12 * time.Second)
 		if after := elements(b); after > before+before/5 {
