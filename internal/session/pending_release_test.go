@@ -59,7 +59,9 @@ func TestBackgroundReleaseReturnsAtOnce(t *testing.T) {
 		synctest.Wait()
 		require.True(t, len(w.Show("x").Waiters) == 1, "want the next acquire in the queue, behind the release")
 		require.True(t, (<-next).Token > g.Token, "want a higher token")
-		require.True(t, len(l.Executed(api.OpRelease)) == 1, "want one release")
+		synctest.Wait() // the grant can arrive before the line has logged the release
+		releases := len(l.Executed(api.OpRelease))
+		require.True(t, releases == 1, fmt.Sprintf("got %d releases; want one", releases))
 	})
 }
 
