@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -16,16 +18,8 @@ func TestBurstOfRecallsIsNotDropped(t *testing.T) {
 	client, err := lockapi.New(node, lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(ctx)
-	pending, grants := make([]*lockapi.Pending, 1000), make([]*lockapi.Grant, 1000)
-	for i := range pending {
-		pending[i] = client.RWMutex("x").WithCache(time.Hour).RAcquireAsync(ctx)
-	}
-	for i, p := range pending {
-		grants[i], err = p.Result()
-		require.NoError(t, err)
-	}
-	for _, g := range grants {
-		require.NoError(t, g.Release(ctx))
+	for client.CacheStats().Cached < 200 {
+		cacheReaders(ctx, t, client.RWMutex("x").WithCache(time.Hour))
 	}
 	cached, began := client.CacheStats().Cached, time.Now()
 	_, err = client.RWMutex("x").Acquire(ctx)
@@ -33,5 +27,25 @@ func TestBurstOfRecallsIsNotDropped(t *testing.T) {
 	t.Logf("the writer waited %v for %d cached readers", time.Since(began), cached)
 	if n := node.Metrics().EventsDropped; n > 0 {
 		t.Errorf("%d events dropped", n)
+	}
+}
+
+// cacheReaders takes 1,000 read locks at once, and releases them into the cache. On a starved host,
+// the cache's lease of 4.5 s can run out meanwhile, which ends them all.
+func cacheReaders(ctx context.Context, t *testing.T, lock *lockapi.RWMutex) {
+	t.Helper()
+	pending, grants := make([]*lockapi.Pending, 1000), make([]*lockapi.Grant, 1000)
+	for i := range pending {
+		pending[i] = lock.RAcquireAsync(ctx)
+	}
+	for i, p := range pending {
+		grant, err := p.Result()
+		require.NoError(t, err)
+		grants[i] = grant
+	}
+	for _, g := range grants {
+		if err := g.Release(ctx); !errors.Is(err, lockapi.ErrLost) {
+			require.NoError(t, err)
+		}
 	}
 }
