@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -18,20 +20,25 @@ func TestBurstOfRecallsIsNotDropped(t *testing.T) {
 	client, err := lockapi.New(node, lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(ctx)
-	for client.CacheStats().Cached < 200 {
-		cacheReaders(ctx, t, client.RWMutex("x").WithCache(time.Hour))
+	// On a starved host, the cache's lease of 4.5 s can run out before the writer arrives.
+	for round := 0; ; round++ {
+		lock := client.RWMutex(fmt.Sprint("x", round))
+		cacheReaders(ctx, t, lock.WithCache(time.Hour))
+		before, began := client.CacheStats().Recalls, time.Now()
+		_, err = lock.Acquire(ctx)
+		require.NoError(t, err)
+		recalls := client.CacheStats().Recalls - before
+		t.Logf("the writer waited %v for %d recalls", time.Since(began), recalls)
+		if recalls >= 200 {
+			break
+		}
 	}
-	cached, began := client.CacheStats().Cached, time.Now()
-	_, err = client.RWMutex("x").Acquire(ctx)
-	require.NoError(t, err)
-	t.Logf("the writer waited %v for %d cached readers", time.Since(began), cached)
 	if n := node.Metrics().EventsDropped; n > 0 {
 		t.Errorf("%d events dropped", n)
 	}
 }
 
-// cacheReaders takes 1,000 read locks at once, and releases them into the cache. On a starved host,
-// the cache's lease of 4.5 s can run out meanwhile, which ends them all.
+// cacheReaders takes 1,000 read locks at once, and releases them into the cache.
 func cacheReaders(ctx context.Context, t *testing.T, lock *lockapi.RWMutex) {
 	t.Helper()
 	pending, grants := make([]*lockapi.Pending, 1000), make([]*lockapi.Grant, 1000)
@@ -44,7 +51,8 @@ func cacheReaders(ctx context.Context, t *testing.T, lock *lockapi.RWMutex) {
 		grants[i] = grant
 	}
 	for _, g := range grants {
-		if err := g.Release(ctx); !errors.Is(err, lockapi.ErrLost) {
+		err := g.Release(ctx)
+		if !errors.Is(err, lockapi.ErrLost) || !strings.Contains(err.Error(), "it was cached") {
 			require.NoError(t, err)
 		}
 	}
