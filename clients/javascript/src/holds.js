@@ -1,6 +1,7 @@
 // The client's own view of which grants are valid.
 'use strict';
 
+const { now } = require('./clock.js');
 const { Lease } = require('./lease.js');
 const { errorOf, lost } = require('./results.js');
 
@@ -18,6 +19,8 @@ class Hold {
   tokens;
   /** The machine time at which the max hold ends, or Infinity. */
   until;
+  /** The grant's deadline by the lease's earlier samples. */
+  promised = -Infinity;
   /** Whether the caller has received the grant. */
   isDelivered = false;
   /** How many unfinished acquires have the grant in `within`. */
@@ -144,10 +147,18 @@ class Holds {
    * @returns {Result | undefined} Why the hold has ended, if it has.
    */
   check(hold) {
-    if (!hold.ended && hold.isDelivered && !this.lease.covers(hold.until)) {
+    if (!hold.ended && hold.isDelivered && now() >= this.#deadlineOf(hold)) {
       this.drop(hold, this.lease.covers() ? MAX_HOLD_EXPIRED : LEASE_EXPIRED);
     }
     return hold.ended;
+  }
+
+  /**
+   * Returns when a hold ends. It never decreases.
+   * @param {Hold} hold
+   */
+  #deadlineOf(hold) {
+    return Math.max(this.lease.deadline(hold.until), hold.promised);
   }
 
   /** Checks every hold, unless none can have expired. */
@@ -170,6 +181,13 @@ class Holds {
    */
   credit(sent, at) {
     this.checkAll(); // an expired grant must never become valid again
+    // A slow request must not take back a deadline. If it spares the first max hold, it spares all.
+    const first = this.#earliestUntil;
+    if (first < Infinity && this.lease.bound({ sent, at }, first) < this.lease.deadline(first)) {
+      for (const hold of this.#active.values()) {
+        hold.promised = this.#deadlineOf(hold);
+      }
+    }
     this.lease.credit(sent, at);
   }
 

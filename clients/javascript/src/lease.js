@@ -4,7 +4,7 @@
 const { now } = require('./clock.js');
 
 /**
- * Returns how long before the cluster the client gives up a lock: the time to act after a check.
+ * Returns how long before the cluster the client gives up a lock (L3).
  * @param {number} ttl
  */
 function marginOf(ttl) {
@@ -12,20 +12,17 @@ function marginOf(ttl) {
 }
 
 /**
- * Allows for clocks that drift apart.
- * @param {number} machineTime
+ * An acknowledged request.
+ * @typedef {object} Sample
+ * @property {number} sent The local time of its first attempt.
+ * @property {number} at The machine time at which it was applied.
  */
-function discount(machineTime) {
-  return machineTime - machineTime / 1024;
-}
 
 /** Bounds the cluster's machine time by the local clock, without asking a node. */
 class Lease {
   #ttl;
-  /** Machine time t is certainly in the future until the local time #offset + discount(t). */
-  #offset = -Infinity;
-  /** The machine time until which the session is certainly open. */
-  #ends = 0;
+  /** @type {Sample} */
+  #newest = { sent: -Infinity, at: 0 };
 
   /** @param {number} ttl */
   constructor(ttl) {
@@ -34,23 +31,43 @@ class Lease {
 
   /**
    * Records that a request has renewed the session. The lease counts from the request's first
-   * attempt, because a response can be delayed for longer than the TTL.
+   * attempt (L1), because a response can be delayed for longer than the TTL.
    * @param {number} sent The local time of the first attempt.
    * @param {number} at The machine time at which the request was applied.
    */
   credit(sent, at) {
-    // fault:javascript-lease-from-response sent -> now()
-    this.#offset = Math.max(this.#offset, sent - discount(at));
-    this.#ends = Math.max(this.#ends, at + this.#ttl);
+    // fault:javascript-lease-from-response sent -> sent: now()
+    const sample = { sent, at };
+    const lead = sample.sent - this.#newest.sent;
+    if (lead > 0 || (lead === 0 && at < this.#newest.at)) {
+      this.#newest = sample;
+    }
+  }
+
+  /**
+   * Returns when the lease ends for a new grant.
+   * @param {number} [until] The machine time at which its max hold ends (L4).
+   */
+  deadline(until = Infinity) {
+    return this.bound(this.#newest, until);
   }
 
   /**
    * Reads the clock, and reports whether the session is certainly open.
    * @param {number} [until] A machine time that must also be certainly in the future.
    */
-  covers(until = Infinity) {
-    const end = this.#offset + discount(Math.min(this.#ends, until));
-    return now() < end - marginOf(this.#ttl);
+  covers(until) {
+    return now() < this.deadline(until);
+  }
+
+  /**
+   * Returns the deadline that follows from one sample.
+   * @param {Sample} sample
+   * @param {number} until
+   */
+  bound(sample, until) {
+    // L2: a sample counts for at most one TTL, so clock errors cannot accumulate.
+    return sample.sent + Math.min(until - sample.at, this.#ttl) - marginOf(this.#ttl);
   }
 }
 

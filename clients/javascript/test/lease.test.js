@@ -29,6 +29,25 @@ test('a lease counts from when the request was sent, less the margin', () => {
   assert.equal(lease.covers(5000 + 0.6 * hour), false);
 });
 
+const HOURS = 3 * 3_600_000;
+
+for (const [error, end, lostBy] of [
+  ['a past slew', 60_000, at => Math.min(at, 48_000) / 12],
+  ['a hidden pause long ago', 90_000, at => (at > 30_000 ? 2500 : 0)],
+  ['a clock that loses a twelfth for hours', HOURS, at => at / 12],
+]) {
+  test(`${error} lengthens neither the lease nor a max hold`, () => {
+    const lease = new Lease(10_000);
+    for (let at = 0; at <= end; at += 3000) {
+      lease.credit(at - lostBy(at), at);
+    }
+    const present = end - lostBy(end);
+    assert.equal(lease.deadline() - present, 9000);
+    assert.equal(lease.deadline(end + 5000) - present, 4000);
+    assert.equal(lease.deadline(end + HOURS) - present, 9000);
+  });
+}
+
 test('after a blocked event loop, check and signal report the loss before any timer runs', async t => {
   const client = clientFor(t, address, { ttl: 1000 });
   const [a, b, c] = await Promise.all(

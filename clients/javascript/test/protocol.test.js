@@ -43,12 +43,12 @@ scripted(
   },
 );
 
-scripted('a lease counts from the first attempt, less the margin and the drift', async node => {
+scripted('a lease counts from the first attempt, less the margin', async node => {
   const [line, outcome] = await node.acquire();
   const sent = node.time;
   await node.reconnect();
   await node.grant(line, { at_ms: sent });
-  node.time = sent + 8990;
+  node.time = sent + 8999;
   outcome.value.check();
   node.time++;
   assert.throws(() => outcome.value.check(), LockLostError);
@@ -61,6 +61,26 @@ scripted('a late response does not shorten the lease', async node => {
   await node.respond(slow, { status: 'queued', at_ms: node.time - 500 });
   node.time += 8900;
   grant.check();
+});
+
+scripted('a slow request does not cut a max hold short', async node => {
+  const began = node.time;
+  const grants = [];
+  for (const lasts of [5000, 6000]) {
+    const [line, outcome] = await node.acquire();
+    await node.grant(line, { until_ms: began + lasts });
+    grants.push(outcome.value);
+  }
+  await node.pass(100);
+  const [slow] = await node.acquire();
+  await node.pass(2000);
+  await node.respond(slow, { status: 'queued' });
+  for (const [i, grant] of grants.entries()) {
+    node.time = began + 3999 + 1000 * i;
+    grant.check();
+    node.time++;
+    assert.throws(() => grant.check(), LockLostError);
+  }
 });
 
 scripted('renewals keep a grant, but a late one does not revive it', async node => {

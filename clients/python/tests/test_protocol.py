@@ -131,7 +131,7 @@ class ProtocolTest(unittest.TestCase):
         self.time += 1
         self.connect()
         self.time += 1
-        self.assertAlmostEqual(self.grant(request).remaining(), 10 - 10 / 1024 - 1 - 2)
+        self.assertAlmostEqual(self.grant(request).remaining(), 10 - 1 - 2)
 
     def test_late_response_does_not_shorten_the_lease(self):
         slow = self.request(Inspect("a"))
@@ -141,10 +141,19 @@ class ProtocolTest(unittest.TestCase):
         self.respond(slow, at_ms=self.ms(-1))
         self.assertEqual(hold.remaining(), left)
 
+    def test_slow_request_does_not_cut_a_max_hold_short(self):
+        holds = [self.grant(self.request(), until_ms=self.ms(seconds)) for seconds in (4, 5)]
+        self.time += 0.5
+        slow = self.request(Inspect("a"))
+        self.time += 2
+        self.respond(slow)
+        self.assertEqual(self.session.advance(), self.time + 0.5)  # it does not spin meanwhile
+        self.assertEqual([hold.remaining() for hold in holds], [0.5, 1.5])
+
     def test_each_max_hold_ends_early_without_a_check(self):
         holds = [self.grant(self.request(), until_ms=self.ms(seconds)) for seconds in (3, 2, 4)]
         for hold in holds[1], holds[0], holds[2]:
-            self.assertLess(self.session.advance(), self.time + 1)
+            self.assertEqual(self.session.advance(), self.time + 1)
             self.time += 1
             self.assertEqual([line["grant"] for line in self.sent("release")], [hold.id])
             self.assertTrue(hold.done)

@@ -7,7 +7,9 @@ time, the cluster's own clock. All other times are seconds on the clock `now`.
 from __future__ import annotations
 
 import os
+from collections.abc import Iterable
 from math import inf
+from typing import NamedTuple
 
 from .._native import now
 from ..errors import Error, LockLost
@@ -15,34 +17,64 @@ from .messages import Message
 from .promise import Promise
 from .spec import Spec
 
-_SECONDS_PER_MS = (1 - 1 / 1024) / 1000  # discounted, because clocks drift
-
 
 def safety_margin(ttl: float) -> float:
-    """Returns how many seconds before the cluster a client gives up its grants."""
+    """Returns how many seconds before the cluster a client gives up its grants (L3)."""
     return max(ttl / 10, 0.2)
 
 
+class _Sample(NamedTuple):
+    """An acknowledged request: when it was first sent (L1), and when it was applied."""
+
+    sent: float
+    at_ms: int
+
+
 class Lease:
-    """A session's local lease. Only the engine changes it, and it only ever grows."""
+    """A session's local lease. Only the engine renews it, but any thread can read it."""
 
     def __init__(self, ttl: float) -> None:
         self.pid = os.getpid()  # the only process in which it is valid
         self.ttl_ms = int(ttl * 1000)
-        self.ends_ms = 0
         self.secret = ""  # the session's, which a late report needs after the session has ended
-        self.next_max_hold_ms = inf  # the engine must look for expired holds by then
+        self.next_expiry = inf  # the engine must look for expired holds by then
+        self.next_max_hold_ms = inf  # no hold's max hold ends earlier
         self._margin = safety_margin(ttl)
-        self._offset = -inf
+        self._newest = _Sample(-inf, 0)  # replaced as a whole, so readers never see half of one
 
-    def renew(self, sent: float, at_ms: int) -> None:
+    @property
+    def ends_ms(self) -> int:
+        """The machine time until which the session is certainly open."""
+        return self._newest.at_ms + self.ttl_ms
+
+    def renew(self, sent: float, at_ms: int, holds: Iterable[Hold]) -> None:
         """Records that a request, which was first sent at `sent`, renewed the session."""
-        self._offset = max(self._offset, sent - at_ms * _SECONDS_PER_MS)
-        self.ends_ms = max(self.ends_ms, at_ms + self.ttl_ms)
+        newest = self._newest
+        if sent < newest.sent or (sent == newest.sent and at_ms >= newest.at_ms):
+            return
+        sample = _Sample(sent, at_ms)
+        # A slow request must not take back a deadline. If it spares the first max hold, it spares
+        # all. The holds change before the sample does, because other threads read both.
+        if self._bound(sample, self.next_max_hold_ms) < self.deadline(self.next_max_hold_ms):
+            for hold in holds:
+                hold.promised = hold.deadline()
+        self._newest = sample
+
+    def track(self, hold: Hold) -> None:
+        """Includes a valid hold in `next_expiry` and `next_max_hold_ms`."""
+        deadline = hold.deadline()
+        if deadline < self.next_expiry:
+            self.next_expiry = deadline
+        if hold.until_ms < self.next_max_hold_ms:
+            self.next_max_hold_ms = hold.until_ms
 
     def deadline(self, until_ms: float = inf) -> float:
-        """Returns when the lease ends for a grant with the given max hold."""
-        return self._offset + min(self.ends_ms, until_ms) * _SECONDS_PER_MS - self._margin
+        """Returns when the lease ends for a new grant with the given max hold (L4)."""
+        return self._bound(self._newest, until_ms)
+
+    def _bound(self, sample: _Sample, until_ms: float) -> float:
+        # L2: a sample counts for at most one TTL, so clock errors cannot accumulate.
+        return sample.sent + min(until_ms - sample.at_ms, self.ttl_ms) / 1000 - self._margin
 
 
 class Hold(Promise):
@@ -57,6 +89,7 @@ class Hold(Promise):
         "id",
         "is_delivered",
         "lease",
+        "promised",
         "released",
         "spec",
         "tokens",
@@ -71,6 +104,7 @@ class Hold(Promise):
         self.id = result["grant"]
         self.tokens = result["tokens"]
         self.until_ms: float = result.get("until_ms", inf)
+        self.promised = -inf  # its deadline by earlier samples; only the engine changes it
         self.is_delivered = False  # its caller has received it
         self.enclosed: tuple[Promise, ...] = ()  # acquires within it, with background releases
         self.released = False
@@ -82,6 +116,10 @@ class Hold(Promise):
         """Whether a job's function might still be using the grant."""
         return self.spec.job is not None and self.is_delivered and not self.released
 
+    def deadline(self) -> float:
+        """Returns when the grant ends. It never decreases."""
+        return max(self.lease.deadline(self.until_ms), self.promised)  # read in this order
+
     def remaining(self) -> float:
         """Reads the clock, and returns the seconds left, or 0 if the grant has ended."""
         if self.released or self.error:
@@ -89,14 +127,14 @@ class Hold(Promise):
         if self.lease.pid != os.getpid():
             self.error = LockLost("it belongs to the parent process")
             return 0
-        left = self.lease.deadline(self.until_ms) - now()
+        left = self.deadline() - now()
         if left > 0:
             return left
         if self.until_ms < self.lease.ends_ms:
             self.error = LockLost("its max hold expired")
         else:
             self.error = LockLost("the session was not renewed in time")
-        self.lease.next_max_hold_ms = -inf  # release it, even if a renewal has just arrived
+        self.lease.next_expiry = -inf  # release it, even if a renewal has just arrived
         return 0
 
     def end(self, error: Error | None) -> None:

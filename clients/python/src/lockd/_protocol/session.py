@@ -158,7 +158,7 @@ class Session:
         if self._renewal is None:
             due = min(due, self._renew_at)
         if self.holds:
-            due = min(due, self.lease.deadline(self.lease.next_max_hold_ms))
+            due = min(due, self.lease.next_expiry)
         return due
 
     def receive(self, message: Message) -> None:
@@ -235,17 +235,16 @@ class Session:
 
     def _expire(self, time: float) -> None:
         """Releases the grants that are no longer valid, because the session might still be open."""
-        if not self.holds or time < self.lease.deadline(self.lease.next_max_hold_ms):
+        if not self.holds or time < self.lease.next_expiry:
             return
         # This comes first, because Hold.remaining can lower it again on another thread.
+        self.lease.next_expiry = inf
         self.lease.next_max_hold_ms = inf
-        next_max_hold_ms = inf
         for hold in list(self.holds.values()):
             if hold.remaining():
-                next_max_hold_ms = min(next_max_hold_ms, hold.until_ms)
+                self.lease.track(hold)
             elif not hold.released:  # otherwise its holder's release is on its way
                 self.submit(Release(hold))
-        self.lease.next_max_hold_ms = min(self.lease.next_max_hold_ms, next_max_hold_ms)
 
     def _handle_event(self, message: Message) -> None:
         self.window.seen = message.get("seen", self.window.seen)
@@ -280,7 +279,7 @@ class Session:
         if "at_ms" in response:
             self._expire(now())  # first, so that an expired grant never becomes valid again
             # fault:python-lease-from-response request.sent -> now()
-            self.lease.renew(request.sent, response["at_ms"])
+            self.lease.renew(request.sent, response["at_ms"], self.holds.values())
 
         if isinstance(request, Acquire):
             if status != "queued":
@@ -368,8 +367,7 @@ class Session:
         elif time < self.lease.deadline(hold.until_ms):
             self._forget(acquire)
             self.holds[hold.id] = hold
-            if hold.until_ms < self.lease.next_max_hold_ms:
-                self.lease.next_max_hold_ms = hold.until_ms
+            self.lease.track(hold)
             acquire.hold = hold
             if not acquire.settle():
                 self.withdraw(acquire)

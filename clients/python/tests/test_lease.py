@@ -1,0 +1,32 @@
+"""The arithmetic of the local lease, with a clock that loses time."""
+
+import unittest
+
+import world  # noqa: F401  # it makes lockd importable
+
+from lockd._protocol.lease import Lease
+
+HOURS = 3 * 3600
+
+
+class LeaseTest(unittest.TestCase):
+    """The TTL is 10 s, so the safety margin is 1 s."""
+
+    def assert_lengthens_nothing(self, end, lost_by):
+        """Renews every 3 s until machine time `end`. The clock has lost `lost_by(at)` by `at`."""
+        lease = Lease(10)
+        for at in range(0, end + 1, 3):
+            lease.renew(at - lost_by(at), at * 1000, [])
+        present = end - lost_by(end)
+        self.assertAlmostEqual(lease.deadline() - present, 9)
+        self.assertAlmostEqual(lease.deadline((end + 5) * 1000) - present, 4)
+        self.assertAlmostEqual(lease.deadline((end + HOURS) * 1000) - present, 9)
+
+    def test_past_slew(self):
+        self.assert_lengthens_nothing(60, lambda at: min(at, 48) / 12)
+
+    def test_hidden_pause_long_ago(self):
+        self.assert_lengthens_nothing(90, lambda at: 2.5 * (at > 30))
+
+    def test_clock_that_loses_a_twelfth_for_hours(self):
+        self.assert_lengthens_nothing(HOURS, lambda at: at / 12)
