@@ -180,6 +180,9 @@ func (s *Session) handleResponse(a *pendingAcquire, r *api.Result) *Grant {
 	s.credit(a.sent, now, r)
 	s.stopAwaitingResponse(a)
 	s.settle(a, r)
+	if r.Status == api.StatusQueued {
+		s.renewWhileWaiting(now)
+	}
 	g := a.grant
 	if g != nil && (g.cause != nil || !s.hold(g, now)) {
 		g = nil

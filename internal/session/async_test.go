@@ -92,8 +92,8 @@ func TestOverdueAsyncRenewalIsHedged(t *testing.T) {
 		a.respond(a.Key(), api.Result{Status: api.StatusOK}, nil)
 		s.mu.Lock()
 		defer s.unlock()
-		if s.creditedSent != sent || s.renewals.inFlight != 1 {
-			t.Errorf("the lease counts from %v, want %v; %d in flight", s.creditedSent, sent, s.renewals.inFlight)
+		if s.lease.LastSent() != sent || s.renewals.inFlight != 1 {
+			t.Errorf("the lease counts from %v, want %v; %d in flight", s.lease.LastSent(), sent, s.renewals.inFlight)
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/session/lease"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -43,13 +44,14 @@ const (
 // A cache holds a session's cached grants. Session.mu guards it, except for slots and until.
 type cache struct {
 	slots sync.Map // *cacheSlot by name; changed only under Session.mu
-	// until is the local time at which the lease on all cached grants ends: see cache_lease.go.
+	// until is the local time at which the lease on all cached grants ends.
 	until atomic.Int64
 
 	names     int // in slots
 	grants    map[*Grant]struct{}
 	nextSweep time.Duration
-	cacheLease
+	keepAt    time.Duration // when the OpKeeps that were put off are sent; 0 if there are none
+	lease     lease.Cache
 }
 
 // A cachedGrant is the extra state of a grant that the service has granted as cached.
@@ -131,17 +133,18 @@ func (s *Session) newCachedGrant(a *pendingAcquire, r *api.Result) *cachedGrant 
 }
 
 // admit adds a grant to the cache when it is handed to the application, unless it is wanted already
-// or the cache's lease does not cover it. mu must be held.
+// or the cache's lease does not cover it with time for a renewal. mu must be held.
 func (s *Session) admit(g *Grant, now time.Duration) {
 	c := &s.cache
-	if g.wanted || len(c.grants) >= cachedMax || !s.leaseCache(g.cached.granted, now) {
+	if g.wanted || len(c.grants) >= cachedMax || !c.lease.Admit(&s.lease, g.cached.granted, now+cacheRenewal) {
 		return
 	}
 	if c.grants == nil {
-		c.grants, c.unanswered = make(map[*Grant]struct{}), make(map[*Grant]api.Instant)
+		c.grants = make(map[*Grant]struct{})
 		s.client.caching.Store(s)
 	}
 	c.grants[g], g.cached.since = struct{}{}, now
+	s.publishCacheLease()
 	c.nextSweep = min(c.nextSweep, now+min(g.cached.keepFor, longHoldMax))
 	if at, _ := s.cacheDueAt(); at < s.renewals.nextCheck {
 		s.wakeRenewals()
@@ -183,7 +186,7 @@ func (s *Session) secure(ctx context.Context, g *Grant) (*Grant, error) {
 func (s *Session) leaveCache(g *Grant) {
 	if s.isCached(g) {
 		delete(s.cache.grants, g)
-		delete(s.cache.unanswered, g)
+		s.cache.lease.Remove(g.id)
 		s.client.localAcquires.Add(uint64(g.token - g.cached.first))
 	}
 }

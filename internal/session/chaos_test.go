@@ -89,11 +89,11 @@ func (c *chaos) run(d time.Duration) {
 	}
 }
 
-// client has a faulty line, and a clock that drifts by up to 500 ppm.
+// client has a faulty line, and a clock that is slewed by up to 1/12, chrony's limit.
 func (c *chaos) client(o lockapi.Options) *lockapi.Client {
 	w := c.w
 	l := &sessiontest.Line{Backend: w.Machine.Another()}
-	drift := time.Duration(c.n(1001) - 500)
+	drift := time.Duration(c.n(2*83_333+1) - 83_333)
 	client, err := sessiontest.NewClient(o, l, func() time.Duration {
 		now := w.Now()
 		return now + now/1_000_000*drift

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/session/lease"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -174,7 +175,7 @@ func CheckPermits(n, limit int64) error {
 
 // checkMaxHold validates a MaxHold for a session with the given TTL.
 func checkMaxHold(d, ttl time.Duration) error {
-	switch margin := marginOf(ttl); {
+	switch margin := lease.Margin(ttl); {
 	case d < 0 || api.Duration(d) > api.MaxHoldMax:
 		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitMaxHold)
 	case d <= margin:

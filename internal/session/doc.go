@@ -13,8 +13,7 @@
 //	release.go   releases a grant; orphan_release.go those that no caller has,
 //	             and pending_release.go without waiting for the response
 //	renew.go     renews the session; renew_async.go without a goroutine, if the backend can
-//	lease.go     computes how long the local clock allows relying on a renewal
-//	expire.go    ends grants when that time has passed
+//	expire.go    ends grants at the deadlines that package lease computes
 //	recall.go    notifies holders that their lock is wanted
 //	cache.go     reuses released grants (cache_slot.go, cache_lease.go), one hold.go at a time
 //	delegate.go  sends commands on behalf of clients that have no session engine

@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/session/lease"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A paused process resumes after several of its grants have expired. The first clock check ends all
 // of them.
 func TestAllGrantsExpireTogether(t *testing.T) {
-	s := &Session{over: backend.ErrClosed} // so it sends nothing
+	s := &Session{over: backend.ErrClosed, lease: leaseUntil(time.Minute, 0)} // so it sends nothing
 	const seconds = api.Instant(api.Second)
 	var held, guarded []*Grant
 	for _, ends := range []api.Instant{1, 2, 9} {
@@ -61,17 +62,6 @@ func TestEarlyLossIsRemembered(t *testing.T) {
 	}
 }
 
-// A command applied at the very machine time from which a key counts might have been sent much
-// later, so it says nothing about the key's deadline.
-func TestLeaseIgnoresSampleAtSameTime(t *testing.T) {
-	var b localLease
-	const since = api.Instant(5 * api.Second)
-	b.credit(time.Hour, since)
-	if until, known := b.guardedUntil(since, since.Add(30*api.Second)); known {
-		t.Errorf("the client believes until %v", until)
-	}
-}
-
 // An extension moves a grant behind the others that end earlier.
 func TestExtendedGrantExpiresLast(t *testing.T) {
 	s := &Session{}
@@ -97,9 +87,10 @@ func TestDeadlinePassed(t *testing.T) {
 		{&Grant{until: deadline}, deadline - 1, deadline, true, false},
 		{&Grant{until: deadline}, deadline, deadline, false, true},
 		{&Grant{until: deadline}, deadline, deadline - 1, false, false},
+		{&Grant{until: 9 * deadline}, 2 * deadline, deadline, false, false}, // only the session's lease has ended
 		{&Grant{since: 1, ends: deadline}, deadline, 0, false, true},
 	} {
-		s := &Session{lease: localLease{ends: 2 * deadline}, creditedSent: test.credited}
+		s := &Session{lease: leaseUntil(2*deadline, test.credited)}
 		if passed, valid := s.deadlinePassed(test.g, test.now, deadline), s.hold(test.g, test.now); valid != test.valid ||
 			passed != test.passed {
 			t.Errorf("until %d, at %d, credited %d: valid %t, passed %t", test.g.until, test.now, test.credited, valid, passed)
@@ -107,23 +98,11 @@ func TestDeadlinePassed(t *testing.T) {
 	}
 }
 
-// The lease keeps a bounded number of samples, which reach back as far as any key can, and uses the
-// best one from before the key.
-func TestLeaseSamples(t *testing.T) {
-	var b localLease
-	var at api.Instant
-	for range 4 * samplesMax {
-		at = at.Add(sampleInterval / 2)
-		b.credit(2*time.Duration(at), at) // machine time runs at half speed, so later samples are better
-	}
-	if len(b.past) != samplesMax || b.past[1].at.Sub(b.past[0].at) != sampleInterval {
-		t.Errorf("%d samples, starting with %v", len(b.past), b.past[:2])
-	}
-	oldest, known := b.guardedUntil(at.Add(-api.GuardHoldMax), at)
-	better, _ := b.guardedUntil(at.Add(sampleInterval-api.GuardHoldMax), at)
-	if !known || better-oldest < time.Duration(sampleInterval) {
-		t.Errorf("known: %t, until %v, and %v with one more sample", known, oldest, better)
-	}
+// leaseUntil returns a lease that ends at this local time, and for which local time is machine time.
+func leaseUntil(end, sent time.Duration) lease.Lease {
+	l := lease.New(end-sent, 0)
+	l.Credit(sent, &api.Result{Status: api.StatusOK, At: api.Instant(sent)})
+	return l
 }
 
 // The state machine ends a wait at the context's deadline, if that is within its limit.
@@ -142,13 +121,13 @@ func TestWaitLimit(t *testing.T) {
 // A denied session ends when its lease has, and a full lifetime has passed since the first denial.
 func TestDeniedByPolicy(t *testing.T) {
 	for _, test := range []struct {
-		leaseEnds api.Instant
+		leaseEnds time.Duration
 		since     time.Duration
 		want      bool
 	}{{100, 90, true}, {101, 90, false}, {100, 91, false}} {
 		s := &Session{
 			now: func() time.Duration { return 100 }, life: 10,
-			lease: localLease{known: true, ends: test.leaseEnds}, deniedSince: test.since,
+			lease: leaseUntil(test.leaseEnds, 0), deniedSince: test.since,
 		}
 		if s.deniedByPolicy(backend.ErrForbidden) != test.want {
 			t.Errorf("%+v: want the row's verdict", test)
@@ -164,7 +143,7 @@ func TestWarningIsDue(t *testing.T) {
 		s := testSession(t, silent{})
 		s.client.config.WarnBefore, s.client.config.OnWarning = before, func(Warning) {}
 		s.client.warnings.running = true // nothing is delivered
-		s.held, s.lease = 1, localLease{offset: end}
+		s.held, s.lease = 1, leaseUntil(end, 0)
 		s.grants = map[api.GrantID]*Grant{0: {confirmed: true, heapIndex: -1}}
 		s.warnIfDue(now)
 		if s.warned != due {

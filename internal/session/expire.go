@@ -13,7 +13,7 @@ import (
 // nothing else would. An expired grant never becomes valid again. mu must be held.
 func (s *Session) expire(now time.Duration) {
 	//fault:local-lease-never-expires false
-	if s.held > 0 && now >= s.lease.sessionUntil() { //mutant:equivalent >= no grant is confirmed if none is held
+	if s.held > 0 && now >= s.lease.Deadline() { //mutant:equivalent >= no grant is confirmed if none is held
 		cause := fmt.Errorf("%w: the session was not renewed in time", backend.ErrLost)
 		s.warnLost(cause)
 		for _, g := range s.grants {
@@ -23,7 +23,7 @@ func (s *Session) expire(now time.Duration) {
 		}
 	}
 	s.expireCache(now)
-	for len(s.maxHolds) > 0 && now >= s.lease.until(s.maxHolds[0].until) {
+	for len(s.maxHolds) > 0 && now >= s.holdDeadline(s.maxHolds[0]) {
 		s.expireGrant(s.maxHolds[0], fmt.Errorf("%w: its max hold expired", backend.ErrLost))
 	}
 	for len(s.guards.grantHeap) > 0 && now >= s.guards.grantHeap[0].ends {
@@ -37,17 +37,23 @@ func (s *Session) expireGrant(g *Grant, cause error) {
 	s.releaseLater(orphanRelease{grant: g.id, expired: true, used: true, awaited: g.cached != nil})
 }
 
+// holdDeadline returns the local time at which a grant's MaxHold ends. mu must be held.
+func (s *Session) holdDeadline(g *Grant) time.Duration {
+	g.ends = s.lease.HoldDeadline(g.until, g.ends)
+	return g.ends
+}
+
 // nextExpiry returns when expire will next end a grant.
 func (s *Session) nextExpiry() (at time.Duration, ok bool) {
 	if s.held == 0 {
 		return 0, false
 	}
-	at = s.lease.sessionUntil()
+	at = s.lease.Deadline()
 	if len(s.cache.grants) > 0 {
 		at = min(at, s.cache.ends())
 	}
 	if len(s.maxHolds) > 0 {
-		at = min(at, s.lease.until(s.maxHolds[0].until))
+		at = min(at, s.holdDeadline(s.maxHolds[0]))
 	}
 	if len(s.guards.grantHeap) > 0 {
 		at = min(at, s.guards.grantHeap[0].ends)

@@ -64,7 +64,7 @@ func (s *Session) hold(g *Grant, now time.Duration) bool {
 }
 
 func (s *Session) validUntil(g *Grant) time.Duration {
-	until := s.lease.sessionUntil()
+	until := s.lease.Deadline()
 	if own, ok := s.ownDeadline(g); ok {
 		until = min(until, own)
 	}
@@ -81,5 +81,8 @@ func (s *Session) deadlinePassed(g *Grant, now, asked time.Duration) bool {
 	if g.since != 0 {
 		return now >= g.ends
 	}
-	return g.until != 0 && s.creditedSent >= asked && now >= s.lease.until(g.until)
+	if g.until == 0 || s.lease.LastSent() < asked {
+		return false
+	}
+	return now < s.lease.Deadline() && now >= s.holdDeadline(g)
 }

@@ -33,7 +33,7 @@ type Grant struct {
 	recall    *recallState  // nil until it is needed
 	until     api.Instant   // end of its MaxHold, or 0
 	since     api.Instant   // guarded names only: see api.Result
-	ends      time.Duration // guarded names only: its end on the local clock
+	ends      time.Duration // until on the local clock; it never decreases
 	over      chan struct{} // guarded names only: closed when it has ended
 	heapIndex int           // index in Session.maxHolds or Session.guards, or -1
 	cause     error         // why it ended; context.Canceled after Release
@@ -76,7 +76,9 @@ func (s *Session) allocGrant(id api.GrantID, first api.LockSpec, token api.Token
 	g.since = since
 	g.until = until
 	g.heapIndex = -1
-	g.ends, _ = s.lease.guardedUntil(since, until)
+	if since != 0 {
+		g.ends, _ = s.lease.GuardDeadline(since, until)
+	}
 	return g
 }
 

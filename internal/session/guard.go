@@ -10,7 +10,7 @@ import (
 // A grant of a guarded name expires unless a mirror keeps confirming that the name's key still
 // exists in the other lock service. The client does not talk to the mirror: it polls the state
 // machine for the confirmed deadline (Grant.pollDeadline). Responses to later commands do not move
-// a deadline that it has already learned: see localLease.guardedUntil.
+// a deadline that it has already learned: see Lease.GuardDeadline.
 
 const (
 	// pollDivisor: the client polls again after 1/pollDivisor of the remaining time.
@@ -41,14 +41,14 @@ func (s *Session) ownDeadline(g *Grant) (at time.Duration, ok bool) {
 	case g.since != 0:
 		return g.ends, true
 	case g.until != 0:
-		return s.lease.until(g.until), true
+		return s.holdDeadline(g), true
 	}
 	return 0, false
 }
 
 // updateDeadline applies a reported deadline, unless the report is stale. mu must be held.
 func (s *Session) updateDeadline(g *Grant, until, since api.Instant) {
-	ends, known := s.lease.guardedUntil(since, until)
+	ends, known := s.lease.GuardDeadline(since, until)
 	switch {
 	case g.since == 0 && since == 0: // not guarded
 		if g.heapIndex < 0 || until <= g.until { //mutant:equivalent < it would store the same deadline

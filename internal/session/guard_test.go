@@ -248,3 +248,22 @@ func TestNoLongerGuarded(t *testing.T) {
 		w.Release(g)
 	})
 }
+
+// A key lasts for less than the margin of a long wait, so the waiter needs a recent renewal.
+func TestGuardedAfterALongWait(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		m := w.guard("x")
+		defer m.stop()
+		first, _ := w.Client(lockapi.Options{})
+		held := w.Acquire(first.Mutex("x"))
+		c, _ := w.Client(lockapi.Options{TTL: time.Hour})
+		waiter := w.Begin(c.Mutex("x"))
+		time.Sleep(15 * time.Minute)
+		w.Release(held)
+		g, granted := <-waiter
+		if !granted {
+			t.Fatal("the acquire has failed")
+		}
+		w.Release(g)
+	})
+}

@@ -77,7 +77,7 @@ func (s *Session) recalled(g *Grant, at api.Instant) {
 		}
 	}
 	if s.isCached(g) && !s.retire(g) {
-		s.cache.unanswered[g] = at
+		s.cache.lease.Recalled(g.id, at)
 		if s.cache.keepAt == 0 {
 			s.cache.keepAt = s.now() + keepDelay
 			s.wakeRenewals()
@@ -101,8 +101,8 @@ func (s *Session) recalledUrgently(g *Grant) {
 func (s *Session) keepRecalled(now time.Duration) {
 	if c := &s.cache; c.keepAt != 0 && now >= c.keepAt {
 		c.keepAt = 0
-		for g := range c.unanswered {
-			s.keep(g)
+		for id := range c.lease.Unanswered() {
+			s.keep(s.grants[id])
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/session/lease"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -131,6 +132,18 @@ func (s *Session) renewIfDue(now time.Duration) {
 	if now >= r.next || r.wanted && !busy {
 		s.startRenewal(now)
 		r.next = renewAt(now, s.life)
+		if len(s.acquires) > 0 {
+			s.renewWhileWaiting(now)
+		}
+	}
+}
+
+// renewWhileWaiting brings the next renewal forward, if the TTL is so long that an acquire of a
+// guarded name would lack a recent sample. mu must be held.
+func (s *Session) renewWhileWaiting(now time.Duration) {
+	if at := now + lease.GuardRenewal; at < s.renewals.next && s.client.capabilities.Expiry {
+		s.renewals.next = at
+		s.wakeRenewals()
 	}
 }
 
@@ -184,7 +197,8 @@ func (s *Session) creditRenewal(r *renewal, result *api.Result) {
 	s.credit(r.sent, s.now(), result)
 	s.renewals.lastEvent = max(s.renewals.lastEvent, result.LastEvent())
 	if result.Status == api.StatusOK {
-		s.renewedCache(result)
+		s.cache.lease.Renewed(result, s.seen)
+		s.publishCacheLease()
 	}
 }
 

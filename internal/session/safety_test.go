@@ -20,10 +20,10 @@ import (
 
 // leaseDuration is how long the local lease lasts after the last acknowledged command was sent, if
 // that was applied immediately.
-var leaseDuration = ttl - ttl/sessiontest.DriftDivisor - sessiontest.MarginOf(ttl)
+var leaseDuration = ttl - sessiontest.MarginOf(ttl)
 
-// near reports whether a equals b, allowing for a minute of clock drift.
-func near(a, b time.Duration) bool { return max(a-b, b-a) <= time.Minute/sessiontest.DriftDivisor }
+// near reports whether a equals b, apart from the delays of the test's line.
+func near(a, b time.Duration) bool { return (a - b).Abs() <= 50*time.Millisecond }
 
 // A renewal is sent and applied at 3 s. Its response is slow, so it is retried until the response
 // arrives at 7 s. The local lease counts from 3 s.

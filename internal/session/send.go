@@ -94,7 +94,7 @@ func (s *Session) deniedByPolicy(err error) bool {
 	if s.deniedSince == 0 {
 		s.deniedSince = now
 	}
-	return now >= s.lease.sessionUntil() && (!s.lease.known || now-s.deniedSince >= s.life)
+	return now >= s.lease.Deadline() && (!s.lease.Credited() || now-s.deniedSince >= s.life)
 }
 
 // doHedged is do with retryAlways and a hedged request: if no response arrives in time, it sends
@@ -179,22 +179,14 @@ func EndsSession(status api.Status) bool {
 	}
 }
 
-// credit extends the local lease by a response that arrived at now. Its command was applied at
-// r.At, no earlier than sent, and renewed the session for a full TTL. Grants that expired before
-// the response arrived stay expired. mu must be held.
+// credit extends the local lease by a response that arrived at now, to a command that was first
+// sent at sent. Grants that expired before the response arrived stay expired. mu must be held.
 func (s *Session) credit(sent, now time.Duration, r *api.Result) {
-	switch r.Status {
-	case api.StatusOK, api.StatusQueued, api.StatusBusy, api.StatusNotHeld, api.StatusUnconfirmed:
-	default:
-		return // the command might not have been applied
-	}
 	s.expire(now)
-	s.lease.credit(sent, r.At)
-	s.lease.renewed(r.At, s.life)
-	if len(s.cache.grants) > 0 {
-		s.publishCacheLease()
+	if !s.lease.Credit(sent, r) {
+		return
 	}
-	s.creditedSent = max(s.creditedSent, sent)
+	s.publishCacheLease()
 	s.deniedSince = 0
 	s.checkAverted(now)
 	if s.credited != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/session/lease"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -46,7 +47,7 @@ type Session struct {
 	over     error         // why the session ended
 	closing  bool          // set by Client.Close
 	delegate bool          // has acquired for others, so a grant in an event need not be its own
-	lease    localLease
+	lease    lease.Lease
 	ended    []ending // unlock cancels their contexts
 
 	window   window
@@ -74,8 +75,6 @@ type Session struct {
 	lostEarly map[api.GrantID]earlyLoss // losses that overtook their grant
 	renewals  renewals
 	credited  chan struct{} // closed at the next credit; nil until a caller waits
-	// creditedSent is the latest first-send time of a credited command.
-	creditedSent time.Duration
 	// deniedSince is when the policy first denied the session after its last credit, or 0.
 	deniedSince time.Duration
 }
@@ -87,7 +86,7 @@ func newSession(c *Client) *Session {
 		born: c.now(), ctx: ctx, cancel: cancel,
 		opened:    make(chan struct{}),
 		life:      c.lifetime(c.config.TTL),
-		lease:     localLease{margin: marginOf(c.config.TTL)},
+		lease:     lease.New(c.lifetime(c.config.TTL), lease.Margin(c.config.TTL)),
 		window:    newWindow(),
 		acquires:  make(map[api.Seq]*pendingAcquire),
 		grants:    make(map[api.GrantID]*Grant),

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/session/lease"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -30,7 +31,7 @@ const warnDivisor = 3
 // warnBeforeMax returns the longest WarnBefore that causes no warning between two renewals.
 func warnBeforeMax(ttl time.Duration) time.Duration {
 	longest := ttl/renewDivisor + ttl/renewDivisor/renewJitter
-	return ttl - marginOf(ttl) - longest - ttl/(4*renewDivisor) // leave time for the response
+	return ttl - lease.Margin(ttl) - longest - ttl/(4*renewDivisor) // leave time for the response
 }
 
 // warnBefore returns how long before the end of a session with this TTL to warn.
@@ -38,7 +39,7 @@ func (o *Config) warnBefore(ttl time.Duration) time.Duration {
 	if o.WarnBefore != 0 {
 		return o.WarnBefore
 	}
-	return min((ttl-marginOf(ttl))/warnDivisor, warnBeforeMax(ttl))
+	return min((ttl-lease.Margin(ttl))/warnDivisor, warnBeforeMax(ttl))
 }
 
 // warnAt returns when to warn, or false if nothing is held or the warning was already sent. mu must
@@ -47,16 +48,16 @@ func (s *Session) warnAt() (at time.Duration, ok bool) {
 	if s.held == 0 || s.warned || s.client.config.OnWarning == nil {
 		return 0, false
 	}
-	return s.lease.sessionUntil() - s.client.config.warnBefore(s.ttl), true
+	return s.lease.Deadline() - s.client.config.warnBefore(s.ttl), true
 }
 
 // warnIfDue sends WarnEndangered if it is due. mu must be held.
 func (s *Session) warnIfDue(now time.Duration) {
-	if at, ok := s.warnAt(); ok && now >= at && now < s.lease.sessionUntil() {
+	if at, ok := s.warnAt(); ok && now >= at && now < s.lease.Deadline() {
 		held := s.heldGrants()
 		s.warned = len(held) > 0
 		if s.warned {
-			s.client.warnings.add(Warning{Kind: WarnEndangered, Grants: held, Until: s.wallTime(s.lease.sessionUntil())})
+			s.client.warnings.add(Warning{Kind: WarnEndangered, Grants: held, Until: s.wallTime(s.lease.Deadline())})
 		}
 	}
 }
@@ -71,7 +72,7 @@ func (s *Session) endWarning(w Warning) {
 
 // checkAverted ends a warning if the lease has been extended far enough. mu must be held.
 func (s *Session) checkAverted(now time.Duration) {
-	if s.warned && now < s.lease.sessionUntil()-s.client.config.warnBefore(s.ttl) {
+	if s.warned && now < s.lease.Deadline()-s.client.config.warnBefore(s.ttl) {
 		s.endWarning(Warning{Kind: WarnAverted, Grants: s.heldGrants()})
 	}
 }

@@ -151,11 +151,8 @@ func (w *World) WantIdle(name string) {
 	}
 }
 
-// The documented constants of the client.
-const (
-	Grace        = 100 * time.Millisecond // how long a call waits for a response after its context ends
-	DriftDivisor = 1024                   // clock rates may differ by one part in driftDivisor
-)
+// Grace is how long a call waits for a response after its context ends, as documented.
+const Grace = 100 * time.Millisecond
 
 // MarginOf is the safety margin: how long before a deadline the client stops relying on a lease.
 func MarginOf(TTL time.Duration) time.Duration { return max(TTL/10, 200*time.Millisecond) }

@@ -1,0 +1,97 @@
+// Package lease computes how long a client may rely on its grants, by its own clock. It is the
+// client's half of the lease argument: docs/internals/leases.md defines the rules L1 to L6 and C1 to
+// C4 that are cited here.
+//
+// Its types are plain values that never read a clock. A local time is a time.Duration on the
+// client's clock, since any fixed moment. A grant is valid while the local time is before its
+// deadline.
+package lease
+
+import (
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
+
+const (
+	// marginDivisor: over any span, the client's clock may count one part in marginDivisor less
+	// than machine time. chrony slews by up to one part in 12.
+	marginDivisor = 10
+	// marginMin is enough time to check the clock and then take one action.
+	marginMin = 200 * time.Millisecond
+)
+
+// Margin returns how much earlier than the service a client ends something that lasts for span (L3).
+func Margin(span time.Duration) time.Duration { return max(span/marginDivisor, marginMin) }
+
+// A sample is an acknowledged command. It was not applied before it was first sent, so what is due
+// at machine time u does not happen before the local time sent + (u - at), apart from drift.
+type sample struct {
+	sent time.Duration
+	at   api.Instant
+}
+
+// A Lease is the local lease of one session.
+type Lease struct {
+	ttl, margin time.Duration
+
+	newest sample   // the last one sent
+	past   []sample // for guarded names: see remember
+}
+
+// New returns the lease of a session that lasts for ttl after each command. margin is Margin(ttl),
+// unless the service measures that time with the client's own clock.
+func New(ttl, margin time.Duration) Lease { return Lease{ttl: ttl, margin: margin} }
+
+// Credit records the response to a command that was first sent at local time sent. It reports
+// whether the command has renewed the session, at r.At or later (L5).
+//
+// "First sent" matters (L1): a renewal is sent at 0 s and applied, but its response is slow. It is
+// retried at 8 s, and the first response arrives at 8.05 s. Counting from 8 s, the client would
+// consider its locks valid for 8 s after the session has expired.
+func (l *Lease) Credit(sent time.Duration, r *api.Result) bool {
+	switch r.Status {
+	case api.StatusOK, api.StatusQueued, api.StatusBusy, api.StatusNotHeld, api.StatusUnconfirmed:
+	default:
+		return false
+	}
+	s := sample{sent, r.At}
+	if !l.Credited() || s.sent > l.newest.sent || s.sent == l.newest.sent && s.at < l.newest.at {
+		l.newest = s
+	}
+	l.remember(s)
+	return true
+}
+
+// Credited reports whether any command has renewed the session. Until then, no deadline is valid.
+func (l *Lease) Credited() bool { return len(l.past) > 0 }
+
+// LastSent returns the latest time at which a credited command was first sent.
+func (l *Lease) LastSent() time.Duration { return l.newest.sent }
+
+// Deadline returns the local time at which the lease on the session ends.
+func (l *Lease) Deadline() time.Duration {
+	if !l.Credited() {
+		return 0
+	}
+	return l.newest.sent + l.ttl - l.margin
+}
+
+// HoldDeadline returns the deadline of a grant whose max hold ends at machine time until (L4).
+// promised is its previous deadline, or 0. A slow command must not move that backward (L6): the
+// client releases the grant at its deadline, and the application might rely on the earlier promise.
+func (l *Lease) HoldDeadline(until api.Instant, promised time.Duration) time.Duration {
+	deadline := l.reaches(until, l.ttl) - l.margin
+	//fault:deadline-moves-back skip
+	deadline = max(deadline, promised)
+	return deadline
+}
+
+// reaches returns the local time at which machine time reaches u at the earliest, looking no
+// further than horizon (L2). Over a longer span, the clocks can drift by more than the margin.
+func (l *Lease) reaches(u api.Instant, horizon time.Duration) time.Duration {
+	span := time.Duration(u.Sub(l.newest.at))
+	//fault:old-sample-counts skip
+	span = min(span, horizon)
+	return l.newest.sent + span
+}

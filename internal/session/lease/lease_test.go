@@ -1,0 +1,178 @@
+package lease
+
+import (
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
+
+const s = time.Second
+
+func credit(l *Lease, sent, at time.Duration) {
+	l.Credit(sent, &api.Result{Status: api.StatusOK, At: api.Instant(at)})
+}
+
+func newLease(ttl time.Duration) *Lease {
+	l := New(ttl, Margin(ttl))
+	return &l
+}
+
+// A history is a client's clock, machine time, and the real time in which a guarded name's key
+// expires. Unless it is wrong, the client's clock counts at least 11/12 of real time. Machine time
+// can stop.
+type history struct {
+	*rapid.T
+	lease                *Lease
+	real, local, machine time.Duration
+	wrong                bool // the client's clock can stop too
+}
+
+func (h *history) pass(most time.Duration) {
+	d := time.Duration(rapid.Int64Range(0, int64(most)).Draw(h.T, "time"))
+	h.real += d
+	if rapid.IntRange(0, 3).Draw(h.T, "leader") > 0 {
+		h.machine += d
+	}
+	if !h.wrong {
+		h.local += d - d/12
+	}
+}
+
+// command is slow in either direction. It returns the machine time at which it was applied.
+func (h *history) command(delay time.Duration) time.Duration {
+	sent := h.local
+	h.pass(delay)
+	at := h.machine
+	h.pass(delay)
+	credit(h.lease, sent, at)
+	return at
+}
+
+// localAt returns the earliest local time at which a clock that now shows from can show due.
+func (h *history) localAt(from, due time.Duration) time.Duration {
+	left := max(due-from, 0)
+	return h.local + left - left/12
+}
+
+// newHistory begins with commands during which the client's clock can be arbitrarily slow.
+func newHistory(t *rapid.T, ttl time.Duration) *history {
+	h := &history{T: t, lease: newLease(ttl), local: time.Hour}
+	for range rapid.IntRange(0, 20).Draw(t, "earlier commands") {
+		h.wrong = rapid.Bool().Draw(t, "wrong")
+		h.command(ttl / 2)
+	}
+	h.wrong = false
+	h.local++
+	return h
+}
+
+// Whatever the client's clock did before a command was sent, and although it has been slewed at
+// chrony's limit since, no deadline comes after the service's.
+//
+//fault:old-sample-counts
+func TestDeadlinesComeFirst(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		ttl := time.Duration(rapid.IntRange(500, 3_600_000).Draw(t, "ttl ms")) * time.Millisecond
+		h := newHistory(t, ttl)
+		granted := h.command(ttl / 2)
+		until := granted + time.Duration(rapid.Int64Range(0, int64(20*ttl)).Draw(t, "max hold"))
+		var cache Cache
+		cache.Admit(h.lease, api.Instant(granted), 0)
+		var hold time.Duration
+		for renewed := granted; h.machine < until && rapid.IntRange(0, 30).Draw(t, "renews") > 0; {
+			hold = h.lease.HoldDeadline(api.Instant(until), hold)
+			for what, d := range map[string]struct{ own, service time.Duration }{
+				"session":  {h.lease.Deadline(), renewed + ttl},
+				"max hold": {hold, until},
+				"cache":    {cache.Deadline(h.lease), granted + recallTimeout},
+			} {
+				if latest := h.localAt(h.machine, d.service); d.own > latest {
+					t.Fatalf("the lease on the %s ends at %v, the service's at %v", what, d.own, latest)
+				}
+			}
+			h.pass(ttl / 3)
+			renewed = h.command(ttl / 3)
+		}
+	})
+}
+
+// A key in another lock service expires in real time, even while machine time is stopped. The client
+// learns only the machine time just before the key was written and the key's TTL, after other
+// responses.
+//
+//fault:old-sample-counts
+//fault:guard-counts-later-sample
+func TestGuardEndsBeforeTheKey(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		h := newHistory(t, 10*s)
+		for right := h.machine + GuardRenewal + 2*time.Duration(sampleInterval); h.machine < right; {
+			h.command(5 * s)
+			h.real, h.machine, h.local = h.real+s, h.machine+s, h.local+s
+		}
+		lasts := time.Duration(rapid.Int64Range(int64(s), int64(api.GuardHoldMax)).Draw(t, "lasts"))
+		since, expires := api.Instant(h.machine), h.real+lasts
+		for range rapid.IntRange(0, 10).Draw(t, "later commands") {
+			h.command(10 * s)
+		}
+		deadline, known := h.lease.GuardDeadline(since, since.Add(api.Duration(lasts)))
+		if latest := h.localAt(h.real, expires); known && deadline > latest {
+			t.Fatalf("the lease ends at %v, the key at %v", deadline, latest)
+		}
+	})
+}
+
+// A command applied at the very machine time from which a key counts might have been sent much
+// later, so it says nothing about the key's deadline.
+func TestGuardIgnoresSampleAtSameTime(t *testing.T) {
+	l := newLease(10 * s)
+	credit(l, time.Hour, 5*s)
+	if deadline, known := l.GuardDeadline(api.Instant(5*s), api.Instant(35*s)); known {
+		t.Errorf("the lease ends at %v", deadline)
+	}
+}
+
+// A bounded number of samples reaches back as far as any key can. A slow one does not hide the one
+// before it.
+func TestGuardSamples(t *testing.T) {
+	l := newLease(10 * s)
+	const last = 200 * s
+	for at := s; at <= last; at += s {
+		credit(l, at, at)
+	}
+	since := api.Instant(last).Add(-api.GuardHoldMax)
+	if deadline, _ := l.GuardDeadline(since, api.Instant(last)); len(l.past) != samplesMax || deadline != last-6100*s/1000 {
+		t.Errorf("%d samples, and the lease ends at %v", len(l.past), deadline)
+	}
+	credit(l, 0, last+s)
+	if deadline, _ := l.GuardDeadline(api.Instant(last+2*s), api.Instant(last+9*s)); deadline != last+8*s {
+		t.Errorf("the lease ends at %v", deadline)
+	}
+}
+
+// Neither a slow command nor a late response moves a deadline backward.
+//
+//fault:deadline-moves-back
+func TestDeadlinesDoNotMoveBack(t *testing.T) {
+	l := newLease(10 * s)
+	credit(l, 100*s, 5*s)
+	var cache Cache
+	cache.Admit(l, api.Instant(5*s), 0)
+	hold := l.HoldDeadline(api.Instant(11*s), 0)
+	credit(l, 101*s, 8*s)
+	credit(l, 96*s, s)
+	hold = l.HoldDeadline(api.Instant(11*s), hold)
+	if hold != 105*s || cache.Deadline(l) != 100*s+CacheTerm || l.Deadline() != 110*s {
+		t.Errorf("the max hold ends at %v, the cache at %v, the session at %v", hold, cache.Deadline(l), l.Deadline())
+	}
+}
+
+func TestMargin(t *testing.T) {
+	for span, want := range map[time.Duration]time.Duration{s / 2: s / 5, 2 * s: s / 5, 10 * s: s} {
+		if got := Margin(span); got != want {
+			t.Errorf("margin of %v: %v, not %v", span, got, want)
+		}
+	}
+}
