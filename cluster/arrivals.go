@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
+	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session/caller"
 	"github.com/lockd-io/lockd/internal/wait"
@@ -125,10 +125,10 @@ func (n internalNode) Expiry() api.Instant { return n.arrivals.expiry(n.now()) }
 // watchArrivals keeps arrivals up to date until ctx ends.
 func (n *Node) watchArrivals(ctx context.Context) {
 	for ctx.Err() == nil {
-		if term, now := n.leadingTime(); now > 0 {
-			n.recordLeaderTime(term, now)
+		if r := n.ownReading(); r.Time > 0 {
+			n.recordReading(r)
 		}
-		n.arrivals.sample(n.now(), n.lastLeaderTime().Time)
+		n.arrivals.sample(n.now(), n.lastReading().Time)
 		wait.For(ctx, nil, wait.Tick(sampleInterval))
 	}
 }
@@ -143,24 +143,21 @@ func (n *Node) watchTokens(ctx context.Context) {
 	}
 }
 
-// leadingTime returns this node's term and the machine time, or zeros if it is not the leader.
-func (n *Node) leadingTime() (api.Term, api.Instant) {
+// ownReading returns the machine time, or zero if this node is not the leader.
+func (n *Node) ownReading() clock.Reading {
 	if p := n.leadership.Current().Proposer; p != nil {
-		r := p.Reading()
-		return r.Term, r.Time
+		return p.Reading()
 	}
-	return 0, 0
+	return clock.Reading{}
 }
 
-// recordLeaderTime records a machine time reported by the leader of term.
-func (n *Node) recordLeaderTime(term api.Term, now api.Instant) {
-	n.leaderTime.Store(&leader.Reading{Term: term, Time: now})
-}
+// recordReading records a machine time that a leader has reported.
+func (n *Node) recordReading(r clock.Reading) { n.reading.Store(&r) }
 
-// lastLeaderTime returns the latest recorded time, or zero if there is none.
-func (n *Node) lastLeaderTime() leader.Reading {
-	if r := n.leaderTime.Load(); r != nil {
+// lastReading returns the latest recorded time, or zero if there is none.
+func (n *Node) lastReading() clock.Reading {
+	if r := n.reading.Load(); r != nil {
 		return *r
 	}
-	return leader.Reading{}
+	return clock.Reading{}
 }

@@ -68,7 +68,7 @@ func TestTimeAdvancesInAnIdleCluster(t *testing.T) {
 	heard := api.Instant(0)
 	w.until("both others to hear of a time after the last entry", func() bool {
 		heard = leader.machine.Facts().Now.Add(api.Second)
-		return !slices.ContainsFunc(w.all(), func(n *testNode) bool { return n.lastLeaderTime().Time < heard })
+		return !slices.ContainsFunc(w.all(), func(n *testNode) bool { return n.lastReading().Time < heard })
 	})
 	w.kill(leader)
 	next := w.leader()

@@ -19,7 +19,7 @@ import (
 // condition returns this node's report on itself. It is called often and must stay cheap.
 func (n *Node) condition() admin.Condition {
 	c := admin.Condition{
-		Build: version.Current(), Latest: cmp.Or(n.hooks.knows, api.LevelLatest), Clock: n.now(),
+		Build: version.Current(), Latest: cmp.Or(n.hooks.knows, api.LevelLatest), Clock: n.unslewed(),
 		WriteTime: n.writeTime(), Stalled: n.storage.Stalled(),
 		Disk: diskProblem(n.storage.Space()), Size: sizeProblem(n.machine.Fullest()),
 		Floor: floorProblem(api.Token(n.machine.KeyspaceRevision()), n.peers.WallClock()),

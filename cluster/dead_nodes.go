@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"slices"
 
+	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -45,7 +46,7 @@ func (n *Node) reportDeadNodes(ctx context.Context, current *leader.Leader) {
 	var before []uint64
 	var endedBefore uint64 // a stream can begin and end between two checks
 	interval := n.cfg.HeartbeatTimeout / streamChecksPerTimeout
-	shared := cmp.Or(interval.Truncate(leader.ClockInterval), interval) // with the clock's wakeups
+	shared := cmp.Or(interval.Truncate(clock.Interval), interval) // with the clock's wakeups
 	for delay := interval; current.Proposer != nil && wait.For(ctx, nil, delay); delay = wait.Tick(shared) {
 		live, ended := n.liveTags()
 		isDead := func(attach uint64) bool { return !slices.Contains(live, attach&nodeBits) }

@@ -76,7 +76,7 @@ func (n internalNode) Look(f func(fsm.BriefView)) error {
 	if err := n.checkTrusted(); err != nil {
 		return err
 	}
-	n.machine.Look(n.lastLeaderTime().Time, f)
+	n.machine.Look(n.lastReading().Time, f)
 	return nil
 }
 
@@ -86,7 +86,7 @@ func (n internalNode) LookAtCopy(f func(fsm.BriefView)) error {
 	if err := n.checkTrusted(); err != nil {
 		return err
 	}
-	f(n.machine.Copy(n.lastLeaderTime().Time))
+	f(n.machine.Copy(n.lastReading().Time))
 	return nil
 }
 
@@ -197,7 +197,7 @@ func (n *Node) confirmTerm(ctx context.Context, p *leader.Proposer, proposed int
 	go func() { applied <- p.AwaitApplied(ctx, proposed+1); cancel() }()
 	for ctx.Err() == nil {
 		asking, done := context.WithTimeout(ctx, n.cfg.HeartbeatTimeout)
-		confirmed := n.raftTransport.Confirm(asking, uint64(p.Reading().Term))
+		confirmed := n.raftTransport.Confirm(asking, uint64(p.Term()))
 		done()
 		//fault:read-without-quorum true
 		if confirmed {

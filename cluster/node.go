@@ -21,10 +21,12 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/gossip"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
+	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/internal/logging/outage"
 	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/session/pending"
@@ -41,6 +43,7 @@ type Node struct {
 	hooks         testHooks
 	address       string // as advertised to other nodes
 	startedAt     time.Time
+	unslewed      func() time.Duration // the clock from which a leader counts machine time
 	identity      *datadir.Identity
 	dir           defaultDir
 	storage       *storage.Storage
@@ -67,7 +70,7 @@ type Node struct {
 	link                 *forward.Link
 	arrivals             arrivals
 	probedLeader         atomic.Pointer[member.ServerAddress] // see followProbes
-	leaderTime           atomic.Pointer[leader.Reading]       // see recordLeaderTime
+	reading              atomic.Pointer[clock.Reading]        // see recordReading
 	logReads, stateReads reads                                // through the log; from confirmed local state
 	caughtUp             atomic.Pointer[leader.Leader]        // the leader this node has caught up with
 	firstCaughtUp        chan struct{}                        // closed once caughtUp is set
@@ -147,7 +150,7 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 	}
 	cfg = cfg.withDefaults()
 	n := &Node{
-		cfg: cfg, hooks: hooks, startedAt: time.Now(), port: cfg.extras().Port,
+		cfg: cfg, hooks: hooks, startedAt: time.Now(), unslewed: bootclock.Unslewed(), port: cfg.extras().Port,
 		leadershipChanges: make(chan bool), opened: make(chan struct{}), raftStopped: make(chan struct{}),
 		done: make(chan struct{}), firstCaughtUp: make(chan struct{}), boot: backend.NewNonce().Hi,
 	}

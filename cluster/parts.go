@@ -109,11 +109,11 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 	n.leadership = leader.NewLeadership(n.ctx, n.cfg.ID, n.address, n.raftLeader)
 	n.server = forward.NewServer(forward.ServerOptions{
 		Self: n.cfg.ID, Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout, Members: &n.table, Propose: n.proposeFor,
-		Machine: n.machine, Time: n.leadingTime, Read: n.readIndex,
+		Machine: n.machine, Reading: n.ownReading, Read: n.readIndex,
 	})
 	n.leadership.NewProposer, n.leadership.OnEnd = n.newProposer, n.leadershipLost
 	n.link = forward.NewLink(forward.Options{
-		Pending: n.pending, OnEvents: n.subs.FromLeader, OnTime: n.recordLeaderTime, OnCommitted: n.learnCommitted,
+		Pending: n.pending, OnEvents: n.subs.FromLeader, OnReading: n.recordReading, OnCommitted: n.learnCommitted,
 		Machine: n.machine, WriteTime: n.writeTime,
 		Dial: func(ctx context.Context, address string) (*transport.Conn, error) {
 			return n.peers.Dial(ctx, transport.KindForward, address)
@@ -279,9 +279,9 @@ func (n *Node) start() {
 
 func (n *Node) newProposer() *leader.Proposer {
 	return leader.NewProposer(leader.Options{
-		Machine: n.machine, Propose: n.propose, Writing: n.storage.Writing, Now: n.now,
+		Machine: n.machine, Propose: n.propose, Writing: n.storage.Writing, Now: n.unslewed,
 		HeartbeatTimeout: n.cfg.HeartbeatTimeout, Floor: n.leaderFloor(),
-		Fail: n.fail, LastReading: n.lastLeaderTime, OnAwaited: n.announceCommitted, Forming: n.forming,
+		Fail: n.fail, LastReading: n.lastReading, OnAwaited: n.announceCommitted, Forming: n.forming,
 		Suspended: n.pausesTime,
 		OnFull:    func() { n.counters.inboxRefused.Add(1) }, InboxBytes: n.hooks.inboxBytes, Logger: n.cfg.Logger,
 	})

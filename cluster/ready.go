@@ -150,7 +150,7 @@ func (n *Node) graceLeft() (left time.Duration) {
 		return 0
 	}
 	if facts.GracePeriodEnd > facts.Now { // it lasts until an entry ends it
-		left = max(1, time.Duration(facts.GracePeriodEnd.Sub(max(facts.Now, n.lastLeaderTime().Time))))
+		left = max(1, time.Duration(facts.GracePeriodEnd.Sub(max(facts.Now, n.lastReading().Time))))
 	}
 	if n.pilot != nil {
 		left = max(left, n.pilot.QuietFor())

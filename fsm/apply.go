@@ -37,10 +37,7 @@ func (s *State) Apply(at api.Index, term api.Term, e *Entry) []api.Outcome {
 	s.searched = searched{by: s.searched.by}
 	clear(s.searched.by)
 	clear(s.seqIndexes)
-	//fault:time-goes-back true
-	if e.Term == term && e.Now > s.now { //mutant:equivalent >= it assigns the same time
-		s.now = e.Now
-	}
+	s.followClock(e)
 	//fault:floor-only-at-takeover skip
 	s.followFloor(e.Floor)
 	s.endGracePeriod()
@@ -60,6 +57,22 @@ func (s *State) Apply(at api.Index, term api.Term, e *Entry) []api.Outcome {
 	s.hashOutcomes()
 	return s.out
 }
+
+// followClock advances machine time to the entry's, if it was committed in the term in which it was
+// stamped (T3).
+func (s *State) followClock(e *Entry) {
+	//fault:time-goes-back true
+	if e.Term == s.term && e.Now > s.now { //mutant:equivalent >= it assigns the same time
+		s.now = e.Now
+	}
+	if len(e.Commands) != 1 || e.Commands[0].Op != api.OpTakeover {
+		s.lastStamped = s.applied
+	}
+}
+
+// LastStamped returns the index of the last entry that is not just a takeover, and so might have
+// given a client a machine time. A snapshot counts as such an entry, so replicas can differ in this.
+func (s *State) LastStamped() api.Index { return s.lastStamped }
 
 // runAll runs commands until the entry's budget is spent. It always runs the first.
 func (s *State) runAll(all []api.Command) {

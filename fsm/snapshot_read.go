@@ -118,6 +118,8 @@ func (s *State) load(kind byte, x *codec.Coder[[]byte]) bool {
 	switch kind {
 	case recordHeader:
 		codeContent(x, &s.content)
+		//fault:snapshot-forgets-its-entries skip
+		s.lastStamped = s.applied
 		return true
 	case recordGaps:
 		s.gaps = *read(x, codeGaps)

@@ -23,6 +23,7 @@ type State struct {
 
 	// Derived: not in snapshots, rebuilt by Restore. Maps are never iterated.
 	era         uint64
+	lastStamped api.Index // see LastStamped
 	quotas      *quota.Table
 	timers      timerHeap
 	sessionByID map[api.SessionID]*session     // index of sessions: a search there misses the cache at each step

@@ -1,5 +1,6 @@
-// Package bootclock reads the time since boot, so that a process whose host was suspended notices
-// that its leases have expired.
+// Package bootclock reads the clocks on which leases are measured: for a client the time since
+// boot, so that a process whose host was suspended notices that its leases have expired, and for a
+// leader a clock that is never slewed.
 package bootclock
 
 import "time"

@@ -58,7 +58,7 @@ type FleetStatus struct {
 type Condition struct {
 	Build     string        `json:"build"`         // the lockd version
 	Latest    api.Level     `json:"latest"`        // the highest feature level that the build supports
-	Clock     time.Duration `json:"clock_ns"`      // a reading of the monotonic clock that times leases
+	Clock     time.Duration `json:"clock_ns"`      // a reading of the clock that times leases
 	WriteTime time.Duration `json:"write_time_ns"` // recent log write latency, including fsync; 0 if unknown
 	Stalled   bool          `json:"-"`             // a write is so slow that clients should use another node
 	// Descriptors is the process's open file limit, or 0 if there is none. DescriptorsWanted is the

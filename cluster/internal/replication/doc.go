@@ -37,8 +37,6 @@
 //
 // # Time
 //
-// The leader keeps machine time and stamps it into entries, by rules T2 to T5 in
-// leader/clock.go. A leader starts with a takeover, a committed command whose
-// outcome gives its entry's term and machine time. Every later entry is stamped with that term. An
-// entry that commits in a different term does not advance machine time.
+// The leader keeps machine time, with package clock, and stamps it into entries.
+// docs/internals/leases.md has the rules.
 package replication

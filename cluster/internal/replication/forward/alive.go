@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
@@ -72,10 +73,10 @@ func (f *Server) Alive() []string { return slices.Sorted(maps.Keys(f.Applied()))
 
 var errPong = errors.New("malformed pong")
 
-// appendPong encodes a pong's body: the sender's term and machine time (zeros if it is not the
-// leader), and the IDs of the live nodes.
-func appendPong(dst []byte, term api.Term, now api.Instant, ids []string) []byte {
-	dst = appendNumbers(dst, uint64(term), uint64(now))
+// appendPong encodes a pong's body: the sender's Reading (zero if it is not the leader), and the
+// IDs of the live nodes.
+func appendPong(dst []byte, r clock.Reading, ids []string) []byte {
+	dst = appendNumbers(dst, uint64(r.Index), uint64(r.Time))
 	for _, id := range ids {
 		dst = append(dst, byte(len(id))) // at most transport.MemberSizeMax
 		dst = append(dst, id...)
@@ -84,19 +85,19 @@ func appendPong(dst []byte, term api.Term, now api.Instant, ids []string) []byte
 }
 
 // decodePong decodes the body of a pong.
-func decodePong(body []byte) (term api.Term, now api.Instant, ids []string, err error) {
-	var of, at uint64
-	body, ok := takeNumbers(body, &of, &at)
+func decodePong(body []byte) (r clock.Reading, ids []string, err error) {
+	var index, at uint64
+	body, ok := takeNumbers(body, &index, &at)
 	if !ok || at > math.MaxInt64 {
-		return 0, 0, nil, errPong
+		return r, nil, errPong
 	}
 	for len(body) > 0 {
 		n := int(body[0])
 		if n == 0 || n > len(body)-1 || len(ids) >= member.Max {
-			return 0, 0, nil, errPong
+			return r, nil, errPong
 		}
 		ids = append(ids, string(body[1:1+n]))
 		body = body[1+n:]
 	}
-	return api.Term(of), api.Instant(at), ids, nil
+	return clock.Reading{Index: api.Index(index), Time: api.Instant(at)}, ids, nil
 }

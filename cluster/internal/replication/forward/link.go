@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session/pending"
@@ -50,8 +51,8 @@ type Options struct {
 	Pending *PendingCommands
 	// OnEvents receives the outcomes that the leader returns, before responses are delivered.
 	OnEvents func([]api.Outcome)
-	// OnTime receives the leader's term and machine time, at least once per heartbeat timeout.
-	OnTime func(api.Term, api.Instant)
+	// OnReading receives the leader's machine time, at least once per heartbeat timeout.
+	OnReading func(clock.Reading)
 	// OnCommitted receives the leader's commit notices. It must not block.
 	OnCommitted func(Committed)
 	// Machine is this node's. While it has a mismatch, the leader's outcomes are dropped, and their
@@ -165,12 +166,12 @@ func (l *Link) handleFrame(kind transport.FrameType, body []byte) error {
 	case frameRefused:
 		l.refused.Store(true)
 	case framePong:
-		term, now, alive, err := decodePong(body)
+		reading, alive, err := decodePong(body)
 		if err != nil {
 			return err
 		}
-		if now > 0 {
-			l.OnTime(term, now)
+		if reading.Time > 0 {
+			l.OnReading(reading)
 		}
 		l.alive.Store(&alive)
 	case frameCommitted:

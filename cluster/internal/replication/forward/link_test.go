@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -34,10 +35,9 @@ type testLeader struct {
 	err   error  // returned by the next dials
 	peer  string // ID of the responding node
 
-	known  []Committed // commit notices that the link received
-	events []api.Outcome
-	term   api.Term
-	time   api.Instant
+	known   []Committed // commit notices that the link received
+	events  []api.Outcome
+	reading clock.Reading
 }
 
 type acceptedStream struct {
@@ -67,7 +67,7 @@ func newTestLeader(heartbeatTimeout time.Duration) *testLeader {
 	now := clustertest.Clock()
 	f.Link = NewLink(Options{
 		Pending: New(now), OnEvents: func(all []api.Outcome) { f.events = append(f.events, all...) },
-		OnTime: func(term api.Term, now api.Instant) { f.term, f.time = term, now }, Dial: f.respond,
+		OnReading: func(r clock.Reading) { f.reading = r }, Dial: f.respond,
 		OnCommitted: func(c Committed) { f.known = append(f.known, c) },
 		Logger:      slog.New(slog.DiscardHandler), Now: now, HeartbeatTimeout: heartbeatTimeout,
 		Machine: appliedUpTo(7), WriteTime: func() time.Duration { return 0 },
@@ -253,11 +253,12 @@ func TestLinkGivesUpASilentLeader(t *testing.T) {
 		if n != 1 || float64(end.pings) < silenceMax*pingsPerTimeout-1 {
 			t.Fatalf("%d streams, %d pings", n, end.pings)
 		}
-		pong := appendPong(nil, 3, 5, []string{"x"})
+		sent := clock.Reading{Index: 3, Time: 5}
+		pong := appendPong(nil, sent, []string{"x"})
 		_ = transport.NewFrameWriter(end.conn).Write(framePong, pong)
 		synctest.Wait()
-		if alive := f.alive.Load(); alive == nil || len(*alive) != 1 || f.term != 3 || f.time != 5 {
-			t.Errorf("alive: %v, machine time %d", alive, f.time)
+		if alive := f.alive.Load(); alive == nil || len(*alive) != 1 || f.reading != sent {
+			t.Errorf("alive: %v, reading: %v", alive, f.reading)
 		}
 		time.Sleep(f.HeartbeatTimeout)
 		if n, _ := f.last(); n != 1 {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -24,7 +25,8 @@ func TestLinkAfterABrokenStream(t *testing.T) {
 		f.mu.Unlock()
 		time.Sleep(redialMax)
 		_, end := f.last()
-		require.NoError(t, transport.NewFrameWriter(end.conn).Write(framePong, appendPong(nil, 3, 5, []string{"x"})))
+		pong := appendPong(nil, clock.Reading{Index: 3, Time: 5}, []string{"x"})
+		require.NoError(t, transport.NewFrameWriter(end.conn).Write(framePong, pong))
 		require.NoError(t, end.conn.Close())
 		synctest.Wait()
 		if f.Connected() || f.Alive() != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -26,7 +27,7 @@ type ServerOptions struct {
 	// Propose passes one frame's commands to the proposer atomically. It returns false if they will
 	// not be proposed.
 	Propose func(from *Stream, commands []fsm.Encoded) bool
-	Time    func() (api.Term, api.Instant) // term and machine time; zeros if this node is not the leader
+	Reading func() clock.Reading // zero if this node is not the leader
 	// Read returns an entry that covers everything acknowledged before the call, or zero if this
 	// node is not the leader.
 	Read func() Committed
@@ -87,8 +88,7 @@ func (f *Server) Serve(ctx context.Context, conn *transport.Conn) error {
 		switch kind {
 		case framePing:
 			f.notePing(peer, api.Index(number))
-			term, now := f.Time()
-			s.sendFrame(framePong, appendPong(nil, term, now, append(f.Alive(), f.Self)))
+			s.sendFrame(framePong, appendPong(nil, f.Reading(), append(f.Alive(), f.Self)))
 			return nil
 		case frameRead:
 			reads.Go(func() { s.sendFrame(frameCommitted, appendCommitted(nil, f.Read(), number)) })

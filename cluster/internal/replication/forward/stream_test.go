@@ -17,6 +17,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -89,7 +90,7 @@ func serving(
 	f = NewServer(ServerOptions{
 		Self: "self", Now: clustertest.Clock(), HeartbeatTimeout: time.Second, Members: new(member.Table),
 		Propose: propose,
-		Machine: appliedUpTo(7), Time: func() (api.Term, api.Instant) { return 3, 7 },
+		Machine: appliedUpTo(7), Reading: func() clock.Reading { return clock.Reading{Index: 3, Time: 7} },
 		Read: func() Committed { return Committed{Index: 9, Term: 3, Now: 7} },
 	})
 	f.Members.SetRaft(clustertest.StoppedRaft(t, raft.Server{ID: member.Ref{ID: "peer"}.Server()}))
@@ -139,9 +140,9 @@ func TestServerRefusesWithoutLeadership(t *testing.T) {
 		}
 		_ = send.Write(framePing, appendNumbers(nil, 7, 20_000))
 		kind, body, err := receive.Read()
-		term, at, alive, bad := decodePong(body)
-		if err != nil || kind != framePong || bad != nil || term != 3 || at != 7 || len(alive) != 2 || alive[0] != "peer" ||
-			alive[1] != "self" {
+		reading, alive, bad := decodePong(body)
+		if err != nil || kind != framePong || bad != nil || reading != (clock.Reading{Index: 3, Time: 7}) ||
+			len(alive) != 2 || alive[0] != "peer" || alive[1] != "self" {
 			t.Errorf("kind %d, %q, %v", kind, alive, err)
 		}
 		if got := f.Applied(); len(got) != 1 || got["peer"] != 7 {
@@ -273,12 +274,13 @@ func TestANewerCommandIsNotProposed(t *testing.T) {
 func TestPongDecodes(t *testing.T) {
 	for _, bad := range [][]byte{nil, {0x80}, {1}, {1, 0x80}, {1, 1, 0}, {1, 1, 2, 'a'}, {1, 1, 1, 'a', 9},
 		make([]byte, 300), binary.AppendUvarint([]byte{1}, 1<<63)} {
-		if _, _, got, err := decodePong(bad); err == nil {
+		if _, got, err := decodePong(bad); err == nil {
 			t.Errorf("%v is %q", bad, got)
 		}
 	}
-	term, at, got, err := decodePong(appendPong(nil, 300, 1<<40, []string{"a", "node-2"}))
-	if err != nil || term != 300 || at != 1<<40 || len(got) != 2 || got[1] != "node-2" {
+	sent := clock.Reading{Index: 300, Time: 1 << 40}
+	reading, got, err := decodePong(appendPong(nil, sent, []string{"a", "node-2"}))
+	if err != nil || reading != sent || len(got) != 2 || got[1] != "node-2" {
 		t.Errorf("got %q, %v; want what was encoded", got, err)
 	}
 }

@@ -248,7 +248,7 @@ func (l *Leadership) runProposer(p *Proposer) {
 	err := p.run()
 	l.setRunning(nil)
 	l.endProposer(p)
-	p.Logger.Info("no longer the leader", "term", p.term, "uncounted", p.uncounted(), "why", err)
+	p.Logger.Info("no longer the leader", "term", p.Term(), "uncounted", p.uncounted(), "why", err)
 	if !wait.For(p.ctx, nil, takeoverRetryAfter) {
 		return
 	}

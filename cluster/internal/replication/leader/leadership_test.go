@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 )
 
 // A testLeadership is a Leadership that is driven by a test instead of Raft.
@@ -232,7 +233,8 @@ func TestLeadershipCounts(t *testing.T) {
 			c.gains <- true
 			p := c.currentProposer()
 			p.clockMu.Lock()
-			p.clock.uncounted = time.Second
+			p.clock = clock.Clock{Suspended: true}
+			p.clock.Advance(time.Second)
 			p.clockMu.Unlock()
 			if changes, uncounted := c.Counts(); changes != 3 || uncounted != time.Duration(term+1)*time.Second {
 				t.Errorf("term %d: %d changes, %v uncounted", term, changes, uncounted)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
@@ -52,12 +53,12 @@ func TestReadingAndStall(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
 		synctest.Wait()
-		if r.Reading() != (Reading{}) {
+		if r.Reading().Time != 0 {
 			t.Errorf("before any time has passed: %+v", r.Reading())
 		}
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if r.Reading() != (Reading{Term: 3, Time: api.Instant(time.Second)}) {
+		if r.Reading() != (clock.Reading{Index: 1, Time: api.Instant(time.Second)}) || r.Term() != 3 {
 			t.Errorf("after one second: %+v", r.Reading())
 		}
 		hold := make(chan struct{})
@@ -72,4 +73,17 @@ func TestReadingAndStall(t *testing.T) {
 		close(hold)
 		_ = r.end()
 	})
+}
+
+// Nothing expires while the leader is suspended, so no lock passes to a waiter.
+func TestClockStandsStillWhileSuspended(t *testing.T) {
+	now, suspended := time.Duration(0), false
+	p := NewProposer(Options{Now: func() time.Duration { return now }, Suspended: func() bool { return suspended }})
+	p.clock = clock.Start(clock.Takeover{}, clock.Reading{}, 0, time.Second)
+	for i, want := range []time.Duration{clock.Interval, clock.Interval, 2 * clock.Interval} {
+		now, suspended = now+clock.Interval, i == 1
+		if got := time.Duration(p.machineTime()); got != want {
+			t.Errorf("step %d: machine time is %v, want %v", i, got, want)
+		}
+	}
 }

@@ -88,7 +88,7 @@ func (p *Proposer) propose() {
 func (p *Proposer) seal(e *proposal) []byte {
 	p.clockMu.Lock()
 	defer p.clockMu.Unlock()
-	return fsm.SealEntry(e.raw, p.term, p.clock.stamp(p.Now()), p.floor, p.last.Chain, len(e.items))
+	return fsm.SealEntry(e.raw, p.clock.Term(), p.clock.Stamp(p.Now()), p.floor, p.last.Chain, len(e.items))
 }
 
 // await waits until the oldest entry completes or there may be another to propose. wait is the
@@ -123,7 +123,7 @@ func (p *Proposer) finish() error {
 		e.done, e.err = p.retryRefused(e.err, func() []byte { return p.seal(e) })
 	}
 	p.inFlight = append(p.inFlight[:0], p.inFlight[1:]...)
-	p.entryDone()
+	p.entryDone(&e.done)
 	if e.err != nil {
 		return e.err
 	}

@@ -5,8 +5,8 @@
 // [Leadership] tracks Raft's leadership changes. Each time this node gains leadership it creates a
 // new [Proposer], with its own inbox and clock.
 //
-// Invariants: no entry is stamped before a takeover is committed (T1 to T5 in clock.go), and
-// commands still waiting when leadership is lost are never proposed.
+// Invariants: no entry is stamped before a takeover is committed (T1 in docs/internals/leases.md),
+// and commands still waiting when leadership is lost are never proposed.
 //
 // Two entries can be in flight, and the rules apply to each:
 //
@@ -27,6 +27,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -47,9 +48,8 @@ type Proposer struct {
 	ctx   context.Context // canceled when leadership is lost
 	stop  context.CancelFunc
 
-	clockMu sync.Mutex // guards clock, which the ticker also advances, and writes to term
-	term    api.Term   // the takeover's term, stamped into every entry
-	clock   clock
+	clockMu sync.Mutex // guards clock, which the ticker also advances
+	clock   clock.Clock
 
 	progress progress
 
@@ -78,7 +78,8 @@ type Options struct {
 	Propose func(entry []byte) (wait func() (machine.Applied, error))
 	// Writing reports whether a disk write is in progress. Raft might accept no entry until it
 	// completes.
-	Writing          func() bool
+	Writing func() bool
+	// Now is the host's clock from which machine time is counted.
 	Now              func() time.Duration
 	HeartbeatTimeout time.Duration
 	Fail             func(error) // stops the node permanently
@@ -86,7 +87,7 @@ type Options struct {
 	// node to apply.
 	OnAwaited func(api.Index, api.Term)
 	// LastReading returns the latest Reading that this node has from any leader.
-	LastReading func() Reading
+	LastReading func() clock.Reading
 	// Forming reports whether the cluster is still forming, so that a committed entry may be on too
 	// few disks to acknowledge.
 	Forming func() bool
@@ -134,13 +135,13 @@ func (p *Proposer) run() error {
 	ctx, done := context.WithCancel(context.Background())
 	defer done()
 	ticker.Go(func() { // a process pause appears as one long interval, which is excluded (T5)
-		for wait.For(ctx, nil, wait.Tick(ClockInterval)) {
+		for wait.For(ctx, nil, wait.Tick(clock.Interval)) {
 			p.machineTime()
 		}
 	})
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	defer p.awaitAll()
+	defer p.awaitAll() // T8
 	for p.ctx.Err() == nil {
 		idleFor := time.Duration(-1)
 		if len(p.inFlight) < inFlightMax {
@@ -159,7 +160,7 @@ func (p *Proposer) run() error {
 }
 
 // takeover commits this term's first command, whose outcome gives its entry's term and machine
-// time. The monotonic clock is read, and entries are stamped, only after that. The takeover entry
+// time. The host's clock is read, and entries are stamped, only after that (T1). The takeover entry
 // carries no term, so it does not advance machine time, whichever leader commits it (T3).
 func (p *Proposer) takeover() error {
 	p.floor, p.floorAt = p.Floor(), p.Now()
@@ -172,15 +173,13 @@ func (p *Proposer) takeover() error {
 	defer p.progress.end()
 	for i := range done.Outcomes {
 		if o := &done.Outcomes[i]; o.Key == command.Key() {
-			base := o.Result.At
-			if reading := p.LastReading(); reading.Term == done.Before {
-				base = max(base, reading.Time)
-			}
+			t := clock.Takeover{Index: o.Result.Index, Term: o.Result.Term, Time: o.Result.At, LastStamped: done.LastStamped}
+			heard := p.LastReading()
 			p.last = done
 			p.clockMu.Lock()
-			p.term, p.clock = o.Result.Term, newClock(base, p.Now(), p.HeartbeatTimeout)
+			p.clock = clock.Start(t, heard, p.Now(), p.HeartbeatTimeout)
 			p.clockMu.Unlock()
-			p.Logger.Info("leading", "term", p.term, "index", o.Result.Index)
+			p.Logger.Info("leading", "term", t.Term, "index", t.Index)
 			return nil
 		}
 	}
@@ -197,14 +196,18 @@ func (p *Proposer) commitTakeover(command *api.Command) (machine.Applied, error)
 	return done, nil
 }
 
-// Reading returns the machine time as of the clock's last advance, or zero before the takeover.
-func (p *Proposer) Reading() Reading {
+// Term returns the takeover's term, or 0 before the takeover.
+func (p *Proposer) Term() api.Term {
 	p.clockMu.Lock()
 	defer p.clockMu.Unlock()
-	if p.clock.time == 0 {
-		return Reading{}
-	}
-	return Reading{Term: p.term, Time: p.clock.time}
+	return p.clock.Term()
+}
+
+// Reading returns the machine time as of the clock's last advance, or zero before the takeover.
+func (p *Proposer) Reading() clock.Reading {
+	p.clockMu.Lock()
+	defer p.clockMu.Unlock()
+	return p.clock.Reading()
 }
 
 // Stalled reports whether the entry in flight is older than the heartbeat timeout. The cluster
@@ -212,22 +215,23 @@ func (p *Proposer) Reading() Reading {
 func (p *Proposer) Stalled() bool {
 	p.clockMu.Lock()
 	defer p.clockMu.Unlock()
-	return p.clock.inFlight && p.Now()-p.clock.proposedAt > p.HeartbeatTimeout
+	return p.clock.Stalled(p.Now())
 }
 
 func (p *Proposer) machineTime() api.Instant {
 	p.clockMu.Lock()
 	defer p.clockMu.Unlock()
-	p.clock.suspended = p.Suspended != nil && p.Suspended()
-	return p.clock.advance(p.Now())
+	p.clock.Suspended = p.Suspended != nil && p.Suspended()
+	return p.clock.Advance(p.Now())
 }
 
-func (p *Proposer) entryDone() {
+// entryDone records that the oldest entry in flight was applied, or has failed.
+func (p *Proposer) entryDone(done *machine.Applied) {
 	p.clockMu.Lock()
 	defer p.clockMu.Unlock()
-	p.clock.entryDone(p.Now())
+	p.clock.Done(done.Applied, done.Term, p.Now())
 	if len(p.inFlight) > 0 {
-		p.clock.inFlight, p.clock.proposedAt = true, p.inFlight[0].at
+		p.clock.InFlight(p.inFlight[0].at)
 	}
 }
 
@@ -235,5 +239,5 @@ func (p *Proposer) entryDone() {
 func (p *Proposer) uncounted() time.Duration {
 	p.clockMu.Lock()
 	defer p.clockMu.Unlock()
-	return p.clock.uncounted
+	return p.clock.Uncounted()
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -29,7 +30,7 @@ type testProposer struct {
 	machine *watchedMachine
 	failure error
 	writing atomic.Bool // a write to the log is in progress
-	heard   Reading
+	heard   clock.Reading
 	awaited []api.Index // what OnAwaited was called with
 
 	mu      sync.Mutex
@@ -73,7 +74,7 @@ func newTestProposer(t *testing.T, now func() time.Duration) *testProposer {
 		Machine: r.machine, Propose: r.propose, Writing: r.writing.Load, Now: now, HeartbeatTimeout: 700 * time.Millisecond,
 		Fail: fail, OnAwaited: func(at api.Index, term api.Term) {
 			r.awaited = append(r.awaited, at+1000*api.Index(term))
-		}, LastReading: func() Reading { return r.heard }, Forming: formed, OnFull: func() {},
+		}, LastReading: func() clock.Reading { return r.heard }, Forming: formed, OnFull: func() {},
 		Logger: slog.New(slog.DiscardHandler),
 	})
 	return r
@@ -209,7 +210,7 @@ func TestStampIsReadLast(t *testing.T) {
 		r.openSessions(1, 10*api.Second)
 		origin := r.machine.Facts().Now
 		begun := time.Now()
-		time.Sleep(time.Second + ClockInterval/2) // so that the ticker does not advance the clock when the entry leaves
+		time.Sleep(time.Second + clock.Interval/2) // so that the ticker does not advance the clock when the entry leaves
 		sent := time.Since(begun)
 		r.Inbox.putCommand(clustertest.Renewal(1, 1))
 		time.Sleep(batchDelayMax)

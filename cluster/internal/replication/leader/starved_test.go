@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
@@ -22,13 +23,13 @@ func TestSessionsSurviveAStarvedLeader(t *testing.T) {
 		r.start()
 		r.openSessions(n, api.TTLMin)
 		for second := range seconds {
-			time.Sleep(2 * ClockInterval)
+			time.Sleep(2 * clock.Interval)
 			synctest.Wait()
 			r.clockMu.Lock() // keeps the clock from advancing
-			paused += 18 * ClockInterval
+			paused += 18 * clock.Interval
 			r.clockMu.Unlock()
 			if second%2 == 0 {
-				time.Sleep(ClockInterval) // the clock advances before the renewals are read
+				time.Sleep(clock.Interval) // the clock advances before the renewals are read
 			}
 			for i := range n {
 				r.Inbox.putCommand(clustertest.Renewal(api.SessionID(i+1), api.Seq(second+1)))
@@ -40,7 +41,7 @@ func TestSessionsSurviveAStarvedLeader(t *testing.T) {
 				}
 			}
 		}
-		if got, least := r.uncounted(), time.Duration(seconds)*16*ClockInterval; got < least {
+		if got, least := r.uncounted(), time.Duration(seconds)*16*clock.Interval; got < least {
 			t.Errorf("%v uncounted, want at least %v", got, least)
 		}
 		_ = r.end()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
@@ -40,7 +41,7 @@ func TestNothingCountsBeforeTakeover(t *testing.T) {
 			return nil
 		})
 		r.start()
-		time.Sleep(countedMax / 2) // short enough to be counted completely
+		time.Sleep(clock.Interval) // short enough to be counted completely
 		r.Inbox.putCommand(&api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Second})
 		close(hold)
 		synctest.Wait()
@@ -53,22 +54,22 @@ func TestNothingCountsBeforeTakeover(t *testing.T) {
 }
 
 // A cluster has been idle for an hour, so its last entry is an hour old. A lock with a minute left
-// must not gain an hour because the leader fails. But if another node has led since, the sessions
-// that it renewed must not lose that hour.
+// must not gain an hour because the leader fails. But if another clock has stamped an entry since,
+// even in the same term, the sessions that it renewed must not lose that hour.
 func TestTakeoverContinuesTheClock(t *testing.T) {
 	const last, heard = api.Instant(60 * api.Second), api.Instant(3660 * api.Second)
 	for _, c := range []struct {
 		what string
-		of   api.Term // the reading's term
+		of   api.Index // the reading's
 		want api.Instant
 	}{
-		{"the leader before", 2, heard},
-		{"an earlier leader", 1, last},
+		{"the clock of the last entry", 1, heard},
+		{"an earlier clock", 0, last},
 	} {
 		t.Run(c.what, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newTestProposer(t, clustertest.Clock())
-				r.heard, r.term = Reading{Term: c.of, Time: heard}, 2
+				r.heard, r.term = clock.Reading{Index: c.of, Time: heard}, 2
 				r.machine.SetProposing(true)
 				if _, err := r.commitEntry(fsm.SealEntry(fsm.AppendEntryHeader(nil), 2, last, 0, fsm.Check{}, 0)); err != nil {
 					t.Fatal(err)

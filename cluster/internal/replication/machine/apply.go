@@ -17,8 +17,8 @@ import (
 // An Applied is what Apply returns to the proposer of an entry.
 type Applied struct {
 	Facts
-	Outcomes []api.Outcome
-	Before   api.Term // term of the previous entry, ignoring takeovers; 0 if a snapshot replaced it
+	Outcomes    []api.Outcome
+	LastStamped api.Index // see fsm.State.LastStamped
 
 	Costs   []int // see fsm.State.Costs
 	Timings fsm.Timings
@@ -58,10 +58,6 @@ func (m *Machine) Apply(log *raft.Log) any {
 		m.Callers.Respond(err)
 		return err
 	}
-	before := m.term
-	if c := m.entry.Commands; len(c) != 1 || c[0].Op != api.OpTakeover { // a bare takeover renews nothing
-		m.term = api.Term(log.Term)
-	}
 	m.Journal(facts.Chain)
 	if d := m.Mismatch(); d != nil {
 		return d.Why
@@ -79,8 +75,8 @@ func (m *Machine) Apply(log *raft.Log) any {
 		timings := m.state.Timings()
 		timings.Waits, timings.Holds = slices.Clone(timings.Waits), slices.Clone(timings.Holds)
 		return &Applied{
-			Outcomes: m.copyOutcomes(outcomes), buffers: &m.outcomeBuffers, Facts: facts, Before: before,
-			Costs: slices.Clone(m.state.Costs()), Timings: timings,
+			Outcomes: m.copyOutcomes(outcomes), buffers: &m.outcomeBuffers, Facts: facts,
+			LastStamped: m.state.LastStamped(), Costs: slices.Clone(m.state.Costs()), Timings: timings,
 		}
 	}
 	return nil

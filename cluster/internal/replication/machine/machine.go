@@ -79,7 +79,6 @@ type Machine struct {
 
 	// Guarded by applyMu:
 	entry         fsm.Entry // reused by Apply
-	term          api.Term  // of the last entry; 0 after a snapshot
 	installs      int       // snapshots installed since the last entry was applied
 	lastRestore   time.Duration
 	sinceSnapshot logSize // what has been applied since the last snapshot

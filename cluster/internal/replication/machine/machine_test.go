@@ -241,29 +241,16 @@ func TestViewAt(t *testing.T) {
 
 // A leader that is deposed after its takeover has changed nothing, so the next one may resume from
 // the time that the leader before it reported.
-func TestTermBeforeATakeover(t *testing.T) {
+func TestLastStampedIgnoresTakeovers(t *testing.T) {
 	m := newTestMachine(t)
 	m.SetProposing(true)
-	apply := func(term uint64, c api.Command) api.Term {
-		m.index++
-		body := api.AppendCommand(fsm.AppendEntryHeader(nil), &c)
-		entry := fsm.SealEntry(body, 0, 0, 0, fsm.Check{}, 1)
-		out, ok := m.Apply(&raft.Log{Index: m.index, Term: term, Data: entry}).(*Applied)
-		if !ok {
-			t.Fatal("not applied")
-		}
-		return out.Before
-	}
 	takeover := func(n uint64) api.Command { return api.Command{Op: api.OpTakeover, Nonce: api.Nonce{Hi: 8, Lo: n}} }
-	apply(1, openCommand(1))
-	for term := uint64(2); term < 4; term++ {
-		if before := apply(term, takeover(term)); before != 1 {
-			t.Errorf("the takeover of term %d comes after term %d", term, before)
-		}
+	var got []api.Index
+	for _, c := range []api.Command{openCommand(1), takeover(1), takeover(2), openCommand(2), takeover(3)} {
+		got = append(got, m.run(fsm.Check{}, c).(*Applied).LastStamped)
 	}
-	apply(3, openCommand(2))
-	if apply(4, takeover(4)) != 3 {
-		t.Error("what the leader of term 3 has done does not count")
+	if want := []api.Index{1, 1, 1, 4, 4}; !slices.Equal(got, want) {
+		t.Errorf("got %v; want %v", got, want)
 	}
 }
 

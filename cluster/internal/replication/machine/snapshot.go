@@ -130,7 +130,6 @@ func (m *Machine) Restore(r io.ReadCloser) error {
 	m.Journal(state.Chain())
 	m.restartCount()
 	m.snapshotSize.Store(math.MaxInt64 - counted.N)
-	m.term = 0
 	m.Logger.Info("snapshot restored", "index", state.Applied())
 	if d == nil {
 		m.deliverState()

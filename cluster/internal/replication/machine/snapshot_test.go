@@ -80,7 +80,9 @@ func TestSnapshotSatisfiesEarlierRequests(t *testing.T) {
 	require.True(t, len(m.SnapshotDue) == 0, "a second snapshot is due")
 }
 
-// A snapshot completes waiting commands, and the term of the entry before it no longer counts.
+// A snapshot completes waiting commands, and no Reading from before it counts.
+//
+//fault:snapshot-forgets-its-entries
 func TestEntryAfterASnapshot(t *testing.T) {
 	m, ahead := newTestMachine(t), newTestMachine(t)
 	m.run(fsm.Check{}, openCommand(1))
@@ -90,8 +92,9 @@ func TestEntryAfterASnapshot(t *testing.T) {
 		t.Errorf("responses were collected %d times, and delivered %d times", m.restored, len(m.responded))
 	}
 	m.SetProposing(true)
-	if out := m.run(fsm.Check{}, openCommand(2)).(*Applied); out.Before != 0 || len(out.Costs) != 1 {
-		t.Errorf("got %+v; want no earlier term, and one cost", out)
+	out := m.run(fsm.Check{}, api.Command{Op: api.OpTakeover, Nonce: api.Nonce{Hi: 8, Lo: 1}}).(*Applied)
+	if out.LastStamped != ahead.AppliedIndex() || len(out.Costs) != 1 {
+		t.Errorf("got %+v; want the snapshot's index, and one cost", out)
 	}
 }
 

@@ -1,4 +1,4 @@
-package leader
+package clock
 
 import (
 	"testing"
@@ -15,7 +15,7 @@ func TestClock(t *testing.T) {
 	}
 	ticks := func(from, to time.Duration) []step {
 		var all []step
-		for at := from; at <= to; at += ClockInterval {
+		for at := from; at <= to; at += Interval {
 			all = append(all, step{"advance", at})
 		}
 		return all
@@ -62,24 +62,24 @@ func TestClock(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			const base, origin = api.Instant(5 * api.Hour), 77 * time.Hour
-			c := newClock(base, origin, 700*ms)
+			c := Start(Takeover{Time: base}, Reading{}, origin, 700*ms)
 			for _, st := range tt.steps {
-				before := c.time
+				before := c.reading.Time
 				switch st.op {
 				case "advance":
-					c.advance(origin + st.now)
+					c.Advance(origin + st.now)
 				case "stamp":
-					if got := c.stamp(origin + st.now); got != c.time {
-						t.Fatalf("stamp %d is not the time %d", got, c.time)
+					if got := c.Stamp(origin + st.now); got != c.reading.Time {
+						t.Fatalf("stamp %d is not the time %d", got, c.reading.Time)
 					}
 				case "done":
-					c.entryDone(origin + st.now)
+					c.Done(0, 0, origin+st.now)
 				}
-				if c.time < before {
-					t.Fatalf("time fell from %d to %d", before, c.time)
+				if c.reading.Time < before {
+					t.Fatalf("time fell from %d to %d", before, c.reading.Time)
 				}
 			}
-			if got := time.Duration(c.time.Sub(base)); got != tt.want {
+			if got := time.Duration(c.reading.Time.Sub(base)); got != tt.want {
 				t.Errorf("counted %v, want %v", got, tt.want)
 			}
 			if c.uncounted != tt.uncounted {
@@ -89,14 +89,41 @@ func TestClock(t *testing.T) {
 	}
 }
 
-// T3: a new clock does not count the time since an earlier term.
-func TestNewClockStartsAtItsTakeover(t *testing.T) {
-	first := newClock(100, time.Second, time.Second)
-	first.advance(time.Second + ClockInterval)
-	// Another leader was in charge for three hours and advanced machine time to 900.
-	second := newClock(900, 3*time.Hour, time.Second)
-	if got := second.advance(3 * time.Hour); got != 900 {
-		t.Errorf("a new proposer begins at %d, want the machine's time at its takeover, 900", got)
+// T6: a cluster has been idle for an hour, so its last entry, number 10, is an hour old.
+//
+//fault:stale-reading-continued
+func TestStart(t *testing.T) {
+	const logged, heard = api.Instant(60 * api.Second), api.Instant(api.Hour)
+	for name, tt := range map[string]struct {
+		heard Reading
+		want  api.Instant
+	}{
+		"no reading":                           {Reading{}, logged},
+		"from before the last entry":           {Reading{9, heard}, logged},
+		"of the last entry's clock":            {Reading{10, heard}, heard},
+		"of a takeover that added nothing":     {Reading{11, heard}, heard},
+		"older than the last entry's own time": {Reading{10, logged - 1}, logged},
+	} {
+		c := Start(Takeover{Index: 12, Term: 3, Time: logged, LastStamped: 10}, tt.heard, 3*time.Hour, time.Second)
+		if got := c.Advance(3 * time.Hour); got != tt.want {
+			t.Errorf("%s: the clock starts at %d, want %d", name, got, tt.want)
+		}
+	}
+}
+
+// T7: a Reading names the takeover, and then its entries, but none that a later term has committed.
+//
+//fault:reading-names-late-entry
+func TestReadingNamesItsOwnEntries(t *testing.T) {
+	c := Start(Takeover{Index: 12, Term: 3}, Reading{}, 0, time.Second)
+	for _, step := range []struct {
+		index, want api.Index
+		term        api.Term
+	}{{0, 12, 0}, {14, 14, 3}, {13, 14, 3}, {17, 14, 5}} {
+		c.Done(step.index, step.term, 0)
+		if got := c.Reading().Index; got != step.want {
+			t.Errorf("after entry %d of term %d, it names entry %d, want %d", step.index, step.term, got, step.want)
+		}
 	}
 }
 
@@ -110,42 +137,29 @@ func TestClockIsNeverFast(t *testing.T) {
 		return seed % n
 	}
 	for range 2000 {
-		c := newClock(0, 0, 700*time.Millisecond)
+		c := Start(Takeover{}, Reading{}, 0, 700*time.Millisecond)
 		now := time.Duration(0)
 		for range 40 {
 			step := time.Duration(random(uint64(120 * time.Millisecond)))
 			if random(10) == 0 {
 				step *= 30
 			}
-			from, at := c.time, now
+			from, at := c.reading.Time, now
 			now += step
 			switch random(3) {
 			case 0:
-				c.advance(now)
+				c.Advance(now)
 			case 1:
-				c.stamp(now)
+				c.Stamp(now)
 			default:
-				c.entryDone(now)
+				c.Done(0, 0, now)
 			}
-			if counted := time.Duration(c.time.Sub(from)); counted > now-at {
+			if counted := time.Duration(c.reading.Time.Sub(from)); counted > now-at {
 				t.Fatalf("counted %v of %v", counted, now-at)
 			}
 		}
-		if time.Duration(c.time)+c.uncounted != now {
-			t.Fatalf("counted %v and %v uncounted are not the %v that passed", time.Duration(c.time), c.uncounted, now)
-		}
-	}
-}
-
-// Nothing expires while the leader is suspended, so no lock passes to a waiter.
-func TestClockStandsStillWhileSuspended(t *testing.T) {
-	now, suspended := time.Duration(0), false
-	p := NewProposer(Options{Now: func() time.Duration { return now }, Suspended: func() bool { return suspended }})
-	p.clock = newClock(0, 0, time.Second)
-	for i, want := range []time.Duration{ClockInterval, ClockInterval, 2 * ClockInterval} {
-		now, suspended = now+ClockInterval, i == 1
-		if got := time.Duration(p.machineTime()); got != want {
-			t.Errorf("step %d: machine time is %v, want %v", i, got, want)
+		if time.Duration(c.reading.Time)+c.uncounted != now {
+			t.Fatalf("counted %v and %v uncounted are not the %v that passed", time.Duration(c.reading.Time), c.uncounted, now)
 		}
 	}
 }
