@@ -9,6 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/session/lease"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -158,6 +159,21 @@ func TestLeaseLivesFromTheRequest(t *testing.T) {
 	defer b.mu.Unlock()
 	if own.renewed != time.Hour || err != nil {
 		t.Errorf("a lease that was renewed after %v counts from %v: %v", time.Hour, own.renewed, err)
+	}
+}
+
+// A command gets a response without a renewal, and then etcd is unreachable. The local lease ends
+// before etcd's, even if the client's clock counts only nine tenths of the server's. Yet a busy
+// session needs no more than five renewals per TTL.
+func TestFreshLeaseOutlastsASlowClock(t *testing.T) {
+	for _, ttl := range []time.Duration{time.Second, 4 * time.Second, time.Minute} {
+		s := &session{ttl: ttl, life: ttl + spare(ttl)}
+		require.True(t, s.Fresh(ttl/5), "the lease is renewed too often")
+		for now := time.Duration(0); s.Fresh(now); now += ttl / 1000 {
+			if ends := (now + ttl - lease.Margin(ttl)) * 10 / 9; ends > s.life {
+				t.Fatalf("after a response at %v, the local lease ends at %v, etcd's at %v", now, ends, s.life)
+			}
+		}
 	}
 }
 

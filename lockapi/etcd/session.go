@@ -41,7 +41,9 @@ type session struct {
 func spare(ttl time.Duration) time.Duration { return max(ttl/4, time.Second) }
 
 // Fresh reports whether the lease will live for another TTL.
-func (s *session) Fresh(now time.Duration) bool { return s.over || now-s.renewed < s.life-s.ttl }
+func (s *session) Fresh(now time.Duration) bool {
+	return s.over || machine.Outlasts(now-s.renewed, s.life, s.ttl)
+}
 
 // open opens a session: a lease with a record.
 func (b *Backend) open(c *api.Command) (api.Result, error) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/session/lease"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
@@ -89,6 +90,22 @@ func TestFreshness(t *testing.T) {
 		}
 		if s.Fresh(time.Hour) {
 			t.Error("a command would be answered without a renewal")
+		}
+	}
+}
+
+// A command gets a response without a renewal, and then Redis is unreachable. The local lease ends
+// before the keys, even if the client's clock counts only nine tenths of the server's. Yet a busy
+// session needs no more than five renewals per TTL.
+func TestFreshKeysOutlastASlowClock(t *testing.T) {
+	for _, ttl := range []time.Duration{500 * time.Millisecond, 2 * time.Second, 10 * time.Second, time.Hour} {
+		s := newSession(1, &api.Command{TTL: api.Duration(ttl)})
+		s.add(&hold{})
+		require.True(t, s.Fresh(ttl/5), "the keys are renewed too often")
+		for now := time.Duration(0); s.Fresh(now); now += ttl / 1000 {
+			if ends := (now + ttl - lease.Margin(ttl)) * 10 / 9; ends > s.life {
+				t.Fatalf("after a response at %v, the local lease ends at %v, the keys at %v", now, ends, s.life)
+			}
 		}
 	}
 }

@@ -13,8 +13,8 @@ import (
 // A session is this package's state for a state machine session.
 //
 // Its keys live for the TTL plus a quarter. A command gets a response only if the keys were renewed
-// within that quarter. A response extends the client's local lease by one TTL, so the keys outlive
-// it.
+// within that quarter, less a margin. A response extends the client's local lease by one TTL, so
+// the keys outlive it.
 type session struct {
 	id    api.SessionID
 	label string
@@ -45,7 +45,9 @@ func (s *session) add(h *hold) {
 }
 
 // Fresh reports whether all keys will live for another TTL.
-func (s *session) Fresh(now time.Duration) bool { return len(s.holds) == 0 || now-s.renewed < s.spare }
+func (s *session) Fresh(now time.Duration) bool {
+	return len(s.holds) == 0 || machine.Outlasts(now-s.renewed, s.life, s.life-s.spare)
+}
 
 // lockFresh locks b.mu once the session's keys will live for another TTL, so that the state machine
 // may renew the session now. On error, b.mu is not locked.

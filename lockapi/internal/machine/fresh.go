@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/session/lease"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -12,6 +13,13 @@ import (
 type renewal struct {
 	done chan struct{} // closed on completion
 	err  error
+}
+
+// Outlasts reports whether state in an external store, which was renewed age ago to last for life,
+// outlasts a local lease of ttl that begins now. The store measures life with its own clock, so the
+// whole of it needs a margin (L3), and not just the last TTL.
+func Outlasts(age, life, ttl time.Duration) bool {
+	return age+ttl-lease.Margin(ttl) < life-lease.Margin(life)
 }
 
 // LockFresh locks the mutex once Fresh reports that the session's state in the external store will
