@@ -30,21 +30,17 @@ type guardUpdate struct {
 	Group int64 // the command's process group, once it has one
 }
 
-const (
-	// guardUpdateMin is the smallest change of the deadline that is sent to the guard.
-	guardUpdateMin = 10 * time.Millisecond
-	// guardDelay is how long after the runner the guard acts, because a renewal might not have
-	// reached it yet. It is half of the smallest margin of a lease.
-	guardDelay = int64(100 * time.Millisecond)
-)
+// guardUpdateMin is the smallest change of the deadline that is sent to the guard.
+const guardUpdateMin = 10 * time.Millisecond
 
 // differs reports whether u is worth sending after last.
 func (u guardUpdate) differs(last guardUpdate) bool {
 	return u.Group != last.Group || time.Duration(u.Until-last.Until).Abs() >= guardUpdateMin
 }
 
-// due reports whether the guard must kill the command at now, by guardClock.
-func (u guardUpdate) due(now int64) bool { return u.Until > 0 && now >= u.Until+guardDelay }
+// due reports whether the guard must kill the command at now, by guardClock. It cannot wait for a
+// late update: a slow clock can have used up nearly all of the lease's margin.
+func (u guardUpdate) due(now int64) bool { return u.Until > 0 && now >= u.Until }
 
 // pollTimeout returns the milliseconds until u is due, or -1 if it has no deadline. It returns at
 // most checkIntervalMax, because poll's timeout stops during system sleep.
@@ -52,7 +48,7 @@ func (u guardUpdate) pollTimeout(now int64) int {
 	if u.Until == 0 {
 		return -1
 	}
-	left := time.Duration(u.Until + guardDelay - now)
+	left := time.Duration(u.Until - now)
 	return int(max(0, min(left+time.Millisecond, checkIntervalMax)) / time.Millisecond)
 }
 

@@ -161,12 +161,13 @@ func TestAskToStopTimesOut(t *testing.T) {
 	}
 }
 
-// The guard acts 100 ms after the lease ends, and is sent changes of at least 10 ms.
+// The guard acts when the lease ends, because a slow clock can have used up the margin. It is sent
+// changes of at least 10 ms.
 func TestGuardDeadline(t *testing.T) {
 	const until = time.Hour
 	last := guardUpdate{Until: int64(until), Group: 7}
-	for now, timeout := range map[time.Duration]int{0: 250, until: 101, until + 100*ms: 1, until + time.Second: 0} {
-		if got := last.pollTimeout(int64(now)); got != timeout || last.due(int64(now)) != (now >= until+100*ms) {
+	for now, timeout := range map[time.Duration]int{0: 250, until - 100*ms: 101, until: 1, until + time.Second: 0} {
+		if got := last.pollTimeout(int64(now)); got != timeout || last.due(int64(now)) != (now >= until) {
 			t.Errorf("at %v: due is %t with a timeout of %d, want %d", now, last.due(int64(now)), got, timeout)
 		}
 	}
