@@ -12,9 +12,10 @@
 // A lock cannot stop client-go's leader. It stops by itself, RetryPeriod plus RenewDeadline after
 // its last successful renewal, and can have lost the mutex long before. So the mutex alone does not
 // elect a successor: the record must also have been unchanged for a term. That is
-// LeaseDuration, as with a Lease, or longer if the leader could outlast it. This covers all timings
-// that client-go accepts, any session TTL, a closed client and a forced release. Until a new leader
-// has renewed twice, its timings are unknown, and the term is about twice as long.
+// LeaseDuration, as with a Lease, or longer if the leader could outlast nine tenths of it. This
+// covers all timings that client-go accepts, a slewed clock, any session TTL, a closed client and a
+// forced release. Until a new leader has renewed twice, its timings are unknown, and the term is
+// over twice as long.
 //
 // A leader that steps down (ReleaseOnCancel) is replaced without that wait.
 //

@@ -103,12 +103,12 @@ func (l *Lock) renew(ctx context.Context, r resourcelock.LeaderElectionRecord) e
 		return err
 	}
 	l.pace.store = time.Since(started)
-	if l.pace.store+grace > term {
+	if l.pace.store+grace > usable(term) {
 		return fmt.Errorf("kubelockd: renewing %q took %v, so the next attempt asks for a term of over %v",
 			l.name, l.pace.store, term)
 	}
 	l.pace.renewed = time.Now()
-	l.termEnd = started.Add(term)
+	l.termEnd = started.Add(usable(term))
 	l.token.Store(uint64(l.grant.Token))
 	return nil
 }

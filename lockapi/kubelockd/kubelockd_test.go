@@ -89,7 +89,7 @@ func TestNeverTwoLeaders(t *testing.T) {
 						time.Sleep(settled + times.retry*time.Duration(round)/10 + time.Millisecond)
 						require.True(t, e.leader.Load() == first, "a healthy leader was replaced")
 						fault(e, first)
-						time.Sleep(2*times.lease + 5*times.retry + 5*time.Second)
+						time.Sleep(2*times.lease*10/9 + 5*times.retry + 5*time.Second)
 						next := e.leader.Load()
 						require.True(t, next != nil && next.Token() > first.Token(), "no leader with a higher token")
 					})
@@ -99,19 +99,26 @@ func TestNeverTwoLeaders(t *testing.T) {
 	}
 }
 
-func TestFailoverMatchesALease(t *testing.T) {
-	for _, times := range []timing{
-		{15 * time.Second, 10 * time.Second, 2 * time.Second},
-		{137 * time.Second, 107 * time.Second, 26 * time.Second},
+// The term is LeaseDuration, unless a leader whose clock counts only nine tenths of the other
+// candidates' could outlast that.
+func TestTerm(t *testing.T) {
+	for times, term := range map[timing]time.Duration{
+		{15 * time.Second, 10 * time.Second, 2 * time.Second}:    15 * time.Second,
+		{137 * time.Second, 107 * time.Second, 26 * time.Second}: 149 * time.Second,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			e, first := elect(t, times, false)
 			time.Sleep(times.lease)
+			record, _, err := kubelockd.New(e.Client(), name).Get(t.Context())
+			require.NoError(t, err)
+			got := time.Duration(record.LeaseDurationSeconds) * time.Second
+			require.True(t, got*9/10 > times.retry+times.renew, fmt.Sprint("a slow leader outlasts its term of ", got))
+			require.True(t, got == term, fmt.Sprint("the term is ", got))
 			e.Partition(first.client)
 			const jitter = 2.2 // a candidate polls to see the last renewal, and again after the term
-			time.Sleep(times.lease + time.Duration(2*jitter*float64(times.retry)))
+			time.Sleep(term + time.Duration(2*jitter*float64(times.retry)))
 			next := e.leader.Load()
-			require.True(t, next != nil && next != first, "no successor after LeaseDuration")
+			require.True(t, next != nil && next != first, "no successor after the term")
 		})
 	}
 }

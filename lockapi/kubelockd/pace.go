@@ -7,8 +7,13 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 )
 
-// stopTime is how long client-go gets to notice that its deadline has passed.
-const stopTime = 500 * time.Millisecond
+const (
+	// stopTime is how long client-go gets to notice that its deadline has passed.
+	stopTime = 500 * time.Millisecond
+	// marginDivisor: the leader's clock may count one part in marginDivisor less than another
+	// candidate's, as for a lease. This module must not depend on lockd's internal constant.
+	marginDivisor = 10
+)
 
 // A pace is what a leader has observed of its elector's timing.
 //
@@ -55,6 +60,9 @@ func (p *pace) grace(r resourcelock.LeaderElectionRecord) time.Duration {
 // seconds. They count from the change, but the leader's grace counts from the response. So the term
 // leaves time for a store that is twice as slow as the last.
 func (p *pace) term(r resourcelock.LeaderElectionRecord) time.Duration {
-	needed := (p.grace(r) + 2*p.store).Truncate(time.Second) + time.Second
-	return max(needed, time.Duration(r.LeaseDurationSeconds)*time.Second)
+	needed := (p.grace(r) + 2*p.store) / (marginDivisor - 1) * marginDivisor
+	return max(needed.Truncate(time.Second)+time.Second, time.Duration(r.LeaseDurationSeconds)*time.Second)
 }
+
+// usable returns how much of a term the leader can rely on, by its own clock.
+func usable(term time.Duration) time.Duration { return term - term/marginDivisor }
