@@ -1,4 +1,4 @@
-//go:build !linux
+//go:build !linux && !darwin
 
 package bootclock
 
@@ -6,7 +6,3 @@ import "time"
 
 // System returns the clock of this process: the runtime's monotonic time.
 func System() func() time.Duration { return processClock() }
-
-// Unslewed returns the runtime's monotonic time, starting at 0. No time daemon changes its rate on
-// macOS and Windows, but one can on the BSDs.
-func Unslewed() func() time.Duration { return processClock() }

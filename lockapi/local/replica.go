@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/bootclock"
 )
 
 // fixedTerm is the only term: there are no elections.
@@ -194,3 +195,7 @@ func (r *replica) applyOwn() error {
 	r.applyDecoded(r.control.me, &r.own, size)
 	return nil
 }
+
+// machineTime returns the time since boot, which all processes share. Clients measure their leases
+// with the same clock, so a max hold ends for its holder too while the host is suspended.
+func machineTime() api.Instant { return api.Instant(bootclock.System()()) }

@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Darwin has no public futex and no public open file description locks. Processes therefore poll
@@ -69,13 +67,6 @@ func pidNamespace() uint32 { return 1 }
 func thisBoot() ([32]byte, error) {
 	id, err := unix.Sysctl("kern.bootsessionuuid")
 	return sha256.Sum256([]byte(id)), err
-}
-
-// machineTime reads a monotonic clock that all processes share and that includes suspend.
-func machineTime() api.Instant {
-	var now unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) // always supported
-	return api.Instant(now.Nano())
 }
 
 // futexWait sleeps until the word changes, for at most d.

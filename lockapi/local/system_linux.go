@@ -9,9 +9,6 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/bootclock"
 )
 
 // Kernel locks cover bytes beyond the end of the control file: one for opening or resetting the
@@ -63,9 +60,6 @@ func thisBoot() (id [32]byte, err error) {
 	}
 	return sha256.Sum256([]byte(string(boot) + namespace)), errors.Join(err, other)
 }
-
-// machineTime returns the time since boot, a monotonic clock that all processes share.
-func machineTime() api.Instant { return api.Instant(bootclock.System()()) }
 
 const (
 	futexOpWait = 0
