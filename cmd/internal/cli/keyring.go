@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/durable"
 )
 
 // savedKeysMax bounds the saved hold keys, since a hold that expires leaves its key behind.
@@ -43,7 +44,7 @@ func (k keyring) save(name, key string) error {
 		return err
 	}
 	removeOldest(filepath.Dir(path), savedKeysMax-1)
-	return os.WriteFile(path, []byte(key), 0o600)
+	return durable.Write(path, []byte(key), 0o600)
 }
 
 // find returns the saved key with this hash, or "".

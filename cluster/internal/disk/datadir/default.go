@@ -120,11 +120,10 @@ func (d *Default) Clear(last Record, endings []member.Ending) error {
 	}
 	next := newRecord(last.ID)
 	next.Address, next.Endings = last.Address, endings
-	data, invalid := encodeIdentity(next)
-	if err := errors.Join(err, invalid); err != nil {
+	if err != nil {
 		return err
 	}
-	return WriteDurably(filepath.Join(d.dir, IdentityFile), data)
+	return writeIdentity(d.dir, next, nil)
 }
 
 // contents lists the directory.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
+	"github.com/lockd-io/lockd/internal/durable"
 )
 
 // MakePrivateDir durably creates dir, accessible only to its owner. If a power failure removed the
@@ -82,39 +83,12 @@ const anotherDir = "give the node its own directory, which is created if necessa
 
 // WriteDurably atomically replaces the file at path with data. After a crash, the file has either
 // the old or the new contents. On success the new contents are durable.
-func WriteDurably(path string, data []byte) error { return writeDurably(path, data, nil) }
+func WriteDurably(path string, data []byte) error { return replace(durable.File{Path: path}, data) }
 
-// writeDurably is WriteDurably with a hook before each step, for tests.
-func writeDurably(path string, data []byte, before func(step string) error) error {
-	var file *os.File
-	defer func() { _ = file.Close() }()
-	for _, step := range []struct {
-		name string
-		run  func() error
-	}{
-		{"create", func() error {
-			return RetryDescriptors(DescriptorTimeout, func() (err error) {
-				file, err = os.OpenFile(path+TemporarySuffix, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-				return err
-			})
-		}},
-		{"write", func() error { _, err := file.Write(data); return err }},
-		{"sync", func() error { return file.Sync() }},
-		{"rename", func() error { return os.Rename(path+TemporarySuffix, path) }},
-		{"sync directory", func() error {
-			return RetryDescriptors(DescriptorTimeout, func() error { return raftlog.SyncDir(filepath.Dir(path)) })
-		}},
-	} {
-		if before != nil {
-			if err := before(step.name); err != nil {
-				return err
-			}
-		}
-		if err := step.run(); err != nil {
-			return err
-		}
-	}
-	return nil
+// replace replaces a private file of a data directory.
+func replace(file durable.File, data []byte) error {
+	file.Perm, file.Temporary = 0o600, file.Path+TemporarySuffix
+	return RetryDescriptors(DescriptorTimeout, func() error { return file.Write(data) })
 }
 
 const (

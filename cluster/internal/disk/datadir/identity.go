@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -20,6 +21,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/durable"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -223,11 +225,7 @@ func (i *Identity) Save(next Record) error {
 	if i.saveErr != nil {
 		return i.saveErr
 	}
-	data, err := encodeIdentity(next)
-	if err == nil {
-		err = writeDurably(filepath.Join(i.dir, IdentityFile), data, i.Step)
-	}
-	if err != nil {
+	if err := writeIdentity(i.dir, next, i.Step); err != nil {
 		i.saveErr = fmt.Errorf("cluster: identity of %s: %w", i.dir, failure.Advise(err))
 		return i.saveErr
 	}
@@ -240,6 +238,23 @@ func (i *Identity) Save(next Record) error {
 type identityDocument struct {
 	Identity json.RawMessage `json:"identity"`
 	Check    string          `json:"crc32c"`
+}
+
+// writeIdentity replaces the identity in dir, unless the next start could not read the new one.
+func writeIdentity(dir string, r Record, before func(step string) error) error {
+	data, err := encodeIdentity(r)
+	if err != nil {
+		return err
+	}
+	return replace(durable.File{Path: filepath.Join(dir, IdentityFile), Verify: verifyIdentity, Before: before}, data)
+}
+
+func verifyIdentity(from io.Reader) error {
+	data, err := io.ReadAll(from)
+	if err == nil {
+		_, err = decodeIdentity(data)
+	}
+	return err
 }
 
 func encodeIdentity(s Record) ([]byte, error) {
@@ -262,25 +277,33 @@ func ReadIdentity(dir string) (Record, error) {
 	if err != nil {
 		return Record{}, fmt.Errorf("cluster: identity: %w", err)
 	}
-	damaged := func(why error) (Record, error) {
-		return Record{}, fmt.Errorf("cluster: %s is damaged: %w (%s)", path, why, failure.AdviceDamaged)
+	s, err := decodeIdentity(data)
+	if errors.Is(err, api.ErrFormat) {
+		return Record{}, fmt.Errorf("cluster: data directory %s: %w", dir, err)
 	}
+	if err != nil {
+		return Record{}, fmt.Errorf("cluster: %s is damaged: %w (%s)", path, err, failure.AdviceDamaged)
+	}
+	return s, nil
+}
+
+func decodeIdentity(data []byte) (Record, error) {
 	var doc identityDocument
 	var s Record
 	if err := json.Unmarshal(data, &doc); err != nil {
-		return damaged(err)
+		return Record{}, err
 	}
 	if identityCheck(doc.Identity) != doc.Check {
-		return damaged(errors.New("checksum mismatch"))
+		return Record{}, errors.New("checksum mismatch")
 	}
 	if err := checkVersion(doc.Identity); err != nil {
-		return Record{}, fmt.Errorf("cluster: data directory %s: %w", dir, err)
+		return Record{}, err
 	}
 	if err := json.Unmarshal(doc.Identity, &s); err != nil {
-		return damaged(err)
+		return Record{}, err
 	}
 	if err := member.ValidID(s.ID); err != nil {
-		return damaged(fmt.Errorf("node id: %w", err))
+		return Record{}, fmt.Errorf("node id: %w", err)
 	}
 	return s, nil
 }

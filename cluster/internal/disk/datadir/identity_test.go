@@ -92,7 +92,7 @@ func TestIdentityIsPrivate(t *testing.T) {
 // returned, it is the new one.
 func TestIdentityCrashes(t *testing.T) {
 	crash := errors.New("crash")
-	steps := []string{"create", "write", "sync", "rename", "sync directory"}
+	steps := []string{"create", "write", "sync", "verify", "rename", "sync directory"}
 	for _, step := range steps {
 		t.Run(step, func(t *testing.T) {
 			dir := t.TempDir()
@@ -271,4 +271,14 @@ func TestFormed(t *testing.T) {
 			t.Errorf("%d of %d: %v", c.added, c.founders, !c.want)
 		}
 	}
+}
+
+func TestUnreadableIdentityReplacesNothing(t *testing.T) {
+	dir := t.TempDir()
+	me := mustIdentity(t, dir, "n1")
+	invalid := me.Record()
+	invalid.ID = ""
+	require.True(t, me.Save(invalid) != nil, "it was saved")
+	_, err := ReadIdentity(dir)
+	require.NoError(t, err)
 }

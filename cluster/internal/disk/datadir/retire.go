@@ -66,9 +66,7 @@ func (i *Identity) remove() (err error) {
 func (i *Identity) setAside(old Record) error {
 	aside := RetiredDir(i.dir, old.Retired.Cluster)
 	if there, err := ReadIdentity(aside); err != nil || there.Ref != old.Ref { // otherwise this is a second attempt
-		data, err := encodeIdentity(old)
-		err = errors.Join(err, os.RemoveAll(aside), MakePrivateDir(aside))
-		if err := errors.Join(err, WriteDurably(filepath.Join(aside, IdentityFile), data)); err != nil {
+		if err := errors.Join(os.RemoveAll(aside), MakePrivateDir(aside), writeIdentity(aside, old, nil)); err != nil {
 			return err
 		}
 	}

@@ -3,7 +3,6 @@
 package datadir
 
 import (
-	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -18,15 +17,14 @@ import (
 // /dev/null, the write fails and the old file stays.
 func TestWriteDurablySyncsFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "identity.json")
-	require.NoError(t, writeDurably(path, []byte("old"), nil))
+	require.NoError(t, WriteDurably(path, []byte("old")))
 	require.NoError(t, os.Symlink(os.DevNull, path+TemporarySuffix))
-	assert.ErrorIs(t, writeDurably(path, []byte("new"), nil), syscall.EINVAL, "what cannot be flushed")
+	assert.ErrorIs(t, WriteDurably(path, []byte("new")), syscall.EINVAL, "what cannot be flushed")
 	if now, err := os.ReadFile(path); err != nil || string(now) != "old" {
 		t.Errorf("got %q, %v; want %q", now, err, "old")
 	}
-	if _, err := os.Lstat(path + TemporarySuffix); errors.Is(err, fs.ErrNotExist) {
-		t.Error("it was renamed")
-	}
+	_, err := os.Lstat(path + TemporarySuffix)
+	assert.ErrorIs(t, err, fs.ErrNotExist, "the temporary file")
 }
 
 // The directory is fsynced too, or a power failure could bring back the old file. If that fails,
@@ -34,7 +32,7 @@ func TestWriteDurablySyncsFile(t *testing.T) {
 func TestWriteDurablySyncsDirectory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "n1")
 	require.NoError(t, os.Mkdir(dir, 0o700))
-	err := writeDurably(filepath.Join(dir, "identity.json"), []byte("new"), func(step string) error {
+	err := writeIdentity(dir, newRecord("n1"), func(step string) error {
 		if step == "sync directory" {
 			return os.Rename(dir, dir+"-elsewhere")
 		}
