@@ -22,8 +22,9 @@ func (n *Node) condition() admin.Condition {
 		Build: version.Current(), Latest: cmp.Or(n.hooks.knows, api.LevelLatest), Clock: n.unslewed(),
 		WriteTime: n.writeTime(), Stalled: n.storage.Stalled(),
 		Disk: diskProblem(n.storage.Space()), Size: sizeProblem(n.machine.Fullest()),
-		Floor: floorProblem(api.Token(n.machine.KeyspaceRevision()), n.peers.WallClock()),
-		Files: fileProblem("certificate", n.port.Credentials().Failure()),
+		Floor:    floorProblem(api.Token(n.machine.KeyspaceRevision()), n.peers.WallClock()),
+		Files:    fileProblem("certificate", n.port.Credentials().Failure()),
+		Snapshot: oneLine(n.machine.Unrestorable()),
 	}
 	c.Certificate, _ = n.port.Credentials().Expiring(time.Now())
 	c.Descriptors, c.DescriptorsWanted = n.port.Descriptors()

@@ -84,8 +84,13 @@ func (n *Node) failedToOpen(err error) error {
 }
 
 // blamesContents reports whether a data directory would fail to open on a healthy host too. A full
-// disk or a lack of file descriptors must not cost a fleet its log.
+// disk or a lack of file descriptors must not cost a fleet its log. Nor must a bug, for which every
+// replica would set its log aside.
 func blamesContents(err error) bool {
+	//fault:bug-sets-directory-aside false
+	if errors.Is(err, ErrBug) {
+		return false
+	}
 	if errno, is := errors.AsType[syscall.Errno](err); is {
 		return errors.Is(errno, fs.ErrNotExist) || errors.Is(errno, fs.ErrPermission) ||
 			errno == syscall.EIO || errno == syscall.ENOTDIR || errno == syscall.EISDIR

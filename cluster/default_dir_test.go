@@ -32,12 +32,14 @@ func TestDefaultDirNames(t *testing.T) {
 	}
 }
 
-// A passing problem of the host must not cost a fleet its log.
+// A passing problem of the host must not cost a fleet its log, and neither must a bug.
+//
+//fault:bug-sets-directory-aside
 func TestOnlyDamageIsSetAside(t *testing.T) {
 	for err, want := range map[error]bool{
 		ErrFormat: true, ErrLevel: true, raftlog.ErrDamaged: true, syscall.ENOENT: true, errors.New("bad magic"): true,
 		syscall.ENOSPC: false, syscall.EMFILE: false, syscall.EROFS: false, syscall.ENOMEM: false,
-		raftlog.ErrFull: false, datadir.ErrInUse: false, ErrStorage: false,
+		raftlog.ErrFull: false, datadir.ErrInUse: false, ErrStorage: false, ErrBug: false,
 	} {
 		if got := blamesContents(&os.PathError{Op: "open", Err: err}); got != want {
 			t.Errorf("%v: set aside is %v, want %v", err, got, want)

@@ -125,7 +125,7 @@ func TestPanicInTheMachineStopsTheNode(t *testing.T) {
 	alter := func(log *raft.Log) { log.Index = 1 } // which is out of order
 	leader.stateMachine.alter.Store(&alter)
 	unknown := w.submit(leader, p.acquire("n", 0))
-	w.wantStopped(leader, failure.ErrCorrupt)
+	w.wantStopped(leader, ErrBug)
 	if got := unknown.response(); !errors.Is(got.err, lockapi.ErrUnknown) {
 		t.Errorf("answered %+v", got)
 	}

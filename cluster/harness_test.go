@@ -45,6 +45,8 @@ type testCluster struct {
 	// prepare, if not nil, is called after a node's state machine is created and before the node
 	// starts.
 	prepare func(*testNode)
+	// verifySnapshot, if not nil, replaces the restore of each new snapshot.
+	verifySnapshot func(io.Reader) error
 	// inboxBytes is each node's inbox limit; 0 is the default.
 	inboxBytes int
 	awaiting   bool      // the cluster is bootstrapped with AwaitBackup
@@ -257,7 +259,7 @@ func (w *testCluster) start(id string) {
 	n, err := openNode(cfg, testHooks{
 		alterReport:  c.alterReport,
 		writeTimeout: testTimeout, oldAddressTimeout: testTimeout, inboxBytes: w.inboxBytes, knows: w.knows,
-		digestEvery: 100 * time.Millisecond, wallClock: w.clockOf(id),
+		digestEvery: 100 * time.Millisecond, wallClock: w.clockOf(id), verifySnapshot: w.verifySnapshot,
 		refuseStream: func(kind transport.Kind, peer string) bool {
 			w.mu.Lock()
 			defer w.mu.Unlock()

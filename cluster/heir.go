@@ -17,7 +17,8 @@ import (
 // set aside, and a backup that it was handed as an heir. Each leaves the node only as a backup,
 // whether for the next heir or for the successor's restore.
 
-// Backup implements autopilot.Disk. If part of a log is damaged, it returns everything before that.
+// Backup implements autopilot.Disk. If part of a log is damaged or triggers a bug, it returns
+// everything before that.
 func (n pilotedNode) Backup(cluster member.ClusterID) ([]byte, error) {
 	record := n.identity.Record()
 	kept := record.Previous
@@ -27,7 +28,11 @@ func (n pilotedNode) Backup(cluster member.ClusterID) ([]byte, error) {
 		// Without a leader Raft applies nothing, so after a restart only the disk has the state. A
 		// snapshot can make the log look damaged for a moment.
 		damage, err := saveSalvaged(n.cfg.DataDir, record, &saved)
-		return saved.Bytes(), errors.Join(err, damage)
+		if err != nil || !errors.Is(damage, ErrBug) {
+			return saved.Bytes(), errors.Join(err, damage)
+		}
+		n.alarm("the backup lacks the end of this node's log", "why", damage) // a retry would too
+		return saved.Bytes(), nil
 	case kept.Backup:
 		return os.ReadFile(datadir.BackupFile(n.cfg.DataDir, cluster))
 	}
@@ -52,7 +57,6 @@ func (n pilotedNode) Inherit(record member.Retirement, saved []byte) error {
 		return err
 	}
 	if err := datadir.WriteDurably(path, saved); err != nil {
-		_ = os.Remove(path + datadir.TemporarySuffix) // it might have filled the disk
 		return err
 	}
 	late := false

@@ -61,11 +61,19 @@ func (n internalNode) Inspect(ctx context.Context, q backend.Query) (backend.Vie
 
 // inspectBrief returns a brief view of one lock from the local state.
 func (n *Node) inspectBrief(q backend.Query) (found backend.View, err error) {
-	if err := n.checkTrusted(); err != nil {
-		return found, err
-	}
-	n.machine.Look(0, func(v fsm.BriefView) { found = query.RunBrief(q, v) })
-	return found, nil
+	err = n.look(0, func(v fsm.BriefView) { found = query.RunBrief(q, v) })
+	return found, err
+}
+
+// look calls f with the local state if that can be trusted. It checks once it has the state,
+// because the entry that it waits for might panic.
+func (n *Node) look(now api.Instant, f func(fsm.BriefView)) (err error) {
+	n.machine.Look(now, func(v fsm.BriefView) {
+		if err = n.checkTrusted(); err == nil {
+			f(v)
+		}
+	})
+	return err
 }
 
 // Look calls f with the local state, with times as of now, without contacting other nodes. It is
@@ -73,20 +81,17 @@ func (n *Node) inspectBrief(q backend.Query) (found backend.View, err error) {
 // of a millisecond and must not retain the view. If the state cannot be trusted, Look returns an
 // error without calling f.
 func (n internalNode) Look(f func(fsm.BriefView)) error {
-	if err := n.checkTrusted(); err != nil {
-		return err
-	}
-	n.machine.Look(n.lastReading().Time, f)
-	return nil
+	return n.look(n.lastReading().Time, f)
 }
 
 // LookAtCopy is Look for a longer read, which does not delay the node. It costs more, because later
 // entries must copy what they change.
 func (n internalNode) LookAtCopy(f func(fsm.BriefView)) error {
-	if err := n.checkTrusted(); err != nil {
+	view := n.machine.Copy(n.lastReading().Time)
+	if err := n.checkTrusted(); err != nil { // afterwards, as in look
 		return err
 	}
-	f(n.machine.Copy(n.lastReading().Time))
+	f(view)
 	return nil
 }
 
@@ -100,10 +105,11 @@ func (n *Node) readState(ctx context.Context, stale bool) (*fsm.View, error) {
 	//fault:stale-read true
 	if stale {
 		n.awaitOwnReplies(ctx)
-		if err := n.checkTrusted(); err != nil {
+		view := n.machine.View()
+		if err := n.checkTrusted(); err != nil { // afterwards, as in look
 			return nil, err
 		}
-		return n.machine.View(), nil
+		return view, nil
 	}
 	return n.stateReads.join(n.confirmRead).wait(ctx)
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -140,6 +141,8 @@ type testHooks struct {
 	wallClock func() api.WallTime
 	// digestEvery is the machine time between state digests. 0 is the default.
 	digestEvery time.Duration
+	// verifySnapshot replaces the restore of each new snapshot.
+	verifySnapshot func(io.Reader) error
 	// inboxBytes limits the leader's inbox. 0 is the default.
 	inboxBytes int
 }
@@ -156,8 +159,9 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	err := n.open()
-	if err == nil {
-		err = n.Err() // the storage may have failed already
+	// The storage may have failed already. Raft does not say why a restore has failed.
+	if failure := n.Err(); err == nil || errors.Is(failure, ErrBug) {
+		err = failure
 	}
 	if err != nil {
 		n.cancel()

@@ -73,7 +73,8 @@ func (n internalNode) SaveSnapshot(ctx context.Context, to io.Writer) error {
 // token floor keeps their tokens from being reissued.
 //
 // If part of the directory is damaged, damage describes it and the backup contains everything
-// before that point. If err is not nil, the output is unusable.
+// before that point. The same goes for an entry that the state machine fails on, and damage then
+// wraps ErrBug. If err is not nil, the output is unusable.
 func SaveDataDir(dir string, to io.Writer) (damage, err error) {
 	identity, lock, err := datadir.OpenToRead(dir)
 	if err != nil {

@@ -85,7 +85,8 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 	n.subs = machine.NewSubscriptions()
 	n.machine = machine.New(machine.Options{
 		Callers: n.pending, Subs: n.subs, SnapshotBytes: n.cfg.SnapshotBytes, DigestEvery: n.hooks.digestEvery,
-		Fail: n.fail, Failed: n.hasFailed, Journal: journal, Logger: n.cfg.Logger,
+		Fail: n.fail, Failed: n.hasFailed, Journal: journal, Logger: n.cfg.Logger, Alarm: n.alarm,
+		Verify: n.hooks.verifySnapshot,
 	})
 	n.peers = peers.New(peers.Options{
 		Identity: n.identity, Address: n.address, Key: n.cfg.ClusterKey, Credentials: n.port.Credentials(),

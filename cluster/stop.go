@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/fsmbug"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -53,9 +54,9 @@ func (n *Node) shutDown(why error) {
 // Done returns a channel that is closed when the node has been closed or has failed.
 func (n *Node) Done() <-chan struct{} { return n.done }
 
-// Err returns the reason why the node failed. The error wraps ErrDiverged, ErrCorrupt, ErrStorage,
-// ErrStuck or ErrRetired, or says why the cluster rejected the node. It is nil while the node runs,
-// and after Close if the node had not failed. A failed node must still be closed.
+// Err returns the reason why the node failed. The error wraps ErrDiverged, ErrCorrupt, ErrBug,
+// ErrStorage, ErrStuck or ErrRetired, or says why the cluster rejected the node. It is nil while
+// the node runs, and after Close if the node had not failed. A failed node must still be closed.
 func (n *Node) Err() error {
 	if why := n.failure.Load(); why != nil {
 		return *why
@@ -139,9 +140,13 @@ var (
 	// of the data directory for analysis. The node may be restarted: if its memory was at fault,
 	// the other nodes will confirm its state.
 	ErrDiverged = failure.ErrDiverged
-	// ErrCorrupt means that a log entry or snapshot cannot be decoded or applied. Continuing would
-	// make the node diverge.
+	// ErrCorrupt means that a log entry or snapshot cannot be decoded. Continuing would make the
+	// node diverge.
 	ErrCorrupt = failure.ErrCorrupt
+	// ErrBug means that lockd's state machine has failed on an intact log entry or snapshot. The
+	// other nodes probably fail on it too, and a restart does not help. Keep every data directory:
+	// a fixed build recovers everything from them.
+	ErrBug = fsmbug.Err
 	// ErrLevel means that the log or a snapshot was written at a feature level that this build does
 	// not support. Nothing is damaged: a newer build can use the data directory.
 	ErrLevel = api.ErrLevel

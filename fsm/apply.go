@@ -42,9 +42,11 @@ func (s *State) Apply(at api.Index, term api.Term, e *Entry) []api.Outcome {
 	s.followFloor(e.Floor)
 	s.endGracePeriod()
 	for i := range e.Commands {
+		s.command = i + 1
 		s.renewSender(&e.Commands[i])
 		s.renewLeases(&e.Commands[i])
 	}
+	s.command = 0
 	s.sweep()
 	s.continueBacklog()
 	s.runAll(e.Commands)
@@ -86,6 +88,7 @@ func (s *State) runAll(all []api.Command) {
 		if s.recovery.graceEnd > s.now && !all[i].Op.AllowedInGracePeriod() {
 			continue
 		}
+		s.command = i + 1
 		s.allow(s.consequences())
 		s.allowSearch(&all[i])
 		before, steps := len(s.out), s.steps
@@ -95,8 +98,13 @@ func (s *State) runAll(all []api.Command) {
 		s.steps += s.space.Steps()
 		s.countOutcomes(before)
 		s.costs[i] = s.steps - steps
+		s.command = 0
 	}
 }
+
+// Running returns the position in its entry of the command at which Apply has panicked. It returns
+// false if no command was running, as during an expiry.
+func (s *State) Running() (position int, ok bool) { return s.command - 1, s.command > 0 }
 
 // Ran returns how many of the last entry's commands ran before its budget was spent. The proposer
 // puts the rest into another entry, or their senders retry them.

@@ -50,6 +50,7 @@ type State struct {
 	watched bool       // see Watch
 	awaited bool       // see Awaited
 	costs   []int      // see Costs
+	command int        // 1 + the position of the command that is running, or 0
 	budget  stepLimits // never modified
 	steps   int        // of this entry
 	pause   int        // the step count at which remaining work is deferred
@@ -236,6 +237,15 @@ func (s *State) session(id api.SessionID) *session {
 		s.lastUsed = ss
 	}
 	return ss
+}
+
+// Label returns the name of an open session's client, or "". It works even after Apply has
+// panicked.
+func (s *State) Label(id api.SessionID) string {
+	if ss := s.sessionByID[id]; ss != nil {
+		return ss.label
+	}
+	return ""
 }
 
 func (s *State) putSession(ss *session) {

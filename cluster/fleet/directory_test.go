@@ -1,8 +1,10 @@
 package fleet
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"net"
 	"os"
 	"path/filepath"
@@ -166,11 +168,14 @@ func TestDamagedDefaultDirectory(t *testing.T) {
 		"damaged identity": func() error { return garble(datadir.IdentityFile) },
 		"damaged log":      func() error { return garble(datadir.LogDir + "/*") },
 		"another format": func() error {
-			identity, err := datadir.Open(dir, r.ID())
+			record, err := datadir.ReadIdentity(dir)
 			require.NoError(t, err)
-			record := identity.Record()
 			record.Version++
-			return errors.Join(identity.Save(record), identity.Close())
+			body, err := json.Marshal(record)
+			require.NoError(t, err)
+			sum := crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli))
+			text := fmt.Appendf(nil, `{"identity":%s,"crc32c":"%08x"}`, body, sum)
+			return os.WriteFile(filepath.Join(dir, datadir.IdentityFile), text, 0o600)
 		},
 	} {
 		require.NoError(t, os.RemoveAll(dir))

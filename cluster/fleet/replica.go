@@ -94,7 +94,11 @@ func (r *Replica) connect(c *Config, node *cluster.Config) (err error) {
 // reportFailure logs why the node has failed if the node itself has no logger.
 func (r *Replica) reportFailure(logger *slog.Logger) {
 	<-r.Done()
-	if err := r.Err(); err != nil && logger == nil {
+	switch err := r.Err(); {
+	case err == nil, logger != nil:
+	case errors.Is(err, cluster.ErrBug): // a restart would not help
+		slog.Error("lockd: this replica's node has failed", "error", err)
+	default:
 		slog.Error("lockd: this replica's node has failed: restart the process", "error", err)
 	}
 }
@@ -187,6 +191,9 @@ func (r *Replica) Internal() any { return r.node.Server().Node().Internal() }
 // Done returns a channel that is closed when the replica has stopped, or its node has failed, for
 // example because of its disk. The fleet then replaces the node. The client works for as long as it
 // knows a member, but the process should exit.
+//
+// The exception is [cluster.ErrBug], which stops the other replicas' nodes too, and again after a
+// restart. A program that is useful without locks should then keep running.
 func (r *Replica) Done() <-chan struct{} { return r.node.Done() }
 
 // Err returns why the node has failed, or nil.

@@ -22,6 +22,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/internal/fsmbug"
 )
 
 const (
@@ -57,7 +58,8 @@ func Write(to io.Writer, o Origin, state *fsm.View) error {
 }
 
 // Read reads and verifies a whole backup. The error wraps api.ErrCorrupt if the file is corrupt,
-// truncated or not a backup, and api.ErrFormat if it requires a different build of lockd.
+// truncated or not a backup, api.ErrFormat if it requires a different build of lockd, and
+// fsmbug.Err if it is intact but cannot be restored.
 func Read(from io.Reader) (o Origin, state *fsm.State, err error) {
 	r := bufio.NewReaderSize(from, originSizeMax)
 	line, err := r.ReadSlice('\n')
@@ -78,7 +80,7 @@ func Read(from io.Reader) (o Origin, state *fsm.State, err error) {
 	if !exact || crc32.Checksum([]byte(content), castagnoli) != sum || json.Unmarshal([]byte(content), &o) != nil {
 		return o, nil, fmt.Errorf("the first line of the backup is damaged (%w)", api.ErrCorrupt)
 	}
-	if state, err = fsm.Restore(r); err != nil {
+	if state, err = fsmbug.Restore(r); err != nil {
 		return o, nil, fmt.Errorf("backup of cluster %s: %w", o.ClusterID, err)
 	}
 	return o, state, nil

@@ -18,7 +18,7 @@ func StatusResponse(s admin.Status) *lockdv1.StatusResponse {
 			Build: s.Condition.Build, Latest: uint32(s.Condition.Latest), ClockNanos: int64(s.Condition.Clock),
 			Disk: s.Condition.Disk, Certificate: s.Condition.Certificate,
 			Descriptors: uint32(s.Condition.Descriptors), DescriptorsWanted: uint32(s.Condition.DescriptorsWanted),
-			Policy: s.Condition.Policy, Size: s.Condition.Size,
+			Policy: s.Condition.Policy, Size: s.Condition.Size, Snapshot: s.Condition.Snapshot,
 			WriteNanos: int64(s.Condition.WriteTime), Files: s.Condition.Files, Floor: s.Condition.Floor,
 		},
 	}
@@ -48,7 +48,7 @@ func StatusOf(m *lockdv1.StatusResponse) admin.Status {
 		Build: c.GetBuild(), Latest: api.Level(c.GetLatest()), Clock: time.Duration(c.GetClockNanos()), Disk: c.GetDisk(),
 		Certificate: c.GetCertificate(),
 		Descriptors: int(c.GetDescriptors()), DescriptorsWanted: int(c.GetDescriptorsWanted()), Policy: c.GetPolicy(),
-		Size:      c.GetSize(),
+		Size: c.GetSize(), Snapshot: c.GetSnapshot(),
 		WriteTime: time.Duration(c.GetWriteNanos()), Files: c.GetFiles(), Floor: c.GetFloor(),
 	}
 	for _, n := range m.GetMembers() {

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/fsmbug"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
@@ -57,6 +58,11 @@ func (e *experiment) run(t *testing.T, lasts time.Duration) (shows string) {
 	if finding != "" {
 		t.Logf("%v: %.300s", lasts, finding)
 		return kindOf(finding)
+	}
+	for _, said := range e.logs(t) {
+		if strings.Contains(said, fsmbug.Err.Error()) {
+			return "a node reports a bug"
+		}
 	}
 	if err := e.awaitReady(); err != nil {
 		t.Logf("%v: %v\n%s", lasts, err, e.logTails(t))
@@ -248,7 +254,7 @@ func (e *experiment) whyStopped(t *testing.T) string {
 		}
 	}
 	for _, said := range e.logs(t) {
-		if why := regexp.MustCompile(`\b(diverged:|corrupt:|panicked:|panic:)`).FindString(said); why != "" {
+		if why := regexp.MustCompile(`\b(diverged:|corrupt:|panic:)`).FindString(said); why != "" {
 			return "a node stops: " + strings.TrimSuffix(why, ":")
 		}
 	}

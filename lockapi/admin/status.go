@@ -72,6 +72,7 @@ type Condition struct {
 	Size        string `json:"size,omitempty"`        // the state is near one of its limits
 	Floor       string `json:"floor,omitempty"`       // tokens could repeat if all disks were lost
 	Files       string `json:"files,omitempty"`       // a file is invalid, or would break the next start
+	Snapshot    string `json:"snapshot,omitempty"`    // the latest snapshot was unrestorable, so the log grows
 }
 
 // NodeStatus is one member of the cluster.

@@ -38,7 +38,7 @@ func (b *Backend) compactIfDue(before uint64) {
 // compact creates the next log. If it fails, the current one is used until it is full.
 func (b *Backend) compact(start uint64, v *fsm.View, h sessionOwners) {
 	path := nextPath(b.replica.dir, start, fmt.Sprint(b.control.slot))
-	next, err := createLog(path, start, v, h)
+	next, err := createNextLog(path, start, v, h)
 	if b.control.lock() {
 		b.mu.Lock()
 		if err = errors.Join(err, b.advance()); err == nil {
@@ -53,6 +53,21 @@ func (b *Backend) compact(start uint64, v *fsm.View, h sessionOwners) {
 		next.close()
 		_ = os.Remove(path)
 	}
+}
+
+// createNextLog is createLog for a log that replaces another. It fails if no process could restore
+// the snapshot.
+func createNextLog(path string, start uint64, v *fsm.View, h sessionOwners) (*logFile, error) {
+	next, err := createLog(path, start, v, h)
+	if err != nil {
+		return nil, err
+	}
+	if err := next.verify(); err != nil {
+		next.close()
+		_ = os.Remove(path)
+		return nil, err
+	}
+	return next, nil
 }
 
 // nextPath returns the temporary path of a new log. Several can be in progress: one per process,
@@ -71,7 +86,7 @@ func (r *replica) liveOwners() sessionOwners {
 // record is applied.
 func (r *replica) replaceLog() error {
 	path := nextPath(r.dir, r.at, "order")
-	next, err := createLog(path, r.at, r.state.View(), r.liveOwners())
+	next, err := createNextLog(path, r.at, r.state.View(), r.liveOwners())
 	if err != nil {
 		return noRoom(r.dir, err)
 	}

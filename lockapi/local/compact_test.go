@@ -6,9 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/fsmbug"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -185,4 +188,24 @@ func TestNewLogKeepsRecordsAfterItsSnapshot(t *testing.T) {
 	b.compact(start, view, nil)
 	require.True(t, b.control.current.Load() == start, "no new log")
 	require.True(t, take(t, mustOpen(t, dir), "x", 3).Status == api.StatusBusy, "the lock was lost")
+}
+
+// The current log stays if no process could read the next one.
+//
+//fault:unrestorable-snapshot-kept
+func TestUnrestorableLogReplacesNothing(t *testing.T) {
+	dir := t.TempDir()
+	b := openUnwatched(t, dir)
+	take(t, b, "x", 1)
+	r := b.replica
+	current, good, unrestorable := logPath(dir, r.log.start), r.state, fsm.NewAt(api.LevelLatest+1)
+	b.compact(r.at, unrestorable.View(), nil)
+	wantFiles(t, dir, controlPath(dir), current)
+	require.True(t, take(t, openUnwatched(t, dir), "x", 2).Status == api.StatusBusy, "the lock was lost")
+
+	r.state = unrestorable
+	err := r.replaceLog()
+	r.state = good
+	require.ErrorIs(t, err, fsmbug.Err)
+	require.True(t, !strings.Contains(err.Error(), "free space"), "the disk is blamed")
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/fsmbug"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -175,6 +176,12 @@ func (l *logFile) snapshot() (*fsm.State, sessionOwners, error) {
 	return state, h, nil
 }
 
+// verify restores the snapshot of a log that this process has just created.
+func (l *logFile) verify() (err error) {
+	defer readFault(debug.SetPanicOnFault(true), &err)
+	return fsmbug.Verify(io.NewSectionReader(l.file, logHeader, int64(l.long(16))))
+}
+
 // isIntact reports whether a snapshot ends with its checksum. fsm.Restore rejects a higher feature
 // level before it gets there, so a flipped bit could pass for a newer build.
 func isIntact(snapshot []byte) bool {
@@ -216,5 +223,9 @@ func removeLogs(dir string, before uint64) {
 
 // noRoom wraps an error from creating a log.
 func noRoom(dir string, err error) error {
+	if errors.Is(err, fsmbug.Err) {
+		return fmt.Errorf("%s cannot start its next log: %w (report this, and install a fixed build; or stop every "+
+			"process that uses the directory, and delete it)", dir, err)
+	}
 	return fmt.Errorf("%s needs %d MiB of free space for its next log: %w", dir, logSize>>20, err)
 }

@@ -27,6 +27,7 @@ func Checks() []Check {
 		{"quorum", Critical, "the cluster has no quorum, or no leader", ofCluster(noQuorum), nil},
 		{"readiness", Critical, "a node is not ready, or its state may have diverged", ofNodes(notReady), nil},
 		{"disk", Critical, "a disk is full or nearly full", ofNodes(diskFull), nil},
+		{"snapshot", Warning, "a bug makes a node's snapshots unrestorable", ofNodes(unrestorable), nil},
 		{"slow-disk", Warning, "a disk is much slower than the other nodes' disks", ofNodes(slowDisk), nil},
 		{"slow-network", Warning, "packets are lost, or the leader is far from the other voters", slowNetwork, nil},
 		{"certificate", Warning, "a node's certificate expires soon, or has expired", ofNodes(expiringCertificate), nil},
@@ -104,6 +105,11 @@ func notReady(s *Survey, m *Member) (problem, remedy string) {
 
 func diskFull(_ *Survey, m *Member) (problem, remedy string) {
 	return m.Health.Condition.Disk, "free up space on the disk that holds the data directory"
+}
+
+func unrestorable(_ *Survey, m *Member) (problem, remedy string) {
+	return m.Health.Condition.Snapshot, "the node has kept its log, which grows, and backups fail; keep every data " +
+		"directory, report this message, and recover from a bug (docs/operate/runbook.md)"
 }
 
 func slowDisk(s *Survey, m *Member) (problem, remedy string) {

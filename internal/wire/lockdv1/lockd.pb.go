@@ -17,12 +17,11 @@
 package lockdv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -2664,6 +2663,7 @@ type Condition struct {
 	Files             string                 `protobuf:"bytes,11,opt,name=files,proto3" json:"files,omitempty"`                                                  // the error in a changed file whose previous content stays in force, or empty
 	WriteNanos        int64                  `protobuf:"varint,10,opt,name=write_nanos,json=writeNanos,proto3" json:"write_nanos,omitempty"`                     // current log write latency, including fsync; 0 if unknown
 	Floor             string                 `protobuf:"bytes,12,opt,name=floor,proto3" json:"floor,omitempty"`                                                  // why tokens could repeat if all disks were lost, or empty
+	Snapshot          string                 `protobuf:"bytes,13,opt,name=snapshot,proto3" json:"snapshot,omitempty"`                                            // why the latest snapshot could not be restored and was discarded, or empty
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2778,6 +2778,13 @@ func (x *Condition) GetWriteNanos() int64 {
 func (x *Condition) GetFloor() string {
 	if x != nil {
 		return x.Floor
+	}
+	return ""
+}
+
+func (x *Condition) GetSnapshot() string {
+	if x != nil {
+		return x.Snapshot
 	}
 	return ""
 }
@@ -3069,7 +3076,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x06spares\x18\x02 \x01(\rR\x06spares\x12\x1c\n" +
 	"\ttolerates\x18\x03 \x01(\rR\ttolerates\x12\x1a\n" +
 	"\bproblems\x18\x04 \x03(\tR\bproblems\x12 \n" +
-	"\vunconfirmed\x18\x05 \x01(\bR\vunconfirmed\"\xda\x02\n" +
+	"\vunconfirmed\x18\x05 \x01(\bR\vunconfirmed\"\xf6\x02\n" +
 	"\tCondition\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\tR\x05build\x12\x16\n" +
 	"\x06latest\x18\x02 \x01(\rR\x06latest\x12\x1f\n" +
@@ -3085,7 +3092,8 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\vwrite_nanos\x18\n" +
 	" \x01(\x03R\n" +
 	"writeNanos\x12\x14\n" +
-	"\x05floor\x18\f \x01(\tR\x05floor\"\x8c\x01\n" +
+	"\x05floor\x18\f \x01(\tR\x05floor\x12\x1a\n" +
+	"\bsnapshot\x18\r \x01(\tR\bsnapshot\"\x8c\x01\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +

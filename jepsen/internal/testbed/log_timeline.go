@@ -5,12 +5,15 @@ package testbed
 import (
 	"bufio"
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/fsmbug"
 )
 
 // A Timeline records when nodes ran and which one led, in wall-clock time. It is parsed from their
@@ -39,7 +42,7 @@ type Term struct {
 	End    time.Time // zero if the node still leads
 }
 
-// Timeline reads the logs of all nodes.
+// Timeline reads the logs of all nodes. It fails if one reports a bug in the state machine.
 func (r *Rig) Timeline() (t Timeline, err error) {
 	for _, n := range r.Nodes {
 		log, err := os.Open(n.log.Name())
@@ -103,6 +106,8 @@ func (t *Timeline) read(node string, log io.Reader) error {
 			t.endTerm(firstTerm, at)
 		case strings.Contains(line, `msg="snapshot restored"`) && started:
 			t.SnapshotsInstalled++
+		case strings.Contains(line, fsmbug.Err.Error()): // which clients might never notice
+			return errors.New(line)
 		}
 	}
 	return lines.Err()

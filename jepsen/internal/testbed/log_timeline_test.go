@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/fsmbug"
 	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -74,11 +75,12 @@ func TestTimeline(t *testing.T) {
 	}
 }
 
-// A malformed log is rejected.
+// A malformed log is rejected, and so is one that reports a bug.
 func TestTimelineOfBadLogs(t *testing.T) {
 	for _, text := range []string{
 		"--- over 2026-12-01T14:00:12Z\n",
 		"--- life yesterday\n",
+		"level=ERROR why=" + fsmbug.Err.Error(),
 		"--- life 2026-12-01T14:00:00Z\ntime=never level=INFO msg=leading node=a term=2\n",
 		"--- life 2026-12-01T14:00:00Z\ntime=2026-12-01T14:00:00Z level=INFO msg=leading node=a term=x\n",
 	} {

@@ -15,7 +15,7 @@ import (
 var (
 	// ErrDiverged means that this node's state differs from the state of a quorum of voters.
 	ErrDiverged = errors.New("diverged: this node's state differs from the quorum's")
-	// ErrCorrupt means that an entry or a snapshot cannot be decoded or applied.
+	// ErrCorrupt means that an entry or a snapshot cannot be decoded.
 	ErrCorrupt = errors.New("corrupt: the log or a snapshot cannot be read")
 	// ErrStorage means that the log store has failed or stalled.
 	ErrStorage = errors.New("storage: the log cannot be written")
@@ -30,6 +30,10 @@ const AdviceReplace = "rejoin it as a new node: empty its data directory, start 
 // AdviceDamaged is the advice for a node whose data is corrupt.
 const AdviceDamaged = "keep a copy of the directory for a bug report: this node cannot start from it, but the other " +
 	"nodes have everything it acknowledged; " + AdviceReplace
+
+// AdviceBug is the advice for a node that a bug in the state machine has stopped.
+const AdviceBug = "keep the data directory of every node, and replace none: a fixed build recovers everything from " +
+	"them; report this message, and see \"Recover from a bug\" in docs/operate/runbook.md"
 
 // An advisedError already contains advice, so Advise adds no more.
 type advisedError struct{ error }

@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/fsmbug"
 )
 
 // Salvage returns the latest state in a stopped node's data directory: its newest snapshot plus all
@@ -27,20 +28,34 @@ import (
 // An uncommitted entry at worst makes the new cluster wait longer. (It might also end a session
 // that the lost nodes kept. Like anything else that they did without this disk, no backup can
 // reveal that, and the operator must allow for it; see docs/operate/runbook.md.)
+//
+// An entry that panics ends the history as a damaged one does, and the error wraps fsmbug.Err. If
+// it stopped every node, no client has had a response to it or to any later entry. Otherwise the
+// result is like any older backup.
 func Salvage(dir string, identity datadir.Record) (*fsm.State, error) {
+	return salvageWith(dir, identity, (*fsm.State).Apply)
+}
+
+// An applyFunc is fsm.State.Apply, or a test's version of it with a bug.
+type applyFunc func(*fsm.State, api.Index, api.Term, *fsm.Entry) []api.Outcome
+
+func salvageWith(dir string, identity datadir.Record, apply applyFunc) (*fsm.State, error) {
 	log, damage := raftlog.Read(filepath.Join(dir, datadir.LogDir), logOwner(identity.Instance))
 	defer func() { _ = log.Close() }() // even if it is corrupt
 	list, unreadable := namedSnapshots(filepath.Join(dir, datadir.SnapshotDir))
-	s := salvage{state: fsm.NewAt(api.LevelFirst)}
-	for _, name := range list {
-		state, err := readSnapshot(filepath.Join(dir, datadir.SnapshotDir, name.id))
-		if err == nil {
-			s = salvage{state, name}
-			break
+	s, skipped := newestSnapshot(dir, list)
+	unreadable = errors.Join(unreadable, skipped)
+	end, _ := log.LastIndex() // in memory, so it cannot fail
+	stopped := s.replay(log, end, apply)
+	//fault:salvage-keeps-half-an-entry false
+	if errors.Is(stopped, fsmbug.Err) { // the entry is partly applied, so start over and stop before it
+		end = s.last.index
+		s, _ = newestSnapshot(dir, list)
+		if err := s.replay(log, end, apply); err != nil || s.last.index != end {
+			return nil, cmp.Or(err, errors.New("it has changed while it was read"))
 		}
-		unreadable = errors.Join(unreadable, fmt.Errorf("snapshot %s: %w", name.id, err))
 	}
-	damage = cmp.Or(s.replay(log), damage)
+	damage = cmp.Or(stopped, damage)
 	if len(list) == 0 || s.last.index < list[0].index { // otherwise the log replaces a corrupt snapshot
 		damage = errors.Join(unreadable, damage)
 	}
@@ -56,10 +71,22 @@ type salvage struct {
 	last  snapshotName
 }
 
-// replay applies the remaining log entries. The error explains why it stopped early.
-func (s *salvage) replay(log *raftlog.Log) error {
+// newestSnapshot returns the first readable snapshot of a list, or an empty state. The error
+// describes those that it has skipped.
+func newestSnapshot(dir string, list []snapshotName) (_ salvage, skipped error) {
+	for _, name := range list {
+		state, err := readSnapshot(filepath.Join(dir, datadir.SnapshotDir, name.id))
+		if err == nil {
+			return salvage{state, name}, skipped
+		}
+		skipped = errors.Join(skipped, fmt.Errorf("snapshot %s: %w", name.id, err))
+	}
+	return salvage{state: fsm.NewAt(api.LevelFirst)}, skipped
+}
+
+// replay applies the remaining log entries up to end. The error explains why it stopped early.
+func (s *salvage) replay(log *raftlog.Log, end uint64, apply applyFunc) error {
 	first, _ := log.FirstIndex() // in memory, so it cannot fail
-	end, _ := log.LastIndex()
 	var entry raft.Log
 	switch {
 	case end <= s.last.index:
@@ -83,7 +110,12 @@ func (s *salvage) replay(log *raftlog.Log) error {
 			if err := fsm.DecodeEntry(entry.Data, &decoded); err != nil {
 				return fmt.Errorf("entry %d: %w", i, err)
 			}
-			s.state.Apply(api.Index(i), api.Term(entry.Term), &decoded)
+			err := fsmbug.Applying(s.state, api.Index(i), &decoded, func() {
+				apply(s.state, api.Index(i), api.Term(entry.Term), &decoded)
+			})
+			if err != nil {
+				return fmt.Errorf("stopped before entry %d of %d: %w", i, end, err)
+			}
 		}
 		s.last.index = i
 	}
@@ -100,5 +132,5 @@ func readSnapshot(dir string) (*fsm.State, error) {
 	if err := skipLabel(content); err != nil {
 		return nil, err
 	}
-	return fsm.Restore(content)
+	return fsmbug.Restore(content)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/fsmbug"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -64,5 +65,34 @@ func TestSalvage(t *testing.T) {
 				t.Errorf("applied %d, want %d", state.Applied(), c.applied)
 			}
 		})
+	}
+}
+
+// An entry that panics has had a part of its effect, which the salvaged state must not have.
+//
+//fault:salvage-keeps-half-an-entry
+func TestSalvageStopsBeforeAPanic(t *testing.T) {
+	dir := t.TempDir()
+	s := writtenStorage(t, dir)
+	entries := testLogs(1, 5)
+	for _, e := range entries {
+		open := api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: e.Index}, TTL: api.TTLMax, Label: fmt.Sprint("c", e.Index)}
+		e.Data = fsm.SealEntry(api.AppendCommand(fsm.AppendEntryHeader(nil), &open), 1, 0, 0, fsm.Check{}, 1)
+	}
+	require.NoError(t, s.failStop.StoreLogs(entries))
+	s.close(t)
+	state, err := salvageWith(dir, s.me.Record(), func(s *fsm.State, i api.Index, _ api.Term, e *fsm.Entry) []api.Outcome {
+		outcomes := s.Apply(i, 1, e)
+		if i == 4 {
+			panic("planted")
+		}
+		return outcomes
+	})
+	require.ErrorIs(t, err, fsmbug.Err)
+	if text := err.Error(); !strings.Contains(text, "before entry 4 of 5") || !strings.Contains(text, `client="c4"`) {
+		t.Errorf("got %q; want the entry and its client", text)
+	}
+	if sessions, _, _ := state.Sizes(); state.Applied() != 3 || sessions != 3 {
+		t.Errorf("applied %d entries, with %d sessions; want 3 of each", state.Applied(), sessions)
 	}
 }

@@ -3,7 +3,6 @@ package machine
 import (
 	"errors"
 	"fmt"
-	"runtime/debug"
 	"slices"
 	"sync"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/fsmbug"
 )
 
 // An Applied is what Apply returns to the proposer of an entry.
@@ -54,7 +54,6 @@ func (m *Machine) Apply(log *raft.Log) any {
 	}
 	outcomes, facts, err := m.applyEntry(log)
 	if err != nil {
-		m.Fail(err)
 		m.Callers.Respond(err)
 		return err
 	}
@@ -82,20 +81,26 @@ func (m *Machine) Apply(log *raft.Log) any {
 	return nil
 }
 
-// applyEntry applies an entry to the state. The outcomes are valid until the next call.
-func (m *Machine) applyEntry(log *raft.Log) (_ []api.Outcome, _ Facts, err error) {
+// applyEntry applies an entry to the state. The outcomes are valid until the next call. After an
+// error the node has failed.
+func (m *Machine) applyEntry(log *raft.Log) ([]api.Outcome, Facts, error) {
 	if err := fsm.DecodeEntry(log.Data, &m.entry); err != nil {
-		return nil, Facts{}, unreadable(fmt.Sprintf("entry %d", log.Index), err)
+		return nil, Facts{}, m.failWith(unreadable(fmt.Sprintf("entry %d", log.Index), err))
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	defer func() {
-		// A panic in package fsm is a bug and leaves the state partly modified. The node must stop,
-		// but the embedding process need not.
-		if p := recover(); p != nil {
-			err = fmt.Errorf("%w: applying entry %d panicked: %v\n%s", failure.ErrCorrupt, log.Index, p, debug.Stack())
-		}
-	}()
+	var outcomes []api.Outcome
+	// After a panic the node must stop, but the embedding process need not.
+	err := fsmbug.Applying(m.state, api.Index(log.Index), &m.entry, func() { outcomes = m.applyLocked(log) })
+	if err != nil {
+		// Readers must find the node failed before they get the partly modified state.
+		return nil, Facts{}, m.failWith(fmt.Errorf("%w (%s)", err, failure.AdviceBug))
+	}
+	return outcomes, m.facts, nil
+}
+
+// applyLocked applies m.entry.
+func (m *Machine) applyLocked(log *raft.Log) []api.Outcome {
 	m.verifyLocked(api.Index(log.Index), m.entry.Check)
 	first := m.state.Keyspace().First()
 	outcomes := m.state.Apply(api.Index(log.Index), api.Term(log.Term), &m.entry)
@@ -112,12 +117,15 @@ func (m *Machine) applyEntry(log *raft.Log) (_ []api.Outcome, _ Facts, err error
 	m.counts.Unchecked += m.state.Unchecked()
 	m.counts.StepsMax = max(m.counts.StepsMax, m.state.Steps())
 	m.installs = 0
-	return outcomes, m.facts, nil
+	return outcomes
 }
 
 // unreadable returns the fatal error for an entry or snapshot that cannot be decoded. Data from
-// another build is not reported as corrupt.
+// another build is not reported as corrupt, and neither is a bug.
 func unreadable(what string, err error) error {
+	if errors.Is(err, fsmbug.Err) {
+		return fmt.Errorf("%w (%s)", err, failure.AdviceBug)
+	}
 	if errors.Is(err, api.ErrLevel) || errors.Is(err, api.ErrFormat) {
 		return fmt.Errorf("%s: %w", what, err)
 	}

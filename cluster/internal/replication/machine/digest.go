@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/fsmbug"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -68,9 +69,16 @@ func (m *Machine) Audit(ctx context.Context, voters Voters) {
 		case <-ctx.Done():
 			return
 		case view := <-m.frozen:
-			if len(voters.IDs()) > 1 {
+			if len(voters.IDs()) <= 1 {
+				continue
+			}
+			err := fsmbug.Catch("writing a digest", func() error {
 				own := m.digest(view)
 				audits.Go(func() { m.audit(ctx, voters, own) })
+				return nil
+			})
+			if err != nil {
+				m.RequestSnapshot() // which fails in the same way, and reports it
 			}
 		}
 	}

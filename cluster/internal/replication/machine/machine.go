@@ -2,7 +2,8 @@
 // takes and restores snapshots, and delivers responses and events.
 //
 // Invariant: no response comes from a state that cannot be trusted. If an entry cannot be decoded
-// or applying it panics, the node stops before it sends any response.
+// or applying it panics, the node stops before it sends any response. A snapshot is kept only if
+// it can be restored (verify.go).
 //
 // # Divergence
 //
@@ -36,6 +37,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -43,6 +45,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/fsmbug"
 	"github.com/lockd-io/lockd/internal/views/feed"
 	"github.com/lockd-io/lockd/internal/views/history"
 )
@@ -77,6 +80,8 @@ type Machine struct {
 	mismatched chan struct{}            // capacity 1; signals a mismatch
 	logged     atomic.Uint64            // see SetLogged
 
+	rejected atomic.Pointer[rejection] // of the latest snapshot; nil if that was restorable
+
 	// Guarded by applyMu:
 	entry         fsm.Entry // reused by Apply
 	installs      int       // snapshots installed since the last entry was applied
@@ -105,10 +110,14 @@ type Options struct {
 	SnapshotBytes int64
 	// DigestEvery is the machine time between state digests. The default is one minute.
 	DigestEvery time.Duration
-	Fail        func(error)     // stops the node permanently; does not block
-	Failed      func() bool     // reports whether the node has failed
-	Journal     func(fsm.Check) // called after each entry and snapshot; see wiring.Extras
-	Logger      *slog.Logger
+	// Verify restores a new snapshot. The default is fsmbug.Verify.
+	Verify  func(io.Reader) error
+	Fail    func(error)     // stops the node permanently; does not block
+	Failed  func() bool     // reports whether the node has failed
+	Journal func(fsm.Check) // called after each entry and snapshot; see wiring.Extras
+	Logger  *slog.Logger
+	// Alarm logs an error, even in a program that has given the node no logger.
+	Alarm func(message string, args ...any)
 }
 
 // Callers tracks the local commands that await responses. Its methods are never called
@@ -148,6 +157,9 @@ func New(o Options) *Machine {
 		frozen: make(chan *fsm.View, 1),
 	}
 	m.DigestEvery = cmp.Or(m.DigestEvery, digestEvery)
+	if m.Verify == nil {
+		m.Verify = fsmbug.Verify
+	}
 	m.state.Watch(true)
 	m.publishLocked()
 	return m

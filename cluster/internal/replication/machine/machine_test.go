@@ -184,7 +184,7 @@ func TestMachineRefusesADamagedSnapshot(t *testing.T) {
 //fault:raft-installs-forever
 func TestMachineNoticesEndlessInstalls(t *testing.T) {
 	var b discard
-	require.NoError(t, (fsmSnapshot{fsm.New().View(), new(Machine)}).Persist(&b))
+	require.NoError(t, newTestMachine(t).persist(&b))
 	m := newTestMachine(t)
 	for i := range installsMax {
 		if err := m.Restore(io.NopCloser(bytes.NewReader(b.Bytes()))); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/fsmbug"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -79,6 +80,9 @@ func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
 	if d := m.Mismatch(); d != nil {
 		return nil, d.Why
 	}
+	if r := m.rejected.Load(); r != nil && r.index == m.AppliedIndex() {
+		return nil, r.why // with SnapshotInterval, Raft retries even while nothing is applied
+	}
 	m.restartCount()
 	start := time.Now()
 	view := m.View()
@@ -110,7 +114,7 @@ func (m *Machine) Restore(r io.ReadCloser) error {
 	}
 	start := time.Now()
 	counted := &io.LimitedReader{R: r, N: math.MaxInt64}
-	state, err := fsm.Restore(counted)
+	state, err := fsmbug.Restore(counted)
 	if err != nil {
 		return m.failWith(unreadable("snapshot", err))
 	}
@@ -130,6 +134,7 @@ func (m *Machine) Restore(r io.ReadCloser) error {
 	m.Journal(state.Chain())
 	m.restartCount()
 	m.snapshotSize.Store(math.MaxInt64 - counted.N)
+	m.rejected.Store(nil)
 	m.Logger.Info("snapshot restored", "index", state.Applied())
 	if d == nil {
 		m.deliverState()
@@ -175,16 +180,14 @@ type fsmSnapshot struct {
 	machine *Machine
 }
 
-// Persist writes the snapshot. After an error, no snapshot remains.
+// Persist writes and verifies the snapshot. After an error, no snapshot remains.
 func (f fsmSnapshot) Persist(sink raft.SnapshotSink) error {
-	size, err := f.view.WriteTo(sink)
-	if err != nil {
+	if err := f.machine.writeVerified(f.view, sink); err != nil {
 		return errors.Join(err, sink.Cancel())
 	}
 	if err := sink.Close(); err != nil {
 		return err
 	}
-	f.machine.snapshotSize.Store(size)
 	f.machine.mu.Lock()
 	defer f.machine.mu.Unlock()
 	f.machine.counts.SnapshotsTaken++

@@ -214,6 +214,9 @@ func TestChecks(t *testing.T) {
 				s.Waiting = s.Condition.Files
 			}
 		}, "invalid-file n2: invalid policy file: p.yaml: line 3: unknown key"},
+		{"a snapshot was unrestorable", func(w *fakeCluster) {
+			w.says["n2"] = func(s *admin.Status) { s.Condition.Snapshot = "it cannot be restored" }
+		}, "snapshot n2: it cannot be restored"},
 		{"an emptied data directory", func(w *fakeCluster) { w.empty("n3") }, "data-dir n3: empty data directory"},
 		{"one node is down", func(w *fakeCluster) { w.die("n3") }, "down : no response from n3; if one more"},
 		{"a spare is down", func(w *fakeCluster) {
