@@ -129,7 +129,7 @@ func TestBackupRoundTrip(t *testing.T) {
 	for range 2 {
 		lost.run("snapshot save "+file, 0, "1 locks held")
 	}
-	require.ErrorIs(t, saveFile(file, func(io.Writer) error { return io.ErrClosedPipe }), io.ErrClosedPipe)
+	require.ErrorIs(t, saveBackup(nil, file, func(io.Writer) error { return io.ErrClosedPipe }), io.ErrClosedPipe)
 	files, err := os.ReadDir(filepath.Dir(file))
 	require.NoError(t, err)
 	require.True(t, len(files) == 2, "a failed save leaves a file behind")

@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -46,9 +45,10 @@ func newSnapshotSave() *cobra.Command {
 		Use:   "save FILE",
 		Short: "Save a backup",
 		Long: `Save a backup that includes every acknowledged change. Any node can serve it.
-An earlier backup in FILE is replaced atomically; any other file is an error.
-FILE is readable only by its owner, because it contains the values of Redis
-and Terraform locks. With -, the backup goes to standard output.
+An earlier backup in FILE is replaced once the new one is verified; any other
+file is an error. FILE is readable only by its owner, because it contains the
+values of Redis and Terraform locks. With -, the backup goes to standard
+output, and the exit code says whether it is usable.
 
 With --keep N, FILE is a directory. The backup gets a name with the time in it.
 Once it is verified, all but this cluster's newest N such backups are deleted.
@@ -69,10 +69,7 @@ highest token, and then the highest entry.`,
 			if dir != "" {
 				return cli.WithExitCode(save(func(to io.Writer) error {
 					damage, err := cluster.SaveDataDir(dir, to)
-					if damage != nil {
-						fmt.Fprintf(command.ErrOrStderr(),
-							"lockd: warning: part of %s is damaged; the backup contains everything before the damage: %v\n", dir, damage)
-					}
+					warnOfDamage(command.ErrOrStderr(), dir, damage)
 					return err
 				}))
 			}
@@ -89,20 +86,35 @@ highest token, and then the highest entry.`,
 	return command
 }
 
-// saveBackup writes a backup to a file, verifies it and prints a summary. With "-", it only writes
-// it to standard output.
+// warnOfDamage says why a backup from a data directory is incomplete, if it is.
+func warnOfDamage(to io.Writer, dir string, damage error) {
+	switch {
+	case errors.Is(damage, cluster.ErrBug):
+		fmt.Fprintf(to, "lockd: warning: the backup contains only what precedes a bug; keep %s, from which a fixed build "+
+			"recovers everything: %v\n", dir, damage)
+	case damage != nil:
+		fmt.Fprintf(to, "lockd: warning: part of %s is damaged; the backup contains everything before the damage: %v\n",
+			dir, damage)
+	}
+}
+
+// saveBackup replaces a file with a backup once that is verified, and prints a summary. With "-",
+// it writes the backup to standard output, and fails afterwards if it is unusable.
 func saveBackup(command *cobra.Command, path string, write func(io.Writer) error) error {
+	var state *fsm.State
+	verify := func(from io.Reader) (err error) {
+		if _, state, err = backup.Read(from); err != nil {
+			return cli.Error(cli.ExitFailure, fmt.Errorf("the new backup is unusable, so keep the earlier one: %w", err))
+		}
+		return nil
+	}
 	if path == "-" {
-		return write(command.OutOrStdout())
+		return durable.WriteVerified(command.OutOrStdout(), write, verify)
 	}
 	if err := checkReplaceable(path); err != nil {
 		return err
 	}
-	if err := saveFile(path, write); err != nil {
-		return err
-	}
-	_, state, err := readBackup(path)
-	if err != nil {
+	if err := (durable.File{Path: path, Perm: 0o600, Verify: verify}).Replace(write); err != nil {
 		return err
 	}
 	sessions, held, _ := state.Sizes()
@@ -115,7 +127,7 @@ func saveBackup(command *cobra.Command, path string, write func(io.Writer) error
 func checkReplaceable(path string) error {
 	info, err := os.Stat(path)
 	switch {
-	case err != nil: // saveFile creates the file, or reports why it cannot
+	case err != nil: // Replace creates the file, or reports why it cannot
 		return nil
 	case !info.Mode().IsRegular():
 		return cli.Usagef("%s is not a regular file: specify a file name, or - for standard output", path)
@@ -131,30 +143,6 @@ func checkReplaceable(path string) error {
 		return cli.Usagef("%s exists and is not a lockd backup: remove it, or specify another file", path)
 	}
 	return nil
-}
-
-// saveFile atomically writes a file that only its owner can read.
-func saveFile(path string, write func(io.Writer) error) (err error) {
-	file, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, os.Remove(file.Name()))
-		}
-	}()
-	err = write(file)
-	if err == nil {
-		err = file.Sync()
-	}
-	if err = errors.Join(err, file.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(file.Name(), path); err != nil {
-		return err
-	}
-	return durable.SyncDirectory(filepath.Dir(path)) // otherwise a power failure could undo the rename
 }
 
 func readBackup(path string) (backup.Origin, *fsm.State, error) {

@@ -1,0 +1,51 @@
+package operate
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// A proxy can cut a backup short without an error. The save fails, and the earlier backup stays.
+//
+//fault:replace-without-verifying
+func TestUnusableBackupReplacesNothing(t *testing.T) {
+	node, file := serveNode(t), filepath.Join(t.TempDir(), "backup")
+	node.run("snapshot save "+file, 0, "saved")
+	whole, err := os.ReadFile(file)
+	require.NoError(t, err)
+	command := new(cobra.Command)
+	command.SetOut(io.Discard)
+	for _, path := range []string{file, "-"} {
+		err := saveBackup(command, path, func(to io.Writer) error {
+			_, err := to.Write(whole[:len(whole)-1])
+			return err
+		})
+		assert.ErrorIs(t, err, api.ErrCorrupt, path)
+		require.True(t, cli.ExitCode(err) == cli.ExitFailure, "wrong exit code")
+	}
+	node.run("snapshot inspect "+file, 0, "")
+}
+
+func TestBugIsNotReportedAsDamage(t *testing.T) {
+	for damage, want := range map[error]string{
+		cluster.ErrBug: "precedes a bug; keep DIR", errors.New("bad magic"): "part of DIR is damaged", nil: "",
+	} {
+		var out strings.Builder
+		warnOfDamage(&out, "DIR", damage)
+		if !strings.Contains(out.String(), want) || (out.Len() == 0) != (damage == nil) {
+			t.Errorf("%v: got %q; want %q", damage, &out, want)
+		}
+	}
+}
