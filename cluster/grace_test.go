@@ -95,7 +95,7 @@ func TestInterruptedRestore(t *testing.T) {
 	a, o := w.leader(), admin.Restore{ClientsStopped: true}
 	origin, state, err := backup.Read(bytes.NewReader(file.Bytes()))
 	require.NoError(t, err)
-	commands, _ := recovery(origin.ClusterID, state, o)
+	commands, _ := backup.Recovery(origin.ClusterID, state, o)
 	commands[0].Floor = a.tokenFloor()
 	if err := a.recoverPart(t.Context(), commands[0]); err != nil || len(commands) != 2 || !a.machine.InGracePeriod() {
 		t.Fatalf("%d parts, quiet %v, %v", len(commands), a.machine.InGracePeriod(), err)
@@ -116,7 +116,7 @@ func TestRestoreWithALongLease(t *testing.T) {
 	w.keyspaceRequest(p, keyspace.Request{Kind: keyspace.Grant, Lease: 1, TTL: keyspace.TTLMax})
 	_, state, err := backup.Read(bytes.NewReader(w.save(w.leader())))
 	require.NoError(t, err)
-	_, done := recovery("old", state, admin.Restore{})
+	_, done := backup.Recovery("old", state, admin.Restore{})
 	wantEqual(t, "the grace period", done.Quiet, lockapi.DefaultTTL)
 }
 
@@ -143,7 +143,7 @@ func TestBootstrapWithGuardedNames(t *testing.T) {
 func TestLongestTTL(t *testing.T) {
 	for _, longest := range []time.Duration{0, time.Second, 5 * time.Minute} {
 		want := max(longest, lockapi.DefaultTTL)
-		commands, done := recovery("", fsm.New(), admin.Restore{LongestTTL: longest})
+		commands, done := backup.Recovery("", fsm.New(), admin.Restore{LongestTTL: longest})
 		if last := commands[len(commands)-1]; done.Quiet != want || last.MaxHold != api.Duration(want) {
 			t.Errorf("%v: quiet for %v, and %v in the log; want %v", longest, done.Quiet, last.MaxHold, want)
 		}

@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -124,7 +122,7 @@ func (n internalNode) RestoreSnapshot(ctx context.Context, from io.Reader, o adm
 			return admin.Restored{}, err
 		}
 	}
-	commands, done := recovery(origin.ClusterID, old, o)
+	commands, done := backup.Recovery(origin.ClusterID, old, o)
 	now := n.tokenFloor()
 	if now == 0 && o.NoBackup && o.MinToken == 0 {
 		return admin.Restored{}, fmt.Errorf("%w: no node has a plausible clock, so tokens would repeat: "+
@@ -150,37 +148,6 @@ func (n internalNode) RestoreSnapshot(ctx context.Context, from io.Reader, o adm
 			"locks", done.WithoutExpiry)
 	}
 	return done, nil
-}
-
-// withoutExpiryListed bounds admin.Restored.WithoutExpiry.
-const withoutExpiryListed = 100
-
-// recovery returns the commands that restore a cluster's state. They are deterministic, so retrying
-// an interrupted restore resumes it.
-func recovery(cluster string, old *fsm.State, o admin.Restore) (commands []api.Command, done admin.Restored) {
-	var past api.Past
-	if !o.NoBackup {
-		past = old.Past(cluster)
-	}
-	plan := backup.PlanOf(old, o)
-	done = admin.Restored{Quiet: plan.Grace, Keys: plan.Keys, Holds: len(plan.Holds)}
-	endless := plan.WithoutExpiry()
-	for _, h := range endless[:min(len(endless), withoutExpiryListed)] {
-		done.WithoutExpiry = append(done.WithoutExpiry, h.Name)
-	}
-	requests := append(backup.Keys(old), old.Inheritance()...)
-	content := sha256.New()
-	fmt.Fprintln(content, past, old.LastToken(), o.MinToken, done.Quiet)
-	for _, body := range append(requests, "") {
-		fmt.Fprintln(content, len(body), body)
-		commands = append(commands, api.Command{Op: api.OpRecover, Past: &past, Body: body, MaxHold: api.Forever})
-	}
-	commands[len(requests)].MaxHold = api.Duration(done.Quiet)
-	id := binary.BigEndian.Uint64(content.Sum(nil)) | 1
-	for i := range commands {
-		commands[i].Nonce = api.Nonce{Hi: id, Lo: uint64(i)}
-	}
-	return commands, done
 }
 
 // awaitBackup stops the cluster from granting locks until a backup is restored. It returns

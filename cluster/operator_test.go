@@ -65,7 +65,7 @@ func TestInvalidRestoresAreNotSent(t *testing.T) {
 // A restore with other arguments must not be deduplicated as a retry of an earlier one.
 func TestOnlyTheSameRestoreIsARetry(t *testing.T) {
 	nonce := func(cluster string, o admin.Restore) api.Nonce {
-		commands, _ := recovery(cluster, fsm.New(), o)
+		commands, _ := backup.Recovery(cluster, fsm.New(), o)
 		return commands[0].Nonce
 	}
 	first := nonce("old", admin.Restore{})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/backup"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -147,7 +148,7 @@ func TestRestoreIntoIdleCluster(t *testing.T) {
 
 // A client may have opened a session after the backup was saved, even if there was none before.
 func TestGracePeriodWithoutSessions(t *testing.T) {
-	if _, done := recovery("old", fsm.New(), admin.Restore{}); done.Quiet != lockapi.DefaultTTL {
+	if _, done := backup.Recovery("old", fsm.New(), admin.Restore{}); done.Quiet != lockapi.DefaultTTL {
 		t.Errorf("nothing is granted for %v", done.Quiet)
 	}
 }
@@ -155,7 +156,7 @@ func TestGracePeriodWithoutSessions(t *testing.T) {
 // An operator has stopped the clients with long TTLs, and others are still running.
 func TestGracePeriodWithSomeClientsStopped(t *testing.T) {
 	o := admin.Restore{ClientsStopped: true, LongestTTL: 3 * lockapi.DefaultTTL}
-	if _, done := recovery("old", fsm.New(), o); done.Quiet != o.LongestTTL {
+	if _, done := backup.Recovery("old", fsm.New(), o); done.Quiet != o.LongestTTL {
 		t.Errorf("nothing is granted for %v", done.Quiet)
 	}
 }

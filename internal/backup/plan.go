@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"time"
 
@@ -38,7 +40,7 @@ type Plan struct {
 func PlanOf(old *fsm.State, o admin.Restore) Plan {
 	p := Plan{Grace: o.LongestTTL, Holds: old.Carried()}
 	if !o.ClientsStopped {
-		// Sessions may have been opened since the backup, usually with the default TTL.
+		// Sessions may have been opened since the backup, usually with the default TTL (W1).
 		p.Grace = max(time.Duration(old.LongestLease()), backend.DefaultTTL, o.LongestTTL)
 	}
 	p.Values, p.Jobs = old.Inherited()
@@ -56,4 +58,35 @@ func (p *Plan) WithoutExpiry() (all []fsm.Carried) {
 		}
 	}
 	return all
+}
+
+// withoutExpiryListed bounds admin.Restored.WithoutExpiry.
+const withoutExpiryListed = 100
+
+// Recovery returns the commands that restore a cluster's state, without their Floor. They are
+// deterministic, so retrying an interrupted restore resumes it.
+func Recovery(cluster string, old *fsm.State, o admin.Restore) (commands []api.Command, done admin.Restored) {
+	var past api.Past
+	if !o.NoBackup {
+		past = old.Past(cluster)
+	}
+	plan := PlanOf(old, o)
+	done = admin.Restored{Quiet: plan.Grace, Keys: plan.Keys, Holds: len(plan.Holds)}
+	endless := plan.WithoutExpiry()
+	for _, h := range endless[:min(len(endless), withoutExpiryListed)] {
+		done.WithoutExpiry = append(done.WithoutExpiry, h.Name)
+	}
+	requests := append(Keys(old), old.Inheritance()...)
+	content := sha256.New()
+	fmt.Fprintln(content, past, old.LastToken(), o.MinToken, done.Quiet)
+	for _, body := range append(requests, "") {
+		fmt.Fprintln(content, len(body), body)
+		commands = append(commands, api.Command{Op: api.OpRecover, Past: &past, Body: body, MaxHold: api.Forever})
+	}
+	commands[len(requests)].MaxHold = api.Duration(done.Quiet)
+	id := binary.BigEndian.Uint64(content.Sum(nil)) | 1
+	for i := range commands {
+		commands[i].Nonce = api.Nonce{Hi: id, Lo: uint64(i)}
+	}
+	return commands, done
 }
