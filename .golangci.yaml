@@ -1,7 +1,7 @@
 # The configuration of `make lint`. .ci/phrases has the phrases that it rejects.
 version: "2"
 run:
-  build-tags: [root, external, long]
+  build-tags: [root, external, long, spin]
 linters:
   default: none
   enable: [depguard, errcheck, exhaustive, forbidigo, funlen, gochecknoglobals, gochecknoinits, gocritic, govet, lll,

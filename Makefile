@@ -23,7 +23,7 @@ ADAPTERS := lockapi/otellockd lockapi/manager/prometheus
 CORE := ./cluster ./internal/session ./lockapi
 CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/... ./test/scenarios ./jepsen/workload
 
-.PHONY: build run install test test-full test-race test-system jepsen faults fuzz bench nightly
+.PHONY: build run install test test-full test-race test-system jepsen spec faults fuzz bench nightly
 .PHONY: goflags compile-race lint lint-adapters apidiff fmt proto deps package release clean help
 
 build: ## build bin/lockd and bin/lockd-jepsen
@@ -81,6 +81,10 @@ jepsen: build ## check histories under real faults (root; make deps): WORKLOAD=m
 		-run='Test(Suite|Pauses|Local|Fleet)/$(WORKLOAD)' \
 		$(if $(WORKLOAD)$(filter -only% -duration%,$(ARGS)),,-enough) $(ARGS)
 
+spec: ## model-check the lease argument with Spin (make deps); ARGS=-large takes minutes
+	go test -tags=grpcnotrace,spin -vet=off -count=1 -timeout=30m -v -run='TestModels|TestTraces' \
+		./cluster/internal/spec $(ARGS)
+
 faults: ## check that the tests detect each fault that is marked in the source
 	go run ./tools/mutate planted $(ARGS)
 
@@ -115,8 +119,9 @@ fmt: ## format the Go, Python and JavaScript source
 proto: ## regenerate the protobuf code
 	go generate ./...
 
-deps: ## install what test-system, jepsen and release need (Debian)
+deps: ## install what test-system, jepsen, spec and release need (Debian)
 	.ci/deps system
+	.ci/deps spin
 	.ci/deps etcd
 
 package: build ## package both programs for this host in bin/package

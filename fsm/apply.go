@@ -86,7 +86,7 @@ func (s *State) runAll(all []api.Command) {
 		}
 		s.costs = append(s.costs, 0)
 		if s.recovery.graceEnd > s.now && !all[i].Op.AllowedInGracePeriod() {
-			continue
+			continue // a lost cluster's clients might still hold their locks (W3)
 		}
 		s.command = i + 1
 		s.allow(s.consequences())

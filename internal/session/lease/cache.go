@@ -95,7 +95,7 @@ func (c *Cache) hear(at api.Instant) {
 	basis := c.heard
 	for _, recalled := range c.unanswered {
 		//fault:unanswered-recall-extends-lease skip
-		basis = min(basis, recalled) // C3
+		basis = min(basis, recalled) // the answer might be lost (C3)
 	}
 	c.basis = max(c.basis, basis)
 }

@@ -64,8 +64,8 @@ type Takeover struct {
 // latest Reading that the node has from any leader, or zero.
 func Start(t Takeover, heard Reading, now, heartbeatTimeout time.Duration) Clock {
 	c := Clock{term: t.Term, reading: Reading{t.Index, t.Time}, last: now, heartbeatTimeout: heartbeatTimeout}
-	// T6: a later entry can be from a clock that had started from an earlier time. The sessions that
-	// it renewed would expire too early.
+	// A later entry can be from a clock that had started from an earlier time. The sessions that it
+	// renewed would expire too early (T6).
 	//fault:stale-reading-continued true
 	if heard.Index >= t.LastStamped {
 		c.reading.Time = max(t.Time, heard.Time)
@@ -130,7 +130,7 @@ func (c *Clock) InFlight(proposedAt time.Duration) {
 func (c *Clock) Done(index api.Index, term api.Term, now time.Duration) {
 	c.Advance(now)
 	c.inFlight = false
-	// T7: in a later term, the entry has renewed sessions at a time that is not this clock's.
+	// In a later term, the entry has renewed sessions at a time that is not this clock's (T7).
 	//fault:reading-names-late-entry true
 	if term == c.term {
 		c.reading.Index = max(c.reading.Index, index)
