@@ -31,6 +31,7 @@ byte lastTerm; /* of the entry lastStamped; only T7_term needs it */
 
 typedef Reading { byte index, time, inTerm }
 Reading heard[2]; /* by each node */
+byte latest[2];   /* each node's last proposer */
 
 #define STARTING 1 /* its takeover is in flight */
 #define RUNNING 2
@@ -51,10 +52,12 @@ byte lead;  /* the highest sent - at of any command */
 byte started, entries;
 byte p, i;  /* scratch */
 
+#define isCurrent(k) (proposers[k].phase == RUNNING && latest[proposers[k].node] == k)
+
 inline observe() {
 	printf(" -> now=%d clocks=", now);
 	for (i : 1 .. started) {
-		printf("%d,", (proposers[i - 1].phase == RUNNING -> proposers[i - 1].clock.time : 0))
+		printf("%d,", (isCurrent(i - 1) -> proposers[i - 1].clock.time : 0))
 	}
 	printf("\n");
 	p = 0;
@@ -84,6 +87,7 @@ inline start(n) {
 	proposers[started].node = n;
 	proposers[started].phase = STARTING;
 	proposers[started].inFlight = true;
+	latest[n] = started;
 	started++;
 	observe()
 }
