@@ -78,10 +78,20 @@ func TestClientNeverSeesItsPendingRelease(t *testing.T) {
 			return err
 		}
 	}
+	releases := map[string]func(*world, *lockapi.Client){
+		"one name": func(w *world, c *lockapi.Client) { w.Release(w.Acquire(c.Mutex("p/x"))) },
+		"three names": func(w *world, c *lockapi.Client) {
+			w.Release(w.acquireAll(c, lockapi.Exclusive("a"), lockapi.Exclusive("b"), lockapi.Exclusive("p/x")))
+		},
+		"two readers": releaseTwoReaders,
+	}
 	for name, next := range map[string]call{
 		"try": func(ctx context.Context, c *lockapi.Client) error { return errorOf(c.Mutex("p/x").TryAcquire(ctx)) },
 		"try of its prefix": func(ctx context.Context, c *lockapi.Client) error {
 			return errorOf(c.Prefix("p/").TryAcquire(ctx))
+		},
+		"try of several": func(ctx context.Context, c *lockapi.Client) error {
+			return errorOf(c.All(lockapi.Exclusive("free"), lockapi.Exclusive("p/x")).TryAcquire(ctx))
 		},
 		"another kind": func(ctx context.Context, c *lockapi.Client) error {
 			return errorOf(c.Semaphore("p/x", 2).Acquire(ctx, 1))
@@ -95,17 +105,34 @@ func TestClientNeverSeesItsPendingRelease(t *testing.T) {
 			return nil
 		},
 	} {
-		inWorld(t, func(t *testing.T, w *world) {
-			c, _ := w.slowReleaser(lockapi.Options{})
-			w.Release(w.Acquire(c.Mutex("p/x")))
-			short, cancel := context.WithTimeout(w.Ctx, releaseDelay/2)
-			defer cancel()
-			err := next(short, c)
-			assert.ErrorIs(t, err, lockapi.ErrUnavailable, name)
-			require.True(t, !errors.Is(err, lockapi.ErrNotAcquired), name+": the lock is reported as busy")
-			assert.NoError(t, next(w.Ctx, c), name)
-		})
+		for of, release := range releases {
+			inWorld(t, func(t *testing.T, w *world) {
+				c, _ := w.slowReleaser(lockapi.Options{})
+				release(w, c)
+				name := name + ", after the release of " + of
+				short, cancel := context.WithTimeout(w.Ctx, releaseDelay*3/4)
+				defer cancel()
+				err := next(short, c)
+				assert.ErrorIs(t, err, lockapi.ErrUnavailable, name)
+				require.True(t, !errors.Is(err, lockapi.ErrNotAcquired), name+": the lock is reported as busy")
+				assert.NoError(t, next(w.Ctx, c), name)
+			})
+		}
 	}
+}
+
+func (w *world) acquireAll(c *lockapi.Client, specs ...lockapi.LockSpec) *lockapi.Grant {
+	g, err := c.All(specs...).Acquire(w.Ctx)
+	require.NoError(w.T, err)
+	return g
+}
+
+// releaseTwoReaders leaves two releases of a name pending, which end half a releaseDelay apart.
+func releaseTwoReaders(w *world, c *lockapi.Client) {
+	first, second := w.acquireAll(c, lockapi.Shared("p/x")), w.acquireAll(c, lockapi.Shared("p/x"))
+	w.Release(first)
+	time.Sleep(releaseDelay / 2)
+	w.Release(second)
 }
 
 //fault:pending-release-visible
@@ -179,8 +206,9 @@ func TestDrainAndCloseWaitForPendingReleases(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
 			c, l := w.slowReleaser(lockapi.Options{})
 			require.NoError(t, c.Mutex("x").Do(w.Ctx, func(context.Context, lockapi.Token) error { return nil }))
+			releaseTwoReaders(w, c)
 			require.NoError(t, end(c, w.Ctx))
-			require.True(t, len(l.Executed(api.OpRelease)) == 1, name+" returned before the release took effect")
+			require.True(t, len(l.Executed(api.OpRelease)) == 3, name+" returned before every release took effect")
 		})
 	}
 }

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
@@ -43,6 +45,21 @@ func TestDeclaredJobIsLateWithoutATick(t *testing.T) {
 		require.True(t, a.commands.Load() == 2, "want a session, and one declaration")
 		time.Sleep(day + 3*time.Hour)
 		require.True(t, b.job().Late(), "a declared job must be late after its first window")
+	})
+}
+
+func TestEveryJobAndScheduleIsDeclared(t *testing.T) {
+	withHosts(t, func(t *testing.T, a, b *host) {
+		a.down.Store(true) // so that the second declaration finds the first unsent
+		a.Mutex("y").WithJob(nightly)
+		a.Mutex("x").WithJob(nightly)
+		synctest.Wait()
+		a.down.Store(false)
+		time.Sleep(time.Minute)
+		require.True(t, b.job() != nil, "the second job is not declared")
+		a.Mutex("x").WithJob(job.Spec{Schedule: "0 * * * *"})
+		synctest.Wait()
+		require.True(t, b.job().Schedule == "0 * * * *", "a later schedule is not declared")
 	})
 }
 
@@ -129,6 +146,25 @@ func TestCloseWaitsForAResult(t *testing.T) {
 			b.wantVerdict(nightly, job.TickDone, lockapi.ErrNotDue)
 		})
 	}
+}
+
+// A program shuts down while two of its jobs are reporting, one more slowly than the other. Neither
+// is its first report.
+func TestCloseOverlapsFinish(t *testing.T) {
+	withHosts(t, func(t *testing.T, a, b *host) {
+		a.run(nightly, 0, failed)
+		other, err := a.Mutex("y").WithJob(job.Spec{}).Acquire(t.Context())
+		require.NoError(t, err)
+		var finishing sync.WaitGroup
+		defer finishing.Wait()
+		for i, g := range []*lockapi.Grant{other, a.start(nightly)} {
+			a.releaseDelay.Store(int64(i+1) * int64(time.Minute))
+			finishing.Go(func() { assert.NoError(t, g.Finish(t.Context(), ok)) })
+			synctest.Wait()
+		}
+		require.NoError(t, a.Client.Close(t.Context()))
+		b.wantVerdict(nightly, job.TickDone, lockapi.ErrNotDue)
+	})
 }
 
 func TestDrainStopsTheRun(t *testing.T) {

@@ -53,10 +53,11 @@ type host struct {
 
 type line struct {
 	backend.Backend
-	down     atomic.Bool
-	ticks    atomic.Pointer[api.Tick] // the latest
-	delay    atomic.Int64             // of the responses to acquires, in nanoseconds
-	commands atomic.Int32             // apart from renewals
+	down         atomic.Bool
+	ticks        atomic.Pointer[api.Tick] // the latest
+	delay        atomic.Int64             // of the responses to acquires, in nanoseconds
+	releaseDelay atomic.Int64             // before a release arrives, in nanoseconds
+	commands     atomic.Int32             // apart from renewals
 }
 
 func (l *line) Do(ctx context.Context, c api.Command) (api.Result, error) {
@@ -69,6 +70,9 @@ func (l *line) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if c.Op == api.OpAcquire && c.Job != nil {
 		l.ticks.Store(c.Job.Tick)
 		defer time.Sleep(time.Duration(l.delay.Load()))
+	}
+	if delay := time.Duration(l.releaseDelay.Load()); c.Op == api.OpRelease && delay > 0 {
+		time.Sleep(delay)
 	}
 	return l.Backend.Do(ctx, c)
 }

@@ -51,6 +51,21 @@ func TestStreamReportsItsNodesRole(t *testing.T) {
 	}
 }
 
+// The node stops watching its role while it has no streams.
+func TestEveryStreamHearsOfARoleAfterAnIdleTime(t *testing.T) {
+	node := &changingNode{Backend: newBackend(t)}
+	node.set(admin.Status{Leader: "n1"})
+	s, address := serveStreams(t, node)
+	only, _ := openStreamAs(t, address, 1, "")
+	require.NoError(t, only.ws.CloseNow())
+	s.streams.handlers.Wait()
+	first, _ := openStreamAs(t, address, 2, "")
+	second, _ := openStreamAs(t, address, 3, "")
+	node.set(admin.Status{Leader: "n2"})
+	first.expect(`{"event":"role","role":"follower"}`)
+	second.expect(`{"event":"role","role":"follower"}`)
+}
+
 func TestStoppingNodeAsksStreamsToMove(t *testing.T) {
 	s, address := serveStreams(t, newBackend(t))
 	c, _ := openStreamAs(t, address, 1, "")

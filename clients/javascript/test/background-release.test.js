@@ -64,6 +64,18 @@ for (const [what, op, call] of [
   });
 }
 
+background('every call waits for every pending release of its name', async node => {
+  const [first, second] = [await node.hold(), await node.hold()];
+  const lines = [await release(node, first), await release(node, second)];
+  track(node.client.lock('a').tryAcquire());
+  track(node.client.lock('a').isLocked());
+  await node.respond(lines[0]);
+  assert.deepEqual(await node.sent(), []);
+  await node.respond(lines[1]);
+  const ops = (await node.sent()).map(({ op }) => op);
+  assert.deepEqual(ops, ['acquire', 'inspect']);
+});
+
 background('a later release does not prolong a wait', async node => {
   const [first, second] = [await node.hold(), await node.hold()];
   const line = await release(node, first);

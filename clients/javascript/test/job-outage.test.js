@@ -154,6 +154,21 @@ scripted('close does not overtake a result', async node => {
   assert.deepEqual(closed, { value: undefined });
 });
 
+scripted('close waits for the results of all runs', async node => {
+  const releases = [];
+  for (let i = 0; i < 2; i++) {
+    const [line] = await tick(node);
+    await node.grant(line, due(node.time));
+    releases.push(await node.next('release'));
+  }
+  const closed = track(node.client.close());
+  await node.respond(releases[0]);
+  assert.deepEqual([closed, await node.sent()], [{}, []]);
+  await node.respond(releases[1]);
+  await node.respond(await node.next('close'));
+  assert.deepEqual(closed, { value: undefined });
+});
+
 for (const [how, close] of [
   ['close', node => node.client.close()],
   ['the exit', async () => process.listeners('beforeExit').at(-1)()],

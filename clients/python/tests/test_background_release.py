@@ -104,6 +104,19 @@ class TaskTest(unittest.IsolatedAsyncioTestCase):
         self.node.recover()
         await task
 
+    async def test_every_call_waits_for_every_pending_release(self):
+        read = self.client.rwlock("a").read
+        for grant in [await self.hold(read), await self.hold(read)]:
+            await self.release(grant)
+        attempt, _ = await self.start(self.lock.acquire(timeout=0))
+        listing, _ = await self.start(self.lock.is_locked())
+        self.node.execute_oldest()
+        await self.client.lock("other").is_locked()  # its response follows the release's
+        await self.client.lock("other").is_locked()
+        self.assertEqual((attempt.done(), listing.done()), (False, False))
+        self.node.recover()
+        self.assertEqual(await asyncio.gather(attempt, listing), [True, True])
+
     async def test_later_release_does_not_prolong_a_wait(self):
         read = self.client.rwlock("a").read
         later = await self.hold(read)

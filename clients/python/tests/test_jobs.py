@@ -377,6 +377,16 @@ class NodeTest(Contract, Case):
         until(lambda: not client._process_engine._declarer.engine.is_running)
         self.assertFalse(client._engine.is_running)
 
+    def test_every_declaration_registers_its_job(self):
+        client = self.client()
+        base = self.name
+        for names in ["ab", "c"]:  # the last one comes after the declarer has stopped
+            for name in names:
+                self.name = base + name
+                self.job(client)(work)
+            until(self.view)
+            until(lambda: not client._process_engine._declarer.engine.is_running)
+
     def assert_rejected(self, **options):
         """Checks that a declaration logs and records the error that a call then raises."""
         with self.assertLogs("lockd", "WARNING") as logs:
