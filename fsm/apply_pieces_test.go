@@ -1,103 +1,12 @@
 package fsm
 
 import (
-	"bytes"
-	"fmt"
-	"slices"
 	"testing"
-
-	"pgregory.net/rapid"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 )
-
-// TestPieces applies random entries to a state that leaves nearly everything that can wait to the
-// next entries. The invariants hold all the time, a replica that is sometimes restored stays equal,
-// no token repeats, a session that has ended gets nothing, and in the end nothing is left.
-func TestPieces(t *testing.T) {
-	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
-		h := newHarness(t)
-		p := &pieces{t: t, s: New(), replica: New(), ended: map[api.SessionID]bool{}, tokens: map[api.Token]string{}}
-		p.s.budget = stepLimits{
-			expiry: pick(t, "expiry", 100), backlog: 1 + pick(t, "backlog", 60), command: pick(t, "command", 60),
-			waits: 1 + pick(t, "waits", 2), commands: pick(t, "commands", 100),
-		}
-		for range 1 + pick(t, "entries", 40) {
-			e := h.step()
-			p.apply(h.term, e)
-		}
-		for n := 0; p.s.ended.Len()+p.s.backlog.Len() > 0; n++ {
-			if at, due := p.s.NextDeadline(); !due || at > p.s.now || n > 10_000 {
-				t.Fatalf("%d sessions and %d wakeups are left, and the next deadline is %v", p.s.ended.Len(), p.s.backlog.Len(), at)
-			}
-			p.apply(h.term, &Entry{Term: h.term, Now: p.s.now})
-		}
-		for g := range p.s.grants.Ascend {
-			if p.ended[g.session] {
-				t.Fatalf("session %d has ended, and still has %q", g.session, g.name)
-			}
-		}
-	})
-}
-
-// pieces are a state and its replica, with what was seen of them.
-type pieces struct {
-	t          *rapid.T
-	s, replica *State
-	ended      map[api.SessionID]bool
-	tokens     map[api.Token]string // the hold of each
-}
-
-// apply applies an entry, and then what is left of it.
-func (p *pieces) apply(term api.Term, e *Entry) {
-	for rest := *e; ; {
-		p.applyOnce(term, &rest)
-		ran := p.s.Ran()
-		rest.Commands = rest.Commands[ran:]
-		if len(rest.Commands) == 0 {
-			return
-		}
-	}
-}
-
-func (p *pieces) applyOnce(term api.Term, e *Entry) {
-	if rare(p.t, "restore", 5) {
-		p.replica = restored(p.t, p.replica)
-	}
-	p.replica.budget = p.s.budget
-	p.replica.budget.scan = 1000 // p.s always has an index, and the replica never
-	at := p.s.applied + 1
-	out := slices.Clone(p.s.Apply(at, term, e))
-	if again := p.replica.Apply(at, term, e); !slices.Equal(out, again) ||
-		!bytes.Equal(snapshot(p.t, p.s), snapshot(p.t, p.replica)) {
-		p.t.Fatalf("entry %+v\noutcomes:\n%+v\nof the replica:\n%+v", e, out, again)
-	}
-	if err := p.s.Check(); err != nil {
-		p.t.Fatalf("after %+v: %v", e, err)
-	}
-	before := len(p.tokens)
-	for g := range p.s.grants.Ascend {
-		hold := fmt.Sprint(g.name, g.holder())
-		if other := p.tokens[g.token]; other != "" && other != hold {
-			p.t.Fatalf("token %v is that of %v and %v", g.token, other, hold)
-		}
-		p.tokens[g.token] = hold
-		if len(p.tokens) > before && p.ended[g.session] {
-			p.t.Fatalf("session %d has ended, and gets %q", g.session, g.name)
-		}
-		before = len(p.tokens)
-	}
-	for _, o := range out {
-		if id := o.Key.Session; o.Kind == api.OutcomeEnded {
-			p.ended[id] = true
-		} else if o.Kind != api.OutcomeResponse && p.ended[id] {
-			p.t.Fatalf("session %d has ended, and gets %+v", id, o)
-		}
-	}
-}
 
 // TestEndedInPieces: a session that has ended is unknown immediately, and gets nothing that becomes
 // free. What it holds stays held until it is released.

@@ -14,12 +14,12 @@ import (
 func TestTriesSeeThroughCaches(t *testing.T) {
 	t.Parallel()
 	parked := 0
-	for seed := range uint64(*blendSeeds * 10) {
-		b := newBlend(t, seed)
+	for seed := range *historySeeds * 3 {
+		b := newHistory(t, seeded(seed), New, 0, withTinyBudgets)
 		responses := b.holdCached()
 		tries := b.tries()
 
-		twin := newBlend(t, seed)
+		twin := newHistory(t, seeded(seed), New, 0, withTinyBudgets)
 		twin.holdCached()
 		twin.s.budget = standardSteps
 		twin.apply(0, responses...)
@@ -29,7 +29,7 @@ func TestTriesSeeThroughCaches(t *testing.T) {
 		parked += b.s.tries.Len()
 		b.apply(0, b.lateWaiters()...)
 		for left := responses; len(left) > 0; {
-			n := 1 + b.IntN(len(left))
+			n := 1 + b.intN(len(left))
 			b.apply(0, left[:n]...)
 			left = left[n:]
 		}
@@ -41,23 +41,24 @@ func TestTriesSeeThroughCaches(t *testing.T) {
 			}
 		}
 	}
-	if parked < *blendSeeds {
+	if parked < *historySeeds/4 {
 		t.Errorf("only %d tries have waited", parked)
 	}
 }
 
 // holdCached makes three sessions hold locks, mostly cached. It returns their responses to recalls.
-func (b *blend) holdCached() (responses []api.Command) {
-	for i := range b.natives {
-		b.natives[i].id = api.SessionID(i + 1)
-		responses = append(responses, api.Command{Op: api.OpOpen, Nonce: b.nonce(), Secret: api.Secret{1}, TTL: api.Hour})
+func (b *history) holdCached() (responses []api.Command) {
+	b.senders, b.on = nil, b.on|withPrefixes
+	for range 5 {
+		b.senders = append(b.senders, new(sender))
+		responses = append(responses, b.senders[len(b.senders)-1].open(b.nonce(), api.Hour))
 	}
 	budget := b.s.budget
 	b.s.budget = standardSteps
 	b.apply(0, responses...)
 	var acquires []api.Command
-	for i := range 1 + b.IntN(6) {
-		c := b.natives[b.IntN(3)].command(api.OpAcquire)
+	for i := range 1 + b.intN(6) {
+		c := b.senders[b.intN(3)].command(api.OpAcquire)
 		c.Specs = []api.LockSpec{b.cacheableLock()}
 		c.Owner = fmt.Sprint(i)
 		c.Cache = anyOf[uint32](b, 0, 16, 16, 16, 16)
@@ -69,14 +70,13 @@ func (b *blend) holdCached() (responses []api.Command) {
 		}
 	}
 	b.s.budget, responses = budget, nil
-	for i := range b.natives[:3] {
-		n := &b.natives[i]
+	for _, n := range b.senders[:3] {
 		isOrdinary := func(g *grant) bool { return !b.s.listenerOf(g).isCached() }
-		if !slices.ContainsFunc(b.s.grantsOf(n.id), isOrdinary) && b.oneIn(2) {
+		if !slices.ContainsFunc(b.s.grantsOf(n.session), isOrdinary) && b.oneIn(2) {
 			responses = append(responses, n.command(api.OpClose))
 			continue
 		}
-		for _, g := range b.s.grantsOf(n.id) {
+		for _, g := range b.s.grantsOf(n.session) {
 			if c := n.command(anyOf(b, api.OpRelease, api.OpRelease, api.OpKeep)); !isOrdinary(g) {
 				c.Grant, c.Mark = g.id, 1
 				if c.Op == api.OpKeep {
@@ -86,23 +86,25 @@ func (b *blend) holdCached() (responses []api.Command) {
 			}
 		}
 	}
-	b.Shuffle(len(responses), func(i, k int) { responses[i], responses[k] = responses[k], responses[i] })
+	for i := range responses {
+		k := b.intN(i + 1)
+		responses[i], responses[k] = responses[k], responses[i]
+	}
 	return responses
 }
 
 // tries returns up to three tries. One for any of its names comes alone: which one it gets depends
 // on the order of the responses.
-func (b *blend) tries() (all []api.Command) {
+func (b *history) tries() (all []api.Command) {
 	count := anyOf(b, 1, 1, 2, 3)
 	for i := range count {
-		c := b.natives[3].command(api.OpAcquire)
+		c := b.senders[3].command(api.OpAcquire)
 		for range anyOf(b, 1, 2, 3) {
 			w := b.cacheableLock()
 			if b.oneIn(3) {
 				w = prefixSpec(anyOf(b, "a/", "a/", "a/b/", "y/"))[0]
 			}
-			clashes := func(o api.LockSpec) bool { return o.Name == w.Name || o.Covers(w.Name) || w.Covers(o.Name) }
-			if !slices.ContainsFunc(c.Specs, clashes) {
+			if !clashes(c.Specs, w) {
 				c.Specs = append(c.Specs, w)
 			}
 		}
@@ -115,21 +117,15 @@ func (b *blend) tries() (all []api.Command) {
 	return all
 }
 
-func (b *blend) lateWaiters() (all []api.Command) {
-	for i := range b.IntN(4) {
-		c := b.natives[4].command(api.OpAcquire)
+func (b *history) lateWaiters() (all []api.Command) {
+	for i := range b.intN(4) {
+		c := b.senders[4].command(api.OpAcquire)
 		c.Specs = []api.LockSpec{b.cacheableLock()}
 		c.Owner = fmt.Sprint(i)
 		c.Wait = api.Forever
 		all = append(all, c)
 	}
 	return all
-}
-
-func (b *blend) finishBacklog() {
-	for b.s.backlog.Len()+b.s.ended.Len() > 0 {
-		b.apply(0)
-	}
 }
 
 // A try that cannot join the queue must not report that the lock is in use.

@@ -102,9 +102,6 @@ func TestExternalStoreHasNoLevels(t *testing.T) {
 func TestExternalStoreMatchesModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		h := newHarnessOf(t, NewForExternalStore)
-		for range 1 + pick(t, "entries", 60) {
-			h.step()
-		}
+		compareWithModel(t, NewForExternalStore, externalFeatures)
 	})
 }

@@ -125,21 +125,16 @@ func searchWithEachBudget(t *testing.T, s *State, c *api.Command, w io.Writer) {
 }
 
 // Random mixes reach combinations of features that no storybook has.
-func TestGoldenBlends(t *testing.T) {
-	golden.Check(t, "blends", func(w io.Writer) {
-		for seed := range uint64(24) {
-			b := newBlend(t, seed)
-			b.s.level = api.LevelFirst
-			b.s.jobBytesMax = anyOf(b, 2500, JobBytesMax)
-			b.caching = b.oneIn(2)
-			b.guarding = b.oneIn(4)
-			b.etcd = b.oneIn(2)
-			sum := crc32.NewIEEE()
-			for range 120 {
-				b.apply(anyOf(b, 0, 0, 300*api.Millisecond, api.Second), b.commands()...)
-				fmt.Fprintln(sum, b.s.Chain(), b.s.Steps())
+func TestGoldenHistories(t *testing.T) {
+	const features = withTinyBudgets*2 - 1 // those of LevelFirst
+	golden.Check(t, "histories", func(w io.Writer) {
+		for seed := range 32 {
+			h, sum := newHistory(t, seeded(seed), func() *State { return NewAt(api.LevelFirst) }, 0, features), crc32.NewIEEE()
+			h.checks = []func(*Entry, []api.Outcome){
+				func(*Entry, []api.Outcome) { fmt.Fprintln(sum, h.s.Chain(), h.s.Steps()) },
 			}
-			sum.Write(recordsOf(snapshot(t, b.s)))
+			h.run(120)
+			sum.Write(recordsOf(snapshot(t, h.s)))
 			fmt.Fprintf(w, "%2d %08x\n", seed, sum.Sum32())
 		}
 	})

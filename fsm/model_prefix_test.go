@@ -9,33 +9,7 @@ import (
 )
 
 // modelPrefixes are the prefixes that the tests lock, outermost first.
-var modelPrefixes = []string{"a/", "a/b/"}
-
-// nest maps the names that the tests use into a small tree, if there are to be prefix locks.
-// "b" stays outside it.
-func (h *harness) nest(name string) string {
-	if !h.nesting || name == "b" {
-		return name
-	}
-	return map[string][]string{
-		"a": {"a/x", "a/"}, "ab": {"a/b/x", "a/b/"}, "p": {"a/p", "a/b/p"}, "q": {"a/", "a/"},
-	}[name][pick(h.t, "nested name", 2)]
-}
-
-// randomWithin sometimes nests an acquire in a grant of any session.
-func (h *harness) randomWithin(c *api.Command) {
-	if n := len(h.model.grants); n > 0 && rare(h.t, "nested", 3) {
-		g := h.model.grants[pick(h.t, "which", n)]
-		ref := api.GrantRef{Session: g.session, Grant: g.id, Proof: g.proof}
-		if ss := h.model.sessions[g.session]; ss != nil {
-			ref.Proof = ss.secret.Proof()
-		}
-		if rare(h.t, "wrong proof", 8) {
-			ref.Proof++
-		}
-		c.Within = []api.GrantRef{ref}
-	}
-}
+var modelPrefixes = []string{"a/", "a/b/", "y/"}
 
 // proven returns the enclosing grants whose proofs are right.
 func (m *model) proven(refs []api.GrantRef) (all []api.GrantID) {

@@ -7,35 +7,6 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// randomConnections adds attaches and disconnects: mostly of a waiting session's last attach, and
-// sometimes of an earlier one.
-func (h *harness) randomConnections(e *Entry) {
-	for _, s := range h.senders {
-		ss := h.model.sessions[s.session]
-		waits := slices.ContainsFunc(h.model.waiters, func(w *modelWaiter) bool { return w.sender == s.session })
-		switch {
-		case ss == nil:
-		case ss.attachment == 0 && !ss.disconnected, rare(h.t, "moves", 10):
-			e.Commands = append(e.Commands, api.Command{
-				Op: api.OpAttach, Session: ss.id, Secret: s.secret(),
-				Nonce: api.Nonce{Hi: 9, Lo: 1 + uint64(pick(h.t, "connection", 3))},
-			})
-		case waits && rare(h.t, "disconnects", 2), rare(h.t, "disconnects without waits", 10):
-			c := api.Command{Op: api.OpDisconnect, Nonce: api.Nonce{Hi: 12}, For: ss.id, Proof: ss.attachment}
-			if c.Proof == 0 || rare(h.t, "other connection", 5) {
-				c.Proof = 1 + uint64(pick(h.t, "connection", 3))
-			}
-			e.Commands = append(e.Commands, c)
-		}
-	}
-}
-
-// isSilent keeps a disconnected sender quiet most of the time, since any command reconnects it.
-func (h *harness) isSilent(s *sender) bool {
-	ss := h.model.sessions[s.session]
-	return ss != nil && ss.disconnected && !rare(h.t, "returns", 6)
-}
-
 func (m *model) disconnect(c *api.Command) api.Result {
 	if ss := m.sessions[c.For]; ss != nil && ss.attachment == c.Proof {
 		ss.attachment = 0

@@ -59,29 +59,3 @@ func printValuesOf(b *strings.Builder, v *View) {
 		fmt.Fprintf(b, "%s has %q of %d, %d old\n", s.name, shown.Value, shown.Token, shown.Age)
 	}
 }
-
-// randomStore makes c an OpStore: mostly from a holder, sometimes from an earlier one or without a
-// proof.
-func (h *harness) randomStore(s *sender, c *api.Command) {
-	t := h.t
-	c.Op, c.Body = api.OpStore, choose(t, "value", "v", "w", "longer", "")
-	c.Specs = []api.LockSpec{{Name: choose(t, "name", "a", "b", "ab", "p")}}
-	h.randomExpiry(c)
-	for range choose(t, "refs", 1, 1, 2, 0) {
-		ref := api.GrantRef{Session: s.session, Grant: api.GrantID(pick(t, "number", 30)), Proof: s.secret().Proof()}
-		if n := len(s.grants); n > 0 && !rare(t, "other grant", 4) {
-			ref.Grant = s.grants[n-1-pick(t, "grant", min(4, n))]
-		} else if n := len(h.model.grants); n > 0 {
-			g := h.model.grants[pick(t, "any grant", n)]
-			ref = (api.GrantRef{Session: g.session, Grant: g.id, Proof: g.proof})
-			if g.session != api.ReservedSession {
-				ref.Proof = h.model.sessions[g.session].secret.Proof()
-			}
-			c.Specs[0].Name = g.names[0].Name
-		}
-		if rare(t, "wrong proof", 8) {
-			ref.Proof++
-		}
-		c.Within = append(c.Within, ref)
-	}
-}

@@ -288,7 +288,7 @@ func (m *model) applyNumbered(ss *modelSession, c *api.Command, answer func(api.
 		answer(earlier.result)
 	case w != nil:
 		answer(api.Result{Status: api.StatusQueued, Position: m.place(w)})
-	case event != nil:
+	case event != nil && (c.Salt == 0 || !ss.isSettled(c.Seq)): // a salted acquire might be a copy's
 		answer(event.Result)
 	case ss.isSettled(c.Seq):
 		answer(api.Result{Status: api.StatusOldSeq})
@@ -320,10 +320,11 @@ func contentOf(c *api.Command) string {
 		return fmt.Sprint(c.Op, c.Specs, c.Body, c.Expires)
 	}
 	if c.Behalf == api.BehalfSelf {
-		return fmt.Sprint(c.Op, c.Specs, c.Need, c.Converts, c.Owner, c.Wait, c.MaxHold, c.MinHold, c.Void, c.Grant, c.Target)
+		return fmt.Sprint(c.Op, c.Specs, c.Need, c.Converts, c.Owner, c.Wait, c.MaxHold, c.MinHold, c.Void, c.Grant, c.Target,
+			c.Salt)
 	}
 	return fmt.Sprint(c.Op, c.Specs, c.Need, c.Converts, c.Owner, c.Wait, c.MaxHold, c.MinHold, c.Void, c.Grant, c.Target,
-		c.Behalf, c.For, c.Nonce, c.Proof, c.Expires)
+		c.Salt, c.Behalf, c.For, c.Nonce, c.Proof, c.Expires)
 }
 
 // malformed rejects invalid commands, as far as the tests generate them.

@@ -10,59 +10,48 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-// TestFreezesWithOtherFeatures is like TestFeaturesTogether, with frequent freezes, and checks I18.
+// TestFreezesWithOtherFeatures is like TestHistories, with frequent freezes.
 //
 //fault:freeze-lets-queued-start
 func TestFreezesWithOtherFeatures(t *testing.T) {
 	t.Parallel()
-	// Few histories free a name that has a waiter from before a freeze. These two do.
-	seeds := []uint64{377, 389}
-	for seed := range uint64(*blendSeeds) {
-		seeds = append(seeds, seed)
-	}
-	for _, seed := range seeds {
+	for seed := range *historySeeds / 3 {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			b := newBlend(t, seed)
-			b.caching = b.oneIn(3)
-			b.guarding = b.oneIn(4)
-			b.etcd = b.oneIn(3)
-			b.crossing = b.oneIn(4)
-			for i := range 70 {
-				for _, c := range b.commands() {
-					if i > 15 && c.Op == api.OpAcquire && b.oneIn(3) {
-						c = b.manualHold(&c)
-					}
-					b.applyFrozen(c)
-				}
-			}
-			b.drain()
+			h := newHistory(t, seeded(seed), New, withPrefixes, allFeatures&^withManualHolds)
+			h.checks = append(h.checks, h.freezeCheck())
+			h.run(20) // so that some waiters are older than any freeze
+			h.on, h.favored = h.on|withManualHolds, withManualHolds
+			h.run(50)
+			h.drain()
 		})
 	}
 }
 
-// applyFrozen applies a command. Below a freeze that stays in line, no waiter may start that has
-// no credential, and for which nothing can be waiting but the requests for its one name.
-func (b *blend) applyFrozen(c api.Command) {
+// freezeCheck checks I18. Below a freeze that stays in line, no waiter may start that has no
+// credential, and for which nothing can be waiting but the requests for its one name.
+func (b *history) freezeCheck() func(*Entry, []api.Outcome) {
 	frozen := make(map[commandID]*queueEntry)
-	for freeze := range b.s.freezes.Ascend {
-		for w := range b.s.parked.Ascend {
-			name := w.specs[0].Name
-			if (name == freeze.spec.Name || freeze.spec.Covers(name)) && b.isUnrelated(w) {
-				frozen[commandID{w.sender, w.seq}] = freeze
+	return func(e *Entry, out []api.Outcome) {
+		relates := func(c api.Command) bool { return c.Op == api.OpAcquire || c.Op == api.OpKeyspace }
+		for _, o := range out {
+			freeze := frozen[commandID{o.Key.Session, o.Key.Seq}]
+			if freeze != nil && o.Kind == api.OutcomeGranted && o.Result.Status == api.StatusOK && b.s.freezes.Has(freeze) &&
+				b.s.session(freeze.waiter.sender).lastInterrupted == 0 && !slices.ContainsFunc(e.Commands, relates) {
+				b.fail("%+v starts during the freeze of %q", o.Key, freeze.spec.Name)
 			}
 		}
-	}
-	b.apply(anyOf(b, 0, 0, 0, 0, api.Second), c)
-	for _, o := range b.s.out {
-		freeze := frozen[commandID{o.Key.Session, o.Key.Seq}]
-		if freeze != nil && o.Kind == api.OutcomeGranted && o.Result.Status == api.StatusOK &&
-			b.s.freezes.Has(freeze) && b.s.session(freeze.waiter.sender).lastInterrupted == 0 && c.Op != api.OpAcquire {
-			b.fail("%+v starts during the freeze of %q, after %+v", o.Key, freeze.spec.Name, c)
+		clear(frozen)
+		for freeze := range b.s.freezes.Ascend {
+			for w := range b.s.parked.Ascend {
+				if name := w.specs[0].Name; (name == freeze.spec.Name || freeze.spec.Covers(name)) && b.isUnrelated(w) {
+					frozen[commandID{w.sender, w.seq}] = freeze
+				}
+			}
 		}
 	}
 }
 
-func (b *blend) isUnrelated(w *waiter) bool {
+func (b *history) isUnrelated(w *waiter) bool {
 	if len(w.within) > 0 || w.keyHash != "" || w.spared || w.onBehalf() || b.s.lock(w.specs[0].Name).shown {
 		return false
 	}

@@ -1,15 +1,10 @@
 package fsm
 
 import (
-	"bytes"
 	"cmp"
-	"errors"
 	"flag"
-	"fmt"
 	"math"
 	"os"
-	"slices"
-	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -18,121 +13,46 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
-// TestProperties applies random entries to the state machine. After each entry it checks that
-// the invariants hold; that the reference model predicted every outcome, and has the same
-// holders and waiters; that tokens increase; that a replica, which is sometimes restored from
-// its own snapshot, has the same outcomes and the same snapshot; that earlier Views have not
-// changed; and that the changes lead to the same holders and waiters.
-//
-// The commands have all the mistakes that senders can make: they are repeated and reordered,
-// have wrong marks and secrets, use a number twice, or are beyond the window.
-// Timestamps also go back, and come from wrong terms.
+// TestProperties applies random histories of the features that the reference model knows. Besides
+// what history.check checks, the model must predict every outcome, and have the same holders and
+// waiters.
 func TestProperties(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
-		h := newHarness(t)
-		for range 1 + pick(t, "entries", 60) {
-			h.step()
-		}
-		h.checkSavedViews(0)
-	})
+	rapid.Check(t, func(t *rapid.T) { compareWithModel(t, New, modeledFeatures) })
 }
 
-// A harness has the state machine, a replica, the reference model and the senders of commands.
+// A harness is a history with the reference model.
 type harness struct {
-	t             *rapid.T
-	s             *State
-	replica       *State
-	model         *model
-	scratch       Entry // reused by the replica's decoder
-	index         api.Index
-	term          api.Term
-	clock         api.Instant
-	holds         map[api.Token]string // by token: name, session and owner
-	lastToken     api.Token
-	senders       []*sender
-	savedViews    []savedView
-	follower      *follower
-	disconnecting bool // nodes report disconnects
-	flooring      bool // entries have floors
-	guarding      bool // there are guarded names
-	nesting       bool // there are prefix locks, and names below them
+	*history
+	model *model
 }
 
-// A savedView is a View with what it showed when it was made.
-type savedView struct {
-	view  *View
-	locks string
-	bytes []byte
+func compareWithModel(t *rapid.T, newState func() *State, features feature) {
+	h := &harness{history: newHistory(t, func(n int) int { return pick(t, "", n) }, newState, 0, features)}
+	h.model = newModel(h.s.externalStore)
+	h.checks = append(h.checks, h.compare)
+	h.run(1 + pick(t, "entries", 80))
 }
 
-func newHarness(t *rapid.T) *harness { return newHarnessOf(t, New) }
-
-// newHarnessOf is newHarness for a kind of state: there are only commands that it supports.
-func newHarnessOf(t *rapid.T, newState func() *State) *harness {
-	s := newState()
-	h := &harness{
-		t: t, s: s, replica: newState(), model: newModel(s.externalStore), term: 1, holds: map[api.Token]string{},
-		follower: newFollower(),
-	}
-	h.guarding = !s.externalStore && rare(t, "guarding", 2)
-	h.nesting = !s.externalStore && rare(t, "nesting", 2)
-	h.disconnecting = !s.externalStore && rare(t, "disconnecting", 2)
-	h.flooring = !s.externalStore && rare(t, "flooring", 4)
-	h.s.Watch(true) // but not the replica: watching must not change the state
-	for i := range 1 + pick(t, "senders", 5) {
-		h.senders = append(h.senders, &sender{nonce: api.Nonce{Lo: uint64(i + 1)}, next: 1, mark: 1})
-	}
-	return h
-}
-
-// step applies one random entry, checks everything and returns the entry.
-func (h *harness) step() *Entry {
-	e := h.randomEntry()
-	h.index += api.Index(1 + pick(h.t, "index", 3))
-	predicted := h.model.apply(h.term, e)
-	out := slices.Clone(h.s.Apply(h.index, h.term, e))
-	h.compareOutcomes(e, out, predicted)
-	h.updateSenders(out)
-	h.replicate(e, out)
-	if err := h.s.Check(); err != nil {
-		h.t.Fatalf("got %v\n%s\nwant no error", err, h.stateText())
-	}
-	if err := errors.Join(h.follower.apply(h.s.Changes()), h.follower.compare(h.s)); err != nil {
-		h.t.Fatalf("the changes do not lead to the state: %v", err)
-	}
+func (h *harness) compare(e *Entry, out []api.Outcome) {
+	h.compareOutcomes(out, h.model.apply(h.term, e))
 	if got, want := locksOf(h.s.View()), h.model.locks(); got != want {
-		h.t.Fatalf("locks of the machine:\n%sof the model:\n%s", got, want)
+		h.fail("locks of the machine:\n%sof the model:\n%s", got, want)
 	}
 	h.compareGates()
-	h.checkTokens()
-	h.checkQueries()
-	if rare(h.t, "save view", 10) {
-		v := h.s.View()
-		h.savedViews = append(h.savedViews, savedView{v, locksOf(v), viewBytes(h.t, v)})
-	}
-	h.checkSavedViews(8)
-	return e
+	h.checkQueries(h.senders[int(h.s.applied)%len(h.senders)])
 }
 
 // compareOutcomes compares an entry's outcomes with the model's.
-func (h *harness) compareOutcomes(e *Entry, out, predicted []api.Outcome) {
+func (h *harness) compareOutcomes(out, predicted []api.Outcome) {
 	same := len(out) == len(predicted)
 	for i := range out {
 		same = same && withoutTime(out[i]) == predicted[i]
 		h.checkTime(i, &out[i])
 	}
-	if same {
-		return
+	if !same {
+		h.fail("outcomes of the machine:\n%sof the model:\n%s", listed(out), listed(predicted))
 	}
-	var got, want strings.Builder
-	for i := range out {
-		fmt.Fprintf(&got, "%+v\n", withoutTime(out[i]))
-	}
-	for i := range predicted {
-		fmt.Fprintf(&want, "%+v\n", predicted[i])
-	}
-	h.t.Fatalf("entry %+v\noutcomes of the machine:\n%sof the model:\n%s%s", e, &got, &want, h.stateText())
 }
 
 // compareGates compares where the waiters are stopped. A difference can take many entries to show
@@ -142,7 +62,7 @@ func (h *harness) compareGates() {
 		for name, want := range w.gates {
 			if got, _ := h.s.stoppedAt(name, w.turn); got != want {
 				h.t.Fatalf("s%d#%d is stopped at %q on its way to %s, want %q\n%s", w.sender, w.seq, got, name, want,
-					h.stateText())
+					printed(h.s))
 			}
 		}
 	}
@@ -152,65 +72,16 @@ func (h *harness) compareGates() {
 // time of the entry that first produced it, so never later ones than the current entry's.
 func (h *harness) checkTime(i int, o *api.Outcome) {
 	r := &o.Result
-	if r.Index > h.index || r.At > h.model.now || r.Index == h.index && r.At != h.model.now {
-		h.t.Fatalf("outcome %+v of entry %d at %d", o, h.index, h.model.now)
+	if r.Index > h.s.applied || r.At > h.model.now || r.Index == h.s.applied && r.At != h.model.now {
+		h.t.Fatalf("outcome %+v of entry %d at %d", o, h.s.applied, h.model.now)
 	}
-	if r.Index == h.index && r.Order > uint32(i)+1 {
+	if r.Index == h.s.applied && r.Order > uint32(i)+1 {
 		h.t.Fatalf("outcome %+v is at position %d", o, i+1)
 	}
 }
 
-// checkTokens checks I3 without the model: a token always belongs to the same hold, and the
-// token of a new hold is higher than all earlier tokens.
-func (h *harness) checkTokens() {
-	newest := h.lastToken
-	page, _ := h.s.View().Locks("", "", 1<<30)
-	for _, l := range page {
-		for _, holder := range l.Holders {
-			hold := fmt.Sprintf("%s by s%d/%s", l.Name, holder.Session, holder.Owner)
-			switch known := h.holds[holder.Token]; {
-			case known == "" && holder.Token > h.lastToken:
-				h.holds[holder.Token] = hold
-				newest = max(newest, holder.Token)
-			case known != hold:
-				h.t.Fatalf("token %d belongs to %q, and belonged to %q; the last token was %d",
-					holder.Token, hold, known, h.lastToken)
-			}
-		}
-	}
-	h.lastToken = newest
-}
-
-// replicate encodes the entry and applies it to the replica, which is sometimes restored from
-// its snapshot first.
-func (h *harness) replicate(e *Entry, out []api.Outcome) {
-	if rare(h.t, "restore", 5) {
-		h.replica = restored(h.t, h.replica)
-		h.replica.externalStore = h.s.externalStore
-	}
-	if err := DecodeEntry(encodeEntry(e), &h.scratch); err != nil {
-		h.t.Fatalf("decode %+v: %v", e, err)
-	}
-	if again := h.replica.Apply(h.index, h.term, &h.scratch); !slices.Equal(again, out) {
-		h.t.Fatalf("entry %+v\noutcomes of the machine:\n%+v\nof the replica:\n%+v", e, out, again)
-	}
-	if h.s.Chain() != h.replica.Chain() {
-		h.t.Fatalf("chains differ: %v and %v", h.s.Chain(), h.replica.Chain())
-	}
-	if !bytes.Equal(snapshot(h.t, h.s), snapshot(h.t, h.replica)) {
-		h.t.Fatalf("snapshots differ after %+v", e)
-	}
-	var a, b strings.Builder
-	printState(&a, h.s)
-	printState(&b, h.replica)
-	if a.String() != b.String() {
-		h.t.Fatalf("state of the machine:\n%sof the replica:\n%s", &a, &b)
-	}
-}
-
 // checkQueries compares the state's query methods with the model.
-func (h *harness) checkQueries() {
-	s := h.senders[pick(h.t, "asked", len(h.senders))]
+func (h *harness) checkQueries(s *sender) {
 	all, ok := h.s.Undelivered(s.session, EventsResentMax)
 	ss := h.model.sessions[s.session]
 	if ok != (ss != nil) {
@@ -233,12 +104,11 @@ func (h *harness) checkQueries() {
 	if got, want := sessionOf(h.s, ss.id), h.model.session(ss); got != want {
 		h.t.Fatalf("session %d of the machine:\n%sof the model:\n%s", ss.id, got, want)
 	}
-	for range 3 {
-		seq := s.next + 1 - api.Seq(pick(h.t, "lookup", int(min(s.next, numbersBack))+1))
-		if n := len(s.sent); n > 0 && rare(h.t, "lookup of one that was sent", 2) {
-			seq = max(1, s.sent[pick(h.t, "which", n)].Seq)
-		}
-		h.checkLookup(ss, seq)
+	for back := range min(s.seq+1, 3) {
+		h.checkLookup(ss, s.seq+1-back)
+	}
+	for _, c := range s.sent {
+		h.checkLookup(ss, max(1, c.Seq))
 	}
 }
 
@@ -262,23 +132,27 @@ func (h *harness) checkLookup(ss *modelSession, seq api.Seq) {
 	}
 }
 
-// checkSavedViews checks that Views still show what they showed at first, and drops them,
-// except the last few.
-func (h *harness) checkSavedViews(keep int) {
-	for len(h.savedViews) > keep {
-		v := h.savedViews[0]
-		if !bytes.Equal(viewBytes(h.t, v.view), v.bytes) || locksOf(v.view) != v.locks {
-			h.t.Fatalf("the view of entry %d has changed from\n%sto\n%s", v.view.Applied(), v.locks, locksOf(v.view))
-		}
-		h.savedViews = h.savedViews[1:]
-	}
-}
+// pick chooses a number from 0 to n-1 with equal probability. (rapid's own generators prefer the
+// ends of a range, which would end every session soon.) It shrinks to 0.
+func pick(t *rapid.T, label string, n int) int { return twelveBits.Draw(t, label) * n >> 12 }
 
-func (h *harness) stateText() string {
-	var b strings.Builder
-	printState(&b, h.s)
-	return b.String()
-}
+var twelveBits = rapid.Custom(func(t *rapid.T) (v int) {
+	for range 12 {
+		v *= 2
+		if bit.Draw(t, "bit") {
+			v++
+		}
+	}
+	return v
+})
+
+var bit = rapid.Bool()
+
+// rare is true once in n times. It shrinks to false.
+func rare(t *rapid.T, label string, n int) bool { return pick(t, label, n) == n-1 }
+
+// choose returns one of the values. It shrinks to the first.
+func choose[T any](t *rapid.T, label string, all ...T) T { return all[pick(t, label, len(all))] }
 
 // TestMain sets rapid's defaults: more runs, less time to shrink a failure (SHRINK, if only
 // the verdict counts), and no file for it in the source tree, since the printed seed is enough.
@@ -286,7 +160,7 @@ func TestMain(m *testing.M) {
 	standardSteps.commands = math.MaxInt32 // most tests are about something else: each entry runs all of its commands
 	flag.Parse()                           // for -short; the second call restores the command line's values
 	for name, value := range map[string]string{
-		"blends":           testsize.Pick("48", "4"),
+		"histories":        testsize.Pick("132", "12"),
 		"rapid.checks":     testsize.Pick("300", "100"), // under -short, rapid runs a fifth of these
 		"rapid.shrinktime": cmp.Or(os.Getenv("SHRINK"), "10s"), "rapid.nofailfile": "true",
 	} {

@@ -13,9 +13,8 @@ import (
 func TestSemaphoreRecallsWhatIsNeeded(t *testing.T) {
 	t.Parallel()
 	const limit = 8
-	for seed := range uint64(*blendSeeds) {
-		b, n := newBlend(t, seed), native{id: 1}
-		b.s.budget = standardSteps
+	for seed := range *historySeeds / 3 {
+		b, n := newHistory(t, seeded(seed), New, 0, 0), sender{session: 1}
 		b.apply(0, api.Command{Op: api.OpOpen, Nonce: b.nonce(), TTL: api.Hour})
 		for range 40 {
 			b.apply(0, b.permitCommand(&n, limit))
@@ -33,16 +32,16 @@ func TestSemaphoreRecallsWhatIsNeeded(t *testing.T) {
 				b.fail("seed %d: %d more permits must be recalled", seed, missing)
 			}
 			last := b.s.out[len(b.s.out)-1]
-			if last.Kind == api.OutcomeRecall && missing+int(b.s.grant(n.id, last.Result.Grant).permits) <= 0 {
+			if last.Kind == api.OutcomeRecall && missing+int(b.s.grant(n.session, last.Result.Grant).permits) <= 0 {
 				b.fail("seed %d: grant %d is recalled needlessly", seed, last.Result.Grant)
 			}
 		}
 	}
 }
 
-func (b *blend) permitCommand(n *native, limit api.Permits) api.Command {
+func (b *history) permitCommand(n *sender, limit api.Permits) api.Command {
 	c := n.command(api.OpAcquire)
-	switch held, waits := b.s.grantsOf(n.id), b.s.waitersOf(n.id); {
+	switch held, waits := b.s.grantsOf(n.session), b.s.waitersOf(n.session); {
 	case len(held) > 2 && b.oneIn(3):
 		c.Op, c.Grant = api.OpRelease, anyOf(b, held...).id
 	case len(waits) > 0 && b.oneIn(2):

@@ -10,24 +10,20 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-func backupBytes(t *testing.T, s *State) []byte {
+func backupBytes(t failer, s *State) []byte {
 	t.Helper()
 	var file bytes.Buffer
-	_, err := s.View().WriteBackup(&file)
-	require.NoError(t, err)
+	if _, err := s.View().WriteBackup(&file); err != nil {
+		t.Fatalf("write a backup: %v", err)
+	}
 	return file.Bytes()
 }
 
 // successorOf returns a new state that has recovered from s's backup, without a grace period.
 func successorOf(t testing.TB, s *State) *State {
 	t.Helper()
-	old, next := backupOf(t, s), New()
-	bodies := append(old.Inheritance(), "")
-	for i, body := range bodies {
-		c := api.Command{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1, Lo: uint64(i)}, Floor: old.FloorAfter(0, 0), Body: body}
-		if i < len(bodies)-1 {
-			c.MaxHold = api.Forever
-		}
+	next := New()
+	for _, c := range recoveryOf(backupOf(t, s), 1, 0) {
 		out := next.Apply(next.applied+1, 1, &Entry{Term: 1, Commands: []api.Command{c}})
 		require.True(t, out[0].Result.Status == api.StatusOK, "a part of the backup is rejected")
 		require.NoError(t, next.Check())
@@ -87,19 +83,17 @@ func TestHashesAreNoProofs(t *testing.T) {
 	wantPrinted(t, "not_held ok", report(5, run.proof.value), report(6, api.Secret{'a'}.Proof()))
 }
 
-// Whatever clients have done, its backup is valid, and its holds without a session survive.
-func TestRecoveryFromBlends(t *testing.T) {
+// Whatever clients have done, the holds without a session survive a recovery.
+func TestRecoveryFromHistories(t *testing.T) {
+	t.Parallel()
 	carried := 0
-	for seed := range uint64(24) {
-		b := newBlend(t, seed)
-		b.guarding, b.etcd = b.oneIn(4), b.oneIn(2)
-		for step := range 120 {
-			b.apply(anyOf(b, 0, 0, 300*api.Millisecond, api.Second), b.commands()...)
-			if step%10 != 9 {
-				continue
-			}
-			next := restored(t, successorOf(t, b.s))
-			for _, g := range b.s.grantsOf(api.ReservedSession) {
+	for seed := range 24 {
+		h := newHistory(t, seeded(seed), New, withBehalves, allFeatures&^withRecoveries)
+		h.checks = nil
+		for range 12 {
+			h.run(10)
+			next := restored(t, successorOf(t, h.s))
+			for _, g := range h.s.grantsOf(api.ReservedSession) {
 				if g.kind != holderClient && g.kind != holderValue {
 					continue
 				}
@@ -107,7 +101,7 @@ func TestRecoveryFromBlends(t *testing.T) {
 				c := next.grant(api.ReservedSession, g.id)
 				if c == nil || c.token != g.token || c.holder() != g.holder() || !c.proof.accepts(g.proof.value) ||
 					c.identity.Title() != g.identity.Title() || (c.until == 0) != (g.until == 0) ||
-					next.spanTo(c.until) < b.s.spanTo(g.until) {
+					next.spanTo(c.until) < h.s.spanTo(g.until) {
 					t.Fatalf("seed %d: got %+v; want %+v", seed, c, g)
 				}
 			}

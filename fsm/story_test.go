@@ -1,11 +1,13 @@
 package fsm
 
 import (
+	"bufio"
 	"bytes"
 	"fmt"
 	"path/filepath"
 	"reflect"
 	"strings"
+	"sync"
 	"testing"
 	"unsafe"
 
@@ -13,7 +15,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
-	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // The parser of storybooks is in package story, which imports fsm. So tests in package fsm cannot
@@ -227,25 +228,38 @@ func (r *storyRunner) restore(t testing.TB) {
 // restored returns a copy of s that was restored from its snapshot.
 func restored(t failer, s *State) *State {
 	t.Helper()
-	before := snapshot(t, s)
-	after, err := Restore(bytes.NewReader(before))
+	return restoredFrom(t, snapshot(t, s))
+}
+
+func restoredFrom(t failer, written []byte) *State {
+	t.Helper()
+	s, err := restoreBytes(written)
 	if err != nil {
 		t.Fatalf("restore: %v", err)
 	}
-	if !bytes.Equal(before, snapshot(t, after)) {
+	if !bytes.Equal(written, snapshot(t, s)) {
 		t.Fatalf("a restored state writes another snapshot")
 	}
-	return after
+	return s
+}
+
+// readBuffers spare Restore its buffer, which is much larger than the states of most tests.
+var readBuffers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, 64<<10) }}
+
+func restoreBytes(written []byte) (*State, error) {
+	buffer := readBuffers.Get().(*bufio.Reader)
+	defer readBuffers.Put(buffer)
+	buffer.Reset(bytes.NewReader(written))
+	return Restore(buffer)
 }
 
 // backupOf returns what a reader of s's backup gets.
-func backupOf(t testing.TB, s *State) *State {
+func backupOf(t failer, s *State) *State {
 	t.Helper()
-	var file bytes.Buffer
-	_, err := s.View().WriteBackup(&file)
-	require.NoError(t, err)
-	old, err := Restore(&file)
-	require.NoError(t, err)
+	old, err := restoreBytes(backupBytes(t, s))
+	if err != nil {
+		t.Fatalf("read the backup: %v", err)
+	}
 	return old
 }
 

@@ -1,41 +1,32 @@
 package fsm
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// In random histories of all features, a view says that a name is taken exactly if the state
-// machine would not grant it, and every flip comes with a change. Writes pass gates at random.
-func TestAvailability(t *testing.T) {
-	t.Parallel()
-	for seed := range uint64(*blendSeeds) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			b, taken := newBlend(t, seed), make(map[string]bool)
-			b.caching = b.oneIn(3)
-			b.guarding = b.oneIn(4)
-			b.etcd = b.oneIn(3)
-			for range 120 {
-				all := b.commands()
-				for _, c := range all {
-					if c.Op == api.OpWrite {
-						c.Writes[0].Pass = anyOf(b, 0, api.PassAwaited, api.PassHeld)
-					}
-				}
-				b.apply(anyOf(b, 0, 0, 300*api.Millisecond, api.Second), all...)
-				for _, name := range []string{"a/", "a/b/", "a/x", "a/b/x", "a/b/idle", "a/p", "z", "y/", "y/x"} {
-					taken[name] = b.checkAvailability(name, taken[name])
-				}
-			}
-		})
+// availabilityCheck checks that a view says that a name is taken exactly if the state machine would
+// not grant it, and that every flip comes with a change.
+func (b *history) availabilityCheck() func(*Entry, []api.Outcome) {
+	names := []string{"a", "ab", "b", "p"}
+	if b.has(withPrefixes) {
+		names = []string{"a/", "a/b/", "a/x", "a/b/x", "a/b/idle", "a/p", "b", "y/", "y/x"}
+	}
+	of, taken := b.s, map[string]bool{}
+	return func(*Entry, []api.Outcome) {
+		if of != b.s { // the cluster was lost
+			of, taken = b.s, map[string]bool{}
+		}
+		for _, name := range names {
+			taken[name] = b.checkAvailability(name, taken[name])
+		}
 	}
 }
 
 // checkAvailability returns whether a name is taken for an exclusive lock.
-func (b *blend) checkAvailability(name string, before bool) bool {
+func (b *history) checkAvailability(name string, before bool) bool {
 	v := b.s.View()
 	full, brief := v.Lock(name), v.Brief().Summary(name, 1)
 	wants := []api.LockSpec{
@@ -69,7 +60,7 @@ func (b *blend) checkAvailability(name string, before bool) bool {
 //
 //fault:release-passes-held-prefix
 func TestWritesPassGates(t *testing.T) {
-	s, client := New(), native{id: 1}
+	s, client := New(), sender{session: 1}
 	do := func(c api.Command) api.Result {
 		return s.Apply(s.applied+1, 0, &Entry{Commands: []api.Command{c}})[0].Result
 	}

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -51,8 +52,13 @@ func (f *follower) apply(changes []api.Change) error {
 	return nil
 }
 
-// compare fails if the state's holders or waiters differ from what the changes say.
-func (f *follower) compare(s *State) error {
+// compare fails if the state's holders or waiters differ from what the changes say. No change
+// reports the token with which a cached grant was kept.
+func (f *follower) compare(s *State, keptWith map[api.GrantID]api.Token) error {
+	for key, c := range f.held {
+		c.Token = cmp.Or(keptWith[c.Grant], c.Token)
+		f.held[key] = c
+	}
 	want := newFollower()
 	s.grants.Ascend(func(g *grant) bool {
 		owner := g.holder().shown()

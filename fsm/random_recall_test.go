@@ -9,54 +9,6 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// cachingCommand returns a command that concerns grants that accept recalls, or meets them.
-func (b *blend) cachingCommand(n *native) api.Command {
-	c, own := n.command(api.OpAcquire), b.s.grantsOf(n.id)
-	switch op := b.IntN(20); {
-	case op < 5 && len(own) > 0:
-		c.Op, c.Grant = api.OpRelease, anyOf(b, own...).id
-	case op < 7 && len(own) > 0:
-		g := anyOf(b, own...)
-		c.Op = api.OpKeep
-		c.Grant = g.id
-		c.Token = g.token + api.Token(b.IntN(api.BlockMin+2))
-	case op == 7 && len(own) > 0:
-		c.Converts = anyOf(b, own...).id
-		c.Wait = anyOf(b, 0, 0, api.Forever)
-		c.Detect = b.oneIn(2)
-		for _, g := range b.s.namesOf(n.id, c.Converts) {
-			c.Specs = append(c.Specs, api.LockSpec{Name: g.name, Kind: api.KindLock, Mode: api.Exclusive})
-		}
-	case op == 8:
-		c.Op = api.OpRecall
-		c.Specs = []api.LockSpec{{Name: b.name()}}
-		c.Notify = b.oneIn(2)
-	case op < 14:
-		c.Specs = []api.LockSpec{b.cacheableLock()}
-		c.Cache, c.Owner = anyOf[uint32](b, api.BlockMin, 100, api.BlockMax), anyOf(b, "", "o", "c")
-		c.Wait, c.Notify = anyOf(b, 0, 0, 4*api.Second), b.oneIn(4)
-	default:
-		b.acquire(&c)
-		c.Wait, c.Notify = anyOf(b, 0, 0, 0, c.Wait), b.oneIn(2)
-		if c.Job != nil {
-			c.Clock = api.WallTime(b.s.now)
-		} else if b.oneIn(3) {
-			c.Behalf = api.BehalfAnother
-			c.For = b.natives[0].id
-			c.Secret = api.Secret{1}
-			c.Nonce = api.Nonce{Hi: 1, Lo: b.nonces / 2}
-			c.Nonce = anyOf(b, c.Nonce, c.Nonce.Remembered())
-		}
-	}
-	return c
-}
-
-func (b *blend) cacheableLock() api.LockSpec {
-	return api.LockSpec{
-		Name: anyOf(b, "a/x", "a/b/x", "z", "y/x"), Kind: api.KindLock, Mode: anyOf(b, api.Shared, api.Exclusive),
-	}
-}
-
 // A recallChecker checks what docs/reference/guarantees.md says about recalls and blocks of tokens,
 // from the commands, the outcomes and the changes.
 type recallChecker struct {
@@ -67,6 +19,7 @@ type recallChecker struct {
 	recalled  map[api.GrantID]api.Instant // by origin
 	blocks    map[api.GrantID]api.Result  // the responses of grants that are still cached
 	sizes     map[api.GrantID]api.Token   // of the blocks that checkTokens has yet to see
+	keptWith  map[api.GrantID]api.Token   // the tokens of cached grants that were kept
 	names     map[api.Token]string        // of the tokens seen so far
 	last      api.Token                   // the highest that was issued
 	reserved  api.Token                   // the end of the last block
@@ -83,33 +36,35 @@ func newRecallChecker() *recallChecker {
 		lastEvent: map[api.SessionID]api.EventID{},
 		origins:   map[api.GrantID]api.GrantID{}, recalled: map[api.GrantID]api.Instant{},
 		blocks: map[api.GrantID]api.Result{},
-		sizes:  map[api.GrantID]api.Token{}, names: map[api.Token]string{},
+		sizes:  map[api.GrantID]api.Token{}, names: map[api.Token]string{}, keptWith: map[api.GrantID]api.Token{},
 	}
 }
 
 func (r *recallChecker) check(s *State, all []api.Command, out []api.Outcome) (err error) {
-	for _, o := range out {
+	for i, o := range out {
 		id := commandID{o.Key.Session, o.Key.Seq}
 		switch {
+		case o.Kind == api.OutcomeResponse && (o.Result.Index != s.applied || o.Result.Order != uint32(i+1)): // to a retry
 		case o.Kind == api.OutcomeResponse && all[o.Pos].Op == api.OpAcquire:
 			r.acquires[id] = all[o.Pos]
-			err = errors.Join(err, r.acquired(id, o.Result))
+			err = errors.Join(err, r.acquired(s, id, o.Result))
 		case o.Kind == api.OutcomeResponse && all[o.Pos].Op == api.OpKeep && o.Result.Status == api.StatusOK:
 			err = errors.Join(err, r.kept(o.Result))
 		case o.Event > r.lastEvent[id.session]:
 			r.lastEvent[id.session] = o.Event
-			err = errors.Join(err, r.event(id, o.Kind, o.Result))
+			err = errors.Join(err, r.event(s, id, o.Kind, o.Result))
 		}
 	}
 	return errors.Join(err, r.checkTokens(s.Changes()), checkTries(s))
 }
 
-func (r *recallChecker) acquired(id commandID, result api.Result) error {
+func (r *recallChecker) acquired(s *State, id commandID, result api.Result) error {
 	c := r.acquires[id]
 	r.results[id] = result
 	switch {
 	case result.Status == api.StatusDeadlock:
-		if links, ok := api.DecodeLinks(result.Body); !ok {
+		mightRunOut := s.searched.all >= deadlockVisitsShare // of visits, while it traced the cycle
+		if links, ok := api.DecodeLinks(result.Body); !ok && !mightRunOut {
 			return fmt.Errorf("%v deadlocks, but the cycle is %v", id, links)
 		}
 	case result.Status != api.StatusOK:
@@ -130,7 +85,7 @@ func (r *recallChecker) kept(result api.Result) error {
 			return fmt.Errorf("grant %d is kept with token %d, outside its block", result.Grant, result.Token)
 		}
 		delete(r.blocks, result.Grant)
-		r.names[result.Token] = ""
+		r.names[result.Token], r.keptWith[result.Grant] = "", result.Token
 	}
 	if _, recalled := r.recalled[cmp.Or(r.origins[result.Grant], result.Grant)]; recalled != (result.Value == 1) {
 		return fmt.Errorf("grant %d is kept with value %d; recalled: %v", result.Grant, result.Value, recalled)
@@ -138,13 +93,13 @@ func (r *recallChecker) kept(result api.Result) error {
 	return nil
 }
 
-func (r *recallChecker) event(id commandID, kind api.OutcomeKind, result api.Result) error {
+func (r *recallChecker) event(s *State, id commandID, kind api.OutcomeKind, result api.Result) error {
 	origin := cmp.Or(r.origins[result.Grant], result.Grant)
 	at, recalled := r.recalled[origin]
 	_, cached := r.blocks[result.Grant]
 	switch {
 	case kind == api.OutcomeGranted:
-		return r.acquired(id, result)
+		return r.acquired(s, id, result)
 	case kind == api.OutcomeRecall && (recalled || cached != (result.Until > 0)):
 		return fmt.Errorf("grant %d is recalled until %d; before: %v, cached: %v", origin, result.Until, recalled, cached)
 	case kind == api.OutcomeRecall:
