@@ -33,23 +33,25 @@ func (l *Lease) remember(s sample) {
 // time since, and lasts for until - since of real time. It returns false if that cannot be known.
 //
 // until alone is not enough: machine time stops while there is no leader, and later commands
-// reflect that pause. So only the commands that were applied just before since count. One applied
-// at the same machine time might have been sent much later.
+// reflect that pause. So the deadline rests on the last command sent (L2) among those that were
+// applied before since. One applied at the same machine time might have been sent much later.
 func (l *Lease) GuardDeadline(since, until api.Instant) (deadline time.Duration, known bool) {
-	for _, s := range slices.Backward(l.past) {
+	if !l.Credited() {
+		return 0, false
+	}
+	var last sample
+	for _, s := range append(slices.Clip(l.past), l.newest) {
 		//fault:guard-counts-later-sample false
 		if s.at >= since {
 			continue
 		}
-		//fault:old-sample-counts false
-		if known && since.Sub(s.at) > api.Duration(GuardRenewal) {
-			break
-		}
-		span := time.Duration(until.Sub(s.at))
-		//mutant:equivalent >= it would store the same end
-		if end := s.sent + span - Margin(span); !known || end > deadline {
-			deadline, known = end, true
+		if !known || s.sent > last.sent {
+			last, known = s, true
 		}
 	}
-	return deadline, known
+	if !known {
+		return 0, false
+	}
+	span := time.Duration(until.Sub(last.at))
+	return last.sent + span - Margin(span), true
 }

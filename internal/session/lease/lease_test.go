@@ -103,15 +103,13 @@ func TestDeadlinesComeFirst(t *testing.T) {
 // learns only the machine time just before the key was written and the key's TTL, after other
 // responses.
 //
-//fault:old-sample-counts
 //fault:guard-counts-later-sample
 func TestGuardEndsBeforeTheKey(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHistory(t, 10*s)
-		for right := h.machine + GuardRenewal + 2*time.Duration(sampleInterval); h.machine < right; {
-			h.command(5 * s)
-			h.real, h.machine, h.local = h.real+s, h.machine+s, h.local+s
-		}
+		h.real, h.machine, h.local = h.real+2*s, h.machine+2*s, h.local+2*s // so that the acquire is remembered
+		h.command(5 * s)
+		h.real, h.machine, h.local = h.real+s, h.machine+s, h.local+s
 		lasts := time.Duration(rapid.Int64Range(int64(s), int64(api.GuardHoldMax)).Draw(t, "lasts"))
 		since, expires := api.Instant(h.machine), h.real+lasts
 		for range rapid.IntRange(0, 10).Draw(t, "later commands") {
@@ -147,7 +145,7 @@ func TestGuardSamples(t *testing.T) {
 		t.Errorf("%d samples, and the lease ends at %v", len(l.past), deadline)
 	}
 	credit(l, 0, last+s)
-	if deadline, _ := l.GuardDeadline(api.Instant(last+2*s), api.Instant(last+9*s)); deadline != last+8*s {
+	if deadline, _ := l.GuardDeadline(api.Instant(last+2*s), api.Instant(last+10*s)); deadline != last+9*s {
 		t.Errorf("the lease ends at %v", deadline)
 	}
 }
