@@ -3,6 +3,7 @@ package spec
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -114,6 +115,10 @@ func (c *cache) remaining() float64 {
 		return 0
 	}
 	return c.left(c.cache.Deadline(&c.lease))
+}
+
+func (c *cache) isSafe() bool {
+	return !slices.ContainsFunc(c.grants[:], func(g cachedGrant) bool { return g.used && !c.holds(c.id, g.name) })
 }
 
 func (c *cache) state() string {

@@ -23,6 +23,6 @@
  * states.
  */
 #define TICK 250
-#define SLOW 229 /* a tick on a clock that is slewed by slightly more than 1/12 */
+#define SLOW 225 /* a tick on the slowest clock that is tolerated */
 
 #define margin(span) (keeps(L3) -> max((span) / 10, 20) : 0)

@@ -8,7 +8,7 @@
 //
 // testdata has traces of each model: random walks, and a counterexample for each rule that can be
 // dropped. go test replays them on the real code, which must agree with every step of a walk, and
-// must not follow any counterexample to its end. That needs no Spin.
+// stay safe through every counterexample. That needs no Spin.
 //
 // The build tag spin adds the tests that run it:
 //

@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"fmt"
 	"os"
 	"strconv"
 	"strings"
@@ -18,6 +17,8 @@ type system interface {
 	step(action string, args []int) error
 	// state describes the system as the model prints it.
 	state() string
+	// isSafe reports whether the model's claim is true of the code.
+	isSafe() bool
 }
 
 var systems = map[string]func(*testing.T) system{
@@ -47,25 +48,41 @@ func readTraces(t *testing.T, model string) (all []trace) {
 	return all
 }
 
-// replay returns an error at the first step after which the system differs from the trace.
-func (tr trace) replay(t *testing.T, s system) error {
-	for i, line := range tr.steps {
-		step, want, _ := strings.Cut(line, " -> ")
-		words := strings.Fields(step)
-		var args []int
-		for _, word := range words[1:] {
-			n, err := strconv.Atoi(word)
-			require.NoError(t, err)
-			args = append(args, n)
-		}
-		if err := s.step(words[0], args); err != nil {
-			return fmt.Errorf("step %d, %q: %w", i+1, step, err)
+// parse splits a step into its action, the action's arguments, and the model's state after it.
+func parse(t *testing.T, step string) (action string, args []int, state string) {
+	call, state, _ := strings.Cut(step, " -> ")
+	words := strings.Fields(call)
+	for _, word := range words[1:] {
+		n, err := strconv.Atoi(word)
+		require.NoError(t, err)
+		args = append(args, n)
+	}
+	return words[0], args, state
+}
+
+// follow requires that the system agrees with the model after each step of a walk.
+func follow(t *testing.T, s system, walk trace) {
+	for i, step := range walk.steps {
+		action, args, want := parse(t, step)
+		if err := s.step(action, args); err != nil {
+			t.Fatalf("step %d, %q: %v", i+1, step, err)
 		}
 		if got := s.state(); got != want {
-			return fmt.Errorf("step %d, %q: the code has %s, and the model %s", i+1, step, got, want)
+			t.Fatalf("step %d, %q: the code has %s", i+1, step, got)
 		}
 	}
-	return nil
+}
+
+// withstand requires that the system stays safe through all actions of a counterexample. It keeps
+// the rule that the model has dropped, so its states differ, and it might refuse an action.
+func withstand(t *testing.T, s system, counterexample trace) {
+	for i, step := range counterexample.steps {
+		action, args, _ := parse(t, step)
+		_ = s.step(action, args)
+		if !s.isSafe() {
+			t.Fatalf("the code has %s after\n%s", s.state(), strings.Join(counterexample.steps[:i+1], "\n"))
+		}
+	}
 }
 
 //fault:stale-reading-continued
@@ -82,14 +99,10 @@ func TestReplay(t *testing.T) {
 		for _, tr := range readTraces(t, model) {
 			t.Run(model+"/"+tr.title, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					err := tr.replay(t, newSystem(t))
-					switch isCounterexample := strings.HasPrefix(tr.title, withoutRule); {
-					case isCounterexample && err == nil:
-						t.Errorf("the code follows this counterexample:\n%s", strings.Join(tr.steps, "\n"))
-					case isCounterexample:
-						t.Log(err)
-					case err != nil:
-						t.Error(err)
+					if strings.HasPrefix(tr.title, withoutRule) {
+						withstand(t, newSystem(t), tr)
+					} else {
+						follow(t, newSystem(t), tr)
 					}
 				})
 			})

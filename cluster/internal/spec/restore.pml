@@ -3,9 +3,9 @@
  *
  * Claim: no other client is granted a lock while the holder's lease is valid.
  *
- * The lost cluster has stopped before the restore. The operator names the holder's TTL if it is
- * longer than the default, and the session was opened after the backup. Commands are not delayed,
- * which would only shorten the lease: see session.pml.
+ * The lost cluster has stopped before the restore, and the new one awaits it. The operator names the
+ * holder's TTL if it is longer than the default, and the session was opened after the backup.
+ * Commands are not delayed, which would only shorten the lease: see session.pml.
  */
 #include "common.pml"
 

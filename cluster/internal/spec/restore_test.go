@@ -21,6 +21,8 @@ type restore struct {
 	lease  lease.Lease
 	backup []byte
 	floor  api.Token // rises with each restore, as the wall clock does
+
+	twoHolders bool
 }
 
 func newRestore(t *testing.T) system { return &restore{service: newService(t)} }
@@ -36,7 +38,9 @@ func (r *restore) step(action string, args []int) error {
 	case "renew":
 		r.credit(api.Command{Op: api.OpRenew, Session: r.id})
 	case "rival":
-		if r.rivalIsGranted() != (args[0] == 1) {
+		granted := r.rivalIsGranted()
+		r.twoHolders = granted && r.local < r.lease.Deadline()
+		if granted != (args[0] == 1) {
 			return errors.New("the rival has another result")
 		}
 	case "backup":
@@ -76,6 +80,8 @@ func (r *restore) restore(o admin.Restore) {
 		require.True(r.t, r.apply(c).Status == api.StatusOK, "the restore has failed")
 	}
 }
+
+func (r *restore) isSafe() bool { return !r.twoHolders }
 
 func (r *restore) state() string {
 	grace := time.Duration(max(r.fsm.GracePeriodEnd().Sub(r.fsm.Now()), 0))

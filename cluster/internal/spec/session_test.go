@@ -74,6 +74,8 @@ func (s *session) check() {
 	}
 }
 
+func (s *session) isSafe() bool { return s.left(s.promised) == 0 || s.service.holds(s.id, "x") }
+
 func (s *session) state() string {
 	open := false
 	s.fsm.View().Sessions(0, 1, func(api.SessionSummary) { open = true })

@@ -29,11 +29,13 @@ var bounds = map[string][]string{
 	"restore":  {"", "-DLONG_TTL=6000"},
 }
 
-// walkBounds are larger than any that can be checked.
-var walkBounds = map[string]string{
-	"takeover": "-DTAKEOVERS=4 -DENTRIES=8 -DTERMS=5 -DTICKS=10",
-	"session":  "-DRENEWALS=3",
-	"cache":    "-DRENEWALS=2",
+// walkings have larger bounds than any that can be checked, and a pattern that selects the walks in
+// which something is at stake.
+var walkings = map[string]struct{ bounds, pattern string }{
+	"takeover": {"-DTAKEOVERS=4 -DENTRIES=8 -DTERMS=5 -DTICKS=10", `now=[1-9].*start.*commit`},
+	"session":  {"-DRENEWALS=3", `grant=[1-9].*respond`},
+	"cache":    {"-DRENEWALS=2", `lease=[1-9].*respond.*lease=[1-9]`},
+	"restore":  {"", `restore`},
 }
 
 const (
@@ -137,9 +139,14 @@ func (w workspace) counterexamples(model string) (all []trace) {
 }
 
 func (w workspace) walks(model string) (all []trace) {
-	for seed := 1; seed <= walks; seed++ {
-		steps := w.steps("spin %s -T -n%d -u5000 %s.pml", walkBounds[model], seed, model)
-		all = append(all, trace{fmt.Sprint("walk ", seed), steps[:min(len(steps), walkSteps)]})
+	wanted := regexp.MustCompile(walkings[model].pattern)
+	for seed := 1; len(all) < walks; seed++ {
+		require.True(w.t, seed < 100*walks, "too few walks match the pattern")
+		steps := w.steps("spin %s -T -n%d -u5000 %s.pml", walkings[model].bounds, seed, model)
+		steps = steps[:min(len(steps), walkSteps)]
+		if wanted.MatchString(strings.Join(steps, " ")) {
+			all = append(all, trace{fmt.Sprint("walk ", seed), steps})
+		}
 	}
 	return all
 }

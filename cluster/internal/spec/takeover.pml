@@ -4,8 +4,9 @@
  * Claim: once a command that was sent at real time t has been applied at machine time at, machine
  * time never exceeds at + (real time - t). The other models assume that.
  *
- * Raft is one log. A node's entry is committed in whichever term the node leads at that moment. A
- * deposed leader keeps counting, stamping and reporting Readings for any length of time.
+ * Raft is one log. A node's entry is committed in whichever term the node leads at that moment, but
+ * before any that the node proposes later. A deposed leader keeps counting, stamping and reporting
+ * Readings for any length of time. A Reading that is late is one that was heard earlier.
  */
 #include "common.pml"
 

@@ -31,7 +31,10 @@ type cluster struct {
 	index, term uint64
 	nodes       [2]node
 	proposers   []*proposer
-	commands    uint64
+
+	time api.Instant             // real time
+	sent map[api.Key]api.Instant // of each command
+	lead api.Instant             // the highest sent - at of any command
 }
 
 type node struct {
@@ -54,7 +57,7 @@ type proposal struct {
 }
 
 func newCluster(t *testing.T) system {
-	c := &cluster{t: t, term: 1}
+	c := &cluster{t: t, term: 1, sent: make(map[api.Key]api.Instant)}
 	c.machine = machine.New(machine.Options{
 		Callers: noCallers{}, Subs: machine.NewSubscriptions(), SnapshotBytes: 1 << 30, Logger: discard,
 		Fail: func(err error) { t.Error(err) }, Failed: func() bool { return false }, Journal: func(fsm.Check) {},
@@ -120,6 +123,7 @@ func (c *cluster) step(action string, args []int) error {
 				p.host.Add(int64(clock.Interval))
 			}
 		}
+		c.time += api.Instant(clock.Interval)
 		time.Sleep(clock.Interval)
 	case "hear":
 		reading := c.proposers[args[0]].Reading()
@@ -145,8 +149,8 @@ func (c *cluster) step(action string, args []int) error {
 
 // put gives a proposer a command, which must end up in its only entry in flight.
 func (c *cluster) put(p *proposer) error {
-	c.commands++
-	read := api.Command{Op: api.OpRead, Nonce: api.Nonce{Hi: 1, Lo: c.commands}}
+	read := api.Command{Op: api.OpRead, Nonce: api.Nonce{Hi: 1, Lo: uint64(len(c.sent))}}
+	c.sent[read.Key()] = c.time
 	p.Inbox.Put(read.Op, 0, api.AppendCommand(nil, &read))
 	synctest.Wait()
 	if len(p.inFlight) != 1 {
@@ -163,9 +167,16 @@ func (c *cluster) commit(p *proposer) error {
 	c.index++
 	applied, ok := c.machine.Apply(&raft.Log{Index: c.index, Term: c.term, Data: next.entry}).(*machine.Applied)
 	require.True(c.t, ok, "the entry was not applied")
+	for _, o := range applied.Outcomes {
+		if sent, isRead := c.sent[o.Key]; isRead {
+			c.lead = max(c.lead, sent-o.Result.At)
+		}
+	}
 	next.done <- applied
 	return nil
 }
+
+func (c *cluster) isSafe() bool { return c.machine.View().Now()+c.lead <= c.time }
 
 func (c *cluster) state() string {
 	const tick = api.Instant(clock.Interval)

@@ -184,7 +184,8 @@ func (l *Leadership) endProposer(p *Proposer) {
 	l.OnEnd()
 }
 
-// Run runs the proposers, one at a time, and the dependents until the node's context is canceled.
+// Run runs the proposers, one at a time (T8), and the dependents until the node's context is
+// canceled.
 func (l *Leadership) Run(dependents ...Dependent) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()

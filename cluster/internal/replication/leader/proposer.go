@@ -141,7 +141,7 @@ func (p *Proposer) run() error {
 	})
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	defer p.awaitAll() // before the next takeover (T8)
+	defer p.awaitAll()
 	for p.ctx.Err() == nil {
 		idleFor := time.Duration(-1)
 		if len(p.inFlight) < inFlightMax {
