@@ -22,6 +22,8 @@ SLOWEST := ./cluster ./clients ./cluster/... ./transport/... ./lockapi/...
 ADAPTERS := lockapi/otellockd lockapi/manager/prometheus
 CORE := ./cluster ./internal/session ./lockapi
 CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/... ./test/scenarios ./jepsen/workload
+# Each history of the simulation runs on one goroutine.
+RACED = $$(go list $(CONCURRENT) | grep -v /internal/sim$$)
 
 .PHONY: build run install test test-full test-race test-system jepsen spec faults fuzz bench nightly
 .PHONY: goflags compile-race lint lint-adapters apidiff fmt proto deps package release clean help
@@ -63,11 +65,11 @@ test-full: build ## those tests at full size and the large ones, with the covera
 test-race: export GORACE = atexit_sleep_ms=10 suppressions=$(CURDIR)/.ci/races
 test-race: build ## the concurrent packages under the race detector; needs a C compiler
 	CGO_ENABLED=1 go test -race -vet=off -run=Beside ./fsm $(ARGS)
-	CGO_ENABLED=1 go test -race -vet=off -p=3 -parallel=6 -timeout=30m $(CONCURRENT) $(ARGS)
+	CGO_ENABLED=1 go test -race -vet=off -p=3 -parallel=6 -timeout=30m $(RACED) $(ARGS)
 
 # Only compiles, so that CI can do that while other tests wait.
 compile-race:
-	CGO_ENABLED=1 go list -race -test -deps -export ./fsm $(CONCURRENT) >/dev/null
+	CGO_ENABLED=1 go list -race -test -deps -export ./fsm $(RACED) >/dev/null
 
 test-system: build ## upgrades, and real processes under kills, pauses and partitions (root; make deps)
 	go test -tags=grpcnotrace,nextlevel $(TESTFLAGS) -run='Upgrade|Golden|InitialLevel' \

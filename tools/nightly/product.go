@@ -14,7 +14,7 @@ import (
 var notProduct = regexp.MustCompile(strings.Join([]string{
 	`\.md$`, `^docs/`, `^examples/`, `^findings/`,
 
-	`_test\.go$`, `(^|/)testdata/`, `^test/`, `^internal/testing/`, `^cluster/internal/clustertest/`, `^fsm/sim/`,
+	`_test\.go$`, `(^|/)testdata/`, `^test/`, `^internal/testing/`, `^cluster/internal/clustertest/`,
 	`^clients/\w+/(tests?|typetest)/`, `^jepsen/(suite|adapters|internal/(clients|fleetbed|testbed))/`,
 
 	`^tools/`, `^\.ci/`, `^\.github/`, `^\.gitignore$`, `^\.golangci\.yaml$`,

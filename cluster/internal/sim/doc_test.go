@@ -3,8 +3,8 @@
 // protocol over a network that delays, duplicates and loses messages. Some cache their
 // grants, and miss recalls. Everything follows from a seed.
 //
-//	go test ./fsm/sim -run TestSimulation -seeds 10000
-//	go test ./fsm/sim -run TestSimulation -seed 4711
+//	go test ./cluster/internal/sim -run TestSimulation -seeds 10000
+//	go test ./cluster/internal/sim -run TestSimulation -seed 4711
 //
 // The package contains only tests, which use nothing but package fsm's exported API.
 package sim

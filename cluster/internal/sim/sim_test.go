@@ -64,7 +64,7 @@ func TestSimulation(t *testing.T) {
 func report(seed uint64) string {
 	why, trace := simulate(seed, true)
 	lines := min(*linesFlag, len(trace))
-	return fmt.Sprintf("%s\nseed %d: %s\nto repeat it: go test ./fsm/sim -run TestSimulation -seed %d",
+	return fmt.Sprintf("%s\nseed %d: %s\nto repeat it: go test ./cluster/internal/sim -seed %d",
 		strings.Join(trace[len(trace)-lines:], "\n"), seed, why, seed)
 }
 
