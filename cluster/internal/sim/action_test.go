@@ -28,7 +28,8 @@ func (p *process) scheduleAction() {
 	})
 }
 
-// randomAction acquires, releases or extends, and sometimes crashes or pauses.
+// randomAction acquires, releases or extends, and sometimes crashes or pauses. While the process
+// holds nothing, its clock can do anything.
 func (p *process) randomAction() {
 	sim := p.sim
 	if p.caches && !sim.chance(3) {
@@ -44,6 +45,10 @@ func (p *process) randomAction() {
 				sim.startProcess()
 			}
 		})
+	case 1:
+		if p.pickAcquire(p.believes) == nil {
+			p.clock.misrun()
+		}
 	case 2:
 		p.pausedUntil = sim.now + sim.between(100*time.Millisecond, 4*time.Second)
 	case 3:
@@ -51,7 +56,7 @@ func (p *process) randomAction() {
 			p.close()
 		}
 	case 4, 5, 6, 7, 8, 9, 10, 11:
-		if a := p.pickAcquire(func(a *acquire) bool { return p.believes(a) }); a != nil {
+		if a := p.pickAcquire(p.believes); a != nil && !sim.calm {
 			p.release(a)
 		}
 	case 12, 13:
@@ -110,11 +115,13 @@ func (p *process) randomAcquire() api.Command {
 		Op: api.OpAcquire, Owner: pick(sim, "", "", "o"),
 		Wait: api.Duration(pick(sim, api.Forever, api.Forever, 2*api.Second, 500*api.Millisecond, 0)),
 	}
-	if sim.chance(4) {
+	if sim.calm { // it is never released, and outlasts most TTLs
+		c.MaxHold = api.Duration(sim.between(3*time.Second, 7*time.Second))
+	} else if sim.chance(4) {
 		c.MaxHold = api.Duration(sim.between(500*time.Millisecond, 3*time.Second))
 	}
 	c.Detect = sim.chance(2)
-	if outer := p.pickAcquire(func(a *acquire) bool { return p.believes(a) }); outer != nil && sim.chance(2) {
+	if outer := p.pickAcquire(p.believes); outer != nil && sim.chance(2) {
 		c.Within = []api.GrantRef{{Session: p.session, Grant: outer.grant, Proof: p.secret.Proof()}}
 	}
 	first, names := sim.rng.IntN(4), pick(sim, 1, 1, 1, 2, 2, 3)
@@ -138,8 +145,14 @@ func (sim *simulation) randomWant(name string) api.LockSpec {
 
 // release stops relying on the grant, and then releases it.
 func (p *process) release(a *acquire) {
-	a.done = true
+	p.end(a)
 	p.releaseGrant(a, a.grant)
+}
+
+// end stops relying on the grant.
+func (p *process) end(a *acquire) {
+	a.done = true
+	p.uncache(a)
 }
 
 func (p *process) releaseGrant(a *acquire, g api.GrantID) {
@@ -155,7 +168,7 @@ func (p *process) releaseGrant(a *acquire, g api.GrantID) {
 // close stops relying on all grants, and then closes the session.
 func (p *process) close() {
 	for _, a := range p.acquires {
-		a.done = true
+		p.end(a)
 	}
 	p.closing = true
 	p.send(api.Command{Op: api.OpClose})

@@ -7,17 +7,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// A cache is what a process knows about recalls: see docs/reference/cached-locks.md.
-type cache struct {
-	caches    bool
-	deafUntil time.Duration               // in simulated time; until then all of its events are lost
-	complete  api.Instant                 // it has received every event up to this time
-	recalls   map[api.GrantID]api.Instant // the deadlines; a recall can overtake its grant
-}
-
 // A block holds the tokens of a cached grant.
 type block struct {
-	granted     api.Instant
 	token, last api.Token // of the latest hold, and the last one
 	inUse       bool
 	keeping     bool // an OpKeep was sent, so this hold is the last
@@ -47,30 +38,33 @@ func (p *process) cachedAcquire() api.Command {
 	return c
 }
 
-// cacheEnds returns the earliest time at which a recall can end a cached grant.
-func (p *process) cacheEnds(a *acquire) api.Instant {
-	if deadline, recalled := p.recalls[a.grant]; recalled {
-		return deadline
-	}
-	return max(p.complete, a.block.granted).Add(api.RecallTimeout)
-}
-
 // renewed handles the response to a renewal, which names the session's last event.
 func (p *process) renewed(sent time.Duration, r *api.Result) {
-	p.credit(sent, r.At, p.ttl)
-	if r.LastEvent() <= p.seen {
-		p.complete = max(p.complete, r.At)
+	if p.lease.Credit(sent, r) {
+		p.cache.Renewed(r, p.seen)
 	}
 }
 
-// beginHold starts the first hold of a new grant.
+// beginHold starts the first hold of a new grant. It returns a cached grant that the cache's lease
+// does not cover.
 func (p *process) beginHold(a *acquire, r *api.Result) {
-	if a.command.Cache > 0 && r.BlockSize() > 0 {
-		a.block = &block{granted: r.At, token: r.Token, last: r.Token + api.Token(r.BlockSize()) - 1, inUse: true}
+	if a.command.Cache > 0 && r.BlockSize() > 0 && !a.done {
+		if p.recalled[a.grant] || !p.cache.Admit(&p.lease, r.At, p.clock.read()) {
+			p.release(a)
+			return
+		}
+		a.block = &block{token: r.Token, last: r.Token + api.Token(r.BlockSize()) - 1, inUse: true}
 	}
 	if p.believes(a) {
 		p.sim.useToken(a.command.Specs[0], r.Token)
-		p.respond(a)
+	}
+}
+
+// uncache removes a grant from the cache, because it has ended or is an ordinary one now.
+func (p *process) uncache(a *acquire) {
+	if a.block != nil {
+		a.block = nil
+		p.cache.Remove(a.grant)
 	}
 }
 
@@ -90,19 +84,14 @@ func (p *process) useCache() {
 	}
 }
 
+// receiveRecall returns or keeps a cached grant.
 func (p *process) receiveRecall(r *api.Result) {
-	p.recalls[r.Grant] = r.Until
-	if a := p.pickAcquire(func(a *acquire) bool { return a.grant == r.Grant && p.believes(a) }); a != nil {
-		p.respond(a)
-	}
-}
-
-// respond returns or keeps a cached grant if it was recalled.
-func (p *process) respond(a *acquire) {
-	switch _, recalled := p.recalls[a.grant]; {
-	case !recalled || a.block == nil:
+	p.recalled[r.Grant] = true
+	switch a := p.pickAcquire(func(a *acquire) bool { return a.grant == r.Grant && a.block != nil }); {
+	case a == nil:
 	case a.block.inUse:
 		a.block.keeping = true
+		p.cache.Recalled(a.grant, r.At)
 		p.send(api.Command{Op: api.OpKeep, Grant: a.grant, Token: a.block.token})
 	default:
 		p.release(a)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -30,6 +31,7 @@ type historyChecker struct {
 	deadlines  map[api.GrantID]api.Instant // the latest one that completed
 	secrets    map[api.SessionID]api.Secret
 	lastEvent  map[api.SessionID]api.EventID
+	behind     time.Duration // the most by which an entry's machine time has lagged its stamp's real time
 }
 
 // A commandID identifies a command.
@@ -54,9 +56,7 @@ func (h *historyChecker) checkEntry(s *fsm.State, r *logEntry, e *fsm.Entry, out
 	if err := s.Check(); err != nil {
 		h.sim.fail("entry %d: %v", r.index, err)
 	}
-	if most := api.Instant(h.sim.now + h.sim.now/1000); s.Now() > most {
-		h.sim.fail("entry %d: machine time %d is ahead of real time %d", r.index, s.Now(), h.sim.now)
-	}
+	h.checkTime(s, r)
 	for i := range e.Commands { // a session with a command in the entry is renewed before anything expires
 		if c := &e.Commands[i]; c.Op.BySession() {
 			h.renewedAt[c.Session] = s.Now()
@@ -78,13 +78,25 @@ func (h *historyChecker) checkEntry(s *fsm.State, r *logEntry, e *fsm.Entry, out
 			h.lastEvent[o.Key.Session] = max(h.lastEvent[o.Key.Session], o.Event)
 		case api.OutcomeLoss, api.OutcomeRecall:
 			h.lastEvent[o.Key.Session] = max(h.lastEvent[o.Key.Session], o.Event)
+			h.sim.checkLocalLeaseEnded(o)
 		case api.OutcomeEnded:
+			h.sim.checkLocalLeaseEnded(o)
 			h.checkSessionEnd(s, o)
 		}
 	}
 	if answered != len(e.Commands) {
 		h.sim.fail("entry %d has %d commands and %d answers", r.index, len(e.Commands), answered)
 	}
+}
+
+// checkTime checks step 2 of docs/internals/leases.md: once an entry is stamped, machine time
+// advances from that entry's no faster than real time.
+func (h *historyChecker) checkTime(s *fsm.State, r *logEntry) {
+	now := time.Duration(s.Now())
+	if gained := h.behind - (h.sim.now - now); gained > 0 {
+		h.sim.fail("entry %d: machine time has gained %v on real time", r.index, gained)
+	}
+	h.behind = max(h.behind, r.stamped-now)
 }
 
 func (h *historyChecker) checkAnswer(s *fsm.State, c *api.Command, o *api.Outcome) {

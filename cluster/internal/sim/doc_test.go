@@ -1,10 +1,12 @@
 // Package sim simulates a cluster of state machines on one goroutine, in simulated time. Replicas
 // lag, restart and install each other's snapshots; leaders change; and clients follow the client
 // protocol over a network that delays, duplicates and loses messages. Some cache their
-// grants, and miss recalls. Everything follows from a seed.
+// grants, and miss recalls. Clocks drift by as much as the guarantees tolerate. Everything follows
+// from a seed.
 //
 //	go test ./cluster/internal/sim -run TestSimulation -seeds 10000
 //	go test ./cluster/internal/sim -run TestSimulation -seed 4711
 //
-// The package contains only tests, which use nothing but package fsm's exported API.
+// The state machine, the leader's clock and the clients' leases are the real ones. Raft is one log.
+// The package contains only tests.
 package sim

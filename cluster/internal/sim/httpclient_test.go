@@ -12,7 +12,7 @@ import (
 type httpClient struct {
 	sim     *simulation
 	id      int
-	clock   clock
+	clock   *hostClock
 	owner   string
 	key     api.Nonce // zero without a request
 	want    api.LockSpec
@@ -22,7 +22,7 @@ type httpClient struct {
 }
 
 func (sim *simulation) addHTTPClient() {
-	c := &httpClient{sim: sim, id: len(sim.httpClients), clock: sim.clock(), owner: pick(sim, "", "o")}
+	c := &httpClient{sim: sim, id: len(sim.httpClients), clock: sim.clientClock(), owner: pick(sim, "", "o")}
 	sim.httpClients = append(sim.httpClients, c)
 	c.scheduleAction()
 }
@@ -43,7 +43,7 @@ func (c *httpClient) scheduleAction() {
 	})
 }
 
-func (c *httpClient) believes() bool { return c.grant != 0 && c.clock.read(c.sim.now) < c.until }
+func (c *httpClient) believes() bool { return c.grant != 0 && c.clock.read() < c.until }
 
 // acquire sends the request through a random process.
 func (c *httpClient) acquire() {
@@ -52,7 +52,7 @@ func (c *httpClient) acquire() {
 		c.key = api.Nonce{}
 		return
 	}
-	key, sent := c.key, c.clock.read(c.sim.now)
+	key, sent := c.key, c.clock.read()
 	a := p.acquire(api.Command{
 		Op: api.OpAcquire, Behalf: api.BehalfNobody, Nonce: key, Owner: c.owner, Specs: []api.LockSpec{c.want},
 		Wait: api.Duration(pick(c.sim, 0, api.Second, 3*api.Second)), MaxHold: c.maxHold,
@@ -77,7 +77,7 @@ func (c *httpClient) receiveGrant(key api.Nonce, sent time.Duration, r *api.Resu
 		return
 	}
 	c.grant = r.Grant
-	c.until = sent + slow(r.Until-r.At) - marginMin
+	c.until = deadline(sent, r.Until.Sub(r.At))
 	if c.believes() {
 		c.sim.checkLocalLeases()
 	}

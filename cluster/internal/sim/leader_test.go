@@ -3,133 +3,164 @@ package sim
 import (
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// A leader is a node in its term as leader. It packs commands into entries, with the machine time
-// that its own clock has counted since its takeover was committed.
+const heartbeatTimeout = 500 * time.Millisecond
+
+// A leader is a node from one takeover on. It packs commands into entries, stamps them and reports
+// Readings. It keeps doing so for a while after it is deposed, but commits nothing.
 type leader struct {
 	sim       *simulation
 	node      *node
-	term      api.Term
+	clock     clock.Clock
+	followers []*node // those that its Readings can reach
 	commands  []api.Command
-	clock     clock
-	base      api.Instant   // machine time at the takeover
-	started   time.Duration // local time at the takeover
-	lastRead  time.Duration // local time of the last timestamp
-	uncounted time.Duration // local time that did not count as machine time
+	inFlight  *logEntry     // without an index and a term yet; nil if there is none
+	stalledTo time.Duration // it is not committed before then
 }
 
-// changeLeaders elects a leader if there is none, and removes it sometimes. Commands that it has
-// not proposed are lost.
+// changeLeaders elects a leader if there is none. Sometimes it deposes the leader, or has it take
+// over again in the same term, as after a resolved mismatch.
 func (sim *simulation) changeLeaders() {
-	switch {
-	case sim.leader == nil:
-		sim.elect()
-	case !sim.quiescing && sim.chance(10):
+	switch l := sim.leader; {
+	case l == nil:
+		sim.elect(pick(sim, sim.nodes...))
+	case sim.fault(10):
+		if sim.chance(2) {
+			l.commit()
+		}
 		sim.leader = nil
+		sim.after(sim.between(0, 4*time.Second), l.stop)
+	case sim.fault(10):
+		l.commit() // T8
+		l.node.takeOver()
 	}
 	sim.after(sim.between(50*time.Millisecond, 500*time.Millisecond), sim.changeLeaders)
 }
 
-// elect makes a random node the leader if it is up. The node applies all committed entries first.
-func (sim *simulation) elect() {
-	n := sim.nodes[sim.rng.IntN(len(sim.nodes))]
+// elect begins a term. If the node has led before, it can first commit an entry that it stamped
+// then (T3), and even lose this term too before it has taken over (T7).
+func (sim *simulation) elect(n *node) {
 	sim.term++
 	if !n.up {
 		return
 	}
-	l := &leader{sim: sim, node: n, term: sim.term, clock: sim.clock()}
-	sim.leader = l
-	sim.append(l.term, l.seal(0, api.Command{Op: api.OpTakeover, Nonce: sim.nonce()}))
-	for n.applied < len(sim.log) {
-		n.apply()
+	if n.leader != nil && n.leader.inFlight != nil {
+		n.leader.commit()
+		if sim.fault(2) {
+			return
+		}
 	}
-	l.base = n.state.Now()
-	l.started = l.clock.read(sim.now)
-	l.lastRead = l.started
-	sim.logf("node %d leads in term %d", n.id, l.term)
-	l.schedulePropose()
+	n.takeOver()
+}
+
+// takeOver commits a takeover, and starts its clock.
+func (n *node) takeOver() {
+	sim := n.sim
+	r := n.commit(logEntry{bytes: seal(0, 0, fsm.Check{}, api.Command{Op: api.OpTakeover, Nonce: sim.nonce()})})
+	t := clock.Takeover{Index: r.index, Term: r.term, Time: n.state.Now(), LastStamped: n.state.LastStamped()}
+	l := &leader{sim: sim, node: n, clock: clock.Start(t, n.heard, n.clock.read(), heartbeatTimeout)}
+	for _, other := range sim.nodes {
+		if other != n && !sim.fault(3) {
+			l.followers = append(l.followers, other)
+		}
+	}
+	sim.leader, n.leader = l, l
+	sim.logf("node %d has heard %+v, takes over with %+v, and starts at %d", n.id, n.heard, t, l.clock.Reading().Time)
+	l.tick()
 }
 
 func (sim *simulation) nonce() api.Nonce {
 	return api.Nonce{Hi: sim.rng.Uint64(), Lo: sim.rng.Uint64() | 1}
 }
 
-func (l *leader) submit(c api.Command) {
-	if l.sim.leader == l {
-		l.commands = append(l.commands, c)
+// stop ends the leader. Commands that it has not committed are lost.
+func (l *leader) stop() {
+	if l.node.leader == l {
+		l.node.leader = nil
 	}
 }
 
-// schedulePropose proposes an entry from time to time, if there are commands or something is due.
-func (l *leader) schedulePropose() {
-	l.sim.after(l.sim.between(5*time.Millisecond, 60*time.Millisecond), func() {
-		if l.sim.leader != l {
-			return
-		}
-		stamp := l.stamp()
-		due, found := l.node.state.NextDeadline()
-		if len(l.commands) > 0 || found && due <= stamp {
-			l.propose(stamp)
-		}
-		if l.sim.leader == l {
-			l.schedulePropose()
-		}
-	})
-}
-
-// stamp returns the machine time. Sometimes it never counts the time since the last call, like a
-// leader after a stall.
-func (l *leader) stamp() api.Instant {
-	now := l.clock.read(l.sim.now)
-	if l.sim.chance(20) {
-		l.uncounted += now - l.lastRead
-	}
-	l.lastRead = now
-	return l.base + api.Instant(now-l.started-l.uncounted)
-}
-
-// propose commits an entry. Sometimes the node loses the leadership and gets it back before the
-// entry is in the log. Then the entry has a later term than its timestamp, which must not count.
-func (l *leader) propose(stamp api.Instant) {
-	entry := l.seal(stamp, l.commands...)
-	l.commands = nil
-	if !l.sim.quiescing && l.sim.chance(40) {
-		l.sim.term += 2
-		l.sim.append(l.sim.term, l.sealAhead(entry, stamp))
-		l.sim.leader = nil
-		l.node.apply()
+// tick commits the entry in flight, and proposes the next if there are commands or something is
+// due. Sometimes the commit stalls (T4), or the process is paused before the next tick (T5).
+func (l *leader) tick() {
+	sim := l.sim
+	if l.node.leader != l {
 		return
 	}
-	l.sim.append(l.term, entry)
-	l.node.apply()
-}
-
-// sealAhead encodes the entry again, with a timestamp that is an hour ahead.
-func (l *leader) sealAhead(entry []byte, stamp api.Instant) []byte {
-	var e fsm.Entry
-	if err := fsm.DecodeEntry(entry, &e); err != nil {
-		l.sim.fail("entry: %v", err)
+	switch {
+	case sim.leader == l && sim.now >= l.stalledTo:
+		l.commit()
+	case sim.leader != l && l.inFlight != nil && sim.chance(10): // Raft refuses it
+		l.inFlight = nil
+		l.clock.Done(0, 0, l.node.clock.read())
 	}
-	return l.seal(stamp.Add(api.Hour), e.Commands...)
+	now := l.clock.Advance(l.node.clock.read())
+	if due, found := l.node.state.NextDeadline(); l.inFlight == nil && (len(l.commands) > 0 || found && due <= now) {
+		l.propose()
+	}
+	if sim.chance(8) {
+		l.report()
+	}
+	pause := sim.between(5*time.Millisecond, clock.Interval)
+	if sim.fault(200) {
+		pause = sim.between(0, time.Second)
+	}
+	sim.after(pause, l.tick)
 }
 
-func (l *leader) seal(stamp api.Instant, commands ...api.Command) []byte {
+func (l *leader) propose() {
+	stamp := l.clock.Stamp(l.node.clock.read())
+	l.inFlight = &logEntry{bytes: seal(l.clock.Term(), stamp, l.node.state.Chain(), l.commands...), stamped: l.sim.now}
+	l.commands = nil
+	if l.sim.fault(200) {
+		l.stalledTo = l.sim.now + l.sim.between(0, 2*heartbeatTimeout)
+	}
+}
+
+// commit commits the entry in flight, if there is one.
+func (l *leader) commit() {
+	if l.inFlight != nil {
+		r := l.node.commit(*l.inFlight)
+		l.inFlight = nil
+		l.clock.Done(r.index, r.term, l.node.clock.read())
+	}
+}
+
+// report sends a Reading to the followers. Each keeps the one that arrives last, however stale.
+func (l *leader) report() {
+	reading := l.clock.Reading()
+	for _, n := range l.followers {
+		l.sim.send(func() {
+			if n.up {
+				n.heard = reading
+			}
+		})
+	}
+}
+
+func seal(term api.Term, stamp api.Instant, chain fsm.Check, commands ...api.Command) []byte {
 	b := fsm.AppendEntryHeader(nil)
 	for i := range commands {
 		b = api.AppendCommand(b, &commands[i])
 	}
-	return fsm.SealEntry(b, l.term, stamp, 0, l.node.state.Chain(), len(commands))
+	return fsm.SealEntry(b, term, stamp, 0, chain, len(commands))
 }
 
-// append commits an entry. It sometimes skips an index, since a Raft log also has entries that are
-// not for the state machine.
-func (sim *simulation) append(term api.Term, entry []byte) {
-	index := api.Index(1)
+// commit appends an entry in the current term, and applies the whole log. It sometimes skips an
+// index, since a Raft log also has entries that are not for the state machine.
+func (n *node) commit(r logEntry) logEntry {
+	sim := n.sim
+	r.index, r.term = 1, sim.term
 	if len(sim.log) > 0 {
-		index = sim.log[len(sim.log)-1].index + api.Index(pick(sim, 1, 1, 1, 2))
+		r.index = sim.log[len(sim.log)-1].index + api.Index(pick(sim, 1, 1, 1, 2))
 	}
-	sim.log = append(sim.log, logEntry{index: index, term: term, bytes: entry})
+	sim.log = append(sim.log, r)
+	for n.applied < len(sim.log) {
+		n.apply()
+	}
+	return r
 }

@@ -4,42 +4,31 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/session/lease"
 )
 
-// These have the same values as in package lockapi.
-const (
-	marginDivisor = 10
-	marginMin     = 200 * time.Millisecond
-	driftDivisor  = 1024
-)
-
-// A localLease is what a process can know about machine time. A command first sent at local time t,
-// and applied at machine time A, was not applied before t. So what is due at machine time U does
-// not happen before t + (U - A). See package lockapi.
-type localLease struct {
-	margin time.Duration
-	known  bool
-	offset time.Duration // the highest t - slow(A)
-	ends   api.Instant   // the session's deadline, as far as it was acknowledged
+// leased reports whether the local lease on the session is valid. It is not if the clock has misrun
+// since the command on which it rests, because the guarantees do not cover that.
+func (p *process) leased() bool {
+	return p.clock.read() < p.lease.Deadline() && p.lease.LastSent() > p.clock.misranUntil
 }
-
-func slow(i api.Instant) time.Duration { return time.Duration(i - i/driftDivisor) }
-
-func (b *localLease) credit(sent time.Duration, at api.Instant, ttl api.Duration) {
-	if offset := sent - slow(at); !b.known || offset > b.offset {
-		b.known, b.offset = true, offset
-	}
-	b.ends = max(b.ends, at.Add(ttl))
-}
-
-func (b *localLease) until(u api.Instant) time.Duration { return b.offset + slow(u) - b.margin }
 
 // believes reports whether the process currently considers itself the grant's holder.
 func (p *process) believes(a *acquire) bool {
-	now := p.localTime()
-	return a.grant != 0 && !a.done && !a.abandoned && a.httpClient == nil && a.forProcess == nil && p.known &&
-		now < p.until(p.ends) && (a.until == 0 || now < p.until(a.until)) &&
-		(a.block == nil || now < p.until(p.cacheEnds(a)))
+	if a.grant == 0 || a.done || a.abandoned || a.httpClient != nil || a.forProcess != nil || !p.leased() {
+		return false
+	}
+	if a.until != 0 {
+		a.promised = p.lease.HoldDeadline(a.until, a.promised)
+	}
+	now := p.clock.read()
+	return (a.until == 0 || now < a.promised) && (a.block == nil || now < p.cache.Deadline(&p.lease))
+}
+
+// deadline returns the local time until which a client without a session relies on what lasts for
+// span after a request that it sent at this local time.
+func deadline(sent time.Duration, span api.Duration) time.Duration {
+	return sent + time.Duration(span) - lease.Margin(time.Duration(span))
 }
 
 // releaseExpired releases the grants whose local lease has expired. It runs before the process does
@@ -61,13 +50,11 @@ type believedHold struct {
 	process int // negative for an HTTP client
 }
 
-// believedHolds returns what all processes and HTTP clients believe they hold.
+// believedHolds returns what all processes and HTTP clients believe they hold. A process that has
+// crashed counts too: the service cannot tell it from one that is partitioned.
 func (sim *simulation) believedHolds() []believedHold {
 	var all []believedHold
 	for _, p := range sim.processes {
-		if !p.alive {
-			continue
-		}
 		for _, a := range p.acquires {
 			if !p.believes(a) {
 				continue
@@ -89,6 +76,23 @@ func (sim *simulation) believedHolds() []believedHold {
 		}
 	}
 	return all
+}
+
+// checkLocalLeaseEnded fails if the state machine ends a session or a grant before its local lease,
+// whether or not another client wants the lock.
+func (sim *simulation) checkLocalLeaseEnded(o *api.Outcome) {
+	isLost := func(a *acquire) bool { return a.grant == o.Result.Grant }
+	for _, p := range sim.processes {
+		switch {
+		case p.session != o.Key.Session || p.closing:
+		case o.Kind == api.OutcomeEnded && p.leased():
+			sim.fail("session %d has ended before p%d's local lease", p.session, p.id)
+		case o.Kind == api.OutcomeLoss:
+			if a := p.pickAcquire(isLost); a != nil && p.believes(a) {
+				sim.fail("grant %d has ended before p%d's local lease", a.grant, p.id)
+			}
+		}
+	}
 }
 
 // checkProcess checks all local leases after p has received something, if p considers itself a

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 )
@@ -19,6 +20,10 @@ type node struct {
 	savedAt int    // number of log entries in it
 	pending []request
 	entry   fsm.Entry
+
+	clock  *hostClock
+	leader *leader // of its last takeover, until that has stopped
+	heard  clock.Reading
 }
 
 // A request is an outstanding command that a process sent through this node.
@@ -29,7 +34,7 @@ type request struct {
 }
 
 func (sim *simulation) addNode() {
-	n := &node{sim: sim, id: len(sim.nodes), up: true, state: fsm.New()}
+	n := &node{sim: sim, id: len(sim.nodes), up: true, state: fsm.New(), clock: sim.nodeClock()}
 	sim.nodes = append(sim.nodes, n)
 	n.scheduleApply()
 	n.scheduleFault()
@@ -63,8 +68,10 @@ func (n *node) scheduleFault() {
 		case 0, 1:
 			n.snapshot()
 		case 2:
-			n.stop()
-			n.sim.after(n.sim.between(time.Millisecond, 2*time.Second), n.start)
+			if n.sim.fault(1) {
+				n.stop()
+				n.sim.after(n.sim.between(time.Millisecond, 2*time.Second), n.start)
+			}
 		case 3:
 			n.install(n.sim.nodes[n.sim.rng.IntN(len(n.sim.nodes))])
 		}
@@ -73,7 +80,7 @@ func (n *node) scheduleFault() {
 }
 
 func (n *node) stop() {
-	n.up, n.pending = false, nil
+	n.up, n.pending, n.leader, n.heard = false, nil, nil, clock.Reading{}
 	if n.sim.leader != nil && n.sim.leader.node == n {
 		n.sim.leader = nil
 	}
@@ -206,7 +213,7 @@ func (n *node) deliverAnswer(o api.Outcome) {
 
 // submit accepts a command of a process, and forwards it to the leader.
 func (n *node) submit(c api.Command, by *process) {
-	if !n.up {
+	if !n.up || n.sim.idle {
 		return
 	}
 	a := request{c.Key(), c.Op, by}
@@ -217,9 +224,9 @@ func (n *node) submit(c api.Command, by *process) {
 	if !known {
 		n.pending = append(n.pending, a)
 	}
-	if l := n.sim.leader; l != nil && l.node == n {
-		l.submit(c)
-	} else if l != nil {
-		n.sim.send(func() { l.submit(c) })
+	if l := n.leader; l != nil {
+		l.commands = append(l.commands, c)
+	} else if l := n.sim.leader; l != nil {
+		n.sim.send(func() { l.commands = append(l.commands, c) })
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/session/lease"
 )
 
 // A process is a client with one session. It follows the client protocol: it
@@ -13,7 +14,7 @@ type process struct {
 	sim         *simulation
 	id          int
 	alive       bool
-	clock       clock
+	clock       *hostClock
 	pausedUntil time.Duration // in simulated time; until then it does nothing
 	session     api.SessionID // 0 until it is opened
 	secret      api.Secret
@@ -32,8 +33,12 @@ type process struct {
 	lastRenewal api.Seq
 	renewalSent map[api.Seq]time.Duration // local time of the first sending
 
-	localLease
-	cache
+	lease lease.Lease
+
+	caches    bool
+	cache     lease.Cache
+	recalled  map[api.GrantID]bool // a recall can overtake its grant
+	deafUntil time.Duration        // in simulated time; until then all of its events are lost
 }
 
 // An outgoing command is resent until it gets a response.
@@ -48,39 +53,41 @@ type acquire struct {
 	command    api.Command
 	grant      api.GrantID
 	until      api.Instant
-	abandoned  bool        // then only the response to the abandon counts
-	done       bool        // not held, or its local lease has expired
-	released   api.GrantID // released after the abandon
-	httpClient *httpClient // that the acquire is for, if any
-	block      *block      // while the grant is cached
-	forProcess *process    // that the acquire is for, if for another
+	promised   time.Duration // the local deadline of its max hold so far
+	abandoned  bool          // then only the response to the abandon counts
+	done       bool          // not held, or its local lease has expired
+	released   api.GrantID   // released after the abandon
+	httpClient *httpClient   // that the acquire is for, if any
+	block      *block        // while the grant is cached
+	forProcess *process      // that the acquire is for, if for another
 }
 
 // startProcess starts a process, which opens a session.
 func (sim *simulation) startProcess() *process {
 	p := &process{
-		sim: sim, id: len(sim.processes), alive: true, clock: sim.clock(), nonce: sim.nonce(), next: 1,
+		sim: sim, id: len(sim.processes), alive: true, clock: sim.clientClock(), nonce: sim.nonce(), next: 1,
 		ttl:         api.Duration(pick(sim, 1, 2, 3, 5)) * api.Second,
 		eventsAhead: map[api.EventID]bool{}, lost: map[api.GrantID]bool{}, knownGrants: map[api.GrantID]bool{},
 		renewalSent: map[api.Seq]time.Duration{},
 	}
 	if sim.caching && !sim.chance(3) { // its session must outlast a recall
 		p.caches = true
-		p.recalls = map[api.GrantID]api.Instant{}
+		p.recalled = map[api.GrantID]bool{}
 		p.ttl = 2 * api.RecallTimeout
 	}
 	sim.processes = append(sim.processes, p)
 	p.secret = api.Secret{byte(p.id), 1}
 	first := api.Command{Op: api.OpOpen, Nonce: p.nonce, Secret: p.secret, TTL: p.ttl, Label: "p"}
-	p.margin = max(time.Duration(min(p.ttl, api.RecallTimeout))/marginDivisor, marginMin)
-	p.outstanding = append(p.outstanding, &outgoing{command: first, firstSent: p.localTime()})
+	p.lease = lease.New(time.Duration(p.ttl), lease.Margin(time.Duration(p.ttl)))
+	p.outstanding = append(p.outstanding, &outgoing{command: first, firstSent: p.clock.read()})
+	if sim.chance(5) {
+		p.clock.misrun()
+	}
 	p.transmit(p.outstanding[0])
 	p.scheduleAction()
 	p.scheduleRenewal()
 	return p
 }
-
-func (p *process) localTime() time.Duration { return p.clock.read(p.sim.now) }
 
 func (p *process) active() bool { return p.alive && p.session != 0 }
 
@@ -114,7 +121,7 @@ func (p *process) send(c api.Command) *outgoing {
 		c.Mark = min(c.Mark, o.command.Seq)
 	}
 	p.next++
-	o := &outgoing{command: c, firstSent: p.localTime()}
+	o := &outgoing{command: c, firstSent: p.clock.read()}
 	p.outstanding = append(p.outstanding, o)
 	p.sim.logf("p%d s%d#%d %s %v wait %d max %d g%d #%d", p.id, c.Session, c.Seq, c.Op, c.Specs,
 		c.Wait, c.MaxHold, c.Grant, c.Target)
@@ -141,7 +148,7 @@ func (p *process) scheduleRenewal() {
 	if p.active() && p.pausedUntil <= p.sim.now {
 		p.releaseExpired()
 		p.lastRenewal++
-		p.renewalSent[p.lastRenewal] = p.localTime()
+		p.renewalSent[p.lastRenewal] = p.clock.read()
 		n := p.sim.nodes[p.sim.rng.IntN(len(p.sim.nodes))]
 		c := api.Command{
 			Op: api.OpRenew, Session: p.session, Seq: p.lastRenewal, Seen: p.seen,
@@ -207,13 +214,14 @@ func (p *process) receiveEvent(o *api.Outcome) {
 		p.takeOutstanding(o.Key.Seq)
 		p.acquireEnded(o.Key.Seq, &o.Result)
 	}
+	p.cache.Seen(p.seen)
 }
 
 func (p *process) loseGrant(g api.GrantID) {
 	p.lost[g] = true
 	for _, a := range p.acquires {
 		if a.grant == g {
-			a.done = true
+			p.end(a)
 		}
 	}
 }

@@ -17,7 +17,7 @@ func (p *process) receiveSession(o *api.Outcome) {
 	first := p.outstanding[0]
 	p.outstanding = nil
 	p.session = r.Session
-	p.credit(first.firstSent, r.At, p.ttl)
+	p.lease.Credit(first.firstSent, r)
 }
 
 // receiveResponse handles the response to a numbered command.
@@ -31,9 +31,7 @@ func (p *process) receiveResponse(o *api.Outcome) {
 		return
 	}
 	c := &sent.command
-	if r.Status != api.StatusOldSeq {
-		p.credit(sent.firstSent, r.At, p.ttl)
-	}
+	p.lease.Credit(sent.firstSent, r)
 	if c.Op == api.OpWrite {
 		if result := *r; sent.answered != nil {
 			p.sim.send(func() { sent.answered(&result) })
@@ -54,7 +52,7 @@ func (p *process) receiveResponse(o *api.Outcome) {
 	case api.OpKeep:
 		for _, a := range p.acquires {
 			if a.grant == c.Grant && r.Status == api.StatusOK {
-				a.block = nil
+				p.uncache(a)
 			}
 		}
 	case api.OpAbandon:

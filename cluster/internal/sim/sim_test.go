@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
@@ -27,14 +28,17 @@ var (
 // TestSimulation runs one simulation for each seed. It checks that all replicas have equal
 // snapshots and hash chains at equal indexes; that the invariants hold after every entry; what
 // historyChecker checks of every outcome; and that no two processes believe at the same time, by
-// their own clocks, that they hold locks which exclude each other, cached or not. When the network
-// is repaired and everything is released, nothing may be held and no waiter may remain. When all
-// processes have closed, there may be no session.
+// their own clocks, that they hold locks which exclude each other, cached or not, or anything that
+// has ended. When the network is repaired and everything is released, nothing may be held and no
+// waiter may remain. When all processes have closed, there may be no session.
 //
 //fault:second-holder
 //fault:repeated-token
 //fault:retry-executes-again
 //fault:acquire-after-abandon
+//fault:old-sample-counts
+//fault:stale-reading-continued
+//fault:reading-names-late-entry
 func TestSimulation(t *testing.T) {
 	*seedsFlag = cmp.Or(*seedsFlag, testsize.Pick[uint64](200, 50))
 	if *seedFlag != 0 {
@@ -85,7 +89,7 @@ func progress(n uint64) {
 // simulate runs one simulation. It returns why it failed, or "".
 func simulate(seed uint64, tracing bool) (why string, trace []string) {
 	sim := &simulation{rng: rand.New(rand.NewPCG(seed, 0)), tracing: tracing, fences: map[string]fence{}}
-	sim.caching = seed%3 == 0
+	sim.caching, sim.calm = seed%3 == 0, seed%4 == 0
 	sim.checker = newHistoryChecker(sim)
 	defer func() {
 		switch v := recover().(type) {
@@ -109,9 +113,25 @@ func simulate(seed uint64, tracing bool) (why string, trace []string) {
 		sim.startProcess()
 	}
 	sim.after(0, sim.changeLeaders)
-	sim.run(sim.between(4*time.Second, 18*time.Second))
+	sim.run(sim.between(2*time.Second, 9*time.Second))
+	if !sim.calm && sim.chance(2) {
+		sim.stayIdle()
+	}
+	sim.run(sim.now + sim.between(2*time.Second, 9*time.Second))
 	sim.quiesce()
 	return "", sim.trace
+}
+
+// stayIdle keeps all commands away for longer than most sessions last, and then until the next
+// takeover. Its clock can start far behind the previous one, and renews sessions right away.
+func (sim *simulation) stayIdle() {
+	sim.idle, sim.calm = true, !sim.chance(4) // a lasting leader gets far ahead of the log
+	sim.run(sim.now + sim.between(5*time.Second, 15*time.Second))
+	sim.calm = false
+	for last := sim.leader; sim.leader == nil || sim.leader == last; {
+		sim.run(sim.now + clock.Interval)
+	}
+	sim.idle = false
 }
 
 // quiesce repairs the network, waits until everything is released and every session is closed, and
@@ -121,7 +141,7 @@ func (sim *simulation) quiesce() {
 	sim.logf("the network is repaired")
 	sim.waitUntil("locks are still held or waited for", func() bool {
 		locks, _ := sim.view().Locks("", "", 1)
-		return len(locks) == 0 && sim.idle()
+		return len(locks) == 0 && sim.settled()
 	})
 	for _, p := range sim.processes {
 		if p.active() {
@@ -134,7 +154,7 @@ func (sim *simulation) quiesce() {
 				return false
 			}
 		}
-		return sim.idle()
+		return sim.settled()
 	})
 	sim.run(sim.now + 5*time.Second)
 	for _, n := range sim.nodes {
@@ -156,8 +176,8 @@ func (sim *simulation) view() *fsm.View {
 	return newest.state.View()
 }
 
-// idle reports whether no process waits for a response, for a lock, or holds one.
-func (sim *simulation) idle() bool {
+// settled reports whether no process waits for a response, for a lock, or holds one.
+func (sim *simulation) settled() bool {
 	for _, p := range sim.processes {
 		if !p.alive {
 			continue

@@ -11,7 +11,7 @@ import (
 )
 
 // A simulation is the whole simulated world of one seed, and its scheduler. Its time is real time.
-// Processes and leaders only see their own clocks, which run slightly slower or faster.
+// Processes and leaders only see their own clocks, which run slower or faster.
 type simulation struct {
 	rng         *rand.Rand
 	now         time.Duration
@@ -27,6 +27,8 @@ type simulation struct {
 	checker     *historyChecker
 	fences      map[string]fence
 	caching     bool     // most processes cache their grants
+	calm        bool     // nodes and the network seldom fail, so machine time keeps up with real time
+	idle        bool     // no command reaches a node, so that only Readings carry the time
 	quiescing   bool     // there are no more faults, and processes only release
 	trace       []string // what happened, if tracing is on
 	tracing     bool
@@ -37,8 +39,9 @@ type logEntry struct {
 	index    api.Index
 	term     api.Term
 	bytes    []byte
-	chain    fsm.Check // zero until a replica has applied it
-	snapshot []byte    // the first one taken after this entry
+	stamped  time.Duration // in real time; 0 for a takeover
+	chain    fsm.Check     // zero until a replica has applied it
+	snapshot []byte        // the first one taken after this entry
 }
 
 // A violation is the panic value that ends a failed simulation.
@@ -97,6 +100,14 @@ func (sim *simulation) run(until time.Duration) {
 // chance is true once in n times.
 func (sim *simulation) chance(n int) bool { return sim.rng.IntN(n) == 0 }
 
+// fault is true once in n times, less often in a calm simulation, and never once it quiesces.
+func (sim *simulation) fault(n int) bool {
+	if sim.calm {
+		n *= 10
+	}
+	return !sim.quiescing && sim.chance(n)
+}
+
 // between returns a random duration.
 func (sim *simulation) between(least, most time.Duration) time.Duration {
 	return least + time.Duration(sim.rng.Int64N(int64(most-least)))
@@ -112,29 +123,15 @@ func (sim *simulation) send(deliver func()) {
 		sim.after(sim.between(time.Millisecond, 5*time.Millisecond), deliver)
 		return
 	}
-	for range pick(sim, 1, 1, 1, 1, 1, 1, 1, 2, 0, 0) {
+	copies := 1
+	if sim.fault(3) {
+		copies = pick(sim, 0, 0, 2)
+	}
+	for range copies {
 		delay := sim.between(time.Millisecond, 30*time.Millisecond)
-		if sim.chance(8) {
+		if sim.fault(8) {
 			delay = sim.between(time.Millisecond, 2*time.Second)
 		}
 		sim.after(delay, deliver)
 	}
-}
-
-// A clock has its own start and speed.
-type clock struct {
-	start time.Duration
-	drift int64 // in millionths
-}
-
-// driftMax is within the allowance of package lockapi: two clocks differ by at most one part in
-// 1,024.
-const driftMax = 450
-
-func (sim *simulation) clock() clock {
-	return clock{sim.between(0, time.Hour), sim.rng.Int64N(2*driftMax+1) - driftMax}
-}
-
-func (c clock) read(now time.Duration) time.Duration {
-	return c.start + now + now/1e6*time.Duration(c.drift)
 }

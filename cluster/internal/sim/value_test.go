@@ -13,7 +13,7 @@ import (
 type program struct {
 	sim   *simulation
 	id    int
-	clock clock
+	clock *hostClock
 
 	name, value string        // of the key; value is "" if it wants nothing
 	token       api.Token     // 0 if it is not sure to hold the lock
@@ -21,7 +21,7 @@ type program struct {
 }
 
 func (sim *simulation) addProgram() {
-	b := &program{sim: sim, id: len(sim.programs), clock: sim.clock()}
+	b := &program{sim: sim, id: len(sim.programs), clock: sim.clientClock()}
 	sim.programs = append(sim.programs, b)
 	b.scheduleAction()
 }
@@ -45,9 +45,7 @@ func (b *program) scheduleAction() {
 	})
 }
 
-func (b *program) localTime() time.Duration { return b.clock.read(b.sim.now) }
-
-func (b *program) believes() bool { return b.token != 0 && b.localTime() < b.until }
+func (b *program) believes() bool { return b.token != 0 && b.clock.read() < b.until }
 
 // write sends a write of its key through a random process, and calls answered if it was executed.
 // The answer may be lost.
@@ -57,7 +55,7 @@ func (b *program) write(w api.Write, answered func(sent time.Duration, r *api.Re
 		return
 	}
 	w.Name = b.name
-	sent, value := b.localTime(), b.value
+	sent, value := b.clock.read(), b.value
 	p.send(api.Command{Op: api.OpWrite, Writes: []api.Write{w}}).answered = func(r *api.Result) {
 		if b.value == value && r.Status == api.StatusOK {
 			answered(sent, r)
@@ -71,7 +69,7 @@ func (b *program) life() api.Duration { return api.Duration(b.sim.between(time.S
 func (b *program) put() {
 	life := b.life()
 	b.write(api.Write{Kind: api.WritePut, Value: b.value, TTL: life}, func(sent time.Duration, r *api.Result) {
-		b.token, b.until = r.Token, sent+slow(api.Instant(life))-marginMin
+		b.token, b.until = r.Token, deadline(sent, life)
 	})
 }
 
@@ -79,10 +77,10 @@ func (b *program) extend() {
 	life, token := b.life(), b.token
 	b.write(api.Write{Kind: api.WriteEnd, Token: b.token, TTL: life}, func(sent time.Duration, r *api.Result) {
 		if b.believes() && b.token == token {
-			b.until = sent + slow(api.Instant(life)) - marginMin
+			b.until = deadline(sent, life)
 		}
 	})
-	b.until = min(b.until, b.localTime()+slow(api.Instant(life))-marginMin) // it may end earlier from now on
+	b.until = min(b.until, deadline(b.clock.read(), life)) // it may end earlier from now on
 }
 
 // release stops relying on the lock, and then deletes the key. If the command is lost, the key
