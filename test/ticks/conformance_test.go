@@ -35,7 +35,8 @@ func TestConformance(t *testing.T) {
 		{"lockd run", servers.Program(t) + "\nrun",
 			[]string{"job-days", "job-revoked", "job-close-ends-waits", "job-outlasts-close"}, nil},
 		// Its waits end with their contexts or with Close, which follows Drain.
-		{"Go", "go", []string{"job-arguments", "job-close-ends-waits"}, append(dialing, "background-lost")},
+		{"Go", "go", []string{"job-arguments", "job-close-ends-waits"},
+			append(dialing, "background-lost", ".*-slew.*")},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cases := slices.DeleteFunc(jepsen.Cases(regexp.MustCompile("^job-")), func(name string) bool {

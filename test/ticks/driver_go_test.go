@@ -28,7 +28,7 @@ func (d *goDriver) connect(r clientdriver.Request) clientdriver.Response {
 	if d.client, err = lockapi.Open(context.Background(), "lockd://"+strings.Join(r.Endpoints, ","), options); err != nil {
 		return clientdriver.Response{Error: "invalid", Message: err.Error()}
 	}
-	return clientdriver.Response{OK: true, Features: []string{"hosts", "jobs", "background_release"}}
+	return clientdriver.Response{OK: true, Features: []string{"hosts", "jobs", "max_hold", "background_release"}}
 }
 
 func (d *goDriver) serve(r clientdriver.Request) (clientdriver.Response, work) {
@@ -43,7 +43,8 @@ func (d *goDriver) serve(r clientdriver.Request) (clientdriver.Response, work) {
 	case r.Op == "acquire" && r.Job != nil:
 		return d.tick(r)
 	case r.Op == "acquire" && r.WaitMillis == clientdriver.Forever:
-		grant, err := d.client.Mutex(r.Locks[0].Name).Acquire(context.Background())
+		maxHold := time.Duration(r.MaxHoldMillis) * time.Millisecond
+		grant, err := d.client.Mutex(r.Locks[0].Name).WithMaxHold(maxHold).Acquire(context.Background())
 		if err != nil {
 			return responseOf(err), nil
 		}

@@ -93,6 +93,8 @@ type testCase struct {
 	ttl   time.Duration // of the first attempt; 0 means longTTL
 	heavy bool          // it loads the machine, so it starts after the cases with short TTLs
 	fake  bool          // it applies to a fake too
+
+	fastNode bool // it runs against a fastNode instead of the cluster
 }
 
 // Cases returns the names of the cases that only selects, or all names if it is nil.
@@ -104,8 +106,8 @@ func Cases(only *regexp.Regexp) (names []string) {
 }
 
 func selectCases(only *regexp.Regexp) []testCase {
-	all := slices.Concat(nodeCases(), nameCases(), leaseCases(), reconnectCases(), identityCases(), holdCases(),
-		jobCases(), messageCases(), lockCases(), lifecycleCases(), backgroundCases(), loadCases())
+	all := slices.Concat(nodeCases(), nameCases(), leaseCases(), clockCases(), reconnectCases(), identityCases(),
+		holdCases(), jobCases(), messageCases(), lockCases(), lifecycleCases(), backgroundCases(), loadCases())
 	return slices.DeleteFunc(all, func(c testCase) bool { return only != nil && !only.MatchString(c.name) })
 }
 
@@ -188,7 +190,7 @@ func (s *Suite) runCase(ctx context.Context, c testCase, features []string) Resu
 		r.Attempts++
 		t := &trial{suite: s, features: features, ttl: ttl, attempt: r.Attempts, named: slices.Contains(c.needs, "hosts")}
 		t.prefix = fmt.Sprintf("%s%s/%d/", s.Prefix, c.name, r.Attempts)
-		end, _ := errors.AsType[*ending](t.run(ctx, c.run))
+		end, _ := errors.AsType[*ending](t.run(ctx, c))
 		if end == nil { // ctx has ended
 			break
 		}

@@ -40,8 +40,7 @@ type session struct {
 	stamp              string
 	pending            map[int64]*pending
 	revoked            []string
-	offset             time.Time
-	ends               time.Duration
+	first, newest      sample
 	renewal            int64 // the id of the last one
 	renewed            time.Time
 }
@@ -54,7 +53,11 @@ type pending struct {
 	early       *line // an event that has overtaken the response
 }
 
-func discount(d time.Duration) time.Duration { return d - d/1024 }
+// A sample is when a request was first sent, and the machine time at which it was applied.
+type sample struct {
+	sent time.Time
+	at   time.Duration
+}
 
 func (s *subject) send(request fields, then func(line)) int64 {
 	if s.secret == "" {
@@ -170,10 +173,17 @@ func (s *subject) receiveResponse(l line) {
 	}
 	if at := time.Duration(l.AtMillis) * time.Millisecond; at != 0 {
 		s.checkAll()
-		if offset := p.first.Add(-discount(at)); offset.After(s.offset) {
-			s.offset = offset
+		if s.first.sent.IsZero() {
+			s.first = sample{p.first, at}
 		}
-		s.ends = max(s.ends, at+s.ttl)
+		if p.first.After(s.newest.sent) {
+			for _, h := range s.holds {
+				if h.delivered {
+					h.promised = s.deadline(h)
+				}
+			}
+			s.newest = sample{p.first, at}
+		}
 	}
 	if l.Status == "queued" && p.early != nil {
 		l = *p.early

@@ -46,6 +46,7 @@ type hold struct {
 	delivered bool
 	running   bool // its job's function
 	ended     bool
+	promised  time.Time // its deadline by earlier samples
 }
 
 func runSubject(bug string) {
@@ -376,14 +377,28 @@ func (s *subject) fail(h *hold, code string) {
 	s.respond(clientdriver.Response{ID: h.ID, Error: code})
 }
 
-func (s *subject) isValid(h *hold) bool {
-	ends := s.ends
+// deadline returns when a grant ends. It never decreases.
+func (s *subject) deadline(h *hold) time.Time {
+	from, ends := s.newest, s.newest.at+s.ttl
 	if h.result.UntilMillis != 0 && s.bug != "ignores max holds" {
 		ends = min(ends, time.Duration(h.result.UntilMillis)*time.Millisecond)
 	}
-	deadline := s.offset.Add(discount(ends) - max(s.ttl/10, 200*time.Millisecond))
+	if s.bug == "keeps its first offset" || s.bug == "keeps an offset for max holds" && h.result.UntilMillis != 0 {
+		from = s.first
+	}
+	margin := max(s.ttl/10, 200*time.Millisecond)
+	if s.bug == "has no margin" {
+		margin = 0
+	}
+	if deadline := from.sent.Add(ends - from.at - margin); deadline.After(h.promised) {
+		return deadline
+	}
+	return h.promised
+}
+
+func (s *subject) isValid(h *hold) bool {
 	return s.secret != "" && !slices.Contains(s.revoked, h.result.Grant) &&
-		(time.Now().Before(deadline) || s.bug == "never expires")
+		(time.Now().Before(s.deadline(h)) || s.bug == "never expires")
 }
 
 // check reports whether a grant is valid, and ends it if it has expired.

@@ -32,7 +32,8 @@ type trial struct {
 	cancel context.CancelCauseFunc
 	began  time.Time
 	rival  rival
-	jobs   []string // their names
+	jobs   []string  // their names
+	node   *fastNode // if the case has one
 
 	fake        *fakeRival // the rival, if the suite tests a fake
 	fakeClients int        // apart from the rival
@@ -54,11 +55,15 @@ type ending struct {
 func (e *ending) Error() string { return e.detail }
 
 // run returns an *ending, or ctx's cause.
-func (t *trial) run(ctx context.Context, steps func(*trial)) error {
+func (t *trial) run(ctx context.Context, c testCase) error {
 	t.ctx, t.cancel = context.WithCancelCause(ctx)
 	t.began = time.Now()
 	var running sync.WaitGroup
+	stopNode := func() {}
 	running.Go(func() {
+		if c.fastNode {
+			stopNode = t.serveFastNode()
+		}
 		if t.suite.Fake {
 			t.fake = newFakeRival(t)
 			t.rival = t.fake
@@ -66,7 +71,7 @@ func (t *trial) run(ctx context.Context, steps func(*trial)) error {
 		} else {
 			t.rival = newGoRival(t)
 		}
-		steps(t)
+		c.run(t)
 	})
 	running.Wait()
 	t.end(ending{outcome: Pass})
@@ -76,9 +81,10 @@ func (t *trial) run(ctx context.Context, steps func(*trial)) error {
 	if t.rival != nil {
 		t.rival.close(cleanup)
 	}
-	for _, c := range t.clients {
-		c.stop(cleanup)
+	for _, client := range t.clients {
+		client.stop(cleanup)
 	}
+	stopNode()
 	return context.Cause(t.ctx)
 }
 
