@@ -11,6 +11,7 @@ import (
 // reading is a system call.
 func Unslewed() func() time.Duration {
 	var start unix.Timespec
+	//fault:leader-clock-slewed true
 	if unix.ClockGettime(unix.CLOCK_MONOTONIC_RAW, &start) != nil {
 		return processClock()
 	}

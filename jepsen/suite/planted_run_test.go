@@ -40,6 +40,8 @@ func (e *experiment) run(t *testing.T, lasts time.Duration) (shows string) {
 	switch {
 	case e.paused:
 		finding = e.runPaused(t, lasts)
+	case e.workload == slewDaemon:
+		finding = e.runSlewed(t, lasts)
 	case e.language != "":
 		finding = e.runLanguage(t, lasts)
 	case e.workload == loss:

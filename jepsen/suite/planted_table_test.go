@@ -20,6 +20,10 @@ const loss = "loss"
 // background.
 const background = "background"
 
+// slewDaemon is the workload in which time daemons slew all clocks: the nodes' in both directions,
+// and the clients' in the dangerous one.
+const slewDaemon = "slew-daemon"
+
 // fleet is the workload in which replicas that embed lockd come and go.
 const fleet = "fleet"
 
@@ -34,6 +38,7 @@ type plantedFault struct {
 	only     string        // regexp of the clients of "together"; "" for the caching ones
 	paused   bool          // run two client processes and occasionally pause one
 
+	change overlay.Change // the fault, if no marker can express it
 	mutant overlay.Mutant
 }
 
@@ -81,12 +86,23 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "unlisted-replica-forms", workload: fleet, faults: "dns-empty"},
 		{name: "python-lease-from-response", workload: together, language: "Python"},
 		{name: "javascript-lease-from-response", workload: together, language: "JavaScript"},
+		{name: "python-lease-keeps-offset", workload: slewDaemon, language: "Python", only: "Python|next to"},
+		{name: "javascript-lease-keeps-offset", workload: slewDaemon, language: "JavaScript", only: "JavaScript|next to"},
+		{name: "go-lease-keeps-offset", workload: slewDaemon, clients: true, only: "^lockapi(, partitioned)?$",
+			change: overlay.Change{File: "internal/session/lease/lease.go", Old: "s := sample{sent, r.At}",
+				New: "s := sample{sent, r.At}; if l.Credited() { s.sent = max(sent, l.reaches(r.At, l.ttl)) }"}},
+		{name: "leader-clock-slewed", workload: slewDaemon, only: "^(lockapi(, partitioned)?|HTTP|Redis)$"},
 		{name: "order-lock-stolen", workload: "mutex"},
 		{name: "compaction-drops-tail", workload: "mutex"},
 	}
 	marked, err := overlay.Faults("../..")
 	require.NoError(t, err)
 	for i, p := range all {
+		if p.change.File != "" {
+			all[i].mutant, err = p.change.Mutant("../..")
+			require.NoError(t, err, p.name)
+			continue
+		}
 		if marked[p.name] == nil {
 			t.Fatalf("fault %s marks no statement", p.name)
 		}

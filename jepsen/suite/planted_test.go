@@ -44,7 +44,7 @@ func (p *plantedFault) command() string {
 		text = "make jepsen WORKLOAD=together ARGS=-clients=" + cmp.Or(p.language, "cached")
 	}
 	if p.only != "" {
-		text = fmt.Sprintf(`make jepsen WORKLOAD=together ARGS='-clients="%s"'`,
+		text = fmt.Sprintf(`make jepsen WORKLOAD=%s ARGS='-clients="%s"'`, p.workload,
 			strings.NewReplacer("|", `\|`, "$", "$$").Replace(p.only))
 	}
 	if p.faults != "" {
@@ -70,6 +70,8 @@ func (p *plantedFault) durations() []time.Duration {
 		return []time.Duration{5 * time.Second, 10 * time.Second, 20 * time.Second, 40 * time.Second, time.Minute}
 	case p.workload == together: // a pause takes seconds, and about one a minute shows an expired lease
 		return append([]time.Duration{15 * time.Second, 15 * time.Second}, slices.Repeat(all[4:], 8)...)
+	case p.workload == slewDaemon: // the error must accumulate before a partition
+		return slices.Repeat([]time.Duration{30 * time.Second}, 8)
 	case p.workload == loss: // each run has time for one loss
 		return slices.Repeat(all[3:4], 8)
 	case p.faults != "":
@@ -85,7 +87,9 @@ func (p *plantedFault) durations() []time.Duration {
 // Each fault has its own cluster, and -parallel says how many run at a time.
 func TestPlanted(t *testing.T) {
 	t.Parallel()
-	all := selected(t, func(p plantedFault) bool { return !p.isLocal() && p.workload != fleet })
+	all := selected(t, func(p plantedFault) bool {
+		return !p.isLocal() && p.workload != fleet && p.workload != slewDaemon
+	})
 	if len(all) == 0 {
 		return
 	}

@@ -60,7 +60,7 @@ func (run *trial) isIdle(ctx context.Context, n *testbed.Node) bool {
 		return false
 	}
 	gauges := []string{"lockd_grants", "lockd_waiters", "lockd_sessions"}
-	if protocolOf(run.workload) != nil || slices.Contains([]string{together, loss, background}, run.workload) {
+	if protocolOf(run.workload) != nil || slices.Contains([]string{together, loss, background, slewDaemon}, run.workload) {
 		gauges = gauges[:2] // each node keeps a session for these clients' commands
 	}
 	for _, gauge := range gauges {

@@ -141,6 +141,9 @@ func (run *trial) startClients() func(context.Context) clientResult {
 	if run.workload == background {
 		return run.startBackground()
 	}
+	if run.workload == slewDaemon || run.workload == slewOscillator {
+		return run.startSlewed()
+	}
 	if run.workload == dnsName {
 		return run.startByName()
 	}

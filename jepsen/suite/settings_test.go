@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/testing/servers"
+	"github.com/lockd-io/lockd/internal/testing/slew"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
 )
 
@@ -26,6 +27,8 @@ var settings = []setting{
 	{loss, func(*testing.T, *testbed.Rig, string) error { return nil }},
 	{dnsName, prepareHosts},
 	{background, func(*testing.T, *testbed.Rig, string) error { return nil }},
+	{slewDaemon, prepareSlewed(slew.Fast, slew.Slow)},
+	{slewOscillator, prepareSlewed(slew.FastOscillator)},
 }
 
 // settingOf returns the setting with this name, or nil if the name is a plain workload.

@@ -36,7 +36,7 @@ func defaultFaults(workload string) []string {
 		return []string{
 			"leader-pause", "follower-pause", "leader-partition", "server-partition", "leader-isolation", "server-isolation",
 		}
-	case background:
+	case background, slewDaemon, slewOscillator:
 		return []string{
 			"leader-kill", "follower-kill", "all-kill", "rolling-restart", "follower-pause", "leader-pause",
 			"leader-partition", "server-partition", "leader-isolation", "server-isolation", powerFailure,
@@ -143,11 +143,16 @@ func (run *trial) startLoss() func(context.Context) clientResult {
 
 // togetherCommand returns the command that runs clients of all protocols.
 func (run *trial) togetherCommand(flags ...string) *exec.Cmd {
+	return run.clientsCommand(require.Build(run.t, "../internal/clients/allprotocols"), flags...)
+}
+
+// clientsCommand is togetherCommand for a given build of the clients.
+func (run *trial) clientsCommand(program string, flags ...string) *exec.Cmd {
 	if *lockd == "" { // another build might not accept these clients
 		flags = append(flags, "-clients", "../../clients")
 	}
 	return run.rig.Command(context.Background(), append([]string{
-		require.Build(run.t, "../internal/clients/allprotocols"), "-endpoints", run.rig.Endpoints(),
+		program, "-endpoints", run.rig.Endpoints(),
 		"-names", strings.Join(togetherNames(), ","),
 		"-quiet", quietNames, "-lockd", run.binary, "-time", duration.String(), "-seed", fmt.Sprint(*seed),
 		"-only", *clients,
@@ -250,6 +255,8 @@ func (run *trial) reportTallies(trace *history.Trace) {
 		all = spanTallies(trace)
 	case background:
 		all = probeTallies(trace)
+	case slewDaemon, slewOscillator:
+		all = expiryTallies(trace)
 	}
 	full := *duration >= talliedAfter && *clients == "" && *only == "" && *lockd == "" && !run.broken
 	for _, n := range all {

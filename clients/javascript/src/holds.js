@@ -181,7 +181,8 @@ class Holds {
    */
   credit(sent, at) {
     this.checkAll(); // an expired grant must never become valid again
-    // A slow request must not take back a deadline. If it spares the first max hold, it spares all.
+    // L6: a slow request must not take back a deadline. If it spares the first max hold, it
+    // spares all.
     const first = this.#earliestUntil;
     if (first < Infinity && this.lease.bound({ sent, at }, first) < this.lease.deadline(first)) {
       for (const hold of this.#active.values()) {

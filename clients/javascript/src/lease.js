@@ -40,6 +40,7 @@ class Lease {
     const sample = { sent, at };
     const lead = sample.sent - this.#newest.sent;
     if (lead > 0 || (lead === 0 && at < this.#newest.at)) {
+      // fault:javascript-lease-keeps-offset sample -> { at, sent: Math.max(sent, this.deadline(at) + marginOf(this.#ttl)) }
       this.#newest = sample;
     }
   }

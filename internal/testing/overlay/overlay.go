@@ -25,6 +25,19 @@ func (c Change) apply(text []byte) ([]byte, error) {
 	return bytes.Replace(text, []byte(c.Old), []byte(c.New), 1), nil
 }
 
+// Mutant returns the change as a Mutant of the module at root.
+func (c Change) Mutant(root string) (Mutant, error) {
+	text, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(c.File)))
+	if err != nil {
+		return nil, err
+	}
+	if _, err := c.apply(text); err != nil {
+		return nil, err
+	}
+	start := bytes.Index(text, []byte(c.Old))
+	return Mutant{{c.File, start, start + len(c.Old), c.New}}, nil
+}
+
 // Write writes the changed files into a directory, and a description for the go
 // command's -overlay. Several changes may be of one file. It returns an error if an old
 // text is not in its file exactly once, or if nothing changes.

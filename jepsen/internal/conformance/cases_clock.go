@@ -25,7 +25,7 @@ func clockCases() []testCase {
 }
 
 // correctClock lets machine time gain half a TTL on the client's clock, and then waits for a TTL.
-// That is far faster than a time daemon, which keeps the cases short: no rate matters once it is past.
+// No time daemon is that fast, but it keeps the cases short, and a past rate must not matter.
 func (t *trial) correctClock() {
 	t.setRate(1.5)
 	t.sleep(t.ttl)

@@ -108,6 +108,7 @@ type world struct {
 	match           *regexp.Regexp // selects clients, "operator" and "intruder PATH"
 	losses          bool           // the cluster can lose its state
 	background      bool           // lockd's client libraries release in the background
+	partitionGo     bool           // the way partitioned takes part
 	lostAt          atomic.Int64   // when it last did
 	wipedAt         atomic.Int64   // when it last lost all disks
 
@@ -242,10 +243,11 @@ func (w *world) addFlags() {
 	})
 	flag.BoolVar(&w.losses, "losses", false, "expect the cluster to lose its state, as announced on standard input")
 	flag.BoolVar(&w.background, "background-release", false, "turn on the background releases of lockd's libraries")
+	flag.BoolVar(&w.partitionGo, "partition-go", false, "add a Go client that is partitioned while it holds a lock")
 	flag.StringVar(&w.dir, "dir", "", "run only the caching clients, on this lock `directory`")
 	flag.StringVar(&w.sources, "clients", "", "`directory` of the Python and JavaScript packages")
 	flag.StringVar(&w.dnsName, "dns-name", "", "run only those packages, with this `endpoint` and without their faults")
-	flag.DurationVar(&w.calm, "calm", 8*time.Second, "mean time between two faults of a Python or JavaScript process")
+	flag.DurationVar(&w.calm, "calm", 8*time.Second, "mean time between two faults of one client")
 	flag.StringVar(&w.guest.policy, "policy", "",
 		"the policy of the nodes, to be replaced by `FILE`.with and FILE.without")
 	flag.StringVar(&w.guarded, "guarded", "", "a name that lockd guards in the server of -redis")
@@ -261,7 +263,7 @@ func (w *world) addFlags() {
 func (w *world) namesFor(of way) (all []string) {
 	switch missing := of.name == "lockapi, in a node" && w.embedding.address == "" || of.name == "HTTP, as a guest" &&
 		w.guest.token == ""; {
-	case missing:
+	case missing, of.name == "lockapi, partitioned" && !w.partitionGo:
 		return nil
 	case of.on == languagesOnly && w.sources == "":
 		return nil
@@ -322,5 +324,6 @@ func (w *world) ways() []way {
 		{name: "lockapi, a job", lock: scheduled, on: busyAndQuiet},
 		{name: "lockapi, a job, too", lock: scheduled, on: busyAndQuiet},
 		{name: "Redis, fenced", lock: fencedRedis},
+		{name: "lockapi, partitioned", lock: partitioned},
 	}
 }

@@ -52,9 +52,10 @@ class Lease:
         newest = self._newest
         if sent < newest.sent or (sent == newest.sent and at_ms >= newest.at_ms):
             return
+        # fault:python-lease-keeps-offset sent -> max(sent, self.deadline(at_ms) + self._margin)
         sample = _Sample(sent, at_ms)
-        # A slow request must not take back a deadline. If it spares the first max hold, it spares
-        # all. The holds change before the sample does, because other threads read both.
+        # L6: a slow request must not take back a deadline. If it spares the first max hold, it
+        # spares all. The holds change before the sample does, because other threads read both.
         if self._bound(sample, self.next_max_hold_ms) < self.deadline(self.next_max_hold_ms):
             for hold in holds:
                 hold.promised = hold.deadline()
