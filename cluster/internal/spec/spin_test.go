@@ -106,7 +106,7 @@ func TestModels(t *testing.T) {
 	}
 }
 
-// Dropping any rule gives a counterexample, and the committed traces are those of the models.
+// Dropping any rule gives a counterexample, and the committed traces are current.
 func TestTraces(t *testing.T) {
 	for model := range systems {
 		t.Run(model, func(t *testing.T) {
