@@ -27,3 +27,27 @@ func TestRunning(t *testing.T) {
 		read, {Op: api.OpOpen, Nonce: api.Nonce{Hi: 3}, TTL: 10 * api.Second}, read,
 	}})
 }
+
+func TestExpiring(t *testing.T) {
+	s := New()
+	hold := func(seq api.Seq, name string, d api.Duration) api.Command {
+		spec := api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Exclusive}
+		return api.Command{Op: api.OpAcquire, Session: 1, Seq: seq, Owner: "o", Specs: []api.LockSpec{spec}, MaxHold: d}
+	}
+	s.Apply(1, 1, &Entry{Commands: []api.Command{
+		{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: 10 * api.Second},
+		hold(1, "first", api.Second), hold(2, "second", 2*api.Second),
+	}})
+	s.Apply(2, 1, &Entry{Term: 1, Now: api.Instant(api.Second)})
+	if _, ok := s.Expiring(); ok {
+		t.Error("something is expiring after Apply has returned")
+	}
+	defer func() {
+		panicked := recover() != nil
+		if got, _ := s.Expiring(); !panicked || got != (Expiry{Session: 1, Name: "second"}) {
+			t.Errorf("panicked: %t, in the expiry of %+v", panicked, got)
+		}
+	}()
+	s.locks = lockTable{}
+	s.Apply(3, 1, &Entry{Term: 1, Now: api.Instant(2 * api.Second)})
+}

@@ -20,8 +20,18 @@ func (s *State) sweep() {
 		s.steps += s.space.Steps()
 		s.handOver()
 		s.countOutcomes(before)
+		s.expiring = Expiry{}
 	}
 }
+
+// An Expiry identifies a session, or one of its waits or grants, whose deadline has passed.
+type Expiry struct {
+	Session api.SessionID
+	Name    string // the first lock of the wait or grant; empty for the session itself
+}
+
+// Expiring returns the expiry at which Apply has panicked, or false if there was none.
+func (s *State) Expiring() (Expiry, bool) { return s.expiring, s.expiring != Expiry{} }
 
 // correctTimers reschedules the earliest timers for as long as they belong to sessions or leases
 // that were since renewed. There can be a million after an election. It returns false if the budget
@@ -72,9 +82,11 @@ func (s *State) NextDeadline() (api.Instant, bool) {
 }
 
 func (s *State) expire(t *timer) {
+	s.expiring = Expiry{Session: t.session}
 	switch t.kind {
 	case timerWait:
 		w := s.waiter(t.session, t.seq)
+		s.expiring.Name = w.specs[0].Name
 		why := api.StatusTimeout
 		if s.isUnconfirmed(w) {
 			why = api.StatusUnconfirmed
@@ -84,14 +96,20 @@ func (s *State) expire(t *timer) {
 		s.refuseWaiter(w, why)
 		s.refuseKey(&w.request, why)
 	case timerGrant:
-		s.loseGrant(s.grant(t.session, api.GrantID(t.number)), api.StatusMaxHold)
+		s.expireGrant(t, api.StatusMaxHold)
 	case timerRecall:
-		s.loseGrant(s.grant(t.session, api.GrantID(t.number)), api.StatusRecallTimeout)
+		s.expireGrant(t, api.StatusRecallTimeout)
 	case timerAbsence:
 		s.becomeAbsent(t.session)
 	case timerSession:
 		s.endSession(s.session(t.session), api.StatusSessionGone)
 	}
+}
+
+func (s *State) expireGrant(t *timer, why api.Status) {
+	g := s.grant(t.session, api.GrantID(t.number))
+	s.expiring.Name = g.name
+	s.loseGrant(g, why)
 }
 
 // Kinds of deadlines, in the order in which simultaneous ones expire: a wait times out before its

@@ -44,16 +44,17 @@ type State struct {
 	numbering   *numbering          // nil unless an external store issues the tokens
 
 	// Scratch space for one Apply.
-	out     []api.Outcome
-	changes []api.Change
-	timings Timings
-	watched bool       // see Watch
-	awaited bool       // see Awaited
-	costs   []int      // see Costs
-	command int        // 1 + the position of the command that is running, or 0
-	budget  stepLimits // never modified
-	steps   int        // of this entry
-	pause   int        // the step count at which remaining work is deferred
+	out      []api.Outcome
+	changes  []api.Change
+	timings  Timings
+	watched  bool       // see Watch
+	awaited  bool       // see Awaited
+	costs    []int      // see Costs
+	command  int        // 1 + the position of the command that is running, or 0
+	expiring Expiry     // see Expiring
+	budget   stepLimits // never modified
+	steps    int        // of this entry
+	pause    int        // the step count at which remaining work is deferred
 	// visitsLeft is how many more holders and waiters deadlock detection may visit.
 	visitsLeft      int
 	searched        searched

@@ -21,6 +21,7 @@ const (
 // A State is what can still be read of an fsm.State after a panic.
 type State interface {
 	Running() (position int, ok bool)
+	Expiring() (fsm.Expiry, bool)
 	Label(api.SessionID) string
 }
 
@@ -31,6 +32,8 @@ func describeEntry(s State, e *fsm.Entry) string {
 	running, ok := s.Running()
 	if ok {
 		parts[0] = "running: " + describeCommand(s, &e.Commands[running])
+	} else if expiry, ok := s.Expiring(); ok {
+		parts[0] = "expiring: " + describeExpiry(s, expiry)
 	}
 	var others []*api.Command
 	for i := range e.Commands {
@@ -43,6 +46,20 @@ func describeEntry(s State, e *fsm.Entry) string {
 		parts = append(parts, "also in the entry: "+list(others, commandsMax, describe))
 	}
 	return strings.Join(parts, "; ")
+}
+
+func describeExpiry(s State, e fsm.Expiry) string {
+	var words []string
+	if e.Name != "" {
+		words = append(words, "["+quote(e.Name)+"]")
+	}
+	if e.Session != api.ReservedSession {
+		words = append(words, fmt.Sprintf("session=%d", e.Session))
+	}
+	if label := s.Label(e.Session); label != "" {
+		words = append(words, "client="+quote(label))
+	}
+	return strings.Join(words, " ")
 }
 
 // describeCommand shows only what lockd show and lockd sessions do. That excludes Owner, which is

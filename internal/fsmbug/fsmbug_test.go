@@ -79,8 +79,21 @@ func TestPanicNamesCommandsAndClients(t *testing.T) {
 // panickedAt is a state whose Apply has panicked in the command at this position.
 type panickedAt int
 
-func (p panickedAt) Running() (int, bool)     { return int(p), true }
-func (panickedAt) Label(api.SessionID) string { return "" }
+func (p panickedAt) Running() (int, bool)       { return int(p), true }
+func (panickedAt) Expiring() (fsm.Expiry, bool) { return fsm.Expiry{}, false }
+func (panickedAt) Label(api.SessionID) string   { return "" }
+
+// inExpiry is a state whose Apply has panicked in an expiry.
+type inExpiry fsm.Expiry
+
+func (inExpiry) Running() (int, bool)           { return 0, false }
+func (e inExpiry) Expiring() (fsm.Expiry, bool) { return fsm.Expiry(e), true }
+func (inExpiry) Label(api.SessionID) string     { return "billing" }
+
+func TestPanicInAnExpiry(t *testing.T) {
+	err := Applying(inExpiry{Session: 3, Name: "x"}, 2, new(fsm.Entry), func() { panic("planted") })
+	wantTexts(t, err, `expiring: ["x"] session=3 client="billing"; stack`)
+}
 
 // However large the entry is, the message is short, and has the command that panicked.
 func TestPanicInALargeEntry(t *testing.T) {
