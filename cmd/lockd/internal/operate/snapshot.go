@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -114,7 +115,11 @@ func saveBackup(command *cobra.Command, path string, write func(io.Writer) error
 	if err := checkReplaceable(path); err != nil {
 		return err
 	}
-	if err := (durable.File{Path: path, Perm: 0o600, Verify: verify}).Replace(write); err != nil {
+	target, err := filepath.EvalSymlinks(path) // a rename would replace the link, and leave its file stale
+	if err != nil {
+		target = path // a new file, or Replace reports the problem
+	}
+	if err := (durable.File{Path: target, Perm: 0o600, Verify: verify}).Replace(write); err != nil {
 		return err
 	}
 	sessions, held, _ := state.Sizes()

@@ -38,6 +38,16 @@ func TestUnusableBackupReplacesNothing(t *testing.T) {
 	node.run("snapshot inspect "+file, 0, "")
 }
 
+func TestBackupFollowsALink(t *testing.T) {
+	node, dir := serveNode(t), t.TempDir()
+	file, link := filepath.Join(dir, "backup"), filepath.Join(dir, "latest")
+	node.run("snapshot save "+file, 0, "saved")
+	require.NoError(t, os.Symlink(file, link))
+	node.run("snapshot save "+link, 0, "saved")
+	_, err := os.Readlink(link)
+	require.NoError(t, err)
+}
+
 func TestBugIsNotReportedAsDamage(t *testing.T) {
 	for damage, want := range map[error]string{
 		cluster.ErrBug: "precedes a bug; keep DIR", errors.New("bad magic"): "part of DIR is damaged", nil: "",
