@@ -39,7 +39,7 @@ func (n pilotedNode) Backup(cluster member.ClusterID) ([]byte, error) {
 	dir := datadir.RetiredDir(n.cfg.DataDir, cluster)
 	damage, err := SaveDataDir(dir, &saved)
 	if err == nil && damage != nil {
-		n.alarm("some of the lost cluster's stored values and jobs are unreadable", "dir", dir, "error", damage)
+		n.alarm("some of the lost cluster's stored values and jobs might be missing", "dir", dir, "error", damage)
 	}
 	return saved.Bytes(), err
 }

@@ -161,7 +161,7 @@ func (s *State) quorumLoss() string {
 		return fmt.Sprintf("looking for the leader of cluster %s", s.cluster)
 	}
 	remedy := "if most of its voters are gone for good, run lockd fleet recover; " +
-		"or scale to zero, wait until every replica has exited, and scale up on empty disks"
+		"or, unless a replica has logged a bug, scale to zero, wait until all have exited, and scale up on empty disks"
 	if s.RecoverAfter > 0 {
 		remedy = fmt.Sprintf("a new one forms once discovery has listed only running replicas for %v", s.RecoverAfter*3/2)
 	}
