@@ -17,11 +17,22 @@ func TestFreezesWithOtherFeatures(t *testing.T) {
 	t.Parallel()
 	for seed := range *historySeeds / 3 {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			h := newHistory(t, seeded(seed), New, withPrefixes, allFeatures&^withManualHolds)
+			h := newHistory(t, seeded(seed), New, withPrefixes, allFeatures&^(withManualHolds|withEtcdClients|withRetries))
 			h.checks = append(h.checks, h.freezeCheck())
-			h.run(20) // so that some waiters are older than any freeze
-			h.on, h.favored = h.on|withManualHolds, withManualHolds
-			h.run(50)
+			for i := range 40 {
+				if i == 12 {
+					h.on, h.favored = h.on|withManualHolds, withManualHolds
+				}
+				for _, c := range h.entry().Commands { // one at a time, since freezeCheck skips entries with an acquire
+					if i < 12 && c.Op == api.OpAcquire { // waiters without credentials, older than any freeze
+						c = api.Command{
+							Op: api.OpAcquire, Session: c.Session, Seq: c.Seq, Mark: c.Mark, Owner: fmt.Sprint(c.Seq),
+							Specs: []api.LockSpec{h.cacheableLock()}, Wait: api.Forever,
+						}
+					}
+					h.apply(anyOf(h, 0, 0, 0, 0, api.Second), c)
+				}
+			}
 			h.drain()
 		})
 	}

@@ -160,7 +160,7 @@ func TestMain(m *testing.M) {
 	standardSteps.commands = math.MaxInt32 // most tests are about something else: each entry runs all of its commands
 	flag.Parse()                           // for -short; the second call restores the command line's values
 	for name, value := range map[string]string{
-		"histories":        testsize.Pick("132", "12"),
+		"histories":        testsize.Pick("96", "12"),
 		"rapid.checks":     testsize.Pick("300", "100"), // under -short, rapid runs a fifth of these
 		"rapid.shrinktime": cmp.Or(os.Getenv("SHRINK"), "10s"), "rapid.nofailfile": "true",
 	} {

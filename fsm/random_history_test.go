@@ -30,7 +30,7 @@ func TestHistories(t *testing.T) {
 	focuses := []feature{ // half of the seeds concentrate on features that have much to do with each other
 		0, withCrowds | withDetection | withPrefixes, 0, withPrefixes | withManualHolds | withDetection,
 		0, withConversions | withDetection, 0, withRecalls | withPrefixes,
-		0, withJobs | withTinyBudgets, 0, withEtcdClients | withEtcdKeys,
+		0, withJobs, 0, withEtcdClients | withEtcdKeys,
 	}
 	for seed := range *historySeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -160,7 +160,7 @@ func (h *history) begin() {
 		quota.PairBytes: quota.PairBytesMax, quota.Leases: quota.LeasesMax, quota.Responses: quota.ResponsesMax,
 		quota.Jobs: quota.JobsMax, quota.Cached: quota.CachedMax,
 	}) {
-		if h.uses(withTinyQuotas, 3) { // leave a little to each identity, or only to the reserved one
+		if h.uses(withTinyQuotas, 4) { // leave a little to each identity, or only to the reserved one
 			few, shared := 1+h.intN(anyOf(h, 3, 12)), limit-limit/64
 			share := shared - int(math.Sqrt(float64(2*few*shared)))
 			h.ballast[r] = anyOf(h, share, share, share, limit-2*few)

@@ -217,7 +217,7 @@ func (g *generator) expiry() api.Instant {
 // one that might have ended.
 func (g *generator) change(s *sender, op api.Op) api.Command {
 	c, held := api.Command{Op: op, Grant: g.recentGrant(s)}, g.grant(s)
-	if held == nil || g.oneIn(3) {
+	if held == nil || g.oneIn(5) {
 		return c
 	}
 	c.Grant = held.id
@@ -234,6 +234,9 @@ func (g *generator) change(s *sender, op api.Op) api.Command {
 }
 
 func (g *generator) release(s *sender) api.Command {
+	if len(g.s.grantsOf(s.session)) == 0 && g.oneIn(2) {
+		return g.acquire(s)
+	}
 	c := g.change(s, api.OpRelease)
 	c.Void, c.Own = g.oneIn(6), c.Behalf == api.BehalfNobody && g.uses(withNodes, 3)
 	if c.Behalf == api.BehalfSelf && g.has(withJobs) && !g.oneIn(3) {

@@ -79,7 +79,7 @@ func (g *generator) mirror() {
 	}
 	if g.oneIn(20) || len(g.s.guarded) == 0 && g.uses(withGuards, 6) {
 		c := api.Command{Op: api.OpGuard, Nonce: g.nonce()}
-		for _, prefix := range anyOf(g, []string{"a"}, []string{"ab", "a/b/", "b"}, []string{"b"}, nil) {
+		for _, prefix := range anyOf(g, []string{"a"}, []string{"ab", "a/b/"}, []string{"b"}, []string{"b", "y"}, nil) {
 			c.Specs = append(c.Specs, api.LockSpec{Name: prefix})
 		}
 		g.queue = append(g.queue, c)
@@ -110,7 +110,7 @@ func (g *generator) jobName() string { return anyOf(g, "job", "job", "job", "oth
 
 // tick returns a tick as a node has evaluated it. A few have another schedule, or are wrong.
 func (g *generator) tick() *api.Tick {
-	every, now := anyOf[api.Duration](g, 8, 8, 8, 8, 8, 30)*api.Second, g.wall()
+	every, now := anyOf[api.Duration](g, 4, 4, 4, 4, 4, 30)*api.Second, g.wall()
 	if g.oneIn(20) {
 		now += api.WallTime(anyOf(g, -10*api.Second, 100*api.Second, -2*api.TickSkewMax))
 	}
@@ -143,7 +143,7 @@ func (g *generator) run(tick *api.Tick) *api.JobReport {
 	j := &api.JobReport{Name: g.jobName(), Tick: tick}
 	j.Origin = api.Origin{Host: anyOf(g, "one", "two"), User: "user", Why: anyOf(g, "", "why"), Manual: g.oneIn(6)}
 	j.MaxRun, j.Grace = anyOf(g, 0, 3*api.Second), anyOf(g, 0, api.Second)
-	if g.oneIn(3) {
+	if g.oneIn(4) {
 		j.Tick, j.HistoryOnly = nil, g.oneIn(3)
 	}
 	return j

@@ -134,7 +134,8 @@ func (r *recallChecker) checkTokens(changes []api.Change) error {
 // checkTries checks that no try is left to wait for its own deadline. Each must be waiting for a
 // cached grant or for an earlier try.
 func checkTries(s *State) error {
-	if s.backlog.Len()+s.ended.Len() > 0 {
+	beyondLimits := s.locks.len() >= min(tryScanMax, triesReviewedMax) // a try then fails later
+	if s.backlog.Len()+s.ended.Len() > 0 || beyondLimits {
 		return nil
 	}
 	for w := range s.parked.Ascend {

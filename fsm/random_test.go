@@ -116,7 +116,8 @@ func newGenerator(d dice, s *State, required, optional feature) *generator {
 		eighths /= 2
 	}
 	for f := feature(1); f < featuresEnd; f *= 2 {
-		if optional&f != 0 && g.intN(8) >= 8-eighths {
+		const obstructive = withGuards | withTinyQuotas // they reject much of what other features need
+		if optional&f != 0 && g.intN(8) >= 8-eighths && (f&obstructive == 0 || g.oneIn(2)) {
 			g.on |= f
 			if g.oneIn(8) {
 				g.favored |= f
@@ -208,8 +209,8 @@ func (g *generator) command(s *sender) api.Command {
 	if ss := g.s.session(s.session); s.session == 0 || (ss == nil || ss.fenced) && !g.oneIn(5) {
 		return g.open(s)
 	}
-	if len(s.sent) > 0 && g.has(withRetries) && g.oneIn(4) {
-		c := anyOf(g, s.sent...)
+	if len(s.sent) > 0 && g.has(withRetries) && g.oneIn(5) {
+		c := anyOf(g, s.sent[max(0, len(s.sent)-anyOf(g, 3, 3, 100)):]...)
 		if g.errs(20) {
 			g.changeContent(&c)
 		}
@@ -338,7 +339,10 @@ func (g *generator) open(s *sender) api.Command {
 		nonce, s.identity = g.nonce(), anyOf(g, "", "a", "b", "c")
 	}
 	c := s.open(nonce, anyOf(g, api.Hour, 20*api.Second, 20*api.Second, 20*api.Second, 3*api.Second, api.Second))
-	c.Secret, c.Label = g.secretOf(s), fmt.Sprint("client ", s.secret[0])
+	c.Label = fmt.Sprint("client ", s.secret[0])
+	if s.session != 0 {
+		c.Secret = g.secretOf(s)
+	}
 	return c
 }
 
