@@ -78,7 +78,7 @@ func (n *Node) newPilot() *autopilot.Pilot {
 			Endings: record.Endings, Unconfirmed: n.dir.unconfirmed.Load(),
 		},
 		Node: pilotedNode{n}, Discover: discover, Locate: n.ownAddresses, Dial: n.peers.DialFleet,
-		WallClock: n.peers.WallClock, Logger: n.cfg.Logger, Alarm: n.alarm,
+		Elapsed: n.unslewed, WallClock: n.peers.WallClock, Logger: n.cfg.Logger, Alarm: n.alarm,
 	})
 }
 

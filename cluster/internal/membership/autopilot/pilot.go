@@ -64,6 +64,9 @@ type Options struct {
 	Locate func(context.Context, []string) map[string]Ownership
 	// Dial opens a transport.KindFleet stream.
 	Dial func(ctx context.Context, address string) (*transport.Conn, error)
+	// Elapsed is the clock on which leaders count. The wait for an ended cluster's leases needs it
+	// too, because a time daemon could shorten that while it lengthens the leases.
+	Elapsed func() time.Duration
 	// WallClock is what the replica reports for the token floor.
 	WallClock func() api.WallTime
 	Logger    *slog.Logger
@@ -80,7 +83,7 @@ type Options struct {
 type Pilot struct {
 	options   Options
 	node      Node
-	startedAt time.Time
+	startedAt time.Duration // by Elapsed
 	links     links
 	wakeRun   chan struct{} // capacity 1
 	wakeLead  chan struct{} // capacity 1
@@ -123,7 +126,7 @@ func New(o Options) *Pilot {
 		o.clock, o.random = time.Now, rand.IntN
 	}
 	p := &Pilot{
-		options: o, node: o.Node, startedAt: o.clock(), links: newLinks(o.Dial), state: NewState(o.Config),
+		options: o, node: o.Node, startedAt: o.Elapsed(), links: newLinks(o.Dial), state: NewState(o.Config),
 		wakeRun: make(chan struct{}, 1), wakeLead: make(chan struct{}, 1), wakeLook: make(chan struct{}, 1),
 		released: make(chan struct{}), changed: make(chan struct{}), remembered: o.Seen, awaited: o.Awaited.Cluster,
 	}
@@ -131,7 +134,7 @@ func New(o Options) *Pilot {
 	return p
 }
 
-func (p *Pilot) now() time.Duration { return p.options.clock().Sub(p.startedAt) }
+func (p *Pilot) now() time.Duration { return p.options.Elapsed() - p.startedAt }
 
 // wasPaused reports whether the process cannot have run throughout. The monotonic clock stops while
 // a host or a virtual machine is suspended. A wall clock that jumps only causes a short wait.
@@ -144,7 +147,7 @@ func (p *Pilot) with(f func(*State)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := p.options.clock()
-	p.state.Advance(now.Sub(p.startedAt))
+	p.state.Advance(p.now())
 	if last := p.suspension.Load(); last != nil && p.wasPaused(last.at, now) {
 		p.state.Paused()
 	}
@@ -347,5 +350,5 @@ func (p *Pilot) Suspended() bool {
 	if last.IfPaused && p.wasPaused(last.at, now) {
 		return true
 	}
-	return p.ending.Load() || last.Covers(now.Sub(p.startedAt))
+	return p.ending.Load() || last.Covers(p.now())
 }

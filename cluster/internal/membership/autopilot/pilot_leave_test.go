@@ -30,6 +30,7 @@ func TestLeaveCallsTheLeader(t *testing.T) {
 		called := ""
 		p := New(Options{
 			Config: Config{Interval: time.Second}, Node: spareNode{}, Logger: slog.New(slog.DiscardHandler),
+			Elapsed:   func() time.Duration { return 0 },
 			WallClock: func() api.WallTime { return 0 },
 			Dial: func(_ context.Context, address string) (*transport.Conn, error) {
 				called = address

@@ -144,6 +144,7 @@ func (w *world) boot(r *replica) {
 		Locate:    func(context.Context, []string) map[string]Ownership { return w.locate(r) },
 		WallClock: func() api.WallTime { return w.clockOf(r) },
 		Alarm:     func(message string, _ ...any) { w.alarms = append(w.alarms, r.disk.ID+": "+message) },
+		Elapsed:   func() time.Duration { return w.now },
 		random:    w.rng.IntN,
 		clock:     func() time.Time { return epoch.Add(w.now) },
 	})
