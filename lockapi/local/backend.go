@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/fsmbug"
 	"github.com/lockd-io/lockd/internal/schedule"
 	"github.com/lockd-io/lockd/internal/views/query"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -203,7 +204,7 @@ func (b *Backend) apply(records func() error) error {
 	case !b.control.logged(): // treat as deleted, so that each process notices before its locks are granted again
 		_ = os.Remove(b.control.path)
 		b.stop(errDeleted)
-	case errors.Is(err, errDamaged), errors.Is(err, errDiverged):
+	case errors.Is(err, errDamaged), errors.Is(err, errDiverged), errors.Is(err, fsmbug.Err):
 		b.stop(err)
 	default:
 		return fmt.Errorf("local: %w: %w", backend.ErrUnavailable, err)

@@ -209,3 +209,13 @@ func TestUnrestorableLogReplacesNothing(t *testing.T) {
 	require.ErrorIs(t, err, fsmbug.Err)
 	require.True(t, !strings.Contains(err.Error(), "free space"), "the disk is blamed")
 }
+
+// A panic in the state machine stops the backend, but not the program.
+func TestPanicStopsOnlyTheBackend(t *testing.T) {
+	b := openUnwatched(t, t.TempDir())
+	b.replica.state = new(fsm.State) // which lacks its tables
+	open := api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Second, Label: "billing"}
+	_, err := b.Do(t.Context(), open)
+	require.ErrorIs(t, err, fsmbug.Err)
+	require.True(t, strings.Contains(err.Error(), `client="billing"`), "the error does not name the client")
+}

@@ -160,7 +160,10 @@ func (l *logFile) ownerCount() uint64 { return l.long(24) & math.MaxUint32 }
 // snapshot returns the state before the first record.
 func (l *logFile) snapshot() (*fsm.State, sessionOwners, error) {
 	at := logHeader + l.long(16)
-	state, err := fsm.Restore(bytes.NewReader(l.data[logHeader:at]))
+	state, err := fsmbug.Restore(bytes.NewReader(l.data[logHeader:at]))
+	if errors.Is(err, fsmbug.Err) {
+		return nil, nil, err
+	}
 	if errors.Is(err, api.ErrLevel) && isIntact(l.data[logHeader:at]) {
 		return nil, nil, fmt.Errorf("%w: a newer program has started %s: upgrade this one: %w",
 			backend.ErrInvalid, filepath.Dir(l.file.Name()), api.ErrLevel)
@@ -179,7 +182,7 @@ func (l *logFile) snapshot() (*fsm.State, sessionOwners, error) {
 // verify restores the snapshot of a log that this process has just created.
 func (l *logFile) verify() (err error) {
 	defer readFault(debug.SetPanicOnFault(true), &err)
-	return fsmbug.Verify(io.NewSectionReader(l.file, logHeader, int64(l.long(16))))
+	return fsmbug.Verify(bytes.NewReader(l.data[logHeader : logHeader+l.long(16)]))
 }
 
 // isIntact reports whether a snapshot ends with its checksum. fsm.Restore rejects a higher feature

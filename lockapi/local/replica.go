@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/bootclock"
+	"github.com/lockd-io/lockd/internal/fsmbug"
 )
 
 // fixedTerm is the only term: there are no elections.
@@ -147,12 +148,15 @@ func (r *replica) apply(by writer, body []byte, size uint64) error {
 			return errDiverged
 		}
 	}
-	r.applyDecoded(by, &r.entry, size)
-	return nil
+	return r.applyDecoded(by, &r.entry, size)
 }
 
-func (r *replica) applyDecoded(by writer, e *fsm.Entry, size uint64) {
-	outcomes := r.state.Apply(r.state.Applied()+1, fixedTerm, e)
+func (r *replica) applyDecoded(by writer, e *fsm.Entry, size uint64) error {
+	var outcomes []api.Outcome
+	at := r.state.Applied() + 1
+	if err := fsmbug.Applying(r.state, at, e, func() { outcomes = r.state.Apply(at, fixedTerm, e) }); err != nil {
+		return err
+	}
 	r.at += size
 	for i := range outcomes {
 		o := &outcomes[i]
@@ -161,6 +165,7 @@ func (r *replica) applyDecoded(by writer, e *fsm.Entry, size uint64) {
 		}
 	}
 	r.applied(by, outcomes)
+	return nil
 }
 
 // append publishes an entry with the calls' commands. The order lock is held, and every record is
@@ -192,8 +197,7 @@ func (r *replica) applyOwn() error {
 	if r.own.Commands == nil {
 		return r.apply(r.control.me, r.body, size)
 	}
-	r.applyDecoded(r.control.me, &r.own, size)
-	return nil
+	return r.applyDecoded(r.control.me, &r.own, size)
 }
 
 // machineTime returns the time since boot, which all processes share. Clients measure their leases
