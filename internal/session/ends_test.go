@@ -98,7 +98,7 @@ func TestDeadlinePassed(t *testing.T) {
 	}
 }
 
-// leaseUntil returns a lease that ends at this local time, and for which local time is machine time.
+// leaseUntil returns a lease that ends at this local time, which equals machine time.
 func leaseUntil(end, sent time.Duration) lease.Lease {
 	l := lease.New(end-sent, 0)
 	l.Credit(sent, &api.Result{Status: api.StatusOK, At: api.Instant(sent)})

@@ -39,6 +39,10 @@ func (s *Session) expireGrant(g *Grant, cause error) {
 
 // holdDeadline returns the local time at which a grant's MaxHold ends. mu must be held.
 func (s *Session) holdDeadline(g *Grant) time.Duration {
+	// Only the first to end sees every sample. Its deadline is safe for all later ones.
+	if len(s.maxHolds) > 0 && s.maxHolds[0].until <= g.until {
+		g.ends = max(g.ends, s.maxHolds[0].ends)
+	}
 	g.ends = s.lease.HoldDeadline(g.until, g.ends)
 	return g.ends
 }

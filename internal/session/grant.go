@@ -76,9 +76,7 @@ func (s *Session) allocGrant(id api.GrantID, first api.LockSpec, token api.Token
 	g.since = since
 	g.until = until
 	g.heapIndex = -1
-	if since != 0 {
-		g.ends, _ = s.lease.GuardDeadline(since, until)
-	}
+	g.ends, _ = s.lease.GuardDeadline(since, until)
 	return g
 }
 

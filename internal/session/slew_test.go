@@ -53,12 +53,16 @@ func TestSlewedClock(t *testing.T) {
 func TestSlowCommandKeepsThePromise(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
-		g := w.Acquire(c.Mutex("x").WithMaxHold(8 * time.Second))
+		g := w.Acquire(c.Mutex("x").WithMaxHold(14 * time.Second))
+		later := w.Acquire(c.Mutex("y").WithMaxHold(14*time.Second + time.Millisecond))
+		time.Sleep(8 * time.Second)
 		promised := g.ValidUntil()
 		l.Behave(func(_ context.Context, _ api.Command, pass sessiontest.Pass) (api.Result, error) {
 			time.Sleep(time.Second)
 			return pass()
 		}, nil)
+		time.Sleep(time.Until(promised) - time.Millisecond)
+		require.True(t, !later.ValidUntil().Before(promised), "a longer max hold ends first")
 		<-g.Context().Done()
 		if early := time.Until(promised); early > 0 {
 			t.Errorf("the grant ended %v early", early)

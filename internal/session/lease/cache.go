@@ -15,13 +15,9 @@ const CacheTerm = recallTimeout - recallTimeout/marginDivisor
 
 // A Cache is the lease on all of a session's cached grants. The zero value is an empty cache.
 //
-// The service ends a cached grant api.RecallTimeout after it has recalled it, even if the recall
-// never arrives and the session is renewed. So the client uses its cached grants only for that long
-// after a machine time before which none has an unanswered recall (C1).
-//
-// A grant is not recalled before it is granted. Later, renewals provide such times: a response that
-// was applied at A names the session's last event, and once all events up to that one have arrived,
-// every other recall happens at A or later (C2).
+// It lasts for api.RecallTimeout from the basis, a machine time before which no grant has an
+// unanswered recall (C1). A renewal's response names the session's last event, so once that has
+// arrived, every other recall happens after the renewal (C2).
 type Cache struct {
 	grants   int
 	deadline time.Duration // never decreases while there are grants (L6)
@@ -54,7 +50,7 @@ func (c *Cache) Admit(l *Lease, granted api.Instant, needed time.Duration) bool 
 	return true
 }
 
-// Remove removes an admitted grant that has ended, or whose recall the service knows to be answered.
+// Remove removes an admitted grant that has ended, or that the service has agreed to keep.
 func (c *Cache) Remove(id api.GrantID) {
 	c.grants--
 	delete(c.unanswered, id)

@@ -30,13 +30,14 @@ func (l *Lease) remember(s sample) {
 }
 
 // GuardDeadline returns the deadline of a guarded name's grant, whose key was written after machine
-// time since, and lasts for until - since of real time. It returns false if that cannot be known.
+// time since, and lasts for until - since of real time. It returns false if that cannot be known,
+// or if since is 0 because the name is not guarded.
 //
 // until alone is not enough: machine time stops while there is no leader, and later commands
 // reflect that pause. So the deadline rests on the last command sent (L2) among those that were
 // applied before since. One applied at the same machine time might have been sent much later.
 func (l *Lease) GuardDeadline(since, until api.Instant) (deadline time.Duration, known bool) {
-	if !l.Credited() {
+	if since == 0 || !l.Credited() {
 		return 0, false
 	}
 	var last sample

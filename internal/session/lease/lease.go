@@ -1,6 +1,6 @@
 // Package lease computes how long a client may rely on its grants, by its own clock. It is the
-// client's half of the lease argument: docs/internals/leases.md defines the rules L1 to L6 and C1 to
-// C4 that are cited here.
+// client's half of the lease argument: docs/internals/leases.md defines the rules L1 to L6 and
+// C1 to C4 that are cited here.
 //
 // Its types are plain values that never read a clock. A local time is a time.Duration on the
 // client's clock, since any fixed moment. A grant is valid while the local time is before its
@@ -21,7 +21,7 @@ const (
 	marginMin = 200 * time.Millisecond
 )
 
-// Margin returns how much earlier than the service a client ends something that lasts for span (L3).
+// Margin returns how much earlier than the service a client ends what lasts for span (L3).
 func Margin(span time.Duration) time.Duration { return max(span/marginDivisor, marginMin) }
 
 // A sample is an acknowledged command. It was not applied before it was first sent, so what is due

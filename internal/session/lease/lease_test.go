@@ -99,9 +99,9 @@ func TestDeadlinesComeFirst(t *testing.T) {
 	})
 }
 
-// A key in another lock service expires in real time, even while machine time is stopped. The client
-// learns only the machine time just before the key was written and the key's TTL, after other
-// responses.
+// A key in another lock service expires in real time, even while machine time is stopped. The
+// client learns only the machine time just before the key was written and the key's TTL, after
+// other responses.
 //
 //fault:guard-counts-later-sample
 func TestGuardEndsBeforeTheKey(t *testing.T) {
@@ -141,7 +141,8 @@ func TestGuardSamples(t *testing.T) {
 		credit(l, at, at)
 	}
 	since := api.Instant(last).Add(-api.GuardHoldMax)
-	if deadline, _ := l.GuardDeadline(since, api.Instant(last)); len(l.past) != samplesMax || deadline != last-6100*s/1000 {
+	deadline, _ := l.GuardDeadline(since, api.Instant(last))
+	if len(l.past) != samplesMax || deadline != last-6100*time.Millisecond {
 		t.Errorf("%d samples, and the lease ends at %v", len(l.past), deadline)
 	}
 	credit(l, 0, last+s)
