@@ -73,7 +73,7 @@ func (s *State) followClock(e *Entry) {
 }
 
 // LastStamped returns the index of the last entry that is not just a takeover, and so might have
-// given a client a machine time. A snapshot counts as such an entry, so replicas can differ in this.
+// given a client a machine time. A snapshot counts as such an entry, so replicas can differ.
 func (s *State) LastStamped() api.Index { return s.lastStamped }
 
 // runAll runs commands until the entry's budget is spent. It always runs the first.

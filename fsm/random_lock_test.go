@@ -224,7 +224,8 @@ func (g *generator) change(s *sender, op api.Op) api.Command {
 	if g.uses(withConversions, 6) { // it might be the one that was converted
 		c.Grant -= min(c.Grant, 1+api.GrantID(g.intN(3)))
 	}
-	if g.actFor(held, &c); c.Behalf != api.BehalfSelf {
+	g.actFor(held, &c)
+	if c.Behalf != api.BehalfSelf {
 		c.Specs = []api.LockSpec{{Name: held.name}}
 		if g.errs(10) {
 			c.Specs[0].Name = "b"

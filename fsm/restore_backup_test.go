@@ -74,7 +74,7 @@ func TestPastSessions(t *testing.T) {
 		Term: 1, Commands: []api.Command{open(1, 10*api.Second), open(2, 40*api.Second), open(3, 20*api.Second)},
 	})
 	if longest := s.LongestLease(); longest != 40*api.Second {
-		t.Errorf("the longest localLease is %v", longest)
+		t.Errorf("the longest lease is %v", longest)
 	}
 }
 

@@ -27,7 +27,8 @@
 // These hold for a cluster. The redis and etcd packages list what breaks them there.
 //
 //   - While [Grant.Valid] is true, the service has granted no conflicting lock, unless an operator
-//     forced a release. This holds for any network delay, if clock rates differ by less than 0.1%.
+//     forced a release. This holds for any network delay, if the client's clock counts at least
+//     nine tenths of what the service's does.
 //   - Each holder gets a higher token than every earlier holder (but see [Mutex.WithCache]).
 //     Waiters are served in FIFO order.
 //   - A grant that has ended never becomes valid again.

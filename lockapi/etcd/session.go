@@ -40,7 +40,7 @@ type session struct {
 // seconds.
 func spare(ttl time.Duration) time.Duration { return max(ttl/4, time.Second) }
 
-// Fresh reports whether the lease will live for another TTL.
+// Fresh reports whether the lease outlasts a local lease that begins now.
 func (s *session) Fresh(now time.Duration) bool {
 	return s.over || machine.Outlasts(now-s.renewed, s.life, s.ttl)
 }

@@ -44,7 +44,8 @@
 //   - Keys are evicted (any maxmemory-policy but noeviction) or deleted (FLUSHDB, DEL): as above.
 //   - A Sentinel or Cluster failover promotes a replica that lacks the latest locks: as above.
 //     Tokens still increase if both servers' clocks are correct.
-//   - A server's clock jumps forward: keys expire early. A clock that is slewed is safe.
+//   - A server's clock jumps forward: keys expire early. Slewing is safe, unless a client's clock
+//     is slewed the other way at the same time.
 //   - A Redlock server restarts without its keys: a second client may reach a quorum. Keep the
 //     server down for 1.25 times the longest TTL.
 //

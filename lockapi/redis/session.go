@@ -44,7 +44,7 @@ func (s *session) add(h *hold) {
 	s.holds[h] = struct{}{}
 }
 
-// Fresh reports whether all keys will live for another TTL.
+// Fresh reports whether all keys outlast a local lease that begins now.
 func (s *session) Fresh(now time.Duration) bool {
 	return len(s.holds) == 0 || machine.Outlasts(now-s.renewed, s.life, s.life-s.spare)
 }

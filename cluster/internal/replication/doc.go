@@ -8,7 +8,7 @@
 //   - machine runs on every node. It applies committed entries to the state machine (package fsm)
 //     and delivers responses and events.
 //
-// Package cluster connects the three.
+// Package cluster connects them.
 //
 // # Responses and retries
 //

@@ -1,5 +1,5 @@
-// Package spec holds the Spin models of the lease argument, and the tests that tie them to the code.
-// docs/internals/leases.md has the argument, its rules and the results.
+// Package spec holds the Spin models of the lease argument, and the tests that tie them to the
+// code. docs/internals/leases.md has the argument, its rules and the results.
 //
 //	takeover.pml  machine time across elections, takeovers and Readings
 //	session.pml   renewals, max holds and drifting clocks

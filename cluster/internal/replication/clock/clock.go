@@ -46,7 +46,7 @@ type Clock struct {
 // was about to expire would last for hours more.
 type Reading struct {
 	// Index names the takeover whose clock was read, by the last of its entries that the leader had
-	// applied (T7). A term would not do: it can have several takeovers, whose clocks are hours apart.
+	// applied (T7). A term would not do, because it can have several takeovers.
 	Index api.Index
 	Time  api.Instant
 }

@@ -159,7 +159,7 @@ func (p *Proposer) run() error {
 	return cmp.Or(p.finishAll(), errDeposed)
 }
 
-// takeover commits this term's first command, whose outcome gives its entry's term and machine
+// takeover commits the proposer's first command, whose outcome gives its entry's term and machine
 // time. The host's clock is read, and entries are stamped, only after that (T1). The takeover entry
 // carries no term, so it does not advance machine time, whichever leader commits it (T3).
 func (p *Proposer) takeover() error {
@@ -235,7 +235,7 @@ func (p *Proposer) entryDone(done *machine.Applied) {
 	}
 }
 
-// uncounted returns the time excluded from machine time in this term.
+// uncounted returns the time excluded from machine time since the takeover.
 func (p *Proposer) uncounted() time.Duration {
 	p.clockMu.Lock()
 	defer p.clockMu.Unlock()

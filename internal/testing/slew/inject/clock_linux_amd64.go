@@ -13,7 +13,7 @@ const (
 // Timespec is unix.Timespec.
 type Timespec = unix.Timespec
 
-//nolint:gochecknoglobals // the linker and the assembly code can reach only package variables
+//nolint:gochecknoglobals,unused // the linker and the assembly code can reach only package variables
 var (
 	clock   string  // a slew.Clock, which the linker sets
 	divisor int64   // the clocks gain one part in this many, or lose it if it is negative
@@ -41,6 +41,8 @@ func init() {
 func hookRuntime()
 
 // slewedClock follows the C calling convention. Only the runtime may call it.
+//
+//nolint:unused // hookRuntime takes its address
 func slewedClock()
 
 // ClockGettime is unix.ClockGettime for a clock that has been wrong since the host booted, so that
