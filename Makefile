@@ -53,6 +53,7 @@ test: ## unit and in-process tests; needs no root and no other servers
 
 test-full: build ## those tests at full size and the large ones, with the coverage gate
 	go mod download # the tutorial's test builds a module without the network
+	go mod download github.com/hashicorp/go-msgpack github.com/hashicorp/raft-boltdb # its workspace needs their v1 too
 	go test $(TESTFLAGS) -coverprofile=bin/fsm.out -coverpkg=./fsm,./fsm/api ./fsm ./fsm/api $(ARGS)
 	go test $(TESTFLAGS) -coverprofile=bin/core.out $(CORE) $(ARGS)
 	go test $(TESTFLAGS) -coverprofile=bin/fleet.out -coverpkg=./cluster ./cluster/fleet $(ARGS)
