@@ -32,7 +32,10 @@ func TestNodeRejectsAnotherClustersClient(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, stream.Send(&lockdv1.ClientFrame{}))
 		require.NoError(t, stream.CloseSend())
-		if _, err := stream.Recv(); errors.Is(err, io.EOF) != accepted {
+		for err == nil { // an empty frame gets a heartbeat, unless the stream ends first
+			_, err = stream.Recv()
+		}
+		if errors.Is(err, io.EOF) != accepted {
 			t.Errorf("a stream for %q: %v", id, err)
 		}
 	}
