@@ -115,9 +115,9 @@ func saveBackup(command *cobra.Command, path string, write func(io.Writer) error
 	if err := checkReplaceable(path); err != nil {
 		return err
 	}
-	target, err := filepath.EvalSymlinks(path) // a rename would replace the link, and leave its file stale
+	target, err := followLink(path)
 	if err != nil {
-		target = path // a new file, or Replace reports the problem
+		return err
 	}
 	if err := (durable.File{Path: target, Perm: 0o600, Verify: verify}).Replace(write); err != nil {
 		return err
@@ -259,4 +259,17 @@ func (c *contents) print(out io.Writer) error {
 		return err
 	}
 	return c.Restore.print(out)
+}
+
+// followLink returns the file that path names. A rename would replace a symbolic link instead, and
+// leave its file stale.
+func followLink(path string) (string, error) {
+	if _, err := os.Readlink(path); err != nil {
+		return path, nil // not a link
+	}
+	target, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return "", cli.Usagef("%s is a link to no file: specify the file's own name: %v", path, err)
+	}
+	return target, nil
 }

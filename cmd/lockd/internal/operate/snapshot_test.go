@@ -41,8 +41,9 @@ func TestUnusableBackupReplacesNothing(t *testing.T) {
 func TestBackupFollowsALink(t *testing.T) {
 	node, dir := serveNode(t), t.TempDir()
 	file, link := filepath.Join(dir, "backup"), filepath.Join(dir, "latest")
-	node.run("snapshot save "+file, 0, "saved")
 	require.NoError(t, os.Symlink(file, link))
+	node.run("snapshot save "+link, cli.ExitUsage, "a link to no file")
+	node.run("snapshot save "+file, 0, "saved")
 	node.run("snapshot save "+link, 0, "saved")
 	_, err := os.Readlink(link)
 	require.NoError(t, err)
