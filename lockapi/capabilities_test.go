@@ -2,6 +2,7 @@ package lockapi_test
 
 import (
 	"errors"
+	"log"
 	"log/slog"
 	"strings"
 	"sync/atomic"
@@ -84,6 +85,23 @@ func TestCaveatIsLogged(t *testing.T) {
 	}
 	if !strings.Contains(log.String(), "other hosts do not see it") {
 		t.Errorf("the log: %s", &log)
+	}
+}
+
+// Without a Logger, the caveat goes to the default one.
+func TestCaveatIsLoggedByDefault(t *testing.T) {
+	var text strings.Builder
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&text) // slog.Default writes there
+	c, err := lockapi.New(&sessiontest.Limited{Has: capability.Set{Caveat: "it was reset"}}, lockapi.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(text.String(), "it was reset") {
+		t.Errorf("the log: %s", &text)
 	}
 }
 

@@ -83,9 +83,9 @@ type Options struct {
 
 	// Logger receives the start and end of sessions, lost grants, and a cluster's outages: within
 	// two seconds, a warning says that no node responds, at which address, and the likely cause.
-	// Another warns before the client's certificate expires. If Logger is nil, only these two and
-	// failed background releases are logged, to slog.Default. To log nothing, use
-	// slog.New(slog.DiscardHandler).
+	// Others warn before the client's certificate expires, and of a backend's Caveat. If Logger is
+	// nil, only these three and failed background releases are logged, to slog.Default. To log
+	// nothing, use slog.New(slog.DiscardHandler).
 	//
 	// Except for Enabled, its handler is called on another goroutine and may block: up to 1,024
 	// records wait for it, and further ones are dropped and counted. Close waits at most a second

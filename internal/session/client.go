@@ -76,7 +76,11 @@ func NewClient(b backend.Backend, o Config) (*Client, error) {
 		c.diagnoser, c.stopReports = d, d.ReportOutages(o.OutageLogger)
 	}
 	if caveat := c.capabilities.Caveat; caveat != "" {
-		c.config.Logger.Warn("mutual exclusion might be weaker than expected", "cause", caveat)
+		log := c.config.Logger
+		if o.Logger == nil {
+			log = cmp.Or(o.OutageLogger, log)
+		}
+		log.Warn("mutual exclusion might be weaker than expected", "cause", caveat)
 	}
 	return c, nil
 }

@@ -43,7 +43,8 @@ type Set struct {
 	// Survives is the worst failure that grants survive.
 	Survives Survival
 	// Caveat, if set, is a reason why this particular service might provide weaker mutual exclusion
-	// than its users expect. lockapi.New logs it. It is ignored in Options.Require.
+	// than its users expect, such as lost state. lockapi.New logs it, even without a Logger. It is
+	// ignored in Options.Require.
 	Caveat string
 }
 

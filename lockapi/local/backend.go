@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
+	"strings"
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -25,11 +25,8 @@ import (
 // space. The log file is replaced before it fills up (compact.go).
 //
 // backend.go implements the API, queue.go and commit.go append commands, replica.go applies them,
-// and watch.go waits for events and detects dead processes. directory.go keeps cleanup tools away.
-//
-// A process counts as alive while its slot has a kernel lock and the process exists; a child may
-// have inherited the lock. If it dies during an append, its record is never published and is
-// overwritten.
+// and watch.go waits for events and detects dead processes. directory.go keeps cleanup tools away
+// and detects deletion, and reset.go starts over after that or a reboot.
 
 // Backend is this process's handle on a lock directory. It implements backend.Backend.
 type Backend struct {
@@ -37,6 +34,8 @@ type Backend struct {
 	caveat  string // see capability.Set
 	queue   queue
 	work    sync.WaitGroup
+	stopped chan struct{}  // closed when err is set
+	guard   sync.WaitGroup // watchDirectory
 
 	mu      sync.Mutex // guards the fields below; taken after the order lock, never before
 	replica *replica
@@ -49,7 +48,6 @@ type Backend struct {
 	planned api.Instant // when watch polls next
 	polled  uint64      // log position at the last poll
 	waited  bool        // a local session was waiting at the last poll
-	holds   bool        // a local session held a lock at the last poll
 	checked api.Instant // when the directory was last found intact
 	old     api.Instant // when the file times next need refreshing
 }
@@ -58,17 +56,20 @@ var _ backend.Backend = (*Backend)(nil)
 
 // Open opens a lock directory, creating it if necessary. ctx applies only to opening. The error is
 // backend.ErrInvalid if processes on this host cannot share dir.
+//
+// After a reset, Capabilities has a Caveat for every process until one has opened a session, so a
+// process that only inspects the directory does not use up the warning. lockapi.New logs it.
 func Open(ctx context.Context, dir string) (*Backend, error) {
 	c, err := (*control)(nil), errDeleted
 	for errors.Is(err, errDeleted) && ctx.Err() == nil {
 		if err = prepare(dir); err == nil {
-			c, err = openControl(ctx, dir, createFirstLog(dir))
+			c, err = openControl(ctx, dir)
 		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("local: %w", err)
 	}
-	b := &Backend{control: c, woken: make(map[uint32]struct{})}
+	b := &Backend{control: c, stopped: make(chan struct{}), woken: make(map[uint32]struct{})}
 	b.queue.direct[0] = new(call)
 	b.replica = &replica{
 		dir: dir, control: c, applied: b.deliver, restored: b.deliverMissed, background: b.work.Go,
@@ -78,11 +79,23 @@ func Open(ctx context.Context, dir string) (*Backend, error) {
 		return nil, fmt.Errorf("local: %w", err)
 	}
 	b.level = b.replica.state.Level()
-	if why := confined(c.dir); why != "" {
-		b.caveat = dir + ": " + why
-	}
+	b.caveat = c.caveat()
+	b.checkDeleted()
 	b.work.Go(b.watch)
+	//fault:deletion-unnoticed skip
+	b.guard.Go(b.watchDirectory)
 	return b, nil
+}
+
+// caveat returns the warnings for a process that has just opened the directory.
+func (c *control) caveat() string {
+	var all []string
+	for _, warning := range []string{loss(c.unreported.Load()).warning(), confined(c.dir)} {
+		if warning != "" {
+			all = append(all, c.dir.Name()+": "+warning)
+		}
+	}
+	return strings.Join(all, "; ")
 }
 
 // Do implements backend.Backend. If another process is paused in the middle of an append, Do waits
@@ -108,6 +121,7 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (r api.Result, _ error)
 	schedule.Resolve(&c)
 	if c.Op == api.OpOpen {
 		c.TTL = api.TTLMax // the session ends with this process
+		b.control.unreported.Store(0)
 	}
 	if done, err := b.doDirectly(&c, &r); done {
 		return r, err
@@ -202,7 +216,7 @@ func (b *Backend) apply(records func() error) error {
 	case !b.control.intact(): // the logs are gone too
 		b.stop(errDeleted)
 	case !b.control.logged(): // treat as deleted, so that each process notices before its locks are granted again
-		_ = os.Remove(b.control.path)
+		_ = b.control.abandon()
 		b.stop(errDeleted)
 	case errors.Is(err, errDamaged), errors.Is(err, errDiverged), errors.Is(err, fsmbug.Err):
 		b.stop(err)
@@ -210,22 +224,6 @@ func (b *Backend) apply(records func() error) error {
 		return fmt.Errorf("local: %w: %w", backend.ErrUnavailable, err)
 	}
 	return b.err
-}
-
-// checkDeleted stops the backend if the directory was deleted, because processes that recreate it
-// cannot see the locks held here. It also refreshes the file times. mu is held.
-func (b *Backend) checkDeleted() {
-	now := machineTime()
-	if b.err != nil || now.Sub(b.checked) < deletedCheck {
-		return
-	}
-	b.checked = now
-	if !b.control.intact() {
-		b.stop(errDeleted)
-	} else if now >= b.old {
-		b.control.touch()
-		b.old = now.Add(touchInterval)
-	}
 }
 
 // Capabilities implements backend.Backend.
@@ -244,31 +242,35 @@ func (b *Backend) Close() error {
 	if !b.queue.close() {
 		return nil
 	}
-	b.control.closing.Store(true)
 	b.mu.Lock()
 	b.stop(nil)
 	b.mu.Unlock()
-	b.control.wake(b.control.slot)
 	b.queue.users.Wait()
 	b.work.Wait()
+	b.guard.Wait()
 	b.readers.Close()
 	b.replica.closeLog()
 	b.control.close()
 	return nil
 }
 
-// stop ends all readers and makes later calls fail. why is nil for Close. Clients lose their locks;
-// after corruption, other processes can acquire them. mu is held.
+// stop ends all readers and makes all calls fail, even those that wait for the order lock. why is
+// nil for Close. Clients lose their locks; after corruption, other processes can acquire them. mu
+// is held.
 func (b *Backend) stop(why error) {
-	if b.err == nil {
-		b.err = fmt.Errorf("local: %w", backend.ErrClosed)
-		if why != nil {
-			b.err = fmt.Errorf("%w: %s: %w", b.err, b.replica.dir, why)
-		}
+	if b.err != nil {
+		return
 	}
+	b.err = fmt.Errorf("local: %w", backend.ErrClosed)
+	if why != nil {
+		b.err = fmt.Errorf("%w: %s: %w", b.err, b.replica.dir, why)
+	}
+	close(b.stopped)
+	//fault:stopped-backend-waits skip
+	b.control.closing.Store(true)
+	b.control.wake(b.control.slot) // end watch, or it would take the signals of the slot's next process
 	b.readers.End()
 	if why != nil && !errors.Is(why, errDeleted) { // a deleted directory must grant nothing more
-		b.control.wake(b.control.slot) // end watch, or it would take the signals of the slot's next process
 		b.control.unlockSlot()
 	}
 }

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -77,7 +75,7 @@ func TestNextBoot(t *testing.T) {
 	b.control.boot[0]++
 	b.control.unlock()
 	if _, err := Open(t.Context(), dir); !errors.Is(err, lockapi.ErrInvalid) ||
-		!strings.Contains(err.Error(), "another boot ID or time namespace") {
+		!strings.Contains(err.Error(), "another boot ID") {
 		t.Errorf("got %v; want ErrInvalid because of the other boot", err)
 	}
 	const ahead = 1 << 60 // as if it had been the year 2100
@@ -128,13 +126,11 @@ func TestTokensOfNewDirectories(t *testing.T) {
 
 // Tokens do not run ahead of the clock with each boot. Otherwise a recreated directory would start
 // with lower ones.
+//
+//fault:tokens-lead-the-clock
 func TestTokensAfterDeletion(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "locks")
+	dir := rebooted(t)
 	b := mustOpen(t, dir)
-	b.control.token.Store(tokenAt(time.Now().Add(-time.Hour))) // it has run for an hour
-	b.control.boot[0]++                                        // and now there is another boot
-	require.NoError(t, b.Close())
-	b = mustOpen(t, dir)
 	last := take(t, b, "x", 1).Token
 	require.NoError(t, errors.Join(b.Close(), os.RemoveAll(dir)))
 	if first := take(t, mustOpen(t, dir), "x", 1).Token; first <= last {

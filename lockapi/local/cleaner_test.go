@@ -135,8 +135,7 @@ func TestPartOfUsedDirectory(t *testing.T) {
 	}
 }
 
-// A process that holds nothing does not notice that the files were deleted, and does not block
-// others.
+// A process that never closes the deleted files does not block others indefinitely.
 func TestIdleUserOfDeletedFiles(t *testing.T) {
 	dir := t.TempDir()
 	mustOpen(t, dir)
@@ -161,7 +160,7 @@ func TestOneProcessChecksForDeaths(t *testing.T) {
 	for _, c := range []struct {
 		looked api.Instant
 		finds  int
-	}{{machineTime().Add(api.Hour), 0}, {0, 1}} {
+	}{{b.control.machineTime().Add(api.Hour), 0}, {0, 1}} {
 		b.control.deaths.Store(uint64(c.looked))
 		if _, found := b.poll(); len(found) != c.finds {
 			t.Errorf("%d dead sessions, after a check at %v", len(found), c.looked)

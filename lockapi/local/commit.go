@@ -24,7 +24,7 @@ func (b *Backend) commit(batch []*call) (left []*call, err error) {
 	b.mu.Lock()
 	err = b.advance()
 	if b.planned == never || b.replica.state.Now().Sub(b.checked) >= deletedCheck {
-		b.checkDeleted()
+		b.checkDeleted() // after a pause, watchDirectory might not have run yet
 	}
 	if err == nil {
 		err = b.err

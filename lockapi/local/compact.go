@@ -12,7 +12,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Logs are replaced before they fill up. The process whose entry crosses the midpoint of a log
@@ -128,19 +127,4 @@ func (r *replica) install(next *logFile, path string) (err error) {
 	})
 	r.log = next
 	return nil
-}
-
-// createFirstLog returns a function that creates the first log of a boot.
-func createFirstLog(dir string) func(*control) error {
-	return func(c *control) error {
-		start := c.published.Load()
-		next, err := createLog(logPath(dir, start), start, fsm.NewAfter(api.Token(c.token.Load())).View(), nil)
-		if err != nil {
-			return fmt.Errorf("%w: %w", backend.ErrUnavailable, noRoom(dir, err))
-		}
-		next.close()
-		c.current.Store(start)
-		removeLogs(dir, start)
-		return nil
-	}
 }

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -23,19 +24,20 @@ import (
 // controlFile is the layout of the control file, which every process maps and which never shrinks.
 // Positions are byte offsets in the sequence of all records, across logs.
 type controlFile struct {
-	magic     [8]byte       // controlMagic, written last during initialization
-	token     atomic.Uint64 // the highest token issued, slightly stale
-	boot      [32]byte      // the boot that all other fields belong to
-	_         [16]byte
-	order     atomic.Uint32 // lock: 0 or its holder's ticket; the top bit means waiters
-	_         [60]byte
-	published atomic.Uint64 // position after the last record
-	flushed   atomic.Uint64 // position after the last record in a log file; the rest are in the tail
-	current   atomic.Uint64 // position at which the newest log begins
-	_         [8]byte
-	deaths    atomic.Uint64 // when a waiter last checked for dead processes
-	_         [3928]byte
-	slots     [slotsMax]struct {
+	magic      [8]byte       // controlMagic, written last during initialization
+	token      atomic.Uint64 // the highest token issued, slightly stale
+	boot       bootID        // the boot that all other fields belong to
+	unreported atomic.Uint32 // the loss behind the last reset, until a process opens a session
+	_          [12]byte
+	order      atomic.Uint32 // lock: 0 or its holder's ticket; the top bit means waiters
+	_          [60]byte
+	published  atomic.Uint64 // position after the last record
+	flushed    atomic.Uint64 // position after the last record in a log file; the rest are in the tail
+	current    atomic.Uint64 // position at which the newest log begins
+	_          [8]byte
+	deaths     atomic.Uint64 // when a waiter last checked for dead processes
+	_          [3928]byte
+	slots      [slotsMax]struct {
 		generation, signal, process, namespace atomic.Uint32 // see slots.go
 		_                                      [48]byte
 	}
@@ -63,17 +65,25 @@ type control struct {
 	// slotFile holds the slot's kernel lock on systems where file cannot.
 	slotFile  *os.File
 	namespace uint32 // PID namespace; 0 if unknown
+	// clockOffset is how far this process's boot clock is ahead of the host's.
+	clockOffset time.Duration
 	// closing aborts waits for the order lock.
 	closing atomic.Bool
 }
 
 func controlPath(dir string) string { return filepath.Join(dir, "control") }
 
-// openControl maps a directory's control file, resets it if it is from another boot or has no log,
-// and takes a slot. reset creates the first log. The error is errDeleted if files are deleted
-// concurrently.
-func openControl(ctx context.Context, dir string, reset func(*control) error) (_ *control, err error) {
+// openControl maps a directory's control file, resets the directory if necessary, and takes a slot.
+// The error is errDeleted if files are deleted concurrently.
+func openControl(ctx context.Context, dir string) (_ *control, err error) {
+	boot, err := thisBoot(dir)
+	if err != nil {
+		return nil, err
+	}
 	c := &control{path: controlPath(dir), namespace: pidNamespace()}
+	if c.clockOffset, err = bootClockOffset(); err != nil {
+		return nil, err
+	}
 	if c.dir, err = enter(ctx, dir); err != nil {
 		return nil, err
 	}
@@ -110,50 +120,17 @@ func openControl(ctx context.Context, dir string, reset func(*control) error) (_
 		return nil, err
 	}
 	c.controlFile = (*controlFile)(unsafe.Pointer(&c.data[0]))
-	boot, err := thisBoot()
-	if err != nil {
+	if err := c.resetIfNeeded(boot); err != nil {
 		return nil, err
-	}
-	known := c.magic == controlMagic() && c.boot == boot
-	if known && !c.logged() && c.inUse() { // make its users stop, then create a new control file
-		if err := os.Remove(c.path); err != nil {
-			return nil, err
-		}
-		return nil, errDeleted
-	}
-	if !known || !c.logged() {
-		if err := c.reset(boot, reset); err != nil {
-			return nil, err
-		}
 	}
 	return c, c.takeSlot()
 }
 
-// reset starts a boot with no locks held. The directory is new, is from an earlier boot, or has
-// lost its log.
-func (c *control) reset(boot [32]byte, createLog func(*control) error) error {
-	if c.inUse() {
-		return fmt.Errorf("%w: processes with another boot ID or time namespace use %s: run all containers with the host's",
-			backend.ErrInvalid, c.dir.Name())
-	}
-	c.magic = [8]byte{} // if this process dies, the next one starts over
-	first := tokenAfter(c.token.Load(), time.Now())
-	c.token.Store(first)
-	if err := c.file.Sync(); err != nil { // tokens must not repeat after a power failure
-		return err
-	}
-	c.order.Store(0)
-	c.deaths.Store(0)
-	// Positions, and therefore log names, are as unique as tokens, so processes that still use a
-	// deleted directory do not touch its successor's logs.
-	c.published.Store(max(c.published.Load(), align(first)))
-	c.flushed.Store(c.published.Load())
-	if err := createLog(c); err != nil {
-		return err
-	}
-	c.boot = boot
-	c.magic = controlMagic()
-	return nil
+// machineTime returns the time since the host's boot, on which all processes agree, whatever their
+// time namespaces. Clients measure their leases with the same clock, apart from a constant, so a
+// max hold ends for its holder too while the host is suspended.
+func (c *control) machineTime() api.Instant {
+	return api.Instant(bootclock.System()() - c.clockOffset)
 }
 
 var errDeleted = errors.New("the directory was deleted or replaced: open it again")

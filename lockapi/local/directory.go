@@ -25,8 +25,8 @@ const (
 	// lossNoticed is how long after the control file's deletion all holders have stopped working,
 	// unless they are paused. A holder notices within deletedCheck and then stops.
 	lossNoticed = 10 * time.Second
-	// touchInterval is how often an active process updates the file times. Other cleanup tools rely
-	// on them, and writes through a mapping might not update them.
+	// touchInterval is how often a process updates the file times. Other cleanup tools rely on
+	// them, and writes through a mapping might not update them.
 	touchInterval = api.Hour
 )
 
@@ -88,6 +88,35 @@ func unchanged(d *os.File, long time.Duration) bool {
 func leave(d *os.File) {
 	tryFlock(d, unix.LOCK_UN)
 	_ = d.Close()
+}
+
+// watchDirectory checks for deletion until the backend stops. It has its own goroutine because all
+// others take the order lock, which a paused process can hold indefinitely.
+func (b *Backend) watchDirectory() {
+	ticks := time.NewTicker(time.Duration(deletedCheck))
+	defer ticks.Stop()
+	for {
+		select {
+		case <-b.stopped:
+			return
+		case <-ticks.C:
+		}
+		b.mu.Lock()
+		b.checkDeleted()
+		b.mu.Unlock()
+	}
+}
+
+// checkDeleted stops the backend if the directory was deleted, because processes that recreate it
+// cannot see the locks held here. It also refreshes the file times. mu is held.
+func (b *Backend) checkDeleted() {
+	b.checked = b.control.machineTime()
+	if !b.control.intact() {
+		b.stop(errDeleted)
+	} else if b.checked >= b.old {
+		b.control.touch()
+		b.old = b.checked.Add(touchInterval)
+	}
 }
 
 // touch updates the file times.

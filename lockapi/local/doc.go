@@ -14,21 +14,34 @@
 // have a TTL of 24 hours and are renewed every 8, so a process may lose its locks if it is paused,
 // or the host is suspended, for more than 15 hours.
 //
-// All processes must reach the directory by the same path on the same mount: for kernel locks, an
-// overlayfs and its upper directory are distinct. Containers can share the directory if they have
-// the same boot ID (/proc/sys/kernel/random/boot_id) and time namespace.
+// # Safety
+//
+// Invariant: all processes apply one log, none that still uses it counts as dead, and the tokens
+// after a reset exceed those before it.
+//
+// Assumptions:
+//
+//   - All processes share one kernel's mappings and locks. Enforced by unsuitable for the
+//     filesystem. The mount is left to the user: "Choose a directory" in docs/guide/backends.md.
+//   - An append takes effect in one store, under a lock that only a dead process loses. Enforced by
+//     tail.go, order.go and slots.go.
+//   - All processes read one clock, whatever their time namespaces. Enforced by machineTime.
+//     Restored processes are left to the user: "Do not checkpoint" in docs/guide/backends.md.
+//   - Another boot ID means a reboot. Enforced by thisBoot, which ignores a container's own ID.
+//   - Tokens do not lead the wall clock. Enforced by tokenAfter.
+//   - The wall clock does not go back, and no holder's files are deleted. Left to the user:
+//     "Guarantees" in docs/guide/backends.md. watchDirectory limits an overlap to a second.
 //
 // # Failures
 //
-//   - The directory is deleted: its users notice within a second, lose their locks and must reopen
-//     it. If only files in it are deleted, the next process waits until all others have left, or
-//     for ten seconds, and starts over.
+//   - The directory is deleted: its users lose their locks and must reopen it. If only a file in it
+//     is deleted, the next process waits until all others have left, or for ten seconds, and resets
+//     it with a warning.
 //   - The disk is full: work continues until the log is full (about 70,000 commands). Calls then
 //     fail, including releases, and a Client retries until there is space.
 //   - Another program modifies or truncates a log: processes that need to read it fail, and the
 //     rest continue. The control file must never be truncated.
-//   - The host reboots: all locks are free. Tokens keep increasing, even in a new directory, unless
-//     the clock has gone back.
+//   - The host reboots: the next process resets the directory, with a warning. All locks are free.
 //   - The directory is from a newer version, or has another format version: Open fails. Upgrade, or
 //     delete the directory once no process uses it.
 //   - The directory is from an older version: it keeps its feature level until it is deleted or the

@@ -41,7 +41,7 @@ func (c *control) tryLock() bool {
 }
 
 // lock takes the order lock, which is required to append. It waits indefinitely for a paused holder
-// and takes over from a dead one. It returns false if the backend is closed.
+// and takes over from a dead one. It returns false if the backend has stopped.
 func (c *control) lock() bool {
 	w := &c.order
 	for !c.closing.Load() {

@@ -66,7 +66,7 @@ func TestLosersAreWokenFirst(t *testing.T) {
 
 func TestCommandsThatNeedAnEarlierPoll(t *testing.T) {
 	b := openUnwatched(t, t.TempDir())
-	later := machineTime().Add(2 * api.Hour)
+	later := b.control.machineTime().Add(2 * api.Hour)
 	for i, c := range []struct {
 		name          string
 		planned       api.Instant

@@ -195,7 +195,8 @@ func (b *Backend) runRest() {
 			if locked := b.control.lock(); locked {
 				b.commitQueue()
 			} else {
-				complete(b.queue.take(), fmt.Errorf("local: %w", backend.ErrClosed))
+				<-b.stopped // err no longer changes
+				complete(b.queue.take(), b.err)
 			}
 		}
 	})

@@ -10,7 +10,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/internal/fsmbug"
 )
 
@@ -179,7 +178,7 @@ func (r *replica) append(calls []*call) error {
 	if len(calls) == 1 && calls[0].isDecoded {
 		r.own.Commands = calls[0].decoded[:]
 	}
-	r.own.Term, r.own.Now = fixedTerm, machineTime() // the clock is read last
+	r.own.Term, r.own.Now = fixedTerm, r.control.machineTime() // the clock is read last
 	b = fsm.SealEntry(b, fixedTerm, r.own.Now, 0, r.state.Chain(), len(calls))
 	r.body = b
 	if r.at+recordSize(len(b)) > r.log.end() {
@@ -199,7 +198,3 @@ func (r *replica) applyOwn() error {
 	}
 	return r.applyDecoded(r.control.me, &r.own, size)
 }
-
-// machineTime returns the time since boot, which all processes share. Clients measure their leases
-// with the same clock, so a max hold ends for its holder too while the host is suspended.
-func machineTime() api.Instant { return api.Instant(bootclock.System()()) }

@@ -48,12 +48,28 @@ func childMain(role string) error {
 		}
 		fmt.Println("held")
 		select {} // until it is killed
+	case "try":
+		return try(client)
 	case "count":
 		to, err := strconv.ParseUint(arguments[3], 10, 64)
 		return errors.Join(err, count(client, arguments[2], to))
 	default:
 		return errors.New(role)
 	}
+}
+
+// try is a process that prints whether x is free or held.
+func try(client *lockapi.Client) error {
+	_, err := client.Mutex("x").TryAcquire(context.Background())
+	switch {
+	case err == nil:
+		fmt.Println("free")
+	case errors.Is(err, lockapi.ErrNotAcquired):
+		fmt.Println("held")
+	default:
+		return err
+	}
+	return client.Close(context.Background())
 }
 
 // workInSteps is the process that dies or stops: it holds x, and uses another lock until the log

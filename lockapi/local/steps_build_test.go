@@ -21,7 +21,7 @@ import (
 
 // stepped are the files that write what processes share.
 var stepped = []string{"commit.go", "compact.go", "control.go", "log.go", "open.go", "order.go", "replica.go",
-	"slots.go", "tail.go"}
+	"reset.go", "slots.go", "tail.go"}
 
 // stepCode is added to the package: each statement in the files above calls it before.
 const stepCode = `package local

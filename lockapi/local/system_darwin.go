@@ -64,7 +64,9 @@ func (c *control) slotLocked(slot uint32) bool {
 
 func pidNamespace() uint32 { return 1 }
 
-func thisBoot() ([32]byte, error) {
+func bootClockOffset() (time.Duration, error) { return 0, nil }
+
+func thisBoot(string) (bootID, error) {
 	id, err := unix.Sysctl("kern.bootsessionuuid")
 	return sha256.Sum256([]byte(id)), err
 }

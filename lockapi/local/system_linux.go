@@ -1,8 +1,6 @@
 package local
 
 import (
-	"crypto/sha256"
-	"errors"
 	"os"
 	"sync/atomic"
 	"time"
@@ -48,17 +46,6 @@ func pidNamespace() uint32 {
 		return 0
 	}
 	return uint32(at.Ino)
-}
-
-// thisBoot identifies the boot and the time namespace. Time namespaces share a boot_id, but their
-// clocks differ.
-func thisBoot() (id [32]byte, err error) {
-	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	namespace, other := os.Readlink("/proc/self/ns/time")
-	if errors.Is(other, os.ErrNotExist) { // before Linux 5.6
-		other = nil
-	}
-	return sha256.Sum256([]byte(string(boot) + namespace)), errors.Join(err, other)
 }
 
 const (

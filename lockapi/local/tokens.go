@@ -21,9 +21,14 @@ func tokenAt(now time.Time) uint64 {
 	return seconds*tokensPerSecond + rest
 }
 
-// tokenAfter returns the token after which a new boot starts. last is the highest token in the
-// control file. It matters only if the clock went back: otherwise tokens would run ahead of the
-// clock, and a recreated directory would start with lower ones.
+// tokenAfter returns the token after which a reset starts. last is the highest token in the control
+// file. It matters only if the clock has gone back: otherwise tokens would run ahead of the clock,
+// and a recreated directory would start with lower ones.
 func tokenAfter(last uint64, now time.Time) uint64 {
-	return max(last+tokensUnsaved, tokenAt(now))
+	byClock := tokenAt(now)
+	//fault:tokens-lead-the-clock false
+	if byClock > last {
+		return byClock
+	}
+	return last + tokensUnsaved
 }

@@ -111,11 +111,11 @@ func (c *control) wake(slot uint32) {
 }
 
 // watch applies other processes' entries when they affect this one, until the backend is closed or
-// stopped.
+// stopped. A mere holder does not follow the log, which would slow down active processes.
 func (b *Backend) watch() {
 	signal := &b.control.slots[b.control.slot].signal
 	for b.follow() {
-		seen := signal.Load() // first: Close signals after aborting waits for the order lock
+		seen := signal.Load() // first: stop signals after aborting waits for the order lock
 		if !b.control.lock() {
 			return
 		}
@@ -128,27 +128,8 @@ func (b *Backend) watch() {
 		}
 		b.control.unlock()
 		runtime.Gosched() // run event receivers first, or they would wait for another thread
-		b.sleep(seen, wait)
+		futexWait(signal, seen, wait)
 	}
-}
-
-// sleep sleeps for at most wait, or until the signal differs from seen. It may return spuriously. A
-// holder keeps checking for deletion of the directory, but does not follow the log, which would
-// slow down active processes.
-func (b *Backend) sleep(seen uint32, wait time.Duration) {
-	signal := &b.control.slots[b.control.slot].signal
-	const check = time.Duration(deletedCheck)
-	for ; wait > check && signal.Load() == seen; wait -= check {
-		b.mu.Lock()
-		b.checkDeleted()
-		idle := !b.holds || b.err != nil
-		b.mu.Unlock()
-		if idle {
-			break
-		}
-		futexWait(signal, seen, check)
-	}
-	futexWait(signal, seen, wait)
 }
 
 // poll catches up and returns how long to sleep. Zero means that an entry is due, with any calls
@@ -158,20 +139,19 @@ func (b *Backend) poll() (wait time.Duration, dead []*call) {
 	defer b.mu.Unlock()
 	used := b.replica.at != b.polled // only this process's own use advances at
 	err := b.advance()
-	b.checkDeleted()
 	if b.err != nil {
 		return forever, nil
 	}
 	if err != nil {
 		return idleAfter, nil
 	}
-	holds, waits, ends := b.activity()
+	waits, ends := b.activity()
 	wait = forever
 	switch {
 	case waits || b.waited: // one more round: the next wait may come soon
 		wait = deathCheck
 		// in a container, some dead processes appear alive
-		now, shared := machineTime(), b.control.namespace == initialPIDNamespace
+		now, shared := b.control.machineTime(), b.control.namespace == initialPIDNamespace
 		if !shared || now.Sub(api.Instant(b.control.deaths.Load())) >= api.Duration(deathCheck) {
 			dead = b.deadSessions(b.allSessions())
 			if shared {
@@ -183,10 +163,9 @@ func (b *Backend) poll() (wait time.Duration, dead []*call) {
 	default:
 		b.replica.closeLog()
 	}
-	b.holds = holds
 	b.waited = waits
 	b.polled = b.replica.at
-	now := machineTime()
+	now := b.control.machineTime()
 	if ends <= now || len(dead) > 0 {
 		return 0, dead
 	}
@@ -195,16 +174,16 @@ func (b *Backend) poll() (wait time.Duration, dead []*call) {
 	return wait, nil
 }
 
-// activity reports whether this process holds or waits for anything, and its next deadline.
-func (b *Backend) activity() (holds, waits bool, ends api.Instant) {
+// activity reports whether this process waits for anything, and its next deadline.
+func (b *Backend) activity() (waits bool, ends api.Instant) {
 	s := b.replica.state
 	ends = never
 	for id, owner := range b.replica.owners {
 		if owner != b.control.me {
 			continue
 		}
-		h, w := s.Busy(id)
-		holds, waits = holds || h, waits || w
+		_, w := s.Busy(id)
+		waits = waits || w
 		if at, any := s.MaxHoldEnds(id); any {
 			ends = min(ends, at)
 		}
@@ -212,5 +191,5 @@ func (b *Backend) activity() (holds, waits bool, ends api.Instant) {
 	if at, any := s.NextDeadline(); any && waits {
 		ends = min(ends, at)
 	}
-	return holds, waits, ends
+	return waits, ends
 }

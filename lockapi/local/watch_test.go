@@ -3,6 +3,7 @@
 package local
 
 import (
+	"context"
 	"errors"
 	"os"
 	"testing"
@@ -43,6 +44,34 @@ func TestSleepsWhileOthersWork(t *testing.T) {
 		t.Error("it holds a lock in a directory that was deleted")
 	}
 	assert.NoError(t, client.Close(t.Context()))
+}
+
+// Another process is paused in the middle of an append. The holder still notices that the directory
+// was deleted, although its calls and its watch wait for the order lock.
+//
+//fault:deletion-unnoticed
+//fault:stopped-backend-waits
+func TestDeletionWhileAnotherProcessAppends(t *testing.T) {
+	dir := t.TempDir()
+	holder, paused := mustOpen(t, dir), openUnwatched(t, dir)
+	client, err := lockapi.New(holder, lockapi.Options{})
+	require.NoError(t, err)
+	defer client.Close(t.Context())
+	held, err := client.Mutex("x").Acquire(t.Context())
+	require.NoError(t, err)
+	paused.control.lock()
+	defer paused.control.unlock()
+	paused.control.wake(holder.control.slot)
+	require.NoError(t, os.RemoveAll(dir))
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	_, err = holder.Do(ctx, api.Command{Op: api.OpRead})
+	assert.ErrorIs(t, err, errDeleted)
+	select {
+	case <-held.Context().Done():
+	case <-ctx.Done():
+		t.Error("it holds a lock in a directory that was deleted")
+	}
 }
 
 // A process that has skipped records gets all events, however many there are.

@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -54,6 +55,7 @@ type Service struct {
 	tokenFile string      // for a cluster
 	file      configFile
 	flags     *pflag.FlagSet // the command's
+	warn      func(string)   // prints each warning once, however many backends the command opens
 
 	fleet       clientconfig.Fleet // instead of tls
 	fleetClient *certs.Credentials // issued by Configure; nil without a fleet
@@ -62,6 +64,12 @@ type Service struct {
 // AddFlags adds the flags that select the lock service.
 func (s *Service) AddFlags(command *cobra.Command) {
 	s.flags = command.Flags()
+	var warned sync.Map
+	s.warn = func(warning string) {
+		if _, again := warned.LoadOrStore(warning, true); !again {
+			fmt.Fprintf(command.ErrOrStderr(), "lockd: warning: %s\n", warning)
+		}
+	}
 	s.flags.StringSliceVar(&s.endpoints, "endpoints", []string{EndpointDefault},
 		"connect to nodes at `HOST:PORT,...`; one reachable node is enough")
 	s.flags.StringVar(&s.backend, "backend", "", "use the lock service at `URL` instead of --endpoints: "+
@@ -116,7 +124,7 @@ func (s *Service) options() remote.Options {
 
 // Open opens the lock service without waiting for a response. Each call returns a new backend,
 // which the caller must close. For a cluster, at overrides the endpoints, and the backend stays on
-// such a node while it works, instead of moving to the leader.
+// such a node while it works, instead of moving to the leader. Open prints the backend's caveat.
 func (s *Service) Open(ctx context.Context, at ...string) (backend.Backend, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
@@ -130,6 +138,9 @@ func (s *Service) Open(ctx context.Context, at ...string) (backend.Backend, erro
 		return nil, Usagef("--backend: %w", err)
 	case err != nil:
 		return nil, WithExitCode(fmt.Errorf("--backend: %w", err))
+	}
+	if caveat := b.Capabilities().Caveat; caveat != "" {
+		s.warn(caveat)
 	}
 	return b, nil
 }

@@ -45,9 +45,6 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 		return err
 	}
 	defer b.Close()
-	if caveat := b.Capabilities().Caveat; caveat != "" {
-		fmt.Fprintf(stderr, "lockd: warning: %s\n", caveat)
-	}
 	client, err := f.newClient(b)
 	if err != nil {
 		return cli.Usagef("%w", err)

@@ -1,0 +1,66 @@
+package local
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+const bootIDPath = "/proc/sys/kernel/random/boot_id"
+
+// thisBoot identifies the host's boot. LXC and systemd-nspawn mount an ID of their own over the
+// kernel's. Such a container cannot recognize a reboot, so it may only use a directory that does
+// not survive one.
+func thisBoot(dir string) (bootID, error) {
+	id, err := os.ReadFile(bootIDPath)
+	var source, locks unix.Statfs_t
+	if err := errors.Join(err, unix.Statfs(bootIDPath, &source)); err != nil {
+		return bootID{}, err
+	}
+	if source.Type == unix.PROC_SUPER_MAGIC {
+		return sha256.Sum256(id), nil
+	}
+	if err := unix.Statfs(dir, &locks); err != nil {
+		return bootID{}, err
+	}
+	if kind := uint32(locks.Type); kind != unix.TMPFS_MAGIC && kind != unix.RAMFS_MAGIC {
+		return bootID{}, fmt.Errorf("%w: %s survives a reboot, which this container cannot detect because it has its "+
+			"own boot ID: choose a directory on a tmpfs, such as /run", backend.ErrInvalid, dir)
+	}
+	return bootID{}, nil
+}
+
+// bootClockOffset returns how far this process's time namespace sets CLOCK_BOOTTIME ahead of the
+// host's. The kernel fixes that before the first process enters the namespace.
+func bootClockOffset() (time.Duration, error) {
+	const path = "/proc/self/timens_offsets"
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) { // a kernel without time namespaces
+		return 0, nil
+	}
+	own, ownErr := os.Readlink("/proc/self/ns/time")
+	described, describedErr := os.Readlink("/proc/self/ns/time_for_children")
+	if err := errors.Join(err, ownErr, describedErr); err != nil {
+		return 0, err
+	}
+	if own != described {
+		return 0, fmt.Errorf("%w: this process has created a time namespace, which hides the offset of its own clock: "+
+			"open the directory first, or in a child", backend.ErrInvalid)
+	}
+	for line := range strings.Lines(string(text)) {
+		var seconds, nanoseconds time.Duration
+		if n, _ := fmt.Sscanf(line, "boottime %d %d", &seconds, &nanoseconds); n == 2 {
+			return seconds*time.Second + nanoseconds, nil
+		}
+	}
+	return 0, fmt.Errorf("%w: %s does not give the offset of this process's clock: use the host's time namespace",
+		backend.ErrInvalid, path)
+}
