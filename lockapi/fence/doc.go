@@ -9,16 +9,26 @@
 //   - for a file: ReadFile and WriteFile
 //   - for an HTTP service: Handler, and SetToken for its clients
 //
-// All writers must use them. A write that bypasses them is not rejected.
-//
 // In a read-modify-write, present the token on the read as well. Otherwise an earlier holder can
-// write after your read, and you overwrite that with a result based on stale data. All three
-// helpers support this: Claim precedes the first query, ReadFile takes a token, and Handler
-// requires one for reads.
+// write after your read, and you overwrite that with a result based on stale data.
 //
 // If you use Mutex.WithCache, keep one fence for each lock name: a cached lock's tokens increase
 // only within its name.
 //
 // Use this package only with exclusive locks. Concurrent holders of a shared lock or a semaphore
 // have different tokens and would fence each other.
+//
+// # Safety
+//
+// Invariant: after a read or write with a token, no lower token writes.
+//
+// Assumptions:
+//
+//   - The check and the access are under one lock. Enforced by the row's lock, gate and lockFile.
+//   - An access stores its token first, or fails with an error that is neither fs.ErrNotExist nor
+//     sql.ErrNoRows. Enforced by withAccess, gate and Table.Claim, which also rolls back.
+//   - A writer that has lost its file lock cannot rename. Enforced by access.run and access.write,
+//     provided that it can no longer write the token file either.
+//   - That proviso holds, every writer uses the fence, and stored tokens are kept. Left to the
+//     user: "Protect the resource" in docs/reference/guarantees.md.
 package fence

@@ -102,7 +102,7 @@ func ExampleTable_Claim() {
 			return err
 		}
 		if balance < amount {
-			return errors.New("not enough money")
+			return errors.Join(errors.New("not enough money"), tx.Commit()) // a rollback would discard the token
 		}
 		if _, err := tx.ExecContext(ctx, "UPDATE accounts SET balance = $1 WHERE id = $2", balance-amount, id); err != nil {
 			return err

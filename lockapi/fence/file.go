@@ -5,20 +5,22 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strconv"
 
 	"github.com/lockd-io/lockd/internal/durable"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// tokenFileSuffix is appended to a file's name to form the name of its token file.
-const tokenFileSuffix = ".fence"
-
-// tokenTextSize is the size of a token file: 20 digits and a newline. With a fixed size, a token
-// is replaced by a single small write.
-const tokenTextSize = 21
+const (
+	// tokenFileSuffix is appended to a file's name to form the name of its token file.
+	tokenFileSuffix = ".fence"
+	// A token file has the token and the ID of the last access. With a fixed size, they are
+	// replaced by a single small write.
+	recordFormat = "%020d %016x\n"
+	recordSize   = 38
+)
 
 // WriteFile replaces the file's contents and sets its mode to perm. It returns ErrStale if the file
 // was read or written with a higher token. The replacement is atomic, even across a crash, and
@@ -27,80 +29,126 @@ const tokenTextSize = 21
 //
 // The highest token is stored in path + ".fence", which must not be removed. All processes must use
 // the same path, not links to it. Concurrent writers wait for each other, even for one that is
-// paused. This works across hosts on a shared filesystem that supports flock, such as NFS on Linux.
-// On systems without flock, such as Windows, the error is lockapi.ErrUnsupported.
+// paused. Hosts can share the file on a filesystem that supports flock, such as NFS on Linux. On
+// systems without flock, such as Windows, the error is lockapi.ErrUnsupported.
 func WriteFile(path string, data []byte, perm fs.FileMode, token lockapi.Token) error {
-	return withToken("write", path, token, func() error { return durable.Write(path, data, perm) })
+	return withAccess("write", path, token, func(a *access) error { return a.write(a.replacement(perm), data) })
 }
 
 // ReadFile returns the file's contents. On success or fs.ErrNotExist, lower tokens can no longer
-// write the file. It returns ErrStale if the file was read or written with a higher token. See
-// WriteFile for the supported systems.
+// write the file. A missing directory cannot store the token, so that error is not fs.ErrNotExist.
+// It returns ErrStale if the file was read or written with a higher token. See WriteFile for the
+// supported systems.
 func ReadFile(path string, token lockapi.Token) (data []byte, err error) {
-	err = withToken("read", path, token, func() (err error) {
+	unfenced := withAccess("read", path, token, func(a *access) error {
+		if err := a.store(); err != nil {
+			return err
+		}
 		data, err = os.ReadFile(path)
-		return err
+		return nil
 	})
-	return data, err
-}
-
-// withToken stores the token and calls access, excluding other processes.
-func withToken(did, path string, token lockapi.Token, access func() error) error {
-	err := checkToken(token)
-	if err == nil {
-		err = lockedAccess(path+tokenFileSuffix, token, access)
+	if unfenced != nil {
+		return nil, unfenced
 	}
 	if err != nil {
-		return fmt.Errorf("fence: %s %s: %w", did, path, err)
+		return nil, fmt.Errorf("fence: %w", err)
+	}
+	return data, nil
+}
+
+// An access is one read or write of a file.
+type access struct {
+	path      string
+	token     lockapi.Token
+	id        uint64
+	tokenFile *os.File // locked
+}
+
+// withAccess calls use unless the token is stale, excluding other processes. The error is never
+// fs.ErrNotExist, which callers take for an empty file.
+func withAccess(verb, path string, token lockapi.Token, use func(*access) error) error {
+	a := &access{path: path, token: token, id: rand.Uint64()}
+	err := a.run(use)
+	//fault:unfenced-read-looks-empty skip
+	if errors.Is(err, fs.ErrNotExist) {
+		err = errors.New(err.Error())
+	}
+	if err != nil {
+		return fmt.Errorf("fence: %s %s: %w", verb, path, err)
 	}
 	return nil
 }
 
-func lockedAccess(tokenPath string, token lockapi.Token, access func() error) error {
-	f, err := os.OpenFile(tokenPath, os.O_RDWR|os.O_CREATE, 0o666) // as os.Create: umask decides who may write
-	if err != nil {
+func (a *access) run(use func(*access) error) (err error) {
+	if err := checkToken(a.token); err != nil {
 		return err
 	}
-	defer f.Close() // unlocks it
-	if err := lockFile(f); err != nil {
+	// The mode is os.Create's: umask decides who may write.
+	if a.tokenFile, err = os.OpenFile(a.path+tokenFileSuffix, os.O_RDWR|os.O_CREATE, 0o666); err != nil {
 		return err
 	}
-	seen, err := readToken(f)
+	defer a.tokenFile.Close() // unlocks it
+	if err := lockFile(a.tokenFile); err != nil {
+		return err
+	}
+	seen, previous, err := readRecord(a.tokenFile)
 	if err != nil {
 		return err
 	}
 	//fault:stale-token-accepted skip
-	if err := checkOrder(token, seen); err != nil {
+	if err := checkOrder(a.token, seen); err != nil {
 		return err
 	}
-	if token > seen {
-		// Store the token first: after a crash in between it is merely too high.
-		if _, err := fmt.Fprintf(f, "%020d\n", uint64(token)); err != nil {
-			return err
-		}
-		if err := errors.Join(f.Sync(), durable.SyncDirectory(filepath.Dir(tokenPath))); err != nil {
-			return err
-		}
+	// An NFS server takes the lock from a host that does not respond, but still accepts that host's
+	// rename. Without its temporary file, the previous access has nothing to rename.
+	//fault:lost-file-lock-renames skip
+	if err := os.Remove(a.temporary(previous)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
-	return access()
+	return use(a)
 }
 
-// readToken reads the token, or 0 from an empty file, and seeks to the beginning.
-func readToken(f *os.File) (lockapi.Token, error) {
-	text, err := io.ReadAll(io.LimitReader(f, tokenTextSize+1))
-	if err != nil {
-		return 0, err
+// temporary returns the path at which the access with this ID prepares the new contents.
+func (a *access) temporary(id uint64) string {
+	dir, name := filepath.Split(a.path)
+	return fmt.Sprintf("%s.%s.%016x.tmp", dir, name, id)
+}
+
+// store makes the token durable. It does so even if the file already has the token: the access that
+// wrote it might have failed or died before its fsync.
+func (a *access) store() error {
+	if _, err := a.tokenFile.WriteAt(fmt.Appendf(nil, recordFormat, uint64(a.token), a.id), 0); err != nil {
+		return err
 	}
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return 0, err
-	}
-	if len(text) == 0 {
-		return 0, nil
-	}
-	if len(text) == tokenTextSize && text[tokenTextSize-1] == '\n' {
-		if seen, err := strconv.ParseUint(string(text[:tokenTextSize-1]), 10, 63); err == nil {
-			return lockapi.Token(seen), nil
+	return errors.Join(a.tokenFile.Sync(), durable.SyncDirectory(filepath.Dir(a.path)))
+}
+
+func (a *access) replacement(perm fs.FileMode) durable.File {
+	return durable.File{Path: a.path, Perm: perm, Temporary: a.temporary(a.id)}
+}
+
+// write stores the token before it replaces the file: after a crash in between, the token is merely
+// too high. It creates the temporary file earlier still. The store fails if the lock has been lost,
+// so any later access finds that file.
+func (a *access) write(file durable.File, data []byte) error {
+	return file.Replace(func(to io.Writer) error {
+		if err := errors.Join(a.store(), os.Chmod(file.Temporary, file.Perm)); err != nil { // despite umask
+			return err
 		}
+		_, err := to.Write(data)
+		return err
+	})
+}
+
+// readRecord returns the token and the ID of the last access, or zeros from an empty file.
+func readRecord(f *os.File) (seen lockapi.Token, id uint64, err error) {
+	text, err := io.ReadAll(io.LimitReader(f, recordSize+1))
+	if err != nil || len(text) == 0 {
+		return 0, 0, err
 	}
-	return 0, fmt.Errorf("%s is corrupt or not a token file: remove it while the lock is free", f.Name())
+	_, _ = fmt.Sscanf(string(text), recordFormat, &seen, &id) // checked by formatting them again
+	if checkToken(seen) != nil || string(text) != fmt.Sprintf(recordFormat, uint64(seen), id) {
+		return 0, 0, fmt.Errorf("%s is corrupt or not a token file: remove it while the lock is free", f.Name())
+	}
+	return seen, id, nil
 }

@@ -70,7 +70,7 @@ func TestFile(t *testing.T) {
 			if got, err = fence.ReadFile(path, step.token); err == nil && string(got) != content {
 				t.Errorf("step %d: read %q, not %q", i, got, content)
 			}
-		} else if err = fence.WriteFile(path, []byte(data), 0o640, step.token); err == nil {
+		} else if err = fence.WriteFile(path, []byte(data), 0o662, step.token); err == nil {
 			content = data
 		}
 		if errors.Is(err, fence.ErrStale) != step.stale || err != nil && !step.stale {
@@ -80,8 +80,8 @@ func TestFile(t *testing.T) {
 			t.Errorf("step %d: the file has %q, not %q (%v)", i, got, content, err)
 		}
 	}
-	if info, err := os.Stat(path); err != nil || info.Mode() != 0o640 {
-		t.Errorf("got %v, %v; want %v", info.Mode(), err, 0o640)
+	if info, err := os.Stat(path); err != nil || info.Mode() != 0o662 {
+		t.Errorf("got %v, %v; want %v", info.Mode(), err, 0o662)
 	}
 	if names, err := filepath.Glob(path + "*"); err != nil || len(names) != 2 {
 		t.Errorf("files: %q, %v", names, err)
@@ -96,6 +96,31 @@ func TestNoFile(t *testing.T) {
 	assert.ErrorIs(t, fence.WriteFile(path, nil, 0o600, 1), fence.ErrStale)
 }
 
+// Without a directory, the token is not stored, so the caller must not conclude that the file is
+// empty.
+//
+//fault:unfenced-read-looks-empty
+func TestNoDirectory(t *testing.T) {
+	if _, err := fence.ReadFile(filepath.Join(t.TempDir(), "missing", "report"), 2); err == nil ||
+		errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("got %v; want an error other than ErrNotExist", err)
+	}
+}
+
+// The token in the file might never have reached the disk, so an access with the same one stores it
+// again.
+func TestSameTokenIsStoredAgain(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "report")
+	require.NoError(t, fence.WriteFile(path, nil, 0o600, 2))
+	first, err := os.ReadFile(path + ".fence")
+	require.NoError(t, err)
+	_, err = fence.ReadFile(path, 2)
+	require.NoError(t, err)
+	if second, err := os.ReadFile(path + ".fence"); err != nil || string(second) == string(first) {
+		t.Errorf("got %q, %v; want the record of another access", second, err)
+	}
+}
+
 func TestFileInvalid(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "report")
@@ -107,7 +132,11 @@ func TestFileInvalid(t *testing.T) {
 	if files, err := os.ReadDir(dir); err != nil || len(files) != 0 {
 		t.Errorf("got %v, %v; want no files", files, err)
 	}
-	for _, damaged := range []string{"7", "0000000000000000007x\n", "00000000000000000007\n\n", "99999999999999999999\n"} {
+	for _, damaged := range []string{
+		"7", "0000000000000000007x 0000000000000001\n", "00000000000000000007 0000000000000001\n\n",
+		"99999999999999999999 0000000000000001\n", "10000000000000000000 0000000000000001\n",
+		"00000000000000000007 ../../0000000001\n",
+	} {
 		require.NoError(t, os.WriteFile(path+".fence", []byte(damaged), 0o600))
 		if err := fence.WriteFile(path, nil, 0o600, 8); err == nil || errors.Is(err, fence.ErrStale) {
 			t.Errorf("token file %q: %v", damaged, err)

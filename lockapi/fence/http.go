@@ -38,10 +38,10 @@ func TokenOf(h http.Header) (lockapi.Token, error) {
 // has returned for all lower ones, so that none of them writes after it. next must therefore not
 // block indefinitely.
 //
-// The handler keeps one token per resource in memory. If the data outlives the process or other
-// processes also serve it, check the token where the data is stored: see Table. Authorize requests
-// first: a client that sends a very high token locks out all others, and one that invents resources
-// exhausts memory.
+// The handler keeps one token per resource in memory. If the data outlives the process, other
+// processes also serve it, or a write can outlast next, as behind a proxy or a timeout, check the
+// token where the data is stored: see Table. Authorize requests first: a client that sends a very
+// high token locks out all others, and one that invents resources exhausts memory.
 func Handler(next http.Handler, resource func(*http.Request) string) http.Handler {
 	var gates sync.Map // of *gate, by resource
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

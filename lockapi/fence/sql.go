@@ -15,12 +15,14 @@ import (
 //
 //	ALTER TABLE accounts ADD COLUMN fence BIGINT NOT NULL DEFAULT 0
 //
-// Insert new rows with their writer's token. The names are interpolated into statements unescaped:
-// never take them from user input.
+// Only an existing row can store a token. Before an upsert, insert the row with the default token
+// unless it exists (ON CONFLICT DO NOTHING), and then claim it. Mark a row as deleted instead of
+// deleting it. The names are interpolated into statements unescaped: never take them from user
+// input.
 type Table struct {
 	// Name is the name of the table.
 	Name string
-	// Key is the column that identifies a row.
+	// Key is the column that identifies a row. It must be unique.
 	Key string
 	// Column is the token column; "" means "fence".
 	Column string
@@ -31,11 +33,11 @@ type Table struct {
 
 // Claim stores the token in the row with the given key and locks the row until the transaction
 // ends. After the commit, lower tokens can no longer change the row. Call Claim first in every
-// transaction that reads or changes the row. Commit even a read-only transaction, and roll back
-// after an error.
+// transaction that reads or changes the row. Commit even a read-only transaction.
 //
-// The error is ErrStale if the row has seen a higher token, sql.ErrNoRows if there is no such row,
-// lockapi.ErrInvalid if the token is 0 or the Table is incomplete, or a database error.
+// On error, Claim has rolled the transaction back, so that it cannot continue unfenced. The error
+// is ErrStale if the row has seen a higher token; lockapi.ErrInvalid if there is no such row, the
+// token is 0 or the Table is incomplete; or a database error. It is never sql.ErrNoRows.
 //
 // The statements for SQLite and MySQL, and for PostgreSQL, are:
 //
@@ -46,6 +48,8 @@ type Table struct {
 // a second transaction with the same token is rejected.
 func (t Table) Claim(ctx context.Context, tx *sql.Tx, key any, token lockapi.Token) error {
 	if err := t.claim(ctx, tx, key, token); err != nil {
+		//fault:failed-claim-continues skip
+		_ = tx.Rollback() // even if that fails, tx is done
 		return fmt.Errorf("fence: claim a row of %s: %w", t.Name, err)
 	}
 	return nil
@@ -74,7 +78,12 @@ func (t Table) claim(ctx context.Context, tx *sql.Tx, key any, token lockapi.Tok
 func (t Table) refusal(ctx context.Context, tx *sql.Tx, key any, token lockapi.Token) error {
 	query := fmt.Sprintf("SELECT %s FROM %s WHERE %s = %s", t.Column, t.Name, t.Key, t.parameter(1))
 	var seen int64
-	if err := tx.QueryRowContext(ctx, query, key).Scan(&seen); err != nil {
+	err := tx.QueryRowContext(ctx, query, key).Scan(&seen)
+	//fault:unfenced-claim-looks-empty skip
+	if errors.Is(err, sql.ErrNoRows) {
+		return fmt.Errorf("%w: no row has that key, so none can store the token: insert the row first", lockapi.ErrInvalid)
+	}
+	if err != nil {
 		return err
 	}
 	if err := checkOrder(token, lockapi.Token(seen)); err != nil {

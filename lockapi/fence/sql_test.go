@@ -87,10 +87,28 @@ func TestClaimResults(t *testing.T) {
 	for _, invalid := range []fence.Table{{Name: "t"}, {Key: "id"}, {Name: "t", Key: "id", Placeholder: "$"}} {
 		assert.ErrorIs(t, accepting.claim(t, invalid, 7), lockapi.ErrInvalid)
 	}
-	assert.ErrorIs(t, new(database).claim(t, table, 7), sql.ErrNoRows)
 	assert.ErrorIs(t, (&database{err: io.ErrClosedPipe}).claim(t, table, 7), io.ErrClosedPipe)
 	unchanged := &database{row: []driver.Value{int64(7)}}
 	if err := unchanged.claim(t, table, 7); err == nil || errors.Is(err, fence.ErrStale) {
 		t.Errorf("a row that was not updated although its token is not higher: %v", err)
 	}
+}
+
+// A missing row stores no token. Callers take ErrNoRows for permission to insert, and an earlier
+// holder could insert too.
+//
+//fault:unfenced-claim-looks-empty
+//fault:failed-claim-continues
+func TestClaimOfMissingRow(t *testing.T) {
+	db := sql.OpenDB(new(database))
+	defer db.Close()
+	tx, err := db.BeginTx(t.Context(), nil)
+	require.NoError(t, err)
+	defer tx.Rollback()
+	err = fence.Table{Name: "t", Key: "id"}.Claim(t.Context(), tx, "k", 7)
+	if !errors.Is(err, lockapi.ErrInvalid) || errors.Is(err, sql.ErrNoRows) {
+		t.Errorf("got %v; want ErrInvalid, and not ErrNoRows", err)
+	}
+	_, err = tx.ExecContext(t.Context(), "INSERT INTO t VALUES ('k')")
+	assert.ErrorIs(t, err, sql.ErrTxDone)
 }

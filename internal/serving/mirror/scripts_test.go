@@ -6,6 +6,7 @@ import (
 	"context"
 	"os"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -125,9 +126,11 @@ func TestDocumentedScript(t *testing.T) {
 	s, r := newTestServer(t)
 	ctx := context.Background()
 	write := func(token, value string) bool {
-		done, err := r.Client.Eval(ctx, string(script[1]), []string{"data", "lockd:held:x"}, token, value).Int()
-		require.NoError(t, err)
-		return done == 1
+		err := r.Client.Eval(ctx, string(script[1]), []string{"data", "lockd:held:x"}, token, value).Err()
+		if err != nil && !strings.Contains(err.Error(), "STALE") {
+			t.Fatal(err)
+		}
+		return err == nil
 	}
 	if !write("281474976710657", "a") || !write("281474976710657", "b") || !write("281474976710659", "c") ||
 		write("281474976710658", "d") {

@@ -73,7 +73,7 @@ func TestFormerHolderIsRejected(t *testing.T) {
 	require.NoError(t, setBalance(t.Context(), db, current, 1, 20))
 	require.NoError(t, setBalance(t.Context(), db, current, 1, 30), "a second write with the same token")
 	require.ErrorIs(t, setBalance(t.Context(), db, former, 1, 40), fence.ErrStale)
-	require.ErrorIs(t, setBalance(t.Context(), db, current, 2, 50), sql.ErrNoRows)
+	require.ErrorIs(t, setBalance(t.Context(), db, current, 2, 50), lockapi.ErrInvalid)
 
 	var balance int
 	require.NoError(t, db.QueryRow("SELECT balance FROM accounts").Scan(&balance))

@@ -118,7 +118,7 @@ func TestConcurrentClaims(t *testing.T) {
 func TestClaimRefusals(t *testing.T) {
 	db := open(t)
 	same := func(b int64) int64 { return b }
-	if err := change(db, accounts(), 2, 1, same); !errors.Is(err, sql.ErrNoRows) {
+	if err := change(db, accounts(), 2, 1, same); !errors.Is(err, lockapi.ErrInvalid) {
 		t.Errorf("no such row: %v", err)
 	}
 	for _, bad := range []fence.Table{{}, {Name: "accounts"}, {Name: "accounts", Key: "id", Placeholder: "$"}} {
@@ -131,5 +131,31 @@ func TestClaimRefusals(t *testing.T) {
 	}
 	if _, seen := row(t, db); seen != 0 {
 		t.Errorf("the row has token %d", seen)
+	}
+}
+
+// The documented upsert is fenced: the later holder only reads the new row, and the earlier one
+// can then not write it.
+func TestUpsert(t *testing.T) {
+	db := open(t)
+	claim := func(token lockapi.Token) error {
+		tx, err := db.BeginTx(t.Context(), nil)
+		if err != nil {
+			return err
+		}
+		defer tx.Rollback()
+		if _, err := tx.Exec("INSERT INTO accounts (id, balance) VALUES (2, 0) ON CONFLICT DO NOTHING"); err != nil {
+			return err
+		}
+		if err := accounts().Claim(t.Context(), tx, 2, token); err != nil {
+			return err
+		}
+		return tx.Commit()
+	}
+	if err := claim(2); err != nil {
+		t.Fatal(err)
+	}
+	if err := claim(1); !errors.Is(err, fence.ErrStale) {
+		t.Errorf("got %v; want ErrStale", err)
 	}
 }
