@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"net"
+	"slices"
 
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
@@ -70,7 +71,7 @@ func (n *Node) respond(ctx context.Context, who member.Ref, q peers.Request) (r 
 		}
 		r.Check = fsm.Check{Index: q.Check.Index, Hash: digest}
 	case peers.RequestCompare:
-		own := n.machine.Compare(who.ID, q.Check)
+		own := n.machine.Compare(who.ID, slices.Contains(n.voterIDs(), who.ID), q.Check)
 		r.Check, r.Witness = own.Check, own.Witness
 	case peers.RequestAdmit, peers.RequestIdentify, peers.RequestProbe, peers.RequestPromise:
 		// The bootstrap driver handles these.

@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -190,6 +191,25 @@ func TestAllNodesReplayDifferently(t *testing.T) {
 		w.ready(c)
 	}
 	w.want(all[0], p.acquire("n", 0), api.StatusBusy)
+}
+
+// The only voter cannot confirm its own state, so a diverged non-voter must not put it in doubt.
+func TestDivergedNonVoterStopsAlone(t *testing.T) {
+	w := newTestCluster(t, 1, nil)
+	voter := w.leader()
+	wrong := w.add("d")
+	w.mustChange(voter, admin.MemberChange{Action: admin.AddMember, ID: "d", Address: wrong.address, NonVoter: true})
+	w.ready(wrong)
+	p := w.open(voter, time.Minute)
+	w.diverge(wrong)
+	for _, name := range []string{"m", "n", "o"} {
+		w.do(voter, p.acquire(name, 0))
+	}
+	w.wantStopped(wrong, failure.ErrDiverged)
+	if d := voter.machine.Mismatch(); d != nil {
+		t.Fatalf("the voter has a mismatch: %v", d.Why)
+	}
+	w.grants(voter)
 }
 
 // A node has a different label for a session. No outcome reveals that, but the state digest does.

@@ -34,11 +34,11 @@ func TestUntrustedStateIsNotRead(t *testing.T) {
 
 	own := n.machine.Facts().Chain
 	q := peers.Request{Kind: peers.RequestCompare, Check: fsm.Check{Index: own.Index, Hash: own.Hash + 1}}
-	wantEqual(t, "reply", n.respond(w.ctx(), member.Ref{ID: "b"}, q), peers.Reply{Check: own, Witness: true})
+	wantEqual(t, "reply", n.respond(w.ctx(), member.Ref{ID: "a"}, q), peers.Reply{Check: own, Witness: true})
 	wantReads(backend.ErrUnavailable)
 	_, err := n.propose(nil)()
 	assert.ErrorIs(t, err, backend.ErrUnavailable, "a proposal")
-	if why := n.ownHealth().Waiting; !strings.HasPrefix(why, mismatchPrefix) || !strings.HasSuffix(why, "at node b") {
+	if why := n.ownHealth().Waiting; !strings.HasPrefix(why, mismatchPrefix) || !strings.HasSuffix(why, "at node a") {
 		t.Errorf("the status says %q", why)
 	}
 

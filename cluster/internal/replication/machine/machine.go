@@ -1,36 +1,41 @@
 // Package machine connects the state machine (package fsm) to Raft. It applies committed entries,
 // takes and restores snapshots, and delivers responses and events.
 //
-// Invariant: no response comes from a state that cannot be trusted. If an entry cannot be decoded
-// or applying it panics, the node stops before it sends any response. A snapshot is kept only if
-// it can be restored (verify.go).
+// If an entry cannot be decoded or applying it panics, the node stops before it sends any response.
+// A snapshot is kept only if it can be restored (verify.go).
 //
 // # Divergence
 //
-// Every entry carries the leader's hash of all outcomes up to its last applied entry, one or two
-// entries earlier. If a node's hash differs, one of the two is wrong, and neither knows which. The
-// node records a mismatch (mismatch.go). It keeps applying entries but stops responding, proposing
-// and taking snapshots, and polls the other voters for their hashes (resolve.go). A polled node
-// whose hash differs records a mismatch too, which is how a diverged leader finds out.
+// Every entry but a takeover carries the leader's hash of all outcomes up to its last applied
+// entry, one or two entries earlier. If a node's hash differs, one of the two is wrong, and neither
+// knows which. The node records a mismatch (mismatch.go), stops responding, proposing and taking
+// snapshots, and polls the voters (resolve.go). A polled node whose hash differs from a voter's
+// records a mismatch too, which is how a diverged leader finds out.
 //
-//   - If a quorum has the same hash, the node resumes as if it had installed a snapshot. If a
-//     quorum has a different one, it stops. Otherwise it keeps polling.
-//   - The hash is chained, so agreement at a later entry implies agreement at the disputed one. No
-//     node has to remember the result, although the wrong hash stays in the log. A node that
-//     encounters it again, after a restart or after joining, catches up and then polls the other
-//     voters. This is why entries are still applied during a mismatch, and Raft never waits for its
-//     resolution.
-//   - If all nodes restart with a version that applies the log differently, they agree with each
-//     other but not with the responses that clients received. The quorum therefore needs a witness:
-//     a node that applied the disputed entry when it was committed, or whose own hashes match later
-//     ones in its log.
+// If a quorum has the same hash, the node resumes as if it had installed a snapshot. If a quorum
+// has a different one, it stops. It keeps applying entries meanwhile: the hash is chained, so
+// agreement at a later entry settles the disputed one, and no node has to remember the result.
 //
-// Responses that a diverged leader sends before any follower has applied the next two entries
-// cannot be retracted. A node that installs that leader's snapshot diverges with it, and in a
-// three-node cluster the two would form a quorum. But the leader records a mismatch two entries
-// after its first wrong outcome, and takes no snapshots from then on.
+// # Safety
 //
-// A state can also diverge without affecting any outcome yet. See digest.go.
+// Invariant: a node with a mismatch resumes only with a state that a quorum shares, and never
+// against a hash that an earlier quorum has accepted.
+//
+// Assumptions:
+//
+//   - Nodes that agree did not all restart with a version that applies the log differently. A node
+//     might have accepted any hash that was in its log at startup, so it is no witness against it.
+//     Resuming takes a quorum of witnesses, which overlaps any quorum that has accepted the hash.
+//     Enforced by [Machine.verifyLocked] and [tally.result].
+//   - A node that agrees has seen the disputed hash. Enforced by [Machine.add].
+//   - Only the voters, who settle a mismatch, can cause one on another node. Enforced by
+//     [Machine.Compare].
+//   - A diverged leader does not spread its state: it takes no snapshot once it has a mismatch.
+//     Enforced by [Machine.Snapshot].
+//   - A difference that affects no outcome yet is found too. Enforced by digest.go.
+//   - A quorum has not diverged alike, and responses are right until another voter has checked
+//     them. Left to the user: "lockd does not tolerate Byzantine faults" in
+//     docs/reference/guarantees.md.
 package machine
 
 import (

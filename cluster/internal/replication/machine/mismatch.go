@@ -19,9 +19,8 @@ type Mismatch struct {
 	Resolved chan struct{} // closed when a quorum has agreed with this node
 	// from is the first index at which another node's agreement counts.
 	from api.Index
-	// witness is false if the only evidence against this node is an entry that it replayed from its
-	// log at startup. Another node must then attest to the responses given when that entry was
-	// committed.
+	// witness is false if the disputed hash was in this node's log at startup, so that an earlier
+	// process might have accepted it, and no later hash in the log has matched.
 	witness bool
 }
 
@@ -64,7 +63,8 @@ func (m *Machine) verifyLocked(at api.Index, c fsm.Check) {
 	case !known:
 	//fault:divergence-ignored false
 	case own != c.Hash:
-		m.mismatchLocked(c.Index, uint64(at) > m.logged.Load(),
+		// A node that has not applied the entry at does not know yet that its hash is disputed.
+		m.mismatchLocked(at, uint64(at) > m.logged.Load(),
 			fmt.Errorf("a node has diverged: the outcomes up to entry %d hash to %016x here, to %016x at the leader",
 				c.Index, own, c.Hash))
 	case d != nil && !d.witness && c.Index >= d.from:
@@ -84,15 +84,15 @@ func (m *Machine) hashLocked(i api.Index) (uint64, bool) {
 	return m.state.ChainAt(i)
 }
 
-// Compare checks another node's hash against this node's, and records a mismatch if they differ. It
-// returns this node's hash at the same index or, if that is unknown, at its last applied index.
-func (m *Machine) Compare(node string, other fsm.Check) Statement {
+// Compare returns this node's hash at the index of another node's or, if that is unknown, at its
+// last applied index. If the hashes differ and that node is a voter, it records a mismatch.
+func (m *Machine) Compare(node string, voter bool, other fsm.Check) Statement {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	statement := m.state.Chain()
 	if own, known := m.hashLocked(other.Index); known {
 		statement = fsm.Check{Index: other.Index, Hash: own}
-		if own != other.Hash {
+		if voter && own != other.Hash {
 			m.mismatchLocked(other.Index, true,
 				fmt.Errorf("a node has diverged: the outcomes up to entry %d hash to %016x here, to %016x at node %s",
 					other.Index, own, other.Hash, node))

@@ -96,7 +96,7 @@ func (j *voterGroup) round() {
 				if j.down[voter] || j.nodes[voter].failure != nil {
 					return Statement{}, errors.New("down")
 				}
-				return j.nodes[voter].Compare(self, own), nil
+				return j.nodes[voter].Compare(self, true, own), nil
 			},
 		}, &questions))
 		questions.Wait()
@@ -148,17 +148,16 @@ func TestQuorumDecides(t *testing.T) {
 func TestQuorumResult(t *testing.T) {
 	names := func(n int) []string { return make([]string, n) }
 	for _, c := range []struct {
-		voters, agree, contrary int
-		witnessed               bool
-		want                    quorumResult
+		voters, agree, contrary, witnesses int
+		want                               quorumResult
 	}{
-		{4, 2, 2, true, undecided}, {4, 1, 3, true, diverged}, {4, 3, 1, true, confirmed}, {4, 3, 1, false, undecided},
-		{4, 4, 0, false, unwitnessed},
-		{2, 1, 1, true, undecided}, {2, 2, 0, true, confirmed}, {3, 1, 1, true, undecided}, {3, 1, 2, false, diverged},
-		{1, 1, 0, true, unwitnessed},
-		{0, 0, 0, true, undecided},
+		{4, 2, 2, 2, undecided}, {4, 1, 3, 1, diverged}, {4, 3, 1, 3, confirmed}, {4, 3, 1, 2, undecided},
+		{4, 4, 0, 2, unwitnessed},
+		{2, 1, 1, 1, undecided}, {2, 2, 0, 2, confirmed}, {3, 1, 1, 1, undecided}, {3, 1, 2, 0, diverged},
+		{1, 1, 0, 1, unwitnessed},
+		{0, 0, 0, 0, undecided},
 	} {
-		counted := tally{voters: c.voters, agree: names(c.agree), disagree: names(c.contrary), witnessed: c.witnessed}
+		counted := tally{voters: c.voters, agree: names(c.agree), disagree: names(c.contrary), witnesses: c.witnesses}
 		if got := counted.result(); got != c.want {
 			t.Errorf("%+v: got %d; want %d", c, got, c.want)
 		}
@@ -180,10 +179,10 @@ func TestSecondMismatch(t *testing.T) {
 	if d := m.Mismatch(); d.witness {
 		t.Errorf("it was there at one of the entries, and counts for both: %+v", d)
 	}
-	if m.resolve(1) {
+	if m.resolve(2) {
 		t.Error("an agreement about the first entry has resolved both mismatches")
 	}
-	if !m.resolve(2) {
+	if !m.resolve(3) {
 		t.Error("an agreement about both entries has not resolved the mismatches")
 	}
 }
@@ -210,23 +209,45 @@ func TestNodeThatIsBehindDoesNotDecide(t *testing.T) {
 }
 
 // All nodes restarted with a version that applies the log differently. They agree with each other
-// but not with the responses that clients received, so they do not serve.
+// but not with the responses that clients received, so they do not serve. Node c was down when the
+// disputed hash was committed, and fetches it only now, which proves nothing about those responses.
+//
+//fault:replay-is-a-witness
 func TestAgreementAgainstTheLog(t *testing.T) {
-	j := newVoterGroup(t, "a", "b", "c")
-	for _, m := range j.nodes {
-		m.SetLogged(10)
+	for _, logged := range []uint64{10, 0} {
+		j := newVoterGroup(t, "a", "b", "c")
+		j.nodes["a"].SetLogged(10)
+		j.nodes["b"].SetLogged(10)
+		j.nodes["c"].SetLogged(logged)
+		j.run(fsm.Check{}, 1)
+		j.run(fsm.Check{Index: 1, Hash: 7}, 2)
+		j.round()
+		j.want("all agree", nil, []string{"a", "b", "c"})
 	}
+}
+
+// As above, but b is still replaying its log. It has no mismatch only because it has not reached
+// the disputed hash.
+func TestNodeThatIsReplayingIsNoWitness(t *testing.T) {
+	j := newVoterGroup(t, "a", "b", "c")
+	j.nodes["a"].SetLogged(10)
+	j.nodes["b"].SetLogged(10)
+	j.run(fsm.Check{}, 1)
+	for _, id := range []string{"a", "c"} {
+		j.nodes[id].run(fsm.Check{Index: 1, Hash: 7}, openCommand(2))
+	}
+	j.round()
+	j.want("b is behind", nil, []string{"a", "c"})
+}
+
+// Only a had the wrong hash in its log at startup, so no quorum has accepted it.
+func TestQuorumOfWitnesses(t *testing.T) {
+	j := newVoterGroup(t, "a", "b", "c")
+	j.nodes["a"].SetLogged(10)
 	j.run(fsm.Check{}, 1)
 	j.run(fsm.Check{Index: 1, Hash: 7}, 2)
 	j.round()
-	j.want("all agree", nil, []string{"a", "b", "c"})
-	// Another node has applied the log as it was committed.
-	delete(j.nodes, "c")
-	j.nodes["c"] = newTestMachine(t)
-	j.nodes["c"].run(fsm.Check{}, openCommand(1))
-	j.nodes["c"].run(fsm.Check{}, openCommand(2))
-	j.round()
-	j.want("with a witness", nil, nil)
+	j.want("with two witnesses", nil, nil)
 }
 
 // A diverged leader was stopped, and the next one has written correct hashes to the log. Nodes can

@@ -66,8 +66,8 @@ type tally struct {
 	voters    int
 	agree     []string
 	disagree  []string
-	agreed    api.Index // the lowest index at which one of them agreed
-	witnessed bool      // one of them applied the disputed entries when they were committed
+	agreed    api.Index // the lowest index at which one agreed
+	witnesses int       // those that agree and are witnesses; see Mismatch
 }
 
 // A quorumResult is the conclusion from a tally.
@@ -75,16 +75,25 @@ type quorumResult uint8
 
 const (
 	undecided   quorumResult = iota
-	confirmed                // a quorum agrees with this node
+	confirmed                // a quorum of witnesses agrees with this node
 	diverged                 // a quorum disagrees with this node
-	unwitnessed              // all agree, but clients got other responses; needs an operator
+	unwitnessed              // all agree, but clients may have got other responses
 )
+
+// count records a voter that agrees.
+func (c *tally) count(voter string, witness bool) {
+	c.agree = append(c.agree, voter)
+	//fault:replay-is-a-witness true
+	if witness {
+		c.witnesses++
+	}
+}
 
 func (c *tally) result() quorumResult {
 	switch majority := c.voters/2 + 1; {
 	case len(c.disagree) >= majority:
 		return diverged
-	case len(c.agree) >= majority && c.witnessed && c.voters > 1:
+	case c.witnesses >= majority && c.voters > 1:
 		return confirmed
 	case len(c.agree) == c.voters && c.voters > 0:
 		return unwitnessed
@@ -107,7 +116,7 @@ func (m *Machine) ask(ctx context.Context, voters Voters, requests *sync.WaitGro
 	c := tally{voters: len(ids), agreed: own.Index}
 	for _, id := range ids {
 		if id == voters.Self {
-			c.agree, c.witnessed = append(c.agree, id), d == nil || d.witness
+			c.count(id, d == nil || d.witness)
 			continue
 		}
 		requests.Go(func() {
@@ -142,9 +151,8 @@ func (m *Machine) add(c *tally, voter string, statement Statement) {
 	case !same:
 		c.disagree = append(c.disagree, voter)
 	case statement.Index >= d.from:
-		c.agree = append(c.agree, voter)
+		c.count(voter, statement.Witness)
 		c.agreed = min(c.agreed, statement.Index)
-		c.witnessed = c.witnessed || statement.Witness
 	}
 }
 

@@ -37,7 +37,9 @@ func TestResolveMismatches(t *testing.T) {
 			var log logtest.Buffer
 			var polls atomic.Int32
 			m.Logger = slog.New(slog.NewTextHandler(&log, nil))
-			m.SetLogged(2)
+			if !c.witness {
+				m.SetLogged(2)
+			}
 			go m.ResolveMismatches(t.Context(), Voters{
 				Self: "a", IDs: func() []string { return []string{"a", "b", "c"} },
 				Ask: func(ctx context.Context, voter string, own fsm.Check) (Statement, error) {
@@ -65,25 +67,24 @@ func TestResolveMismatches(t *testing.T) {
 	}
 }
 
-// Agreement counts from the disputed entry on, whether it comes from a voter or from the log.
+// Agreement counts from the entry with the disputed hash on, whether it comes from a voter or from the log.
 func TestAgreementAtTheDisputedEntry(t *testing.T) {
 	m := newTestMachine(t)
 	m.SetLogged(10)
 	var own []fsm.Check
-	for range 2 {
-		m.run(fsm.Check{})
+	for _, check := range []fsm.Check{{}, {Index: 1, Hash: 7}} {
+		m.run(check)
 		own = append(own, m.Facts().Chain)
 	}
-	m.run(fsm.Check{Index: 2, Hash: 7})
 	for i, check := range own {
 		var c tally
 		m.add(&c, "b", Statement{Check: check})
 		m.run(check)
-		if len(c.agree) != i || m.Compare("b", check).Witness != (i == 1) {
+		if len(c.agree) != i || m.Compare("b", true, check).Witness != (i == 1) {
 			t.Errorf("at entry %d: %d voters agree, mismatch %+v", check.Index, len(c.agree), m.Mismatch())
 		}
 	}
-	if !m.resolve(2) || !m.resolve(0) || !m.Compare("b", own[0]).Witness {
+	if !m.resolve(2) || !m.resolve(0) || !m.Compare("b", true, own[0]).Witness {
 		t.Errorf("after the resolution: %+v", m.Mismatch())
 	}
 }
@@ -99,11 +100,11 @@ func TestOldHashesAreCompared(t *testing.T) {
 	if _, known := newTestMachine(t).agrees(fsm.Check{}); known {
 		t.Error("there is a hash for index 0, which means no entry")
 	}
-	if got := m.Compare("b", first); got.Check != first {
+	if got := m.Compare("b", true, first); got.Check != first {
 		t.Errorf("got %+v, want %+v", got, first)
 	}
 	m.run(fsm.Check{})
-	if got := m.Compare("b", first); got.Check != m.Facts().Chain || m.Mismatch() != nil {
+	if got := m.Compare("b", true, first); got.Check != m.Facts().Chain || m.Mismatch() != nil {
 		t.Errorf("for a forgotten entry: %+v, mismatch %v", got, m.Mismatch())
 	}
 }
