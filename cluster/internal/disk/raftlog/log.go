@@ -202,6 +202,9 @@ func (l *Log) keepOpen(s *segment) (err error) {
 // DeleteRange deletes the entries from low to high inclusive, which must be a prefix, a suffix or
 // the whole log. A deleted suffix might reappear after a crash unless entries were appended since.
 // Only the appending goroutine may delete a suffix, and it must call MakeRoom first.
+//
+// Deleting the whole log removes no segment; the next deletion of a prefix does. Otherwise only the
+// last segment's entries would reappear, with a gap before them.
 func (l *Log) DeleteRange(low, high uint64) error {
 	dead, err := l.deleteInMemory(low, high)
 	if err != nil {
@@ -235,7 +238,7 @@ func (l *Log) deleteInMemory(low, high uint64) (dead []uint64, err error) {
 		return nil, fmt.Errorf("entries %d to %d are neither a prefix nor a suffix of the log (%d to %d)",
 			low, high, l.first, last)
 	}
-	used := l.segments[len(l.segments)-1]
+	used := l.segments[0]
 	if len(l.locations) > 0 {
 		used = l.locations[0].segment
 	}

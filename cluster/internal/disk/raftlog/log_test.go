@@ -274,9 +274,6 @@ func TestLogProperties(t *testing.T) {
 					t.Fatal(err)
 				}
 				want := append(append([]*raft.Log{}, entries...), tail...)
-				if len(entries) == 0 && len(got) < len(want) {
-					want = want[len(want)-len(got):] // the other entries' segments might have been removed
-				}
 				if len(got) < len(want) || !same(got[len(got)-len(want):], want) {
 					t.Fatalf("the log ends with %v, want %v", got, want)
 				}

@@ -51,5 +51,13 @@ func (l logView) DeleteRange(low, high uint64) error {
 			return err
 		}
 	}
+	// Emptying the log frees no space, so delete what the snapshot covers first. Its last entry
+	// stays on disk, for reconcileLog to compare.
+	if kept := min(high, l.snapshotted()); low < kept {
+		if err := l.failStop.DeleteRange(low, kept-1); err != nil {
+			return err
+		}
+		low = kept
+	}
 	return l.failStop.DeleteRange(low, high)
 }

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -63,6 +66,33 @@ func TestSnapshotReplacesALongerLog(t *testing.T) {
 	wantLogs(t, s.failStop, 4, 4)
 	if last := r.LastIndex(); last != 4 {
 		t.Error("raft takes entry", last, "for the last one")
+	}
+}
+
+// A node installs a snapshot, empties its log, and restarts twice before the next append. The log's
+// second segment begins with entry 4. Entries that reappear must not leave a gap after the
+// snapshot, and segments that the snapshot covers must not take up space.
+func TestRestartWithAnEmptiedLog(t *testing.T) {
+	for snapshot, segments := range map[uint64]int{2: 2, 3: 2, 4: 1, 9: 1} {
+		dir := t.TempDir()
+		s := writtenStorage(t, dir)
+		for _, entry := range testLogs(1, 6) {
+			entry.Data = make([]byte, 300<<10)
+			require.NoError(t, s.failStop.StoreLog(entry))
+		}
+		takeSnapshotOf(t, s, snapshot, 2)
+		require.NoError(t, logView{s.failStop, s.log.MakeRoom, s.SnapshotIndex}.DeleteRange(1, 6))
+		s.close(t)
+		files, err := os.ReadDir(filepath.Join(dir, datadir.LogDir))
+		require.NoError(t, err)
+		for range 2 {
+			s = mustStorage(t, dir)
+			wantLogs(t, s.failStop, 0, 0)
+			s.close(t)
+		}
+		if len(files) != segments {
+			t.Errorf("snapshot at %d: got %v; want %d segments", snapshot, files, segments)
+		}
 	}
 }
 
