@@ -50,9 +50,9 @@ type Config struct {
 	// cluster commits that address. Without Moved, a member at a different address is rejected,
 	// because it might be running on a copy of a data directory.
 	//
-	// Setting Moved while the old process still runs can produce two leaders in one term. Moved has
-	// no effect on a node that has not moved, and is unnecessary if Advertise is a DNS name that
-	// now resolves to the new host.
+	// Setting Moved while the old process still runs can produce two leaders in one term. It
+	// confirms whichever address the node has, so set it only for the one that an operator has
+	// named. It is unnecessary if Advertise is a DNS name that now resolves to the new host.
 	Moved bool
 
 	// AutoFinalize finalizes an upgrade as soon as all members run the new version. Otherwise an

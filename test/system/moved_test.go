@@ -60,7 +60,7 @@ func TestMoved(t *testing.T) {
 	n.Signal(syscall.SIGTERM)
 	n.wait(t)
 	n.moveTo(porttest.Address(t), c.endpoints())
-	n.Args = append(n.Args, "--moved")
+	n.SetFlag("--moved", n.Address)
 	n.boot()
 	c.awaitAddresses()
 	second := token(t, n.Address)
@@ -72,9 +72,7 @@ func TestMoved(t *testing.T) {
 	}
 	for i, m := range c.nodes {
 		m.moveTo(before[(i+1)%3], join)
-		if m != n {
-			m.Args = append(m.Args, "--moved")
-		}
+		m.SetFlag("--moved", m.Address)
 		m.boot()
 	}
 	c.awaitAddresses()
@@ -84,7 +82,7 @@ func TestMoved(t *testing.T) {
 	}
 	for _, n := range c.nodes { // --moved is no longer needed
 		n.Kill()
-		n.Args = n.Args[:len(n.Args)-1]
+		n.Args = n.Args[:len(n.Args)-2]
 		n.boot()
 	}
 	c.awaitAddresses()
@@ -108,7 +106,7 @@ func TestUndeclaredMoveIsRefused(t *testing.T) {
 		duplicate.moveTo(porttest.Address(t), c.endpoints())
 		duplicate.SetFlag("--data-dir", dir)
 		if flag != "" {
-			duplicate.Args = append(duplicate.Args, flag)
+			duplicate.Args = append(duplicate.Args, flag, duplicate.Address)
 		}
 		duplicate.boot()
 		if code := duplicate.wait(t); code != 70 || !strings.Contains(duplicate.Stderr.String(), says) {

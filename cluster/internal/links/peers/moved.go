@@ -34,17 +34,20 @@ import (
 //     through Join and gossip, check each other, and elect a leader using the new addresses. The
 //     configuration numbers each member's moves, so that M1 can order them.
 //
-// Correct confirmations never produce two leaders in one term. A leader needs votes from a majority
-// of the member IDs, and a move changes no ID. Each vote arrives on a stream on which the member
-// has proved its ID and data directory, whatever its address (a stream to one member never counts
-// as a stream to another; see member.ServerAddress). A data directory votes once per term, and if
-// the confirmation is correct, only the process at the new address has that directory. So each
-// member votes once per term, as if it had not moved.
+// # Safety
 //
-// A wrong confirmation is unsafe. If the process at the old address is alive, but paused or
-// partitioned when M3 dials it, two processes share one member's vote. Two quorums might then
-// overlap only in that member, giving two leaders in one term and two holders of one lock. The old
-// process stops as soon as it contacts any node that knows of the move.
+// Invariant: a member votes once per term, however it moves.
+//
+// Assumptions:
+//
+//   - A vote counts for the ID and data directory that its stream has proved, whatever the address.
+//     Enforced by [Peers.Check] and [member.ServerAddress].
+//   - A directory runs at a new address only with a confirmation. Enforced by [Peers.checkMove].
+//   - --moved confirms only the address that it names. Enforced by checkMoved in cmd/lockd. A
+//     program that sets Config.Moved, as a fleet does, confirms any address.
+//   - The old process has stopped: M3 misses one that is paused or partitioned. Left to the user:
+//     "`--moved` and `--bootstrap-alone` are assertions by the operator" in
+//     docs/reference/guarantees.md.
 type move struct {
 	from string // the configured address at the time of the check
 	to   member.ServerAddress
@@ -125,9 +128,9 @@ func (p *Peers) checkMove(ctx context.Context, at member.ServerAddress, announce
 		}
 		return Refusal{code,
 			fmt.Sprintf("knows the member %s at %s, not at %s: this node has moved, or runs on a copy of its data directory. "+
-				"If the process at %s has permanently stopped, restart this node with --moved; a node whose address is a DNS name "+
-				"does not need this",
-				at.ID, at.Address, announced.Address, at.Address)}
+				"If the process at %s has permanently stopped, restart this node with --moved %s; a node whose address is a DNS "+
+				"name does not need this",
+				at.ID, at.Address, announced.Address, at.Address, announced.Address)}
 	}
 	var atNew, atOld Refusal
 	var calls sync.WaitGroup

@@ -21,6 +21,7 @@ import (
 type serveFlags struct {
 	config         cluster.Config
 	clusterKeyFile string
+	movedTo        string // the address that --moved confirms
 	insecure       bool
 	tls            certs.Files
 	fleet          clientconfig.Fleet // instead of tls
@@ -58,8 +59,8 @@ clients then derive their certificates from that key (at least 32 random bytes),
 and gossip is off unless --cluster-key-file is given too.
 
 A member is bound to the address that it advertises. To change that address,
-start it once with --moved, but only if the process at the old address is
-permanently gone. Otherwise there can be two leaders.
+start it once with --moved and the new one, but only if the process at the old
+address is permanently gone. Otherwise there can be two leaders.
 
 With --voters, the nodes manage their own membership, as a fleet: they add new
 nodes and replace dead ones, without "lockd members". --join must then list
@@ -146,8 +147,8 @@ func (f *serveFlags) add(flags *pflag.FlagSet) {
 		"grant nothing until a lost cluster's backup is restored (see lockd snapshot restore)")
 	flags.BoolVar(&f.config.AutoFinalize, "auto-finalize", false,
 		"finalize an upgrade as soon as all nodes run this version (see lockd upgrade)")
-	flags.BoolVar(&f.config.Moved, "moved", false,
-		"confirm that this member has moved, and will never run at its old address again")
+	flags.StringVar(&f.movedTo, "moved", "",
+		"confirm that this member has moved to `HOST:PORT`, and will never run at its old address again")
 	f.addVoters(flags)
 	flags.StringVar(&f.clusterKeyFile, "cluster-key-file", "", "`FILE` with the cluster key, which all nodes share")
 	f.addTLS(flags)
@@ -194,7 +195,7 @@ func (f *serveFlags) check() error {
 	if _, _, err := splitListen(f.config.Listen); err != nil {
 		return err
 	}
-	if err := cmp.Or(f.checkVoters(), f.mirror.check(), checkProfileAddress(f.pprof)); err != nil {
+	if err := cmp.Or(f.checkMoved(), f.checkVoters(), f.mirror.check(), checkProfileAddress(f.pprof)); err != nil {
 		return err
 	}
 	f.config.Guard = f.mirror.options.Guard
@@ -218,6 +219,18 @@ func (f *serveFlags) check() error {
 		f.config.ClusterKey = key
 	}
 	return f.checkOffLoopback()
+}
+
+// checkMoved sets Config.Moved. The flag names the address that it confirms, so that it confirms no
+// later copy of the node if it is left in the configuration.
+func (f *serveFlags) checkMoved() error {
+	f.config.Moved = f.movedTo != ""
+	//fault:moved-confirms-any-address false
+	if f.config.Moved && f.movedTo != f.advertised() {
+		return cli.Usagef("--moved %s: this node advertises %s. Name that address if the node has moved there and "+
+			"its old process has permanently stopped; otherwise remove the setting", f.movedTo, f.advertised())
+	}
+	return nil
 }
 
 func splitListen(address string) (host string, port uint64, err error) {

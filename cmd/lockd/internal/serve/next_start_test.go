@@ -32,7 +32,7 @@ func TestNextStart(t *testing.T) {
 		{"lockd.yaml", replaced("n1", "n2"), "use --node-id n2"},
 		{"lockd.yaml", replaced(": data", ": other"), "use --data-dir other"},
 		{"lockd.yaml", replaced("7600", "7700"), "needs --moved"},
-		{"lockd.yaml", replaced("7600", "7700") + "moved: true", "<nil>"},
+		{"lockd.yaml", replaced("7600", "7700") + "moved: 127.0.0.1:7700", "<nil>"},
 		{"key", "", "fail: --cluster-key-file: key is empty"},
 		{"key", "short", "fail: --cluster-key-file: 5 bytes"},
 		{"key", "another key of enough bytes", "use another cluster key"},

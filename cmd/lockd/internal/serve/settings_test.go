@@ -33,12 +33,23 @@ func parsed(t *testing.T, line string) *serveFlags {
 	return f
 }
 
+// A copy of a node that has moved inherits its configuration, and starts at a third address.
+//
+//fault:moved-confirms-any-address
+func TestMovedConfirmsOneAddress(t *testing.T) {
+	require.NoError(t, parsed(t, "--moved 127.0.0.1:1").check())
+	err := parsed(t, "--moved 127.0.0.1:1 --advertise 127.0.0.1:3").check()
+	if err == nil || !strings.Contains(err.Error(), "advertises 127.0.0.1:3") {
+		t.Errorf("got %v; want an error that names the advertised address", err)
+	}
+}
+
 func TestFlagsReachTheNode(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("key", []byte(" secret\n"), 0o600))
 	require.NoError(t, os.WriteFile("yaml", []byte("join: [a:1, b:1]\nnode-id: other"), 0o600))
 	f := parsed(t, `--config yaml --cluster-key-file key --advertise localhost:2 --bootstrap-expect 3 --bootstrap-alone
-		--await-backup --auto-finalize --moved --no-gossip --heartbeat-timeout 5ns
+		--await-backup --auto-finalize --moved localhost:2 --no-gossip --heartbeat-timeout 5ns
 		--snapshot-bytes 6 --snapshot-interval 7ns --trailing-logs 8 --mirror redis://r --guard g/ --publish p/`)
 	require.NoError(t, f.check())
 	want := cluster.Config{
