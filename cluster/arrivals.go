@@ -17,15 +17,22 @@ import (
 // acquired since, or acquire one that no client knows about. The node therefore gives each request
 // a deadline in machine time, after which the state machine rejects it.
 //
-// The difficulty is knowing a request's age. A node that resumes from a pause finds requests queued
-// in its sockets, and can learn the current time before it has read them all. It therefore counts
-// from a time that it learned long enough ago for a running node to drain its sockets. That is not
-// enough after a pause: a former leader may have missed an election, which machine time does not
-// count, and a newly started node might not know the time. So a node treats the first requests that
-// it reads after a pause as expired.
+// # Safety
 //
-// Machine time stops during an outage, so a request can wait for a leader for longer than its
-// client does. Package caller and LastTokenAt cover that.
+// Invariant: a sessionless request does not undo what its client did after retrying it.
+//
+// Assumptions:
+//
+//   - A request's age is not underestimated. A node can learn the time before it has drained its
+//     sockets, so it counts from an earlier sample, and after a pause it treats the first requests
+//     as expired. Enforced by [arrivals.expiry].
+//   - A request does not outwait its client while machine time is stopped. Enforced by package
+//     caller and [internalNode.LastTokenAt].
+//   - A stalled stream to the leader delivers nothing, whatever the deadline. Enforced by
+//     [forward.Server.Serve].
+//   - The client waits 3 s before it retries. Its request is not delayed on its way to the node,
+//     or by a stream that lags without stalling while the node does not know the leader's time.
+//     Left to the user: "Delayed duplicates" in docs/reference/guarantees.md.
 
 const (
 	// requestTTL is the longest time from a request's arrival to its execution, excluding

@@ -14,14 +14,23 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A linearizable read reflects everything acknowledged before it began. The leader serves it from
-// its own state once a quorum has confirmed its leadership, which needs no fsync. A follower asks
-// the leader for a read index and waits until it has applied that entry. If the index is unknown,
-// or if an expiry is due, which only an entry can apply, the node sends a no-op command through the
-// log.
+// The leader serves a linearizable read from its own state, which needs no fsync. A follower asks
+// the leader for a read index and waits until it has applied that entry. If either fails, the node
+// sends a no-op command through the log. A node's concurrent reads share one such round.
 //
-// A node's concurrent reads share one command or confirmation, which must be sent after all of them
-// have begun. A read that begins while one is in flight joins the next.
+// # Safety
+//
+// Invariant: a linearizable read reflects everything acknowledged before it began.
+//
+// Assumptions:
+//
+//   - A round starts after all of its reads have begun. Enforced by [reads.join].
+//   - A quorum confirms the leader after the round has started. Enforced by [Node.confirmTerm].
+//   - The leader has applied its takeover, and all that a follower might have acknowledged.
+//     Enforced by [Node.confirmLeader].
+//   - A read index is the response to this round's request. Enforced by [forward.Link.ReadIndex].
+//   - The state has no mismatch, and no expiry is due, which only an entry can apply. Enforced by
+//     [machine.Machine.ViewAt].
 
 // reads groups concurrent reads into rounds.
 type reads struct {

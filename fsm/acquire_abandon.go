@@ -2,10 +2,20 @@ package fsm
 
 import "github.com/lockd-io/lockd/fsm/api"
 
-// abandon withdraws the acquire whose seq is target, whatever its state. If the acquire has not
-// arrived, its seq is marked as abandoned: the abandon might have overtaken it through another
-// node, and the acquire would then hold or wait forever without a client. The status is StatusOK,
-// or StatusUnconfirmed if the guarded name it waited for might have been free.
+// # Safety
+//
+// Invariant: an abandoned acquire neither waits nor keeps a grant, except a hold by value, which
+// belongs to no session (manual_hold.go).
+//
+// Assumptions:
+//
+//   - An acquire that the abandon has overtaken, through another node, never executes. Enforced by
+//     [State.abandon], which marks its seq.
+//   - Its grant is found even if the response and the event have been acknowledged. Enforced by
+//     [State.acquired].
+
+// abandon withdraws the acquire whose seq is target, whatever its state. The status is StatusOK, or
+// StatusUnconfirmed if the guarded name it waited for might have been free.
 func (s *State) abandon(ss *session, target api.Seq) api.Result {
 	r := api.Result{Status: api.StatusOK}
 	burnt := api.Result{Status: api.StatusAbandoned, At: s.now, Index: s.applied}

@@ -14,14 +14,20 @@ import (
 //	either     OpKeep               an ordinary grant: it is in use
 //	recalled   the deadline passes  ended with a loss event; the session continues
 //
-// The deadline is safe because the client uses a cached grant only for RecallTimeout after the last
-// machine time up to which it has received every event.
-//
-// Each local hold needs a token, so a cached grant reserves a block of them, beginning with its
-// own. Every later grant of the name gets a higher one than the whole block (I3).
-//
 // Cluster file systems cache locks in the same way: see the glocks of GFS2, and the delegations of
 // NFSv4 (RFC 8881, section 10.4).
+//
+// # Safety
+//
+// Invariant: a cached grant exists for as long as its client uses it.
+//
+// Assumptions:
+//
+//   - The client stops using it before the deadline of any recall that it might have missed.
+//     Enforced by rules C1 to C4 in docs/internals/leases.md, under that page's assumptions.
+//   - Events have no gaps (I9), and keep their time when resent. Enforced by [State.addEvent].
+//   - Each local hold's token is below those of all later grants (I3). Enforced by
+//     [State.reserveTokens], which reserves a block that begins with the grant's own.
 
 // reserveTokens reserves a block of at most asked tokens for the grant that was just created, and
 // returns its size. It returns 0 if the grant is not to be cached.

@@ -3,17 +3,26 @@ package fsm
 import "github.com/lockd-io/lockd/fsm/api"
 
 // A fork, a checkpoint or a snapshot of a virtual machine can copy a process with its session. Both
-// copies then have the secret, and number their commands alike. If both acquire x with seq 5, the
-// second looks like a retry, and gets the first one's grant. Two connections prove nothing, since
-// every failover has them. So a client salts each acquire with a number that a copy would choose
-// differently, and one seq with two contents is the proof.
-
-// endCopied ends a session that has used one seq for two commands.
+// copies then have the secret, and number their commands alike, so the second's acquire looks like
+// a retry of the first's. Two connections prove nothing, since every failover has them.
 //
-// The copy that was first might be working under a grant, with a valid local lease. Releasing the
-// grant now would create the second holder that the proof should prevent. So such a session is only
-// fenced: no command renews it again, its waiters are skipped, and it expires after every local
-// lease has.
+// # Safety
+//
+// Invariant: a copy never gets the grant of another copy's acquire.
+//
+// Assumptions:
+//
+//   - Copies salt their acquires differently, so one seq with two contents is proof of a copy.
+//     Enforced by internal/session/copy.go and [State.earlierResponse].
+//   - An event has no salt, so a client trusts it only after the acquire's response. Enforced by
+//     internal/session/copy.go.
+//   - The first copy's grants outlast its local lease. Enforced by [State.endCopied].
+//   - The process held no grant when it was copied, and neither copy closes the session or
+//     withdraws the other's acquire. Left to the user: "Copied processes" in
+//     docs/reference/guarantees.md.
+
+// endCopied ends a session that has used one seq for two commands. One with grants is only fenced:
+// no command renews it again, its waiters are skipped, and it expires after every local lease has.
 func (s *State) endCopied(ss *session) {
 	//fault:copied-session-frees-its-locks true
 	if s.externalStore || ss.grants == 0 {

@@ -8,13 +8,21 @@ import (
 )
 
 // If all nodes start from old copies of their disks, a session can be open in the state while its
-// client remembers a later history. Renewing it would keep alive a grant that the client has
-// released, and the client would keep using a grant that the state has never heard of.
+// client remembers a later history. The nodes cannot tell that from an outage, but the client has
+// proof: the machine time of the latest result that it has received (Command.Observed).
 //
-// The nodes cannot tell a rollback from an outage, but the client has proof: the machine time of
-// the latest result that it has received. It presents that with each attach. A session that is
-// behind its client is not renewed again, so its grants end one TTL later, after the client has
-// given them up.
+// # Safety
+//
+// Invariant: a session that is behind its client is not renewed, so its grants end one TTL later,
+// after the client has given them up.
+//
+// Assumptions:
+//
+//   - The client presents that time whenever it reconnects. Enforced by sendAttach in
+//     lockapi/remote, and by the packages in clients.
+//   - The check precedes the renewal. Enforced by [State.renewSender].
+//   - The client has a session of lockd's own, unlike an etcd client. Left to the user: "If all
+//     disks are lost" in docs/reference/guarantees.md.
 
 // isBehind reports whether the session has no record of a result that its client has observed.
 // Every response renews the session, and so does the acknowledgment of an event. A later result

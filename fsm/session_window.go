@@ -9,6 +9,21 @@ import (
 	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
+// doc.go describes the window, under "Exactly-once execution".
+//
+// # Safety
+//
+// Invariant: a session's command executes at most once for each seq.
+//
+// Assumptions:
+//
+//   - A response is dropped only once its seq is settled, even if the ring grows or shrinks.
+//     Enforced by [window.put] and [window.kept].
+//   - A settled seq never executes, and a wait outlives its slot. Enforced by
+//     [State.earlierResponse].
+//   - A client settles a seq only when it no longer needs the response. Enforced by
+//     internal/session/window.go.
+
 // A storedResponse is a command's result, kept until the client's mark passes it.
 type storedResponse struct {
 	seq    api.Seq
@@ -20,12 +35,8 @@ type storedResponse struct {
 // seq gets StatusAbandoned.
 const hashAbandoned = 0
 
-// A window stores a session's responses in WindowSize slots. A command's slot is its seq modulo
-// WindowSize, and the client reuses a slot once it is done with the previous command in it. An
-// outstanding command therefore blocks no other: later seqs can be arbitrarily higher.
-//
-// The window is a ring, indexed by seq modulo its size, that grows on demand. Responses below the
-// mark are overwritten lazily, so advancing the mark is free.
+// A window stores a session's responses in a ring, indexed by seq modulo its size, that grows on
+// demand. Responses below the mark are overwritten lazily, so advancing the mark is free.
 //
 // The ring is split into pieces, so that only the modified ones are copied after a View. A full
 // window takes 170 KB, and an entry can touch thousands of sessions.

@@ -18,9 +18,6 @@
 // after the local apply would be simpler, but a follower applies an entry only after it has stored
 // it: a slow or full disk would then delay every client of that follower.
 //
-// Every response is the outcome of a committed entry. A leader that has been deposed without
-// knowing it cannot acknowledge anything, because its proposals do not commit.
-//
 // Once a command is sent, its outcome is unknown until the response arrives. The node resends it
 // when the route changes, when the leader refuses it, after 4 s without a response, and when
 // an installed snapshot covers its entry but lacks its response. (Acquires are not looked up in
@@ -30,10 +27,7 @@
 // The bootstrap node starts as the only voter. It accepts no client commands until a quorum of the
 // initial members are voters, because anything it acknowledged would be on one disk only.
 //
-// A node whose state cannot be trusted stops permanently (Node.Err): when an entry cannot be
-// decoded, when its log cannot be written, or when a quorum has a different state. It closes its
-// streams, stops applying and responding, and closes Done. A node that disagrees with another stops
-// responding until a quorum decides which of them is wrong. See package machine.
+// A node whose state cannot be trusted stops permanently (Node.Err): see package machine.
 //
 // # Time
 //

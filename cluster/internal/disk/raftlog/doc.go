@@ -9,20 +9,22 @@
 //	record:  header with a checksum | payload, padded to eight bytes
 //
 // Nothing on disk is ever overwritten. A suffix is deleted by appending new entries with the same
-// indexes, and a prefix by removing segments that have no live entries. After a crash, deleted
-// entries that had not yet been replaced might reappear. This is safe because Raft acknowledges
-// nothing between the deletion and the next append.
+// indexes, and a prefix by removing segments that have no live entries.
 //
-// A crash can leave one torn write at the end of the last segment. That write was never
-// acknowledged, and Open discards all of it. Any other corruption makes Open fail instead of
-// truncating the log: if a node forgot entries that it had acknowledged, the cluster could lose
-// them. To distinguish the two cases, each record carries the sequence number of its write. If a
-// valid record from a later write follows an invalid record, the invalid one was acknowledged and
-// is corrupt. A record's checksum also covers its segment and offset. Every segment but the last
-// ends with a seal record, and every segment carries its owner's ID.
+// # Safety
 //
-// Corruption that extends to the end of the log (it is in the last write, or no later record is
-// intact) is indistinguishable from a torn write. Knowing that the log was closed cleanly would not
-// help, since closing writes nothing (Alagappan et al., Protocol-Aware Recovery for Consensus-Based
-// Storage, FAST 2018, section 3.3).
+// Invariant: Open returns every acknowledged entry that was not deleted, or fails.
+//
+// Assumptions:
+//
+//   - A crash tears at most the last write, which was never acknowledged. Enforced by [Log.append].
+//   - Other corruption does not pass for a torn write: each record has its write's sequence number,
+//     and a checksum that covers its segment and offset. Enforced by [recovery.checkTorn].
+//   - A missing or foreign segment is noticed: each has its owner's ID, and all but the last end
+//     with a seal. Enforced by [recovery.run] and [readSegment].
+//   - Deleted entries that reappear after a restart are harmless: Raft acknowledges nothing between
+//     a deletion and the next append, and they leave no gap. Enforced by [Log.DeleteRange].
+//   - The disk honors fsync, and corruption does not extend to the end of the log, where it looks
+//     like a torn write (Alagappan et al., Protocol-Aware Recovery for Consensus-Based Storage,
+//     FAST 2018, section 3.3). Left to the user: "Not guaranteed" in docs/reference/guarantees.md.
 package raftlog

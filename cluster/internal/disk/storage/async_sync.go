@@ -12,22 +12,23 @@ import (
 //
 // In hashicorp/raft, a leader fsyncs an entry before sending it to its followers, which then fsync
 // it too. Here a leader's append returns once the entry is written, and its fsync runs in parallel
-// with the followers'. Raft therefore counts the entry as stored locally too early. This is safe
-// because, until the fsync completes, this node:
+// with the followers'. Raft therefore counts the entry as stored locally too early.
 //
-//  1. neither applies these entries (so no client gets a response) nor reports them as committed
-//     to other nodes (await, bound). The exception is an entry that a quorum has stored without
-//     this node: it is committed, however slow the local disk is (storedByOthers);
-//  2. neither changes its term nor votes (writeVote). Following another leader requires a higher
-//     term, so by then the whole log is durable;
-//  3. writes no other entry, so a power failure leaves at most one torn write;
-//  4. has unsynced entries only from its own term: a term's first entry, which commits entries
-//     from earlier terms (Ongaro's thesis, figure 3.7), is fsynced synchronously;
-//  5. starts no membership change, since Raft allows the next one as soon as it considers the
-//     previous one committed.
+// # Safety
 //
-// So only commands are fsynced asynchronously. If an fsync fails or hangs, the node stops, and
-// these entries never count.
+// Invariant: no entry is applied or reported as committed before a quorum has fsynced it.
+//
+// Assumptions:
+//
+//   - Raft's commit index counts only for entries that are fsynced here, or by a quorum without
+//     this node. Enforced by [storedFSM.Apply] and [asyncSync.bound].
+//   - The log is durable before this node votes or changes its term, as it must to follow another
+//     leader. Enforced by [failStop.writeVote].
+//   - Only commands are fsynced late: not a membership change, after which Raft allows the next,
+//     nor a term's first entry, which commits earlier terms' (Ongaro's thesis, figure 3.7).
+//     Enforced by [canDeferSync].
+//   - At most one write is unsynced. Enforced by [failStop.StoreLogs].
+//   - After an fsync that fails or hangs, its entries never count. Enforced by [asyncSync.end].
 type asyncSync struct {
 	mu      sync.Mutex    // guards the fields below
 	first   uint64        // the first unsynced entry, or 0

@@ -92,8 +92,22 @@ func namedSnapshots(path string) (list []snapshotName, err error) {
 	return list, err
 }
 
-// privateSnapshots is a snapshot store whose files only their owner can read. A snapshot is durable
-// before it gets its final name, and that name is durable before the log is compacted.
+// privateSnapshots is a snapshot store whose files only their owner can read.
+//
+// # Safety
+//
+// Invariant: a node starts from a snapshot of committed entries and a log that continues it, or
+// does not start.
+//
+// Assumptions:
+//
+//   - A snapshot covers only committed entries, since only those are applied. Enforced by
+//     [storedFSM.Apply].
+//   - It is durable before it gets its final name, and that name before the log is compacted.
+//     Enforced by [makePrivate] and [privateSink.Close].
+//   - Raft does not silently fall back to an older snapshot, or keep a log that conflicts with the
+//     newest. Enforced by [openSnapshots] and [reconcileLog].
+//   - Its meta.json, which has no checksum, is intact. Enforced by [checkLabel].
 type privateSnapshots struct {
 	*raft.FileSnapshotStore
 	path     string

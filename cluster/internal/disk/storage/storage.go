@@ -1,8 +1,8 @@
 // Package storage implements Raft's durable state: the log (package raftlog), the current term and
 // vote (a fixed-size file, mirrored in bbolt), and snapshots.
 //
-// Invariants: acknowledged writes survive a power failure; nothing is acknowledged after a write
-// has failed or hung; corrupt data is rejected, never used.
+// Nothing is acknowledged after a write has failed or hung ([failStop]). [voteStore], [asyncSync]
+// and [privateSnapshots] each have their own safety argument.
 package storage
 
 import (

@@ -30,30 +30,26 @@ type hardState struct {
 // A voteStore is Raft's StableStore. It writes each hard state to a small checksummed file, and
 // then to raft.db, a raft-boltdb file. A sequence number determines which of the two is newer.
 //
-// One file is not enough. If bbolt's newer meta page is corrupt, bbolt silently rolls back the last
-// write, and a node that has forgotten its vote could vote for a second candidate in the same term.
-// With two files, corruption at any single location loses nothing: without raft.db the vote file is
-// authoritative if it is complete, and if it is not, raft.db has what it lacks.
-//
 // A vote costs one fsync, which matters on a slow disk because the candidate waits for it. Raft
 // sets the term, the vote's term and the candidate in turn, and responds after the last. Only that
-// last call writes: it stores all three atomically in the vote file, which holds two copies of each
-// record. raft.db is updated in the background.
+// last call writes, all three atomically. raft.db is updated in the background.
 //
-// A crash can therefore lose a term in which this node has neither voted nor stored an entry
-// (failStop.StoreLogs persists the term first). This is safe:
+// # Safety
 //
-//  1. A leader has votes from a quorum, all of which have persisted its term. A leader of an
-//     earlier term, which a node that forgot the term might follow again, reaches only a minority
-//     and commits nothing.
-//  2. A leader commits nothing until a quorum has stored an entry of its own term, and with it the
-//     term. Nothing else that this node acknowledged in a forgotten term has committed anything.
-//  3. A candidate requests votes before its own is durable. After a crash it might request them
-//     again in the same term, and Raft grants the same votes without comparing logs again. Only a
-//     leader of an earlier term can have changed the candidate's log since, and such a leader
-//     preserves every committed entry in it.
+// Invariant: a node votes for at most one candidate in a term, across crashes.
 //
-// TestRaftModel breaks each of these rules, and finds two leaders or a lost entry.
+// Assumptions:
+//
+//   - Corruption at one location loses no vote, although bbolt silently rolls back a write whose
+//     meta page is corrupt. Enforced by [latestHardState], and the vote file's twin slots.
+//   - A crash loses only a term in which this node has neither voted nor stored an entry. That is
+//     harmless: a leader's quorum has persisted its term, so an earlier leader that this node might
+//     follow again commits nothing. Enforced by [failStop.saveTerm] and [voteStore.Set].
+//   - A candidate that crashes before its own vote is durable, and gets the same votes again, still
+//     has every committed entry: only a leader of an earlier term can have changed its log.
+//     Enforced by [failStop.saveTerm]. TestRaftModel checks this assumption and the previous one.
+//   - The two files do not both revert to older contents. Left to the user: "The term and vote are
+//     stored twice" in docs/reference/guarantees.md.
 type voteStore struct {
 	path string                // path of raft.db
 	db   *raftboltdb.BoltStore // nil before repair

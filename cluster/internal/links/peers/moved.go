@@ -128,8 +128,8 @@ func (p *Peers) checkMove(ctx context.Context, at member.ServerAddress, announce
 		}
 		return Refusal{code,
 			fmt.Sprintf("knows the member %s at %s, not at %s: this node has moved, or runs on a copy of its data directory. "+
-				"If the process at %s has permanently stopped, restart this node with --moved %s; a node whose address is a DNS "+
-				"name does not need this",
+				"If the process at %s has permanently stopped, restart this node with --moved %s; "+
+				"a node whose address is a DNS name does not need this",
 				at.ID, at.Address, announced.Address, at.Address, announced.Address)}
 	}
 	var atNew, atOld Refusal

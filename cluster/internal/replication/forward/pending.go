@@ -4,9 +4,21 @@
 // is: either this node, with its inbox, or the other end of a stream, where a [Server] feeds the
 // inbox.
 //
-// Invariants: a command that was sent either gets a response or has an unknown outcome, and never
-// "fails". It is resent until it gets a response or its caller has left, and the state machine
-// detects duplicates. Every response comes from a committed entry.
+// # Safety
+//
+// Invariant: a command that was sent gets its own outcome from a committed entry, even before this
+// node has applied that entry, or has an unknown outcome. Only a malformed one is rejected earlier.
+//
+// Assumptions:
+//
+//   - The leader returns an outcome only after it has applied the entry. Enforced by package
+//     leader.
+//   - A response is not for an earlier attempt, or another command with the same key. Enforced by
+//     [PendingCommands.fromLeader].
+//   - The leader's state has not diverged. Checked afterwards by [PendingCommands.verify].
+//   - A resent command has no second effect. Enforced by fsm/session_window.go.
+//   - A commit notice commits no other entry at its index: it names the entry's term. Enforced by
+//     Learn in package raftpatch.
 package forward
 
 import (

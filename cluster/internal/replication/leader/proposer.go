@@ -5,8 +5,8 @@
 // [Leadership] tracks Raft's leadership changes. Each time this node gains leadership it creates a
 // new [Proposer], with its own inbox and clock.
 //
-// Invariants: no entry is stamped before a takeover is committed (T1 in docs/internals/leases.md),
-// and commands still waiting when leadership is lost are never proposed.
+// No entry is stamped before a takeover is committed (T1 in docs/internals/leases.md, which has the
+// argument for machine time).
 //
 // Two entries can be in flight, and the rules apply to each:
 //
@@ -17,6 +17,19 @@
 //   - If Raft refuses the first and accepts the second, the first is retried behind it. That
 //     reorders commands, as any path to the leader can. The state machine tolerates this, because a
 //     session's concurrent commands never depend on each other.
+//
+// # Safety
+//
+// Invariant: a leader acknowledges only committed entries, even if it has been deposed unawares.
+//
+// Assumptions:
+//
+//   - Outcomes are returned only once Raft has committed their entry and this node has applied it.
+//     Enforced by [Proposer.finish].
+//   - A commit notice has the entry's term, which can be later than the proposer's. Enforced by
+//     [Proposer.finish].
+//   - No command is accepted while a bootstrapping cluster would commit it on too few disks.
+//     Enforced by inbox.go.
 package leader
 
 import (
@@ -39,9 +52,8 @@ import (
 var errDeposed = errors.New("cluster: this node is no longer the leader")
 
 // A Proposer represents one term of leadership, from when this node learns that it leads until it
-// learns that it no longer does. It owns the inbox, the clock and the proposing goroutine. It
-// acknowledges only what a quorum has committed and this node has applied, so a leader that has
-// been deposed without knowing it cannot acknowledge anything.
+// learns that it no longer does. It owns the inbox, the clock and the proposing goroutine.
+// Commands that are still waiting when it ends are never proposed.
 type Proposer struct {
 	Options
 	Inbox *inbox

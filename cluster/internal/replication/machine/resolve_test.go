@@ -67,7 +67,7 @@ func TestResolveMismatches(t *testing.T) {
 	}
 }
 
-// Agreement counts from the entry with the disputed hash on, whether it comes from a voter or from the log.
+// Agreement counts from the entry with the disputed hash on, be it a voter's or the log's.
 func TestAgreementAtTheDisputedEntry(t *testing.T) {
 	m := newTestMachine(t)
 	m.SetLogged(10)
