@@ -45,7 +45,7 @@ func (p *Peers) announce(ctx context.Context, c *transport.Conn) error {
 		return fmt.Errorf("rejected node %s, which runs an older build: this node %s", c.Peer.ID, older.Reason)
 	}
 	c.Boot = api.Nonce(got.Boot)
-	p.noteStamp(c.Peer.ID, got.stamp)
+	p.NoteClock(c.Peer.ID, got.Clock)
 	return nil
 }
 
@@ -78,7 +78,7 @@ func (p *Peers) checkAnnouncement(ctx context.Context, c *transport.Conn) error 
 		}
 		announced.Ref = member.RefOf(c.Peer)
 		c.Boot = api.Nonce(announced.Boot)
-		p.noteStamp(c.Peer.ID, announced.stamp)
+		p.NoteClock(c.Peer.ID, announced.Clock)
 		refusal = p.Check(ctx, announced.Report)
 		return writePreamble(c, welcome{p.stamp(), refusal, p.MaxLevel, p.Boot})
 	})

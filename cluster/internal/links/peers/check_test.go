@@ -219,7 +219,7 @@ func TestStateAboutPeersIsBounded(t *testing.T) {
 		id := fmt.Sprint(i)
 		p.Changed(id, transport.ErrKey)
 		p.rememberPeer(Report{Ref: member.Ref{ID: id}})
-		p.noteStamp(id, stamp{Clock: 1})
+		p.NoteClock(id, 1)
 	}
 	if max(len(p.lastRefusals), len(p.verified), len(p.clocks)) > rememberedMax {
 		t.Errorf("%d refusals, %d processes, %d clocks", len(p.lastRefusals), len(p.verified), len(p.clocks))

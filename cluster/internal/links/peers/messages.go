@@ -164,7 +164,7 @@ func (p *Peers) exchange(ctx context.Context, c *transport.Conn, q Request) (r R
 		if err := r.From.check(c); err != nil {
 			return err
 		}
-		p.noteStamp(c.Peer.ID, r.stamp)
+		p.NoteClock(c.Peer.ID, r.Clock)
 		return nil
 	})
 	return r, err
@@ -181,7 +181,7 @@ func (p *Peers) Respond(ctx context.Context, c *transport.Conn, handle func(Requ
 		if err := q.From.check(c); err != nil {
 			return err
 		}
-		p.noteStamp(c.Peer.ID, q.stamp)
+		p.NoteClock(c.Peer.ID, q.Clock)
 		r := handle(q)
 		r.stamp = p.stamp()
 		return writeJSON(c, frameReply, r)

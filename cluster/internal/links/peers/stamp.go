@@ -19,9 +19,14 @@ type clockReading struct {
 
 func (p *Peers) stamp() stamp { return stamp{Clock: p.WallClock()} }
 
-// noteStamp records a peer's clock.
-func (p *Peers) noteStamp(id string, s stamp) {
-	if s.Clock == 0 {
+// readingLasts is how long a reading counts. A peer's clock can be set at any time, so a peer that
+// has gone silent must not keep its say in the token floor. Voters renew each other's readings
+// every few seconds, with their probes.
+const readingLasts = 30 * time.Second
+
+// NoteClock records the wall clock that a peer has just sent, unless that is 0.
+func (p *Peers) NoteClock(id string, clock api.WallTime) {
+	if clock == 0 {
 		return
 	}
 	p.mu.Lock()
@@ -29,17 +34,21 @@ func (p *Peers) noteStamp(id string, s stamp) {
 	if len(p.clocks) >= rememberedMax {
 		clear(p.clocks)
 	}
-	p.clocks[id] = clockReading{clock: s.Clock, received: time.Now()}
+	p.clocks[id] = clockReading{clock: clock, received: time.Now()}
 }
 
-// Clock returns a peer's wall clock, extrapolated from the latest stream that either node opened.
-// A new leader therefore has the clocks of those who voted for it, without another round trip.
+// Clock returns a peer's wall clock, extrapolated from a recent probe or from a stream that either
+// node has just opened. A new leader therefore has the clocks of those who voted for it, without
+// another round trip.
 func (p *Peers) Clock(id string) (now api.WallTime, known bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	reading, known := p.clocks[id]
+	age := time.Since(reading.received)
+	//fault:clock-reading-never-expires skip
+	known = known && age <= readingLasts
 	if !known {
 		return 0, false
 	}
-	return reading.clock + api.WallTime(time.Since(reading.received)), true
+	return reading.clock + api.WallTime(age), true
 }

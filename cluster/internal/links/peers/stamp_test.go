@@ -8,15 +8,22 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// A peer's clock advances after it was read, and a stream without a stamp does not erase it.
-func TestPeersClockAdvances(t *testing.T) {
+// A peer's clock advances after it was read, until the reading expires. A stream without a stamp
+// neither erases nor renews it.
+//
+//fault:clock-reading-never-expires
+func TestReadingAdvancesAndExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := New(Options{})
-		p.noteStamp("b", stamp{Clock: 5})
-		time.Sleep(time.Hour)
-		p.noteStamp("b", stamp{})
-		if now, known := p.Clock("b"); !known || now != 5+api.WallTime(time.Hour) {
-			t.Errorf("got %d, %t; want the clock an hour later", now, known)
+		p.NoteClock("b", 5)
+		time.Sleep(readingLasts)
+		p.NoteClock("b", 0)
+		if now, known := p.Clock("b"); !known || now != 5+api.WallTime(readingLasts) {
+			t.Errorf("got %d, %t; want the clock %v later", now, known, readingLasts)
+		}
+		time.Sleep(time.Second)
+		if now, known := p.Clock("b"); known {
+			t.Errorf("got %d; want no clock", now)
 		}
 	})
 }

@@ -1,5 +1,5 @@
 // Package probe measures the links between voters and this process's scheduling delay, and
-// exchanges the results for package placement.
+// exchanges the results for package placement. Its messages also carry the voters' wall clocks.
 //
 // Each voter dials every other, whichever node leads. Raft's and the forwarding streams would not
 // do: they connect only the leader, and queue behind its load.
@@ -170,8 +170,10 @@ func (p *Prober) RecordMove(why placement.Reason) {
 	}
 }
 
-// record stores a message, unless this node does not know its sender as a voter.
+// record stores a message. Only its clock counts if this node does not know the sender as a voter.
 func (p *Prober) record(from member.Ref, m message, link *placement.Link) {
+	//fault:clock-reading-not-renewed skip
+	p.Peers.NoteClock(from.ID, m.Clock)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	other := p.peers[from]

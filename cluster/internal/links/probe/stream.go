@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -34,6 +35,7 @@ type message struct {
 	placement.Report
 	Move  placement.Move `json:"move"`
 	Leads uint64         `json:"leads,omitempty"` // the term in which the sender leads
+	Clock api.WallTime   `json:"clock,omitempty"` // the sender's, for the token floor
 }
 
 var errMessage = errors.New("malformed probe")
@@ -86,7 +88,7 @@ func (s stream) receive() (message, error) {
 }
 
 func (p *Prober) message() message {
-	return message{Report: p.report(), Move: p.LastMove(), Leads: p.LeadingTerm()}
+	return message{Report: p.report(), Move: p.LastMove(), Leads: p.LeadingTerm(), Clock: p.Peers.WallClock()}
 }
 
 // Serve responds to another voter's probes until the stream breaks or ctx ends. It closes conn.

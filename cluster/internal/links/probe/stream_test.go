@@ -11,7 +11,7 @@ import (
 
 const example = `{"priority":1,"uptime_ns":2,"unfit":true,"write_ns":3,"delay_ns":4,"peak_delay_ns":5,` +
 	`"links":{"b":{"round_trip_ns":6,"loss":0.5}},` +
-	`"move":{"number":7,"reason":"undone","from":"b","age_ns":8,"strikes":9},"leads":10}`
+	`"move":{"number":7,"reason":"undone","from":"b","age_ns":8,"strikes":9},"leads":10,"clock":11}`
 
 func TestFormat(t *testing.T) {
 	m, err := decode(frameMessage, []byte(`{"of_a_later_build":1,`+example[1:]))

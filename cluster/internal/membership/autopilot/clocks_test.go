@@ -26,3 +26,19 @@ func TestClocksOfPromisedReplicas(t *testing.T) {
 		t.Errorf("got %v; want %v", got, want)
 	}
 }
+
+// A member's contact is kept for as long as it is a member, but its clock is not.
+//
+//fault:reported-clock-never-expires
+func TestSilentMembersClockExpires(t *testing.T) {
+	other := member.Ref{ID: "other"}
+	s := NewState(Config{Self: member.Ref{ID: "leader"}, Address: "a:1", Interval: time.Second})
+	s.facts.Members = []Replica{{Ref: other}}
+	s.Receive(Report{Ref: other, Address: "b:1", Clock: 1})
+	s.Advance((listingLag - 1) * time.Second)
+	before := len(s.Clocks())
+	s.Advance((listingLag + 1) * time.Second)
+	if after := len(s.Clocks()); before != 1 || after != 0 {
+		t.Errorf("got %d clocks, and then %d; want 1 and 0", before, after)
+	}
+}
