@@ -10,7 +10,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// This file derives the token floor from the nodes' wall clocks. Package fsm explains its purpose.
+// This file derives the token floor from the nodes' wall clocks. fsm/token_floor.go has its
+// purpose and its safety argument.
 
 // leadTolerated is how far the token counter may be ahead of a node's clock without a warning.
 // Replacing all disks takes longer.
@@ -41,17 +42,10 @@ func (n *Node) clocks() (all map[string]api.WallTime, voters int) {
 	return all, len(ids)
 }
 
-// tokenFloor returns the floor by the clocks that this node knows, or 0 if none is plausible. It
-// needs no quorum of them, because a node that does not vote might know only the leader's.
-func (n *Node) tokenFloor() api.Token {
-	clocks, _ := n.clocks()
-	return fsm.FloorOf(slices.Collect(maps.Values(clocks)), 0)
-}
-
 // leaderFloor returns the leader.Options.Floor for one term.
 func (n *Node) leaderFloor() func() api.Token {
 	var pace floorPace
-	reported := false
+	reported, reportedStep := false, false
 	return func() api.Token {
 		clocks, voters := n.clocks()
 		for id, clock := range clocks {
@@ -65,28 +59,36 @@ func (n *Node) leaderFloor() func() api.Token {
 		if len(clocks) == 1 && n.pilot != nil && n.pilot.Suspended() && len(n.members.Members()) > 1 {
 			return 0
 		}
-		return pace.next(slices.Collect(maps.Values(clocks)), voters, n.now())
+		floor, behind := pace.next(slices.Collect(maps.Values(clocks)), voters, n.now())
+		if behind > leadTolerated && !reportedStep {
+			reportedStep = true
+			n.cfg.Logger.Warn("the only clock has jumped forward, and tokens do not follow it: if it is right now, "+
+				"restart this node", "by", behind.Round(time.Second))
+		}
+		return floor
 	}
 }
 
-// A floorPace keeps a leader that knows only its own clock from following that clock's steps. No
+// A floorPace keeps a leader that knows only one plausible clock from following its steps. No
 // other could outvote a wrong one, and tokens would stay ahead after it had been corrected.
 type floorPace struct {
 	trusted api.Token     // the term's first floor, or the latest from several clocks
 	at      time.Duration // its monotonic time
 }
 
-// next returns the floor at the monotonic time now.
-func (p *floorPace) next(clocks []api.WallTime, voters int, now time.Duration) api.Token {
+// next returns the floor at the monotonic time now, and how far it is kept behind the clock.
+func (p *floorPace) next(clocks []api.WallTime, voters int, now time.Duration) (_ api.Token, behind time.Duration) {
 	floor := fsm.FloorOf(clocks, voters)
+	plausible := slices.DeleteFunc(slices.Clone(clocks), func(c api.WallTime) bool { return fsm.FloorAt(c) == 0 })
 	//fault:lone-clock-steps-floor false
-	if len(clocks) == 1 && p.trusted > 0 {
-		return min(floor, p.trusted+api.Token(api.Duration(now-p.at)/fsm.FloorInterval))
+	if len(plausible) == 1 && p.trusted > 0 {
+		paced := min(floor, p.trusted+api.Token(api.Duration(now-p.at)/fsm.FloorInterval))
+		return paced, time.Duration(floor-paced) * time.Duration(fsm.FloorInterval)
 	}
 	if floor > 0 {
 		p.trusted, p.at = floor, now
 	}
-	return floor
+	return floor, 0
 }
 
 func (n *Node) clockOf(id string) (now api.WallTime, known bool) {

@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/backup"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -30,7 +31,9 @@ func (w *testCluster) clockOf(id string) func() api.WallTime {
 		return nil
 	}
 	start, started := startOf(w.years[id[0]-'a']), time.Now()
-	return func() api.WallTime { return start + api.WallTime(time.Since(started)) }
+	return func() api.WallTime {
+		return start + api.WallTime(time.Since(started)) + api.WallTime(w.clockStep.Load())
+	}
 }
 
 func newClusterIn(t *testing.T, years ...int) *testCluster {
@@ -137,6 +140,40 @@ func TestRestoreWithClockBehind(t *testing.T) {
 	wantHigher(t, before, w.grant("x"))
 }
 
+// Neither the host that saves a backup nor the one that restores it has a say of its own. Here both
+// are years behind their clusters.
+func TestRestoreIgnoresSingleClocks(t *testing.T) {
+	old := newClusterIn(t, 2030)
+	old.grant("x")
+	var file bytes.Buffer
+	origin := backup.Origin{ClusterID: "lost", SavedAt: time.Unix(0, int64(startOf(2027)))}
+	require.NoError(t, backup.Write(&file, origin, old.leader().machine.View()))
+	w := newClusterIn(t, 2031, 2031, 2027)
+	done, err := w.nodes["c"].RestoreSnapshot(t.Context(), &file, admin.Restore{ClientsStopped: true})
+	require.NoError(t, err)
+	if lead := tokenLead(done.Floor, startOf(2031)); lead > time.Hour {
+		t.Errorf("the counter is %v ahead of the clocks", lead)
+	}
+}
+
+// All clocks are set while the cluster runs, and opens no stream.
+//
+//fault:clock-reading-not-renewed
+func TestFloorFollowsCorrectedClocks(t *testing.T) {
+	w := newClusterIn(t, 2030, 2030, 2030)
+	p := w.open(w.leader(), time.Hour)
+	w.until("the probes", func() bool {
+		links, _ := w.leader().links()
+		return len(links) == 2
+	})
+	w.clockStep.Store(int64(startOf(2031) - startOf(2030)))
+	w.until("a token of 2031", func() bool {
+		r := w.do(w.leader(), p.acquire("x", 0))
+		w.do(w.leader(), p.release(r.Grant))
+		return r.Token > fsm.FloorAt(startOf(2031))
+	})
+}
+
 func TestRestoreNeedsClockOrToken(t *testing.T) {
 	_, err := newClusterIn(t, 2060).leader().RestoreSnapshot(t.Context(), nil, admin.Restore{NoBackup: true})
 	if !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), "--min-token") {
@@ -157,6 +194,7 @@ func TestLoneClockCannotStepFloor(t *testing.T) {
 		{[]api.WallTime{slow}, slow},
 		{[]api.WallTime{slow, right, right}, right},
 		{[]api.WallTime{fast}, right},
+		{[]api.WallTime{fast, startOf(1971)}, right},
 		{[]api.WallTime{slow}, slow},
 		{[]api.WallTime{right}, right},
 		{[]api.WallTime{fast, fast}, fast},
@@ -165,8 +203,10 @@ func TestLoneClockCannotStepFloor(t *testing.T) {
 		for j := range c.clocks {
 			c.clocks[j] += api.WallTime(now)
 		}
-		if got, want := pace.next(c.clocks, 1, now), fsm.FloorAt(c.want+api.WallTime(now)); got != want {
-			t.Errorf("step %d: the floor is %v, want %v", i, got, want)
+		got, behind := pace.next(c.clocks, 1, now)
+		want := fsm.FloorAt(c.want + api.WallTime(now))
+		if got != want || tokenLead(fsm.FloorOf(c.clocks, 1), c.want+api.WallTime(now)) != behind {
+			t.Errorf("step %d: the floor is %v and %v behind, want %v", i, got, behind, want)
 		}
 	}
 }

@@ -96,7 +96,7 @@ func TestInterruptedRestore(t *testing.T) {
 	origin, state, err := backup.Read(bytes.NewReader(file.Bytes()))
 	require.NoError(t, err)
 	commands, _ := backup.Recovery(origin.ClusterID, state, o)
-	commands[0].Floor = a.tokenFloor()
+	commands[0].Floor = a.machine.View().Floor()
 	if err := a.recoverPart(t.Context(), commands[0]); err != nil || len(commands) != 2 || !a.machine.InGracePeriod() {
 		t.Fatalf("%d parts, quiet %v, %v", len(commands), a.machine.InGracePeriod(), err)
 	}

@@ -49,9 +49,10 @@ type testCluster struct {
 	verifySnapshot func(io.Reader) error
 	// inboxBytes is each node's inbox limit; 0 is the default.
 	inboxBytes int
-	awaiting   bool      // the cluster is bootstrapped with AwaitBackup
-	knows      api.Level // the level that new nodes advertise; 0 is the latest
-	years      []int     // in which the nodes' wall clocks start; nil is the present
+	clockStep  atomic.Int64 // added to the clocks of years
+	awaiting   bool         // the cluster is bootstrapped with AwaitBackup
+	knows      api.Level    // the level that new nodes advertise; 0 is the latest
+	years      []int        // in which the nodes' wall clocks start; nil is the present
 
 	mu          sync.Mutex // guards the fields below
 	nodes       map[string]*testNode

@@ -110,26 +110,26 @@ func (n internalNode) RestoreSnapshot(ctx context.Context, from io.Reader, o adm
 	if err := backup.CheckOptions(o); err != nil {
 		return admin.Restored{}, err
 	}
-	// A restore implies a lost cluster whose clients may still be running, so a new cluster stops
-	// granting now, even if this restore is then rejected. A cluster that has granted locks must
-	// not: it might be an idle production cluster that was named by mistake.
 	current, err := n.readThroughLog(ctx) // this node's own state might be stale
 	if err != nil {
 		return admin.Restored{}, err
 	}
-	if !current.HasIssuedTokens() {
-		if err := n.awaitBackup(ctx); err != nil && !errors.Is(err, backend.ErrRefused) {
-			return admin.Restored{}, err
-		}
+	// A cluster that still runs knows more than its backup, and cannot be its own successor.
+	//fault:own-backup-restored false
+	if origin.ClusterID == n.identity.ClusterID().String() {
+		return admin.Restored{}, fmt.Errorf("%w: the backup is of this very cluster. %s", backend.ErrRefused, useNewCluster)
 	}
-	commands, done := backup.Recovery(origin.ClusterID, old, o)
-	now := n.tokenFloor()
-	if now == 0 && o.NoBackup && o.MinToken == 0 {
+	// A restore implies a lost cluster whose clients may still be running, so a new cluster stops
+	// granting now, even if this restore is then rejected. One that has been used refuses to stop.
+	if err := n.awaitBackup(ctx); err != nil && !errors.Is(err, backend.ErrRefused) {
+		return admin.Restored{}, err
+	}
+	if current.Floor() == 0 && o.NoBackup && o.MinToken == 0 {
 		return admin.Restored{}, fmt.Errorf("%w: no node has a plausible clock, so tokens would repeat: "+
 			"set the clocks, or pass --min-token", backend.ErrRefused)
 	}
-	saved := fsm.FloorAt(api.WallTime(origin.SavedAt.UnixNano()))
-	floor := max(old.FloorAfter(saved, now), o.MinToken)
+	commands, done := backup.Recovery(origin.ClusterID, old, o)
+	floor := max(old.FloorAfter(current.Floor()), o.MinToken)
 	for _, c := range commands {
 		c.Floor = floor // only the first attempt's has an effect
 		if err := n.recoverPart(ctx, c); err != nil {
@@ -151,12 +151,15 @@ func (n internalNode) RestoreSnapshot(ctx context.Context, from io.Reader, o adm
 }
 
 // awaitBackup stops the cluster from granting locks until a backup is restored. It returns
-// ErrRefused if the cluster is in use or was already restored. It is idempotent.
+// ErrRefused if the cluster has been used or was already restored. It is idempotent.
 func (n *Node) awaitBackup(ctx context.Context) error {
 	return n.recoverPart(ctx, api.Command{
 		Op: api.OpRecover, Nonce: api.Nonce{Hi: backend.NewNonce().Hi | 1}, Past: new(api.Past), MaxHold: api.Forever,
 	})
 }
+
+const useNewCluster = "A restore needs a new cluster: check the endpoints, or stop all nodes, empty their data " +
+	"directories, start them with --await-backup, and retry"
 
 // recoverPart retries one recovery command until it gets a response.
 func (n *Node) recoverPart(ctx context.Context, c api.Command) error {
@@ -167,9 +170,12 @@ func (n *Node) recoverPart(ctx context.Context, c api.Command) error {
 			continue // retries are deduplicated
 		case err != nil:
 			return err
+		case r.Status == api.StatusBusy && c.Force:
+			return fmt.Errorf("%w: this cluster has locks, values, jobs or etcd keys, or was already restored. %s",
+				backend.ErrRefused, useNewCluster)
 		case r.Status == api.StatusBusy:
-			return fmt.Errorf("%w: this cluster is in use or was already restored. A restore needs a new cluster: "+
-				"stop all nodes, empty their data directories, start them with --await-backup, and retry", backend.ErrRefused)
+			return fmt.Errorf("%w: this cluster has been used (see --force) or was already restored. %s",
+				backend.ErrRefused, useNewCluster)
 		}
 		return backend.ErrorOf(r)
 	}

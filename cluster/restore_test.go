@@ -134,16 +134,28 @@ func TestRestoreCarriesHolds(t *testing.T) {
 	w.want(a, q.acquire("job", 0), api.StatusOK)
 }
 
-// A restore that is sent to the wrong cluster, while that happens to be idle, does not stop it.
+// A restore that is sent to a live cluster, while that happens to be idle, is refused and does not
+// stop it. A forced one succeeds, unless the backup is that cluster's own.
+//
+//fault:use-not-recorded
+//fault:own-backup-restored
 func TestRestoreIntoIdleCluster(t *testing.T) {
-	w := newTestCluster(t, 1, nil)
-	a := w.leader()
+	old, w := newTestCluster(t, 1, nil), newTestCluster(t, 1, nil)
+	file, a := old.save(old.leader()), w.leader()
 	p := w.open(a, lockapi.DefaultTTL)
-	w.do(a, p.release(w.do(a, p.acquire("x", 0)).Grant))
-	_, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(w.save(a)), admin.Restore{})
-	if stopped := a.machine.View().Unrestored(); stopped {
-		t.Errorf("got %v, and a cluster that has stopped granting; want one that grants", err)
+	before := w.do(a, p.acquire("x", 0))
+	restore := func(file []byte, force bool) error {
+		_, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{Force: force, ClientsStopped: true})
+		return err
 	}
+	require.ErrorIs(t, restore(file, true), backend.ErrRefused, "while a lock is held")
+	w.want(a, p.release(before.Grant), api.StatusOK)
+	require.ErrorIs(t, restore(file, false), backend.ErrRefused, "without force")
+	require.ErrorIs(t, restore(w.save(a), true), backend.ErrRefused, "its own backup")
+	require.True(t, !a.machine.View().Unrestored(), "the cluster has stopped granting")
+	require.NoError(t, restore(file, true))
+	require.NoError(t, restore(file, false), "a retry")
+	wantHigher(t, before, w.grant("x"))
 }
 
 // A client may have opened a session after the backup was saved, even if there was none before.

@@ -43,7 +43,7 @@ func storedIn(n int, value string) *State {
 func TestValuesAreRecovered(t *testing.T) {
 	const locks = 100 // with more than one command can have
 	old, s := storedIn(locks, strings.Repeat("v", api.StoredSizeMax)), New()
-	bodies, floor := old.Inheritance(), old.FloorAfter(0, 0)
+	bodies, floor := old.Inheritance(), old.FloorAfter(0)
 	if len(bodies) < 2 {
 		t.Fatalf("%d commands", len(bodies))
 	}

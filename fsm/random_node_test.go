@@ -276,8 +276,8 @@ func recoveryOf(old *State, id uint64, grace api.Duration) (all []api.Command) {
 	past := old.Past(fmt.Sprint("lost ", id))
 	for i, body := range slices.Concat(bodies, old.Inheritance(), []string{""}) {
 		all = append(all, api.Command{
-			Op: api.OpRecover, Nonce: api.Nonce{Hi: id, Lo: uint64(i)}, Floor: old.FloorAfter(0, 0), Past: &past,
-			Body: body, MaxHold: api.Forever,
+			Op: api.OpRecover, Nonce: api.Nonce{Hi: id, Lo: uint64(i)}, Floor: old.FloorAfter(0), Past: &past,
+			Body: body, MaxHold: api.Forever, Force: id%2 == 0,
 		})
 	}
 	all[len(all)-1].MaxHold = grace

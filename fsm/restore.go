@@ -57,22 +57,34 @@ func (v *View) Stores() bool {
 	return v.stored.Len()+v.jobs.Len() > 0
 }
 
-// isUnused reports whether nothing is held, awaited or stored.
-func (s *State) isUnused() bool {
-	pairs, leases := s.space.Sizes()
-	return s.locks.len() == 0 && s.stored.Len() == 0 && pairs == 0 && leases == 0
+// acceptsRecovery reports whether a recovery may begin. A state that has ever executed a session's
+// command might belong to a live cluster that was named by mistake, however idle it is now. Force
+// overrules only that: a recovery must neither stall a holder nor replace a newer record, such as
+// the slot of a job's last run.
+func (s *State) acceptsRecovery(force bool) bool {
+	//fault:forced-restore-overwrites false
+	if !s.isEmpty() {
+		return false
+	}
+	return s.recovery.id == 0 && (force || !s.used)
 }
 
-// recover runs one step of a recovery. It changes nothing and returns StatusBusy if the state is in
-// use or another recovery has begun.
+// isEmpty reports whether nothing is held, awaited or stored.
+func (s *State) isEmpty() bool {
+	pairs, leases := s.space.Sizes()
+	return s.locks.len()+s.stored.Len()+s.jobs.Len()+pairs+leases == 0
+}
+
+// recover runs one step of a recovery. It changes nothing and returns StatusBusy if the state does
+// not accept the recovery, or the step is out of order.
 func (s *State) recover(c *api.Command) api.Result {
 	r := &s.recovery
 	begins := c.Nonce.Lo == 0
 	switch {
 	case r.id == c.Nonce.Hi && c.Nonce.Lo < r.next:
 		return api.Result{Status: api.StatusOK} // a duplicate
-	case begins && (r.id != 0 || !s.isUnused()), !begins &&
-		(r.id != c.Nonce.Hi || c.Nonce.Lo != r.next || r.graceEnd != api.InstantMax):
+	case begins && !s.acceptsRecovery(c.Force),
+		!begins && (r.id != c.Nonce.Hi || c.Nonce.Lo != r.next || r.graceEnd != api.InstantMax):
 		return api.Result{Status: api.StatusBusy}
 	case c.AwaitsBackup():
 		r.graceEnd = api.InstantMax

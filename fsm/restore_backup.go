@@ -9,18 +9,19 @@ import (
 // per second.
 const tokensUnknown = 1 << 40
 
-// FloorAfter returns the floor for a cluster that replaces this state's. saved and now are the
-// floors at the time of the backup and at present, or 0 if the clock was not plausible.
+// FloorAfter returns the floor for a cluster that replaces this state's. now is that cluster's
+// Floor.
 //
-// Normally that is now. But a counter that was ahead of the clock can have kept its lead, and if it
-// still seems to be ahead, the clock says nothing about how far it has moved since the backup.
-func (s *State) FloorAfter(saved, now api.Token) api.Token {
+// Normally the result is now. But a counter that was ahead of its floor can have kept its lead, and
+// if it still seems to be ahead, the clocks say nothing about how far it has moved since the backup.
+func (s *State) FloorAfter(now api.Token) api.Token {
 	floor := s.lastToken + 1
 	if floor > now {
 		floor += tokensUnknown
 	}
-	if saved > 0 && now > saved {
-		floor += now - saved
+	//fault:restore-forgets-lead false
+	if s.floor > 0 && now > s.floor {
+		floor += now - s.floor
 	}
 	return max(floor, now)
 }

@@ -32,7 +32,8 @@ func TestLongestLease(t *testing.T) {
 		"s1#2 acquire x owner=o max=1m wait=1m":          "10s",
 		"s1#2 acquire y min=1m\ns1#3 release g2":         "10s",
 		"s1#2 keyspace grant 1 ttl=3600":                 instant(api.Instant(api.Hour + keyspace.LeaseGrace)),
-		"s1#2 keyspace grant 1 ttl=90000":                "10s",
+		"s1#2 keyspace grant 1 ttl=86400":                "24h0m1.5s",
+		"s1#2 keyspace grant 1 ttl=86401":                "10s",
 		"s1#2 write k put=v life=1m\nopen b ttl=24h":     "24h0m0s",
 		"s1#2 write k put=v life=1m\ns1#3 write l put=v": "1m0s",
 	} {
@@ -91,7 +92,7 @@ func TestPastNumbers(t *testing.T) {
 	}
 	old := New()
 	old.Apply(1, 1, &Entry{Term: 1, Commands: []api.Command{open(1), open(2), acquire(1), acquire(2)}})
-	floor := old.FloorAfter(0, 0)
+	floor := old.FloorAfter(0)
 	first := api.SessionID(floor/tokensPerSession) + 1
 	s := New()
 	s.Apply(1, 1, &Entry{
@@ -106,6 +107,48 @@ func TestPastNumbers(t *testing.T) {
 	}
 	if id := s.grantsOf(first)[0].id; id <= old.grantsOf(1)[0].id {
 		t.Errorf("grant %v comes again", id)
+	}
+}
+
+// A state that has ever been used accepts only a forced recovery, and then only while it is empty.
+//
+//fault:use-not-recorded
+//fault:forced-restore-overwrites
+func TestWhichStatesAcceptRecovery(t *testing.T) {
+	for history, want := range map[string]string{
+		"read r":                     "ok ok",
+		"s1#1 close":                 "ok ok",
+		"s1#1 acquire x\ns1#2 close": "busy ok",
+		"s1#1 keyspace grant 1 ttl=9\ns1#2 keyspace revoke 1": "busy ok",
+		"s1#1 acquire x":                       "busy busy",
+		"guard x\ns1#1 acquire x wait=forever": "busy busy",
+		"s1#1 acquire x\ns1#2 store x value=v within=s1/g1/a\ns1#3 close": "busy busy",
+		"s1#1 job x expect=1h":          "busy busy",
+		"s1#1 keyspace then put:key":    "busy busy",
+		"s1#1 keyspace grant 1 ttl=9":   "busy busy",
+		"recover first floor=t9 max=0s": "busy busy",
+	} {
+		s := New()
+		play(t, s, append([]string{"open a"}, strings.Split(history, "\n")...)...)
+		status := func(line string) api.Status {
+			target := restored(t, s)
+			target.Apply(s.applied+1, 1, &Entry{Commands: []api.Command{parseCommand(t, line)}})
+			return target.out[0].Result.Status
+		}
+		if got := fmt.Sprint(status("recover r floor=t640"), " ", status("recover r floor=t640 force")); got != want {
+			t.Errorf("%q: got %s without and with force; want %s", history, got, want)
+		}
+	}
+}
+
+// An etcd lock is either waited for or carried, and the limit is on the TTL that its client chose.
+func TestEtcdLockOfADay(t *testing.T) {
+	for ttl, want := range map[int]int{86400: 0, 86401: 1} {
+		s := New()
+		play(t, s, "open a", fmt.Sprint("s1#1 keyspace grant 1 ttl=", ttl), "s1#2 keyspace lock x/1")
+		if got := len(s.Carried()); s.locks.len() != 1 || got != want {
+			t.Errorf("a TTL of %d s: %d of %d locks are carried, want %d of 1", ttl, got, s.locks.len(), want)
+		}
 	}
 }
 
@@ -203,7 +246,7 @@ func TestCarriedHoldsAndQuotas(t *testing.T) {
 	play(t, old, "open a", "s1#1 acquire x by=a/1 note=12345 identity=anna")
 	s.quotas.Add(nil, quota.KeyBytes, quota.KeyBytesMax)
 	apply(s, api.Command{
-		Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Floor: old.FloorAfter(0, 0), Body: old.Inheritance()[0],
+		Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Floor: old.FloorAfter(0), Body: old.Inheritance()[0],
 	})
 	s.quotas.Add(nil, quota.KeyBytes, -quota.KeyBytesMax)
 	wantPrinted(t, "anna 5 <nil>", s.View().Lock("x").Holders[0].Identity, s.quotas.Total(quota.KeyBytes), s.Check())

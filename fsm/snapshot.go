@@ -177,7 +177,9 @@ func codeContent(x *codec.Coder[[]byte], c *content) {
 	codec.Number(x, &c.lastWaiter)
 	codec.Number(x, &c.lastToken)
 	x.Check(c.lastToken <= math.MaxInt64)
-	x.Flag(&c.issued)
+	codec.Number(x, &c.floor)
+	x.Check(c.floor <= c.lastToken)
+	x.Flag(&c.used)
 	codec.Fixed(x, &c.chain)
 	for i := range c.recent {
 		codec.Number(x, &c.recent[i].Index)

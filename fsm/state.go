@@ -87,13 +87,14 @@ type content struct {
 	lastGrant   api.GrantID
 	lastWaiter  api.WaiterID
 	lastToken   api.Token
-	issued      bool  // see HasIssuedTokens
-	gaps        []Gap // replaced, never modified
+	floor       api.Token // see Floor
+	gaps        []Gap     // replaced, never modified
 	// reservedUntil is the time up to which blocks have used the rate of tokens: see reserveTokens.
 	reservedUntil api.Instant
 
 	guarded  []string // prefixes of guarded names; replaced, never modified
 	prefixes int      // derived: prefix locks plus stops
+	used     bool     // see acceptsRecovery
 	recovery recovery
 	audit    audit
 	// reservations of contended keys, earliest first; replaced, never modified

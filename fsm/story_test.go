@@ -167,7 +167,7 @@ func (r *storyRunner) run(t testing.TB, d *datadriven.TestData) string {
 		for _, gap := range r.s.Gaps() {
 			fmt.Fprintln(&b, token(gap.From), "to", token(gap.To))
 		}
-		fmt.Fprintln(&b, "has issued tokens:", r.s.HasIssuedTokens())
+		fmt.Fprintln(&b, "used:", r.s.used)
 	case "deadline":
 		if at, ok := r.s.NextDeadline(); ok {
 			fmt.Fprintln(&b, instant(at))

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -8,13 +9,27 @@ import (
 )
 
 // A fenced resource remembers tokens for longer than any cluster lives. So the leader's entries
-// carry a floor that is derived from the wall clock, and the counters of tokens and IDs are raised
-// to it. The floor rises faster than they can. A cluster that starts on empty disks, or on old
-// copies of its disks, therefore continues above everything that it has forgotten. And an older
-// cluster passes the tokens of one that was formed by mistake and has gone.
+// carry a floor that is derived from the nodes' wall clocks, and the counters of tokens and IDs are
+// raised to it. A floor never lowers a counter, so a cluster that keeps its disks does not depend
+// on the clocks. For the same reason a floor that is too high cannot be taken back.
 //
-// A floor never lowers a counter, so a cluster that keeps its disks does not depend on the clock.
-// For the same reason a floor that is too high cannot be taken back: see FloorOf.
+// # Safety
+//
+// Invariant: a cluster that starts on empty disks, or on old copies of its disks, issues higher
+// tokens and IDs than all that it has forgotten.
+//
+// Assumptions:
+//
+//   - The floor rises faster than the counters. Enforced for cached blocks by
+//     [State.reserveTokens]; other commands are far too slow: see tokensPerGrant.
+//   - Clocks reach the counters only through the leader's median, of a quorum of the voters.
+//     Enforced by [FloorOf], whose result a restore uses too ([State.FloorAfter]).
+//   - The leader's readings of other clocks are recent. Enforced by
+//     cluster/internal/links/peers/stamp.go and cluster/internal/membership/autopilot/clocks.go.
+//   - A clock that no other can outvote does not step the floor during a term. Enforced by
+//     cluster/floor.go.
+//   - That median is about right, before and after the loss. Left to the user: "If all disks are
+//     lost" in docs/reference/guarantees.md.
 
 // tokenStart is the token counter of a new state.
 const tokenStart api.Token = 1 << 48
@@ -82,8 +97,9 @@ type Gap struct{ From, To api.Token }
 // Gaps returns the first gap and the latest ones, in order. The caller must not modify the slice.
 func (c *content) Gaps() []Gap { return c.gaps }
 
-// HasIssuedTokens reports whether the state has ever issued a token or an etcd revision.
-func (c *content) HasIssuedTokens() bool { return c.issued }
+// Floor returns the latest floor that an entry has carried, or 0 if none has. It is the time by the
+// cluster's clocks together, in tokens.
+func (c *content) Floor() api.Token { return c.floor }
 
 // SuccessorFloor returns a floor that takes another cluster past all tokens and IDs of this state.
 func (c *content) SuccessorFloor() api.Token {
@@ -93,7 +109,6 @@ func (c *content) SuccessorFloor() api.Token {
 
 // nextToken issues a token.
 func (s *State) nextToken() api.Token {
-	s.issued = true
 	//fault:repeated-token skip
 	s.lastToken++ // I3: tokens never repeat and always increase
 	return s.lastToken
@@ -102,6 +117,7 @@ func (s *State) nextToken() api.Token {
 // followFloor applies an entry's floor. What it skips was not lost, and a gap for every second
 // would soon evict those that matter. Only a state's first floor passes earlier clusters.
 func (s *State) followFloor(floor api.Token) {
+	s.floor = cmp.Or(floor, s.floor)
 	if len(s.gaps) == 0 {
 		s.skipHistory(floor)
 		return

@@ -81,27 +81,6 @@ func TestGapsAreBounded(t *testing.T) {
 	wantPrinted(t, "32 true true", len(gaps), gaps[0] == Gap{tokenStart, floorMin}, gaps[gapsMax-1].To == s.lastToken)
 }
 
-func TestFloorIssuesNoTokens(t *testing.T) {
-	s := New()
-	takeOver(s, floorIn(2031))
-	unused := s.HasIssuedTokens()
-	play(t, s, openSession(t, s)+"#1 acquire x")
-	used := s.HasIssuedTokens()
-	takeOver(s, floorIn(2033))
-	wantPrinted(t, "false true true", unused, used, s.HasIssuedTokens())
-}
-
-// Gaps are forgotten, but whether a token was issued is not.
-func TestIssuedOutlastsGaps(t *testing.T) {
-	s := New()
-	for i := range api.Token(2 * gapsMax) {
-		takeOver(s, floorMin+100*i)
-	}
-	unused := restored(t, s).HasIssuedTokens()
-	play(t, s, openSession(t, s)+"#1 keyspace then put:key")
-	wantPrinted(t, "false true", unused, restored(t, s).HasIssuedTokens())
-}
-
 // Without an election, a cluster's tokens pass a younger cluster's, and no gap is evicted.
 //
 //fault:floor-only-at-takeover
@@ -172,16 +151,23 @@ func TestEntryFloorIsBounded(t *testing.T) {
 	require.ErrorIs(t, DecodeEntry(encodeEntry(&Entry{Floor: api.FloorLimit + 1}), &e), api.ErrCorrupt)
 }
 
+// The backup's own floor dates it, even if its last entry had none.
+//
+//fault:restore-forgets-lead
 func TestFloorAfterBackup(t *testing.T) {
 	const last = floorMin + 1000
 	for name, c := range map[string]struct{ saved, now, want api.Token }{
-		"the clock was ahead of the counter": {last + 5, last + 500, last + 500},
-		"the counter had a lead":             {last - 100, last + 500, last + 601},
-		"the counter is still ahead":         {last - 100, last - 50, last + 51 + tokensUnknown},
-		"the clock has gone back":            {last + 5, last - 50, last + 1 + tokensUnknown},
-		"no plausible clock":                 {last + 5, 0, last + 1 + tokensUnknown},
+		"the counter followed the floor": {last, last + 500, last + 501},
+		"the counter had a lead":         {last - 100, last + 500, last + 601},
+		"the counter is still ahead":     {last - 100, last - 50, last + 51 + tokensUnknown},
+		"the clocks have gone back":      {last, last - 50, last + 1 + tokensUnknown},
+		"no plausible clock now":         {last, 0, last + 1 + tokensUnknown},
+		"no plausible clock then":        {0, last + 500, last + 500},
 	} {
-		if got := NewAfter(last).FloorAfter(c.saved, c.now); got != c.want {
+		old := NewAfter(last)
+		old.Apply(1, 1, &Entry{Floor: c.saved})
+		old.Apply(2, 1, &Entry{})
+		if got := backupOf(t, old).FloorAfter(c.now); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}

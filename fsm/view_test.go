@@ -206,7 +206,7 @@ func TestCommandHashCoversContent(t *testing.T) {
 		}
 		switch field, _, _ := strings.Cut(field[1:], "."); field {
 		case "Session", "Seq", "Mark", "Seen", "Secret", "TTL", "Label", "Identity", "Turn", "Since",
-			"Past", "Level", "Clock", "Floor", "Observed",
+			"Past", "Level", "Clock", "Floor", "Force", "Observed",
 			"Detect", "Within": // they only affect deadlock detection
 			if now != before {
 				t.Errorf("%s is in the hash", field)

@@ -31,9 +31,10 @@ const (
 	withObserved
 	withOrphaned
 	withJob // is encoded last, so that Sum can find its clock
+	withForce
 
 	// flagFields have no bytes of their own.
-	flagFields = withDetect | withNotify | withVoid | withOwn | withOrphaned
+	flagFields = withDetect | withNotify | withVoid | withOwn | withOrphaned | withForce
 )
 
 // clockSize is the size of Command.Clock, which follows a job.
@@ -57,8 +58,10 @@ func (o Op) optional() fields {
 		return withNotify
 	case OpAttach:
 		return withObserved
-	case OpTakeover, OpRecover, OpSupersede:
+	case OpTakeover, OpSupersede:
 		return withFloor
+	case OpRecover:
+		return withFloor | withForce
 	default:
 		return 0
 	}
@@ -89,7 +92,8 @@ func (c *Command) optional() fields {
 		withFloor.when(c.Floor != 0) |
 		withObserved.when(c.Observed != 0) |
 		withOrphaned.when(c.Orphaned) |
-		withJob.when(c.Job != nil)
+		withJob.when(c.Job != nil) |
+		withForce.when(c.Force)
 }
 
 // codeFields codes which optional fields follow the operands.
@@ -106,7 +110,7 @@ func (c *Command) codeOptional(x *codec.Coder[string], has fields) {
 	if x.Reads {
 		c.Detect, c.Notify = has&withDetect != 0, has&withNotify != 0
 		c.Void, c.Own = has&withVoid != 0, has&withOwn != 0
-		c.Orphaned = has&withOrphaned != 0
+		c.Orphaned, c.Force = has&withOrphaned != 0, has&withForce != 0
 	}
 	if has&withSalt != 0 {
 		codec.Number(x, &c.Salt)

@@ -73,7 +73,9 @@ type Command struct {
 	// Orphaned marks an OpClose that a backend sends for a client that has died or lost its locks.
 	// Unlike the client's own, it also closes a fenced session.
 	Orphaned bool
-	Level    Level // OpLevel
+	// Force lets an OpRecover begin in a state that has been used, if that is empty now.
+	Force bool
+	Level Level // OpLevel
 	// Need is how many of an OpAcquire's Specs suffice, in order of preference. 0 means all.
 	Need uint32
 	// MaxWaiters makes an OpAcquire fail instead of wait if one of its queues would become longer

@@ -52,6 +52,7 @@ func TestValidCommandsCanBeRead(t *testing.T) {
 		}
 		if c.Op == api.OpRecover || c.Op == api.OpSupersede {
 			c.Floor = api.Token(pick(0, 1, int64(api.FloorLimit), int64(api.FloorLimit)+1))
+			c.Force = r.IntN(2) == 0
 		}
 		for i := range r.IntN(3) {
 			c.Specs = append(c.Specs, api.LockSpec{

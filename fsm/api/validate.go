@@ -61,7 +61,7 @@ func (c *Command) validate(level Level) flaw {
 	if r := c.validateBehalf(); r.Status != 0 {
 		return r
 	}
-	if c.HoldKey != "" && !c.mayHaveHoldKey() || c.Orphaned && c.Op != OpClose {
+	if c.HoldKey != "" && !c.mayHaveHoldKey() || c.Orphaned && c.Op != OpClose || c.Force && c.Op != OpRecover {
 		return flaw{Status: StatusInvalid}
 	}
 	if c.Floor != 0 && !c.mayHaveFloor() || c.Observed != 0 && (c.Op != OpAttach || c.Observed < 0) {

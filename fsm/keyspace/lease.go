@@ -55,11 +55,11 @@ func (s *State) LeaseOf(key string) LeaseID {
 	return 0
 }
 
-// LongestLease returns the longest lease TTL that is at most limit. Both are in nanoseconds, and
-// include the grace.
+// LongestLease returns the longest lease TTL that is at most limit, plus the grace. Both are in
+// nanoseconds.
 func (s *State) LongestLease(limit int64) (longest int64) {
 	for l := range s.leases.Ascend {
-		if l.span() <= limit {
+		if l.isWithin(limit) {
 			longest = max(longest, l.span())
 		}
 	}
@@ -69,8 +69,11 @@ func (s *State) LongestLease(limit int64) (longest int64) {
 // EndsWithin reports whether a key has a lease that LongestLease(limit) counts.
 func (s *State) EndsWithin(key string, limit int64) bool {
 	l := s.lease(s.LeaseOf(key))
-	return l != nil && l.span() <= limit
+	return l != nil && l.isWithin(limit)
 }
+
+// isWithin reports whether the TTL that the client asked for is at most limit nanoseconds.
+func (l *Lease) isWithin(limit int64) bool { return l.TTL*1e9 <= limit }
 
 // span returns how long the lease lasts after a renewal, in nanoseconds.
 func (l *Lease) span() int64 { return l.TTL*1e9 + LeaseGrace }

@@ -108,7 +108,7 @@ func TestLongestLease(t *testing.T) {
 	for i, ttl := range []int64{20, 60, 30, 100} {
 		want(t, s, c, &Request{Kind: Grant, Lease: LeaseID(i + 1), TTL: ttl}, OK, "")
 	}
-	if longest := s.LongestLease(100e9); longest != 60e9+LeaseGrace {
+	if longest := s.LongestLease(60e9); longest != 60e9+LeaseGrace {
 		t.Errorf("the longest is %d", longest)
 	}
 }

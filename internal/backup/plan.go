@@ -64,7 +64,7 @@ func (p *Plan) WithoutExpiry() (all []fsm.Carried) {
 const withoutExpiryListed = 100
 
 // Recovery returns the commands that restore a cluster's state, without their Floor. They are
-// deterministic, so retrying an interrupted restore resumes it.
+// deterministic, so retrying an interrupted restore resumes it, with or without Force.
 func Recovery(cluster string, old *fsm.State, o admin.Restore) (commands []api.Command, done admin.Restored) {
 	var past api.Past
 	if !o.NoBackup {
@@ -81,7 +81,9 @@ func Recovery(cluster string, old *fsm.State, o admin.Restore) (commands []api.C
 	fmt.Fprintln(content, past, old.LastToken(), o.MinToken, done.Quiet)
 	for _, body := range append(requests, "") {
 		fmt.Fprintln(content, len(body), body)
-		commands = append(commands, api.Command{Op: api.OpRecover, Past: &past, Body: body, MaxHold: api.Forever})
+		commands = append(commands, api.Command{
+			Op: api.OpRecover, Force: o.Force, Past: &past, Body: body, MaxHold: api.Forever,
+		})
 	}
 	commands[len(requests)].MaxHold = api.Duration(done.Quiet)
 	id := binary.BigEndian.Uint64(content.Sum(nil)) | 1

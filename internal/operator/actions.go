@@ -125,6 +125,7 @@ func (c *Client) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Re
 		"longest_ttl_ms":  {strconv.FormatInt(millis(o.LongestTTL), 10)},
 		"clients_stopped": {strconv.FormatBool(o.ClientsStopped)},
 		"no_backup":       {strconv.FormatBool(o.NoBackup)},
+		"force":           {strconv.FormatBool(o.Force)},
 	}
 	q := request{path: "/v1/restore?" + query.Encode(), contentType: typeBackup}
 	if !o.NoBackup {

@@ -36,9 +36,9 @@ func TestActionsKeepEveryField(t *testing.T) {
 		wantEqual(t, forced, admin.Forced{Grants: 3, Token: 4})
 
 		for o, request := range map[admin.Restore]string{
-			{NoBackup: true}: "clients_stopped=false&longest_ttl_ms=0&min_token=0&no_backup=true ",
-			{MinToken: 1, ClientsStopped: true, LongestTTL: time.Millisecond + 1}: "clients_stopped=true&longest_ttl_ms=2&" +
-				"min_token=1&no_backup=false backup",
+			{NoBackup: true, Force: true}: "clients_stopped=false&force=true&longest_ttl_ms=0&min_token=0&no_backup=true ",
+			{MinToken: 1, ClientsStopped: true, LongestTTL: time.Millisecond + 1}: "clients_stopped=true&force=false&" +
+				"longest_ttl_ms=2&min_token=1&no_backup=false backup",
 		} {
 			s.expect("/v1/restore?"+request, 200, `{"floor":"3","grace_ms":4,"keys":5,"holds":6,"without_expiry":["x"]}`)
 			done, err := c.RestoreSnapshot(t.Context(), strings.NewReader("backup"), o)

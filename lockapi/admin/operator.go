@@ -45,8 +45,9 @@ type Operator interface {
 	// RestoreSnapshot makes a new cluster replace the one from which the backup was taken.
 	// Sessions and their locks end. Holds without a session stay, with their tokens and
 	// credentials. No lock is granted for a while, because the old cluster's clients may still
-	// consider their leases valid. The error is ErrRefused if the cluster has been used.
-	// An unused cluster that was offered a backup grants nothing until one is restored.
+	// consider their leases valid. The error is ErrRefused if the cluster has ever been used (see
+	// Restore.Force), or if the backup is its own. An unused cluster that was offered another's
+	// backup grants nothing until one is restored.
 	RestoreSnapshot(ctx context.Context, from io.Reader, o Restore) (Restored, error)
 }
 
@@ -116,8 +117,8 @@ type Forced struct {
 // Restore holds the options for restoring a backup.
 type Restore struct {
 	// MinToken makes all new tokens higher than this one, which is at most api.FloorLimit. They
-	// exceed the backup's and the clock's floor anyway, so it is needed only if the lost cluster's
-	// counter got ahead of the clock after the backup.
+	// exceed the backup's anyway. They exceed those that were issued after the backup only if the new
+	// cluster's clocks are not behind the lost one's, or with this option.
 	MinToken api.Token
 	// ClientsStopped confirms that no client of the old cluster is still running, so locks can be
 	// granted immediately. With LongestTTL, it confirms that only for clients with longer leases.
@@ -130,6 +131,9 @@ type Restore struct {
 	// NoBackup replaces a lost cluster without reading a backup. Clients of the lost cluster do not
 	// recognize the new one.
 	NoBackup bool
+	// Force restores into a cluster that has been used. It must still have no locks, values, jobs or
+	// etcd keys.
+	Force bool
 }
 
 // Restored is the result of a restore.

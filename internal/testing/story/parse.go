@@ -272,6 +272,8 @@ func parseRareOption(t testing.TB, c *api.Command, key, value string) {
 		c.Nonce.Lo = Number(t, value, "")
 	case "floor":
 		c.Floor = api.Token(1<<48 + Number(t, value, "t"))
+	case "force":
+		c.Force = true
 	case "observed":
 		c.Observed = api.Instant(parseDuration(t, value))
 	case "expires":

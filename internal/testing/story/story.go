@@ -63,7 +63,7 @@
 //	takeover NONCE [floor=TOKEN]
 //	guard nothing|PREFIX[,PREFIX...]
 //	confirm NAME turn=N since=INSTANT [max=D]
-//	recover NONCE[/CLUSTER,...] [part=N] [floor=TOKEN] [put=KEY[=VALUE]] [max=D]
+//	recover NONCE[/CLUSTER,...] [part=N] [floor=TOKEN] [put=KEY[=VALUE]] [max=D] [force]
 //	supersede nothing|CLUSTER[,CLUSTER...] [floor=TOKEN]
 //
 // With "prefix", an acquire's only name, or each that ends with a slash, is a prefix lock.

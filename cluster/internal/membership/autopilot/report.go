@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
 // A Report is what a replica says about itself. It is the only message between replicas.
@@ -117,8 +118,8 @@ const (
 	ZoneSizeMax = 63
 	// endingsMax covers every cluster that a replica which is still running can have known.
 	endingsMax = 8
-	// quietMax is the longest session TTL.
-	quietMax = time.Duration(api.TTLMax)
+	// quietMax is the longest session TTL, or etcd lease that a successor waits for.
+	quietMax = time.Duration(api.TTLMax + keyspace.LeaseGrace)
 )
 
 var errReport = errors.New("malformed report")

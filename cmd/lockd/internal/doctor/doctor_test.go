@@ -143,7 +143,7 @@ func (w *fakeCluster) restoreKeys(keys int, ttl api.Duration) {
 	open := api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Hour}
 	old.Apply(1, 1, &fsm.Entry{Term: 1, Commands: []api.Command{open, write}})
 	w.state.Apply(1, 1, &fsm.Entry{Term: 1, Commands: []api.Command{
-		{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Floor: old.FloorAfter(0, 0), Body: old.Inheritance()[0]},
+		{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Floor: old.FloorAfter(0), Body: old.Inheritance()[0]},
 	}})
 }
 

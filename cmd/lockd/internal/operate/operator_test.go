@@ -79,6 +79,7 @@ func TestRequestsReachTheCluster(t *testing.T) {
 		"upgrade status":                 finalize{DryRun: true},
 
 		"snapshot restore --no-backup --clients-stopped": admin.Restore{NoBackup: true, ClientsStopped: true},
+		"snapshot restore --no-backup --force":           admin.Restore{NoBackup: true, Force: true},
 		"snapshot restore --no-backup --min-token 7":     admin.Restore{NoBackup: true, MinToken: 7},
 		"snapshot restore --no-backup --longest-ttl 1h":  admin.Restore{NoBackup: true, LongestTTL: time.Hour},
 	} {

@@ -20,14 +20,14 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
-const restoreHelp = `Make a new cluster the successor of a lost one. Fencing tokens continue above
-the old ones. Values, jobs and etcd keys without a lease are restored. Sessions
-and their locks are not; the old cluster's clients open new sessions.
+const restoreHelp = `Make a new cluster the successor of a lost one. Values, jobs and etcd keys
+without a lease are restored. Sessions and their locks are not; the old
+cluster's clients open new sessions.
 
 Holds without a session stay held: manual holds, Terraform locks, Redis keys and
-HTTP locks. Each blocks only its own name, for its full length again, and its
-holder can extend or release it. One that was released after the backup is held
-again. If it has no expiry, end it with "lockd revoke --force".
+HTTP locks. Each blocks only its own name, for the full length that it had in
+the backup, and its holder can extend or release it. One that was released after
+the backup is held again. If it has no expiry, end it: "lockd revoke --force".
 
 Nothing at all is granted until the old leases must have expired. That is the
 longest of: any TTL in the backup, any hold without a session of up to 5 minutes,
@@ -37,11 +37,14 @@ it was saved, so set --longest-ttl if those can last longer.
 --dry-run shows all of that, and needs no cluster. Run it before you erase
 anything. Then bootstrap the new cluster from empty data directories with
 "lockd serve --await-backup". Without that flag it would grant locks while old
-clients still hold theirs, and restore rejects a cluster that is in use.
+clients still hold theirs. A cluster that has ever been used needs --force, and
+must have no locks, values, etcd keys or jobs left (see "lockd jobs --all").
+No cluster accepts its own backup.
 
-New tokens exceed both the backup's and a floor that rises with the clock.
---min-token is needed only if "lockd doctor" reported that the lost cluster's
-tokens were ahead of the clock, and FILE is older than that report.
+New tokens exceed the backup's. They exceed those issued after it only if the
+new cluster's clocks are not behind the lost one's, which lockd cannot check.
+Unless you know that both were right, set --min-token to the highest token that
+a fenced resource has seen.
 
 Without any backup, pass --no-backup, and restart all clients.`
 
@@ -75,7 +78,10 @@ func newSnapshotRestore() *cobra.Command {
 	}
 	f.add(command, snapshotTimeout)
 	flags := command.Flags()
-	flags.Uint64Var((*uint64)(&o.MinToken), "min-token", 0, "make all new tokens higher than this `token`")
+	flags.Uint64Var((*uint64)(&o.MinToken), "min-token", 0,
+		"make all new tokens higher than this `token`, whatever the clocks say")
+	flags.BoolVar(&o.Force, "force", false, "restore into a cluster that has been used, if it is empty now")
+	flags.Lookup("force").Annotations = map[string][]string{cli.TypedOnly: {}}
 	flags.BoolVar(&o.ClientsStopped, "clients-stopped", false,
 		"assert that no client of the old cluster is running, and wait only for --longest-ttl")
 	flags.DurationVar(&o.LongestTTL, "longest-ttl", 0,
@@ -139,7 +145,7 @@ func (r *restoreReport) print(out io.Writer) error {
 			r.Origin.SavedAt.Format(time.DateTime))
 	}
 	if r.Floor > 0 {
-		fmt.Fprintf(out, "tokens continue above %d\n", r.Floor)
+		fmt.Fprintf(out, "tokens continue above %d: check that no fenced resource has seen a higher one\n", r.Floor)
 	}
 	if r.Floor >= api.TokenExact {
 		fmt.Fprintln(out, "warning: tokens are above 2^53: programs that read them as floating-point numbers, "+
