@@ -33,18 +33,18 @@ type confirms struct {
 // Confirm returns true once a quorum has confirmed that this node is still the leader of term, and
 // false if ctx is done first. A later call supersedes an earlier one.
 func (t *Transport) Confirm(ctx context.Context, term uint64) bool {
-	among, voters := t.layer.Members.Configuration(), 0
-	for _, s := range among.Servers {
-		if s.Suffrage == raft.Voter {
-			voters++
-		}
+	among := t.layer.Members.Configuration()
+	needed := quorum(among)
+	//fault:read-counts-a-non-voter true
+	if votes(t.layer.Self.Server(), among) {
+		needed--
 	}
 	c := &t.confirms
 	c.mu.Lock()
 	c.number++
 	c.among = among
 	c.term = term
-	c.left = voters / 2
+	c.left = needed
 	c.agreed = make(chan struct{})
 	agreed := c.agreed
 	if c.asking == nil {
@@ -91,14 +91,14 @@ func (t *Transport) askVoter(s raft.Server) {
 		}
 
 		c.mu.Lock()
-		latest := number == c.number
-		if agrees && latest && c.left > 0 {
+		latest, voter := number == c.number, votes(s.ID, c.among)
+		if agrees && latest && voter && c.left > 0 {
 			c.left--
 			if c.left == 0 {
 				close(c.agreed)
 			}
 		}
-		over := latest && !busy || !votes(s.ID, c.among)
+		over := latest && !busy || !voter
 		c.asking[s.ID] = !over
 		c.mu.Unlock()
 		if over {

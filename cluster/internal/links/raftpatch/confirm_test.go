@@ -15,20 +15,11 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// voteFor makes two nodes the voters that the first one knows.
-func voteFor(t *testing.T, a, b *Transport) {
-	t.Helper()
-	servers := []raft.Server{{ID: testAddress("a").Server(), Address: a.LocalAddr()},
-		{ID: testAddress("b").Server(), Address: b.LocalAddr()}}
-	setMembers(t, a, servers...)
-}
-
 // A leader is confirmed only by responses to heartbeats sent after the call, from voters that
 // follow it in its term.
 func TestOnlyLaterResponsesConfirm(t *testing.T) {
 	two := newTransports(t, "a", "b")
 	a, b := two[0], two[1]
-	voteFor(t, a, b)
 	a.layer.Leads = func(term uint64) bool { return term == 7 }
 	follows := &raft.AppendEntriesResponse{Term: 7, Success: true}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -67,12 +58,32 @@ func TestOnlyLaterResponsesConfirm(t *testing.T) {
 	}
 }
 
+// Of the voters b, c and d, only b still follows a, which is not a voter.
+//
+//fault:read-counts-a-non-voter
+func TestNonVoterDoesNotConfirmItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := newTransports(t, "a", "b", "c", "d")
+		a := all[0]
+		setMembers(t, a, append(voters("b", "c", "d"), nonVoter("a"))...)
+		for i, term := range []uint64{7, 8, 8} {
+			go func() {
+				rpc := <-all[i+1].Consumer()
+				rpc.Respond(&raft.AppendEntriesResponse{Term: term, Success: term == 7}, nil)
+			}()
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if a.Confirm(ctx, 7) {
+			t.Error("confirmed by one of three voters")
+		}
+	})
+}
+
 // An unreachable voter is not retried for every read.
 func TestDeadVoterIsRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		two := newTransports(t, "a", "b")
-		a := two[0]
-		voteFor(t, a, two[1])
+		a := newTransports(t, "a", "b")[0]
 		var calls atomic.Int32
 		a.layer.Options.Dial = func(context.Context, member.ServerAddress) (*transport.Conn, error) {
 			calls.Add(1)

@@ -24,8 +24,8 @@
 //     discard entries that the node has acknowledged since. TestDuplicateSnapshot.
 //   - A vote is recorded under the candidate's configured address, even after it has moved
 //     (transport.go). The library identifies a vote by address. TestVoteIsNotForAnAddress.
-//   - A node at an unconfirmed address does not campaign (disk.go). It might run on a copy of
-//     another member's directory. TestNodeWithoutSpaceDoesNotLead.
+//   - A node at an unconfirmed address does not campaign (campaign.go). It might run on a copy of
+//     another member's directory. TestIneligibleNodeDoesNotCampaign.
 //
 // # Corrections for liveness
 //
@@ -53,12 +53,12 @@
 //   - The election timeout grows while a voter persists its vote (election.go). Otherwise a slow
 //     disk makes every election time out. TestElectionTimeout.
 //   - A request to campaign is sent once, in the transfer's term (transfer.go), and is ignored
-//     after a pause (pause.go). It carries no term, so it could depose an unrelated leader.
-//     TestAbdicate, TestStaleTakeover.
+//     after a pause (campaign.go). It carries no term, so it could depose an unrelated leader.
+//     TestAbdicate.
 //   - Entries are resent to a member whose disk is full (entries.go). The library mistakes the
 //     rejection for a log mismatch. TestEntriesThatAreNotStored.
-//   - A node whose disk is full does not campaign (disk.go), and a leader whose disk stalls falls
-//     silent (leading.go), so that another can lead. TestNodeWithoutSpaceDoesNotLead,
+//   - A node whose disk is full does not campaign (campaign.go), and a leader whose disk stalls falls
+//     silent (leading.go), so that another can lead. TestIneligibleNodeDoesNotCampaign,
 //     TestLeaderIsSilentWhileItsDiskStalls.
 //   - All streams close with the transport (transport.go). The library leaks idle ones.
 //     TestRaftTransportCloses.
@@ -72,7 +72,7 @@
 //     TestStoredByOthers, TestOnlySyncedEntriesAreSentAsCommitted.
 //   - A follower learns of a commit on the stream that forwards its commands (learn.go), and so
 //     applies the entry without waiting for the next request. TestLearn.
-//   - A node campaigns immediately once it knows that no leader is up (pause.go), and a
+//   - A node campaigns immediately once it knows that no leader is up (campaign.go), and a
 //     successor without waiting for the leader's disk (transfer.go).
 //     TestNoCampaignAgainstACandidate, TestAbdicate.
 //   - Flow control by bytes and fsyncs: requests are filled with further entries (fill.go), and few

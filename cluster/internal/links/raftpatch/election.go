@@ -156,20 +156,3 @@ func (e *elections) awaits(id raft.ServerID) bool {
 
 // Wrote records the duration of a write to this node's disk, including the fsync.
 func (t *Transport) Wrote(took time.Duration) { t.layer.elections.written.Store(int64(took)) }
-
-// RequestVote implements raft.Transport. It allows extra time for the voter's disk.
-func (t *Transport) RequestVote(
-	id raft.ServerID, at raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse,
-) error {
-	voters := 0
-	for _, s := range t.layer.Members.Configuration().Servers {
-		if s.Suffrage == raft.Voter {
-			voters++
-		}
-	}
-	e := t.layer.elections
-	e.ask(id, q, voters/2)
-	err := t.NetworkTransport.RequestVote(id, at, q, a)
-	e.voteReturned(id, q, err == nil && a.Granted)
-	return err
-}

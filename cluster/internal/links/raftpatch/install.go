@@ -50,7 +50,9 @@ func (t *Transport) dispatch() {
 		t.presentAsVoter(rpc)
 		switch q := rpc.Command.(type) {
 		case *raft.TimeoutNowRequest:
-			t.takeOver(t.pauses.threshold/2, rpc)
+			if err := t.takeOver(t.layer.HeartbeatTimeout/takeoverDivisor, rpc); err != nil {
+				rpc.Respond(&raft.TimeoutNowResponse{}, err)
+			}
 			continue
 		case *raft.AppendEntriesRequest:
 			t.layer.elections.settle()

@@ -77,10 +77,19 @@ func startRafts(t *testing.T, ids ...string) *testRafts {
 }
 
 func startRaftsWith(t *testing.T, adjust func(*Options), ids ...string) *testRafts {
+	return startMembers(t, voters(ids...), adjust, func(n *testRaft, _ *raft.Config) raft.Transport { return n.trans })
+}
+
+// startMembers starts the servers. connect can change a node's Raft configuration, and returns the
+// transport that its Raft uses.
+func startMembers(
+	t *testing.T, servers []raft.Server, adjust func(*Options), connect func(*testRaft, *raft.Config) raft.Transport,
+) *testRafts {
 	w := &testRafts{t: t, cut: func(*testRaft, *testRaft) bool { return false }}
-	var members raft.Configuration
-	for _, id := range ids {
-		members.Servers = append(members.Servers, raft.Server{ID: testAddress(id).Server(), Address: testAddress(id).Raft()})
+	members := raft.Configuration{Servers: servers}
+	var ids []string
+	for _, s := range servers {
+		ids = append(ids, member.ParseServerAddress(s.Address).ID)
 	}
 	for i, trans := range newTransports(t, ids...) {
 		n := &testRaft{
@@ -98,7 +107,6 @@ func startRaftsWith(t *testing.T, adjust func(*Options), ids ...string) *testRaf
 			}
 			return dial(ctx, to)
 		}
-		setMembers(t, trans, members.Servers...)
 		diskOf(trans).hasEntry = func(index, term uint64) bool { return n.termAt(index) == term }
 		o.CommitIndex, o.LastIndex = n.read((*raft.Raft).CommitIndex), n.read((*raft.Raft).LastIndex)
 		diskOf(trans).entry = n.log.GetLog
@@ -112,11 +120,13 @@ func startRaftsWith(t *testing.T, adjust func(*Options), ids ...string) *testRaf
 		c.LocalID, c.LogOutput, c.MaxAppendEntries = testAddress(n.id).Server(), io.Discard, 16
 		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = testHeartbeat, testHeartbeat, testHeartbeat
 		stable, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
-		require.NoError(t, raft.BootstrapCluster(c, n.log, stable, snapshots, n.trans, members))
-		r, err := raft.NewRaft(c, noState{}, n.log, stable, snapshots, n.trans)
+		network := connect(n, c)
+		require.NoError(t, raft.BootstrapCluster(c, n.log, stable, snapshots, network, members))
+		r, err := raft.NewRaft(c, noState{}, n.log, stable, snapshots, network)
 		require.NoError(t, err)
 		n.Raft = r
 		n.started.Store(r)
+		n.trans.layer.Members.SetRaft(r)
 		t.Cleanup(func() { _ = r.Shutdown().Error() })
 	}
 	return w

@@ -47,7 +47,7 @@ type Transport struct {
 	layer    *streamLayer
 	incoming <-chan raft.RPC // from peers
 	requests chan raft.RPC   // to Raft's main loop
-	pauses   *pauseDetector
+	preVote  preVote
 	confirms confirms
 	learned  learned
 	stored   storedEntries
@@ -117,7 +117,6 @@ func New(o Options) *Transport {
 	layer := newStreamLayer(o)
 	t := &Transport{
 		layer: layer, requests: make(chan raft.RPC), learned: learned{notify: make(chan struct{}, 1)},
-		pauses: newPauseDetector(o.HeartbeatTimeout),
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream: layer, MaxPool: raftPool, Timeout: o.Timeout, ServerAddressProvider: layer,
 			Logger: hashilog.New(o.Logger), MsgpackUseNewTimeFormat: true, MaxRPCsInFlight: requestsInFlightMax,
@@ -126,7 +125,6 @@ func New(o Options) *Transport {
 	t.sender = leaderSender{t.NetworkTransport, layer}
 	t.incoming = t.NetworkTransport.Consumer()
 	go t.dispatch()
-	go t.pauses.watch(layer.ctx)
 	return t
 }
 

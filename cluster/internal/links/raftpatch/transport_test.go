@@ -45,11 +45,23 @@ func newTransports(t *testing.T, ids ...string) (all []*Transport) {
 			Misplaced: no, Lost: func(raft.ServerID) {},
 			Timeout: clustertest.Timeout, HeartbeatTimeout: clustertest.Timeout, Logger: slog.New(slog.DiscardHandler),
 		})
-		setMembers(t, byID[id], raft.Server{ID: testAddress(ids[len(ids)-1]).Server()})
+		setMembers(t, byID[id], voters(ids...)...)
 		all = append(all, byID[id])
 		t.Cleanup(func() { byID[id].Close() })
 	}
 	return all
+}
+
+// voters returns the nodes as voting members.
+func voters(ids ...string) (servers []raft.Server) {
+	for _, id := range ids {
+		servers = append(servers, raft.Server{ID: testAddress(id).Server(), Address: testAddress(id).Raft()})
+	}
+	return servers
+}
+
+func nonVoter(id string) raft.Server {
+	return raft.Server{ID: testAddress(id).Server(), Address: testAddress(id).Raft(), Suffrage: raft.Nonvoter}
 }
 
 func heartbeatOf(leader string, term uint64) *raft.AppendEntriesRequest {

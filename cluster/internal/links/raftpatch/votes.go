@@ -1,6 +1,10 @@
 package raftpatch
 
-import "github.com/hashicorp/raft"
+import (
+	"slices"
+
+	"github.com/hashicorp/raft"
+)
 
 // In the Raft algorithm, a node votes for any candidate whose log is at least as up to date as its
 // own, even one that is not in its configuration (Ongaro's thesis, 4.1). hashicorp/raft rejects
@@ -15,8 +19,8 @@ import "github.com/hashicorp/raft"
 // voter, and Raft judges it only by its log and term. The vote is still recorded under the
 // candidate's own address.
 //
-// A removed server gains nothing from this: its log ends before the entry that removed it, which a
-// quorum has.
+// A removed or demoted server gains nothing from this. Either its log ends before that entry, which
+// a quorum has, or it knows that it has no vote, and requests none (checkEligible).
 
 // presentAsVoter makes Raft judge a candidate only by its log and term.
 func (t *Transport) presentAsVoter(rpc raft.RPC) {
@@ -35,4 +39,20 @@ func (t *Transport) anyVoter() []byte {
 		}
 	}
 	return nil
+}
+
+// votes reports whether a server is a voter in a configuration.
+func votes(id raft.ServerID, in raft.Configuration) bool {
+	return slices.ContainsFunc(in.Servers, func(s raft.Server) bool { return s.ID == id && s.Suffrage == raft.Voter })
+}
+
+// quorum returns the size of a majority of a configuration's voters.
+func quorum(of raft.Configuration) int {
+	voters := 0
+	for _, s := range of.Servers {
+		if s.Suffrage == raft.Voter {
+			voters++
+		}
+	}
+	return voters/2 + 1
 }

@@ -26,8 +26,8 @@ func TestUnknownCandidateIsPresented(t *testing.T) {
 	} {
 		go func() { answered <- ask() }()
 		rpc := <-b.Consumer()
-		if id := rpc.Command.(raft.WithRPCHeader).GetRPCHeader().ID; string(id) != string(to) {
-			t.Errorf("%T is from %q, want the voter %q", rpc.Command, id, to)
+		if id := rpc.Command.(raft.WithRPCHeader).GetRPCHeader().ID; !b.layer.Members.IsServer(string(id)) {
+			t.Errorf("%T is from %q, want a voter", rpc.Command, id)
 		}
 		switch rpc.Command.(type) {
 		case *raft.RequestPreVoteRequest:

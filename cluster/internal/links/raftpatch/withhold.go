@@ -30,7 +30,3 @@ func (t *Transport) withholds(id raft.ServerID, q *raft.AppendEntriesRequest) bo
 			!votes(id, raft.DecodeConfiguration(e.Data)) && (e.Term == q.Term || !votes(id, t.layer.Members.Configuration()))
 	})
 }
-
-func votes(id raft.ServerID, in raft.Configuration) bool {
-	return slices.ContainsFunc(in.Servers, func(s raft.Server) bool { return s.ID == id && s.Suffrage == raft.Voter })
-}

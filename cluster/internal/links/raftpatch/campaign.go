@@ -1,0 +1,172 @@
+package raftpatch
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// A request to campaign (TimeoutNow) can be delayed for any length of time, and hashicorp/raft
+// obeys it in any state. So a node checks its own candidacy where every election must pass: when it
+// requests votes. It also checks earlier, but only to spare a healthy leader the higher term.
+
+var (
+	// The voters do not refuse a non-voter; see presentAsVoter.
+	errNotVoter = errors.New("this node does not campaign: it is not a voter")
+	// The node would depose a leader that can write, and then commit nothing.
+	errDiskFull = errors.New("this node does not campaign: its disk is full")
+	// The node might be running on a copy of another's data directory. Nodes that know that member
+	// would refuse it, but others might not know the member yet.
+	errMisplaced = errors.New("this node does not campaign: it is not at its configured address")
+	// The node would give up the leadership again, possibly to another node that does the same.
+	errDiskLow = errors.New("this node's disk is nearly full: another node should lead")
+
+	errBusy         = errors.New("this node is waiting for its disk: another node should lead")
+	errRoundChanged = errors.New("this node's log has changed since its pre-vote")
+)
+
+// checkEligible returns the reason why this node must not lead, or nil.
+func (t *Transport) checkEligible() error {
+	//fault:non-voter-campaigns false
+	if !votes(t.layer.Self.Server(), t.layer.Members.Configuration()) {
+		return errNotVoter
+	}
+	if t.layer.Storage.Space().Full {
+		return errDiskFull
+	}
+	if t.layer.Misplaced() {
+		return errMisplaced
+	}
+	return nil
+}
+
+// A round is what a candidate knew when it requested pre-votes or votes.
+//
+// Raft computes its quorum before the pre-vote, and requests votes from the voters that it knows
+// afterwards. A leader's entries normally end the round in between. But a candidate that has been
+// told to campaign stays one while it stores them, and every candidate does while it installs a
+// snapshot (findings/raft-candidate-keeps-its-quorum.sh):
+//
+//	x is one of three voters, and waits for a pre-vote. The leader promotes two more, and x stores
+//	both changes. The leader commits an entry on three of the five. The pre-vote arrives.
+//
+// x would win with the other two, and overwrite that entry. So it requests votes only if it still
+// knows what it knew at the pre-vote. The transport reads the quorum a moment after Raft, whereas
+// the last entry, which determines the quorum, is in Raft's own request.
+type round struct {
+	term, lastIndex, lastTerm uint64
+	quorum                    int
+}
+
+// preVote is the round of this node's latest pre-vote.
+type preVote struct {
+	mu    sync.Mutex // guards round
+	round round
+}
+
+func (p *preVote) set(r round) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.round = r
+}
+
+// allows reports whether votes may be requested: the election has no pre-vote, or nothing has
+// changed since.
+func (p *preVote) allows(r round) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.round.term != r.term || p.round == r
+}
+
+// forgetEnded forgets the pre-vote unless Raft is still a candidate. The next election can be for
+// the same term. A round that begins after the check sets its pre-vote after the unlock.
+func (p *preVote) forgetEnded(r *raft.Raft) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if r.State() != raft.Candidate {
+		p.round = round{}
+	}
+}
+
+// RequestPreVote implements raft.WithPreVote.
+func (t *Transport) RequestPreVote(
+	id raft.ServerID, at raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse,
+) error {
+	if err := t.checkEligible(); err != nil {
+		return err
+	}
+	t.preVote.set(round{q.Term, q.LastLogIndex, q.LastLogTerm, quorum(t.layer.Members.Configuration())})
+	t.layer.elections.prepare()
+	err := t.NetworkTransport.RequestPreVote(id, at, q, a)
+	if err == nil && a.Granted {
+		t.layer.elections.preVoteGranted(id, q.Term)
+	}
+	return err
+}
+
+// RequestVote implements raft.Transport. It allows extra time for the voter's disk.
+func (t *Transport) RequestVote(
+	id raft.ServerID, at raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse,
+) error {
+	if err := t.checkEligible(); err != nil {
+		return err
+	}
+	now := round{q.Term, q.LastLogIndex, q.LastLogTerm, quorum(t.layer.Members.Configuration())}
+	//fault:candidate-keeps-its-quorum false
+	if !t.preVote.allows(now) {
+		return errRoundChanged
+	}
+	e := t.layer.elections
+	e.ask(id, q, now.quorum-1)
+	err := t.NetworkTransport.RequestVote(id, at, q, a)
+	e.voteReturned(id, q, err == nil && a.Granted)
+	return err
+}
+
+// Raft must accept this node's own request to campaign within 1/campaignDivisor of a heartbeat
+// timeout, and a leader's within 1/takeoverDivisor.
+const (
+	campaignDivisor = 16
+	takeoverDivisor = 2
+)
+
+// Campaign makes Raft campaign immediately, as in a leadership transfer. The other nodes then vote
+// even if they are in contact with a leader, so call it only when no leader is up.
+//
+// It does nothing if another node has requested this node's vote, or might have while Raft is
+// blocked on a slow disk. This node would vote for itself first, and both candidates would lose, at
+// the cost of one fsync each. It reports whether Raft has received the request.
+func (t *Transport) Campaign() bool {
+	if t.asked.Load() {
+		return false
+	}
+	err := t.takeOver(t.layer.HeartbeatTimeout/campaignDivisor, raft.RPC{
+		Command:  &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}},
+		RespChan: make(chan raft.RPCResponse, 1),
+	})
+	return err == nil
+}
+
+// takeOver forwards a TimeoutNow request, unless this node should not lead or Raft's main loop does
+// not accept the request in time.
+func (t *Transport) takeOver(within time.Duration, rpc raft.RPC) error {
+	if err := t.checkEligible(); err != nil {
+		return err
+	}
+	if t.layer.Storage.Space().Low {
+		return errDiskLow
+	}
+	t.preVote.forgetEnded(t.layer.Members.Raft())
+	late := time.NewTimer(within)
+	defer late.Stop()
+	select {
+	case t.requests <- rpc:
+		return nil
+	case <-late.C:
+		return errBusy
+	case <-t.layer.ctx.Done():
+		return raft.ErrTransportShutdown
+	}
+}
