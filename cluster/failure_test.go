@@ -154,3 +154,14 @@ func TestEmbeddedClientOfAFailedNode(t *testing.T) {
 	<-held.Context().Done()
 	assert.NoError(t, client.Close(t.Context()))
 }
+
+// Raft shuts itself down if its leader finds that it has no vote.
+//
+//fault:raft-shuts-down-unnoticed
+func TestNodeFailsWithItsRaft(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	old := w.leader()
+	_ = old.raft.DemoteVoter(old.members.Self().Server(), 0, testTimeout).Error() // no step would do that
+	w.wantStopped(old, ErrStuck)
+	w.successorOf(old)
+}

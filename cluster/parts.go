@@ -148,6 +148,10 @@ func (n *Node) startRaft() (err error) {
 	n.table.SetRaft(n.raft)
 	n.watcher.Go(func() { n.leadership.Watch(n.leadershipChanges, observations, n.raftStopped) })
 	n.raft.RegisterObserver(raft.NewObserver(observations, false, func(o *raft.Observation) bool {
+		//fault:raft-shuts-down-unnoticed false
+		if o.Data == raft.Shutdown && n.ctx.Err() == nil { // as it does if its leader has no vote
+			n.fail(fmt.Errorf("%w: it has shut down by itself: restart this node", ErrStuck))
+		}
 		_, leader := o.Data.(raft.LeaderObservation)
 		return leader
 	}))

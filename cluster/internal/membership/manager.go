@@ -61,11 +61,16 @@ type Manager struct {
 	leaving      atomic.Bool                // see DeferExit
 	joined       atomic.Bool                // see wasMember
 	transfers    atomic.Int64               // requests to which Raft has yet to respond
+
+	// raftBusy is a semaphore, held until Raft has responded to a transfer or a configuration change.
+	// Raft refuses a change during a transfer, but not the reverse. The Table shows a demotion only
+	// after its fsync, so the transfer could choose the node that is being demoted.
+	raftBusy chan struct{}
 }
 
 // New returns a Manager for a node that runs until ctx is canceled.
 func New(ctx context.Context, o Options) *Manager {
-	return &Manager{Options: o, ctx: ctx, leaderExited: make(chan struct{}, 1)}
+	return &Manager{Options: o, ctx: ctx, leaderExited: make(chan struct{}, 1), raftBusy: make(chan struct{}, 1)}
 }
 
 // Self identifies this node and its data directory.

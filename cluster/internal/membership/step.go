@@ -122,27 +122,50 @@ func (m *Manager) applyStep(ctx context.Context, s planner.Step) (peers.Refusal,
 	case planner.Join:
 		return m.join(ctx, s)
 	case planner.Bootstrap, planner.Move:
-		add, at := m.Raft().AddVoter,
-			member.ServerAddress{Ref: member.Ref{ID: s.ID, Instance: s.Instance}, Address: s.Address}
+		command := raft.AddVoter
+		at := member.ServerAddress{Ref: member.Ref{ID: s.ID, Instance: s.Instance}, Address: s.Address}
 		if s.Action == planner.Move {
 			at.Move = node.Move + 1
 			if !node.Voter {
-				add = m.Raft().AddNonvoter
+				command = raft.AddNonvoter
 			}
 		}
-		return peers.Refusal{}, m.await(add(at.Server(), at.Raft(), 0, enqueueTimeout))
+		return peers.Refusal{}, m.reconfigure(command, at)
 	case planner.CatchUp:
 		return m.catchUpStatus(s.ID), nil
 	case planner.Promote:
-		return peers.Refusal{}, m.await(m.Raft().AddVoter(node.Server(), node.Raft(), 0, enqueueTimeout))
+		return peers.Refusal{}, m.reconfigure(raft.AddVoter, node.ServerAddress)
 	case planner.Demote:
-		return peers.Refusal{}, m.await(m.Raft().DemoteVoter(node.Server(), 0, enqueueTimeout))
+		return peers.Refusal{}, m.reconfigure(raft.DemoteVoter, node.ServerAddress)
 	case planner.Remove:
 		return peers.Refusal{}, m.removeMember(ctx, node)
 	case planner.Transfer:
 		return peers.Refusal{}, m.TransferOnRequest(ctx, s.ID)
 	}
 	return refusedStep("does not support step %q: it may be running an older version", s.Action), nil
+}
+
+// reconfigure makes one configuration change, unless a transfer is in progress, and waits until it
+// is committed.
+func (m *Manager) reconfigure(command raft.ConfigurationChangeCommand, who member.ServerAddress) error {
+	select {
+	case m.raftBusy <- struct{}{}:
+		defer func() { <-m.raftBusy }()
+	default:
+		return raft.ErrLeadershipTransferInProgress
+	}
+	var change raft.IndexFuture
+	switch command {
+	case raft.AddNonvoter:
+		change = m.Raft().AddNonvoter(who.Server(), who.Raft(), 0, enqueueTimeout)
+	case raft.DemoteVoter:
+		change = m.Raft().DemoteVoter(who.Server(), 0, enqueueTimeout)
+	case raft.RemoveServer:
+		change = m.Raft().RemoveServer(who.Server(), 0, enqueueTimeout)
+	default:
+		change = m.Raft().AddVoter(who.Server(), who.Raft(), 0, enqueueTimeout)
+	}
+	return m.await(change)
 }
 
 // await waits for a configuration change. If the log has no space for the entry, Raft still uses
@@ -194,13 +217,13 @@ func (m *Manager) join(ctx context.Context, s planner.Step) (peers.Refusal, erro
 	if err := m.Raft().Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		m.Logger.Warn("cannot take a snapshot for the new node", "node", s.ID, "error", err)
 	}
-	return peers.Refusal{}, m.await(m.Raft().AddNonvoter(who.Server(), who.Raft(), 0, enqueueTimeout))
+	return peers.Refusal{}, m.reconfigure(raft.AddNonvoter, who)
 }
 
 func (m *Manager) removeMember(ctx context.Context, node member.Member) error {
 	at, _ := m.Peers.Locate(node.ID)
 	_, alive := m.Server.Applied()[node.ID]
-	if err := m.await(m.Raft().RemoveServer(node.Server(), 0, enqueueTimeout)); err != nil {
+	if err := m.reconfigure(raft.RemoveServer, node.ServerAddress); err != nil {
 		return err
 	}
 	m.Transport.CloseStreams(node.Ref, api.Nonce{})

@@ -57,7 +57,7 @@ func (m *Manager) Transfer(ctx context.Context, to string) error {
 			return nil
 		}
 		// A new leader might have had no contact with its followers yet.
-		if len(successors) > 0 || m.Now()-start > successorTimeouts*m.HeartbeatTimeout {
+		if !errors.Is(last, ErrNoSuccessor) || m.Now()-start > successorTimeouts*m.HeartbeatTimeout {
 			return fmt.Errorf("cluster: transfer leadership: %w", last)
 		}
 		wait.For(ctx, nil, retryPause(m.Now()-start))
@@ -147,21 +147,38 @@ func (m *Manager) AwaitTransfers(timeout time.Duration) {
 	}
 }
 
-// tryTransfer transfers leadership to one node and waits until this node no longer leads.
-func (m *Manager) tryTransfer(ctx context.Context, successor member.Member) error {
+// requestTransfer asks Raft to transfer leadership, after any change or transfer in progress, and
+// returns Raft's response. It returns ErrNoSuccessor if the successor has lost its vote meanwhile.
+func (m *Manager) requestTransfer(ctx context.Context, successor member.Member) error {
+	select {
+	case m.raftBusy <- struct{}{}:
+		defer func() { <-m.raftBusy }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	//fault:transfer-races-a-demotion false
+	if !m.IsVoter(successor.Ref) {
+		return ErrNoSuccessor
+	}
 	ended := m.Transport.Hurry(successor.Server())
-	done := make(chan error, 1)
-	m.transfers.Add(1)
-	go func() {
-		defer m.transfers.Add(-1)
-		err := m.Raft().LeadershipTransferToServer(successor.Server(), successor.Raft()).Error()
-		ended()
-		done <- err
-	}()
+	defer ended()
 	bypass := time.AfterFunc(m.HeartbeatTimeout/bypassDivisor, func() {
 		m.Transport.Abdicate(successor.Server(), successor.Raft())
 	})
 	defer bypass.Stop()
+	return m.Raft().LeadershipTransferToServer(successor.Server(), successor.Raft()).Error()
+}
+
+// tryTransfer transfers leadership to one node and waits until this node no longer leads.
+func (m *Manager) tryTransfer(ctx context.Context, successor member.Member) error {
+	requested, withdraw := context.WithCancel(ctx)
+	defer withdraw()
+	done := make(chan error, 1)
+	m.transfers.Add(1)
+	go func() {
+		defer m.transfers.Add(-1)
+		done <- m.requestTransfer(requested, successor)
+	}()
 	err := m.awaitTransfer(ctx, done)
 	if errors.Is(err, raft.ErrNotLeader) {
 		return nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/links/raftpatch"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -27,4 +28,21 @@ func TestTransferEndsItsHurry(t *testing.T) {
 	successor, _ := m.Member("d")
 	require.NoError(t, m.tryTransfer(t.Context(), successor), "a follower has nothing to transfer")
 	require.True(t, ended.Load(), "the successor is still hurried")
+}
+
+// A transfer chooses its successor while a change is demoting it.
+//
+//fault:transfer-races-a-demotion
+func TestTransferWaitsForAChange(t *testing.T) {
+	m := newTestManager(t, "C -D")
+	successor, _ := m.Member("d")
+	m.raftBusy <- struct{}{} // the change
+	require.ErrorIs(t, m.reconfigure(raft.DemoteVoter, successor.ServerAddress), raft.ErrLeadershipTransferInProgress)
+	done := make(chan error, 1)
+	go func() { done <- m.tryTransfer(t.Context(), successor) }()
+	clustertest.Eventually(t, "the transfer to begin", func() bool { return m.transfers.Load() > 0 })
+	m.SetRaft(clustertest.StoppedRaft(t,
+		raft.Server{ID: successor.Server(), Address: successor.Raft(), Suffrage: raft.Nonvoter}))
+	<-m.raftBusy
+	require.ErrorIs(t, <-done, ErrNoSuccessor)
 }

@@ -171,9 +171,14 @@ func (p *Peers) exchange(ctx context.Context, c *transport.Conn, q Request) (r R
 }
 
 // Respond reads one request from c, sends the reply that handle returns, and closes c.
+//
+// The request must arrive within ControlTimeout. A later one could be a delayed duplicate of a step
+// that its sender has since retried, and undo the next membership change.
 func (p *Peers) Respond(ctx context.Context, c *transport.Conn, handle func(Request) Reply) error {
 	defer c.Close()
 	return within(ctx, c, func() error {
+		//fault:control-request-outlives-its-sender skip
+		_ = c.SetReadDeadline(time.Now().Add(ControlTimeout)) // fails only if the read will
 		var q Request
 		if err := readJSON(c, frameRequest, &q); err != nil {
 			return err

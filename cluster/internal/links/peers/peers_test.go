@@ -9,12 +9,15 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -358,4 +361,20 @@ func TestAnnouncementIsBoundToHandshake(t *testing.T) {
 			<-a.errs
 		}
 	}
+}
+
+// The network delays a membership step until its sender has given up, and retried it.
+//
+//fault:control-request-outlives-its-sender
+func TestLateRequestIsNotHandled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		here, there := net.Pipe()
+		defer there.Close()
+		done := make(chan error, 1)
+		go func() { done <- new(Peers).Respond(t.Context(), &transport.Conn{Conn: here}, nil) }()
+		time.Sleep(AddMemberTimeout)
+		require.ErrorIs(t, writeJSON(&transport.Conn{Conn: there}, frameRequest, Request{Kind: RequestChange}),
+			io.ErrClosedPipe)
+		require.ErrorIs(t, <-done, os.ErrDeadlineExceeded)
+	})
 }
