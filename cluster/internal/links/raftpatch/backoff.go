@@ -32,10 +32,8 @@ type followerState struct {
 	told       *sentTimeout  // the request to campaign since then, if any
 	matched    uint64        // the last entry known or likely to match the member's log; see fill
 
-	heartbeatDue time.Time      // see paceHeartbeat
-	late         *sentHeartbeat // one whose outcome Raft has yet to get
-	roundTrip    time.Duration  // of the last heartbeat, or 0 if it failed
-	failedTerm   uint64         // the last heartbeat's term if it failed, and otherwise 0
+	heartbeatDue    time.Time // see paceHeartbeat
+	heartbeatMissed bool      // the latest heartbeat is late or has failed
 }
 
 // errReconnected is returned by an attempt that blocked until the member was reachable.

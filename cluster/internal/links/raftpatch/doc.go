@@ -48,8 +48,6 @@
 //   - A snapshot's transfer must make progress, but has no overall deadline (transport.go,
 //     install.go). The library's deadline depends only on the size, so it can resend a snapshot
 //     forever. TestSnapshotThatTakesLongerThanTheTimeout, TestSnapshotOfALeaderThatVanishes.
-//   - A heartbeat in flight counts as contact for a while (heartbeat.go). Otherwise every leader
-//     steps down once round trips exceed the heartbeat timeout. TestLeaderSurvivesSuddenDelay.
 //   - The election timeout grows while a voter persists its vote (election.go). Otherwise a slow
 //     disk makes every election time out. TestElectionTimeout.
 //   - A request to campaign is sent once, in the transfer's term (transfer.go), and is ignored

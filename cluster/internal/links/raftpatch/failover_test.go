@@ -109,18 +109,16 @@ func TestDeafLeaderSoonFallsSilent(t *testing.T) {
 	t.Logf("failover in heartbeat timeouts: median %.2f, maximum %.2f", failovers[trials/2], failovers[trials-1])
 }
 
-// With the default timeout, these delays are 0.35 s and 0.65 s each way.
+// Raft sends one heartbeat at a time, so a round trip must stay well below the heartbeat timeout.
 func TestLeaderSurvivesSuddenDelay(t *testing.T) {
-	for _, delay := range []time.Duration{testHeartbeat / 2, testHeartbeat * 13 / 14} {
-		onSlowNetwork(t, func(t *testing.T, network *slowNetwork, w *testRafts) {
-			leader := w.leader(w.all...)
-			term := leader.CurrentTerm()
-			for _, n := range w.all {
-				network.delays.Store(n.id, delay)
-			}
-			time.Sleep(15 * testHeartbeat)
-			require.NoError(t, leader.Apply(nil, 0).Error())
-			require.True(t, leader.CurrentTerm() == term, "there was an election")
-		})
-	}
+	onSlowNetwork(t, func(t *testing.T, network *slowNetwork, w *testRafts) {
+		leader := w.leader(w.all...)
+		term := leader.CurrentTerm()
+		for _, n := range w.all {
+			network.delays.Store(n.id, testHeartbeat/4)
+		}
+		time.Sleep(15 * testHeartbeat)
+		require.NoError(t, leader.Apply(nil, 0).Error())
+		require.True(t, leader.CurrentTerm() == term, "there was an election")
+	})
 }

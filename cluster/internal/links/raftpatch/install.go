@@ -162,6 +162,29 @@ func (t *Transport) AppendEntries(
 	return t.heartbeat(id, at, q, a)
 }
 
+// heartbeat sends a heartbeat, and records what its outcome says about the member.
+func (t *Transport) heartbeat(
+	id raft.ServerID, at raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
+) error {
+	t.layer.paceHeartbeat(id)
+	t.layer.elections.settle()
+	late := time.AfterFunc(t.layer.HeartbeatTimeout/lateDivisor, func() { t.layer.missHeartbeat(id) })
+	err := t.sender.AppendEntries(id, at, q, a)
+	late.Stop()
+	if err != nil {
+		t.layer.missHeartbeat(id)
+		return err
+	}
+	t.layer.update(id, func(c *followerState) {
+		c.heartbeatMissed = false
+		c.release()
+		if !a.Success && a.Term == q.Term {
+			c.installing = time.Now()
+		}
+	})
+	return nil
+}
+
 // A timeoutReader reads a leader's snapshot. Like each write at the other end, each read must make
 // progress within the timeout, or the leader's streams are closed: while this node waits for a
 // leader that has vanished, it cannot vote for another.

@@ -27,7 +27,6 @@ type pipeline struct {
 	to        raft.ServerID
 	responses chan raft.AppendFuture
 	writes    chan struct{} // a slot for each request with entries in flight
-	responded chan struct{} // capacity 1: a response has arrived since the last request
 	closed    chan struct{}
 	once      sync.Once
 }
@@ -48,7 +47,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, at raft.ServerAddres
 func newPipeline(under raft.AppendPipeline, t *Transport, to raft.ServerID) *pipeline {
 	p := &pipeline{
 		AppendPipeline: under, t: t, to: to, responses: make(chan raft.AppendFuture), closed: make(chan struct{}),
-		writes: make(chan struct{}, writesInFlightMax), responded: make(chan struct{}, 1),
+		writes: make(chan struct{}, writesInFlightMax),
 	}
 	go p.relay()
 	return p
@@ -70,13 +69,8 @@ func (p *pipeline) AppendEntries(
 	if p.t.withholds(p.to, q) {
 		return nil, errWithheld
 	}
-	select {
-	case <-p.responded:
-	default:
-	}
 	future, err := p.AppendPipeline.AppendEntries(q, a)
 	if err == nil {
-		p.awaitContact(q.Term)
 		p.rest(q)
 	}
 	return future, err
@@ -90,10 +84,6 @@ func (p *pipeline) relay() {
 	for {
 		select {
 		case f := <-p.AppendPipeline.Consumer():
-			select {
-			case p.responded <- struct{}{}:
-			default:
-			}
 			last := !f.Response().Success // Success is also false after an error
 			if !last && len(f.Request().Entries) > 0 {
 				p.t.recordStored(p.to, f.Request())

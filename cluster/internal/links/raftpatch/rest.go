@@ -15,6 +15,7 @@ import (
 //
 //   - this node begins to append an entry, which is before Raft could send it;
 //   - a heartbeat to the member fails, since a member that restarts forgets the commit index;
+//   - a heartbeat is late, since only its own connection might be stuck;
 //   - leadership is transferred to the member, for which Raft needs that goroutine; or
 //   - the pipeline or the transport is closed.
 //
@@ -25,6 +26,10 @@ import (
 // heartbeatShare is that tick's period as a share of the heartbeat timeout. It is just above Raft's
 // longest interval, and by default a multiple of the interval of the leader's clock.
 const heartbeatShare = 3.0 / 14
+
+// A heartbeat is late after 1/lateDivisor of a heartbeat timeout. With Raft's pause between
+// heartbeats, that is still well within the leader's lease.
+const lateDivisor = 3
 
 // restMax limits a rest, so that the goroutine of a deposed leader ends even if no entry follows.
 const restMax = 5 * time.Second
@@ -52,12 +57,19 @@ func (l *streamLayer) endRest(id raft.ServerID) {
 	}
 }
 
+// missHeartbeat keeps the member's pipeline from resting until the member responds to a heartbeat.
+func (l *streamLayer) missHeartbeat(id raft.ServerID) {
+	l.update(id, func(c *followerState) { c.heartbeatMissed = true })
+	l.endRest(id)
+}
+
 // beginRest returns a channel that is closed when the rest must end, or nil if a member that knows
 // the commit index might need another request.
 func (l *streamLayer) beginRest(id raft.ServerID, committed uint64) <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if member := l.followers[id]; committed == 0 || committed != l.appending || member.isHurried(committed) {
+	member := l.followers[id]
+	if committed == 0 || committed != l.appending || member.isHurried(committed) || member.heartbeatMissed {
 		return nil
 	}
 	if l.resting[id] == nil {

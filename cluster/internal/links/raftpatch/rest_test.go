@@ -1,11 +1,15 @@
 package raftpatch
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/transport"
 )
 
 // An openPipeline accepts every request, and gets no response.
@@ -27,6 +31,14 @@ func TestPipelineRests(t *testing.T) {
 		p.t.layer.Leads = func(uint64) bool { return false }
 		_ = p.t.AppendEntries(p.to, "", heartbeatOf("a", 1), new(raft.AppendEntriesResponse))
 	}
+	delayHeartbeat := func(p *pipeline) {
+		p.t.layer.HeartbeatTimeout = lateDivisor * time.Second
+		p.t.layer.Options.Dial = func(ctx context.Context, _ member.ServerAddress) (*transport.Conn, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+		go p.t.AppendEntries(p.to, "", heartbeatOf("a", 1), new(raft.AppendEntriesResponse))
+	}
 	for name, test := range map[string]struct {
 		previous, committed uint64
 		before, during      func(*pipeline)
@@ -41,6 +53,8 @@ func TestPipelineRests(t *testing.T) {
 		"an earlier transfer":     {7, 7, hurry, nothing, 0},
 		"a transfer":              {7, 7, nothing, hurry, time.Second},
 		"a failed heartbeat":      {7, 7, nothing, failHeartbeat, time.Second},
+		"an earlier failure":      {7, 7, failHeartbeat, nothing, 0},
+		"a late heartbeat":        {7, 7, delayHeartbeat, nothing, time.Second},
 		"a closed pipeline":       {7, 7, nothing, func(p *pipeline) { p.Close() }, time.Second},
 		"a closed transport":      {7, 7, nothing, func(p *pipeline) { p.t.Close() }, time.Second},
 	} {
