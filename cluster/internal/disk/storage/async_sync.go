@@ -20,8 +20,8 @@ import (
 //
 // Assumptions:
 //
-//   - Raft's commit index counts only for entries that are fsynced here, or by a quorum without
-//     this node. Enforced by [storedFSM.Apply] and [asyncSync.bound].
+//   - Raft's commit index counts only for entries that are fsynced here. Enforced by
+//     [storedFSM.Apply] and [asyncSync.bound].
 //   - The log is durable before this node votes or changes its term, as it must to follow another
 //     leader. Enforced by [failStop.writeVote].
 //   - Only commands are fsynced late: not a membership change, after which Raft allows the next,
@@ -30,12 +30,10 @@ import (
 //   - At most one write is unsynced. Enforced by [failStop.StoreLogs].
 //   - After an fsync that fails or hangs, its entries never count. Enforced by [asyncSync.end].
 type asyncSync struct {
-	mu      sync.Mutex    // guards the fields below
-	first   uint64        // the first unsynced entry, or 0
-	term    uint64        // the term of all unsynced entries
-	others  uint64        // the last of them that a quorum has without this node, or 0
-	failed  bool          // the storage has failed, so unsynced entries stay unsynced
-	changed chan struct{} // closed on any change; nil if all is synced or the storage has failed
+	mu     sync.Mutex    // guards the fields below
+	first  uint64        // the first unsynced entry, or 0
+	failed bool          // the storage has failed, so unsynced entries stay unsynced
+	ended  chan struct{} // closed by end; nil if all is synced or the storage has failed
 }
 
 // canDeferSync reports whether the entries can be fsynced asynchronously.
@@ -49,7 +47,7 @@ func (f *failStop) storeLazily(entries []*raft.Log) error {
 	if err := f.writeLog("append to the log", func() error { return f.log.Append(entries) }); err != nil {
 		return err
 	}
-	f.unsynced.begin(entries[0])
+	f.unsynced.begin(entries[0].Index)
 	go func() {
 		f.unsynced.end(f.writeLog("fsync the log", f.log.Sync))
 		f.measure(began)
@@ -58,26 +56,11 @@ func (f *failStop) storeLazily(entries []*raft.Log) error {
 }
 
 // begin records that the entries starting at first are unsynced until end is called.
-func (f *asyncSync) begin(first *raft.Log) {
+func (f *asyncSync) begin(first uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.first = first.Index
-	f.term = first.Term
-	f.others = 0
-	f.changed = make(chan struct{})
-}
-
-// storedByOthers records that the leader of term knows that a quorum has stored the entries up to
-// index without this node.
-func (f *asyncSync) storedByOthers(term, index uint64) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	//mutant:equivalent >= waiters would wake up and find no change
-	if f.changed != nil && term == f.term && index >= f.first && index > f.others {
-		f.others = index
-		close(f.changed)
-		f.changed = make(chan struct{})
-	}
+	f.first = first
+	f.ended = make(chan struct{})
 }
 
 // end is called with the result of the fsync, or with an error when the storage fails.
@@ -88,45 +71,34 @@ func (f *asyncSync) end(err error) {
 	if !f.failed {
 		f.first = 0
 	}
-	if f.changed != nil {
-		close(f.changed)
-		f.changed = nil
+	if f.ended != nil {
+		close(f.ended)
+		f.ended = nil
 	}
-}
-
-// awaitStored is like await, but does not wait for entries that a quorum has without this node.
-func (f *asyncSync) awaitStored(index uint64) bool {
-	return f.awaitUntil(func() bool { return f.first == 0 || index < f.first || index <= f.others })
 }
 
 // await waits until the entries up to index are fsynced. It returns false if the storage fails
 // first.
 func (f *asyncSync) await(index uint64) bool {
-	return f.awaitUntil(func() bool { return f.first == 0 || index < f.first })
-}
-
-// awaitUntil waits until done returns true or the storage fails. It calls done with mu held.
-func (f *asyncSync) awaitUntil(done func() bool) bool {
 	for {
 		f.mu.Lock()
-		now := done()
+		synced := f.first == 0 || index < f.first
 		failed := f.failed
-		over := f.changed
+		ended := f.ended
 		f.mu.Unlock()
-		if now || failed {
-			return now
+		if synced || failed {
+			return synced
 		}
-		<-over
+		<-ended
 	}
 }
 
-// bound lowers Raft's commit index to exclude entries whose quorum depends on this node's pending
-// fsync.
+// bound lowers Raft's commit index to exclude the unsynced entries.
 func (f *asyncSync) bound(committed uint64) uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.first > 0 { //mutant:equivalent >= first-1 then wraps around, and bounds nothing
-		return min(committed, max(f.others, f.first-1))
+		return min(committed, f.first-1)
 	}
 	return committed
 }

@@ -103,58 +103,15 @@ func TestSyncHangs(t *testing.T) {
 	})
 }
 
-// Entries from the leader's own term do not wait for its disk if a quorum has them without it. Its
-// vote still waits.
-func TestLeaderNeedNotStore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := &lazyStore{fakeStore: newFakeStore(), flushes: make(chan error)}
-		logs, _ := newFailStop(store, time.Hour)
-		logs.votes, logs.role = store, leading
-		f, machine := &logs.unsynced, new(countingFSM)
-		entries := testLogs(1, 3)
-		for _, e := range entries {
-			e.Term = 2
-		}
-		require.NoError(t, logs.StoreLogs(entries))
-		applied, voted := make(chan any, 3), make(chan error, 1)
-		go func() {
-			for _, e := range entries {
-				applied <- storedFSM{machine, f}.Apply(e)
-			}
-		}()
-		go func() { voted <- logs.SetUint64([]byte(keyTerm), 3) }()
-		for _, c := range []struct {
-			term, index uint64
-			want        int
-		}{{0, 0, 0}, {1, 3, 0}, {3, 3, 0}, {2, 2, 2}, {2, 1, 2}} {
-			f.storedByOthers(c.term, c.index)
-			synctest.Wait()
-			if at := f.bound(3); len(applied) != c.want || at != uint64(c.want) || len(voted) > 0 {
-				t.Errorf("others have %d entries of term %d: %d are applied, %d committed, %d votes written",
-					c.index, c.term, len(applied), at, len(voted))
-			}
-		}
-		store.flushes <- nil
-		assert.NoError(t, <-voted)
-		synctest.Wait()
-		if at := f.bound(3); len(applied) != 3 || at != 3 {
-			t.Errorf("after the flush, %d are applied, %d committed", len(applied), at)
-		}
-	})
-}
-
-// Only entries from first on wait for the fsync, and a quorum of other nodes can release even one.
+// Only entries from first on wait for the fsync.
 func TestAsyncSyncBoundaries(t *testing.T) {
 	var f asyncSync
-	f.begin(&raft.Log{Index: 5, Term: 1})
-	for _, c := range [][2]uint64{{3, 4}, {5, 5}} { // stored by others, committed
-		f.storedByOthers(1, c[0])
-		if f.bound(9) != c[1] {
-			t.Errorf("other nodes have entry %d: committed %d, want %d", c[0], f.bound(9), c[1])
-		}
+	f.begin(5)
+	if got := f.bound(9); got != 4 {
+		t.Errorf("entry %d is committed, want 4", got)
 	}
 	f.end(syscall.EIO)
-	if !f.await(4) || f.await(5) || !f.awaitStored(5) || f.awaitStored(6) {
-		t.Error("after the failure, entries up to 4 must be synced, and those up to 5 stored")
+	if !f.await(4) || f.await(5) {
+		t.Error("after the failure, exactly the entries up to 4 must be synced")
 	}
 }

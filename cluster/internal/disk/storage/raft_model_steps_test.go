@@ -183,7 +183,6 @@ func TestRaftModel(t *testing.T) {
 		"a vote is not written":                   func(r *rules) { r.voteOnDisk = false },
 		"a term begins before the log is flushed": func(r *rules) { r.flushBeforeTerm = false },
 		"entries are applied before any flush":    func(r *rules) { r.boundCommit = false },
-		"a leader counts itself before its flush": func(r *rules) { r.countOthers = false },
 		"a change of members is flushed later":    func(r *rules) { r.flushNoop = false },
 		"a snapshot replaces a longer log":        func(r *rules) { r.replaceRemoved = false },
 	} {

@@ -10,22 +10,20 @@ import (
 // A model of Raft on this package's files: a power failure loses everything that was not fsynced.
 // Steps, crashes, and delayed or duplicated messages occur in random order. The model differs from
 // the paper where lockd does: terms are persisted only with votes and entries (voteStore), and a
-// leader applies entries before its own fsync (asyncSync, raftpatch/stored.go). It also
-// includes hashicorp/raft's deviations: a repeated vote request is granted without checking the
-// log.
+// leader sends entries before its own fsync (asyncSync). It also includes hashicorp/raft's
+// deviations: a repeated vote request is granted without checking the log.
 
 // rules are the premises of the safety argument. A test breaks each of them.
 type rules struct {
 	voteOnDisk      bool // a vote is written before the response
 	termWithEntries bool // the term is written before an entry of that term
 	flushBeforeTerm bool // a leader fsyncs its log before it enters another term
-	boundCommit     bool // a leader applies only entries that it, or a quorum without it, has fsynced
-	countOthers     bool // for that, it does not count itself
+	boundCommit     bool // a leader applies only entries that it has fsynced
 	flushNoop       bool // a term's first entry and membership changes are fsynced synchronously
 	replaceRemoved  bool // the leader's entries replace those that Raft assumes after a snapshot; see logView
 }
 
-var allRules = rules{true, true, true, true, true, true, true}
+var allRules = rules{true, true, true, true, true, true}
 
 type modelEntry struct {
 	term, id int
@@ -220,20 +218,17 @@ func (m *raftModel) propose(id int, voters uint8) {
 func (m *raftModel) advance(id int) {
 	n := &m.nodes[id]
 	n.match[id] = len(n.log)
-	if commit := n.storedBy(n.voters()); commit >= n.start {
+	if commit := n.storedByQuorum(); commit >= n.start {
 		n.commit = max(n.commit, commit)
 	}
-	m.apply(n, n.known(m.rules, id))
+	m.apply(n, n.known(m.rules))
 }
 
-// storedBy returns the last entry that a quorum has stored, counting only some nodes.
-func (n *modelNode) storedBy(counted uint8) int {
+// storedByQuorum returns the last entry that a quorum has stored.
+func (n *modelNode) storedByQuorum() int {
 	var last []int
 	for i, at := range n.match {
 		if n.voters()&(1<<i) != 0 {
-			if counted&(1<<i) == 0 {
-				at = 0
-			}
 			last = append(last, at)
 		}
 	}
@@ -242,15 +237,11 @@ func (n *modelNode) storedBy(counted uint8) int {
 }
 
 // known returns the commit index that a leader acts on and reports.
-func (n *modelNode) known(r rules, id int) int {
-	counted := n.voters()
-	if r.countOthers {
-		counted &^= 1 << id
-	}
+func (n *modelNode) known(r rules) int {
 	if !r.boundCommit {
 		return n.commit
 	}
-	return min(n.commit, max(len(n.disk.log), n.storedBy(counted)))
+	return min(n.commit, len(n.disk.log))
 }
 
 func (m *raftModel) apply(n *modelNode, until int) {
@@ -278,7 +269,7 @@ func (m *raftModel) replicate(id, to int) {
 	until := from + m.IntN(len(n.log)-from+1)
 	q := modelMessage{
 		kind: 'a', from: id, to: to, boot: n.boot, term: n.term, last: from, entries: n.log[from:until],
-		commit: n.known(m.rules, id),
+		commit: n.known(m.rules),
 	}
 	if from > 0 {
 		q.lastTerm = n.log[from-1].term

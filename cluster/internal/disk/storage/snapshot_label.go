@@ -51,7 +51,7 @@ type storedFSM struct {
 // Apply implements raft.FSM.
 func (m storedFSM) Apply(entry *raft.Log) any {
 	//fault:apply-before-fsync false
-	if !m.unsynced.awaitStored(entry.Index) {
+	if !m.unsynced.await(entry.Index) {
 		return failure.ErrStorage
 	}
 	return m.FSM.Apply(entry)
@@ -60,7 +60,7 @@ func (m storedFSM) Apply(entry *raft.Log) any {
 // StoreConfiguration implements raft.ConfigurationStore. Without it, Raft does not count a
 // membership change as applied, and fails every snapshot until another entry follows.
 func (m storedFSM) StoreConfiguration(index uint64, _ raft.Configuration) {
-	m.unsynced.awaitStored(index) // if the storage has failed, it takes no snapshot either
+	m.unsynced.await(index) // if the storage has failed, it takes no snapshot either
 }
 
 // Snapshot implements raft.FSM.

@@ -186,10 +186,6 @@ func (s *Storage) role() (runs, leads bool) {
 	return r != nil, r != nil && r.State() == raft.Leader
 }
 
-// StoredByOthers is called by the leader when a quorum has stored the entries up to index without
-// this node; see asyncSync.
-func (s *Storage) StoredByOthers(term, index uint64) { s.failStop.unsynced.storedByOthers(term, index) }
-
 // Committed lowers Raft's commit index to exclude entries that are not yet durable on a quorum; see
 // asyncSync.
 func (s *Storage) Committed(index uint64) uint64 { return s.failStop.unsynced.bound(index) }

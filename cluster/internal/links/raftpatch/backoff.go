@@ -32,6 +32,8 @@ type followerState struct {
 	told       *sentTimeout  // the request to campaign since then, if any
 	matched    uint64        // the last entry known or likely to match the member's log; see fill
 
+	stored, storedTerm uint64 // the last entry that the member has acknowledged, and in which term
+
 	heartbeatDue    time.Time // see paceHeartbeat
 	heartbeatMissed bool      // the latest heartbeat is late or has failed
 }

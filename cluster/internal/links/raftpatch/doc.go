@@ -65,9 +65,6 @@
 //
 //   - Read index (confirm.go; 6.4), so that a read needs no entry. The library's VerifyLeader also
 //     counts responses to earlier heartbeats. TestOnlyLaterResponsesConfirm.
-//   - An entry commits without the leader's fsync if the followers form a quorum (stored.go;
-//     10.2.1), and the leader never reports an entry as committed earlier (entries.go).
-//     TestStoredByOthers, TestOnlySyncedEntriesAreSentAsCommitted.
 //   - A follower learns of a commit on the stream that forwards its commands (learn.go), and so
 //     applies the entry without waiting for the next request. TestLearn.
 //   - A node campaigns immediately once it knows that no leader is up (campaign.go), and a

@@ -13,12 +13,11 @@ import (
 
 // A testStorage is a simulated disk. The zero value is healthy and has no entries.
 type testStorage struct {
-	entry          func(index uint64, entry *raft.Log) error
-	hasEntry       func(index, term uint64) bool
-	storedByOthers func(term, index uint64)
-	snapshotIndex  uint64
-	space          storage.Space
-	stalled        atomic.Bool
+	entry         func(index uint64, entry *raft.Log) error
+	hasEntry      func(index, term uint64) bool
+	snapshotIndex uint64
+	space         storage.Space
+	stalled       atomic.Bool
 }
 
 func (s *testStorage) Entry(index uint64, entry *raft.Log) error { return s.entry(index, entry) }
@@ -29,12 +28,6 @@ func (s *testStorage) SetElectionTimeout(time.Duration) error    { return nil }
 
 func (s *testStorage) HasEntry(index, term uint64) bool {
 	return s.hasEntry != nil && s.hasEntry(index, term)
-}
-
-func (s *testStorage) StoredByOthers(term, index uint64) {
-	if s.storedByOthers != nil {
-		s.storedByOthers(term, index)
-	}
 }
 
 func diskOf(node *Transport) *testStorage { return node.layer.Storage.(*testStorage) }

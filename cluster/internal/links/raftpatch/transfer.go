@@ -43,3 +43,26 @@ func (t *Transport) Abdicate(id raft.ServerID, at raft.ServerAddress) {
 	q := raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
 	_ = t.TimeoutNow(id, at, &q, new(raft.TimeoutNowResponse)) // Raft's own call reports a failure
 }
+
+// recordStored records that a member has acknowledged a request, so the entries are on its disk.
+func (t *Transport) recordStored(id raft.ServerID, q *raft.AppendEntriesRequest) {
+	if len(q.Entries) == 0 {
+		return // the common case
+	}
+	last := q.Entries[len(q.Entries)-1].Index
+	t.layer.update(id, func(c *followerState) {
+		if q.Term > c.storedTerm || q.Term == c.storedTerm && last > c.stored {
+			c.storedTerm, c.stored = q.Term, last
+		}
+	})
+}
+
+// Stored returns the last entry that a member has acknowledged to this node in the current term, or
+// 0.
+func (t *Transport) Stored(id raft.ServerID) uint64 {
+	term, _, _ := t.layer.Leader()
+	if member := t.layer.follower(id); member.storedTerm == term {
+		return member.stored
+	}
+	return 0
+}

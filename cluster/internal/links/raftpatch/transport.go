@@ -50,7 +50,6 @@ type Transport struct {
 	preVote  preVote
 	confirms confirms
 	learned  learned
-	stored   storedEntries
 	writing  bool // Raft might still be writing forwarded entries; owned by dispatch
 	writer   writer
 	busy     *time.Timer
@@ -70,7 +69,6 @@ type Storage interface {
 	Entry(index uint64, entry *raft.Log) error
 	HasEntry(index, term uint64) bool
 	SnapshotIndex() uint64
-	StoredByOthers(term, index uint64)
 	Space() storage.Space
 	Stalled() bool
 	SetElectionTimeout(time.Duration) error
