@@ -4,8 +4,10 @@ package suite_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -54,8 +56,8 @@ func (e *experiment) run(t *testing.T, lasts time.Duration) (shows string) {
 		finding = e.runCaching(t, lasts)
 	default:
 		c := e.startClients(t, lasts)
-		e.injectFaults(t, lasts-settleTime)
-		finding = c.firstFinding(t)
+		seen := e.injectFaults(t, lasts-settleTime)
+		finding = cmp.Or(c.firstFinding(t), seen)
 	}
 	if finding != "" {
 		t.Logf("%v: %.300s", lasts, finding)
@@ -182,12 +184,13 @@ func (c *clientRun) firstFinding(t *testing.T) string {
 	return got.Findings[0]
 }
 
-// injectFaults injects the faults that expose the planted one.
-func (e *experiment) injectFaults(t *testing.T, lasts time.Duration) {
+// injectFaults injects the faults that expose the planted one, and returns the violation that they
+// find themselves, if any.
+func (e *experiment) injectFaults(t *testing.T, lasts time.Duration) (finding string) {
 	t.Helper()
 	r, _ := e.nodes.(*testbed.Rig)
 	if r == nil {
-		return
+		return ""
 	}
 	ctx, done := context.WithTimeout(context.Background(), lasts)
 	defer done()
@@ -195,7 +198,11 @@ func (e *experiment) injectFaults(t *testing.T, lasts time.Duration) {
 		FaultMax: 2 * time.Second, PauseMax: time.Second,
 		Log: func(text string) { t.Log(text) }}
 	_, err := n.Run(ctx, lasts)
+	if errors.Is(err, testbed.ErrNonVoterLeads) {
+		return testbed.ErrNonVoterLeads.Error()
+	}
 	require.NoError(t, err)
+	return ""
 }
 
 // findingKinds maps a fragment of a finding to its description in the table.

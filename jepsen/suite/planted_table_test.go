@@ -64,6 +64,7 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "snapshot-drops-grants", workload: "mixed", faults: restarts},
 		{name: "ack-before-fsync", workload: "mixed", faults: "power-failure"},
 		{name: "stale-read", workload: "mutex", faults: "leader-partition|server-partition"},
+		{name: "non-voter-leads", workload: "mutex", faults: "member-race"},
 		{name: "unknown-reported-as-failure", workload: "mutex", clients: true, timeout: 5 * time.Millisecond},
 		{name: "local-lease-never-expires", workload: "engine", clients: true, paused: true},
 		{name: "recall-ignored", workload: together, clients: true},

@@ -156,7 +156,7 @@ func (m *Manager) requestTransfer(ctx context.Context, successor member.Member) 
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	//fault:transfer-races-a-demotion false
+	//fault:non-voter-leads false
 	if !m.IsVoter(successor.Ref) {
 		return ErrNoSuccessor
 	}

@@ -32,7 +32,7 @@ func TestTransferEndsItsHurry(t *testing.T) {
 
 // A transfer chooses its successor while a change is demoting it.
 //
-//fault:transfer-races-a-demotion
+//fault:non-voter-leads
 func TestTransferWaitsForAChange(t *testing.T) {
 	m := newTestManager(t, "C -D")
 	successor, _ := m.Member("d")

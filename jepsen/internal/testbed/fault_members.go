@@ -35,6 +35,7 @@ type churn struct {
 	// uncertain means that a change might still take effect although its command has exited. No
 	// disk must be wiped then, because the other replicas might not be voters.
 	uncertain bool
+	violation error // what a change has found to be wrong, if anything
 }
 
 // memberFaults change the membership repeatedly. Undoing them makes all nodes voters again.
@@ -42,6 +43,7 @@ func memberFaults() []Fault {
 	votes := []func(*churn, context.Context){(*churn).demoteAndPromote, (*churn).transferLeadership, (*churn).twoOperators}
 	return []Fault{
 		changeMembers("member-votes", votes...),
+		changeMembers("member-race", (*churn).raceStop, (*churn).raceStop, (*churn).raceTransfer),
 		changeMembers("member-rejoin", (*churn).leaveAndReturn),
 		changeMembers("member-replace", (*churn).loseAndReplace),
 		changeMembers("member-churn", append(votes, (*churn).leaveAndReturn, (*churn).loseAndReplace)...),
@@ -66,7 +68,7 @@ func changeMembers(name string, changes ...func(*churn, context.Context)) Fault 
 		return func() error {
 			stop()
 			<-ended
-			return r.restoreMembers()
+			return errors.Join(c.violation, r.restoreMembers())
 		}, idsOf(r.Nodes), nil
 	}}
 }
@@ -126,18 +128,38 @@ func (c *churn) loseAndReplace(ctx context.Context) {
 
 // members runs `lockd members` against all nodes, and logs the command in the file "members".
 func (r *Rig) members(ctx context.Context, args ...string) error {
+	return r.membersWith(ctx, func() {}, args...)
+}
+
+// A watchedOutput collects a command's output, and calls a function on each write.
+type watchedOutput struct {
+	text    []byte
+	onWrite func()
+}
+
+func (o *watchedOutput) Write(b []byte) (int, error) {
+	o.onWrite()
+	o.text = append(o.text, b...)
+	return len(b), nil
+}
+
+// membersWith is members, and calls onOutput whenever the command prints, as it does before each
+// step.
+func (r *Rig) membersWith(ctx context.Context, onOutput func(), args ...string) error {
 	began := time.Now()
 	command := r.Lockd(ctx, append([]string{"members", "--endpoints", r.Endpoints(), "--timeout", changeTimeout.String()},
 		args...)...)
-	out, err := command.CombinedOutput()
+	out := &watchedOutput{onWrite: onOutput}
+	command.Stdout, command.Stderr = out, out
+	err := command.Run()
 	if log, failed := os.OpenFile(filepath.Join(r.dir, "members"), os.O_APPEND|os.O_CREATE|os.O_WRONLY,
 		0o600); failed == nil {
 		fmt.Fprintf(log, "%s %.1fs %s: %v\n%s", began.UTC().Format(time.RFC3339Nano), time.Since(began).Seconds(),
-			strings.Join(args, " "), err, out)
+			strings.Join(args, " "), err, out.text)
 		log.Close()
 	}
 	if err != nil {
-		return fmt.Errorf("members %s: %w: %s", strings.Join(args, " "), err, out)
+		return fmt.Errorf("members %s: %w: %s", strings.Join(args, " "), err, out.text)
 	}
 	return nil
 }
@@ -157,26 +179,37 @@ func (r *Rig) rejoin(ctx context.Context, n *Node) error {
 	return r.members(ctx, "add", n.ID, n.Address)
 }
 
-// voters returns the set of live voters.
-func (r *Rig) voters(ctx context.Context) (map[string]bool, error) {
-	out, err := r.Lockd(ctx, "members", "--endpoints", r.Endpoints(), "--json").Output()
+// A listedMember is a line of `lockd members --json`.
+type listedMember struct {
+	ID                   string
+	Voter, Alive, Leader bool
+}
+
+func (r *Rig) listMembers(ctx context.Context, endpoints string) (all []listedMember, err error) {
+	out, err := r.Lockd(ctx, "members", "--endpoints", endpoints, "--json").Output()
 	if err != nil {
 		return nil, err
 	}
-	all := make(map[string]bool)
 	for lines := json.NewDecoder(bytes.NewReader(out)); lines.More(); {
-		var m struct {
-			ID           string
-			Voter, Alive bool
-		}
+		var m listedMember
 		if err := lines.Decode(&m); err != nil {
 			return nil, err
 		}
+		all = append(all, m)
+	}
+	return all, nil
+}
+
+// voters returns the set of live voters.
+func (r *Rig) voters(ctx context.Context) (map[string]bool, error) {
+	listed, err := r.listMembers(ctx, r.Endpoints())
+	all := make(map[string]bool)
+	for _, m := range listed {
 		if m.Voter && m.Alive {
 			all[m.ID] = true
 		}
 	}
-	return all, nil
+	return all, err
 }
 
 // restoreMembers makes all nodes voters again.

@@ -29,7 +29,7 @@ var (
 
 // checkEligible returns the reason why this node must not lead, or nil.
 func (t *Transport) checkEligible() error {
-	//fault:non-voter-campaigns false
+	//fault:non-voter-leads false
 	if !votes(t.layer.Self.Server(), t.layer.Members.Configuration()) {
 		return errNotVoter
 	}

@@ -15,7 +15,7 @@ import (
 
 // A node that is not eligible requests neither pre-votes nor votes, and refuses to take over.
 //
-//fault:non-voter-campaigns
+//fault:non-voter-leads
 func TestIneligibleNodeDoesNotCampaign(t *testing.T) {
 	for want, disqualify := range map[error]func(*Transport){
 		errDiskFull:  func(a *Transport) { diskOf(a).space.Full = true },
@@ -43,7 +43,7 @@ func TestNodeWithLittleSpaceDoesNotTakeOver(t *testing.T) {
 
 // A request to campaign passes the transport just before Raft stores the node's demotion.
 //
-//fault:non-voter-campaigns
+//fault:non-voter-leads
 func TestNonVoterNeverLeads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := startRafts(t, "a", "b", "c", "d")
