@@ -18,4 +18,18 @@
 //   - bootstrap, which lets an empty node form a cluster or join an existing one;
 //   - autopilot, which takes over from both the operator and bootstrap in a fleet;
 //   - gossip, which spreads node addresses as hints.
+//
+// # Safety
+//
+// Invariant: no step takes the quorum from the voters that are alive, or the vote from the leader.
+//
+// Assumptions:
+//
+//   - Nothing changes between a step's check and its entry. Enforced by [ChangeLock].
+//   - A step does not demote or remove the leader. Enforced by [Manager.checkStep].
+//   - A successor is not being demoted. Enforced by [Manager.requestTransfer] and
+//     [Manager.reconfigure], and if its request is delayed, by the successor (package raftpatch).
+//   - A step arrives before its sender retries it after a timeout. Enforced by
+//     [peers.Peers.Respond]. After a broken connection, a duplicate can be a few seconds late. It
+//     is checked like any step.
 package membership

@@ -5,88 +5,115 @@
 // correct Raft therefore depends on this package: review it as part of the algorithm, and again
 // whenever the library's version changes.
 //
-// This page lists every deviation from the library, with its reason and its test. The named file
-// has the full argument. Section numbers refer to Ongaro's thesis, "Consensus: Bridging Theory and
-// Practice", and raft#N to the library's issues.
+// This page lists every deviation from the library: what would happen without it, what it assumes,
+// and its test. The named file has the full argument. Each one moves lockd away from code that
+// others have run for years, so add one only if its absence would cost users a lock or an outage.
+// Section numbers refer to Ongaro's thesis, "Consensus: Bridging Theory and Practice", and raft#N
+// to the library's issues.
 //
 // # Corrections for safety
 //
-// Without these, nodes can apply different entries, or lose an acknowledged one.
+// Invariant: a term has at most one leader, which is a voter, and no committed entry is replaced.
 //
-//   - Heartbeats go through Raft's main loop (transport.go). The library handles them concurrently,
-//     so an entry can get another leader's term (raft#695). TestHeartbeatsGoThroughTheMainLoop.
-//   - A leader checks that it still leads after it has built a message (leading.go). The library
-//     can combine two leaders' entries in one message (raft#119).
+//   - Heartbeats go through Raft's main loop (transport.go). Without this, an entry can get another
+//     leader's term (raft#695). Assumes that Raft gets no other transport, which storage.StartRaft
+//     enforces. TestHeartbeatsGoThroughTheMainLoop.
+//   - A leader checks that it still leads after it has built a message (leading.go). Without this,
+//     a message can combine two leaders' entries (raft#119). Assumes that Raft steps down before it
+//     changes its term or its log, and that [Options.Leads] reads the state first.
 //     TestDeposedLeaderSendsNoEntriesOfTheNext.
-//   - A follower commits only up to the request's last entry (entries.go). The library commits up
-//     to the end of its own log, which can be an old leader's. TestCommitEndsWithTheRequest.
-//   - A duplicate snapshot is acknowledged but not installed (install.go). The library would
-//     discard entries that the node has acknowledged since. TestDuplicateSnapshot.
-//   - A vote is recorded under the candidate's configured address, even after it has moved
-//     (transport.go). The library identifies a vote by address. TestVoteIsNotForAnAddress.
-//   - A node at an unconfirmed address does not campaign (campaign.go). It might run on a copy of
-//     another member's directory. TestIneligibleNodeDoesNotCampaign.
+//   - A follower commits only up to the request's last entry (entries.go). Without this, it can
+//     apply an old leader's uncommitted entries. Assumes that every peer's request passes
+//     [Transport.dispatch], Raft's only source. TestCommitEndsWithTheRequest.
+//   - A duplicate snapshot is acknowledged but not installed (install.go). Without this, a node
+//     discards entries that it has acknowledged. Assumes that the log has every entry that Raft has
+//     accepted, which [Transport.awaitWritten] enforces. TestDuplicateSnapshot.
+//   - A vote is recorded under the candidate's configured address (transport.go). Without this, two
+//     nodes that have used one address share a vote. Assumes that no two members' addresses are
+//     equal, which member.ServerAddress enforces. TestVoteIsNotForAnAddress.
+//   - A node requests votes only as a voter, at its confirmed address, and with space on its disk
+//     (campaign.go). Without this, a demoted node, a copy of a directory, or a node that can commit
+//     nothing could lead. Assumes that a leader never gives up its own vote: package membership
+//     transfers leadership first, and a node whose Raft shuts down fails. An only voter requests no
+//     votes; see membership's RejectDuplicate. TestIneligibleNodeDoesNotCampaign,
+//     TestNonVoterNeverLeads.
+//   - A node requests votes only with the quorum and the log of its pre-vote (campaign.go). Without
+//     this, a minority can elect it. Assumes that a round without a pre-vote requests its votes
+//     before it handles any request, as the library does. TestCandidateKeepsNoOldQuorum.
 //
 // # Corrections for liveness
 //
-// Without these, a cluster with a quorum can stall, in some cases forever.
-//
-//   - A node votes for a candidate that is not in its configuration (votes.go; 4.1). The library
-//     rejects a voter whose promotion it has not seen. TestUnknownCandidateIsPresented.
+//   - A node votes for a candidate that is not in its configuration (votes.go; 4.1). Without this,
+//     a quorum that includes a new voter can stay leaderless forever. Assumes that the candidate is
+//     a voter by its own log, which [Transport.checkEligible] enforces.
+//     TestUnknownCandidateIsPresented.
 //   - A member gets the entry that takes away its vote only once that is committed (withhold.go).
-//     In the library it would neither vote nor campaign (4.2.2). TestLostVoteIsWithheld.
-//   - Entries that a follower's snapshot covers are stripped from a request (entries.go). The
-//     library would reject it forever. TestEntriesOfASnapshotAreSkipped.
+//     Without this, it can block every election (4.2.2). Assumes that the entry commits without it,
+//     which holds in the entry's own term. TestLostVoteIsWithheld.
+//   - Entries that a follower's snapshot covers are stripped from a request (entries.go). Without
+//     this, one lost response keeps it from ever catching up. Assumes that snapshots contain only
+//     committed entries; see package storage. TestEntriesOfASnapshotAreSkipped.
 //   - Replication to an unreachable member resumes with its first heartbeat response (backoff.go).
-//     The library backs off for up to ten seconds, and a transfer can then block all entries
-//     (raft#696). TestQuorumNeedsAFollowerThatWasAway, TestMemberComesBack.
-//   - A pipeline closes at its first failure (pipeline.go). The library blocks forever on a full
-//     one. TestPipelineEndsWithAFailure.
+//     Without this, a quorum that needs a returning member commits nothing for up to ten seconds.
+//     Assumes that [Transport.Hurry] precedes every transfer (raft#696), as in package membership.
+//     TestQuorumNeedsAFollowerThatWasAway, TestMemberComesBack.
+//   - Entries are resent to a member whose disk is full (entries.go). Without this, the same ten
+//     seconds can follow once there is space. Assumes that a rejection which is not a mismatch
+//     means a full disk, but only for [diskFullRetryMax]. TestEntriesThatAreNotStored.
+//   - A pipeline closes at its first failure (pipeline.go). Without this, a member can get no more
+//     entries from this leader, whose node cannot be closed. Assumes that Raft falls back to single
+//     requests. TestPipelineEndsWithAFailure.
 //   - A follower responds to heartbeats while it installs a snapshot (install.go) or writes entries
-//     (writing.go). These responses commit nothing and confirm no read; without them, the leader
-//     steps down. TestHeartbeatsWhileASnapshotIsInstalled, TestHeartbeatsWhileEntriesAreWritten.
+//     (writing.go). Without this, no leader lasts that needs this follower. Assumes that such a
+//     response counts only as contact: it has no entries, and [Transport.Confirm] requires success.
+//     TestHeartbeatsWhileASnapshotIsInstalled, TestHeartbeatsWhileEntriesAreWritten.
 //   - A snapshot's transfer must make progress, but has no overall deadline (transport.go,
-//     install.go). The library's deadline depends only on the size, so it can resend a snapshot
-//     forever. TestSnapshotThatTakesLongerThanTheTimeout, TestSnapshotOfALeaderThatVanishes.
-//   - The election timeout grows while a voter persists its vote (election.go). Otherwise a slow
-//     disk makes every election time out. TestElectionTimeout.
-//   - A request to campaign is sent once, in the transfer's term (transfer.go), and is ignored
-//     after a pause (campaign.go). It carries no term, so it could depose an unrelated leader.
-//     TestAbdicate.
-//   - Entries are resent to a member whose disk is full (entries.go). The library mistakes the
-//     rejection for a log mismatch. TestEntriesThatAreNotStored.
-//   - A node whose disk is full does not campaign (campaign.go), and a leader whose disk stalls falls
-//     silent (leading.go), so that another can lead. TestIneligibleNodeDoesNotCampaign,
-//     TestLeaderIsSilentWhileItsDiskStalls.
-//   - All streams close with the transport (transport.go). The library leaks idle ones.
+//     install.go). Without this, a slow node can be sent a snapshot forever. Assumes the responses
+//     above. TestSnapshotThatTakesLongerThanTheTimeout, TestSnapshotOfALeaderThatVanishes.
+//   - The election timeout grows while a voter persists its vote (election.go). Without this, a
+//     quorum that needs a slow disk elects no leader. Assumes that a voter whose disk hangs exits
+//     within [Options.VoteTimeout], which package storage enforces. TestElectionTimeout.
+//   - A request to campaign is sent once, in the transfer's term (transfer.go). Without this,
+//     [Transport.Abdicate] would make a successor that has won campaign again. Assumes one transfer
+//     at a time, which package membership enforces. TestAbdicate.
+//   - All streams close with the transport (transport.go). Without this, a program that closes a
+//     node leaks connections. Assumes that every stream passes [streamLayer.add].
 //     TestRaftTransportCloses.
 //
 // # Extensions
 //
-//   - Read index (confirm.go; 6.4), so that a read needs no entry. The library's VerifyLeader also
-//     counts responses to earlier heartbeats. TestOnlyLaterResponsesConfirm.
-//   - A follower learns of a commit on the stream that forwards its commands (learn.go), and so
-//     applies the entry without waiting for the next request. TestLearn.
+//   - Read index (confirm.go; 6.4). Without it, every read needs an entry, because the library's
+//     VerifyLeader also counts responses to earlier heartbeats. Assumes that only voters count,
+//     this node included, and what cluster/inspect.go enforces. TestOnlyLaterResponsesConfirm,
+//     TestNonVoterDoesNotConfirmItself.
+//   - A follower learns of a commit on the stream that forwards its commands (learn.go). Without
+//     this, its reads and events wait up to 100 ms for the next request. Assumes that the index and
+//     the term name a committed entry; see package forward. TestLearn.
 //   - A node campaigns immediately once it knows that no leader is up (campaign.go), and a
-//     successor without waiting for the leader's disk (transfer.go).
-//     TestNoCampaignAgainstACandidate, TestAbdicate.
+//     successor without waiting for the leader's disk (transfer.go). Without this, a failover takes
+//     over a second after a crash, and six if a disk hangs. Assumes that an election is safe at any
+//     time, which the two corrections in campaign.go ensure. TestNoCampaignAgainstACandidate,
+//     TestAbdicate.
 //   - Flow control by bytes and fsyncs: requests are filled with further entries (fill.go), and few
-//     writes are in flight (pipeline.go). The library limits only the number of entries.
+//     writes are in flight (pipeline.go). Without this, a follower catches up at 215 entries per
+//     second. Assumes that the added entries are read before leading.go's check.
 //     TestMessagesAreFilled, TestOnlyWritesFillThePipeline.
-//   - An idle leader sends only heartbeats, on a common tick (rest.go). The library sends each
-//     member an empty request every 50 to 100 ms. TestPipelineRests, TestHeartbeatsArePaced.
+//   - An idle leader sends only heartbeats, on a common tick (rest.go). Without this, every program
+//     that embeds a node handles 10 to 20 more requests per second. Assumes a call of
+//     [Transport.Appending] before each append, as in package storage. TestPipelineRests,
+//     TestHeartbeatsArePaced.
 //
 // # Deviations in the stores
 //
-// Package storage applies three more through Raft's log and stable stores. TestRaftModel checks
-// them together, under random crashes.
+// Package storage applies three more through Raft's log and stable stores, and each file lists its
+// assumptions. TestRaftModel checks them together, under random crashes.
 //
-//   - A leader's fsync runs in parallel with replication (storage/async_sync.go). The library
-//     fsyncs first. TestUnsyncedEntriesDoNotCount.
+//   - A leader's fsync runs in parallel with replication (storage/async_sync.go), and it reports no
+//     entry as committed before that fsync (entries.go). Without this, every commit takes two
+//     fsyncs in sequence. TestUnsyncedEntriesDoNotCount, TestOnlySyncedEntriesAreSentAsCommitted.
 //   - After a snapshot has replaced a longer log, Raft gets placeholders for the removed entries
-//     (storage/log_view.go). It would reject every later entry (raft#697).
+//     (storage/log_view.go). Without this, it rejects every later entry (raft#697).
 //     TestSnapshotReplacesALongerLog.
-//   - A term and its vote are written atomically (storage/vote.go). The library writes them one at
-//     a time, so a power failure could give a term's vote to an earlier candidate.
-//     TestVoteOfAnEarlierTermIsErased.
+//   - A term and its vote are written atomically (storage/vote.go). Without this, a power failure
+//     could give a term's vote to an earlier candidate. TestVoteOfAnEarlierTermIsErased.
 package raftpatch
