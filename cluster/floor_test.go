@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport"
 )
 
 func startOf(year int) api.WallTime {
@@ -166,12 +167,17 @@ func TestFloorFollowsCorrectedClocks(t *testing.T) {
 		links, _ := w.leader().links()
 		return len(links) == 2
 	})
-	w.clockStep.Store(int64(startOf(2031) - startOf(2030)))
-	w.until("a token of 2031", func() bool {
-		r := w.do(w.leader(), p.acquire("x", 0))
-		w.do(w.leader(), p.release(r.Grant))
-		return r.Token > fsm.FloorAt(startOf(2031))
-	})
+	w.mu.Lock()
+	w.blocked[transport.KindControl] = true // a query between nodes would renew the readings too
+	w.mu.Unlock()
+	for _, year := range []int{2031, 2032, 2033} { // at first, a young cluster still opens streams
+		w.clockStep.Store(int64(startOf(year) - startOf(2030)))
+		w.until("a token of that year", func() bool {
+			r := w.do(w.leader(), p.acquire("x", 0))
+			w.do(w.leader(), p.release(r.Grant))
+			return r.Token > fsm.FloorAt(startOf(year))
+		})
+	}
 }
 
 func TestRestoreNeedsClockOrToken(t *testing.T) {

@@ -117,7 +117,7 @@ func (n internalNode) RestoreSnapshot(ctx context.Context, from io.Reader, o adm
 	// A cluster that still runs knows more than its backup, and cannot be its own successor.
 	//fault:own-backup-restored false
 	if origin.ClusterID == n.identity.ClusterID().String() {
-		return admin.Restored{}, fmt.Errorf("%w: the backup is of this very cluster. %s", backend.ErrRefused, useNewCluster)
+		return admin.Restored{}, fmt.Errorf("%w: the backup is this cluster's own. %s", backend.ErrRefused, useNewCluster)
 	}
 	// A restore implies a lost cluster whose clients may still be running, so a new cluster stops
 	// granting now, even if this restore is then rejected. One that has been used refuses to stop.

@@ -145,7 +145,8 @@ func TestRestoreIntoIdleCluster(t *testing.T) {
 	p := w.open(a, lockapi.DefaultTTL)
 	before := w.do(a, p.acquire("x", 0))
 	restore := func(file []byte, force bool) error {
-		_, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{Force: force, ClientsStopped: true})
+		o := admin.Restore{Force: force, ClientsStopped: true}
+		_, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file), o)
 		return err
 	}
 	require.ErrorIs(t, restore(file, true), backend.ErrRefused, "while a lock is held")

@@ -13,7 +13,7 @@ const tokensUnknown = 1 << 40
 // Floor.
 //
 // Normally the result is now. But a counter that was ahead of its floor can have kept its lead, and
-// if it still seems to be ahead, the clocks say nothing about how far it has moved since the backup.
+// if it still seems to be ahead, the clocks do not say how far it has moved since the backup.
 func (s *State) FloorAfter(now api.Token) api.Token {
 	floor := s.lastToken + 1
 	if floor > now {

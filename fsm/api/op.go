@@ -48,8 +48,8 @@ const (
 	// holds of Specs[0].Name, restricted to session For and to Token if those are nonzero. Without
 	// a name, it ends session For or, if Target is set, only that acquire's wait.
 	OpForce
-	// OpRecover is one step of a recovery from a backup. It uses Floor, Force, Past, Body and, in the
-	// last step, MaxHold.
+	// OpRecover is one step of a recovery from a backup. It uses Floor, Force, Past, Body and, in
+	// the last step, MaxHold.
 	OpRecover
 	// OpLevel raises the state's feature level to Command.Level. Every node must support that
 	// level.

@@ -18,10 +18,10 @@
 //     a cluster's own backup by cluster/operator.go.
 //   - Each command of a restore applies once and in order, and no client is served in between.
 //     Enforced by the nonces of [Recovery], which fsm/restore.go checks.
-//   - Each hold in the backup ends within the grace period or is carried over. Enforced by [PlanOf].
+//   - Each hold in the backup ends within the grace period or is carried. Enforced by [PlanOf].
 //   - The lost cluster has stopped, the new one has granted nothing, and what was acquired or
-//     extended after the backup ends within the grace period. Left to the user: "After a restore" in
-//     docs/reference/guarantees.md.
+//     extended after the backup ends within the grace period. Left to the user: "After a restore"
+//     in docs/reference/guarantees.md.
 //   - The new cluster's clocks are not behind the lost one's, or the minimum token covers the
 //     difference. Left to the user in the same section.
 package backup

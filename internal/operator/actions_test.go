@@ -36,7 +36,8 @@ func TestActionsKeepEveryField(t *testing.T) {
 		wantEqual(t, forced, admin.Forced{Grants: 3, Token: 4})
 
 		for o, request := range map[admin.Restore]string{
-			{NoBackup: true, Force: true}: "clients_stopped=false&force=true&longest_ttl_ms=0&min_token=0&no_backup=true ",
+			{NoBackup: true, Force: true}: "clients_stopped=false&force=true&longest_ttl_ms=0&min_token=0&" +
+				"no_backup=true ",
 			{MinToken: 1, ClientsStopped: true, LongestTTL: time.Millisecond + 1}: "clients_stopped=true&force=false&" +
 				"longest_ttl_ms=2&min_token=1&no_backup=false backup",
 		} {

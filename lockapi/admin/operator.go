@@ -117,8 +117,8 @@ type Forced struct {
 // Restore holds the options for restoring a backup.
 type Restore struct {
 	// MinToken makes all new tokens higher than this one, which is at most api.FloorLimit. They
-	// exceed the backup's anyway. They exceed those that were issued after the backup only if the new
-	// cluster's clocks are not behind the lost one's, or with this option.
+	// exceed the backup's anyway. They exceed those that were issued after the backup only if the
+	// new cluster's clocks are not behind the lost one's, or with this option.
 	MinToken api.Token
 	// ClientsStopped confirms that no client of the old cluster is still running, so locks can be
 	// granted immediately. With LongestTTL, it confirms that only for clients with longer leases.
