@@ -61,12 +61,12 @@ func (b *Backend) commit(batch []*call) (left []*call, err error) {
 }
 
 // deadUsers returns calls that close the sessions of dead processes. They are needed if the batch
-// contains a read or a TryAcquire, whose result depends on what is held right now.
+// contains a read, a tick or a TryAcquire, whose result depends on what is held right now.
 func (b *Backend) deadUsers(batch []*call) []*call {
 	var names []string
 	for _, a := range batch {
 		switch {
-		case a.op == api.OpRead:
+		case a.op == api.OpRead, a.ticks: // any process can have claimed the slot, under any lock
 			return b.deadSessions(b.allSessions())
 		case a.op == api.OpAcquire && a.wait == 0:
 			for _, w := range a.wants {

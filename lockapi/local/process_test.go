@@ -81,6 +81,24 @@ func TestTryAcquireAfterADeath(t *testing.T) {
 	assert.NoError(t, err)
 }
 
+// A tick that finds its slot claimed does not wait, so it would never notice the death.
+//
+//fault:dead-process-claims-slot
+func TestTickAfterADeath(t *testing.T) {
+	dir := t.TempDir()
+	runner := startHolder(t, "run", dir)
+	client, err := lockapi.New(open(t, dir), lockapi.Options{TTL: time.Hour})
+	require.NoError(t, err)
+	defer client.Close(t.Context())
+	x := client.Mutex("x").WithJob(yearly())
+	_, err = x.Acquire(t.Context())
+	require.ErrorIs(t, err, lockapi.ErrNotDue)
+	_ = runner.Process.Kill()
+	_ = runner.Wait()
+	_, err = x.Acquire(t.Context())
+	assert.NoError(t, err)
+}
+
 // A live process has taken the dead holder's slot, and has not asked for the lock.
 func TestDeadHolderWhoseSlotIsReused(t *testing.T) {
 	dir := t.TempDir()

@@ -29,6 +29,7 @@ type call struct {
 	op            api.Op
 	wants         []api.LockSpec
 	wait, maxHold api.Duration
+	ticks         bool
 }
 
 var calls = sync.Pool{New: func() any { return &call{done: make(chan struct{}, 1)} }}
@@ -45,6 +46,8 @@ func (a *call) set(c *api.Command) {
 	a.wants = c.Specs
 	a.wait = c.Wait
 	a.maxHold = c.MaxHold
+	//fault:dead-process-claims-slot skip
+	a.ticks = c.Job != nil && c.Job.Tick != nil
 	a.result, a.err = api.Result{}, nil
 	a.body = api.AppendCommand(a.body[:0], c)
 	a.isDecoded = c.CopyIfPlain(&a.decoded[0])

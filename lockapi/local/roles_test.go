@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/local"
 )
 
@@ -42,8 +43,12 @@ func childMain(role string) error {
 		return compactUntilSignal(client)
 	case "steps":
 		return errors.Join(workInSteps(client), b.Close())
-	case "hold":
-		if _, err := client.Mutex("x").Acquire(context.Background()); err != nil {
+	case "hold", "run":
+		x := client.Mutex("x")
+		if arguments[0] == "run" {
+			x = x.WithJob(yearly())
+		}
+		if _, err := x.Acquire(context.Background()); err != nil {
 			return err
 		}
 		fmt.Println("held")
@@ -56,6 +61,11 @@ func childMain(role string) error {
 	default:
 		return errors.New(role)
 	}
+}
+
+// yearly is a job whose slot is due all year.
+func yearly() job.Spec {
+	return job.Spec{Schedule: "@yearly", Zone: "UTC", Within: 366 * 24 * time.Hour}
 }
 
 // try is a process that prints whether x is free or held.
