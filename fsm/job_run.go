@@ -100,11 +100,12 @@ func (s *State) reportRun(id api.GrantID, c *api.Command) {
 }
 
 // reportOwnRun ends a run of a session that its client closes, so that a client that runs one job
-// needs no release.
+// needs no release. The close succeeds even if the grant was revoked, so the report is a late one.
 func (s *State) reportOwnRun(ss *session, c *api.Command) {
-	own := func(r *runRecord) bool { return r.Token == c.Job.Run && r.grant.Session == ss.id }
-	if r := s.job(c.Job.Name).last(own); r != nil {
-		s.reportRun(r.grant.Grant, c)
+	if j := s.job(c.Job.Name); j != nil {
+		report := *c.Job
+		report.Proof = ss.secret.Proof()
+		s.reportLate(s.editJob(j.Name, j.owner), &report, api.Stamp{Wall: c.Clock, At: s.now})
 	}
 }
 

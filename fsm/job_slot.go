@@ -50,7 +50,15 @@ func (j *jobRecord) recordSlot(run *api.Run, isNew bool) api.RunResult {
 	if isNew && run.Result != api.RunNotStarted && r.Attempts < math.MaxUint8 {
 		r.Attempts++
 	}
-	j.Results = results[max(0, len(results)-api.SlotsKept):]
+	oldest := 0
+	//fault:slot-forgets-itself false
+	if at == 0 { // a clock that was ahead can have filled the rest, and this slot's attempts must count
+		oldest = 1
+	}
+	if len(results) > api.SlotsKept {
+		results = slices.Delete(results, oldest, oldest+1)
+	}
+	j.Results = results
 	if run.Result == api.RunOK && run.Slot.At > j.Done.At {
 		j.succeed(run)
 	}

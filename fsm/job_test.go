@@ -118,6 +118,35 @@ var runOK, runFailed = api.RunEnd{Result: api.RunOK, Output: "dropped"}, api.Run
 	Result: api.RunFailed, Code: 1, Output: "no disk",
 }
 
+// A clock that was ahead has left only failures, of slots that are still to come. They must not
+// keep the job from counting the attempts of the current one.
+//
+//fault:slot-forgets-itself
+func TestAttemptsCountBelowFutureSlots(t *testing.T) {
+	h := newJobHost(New(), "web")
+	tick := func(at api.Duration) api.Result {
+		tick := tickOf(api.Hour, api.Instant(at))
+		tick.Attempts = 1
+		return h.do(api.Command{
+			Op: api.OpAcquire, Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
+			Owner: "o", Clock: tick.At, Job: &api.JobReport{Name: "x", Tick: tick},
+		})
+	}
+	fail := func(at api.Duration) {
+		released := h.do(api.Command{Op: api.OpRelease, Grant: tick(at).Grant, Job: &api.JobReport{End: runFailed}})
+		wantPrinted(t, "ok", released.Status)
+	}
+	for i := range api.Duration(api.SlotsKept) {
+		fail((100 + i) * api.Hour)
+	}
+	for _, at := range []api.Duration{api.Hour, 2 * api.Hour} {
+		fail(at)
+		again := tick(at)
+		refusal, _ := again.Tick()
+		wantPrinted(t, "exhausted", refusal.Verdict)
+	}
+}
+
 // Successes do not push out failures, and failures do not push out the successes that say whether
 // the job is due or late.
 func TestJobRetention(t *testing.T) {
