@@ -11,8 +11,6 @@ import (
 // one grant. Its start travels in the acquire and its end in the release or close, so the history
 // costs no log entries. If the grant ends in any other way, so does the run, in the same entry.
 //
-// A job needs no timer: readers work out whether it is late.
-//
 //	api/job.go       what readers see; api/job_report.go: what commands say
 //	job_tick.go      whether a tick is due; job_slot.go: what became of each slot
 //	job_schedule.go  which schedule a job has
@@ -20,6 +18,27 @@ import (
 //	job_run.go       starting and ending runs, and OpJob
 //	job_table.go     the table, and eviction
 //	job_view.go      reading jobs; job_codec.go: encoding them
+//
+// # Safety
+//
+// Invariant: unless forced, no slot starts after its success or beyond its attempts, scheduled runs
+// do not overlap (I14), and a slot that needed a run and got none makes a registered job late until
+// a later one succeeds. That needs no timer: readers work it out (internal/views/jobview).
+//
+// Assumptions:
+//
+//   - A tick is still due when it is granted. Enforced by [State.mayRun], and for the window by the
+//     clients, because machine time stops in an outage (internal/session/job.go).
+//   - Only a live client claims a slot. Enforced by [State.isConnected], and by deadUsers in
+//     lockapi/local. A silent host keeps its claim for a TTL, and its run then counts as failed.
+//   - A confirmed report counts, even without its grant. Enforced by [State.reportLate].
+//   - The host's clock, which names the slot, is within minutes of its node's, and that is not far
+//     behind the last success. Enforced by [tickFault] and [jobRecord.objection].
+//   - Hosts agree on slots and work. Enforced by [api.Slot.Covers] for zone databases. For the
+//     rest, [api.Calendar.Alternation] and [jobRecord.hasOtherWork] only raise an alarm.
+//   - Every success is reported in time, the history survives, work ends with its grant, and the
+//     nodes' clocks are right. Left to the user: "When something goes wrong" in
+//     docs/reference/jobs.md.
 
 // A jobRecord is a job as the state keeps it. api.Job documents the exported fields. It is
 // immutable.

@@ -8,17 +8,14 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// A tick is an acquire for a job's current slot. Every host can tick any number of times: a tick is
-// due only while its slot is later than the last one that succeeded, its window is open, and no
-// other tick has claimed it (I14). Any other tick is refused before it can take a lock or leave a
-// MinHold behind.
+// A tick is an acquire for a job's current slot. One that is not due is refused before it can take
+// a lock or leave a MinHold behind.
 //
 // A due tick whose lock is held waits until its window ends. Only one waits for each slot, or a job
 // that cron ticks every minute would pile up thousands of processes during a day's pause.
 //
-// A claim counts only while its client is connected. Suppose a supervisor restarts a killed job
-// before its session has expired. If the dead run still claimed the slot, the restart would succeed
-// without doing the work. So it waits for the lock instead.
+// A supervisor can restart a killed job before its session has expired. If the dead run still
+// claimed the slot, the restart would succeed without doing the work. So it waits for the lock.
 
 // admitTick is State.admit for a tick.
 func (s *State) admitTick(ss *session, r *request, c *api.Command, hash uint64) api.Result {
