@@ -33,7 +33,7 @@ type acquire struct {
 	accepted bool        // the state machine has granted or queued it
 	blocker  api.GrantID // this package's grant of the gate, while blocked
 	grant    api.GrantID
-	least    time.Duration  // when its MinHold expires
+	least    time.Duration  // when its MinHold expires; see also Backend.lose
 	entered  []*hold        // the hold for each of wants; nil if it holds nothing
 	held     []api.HeldView // the holds it last entered
 	count    uint32         // reentry count of the first hold

@@ -27,27 +27,34 @@
 //
 //   - Locks exclude each other, and clients that lock with SET name value NX PX. Any other key with
 //     a lock's name counts as a held lock.
-//   - Fencing tokens are unique and increase. They do so even after data loss, unless the server's
-//     clock goes back.
-//   - Keys outlive the client's local lease. If a process dies, its locks are free within 1.25
-//     times its TTL, or when a longer MinHold expires.
+//   - Fencing tokens are unique and increase.
+//   - If a process dies or loses a grant, its locks are free within 1.25 times its TTL, or when a
+//     longer MinHold expires.
 //   - Processes that wait for a single exclusive lock get it in FIFO order, even after its holder
 //     has died, except with Redlock.
 //   - Redlock tolerates the failure of a minority of its servers.
 //
-// # What breaks them
+// # Safety
 //
-//   - The process is paused: its keys expire and other clients get the locks. The client detects
-//     this by its own clock, but only the fencing token protects a write that follows the check.
-//   - Redis restarts without persistence, or with fsync every second: held locks are lost. Until
-//     the next renewal detects this and ends the grants, there can be two holders.
-//   - Keys are evicted (any maxmemory-policy but noeviction) or deleted (FLUSHDB, DEL): as above.
-//   - A Sentinel or Cluster failover promotes a replica that lacks the latest locks: as above.
-//     Tokens still increase if both servers' clocks are correct.
-//   - A server's clock jumps forward: keys expire early. Slewing is safe, unless a client's clock
-//     is slewed the other way at the same time.
-//   - A Redlock server restarts without its keys: a second client may reach a quorum. Keep the
-//     server down for 1.25 times the longest TTL.
+// Invariant: a hold's key is on a quorum of the servers until its holder has released it or its
+// local lease has ended, and its token is in their counters.
+//
+// Assumptions:
+//
+//   - Every response follows a recent renewal of the session's keys. Enforced by lockFresh.
+//   - A script that fails has announced nothing that it has not written. Enforced by scripts.go.
+//   - A delayed script or handoff affects no later hold. Enforced by identify, handedOff and
+//     renewScript.
+//   - The remaining keys of a lost grant outlast its local lease. Enforced by lose.
+//   - A client learns of a loss before it counts the response that follows. Left to the user: "A
+//     ValidUntil that was read at that very moment" in docs/guide/backends.md.
+//   - Redlock writes a token to a quorum before any of its keys can expire. Enforced by request.
+//   - No restart, failover, eviction, DEL or clock jump ends a key early. Left to the user: "It
+//     does not hold if" in docs/guide/backends.md.
+//   - A server that has lost its counter has a clock that is ahead of all earlier tokens. Left to
+//     the user: "After a loss, tokens come from the clock" in docs/guide/backends.md.
+//   - A paused holder does no harm. Left to the user: "Protect the resource" in
+//     docs/reference/guarantees.md.
 //
 // # Limitations
 //

@@ -102,6 +102,19 @@ func TestRedlockRestores(t *testing.T) {
 	storetest.AwaitLost(t, g)
 }
 
+// A lock is on two of three servers, and one of them goes down. The renewal cannot confirm the
+// lock, but the remaining key must exclude others for as long as the holder was promised.
+func TestRedlockKeepsUnconfirmedKeys(t *testing.T) {
+	all := startServers(t, 3)
+	all[0].stop()
+	g := storetest.Hold(t, storetest.User(t, urlOf(all), lockapi.Options{TTL: 10 * time.Second}).Mutex("x"))
+	all[0].start()
+	all[1].stop()
+	promised := storetest.LastPromise(t, g)
+	storetest.Hold(t, storetest.User(t, urlOf(all), lockapi.Options{}).Mutex("x"))
+	require.True(t, time.Now().After(promised), "the next holder started before ValidUntil")
+}
+
 // Clients of other libraries hold a lock if they have its key on a majority.
 func TestNativeRedlock(t *testing.T) {
 	all := startServers(t, 3)

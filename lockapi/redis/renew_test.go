@@ -14,6 +14,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session/lease"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/storetest"
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
 )
@@ -167,5 +169,49 @@ func TestAllKeysLost(t *testing.T) {
 	b.lose(s, slices.Collect(maps.Keys(s.holds)))
 	if holds, _ := b.machine.State.Busy(own.Session); holds || len(s.holds) > 0 {
 		t.Errorf("%d locks are held whose keys are lost", len(s.holds))
+	}
+}
+
+// A grant loses one of its two keys. The other name stays locked until the local lease has ended,
+// even if its owner has reentered it and releases that grant.
+//
+//fault:redis-frees-lost-hold
+func TestKeysOutlastALoss(t *testing.T) {
+	for _, reentered := range []bool{false, true} {
+		t.Run(fmt.Sprint("reentered=", reentered), func(t *testing.T) {
+			t.Parallel()
+			var server *server
+			freed := make(chan time.Time, 10)
+			server = newScripted(t, func(script *redis.Script, keys, arguments []any) any {
+				switch script {
+				case server.acquiring:
+					return []any{int64(0), int64(1), int64(2)}
+				case server.renewing:
+					if i := slices.Index(keys, "lost"); i >= 0 {
+						return []any{int64(i + 1)}
+					}
+				case server.releasing:
+					if i := slices.Index(keys, "x"); i >= 0 {
+						freed <- time.Now().Add(time.Duration(arguments[len(keys)/2+i].(int64)) * time.Millisecond)
+					}
+				}
+				return []any{}
+			})
+			b := newBackend(masters{server})
+			defer b.Close()
+			c, err := lockapi.New(b, lockapi.Options{TTL: 2 * time.Second})
+			require.NoError(t, err)
+			defer c.Close(t.Context())
+			both := storetest.Hold(t, c.All(lockapi.Exclusive("x"), lockapi.Exclusive("lost")).WithOwner("o"))
+			var again *lockapi.Grant
+			if reentered {
+				again = storetest.Hold(t, c.Mutex("x").WithOwner("o"))
+			}
+			promised := storetest.LastPromise(t, both)
+			if reentered {
+				_ = again.Release(t.Context()) // on a busy host, it might have expired
+			}
+			require.True(t, (<-freed).After(promised), "the name is free before ValidUntil")
+		})
 	}
 }

@@ -14,9 +14,13 @@ package redis
 //
 // In a Redis Cluster, the queue and counter keys also contain a hash tag.
 //
-// Each script is atomic and idempotent. acquireScript and releaseScript take the lock keys, their
-// queues in the same order, and then the counter. redis.call dominates the cost: an uncontended
-// lock takes seven calls to acquire and four to release.
+// Each script is isolated and idempotent, but one that fails is not rolled back. A full server
+// refuses a script's first write if that needs memory, and an ACL can refuse any call. So a script
+// writes the counter before a token, a successor before it deletes a holder, and publishes last.
+//
+// acquireScript and releaseScript take the lock keys, their queues in the same order, and then the
+// counter. redis.call dominates the cost: an uncontended lock takes seven calls to acquire and four
+// to release.
 const (
 	// times defines helpers that extend a key's TTL and read the server's clock.
 	times = `
@@ -29,7 +33,7 @@ local function look()
   now = clock[1] * 1000 + math.floor(clock[2] / 1000)
 end
 `
-	// handoff defines draw, which returns the next token, and pass, which every script that frees a
+	// handoff defines draw, which issues the next token, and pass, which every script that frees a
 	// lock or finds it free calls. The last three of ARGV are the channel prefix, the key prefix,
 	// and 1 if the server does not know all subscribers.
 	//
@@ -41,7 +45,9 @@ end
 local channel, prefix, spread = ARGV[#ARGV - 2], ARGV[#ARGV - 1], ARGV[#ARGV] == '1'
 local function draw()
   local last = tonumber(redis.call('GET', KEYS[#KEYS]) or 0)
-  return string.format('%.0f', math.max(last + 1, clock[1] * 1000000 + clock[2]))
+  local token = string.format('%.0f', math.max(last + 1, clock[1] * 1000000 + clock[2]))
+  redis.call('SET', KEYS[#KEYS], token)
+  return token
 end
 local function pass(key, queue, caller)
   local fields, waiting, others = redis.pcall('HGETALL', queue), {}, false
@@ -59,14 +65,15 @@ local function pass(key, queue, caller)
   table.sort(waiting, function(a, b) return a.since < b.since end)
   for _, first in ipairs(waiting) do
     if first.id == caller then return end
-    local token = others and '0' or draw()
-    local process = string.match(first.id, '^lockd:%w+')
-    if redis.call('PUBLISH', channel .. prefix .. process, key .. '\0' .. first.id .. token) > 0 or spread then
-      if others then return 'notified' end
-      redis.call('SET', key, first.id .. token, 'PX', first.life)
-      redis.call('SET', KEYS[#KEYS], token)
-      redis.call('HDEL', queue, first.id)
-      return 'handed'
+    local process = channel .. prefix .. string.match(first.id, '^lockd:%w+')
+    if spread or redis.call('PUBSUB', 'NUMSUB', process)[2] > 0 then
+      local token = others and '0' or draw()
+      if not others then
+        redis.call('SET', key, first.id .. token, 'PX', first.life)
+        redis.call('HDEL', queue, first.id)
+      end
+      redis.call('PUBLISH', process, key .. '\0' .. first.id .. token)
+      return others and 'notified' or 'handed'
     end
   end
 end
@@ -143,25 +150,26 @@ end
 local last = tonumber(redis.call('GET', KEYS[#KEYS]) or 0)
 local next = tonumber(ARGV[3])
 if next > 0 then tokens = {} else next = math.max(last + 1, clock[1] * 1000000 + clock[2]) end
-local response = {0}
 for i = 1, keys do
-  local key, limit, permits = KEYS[i], ARGV[5 + 2 * i], ARGV[6 + 2 * i]
   if not tokens[i] then
     tokens[i] = string.format('%.0f', next)
     last, next = math.max(last, next), next + 1
   end
+end
+redis.call('SET', KEYS[#KEYS], string.format('%.0f', last))
+local response = {0}
+for i = 1, keys do
+  local key, limit, permits = KEYS[i], ARGV[5 + 2 * i], ARGV[6 + 2 * i]
   if limit == '-1' then
     redis.call('SET', key, id .. tokens[i], 'PX', life)
     if who == id then redis.pcall('HDEL', KEYS[keys + i], id) end -- or it could regain a lost lock unnoticed
   else
-    redis.call('HSET', key, 'lockd:limit', limit)
-    redis.call('HSET', key, id, string.format('%.0f %s %s', now + life, permits, tokens[i]))
+    redis.call('HSET', key, 'lockd:limit', limit, id, string.format('%.0f %s %s', now + life, permits, tokens[i]))
     live(key, life)
     if claimOf(i) then redis.call('SET', claimOf(i), redis.sha1hex(id), 'PX', ARGV[6]) end
   end
   response[i + 1] = tokens[i]
 end
-redis.call('SET', KEYS[#KEYS], string.format('%.0f', last))
 return response`
 
 	// renewScript extends holds and returns the indexes of the keys that their ids no longer hold.
@@ -177,8 +185,8 @@ for i, key in ipairs(KEYS) do
     live(key, ARGV[1])
   elseif type(part) == 'string' and string.match(part, '%d+$') == token then
     local ends, rest = string.match(part, '^(%d+)( .*)')
-    redis.call('HSET', key, id, string.format('%.0f', math.max(ends, now + ARGV[1])) .. rest)
     live(key, ARGV[1])
+    redis.call('HSET', key, id, string.format('%.0f', math.max(ends, now + ARGV[1])) .. rest)
   else
     lost[#lost + 1] = i
   end
@@ -199,23 +207,23 @@ local function keep(key, id, permits, left)
   else
     redis.call('SET', key, placeholder .. token, 'PX', left)
   end
-  redis.call('SET', KEYS[#KEYS], token)
 end
 for i = 1, keys do
   local key, queue, id, left = KEYS[i], KEYS[keys + i], ARGV[i], tonumber(ARGV[keys + i])
   local value = redis.pcall('GET', key)
   local part = type(value) ~= 'string' and redis.pcall('HGET', key, id)
-  local released, queued = true, redis.call('EXISTS', queue) == 1
-  if queued then redis.pcall('HDEL', queue, id) end
-  if not now and (queued or left > 0) then look() end
-  if type(value) == 'string' and string.sub(value, 1, #id) == id then
-    redis.call('DEL', key)
-  elseif type(part) == 'string' then
-    redis.call('HDEL', key, id)
-  else
-    released = false
+  local whole = type(value) == 'string' and string.sub(value, 1, #id) == id
+  local released, queued = whole or type(part) == 'string', redis.call('EXISTS', queue) == 1
+  if queued or left > 0 then
+    redis.pcall('HDEL', queue, id) -- a full server accepts this write, and then all later ones
+    if not now then look() end
   end
   if released and left > 0 then keep(key, id, part and string.match(part, '^%d+ (%d+)'), left) end
+  if type(part) == 'string' then
+    redis.call('HDEL', key, id)
+  elseif whole and left == 0 then
+    redis.call('DEL', key)
+  end
   if part and redis.pcall('HLEN', key) == 1 then redis.call('DEL', key) end
   local free = not part and left == 0 or redis.call('EXISTS', key) == 0
   if released and not (free and queued and pass(key, queue, '') == 'handed') then

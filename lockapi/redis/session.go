@@ -83,7 +83,9 @@ func (b *Backend) renew(s *session) error {
 	return nil
 }
 
-// lose ends the grants that depend on holds whose keys are lost.
+// lose ends the grants that depend on holds whose keys are lost. Their holders might be in the
+// middle of a step, so the keys that remain, of other names or on other servers, stay locked as for
+// a MinHold until the local lease has ended.
 func (b *Backend) lose(s *session, lost []*hold) {
 	gone := make(map[*hold]bool)
 	for _, h := range lost {
@@ -94,6 +96,8 @@ func (b *Backend) lose(s *session, lost []*hold) {
 		case !slices.ContainsFunc(a.entered, func(h *hold) bool { return gone[h] }):
 		case a.grant != 0:
 			a.lost = true
+			//fault:redis-frees-lost-hold skip
+			a.least = max(a.least, b.now()+s.life)
 			b.machine.State.Lose(s.id, a.grant)
 		default: // not yet granted by the state machine; it retries if it may wait
 			a.refuse(0, api.Result{Status: api.StatusBusy})

@@ -28,19 +28,21 @@
 //	               OpConfirm turn=7 since=S maxhold=L
 //	state machine  grants NAME until S+L
 //
-// Why this is safe:
+// # Safety
 //
-//   - S is read before the key is set. The client counts L on its own clock, from a command that it
-//     sent before S. The key expires K > L after it was set, so the client gives up the lock first,
-//     whatever happens to the cluster.
-//   - Turns are never reused, and a queue is served in turn order. If turn 7 is first in the queue
-//     or holds the name, all lower turns of that name have ended. Only their keys may be replaced.
-//     A waiter that a prefix lock has held back is never granted with its old turn.
-//   - A key is deleted only for a turn that has ended, by compare-and-delete.
+// Invariant: a guarded name's key has its holder's turn until the hold ends or its client gives up.
 //
-// The same holds for a deposed leader's mirror with stale state, because a turn that has ended
-// stays ended. At worst it leaves an ended turn's key, which expires or is replaced by the new
-// leader.
+// Assumptions:
+//
+//   - The client counts L from a command that it sent before S, and S is read before the key is set
+//     for K > L. Enforced by guard.take and keyLife.
+//   - Only a script that has succeeded confirms a key. Enforced by guard.take.
+//   - Turns are granted in order and never reused, even behind a prefix lock, so all below the
+//     first have ended. Enforced by package fsm.
+//   - Only the keys of ended turns are replaced or deleted, even by a deposed leader's mirror.
+//     Enforced by guard.next, takeScript and dropScript.
+//   - Redis keeps its keys, and its clock does not jump forward. Left to the user: "Remaining
+//     risks" in docs/operate/redis-mirror.md.
 //
 // # How it works
 //

@@ -1,6 +1,7 @@
 package mirror
 
-// Each script is atomic and idempotent, so a lost reply is harmless.
+// Each script is idempotent, so a lost reply is harmless. So is a failure, which Redis does not
+// roll back: no script publishes a message, and the caller retries all of its keys.
 
 // turnOf is the preamble of the key scripts. It returns a value's turn if this cluster wrote it.
 // ARGV[1] is the prefix of the cluster's values. Any other value or key type belongs to another

@@ -68,6 +68,18 @@ func AwaitLost(t *testing.T, g *lockapi.Grant) {
 	}
 }
 
+// LastPromise is like AwaitLost, and returns the grant's last ValidUntil.
+func LastPromise(t *testing.T, g *lockapi.Grant) (promised time.Time) {
+	t.Helper()
+	ctx := Context(t)
+	for until := g.ValidUntil(); !until.IsZero() && ctx.Err() == nil; until = g.ValidUntil() {
+		promised = until
+		time.Sleep(10 * time.Millisecond)
+	}
+	AwaitLost(t, g)
+	return promised
+}
+
 // List collects the locks whose names start with prefix.
 func List(ctx context.Context, c *lockapi.Client, prefix string) (all []lockapi.LockInfo, err error) {
 	for l, err := range c.List(ctx, prefix) {
