@@ -22,20 +22,28 @@
 //   - lockd shares its queues with etcdctl lock and with the Mutex of etcd's Go client, so they
 //     exclude each other. Their keys count as an exclusive lock, or as all permits of a semaphore.
 //   - Fencing tokens are etcd revisions, and increase with each holder.
-//   - A delayed release cannot free a newer hold.
-//   - A session is an etcd lease that outlives the client's local lease. If a process dies, its
-//     locks are free after 1.25 times its TTL (at least the TTL plus a second, in whole seconds),
-//     and never earlier. A new etcd leader restarts that period.
+//   - A session is an etcd lease. If a process dies, its locks are free after 1.25 times its TTL
+//     (at least the TTL plus a second, in whole seconds). A new etcd leader restarts that period.
 //
-// # What breaks them
+// # Safety
 //
-//   - The process is paused: its lease expires and other clients get the locks. The client detects
-//     this by its own clock, but only the fencing token protects a write that follows the check.
-//   - Another client revokes the lease or deletes a key (etcdctl del). The holder detects a
-//     revocation immediately and a deletion at the next renewal. Until then there can be two
-//     holders.
-//   - etcd is restored from a backup: locks and tokens revert to the backup's revision. Stop all
-//     clients first.
+// Invariant: a holder's key is among the compatible keys at the head of its queue until the holder
+// has released it or its local lease has ended.
+//
+// Assumptions:
+//
+//   - Every response follows a recent renewal, which a quorum read in the same term has confirmed.
+//     Enforced by lockFresh and keepAlive.
+//   - A delayed transaction has no effect. Enforced by write.
+//   - A token is a revision at which the holder's key existed. Enforced by handOver and drawFor.
+//   - The remaining keys of a lost session or grant outlast its local lease. Enforced by lose and
+//     miss.
+//   - etcd ends no lease early. Left to the user: "etcd can revoke a lease that was renewed in
+//     time" in docs/guide/backends.md.
+//   - No other client deletes a key or revokes a lease, and etcd is not restored from a backup.
+//     Left to the user: "etcd" in docs/guide/backends.md.
+//   - A paused holder does no harm. Left to the user: "Protect the resource" in
+//     docs/reference/guarantees.md.
 //
 // # Limitations
 //

@@ -98,8 +98,7 @@ func (b *Backend) await(done <-chan struct{}) {
 
 // retire records that a session has ended in the state machine, and reports whether flush will
 // deliver the event. A client that closed its session may exit on the event, so the lease is
-// revoked first. A client that lost its session relies on its locks until the event, so the event
-// comes first. b.mu is held.
+// revoked first. b.mu is held.
 func (b *Backend) retire(o *api.Outcome) bool {
 	s := b.sessions[o.Key.Session]
 	if s == nil {
@@ -109,16 +108,6 @@ func (b *Backend) retire(o *api.Outcome) bool {
 	delete(b.opened, s.nonce)
 	end := *o
 	s.over, s.end = true, &end
-	if s.lost {
-		b.machine.Go(func() {
-			b.readers.Await(s.id)
-			b.mu.Lock()
-			defer b.mu.Unlock()
-			b.ending = append(b.ending, s)
-			b.flush()
-		})
-		return false
-	}
 	b.ending = append(b.ending, s)
 	return true
 }
@@ -130,13 +119,25 @@ func (b *Backend) revoke(s *session) {
 	})
 }
 
-// lose ends a session whose client can no longer rely on its keys. b.mu is held.
+// lose tells a client that it can no longer rely on its session, and withdraws its waiters. Its
+// holders might be in the middle of a step, so the session keeps its locks until the state machine
+// expires it, which is after the local lease has ended. b.mu is held.
 func (b *Backend) lose(s *session) {
-	if c, open := b.machine.State.CloseCommand(s.id); open && !s.over {
-		s.lost = true
-		b.apply(nil, c)
-		b.flush()
+	if s.over {
+		return
 	}
+	b.publish(&api.Outcome{
+		Kind: api.OutcomeEnded, Key: api.Key{Session: s.id}, Result: api.Result{Status: api.StatusSessionGone},
+	})
+	for _, a := range b.waits {
+		if last, open := b.machine.State.CloseCommand(s.id); open && a.session == s {
+			b.apply(nil, api.Command{
+				Op: api.OpAbandon, Session: s.id, Seq: last.Seq, Mark: last.Seq, Target: a.command.Seq,
+			})
+		}
+	}
+	s.over = true
+	b.flush()
 }
 
 // check ends a session locally if the error from write requires it.

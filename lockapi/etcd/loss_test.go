@@ -27,7 +27,7 @@ func TestLossOfOneKey(t *testing.T) {
 	u, ctx := storetest.User(t, s.url(), lockapi.Options{TTL: 10 * time.Second}), storetest.Context(t)
 	kept, err := u.Mutex("kept").Acquire(ctx)
 	require.NoError(t, err)
-	both, err := u.All(lockapi.Exclusive("a"), lockapi.Exclusive("b")).Acquire(ctx)
+	lost, err := u.Mutex("b").Acquire(ctx)
 	require.NoError(t, err)
 	for _, key := range s.keys() {
 		if key[0] == 'b' {
@@ -36,9 +36,8 @@ func TestLossOfOneKey(t *testing.T) {
 			}
 		}
 	}
-	storetest.AwaitLost(t, both)
-	_, err = storetest.User(t, s.url(), lockapi.Options{}).Mutex("a").Acquire(ctx)
-	assert.NoError(t, err, "its other name is not free")
+	storetest.AwaitLost(t, lost)
+	assert.NoError(t, storetest.Hold(t, u.Mutex("b")).Release(ctx))
 	if !kept.Valid() {
 		t.Error("the other grant is lost, too")
 	}

@@ -13,8 +13,14 @@ import (
 func (b *Backend) applyOwn(c api.Command) api.Result { return b.apply(nil, b.machine.Number(c)) }
 
 // apply applies an entry with at most one command and delivers its events. a is the command's
-// acquire, if any. b.mu is held.
+// acquire, if any. It rejects the commands of a lost session, so that it expires. b.mu is held.
 func (b *Backend) apply(a *acquire, command ...api.Command) api.Result {
+	for i := range command {
+		//fault:etcd-renews-lost-session false
+		if s := b.sessions[command[i].Session]; s != nil && s.over {
+			return api.Result{Status: api.StatusSessionGone}
+		}
+	}
 	response, events := b.machine.Apply(command...)
 	b.follow(a)
 	for i := range events {

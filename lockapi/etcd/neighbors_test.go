@@ -10,38 +10,54 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/storetest"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A session is lost, but its lease is not. Its client is notified first, and then its locks are
-// freed without waiting for the lease to expire.
-func TestLeaseOfALostSession(t *testing.T) {
-	s := newStore()
-	b := s.open(t)
-	own := openSession(t, b)
-	events, err := b.Attach(t.Context(),
-		backend.Attachment{Session: own.id, Renewal: 1, Secret: api.Secret{1}})
-	require.NoError(t, err)
-	b.mu.Lock()
-	b.lose(own)
-	b.mu.Unlock()
-	time.Sleep(50 * time.Millisecond) // a premature revocation would take microseconds
-	s.mu.Lock()
-	_, kept := s.leases[int64(own.id)]
-	s.mu.Unlock()
-	require.True(t, kept, "the lease must outlast the delivery of the event")
-	<-events
-	late := time.After(45 * time.Second)
-	for there := true; there; time.Sleep(time.Millisecond) {
-		s.mu.Lock()
-		_, there = s.leases[int64(own.id)]
-		s.mu.Unlock()
-		select {
-		case <-late:
-			t.Fatal("the lease is still there")
-		default:
+// Another client deletes one key of a session. The session's other locks go to no other client, of
+// this or another process, before the time that their holders were promised. Then they are freed.
+//
+//fault:etcd-frees-lost-hold
+func TestLocksOutlastALoss(t *testing.T) {
+	for name, take := range map[string]func(*testing.T, *store, *lockapi.Client) *lockapi.Grant{
+		"another name of the grant": func(t *testing.T, _ *store, c *lockapi.Client) *lockapi.Grant {
+			return storetest.Hold(t, c.All(lockapi.Exclusive("x"), lockapi.Exclusive("deleted")))
+		},
+		"a waiter": func(t *testing.T, s *store, c *lockapi.Client) *lockapi.Grant {
+			storetest.Hold(t, s.client(t).Mutex("deleted"))
+			storetest.Queue(t, c.Mutex("deleted"))
+			return storetest.Hold(t, c.Mutex("x"))
+		},
+	} {
+		for _, process := range []string{"this process", "another process"} {
+			t.Run(name+"/"+process, func(t *testing.T) {
+				t.Parallel()
+				s := newStore()
+				b := s.open(t)
+				held := take(t, s, join(t, b, lockapi.Options{TTL: 2 * time.Second}))
+				if process == "another process" {
+					b = s.open(t)
+				}
+				waiting := storetest.Queue(t, join(t, b, lockapi.Options{}).Mutex("x"))
+				s.deleteRange(b.queueRange("deleted"))
+				promised := storetest.LastPromise(t, held)
+				storetest.Granted(t, waiting)
+				require.True(t, time.Now().After(promised), "the next holder started before ValidUntil")
+			})
 		}
+	}
+}
+
+// A lost session's keys might be gone, so no command may renew it or be granted a lock.
+//
+//fault:etcd-renews-lost-session
+func TestLostSessionIsNotRenewed(t *testing.T) {
+	b := newStore().open(t)
+	own := openSession(t, b)
+	b.check(own, errGone)
+	r, err := b.Do(t.Context(), api.Command{Op: api.OpRenew, Session: own.id, Seq: 1})
+	if err != nil || r.Status != api.StatusSessionGone {
+		t.Errorf("got %+v, %v; want StatusSessionGone", r, err)
 	}
 }
 

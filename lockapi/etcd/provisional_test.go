@@ -6,6 +6,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/storetest"
@@ -71,6 +72,16 @@ func assertFenced(t *testing.T, s *store, stale *lockapi.Pending, arrive func())
 	t.Helper()
 	next := storetest.Hold(t, s.client(t).Mutex("x"))
 	arrive()
+	require.Eventually(t, "the acquire ends, or queues again in a new session", func() bool {
+		select {
+		case <-stale.Done():
+			return true
+		default:
+			queue, err := s.Get(t.Context(), "x/", clientv3.WithPrefix())
+			return err == nil && queue.Count > 1
+		}
+	})
+	stale.Cancel()
 	if g, err := stale.Result(); err == nil {
 		t.Errorf("granted with token %v, while the holder has %v", g.TokenOf("x"), next.Token)
 	}

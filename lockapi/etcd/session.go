@@ -28,8 +28,7 @@ type session struct {
 
 	// b.mu guards the fields below.
 	seen    int64         // the last revision of its record
-	over    bool          // it has ended
-	lost    bool          // ended without the client's request
+	over    bool          // it has ended, or is lost and will expire
 	life    time.Duration // the lease's TTL
 	renewed time.Duration // a time just before the last renewal
 	end     *api.Outcome  // set if the lease must be revoked; delivered afterwards

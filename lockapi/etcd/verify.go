@@ -8,9 +8,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// verify checks that all of a session's queue keys exist. If another client has deleted a holder's
-// key, the grants that depend on it are lost. If it was a waiter's key, the session ends, because
-// other waiters may have overtaken it.
+// verify checks that all of a session's queue keys exist.
 func (b *Backend) verify(s *session) error {
 	var places []*queueKey
 	b.mu.Lock()
@@ -43,7 +41,9 @@ func (b *Backend) verify(s *session) error {
 	return nil
 }
 
-// miss handles a queue key that is missing from etcd.
+// miss handles a queue key that is missing from etcd. The grants that depend on it are lost. So is
+// the session if it was a waiter's key, because other waiters may have overtaken it, or if a grant
+// has other names, which ending the grant would free under their holder.
 func (b *Backend) miss(p *queueKey) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -60,6 +60,11 @@ func (b *Backend) miss(p *queueKey) {
 		if a.session == p.session && a.command.Owner == p.content.Owner &&
 			slices.ContainsFunc(a.command.Specs, func(w api.LockSpec) bool { return w.Name == p.name }) &&
 			(p.content.Mode != api.Counted || slices.Contains(a.keys, p)) {
+			//fault:etcd-frees-lost-hold false
+			if len(a.command.Specs) > 1 {
+				b.lose(p.session)
+				continue
+			}
 			b.machine.State.Lose(p.session.id, grant)
 		}
 	}

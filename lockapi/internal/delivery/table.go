@@ -141,16 +141,6 @@ func (t *Table) EndSession(id api.SessionID) {
 	}
 }
 
-// Await waits until a session's current readers have received its last event or have ended.
-func (t *Table) Await(id api.SessionID) {
-	t.mu.Lock()
-	present := slices.Clone(t.readers[id])
-	t.mu.Unlock()
-	for _, r := range present {
-		<-r.ctx.Done()
-	}
-}
-
 // End ends all readers, for a backend that no longer accepts commands.
 func (t *Table) End() {
 	t.mu.Lock()
