@@ -108,6 +108,8 @@ type Service struct {
 	Leader  string `json:"leader,omitempty"`  // succeeds if this server is the leader
 	Backup  string `json:"backup,omitempty"`  // saves a backup of the running service
 	Restore string `json:"restore,omitempty"` // prepares a stopped, empty server to start from it
+	Fill    string `json:"fill,omitempty"`    // makes a running server reach its memory limit
+	Free    string `json:"free,omitempty"`    // undoes Fill
 }
 
 // A Token is a fencing token. In JSON it is a decimal string, because it can exceed 2^53.

@@ -43,9 +43,9 @@ func main() {
 			"The Go client on a shared directory, without a server or a TTL."),
 		"redis": variant("lockapi on Redis", "../guide/backends.md", open("redis://", ":6379", ""),
 			"lockd's Go client, with its locks in one Redis server that saves snapshots only.").
-			WithScript(1, "redis/server.sh"),
+			WithScript(1, "redis/server.sh", "fill", "free"),
 		"redlock": variant("lockapi on Redlock", "../guide/backends.md", open("redis://", ":6379", "?mode=redlock"),
-			"The same on five such servers.").WithScript(5, "redis/server.sh"),
+			"The same on five such servers.").WithScript(5, "redis/server.sh", "fill", "free"),
 		"etcd": variant("lockapi on etcd", "../guide/backends.md", open("etcd://", ":2379", ""),
 			"The same on three etcd members.").WithScript(3, "etcd/server.sh", "leader"),
 	})

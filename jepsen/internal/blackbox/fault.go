@@ -30,6 +30,7 @@ const (
 	onClients       // needs no root, and gives the service no excuse to drop a running client's lock
 	onServers       // their processes or their network
 	onDisks
+	onMemory
 	onClocks
 )
 
@@ -60,6 +61,8 @@ func Faults() []Fault {
 			Description: "all servers' disks are full"},
 		{Name: "slow-disk", layer: onDisks, inject: onTarget((*run).slowDisks),
 			Description: "each write to the leader's disk waits for up to 10% to 100% of the TTL"},
+		{Name: "full-memory", layer: onMemory, inject: (*run).fillMemory,
+			Description: "the holder is partitioned, and all servers run out of memory just before its lock expires"},
 		{Name: "restore", layer: onServers, prepare: (*run).backUp, inject: onAll((*run).restore),
 			Description: "all servers are killed, and restart from a backup that is a few holds old"},
 	}
@@ -70,6 +73,8 @@ func (f Fault) Inapplicable(s clientdriver.Service) string {
 	switch {
 	case s.Servers == 0 && f.layer == onServers:
 		return "no server"
+	case (s.Servers == 0 || s.Fill == "") && f.layer == onMemory:
+		return `no command "fill"`
 	case s.Servers <= 1 && f.SameAs != "":
 		return "same as " + f.SameAs
 	}

@@ -8,7 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/harness/netns"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/jepsen/internal/nemesis"
 )
 
 // restartAfter kills servers, changes their disks, and starts them again.
@@ -122,6 +124,28 @@ func (r *run) slowDisks(ctx context.Context, servers []*server, name string, las
 	wait.For(ctx, nil, lasts)
 	r.note("the disk is fast again")
 	return nil
+}
+
+// fillMemory partitions the holder, and lets its lock expire on full servers. They fill up only
+// shortly before that, because a full server cannot keep its waiters queued.
+func (r *run) fillMemory(ctx context.Context, _ round) (err error) {
+	everywhere := func(line, text string) error {
+		if err := each(r.servers, func(s *server) error { return r.try(ctx, s, line) }); err != nil {
+			return r.explain(ctx, fmt.Sprintf("the command %q failed: %v", line, err), r.servers...)
+		}
+		r.note("%s", text)
+		return nil
+	}
+	holder := r.holder(ctx)
+	r.note("client %d is partitioned", holder.number)
+	repair := nemesis.Named("client-partition").Inject(r.cluster(), []*netns.Host{holder.host})
+	defer func() { err = errors.Join(err, repair()) }()
+	wait.For(ctx, nil, r.TTL*3/4)
+	if err := everywhere(r.Service.Fill, r.nameOfAll()+" is out of memory"); err != nil {
+		return err
+	}
+	wait.For(ctx, nil, r.ttls(0.1, 0.5))
+	return everywhere(r.Service.Free, "there is memory again, and "+repaired)
 }
 
 // each calls do for all servers in parallel, to keep outages short.

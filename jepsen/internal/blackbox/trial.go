@@ -67,6 +67,8 @@ func Describe(ctx context.Context, program clientdriver.Options) (*clientdriver.
 		return nil, errors.New(`the service needs both "servers" and "start", or neither`)
 	case (s.Backup == "") != (s.Restore == ""):
 		return nil, errors.New(`the service needs both "backup" and "restore", or neither`)
+	case (s.Fill == "") != (s.Free == ""):
+		return nil, errors.New(`the service needs both "fill" and "free", or neither`)
 	}
 	return s, nil
 }

@@ -58,7 +58,9 @@ func (v Variant) WithScript(count int, script string, more ...string) Variant {
 	v.Servers = count
 	v.Start = "exec " + script + " start"
 	v.Ready = "exec " + script + " ready"
-	commands := map[string]*string{"leader": &v.Leader, "backup": &v.Backup, "restore": &v.Restore}
+	commands := map[string]*string{
+		"leader": &v.Leader, "backup": &v.Backup, "restore": &v.Restore, "fill": &v.Fill, "free": &v.Free,
+	}
 	for _, name := range more {
 		*commands[name] = "exec " + script + " " + name
 	}
