@@ -175,19 +175,20 @@ class Acquisition {
     if (hold.isReentry) {
       return this.#undoReentry(session, hold);
     }
-    let failure = hold.ended;
-    let isValid = session.holds.lease.covers(hold.until);
-    while (!failure && !isValid && !this.#signal?.aborted) {
-      failure = await this.#renewFor(session, hold);
-      failure ??= hold.ended;
-      isValid = session.holds.lease.covers(hold.until);
+    /** @type {Result | undefined} */
+    let failure;
+    while (!failure) {
+      // The callers of other responses can block. None must come between this check and its caller.
+      await this.#core.ownTurn();
+      failure = hold.ended ?? (this.#signal?.aborted ? RELEASED : undefined);
+      if (!failure && session.holds.lease.covers(hold.until)) {
+        session.holds.deliver(hold);
+        return new Grant(session, hold, this.#target.locks);
+      }
+      failure ??= await this.#renewFor(session, hold);
     }
-    if (failure || this.#signal?.aborted) {
-      session.holds.drop(hold, failure ?? RELEASED);
-      return failure;
-    }
-    session.holds.deliver(hold);
-    return new Grant(session, hold, this.#target.locks);
+    session.holds.drop(hold, failure);
+    return failure;
   }
 
   /**

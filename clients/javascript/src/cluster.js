@@ -29,6 +29,7 @@ const { warn } = require('./runtime.js');
  * @property {() => Address[]} addresses The last known ones.
  * @property {boolean} isResolving Whether a lookup might soon change them.
  * @property {(onAnswer: () => void) => Connect} startRound Starts new lookups.
+ * @property {() => Promise<void>} ownTurn Resolves in a new turn of the event loop.
  */
 
 /** @typedef {(address: Address, handler: ConnectionHandler) => Connection} Connect */

@@ -66,6 +66,11 @@ class Core {
     return this.#session;
   }
 
+  /** Resolves once no other promise's continuation is waiting to run. */
+  ownTurn() {
+    return this.#cluster.network.ownTurn();
+  }
+
   /**
    * @param {string} name
    * @returns {Promise<LockState>}

@@ -13,6 +13,9 @@ const CERTIFICATE_INTERVAL = 60_000;
 
 /** The Network of real nodes. */
 class SocketNetwork {
+  /** @type {() => Promise<void>} */
+  ownTurn = () => new Promise(resolve => timers.setImmediate(resolve));
+
   #usesTls;
   #resolver;
   #credentials;

@@ -32,8 +32,7 @@ class Run {
 
   /**
    * Whether the slot's window has ended, on the clock that chose the slot. The cluster cannot tell,
-   * because machine time stops during an outage. Read it immediately before the work: even a
-   * promise's continuation can wait behind another job's function.
+   * because machine time stops during an outage. Read it immediately before the work.
    */
   get isTooLate() {
     const { tick } = Grant.stateOf(this.grant).hold;

@@ -60,6 +60,22 @@ test('after a blocked event loop, check and signal report the loss before any ti
   assert.throws(() => c.check(), LockLostError);
 });
 
+test('work does not start with a grant that has expired behind other work', async t => {
+  const client = clientFor(t, address, { ttl: 1000 });
+  await client.lock('batch').isLocked();
+  const wasValid = [];
+  const runs = ['a', 'b'].map(name =>
+    client.lock(`batch/${name}`).run(grant => {
+      wasValid.push(!grant.signal.aborted);
+      blockEventLoop(wasValid.length === 1 ? 1000 : 0);
+    }),
+  );
+  await new Promise(resolve => setImmediate(resolve));
+  blockEventLoop(200); // the grants arrive together
+  await Promise.allSettled(runs);
+  assert.equal(wasValid[1], true);
+});
+
 test('a holder without responses stops before another client gets the lock', large, async t => {
   const proxy = await startProxy(address);
   const lock = clientFor(t, proxy.address, { ttl: 1000 }).lock('muted');

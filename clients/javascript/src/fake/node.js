@@ -19,6 +19,7 @@ const NOT_HELD = { status: 'not_held', error: 'the grant is not held' };
 /** The Network of a fake cluster's clients. */
 class FakeNode {
   isResolving = false;
+  ownTurn = async () => {}; // a test that advances fake timers awaits only promises
 
   #table;
   #values = new Values();
