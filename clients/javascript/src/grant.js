@@ -269,7 +269,8 @@ class Grant {
       case 'ok':
         this.#hold.isReported = hasResult;
         return undefined;
-      case 'lost': // the grant was valid until now, and a session that has ended holds nothing
+      case 'lost': // within its lease, a session ends only by force, perhaps before the release
+        return this.#session.holds.lease.covers() ? result : undefined;
       case 'closed':
         return undefined;
       case 'not_held':

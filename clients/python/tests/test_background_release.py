@@ -192,7 +192,7 @@ class TaskTest(unittest.IsolatedAsyncioTestCase):
             with self.node.cluster._dialer.mutex:
                 session({"event": "ended"})
             await self.lock.is_locked()
-        self.assertRegex(logs.output[0], "release of 'a' failed: the session ended")
+        self.assertRegex(logs.output[0], "release of 'a' failed: its session expired")
 
 
 class ThreadTest(Case):

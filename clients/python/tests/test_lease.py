@@ -1,10 +1,11 @@
 """The arithmetic of the local lease, with a clock that loses time."""
 
 import unittest
+from unittest import mock
 
 import world  # noqa: F401  # it makes lockd importable
 
-from lockd._protocol.lease import Lease
+from lockd._protocol.lease import Hold, Lease
 
 HOURS = 3 * 3600
 
@@ -30,3 +31,15 @@ class LeaseTest(unittest.TestCase):
 
     def test_clock_that_loses_a_twelfth_for_hours(self):
         self.assert_lengthens_nothing(HOURS, lambda at: at / 12)
+
+    def test_check_that_is_interrupted_across_a_renewal_ends_nothing(self):
+        lease = Lease(10)
+        lease.renew(0, 0, [])
+        hold = Hold(lease, None, {"grant": "1", "tokens": ["1"]})
+
+        def late_clock():
+            lease.renew(8, 8000, [hold])  # on the engine's thread, in time
+            return 10
+
+        with mock.patch("lockd._protocol.lease.now", late_clock):
+            self.assertEqual(hold.remaining(), 7)

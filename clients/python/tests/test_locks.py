@@ -246,6 +246,15 @@ class LockTests:
             grant.check()
         self.assertFalse(lock.is_locked())
 
+    def test_grant_that_is_lost_during_the_hook_is_not_delivered(self):
+        def outlast_grant(_):
+            self.revoke()
+            lock.grant.lost.wait()
+
+        lock = self.client(on_acquire=outlast_grant).lock(self.name)
+        with self.assertRaises(lockd.LockLost), lock:
+            self.fail("the block has started without the lock")
+
     def test_pickling_names_the_remedy(self):
         client = self.client()
         with client.lock(self.name) as grant:

@@ -79,6 +79,28 @@ class ProcessTest(Case):
         self.finish(self.program("client.lock(name).acquire()"), "")
         self.until_lock_has(holders=0, waiters=0)  # the TTL is too long to explain that
 
+    def test_exit_leaves_the_lock_of_a_running_thread_to_expire(self):
+        program = self.program("""
+            import threading
+
+            def work():
+                with client.lock(name):
+                    inside.set()
+                    threading.Event().wait()
+
+            inside = threading.Event()
+            threading.Thread(target=work, daemon=True).start()
+            inside.wait()
+            ended = threading.Thread(target=client.lock(name + "/ended").acquire, daemon=True)
+            ended.start()
+            ended.join()
+            client.lock(name + "/main").acquire()
+        """)
+        self.finish(program, "")
+        self.until_lock_has(holders=0, waiters=0, name=self.name + "/ended")
+        self.until_lock_has(holders=0, waiters=0, name=self.name + "/main")
+        self.assertEqual(self.http(self.name)["holder_count"], 1)
+
     def test_exit_handler_can_lock(self):
         prelude = "import atexit\natexit.register(lambda: print(client.lock(name).acquire()))\n"
         program = self.program("client = lockd.Client(ttl=120, timeout=120)", prelude)

@@ -22,6 +22,8 @@ func messageCases() []testCase {
 			rule: "Events: done can overtake queued, and the first final result counts"},
 		{name: "forced-release", run: forcedRelease, fake: true,
 			rule: "Events: lost ends a grant, and no other"},
+		{name: "forced-end", run: forcedEnd,
+			rule: "Events: a session that ends within its lease might have ended before an unanswered release"},
 		{name: "loss-overtakes", run: lossOvertakes,
 			rule: "Events: lost can overtake the response that delivers the grant"},
 		{name: "unknown-messages", run: unknownMessages,
@@ -93,6 +95,19 @@ func forcedRelease(t *trial) {
 	c.awaitLoss(g)
 	t.require(!c.ask(clientdriver.Request{Op: "release", Grant: g.ID}).OK, "the release of a lost grant reports success")
 	t.require(c.valid(other) && !closed(other.Lost), "grant %d was lost too", other.ID)
+}
+
+// forcedEnd delivers the end of a session only after the release, as to a client that was busy.
+func forcedEnd(t *trial) {
+	c := t.client()
+	g := c.acquire("a")
+	c.net.intercept(func(m *message) bool {
+		if m.Op == "release" {
+			m.conn.reply(`{"event":"ended","status":"no_session","error":"an operator ended the session"}`)
+		}
+		return m.Op != "release"
+	})
+	t.require(!c.ask(clientdriver.Request{Op: "release", Grant: g.ID}).OK, "the release of a lost grant reports success")
 }
 
 func lossOvertakes(t *trial) {

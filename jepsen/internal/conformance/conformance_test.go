@@ -168,6 +168,7 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"retries with a new id", "^job-lost-response$", "had to run"},
 		{"never reports late", "^job-(revoked|release-fails)$", "instead of [ok]"},
 		{"takes ended for a release", "^job-release-fails$", "instead of [ok]"},
+		{"takes ended for a release", "^forced-end$", "reports success"},
 		{"closes under a job", "^job-outlasts-close$", "its job still runs"},
 		{"dials one address", "^name-hung-address$", "timed out"},
 		{"waits for lookups", "^lookup-other-endpoint$", "timed out"},

@@ -274,7 +274,7 @@ func (s *subject) change(r clientdriver.Request, h *hold, answer func(bool)) {
 	}
 	s.send(request, func(l line) {
 		h.result.UntilMillis = max(h.result.UntilMillis, l.UntilMillis)
-		answer(l.Status == "ok")
+		answer(l.Status == "ok" || l.Status == "ended" && s.bug == "takes ended for a release")
 	})
 }
 

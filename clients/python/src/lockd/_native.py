@@ -14,6 +14,7 @@ import socket
 import sys
 import threading
 import time
+import weakref
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import Context
@@ -98,6 +99,19 @@ def start_thread(function: Callable[[], object]) -> None:
 def on_own_thread() -> bool:
     """Returns whether `start_thread` started the current thread."""
     return "is_own" in vars(_this_thread)
+
+
+class _Life:
+    """Lives as long as its thread."""
+
+
+ThreadRef = Callable[[], object]
+"""A weak reference, which returns None once its thread has ended."""
+
+
+def this_thread() -> ThreadRef:
+    local = vars(_this_thread)
+    return weakref.ref(local.get("life") or local.setdefault("life", _Life()))
 
 
 @contextmanager

@@ -8,7 +8,7 @@ from collections.abc import Callable, Coroutine
 from math import inf
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, NoReturn, TypeVar
 
-from .._native import green_library, now
+from .._native import green_library, now, this_thread
 from .._protocol.engine import Engine
 from .._protocol.lease import Hold
 from .._protocol.messages import LockView
@@ -178,7 +178,9 @@ class BaseLock(Generic[G]):
                 outcome = "not_acquired" if request.hold is None else "acquired"
             finally:
                 self._report(claim, outcome)
-            if request.hold is not None:
+            if request.hold is not None and claim.grant is not None:
+                request.hold.thread = this_thread()
+                claim.grant.check()  # the hook can block
                 request.hold.is_delivered = True
             return claim.grant
         except BaseException:

@@ -13,7 +13,17 @@ from functools import partial
 from math import inf
 from typing import NamedTuple
 
-from .._native import Mutex, Socket, new_mutex, now, socket_pair, start_thread, wait_for_io
+from .._native import (
+    Mutex,
+    Socket,
+    ThreadRef,
+    new_mutex,
+    now,
+    socket_pair,
+    start_thread,
+    this_thread,
+    wait_for_io,
+)
 from ..errors import Error, LockLost, Unavailable
 from .connection import Connection, Role
 from .dialer import Dialer
@@ -154,8 +164,10 @@ class Engine:
         if self._started.acquire(blocking=False):  # no thread has started, and now none can
             self._shut_down(0)
             self._stop()
+        elif is_exit:
+            self._post(partial(self._shut_down, timeout, this_thread()))
         else:
-            self._post(partial(self._shut_down if is_exit else self._close_after_runs, timeout))
+            self._post(partial(self._close_after_runs, timeout))
 
     def end_run(self, run: object) -> None:
         """Lets a postponed `close` continue. A second call is harmless."""
@@ -369,6 +381,7 @@ class Engine:
 
     def _replace_session(self, loss: Error) -> None:
         """Continues the unfinished acquires, reads and reports in a new session."""
+        self._session.revoke(loss)
         for request in self._end_session(loss):
             self._session.submit(request)
         if self._stop_at < inf:  # the old one was closing
@@ -389,10 +402,10 @@ class Engine:
         else:
             self._shut_down(timeout)
 
-    def _shut_down(self, timeout: float) -> None:
+    def _shut_down(self, timeout: float, exiting: ThreadRef | None = None) -> None:
         self.is_ending = True
         if self._session.closing is None:
-            self._session.close()
+            self._session.close(exiting)
         if not self._must_close() and self._link.connection is None:
             timeout = 0
         self._stop_at = min(self._stop_at, now() + timeout)

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from math import inf
 from typing import NamedTuple
 
-from .._native import now
+from .._native import ThreadRef, now
 from ..errors import Error, LockLost
 from .messages import Message
 from .promise import Promise
@@ -93,6 +93,7 @@ class Hold(Promise):
         "promised",
         "released",
         "spec",
+        "thread",
         "tokens",
         "until_ms",
         "wanted",
@@ -107,15 +108,21 @@ class Hold(Promise):
         self.until_ms: float = result.get("until_ms", inf)
         self.promised = -inf  # its deadline by earlier samples; only the engine changes it
         self.is_delivered = False  # its caller has received it
+        self.thread: ThreadRef | None = None  # that caller's
         self.enclosed: tuple[Promise, ...] = ()  # acquires within it, with background releases
         self.released = False
         self.error: Error | None = None  # why it was lost
         self.wanted = Wanted()
 
-    @property
-    def is_running(self) -> bool:
-        """Whether a job's function might still be using the grant."""
-        return self.spec.job is not None and self.is_delivered and not self.released
+    def is_in_use(self, exiting: ThreadRef | None) -> bool:
+        """Returns whether work might continue: in a job, or on a thread that exit ignores."""
+        if self.released or not self.is_delivered:
+            return False
+        if self.spec.job is not None:
+            return True
+        if exiting is None or self.thread is None:
+            return False
+        return self.thread() not in (None, exiting())
 
     def deadline(self) -> float:
         """Returns when the grant ends. It never decreases."""
@@ -128,9 +135,12 @@ class Hold(Promise):
         if self.lease.pid != os.getpid():
             self.error = LockLost("it belongs to the parent process")
             return 0
-        left = self.deadline() - now()
+        deadline = self.deadline()
+        left = deadline - now()
         if left > 0:
             return left
+        if self.deadline() > deadline:  # L6: another check might have promised the later one
+            return self.remaining()
         if self.until_ms < self.lease.ends_ms:
             self.error = LockLost("its max hold expired")
         else:

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from math import inf
 from typing import NamedTuple
 
-from .._native import now
+from .._native import ThreadRef, now
 from ..errors import Error, Invalid, LockLost, Unavailable
 from .lease import Hold, Lease
 from .messages import Message, error_for
@@ -176,21 +176,22 @@ class Session:
                 request.fail(Unavailable("the client was closed"))
                 self.withdraw(request)
 
-    def close(self) -> None:
+    def close(self, exiting: ThreadRef | None = None) -> None:
         """Ends all grants, and fails all requests except those that must precede the session's end.
 
-        If the program exits during a job's run, that end would free the job's lock, so the session
-        is left to expire instead. `closing` is done once there is nothing more to send.
+        If the thread `exiting` ends the program while a grant is in use, that end would free its
+        lock, so the session is left to expire. `closing` is done once nothing is left to send.
         """
         window = self.window
         loss = LockLost("the client was closed")
-        closing = Close(is_sent=not any(hold.is_running for hold in self.holds.values()))
+        unused = [hold for hold in self.holds.values() if not hold.is_in_use(exiting)]
+        closing = Close(is_sent=len(unused) == len(self.holds))
         # Closing counts every grant as delivered, so first withdraw the others' min holds and runs.
         for acquire in list(self._acquires.values()):
             if closing.follows(Abandon(acquire)):
                 self._fail(acquire, Unavailable("the client was closed"))
-        for hold in list(self.holds.values()):
-            if not hold.is_running and closing.follows(Release(hold)):
+        for hold in unused:
+            if closing.follows(Release(hold)):
                 hold.end(loss)
                 self.submit(Release(hold))
         sent = [r for r in window.unanswered.values() if closing.follows(r)]
@@ -206,6 +207,14 @@ class Session:
         self._renewal = None
         self._renew_at = inf
         self.closing = closing
+
+    def revoke(self, loss: Error) -> None:
+        """Within its lease, a session ends only by force, perhaps before a release that is due."""
+        if now() < self.lease.deadline():
+            requests = [*self.window.unanswered.values(), *self.window.backlog]
+            releasing = [request.hold for request in requests if isinstance(request, Release)]
+            for hold in [*self.holds.values(), *releasing]:
+                hold.revoke(loss)
 
     def end(self, loss: Error) -> list[Request]:
         """Ends all grants, and returns the unfinished requests that another session can serve."""
