@@ -18,13 +18,38 @@ const { LIMITS } = require('./protocol.js');
  * @property {readonly LockSpec[]} [released] Makes the call a background release of these locks.
  */
 
-/**
- * A caller that waits for a request.
- * @typedef {object} Call
- * @property {CallOptions} options
- * @property {number} began On the awake clock.
- * @property {number} graceLeft
- */
+/** A caller that waits for a request. */
+class Call {
+  /** @readonly */
+  options;
+  /** @readonly */
+  began;
+  #graceLeft;
+
+  /**
+   * @param {CallOptions} options
+   * @param {number} began On the awake clock.
+   * @param {number} timeout The client's.
+   */
+  constructor(options, began, timeout) {
+    this.options = options;
+    this.began = began;
+    this.#graceLeft = options.grace ?? timeout;
+  }
+
+  /**
+   * Counts a tick, and reports whether the caller gives up.
+   * @param {number} time The local time.
+   * @param {number} step How far the awake clock has advanced since the last tick.
+   */
+  givesUp(time, step) {
+    const { deadline = -Infinity, signal } = this.options;
+    if (time >= deadline) {
+      this.#graceLeft -= step;
+    }
+    return this.#graceLeft < 0 || Boolean(signal?.aborted);
+  }
+}
 
 /** One command, from its first attempt to its result. */
 class Request {
@@ -259,4 +284,4 @@ class RequestWindow {
   }
 }
 
-module.exports = { Request, RequestWindow };
+module.exports = { Call, Request, RequestWindow };

@@ -1,4 +1,19 @@
 // A session owns a client's locks, and ends unless it is renewed. Times are in milliseconds.
+//
+// # Safety
+//
+// Invariant: a grant passes no check once its lock can have another holder, unless by force.
+//
+// Assumptions, beyond those of docs/internals/leases.md:
+//
+//   - Its rules hold. Enforced by RequestWindow.issue (L1), Lease (L2 to L4), respond in
+//     transport/web/stream_message.go (L5), and Holds.credit (L6).
+//   - No other caller runs between a grant's check and its delivery. Enforced by acquire.js.
+//   - A grant ends here before its release is sent. Enforced by Holds.drop, Grant and close.
+//   - A request has one ID and one line, in one session. Enforced by RequestWindow.
+//   - A rolled-back cluster renews nothing. Enforced by the stamp in openLine.
+//   - The process held no grant when it was copied. Left to the user: "Copied processes" in
+//     docs/reference/guarantees.md.
 'use strict';
 
 const { now } = require('./clock.js');
@@ -6,7 +21,7 @@ const { cancelCloseAtExit, closeAtExit } = require('./exit.js');
 const { Holds } = require('./holds.js');
 const { Link } = require('./link.js');
 const { PendingReleases } = require('./releases.js');
-const { Request, RequestWindow } = require('./requests.js');
+const { Call, Request, RequestWindow } = require('./requests.js');
 const { isFromNode, isRefusal, lost } = require('./results.js');
 const { timers } = require('./runtime.js');
 const { newSecret } = require('./unique.js');
@@ -14,7 +29,7 @@ const { newSecret } = require('./unique.js');
 /** @import { Cluster } from './cluster.js' */
 /** @import { Hold } from './holds.js' */
 /** @import { Command, Granted, Message, OpenCommand, Result } from './protocol.js' */
-/** @import { Call, CallOptions } from './requests.js' */
+/** @import { CallOptions } from './requests.js' */
 /** @import { Settings } from './settings.js' */
 
 /**
@@ -285,8 +300,7 @@ class Session {
     return new Promise(resolve => {
       const request = new Request(command, options.released);
       request.resolve = resolve;
-      const graceLeft = options.grace ?? this.settings.timeout;
-      this.#calls.set(request, { options, began: this.awakeTime, graceLeft });
+      this.#calls.set(request, new Call(options, this.awakeTime, this.settings.timeout));
       if (!this.#isBackground) {
         this.#timer.ref(); // nothing else keeps the process alive
       }
@@ -331,29 +345,16 @@ class Session {
     this.holds.forgetLosses(this.#window.mark);
     this.#window.retry(time);
     this.#link.tick(this.#window.oldestWritten());
-    this.#expireCalls(time, step);
+    for (const [request, call] of this.#calls) {
+      const isOld = this.awakeTime - call.began > this.settings.timeout;
+      if (call.givesUp(time, step) || (isOld && !this.#cluster.wasReached)) {
+        this.#finish(request, this.unavailable());
+      }
+    }
     if (this.#id || this.#calls.size > 0) {
       this.#renewIfDue();
     } else {
       this.#end(lost('no node was reachable'));
-    }
-  }
-
-  /**
-   * @param {number} time The local time.
-   * @param {number} step How far the awake clock has advanced since the last tick.
-   */
-  #expireCalls(time, step) {
-    for (const [request, call] of this.#calls) {
-      const { deadline = -Infinity, signal } = call.options;
-      if (time >= deadline) {
-        call.graceLeft -= step;
-      }
-      const isUnreachable =
-        !this.#cluster.wasReached && this.awakeTime - call.began > this.settings.timeout;
-      if (call.graceLeft < 0 || isUnreachable || signal?.aborted) {
-        this.#finish(request, this.unavailable());
-      }
     }
   }
 

@@ -9,7 +9,8 @@ from collections.abc import Callable
 from .._native import green_library, new_mutex, now, start_thread
 from .._waiting import ThreadWaiter
 from ..errors import Unavailable, Unsupported
-from .engine import SLEEP_MAX, Engine, Notice
+from .engine import SLEEP_MAX, Engine
+from .notices import Notice
 from .promise import Promise
 from .requests import Declare
 from .spec import JobTerms

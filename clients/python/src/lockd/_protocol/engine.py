@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import logging
 import os
-import sys
 from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass
 from functools import partial
 from math import inf
-from typing import NamedTuple
 
 from .._native import (
     Mutex,
@@ -30,9 +28,10 @@ from .dialer import Dialer
 from .lease import Hold
 from .link import Link
 from .messages import Message, error_for
+from .notices import Notice, add_notice
 from .promise import Promise
 from .relay import Relay
-from .releases import PENDING_MAX, PendingReleases
+from .releases import PENDING_MAX, PendingReleases, is_forked_worker
 from .requests import Acquire, Release, Request
 from .session import Session, SessionOptions
 from .spec import Spec
@@ -48,34 +47,12 @@ _WAKEUP_READ_SIZE = 4096
 _WAKER_WAIT_MAX = 0.002  # seconds
 
 
-def _is_forked_worker() -> bool:
-    """Returns whether multiprocessing will end this process without running its exit handlers."""
-    module = sys.modules.get("multiprocessing")
-    # Another thread might still be importing the module, but not in a worker.
-    if module is None or not hasattr(module, "parent_process") or module.parent_process() is None:
-        return False
-    return bool(module.get_start_method(allow_none=True) != "spawn")
-
-
 @dataclass(frozen=True)
 class EngineOptions:
     dialer: Dialer
     session: SessionOptions
     timeout: float  # for the first connection, and for a response
     background_release: bool = False
-
-
-class Notice(NamedTuple):
-    """A log record. Callers emit it, because a handler can block, or need a green thread."""
-
-    level: int
-    text: str
-    error: Exception | None = None
-
-
-def _log(notices: deque[Notice], level: int, text: str) -> None:
-    if level > logging.DEBUG or not notices:  # it must not displace a warning
-        notices.append(Notice(level, text))
 
 
 class Engine:
@@ -101,7 +78,7 @@ class Engine:
         self._wakeup: tuple[Socket, Socket] | None = None
         self._asleep = False
         self._waker: Mutex | None = None  # locked while a background release wakes the thread
-        log = partial(_log, self.notices)  # a method would create a reference cycle
+        log = partial(add_notice, self.notices)  # a method would create a reference cycle
 
         # Only the engine's thread changes the fields below.
         self._link = Link(options.dialer, options.session.ttl, cluster, log)
@@ -135,7 +112,7 @@ class Engine:
         return (
             not hold.spec.terms.candidate
             and all(acquire.done for acquire in hold.enclosed)
-            and not _is_forked_worker()
+            and not is_forked_worker()
             and len(self._inbox) + len(self._releases.pending) < PENDING_MAX
         )
 

@@ -2,12 +2,22 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
 
 from .requests import Acquire, Inspect, Release, Request
 
 PENDING_MAX = 256
 """It leaves most of the window to other requests."""
+
+
+def is_forked_worker() -> bool:
+    """Returns whether multiprocessing will end this process without running its exit handlers."""
+    module = sys.modules.get("multiprocessing")
+    # Another thread might still be importing the module, but not in a worker.
+    if module is None or not hasattr(module, "parent_process") or module.parent_process() is None:
+        return False
+    return bool(module.get_start_method(allow_none=True) != "spawn")
 
 
 class PendingReleases:

@@ -1,4 +1,20 @@
-"""One session: its grants, its waiting acquires and its renewals. It does no I/O."""
+"""One session: its grants, its waiting acquires and its renewals. It does no I/O.
+
+Safety:
+    Invariant: a grant passes no check once its lock can have another holder, unless by force.
+
+    Assumptions, beyond those of docs/internals/leases.md:
+
+    - Its rules hold. Enforced by `Window.send` (L1), `Lease` (L2 to L4), `respond` in
+      transport/web/stream_message.go (L5), and `Lease.renew` and `Hold.remaining` (L6).
+    - A grant is checked last before its delivery. Enforced by `_deliver` and `BaseLock._take`.
+    - A grant ends here before its release is sent. Enforced by `_submit_for_hold` and `close`.
+    - Exit frees no lock whose job or acquiring thread still runs. Enforced by `Hold.is_in_use`.
+    - A request has one id and one line, in one session. Enforced by `Window` and `end`.
+    - A rolled-back cluster renews nothing. Enforced by the stamp in `connected`.
+    - A forked child uses neither the session nor its grants. Enforced by comparing PIDs.
+      Other copies are left to the user: "Copied processes" in docs/reference/guarantees.md.
+"""
 
 from __future__ import annotations
 
@@ -28,6 +44,7 @@ from .requests import (
     Watch,
     has_result,
 )
+from .stores import Stores
 from .window import Window
 
 _RENEWAL_INTERVAL_MAX = 10
@@ -67,7 +84,7 @@ class Session:
         self._acquires: dict[int, Acquire] = {}  # sent, and not yet finished
         self._unconfirmed: dict[int, _Unconfirmed] = {}  # by the id of the acquire
         self._early_losses: dict[str, _EarlyLoss] = {}  # by grant
-        self._stores: dict[str, deque[Store]] = {}  # by name; only the first of each is sent
+        self._stores = Stores(self.window)
         self._renewal: Renew | None = None  # in flight
         self._renewal_interval = min(options.ttl / 3, _RENEWAL_INTERVAL_MAX)
         self._renew_at = inf
@@ -115,15 +132,12 @@ class Session:
             if isinstance(request, Release) and request.report:
                 self.submit(request.report)
             return
+        if isinstance(request, Store):
+            self._stores.add(request)
+            return
         if isinstance(request, Release):
             del self.holds[hold.id]
             hold.end(None)
-        elif isinstance(request, Store):
-            # Requests in flight execute in any order, but the last store must win.
-            stores = self._stores.setdefault(request.name, deque())
-            stores.append(request)
-            if len(stores) > 1:
-                return
         self.window.backlog.append(request)
 
     def withdraw(self, request: Acquire) -> None:
@@ -222,15 +236,12 @@ class Session:
             hold.end(loss)
         sent: dict[int, Request] = {**self.window.unanswered, **self._acquires}
         requests = [sent[request_id] for request_id in sorted(sent)]
-        requests += self.window.backlog
-        for stores in self._stores.values():
-            requests += stores
+        requests += [*self.window.backlog, *self._stores.clear()]
         self.holds.clear()
         self.window.unanswered.clear()
         self.window.backlog.clear()
         self._acquires.clear()
         self._unconfirmed.clear()
-        self._stores.clear()
 
         unfinished: list[Request] = []
         for request in requests:
@@ -306,7 +317,7 @@ class Session:
         elif isinstance(request, HoldRequest):
             self._update_hold(request)
         elif isinstance(request, Abandon) and isinstance(request.target, Store):
-            self._send_next_store(request.target.name)
+            self._stores.send_next(request.target.name)
         request.settle()
 
     def _handle_renewal(self, renewal: Renew) -> None:
@@ -338,18 +349,7 @@ class Session:
         elif isinstance(request, Store) and request.error:
             self.window.backlog.append(Abandon(request))  # another node might still have a copy
         elif isinstance(request, Store):
-            self._send_next_store(request.name)
-
-    def _send_next_store(self, name: str) -> None:
-        stores = self._stores[name]
-        stores.popleft()
-        while stores and not stores[0].hold.remaining():
-            store = stores.popleft()
-            store.fail(store.hold.error or LockLost("it was released"))
-        if stores:
-            self.window.backlog.append(stores[0])
-        else:
-            del self._stores[name]
+            self._stores.send_next(request.name)
 
     def _handle_result(self, acquire: Acquire, result: Message) -> None:
         status = result["status"]
