@@ -22,7 +22,7 @@ func TestSharedDiskStalls(t *testing.T) {
 	w := startLongWorkload(t, c)
 	w.grants(50)
 	require.Command(t, "fsfreeze", "--freeze", d.dir)
-	time.Sleep(4 * time.Second) // longer than the write timeout, but not a hang
+	time.Sleep(4 * time.Second) // a leader steps down after half of this
 	require.Command(t, "fsfreeze", "--unfreeze", d.dir)
 	w.grants(50)
 	running := 0

@@ -25,7 +25,8 @@
 //
 // Assumptions:
 //
-//   - Nothing changes between a step's check and its entry. Enforced by [ChangeLock].
+//   - No other change runs on the leader between a step's check and its entry. Enforced by
+//     [ChangeLock].
 //   - A step does not demote or remove the leader. Enforced by [Manager.checkStep].
 //   - A successor is not being demoted. Enforced by [Manager.requestTransfer] and
 //     [Manager.reconfigure], and if its request is delayed, by the successor (package raftpatch).

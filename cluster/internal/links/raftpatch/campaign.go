@@ -52,9 +52,10 @@ func (t *Transport) checkEligible() error {
 //	x is one of three voters, and waits for a pre-vote. The leader promotes two more, and x stores
 //	both changes. The leader commits an entry on three of the five. The pre-vote arrives.
 //
-// x would win with the other two, and overwrite that entry. So it requests votes only if it still
-// knows what it knew at the pre-vote. The transport reads the quorum a moment after Raft, whereas
-// the last entry, which determines the quorum, is in Raft's own request.
+// x would win with the other two, and overwrite that entry. So it requests votes only with the
+// quorum and the last entry of its pre-vote. The transport reads the quorum a moment after Raft,
+// whereas the last entry is in Raft's own request. That changes with the quorum, unless a snapshot
+// has replaced a longer log. Raft's last entry is then from an older term than any new voter's.
 type round struct {
 	term, lastIndex, lastTerm uint64
 	quorum                    int

@@ -57,9 +57,10 @@
 //     Without this, a quorum that needs a returning member commits nothing for up to ten seconds.
 //     Assumes that [Transport.Hurry] precedes every transfer (raft#696), as in package membership.
 //     TestQuorumNeedsAFollowerThatWasAway, TestMemberComesBack.
-//   - Entries are resent to a member whose disk is full (entries.go). Without this, the same ten
-//     seconds can follow once there is space. Assumes that a rejection which is not a mismatch
-//     means a full disk, but only for [diskFullRetryMax]. TestEntriesThatAreNotStored.
+//   - Entries are resent to a member whose disk is full (entries.go). Without this, Raft sends ever
+//     older entries, and a transfer to that member can block all new ones (raft#696). Assumes that
+//     a rejection which is not a mismatch means a full disk, but only for [diskFullRetryMax].
+//     TestEntriesThatAreNotStored.
 //   - A pipeline closes at its first failure (pipeline.go). Without this, a member can get no more
 //     entries from this leader, whose node cannot be closed. Assumes that Raft falls back to single
 //     requests. TestPipelineEndsWithAFailure.
@@ -73,6 +74,9 @@
 //   - The election timeout grows while a voter persists its vote (election.go). Without this, a
 //     quorum that needs a slow disk elects no leader. Assumes that a voter whose disk hangs exits
 //     within [Options.VoteTimeout], which package storage enforces. TestElectionTimeout.
+//   - A leader whose disk stalls falls silent (leading.go). Without this, a stall that also blocks
+//     a transfer stops the cluster for six seconds, until the node exits. Assumes that the
+//     followers form a quorum; if not, it resumes. TestLeaderIsSilentWhileItsDiskStalls.
 //   - A request to campaign is sent once, in the transfer's term (transfer.go). Without this,
 //     [Transport.Abdicate] would make a successor that has won campaign again. Assumes one transfer
 //     at a time, which package membership enforces. TestAbdicate.
@@ -90,14 +94,14 @@
 //     this, its reads and events wait up to 100 ms for the next request. Assumes that the index and
 //     the term name a committed entry; see package forward. TestLearn.
 //   - A node campaigns immediately once it knows that no leader is up (campaign.go), and a
-//     successor without waiting for the leader's disk (transfer.go). Without this, a failover takes
-//     over a second after a crash, and six if a disk hangs. Assumes that an election is safe at any
-//     time, which the two corrections in campaign.go ensure. TestNoCampaignAgainstACandidate,
-//     TestAbdicate.
-//   - Flow control by bytes and fsyncs: requests are filled with further entries (fill.go), and few
-//     writes are in flight (pipeline.go). Without this, a follower catches up at 215 entries per
-//     second. Assumes that the added entries are read before leading.go's check.
-//     TestMessagesAreFilled, TestOnlyWritesFillThePipeline.
+//     successor that has the whole log without waiting for the leader's disk (transfer.go). Neither
+//     does if it is short of space. Without this, a failover takes over a second after a crash, and
+//     over three if a disk hangs. Assumes that an election is safe at any time, which the two
+//     corrections in campaign.go ensure. TestNoCampaignAgainstACandidate, TestAbdicate.
+//   - Flow control by bytes and fsyncs: requests are filled with further entries, for which a
+//     term's no-op briefly waits (fill.go), and few writes are in flight (pipeline.go). Without
+//     this, a follower catches up at 215 entries per second. Assumes that the added entries are
+//     read before leading.go's check. TestMessagesAreFilled, TestOnlyWritesFillThePipeline.
 //   - An idle leader sends only heartbeats, on a common tick (rest.go). Without this, every program
 //     that embeds a node handles 10 to 20 more requests per second. Assumes a call of
 //     [Transport.Appending] before each append, as in package storage. TestPipelineRests,
@@ -105,15 +109,17 @@
 //
 // # Deviations in the stores
 //
-// Package storage applies three more through Raft's log and stable stores, and each file lists its
-// assumptions. TestRaftModel checks them together, under random crashes.
+// Package storage applies three more through Raft's log and stable stores. TestRaftModel checks
+// them together, under random crashes.
 //
-//   - A leader's fsync runs in parallel with replication (storage/async_sync.go), and it reports no
-//     entry as committed before that fsync (entries.go). Without this, every commit takes two
-//     fsyncs in sequence. TestUnsyncedEntriesDoNotCount, TestOnlySyncedEntriesAreSentAsCommitted.
+//   - A leader's fsync runs in parallel with replication (storage/async_sync.go, which lists the
+//     assumptions), and it reports no entry as committed before that fsync (entries.go). Without
+//     this, every commit takes two fsyncs in sequence. TestUnsyncedEntriesDoNotCount,
+//     TestOnlySyncedEntriesAreSentAsCommitted.
 //   - After a snapshot has replaced a longer log, Raft gets placeholders for the removed entries
-//     (storage/log_view.go). Without this, it rejects every later entry (raft#697).
-//     TestSnapshotReplacesALongerLog.
-//   - A term and its vote are written atomically (storage/vote.go). Without this, a power failure
-//     could give a term's vote to an earlier candidate. TestVoteOfAnEarlierTermIsErased.
+//     (storage/log_view.go). Without this, it rejects every later entry (raft#697). Assumes that no
+//     placeholder is sent, which leading.go enforces. TestSnapshotReplacesALongerLog.
+//   - A term is written only together with a vote or an entry (storage/vote.go, which lists the
+//     assumptions). Without this, a power failure could give a term's vote to an earlier candidate.
+//     TestVoteOfAnEarlierTermIsErased.
 package raftpatch

@@ -2,10 +2,12 @@ package raftpatch
 
 import (
 	"io"
+	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // In hashicorp/raft, replication goroutines build a leader's messages: they read the commit index,
@@ -34,9 +36,33 @@ import (
 // follows another leader until the transfer ends, so a deposed leader aborts it. Vote requests need
 // no check, because the main loop itself reads the log for them.
 
+// A leader whose disk stalls commits little or nothing, and its heartbeats would keep the other
+// nodes from replacing it. So it sends neither heartbeats nor entries until the write completes,
+// and for silenceTimeouts afterwards. By then all followers have timed out, and elect a new leader
+// if they can. A shorter silence might end just before that on every write. The node keeps running,
+// since it might be needed for a quorum.
+
 // errDeposed is returned for a message that was not sent because this node does not lead in its
 // term.
 const errDeposed = hashilog.Expected("this node no longer leads in the message's term")
+
+const (
+	// stallInterval is how often a stalled leader polls its disk.
+	stallInterval = 20 * time.Millisecond
+	// silenceTimeouts is the number of heartbeat timeouts for which a leader stays silent after a
+	// stall. Raft's followers wait for up to two, and then need time for the election.
+	silenceTimeouts = 3
+)
+
+// silent reports whether this node's disk is stalled or was stalled recently.
+func (l *streamLayer) silent() bool {
+	if l.Storage.Stalled() {
+		l.stalled.Store(int64(time.Since(l.start)))
+		return true
+	}
+	last := l.stalled.Load()
+	return last > 0 && time.Since(l.start)-time.Duration(last) < silenceTimeouts*l.HeartbeatTimeout
+}
 
 // A leaderSender sends all of a leader's messages, but only while this node leads in the message's
 // term.
@@ -53,11 +79,21 @@ func (s leaderSender) check(term uint64) error {
 	return nil
 }
 
+// checkHealthy waits while this node must stay silent, then calls check.
+func (s leaderSender) checkHealthy(term uint64) error {
+	for s.layer.silent() && s.layer.Leads(term) {
+		if !wait.For(s.layer.ctx, nil, stallInterval) {
+			return raft.ErrTransportShutdown
+		}
+	}
+	return s.check(term)
+}
+
 // AppendEntries sends entries or a heartbeat.
 func (s leaderSender) AppendEntries(
 	id raft.ServerID, at raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
 ) error {
-	if err := s.check(q.Term); err != nil {
+	if err := s.checkHealthy(q.Term); err != nil {
 		return err
 	}
 	return s.NetworkTransport.AppendEntries(id, at, q, a)
@@ -81,7 +117,7 @@ type checkedPipeline struct {
 func (p checkedPipeline) AppendEntries(
 	q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
 ) (raft.AppendFuture, error) {
-	if err := p.by.check(q.Term); err != nil {
+	if err := p.by.checkHealthy(q.Term); err != nil {
 		return nil, err
 	}
 	return p.AppendPipeline.AppendEntries(q, a)

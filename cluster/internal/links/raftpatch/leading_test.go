@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -93,6 +94,62 @@ func TestDeposedLeaderSendsNothing(t *testing.T) {
 				t.Errorf("%s of a deposed leader: received", c.kind)
 			}
 			deposed.Store(false)
+		}
+	})
+}
+
+// A leader sends nothing while its disk stalls, and until another node could replace it. Then it
+// continues.
+func TestLeaderIsSilentWhileItsDiskStalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		two := newTransports(t, "a", "b")
+		a, b := two[0], two[1]
+		stalled := &diskOf(a).stalled
+		var received atomic.Int32
+		go func() {
+			for {
+				select {
+				case rpc := <-b.Consumer():
+					if rpc.Command != nil { // otherwise it is from awaitWritten
+						received.Add(1)
+					}
+					rpc.Respond(&raft.AppendEntriesResponse{Term: 7, Success: true}, nil)
+				case <-t.Context().Done():
+					return
+				}
+			}
+		}()
+		id, at := testAddress("b").Server(), testAddress("b").Raft()
+		pipeline, err := a.AppendEntriesPipeline(id, at)
+		require.NoError(t, err)
+		defer pipeline.Close()
+		entries := heartbeatOf("a", 7)
+		entries.PrevLogEntry, entries.PrevLogTerm, entries.Entries = 4, 1, entriesFrom(5, 5)
+		for kind, send := range map[string]func() error{
+			"heartbeat": func() error { return a.AppendEntries(id, at, heartbeatOf("a", 7), new(raft.AppendEntriesResponse)) },
+			"entries":   func() error { return a.AppendEntries(id, at, entries, new(raft.AppendEntriesResponse)) },
+			"pipeline":  func() error { _, err := pipeline.AppendEntries(entries, new(raft.AppendEntriesResponse)); return err },
+		} {
+			stalled.Store(true)
+			received.Store(0)
+			sent := make(chan error, 1)
+			go func() { sent <- send() }()
+			time.Sleep(time.Second)
+			if n := received.Load(); n > 0 || len(sent) > 0 {
+				t.Errorf("%s: sent during the stall", kind)
+			}
+			stalled.Store(false)
+			time.Sleep(2 * a.layer.HeartbeatTimeout) // the longest that a follower waits before it campaigns
+			if n := received.Load(); n > 0 || len(sent) > 0 {
+				t.Errorf("%s: sent before another node could campaign", kind)
+			}
+			if err := <-sent; err != nil {
+				t.Errorf("%s: got %v; want no error", kind, err)
+			}
+			synctest.Wait()
+			if received.Load() != 1 {
+				t.Errorf("%s: not received after the stall", kind)
+			}
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package raftpatch
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,11 +17,13 @@ type testStorage struct {
 	hasEntry      func(index, term uint64) bool
 	snapshotIndex uint64
 	space         storage.Space
+	stalled       atomic.Bool
 }
 
 func (s *testStorage) Entry(index uint64, entry *raft.Log) error { return s.entry(index, entry) }
 func (s *testStorage) SnapshotIndex() uint64                     { return s.snapshotIndex }
 func (s *testStorage) Space() storage.Space                      { return s.space }
+func (s *testStorage) Stalled() bool                             { return s.stalled.Load() }
 func (s *testStorage) SetElectionTimeout(time.Duration) error    { return nil }
 
 func (s *testStorage) HasEntry(index, term uint64) bool {

@@ -70,6 +70,7 @@ type Storage interface {
 	HasEntry(index, term uint64) bool
 	SnapshotIndex() uint64
 	Space() storage.Space
+	Stalled() bool
 	SetElectionTimeout(time.Duration) error
 }
 
@@ -168,6 +169,9 @@ type streamLayer struct {
 
 	elections *elections
 
+	start   time.Time
+	stalled atomic.Int64 // when the disk last stalled, in nanoseconds since start
+
 	mu        sync.Mutex // guards the fields below
 	open      map[*raftStream]struct{}
 	followers map[raft.ServerID]followerState
@@ -179,7 +183,7 @@ var _ raft.StreamLayer = (*streamLayer)(nil)
 
 func newStreamLayer(o Options) *streamLayer {
 	l := &streamLayer{
-		Options: o, incoming: make(chan net.Conn, raftBacklog), open: make(map[*raftStream]struct{}),
+		Options: o, start: time.Now(), incoming: make(chan net.Conn, raftBacklog), open: make(map[*raftStream]struct{}),
 		followers: make(map[raft.ServerID]followerState), resting: make(map[raft.ServerID]chan struct{}),
 	}
 	l.elections = newElections(o.HeartbeatTimeout, o.VoteTimeout, l.setElectionTimeout)
