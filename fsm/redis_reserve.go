@@ -27,7 +27,7 @@ type reservation struct {
 
 // writesName reports whether a command writes a key or has a condition on it.
 func writesName(c *api.Command, name string) bool {
-	return slices.ContainsFunc(c.Writes, func(w api.Write) bool { return w.Kind != api.WriteMessage && w.Name == name })
+	return slices.ContainsFunc(c.Writes, func(w api.Write) bool { return w.Kind.HasKey() && w.Name == name })
 }
 
 // reservedForOther returns one of the command's keys that another session may write first, or "".

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
 )
@@ -23,7 +24,7 @@ func (s *State) write(c *api.Command) api.Result {
 	}
 	for i := range c.Writes {
 		if refusal := s.checkWrite(&c.Writes[i]); refusal.Status != 0 {
-			if c.Reserve && refusal.Status == api.StatusBusy {
+			if c.Reserve && refusal.Status == api.StatusBusy && c.Writes[i].Kind.HasKey() {
 				s.reserve(c.Session, c.Writes[i].Name)
 			}
 			refusal.Position = uint32(i + 1)
@@ -100,7 +101,11 @@ func (s *State) firstHold(name string) (first *grant) {
 }
 
 func (s *State) checkWrite(w *api.Write) api.Result {
-	if w.Kind == api.WriteMessage {
+	//fault:listing-is-not-checked false
+	if w.Kind == api.WriteListing && !s.isAsListed(w) {
+		return api.Result{Status: api.StatusBusy}
+	}
+	if !w.Kind.HasKey() {
 		return api.Result{}
 	}
 	if w.Chained {
@@ -134,6 +139,22 @@ func (s *State) checkWrite(w *api.Write) api.Result {
 		return api.Result{Status: api.StatusGuarded}
 	}
 	return api.Result{}
+}
+
+// isAsListed reports whether the held names with a prefix are still those that a script has listed.
+// Conditions on single keys would miss one that has been created since.
+func (s *State) isAsListed(w *api.Write) bool {
+	var held []string
+	for l := range s.locks.from(w.Name) {
+		if !strings.HasPrefix(l.name, w.Name) || len(held) > api.WritesMax {
+			break
+		}
+		if l.holds > 0 {
+			held = append(held, l.name)
+		}
+	}
+	s.steps += len(held)
+	return api.ListingOf(w.Name, held).Value == w.Value
 }
 
 // checkChained checks a Write to a key that the command has already changed. If that change deleted

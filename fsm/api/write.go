@@ -1,6 +1,11 @@
 package api
 
-import "github.com/lockd-io/lockd/fsm/internal/codec"
+import (
+	"crypto/sha256"
+	"encoding/binary"
+
+	"github.com/lockd-io/lockd/fsm/internal/codec"
+)
 
 // A Write is what an OpWrite does to one key.
 type Write struct {
@@ -14,7 +19,7 @@ type Write struct {
 	Timed bool
 	Kind  WriteKind
 	Pass  Pass   // of a WritePut that creates the key
-	Value string // WritePut: any bytes; WriteMessage: the message
+	Value string // WritePut: any bytes; WriteMessage: the message; WriteListing: see ListingOf
 	// TTL is the key's TTL from now, for WritePut and WriteEnd. 0 means no expiry, and KeepTTL
 	// keeps the current one.
 	TTL Duration
@@ -36,8 +41,23 @@ const (
 	WriteDelete
 	WriteEnd     // sets the expiry
 	WriteMessage // publishes Value on the channel Name: see ChangeMessage
+	WriteListing // only checks which names with the prefix Name are held: see ListingOf
 	writeEnd
 )
+
+// HasKey reports whether a Write of this kind names a key.
+func (k WriteKind) HasKey() bool { return k != WriteMessage && k != WriteListing }
+
+// ListingOf returns the Write which requires that exactly these names with a prefix have holders.
+// They must be sorted, and at most WritesMax.
+func ListingOf(prefix string, held []string) Write {
+	digest, room := sha256.New(), []byte(nil)
+	for _, name := range held {
+		room = append(binary.AppendUvarint(room[:0], uint64(len(name))), name...)
+		_, _ = digest.Write(room)
+	}
+	return Write{Name: prefix, Kind: WriteListing, Value: string(digest.Sum(nil))}
+}
 
 // KeepTTL keeps a key's current expiry.
 const KeepTTL Duration = -1
@@ -56,17 +76,17 @@ func (c *Command) codeWrites(x *codec.Coder[string]) {
 func codeWrite(x *codec.Coder[string], w *Write) {
 	x.Text(&w.Name, ChannelSizeMax)
 	w.codeKind(x)
-	if w.Kind != WriteMessage {
+	if w.Kind.HasKey() {
 		x.Flag(&w.Chained)
 	}
-	if w.Kind != WriteMessage && !w.Chained {
+	if w.Kind.HasKey() && !w.Chained {
 		codec.Number(x, &w.Token)
 		x.Flag(&w.Timed)
 		if w.Timed {
 			codec.Number(x, &w.Until)
 		}
 	}
-	if w.Kind == WritePut || w.Kind == WriteMessage {
+	if w.Kind == WritePut || !w.Kind.HasKey() {
 		x.Text(&w.Value, ValueSizeMax)
 	}
 	if w.Kind == WritePut || w.Kind == WriteEnd {
@@ -102,9 +122,9 @@ func (c *Command) validateWrites() flaw {
 			return flaw{Status: StatusInvalid, Limit: LimitValue, Position: at}
 		case w.TTL < KeepTTL || w.TTL > KeyTTLMax:
 			return flaw{Status: StatusInvalid, Limit: LimitMaxHold, Position: at}
-		case w.Kind == WriteMessage && len(w.Name) > ChannelSizeMax: // it could not be decoded from the log
+		case !w.Kind.HasKey() && len(w.Name) > ChannelSizeMax: // it could not be decoded from the log
 			return flaw{Status: StatusInvalid, Limit: LimitName, Position: at}
-		case w.Kind == WriteMessage:
+		case !w.Kind.HasKey():
 			continue
 		case !ValidName(w.Name):
 			return flaw{Status: StatusInvalid, Limit: LimitName, Position: at}
@@ -127,7 +147,7 @@ func (w *Write) needsKey() bool {
 // follow WriteNothing, which does not establish who owns the key.
 func (w *Write) follows(before WriteKind) bool {
 	switch {
-	case w.Kind == WriteNothing, w.Kind == WriteMessage, w.Token != 0, w.Timed:
+	case w.Kind == WriteNothing, !w.Kind.HasKey(), w.Token != 0, w.Timed:
 		return false
 	case before == WriteDelete:
 		return !w.needsKey()

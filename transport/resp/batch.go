@@ -130,9 +130,11 @@ func (e *entry) scriptTime() time.Duration {
 }
 
 // isIndependent reports whether the round is ready to commit, and other keys' writes cannot affect
-// it. Keys that share a waiter or a prefix lock can affect each other.
+// it. Keys that share a waiter or a prefix lock can affect each other, and any key can affect a
+// listing.
 func (r *round) isIndependent() bool {
-	return r.changes && !r.needsLatest && !slices.ContainsFunc(r.keys, func(k *roundKey) bool { return k.awaited })
+	return r.changes && !r.needsLatest && !slices.ContainsFunc(r.keys, func(k *roundKey) bool { return k.awaited }) &&
+		!slices.ContainsFunc(r.writes, func(w api.Write) bool { return w.Kind == api.WriteListing })
 }
 
 // send commits the members' writes. If that definitely fails, each member sends its own writes

@@ -2,14 +2,13 @@ package resp
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
-// list returns the names of the keys with a prefix.
+// list returns the names of the keys with a prefix, and makes them a condition of the commit.
 func (a *attempt) list(prefix string) ([]string, error) {
 	if err := a.beginListing(prefix); err != nil {
 		return nil, err
@@ -21,12 +20,17 @@ func (a *attempt) list(prefix string) ([]string, error) {
 	if v.More {
 		return nil, data.Error(fmt.Sprintf("LOCKD more than %d keys begin with '%.64s': use SCAN", listedMax, prefix))
 	}
-	var names []string
+	var names, held []string
 	for i := range v.Locks {
-		if l := &v.Locks[i]; isListed(l, prefix) {
+		l := &v.Locks[i]
+		if isListed(l, prefix) {
 			names = append(names, l.Name)
 		}
+		if l.Holds > 0 {
+			held = append(held, l.Name)
+		}
 	}
+	a.listings = append(a.listings, api.ListingOf(prefix, held))
 	return names, nil
 }
 
@@ -46,8 +50,7 @@ func (a *attempt) beginListing(prefix string) error {
 }
 
 // readPage reads a page of locks. It always reads the latest state, because a client that resets
-// all locks would never come back for one that it missed. A key created between the listing and the
-// commit is ordered after the transaction.
+// all locks would never come back for one that it missed.
 func (a *attempt) readPage(q backend.Query) (backend.View, error) {
 	if a.round.changes {
 		return backend.View{}, errUnsettled
@@ -61,6 +64,5 @@ func (a *attempt) readPage(q backend.Query) (backend.View, error) {
 
 // isListed reports whether a listing of prefix shows a lock as a key.
 func isListed(l *api.LockView, prefix string) bool {
-	inOtherDatabase := strings.HasPrefix(l.Name, data.DatabasePrefix) && !strings.HasPrefix(prefix, data.DatabasePrefix)
-	return !inOtherDatabase && l.AvailabilityFor(anyKey()).Taken()
+	return data.IsListed(l.Name, prefix) && l.AvailabilityFor(anyKey()).Taken()
 }

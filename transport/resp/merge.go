@@ -56,6 +56,9 @@ func (r *round) add(m *entry) {
 			k.change(m, c)
 		}
 	}
+	for _, listing := range a.listings {
+		r.append(listing, origin{})
+	}
 	for _, message := range a.tx.Messages {
 		r.changes = true
 		r.append(api.Write{Name: message.Channel, Kind: api.WriteMessage, Value: message.Text}, origin{})

@@ -46,6 +46,7 @@ type attempt struct {
 	changes    []data.Change       // tx's changes to keys, in the same order
 	reads      int                 // number of keys read from the state machine
 	lists      int                 // number of key listings
+	listings   []api.Write         // the conditions that its KEYS commands add
 	sent       map[string]struct{} // the call's arguments, if a value contains several names
 	scripts    time.Duration       // worker time spent on its scripts
 	replyBytes int                 // bytes in its replies and in its workers' messages

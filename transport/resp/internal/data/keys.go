@@ -48,13 +48,38 @@ func rename(tx *Tx, a []string) any {
 	return ok
 }
 
-// keys implements KEYS. It does not see the transaction's own changes.
+// IsListed reports whether a listing of prefix covers a name. It excludes other databases.
+func IsListed(name, prefix string) bool {
+	return strings.HasPrefix(name, prefix) &&
+		(!strings.HasPrefix(name, DatabasePrefix) || strings.HasPrefix(prefix, DatabasePrefix))
+}
+
+// Names is like List, with the transaction's changes so far applied.
+func (tx *Tx) Names(prefix string) ([]string, error) {
+	names, err := tx.List(prefix)
+	if err != nil {
+		return nil, err
+	}
+	for _, k := range tx.keys {
+		if !k.changed || !IsListed(k.name, prefix) {
+			continue
+		}
+		switch at, listed := slices.BinarySearch(names, k.name); {
+		case k.value != nil && !listed:
+			names = slices.Insert(names, at, k.name)
+		case k.value == nil && listed:
+			names = slices.Delete(names, at, at+1)
+		}
+	}
+	return names, nil
+}
+
 func keys(tx *Tx, a []string) any {
 	begins, some := strings.CutSuffix(a[0], "*")
 	if !some || strings.ContainsAny(begins, `*?[\`) { // other patterns would need a full scan
 		fail(Error("LOCKD KEYS supports only patterns of the form PREFIX*: use SCAN"))
 	}
-	names, err := tx.List(tx.Prefix + begins)
+	names, err := tx.Names(tx.Prefix + begins)
 	if err != nil {
 		fail(err)
 	}

@@ -25,7 +25,7 @@ type Key struct {
 type Tx struct {
 	// Read returns a key. It is called once for each key that a command needs.
 	Read func(name string) (Key, error)
-	// List returns the names of all keys with a prefix.
+	// List returns the names of all keys with a prefix, sorted.
 	List func(prefix string) ([]string, error)
 	// Clock returns the wall-clock time, for TIME and for converting absolute expiry times.
 	Clock func() time.Time

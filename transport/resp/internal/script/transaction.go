@@ -233,7 +233,7 @@ func (x *exchange) respond(q *frame.Request) *frame.Response {
 		x.failed = frame.ErrInvalid // it should only be compiling
 	case q.List:
 		refusal := data.Error("")
-		a.Names, x.failed = x.tx.List(q.Name)
+		a.Names, x.failed = x.tx.Names(q.Name)
 		if errors.As(x.failed, &refusal) {
 			a.Refusal, x.failed = string(refusal), nil
 		}
