@@ -20,7 +20,7 @@ import (
 // sent again.
 func TestRefusalAfterALostSessionIsUnknown(t *testing.T) {
 	write := func(ctx context.Context, a *agent.Agent) (api.Result, error) {
-		return a.Write(ctx, "", []api.Write{{Name: "x", Kind: api.WritePut, Value: "v"}}, 0)
+		return a.Write(ctx, "", []api.Write{{Name: "x", Kind: api.WritePut, Token: 1, Value: "v"}}, 0)
 	}
 	force := func(ctx context.Context, a *agent.Agent) (api.Result, error) { return a.Force(ctx, "x", 0, 0, 0) }
 	acquire := func(ctx context.Context, a *agent.Agent) (api.Result, error) {

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -51,10 +52,14 @@ func priorityOfWrites(writes []api.Write) session.Priority {
 	return priority
 }
 
-// isRepeatable reports whether a command can safely be executed again in another session. A write
-// can, because its precondition no longer holds once it has succeeded.
+// isRepeatable reports whether a command can safely be executed again in another session.
 func isRepeatable(c *api.Command) bool {
 	switch c.Op {
+	case api.OpWrite:
+		// A token is never reused, but a key can be absent again, and a message has no condition.
+		return !slices.ContainsFunc(c.Writes, func(w api.Write) bool {
+			return w.Kind == api.WritePut && w.Token == 0 || w.Kind == api.WriteMessage
+		})
 	case api.OpKeyspace:
 		r, _ := fsm.DecodeKeyspaceRequest(c.Body)
 		return r.Idempotent()

@@ -50,3 +50,31 @@ func TestAgentWritesAtMostOnce(t *testing.T) {
 		})
 	}
 }
+
+// An operator ends the agent's session after a response was lost. A write that returns a
+// semaphore's token to an empty list must not run again once another client has taken that token.
+func TestAgentCreatesAKeyAtMostOnce(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a, l := w.Agent()
+		b, _ := w.Agent()
+		_, err := a.Recall(w.Ctx, "x", false) // opens its session
+		assert.NoError(t, err)
+		l.Behave(sessiontest.LostAnswer(api.OpWrite), func(api.Outcome) bool { return false })
+		done := make(chan error, 1)
+		go func() {
+			_, err := a.Write(w.Ctx, "", []api.Write{{Name: "x", Kind: api.WritePut, Value: "token"}}, 0)
+			done <- err
+		}()
+		time.Sleep(time.Second)
+		pop := api.Write{Name: "x", Kind: api.WriteDelete, Token: w.Show("x").Holders[0].Token}
+		_, err = b.Write(w.Ctx, "", []api.Write{pop}, 0)
+		assert.NoError(t, err)
+		_, err = b.EndSession(w.Ctx, l.Sent(api.OpWrite)[0].Session)
+		assert.NoError(t, err)
+		l.Heal()
+		assert.ErrorIs(t, <-done, lockapi.ErrUnknown)
+		if v := w.Show("x"); len(v.Holders) != 0 {
+			t.Errorf("it was created twice: %+v", v)
+		}
+	})
+}
