@@ -7,6 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/internal/session/caller"
 )
 
 // Patroni maintains its leader key with a nested transaction: if the key is mine, rewrite it with
@@ -33,6 +34,11 @@ func (s *server) nested(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse,
 		if p.err != nil {
 			return nil, p.err
 		}
+		// The flat transaction names revisions, which send takes for ones that the client has seen.
+		//fault:overdue-nested-transaction-runs false
+		if p.writes && s.mightFollowRetry(ctx, p.newest) {
+			return nil, errorOf(caller.ErrGone)
+		}
 		done, err := s.Txn(ctx, &p.txn)
 		switch {
 		case err != nil:
@@ -52,6 +58,8 @@ type path struct {
 	view      *keyspace.View
 	txn       pb.TxnRequest     // the flat equivalent, conditional on the compared keys
 	responses []**pb.ResponseOp // where the responses to its operations go
+	newest    keyspace.Revision // of the compared keys
+	writes    bool
 	err       error
 }
 
@@ -68,6 +76,7 @@ func (p *path) follow(r *pb.TxnRequest) *pb.TxnResponse {
 		a.Succeeded = a.Succeeded && p.view.Holds(&compare)
 		if found, _ := p.view.Get(compare.Interval, &keyspace.Range{}); found.Count > 0 {
 			modified = int64(found.Pairs[0].Modified)
+			p.newest = max(p.newest, found.Pairs[0].Modified)
 		}
 		p.txn.Compare = append(p.txn.Compare, &pb.Compare{
 			Key: c.Key, Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: modified},
@@ -83,6 +92,7 @@ func (p *path) follow(r *pb.TxnRequest) *pb.TxnResponse {
 			a.Responses[i] = &pb.ResponseOp{Response: &pb.ResponseOp_ResponseTxn{ResponseTxn: p.follow(inner)}}
 			continue
 		}
+		p.writes = p.writes || op.GetRequestRange() == nil
 		p.txn.Success, p.responses = append(p.txn.Success, op), append(p.responses, &a.Responses[i])
 	}
 	return a

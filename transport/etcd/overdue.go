@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
@@ -47,8 +48,21 @@ func (s *server) send(
 // its arrival. Clients can reuse keys, values and even lease IDs, but not revisions.
 func canEndNewerHold(r *keyspace.Request) bool {
 	writes := func(o keyspace.Op) bool { return o.Kind != keyspace.Get }
+	writesAnyRevision := func(o keyspace.Op) bool {
+		return writes(o) && !slices.ContainsFunc(r.Txn.If, func(c keyspace.Compare) bool {
+			return namesRevision(c) && (c.Interval == o.Interval || o.End == "" && c.Has(o.Key))
+		})
+	}
 	return r.Kind == keyspace.Revoke || slices.ContainsFunc(r.Txn.Else, writes) ||
-		slices.ContainsFunc(r.Txn.Then, writes) && !slices.ContainsFunc(r.Txn.If, namesRevision)
+		slices.ContainsFunc(r.Txn.Then, writesAnyRevision)
+}
+
+// mightFollowRetry reports whether a revision might have been written after the client of ctx's
+// request has retried it.
+func (s *server) mightFollowRetry(ctx context.Context, written keyspace.Revision) bool {
+	arrived := service.SetEndsHolds(ctx, false)
+	return !arrived.IsZero() && time.Since(arrived) > caller.RetryAfter &&
+		api.Token(written) > s.service.LastTokenBeforeRetry(arrived)
 }
 
 // namesRevision reports whether a comparison requires a certain revision of a key, or its absence.

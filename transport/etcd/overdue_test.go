@@ -3,12 +3,14 @@ package etcd
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/session/caller"
@@ -33,6 +35,17 @@ func (n *leaderless) Do(ctx context.Context, c api.Command) (api.Result, error) 
 	return n.Node.Do(ctx, c)
 }
 
+// A lateReader calls outage before each read.
+type lateReader struct {
+	serving.Keyspace
+	outage func()
+}
+
+func (n lateReader) ReadKeyspace(ctx context.Context, stale bool) (*keyspace.View, error) {
+	n.outage()
+	return n.Keyspace.ReadKeyspace(ctx, stale)
+}
+
 func serveAfter(t *testing.T, n *testNode, outage func()) *server {
 	svc, err := service.New(&leaderless{noExpiry{serving.NodeOf(n)}, outage}, service.Options{})
 	require.NoError(t, err)
@@ -41,7 +54,26 @@ func serveAfter(t *testing.T, n *testNode, outage func()) *server {
 }
 
 // A delete that waited for a leader executes, unless its key was written after a possible retry.
+//
+//fault:overdue-nested-transaction-runs
 func TestOverdueDeleteSparesTheNextHold(t *testing.T) {
+	t.Parallel()
+	remove := []*pb.RequestOp{
+		{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte("k")}}},
+	}
+	mine := &pb.Compare{Key: []byte("k"), Target: pb.Compare_VALUE, TargetUnion: &pb.Compare_Value{Value: []byte("me")}}
+	ifMine := &pb.TxnRequest{Compare: []*pb.Compare{mine}, Success: remove}
+	for name, r := range map[string]*pb.TxnRequest{
+		"unconditional":            {Success: remove},
+		"if another key is absent": {Compare: []*pb.Compare{{Key: []byte("other")}}, Success: remove},
+		"nested":                   {Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestTxn{RequestTxn: ifMine}}}},
+	} {
+		t.Run(name, func(t *testing.T) { deleteAfterAnOutage(t, r) })
+	}
+}
+
+// deleteAfterAnOutage runs a transaction that deletes the key k, without and with a newer hold.
+func deleteAfterAnOutage(t *testing.T, r *pb.TxnRequest) {
 	t.Parallel()
 	n := startNodes(t, 1)[0]
 	c := dial(t, n)
@@ -51,15 +83,17 @@ func TestOverdueDeleteSparesTheNextHold(t *testing.T) {
 		require.Eventually(t, "a sample", func() bool {
 			return serving.NodeOf(n).LastTokenAt(time.Now()) >= api.Token(put.Header.Revision)
 		})
-		s := serveAfter(t, n, func() {
+		outage := sync.OnceFunc(func() {
 			time.Sleep(caller.RetryAfter)
 			if again {
 				_, err := c.Put(contextOf(t), "k", "me")
 				require.NoError(t, err)
 			}
 		})
+		s := serveAfter(t, n, outage)
+		s.node = lateReader{s.node, outage}
 		ctx, replied := s.service.Arrived(contextOf(t))
-		_, failure := s.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte("k")})
+		_, failure := s.Txn(ctx, r)
 		replied()
 		got, err := c.Get(contextOf(t), "k")
 		require.NoError(t, err)

@@ -3,6 +3,8 @@ package etcd
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -367,8 +369,11 @@ func (w *watchStream) startProgress() {
 func (w *watchStream) endProgress() error {
 	h := w.header(w.at)
 	w.waiting = false
-	if w.asked {
-		w.asked = false
+	// A client resumes after a notification's revision, which must not take it back.
+	isAhead := func(c *clientWatch) bool { return c.start > w.at+1 }
+	asked := w.asked
+	w.asked = false
+	if asked && !slices.ContainsFunc(slices.Collect(maps.Values(w.watches)), isAhead) {
 		if err := w.Send(&pb.WatchResponse{Header: h, WatchId: noWatch}); err != nil {
 			return err
 		}
@@ -379,6 +384,9 @@ func (w *watchStream) endProgress() error {
 			continue
 		}
 		w.due = time.After(progressInterval)
+		if isAhead(c) {
+			continue
+		}
 		if err := w.Send(&pb.WatchResponse{Header: h, WatchId: id}); err != nil {
 			return err
 		}

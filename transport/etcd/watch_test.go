@@ -316,6 +316,20 @@ func TestPeriodicProgress(t *testing.T) {
 	})
 }
 
+// A client resumes a watch after its last notification. One from a node that is behind the watch's
+// start would make it replay older changes as new ones.
+func TestProgressNeverPrecedesAWatch(t *testing.T) {
+	withFakeNode(t, func(t *testing.T, n *fakeNode, s *server) {
+		w := openWatch(t.Context(), s)
+		progress := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{}}
+		w.ask(create(&pb.WatchCreateRequest{Key: []byte("k"), StartRevision: 3, ProgressNotify: true}))
+		wantEqual(t, w.ask(progress), nil)
+		wantEqual(t, nextOrZero(w.responses), nil)
+		n.keys.put("other")
+		wantEqual(t, w.ask(progress).GetHeader().GetRevision(), 2)
+	})
+}
+
 func TestWatchNeedsItsRightsThroughout(t *testing.T) {
 	withFakeNode(t, func(t *testing.T, n *fakeNode, s *server) {
 		guard, change := guardOf(t, "{prefix: a, rights: [read]}", "")
