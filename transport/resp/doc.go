@@ -14,14 +14,34 @@
 // that use the same name exclude each other.
 //
 // docs/reference/redis-protocol.md lists the commands, and the differences from Redis.
+//
+// # Safety
+//
+// Invariant: a command, script or transaction takes effect at most once, atomically, between its
+// arrival and its reply, and a key lasts for its TTL from then unless a client changes it.
+//
+// Assumptions:
+//
+//   - What a command has read, on a copy that can be stale, is unchanged at its commit: keys,
+//     expiries and listings. Enforced by [round.add], whose conditions fsm/redis_write.go checks.
+//   - A reply without a commit comes from one state, read after the command arrived. Enforced by
+//     [server.settle].
+//   - Commands that share a commit see each other's changes, or cannot affect each other. Enforced
+//     by [attempt.find] and [round.isIndependent].
+//   - A write with an unknown outcome is not repeated if it could succeed twice, and gets no reply.
+//     Enforced by package agent and [entry.unwritten].
+//   - A command that waited in a node changes no value that was set after its client's retry.
+//     Enforced by overdue.go. Other delays are left to the user: "Delayed duplicates" in
+//     docs/reference/guarantees.md.
+//   - Where a client uses TIME or an absolute expiry, the nodes' wall clocks agree. Left to the
+//     user: "Clock errors" in docs/reference/guarantees.md.
 package resp
 
 // The design, for contributors.
 //
 // A node does not need to understand the intent of a command or script. It runs it optimistically
-// on its local copy of the keys, using package data, and package script for Lua. The resulting
-// changes become one state machine command (api.Write), which takes effect only if the keys are
-// unchanged. Otherwise the node retries with the latest keys.
+// on its local copy of the keys, using package data, and package script for Lua, and again on the
+// latest keys if the state machine rejects the resulting changes (api.Write).
 //
 // # Life of a command
 //

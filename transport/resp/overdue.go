@@ -13,7 +13,7 @@ import (
 
 // A client that gives up on a release retries it elsewhere, and can lock again with the same value.
 // The first attempt must not end that hold (S28). A write names the token that it replaces, so it
-// is harmless however late it commits, but a command that runs or reruns late finds the new hold.
+// cannot end a later hold, but a command that runs or reruns late finds that hold.
 //
 //   - If its client has disconnected, a command is withdrawn as soon as it has to wait or rerun.
 //     Otherwise it executes: a client can send a release and exit without reading the reply.

@@ -10,11 +10,6 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
-// A node runs a command or script on its local, possibly stale, copy of the keys. The changes
-// become part of one state machine command, which takes effect only if the keys are unchanged;
-// otherwise the command reruns on the latest keys. This one mechanism covers all commands and
-// scripts, whatever they do.
-
 // A seenKey is a key as this node read it.
 type seenKey struct {
 	data.Key
