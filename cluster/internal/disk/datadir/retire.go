@@ -28,7 +28,7 @@ func BackupFile(dir string, cluster member.ClusterID) string {
 // it is retired. Call it before the storage is opened.
 //
 // The new identity is written last, so after a crash the next start finishes the job. It keeps
-// knowing of a cluster that has not ended.
+// knowing of a cluster that has not ended, and keeps waiting for an earlier one's leases.
 func (i *Identity) StartOver() error {
 	old := i.Record()
 	if old.Retired == nil {
@@ -44,8 +44,11 @@ func (i *Identity) StartOver() error {
 	next := newRecord(old.ID)
 	next.Address, next.Endings = old.Address, old.Endings
 	next.Previous = old.Retired.After(old.Previous)
+	//fault:start-over-forgets-the-wait skip
+	next.Awaited = old.Awaited
 	if old.Retired.Ended && next.Previous.Cluster != old.Retired.Cluster {
 		next.Awaited = old.Retired.Ending
+		next.Awaited.Quiet = max(next.Awaited.Quiet, old.Awaited.Quiet)
 	}
 	if !old.Retired.Ended {
 		next.Seen.Cluster = old.Retired.Cluster

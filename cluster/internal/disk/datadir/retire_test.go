@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -46,6 +47,37 @@ func TestStartOver(t *testing.T) {
 			require.ErrorIs(t, err, os.ErrNotExist)
 			_, err = os.Stat(filepath.Join(RetiredDir(dir, cluster), LogDir, "segment"))
 			require.True(t, (err == nil) == why.Orphaned, "the wrong log was kept, or none")
+		})
+	}
+}
+
+// A cluster can be lost while it still waits for its predecessor's leases. Its members then all
+// start over, so none could remind another.
+//
+//fault:start-over-forgets-the-wait
+func TestStartOverKeepsTheWait(t *testing.T) {
+	first := member.Ending{Cluster: member.ClusterID{1}, Quiet: time.Hour, Lost: true}
+	second := member.Ending{Cluster: member.ClusterID{2}, Quiet: time.Second, Lost: true}
+	for name, previous := range map[string]member.Retirement{
+		"a newcomer":                      {},
+		"a survivor of the first cluster": {Ending: first, Ended: true, Orphaned: true, LastIndex: 7},
+	} {
+		t.Run(name, func(t *testing.T) {
+			i, err := Open(t.TempDir(), "a")
+			require.NoError(t, err)
+			defer i.Close()
+			old := i.Record()
+			old.Cluster, old.Awaited, old.Previous = second.Cluster, first, previous
+			old.Retired = &member.Retirement{Ending: second, Ended: true, Orphaned: true, LastIndex: 3}
+			require.NoError(t, i.Save(old))
+			require.NoError(t, i.StartOver())
+			now := i.Record()
+			if now.Awaited.Quiet != first.Quiet {
+				t.Errorf("it awaits %+v, want a wait of %v", now.Awaited, first.Quiet)
+			}
+			if now.Awaited.Cluster != second.Cluster && now.Previous.Cluster != second.Cluster {
+				t.Errorf("it has forgotten that its cluster has ended: %+v", now)
+			}
 		})
 	}
 }
