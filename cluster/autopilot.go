@@ -195,7 +195,7 @@ func (n pilotedNode) Facts() autopilot.Facts {
 	current := n.leadership.Current()
 	f := autopilot.Facts{
 		Cluster: n.identity.ClusterID(), Leader: current.Address, Leads: current.Proposer != nil,
-		CaughtUp: n.caughtUp.Load() != nil,
+		CaughtUp: n.caughtUp.Load() != nil || n.hasRestoredPrevious(),
 		Founding: len(n.identity.Record().InitialMembers) > 0, Full: n.diskFull.Load(),
 		Level: n.machine.Level(), LastIndex: api.Index(n.lastIndex()), LastToken: api.Token(n.machine.KeyspaceRevision()),
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
@@ -42,6 +43,18 @@ func (n pilotedNode) Backup(cluster member.ClusterID) ([]byte, error) {
 		n.alarm("some of the lost cluster's stored values and jobs might be missing", "dir", dir, "error", damage)
 	}
 	return saved.Bytes(), err
+}
+
+// hasRestoredPrevious reports whether this node's cluster is in its grace period, and the node has
+// applied the whole restore of the cluster that it had before. No node catches up during that
+// period. But its new log already has the best of the old ones, which its own might not be.
+func (n pilotedNode) hasRestoredPrevious() bool {
+	//fault:old-log-outlasts-restore true
+	if !n.machine.InGracePeriod() {
+		return false
+	}
+	previous := n.identity.Record().Previous.Cluster.String()
+	return slices.Contains(n.machine.Predecessors(), previous) && !n.machine.View().Unrestored()
 }
 
 func (n pilotedNode) Inherit(record member.Retirement, saved []byte) error {

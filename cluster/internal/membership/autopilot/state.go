@@ -70,7 +70,7 @@ type Facts struct {
 	Leads   bool
 	// Founding means that the node has formed the cluster, and is still setting it up.
 	Founding bool
-	// CaughtUp means that this process has applied a leader's log.
+	// CaughtUp means that this process has applied a leader's log, or its restore of what is kept.
 	CaughtUp bool
 	// LongestLease is how long a client's lease can last. Only Plan needs it.
 	LongestLease time.Duration
