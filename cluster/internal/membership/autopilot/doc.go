@@ -22,7 +22,32 @@
 //
 // A [Pilot] runs a State on a node: see pilot.go.
 //
-// # Invariants
+// # Safety
+//
+// Invariant: a cluster that replaces another grants nothing while the other's leases can be valid,
+// issues higher tokens, and after quorum loss begins with the state in the longest surviving log.
+//
+// Assumptions:
+//
+//   - A cluster that ends itself never grants again. Enforced by [Pilot.end]: its only voter stops
+//     granting, and records the end before it tells any replica.
+//   - A cluster that is declared lost has stopped. Left to the user: "After a restore" in
+//     docs/reference/guarantees.md.
+//   - Only one successor forms, and it has heard of the end. Enforced by [State.MayForm] among the
+//     replicas that discovery lists. Otherwise left to the user: "Two clusters" and "The last
+//     replica leaves" in docs/reference/fleet.md.
+//   - A founder with a kept log serves no client, and adds no member, until it has restored that.
+//     Enforced by cluster/upgrade.go, cluster/ready.go and cluster/autopilot.go.
+//   - The wait outlasts elections, restarts and a second loss. Enforced by [State.Suspension],
+//     [State.Awaiting] and cluster/internal/disk/datadir/retire.go.
+//   - A kept log outlasts a brief leader, but not a restore that its replica has applied. Enforced
+//     by [State.Disinherits] and cluster/heir.go.
+//   - The survivors know of the longest lease, and the longest log is listed and intact. Left to
+//     the user: "A fleet knows only what its survivors know" in docs/reference/guarantees.md.
+//   - Tokens exceed those that the survivors know. Enforced by [State.Floor]. The others depend on
+//     the clocks: see fsm/token_floor.go.
+//
+// # What the simulation checks
 //
 //   - A1. A second cluster forms only among replicas that can neither discover the first one nor be
 //     reached by it.

@@ -10,9 +10,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// A cluster ends in one way: the planner reduces it to a single voter, which records the end in its
-// data directory. No other server can then be elected, so that record is the commit. Replicas pass
-// the Ending on in their reports, and each member that learns of it retires its data directory.
+// To end a cluster, the planner reduces it to a single voter. Replicas pass the Ending on in their
+// reports, and each member that learns of it retires its data directory.
 
 // An ending is an Ending whose Quiet is kept as a deadline.
 type ending struct {

@@ -53,8 +53,9 @@ restart with their disks, do that instead: nothing is lost then.
 The survivors form a new cluster once discovery (--join, or Peers) lists only
 replicas that respond. It keeps the stored values, the jobs and the holds without
 a session from the longest surviving log, which can lack the latest writes.
-Sessions lose their locks. Nothing is granted until their leases have expired,
-and then only higher tokens.
+Sessions lose their locks. Nothing is granted until the leases known to the
+survivors have expired, and then only higher tokens. They can have missed one,
+so first let your clients' longest TTL pass.
 
 The command returns once the recovery has begun; lockd status shows the rest. It
 changes nothing and exits with 1 if a replica has had a leader in the last few
