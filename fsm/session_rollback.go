@@ -20,7 +20,7 @@ import (
 //
 //   - The client presents that time whenever it reconnects. Enforced by sendAttach in
 //     lockapi/remote, and by the packages in clients.
-//   - The check precedes the renewal. Enforced by [State.renewSender].
+//   - The check precedes the renewal. Enforced by [State.sender], which [State.renewSender] calls.
 //   - The client has a session of lockd's own, unlike an etcd client. Left to the user: "If all
 //     disks are lost" in docs/reference/guarantees.md.
 

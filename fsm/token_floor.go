@@ -22,8 +22,8 @@ import (
 //
 //   - The floor rises faster than the counters. Enforced for cached blocks by
 //     [State.reserveTokens]; other commands are far too slow: see tokensPerGrant.
-//   - Clocks reach the counters only through the leader's median, of a quorum of the voters.
-//     Enforced by [FloorOf], whose result a restore uses too ([State.FloorAfter]).
+//   - Clocks reach the counters only through the leader's median, which needs as many clocks as a
+//     quorum has voters. Enforced by [FloorOf], whose result a restore uses ([State.FloorAfter]).
 //   - The leader's readings of other clocks are recent. Enforced by
 //     cluster/internal/links/peers/stamp.go and cluster/internal/membership/autopilot/clocks.go.
 //   - A clock that no other can outvote does not step the floor during a term. Enforced by

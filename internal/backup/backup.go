@@ -23,7 +23,8 @@
 //     extended after the backup ends within the grace period. Left to the user: "After a restore"
 //     in docs/reference/guarantees.md.
 //   - The new cluster's clocks are not behind the lost one's, or the minimum token covers the
-//     difference. Left to the user in the same section.
+//     difference. Left to the user: "The tokens that were issued after the backup" in
+//     docs/reference/guarantees.md.
 package backup
 
 import (

@@ -29,8 +29,10 @@
 //     Restored processes are left to the user: "Do not checkpoint" in docs/guide/backends.md.
 //   - Another boot ID means a reboot. Enforced by thisBoot, which ignores a container's own ID.
 //   - Tokens do not lead the wall clock. Enforced by tokenAfter.
-//   - The wall clock does not go back, and no holder's files are deleted. Left to the user:
-//     "Guarantees" in docs/guide/backends.md. watchDirectory limits an overlap to a second.
+//   - The wall clock does not go back. Left to the user: "unless the clock has gone back" in
+//     docs/guide/backends.md.
+//   - No holder's files are deleted. Left to the user: "Do not delete the directory while it is in
+//     use" in docs/guide/backends.md. watchDirectory limits an overlap to a second.
 //
 // # Failures
 //

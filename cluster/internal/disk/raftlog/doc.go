@@ -24,7 +24,9 @@
 //     with a seal. Enforced by [recovery.run] and [readSegment].
 //   - Deleted entries that reappear after a restart are harmless: Raft acknowledges nothing between
 //     a deletion and the next append, and they leave no gap. Enforced by [Log.DeleteRange].
-//   - The disk honors fsync, and corruption does not extend to the end of the log, where it looks
-//     like a torn write (Alagappan et al., Protocol-Aware Recovery for Consensus-Based Storage,
-//     FAST 2018, section 3.3). Left to the user: "Not guaranteed" in docs/reference/guarantees.md.
+//   - An fsync is durable. Left to the user: "disks that honor fsync" in
+//     docs/reference/guarantees.md.
+//   - Corruption does not extend to the end of the log, where it looks like a torn write (Alagappan
+//     et al., Protocol-Aware Recovery for Consensus-Based Storage, FAST 2018, section 3.3). Left to
+//     the user: "Corruption in the very last write" in docs/reference/guarantees.md.
 package raftlog
