@@ -41,8 +41,8 @@
 //   - etcd ends no lease early. Left to the user: "etcd can revoke a lease that was renewed in
 //     time" in docs/guide/backends.md.
 //   - No other client deletes a key or revokes a lease, and etcd is not restored from a backup.
-//     Left to the user: "Deleting lockd's keys" in docs/guide/backends.md, and "Stop all clients
-//     before a restore" in docs/guide/backends.md.
+//     Left to the user: "Deleting lockd's keys" and "Stop all clients before a restore" in
+//     docs/guide/backends.md.
 //   - A paused holder does no harm. Left to the user: "Protect the resource" in
 //     docs/reference/guarantees.md.
 //

@@ -160,18 +160,19 @@ func TestMakeTargets(t *testing.T) {
 // Every `"quoted text" in docs/...` in a comment occurs in that document. A safety argument hands
 // an assumption to the user with such a quote, so the sentence must not vanish.
 func TestCommentsQuoteDocuments(t *testing.T) {
-	markup := strings.NewReplacer("//", "", "#", "", "*", "", "`", "") // of comments and of Markdown
+	markup := strings.NewReplacer("//", "", "#", "", "*", "", "`", "", `\`, "") // of comments, Markdown and strings
 	plain := func(text []byte) string { return strings.Join(strings.Fields(markup.Replace(string(text))), " ") }
-	quoted := regexp.MustCompile(`"([^"]+)" in (docs/[\w/-]+\.md)`)
+	quoted := regexp.MustCompile(`"((?:[^"]+" and ")*[^"]+)" in (docs/[\w/-]+\.md)`)
 	eachFile(t, func(path string, source []byte) {
 		if !bytes.Contains(source, []byte("docs/")) { // far cheaper than the regular expression
 			return
 		}
 		for _, m := range quoted.FindAllStringSubmatch(plain(source), -1) {
-			quote, document := strings.TrimSuffix(m[1], `\`), m[2] // a string literal escapes its quotes
-			text, err := os.ReadFile(document)
-			if err != nil || !strings.Contains(plain(text), quote) {
-				t.Errorf("%s: %s does not say %q", path, document, quote)
+			text, err := os.ReadFile(m[2])
+			for quote := range strings.SplitSeq(m[1], `" and "`) {
+				if err != nil || !strings.Contains(plain(text), quote) {
+					t.Errorf("%s: %s does not say %q", path, m[2], quote)
+				}
 			}
 		}
 	}, ".go", ".py", ".js")
