@@ -27,6 +27,7 @@
 //
 //   - No other change runs on the leader between a step's check and its entry. Enforced by
 //     [ChangeLock].
+//   - A voter counts as alive only if it stores entries. Enforced by [Manager.checkWritable].
 //   - A step does not demote or remove the leader. Enforced by [Manager.checkStep].
 //   - A successor is not being demoted. Enforced by [Manager.requestTransfer] and
 //     [Manager.reconfigure], and if its request is delayed, by the successor (package raftpatch).

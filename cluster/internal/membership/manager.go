@@ -62,9 +62,9 @@ type Manager struct {
 	joined       atomic.Bool                // see wasMember
 	transfers    atomic.Int64               // requests to which Raft has yet to respond
 
-	// raftBusy is a semaphore, held until Raft has responded to a transfer or a configuration change.
-	// Raft refuses a change during a transfer, but not the reverse. The Table shows a demotion only
-	// after its fsync, so the transfer could choose the node that is being demoted.
+	// raftBusy is a semaphore, held until Raft has responded to a transfer or a configuration
+	// change. Raft refuses a change during a transfer, but not the reverse. The Table shows a
+	// demotion only after its fsync, so the transfer could choose the node that is being demoted.
 	raftBusy chan struct{}
 }
 

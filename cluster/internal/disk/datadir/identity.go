@@ -1,8 +1,19 @@
 // Package datadir manages a node's data directory. The directory belongs to one node, is used by
 // one process at a time, and contains the node's identity.
 //
-// Invariant: the identity is durable before any other node learns of it, and the loss of any part
-// of the directory is detected.
+// # Safety
+//
+// Invariant: a member keeps every promise, vote and entry that it has acknowledged.
+//
+// Assumptions:
+//
+//   - One process uses the directory. Enforced by [Open].
+//   - The identity is durable before another node learns of it. Enforced by [Identity.Save] and
+//     [Identity.syncDir].
+//   - An empty directory is a new member. Enforced by [newRecord].
+//   - A directory that is in use has lost no file. Enforced by [Open] and package storage.
+//   - It is not an old copy. Left to the user: "A node cannot detect that its data directory was
+//     rolled back" in docs/reference/guarantees.md.
 package datadir
 
 import (

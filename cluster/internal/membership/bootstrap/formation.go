@@ -6,7 +6,19 @@
 // decision in the identity (package datadir) before revealing it, and changes the membership
 // through [Hooks].
 //
+// # Safety
+//
 // Invariant: nodes that know of each other never bootstrap two clusters.
+//
+// Assumptions:
+//
+//   - Two proposers' promises share a node, because there are fewer than twice the expected number.
+//     Enforced by [formation.tooManyCandidates] (F0).
+//   - That node has moved its promise only after the first proposer abdicated, which is final, and
+//     excludes bootstrapping. Enforced by [formation.step] (F3, F4).
+//   - A promise or an abdication is durable before it is revealed. Enforced by [Driver.save].
+//   - The nodes know of each other. Left to the user: "Neither knows of the other" in
+//     docs/reference/limits.md.
 package bootstrap
 
 import (
@@ -44,12 +56,6 @@ import (
 //     single-node cluster, and then adds the other E-1 nodes one at a time.
 //   - F6. A node that learns of an existing cluster only waits to be added, even if that cluster
 //     goes silent or the node restarts (see memory.go).
-//
-// Safety: with fewer than 2E nodes (which F0 ensures if the nodes know of each other), any two sets
-// of E promises share a node. That node can have moved its promise between the proposers only by F3
-// or F4, after the first proposer abdicated. An abdication is durable before it is revealed and is
-// never revoked. A proposer that has abdicated never bootstraps, and one that has bootstrapped
-// never abdicates.
 //
 // Liveness, if all nodes can reach each other: promises go to nodes that propose or have abdicated,
 // and abdications go to lower IDs. So the lowest proposer remains, and gets every promise that it

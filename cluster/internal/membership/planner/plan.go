@@ -1,7 +1,7 @@
 // Package planner breaks a membership change into steps, and refuses steps that are invalid or
 // would lose quorum. It has no side effects: the node executes the steps.
 //
-// Invariant: after each step, a majority of the voters is alive.
+// After each step, a majority of the voters is alive. Package membership has the assumptions.
 package planner
 
 import (
