@@ -92,7 +92,7 @@ func TestBriefViewIsBounded(t *testing.T) {
 	if all := s.View().Lock("x").Holders; len(all) != 2 || all[0].Count != many || all[1].Owner != "b" {
 		t.Fatalf("got %+v; want two holders, the first with all its grants", all)
 	}
-	if _, waits := s.Busy(1); !waits || s.View().Lock("y").Waits != many+1 {
+	if !s.Waits(1) || s.View().Lock("y").Waits != many+1 {
 		t.Fatalf("want %d waiters for y, one of them session 1's own", many+1)
 	}
 	v := s.PeekAt(0)

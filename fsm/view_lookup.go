@@ -108,10 +108,10 @@ func (s *State) MaxHoldEnds(id api.SessionID) (first api.Instant, any bool) {
 	return first, any
 }
 
-// Busy reports whether the session holds a lock, and whether it waits for one.
-func (s *State) Busy(id api.SessionID) (holds, waits bool) {
+// Waits reports whether the session waits for a lock.
+func (s *State) Waits(id api.SessionID) bool {
 	ss := s.session(id)
-	return ss != nil && ss.grants > 0, ss != nil && ss.waiting > 0
+	return ss != nil && ss.waiting > 0
 }
 
 // CloseCommand returns the command that closes a dead client's session, or false if there is no

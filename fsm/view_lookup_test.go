@@ -37,11 +37,10 @@ func TestSessionLookups(t *testing.T) {
 		"s1#4 acquire w max=6ns", "s2#1 acquire x wait=forever", "s3#1 acquire y wait=forever",
 		"s3#2 acquire v max=1ns")
 	for id, want := range map[api.SessionID]string{
-		1: "true false 5 true", 2: "false true 0 false", 3: "true true 1 true", 4: "false false 0 false",
+		1: "false 5 true", 2: "true 0 false", 3: "true 1 true", 4: "false 0 false",
 	} {
-		holds, waits := s.Busy(id)
 		first, ends := s.MaxHoldEnds(id)
-		wantPrinted(t, want, holds, waits, first, ends)
+		wantPrinted(t, want, s.Waits(id), first, ends)
 	}
 	wantPrinted(t, "[1 2] [1] []", s.Users("x"), s.Users("z"), s.Users("idle"))
 	c, open := s.CloseCommand(3)

@@ -182,8 +182,7 @@ func (b *Backend) activity() (waits bool, ends api.Instant) {
 		if owner != b.control.me {
 			continue
 		}
-		_, w := s.Busy(id)
-		waits = waits || w
+		waits = waits || s.Waits(id)
 		if at, any := s.MaxHoldEnds(id); any {
 			ends = min(ends, at)
 		}

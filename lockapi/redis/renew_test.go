@@ -167,8 +167,11 @@ func TestAllKeysLost(t *testing.T) {
 	defer b.mu.Unlock()
 	s := b.sessions[own.Session]
 	b.lose(s, slices.Collect(maps.Keys(s.holds)))
-	if holds, _ := b.machine.State.Busy(own.Session); holds || len(s.holds) > 0 {
+	if len(s.holds) > 0 {
 		t.Errorf("%d locks are held whose keys are lost", len(s.holds))
+	}
+	for seq := 1; seq < 3*fsm.SweepMax; seq++ {
+		require.True(t, len(b.machine.State.Users(fmt.Sprint(seq))) == 0, "the state machine has a lock whose key is lost")
 	}
 }
 
