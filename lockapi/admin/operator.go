@@ -131,8 +131,8 @@ type Restore struct {
 	// NoBackup replaces a lost cluster without reading a backup. Clients of the lost cluster do not
 	// recognize the new one.
 	NoBackup bool
-	// Force restores into a cluster that has been used. It must still have no locks, values, jobs or
-	// etcd keys.
+	// Force restores into a cluster that has been used. It must still have no locks, values, jobs
+	// or etcd keys.
 	Force bool
 }
 

@@ -50,17 +50,22 @@ func (c *churn) race(ctx context.Context, n *Node, rival func()) {
 	}), "demote", n.ID)
 	racing.Wait()
 	c.uncertain = c.uncertain || err != nil
-	// A single listing could combine an old leader with a new configuration.
-	if c.leadsAsNonVoter(ctx, n) && c.leadsAsNonVoter(ctx, n) {
+	if c.leadsAsNonVoter(ctx, n) {
 		c.violation = fmt.Errorf("%w: %s", ErrNonVoterLeads, n.ID)
 	}
 	_ = c.change(ctx, "promote", n.ID)
 }
 
-// leadsAsNonVoter asks the node itself, since another might not know of its latest promotion.
+// leadsAsNonVoter asks the node itself, since another might not know of its latest promotion. It
+// asks twice, since one listing could combine an old leader with a new configuration.
 func (r *Rig) leadsAsNonVoter(ctx context.Context, n *Node) bool {
 	ctx, done := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer done()
-	all, _ := r.listMembers(ctx, n.Address)
-	return slices.ContainsFunc(all, func(m listedMember) bool { return m.ID == n.ID && m.Leader && !m.Voter })
+	for range 2 {
+		all, _ := r.listMembers(ctx, n.Address)
+		if !slices.ContainsFunc(all, func(m listedMember) bool { return m.ID == n.ID && m.Leader && !m.Voter }) {
+			return false
+		}
+	}
+	return true
 }
