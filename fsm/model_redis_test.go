@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
 )
@@ -63,12 +64,28 @@ func (m *model) firstHolder(name string) *modelGrant {
 	})
 }
 
+// listing returns the condition that the names with a prefix are held as they are now.
+func (m *model) listing(prefix string) api.Write {
+	var held []string
+	for _, g := range m.grants {
+		for _, n := range g.names {
+			if strings.HasPrefix(n.Name, prefix) {
+				held = append(held, n.Name)
+			}
+		}
+	}
+	slices.Sort(held)
+	return api.ListingOf(prefix, slices.Compact(held))
+}
+
 // write writes all keys, if each is as the client has seen it.
 func (m *model) write(c *api.Command) api.Result {
 	for i, w := range c.Writes {
 		want := api.LockSpec{Name: w.Name, Kind: api.KindLock, Mode: api.Exclusive}
 		switch key := m.before(&w); {
-		case w.Kind == api.WriteMessage, w.Chained && w.Kind != api.WritePut:
+		case w.Kind == api.WriteListing && m.listing(w.Name) != w:
+			return api.Result{Status: api.StatusBusy, Position: uint32(i + 1)}
+		case !w.Kind.HasKey(), w.Chained && w.Kind != api.WritePut:
 		case w.Chained && (len(m.queue(w.Name)) > 0 || m.isGated(w.Name)): // they precede a deleted key
 			return api.Result{Status: api.StatusBusy, Position: uint32(i + 1)}
 		case w.Chained && m.guards(w.Name):

@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
@@ -22,7 +23,21 @@ func (g *generator) write(*sender) api.Command {
 		}
 		names = slices.Delete(names, i, i+1)
 	}
+	if g.oneIn(8) {
+		c.Writes = append(c.Writes, g.listing(g.name("a")))
+	}
 	return c
+}
+
+// listing mostly knows which names with the prefix were held before this entry.
+func (g *generator) listing(prefix string) api.Write {
+	var held []string
+	for l := range g.s.locks.from(prefix) {
+		if strings.HasPrefix(l.name, prefix) && l.holds > 0 && !g.oneIn(6) {
+			held = append(held, l.name)
+		}
+	}
+	return api.ListingOf(prefix, held)
 }
 
 // firstWrite mostly knows how the key was before this entry.

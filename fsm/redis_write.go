@@ -149,11 +149,11 @@ func (s *State) isAsListed(w *api.Write) bool {
 		if !strings.HasPrefix(l.name, w.Name) || len(held) > api.WritesMax {
 			break
 		}
+		s.steps++
 		if l.holds > 0 {
 			held = append(held, l.name)
 		}
 	}
-	s.steps += len(held)
 	return api.ListingOf(w.Name, held).Value == w.Value
 }
 
