@@ -42,6 +42,10 @@ func thisBoot(dir string) (bootID, error) {
 // host's. The kernel fixes that before the first process enters the namespace.
 func bootClockOffset() (time.Duration, error) {
 	const path = "/proc/self/timens_offsets"
+	if _, err := os.Stat("/proc/self/ns"); err != nil {
+		return 0, fmt.Errorf("%w: this process cannot read its clock's offset: mount /proc for its own PID namespace: %w",
+			backend.ErrInvalid, err)
+	}
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) { // a kernel without time namespaces
 		return 0, nil

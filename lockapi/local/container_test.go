@@ -47,6 +47,14 @@ func TestContainerWithTimeNamespace(t *testing.T) {
 	}
 }
 
+// A process that has entered a container's mounts, but not its PID namespace, has no /proc/self.
+// That must not pass for a kernel without time namespaces.
+func TestContainerWithoutProcSelf(t *testing.T) {
+	wantTry(t, t.TempDir(), []string{
+		"unshare", "--mount", "sh", "-c", `unshare --pid --fork mount -t proc proc /proc && exec "$0"`,
+	}, "cannot read its clock's offset")
+}
+
 // LXC and systemd-nspawn give each container a boot ID, which must not pass for a reboot.
 func TestContainerWithBootID(t *testing.T) {
 	id := filepath.Join(t.TempDir(), "boot_id")

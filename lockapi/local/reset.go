@@ -30,6 +30,7 @@ const (
 	_ loss = iota
 	lossReboot
 	lossDeletion
+	lossNone // the directory is new, whatever log its creation has left behind
 )
 
 // warning returns what users must know about the loss, or "" if there was none.
@@ -40,16 +41,18 @@ func (l loss) warning() string {
 		return "the host has rebooted" + effect
 	case lossDeletion:
 		return "one of its files was missing" + effect
+	default:
+		return ""
 	}
-	return ""
 }
 
 // resetIfNeeded resets a directory that is new, is from an earlier boot, or has lost a file. The
 // opening lock is held.
 func (c *control) resetIfNeeded(boot bootID) error {
 	switch {
-	case c.magic != controlMagic() && !hasLogs(c.dir.Name()):
-		return c.reset(boot, 0)
+	case c.magic != controlMagic() && (!hasLogs(c.dir.Name()) || loss(c.unreported.Load()) == lossNone):
+		c.unreported.Store(uint32(lossNone))
+		return c.reset(boot, lossNone)
 	case c.magic != controlMagic():
 		return c.reset(boot, lossDeletion)
 	case c.boot.differs(boot):

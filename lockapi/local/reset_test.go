@@ -64,6 +64,16 @@ func TestResetIsReported(t *testing.T) {
 	}
 }
 
+// The first process dies between creating the log and finishing the control file.
+func TestInterruptedCreationIsNoLoss(t *testing.T) {
+	dir := t.TempDir()
+	b := mustOpen(t, dir)
+	b.control.magic = [8]byte{}
+	b.control.unreported.Store(uint32(lossNone))
+	require.NoError(t, b.Close())
+	wantNoWarning(t, dir)
+}
+
 // A process that finds the log deleted gives up the control file, which must not hide the loss.
 func TestResetIsReportedAfterUsersStopped(t *testing.T) {
 	dir := t.TempDir()
