@@ -37,8 +37,8 @@ func WriteFile(path string, data []byte, perm fs.FileMode, token lockapi.Token) 
 
 // ReadFile returns the file's contents. On success or fs.ErrNotExist, lower tokens can no longer
 // write the file. A missing directory cannot store the token, so that error is not fs.ErrNotExist.
-// It returns ErrStale if the file was read or written with a higher token. See WriteFile for the
-// supported systems.
+// It returns ErrStale if the file was read or written with a higher token. Each call costs two
+// fsyncs. See WriteFile for the supported systems.
 func ReadFile(path string, token lockapi.Token) (data []byte, err error) {
 	unfenced := withAccess("read", path, token, func(a *access) error {
 		if err := a.store(); err != nil {
@@ -110,8 +110,8 @@ func (a *access) run(use func(*access) error) (err error) {
 
 // temporary returns the path at which the access with this ID prepares the new contents.
 func (a *access) temporary(id uint64) string {
-	dir, name := filepath.Split(a.path)
-	return fmt.Sprintf("%s.%s.%016x.tmp", dir, name, id)
+	dir, _ := filepath.Split(a.path)
+	return fmt.Sprintf("%s.fence-%016x.tmp", dir, id) // the file's own name could make it too long
 }
 
 // store makes the token durable. It does so even if the file already has the token: the access that
