@@ -164,9 +164,9 @@ func (s *State) sequenced(c *api.Command, slot int, malformed *api.Result) {
 	response := storedResponse{seq: c.Seq, hash: hash}
 	result := &response.result
 	if malformed.Status == 0 {
-		//fault:use-not-recorded skip
-		s.used = s.used || c.Op != api.OpClose // nodes close their own sessions
 		*result = s.execute(ss, c, hash)
+		//fault:use-not-recorded skip
+		s.used = s.used || !s.isEmpty()
 	} else {
 		*result = *malformed
 	}

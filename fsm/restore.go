@@ -57,8 +57,8 @@ func (v *View) Stores() bool {
 	return v.stored.Len()+v.jobs.Len() > 0
 }
 
-// acceptsRecovery reports whether a recovery may begin. A state that has ever executed a session's
-// command might belong to a live cluster that was named by mistake, however idle it is now. Force
+// acceptsRecovery reports whether a recovery may begin. A state that has ever held or stored
+// anything might belong to a live cluster that was named by mistake, however idle it is now. Force
 // overrules only that: a recovery must neither stall a holder nor replace a newer record, such as
 // the slot of a job's last run.
 func (s *State) acceptsRecovery(force bool) bool {

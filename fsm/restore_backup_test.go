@@ -118,6 +118,8 @@ func TestWhichStatesAcceptRecovery(t *testing.T) {
 	for history, want := range map[string]string{
 		"read r":                     "ok ok",
 		"s1#1 close":                 "ok ok",
+		"s1#1 release g1":            "ok ok",
+		"s1#1 keyspace revoke 1":     "ok ok",
 		"s1#1 acquire x\ns1#2 close": "busy ok",
 		"s1#1 keyspace grant 1 ttl=9\ns1#2 keyspace revoke 1": "busy ok",
 		"s1#1 acquire x":                       "busy busy",

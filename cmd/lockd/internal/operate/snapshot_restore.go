@@ -144,8 +144,10 @@ func (r *restoreReport) print(out io.Writer) error {
 		fmt.Fprintf(out, "%s the backup of cluster %s from %s\n", verb, cli.Printable(r.Origin.ClusterID),
 			r.Origin.SavedAt.Format(time.DateTime))
 	}
-	if r.Floor > 0 {
-		fmt.Fprintf(out, "tokens continue above %d: check that no fenced resource has seen a higher one\n", r.Floor)
+	if r.DryRun {
+		fmt.Fprintln(out, "tokens continue by the clocks: if an old or a new one can be wrong, add --min-token")
+	} else if r.Floor > 0 {
+		fmt.Fprintf(out, "tokens continue above %d\n", r.Floor)
 	}
 	if r.Floor >= api.TokenExact {
 		fmt.Fprintln(out, "warning: tokens are above 2^53: programs that read them as floating-point numbers, "+
