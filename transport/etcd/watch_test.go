@@ -325,6 +325,7 @@ func TestProgressNeverPrecedesAWatch(t *testing.T) {
 		w.ask(create(&pb.WatchCreateRequest{Key: []byte("k"), StartRevision: 3, ProgressNotify: true}))
 		wantEqual(t, w.ask(progress), nil)
 		wantEqual(t, nextOrZero(w.responses), nil)
+		synctest.Wait() // the last periodic notification has read the keys
 		n.keys.put("other")
 		wantEqual(t, w.ask(progress).GetHeader().GetRevision(), 2)
 	})
