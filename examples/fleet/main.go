@@ -41,11 +41,7 @@ func run(address string) (err error) {
 		Name:   os.Getenv("LOCKD_FLEET_NAME"), // keeps staging and production apart
 		Zone:   os.Getenv("NODE_NAME"),        // spreads the voters over hosts
 		Listen: os.Getenv("LOCKD_LISTEN"),     // needed only if replicas share a host's address
-		// Recover from quorum loss without an operator. This must be twice the time for which DNS
-		// is cached. The price: a replica that DNS no longer lists is taken for dead, no TTL can
-		// exceed 30 s, and locks are lost if DNS fails for 30 s, or lists new voters that late.
-		RecoverAfter: time.Minute,
-		Logger:       slog.Default(),
+		Logger: slog.Default(),
 	})
 	if err != nil {
 		return err
