@@ -74,9 +74,14 @@ type Config struct {
 	// DataDir holds the log. A replica that finds its directory again after a crash or after Close
 	// resumes its role, even at a new address. So never copy the directory.
 	//
-	// The default is a temporary directory, which Leave deletes. Only that one is set aside if it
+	// The default is a temporary directory, which Close deletes. Only that one is set aside if it
 	// is damaged or turns out to be a copy: see [cluster.Config.SetDefaults].
 	DataDir string
+
+	// LeaveOnClose makes [Replica.Close] leave the fleet even with a DataDir, as it always does
+	// without one. The next start on that directory is then empty. Set it if the fleet can shrink
+	// below three replicas, or lose several at once: absent voters still count toward the quorum.
+	LeaveOnClose bool
 
 	// ID names this replica in listings. The default is the host name with a random suffix.
 	ID string

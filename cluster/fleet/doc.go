@@ -9,7 +9,7 @@
 //		Zone:  os.Getenv("NODE_NAME"),
 //	})
 //	...
-//	defer locks.Leave(context.Background())
+//	defer locks.Close(context.Background())
 //	mux.Handle("/debug/lockd/", locks.Handler())
 //
 //	err = locks.Mutex("invoice/17").Do(ctx, func(ctx context.Context, token lockapi.Token) error { ... })
@@ -24,7 +24,7 @@
 //     publishNotReadyAddresses.
 //   - A readiness probe must use [Replica.Ready], which paces deployments. [Replica.Health] is for
 //     alerts. [Open] does not wait for a cluster; only calls that need a lock do.
-//   - A replica must call [Replica.Leave] before it exits, as on SIGTERM. It then hands over its
+//   - A replica must call [Replica.Close] before it exits, as on SIGTERM. It then hands over its
 //     vote. A replica that just exits counts as crashed, and is replaced after about 7 s.
 //
 // # What it guarantees

@@ -16,7 +16,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer locks.Leave(ctx)
+	defer locks.Close(ctx)
 
 	err = locks.Mutex("invoice/17").Do(ctx, func(ctx context.Context, token lockapi.Token) error {
 		fmt.Println("billing invoice 17")

@@ -31,6 +31,7 @@ type Replica struct {
 
 	backend *remote.Backend
 	node    *server.Supervisor
+	leaves  bool
 
 	stopOnce sync.Once
 	stopErr  error
@@ -56,6 +57,7 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 	if err := c.validate(); err != nil {
 		return err
 	}
+	r.leaves = c.DataDir == "" || c.LeaveOnClose
 	node := c.node()
 	if c.isAlone() {
 		node.Listen = cmp.Or(node.Listen, "127.0.0.1:0")
@@ -115,26 +117,27 @@ func (r *Replica) abandon() error {
 	return r.node.Close()
 }
 
-// Leave ends this replica for good. It releases its locks, hands its vote to a replica that is
-// staying, and stops. If no such replica is ready yet, it waits for one. The last replica ends the
-// cluster, and with it the stored values.
+// Close releases this replica's locks, hands over its vote, and stops it.
 //
-// Leave first cancels the functions that run under Do or an election's Run, and waits up to 5 s for
+// With the default directory or Config.LeaveOnClose, the replica leaves the fleet for good. If no
+// replica that is staying is ready for its vote yet, it waits for one. The last replica ends the
+// cluster, and with it the stored values, which is not an error. If leaving fails, the replica has
+// stopped too, but keeps its directory, and the fleet takes it for crashed.
+//
+// Otherwise the replica remains a member, and keeps its vote unless a standby can take it. Unless
+// it restarts within about 7 s, the fleet can replace it, and it then joins as a new member.
+//
+// Close first cancels the functions that run under Do or an election's Run, and waits up to 5 s for
 // them: see [lockapi.Client.Drain]. If one is still running then, no lock is released before its
 // TTL expires. Work under a grant from Acquire must have ended before the call.
 //
-// Leave usually takes less than a second, and at most 20 s or until ctx ends. A ctx that has
-// already ended, such as that of SIGTERM, does not count. After an error, the replica has stopped
-// too, but keeps its directory, and the fleet takes it for crashed. Further calls of Leave or Close
-// return the same result.
-func (r *Replica) Leave(ctx context.Context) error { return r.stop(ctx, r.node.Leave) }
-
-// Close is like Leave, but the replica remains a member, and keeps its vote unless a standby can
-// take it. Use it if the process is about to restart with the same DataDir. If that takes more than
-// about 7 s, the fleet replaces the member, and the process joins as a new one.
-func (r *Replica) Close(ctx context.Context) error { return r.stop(ctx, r.node.Stop) }
-
-func (r *Replica) stop(ctx context.Context, stopNode func(context.Context) error) error {
+// Close usually takes less than a second, and at most 20 s or until ctx ends. A ctx that has
+// already ended, such as that of SIGTERM, does not count. Further calls return the same result.
+func (r *Replica) Close(ctx context.Context) error {
+	stopNode := r.node.Stop
+	if r.leaves {
+		stopNode = r.node.Leave
+	}
 	r.stopOnce.Do(func() {
 		if ctx.Err() != nil {
 			ctx = context.WithoutCancel(ctx)

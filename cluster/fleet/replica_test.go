@@ -115,7 +115,7 @@ func TestCrashedVotersAreReplaced(t *testing.T) {
 // A replica that keeps its disk resumes its role, or starts over if it has been replaced.
 func TestRestartOnItsDirectory(t *testing.T) {
 	testsize.Large(t)
-	f := newTestFleet(t, nil)
+	f := newTestFleet(t, withoutLeaveOnClose)
 	first := f.start(1)[0]
 	require.NoError(t, f.hold(first, "x").Store(t.Context(), "kept"))
 	require.NoError(t, first.Close(t.Context()))
@@ -271,7 +271,7 @@ func TestRecoverAfterBindsTheLeader(t *testing.T) {
 // A leader that needs time to wind down keeps its leadership meanwhile.
 //
 //fault:leave-releases-under-work
-func TestLeaveWaitsForTheLeaderFunction(t *testing.T) {
+func TestCloseWaitsForTheLeaderFunction(t *testing.T) {
 	testsize.Large(t)
 	f := newTestFleet(t, nil)
 	all := f.start(2)
@@ -288,24 +288,24 @@ func TestLeaveWaitsForTheLeaderFunction(t *testing.T) {
 	}()
 	<-elected
 	left := make(chan error, 1)
-	go func() { left <- all[0].Leave(f.context()) }()
+	go func() { left <- all[0].Close(f.context()) }()
 	<-canceled
 	f.requireTaken(all[1], "x")
 
 	require.ErrorIs(t, <-left, context.DeadlineExceeded)
-	f.requireTaken(all[1], "x") // the function has outlasted Leave, so the lock is left to expire
+	f.requireTaken(all[1], "x") // the function has outlasted Close, so the lock is left to expire
 	close(finish)
 	require.ErrorIs(t, <-ran, lockapi.ErrClosed)
 }
 
 // An Open that fails must not end the cluster whose only copy is in its directory.
 func TestFailedOpenKeepsTheDirectory(t *testing.T) {
-	f := newTestFleet(t, nil)
+	f := newTestFleet(t, withoutLeaveOnClose)
 	first := f.start(1)[0]
 	require.NoError(t, f.hold(first, "x").Store(t.Context(), "kept"))
 	require.NoError(t, first.Close(t.Context()))
 	invalid := first.config
-	invalid.Client.TTL = -1
+	invalid.Client.TTL, invalid.LeaveOnClose = -1, true
 	_, err := Open(t.Context(), invalid)
 	require.ErrorIs(t, err, lockapi.ErrInvalid)
 	stored, err := f.launch(first.config).Load(f.context(), "x")
@@ -361,7 +361,7 @@ func TestReadinessOutlastsTheCluster(t *testing.T) {
 // The only voter hands its vote to a standby even if it means to come back.
 func TestCloseHandsOverTheVote(t *testing.T) {
 	testsize.Large(t)
-	f := newTestFleet(t, func(c *Config) { c.HeartbeatTimeout = 3 * heartbeat })
+	f := newTestFleet(t, func(c *Config) { c.HeartbeatTimeout, c.LeaveOnClose = 3*heartbeat, false })
 	all := f.start(2)
 	voter := f.awaitShape(all, 1, 1)[0]
 	standby := without(all, voter)[0]
@@ -406,7 +406,7 @@ func TestAlone(t *testing.T) {
 	}
 	ended, cancel := context.WithCancel(t.Context()) // as after SIGTERM
 	cancel()
-	require.NoError(t, r.Leave(ended))
+	require.NoError(t, r.Close(ended))
 	<-r.Done()
 	left, err := os.ReadDir(temporary)
 	require.True(t, err == nil && len(left) == 0, "the replica has left its directory behind")

@@ -72,7 +72,7 @@ func (f *testFleet) list() Config {
 	c := Config{
 		Discover: f.discover, Key: []byte(testKey), ID: id, Listen: address, DataDir: f.t.TempDir(),
 		HeartbeatTimeout: heartbeat, Logger: slog.New(slog.NewTextHandler(&f.log, nil)).With("replica", id),
-		Client: lockapi.Options{TTL: time.Minute},
+		Client: lockapi.Options{TTL: time.Minute}, LeaveOnClose: true,
 	}
 	if f.config != nil {
 		f.config(&c)
@@ -140,14 +140,16 @@ func (f *testFleet) crash(all ...*testReplica) {
 	}
 }
 
-// leave makes replicas leave together.
+func withoutLeaveOnClose(c *Config) { c.LeaveOnClose = false }
+
+// leave closes replicas together, and unlists them.
 func (f *testFleet) leave(all ...*testReplica) {
 	f.t.Helper()
 	errs := make([]error, len(all))
 	var leaving sync.WaitGroup
 	for i, r := range all {
 		leaving.Go(func() {
-			errs[i] = r.Leave(f.t.Context())
+			errs[i] = r.Close(f.t.Context())
 			f.unlist(r)
 		})
 	}

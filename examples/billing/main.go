@@ -35,7 +35,7 @@ func main() {
 		err = nil // a signal has ended the campaign
 	}
 
-	if err := errors.Join(err, locks.Leave(context.Background())); err != nil {
+	if err := errors.Join(err, locks.Close(context.Background())); err != nil {
 		log.Fatal(err)
 	}
 	log.Println("left the fleet")

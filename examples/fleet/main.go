@@ -46,9 +46,9 @@ func run(address string) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, locks.Leave(context.Background())) }()
+	defer func() { err = errors.Join(err, locks.Close(context.Background())) }()
 
-	go func() { // Leave waits until schedule has returned
+	go func() { // Close waits until schedule has returned
 		err := election.New(locks.Client, "scheduler", locks.ID()).Run(ctx, schedule)
 		if ctx.Err() == nil {
 			log.Print(err)

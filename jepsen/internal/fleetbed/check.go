@@ -101,7 +101,7 @@ type Impact struct {
 	Stall  time.Duration // the longest time without a grant, including the load's pause of 0.1 s
 	Worst  *Replica      // had that stall
 	Losses int           // of the locks that the replicas keep
-	// Failed lists the replicas whose Leave has failed.
+	// Failed lists the replicas whose Close has failed.
 	Failed []*Replica
 }
 

@@ -105,7 +105,7 @@ func (r *replica) run() (err error) {
 	}
 	slog.Info("leaving")
 	load.Wait()
-	return r.Leave(context.Background())
+	return r.Close(context.Background())
 }
 
 func (r *replica) state(ctx context.Context) history.ReplicaState {
