@@ -47,6 +47,9 @@ func (c *Config) invalidForAutopilot() (wrong []FieldError) {
 		autopilot.ZoneSizeMax)
 	least := recoverAfterMin * cmp.Or(c.HeartbeatTimeout, heartbeatTimeoutDefault)
 	refuse(c.RecoverAfter != 0 && c.RecoverAfter < least, "RecoverAfter", c.RecoverAfter, "less than %v", least)
+	// Otherwise one missing variable would leave every node alone, each granting every lock.
+	refuse(c.Voters > 0 && c.isAlone() && !c.BootstrapAlone, "Join", "",
+		"required with Voters, to list every running node (or set Discover; or BootstrapAlone, if there is no other)")
 	refuse(c.Voters > 0 && c.isAlone() && c.BootstrapExpect > 1, "BootstrapExpect", c.BootstrapExpect,
 		"more than this node, which has no way to find others")
 	return wrong

@@ -74,7 +74,8 @@ type Config struct {
 
 	// BootstrapAlone confirms that unreachable nodes in Join will not bootstrap this cluster, so
 	// that a node with BootstrapExpect 1 can proceed without them. A node that responds can still
-	// prevent the bootstrap.
+	// prevent the bootstrap. With Voters, it confirms that there is no other node, and replaces
+	// Join and Discover.
 	BootstrapAlone bool
 
 	// AwaitBackup is for nodes that bootstrap a replacement for a lost cluster. The new cluster
@@ -95,9 +96,9 @@ type Config struct {
 	// find, replace dead members, and hand over their votes in Node.Leave. Package cluster/fleet
 	// builds on this, and docs/reference/fleet.md says what it guarantees.
 	//
-	// Join or Discover must then list every running node, or the node is alone. BootstrapExpect is
-	// the minimum number of nodes to form a cluster, and defaults to 1. There is no gossip. A node
-	// that is no longer a member stops with ErrRetired.
+	// Join or Discover must then list every running node, unless BootstrapAlone is set.
+	// BootstrapExpect is the minimum number of nodes to form a cluster, and defaults to 1. There is
+	// no gossip. A node that is no longer a member stops with ErrRetired.
 	Voters int
 
 	// StandbysMax is how many nodes besides the voters keep the log. The rest are spares, which

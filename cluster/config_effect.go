@@ -18,10 +18,11 @@ func (c *Config) conflicts() (wrong []FieldError) {
 			wrong = append(wrong, FieldError{Field: field, Problem: problem})
 		}
 	}
-	refuse(c.BootstrapAlone && c.BootstrapExpect != 1, "BootstrapAlone", "requires BootstrapExpect 1")
+	refuse(c.Voters == 0 && c.BootstrapAlone && c.BootstrapExpect != 1, "BootstrapAlone", "requires BootstrapExpect 1")
 	refuse(c.AwaitBackup && c.BootstrapExpect == 0, "AwaitBackup",
 		"has no effect on a node that does not bootstrap: set bootstrap-expect too")
-	refuse(c.Voters > 0 && c.BootstrapAlone, "BootstrapAlone", "cannot be used with Voters")
+	refuse(c.Voters > 0 && c.BootstrapAlone && !c.isAlone(), "BootstrapAlone",
+		"cannot be used with Voters on a node that looks for others")
 	refuse(c.Voters > 0 && c.AwaitBackup, "AwaitBackup", "cannot be used with Voters")
 	refuse(c.Voters > 0 && len(c.Guard) > 0, "Guard", "cannot be used with Voters")
 	refuse(c.Voters == 0 && c.StandbysMax != 0, "StandbysMax", "requires Voters")

@@ -68,8 +68,13 @@ func TestConfigFields(t *testing.T) {
 		{"heartbeat", func(c *Config) { c.HeartbeatTimeout = heartbeatTimeoutMin }, ""},
 		{"short heartbeat", func(c *Config) { c.HeartbeatTimeout = time.Millisecond }, "HeartbeatTimeout 1ms"},
 		{"guard", func(c *Config) { c.Guard = []string{"a/", "\x00"} }, "valid name prefix"},
+		{"voters without peers", func(c *Config) { c.Voters = 3 }, "Join: required with Voters"},
+		{"voters, alone", func(c *Config) { c.Voters, c.BootstrapAlone = 3, true }, ""},
+		{"voters, alone with peers", func(c *Config) {
+			c.Voters, c.BootstrapAlone, c.Join = 3, true, []string{"127.0.0.1:1"}
+		}, "BootstrapAlone: cannot"},
 		{"alone among three", func(c *Config) { c.BootstrapAlone, c.BootstrapExpect = true, 3 }, "BootstrapAlone"},
-		{"voters", func(c *Config) { c.Voters, c.Zone, c.RecoverAfter = 3, "a", 21*time.Second }, ""},
+		{"voters", func(c *Config) { c.Voters, c.Zone, c.Join = 3, "a", []string{"127.0.0.1:1"} }, ""},
 		{"even voters", func(c *Config) { c.Voters = 4 }, "Voters 4"},
 		{"early recovery", func(c *Config) { c.Voters, c.RecoverAfter = 3, 20*time.Second }, "RecoverAfter 20s"},
 		{"a zone without voters", func(c *Config) { c.Zone = "a" }, "Zone"},

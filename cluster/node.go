@@ -179,13 +179,18 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 // now returns the monotonic time since the node was opened.
 func (n *Node) now() time.Duration { return time.Since(n.startedAt) }
 
-// Capabilities returns what a cluster guarantees.
+// Capabilities returns what a cluster guarantees. A node with Config.Voters and BootstrapAlone
+// shares its locks with no other node, so they survive only the end of a client.
 func (n *Node) Capabilities() capability.Set {
+	survives := capability.SurvivesMinority
+	if n.cfg.Voters > 0 && n.cfg.BootstrapAlone {
+		survives = capability.SurvivesClient
+	}
 	return capability.Set{
 		Backend: "cluster", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true,
 		MinHold: true, Deadlocks: true,
 		Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Jobs: true, Events: true,
 		Recalls: true, Caching: true,
-		Survives: capability.SurvivesMinority,
+		Survives: survives,
 	}
 }

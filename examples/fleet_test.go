@@ -19,7 +19,7 @@ func TestFleet(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
 	address := porttest.Address(t)
-	service := start(t, "fleet", address)
+	service := start(t, "fleet", "-alone", address)
 	responds := func(method, path, want string) func() bool {
 		return func() bool {
 			request, err := http.NewRequestWithContext(t.Context(), method, "http://"+address+path, nil)

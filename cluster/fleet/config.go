@@ -16,8 +16,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
-// Config configures a replica. All replicas can have the same. With the zero value, the replica is
-// alone: it listens only on loopback, and its locks exclude only its own goroutines.
+// Config configures a replica. All replicas can have the same. It needs exactly one of Peers,
+// Discover and Alone.
 //
 // Printing a Config does not reveal its keys.
 type Config struct {
@@ -28,6 +28,12 @@ type Config struct {
 	// Discover returns the HOST:PORT of every running replica, including this one, instead of
 	// Peers. A few replicas call it about once a second. It must return when ctx ends.
 	Discover func(ctx context.Context) ([]string, error)
+
+	// Alone runs a single replica without a Key, as on a laptop. It listens on loopback by default,
+	// and its locks exclude only its own goroutines, so Open fails if Client.Require asks for more
+	// than SurvivesClient. Do not derive Alone from an empty variable: in a deployment that has
+	// lost that variable, every replica would grant every lock.
+	Alone bool
 
 	// Key is the fleet's secret: at least 32 random bytes, such as the output of
 	// "openssl rand -base64 32". Any process that has it can take and release every lock.
@@ -98,7 +104,7 @@ type Config struct {
 	Client lockapi.Options
 
 	// Logger receives changes of membership and leadership. If it is nil, slog.Default gets only
-	// long waits, that the replica is alone, and grave events such as a second cluster.
+	// long waits, and grave events such as a second cluster.
 	Logger *slog.Logger
 }
 
@@ -115,8 +121,6 @@ const (
 	standbys = 2
 )
 
-func (c *Config) isAlone() bool { return c.Peers == "" && c.Discover == nil }
-
 // validate checks what package cluster does not. The error is a *cluster.ConfigError.
 func (c *Config) validate() error {
 	var wrong []cluster.FieldError
@@ -125,11 +129,13 @@ func (c *Config) validate() error {
 			wrong = append(wrong, cluster.FieldError{Field: field, Problem: problem})
 		}
 	}
-	// Otherwise one missing variable would leave every replica alone, each granting every lock.
-	refuse(c.isAlone() && len(c.Key) > 0, "Peers", "required with a Key; for a replica that is alone, set neither")
-	refuse(c.isAlone() && len(c.OtherKeys) > 0, "OtherKeys", "requires Peers")
+	hasPeers := c.Peers != "" || c.Discover != nil
+	refuse(!hasPeers && !c.Alone, "Peers", "required: the HOST:PORT of a DNS name that lists every replica, "+
+		"or a list of them (or set Discover; or Alone, if the locks need not exclude any other process)")
 	refuse(c.Peers != "" && len(c.peers()) == 0, "Peers", "contains no address")
 	refuse(c.Peers != "" && c.Discover != nil, "Discover", "cannot be used with Peers")
+	refuse(c.Alone && (hasPeers || len(c.Key) > 0 || len(c.OtherKeys) > 0), "Alone",
+		"cannot be used with Peers, Discover or a key, which are for sharing locks with other replicas")
 	if err := c.keys().Validate(); err != nil {
 		refuse(true, "Key", err.Error())
 	}
@@ -149,7 +155,7 @@ func (c *Config) peers() []string {
 // keys returns the fleet's keys. A replica that is alone gets a random one, so that other users of
 // its host cannot connect.
 func (c *Config) keys() certs.Fleet {
-	if c.isAlone() && len(c.Key) == 0 {
+	if c.Alone {
 		return certs.Fleet{Name: c.Name, Key: []byte(rand.Text() + rand.Text())}
 	}
 	return certs.Fleet{Name: c.Name, Key: c.Key, OtherKeys: c.OtherKeys}
@@ -159,7 +165,7 @@ func (c *Config) node() cluster.Config {
 	return cluster.Config{
 		ID: c.ID, DataDir: c.DataDir, Listen: c.Listen, Advertise: c.Advertise, Moved: c.DataDir != "",
 		Join: c.peers(), Discover: c.Discover, Zone: c.Zone, LeaderPriority: c.LeaderPriority,
-		Voters: cmp.Or(c.Voters, votersDefault), StandbysMax: standbys,
+		Voters: cmp.Or(c.Voters, votersDefault), StandbysMax: standbys, BootstrapAlone: c.Alone,
 		BootstrapExpect: c.MinReplicas, RecoverAfter: c.RecoverAfter,
 		HeartbeatTimeout: c.HeartbeatTimeout, Logger: c.Logger,
 	}

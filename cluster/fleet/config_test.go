@@ -1,9 +1,53 @@
 package fleet
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"testing"
+
+	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
+
+func TestExactlyOneOfPeersDiscoverAndAlone(t *testing.T) {
+	key, discover := []byte(testKey), new(testFleet).discover
+	for _, tc := range []struct {
+		config Config
+		field  string
+	}{
+		{Config{}, "Peers"},
+		{Config{Peers: "127.0.0.1:1", Discover: discover, Key: key}, "Discover"},
+		{Config{Alone: true, Peers: "127.0.0.1:1"}, "Alone"},
+		{Config{Alone: true, Discover: discover}, "Alone"},
+		{Config{Alone: true, Key: key}, "Alone"},
+		{Config{Alone: true, OtherKeys: [][]byte{key}}, "Alone"},
+	} {
+		_, err := Open(t.Context(), tc.config)
+		if bad, ok := errors.AsType[*cluster.ConfigError](err); !ok || bad.Fields[0].Field != tc.field {
+			t.Errorf("%+v: got %v; want an error about %s", tc.config, err, tc.field)
+		}
+	}
+}
+
+// A program that is restarted after each refusal must not fill the disk.
+func TestRequireRefusesAlone(t *testing.T) {
+	temporary := t.TempDir()
+	t.Setenv("TMPDIR", temporary)
+	c := Config{Alone: true}
+	c.Client.Require.Survives = capability.SurvivesMinority
+	_, err := Open(t.Context(), c)
+	require.ErrorIs(t, err, lockapi.ErrUnsupported)
+	left, err := os.ReadDir(temporary)
+	require.True(t, err == nil && len(left) == 0, "the replica has left its directory behind")
+}
+
+func TestRequireAcceptsPeers(t *testing.T) {
+	f := newTestFleet(t, func(c *Config) { c.Client.Require.Survives = capability.SurvivesMinority })
+	f.launch(f.list())
+}
 
 func TestPrintedConfigOmitsKeys(t *testing.T) {
 	c := Config{Peers: "billing:7600", Key: []byte(testKey), OtherKeys: [][]byte{[]byte(testKey)}}

@@ -3,7 +3,7 @@
 // in a Kubernetes Deployment or an autoscaling group.
 //
 //	locks, err := fleet.Open(ctx, fleet.Config{
-//		Peers: os.Getenv("LOCKD_PEERS"), // "billing-lockd:7600"; no peers and no key: alone
+//		Peers: os.Getenv("LOCKD_PEERS"), // "billing-lockd:7600"
 //		Key:   []byte(os.Getenv("LOCKD_FLEET_KEY")),
 //		Name:  os.Getenv("LOCKD_FLEET_NAME"),
 //		Zone:  os.Getenv("NODE_NAME"),

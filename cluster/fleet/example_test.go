@@ -9,10 +9,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// Without Peers and a Key, the replica is alone, as on a laptop.
+// This replica is alone, as on a laptop. In production it has Peers and a Key instead.
 func Example() {
 	ctx := context.Background()
-	locks, err := fleet.Open(ctx, fleet.Config{})
+	locks, err := fleet.Open(ctx, fleet.Config{Alone: true})
 	if err != nil {
 		log.Fatal(err)
 	}

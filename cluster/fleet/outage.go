@@ -8,6 +8,7 @@ import (
 	"github.com/lockd-io/lockd/internal/logging/outage"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
@@ -20,6 +21,13 @@ type connection struct {
 }
 
 var _ backend.Diagnoser = (*connection)(nil)
+
+// Capabilities implements backend.Backend. A remote backend assumes a cluster of several nodes.
+func (c *connection) Capabilities() capability.Set {
+	has := c.Backend.Capabilities()
+	has.Survives = c.node.Server().Node().Capabilities().Survives
+	return has
+}
 
 // Diagnose implements backend.Diagnoser.
 func (c *connection) Diagnose() error {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"sync"
 	"time"
 
@@ -48,7 +49,7 @@ type Replica struct {
 func Open(ctx context.Context, c Config) (*Replica, error) {
 	r := new(Replica)
 	if err := r.open(ctx, &c); err != nil {
-		return nil, fmt.Errorf("fleet: %w", errors.Join(inOwnFields(err), r.abandon()))
+		return nil, fmt.Errorf("fleet: %w", inOwnFields(err))
 	}
 	return r, nil
 }
@@ -59,7 +60,7 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 	}
 	r.leaves = c.DataDir == "" || c.LeaveOnClose
 	node := c.node()
-	if c.isAlone() {
+	if c.Alone {
 		node.Listen = cmp.Or(node.Listen, "127.0.0.1:0")
 	}
 	if err := node.SetDefaults(ctx, c.Name); err != nil {
@@ -72,12 +73,11 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 	if r.node, err = server.Supervise(served); err != nil {
 		return err
 	}
-	if c.isAlone() { // in a deployment that has lost its variables, every replica would lead
-		cmp.Or(c.Logger, slog.Default()).Info("lockd: running alone, so locks exclude no other process: " +
-			"set Peers and Key to share them")
-	}
 	go r.reportFailure(c.Logger)
-	return r.connect(c, &node)
+	if err := r.connect(c, &node); err != nil {
+		return errors.Join(err, r.abandon(c, node.DataDir))
+	}
+	return nil
 }
 
 // connect creates the client. Its only endpoint is the replica's own node, which names the members.
@@ -106,15 +106,16 @@ func (r *Replica) reportFailure(logger *slog.Logger) {
 }
 
 // abandon undoes an Open that has failed. A directory that a node has used stays, because it might
-// have the only copy of the stored values.
-func (r *Replica) abandon() error {
-	if r.node == nil {
-		return nil
-	}
+// have the only copy of the stored values, unless its name is random.
+func (r *Replica) abandon(c *Config, dir string) error {
 	if r.backend != nil {
 		_ = r.backend.Close() // never fails
 	}
-	return r.node.Close()
+	err := r.node.Close()
+	if c.Alone && c.DataDir == "" {
+		return errors.Join(err, os.RemoveAll(dir))
+	}
+	return err
 }
 
 // Close releases this replica's locks, hands over its vote, and stops it.

@@ -375,9 +375,9 @@ func TestInvalidConfig(t *testing.T) {
 	for field, c := range map[string]Config{
 		"Peers":        {Key: key},
 		"Key":          {Peers: "127.0.0.1:1"},
-		"MinReplicas":  {MinReplicas: 2},
-		"Voters":       {Voters: 2},
-		"RecoverAfter": {RecoverAfter: time.Minute, Client: lockapi.Options{TTL: time.Minute}},
+		"MinReplicas":  {Alone: true, MinReplicas: 2},
+		"Voters":       {Alone: true, Voters: 2},
+		"RecoverAfter": {Alone: true, RecoverAfter: time.Minute, Client: lockapi.Options{TTL: time.Minute}},
 	} {
 		_, err := Open(t.Context(), c)
 		bad, _ := errors.AsType[*cluster.ConfigError](err)
@@ -391,7 +391,7 @@ func TestInvalidConfig(t *testing.T) {
 func TestAlone(t *testing.T) {
 	temporary := t.TempDir()
 	t.Setenv("TMPDIR", temporary)
-	r, err := Open(t.Context(), Config{})
+	r, err := Open(t.Context(), Config{Alone: true})
 	require.NoError(t, err)
 	require.Eventually(t, "readiness", func() bool { return r.Ready() == nil })
 	mux := http.NewServeMux()

@@ -1,12 +1,13 @@
 // Command billing is the service that docs/tutorial.md builds. Its replicas elect a leader, run a
 // scheduled job, and fence their writes to invoices.txt in the current directory. To run it alone:
 //
-//	go run ./examples/billing
+//	go run ./examples/billing -alone
 package main
 
 import (
 	"context"
 	"errors"
+	"flag"
 	"log"
 	"os"
 	"os/signal"
@@ -17,6 +18,8 @@ import (
 )
 
 func main() {
+	alone := flag.Bool("alone", false, "share no locks with other processes")
+	flag.Parse()
 	log.SetFlags(0)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -24,6 +27,7 @@ func main() {
 		Peers:  os.Getenv("LOCKD_PEERS"),
 		Key:    []byte(os.Getenv("LOCKD_FLEET_KEY")),
 		Listen: os.Getenv("LOCKD_LISTEN"),
+		Alone:  *alone,
 	})
 	if err != nil {
 		log.Fatal(err)

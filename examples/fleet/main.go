@@ -1,13 +1,14 @@
 // Command fleet is a service whose replicas share locks and elect a leader, without a server. The
 // same program runs alone, or as the Deployment in kubernetes.yaml:
 //
-//	go run ./examples/fleet :8080
+//	go run ./examples/fleet -alone :8080
 //	curl -X POST localhost:8080/invoices/17
 package main
 
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"log"
 	"log/slog"
@@ -24,23 +25,26 @@ import (
 
 func main() {
 	log.SetFlags(log.LstdFlags | log.Lmicroseconds)
-	if len(os.Args) != 2 {
-		log.Fatal("usage: fleet HOST:PORT")
+	alone := flag.Bool("alone", false, "share no locks with other processes")
+	flag.Parse()
+	if flag.NArg() != 1 {
+		log.Fatal("usage: fleet [-alone] HOST:PORT")
 	}
-	if err := run(os.Args[1]); err != nil {
+	if err := run(flag.Arg(0), *alone); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(address string) (err error) {
+func run(address string, alone bool) (err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	locks, err := fleet.Open(ctx, fleet.Config{
-		Peers:  os.Getenv("LOCKD_PEERS"), // no peers and no key: alone
+		Peers:  os.Getenv("LOCKD_PEERS"),
 		Key:    []byte(os.Getenv("LOCKD_FLEET_KEY")),
 		Name:   os.Getenv("LOCKD_FLEET_NAME"), // keeps staging and production apart
 		Zone:   os.Getenv("NODE_NAME"),        // spreads the voters over hosts
 		Listen: os.Getenv("LOCKD_LISTEN"),     // needed only if replicas share a host's address
+		Alone:  alone,
 		Logger: slog.Default(),
 	})
 	if err != nil {
