@@ -130,7 +130,8 @@ func (r *Replica) abandon(c *Config, dir string) error {
 //
 // Close first cancels the functions that run under Do or an election's Run, and waits up to 5 s for
 // them: see [lockapi.Client.Drain]. If one is still running then, no lock is released before its
-// TTL expires. Work under a grant from Acquire must have ended before the call.
+// TTL expires. Work under a grant from Acquire must have ended before the call. Without a
+// leader, such grants are left to expire too, which is not an error.
 //
 // Close usually takes less than a second, and at most 20 s or until ctx ends. A ctx that has
 // already ended, such as that of SIGTERM, does not count. Further calls return the same result.
@@ -164,7 +165,11 @@ func (r *Replica) closeClient(ctx context.Context) error {
 		return fmt.Errorf("a function under Do has not returned, or its release is unconfirmed, "+
 			"so this replica's locks are left to expire: %w", err)
 	}
-	return errors.Join(r.Client.Close(ctx), r.backend.Close())
+	err := r.Client.Close(ctx)
+	if errors.Is(err, lockapi.ErrUnknown) && r.Health() != nil {
+		err = nil // when all members stop, the last has no quorum to close its session, which expires
+	}
+	return errors.Join(err, r.backend.Close())
 }
 
 // ID returns Config.ID, or its default. It suits an election's candidate. The default changes if

@@ -1,0 +1,97 @@
+package fleet
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
+)
+
+// startDefault starts three voters with default directories, and returns those too.
+func (f *testFleet) startDefault() (all []*testReplica, dirs []string) {
+	f.t.Helper()
+	configs, dirs := make([]Config, 3), make([]string, 3)
+	for i := range configs {
+		configs[i], dirs[i] = f.listDefault()
+	}
+	all = f.open(configs...)
+	f.awaitShape(all, 3, 0)
+	return all, dirs
+}
+
+func TestCloseDeletesTheDefaultDirectory(t *testing.T) {
+	f := newTestFleet(t, withoutLeaveOnClose)
+	all, dirs := f.startDefault()
+	f.store(all[0])
+	for i, r := range all[:2] {
+		f.leave(r)
+		_, err := os.Stat(dirs[i])
+		require.ErrorIs(t, err, fs.ErrNotExist)
+	}
+	f.requireStored(all[2])
+	require.NoError(t, all[2].Close(t.Context()))
+}
+
+func TestAllCloseTogether(t *testing.T) {
+	testsize.Large(t)
+	f := newTestFleet(t, withoutLeaveOnClose)
+	all, dirs := f.startDefault()
+	for _, r := range all {
+		f.hold(r, r.ID())
+	}
+	f.leave(all...)
+	for _, dir := range dirs {
+		_, err := os.Stat(filepath.Join(dir, datadir.LogDir))
+		require.ErrorIs(t, err, fs.ErrNotExist)
+	}
+}
+
+// All hosts are shut down, and the cluster resumes when they are back. The last one has no quorum
+// with which to close its session.
+func TestCloseWithDataDirKeepsMembership(t *testing.T) {
+	testsize.Large(t)
+	f := newTestFleet(t, withoutLeaveOnClose)
+	all := f.start(3)
+	f.awaitShape(all, 3, 0)
+	for _, r := range all {
+		f.store(r)
+	}
+	id := all[0].status().ClusterID
+	for _, r := range all {
+		require.NoError(t, r.Close(t.Context()))
+	}
+	all = f.open(all[0].config, all[1].config, all[2].config)
+	f.requireStored(all[0])
+	require.True(t, all[0].status().ClusterID == id, "the cluster was replaced")
+}
+
+func TestLeaveOnCloseScalesIn(t *testing.T) {
+	f := newTestFleet(t, func(c *Config) { c.LeaveOnClose = true })
+	all := f.start(3)
+	f.awaitShape(all, 3, 0)
+	f.store(all[0])
+	f.leave(all[:2]...)
+	f.awaitShape(all[2:], 1, 0)
+	f.requireStored(all[2])
+}
+
+// A voter cannot leave without a quorum, and its directory can restore one.
+func TestFailedLeavingKeepsTheDirectory(t *testing.T) {
+	testsize.Large(t)
+	f := newTestFleet(t, withoutLeaveOnClose)
+	all, _ := f.startDefault()
+	f.store(all[2])
+	all[1].kill()
+	all[2].kill()
+	ctx, cancel := context.WithTimeout(t.Context(), 3*heartbeat)
+	defer cancel()
+	require.ErrorIs(t, all[0].Close(ctx), context.DeadlineExceeded)
+	require.ErrorIs(t, all[0].Close(t.Context()), context.DeadlineExceeded) // the same result
+	back := f.open(all[0].config, all[1].config)
+	f.requireStored(back[0])
+}
