@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -73,6 +74,10 @@ func (n *Node) fleetWaitReason() string {
 func (n *Node) addFleet(s *admin.Status) {
 	known := n.pilot.Status()
 	s.Fleet = &admin.FleetStatus{Spare: n.isSpare(), Unconfirmed: n.dir.unconfirmed.Load(), Problems: known.Problems}
+	if s.Leader == "" && (known.Leader == "" || !s.Fleet.Spare) {
+		s.Fleet.Listed = slices.Clone(known.Listed)
+		s.Fleet.LastTerm, s.Fleet.LastIndex = api.Term(pilotedNode{n}.lastTerm()), api.Index(n.lastIndex())
+	}
 	s.Predecessors = slices.Clone(s.Predecessors)
 	for _, id := range known.Predecessors {
 		if text := id.String(); text != s.ClusterID && !slices.Contains(s.Predecessors, text) {

@@ -165,15 +165,14 @@ func (c *Client) EndIdentity(ctx context.Context, identity string) (int, error) 
 	return done.Ended, err
 }
 
-// DeclareLost tells the fleet replica at an endpoint that its cluster, which has this ID, has lost
-// its quorum for good. A replica that has never joined has no ID in its status, so cluster can be
-// empty. The result is the ID of the cluster that was declared lost.
-func (c *Client) DeclareLost(ctx context.Context, endpoint, cluster string) (string, error) {
+// DeclareLost tells the fleet replica that has sent a reply that the cluster in it has lost its
+// quorum for good. The result is the ID of the cluster that was declared lost.
+func (c *Client) DeclareLost(ctx context.Context, at Reply) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, recoverTimeout)
 	defer cancel()
 	q := post("/v1/fleet/recover", struct{}{})
-	q.cluster = cluster
-	body, _, err := c.actAt(ctx, target{endpoint, endpoint}, q, typeJSON)
+	q.cluster = at.ClusterID
+	body, _, err := c.actAt(ctx, target{at.Endpoint, at.Address}, q, typeJSON)
 	if err != nil {
 		return "", err
 	}

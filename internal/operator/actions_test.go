@@ -64,7 +64,7 @@ func TestActionsAreSentOnce(t *testing.T) {
 			func() error { return second(c.RestoreSnapshot(ctx, strings.NewReader("backup"), admin.Restore{})) },
 			func() error { return second(c.EndIdentity(ctx, "x")) },
 			func() error { return c.EndSession(ctx, 1) },
-			func() error { return second(c.DeclareLost(ctx, "a:1", "c1")) },
+			func() error { return second(c.DeclareLost(ctx, Reply{"a:1", "a:1", member("c1", "a", ""), nil})) },
 			func() error {
 				_, _, err := c.Free(ctx, admin.Free{})
 				return err

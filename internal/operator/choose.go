@@ -94,6 +94,24 @@ func (c *Client) StatusAt(ctx context.Context, address string) (admin.Status, er
 	return n.status, n.err
 }
 
+// A Reply is the status at one of an endpoint's addresses, or the reason why there is none.
+type Reply struct {
+	Endpoint, Address string
+	admin.Status
+	Err error
+}
+
+// StatusOfAll asks all addresses of the endpoints at once, and waits for each to respond or to time
+// out. The replies are in the order of the endpoints, which can be in any cluster.
+func (c *Client) StatusOfAll(ctx context.Context, endpoints []string) (all []Reply) {
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+	defer cancel()
+	for _, n := range c.poll(ctx, endpoints, responseTimeout) {
+		all = append(all, Reply{n.endpoint, n.address, n.status, n.err})
+	}
+	return all
+}
+
 func (c *Client) probe(ctx context.Context, to target) *node {
 	ctx, cancel := context.WithTimeout(ctx, 2*responseTimeout) // a server can also stall within the body
 	defer cancel()
@@ -111,7 +129,7 @@ func (c *Client) choose(ctx context.Context) (*node, error) {
 	defer cancel()
 	var unreached *remote.UnreachedError
 	for began := time.Now(); ; {
-		all := c.poll(reaching, c.endpoints)
+		all := c.poll(reaching, c.endpoints, stragglerWait)
 		best, err := c.best(all)
 		if err != nil {
 			return nil, err
@@ -132,8 +150,8 @@ func (c *Client) choose(ctx context.Context) (*node, error) {
 }
 
 // poll probes all addresses of the endpoints at once. It returns when all have responded or failed,
-// or stragglerWait after the first response.
-func (c *Client) poll(ctx context.Context, endpoints []string) (all []*node) {
+// or patience after the first response.
+func (c *Client) poll(ctx context.Context, endpoints []string, patience time.Duration) (all []*node) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	results := make(chan *node)
@@ -153,7 +171,7 @@ func (c *Client) poll(ctx context.Context, endpoints []string) (all []*node) {
 	for n := range results {
 		all = append(all, n)
 		if n.responds() && stragglers == nil {
-			stragglers = time.AfterFunc(stragglerWait, cancel)
+			stragglers = time.AfterFunc(patience, cancel)
 		}
 	}
 	if stragglers != nil {
@@ -209,7 +227,7 @@ func (c *Client) improve(ctx context.Context, best *node) *node {
 	}
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
-	for _, n := range c.poll(ctx, members) {
+	for _, n := range c.poll(ctx, members, stragglerWait) {
 		if n.status.ClusterID == best.status.ClusterID && n.rank() > best.rank() {
 			best = n
 		}

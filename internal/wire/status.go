@@ -30,7 +30,7 @@ func StatusResponse(s admin.Status) *lockdv1.StatusResponse {
 	if f := s.Fleet; f != nil {
 		m.Fleet = &lockdv1.Fleet{
 			Spare: f.Spare, Spares: uint32(f.Spares), Tolerates: uint32(f.Tolerates), Problems: f.Problems,
-			Unconfirmed: f.Unconfirmed,
+			Unconfirmed: f.Unconfirmed, Listed: f.Listed, LastTerm: uint64(f.LastTerm), LastIndex: uint64(f.LastIndex),
 		}
 	}
 	return m
@@ -60,7 +60,8 @@ func StatusOf(m *lockdv1.StatusResponse) admin.Status {
 	if f := m.GetFleet(); f != nil {
 		s.Fleet = &admin.FleetStatus{
 			Spare: f.GetSpare(), Spares: int(f.GetSpares()), Tolerates: int(f.GetTolerates()), Problems: f.GetProblems(),
-			Unconfirmed: f.GetUnconfirmed(),
+			Unconfirmed: f.GetUnconfirmed(), Listed: f.GetListed(),
+			LastTerm: api.Term(f.GetLastTerm()), LastIndex: api.Index(f.GetLastIndex()),
 		}
 	}
 	return s

@@ -51,6 +51,12 @@ type FleetStatus struct {
 	Tolerates int `json:"tolerates"`
 	// Problems lists lasting faults of replicas and of discovery, even if locks are granted.
 	Problems []string `json:"problems,omitempty"`
+
+	// Listed has the addresses that the responding node's discovery lists. LastTerm and LastIndex
+	// identify its last log entry. All three are set only while it follows no leader.
+	Listed    []string  `json:"listed,omitempty"`
+	LastTerm  api.Term  `json:"last_term,omitempty"`
+	LastIndex api.Index `json:"last_index,omitempty"`
 }
 
 // Condition is a node's report on itself, and the input of package internal/serving/diagnose. Disk,

@@ -89,10 +89,13 @@ func TestFleetRecover(t *testing.T) {
 		c.nodes[i+1] = c.replica(dead.ID+"b", dead.Address, join)
 		c.nodes[i+1].boot()
 	}
-	poll(t, "the recovery to be accepted", func() bool {
-		_, err := lockd(t.Context(), command...)
+	var said string
+	poll(t, "the recovery to be accepted", func() bool { // a newcomer leads the command to the survivor
+		var err error
+		said, err = lockd(t.Context(), "fleet", "recover", "--endpoints", c.nodes[2].Address)
 		return err == nil
 	})
+	require.True(t, strings.Contains(said, "has the best log") && !strings.Contains(said, "term 0"), said)
 	for _, n := range c.nodes {
 		n.AwaitReady(t)
 	}

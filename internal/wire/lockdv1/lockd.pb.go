@@ -2573,12 +2573,16 @@ func (x *StatusResponse) GetGraceNanos() int64 {
 
 // Fleet describes a cluster whose nodes manage their own membership.
 type Fleet struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Spare         bool                   `protobuf:"varint,1,opt,name=spare,proto3" json:"spare,omitempty"`             // the responding node has no log, and lists the members that the leader last sent
-	Spares        uint32                 `protobuf:"varint,2,opt,name=spares,proto3" json:"spares,omitempty"`           // the number of nodes without a log
-	Tolerates     uint32                 `protobuf:"varint,3,opt,name=tolerates,proto3" json:"tolerates,omitempty"`     // how many more voters can fail at once without quorum loss
-	Problems      []string               `protobuf:"bytes,4,rep,name=problems,proto3" json:"problems,omitempty"`        // lasting faults of replicas and of discovery
-	Unconfirmed   bool                   `protobuf:"varint,5,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"` // the responding node's data directory might be a copy
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Spare       bool                   `protobuf:"varint,1,opt,name=spare,proto3" json:"spare,omitempty"`             // the responding node has no log, and lists the members that the leader last sent
+	Spares      uint32                 `protobuf:"varint,2,opt,name=spares,proto3" json:"spares,omitempty"`           // the number of nodes without a log
+	Tolerates   uint32                 `protobuf:"varint,3,opt,name=tolerates,proto3" json:"tolerates,omitempty"`     // how many more voters can fail at once without quorum loss
+	Problems    []string               `protobuf:"bytes,4,rep,name=problems,proto3" json:"problems,omitempty"`        // lasting faults of replicas and of discovery
+	Unconfirmed bool                   `protobuf:"varint,5,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"` // the responding node's data directory might be a copy
+	// The rest is set only while the responding node has no leader.
+	Listed        []string `protobuf:"bytes,6,rep,name=listed,proto3" json:"listed,omitempty"`                      // the addresses that its discovery lists
+	LastTerm      uint64   `protobuf:"varint,7,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"` // of its last log entry
+	LastIndex     uint64   `protobuf:"varint,8,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2646,6 +2650,27 @@ func (x *Fleet) GetUnconfirmed() bool {
 		return x.Unconfirmed
 	}
 	return false
+}
+
+func (x *Fleet) GetListed() []string {
+	if x != nil {
+		return x.Listed
+	}
+	return nil
+}
+
+func (x *Fleet) GetLastTerm() uint64 {
+	if x != nil {
+		return x.LastTerm
+	}
+	return 0
+}
+
+func (x *Fleet) GetLastIndex() uint64 {
+	if x != nil {
+		return x.LastIndex
+	}
+	return 0
 }
 
 // Condition is a node's report on itself.
@@ -3070,13 +3095,17 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\tcondition\x18\v \x01(\v2\x13.lockd.v1.ConditionR\tcondition\x12%\n" +
 	"\x05fleet\x18\f \x01(\v2\x0f.lockd.v1.FleetR\x05fleet\x12\x1f\n" +
 	"\vgrace_nanos\x18\r \x01(\x03R\n" +
-	"graceNanos\"\x91\x01\n" +
+	"graceNanos\"\xe5\x01\n" +
 	"\x05Fleet\x12\x14\n" +
 	"\x05spare\x18\x01 \x01(\bR\x05spare\x12\x16\n" +
 	"\x06spares\x18\x02 \x01(\rR\x06spares\x12\x1c\n" +
 	"\ttolerates\x18\x03 \x01(\rR\ttolerates\x12\x1a\n" +
 	"\bproblems\x18\x04 \x03(\tR\bproblems\x12 \n" +
-	"\vunconfirmed\x18\x05 \x01(\bR\vunconfirmed\"\xf6\x02\n" +
+	"\vunconfirmed\x18\x05 \x01(\bR\vunconfirmed\x12\x16\n" +
+	"\x06listed\x18\x06 \x03(\tR\x06listed\x12\x1b\n" +
+	"\tlast_term\x18\a \x01(\x04R\blastTerm\x12\x1d\n" +
+	"\n" +
+	"last_index\x18\b \x01(\x04R\tlastIndex\"\xf6\x02\n" +
 	"\tCondition\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\tR\x05build\x12\x16\n" +
 	"\x06latest\x18\x02 \x01(\rR\x06latest\x12\x1f\n" +
