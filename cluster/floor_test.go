@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/internal/backup"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
@@ -239,6 +240,41 @@ func TestFleetFormsWithWrongClock(t *testing.T) {
 			founder := startFleetIn(t, year, 2031, 2031)[0]
 			wantOf2031(t, founder.machine.View().Gaps()[0].To)
 			wantOf2031(t, founder.machine.View().LastToken())
+		})
+	}
+}
+
+// The survivor of a quorum loss saves the old state, forms the new cluster and restores it, all
+// with a wrong clock. Tokens that jumped ahead would fall once all replicas are replaced.
+func TestFleetRecoversWithWrongClock(t *testing.T) {
+	testsize.Large(t)
+	for name, year := range map[string]int{"ahead": 2036, "behind": 2027} {
+		t.Run(name, func(t *testing.T) {
+			all := startFleetIn(t, year, 2031, 2031)
+			require.Eventually(t, "three voters", func() bool { return len(all[0].voterIDs()) == 3 })
+			require.NoError(t, errors.Join(all[1].Close(), all[2].Close()))
+			require.Eventually(t, "the declaration", func() bool {
+				_, err := all[0].internal().DeclareLost()
+				return err == nil
+			})
+			require.Eventually(t, "the retirement", func() bool { return errors.Is(all[0].Err(), ErrRetired) })
+			_ = all[0].Close()
+			now := startOf(2031) + api.WallTime(time.Minute)
+			for i, old := range all {
+				cfg, hooks := old.cfg, old.hooks
+				if i > 0 {
+					cfg.DataDir, hooks.wallClock = t.TempDir(), func() api.WallTime { return now }
+				}
+				n, err := openNode(cfg, hooks)
+				require.NoError(t, err)
+				t.Cleanup(func() { _ = n.Close() })
+				all[i] = n
+			}
+			require.Eventually(t, "the restore", func() bool { return len(all[0].members.Members()) > 1 })
+			require.True(t, len(all[0].machine.Predecessors()) == 1, "nothing was restored")
+			if last := all[0].machine.View().LastToken(); last < fsm.FloorAt(now) || tokenLead(last, now) > leadTolerated {
+				t.Errorf("the counter is at %v, want about %v", last, fsm.FloorAt(now))
+			}
 		})
 	}
 }
