@@ -4,15 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
-	"syscall"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
-	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -74,31 +71,19 @@ func (n *Node) disposeOfDir() error {
 	return nil
 }
 
-// failedToOpen returns the error of Open, which is ErrRetired if the default directory is at fault.
+// failedToOpen returns the error of Open, which is ErrRetired if the default directory is known to
+// be damaged. Any other cause, such as a new ID or a bug, can hit all replicas at once, and they
+// would all give up an intact log.
 func (n *Node) failedToOpen(err error) error {
-	if n.dir.Default == nil || !n.dir.Used() || !blamesContents(err) {
+	if n.dir.Default == nil || !n.dir.Used() || errors.Is(err, ErrBug) {
 		return failure.Advise(err)
 	}
+	//fault:any-error-sets-directory-aside false
+	if !errors.Is(err, failure.ErrDamaged) {
+		return fmt.Errorf("%w; to give up this replica's log instead, delete %s", failure.Advise(err), n.cfg.DataDir)
+	}
 	n.dir.unusable.Store(&err)
-	return fmt.Errorf("cluster: %w: its default data directory was unusable", ErrRetired)
-}
-
-// blamesContents reports whether a data directory would fail to open on a healthy host too. A full
-// disk or a lack of file descriptors must not cost a fleet its log. Nor must a bug, for which every
-// replica would set its log aside.
-func blamesContents(err error) bool {
-	//fault:bug-sets-directory-aside false
-	if errors.Is(err, ErrBug) {
-		return false
-	}
-	if errno, is := errors.AsType[syscall.Errno](err); is {
-		return errors.Is(errno, fs.ErrNotExist) || errors.Is(errno, fs.ErrPermission) ||
-			errno == syscall.EIO || errno == syscall.ENOTDIR || errno == syscall.EISDIR
-	}
-	if errors.Is(err, ErrStorage) { // which also describes a write that hangs
-		return errors.Is(err, raftlog.ErrDamaged) || strings.Contains(err.Error(), failure.AdviceDamaged)
-	}
-	return !errors.Is(err, datadir.ErrInUse) && !errors.Is(err, raftlog.ErrFull)
+	return fmt.Errorf("cluster: %w: its default data directory was damaged", ErrRetired)
 }
 
 // hasLeft makes the node delete its default directory when it closes.

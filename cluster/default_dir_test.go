@@ -1,14 +1,21 @@
 package cluster
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
+	"log/slog"
 	"os"
+	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
-	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -32,17 +39,126 @@ func TestDefaultDirNames(t *testing.T) {
 	}
 }
 
-// A passing problem of the host must not cost a fleet its log, and neither must a bug.
-//
-//fault:bug-sets-directory-aside
-func TestOnlyDamageIsSetAside(t *testing.T) {
-	for err, want := range map[error]bool{
-		ErrFormat: true, ErrLevel: true, raftlog.ErrDamaged: true, syscall.ENOENT: true, errors.New("bad magic"): true,
-		syscall.ENOSPC: false, syscall.EMFILE: false, syscall.EROFS: false, syscall.ENOMEM: false,
-		raftlog.ErrFull: false, datadir.ErrInUse: false, ErrStorage: false, ErrBug: false,
-	} {
-		if got := blamesContents(&os.PathError{Op: "open", Err: err}); got != want {
-			t.Errorf("%v: set aside is %v, want %v", err, got, want)
+// usedDefaultDir returns the configuration of a stopped member with a default directory, and a
+// function that undoes all changes to that.
+func usedDefaultDir(t *testing.T) (c Config, reset func()) {
+	w := newTestCluster(t, 1, nil)
+	a := w.leader()
+	w.grant("poison")
+	require.NoError(t, a.raft.Snapshot().Error())
+	used := a.cfg.DataDir
+	c = Config{ID: a.cfg.ID, DataDir: filepath.Join(t.TempDir(), "default"), Listen: a.address, ClusterKey: w.key,
+		NoGossip: true, Voters: 3, Join: []string{a.address}, Logger: slog.New(slog.DiscardHandler)}
+	c.defaults.dir = c.DataDir
+	w.kill(a)
+	return c, func() {
+		require.NoError(t, os.RemoveAll(c.DataDir))
+		clustertest.CopyDir(t, used, c.DataDir)
+	}
+}
+
+// openOnce opens and closes a node, and reports whether it has set its directory aside.
+func openOnce(c Config) (aside bool, err error) {
+	n, err := openNode(c, testHooks{})
+	if err == nil {
+		err = n.Close()
+	}
+	_, missing := os.Stat(filepath.Join(c.DataDir, datadir.AsideDir))
+	return missing == nil, err
+}
+
+func inDir(t *testing.T, c Config, pattern string) string {
+	paths, _ := filepath.Glob(filepath.Join(c.DataDir, pattern))
+	require.True(t, len(paths) == 1, fmt.Sprint(pattern, " matches ", paths))
+	return paths[0]
+}
+
+func essentialFiles() []string {
+	return []string{"identity.json", "vote", "raft.db", "log/0*", "snapshots/*/meta.json", "snapshots/*/state.bin"}
+}
+
+func TestDamageIsSetAside(t *testing.T) {
+	c, reset := usedDefaultDir(t)
+	check := func(what string, want bool) {
+		if aside, err := openOnce(c); aside != want || errors.Is(err, ErrRetired) != want {
+			t.Errorf("%s: set aside is %v, with the error %v", what, aside, err)
+		} else if _, err := openOnce(c); err != nil {
+			t.Errorf("%s: the next start: %v", what, err)
 		}
 	}
+	for _, file := range essentialFiles() {
+		for how, damage := range map[string]func(path string) error{
+			"deleted":   os.Remove,
+			"emptied":   func(path string) error { return os.Truncate(path, 0) },
+			"truncated": func(path string) error { return os.Truncate(path, 100) },
+			"garbled": func(path string) error {
+				data, err := os.ReadFile(path)
+				return errors.Join(err, os.WriteFile(path, bytes.Repeat([]byte("?"), len(data)), 0o600))
+			},
+		} {
+			reset()
+			require.NoError(t, damage(inDir(t, c, file)))
+			check(file+" "+how, file != "raft.db" || how == "deleted") // the vote file repairs it
+		}
+	}
+	// The last is what a crash leaves while the directory is being set aside.
+	for _, lost := range [][]string{{"log"}, {"snapshots"}, {"identity.json", "log", "raft.db"}} {
+		reset()
+		require.NoError(t, os.Mkdir(filepath.Join(c.DataDir, "retired"), 0o700))
+		for _, name := range lost {
+			require.NoError(t, os.RemoveAll(inDir(t, c, name)))
+		}
+		check(fmt.Sprint(lost, " deleted"), true)
+	}
+}
+
+// A mistake or a bug hits every replica, and must not cost the fleet its log. Nor must a problem of
+// the host.
+//
+//fault:any-error-sets-directory-aside
+func TestOnlyDamageIsSetAside(t *testing.T) {
+	c, reset := usedDefaultDir(t)
+	check := func(what string, c Config, advice string) {
+		if aside, err := openOnce(c); aside || !strings.Contains(fmt.Sprint(err), advice) {
+			t.Errorf("%s: set aside is %v, with the error %v", what, aside, err)
+		}
+		reset()
+	}
+	reset()
+	renamed := c
+	renamed.ID = "other"
+	check("another ID", renamed, "the same ID at every start")
+	changeFormat(t, c.DataDir)
+	check("another format", c, "install the build")
+	makeUnrestorable(t, inDir(t, c, "snapshots/*"), "poison")
+	check("a bug", c, "Recover from a bug")
+	for _, file := range essentialFiles() {
+		path := inDir(t, c, file)
+		require.NoError(t, errors.Join(os.Remove(path), os.Symlink(path, path))) // even root cannot open that
+		check(file+" is unreadable", c, syscall.ELOOP.Error())
+	}
+}
+
+// What a clean exit leaves behind does not stop a build with another format.
+func TestRecordOfAnotherFormat(t *testing.T) {
+	c, reset := usedDefaultDir(t)
+	reset()
+	dir, err := datadir.OpenDefault(c.DataDir)
+	require.NoError(t, err)
+	last := datadir.Record{Ref: member.Ref{ID: c.ID}}
+	require.NoError(t, errors.Join(dir.Clear(last, []member.Ending{{Cluster: member.ClusterID{1}}}), dir.Close()))
+	changeFormat(t, c.DataDir)
+	_, err = openOnce(c)
+	require.NoError(t, err)
+}
+
+func changeFormat(t *testing.T, dir string) {
+	record, err := datadir.ReadIdentity(dir)
+	require.NoError(t, err)
+	record.Version++
+	body, err := json.Marshal(record)
+	require.NoError(t, err)
+	sum := crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli))
+	text := fmt.Appendf(nil, `{"identity":%s,"crc32c":"%08x"}`, body, sum)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, datadir.IdentityFile), text, 0o600))
 }

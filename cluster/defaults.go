@@ -42,7 +42,7 @@ const (
 //
 // The node manages a default DataDir itself. At a new address, it resumes only once every address
 // that discovery lists has responded, and none has a leader or the same directory. If one has, or
-// if the directory is damaged or has another format, the node logs an error, moves the contents to
+// if the directory is known to be damaged, the node logs an error, moves the contents to
 // "set-aside" in it, and stops with ErrRetired. Leave deletes the directory, except for a record of
 // the clusters that have ended.
 //

@@ -160,7 +160,7 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	err := n.open()
 	// The storage may have failed already. Raft does not say why a restore has failed.
-	if failure := n.Err(); err == nil || errors.Is(failure, ErrBug) {
+	if failure := n.Err(); failure != nil {
 		err = failure
 	}
 	if err != nil {

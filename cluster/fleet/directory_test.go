@@ -1,10 +1,8 @@
 package fleet
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"net"
 	"os"
 	"path/filepath"
@@ -147,7 +145,7 @@ func TestDefaultDirectoryOfAnotherCluster(t *testing.T) {
 	require.True(t, !strings.Contains(f.log.String(), "two clusters"), "the image counts as a second cluster")
 }
 
-// Whatever is wrong with its default directory, the replica starts. A DataDir is refused instead.
+// If its default directory is damaged, the replica starts. A DataDir is refused instead.
 func TestDamagedDefaultDirectory(t *testing.T) {
 	f := newTestFleet(t, nil)
 	c, dir := f.listDefault()
@@ -167,16 +165,6 @@ func TestDamagedDefaultDirectory(t *testing.T) {
 		"no log":           func() error { return os.RemoveAll(filepath.Join(dir, datadir.LogDir)) },
 		"damaged identity": func() error { return garble(datadir.IdentityFile) },
 		"damaged log":      func() error { return garble(datadir.LogDir + "/*") },
-		"another format": func() error {
-			record, err := datadir.ReadIdentity(dir)
-			require.NoError(t, err)
-			record.Version++
-			body, err := json.Marshal(record)
-			require.NoError(t, err)
-			sum := crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli))
-			text := fmt.Appendf(nil, `{"identity":%s,"crc32c":"%08x"}`, body, sum)
-			return os.WriteFile(filepath.Join(dir, datadir.IdentityFile), text, 0o600)
-		},
 	} {
 		require.NoError(t, os.RemoveAll(dir))
 		clustertest.CopyDir(t, intact, dir)

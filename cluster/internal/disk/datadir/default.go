@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // AsideDir is where a Default directory keeps the last contents that it could not use.
@@ -56,7 +57,12 @@ func (d *Default) Close() error { return d.lock.Close() }
 // belongs to no cluster gets a new identity if the address or the ID is new, because a disk image
 // can have copied it. One that belongs to a cluster keeps its old Record.Address.
 func (d *Default) Open(id, address string) (*Identity, error) {
-	found, _ := ReadIdentity(d.dir) // Open reports any damage
+	found, err := ReadIdentity(d.dir) // Open reports any error
+	if errors.Is(err, api.ErrFormat) && d.isCleared() {
+		if err := os.Remove(filepath.Join(d.dir, IdentityFile)); err != nil {
+			return nil, fmt.Errorf("cluster: data directory: %w", err)
+		}
+	}
 	i, err := Open(d.dir, cmp.Or(found.ID, id))
 	if err != nil {
 		return nil, err
@@ -74,7 +80,8 @@ func (i *Identity) claim(id, address string) error {
 	r := i.Record()
 	switch {
 	case r.Cluster.Known() && r.ID != id:
-		return fmt.Errorf("cluster: data directory %s belongs to node %q, not %q", i.dir, r.ID, id)
+		return fmt.Errorf("cluster: data directory %s belongs to node %q, not %q: give a replica the same ID at "+
+			"every start, or none", i.dir, r.ID, id)
 	case r.Cluster.Known(), r.ID == id && r.Address == address:
 		return nil
 	}
@@ -124,6 +131,13 @@ func (d *Default) Clear(last Record, endings []member.Ending) error {
 		return err
 	}
 	return writeIdentity(d.dir, next, nil)
+}
+
+// isCleared reports whether the directory has only what Clear leaves. That record is about clusters
+// which a build with another format could not have joined.
+func (d *Default) isCleared() bool {
+	others, err := d.contents(IdentityFile, LockFile)
+	return err == nil && len(others) == 0
 }
 
 // contents lists the directory.

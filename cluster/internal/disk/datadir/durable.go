@@ -57,7 +57,7 @@ func checkDir(dir string) error {
 		case IdentityFile:
 			_, err := ReadIdentity(dir)
 			return err
-		case StoreFile, VoteFile, ReserveFile, LogDir, SnapshotDir:
+		case StoreFile, VoteFile, ReserveFile, LogDir, SnapshotDir, retiredDir:
 			part = name
 		case "lost+found", AsideDir, AsideDir + TemporarySuffix:
 		case LockFile, IdentityFile + TemporarySuffix: // left by a node that crashed before it had an identity
@@ -70,8 +70,8 @@ func checkDir(dir string) error {
 	}
 	switch {
 	case part == StoreFile || part != "" && other == "":
-		return fmt.Errorf("cluster: data directory %s has %s but no %s: part of it was lost; "+
-			"restore it as it was when the node stopped, or "+failure.AdviceReplace, dir, part, IdentityFile)
+		return failure.Damaged(fmt.Errorf("cluster: data directory %s has %s but no %s: part of it was lost; "+
+			"restore it as it was when the node stopped, or "+failure.AdviceReplace, dir, part, IdentityFile))
 	case other != "":
 		return fmt.Errorf("cluster: data directory %s is not empty and does not belong to a node: it contains %q; %s",
 			dir, other, anotherDir)

@@ -46,6 +46,7 @@ const (
 	ReserveFile     = "reserve"
 	LogDir          = "log"
 	SnapshotDir     = "snapshots"
+	retiredDir      = "retired"
 	TemporarySuffix = ".tmp" // suffix of files that are not complete yet
 )
 
@@ -293,7 +294,7 @@ func ReadIdentity(dir string) (Record, error) {
 		return Record{}, fmt.Errorf("cluster: data directory %s: %w", dir, err)
 	}
 	if err != nil {
-		return Record{}, fmt.Errorf("cluster: %s is damaged: %w (%s)", path, err, failure.AdviceDamaged)
+		return Record{}, failure.Damaged(fmt.Errorf("cluster: %s is damaged: %w (%s)", path, err, failure.AdviceDamaged))
 	}
 	return s, nil
 }

@@ -15,7 +15,7 @@ import (
 // RetiredDir returns where the data directory dir keeps what it had of a cluster that is gone. That
 // is itself a data directory, which "lockd snapshot save --data-dir" can read.
 func RetiredDir(dir string, cluster member.ClusterID) string {
-	return filepath.Join(dir, "retired", cluster.String())
+	return filepath.Join(dir, retiredDir, cluster.String())
 }
 
 // BackupFile returns where the data directory dir keeps a backup that another node has handed to

@@ -35,6 +35,17 @@ const AdviceDamaged = "keep a copy of the directory for a bug report: this node 
 const AdviceBug = "keep the data directory of every node, and replace none: a fixed build recovers everything from " +
 	"them; report this message, and see \"Recover from a bug\" in docs/operate/runbook.md"
 
+// ErrDamaged means that a part of a data directory is missing, or was read and is invalid. A read
+// that fails proves neither.
+var ErrDamaged = errors.New("the data directory is damaged")
+
+// Damaged returns an error with the same text that also wraps ErrDamaged.
+func Damaged(err error) error { return damagedError{err} }
+
+type damagedError struct{ error }
+
+func (d damagedError) Unwrap() []error { return []error{d.error, ErrDamaged} }
+
 // An advisedError already contains advice, so Advise adds no more.
 type advisedError struct{ error }
 

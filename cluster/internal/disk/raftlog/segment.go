@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -141,8 +142,10 @@ func readSegment(dir string, owner Owner, number uint64) (*segment, error) {
 		return nil, damagedf("%s is not a regular file", name)
 	}
 	header := make([]byte, segmentHeader)
-	if _, err := file.ReadAt(header, 0); err != nil {
-		return nil, damagedf("%s has no header: %v", name, err)
+	if _, err := file.ReadAt(header, 0); errors.Is(err, io.EOF) {
+		return nil, damagedf("%s has no header", name)
+	} else if err != nil {
+		return nil, err
 	}
 	if string(header[:8]) != segmentMagic ||
 		binary.LittleEndian.Uint32(header[8:]) != crc32.Checksum(header[12:], castagnoli) {

@@ -33,6 +33,9 @@ func readBolt(path string, owner raftlog.Owner) (b numberedHardState, valid bool
 			valid = false
 		}
 	}()
+	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Size() == 0 {
+		return b, false, nil // bbolt would try to initialize it, and fail like a bad disk
+	}
 	db, err := openBolt(path, true)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

@@ -28,20 +28,19 @@ func openLog(dir string, identity datadir.Record) (*raftlog.Log, error) {
 		}
 	}
 	log, err := raftlog.Open(path, own)
+	if errors.Is(err, raftlog.ErrDamaged) {
+		err = failure.Damaged(fmt.Errorf("%w (%s)", err, failure.AdviceDamaged))
+	}
 	if err != nil {
-		advice := ""
-		if errors.Is(err, raftlog.ErrDamaged) {
-			advice = " (" + failure.AdviceDamaged + ")"
-		}
-		return nil, fmt.Errorf("%s: %w%s", datadir.LogDir, err, advice)
+		return nil, fmt.Errorf("%s: %w", datadir.LogDir, err)
 	}
 	return log, nil
 }
 
 // errMissing returns the error for a missing part of a data directory that was in use.
 func errMissing(part string) error {
-	return fmt.Errorf("%s is missing, but this node might have acknowledged its contents (a partly wiped disk): "+
-		"restore it as it was when the node stopped, or "+failure.AdviceReplace, part)
+	return failure.Damaged(fmt.Errorf("%s is missing, but this node might have acknowledged its contents "+
+		"(a partly wiped disk): restore it as it was when the node stopped, or "+failure.AdviceReplace, part))
 }
 
 // logOwner converts an instance ID to the form that the log stores.
@@ -103,16 +102,24 @@ func checkNoGap(first, snapshot uint64) error {
 	if first <= snapshot+1 {
 		return nil
 	}
-	return fmt.Errorf("the log begins with entry %d and the newest snapshot ends with %d: a snapshot or a part of the "+
-		"log is missing (%s)",
-		first, snapshot, failure.AdviceDamaged)
+	return failure.Damaged(fmt.Errorf("the log begins with entry %d and the newest snapshot ends with %d: "+
+		"a snapshot or a part of the log is missing (%s)", first, snapshot, failure.AdviceDamaged))
 }
 
 // checkSnapshot reads a snapshot and verifies its checksum.
 func checkSnapshot(snaps raft.SnapshotStore, id string) error {
 	_, content, err := snaps.Open(id)
 	if err != nil {
-		return fmt.Errorf("snapshot %s: %w (%s)", id, err, failure.AdviceDamaged)
+		return snapshotError(id, err)
 	}
 	return content.Close()
+}
+
+// snapshotError describes an error from reading a snapshot's files and verifying them. Raft has no
+// type for a failed verification, but every failed read has one.
+func snapshotError(id string, err error) error {
+	if _, unread := errors.AsType[*fs.PathError](err); unread && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("snapshot %s: %w", id, err)
+	}
+	return failure.Damaged(fmt.Errorf("snapshot %s: %w (%s)", id, err, failure.AdviceDamaged))
 }

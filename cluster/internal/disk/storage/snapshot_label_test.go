@@ -130,7 +130,7 @@ func TestRestoreSkipsTheLabel(t *testing.T) {
 	}
 }
 
-// Raft starts from any valid snapshot. If there is none, the error names a corrupt one.
+// Raft starts from any valid snapshot. If there is none, the error names the newest.
 func TestCheckSnapshots(t *testing.T) {
 	dir := t.TempDir()
 	s := writtenStorage(t, dir)
@@ -144,7 +144,7 @@ func TestCheckSnapshots(t *testing.T) {
 	}
 	_, trans := raft.NewInmemTransport("n1")
 	_, err := s.StartRaft(testRaft(), noopFSM{}, testTransport{trans})
-	clustertest.WantError(t, err, "snapshot "+older)
+	clustertest.WantError(t, err, "snapshot "+newer)
 }
 
 // overwrite is like os.WriteFile, but does not empty the file first, which makes ext4 write it to

@@ -57,12 +57,26 @@ func openSnapshots(
 		// previous one, which lacks acknowledged entries. (A crash while Raft removes old snapshots
 		// cannot cause this, because it never removes the newest.)
 		if len(list) == 0 || list[0].ID != names[0].id {
-			return nil, fmt.Errorf("snapshot %s: its meta.json is unreadable (%s)", names[0].id, failure.AdviceDamaged)
+			return nil, whyUnlisted(store, path, names[0].id)
 		}
 		newest.Store(list[0].Index)
 	}
 	// The directory entries that the node now depends on might not be durable yet.
 	return privateSnapshots{store, path, f, room, newest}, raftlog.SyncDir(path)
+}
+
+// whyUnlisted reads a snapshot that Raft has not listed, because Raft only logs the reason.
+func whyUnlisted(store raft.SnapshotStore, path, id string) error {
+	meta, content, err := store.Open(id)
+	if err == nil {
+		defer content.Close()
+		_, err = checkLabel(meta, content, filepath.Join(path, id))
+	}
+	if err != nil {
+		return snapshotError(id, fmt.Errorf("its meta.json is unreadable: %w", err))
+	}
+	return fmt.Errorf("snapshot %s is intact, but was not listed as the newest: restart the node, and if that fails, "+
+		"move the older ones out of %s", id, path)
 }
 
 // A snapshotName is a snapshot's directory name, in Raft's format: term-index-milliseconds.

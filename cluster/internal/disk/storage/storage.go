@@ -6,6 +6,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -190,16 +191,18 @@ func (s *Storage) role() (runs, leads bool) {
 // asyncSync.
 func (s *Storage) Committed(index uint64) uint64 { return s.failStop.unsynced.bound(index) }
 
-// checkSnapshots returns an error if there are snapshots and all of them are corrupt.
+// checkSnapshots returns the newest snapshot's error if none of them can be read.
 func (s *Storage) checkSnapshots() (err error) {
 	list, listed := s.snaps.List()
 	if listed != nil {
 		return listed
 	}
 	for _, snapshot := range list {
-		if err = checkSnapshot(s.snaps, snapshot.ID); err == nil {
+		failed := checkSnapshot(s.snaps, snapshot.ID)
+		if failed == nil {
 			return nil
 		}
+		err = cmp.Or(err, failed)
 	}
 	return err
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // errDamagedVote means that the stored term or vote is not what this node wrote.
-var errDamagedVote = errors.New("the term or the vote is damaged")
+var errDamagedVote = failure.Damaged(errors.New("the term or the vote is damaged"))
 
 // A hardState is what Raft must never forget: the current term and this node's last vote.
 type hardState struct {
