@@ -60,7 +60,7 @@ spec:
         app: billing
         lockd-fleet: billing
     spec:
-      terminationGracePeriodSeconds: 40 # 5 s for preStop, 10 s for requests, and 20 s for Leave
+      terminationGracePeriodSeconds: 40 # 5 s for preStop, 10 s for requests, and 20 s for Close
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
