@@ -56,8 +56,9 @@
 //   - A4. A leader grants nothing while it is in contact with another cluster's leader. Once it
 //     knows that a cluster has ended, it waits for that cluster's leases, and exceeds its tokens.
 //   - A5. With RecoverAfter, a cluster's leases have expired before it is declared lost.
-//   - A6. The last voter ends its cluster only if no other replica could continue it, or in favor
-//     of another cluster. Of two clusters that meet, only one ends.
+//   - A6. The last voter ends its cluster only in favor of another, or if no replica that could
+//     continue it has been in contact with it for a round trip. Of two clusters that meet, only one
+//     ends.
 //   - A7. The last copy of a leaderless cluster's state is not lost with a replica that leaves or
 //     is adrift, if a staying replica could take it.
 package autopilot

@@ -164,7 +164,8 @@ func (w *world) checkEnd(c *simCluster, last *replica) {
 	}
 	for _, r := range w.replicas {
 		reports := r.side == last.side && r.Cluster() == c.id && r.Attached() != nil && w.now > r.wakesAt
-		if !c.yieldedTo.Known() && reports && r.leftAt == 0 && r.now > freshFor*second && r.within(r.rosterAt, 1) {
+		heard := r.now-r.attachedAt >= roundTripMax // until then, its first reply can be in flight
+		if !c.yieldedTo.Known() && reports && heard && r.leftAt == 0 && r.now > freshFor*second && r.within(r.rosterAt, 1) {
 			w.failf("%v ends, although %s could continue it", c, r.disk.ID)
 		}
 	}

@@ -20,6 +20,8 @@ import (
 const (
 	second = time.Second // the interval
 	tick   = second / 4
+	// roundTripMax is the longest time from a call to its reply.
+	roundTripMax = 2 * tick
 	// leaveTimeout is how long a replica may take to leave, and leaseTTL is every client's TTL.
 	leaveTimeout = 20 * second
 	leaseTTL     = 5 * second
