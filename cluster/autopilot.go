@@ -1,13 +1,11 @@
 package cluster
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"strconv"
 	"time"
 
@@ -21,19 +19,14 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 )
 
 // This file connects the node to package autopilot, which implements Config.Voters.
 
-const (
-	// votersMax is the largest practical number, since every write waits for a quorum.
-	votersMax = 7
-	// recoverAfterMin, in heartbeat timeouts, lets a leader miss several lookups without stopping.
-	recoverAfterMin = 30
-)
+// votersMax is the largest practical number, since every write waits for a quorum.
+const votersMax = 7
 
 func (c *Config) invalidForAutopilot() (wrong []FieldError) {
 	refuse := func(bad bool, field string, value any, format string, args ...any) {
@@ -45,8 +38,6 @@ func (c *Config) invalidForAutopilot() (wrong []FieldError) {
 	refuse(c.StandbysMax < 0, "StandbysMax", c.StandbysMax, "negative")
 	refuse(!api.ValidText(c.Zone, autopilot.ZoneSizeMax), "Zone", "", "must be at most %d bytes of UTF-8",
 		autopilot.ZoneSizeMax)
-	least := recoverAfterMin * cmp.Or(c.HeartbeatTimeout, heartbeatTimeoutDefault)
-	refuse(c.RecoverAfter != 0 && c.RecoverAfter < least, "RecoverAfter", c.RecoverAfter, "less than %v", least)
 	// Otherwise one missing variable would leave every node alone, each granting every lock.
 	refuse(c.Voters > 0 && c.isAlone() && !c.BootstrapAlone, "Join", "",
 		"required with Voters, to list every running node (or set Discover; or BootstrapAlone, if there is no other)")
@@ -66,32 +57,34 @@ func (n *Node) seeds() []string {
 }
 
 func (n *Node) newPilot() *autopilot.Pilot {
-	record, discover := n.identity.Record(), n.cfg.discover
+	discover := n.cfg.discover
 	if n.cfg.isAlone() {
 		discover = func(context.Context) ([]string, error) { return []string{n.address}, nil }
 	}
 	return autopilot.New(autopilot.Options{
 		Config: autopilot.Config{
-			Self: record.Ref, Address: n.address, Zone: n.cfg.Zone,
+			Address: n.address, Zone: n.cfg.Zone,
 			Build:       autopilot.Build{Level: n.peers.MaxLevel},
 			Goal:        autopilot.Goal{Voters: n.cfg.Voters, Standbys: cmp.Or(n.cfg.StandbysMax, member.Max)},
-			MinReplicas: max(1, n.cfg.BootstrapExpect), RecoverAfter: n.cfg.RecoverAfter,
-			Interval: n.cfg.HeartbeatTimeout * 3 / 2, Alone: n.cfg.isAlone(),
-			Seen: record.Seen.Cluster, Retired: record.Previous, Awaited: record.Awaited, Resumed: record.Cluster.Known(),
-			Endings: record.Endings, Unconfirmed: n.dir.unconfirmed.Load(),
+			MinReplicas: max(1, n.cfg.BootstrapExpect),
+			Interval:    n.cfg.HeartbeatTimeout * 3 / 2, Alone: n.cfg.isAlone(),
+			Unconfirmed: n.dir.unconfirmed(),
 		},
 		Node: pilotedNode{n}, Discover: discover, Locate: n.ownAddresses, Dial: n.peers.DialFleet,
-		Elapsed: n.unslewed, WallClock: n.peers.WallClock, Logger: n.cfg.Logger, Alarm: n.alarm,
+		Elapsed: n.unslewed, WallClock: n.peers.WallClock, Logger: n.cfg.Logger, Alarm: n.alarm, Warn: n.warn,
 	})
 }
 
-// alarm logs an error even if the node has no logger.
-func (n *Node) alarm(message string, args ...any) {
+// alarm and warn log even if the node has no logger.
+func (n *Node) alarm(message string, args ...any) { n.mustLog(slog.LevelError, message, args) }
+func (n *Node) warn(message string, args ...any)  { n.mustLog(slog.LevelWarn, message, args) }
+
+func (n *Node) mustLog(level slog.Level, message string, args []any) {
 	if n.cfg.withoutLogger {
-		slog.Error("lockd: "+message, append(args, "node", n.cfg.ID)...)
+		slog.Log(context.Background(), level, "lockd: "+message, append(args, "node", n.cfg.ID)...)
 		return
 	}
-	n.cfg.Logger.Error(message, args...)
+	n.cfg.Logger.Log(context.Background(), level, message, args...)
 }
 
 func (n *Node) serveFleet(conn *transport.Conn) {
@@ -118,7 +111,7 @@ func (n *Node) steer(ctx context.Context, current *leader.Leader) {
 			return
 		}
 	}
-	if kept := n.identity.Record().Previous; n.machine.View().Unrestored() && (kept.Lost || kept.Backup) {
+	if n.machine.View().Unrestored() && n.identity.Record().Previous.Lost {
 		n.restoreRetired(ctx)
 	}
 	// Only this node has the old log, so it stays the only member until that is restored.
@@ -130,33 +123,6 @@ func (n *Node) steer(ctx context.Context, current *leader.Leader) {
 	n.pilot.Lead(ctx)
 }
 
-// restoreRetired restores the state of a lost cluster, which this node has kept.
-func (n *Node) restoreRetired(ctx context.Context) {
-	lost := n.identity.Record().Previous.Cluster
-	dir := filepath.Dir(datadir.RetiredDir(n.cfg.DataDir, lost))
-	saved, err := pilotedNode{n}.Backup(lost)
-	if err != nil {
-		n.alarm("the lost cluster's stored values and jobs are unreadable", "dir", dir, "error", err)
-	}
-	restore := admin.Restore{NoBackup: err != nil}
-	if _, err := n.internal().RestoreSnapshot(ctx, bytes.NewReader(saved), restore); err != nil && ctx.Err() == nil {
-		failure := fmt.Errorf("node %s cannot restore the lost cluster's state from %s: %w", n.cfg.ID, dir, err)
-		n.restoreFailure.Store(&failure)
-		n.alarm(failure.Error())
-	}
-}
-
-// awaitedBackup says what a cluster that has not been restored is waiting for.
-func (n *Node) awaitedBackup() error {
-	if n.pilot == nil {
-		return errAwaitsBackup
-	}
-	if failure := n.restoreFailure.Load(); failure != nil {
-		return *failure
-	}
-	return errors.New("the lost cluster's state is being restored")
-}
-
 // suspended reports whether this node leads, but must neither grant nor renew.
 func (n *Node) suspended() bool {
 	return n.pilot != nil && n.pilot.Suspended() && n.raft.State() == raft.Leader
@@ -166,11 +132,6 @@ func (n *Node) suspended() bool {
 // grace period, in which no lock can change hands, or a recovery would wait for the lost cluster's
 // leases twice.
 func (n *Node) pausesTime() bool { return n.suspended() && !n.machine.InGracePeriod() }
-
-// exceedsTTL reports whether c opens a session that could outlast a recovery.
-func (n *Node) exceedsTTL(c *api.Command) bool {
-	return n.cfg.RecoverAfter > 0 && c.Op == api.OpOpen && time.Duration(c.TTL) > n.cfg.RecoverAfter/2
-}
 
 // refused stops a node that the cluster has permanently refused. With the autopilot, one that was
 // merely removed starts over, and so does a copy of a default directory.
@@ -184,11 +145,7 @@ func (n *Node) refused(why error) {
 		n.fail(why)
 		return
 	}
-	go func() { // the caller might hold the driver's lock
-		if (pilotedNode{n}).Retire(member.Retirement{Ending: member.Ending{Cluster: n.identity.ClusterID()}}) == nil {
-			n.fail(ErrRetired)
-		}
-	}()
+	go n.pilot.Removed() // the caller might hold the driver's lock
 }
 
 // A pilotedNode implements autopilot.Node.
@@ -200,11 +157,9 @@ func (n pilotedNode) Facts() autopilot.Facts {
 		Cluster: n.identity.ClusterID(), Leader: current.Address, Leads: current.Proposer != nil,
 		CaughtUp: n.caughtUp.Load() != nil || n.hasRestoredPrevious(),
 		Founding: len(n.identity.Record().InitialMembers) > 0, Full: n.diskFull.Load(),
-		Level: n.machine.Level(), LastIndex: api.Index(n.lastIndex()), LastToken: api.Token(n.machine.KeyspaceRevision()),
+		Level: n.machine.Level(), LastToken: api.Token(n.machine.KeyspaceRevision()),
 	}
-	if f.Leader == "" {
-		f.LastTerm = n.lastTerm()
-	}
+	f.LastTerm, f.LastIndex = n.lastTerm(), api.Index(n.lastIndex())
 	var ranks map[string]int
 	if f.Leads {
 		ranks, f.Predecessors = n.members.View().Ranks(), n.machine.Predecessors()
@@ -226,40 +181,14 @@ func (n pilotedNode) lastTerm() uint64 {
 	return max(logged, compacted)
 }
 
-// amend changes the identity, or stops the node.
-func (n pilotedNode) amend(change func(*datadir.Record)) error {
+func (n pilotedNode) Record() datadir.Record { return n.identity.Record() }
+
+func (n pilotedNode) Amend(change func(*datadir.Record)) error {
 	err := n.driver.Amend(change)
 	if err != nil && n.ctx.Err() == nil {
 		n.fail(err)
 	}
 	return err
-}
-
-func (n pilotedNode) Remember(cluster member.ClusterID) error {
-	return n.amend(func(r *datadir.Record) {
-		if !r.Cluster.Known() {
-			r.Seen = datadir.Sighting{Cluster: cluster}
-		}
-	})
-}
-
-func (n pilotedNode) Await(e member.Ending) error {
-	return n.amend(func(r *datadir.Record) { r.Awaited = e })
-}
-
-func (n pilotedNode) Form(level api.Level, inherit bool) error {
-	return n.amend(func(r *datadir.Record) {
-		if !r.Cluster.Known() {
-			r.Cluster = member.NewClusterID(time.Now())
-			r.Seen = datadir.Sighting{}
-			r.AwaitBackup = inherit
-			r.InitialMembers = []datadir.InitialMember{{Ref: r.Ref, Address: n.address, Level: level}}
-		}
-	})
-}
-
-func (n pilotedNode) Retire(why member.Retirement) error {
-	return n.amend(func(r *datadir.Record) { r.Retired = cmp.Or(r.Retired, &why) })
 }
 
 func (n pilotedNode) Restart() { n.fail(ErrRetired) }

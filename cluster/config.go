@@ -103,7 +103,7 @@ type Config struct {
 
 	// StandbysMax is how many nodes besides the voters keep the log. The rest are spares, which
 	// direct their gRPC clients to the members, relay HTTP reads, and serve nothing else. 0 means
-	// that every node keeps the log, up to 64. It requires Voters, like the next three fields.
+	// that every node keeps the log, up to 64. It requires Voters, like the next two fields.
 	StandbysMax int
 
 	// Zone names the node's failure domain. Voters are spread over as many as possible.
@@ -112,14 +112,6 @@ type Config struct {
 	// Discover returns the HOST:PORT of every running node, including this one, instead of Join. It
 	// is called about once a second, and must return when ctx ends.
 	Discover func(ctx context.Context) ([]string, error)
-
-	// RecoverAfter, if not 0, lets the survivors of quorum loss form a new cluster, which keeps the
-	// stored values, jobs and holds without a session, once discovery has not listed the lost nodes
-	// for one and a half times this long. It asserts that such nodes are dead. A leader then stops
-	// serving once discovery has not listed a quorum of its voters for half this time, and longer
-	// TTLs than that half are rejected. It must be at least 30 heartbeat timeouts, twice the time
-	// for which discovery's answers are cached, and the same on all nodes.
-	RecoverAfter time.Duration
 
 	// ClusterKey is the shared secret with which nodes authenticate each other on every connection:
 	// at least 16 random bytes. Required unless the node listens on and advertises only loopback

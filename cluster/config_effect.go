@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"log/slog"
 	"net"
 	"slices"
 )
@@ -28,7 +27,6 @@ func (c *Config) conflicts() (wrong []FieldError) {
 	refuse(c.Voters == 0 && c.StandbysMax != 0, "StandbysMax", "requires Voters")
 	refuse(c.Voters == 0 && c.Zone != "", "Zone", "requires Voters")
 	refuse(c.Voters == 0 && c.Discover != nil, "Discover", "requires Voters")
-	refuse(c.Voters == 0 && c.RecoverAfter != 0, "RecoverAfter", "requires Voters")
 	refuse(c.Discover != nil && len(c.Join) > 0, "Discover", "cannot be used with Join")
 	if c.extras().Port != nil {
 		refuse(c.Credentials != nil && c.Credentials != c.extras().Port.Credentials(), "Credentials",
@@ -60,11 +58,11 @@ func canBind(listen, bound string) bool {
 func (n *Node) warnOfDirectory() {
 	isMember := n.identity.ClusterID().Known()
 	if n.cfg.AwaitBackup && isMember {
-		n.warnOfConfig("await-backup has no effect, because this node is already a member: remove the setting. " +
+		n.warn("await-backup has no effect, because this node is already a member: remove the setting. " +
 			"To replace a lost cluster, start with empty data directories")
 	}
 	if n.cfg.Moved && !isMember && n.pilot == nil {
-		n.warnOfConfig("moved has no effect, because the data directory belongs to no cluster: " +
+		n.warn("moved has no effect, because the data directory belongs to no cluster: " +
 			"use the member's directory, or remove the setting")
 	}
 }
@@ -73,14 +71,6 @@ func (n *Node) warnOfDirectory() {
 func (n *Node) warnOfGuard(ctx context.Context) {
 	unguarded := func(prefix string) bool { return !slices.Contains(n.internal().Guarded(), prefix) }
 	if len(n.cfg.Guard) > 0 && n.awaitCaughtUp(ctx) && slices.ContainsFunc(n.cfg.Guard, unguarded) {
-		n.warnOfConfig("guard has no effect until the leader runs a mirror with the same prefixes")
+		n.warn("guard has no effect until the leader runs a mirror with the same prefixes")
 	}
-}
-
-func (n *Node) warnOfConfig(text string) {
-	if n.cfg.withoutLogger {
-		slog.Warn("lockd: "+text, "node", n.cfg.ID)
-		return
-	}
-	n.cfg.Logger.Warn(text)
 }

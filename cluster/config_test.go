@@ -76,7 +76,6 @@ func TestConfigFields(t *testing.T) {
 		{"alone among three", func(c *Config) { c.BootstrapAlone, c.BootstrapExpect = true, 3 }, "BootstrapAlone"},
 		{"voters", func(c *Config) { c.Voters, c.Zone, c.Join = 3, "a", []string{"127.0.0.1:1"} }, ""},
 		{"even voters", func(c *Config) { c.Voters = 4 }, "Voters 4"},
-		{"early recovery", func(c *Config) { c.Voters, c.RecoverAfter = 3, 20*time.Second }, "RecoverAfter 20s"},
 		{"a zone without voters", func(c *Config) { c.Zone = "a" }, "Zone"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

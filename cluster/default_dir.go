@@ -11,21 +11,28 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/transport"
 )
 
 // A defaultDir is the state of a data directory that SetDefaults has chosen. No operator would
 // repair it or confirm that it has moved, so the node does both. Otherwise it is zero.
 type defaultDir struct {
 	*datadir.Default
-	// unconfirmed means that the directory is a member's, was last used at another address, and
-	// might be a copy. The node takes no part in Raft until the autopilot has checked that.
-	unconfirmed atomic.Bool
-	confirmed   chan struct{} // closed when unconfirmed is cleared; nil if it was never set
+	confirmed chan struct{} // nil unless the directory has moved; see unconfirmed
 
 	// These decide what happens to the contents when the node closes.
 	unusable atomic.Pointer[error]           // why they are set aside
 	left     atomic.Pointer[[]member.Ending] // the record that replaces them
+}
+
+// unconfirmed reports whether the directory is a member's, was last used at another address, and
+// might be a copy. The node takes no part in Raft until the autopilot has checked that.
+func (d *defaultDir) unconfirmed() bool {
+	select {
+	case <-d.confirmed:
+		return false
+	default:
+		return d.confirmed != nil
+	}
 }
 
 // openIdentity locks the data directory, and finishes its retirement.
@@ -47,7 +54,6 @@ func (n *Node) openIdentity() (err error) {
 	n.closers = append(n.closers, n.identity.Close)
 	//fault:copied-directory-resumes false
 	if n.identity.Record().Address != n.address {
-		n.dir.unconfirmed.Store(true)
 		n.dir.confirmed = make(chan struct{})
 	}
 	return nil
@@ -90,7 +96,7 @@ func (n *Node) failedToOpen(err error) error {
 func (n *Node) hasLeft() {
 	var endings []member.Ending
 	if !n.cfg.defaults.dirIsRandom { // otherwise no later process would find the record
-		endings = n.pilot.Record()
+		endings = n.pilot.Endings()
 	}
 	n.dir.left.Store(&endings)
 }
@@ -114,31 +120,12 @@ func (n pilotedNode) SetAside(why error) {
 	n.fail(ErrRetired)
 }
 
-// Confirm lets the node take part in Raft, unless the original still runs at the directory's old
-// address, which discovery might not list.
-func (n pilotedNode) Confirm() error {
-	old := n.identity.Record().Address
-	ctx, cancel := context.WithTimeout(n.ctx, n.peers.OldAddressTimeout)
-	defer cancel()
-	conn, err := n.peers.DialFleet(ctx, old)
-	switch {
-	case err == nil:
-		_ = conn.Close()
-	case n.ctx.Err() != nil:
-		return context.Cause(n.ctx)
-	case errors.Is(err, transport.ErrCopy):
-		n.SetAside(fmt.Errorf("it is a copy: the original still runs at %s", old))
-		return err
-	}
-	if err := n.amend(func(r *datadir.Record) { r.Address = n.address }); err != nil {
-		return err
-	}
-	n.cfg.Logger.Info("resuming the data directory at a new address", "from", old, "to", n.address)
-	n.dir.unconfirmed.Store(false)
+// Resume lets an unconfirmed node take part in Raft.
+func (n pilotedNode) Resume() error {
 	close(n.dir.confirmed)
-	if err := n.storage.EnableElections(n.cfg.HeartbeatTimeout); err != nil {
+	err := n.storage.EnableElections(n.cfg.HeartbeatTimeout)
+	if err != nil {
 		n.fail(err)
-		return err
 	}
-	return nil
+	return err
 }

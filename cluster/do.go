@@ -113,10 +113,6 @@ func (n *Node) submit(
 		respond(c.Key(), refusal, nil)
 		return pending.Ticket{}, nil
 	}
-	if n.exceedsTTL(c) {
-		respond(c.Key(), api.Result{Status: api.StatusInvalid, Limit: api.LimitTTL}, nil)
-		return pending.Ticket{}, nil
-	}
 	backend.Admit(c)
 	schedule.Resolve(c)
 	return n.pending.Submit(client, c, view, respond)

@@ -34,10 +34,10 @@ func (n internalNode) Resign(ctx context.Context) error {
 	defer done()
 	err := n.pilot.Leave(ctx)
 	switch failure := n.Err(); {
-	case err == nil, errors.Is(failure, ErrRetired):
+	case err == nil, n.dir.unusable.Load() != nil:
 		n.hasLeft()
 		return nil
-	case failure != nil:
+	case failure != nil && !errors.Is(failure, ErrRetired):
 		return failure
 	}
 	return fmt.Errorf("cluster: leave: %w", err)
@@ -52,22 +52,4 @@ func (n internalNode) HandOver(ctx context.Context) {
 	ctx, done := wait.Until(ctx, n.done)
 	defer done()
 	n.pilot.Stop(ctx)
-}
-
-// DeclareLost ends a cluster with Config.Voters after quorum loss. The surviving nodes then start
-// over, and form a new cluster that keeps the stored values, jobs and sessionless holds from the
-// longest of their logs. It returns the lost cluster's ID once this node has begun that.
-//
-// The caller asserts that most voters are permanently gone. If they are only partitioned, they keep
-// granting locks next to the new cluster. The error is ErrRefused if this node has recently had a
-// leader.
-func (n internalNode) DeclareLost() (cluster string, err error) {
-	if n.pilot == nil {
-		return "", errManual
-	}
-	lost := n.pilot.Status().Cluster // a node that has never joined has no ID of its own for it
-	if err := n.pilot.DeclareLost(max(n.machine.LongestLease(), backend.DefaultTTL)); err != nil {
-		return "", fmt.Errorf("cluster: %w: %w", backend.ErrRefused, err)
-	}
-	return lost.String(), nil
 }

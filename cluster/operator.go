@@ -83,11 +83,6 @@ func SaveDataDir(dir string, to io.Writer) (damage, err error) {
 		return nil, fmt.Errorf("cluster: data directory %s: node %s was never in a cluster: nothing to save",
 			dir, identity.ID)
 	}
-	return saveSalvaged(dir, identity, to)
-}
-
-// saveSalvaged is SaveDataDir without the lock.
-func saveSalvaged(dir string, identity datadir.Record, to io.Writer) (damage, err error) {
 	state, damage := storage.Salvage(dir, identity)
 	if state == nil {
 		return nil, fmt.Errorf("cluster: data directory %s: no recoverable state: %w (to recover without a backup: lockd "+

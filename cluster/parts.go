@@ -91,7 +91,7 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 	n.peers = peers.New(peers.Options{
 		Identity: n.identity, Address: n.address, Key: n.cfg.ClusterKey, Credentials: n.port.Credentials(),
 		MaxLevel: n.hooks.knows, Level: n.machine.Level, OldAddressTimeout: n.hooks.oldAddressTimeout,
-		Members: &n.table, Moved: n.cfg.Moved, Unconfirmed: n.dir.unconfirmed.Load, WallClock: n.hooks.wallClock,
+		Members: &n.table, Moved: n.cfg.Moved, Unconfirmed: n.dir.unconfirmed, WallClock: n.hooks.wallClock,
 		CloseStreams: func(of member.Ref, except api.Nonce) { n.raftTransport.CloseStreams(of, except) }, Fail: n.refused,
 		Logger: n.cfg.Logger,
 	})
@@ -100,7 +100,7 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 		Dial: func(ctx context.Context, to member.ServerAddress) (*transport.Conn, error) {
 			return n.peers.DialAt(ctx, transport.KindRaft, to)
 		},
-		Misplaced: func() bool { return n.members.Misplaced() || n.dir.unconfirmed.Load() },
+		Misplaced: func() bool { return n.members.Misplaced() || n.dir.unconfirmed() },
 		Lost:      func(id raft.ServerID) { n.members.StreamLost(id) },
 		Storage:   n.storage, Leader: n.leaderOfTerm, Leads: n.leads, CommitIndex: n.commitIndex, LastIndex: n.lastIndex,
 		Timeout: writeTimeout + n.cfg.HeartbeatTimeout, HeartbeatTimeout: n.cfg.HeartbeatTimeout, Logger: n.cfg.Logger,
@@ -233,7 +233,7 @@ func (n *Node) observeWrite(took time.Duration) {
 func (n *Node) raftOptions() storage.RaftOptions {
 	return storage.RaftOptions{
 		Self: n.members.Self().Server(), HeartbeatTimeout: n.cfg.HeartbeatTimeout, TrailingLogs: n.cfg.TrailingLogs,
-		SnapshotInterval: n.cfg.SnapshotInterval, NoElections: n.dir.unconfirmed.Load(),
+		SnapshotInterval: n.cfg.SnapshotInterval, NoElections: n.dir.unconfirmed(),
 		Notify: n.leadershipChanges, Logger: n.cfg.Logger,
 		// A replica that leaves exits once it has no vote, which is before the leader removes it.
 		Dispensable: func(peer member.Ref) bool { return n.pilot != nil && !n.table.IsVoter(peer) },

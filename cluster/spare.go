@@ -73,7 +73,7 @@ func (n *Node) fleetWaitReason() string {
 // addFleet adds what the autopilot knows to a status.
 func (n *Node) addFleet(s *admin.Status) {
 	known := n.pilot.Status()
-	s.Fleet = &admin.FleetStatus{Spare: n.isSpare(), Unconfirmed: n.dir.unconfirmed.Load(), Problems: known.Problems}
+	s.Fleet = &admin.FleetStatus{Spare: n.isSpare(), Unconfirmed: n.dir.unconfirmed(), Problems: known.Problems}
 	if s.Leader == "" && (known.Leader == "" || !s.Fleet.Spare) {
 		s.Fleet.Listed = slices.Clone(known.Listed)
 		s.Fleet.LastTerm, s.Fleet.LastIndex = api.Term(pilotedNode{n}.lastTerm()), api.Index(n.lastIndex())
@@ -84,7 +84,7 @@ func (n *Node) addFleet(s *admin.Status) {
 			s.Predecessors = append(s.Predecessors, text)
 		}
 	}
-	if s.Fleet.Spare && known.Cluster.Known() { // an heir might never have had a roster
+	if s.Fleet.Spare && known.Cluster.Known() { // it might never have had a roster
 		s.ClusterID = known.Cluster.String()
 	}
 	if known.Roster == nil {

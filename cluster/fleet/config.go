@@ -61,14 +61,6 @@ type Config struct {
 	// groups can each form one. A running cluster can shrink below it.
 	MinReplicas int
 
-	// RecoverAfter, if not 0, lets the survivors of quorum loss form a new cluster, which keeps the
-	// stored values, jobs and holds without a session. They do so once they have had no leader for
-	// this long, and discovery has not listed the lost replicas for one and a half times as long.
-	// It asserts that such replicas are dead, and makes the fleet depend on discovery: if that
-	// fails for half this time, the leader stops serving. It must be at least 21 s, twice the TTL,
-	// and twice the time for which discovery's answers are cached.
-	RecoverAfter time.Duration
-
 	// Listen is the HOST:PORT to listen on. The default is all addresses, at the port in Peers or
 	// 7600.
 	Listen string
@@ -139,9 +131,6 @@ func (c *Config) validate() error {
 	if err := c.keys().Validate(); err != nil {
 		refuse(true, "Key", err.Error())
 	}
-	ttl := cmp.Or(c.Client.TTL, lockapi.DefaultTTL)
-	refuse(c.RecoverAfter != 0 && c.RecoverAfter < 2*ttl, "RecoverAfter",
-		fmt.Sprintf("less than twice the TTL of %v", ttl))
 	if wrong != nil {
 		return &cluster.ConfigError{Fields: wrong}
 	}
@@ -166,7 +155,7 @@ func (c *Config) node() cluster.Config {
 		ID: c.ID, DataDir: c.DataDir, Listen: c.Listen, Advertise: c.Advertise, Moved: c.DataDir != "",
 		Join: c.peers(), Discover: c.Discover, Zone: c.Zone, LeaderPriority: c.LeaderPriority,
 		Voters: cmp.Or(c.Voters, votersDefault), StandbysMax: standbys, BootstrapAlone: c.Alone,
-		BootstrapExpect: c.MinReplicas, RecoverAfter: c.RecoverAfter,
+		BootstrapExpect:  c.MinReplicas,
 		HeartbeatTimeout: c.HeartbeatTimeout, Logger: c.Logger,
 	}
 }

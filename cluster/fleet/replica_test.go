@@ -190,41 +190,31 @@ func TestTwoClustersMeet(t *testing.T) {
 	require.True(t, len(kept) > 1, "the younger cluster's log was deleted")
 }
 
-// After quorum loss nothing is granted, until an operator or RecoverAfter replaces the cluster.
+// After quorum loss nothing is granted, until an operator replaces the cluster.
 func TestQuorumLoss(t *testing.T) {
-	for name, recoverAfter := range map[string]time.Duration{"operator": 0, "RecoverAfter": 30 * heartbeat} {
-		t.Run(name, func(t *testing.T) {
-			testsize.Large(t) // it waits for the lost cluster's leases
-			f := newTestFleet(t, func(c *Config) { c.RecoverAfter, c.Client.TTL = recoverAfter, 3*time.Second })
-			all := f.start(3)
-			f.awaitShape(all, 3, 0)
-			survivor := all[0]
-			held := f.hold(survivor, "x")
-			require.NoError(t, held.Store(t.Context(), "kept"))
-			err := holdWithoutSession(f.context(), survivor)
-			require.NoError(t, err)
-			require.Eventually(t, "the survivor's log to have the value", func() bool {
-				return survivor.status().AppliedIndex >= max(all[1].status().AppliedIndex, all[2].status().AppliedIndex)
-			})
-			_, err = admin.Of(survivor.node.Server().Node()).DeclareLost()
-			require.ErrorIs(t, err, backend.ErrRefused)
-			cluster := survivor.status().ClusterID
-			f.crash(all[1:]...)
-			if recoverAfter == 0 {
-				require.Eventually(t, "the remedy", func() bool {
-					return strings.Contains(survivor.status().Waiting, "scale to zero")
-				})
-				lost, err := admin.Of(survivor.node.Server().Node()).DeclareLost()
-				require.True(t, err == nil && lost == cluster, "the cluster was not declared lost")
-			}
-			next := f.hold(survivor, "x")
-			require.True(t, !held.Valid() && next.Token > held.Token, "two holders, or the token did not rise")
-			stored, err := survivor.Load(t.Context(), "x")
-			require.True(t, err == nil && stored.Value == "kept", "the value was lost")
-			f.requireTaken(survivor, "deploy")
-			f.requireTaken(survivor, "state")
-		})
-	}
+	testsize.Large(t) // it waits for the lost cluster's leases
+	f := newTestFleet(t, func(c *Config) { c.Client.TTL = 3 * time.Second })
+	all := f.start(3)
+	f.awaitShape(all, 3, 0)
+	survivor := all[0]
+	held := f.hold(survivor, "x")
+	require.NoError(t, held.Store(t.Context(), "kept"))
+	err := holdWithoutSession(f.context(), survivor)
+	require.NoError(t, err)
+	require.Eventually(t, "the survivor's log to have the value", func() bool {
+		return survivor.status().AppliedIndex >= max(all[1].status().AppliedIndex, all[2].status().AppliedIndex)
+	})
+	_, err = admin.Of(survivor.node.Server().Node()).DeclareLost()
+	require.ErrorIs(t, err, backend.ErrRefused)
+	cluster := survivor.status().ClusterID
+	f.crash(all[1:]...)
+	require.True(t, f.declareLost(survivor) == cluster, "another cluster was declared lost")
+	next := f.hold(survivor, "x")
+	require.True(t, !held.Valid() && next.Token > held.Token, "two holders, or the token did not rise")
+	stored, err := survivor.Load(t.Context(), "x")
+	require.True(t, err == nil && stored.Value == "kept", "the value was lost")
+	f.requireTaken(survivor, "deploy")
+	f.requireTaken(survivor, "state")
 }
 
 // holdWithoutSession holds "deploy" for two hours, and "state" without an expiry.
@@ -238,34 +228,6 @@ func holdWithoutSession(ctx context.Context, r *testReplica) error {
 		{Name: "deploy", Kind: api.WritePut, Value: "v", TTL: 2 * api.Hour}, {Name: "state", Kind: api.WritePut, Value: "v"},
 	}, 0)
 	return cmp.Or(err, backend.ErrorOf(result))
-}
-
-// With RecoverAfter, a leader stops serving while discovery does not list it, and no session can
-// outlast a recovery.
-//
-//fault:unlisted-leader-serves
-func TestRecoverAfterBindsTheLeader(t *testing.T) {
-	testsize.Large(t)
-	f := newTestFleet(t, func(c *Config) { c.RecoverAfter, c.Client.TTL = 30*heartbeat, time.Second })
-	r := f.start(1)[0]
-	lasting, err := lockapi.New(r.backend, lockapi.Options{TTL: time.Minute})
-	require.NoError(t, err)
-	defer lasting.Close(t.Context())
-	_, err = lasting.Mutex("y").Acquire(f.context())
-	require.ErrorIs(t, err, lockapi.ErrInvalid)
-
-	f.unlist(r)
-	require.Eventually(t, "the suspension", func() bool {
-		return strings.Contains(r.status().Waiting, "discovery does not list a quorum")
-	})
-	ctx, cancel := context.WithTimeout(t.Context(), 2*heartbeat)
-	defer cancel()
-	_, err = r.Mutex("x").Acquire(ctx)
-	require.ErrorIs(t, err, context.DeadlineExceeded)
-	f.mu.Lock()
-	f.listed = []string{r.config.Listen}
-	f.mu.Unlock()
-	f.hold(r, "x")
 }
 
 // A leader that needs time to wind down keeps its leadership meanwhile.
@@ -373,11 +335,10 @@ func TestCloseHandsOverTheVote(t *testing.T) {
 func TestInvalidConfig(t *testing.T) {
 	key := []byte(testKey)
 	for field, c := range map[string]Config{
-		"Peers":        {Key: key},
-		"Key":          {Peers: "127.0.0.1:1"},
-		"MinReplicas":  {Alone: true, MinReplicas: 2},
-		"Voters":       {Alone: true, Voters: 2},
-		"RecoverAfter": {Alone: true, RecoverAfter: time.Minute, Client: lockapi.Options{TTL: time.Minute}},
+		"Peers":       {Key: key},
+		"Key":         {Peers: "127.0.0.1:1"},
+		"MinReplicas": {Alone: true, MinReplicas: 2},
+		"Voters":      {Alone: true, Voters: 2},
 	} {
 		_, err := Open(t.Context(), c)
 		bad, _ := errors.AsType[*cluster.ConfigError](err)

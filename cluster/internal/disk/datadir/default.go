@@ -78,18 +78,26 @@ func (d *Default) Open(id, address string) (*Identity, error) {
 
 func (i *Identity) claim(id, address string) error {
 	r := i.Record()
+	next := r.ClaimedBy(id, address)
 	switch {
 	case r.Cluster.Known() && r.ID != id:
 		return fmt.Errorf("cluster: data directory %s belongs to node %q, not %q: give a replica the same ID at "+
 			"every start, or none", i.dir, r.ID, id)
-	case r.Cluster.Known(), r.ID == id && r.Address == address:
+	case next.Equal(r):
 		return nil
 	}
 	if err := errors.Join(i.remove(), raftlog.SyncDir(i.dir)); err != nil { // they name the instance
 		return fmt.Errorf("cluster: empty the data directory %s: %w", i.dir, failure.Advise(err))
 	}
-	r.Ref, r.Address = newRecord(id).Ref, address
-	return i.Save(r)
+	return i.Save(next)
+}
+
+// ClaimedBy returns the record of a Default directory that a node has opened: see Default.Open.
+func (s Record) ClaimedBy(id, address string) Record {
+	if !s.Cluster.Known() && (s.ID != id || s.Address != address) {
+		s.Ref, s.Address = newRecord(id).Ref, address
+	}
+	return s
 }
 
 // SetAside moves the contents to AsideDir, in place of any earlier ones. The identity must be

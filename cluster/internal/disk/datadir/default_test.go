@@ -65,23 +65,3 @@ func TestSetAsideKeepsOnlyTheLast(t *testing.T) {
 	require.True(t, len(top) == 1 && len(kept) == 1 && filepath.Base(kept[0]) == "b",
 		fmt.Sprint("want only the last contents, got ", top, kept))
 }
-
-// An heir can be admitted to its cluster, and retire before it has any of the log.
-func TestStartOverKeepsALongerBackup(t *testing.T) {
-	cluster := member.ClusterID{1}
-	lost := member.Ending{Cluster: cluster, Lost: true}
-	for why, want := range map[member.Retirement]bool{
-		{Ending: lost, Ended: true, Orphaned: true, LastIndex: 1}:  true,
-		{Ending: lost, Ended: true, Orphaned: true, LastIndex: 11}: false,
-		{Ending: member.Ending{Cluster: cluster}, Ended: true}:     false,
-	} {
-		d, _ := mustDefault(t)
-		reopen(t, d, "a", "old:1", func(r *Record) {
-			r.Cluster, r.Retired = cluster, &why
-			r.Previous = member.Retirement{Ending: member.Ending{Cluster: cluster}, LastIndex: 10, Backup: true}
-		})
-		if got := reopen(t, d, "a", "old:1", func(*Record) {}).Previous; got.Backup != want {
-			t.Errorf("after %+v, the record has %+v; want the backup kept: %v", why, got, want)
-		}
-	}
-}

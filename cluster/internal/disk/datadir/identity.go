@@ -73,6 +73,8 @@ type Record struct {
 	// AwaitBackup means that the cluster replaces a lost one. While it has members to add, the
 	// bootstrap node ensures that nothing is granted until the backup is restored.
 	AwaitBackup bool `json:"await_backup,omitempty"`
+	// Established means that enough of a fleet's replicas have known of the cluster for it to grant.
+	Established bool `json:"established,omitempty"`
 	// Seen is the first cluster that this node has met. It is set only until the node joins one.
 	Seen Sighting `json:"seen,omitzero"`
 	// Awaited is an earlier cluster of this fleet whose leases might not have expired yet.
@@ -130,7 +132,7 @@ func (s Record) InUse() bool { return s.Cluster.Known() || s.Promised != member.
 func (s Record) Equal(t Record) bool {
 	return s.Version == t.Version && s.Ref == t.Ref && s.Cluster == t.Cluster && s.Seen == t.Seen &&
 		s.Retired == t.Retired && s.Awaited == t.Awaited && s.Previous == t.Previous &&
-		s.Address == t.Address && slices.Equal(s.Endings, t.Endings) &&
+		s.Address == t.Address && slices.Equal(s.Endings, t.Endings) && s.Established == t.Established &&
 		s.Promised == t.Promised && s.AwaitBackup == t.AwaitBackup && slices.Equal(s.InitialMembers, t.InitialMembers)
 }
 

@@ -18,17 +18,10 @@ func RetiredDir(dir string, cluster member.ClusterID) string {
 	return filepath.Join(dir, retiredDir, cluster.String())
 }
 
-// BackupFile returns where the data directory dir keeps a backup that another node has handed to
-// it.
-func BackupFile(dir string, cluster member.ClusterID) string {
-	return RetiredDir(dir, cluster) + ".backup"
-}
-
 // StartOver turns the directory into a new, empty node with the same ID, if its record says that
 // it is retired. Call it before the storage is opened.
 //
-// The new identity is written last, so after a crash the next start finishes the job. It keeps
-// knowing of a cluster that has not ended, and keeps waiting for an earlier one's leases.
+// The new identity is written last, so after a crash the next start finishes the job.
 func (i *Identity) StartOver() error {
 	old := i.Record()
 	if old.Retired == nil {
@@ -41,19 +34,25 @@ func (i *Identity) StartOver() error {
 	if err := errors.Join(discard(), raftlog.SyncDir(i.dir)); err != nil {
 		return fmt.Errorf("cluster: empty the data directory %s: %w", i.dir, failure.Advise(err))
 	}
-	next := newRecord(old.ID)
-	next.Address, next.Endings = old.Address, old.Endings
-	next.Previous = old.Retired.After(old.Previous)
+	return i.Save(old.StartedOver())
+}
+
+// StartedOver returns the record that succeeds a retired one. It keeps knowing of a cluster that
+// has not ended, and keeps waiting for an earlier one's leases.
+func (s Record) StartedOver() Record {
+	next := newRecord(s.ID)
+	next.Address, next.Endings = s.Address, s.Endings
+	next.Previous = s.Retired.After(s.Previous)
 	//fault:start-over-forgets-the-wait skip
-	next.Awaited = old.Awaited
-	if old.Retired.Ended && next.Previous.Cluster != old.Retired.Cluster {
-		next.Awaited = old.Retired.Ending
-		next.Awaited.Quiet = max(next.Awaited.Quiet, old.Awaited.Quiet)
+	next.Awaited = s.Awaited
+	if s.Retired.Ended && next.Previous.Cluster != s.Retired.Cluster {
+		next.Awaited = s.Retired.Ending
+		next.Awaited.Quiet = max(next.Awaited.Quiet, s.Awaited.Quiet)
 	}
-	if !old.Retired.Ended {
-		next.Seen.Cluster = old.Retired.Cluster
+	if !s.Retired.Ended {
+		next.Seen.Cluster = s.Retired.Cluster
 	}
-	return i.Save(next)
+	return next
 }
 
 func storageFiles() []string { return []string{StoreFile, VoteFile, ReserveFile, LogDir, SnapshotDir} }

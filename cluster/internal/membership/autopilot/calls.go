@@ -154,18 +154,13 @@ func (s *State) toSearch(random func(n int) int) (addresses []string) {
 }
 
 // surveys reports whether this replica is one of the few that call every listed address while there
-// is no leader: a member, an heir, or the replica at the lowest address.
+// is no leader: a member, one that keeps a log, or the replica at the lowest address.
 func (s *State) surveys() bool {
 	listed := s.discovery.view
 	if s.cluster.Known() && s.within(s.leaderAt, 1) {
 		return false // an election is in progress
 	}
-	if s.isMember() || s.inherited() > 0 || len(listed) == 0 || s.owns(listed[0]) {
-		return true
-	}
-	// That replica cannot declare a cluster lost that it does not know of.
-	first := s.contacts[listed[0]]
-	return s.RecoverAfter > 0 && s.isAdrift() && first != nil && first.Cluster != s.cluster
+	return s.isMember() || s.kept().Exists() || len(listed) == 0 || s.owns(listed[0])
 }
 
 // Audience returns every address at which a replica might know of this replica's cluster.

@@ -80,9 +80,7 @@ func (s *State) Listed(asked time.Duration, answer map[string]Ownership, err err
 		d.unbroken = s.now
 	}
 	d.err, d.at = err, s.now
-	maps.DeleteFunc(d.listings, func(_ string, l *listing) bool {
-		return !s.within(l.last, forgetAfter) && s.now-l.last > s.departureWait()
-	})
+	maps.DeleteFunc(d.listings, func(_ string, l *listing) bool { return !s.within(l.last, forgetAfter) })
 	d.view = nil
 	for address, l := range d.listings {
 		if l.last == asked || s.within(l.last, viewFor) && s.applies("the view unites recent answers") {
@@ -188,12 +186,6 @@ func (d *discovery) silence(address string) string {
 		text += ": " + err.Error()
 	}
 	return text
-}
-
-// hasView reports whether the last lookup is recent and has succeeded.
-func (s *State) hasView() bool {
-	d := &s.discovery
-	return d.err == nil && len(d.view) > 0 && s.within(d.at, listedFor)
 }
 
 // listsSelf reports whether the view includes this replica.

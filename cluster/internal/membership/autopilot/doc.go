@@ -17,7 +17,7 @@
 //   - sound.go says which replicas can vote, ready.go when a deployment may proceed, and
 //     problems.go what an operator should repair.
 //   - end.go ends a cluster and suspends the leader, and rival.go settles which of two yields.
-//   - recover.go declares a cluster lost after quorum loss, and heir.go keeps its state until then.
+//   - recover.go replaces a cluster after quorum loss, on an operator's word.
 //   - moved.go checks that a default directory at a new address is not a copy.
 //
 // A [Pilot] runs a State on a node: see pilot.go.
@@ -25,7 +25,7 @@
 // # Safety
 //
 // Invariant: a cluster that replaces another grants nothing while the other's leases can be valid,
-// issues higher tokens, and after quorum loss begins with the state in the longest surviving log.
+// issues higher tokens, and after quorum loss begins with the state in the best surviving log.
 //
 // Assumptions:
 //
@@ -34,15 +34,15 @@
 //   - A cluster that is declared lost has stopped. Left to the user: "After a restore" in
 //     docs/reference/guarantees.md.
 //   - Only one successor forms, and it has heard of the end. Enforced by [State.MayForm] among the
-//     replicas that discovery lists. Otherwise left to the user: "Two clusters" and "The last
-//     replica leaves" in docs/reference/fleet.md.
+//     replicas that discovery lists. Otherwise left to the user: "Two clusters", "The last replica
+//     leaves" and "waits for no lease" in docs/reference/fleet.md.
 //   - A founder with a kept log serves no client, and adds no member, until it has restored that.
 //     Enforced by cluster/upgrade.go, cluster/ready.go and cluster/autopilot.go.
 //   - The wait outlasts elections, restarts and a second loss. Enforced by [State.Suspension],
 //     [State.Awaiting] and cluster/internal/disk/datadir/retire.go.
 //   - A kept log outlasts a brief leader, but not a restore that its replica has applied. Enforced
-//     by [State.Disinherits] and cluster/heir.go.
-//   - The survivors know of the longest lease, and the longest log is listed and intact. Left to
+//     by [State.updateKept] and cluster/recover.go.
+//   - The survivors know of the longest lease, and the best log is listed and intact. Left to
 //     the user: "A fleet knows only what its survivors know" in docs/reference/guarantees.md.
 //   - Tokens exceed those that the survivors know. Enforced by [State.Floor]. The others depend on
 //     the clocks: see fsm/token_floor.go.
@@ -55,10 +55,10 @@
 //   - A3. Silence alone never reduces the voters to fewer than three.
 //   - A4. A leader grants nothing while it is in contact with another cluster's leader. Once it
 //     knows that a cluster has ended, it waits for that cluster's leases, and exceeds its tokens.
-//   - A5. With RecoverAfter, a cluster's leases have expired before it is declared lost.
+//   - A5. What discovery says, or fails to say, neither stops a working cluster nor moves a vote.
 //   - A6. The last voter ends its cluster only in favor of another, or if no replica that could
 //     continue it has been in contact with it for a round trip. Of two clusters that meet, only one
 //     ends.
-//   - A7. The last copy of a leaderless cluster's state is not lost with a replica that leaves or
-//     is adrift, if a staying replica could take it.
+//   - A7. A replica that leaves does not delete the last log of a cluster without a leader, and a
+//     recovery uses the best log among the replicas that discovery lists.
 package autopilot

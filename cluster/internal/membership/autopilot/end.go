@@ -124,7 +124,7 @@ func (s *State) Predecessors() []member.ClusterID {
 // cluster has ended, or has had no leader for long while another cluster has one.
 func (s *State) Retirement() (_ member.Retirement, ok bool) {
 	own := s.facts.Cluster
-	if !own.Known() || s.leaving != staying && s.hasLastCopy() {
+	if !own.Known() {
 		return member.Retirement{}, false
 	}
 	if e, ended := s.endingOf(own); ended {
@@ -136,7 +136,8 @@ func (s *State) Retirement() (_ member.Retirement, ok bool) {
 // retirementAfter returns how this replica retires when its cluster has ended.
 func (s *State) retirementAfter(e member.Ending) member.Retirement {
 	return member.Retirement{
-		Ending: e, Ended: true, Orphaned: e.Lost || s.leaving == staying, LastIndex: s.facts.LastIndex,
+		Ending: e, Ended: true, Orphaned: e.Lost || s.leaving == staying,
+		LastTerm: s.facts.LastTerm, LastIndex: s.facts.LastIndex,
 	}
 }
 
@@ -154,7 +155,6 @@ func (s *State) Floor() (floor api.Token) {
 // makes no further decisions, for example because it is paused.
 type Suspension struct {
 	Until  time.Duration // suspended before this time
-	From   time.Duration // and from this time on
 	Reason string        // for an operator, if it is suspended now
 	// IfPaused means that it is also suspended if the process has been paused since.
 	IfPaused bool
@@ -163,12 +163,12 @@ type Suspension struct {
 const forever = time.Duration(math.MaxInt64)
 
 // Covers reports whether the leader is suspended at a time.
-func (p *Suspension) Covers(now time.Duration) bool { return now < p.Until || now >= p.From }
+func (p *Suspension) Covers(now time.Duration) bool { return now < p.Until }
 
 // Suspension returns when this replica must not serve as the leader. Followers compute it too, so
 // that it applies from the moment they are elected.
 func (s *State) Suspension() Suspension {
-	p := Suspension{From: s.confirmedUntil()}
+	var p Suspension
 	for _, e := range s.endings {
 		//fault:loser-leases-ignored false
 		if s.applies("wait for the loser's leases") {
@@ -184,7 +184,6 @@ func (s *State) Suspension() Suspension {
 		}
 	}
 	rival := s.Rival()
-	established := s.MinReplicas == 1 || len(s.facts.Members) > 1 || s.term != nil && s.term.established
 	switch {
 	case s.hasEnded(s.facts.Cluster):
 		p.Until, p.Reason = forever, "the cluster has ended"
@@ -193,14 +192,12 @@ func (s *State) Suspension() Suspension {
 		p.Until, p.Reason = forever, s.duplication()
 	case rival != nil && s.applies("rivals stop granting"):
 		p.Until, p.Reason = forever, fmt.Sprintf("found a second cluster, whose leader is at %s", rival.Address)
-	case !established && s.applies("a new cluster waits for enough replicas"):
+	case !s.Established && s.MinReplicas > 1 && s.applies("a new cluster waits for enough replicas"):
 		p.Until, p.Reason = forever, fmt.Sprintf("waiting until %d replicas know of the new cluster", s.MinReplicas)
 	case s.facts.LastToken < s.Floor():
 		p.Until, p.Reason = forever, "raising the tokens above an earlier cluster's"
 	case s.now < p.Until:
 		p.Reason = "waiting until no other cluster's leases can be valid"
-	case s.now >= p.From:
-		p.Reason = "discovery does not list a quorum of the voters, so other replicas might replace this cluster"
 	}
 	return p
 }

@@ -61,8 +61,8 @@ func TestEndIsReported(t *testing.T) {
 	w, r := soleVoter(t)
 	w.terminate(r, leaveTimeout)
 	w.run(3 * second)
-	require.True(t, len(w.alarms) == 1 && strings.Contains(w.alarms[0], "manual holds are gone"),
-		fmt.Sprint("want one alarm about the stored values, got ", w.alarms))
+	require.True(t, w.alarms == nil && strings.Contains(fmt.Sprint(w.warnings), "manual holds are gone"),
+		fmt.Sprint("want only a warning about the stored values, got ", w.alarms, w.warnings))
 }
 
 // A request can be the first thing that a woken process sees.

@@ -58,9 +58,9 @@ func (s *State) considerPromise(r *Report) {
 }
 
 // ranksBelow reports whether another replica should form the cluster rather than this one: it has
-// more of a lost cluster's log, or as much and a lower address.
+// a better log of a lost cluster, or an equal one and a lower address.
 func (s *State) ranksBelow(r *Report) bool {
-	if order := r.inheritance().compare(s.inheritance()); order != 0 {
+	if order := r.Kept.Compare(s.kept()); order != 0 {
 		return order > 0
 	}
 	return r.Proposing && r.Address < s.Address
@@ -120,7 +120,7 @@ func (s *State) obstacle() string {
 		switch {
 		case knows && s.within(c.at, settleFor) && s.applies("no known cluster"):
 			return fmt.Sprintf("replica %s at %s knows of a cluster, whose leader has not responded", c.ID, c.Address)
-		case s.within(c.at, freshFor) && s.ranksBelow(&c.Report): // one that is leaving first makes an heir
+		case s.within(c.at, freshFor) && s.ranksBelow(&c.Report):
 			return fmt.Sprintf("waiting for replica %s at %s to form the cluster", c.ID, c.Address)
 		}
 	}

@@ -1,6 +1,7 @@
 package autopilot
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -40,4 +41,11 @@ func TestNoPromiseWhileForming(t *testing.T) {
 	s.MayForm()
 	s.Receive(Report{Ref: ref("c"), Address: "0", Proposing: true})
 	require.True(t, s.Report().Promised != ref("c"), "it has promised itself to another while it forms a cluster")
+}
+
+//fault:restart-forgets-established
+func TestEstablishedClusterRestartsBelowItsMinimum(t *testing.T) {
+	w := newWorld(0, "", func(string, ...any) {})
+	w.restartBelowMinimum()
+	require.True(t, w.problems == nil, fmt.Sprint("want grants, got ", w.problems))
 }

@@ -14,18 +14,17 @@ type term struct {
 	failedAt map[member.Ref]time.Duration // when a step last failed on a candidate
 	prevails map[member.ClusterID]bool    // over each younger rival, once that is decided
 	roster   *Roster                      // nil until the first Plan
-	// established means that MinReplicas know of the cluster. Only its first leader can doubt that.
-	established bool
 }
 
 func (s *State) updateTerm() {
+	s.Established = s.Established || len(s.facts.Members) > 1 // see Plan
 	if !s.facts.Leads || !s.cluster.Known() {
 		s.term = nil
 		return
 	}
 	if s.term == nil {
 		s.term = &term{
-			began: s.now, established: len(s.facts.Members) > 1,
+			began:   s.now,
 			aliveAt: make(map[member.Ref]time.Duration), failedAt: make(map[member.Ref]time.Duration),
 			prevails: make(map[member.ClusterID]bool),
 		}
@@ -39,7 +38,7 @@ func (s *State) updateTerm() {
 		}
 		s.term.aliveAt[m.Ref] = at
 	}
-	s.term.established = s.term.established || s.knowing() >= s.MinReplicas
+	s.Established = s.Established || s.knowing() >= s.MinReplicas
 }
 
 // knowing returns how many replicas know of this leader's cluster.
@@ -101,7 +100,7 @@ func (s *State) Plan() (_ planner.Step, ok bool) {
 	s.judge()
 	if s.yieldsTo() != nil {
 		f = f.dissolving()
-	} else if !s.term.established && s.leaving == staying {
+	} else if !s.Established && s.leaving == staying {
 		return planner.Step{}, false // the next leader would take the cluster for established
 	}
 	return f.next()
@@ -145,7 +144,6 @@ func (s *State) fleet() *fleet {
 			f.replicas = append(f.replicas, spare)
 		}
 	}
-	s.markUnlisted(f)
 	return f
 }
 

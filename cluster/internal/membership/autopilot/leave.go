@@ -1,13 +1,17 @@
 package autopilot
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
-// Leave announces that this replica is about to exit for good.
-func (s *State) Leave(how Leaving) {
-	if s.leaving == staying {
-		s.leavingSince = s.now
-	}
-	s.leaving = max(s.leaving, how)
+// patienceMax is how long a leaving voter waits for a newcomer to become ready, in intervals.
+const patienceMax = 3 * stableAfter
+
+// Leave announces that this replica will exit for good within a time.
+func (s *State) Leave(within time.Duration) {
+	s.leaving, s.leavingSince = LeavingSoon, s.now
+	s.hurriesAt = s.now + min(within/2, patienceMax*s.Interval)
 	clear(s.called)
 }
 
@@ -20,10 +24,10 @@ func (s *State) Stop() {
 // isExiting reports whether this replica has little time to hand over its vote.
 func (s *State) isExiting() bool { return s.leaving != staying || s.stopping }
 
-// Released reports whether a leaving replica can exit without taking a vote or the last copy.
+// Released reports whether a leaving replica can exit without taking a vote with it.
 func (s *State) Released() bool {
 	if !s.cluster.Known() || !s.isMember() {
-		return !s.facts.Founding && !s.hasLastCopy()
+		return !s.facts.Founding
 	}
 	roster := s.Attached()
 	if roster == nil || s.isVoter() {

@@ -199,10 +199,6 @@ func (p *Pilot) Serve(ctx context.Context, conn *transport.Conn) {
 		if err != nil {
 			return
 		}
-		if r.Offer != nil {
-			p.serveBackup(s, r)
-			return
-		}
 		own := p.incoming(r)
 		if isNews(&before, &r) {
 			p.Wake()

@@ -2,10 +2,7 @@ package autopilot
 
 import (
 	"fmt"
-	"slices"
 	"time"
-
-	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
 
 // A member's default directory turns up at a new address when its container restarts, or when
@@ -19,8 +16,8 @@ import (
 //
 // Without a leader it waits for a silent address without limit, as forming and recovery do. That
 // address does not wait for it in turn: an unconfirmed replica responds to calls, and becomes
-// ready. It reports its cluster and its log, so that no empty cluster forms meanwhile, and a
-// recovery keeps its state. But no replica takes it for the member, or learns of a cluster from it.
+// ready. It reports its cluster, so that no empty one forms meanwhile, and a recovery keeps its
+// log. But no replica takes it for the member, or learns of a cluster from it.
 
 // A twin is another process with this replica's data directory.
 type twin struct {
@@ -109,7 +106,8 @@ func (s *State) doubt() string {
 		switch c := s.contacts[address]; {
 		case c == nil || !s.within(c.asked, freshFor):
 			return s.discovery.silence(address)
-		case c.Cluster.Known() && c.Leaderless == 0:
+		//fault:copy-resumes-next-to-a-leader false
+		case c.Cluster.Known() && !c.Leaderless:
 			return fmt.Sprintf("replica %s has a leader, which has not responded", c.ID)
 		}
 	}
@@ -150,38 +148,4 @@ func (s *State) awaitingConfirmation() string {
 		text += ": " + doubt
 	}
 	return text
-}
-
-// checkMove carries out State.CheckMove. After an error the node has stopped.
-func (p *Pilot) checkMove() error {
-	var resume bool
-	var setAside error
-	p.with(func(s *State) { resume, setAside = s.CheckMove() })
-	switch {
-	case setAside != nil:
-		p.node.SetAside(setAside)
-		return setAside
-	case resume:
-		if err := p.node.Confirm(); err != nil {
-			return err
-		}
-		p.with(func(s *State) { s.Unconfirmed = false })
-	}
-	return nil
-}
-
-// Record returns the endings that a replica which has left should leave behind, as Config.Endings.
-// Nothing says how much time passes until they are read, so none has a wait. One that still needs a
-// wait is omitted, because the first word of an ending counts. The exception is the cluster that
-// has ended as this replica left it, for whose clients no successor waits.
-func (p *Pilot) Record() (all []member.Ending) {
-	p.with(func(s *State) {
-		all = slices.DeleteFunc(s.knownEndings(), func(e member.Ending) bool {
-			return e.Quiet > 0 && (e.Lost || e.Cluster != s.facts.Cluster) || !s.applies("an end leaves a record")
-		})
-	})
-	for i := range all {
-		all[i].Quiet = 0
-	}
-	return all
 }

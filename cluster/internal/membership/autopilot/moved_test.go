@@ -134,3 +134,41 @@ func TestMovedVoterOutwaitsItsOwnVote(t *testing.T) {
 		}
 	}
 }
+
+// Each clause of D2 keeps a possible copy out of Raft.
+//
+//fault:copy-resumes-next-to-a-leader
+func TestDoubtsAboutAMovedDirectory(t *testing.T) {
+	for _, test := range []struct {
+		listed     string // of which only b responds
+		after      time.Duration
+		leaderless bool
+		want       string
+	}{
+		{"b", time.Minute, true, "does not list this replica"},
+		{"a b c", time.Minute, true, "no response from c"},
+		{"a b", time.Minute, false, "replica b has a leader"},
+		{"a b", time.Second, true, "for a leader to announce itself"},
+		{"a b", time.Minute, true, ""},
+	} {
+		s := NewState(Config{Self: ref("a"), Address: "a", Interval: time.Second, Unconfirmed: true})
+		s.pass(test.after, strings.Fields(test.listed)...)
+		s.ReceiveReply("b", s.now, Report{Ref: ref("b"), Address: "b", Cluster: oldest, Leaderless: test.leaderless})
+		if resumes, _ := s.CheckMove(); resumes != (test.want == "") || !strings.Contains(s.doubt(), test.want) {
+			t.Errorf("%+v: it resumes: %v, and its doubt is %q", test, resumes, s.doubt())
+		}
+	}
+}
+
+// Neither the copy nor the original can discover the other.
+//
+//fault:unlisted-original-is-missed
+func TestCopyCallsItsOldAddress(t *testing.T) {
+	w, original := soleVoter(t)
+	w.dns.dropped, original.lookupAt = w.replicas, forever
+	w.run(5 * second)
+	copied := w.startOn(original)
+	copied.members = nil // as if the configuration had an earlier address
+	w.run(2 * settleFor * second)
+	require.True(t, copied.Self != original.Self, "the copy has resumed")
+}

@@ -2,7 +2,6 @@ package autopilot
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -20,23 +20,18 @@ import (
 // A Node is what a Pilot acts on.
 type Node interface {
 	Facts() Facts
-	Disk
+	// Record returns the data directory's record, and Amend changes it durably. After an error, the
+	// node has stopped.
+	Record() datadir.Record
+	Amend(func(*datadir.Record)) error
 
-	// These change the data directory durably. After an error, the node has stopped.
-
-	// Remember records the cluster that an empty node knows of, or that it knows of none.
-	Remember(member.ClusterID) error
-	// Await records the result of State.Awaiting.
-	Await(member.Ending) error
-	// Form creates a cluster with this node as its only voter, unless it has just been admitted to
-	// one. With inherit, the cluster first restores what the node keeps for it.
-	Form(level api.Level, inherit bool) error
-	// Retire makes the next start a new, empty node. Only the first call has an effect.
-	Retire(member.Retirement) error
-
+	// Resume lets an unconfirmed node take part in Raft. After an error, the node has stopped.
+	Resume() error
+	// SetAside stops the node, whose next start sets the whole directory aside.
+	SetAside(why error)
 	// Restart stops a retired node, so that its owner opens it again.
 	Restart()
-	// CheckRemoved retires and stops the node if the leader confirms that it is no longer a member.
+	// CheckRemoved calls Pilot.Removed if the leader confirms that the node is no member.
 	CheckRemoved(context.Context)
 
 	// The rest are for the leader.
@@ -70,12 +65,13 @@ type Options struct {
 	// WallClock is what the replica reports for the token floor.
 	WallClock func() api.WallTime
 	Logger    *slog.Logger
-	// Alarm logs what an operator must see even if the program has no logger.
-	Alarm func(message string, args ...any)
+	// Alarm and Warn log what an operator must see even if the program has no logger.
+	Alarm, Warn func(message string, args ...any)
 
 	// The simulation sets these.
-	clock  func() time.Time
-	random func(n int) int
+	clock        func() time.Time
+	random       func(n int) int
+	newClusterID func(time.Time) member.ClusterID
 }
 
 // A Pilot runs a State: it feeds it reports, lookups and facts, and carries out its decisions. It
@@ -93,8 +89,6 @@ type Pilot struct {
 	suspension atomic.Pointer[published]
 	ending     atomic.Bool // the leader is about to end its cluster
 
-	inheriting sync.Mutex // held while a backup is stored or deleted
-
 	mu      sync.Mutex // guards the fields below; never held across I/O
 	state   *State
 	leader  string        // as last published
@@ -106,12 +100,10 @@ type Pilot struct {
 	leaseDue     time.Duration
 
 	// Used only by Run:
-	remembered member.ClusterID
-	awaited    member.ClusterID
-	alarmed    member.ClusterID // the last rival that was reported
-	waiting    string           // as last logged
-	problems   []string         // as of the last round
-	checkedAt  time.Duration    // when CheckRemoved was last called
+	alarmed   member.ClusterID // the last rival that was reported
+	waiting   string           // as last logged
+	problems  []string         // as of the last round
+	checkedAt time.Duration    // when CheckRemoved was last called
 }
 
 // A published Suspension has the time at which it was decided.
@@ -123,12 +115,13 @@ type published struct {
 // New returns a Pilot that does nothing until Run is called.
 func New(o Options) *Pilot {
 	if o.clock == nil {
-		o.clock, o.random = time.Now, rand.IntN
+		o.clock, o.random, o.newClusterID = time.Now, rand.IntN, member.NewClusterID
 	}
+	o.load(new(o.Node.Record()))
 	p := &Pilot{
 		options: o, node: o.Node, startedAt: o.Elapsed(), links: newLinks(o.Dial), state: NewState(o.Config),
 		wakeRun: make(chan struct{}, 1), wakeLead: make(chan struct{}, 1), wakeLook: make(chan struct{}, 1),
-		released: make(chan struct{}), changed: make(chan struct{}), remembered: o.Seen, awaited: o.Awaited.Cluster,
+		released: make(chan struct{}), changed: make(chan struct{}),
 	}
 	p.with(func(*State) {})
 	return p
@@ -166,24 +159,23 @@ func (p *Pilot) with(f func(*State)) {
 
 // decisions are the results of one round of Run.
 type decisions struct {
-	cluster    member.ClusterID
-	awaiting   member.Ending
-	calls      []string
-	form       bool
-	level      api.Level
-	inherit    bool
-	lost       member.ClusterID // the youngest cluster that has ended, if by quorum loss
-	retire     bool
-	retirement member.Retirement
-	released   bool
-	heir       string // where to send the offer, or ""
-	offer      Offer
-	removed    bool // this node takes itself for a member, but the leader does not
-	rival      *Report
-	own        []string // problems of this replica
-	fleet      []string // those that it sees as the leader
-	waiting    string
-	pause      time.Duration
+	cluster     member.ClusterID
+	awaiting    member.Ending
+	previous    member.Retirement
+	established bool
+	calls       []string
+	form        bool
+	level       api.Level
+	ended       member.Ending // of the youngest cluster that has ended
+	retire      bool
+	retirement  member.Retirement
+	released    bool
+	removed     bool // this node takes itself for a member, but the leader does not
+	rival       *Report
+	own         []string // problems of this replica
+	fleet       []string // those that it sees as the leader
+	waiting     string
+	pause       time.Duration
 }
 
 func decide(s *State, random func(n int) int) (d decisions) {
@@ -191,9 +183,10 @@ func decide(s *State, random func(n int) int) (d decisions) {
 	d.calls = s.Calls(random)
 	d.pause = s.Pause()
 	d.level, d.form = s.MayForm()
-	d.inherit, d.awaiting = s.Inherits(), s.Awaiting()
-	if len(s.endings) > 0 && s.endings[0].Lost {
-		d.lost = s.endings[0].Cluster
+	d.awaiting = s.Awaiting()
+	d.previous, d.established = s.Retired, s.Established
+	if len(s.endings) > 0 {
+		d.ended = s.endings[0].Ending
 	}
 	d.retirement, d.retire = s.Retirement()
 	d.released = s.leaving != staying && s.Released()
@@ -202,7 +195,6 @@ func decide(s *State, random func(n int) int) (d decisions) {
 		d.released = true
 	}
 	d.removed = s.SeemsRemoved()
-	d.heir, d.offer = s.Bequeath()
 	d.waiting = s.Waiting()
 	d.own = s.OwnProblems()
 	if s.term != nil && s.term.roster != nil {
@@ -223,7 +215,7 @@ func (p *Pilot) Run(ctx context.Context) {
 	defer cancel()
 	tasks.Go(func() { p.lookUp(ctx) })
 	for ctx.Err() == nil {
-		d, err := p.round()
+		d, err := p.round(ctx)
 		if err != nil {
 			return
 		}
@@ -233,9 +225,6 @@ func (p *Pilot) Run(ctx context.Context) {
 		}
 		for _, address := range d.calls {
 			tasks.Go(func() { _ = p.call(ctx, address) })
-		}
-		if d.heir != "" {
-			tasks.Go(func() { p.bequeath(d.heir, d.offer, p.backupSender(ctx, d.heir)) })
 		}
 		if d.removed && p.now()-p.checkedAt > p.options.Interval {
 			p.checkedAt = p.now()
@@ -251,7 +240,7 @@ func (p *Pilot) Run(ctx context.Context) {
 
 // round decides, and saves what must be durable before any call. After an error the node has
 // stopped.
-func (p *Pilot) round() (d decisions, err error) {
+func (p *Pilot) round(ctx context.Context) (d decisions, err error) {
 	facts := p.node.Facts()
 	p.with(func(s *State) {
 		s.Update(facts)
@@ -261,42 +250,11 @@ func (p *Pilot) round() (d decisions, err error) {
 		}
 	})
 	p.log(&d)
-	return d, p.save(&d, facts)
+	return d, p.save(ctx, &d)
 }
 
 // Wake makes the Pilot read the node's facts again.
 func (p *Pilot) Wake() { wait.Wake(p.wakeRun) }
-
-// save carries out the decisions that change the data directory.
-func (p *Pilot) save(d *decisions, facts Facts) error {
-	if d.retire {
-		return p.node.Retire(d.retirement)
-	}
-	if err := errors.Join(p.checkMove(), p.disinherit()); err != nil {
-		return err
-	}
-	if d.awaiting.Cluster != p.awaited {
-		p.awaited = d.awaiting.Cluster
-		if err := p.node.Await(d.awaiting); err != nil {
-			return err
-		}
-	}
-	switch {
-	case facts.Cluster.Known():
-		return nil
-	case d.form:
-		defer p.Wake()
-		if d.lost.Known() && !d.inherit {
-			p.options.Alarm("no replica has the lost cluster's state: its stored values, jobs and holds are gone",
-				"cluster", d.lost.String())
-		}
-		return p.node.Form(d.level, d.inherit)
-	case d.cluster != p.remembered:
-		p.remembered = d.cluster
-		return p.node.Remember(d.cluster)
-	}
-	return nil
-}
 
 func (p *Pilot) log(d *decisions) {
 	if d.waiting != p.waiting && d.waiting != "" {

@@ -115,13 +115,12 @@ func (p *Pilot) end(ctx context.Context) error {
 		p.ending.Store(false)
 		return err
 	}
-	if err := p.node.Retire(retirement); err != nil {
+	if err := p.giveUp(retirement); err != nil {
 		return err
 	}
 	p.options.Logger.Info("the cluster has ended", "cluster", ending.Cluster.String())
 	if !retirement.Orphaned && p.node.Stores() {
-		p.options.Alarm("the last replica has left: the cluster's stored values, jobs and manual holds are gone",
-			"cluster", ending.Cluster.String())
+		p.options.Warn("the last replica has left: "+withoutLog, "cluster", ending.Cluster.String())
 	}
 	p.with(func(s *State) { s.End(ending) })
 	p.Wake()

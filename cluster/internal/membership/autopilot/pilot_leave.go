@@ -46,43 +46,63 @@ func (p *Pilot) release() {
 	}
 }
 
-// patienceMax is how long a leaving voter waits for a newcomer to become ready, in intervals.
-const patienceMax = 3 * stableAfter
+// timeLeft returns the time until a context's deadline.
+func timeLeft(ctx context.Context) time.Duration {
+	if deadline, ok := ctx.Deadline(); ok {
+		return time.Until(deadline)
+	}
+	return forever
+}
 
 // Leave announces that this replica is about to exit for good, and waits until it can do so without
-// taking a vote with it. The node is then retired. If ctx ends first, the node remains a voter.
+// taking a vote with it. The node is then retired. After an error, its directory must be kept.
 func (p *Pilot) Leave(ctx context.Context) error {
-	patience := patienceMax * p.options.Interval
-	if deadline, ok := ctx.Deadline(); ok {
-		patience = min(patience, time.Until(deadline)/2)
-	}
-	announce := func(how Leaving) {
-		p.with(func(s *State) { s.Leave(how) })
-		p.Wake()
-		wait.Wake(p.wakeLead)
-	}
-	announce(LeavingSoon)
-	hurry := time.AfterFunc(patience, func() { announce(LeavingNow) })
-	defer hurry.Stop()
+	p.with(func(s *State) { s.Leave(timeLeft(ctx)) })
+	p.Wake()
+	wait.Wake(p.wakeLead)
 	select {
 	case <-p.released:
-		err := p.node.Retire(member.Retirement{}) // first, so that no leader admits it meanwhile
-		//fault:spare-leaves-silently skip
-		p.sayGoodbye(ctx)
-		return err
 	case <-ctx.Done():
-		why := "no other replica has taken over"
-		if status := p.Status(); status.Waiting != "" || status.Problems != nil {
-			why = cmp.Or(status.Waiting, strings.Join(status.Problems, "; "))
+		if record := p.node.Record(); record.Cluster.Known() && record.Retired == nil {
+			status := p.Status()
+			why := cmp.Or(status.Waiting, strings.Join(status.Problems, "; "), "no other replica has taken over")
+			return fmt.Errorf("%w: this replica is still a member, and keeps its directory: %s", context.Cause(ctx), why)
 		}
-		what := "is still a member"
-		p.with(func(s *State) {
-			if s.hasLastCopy() {
-				what = "might have the last copy of the stored values and jobs, and keeps its directory"
-			}
-		})
-		return fmt.Errorf("this replica %s: %s: %w", what, why, context.Cause(ctx))
 	}
+	err := p.finishLeaving() // first, so that no leader admits it meanwhile
+	//fault:spare-leaves-silently skip
+	p.sayGoodbye(ctx)
+	return err
+}
+
+var errKeepsLog = errors.New("this replica keeps its directory, which might have the lost cluster's best log: " +
+	"restart it before a new cluster forms. Without a log, " + withoutLog)
+
+// finishLeaving retires a replica that has no vote, unless a recovery needs its directory.
+func (p *Pilot) finishLeaving() error {
+	needed := false
+	p.with(func(s *State) { needed = s.needsDirectory() && s.applies("a survivor keeps its directory") })
+	//fault:survivor-deletes-its-log false
+	if needed {
+		return errKeepsLog
+	}
+	return p.giveUp(member.Retirement{})
+}
+
+// Endings returns the endings that a replica which has left should leave behind, as Config.Endings.
+// Nothing says how much time passes until they are read, so none has a wait. One that still needs a
+// wait is omitted, because the first word of an ending counts. The exception is the cluster that
+// has ended as this replica left it, for whose clients no successor waits.
+func (p *Pilot) Endings() (all []member.Ending) {
+	p.with(func(s *State) {
+		all = slices.DeleteFunc(s.knownEndings(), func(e member.Ending) bool {
+			return e.Quiet > 0 && (e.Lost || e.Cluster != s.facts.Cluster) || !s.applies("an end leaves a record")
+		})
+	})
+	for i := range all {
+		all[i].Quiet = 0
+	}
+	return all
 }
 
 // Stop announces that this replica is about to exit, but remains a member. It waits briefly until a
@@ -98,11 +118,7 @@ func (p *Pilot) Stop(ctx context.Context) {
 	}
 	p.Wake()
 	wait.Wake(p.wakeLead)
-	patience := settleFor * p.options.Interval
-	if deadline, ok := ctx.Deadline(); ok {
-		patience = min(patience, time.Until(deadline)/2)
-	}
-	wait.For(ctx, p.released, patience)
+	wait.For(ctx, p.released, min(timeLeft(ctx)/2, settleFor*p.options.Interval))
 	p.with((*State).Stopped)
 }
 

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport"
@@ -19,7 +19,9 @@ type spareNode struct{ Node }
 
 func (spareNode) Facts() Facts { return Facts{} }
 
-func (spareNode) Retire(member.Retirement) error { return nil }
+func (spareNode) Record() datadir.Record { return datadir.Record{} }
+
+func (spareNode) Amend(func(*datadir.Record)) error { return nil }
 
 // Run usually reports the departure too, but the process can exit before that report is sent.
 //

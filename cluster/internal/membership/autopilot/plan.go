@@ -74,14 +74,11 @@ func (f *fleet) count(is func(Replica) bool) (n int) {
 // because one more voter would tolerate no more failures.
 //
 // Dead and unsound voters count up to three (A3): they might recover. Beyond that they do not,
-// because five voters of which two are dead tolerate no failure, and the three alone one. Unlisted
-// voters never count, because too many of them stop the leader (R1).
+// because five voters of which two are dead tolerate no failure, and the three alone one.
 func (f *fleet) target(candidate func(Replica) bool) int {
 	n := f.count(candidate) + f.count(keepsVote)
 	if f.without != "silence never shrinks" {
-		ailing := f.count(func(r Replica) bool {
-			return r.Voter && r.Leaving == staying && !remains(r) && r.Unsound != unlisted
-		})
+		ailing := f.count(func(r Replica) bool { return r.Voter && r.Leaving == staying && !remains(r) })
 		n = max(n, min(n+ailing, votersTolerant))
 	}
 	n = min(n, f.Voters)

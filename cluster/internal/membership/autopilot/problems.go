@@ -50,7 +50,7 @@ func (s *State) fleetProblems(f *fleet) (all []string) {
 		if c == nil || !s.isPresent(c) {
 			continue
 		}
-		if r.Unsound != "" && r.Unsound != unlisted && r.Ref != s.Self && s.isLasting(&c.Report, max(c.since, s.term.began)) {
+		if r.Unsound != "" && r.Ref != s.Self && s.isLasting(&c.Report, max(c.since, s.term.began)) {
 			all = append(all, fmt.Sprintf("replica %s cannot take a vote: %s", r.ID, r.Unsound))
 		}
 		if c.Uptime > listingLag*s.Interval && !s.within(max(lastListed(r), s.awake), viewFor) {

@@ -5,61 +5,75 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-// Of the voters a, b and c, only a and b are left. A recovery must wait exactly if b would vote for
-// a. The simulation needs about a thousand histories to find the difference.
-func TestElectableNeedsAnUpToDateLog(t *testing.T) {
-	a, b, c := member.Ref{ID: "a"}, member.Ref{ID: "b"}, member.Ref{ID: "c"}
-	candidate := Report{Ref: a, Voters: []member.Ref{a, b, c}, LastTerm: 2, LastIndex: 10}
-	for name, test := range map[string]struct {
-		other Report
-		want  bool
-	}{
-		"the same log":             {Report{Ref: b, LastTerm: 2, LastIndex: 10}, true},
-		"a longer, but older log":  {Report{Ref: b, LastTerm: 1, LastIndex: 20}, true},
-		"a longer log":             {Report{Ref: b, LastTerm: 2, LastIndex: 11}, false},
-		"a shorter, but newer log": {Report{Ref: b, LastTerm: 3, LastIndex: 5}, false},
-		"no vote":                  {Report{Ref: member.Ref{ID: "d"}}, false},
+var lost, successor = member.ClusterID{2}, member.ClusterID{3}
+
+// newSurvivor returns a replica that keeps a lost cluster's log, up to entry 10 in term 2.
+func newSurvivor() *State {
+	return NewState(Config{Self: ref("a"), Address: "a", Interval: time.Second, Retired: member.Retirement{
+		Ending: member.Ending{Cluster: lost, Lost: true}, Ended: true, LastTerm: 2, LastIndex: 10,
+	}})
+}
+
+//fault:longest-log-wins
+func TestBestLogForms(t *testing.T) {
+	for other, want := range map[member.Log]bool{
+		{}: false,
+		{Cluster: lost, LastTerm: 2, LastIndex: 9}:      false,
+		{Cluster: lost, LastTerm: 2, LastIndex: 11}:     true,
+		{Cluster: lost, LastTerm: 1, LastIndex: 20}:     false,
+		{Cluster: lost, LastTerm: 3, LastIndex: 5}:      true,
+		{Cluster: successor, LastTerm: 1, LastIndex: 5}: true,
 	} {
-		if got := isElectable(&candidate, []Report{candidate, test.other}); got != test.want {
-			t.Errorf("next to a replica with %s: %v, want %v", name, got, test.want)
+		if got := newSurvivor().ranksBelow(&Report{Kept: other}); got != want {
+			t.Errorf("it defers to the log %+v: %v, want %v", other, got, want)
 		}
 	}
 }
 
-// R1 needs a majority of the voters to be listed. Half of four are none.
-func TestLeaderNeedsAListedQuorum(t *testing.T) {
-	all := []string{"a", "b", "c", "d", "e"}
-	for voters, quorum := range map[int]int{1: 1, 2: 2, 3: 2, 4: 3, 5: 3} {
-		for listed := range voters + 1 {
-			s := newLeader(Config{RecoverAfter: 20 * time.Second}, all[:voters]...)
-			s.pass(11*time.Second, all[:listed]...)
-			if suspension := s.Suspension(); suspension.Covers(s.now) != (listed < quorum) {
-				t.Errorf("with %d of %d voters listed, the leader is suspended: %v", listed, voters, listed >= quorum)
+//fault:brief-leader-discards-log
+func TestKeptLogOutlastsABriefLeader(t *testing.T) {
+	for _, caughtUp := range []bool{false, true} {
+		s := newSurvivor()
+		lead := func(intervals time.Duration) (discarded bool) {
+			for range intervals {
+				s.Receive(Report{Ref: ref("b"), Address: "b", Cluster: successor, Member: true, Roster: new(Roster)})
+				s.pass(time.Second)
 			}
+			return !s.kept().Exists()
 		}
+		require.True(t, !lead(steadyFor-1), "it has discarded its log under a brief leader")
+		s.pass(deadAfter * time.Second)
+		require.True(t, s.needsDirectory(), "it would delete its log, although the successor has no leader")
+		require.True(t, !lead(steadyFor/2), "two brief leaders have counted as a steady one")
+		s.Update(Facts{CaughtUp: caughtUp})
+		require.True(t, lead(1) == caughtUp, "want the log discarded exactly if the replica has caught up")
+		require.True(t, caughtUp || lead(steadyFor), "it has kept its log under a steady leader")
 	}
 }
 
-// The survivors of two clusters, of which neither can elect a leader, must not wait for each other.
-// One that still has a leader does hold up a recovery.
-func TestTwoLostClustersRecover(t *testing.T) {
-	const recoverAfter = 20 * time.Second
-	for leaderless, want := range map[time.Duration]bool{0: false, time.Hour: true} {
-		s := newLeader(Config{RecoverAfter: recoverAfter}, "a", "b", "c")
-		facts := s.facts
-		facts.Leads, facts.Leader = false, ""
-		s.Update(facts)
-		other := Report{Ref: ref("x"), Address: "x", Cluster: oldest, Member: true, Leaderless: leaderless}
-		for range 3 * recoverAfter / time.Second {
-			s.pass(time.Second, "a", "x")
-			other.Uptime = time.Hour + s.now
-			s.ReceiveReply("x", s.now, other)
-			s.checkLost()
-		}
-		if got := s.hasEnded(facts.Cluster); got != want {
-			t.Errorf("next to a replica that is leaderless for %v, the cluster is lost: %v, want %v", leaderless, got, want)
-		}
+// After a second loss, the order of the clusters' IDs decides whose log is restored.
+//
+//fault:successor-sorts-by-its-clock
+func TestSuccessorIsYoungerWhateverItsClock(t *testing.T) {
+	w := newWorld(0, "", func(string, ...any) {})
+	c := w.withoutQuorum()
+	for _, r := range w.replicas {
+		r.skew = -time.Hour
+	}
+	w.requireRestored(c)
+	require.True(t, w.problems == nil && compareAge(c.id, w.clusters[1].id) < 0, "the successor is the older cluster")
+}
+
+// A record without its wait would hide the wait from the replicas that hear it first.
+func TestRecordOmitsEndingsThatNeedAWait(t *testing.T) {
+	_, r := soleVoter(t)
+	own := r.Cluster()
+	r.End(member.Ending{Cluster: member.ClusterID{200}, Quiet: time.Minute, Lost: true})
+	r.End(member.Ending{Cluster: own, Quiet: time.Minute})
+	if got := r.pilot.Endings(); len(got) != 1 || got[0] != (member.Ending{Cluster: own}) {
+		t.Errorf("the record is %+v, want only the replica's own cluster, without a wait", got)
 	}
 }

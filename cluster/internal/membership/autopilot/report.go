@@ -39,22 +39,14 @@ type Report struct {
 	Leader string `json:"leader,omitempty"`
 	// Roster is set only by a leader that is in contact with a quorum.
 	Roster *Roster `json:"roster,omitempty"`
-	// Leaderless is how long it has had no leader, and Voters are the voters that it knew last.
-	Leaderless time.Duration `json:"leaderless_ns,omitempty"`
-	Voters     []member.Ref  `json:"voters,omitempty"`
-	// LastIndex and LastTerm identify its last log entry. They are set only without a leader.
-	LastIndex api.Index `json:"last_index,omitempty"`
-	LastTerm  uint64    `json:"last_term,omitempty"`
+	// Leaderless means that it has no leader now.
+	Leaderless bool `json:"leaderless,omitempty"`
 
 	// Proposing asks the receiver for its promise. See form.go.
 	Proposing bool       `json:"proposing,omitempty"`
 	Promised  member.Ref `json:"promised_to,omitzero"`
-	// Inherited is the last index of the log or the backup that it keeps for a successor, or 0.
-	Inherited api.Index `json:"inherited,omitempty"`
-	// InheritedFrom is that cluster.
-	InheritedFrom member.ClusterID `json:"inherited_from,omitzero"`
-	// Offer turns the stream into the transfer of a backup. See heir.go.
-	Offer *Offer `json:"offer,omitempty"`
+	// Kept is the log of a lost cluster that it keeps for a successor. See recover.go.
+	Kept member.Log `json:"kept,omitzero"`
 
 	// Endings lists the latest clusters that are known to have ended.
 	Endings []member.Ending `json:"endings,omitempty"`
@@ -128,7 +120,7 @@ var errReport = errors.New("malformed report")
 func (r *Report) check() error {
 	valid := validReplica(r.Ref, r.Address, r.Zone) && r.Leaving <= LeavingNow &&
 		(r.Leader == "" || member.ValidAddress(r.Leader, member.Dialable) == nil) &&
-		len(r.Voters) <= member.Max && len(r.Endings) <= endingsMax
+		len(r.Endings) <= endingsMax
 	for _, e := range r.Endings {
 		valid = valid && e.Cluster.Known() && e.Token <= api.FloorLimit && e.Quiet >= 0 && e.Quiet <= quietMax
 	}
@@ -136,9 +128,6 @@ func (r *Report) check() error {
 		invalid := func(m Replica) bool { return !validReplica(m.Ref, m.Address, m.Zone) }
 		valid = valid && r.Cluster.Known() && len(r.Roster.Members) <= member.Max &&
 			!slices.ContainsFunc(r.Roster.Members, invalid)
-	}
-	if o := r.Offer; o != nil {
-		valid = valid && o.Cluster.Known() && o.Size > 0 && o.Size <= backupSizeMax
 	}
 	if !valid {
 		return errReport

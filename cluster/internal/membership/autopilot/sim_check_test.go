@@ -32,9 +32,8 @@ func (w *world) check() {
 			} else if !w.canReach(c, r) {
 				r.unreachableAt[c] = w.now
 			}
-			if e, ended := r.endingOf(c.id); ended && !c.lost {
-				c.lost = true
-				w.checkLost(c, e.Lost)
+			if r.hasEnded(c.id) && !c.lost {
+				w.failf("%v is said to have ended", c)
 			}
 		}
 	}
@@ -110,11 +109,6 @@ func (w *world) checkStep(c *simCluster, step planner.Step) {
 		w.failf("%v has no quorum after: %v", c, step)
 	}
 	voters := w.voters(c)
-	if c.leader != nil && w.config.RecoverAfter > 0 && slices.ContainsFunc(c.members, func(m Replica) bool {
-		return !w.wasTold(c.leader, m.Address, w.config.RecoverAfter/4-second)
-	}) {
-		c.votersMax = 0 // it is not silence alone: RecoverAfter takes an unlisted voter for dead
-	}
 	if voters < c.votersMax && !w.anyLeft && len(w.clusters) == 1 {
 		w.failf("%v has fewer voters, although no replica has left: %v", c, step)
 	}
@@ -140,18 +134,6 @@ func (w *world) checkGrant(c *simCluster) {
 		if w.now < loser.grantedAt+leaseTTL || c.token < loser.token {
 			w.failf("%v grants token %d, but %v granted %d at %v", c, c.token, loser, loser.token, loser.grantedAt)
 		}
-	}
-}
-
-// checkLost checks A5 when a replica first takes a cluster for ended that has not ended itself.
-func (w *world) checkLost(c *simCluster, declared bool) {
-	w.trace("%v is declared lost", c)
-	if !declared {
-		w.failf("%v is said to have ended", c)
-	}
-	// RecoverAfter asserts that all replicas get the same answers, except for caches.
-	if !w.dns.bySide && w.now < c.grantedAt+leaseTTL {
-		w.failf("%v is declared lost, but granted a lock at %v", c, c.grantedAt)
 	}
 }
 
@@ -188,16 +170,16 @@ func (w *world) checkReady(r *replica) {
 	}
 }
 
-// awaitsOperator reports whether a replica knows of a cluster that has lost quorum, or whose end it
-// could not hear.
-func (w *world) awaitsOperator() bool {
+// awaitingOperator returns a cluster that a replica knows of, and that has lost quorum or whose end
+// it could not hear; or nil.
+func (w *world) awaitingOperator() *simCluster {
 	for _, c := range w.clusters {
 		known := slices.ContainsFunc(w.replicas, func(r *replica) bool { return r.Cluster() == c.id })
 		if known && (c.unheard || !c.hasEnded() && w.quorum(c, anySide) == nil) {
-			return w.config.RecoverAfter == 0
+			return c
 		}
 	}
-	return false
+	return nil
 }
 
 // disorder says why the fleet is not in its final shape, or returns "".
@@ -205,11 +187,10 @@ func (w *world) disorder() string {
 	if len(w.replicas) == 0 {
 		return ""
 	}
-	i := slices.IndexFunc(w.clusters, func(c *simCluster) bool { return c.id == w.replicas[0].Cluster() })
-	if i < 0 || w.clusters[i].leader == nil || w.clusters[i].grantedAt != w.now {
+	c := w.cluster(w.replicas[0].Cluster())
+	if c == nil || c.leader == nil || c.grantedAt != w.now {
 		return "no cluster grants locks: " + w.replicas[0].Waiting()
 	}
-	c := w.clusters[i]
 	available, voting := make(map[string]int), make(map[string]int)
 	for _, r := range w.replicas {
 		available[r.zone]++

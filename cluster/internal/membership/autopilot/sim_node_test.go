@@ -1,12 +1,12 @@
 package autopilot
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -14,15 +14,12 @@ import (
 
 // A disk is a data directory.
 type disk struct {
-	member.Ref
-	cluster  *simCluster
-	seen     member.ClusterID
-	retired  member.Retirement  // its previous contents
-	retiring *member.Retirement // its present contents
-	awaited  member.Ending
-	address  string
-	endings  []member.Ending
+	datadir.Record
+	cluster *simCluster // that the record names
+	aside   simLog
 }
+
+func (w *world) newDisk() disk { return disk{Record: datadir.Record{Ref: w.newRef()}} }
 
 // A simNode is a replica's Node. Any of its calls can fail, before or after taking effect.
 type simNode struct {
@@ -57,38 +54,37 @@ func (n simNode) commit(effect func(*simCluster)) error {
 
 func (n simNode) Facts() Facts { return n.w.facts(n.r) }
 
-func (n simNode) Remember(cluster member.ClusterID) error {
-	return n.try(func() { n.r.disk.seen = cluster })
-}
+func (n simNode) Record() datadir.Record { return n.r.disk.Record }
 
-func (n simNode) Await(e member.Ending) error {
-	n.r.disk.awaited = e
-	return nil
-}
-
-func (n simNode) Form(_ api.Level, inherit bool) error {
-	return n.try(func() {
-		n.w.form(n.r)
-		if inherit {
-			n.r.disk.cluster.inherited = n.r.disk.retired.Cluster
+// Amend also does what a node and Raft do about a change of the record.
+func (n simNode) Amend(change func(*datadir.Record)) error {
+	w, r := n.w, n.r
+	err := n.try(func() {
+		before := r.disk.Record
+		change(&r.disk.Record)
+		switch why := r.disk.Retired; {
+		case r.disk.Cluster != before.Cluster:
+			w.form(r)
+		case r.disk.Address != before.Address:
+			w.move(r)
+		case why != before.Retired && why.Ended && !why.Lost && !r.disk.cluster.hasEnded():
+			w.end(r.disk.cluster, r)
 		}
 	})
+	r.failed = r.failed || err != nil
+	if c := r.disk.cluster; r.failed && c != nil && c.endedAt == w.now {
+		c.unheard = true
+	}
+	return err
 }
 
-func (n simNode) Retire(why member.Retirement) error {
-	c := n.r.disk.cluster
-	if n.r.disk.retiring == nil && why.Ended && !why.Lost && !c.hasEnded() {
-		n.w.end(c, n.r)
-	}
-	n.r.disk.retiring = cmp.Or(n.r.disk.retiring, &why)
-	return nil
-}
+func (n simNode) Resume() error { return nil }
 
 func (n simNode) Restart() {}
 
 func (n simNode) CheckRemoved(context.Context) {
 	if c := n.r.disk.cluster; !c.has(n.r.disk.Ref) && !n.r.isUnconfirmed() {
-		_ = n.Retire(member.Retirement{Ending: member.Ending{Cluster: c.id}})
+		n.r.pilot.Removed()
 	}
 }
 

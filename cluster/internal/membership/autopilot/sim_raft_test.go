@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -34,13 +35,23 @@ type simCluster struct {
 	lost               bool             // it was declared lost
 }
 
-func (c *simCluster) String() string { return fmt.Sprintf("cluster %x%x", c.id[0], c.id[15]) }
+func (c *simCluster) String() string { return fmt.Sprintf("cluster %x", c.id[2:5]) }
 
 func (c *simCluster) has(who member.Ref) bool {
 	return slices.ContainsFunc(c.members, func(m Replica) bool { return m.Ref == who })
 }
 
 func (c *simCluster) hasEnded() bool { return c.endedAt != forever }
+
+// cluster returns the cluster with an ID, or nil.
+func (w *world) cluster(id member.ClusterID) *simCluster {
+	for _, c := range w.clusters {
+		if c.id == id {
+			return c
+		}
+	}
+	return nil
+}
 
 // end records that a cluster's last voter has ended it.
 func (w *world) end(c *simCluster, last *replica) {
@@ -54,6 +65,7 @@ func (w *world) end(c *simCluster, last *replica) {
 }
 
 func (w *world) depose(c *simCluster) {
+	c.leader.tail = api.Index(w.rng.IntN(20))
 	c.leader, c.electAt = nil, w.now+time.Duration(2+w.rng.IntN(7))*tick
 }
 
@@ -67,7 +79,7 @@ func (w *world) elect(c *simCluster, r *replica) {
 
 // member returns the running replica that has a member's disk, or nil.
 func (w *world) member(c *simCluster, m Replica) *replica {
-	if r := w.at(m.Address); r != nil && r.disk.Ref == m.Ref && r.disk.cluster == c && r.disk.retiring == nil {
+	if r := w.at(m.Address); r != nil && r.disk.Ref == m.Ref && r.disk.cluster == c && r.disk.Retired == nil {
 		return r
 	}
 	return nil
@@ -115,7 +127,7 @@ func (w *world) replicate(c *simCluster) {
 	}
 	for _, m := range c.members {
 		if r := w.member(c, m); w.accepts(c.leader, r) && !r.full {
-			r.members, r.changes = c.members, c.changes
+			r.members, r.changes, r.tail = c.members, c.changes, 0
 		}
 	}
 	if len(c.leader.facts.Members) > 0 && !c.leader.pilot.Suspended() { // a node first reads its log
@@ -131,7 +143,7 @@ func (w *world) facts(r *replica) Facts {
 		return Facts{Full: r.full}
 	}
 	f := Facts{Cluster: c.id, Members: r.members, LastTerm: r.changes, LastToken: c.token, Full: r.full}
-	f.LastIndex = api.Index(1 + r.changes)
+	f.LastIndex = api.Index(1+r.changes) + r.tail
 	if c.leader == nil || !w.accepts(c.leader, r) || !c.has(r.disk.Ref) || r.isUnconfirmed() {
 		return f
 	}
@@ -161,7 +173,8 @@ func (w *world) execute(c *simCluster, step planner.Step) {
 	c.members = slices.Clone(c.members)
 	switch step.Action {
 	case planner.Join:
-		w.at(step.Address).disk.cluster = c
+		joiner := &w.at(step.Address).disk
+		joiner.cluster, joiner.Cluster, joiner.Seen = c, c.id, datadir.Sighting{}
 		c.members = append(c.members, Replica{Ref: who, Address: step.Address})
 		c.joinedAt[who] = w.now
 	case planner.Promote, planner.Demote:
@@ -183,11 +196,14 @@ func (w *world) form(r *replica) {
 		members:  []Replica{{Ref: r.disk.Ref, Address: r.address, Voter: true}},
 		token:    api.Token(w.now) + api.Token(w.rng.Int64N(int64(time.Minute))), // the floor, by a clock that is ahead
 		joinedAt: make(map[member.Ref]time.Duration), knownTo: make(map[*replica]bool), grantedAt: never, endedAt: forever,
-		formedAt: w.now,
+		formedAt: w.now, id: r.disk.Cluster,
 	}
-	c.id[0], c.id[15] = byte(len(w.clusters)/2), byte(len(w.clusters)+1)^byte(w.rng.IntN(2)<<7)
+	if r.disk.AwaitBackup {
+		c.inherited = r.disk.aside.cluster.id
+	}
 	w.trace("%s forms %v", r.disk.ID, c)
 	w.checkForming(r)
+	w.checkRestore(r, c)
 	for other, at := range r.apartAt {
 		other.unreachableAt[c] = at
 	}

@@ -10,13 +10,12 @@ import (
 // more closely than by the invariants. Their details and timing are still random.
 var situations = []func(*world){
 	(*world).forcedDeletion, (*world).fullDisk, (*world).latePort, (*world).behindBalancer, (*world).largeCappedFleet,
-	(*world).thawedVoter, (*world).staleDirectory, (*world).changingVerdict, (*world).blueGreen,
-	(*world).restartedReplacements, (*world).evictedQuorum, (*world).firstRollout, (*world).gracefulStop,
+	(*world).thawedVoter, (*world).staleDirectory, (*world).changingVerdict, (*world).wrongDiscovery,
+	(*world).firstRollout, (*world).gracefulStop, (*world).stoppedPair, (*world).restartBelowMinimum,
 	(*world).omittedCluster, (*world).unlistedCluster, (*world).lonelyNewcomer, (*world).leavingWitness,
-	(*world).secondCrash, (*world).restartAfterMeeting, (*world).allDeleted, (*world).wrongClock,
-	(*world).deployedWithoutQuorum, (*world).deletedWhileDown, (*world).briefLeader, (*world).movedDirectories,
-	(*world).copiedDirectory, (*world).crashThenStop, (*world).evictedSurvivors,
-	(*world).crashedFounder, (*world).stoppedPair,
+	(*world).secondCrash, (*world).restartAfterMeeting, (*world).wrongClock,
+	(*world).movedDirectories, (*world).copiedDirectory, (*world).crashThenStop,
+	(*world).deployedWithoutQuorum, (*world).evictedSurvivors, (*world).deposedSurvivor, (*world).crashedFounder,
 }
 
 // startFleet starts n replicas, and returns the cluster that they settle in.
@@ -147,10 +146,8 @@ func (w *world) leavingWitness() {
 		w.terminate(voters[0], leaveTimeout)
 	}
 	w.run(3 * second)
-	newcomer := w.start()
-	newcomer.side, newcomer.full = 1, w.rng.IntN(3) > 0 // with a full disk, it does not become the heir
+	w.start().side = 1
 	w.run(10 * second)
-	newcomer.full = false
 	w.heal()
 	w.settle()
 }
@@ -244,35 +241,30 @@ func (w *world) restartAfterMeeting() {
 	w.settle()
 }
 
-// blueGreen switches discovery from the voters to new replicas, long before the voters stop.
-func (w *world) blueGreen() {
-	w.config.RecoverAfter, w.dns.capped = 4*leaseTTL, false
-	c := w.startFleet(3)
-	blue := w.replicas
-	w.startFleet(1 + w.rng.IntN(4))
-	w.run(3 * second)
-	w.dns.dropped = blue
-	w.run(w.config.RecoverAfter)
-	if c.grantedAt != w.now {
-		w.failf("the cluster stops granting, although listed replicas could vote: %s", w.describe(c))
+// wrongDiscovery checks A5: discovery fails, or omits any of the replicas, or lists a stranger.
+func (w *world) wrongDiscovery() {
+	c := w.startFleet(1 + w.rng.IntN(6))
+	changes := c.changes
+	for range 3 {
+		w.dns.failing, w.dns.foreign = w.rng.IntN(2) == 0, w.rng.IntN(2) == 0
+		w.dns.dropped = w.replicas[w.rng.IntN(len(w.replicas)):]
+		for end := w.now + 45*second; w.now < end && len(w.problems) == 0; w.run(tick) {
+			if c.grantedAt != w.now || c.changes != changes {
+				w.failf("discovery has stopped the cluster, or changed its members: %s", w.describe(c))
+			}
+		}
 	}
 }
 
-// allDeleted replaces all replicas at once by ones that a cache lists only later.
-func (w *world) allDeleted() {
-	w.config.RecoverAfter, w.dns.capped, w.dns.dropsEarly = 6*leaseTTL, false, false
+// restartBelowMinimum scales a fleet to fewer than MinReplicas, and restarts its only voter.
+func (w *world) restartBelowMinimum() {
+	w.config.MinReplicas = 3
 	c := w.startFleet(3)
-	old := w.replicas
-	w.dns.dropped = []*replica{w.start(), w.start(), w.start()}
-	w.run(5 * second)
-	for _, r := range old {
+	for _, r := range w.replicas[1:] {
 		w.terminate(r, leaveTimeout)
 	}
-	w.run(leaseTTL)
-	if c.grantedAt != w.now {
-		w.failf("the cluster stops granting while its successors are not listed yet: %s", w.describe(c))
-	}
-	w.dns.dropped = nil
+	w.settle()
+	w.boot(w.pick())
 	w.requireKept(c, second)
 }
 
@@ -298,57 +290,6 @@ func (w *world) wrongClock() {
 			}
 		}
 	}
-	w.settle()
-}
-
-// restartedReplacements loses quorum for good. The platform restarts the replacements again and
-// again, because the fleet does not work.
-func (w *world) restartedReplacements() {
-	w.config.RecoverAfter = 2 * leaseTTL
-	c := w.startFleet(3)
-	var replacements []*replica
-	for i, r := range w.runningVoters(c) {
-		if i > 0 {
-			w.crash(r)
-			replacements = append(replacements, w.start())
-		}
-	}
-	for range 12 {
-		w.run(w.config.RecoverAfter * 2 / 3)
-		for _, r := range replacements {
-			if !c.lost {
-				w.boot(r)
-			}
-		}
-	}
-	if !c.lost {
-		w.failf("no recovery")
-	}
-	w.settle()
-}
-
-// evictedQuorum partitions a quorum from the rest, and unlists it. It learns of that late, from a
-// cache. Later its replicas might exit, and their addresses be reused on the other side.
-func (w *world) evictedQuorum() {
-	w.config.RecoverAfter, w.config.Voters = 2*leaseTTL, 3
-	c := w.startFleet(3 + w.rng.IntN(3))
-	quorum, reused := w.runningVoters(c), w.rng.IntN(2) == 0
-	quorum = quorum[:min(2, len(quorum))]
-	w.partitioned, w.dns.dropsSide = true, !reused
-	for _, r := range quorum {
-		r.side, r.lag = 1, int(leaseTTL/tick)
-	}
-	w.run(30 * second)
-	w.partitioned = false
-	for _, r := range quorum {
-		if reused {
-			w.exit(r)
-			next := w.start()
-			next.address, w.freed = r.address, nil
-			w.boot(next)
-		}
-	}
-	w.heal()
 	w.settle()
 }
 

@@ -108,7 +108,6 @@ func (w *world) restart(looping *replica) *replica {
 // faults of discovery.
 func (w *world) hostile() {
 	w.config.MinReplicas = []int{1, 1, 2, 3}[w.rng.IntN(4)]
-	w.config.RecoverAfter = time.Duration(w.rng.IntN(2)) * 2 * leaseTTL
 	w.dns.bySide = w.rng.IntN(3) == 0
 	w.dns.lagMax = max(w.dns.lagMax, w.rng.IntN(2)*int(leaseTTL/tick))
 	w.errorsIn = w.rng.IntN(2) * 10
@@ -126,7 +125,11 @@ func (w *world) hostile() {
 	for len(w.replicas) < w.config.MinReplicas+w.leaving() {
 		w.start()
 	}
-	w.settle()
+	remedy := w.declareLost
+	if w.rng.IntN(4) == 0 {
+		remedy = w.replaceTwice
+	}
+	w.repair(remedy)
 }
 
 func (w *world) leaving() (n int) {
@@ -213,7 +216,7 @@ func (w *world) settle() {
 		case why == "":
 		case w.now < end:
 			calm = -1
-		case !w.awaitsOperator():
+		case w.awaitingOperator() == nil:
 			w.failf("the fleet is stuck: %s", why)
 		}
 	}
@@ -261,32 +264,21 @@ func TestSimulationNeedsEveryRule(t *testing.T) {
 		{"wait for the loser's leases", "grants token", 31},
 		{"remember the loser's leases", "grants token", 109},
 		{"exceed the loser's tokens", "grants token", 31},
-		{"a leader needs discovery", "is declared lost", 61},
-		{"wait after a departure", "is declared lost", 61},
-		{"wait after an address is reused", "is declared lost", 601},
 		{"remove the silent first", "quorum is lost", 283},
 		{"check own addresses", "has not listed it", 19},
 		{"the view unites recent answers", "discovered it true", 17},
 		{"a pause is a restart", "right after a pause", 31},
-		{"allow for stale answers", "is declared lost", 61},
-		{"count an address's answers", "no recovery", 55},
 		{"only sound replicas vote", "quorum is lost", 7},
 		{"only sound replicas are ready", "cannot reach it", 13},
-		{"unlisted voters are replaced", "stops granting", 49},
 		{"hand over quickly", "quorum is lost", 1},
 		{"keep the last copy", "could continue it", 13},
-		{"a confirmation outlasts its voters", "not listed yet", 115},
 		{"other clocks count", "follows a wrong clock", 661},
-		{"a copy outlasts its successor's founder", "its successor's founder", 169},
+		{"a survivor keeps its directory", "deletes its log", 169},
 		{"the larger cluster wins", "the working cluster", 37},
 		{"a moved directory is checked", "has two votes", 151},
 		{"a copy is set aside", "still waiting", 151},
 		{"an end leaves a record", "a cluster that has ended", 157},
-		{"a leaving replica makes an heir", "is lost", 163},
-		{"a replica that is adrift makes an heir", "could have taken it", 133},
-		{"an heir passes the backup on", "is lost", 133},
-		{"heirs ask before they leave", "the state of", 133},
-		{"an heir outlasts a brief leader", "the state of", 139},
+		{"a kept log outlasts a brief leader", "the state of", 139},
 	} {
 		t.Run(string(test.without), func(t *testing.T) {
 			t.Parallel()

@@ -2,6 +2,7 @@ package autopilot
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -48,6 +49,7 @@ type world struct {
 	errorsIn    int           // one of that many calls of a Node fails; 0 for none
 	faultAt     time.Duration // the last time at which the network or discovery was faulty
 	exposedAt   time.Duration // and at which a quorum depended on voters that had been leaving for a second
+	warnings    []string
 	alarms      []string
 	problems    []string
 	trace       func(format string, args ...any)
@@ -64,6 +66,7 @@ type replica struct {
 	skew     time.Duration // of its wall clock
 	full     bool          // its disk
 	wasReady bool
+	failed   bool          // its node has stopped
 	opensAt  time.Duration // it accepts no connection before
 	wakesAt  time.Duration // it is paused until then
 	pausedAt time.Duration
@@ -73,6 +76,7 @@ type replica struct {
 	told     map[string]time.Duration // when its lookups last listed each address
 	members  []Replica                // its copy of the configuration
 	changes  uint64                   // that its copy includes
+	tail     api.Index                // its uncommitted entries
 	met      member.ClusterID         // the cluster whose leader called it while it knew of none
 	// unreachableAt is when each cluster was last unable to reach it.
 	unreachableAt map[*simCluster]time.Duration
@@ -101,7 +105,7 @@ func (w *world) newRef() member.Ref {
 
 // start starts a replica with an empty disk, sometimes at the address of an earlier one.
 func (w *world) start() *replica {
-	r := &replica{disk: disk{Ref: w.newRef()}, zone: fmt.Sprint("z", w.rng.IntN(w.zones))}
+	r := &replica{disk: w.newDisk(), zone: fmt.Sprint("z", w.rng.IntN(w.zones))}
 	r.address = fmt.Sprintf("10.%d.0.%d:7600", w.rng.IntN(10), w.started)
 	if len(w.freed) > 0 && w.rng.IntN(3) == 0 {
 		r.address, w.freed = w.freed[len(w.freed)-1], w.freed[:len(w.freed)-1]
@@ -121,22 +125,9 @@ func (w *world) boot(r *replica) {
 	if c := r.disk.cluster; c != nil && c.leader == r {
 		w.depose(c)
 	}
-	if why := r.disk.retiring; why != nil {
-		w.trace("%s starts over", r.disk.ID)
-		r.disk = disk{Ref: member.Ref{ID: r.disk.ID, Instance: w.newRef().Instance}, retired: why.After(r.disk.retired)}
-		if why.Ended && r.disk.retired.Cluster != why.Cluster {
-			r.disk.awaited = why.Ending
-		}
-		if !why.Ended {
-			r.disk.seen = why.Cluster
-		}
-		r.members, r.changes = nil, 0
-	}
-	w.claim(r)
+	w.open(r)
 	c := w.config
-	c.Endings, c.Unconfirmed = r.disk.endings, r.isUnconfirmed()
-	c.Self, c.Address, c.Zone, c.Seen, c.Retired = r.disk.Ref, r.address, r.zone, r.disk.seen, r.disk.retired
-	c.Resumed, c.Awaited = r.disk.cluster != nil, r.disk.awaited
+	c.Address, c.Zone, c.Unconfirmed = r.address, r.zone, r.isUnconfirmed()
 	if w.dns.advertised {
 		c.Address = balancer
 	}
@@ -146,12 +137,19 @@ func (w *world) boot(r *replica) {
 		Locate:    func(context.Context, []string) map[string]Ownership { return w.locate(r) },
 		WallClock: func() api.WallTime { return w.clockOf(r) },
 		Alarm:     func(message string, _ ...any) { w.alarms = append(w.alarms, r.disk.ID+": "+message) },
+		Warn:      func(message string, _ ...any) { w.warnings = append(w.warnings, message) },
+		Dial:      func(_ context.Context, address string) (*transport.Conn, error) { return nil, w.dial(r, address) },
 		Elapsed:   func() time.Duration { return w.now },
 		random:    w.rng.IntN,
-		clock:     func() time.Time { return epoch.Add(w.now) },
+		clock:     func() time.Time { return epoch.Add(w.now + r.skew) },
+		newClusterID: func(now time.Time) member.ClusterID {
+			id := member.NewClusterID(now)
+			binary.BigEndian.PutUint32(id[4:], w.rng.Uint32()) // the seed must decide their order
+			return id
+		},
 	})
 	r.State, r.lookupAt, r.wakesAt = r.pilot.state, never, never
-	r.met = member.ClusterID{}
+	r.met, r.failed = member.ClusterID{}, false
 	r.told = make(map[string]time.Duration)
 	r.unreachableAt = make(map[*simCluster]time.Duration)
 	r.apartAt = make(map[*replica]time.Duration)
@@ -163,7 +161,6 @@ func (w *world) clockOf(r *replica) api.WallTime {
 
 func (w *world) exit(r *replica) {
 	w.trace("%s exits", r.disk.ID)
-	w.checkLastCopy(r)
 	w.replicas = slices.DeleteFunc(slices.Clone(w.replicas), func(other *replica) bool { return other == r })
 	w.freed = append(w.freed, r.address)
 }
@@ -178,7 +175,7 @@ func (w *world) terminate(r *replica, grace time.Duration) {
 	if r.leftAt == 0 && !w.isPaused(r) {
 		w.trace("%s leaves within %v", r.disk.ID, grace)
 		r.leftAt, r.grace, w.anyLeft = w.now, grace, true
-		r.pilot.with(func(s *State) { s.Leave(LeavingSoon) })
+		r.pilot.with(func(s *State) { s.Leave(leaveTimeout) })
 	}
 }
 
@@ -235,25 +232,22 @@ func (w *world) act(r *replica) {
 		r.lookupAt = w.now
 		p.lookUpOnce(ctx)
 	}
-	if r.leftAt > 0 && r.leaving != LeavingNow && w.now-r.leftAt >= patienceMax*second {
-		p.with(func(s *State) { s.Leave(LeavingNow) })
-	}
 	for range w.steps {
 		if c := r.disk.cluster; c == nil || c.leader != r || p.lead(ctx) > 0 {
 			break
 		}
 	}
-	d, err := p.round()
+	d, err := decisions{}, errInjected
+	if !r.failed {
+		d, err = p.round(ctx)
+	}
 	if err == nil && d.retirement.Ended {
 		d.calls = r.Audience()
 	}
 	if err == nil && d.removed {
 		p.node.CheckRemoved(ctx)
 	}
-	if err == nil && d.heir != "" {
-		w.bequeath(r, d.heir, d.offer)
-	}
-	stopped := err != nil || r.disk.retiring != nil
+	stopped := err != nil || r.failed || r.disk.Retired != nil
 	if !stopped && !r.wasReady && r.Unready() == "" {
 		r.wasReady = true
 		w.checkReady(r)
@@ -264,6 +258,9 @@ func (w *world) act(r *replica) {
 		}
 	}
 	switch {
+	case r.leaving != staying && err == nil && (stopped || d.released):
+		w.exit(r)
+		w.leave(r)
 	case r.leftAt > 0 && (stopped || d.released || w.now-r.leftAt >= r.grace):
 		w.exit(r)
 	case stopped || d.released:

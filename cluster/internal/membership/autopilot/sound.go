@@ -1,7 +1,6 @@
 package autopilot
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -66,42 +65,6 @@ func (r *Roster) Tolerates() int {
 		}
 	}
 	return max(0, sound-(countVoters(r.Members)/2+1))
-}
-
-// unlisted is why a replica that is otherwise sound must not vote: see R1.
-const unlisted = "discovery does not list it"
-
-// markUnlisted makes the replicas unsound that discovery has not listed within a quarter of
-// RecoverAfter. That leaves the leader another quarter to replace them before R1 stops it.
-//
-// Caches list newcomers late, and a cluster needs voters. So as many as are missing are excused,
-// provided that the listed ones remain a quorum, or that there are none.
-func (s *State) markUnlisted(f *fleet) {
-	if s.RecoverAfter == 0 || s.Alone || !s.applies("unlisted voters are replaced") {
-		return
-	}
-	lastListed, listed := s.lastListed(), 0
-	var missing []*Replica
-	for i := range f.replicas {
-		switch r := &f.replicas[i]; {
-		case !keepsVote(*r) && !isCandidate(*r):
-		case s.now-lastListed(*r) > s.RecoverAfter/4:
-			missing = append(missing, r)
-		default:
-			listed++
-		}
-	}
-	excused := f.Voters
-	if listed > 0 {
-		excused = max(0, min(f.Voters-listed, listed-1))
-	}
-	slices.SortFunc(missing, func(a, b *Replica) int {
-		return cmp.Or(compareBool(b.Voter, a.Voter), compareBool(b.Leader, a.Leader), compareBool(a.Spare, b.Spare),
-			cmp.Compare(a.ID, b.ID))
-	})
-	for _, r := range missing[min(excused, len(missing)):] {
-		r.Unsound = unlisted
-	}
 }
 
 // isPresent reports whether a replica is running, and not about to exit.

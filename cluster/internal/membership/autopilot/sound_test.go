@@ -76,7 +76,8 @@ func TestLastVoterWaitsForUnreachedReplica(t *testing.T) {
 	newcomer := s.reportOf("b")
 	newcomer.Reached = false
 	s.Receive(newcomer)
-	s.Leave(LeavingNow)
+	s.Leave(0)
+	s.Advance(s.now)
 	step, due := s.Plan()
 	require.True(t, !due, "the last voter takes a step: "+step.String())
 	require.True(t, slices.Contains(s.Calls(rand.IntN), "b"), "the leader does not call the newcomer")
@@ -91,7 +92,8 @@ func TestLastVoterEndsNextToAnOldBuild(t *testing.T) {
 	s := newLeader(Config{Build: Build{Level: 2}}, "a")
 	s.facts.Level = 2
 	s.Receive(s.reportOf("b"))
-	s.Leave(LeavingNow)
+	s.Leave(0)
+	s.Advance(s.now)
 	step, due := s.Plan()
 	require.True(t, due && step.Action == End, "want the end, got "+step.String())
 }

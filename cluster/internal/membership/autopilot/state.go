@@ -10,19 +10,22 @@ import (
 
 // Config is what a State knows from the start.
 type Config struct {
-	Self    member.Ref
 	Address string
 	Zone    string
 	Build
 	Goal
-	MinReplicas  int           // at least 1
-	RecoverAfter time.Duration // 0 leaves quorum loss to an operator
+	MinReplicas int // at least 1
 	// Interval is the time between two reports to the leader, and between two lookups. All other
 	// periods are multiples of it.
 	Interval time.Duration
 	// Alone means that there is no discovery, and so nothing to wait for.
 	Alone bool
+	// Unconfirmed means that the data directory might be a copy: see moved.go.
+	Unconfirmed bool
 
+	// New reads the rest from the node's record.
+
+	Self member.Ref
 	// Seen is a cluster that this data directory has known before the process started.
 	Seen member.ClusterID
 	// Retired is how the previous contents of the data directory were retired.
@@ -31,10 +34,10 @@ type Config struct {
 	Resumed bool
 	// Awaited is what Awaiting last returned before the process started.
 	Awaited member.Ending
-	// Endings is the Pilot.Record of the last replica that has left the data directory.
+	// Endings is the Pilot.Endings of the last replica that has left the data directory.
 	Endings []member.Ending
-	// Unconfirmed means that the data directory might be a copy: see moved.go.
-	Unconfirmed bool
+	// Established means that MinReplicas have known of the directory's cluster.
+	Established bool
 
 	without rule // in tests, a rule to leave out
 }
@@ -79,7 +82,7 @@ type Facts struct {
 	Members   []Replica
 	Level     api.Level
 	LastIndex api.Index
-	LastTerm  uint64 // of the entry at LastIndex; needed only without a leader
+	LastTerm  uint64 // of the entry at LastIndex
 	LastToken api.Token
 	Full      bool // the disk, so the node stores nothing
 	// Predecessors are the clusters that this one has replaced, or is to replace, by its log.
@@ -96,6 +99,7 @@ type State struct {
 
 	leaving      Leaving
 	leavingSince time.Duration
+	hurriesAt    time.Duration // when LeavingSoon becomes LeavingNow
 	stopping     bool
 	stopped      bool // it no longer waits for a successor
 	reached      bool // see Report.Reached
@@ -110,15 +114,13 @@ type State struct {
 	rosterAt   time.Duration
 	attachedAt time.Duration // since when it has had a fresh roster
 	leaderAt   time.Duration // when this replica last had a leader
-	confirmed  time.Duration // when a quorum of its voters of that time was last listed
+	unledAt    time.Duration // when it was last without one for longer than an election
 	earlier    []member.ClusterID
 
 	forming forming
 	term    *term // nil unless this replica leads
 	endings []ending
-
-	succession succession
-	twin       twin
+	twin    twin
 }
 
 // A contact is the last report from an address.
@@ -138,7 +140,7 @@ const never = -1000 * time.Hour
 // NewState returns the state of a replica that has just started.
 func NewState(c Config) *State {
 	s := &State{
-		Config: c, cluster: c.Seen, rosterAt: never, confirmed: never,
+		Config: c, cluster: c.Seen, rosterAt: never,
 		discovery: discovery{at: never, listings: make(map[string]*listing)},
 		contacts:  make(map[string]*contact), called: make(map[string]time.Duration),
 	}
@@ -158,6 +160,9 @@ func (s *State) Advance(now time.Duration) {
 	if paused {
 		s.Paused()
 	}
+	if s.leaving == LeavingSoon && now >= s.hurriesAt {
+		s.leaving = LeavingNow
+	}
 }
 
 // Paused records that the process has not run for a while. What it did not hear proves nothing.
@@ -173,12 +178,11 @@ func (s *State) Update(facts Facts) {
 		s.leader, s.leaderAt = facts.Leader, s.now
 		s.reached = true
 	}
-	s.confirm()
 	s.updateTerm()
 	s.updateProposal()
-	s.checkLost()
+	s.updateKept()
 	maps.DeleteFunc(s.contacts, func(_ string, c *contact) bool {
-		return !s.within(c.at, listingLag) && s.now-c.at > s.RecoverAfter && !s.inConfiguration(c.Ref)
+		return !s.within(c.at, listingLag) && !s.inConfiguration(c.Ref)
 	})
 	maps.DeleteFunc(s.called, func(_ string, at time.Duration) bool { return !s.within(at, 1) })
 }
@@ -187,9 +191,8 @@ func (s *State) Update(facts Facts) {
 func (s *State) Report() Report {
 	r := Report{
 		Ref: s.Self, Address: s.Address, Zone: s.Zone, Build: s.Build, Uptime: s.now, Leaving: s.leaving,
-		Cluster: s.cluster, Proposing: s.forming.proposing, Promised: s.promised(), Inherited: s.inherited(),
-		InheritedFrom: s.estate().Cluster,
-		Endings:       s.knownEndings(), Reached: s.reached, Full: s.facts.Full, Stopping: s.stopping,
+		Cluster: s.cluster, Proposing: s.forming.proposing, Promised: s.promised(), Kept: s.kept(),
+		Endings: s.knownEndings(), Reached: s.reached, Full: s.facts.Full, Stopping: s.stopping,
 		Unconfirmed: s.Unconfirmed,
 	}
 	if s.leaving != staying {
@@ -198,13 +201,9 @@ func (s *State) Report() Report {
 	if !s.cluster.Known() {
 		return r
 	}
-	r.Member, r.Leader = s.isMember(), s.leader
+	r.Member, r.Leader, r.Leaderless = s.isMember(), s.leader, !s.hasLeader()
 	if s.term != nil && s.hasQuorum() {
 		r.Roster = s.term.roster
-	}
-	if !s.hasLeader() {
-		r.Leaderless, r.Voters = s.now-s.leaderAt, s.voters()
-		r.LastIndex, r.LastTerm = s.facts.LastIndex, s.facts.LastTerm
 	}
 	return r
 }
@@ -254,12 +253,11 @@ func (s *State) observe(address string, r Report) *contact {
 // learnCluster records what a report says about clusters and their leaders.
 //
 // A replica that knows of a cluster never forms one, so it must also learn when that cluster ends.
-// It therefore takes only the word of the leader, which will tell it, or of a member or an heir
-// that is staying. Other reports are hints for calls, and prevent forming only while they are
-// recent.
+// It therefore takes only the word of the leader, which will tell it, or of a member that is
+// staying. Other reports are hints for calls, and prevent forming only while they are recent.
 func (s *State) learnCluster(r *Report) {
 	leads := r.Roster != nil
-	vouches := (r.Member && !r.Unconfirmed || r.Inherited > 0) && r.Leaving == staying
+	vouches := r.Member && !r.Unconfirmed && r.Leaving == staying
 	switch {
 	case !r.Cluster.Known() || s.facts.Cluster.Known() && s.facts.Cluster != r.Cluster:
 		return
@@ -299,11 +297,8 @@ func (s *State) adopt(cluster member.ClusterID) {
 	s.cluster = cluster
 	s.leader = ""
 	s.roster = nil
-	s.rosterAt, s.leaderAt, s.confirmed = never, s.now, never
+	s.rosterAt, s.leaderAt = never, s.now
 	s.forming = forming{}
-	if cluster.Known() && cluster != s.Retired.Cluster && !s.applies("a copy outlasts its successor's founder") {
-		s.Retired.LastIndex = 0
-	}
 	clear(s.called)
 }
 
@@ -364,13 +359,4 @@ func (s *State) members() []Replica {
 		return s.facts.Members
 	}
 	return s.roster.Members
-}
-
-func (s *State) voters() (all []member.Ref) {
-	for _, m := range s.members() {
-		if m.Voter {
-			all = append(all, m.Ref)
-		}
-	}
-	return all
 }

@@ -1,6 +1,8 @@
 package member
 
 import (
+	"bytes"
+	"cmp"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -28,21 +30,44 @@ type Retirement struct {
 	// Orphaned means that the node might have the only copy of the cluster's stored values and
 	// jobs, and has not been told to give them up. Its log is then set aside instead of deleted.
 	Orphaned bool `json:"orphaned,omitempty"`
-	// LastIndex is the last entry of the node's log.
+	// LastTerm and LastIndex identify the last entry of the node's log, until it gives that up.
+	LastTerm  uint64    `json:"last_term,omitempty"`
 	LastIndex api.Index `json:"last_index,omitempty"`
-	// Backup means that LastIndex instead describes a backup, which another node has handed over.
-	Backup bool `json:"backup,omitempty"`
 }
 
-// After returns what a node keeps when it retires with r, having kept before. That is before if it
-// still has more to offer than the log: a node can be admitted just before a cluster loses quorum.
+// Kept returns the log that the node keeps for a lost cluster's successor, or zero.
+func (r Retirement) Kept() Log {
+	if !r.Lost || r.LastIndex == 0 {
+		return Log{}
+	}
+	return Log{Cluster: r.Cluster, LastTerm: r.LastTerm, LastIndex: r.LastIndex}
+}
+
+// After returns what a node remembers when it retires with r, having retired before. If it still
+// keeps the earlier log, it has never caught up with the successor, so that log is the better one.
 func (r Retirement) After(before Retirement) Retirement {
-	switch {
-	case before.LastIndex == 0 || r.Ended && !r.Lost:
-	case before.Cluster != r.Cluster && (before.Lost || before.Backup): // it has never caught up
+	if before.Kept().Exists() && (r.Lost || !r.Ended) {
 		return before
-	case before.Backup && before.LastIndex > r.LastIndex:
-		r.Backup, r.LastIndex = true, before.LastIndex
 	}
 	return r
+}
+
+// A Log describes what a node has of a cluster's log. The zero value is no log.
+type Log struct {
+	Cluster   ClusterID `json:"cluster_id"`
+	LastTerm  uint64    `json:"last_term"`
+	LastIndex api.Index `json:"last_index"`
+}
+
+// Exists reports whether the log has an entry.
+func (l Log) Exists() bool { return l.LastIndex > 0 }
+
+// Compare orders logs from the worst to the best. A younger cluster has its predecessor's state.
+// Within a cluster, the order is Raft's (section 5.4.1 of the paper): a deposed leader's log can be
+// the longest, and yet lack committed entries.
+func (l Log) Compare(other Log) int {
+	order := bytes.Compare(l.Cluster[:], other.Cluster[:])
+	//fault:longest-log-wins skip
+	order = cmp.Or(order, cmp.Compare(l.LastTerm, other.LastTerm))
+	return cmp.Or(order, cmp.Compare(l.LastIndex, other.LastIndex))
 }

@@ -120,6 +120,14 @@ func NewClusterID(now time.Time) (id ClusterID) {
 	return id
 }
 
+// After returns c, with its time raised if necessary so that it sorts after a predecessor. The
+// predecessor's time is from another host's clock.
+func (c ClusterID) After(predecessor ClusterID) ClusterID {
+	//fault:successor-sorts-by-its-clock skip
+	binary.BigEndian.PutUint32(c[:], max(binary.BigEndian.Uint32(c[:]), binary.BigEndian.Uint32(predecessor[:])+1))
+	return c
+}
+
 func (c ClusterID) Known() bool { return c != ClusterID{} }
 
 // String returns 32 hexadecimal digits, or "" for zero.

@@ -114,7 +114,7 @@ func Command() *cobra.Command {
 		{Title: "This node", Flags: "node-id data-dir listen advertise moved external-url"},
 		{Title: "Configuration and checks", Flags: "config check probe"},
 		{Title: "Forming a cluster", Flags: "join bootstrap-expect bootstrap-alone no-gossip await-backup"},
-		{Title: "Automatic membership and upgrades", Flags: "voters zone leave-on-stop recover-after auto-finalize"},
+		{Title: "Automatic membership and upgrades", Flags: "voters zone leave-on-stop auto-finalize"},
 		{Title: "Leadership", Flags: "leader-priority heartbeat-timeout"},
 		{
 			Title: "Keys and TLS",

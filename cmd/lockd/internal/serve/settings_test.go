@@ -72,20 +72,19 @@ func TestFlagsReachTheNode(t *testing.T) {
 
 func TestInvalidSettings(t *testing.T) {
 	for line, want := range map[string]string{
-		"--policy p --redis-password-file f":       "cannot be used with --policy",
-		"--external-url ftp://x":                   "--external-url",
-		"--journal d/j":                            "outside --data-dir",
-		"--journal missing/j":                      "--journal",
-		"--audit-log .":                            "is a directory",
-		"--guard g/":                               "need --mirror",
-		"--publish p/":                             "need --mirror",
-		"--guard-hold 1s":                          "need --mirror",
-		"--voters 3":                               "--voters requires --join",
-		"--voters 2 --join a:1":                    "--voters 2: must be",
-		"--leave-on-stop":                          "requires --voters",
-		"--zone a":                                 "--zone: requires --voters",
-		"--voters 3 --join a:1 --recover-after 1s": "--recover-after 1s: less than",
-		"--log-format xml":                         "--log-format",
+		"--policy p --redis-password-file f": "cannot be used with --policy",
+		"--external-url ftp://x":             "--external-url",
+		"--journal d/j":                      "outside --data-dir",
+		"--journal missing/j":                "--journal",
+		"--audit-log .":                      "is a directory",
+		"--guard g/":                         "need --mirror",
+		"--publish p/":                       "need --mirror",
+		"--guard-hold 1s":                    "need --mirror",
+		"--voters 3":                         "--voters requires --join",
+		"--voters 2 --join a:1":              "--voters 2: must be",
+		"--leave-on-stop":                    "requires --voters",
+		"--zone a":                           "--zone: requires --voters",
+		"--log-format xml":                   "--log-format",
 	} {
 		if err := parsed(t, line).printCheck(io.Discard); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v, want %q", line, err, want)

@@ -20,8 +20,6 @@ func (f *serveFlags) addVoters(flags *pflag.FlagSet) {
 		"with --voters: `NAME` of this node's failure domain, to spread the voters")
 	flags.BoolVar(&f.leaveOnStop, "leave-on-stop", false,
 		"with --voters: leave the cluster on SIGTERM (default: only without --data-dir)")
-	flags.DurationVar(&f.config.RecoverAfter, "recover-after", 0,
-		"with --voters: replace a cluster this long after quorum loss (see lockd fleet recover)")
 }
 
 // setDefaults fills in what differs between the otherwise identical nodes of a fleet.
