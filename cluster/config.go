@@ -93,7 +93,7 @@ type Config struct {
 
 	// Voters, if not 0, makes the nodes manage their own membership, and is how many of them vote:
 	// 1, 3, 5 or 7. All nodes must have the same. They form a cluster, add every node that they
-	// find, replace dead members, and hand over their votes in Node.Leave. Package cluster/fleet
+	// find, replace dead members, and hand over their votes in Node.Stop. Package cluster/fleet
 	// builds on this, and docs/reference/fleet.md says what it guarantees.
 	//
 	// Join or Discover must then list every running node, unless BootstrapAlone is set.
@@ -103,7 +103,7 @@ type Config struct {
 
 	// StandbysMax is how many nodes besides the voters keep the log. The rest are spares, which
 	// direct their gRPC clients to the members, relay HTTP reads, and serve nothing else. 0 means
-	// that every node keeps the log, up to 64. It requires Voters, like the next two fields.
+	// that every node keeps the log, up to 64. It requires Voters, like the next three fields.
 	StandbysMax int
 
 	// Zone names the node's failure domain. Voters are spread over as many as possible.
@@ -112,6 +112,10 @@ type Config struct {
 	// Discover returns the HOST:PORT of every running node, including this one, instead of Join. It
 	// is called about once a second, and must return when ctx ends.
 	Discover func(ctx context.Context) ([]string, error)
+
+	// LeaveOnStop makes Node.Stop leave the cluster for good, as it always does with a default
+	// DataDir. A node that is opened on the directory afterwards starts empty.
+	LeaveOnStop bool
 
 	// ClusterKey is the shared secret with which nodes authenticate each other on every connection:
 	// at least 16 random bytes. Required unless the node listens on and advertises only loopback
@@ -268,6 +272,7 @@ func (c Config) withDefaults() Config {
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, snapshotBytesDefault)
 	c.TrailingLogs = cmp.Or(c.TrailingLogs, trailingLogsDefault)
 	c.NoGossip = c.NoGossip || c.Voters > 0
+	c.LeaveOnStop = c.LeaveOnStop || c.hasDefaultDir()
 	c.Moved = c.Moved || c.hasDefaultDir() // the node confirms that itself
 	return c
 }

@@ -76,7 +76,7 @@ type Node struct {
 	caughtUp             atomic.Pointer[leader.Leader]        // the leader this node has caught up with
 	firstCaughtUp        chan struct{}                        // closed once caughtUp is set
 	stopping             atomic.Bool                          // see Stop
-	leaving              atomic.Bool                          // see Leave
+	exiting              atomic.Bool                          // see HandOver
 	diskLow, diskFull    atomic.Bool                          // readable while the disk hangs
 	boot                 uint64                               // random; see attachNonce
 	retention            retention

@@ -21,7 +21,7 @@ import (
 // leader.
 func (n internalNode) DeclareLost() (cluster string, err error) {
 	if n.pilot == nil {
-		return "", errManual
+		return "", fmt.Errorf("cluster: %w: membership is manual, because Voters is not set", backend.ErrUnsupported)
 	}
 	lost := n.pilot.Status().Cluster // a node that has never joined has no ID of its own for it
 	if err := n.pilot.DeclareLost(max(n.machine.LongestLease(), backend.DefaultTTL)); err != nil {

@@ -169,7 +169,7 @@ func TestUpgradeWaitsForSpares(t *testing.T) {
 	require.NoError(t, old.WaitReady(t.Context()))
 	next := startReplica(t, "next", testHooks{}, old)
 	require.Eventually(t, "a standby", func() bool { return len(next.members.Nodes()) == 2 })
-	require.NoError(t, old.Leave(t.Context()))
+	require.NoError(t, old.Stop(t.Context()))
 	standby := startReplica(t, "standby", testHooks{}, next)
 	require.Eventually(t, "only new members", func() bool {
 		_, stays := next.members.Member("old")
@@ -180,7 +180,7 @@ func TestUpgradeWaitsForSpares(t *testing.T) {
 		u, _ := next.internal().Finalize(t.Context(), true)
 		return strings.Contains(strings.Join(u.Missing(), " "), "spare")
 	})
-	require.NoError(t, spare.Leave(t.Context()))
+	require.NoError(t, spare.Stop(t.Context()))
 	require.Eventually(t, "the upgrade to be finalized", func() bool {
 		u, err := next.internal().Finalize(t.Context(), false)
 		return err == nil && u.Level == api.LevelLatest
@@ -202,7 +202,7 @@ func TestUpgradeLeavesOldReplicaUnready(t *testing.T) {
 			strings.Contains(current.log.String(), why) && strings.Contains(old.log.String(), why)
 	})
 	wantEqual(t, "cluster", old.pilot.Status().Cluster, current.identity.ClusterID())
-	require.NoError(t, current.Leave(t.Context()))
+	require.NoError(t, current.Stop(t.Context()))
 	require.True(t, !strings.Contains(current.log.String(), "old joins"), "the leader tried to add it")
 }
 
@@ -223,6 +223,7 @@ func startReplica(t *testing.T, id string, build testHooks, others ...*testRepli
 	var err error
 	r.Node, err = openNode(Config{
 		ID: id, DataDir: t.TempDir(), Listen: listed[0], ClusterKey: make([]byte, 32), Voters: 1, StandbysMax: 1,
+		LeaveOnStop:      true,
 		Discover:         func(context.Context) ([]string, error) { return listed, nil },
 		HeartbeatTimeout: 300 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&r.log, nil)),
 	}, build)

@@ -32,7 +32,6 @@ type Replica struct {
 
 	backend *remote.Backend
 	node    *server.Supervisor
-	leaves  bool
 
 	stopOnce sync.Once
 	stopErr  error
@@ -58,7 +57,6 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 	if err := c.validate(); err != nil {
 		return err
 	}
-	r.leaves = c.DataDir == "" || c.LeaveOnClose
 	node := c.node()
 	if c.Alone {
 		node.Listen = cmp.Or(node.Listen, "127.0.0.1:0")
@@ -136,17 +134,13 @@ func (r *Replica) abandon(c *Config, dir string) error {
 // Close usually takes less than a second, and at most 20 s or until ctx ends. A ctx that has
 // already ended, such as that of SIGTERM, does not count. Further calls return the same result.
 func (r *Replica) Close(ctx context.Context) error {
-	stopNode := r.node.Stop
-	if r.leaves {
-		stopNode = r.node.Leave
-	}
 	r.stopOnce.Do(func() {
 		if ctx.Err() != nil {
 			ctx = context.WithoutCancel(ctx)
 		}
 		ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 		defer cancel()
-		if err := errors.Join(r.closeClient(ctx), stopNode(ctx)); err != nil {
+		if err := errors.Join(r.closeClient(ctx), r.node.Stop(ctx)); err != nil {
 			r.stopErr = fmt.Errorf("fleet: %w", err)
 		}
 	})

@@ -11,37 +11,34 @@ import (
 )
 
 // Stop shuts the server down gracefully: it transfers leadership, asks clients to move to other
-// nodes, waits for their requests, and closes the server. The node remains a member.
+// nodes, waits for their requests, and closes the server. The node remains a member, unless it
+// first leaves its fleet: see [cluster.Node.Stop].
 //
 // Give ctx a deadline of a few seconds, since a client might have no other node. Steps that have
-// not finished by then are logged and skipped. Stop returns what Close would.
+// not finished by then are logged and skipped. The server is closed even after an error.
 func (s *Server) Stop(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stop := context.AfterFunc(s.closing, cancel)
 	defer stop()
 	s.stopOnce.Do(func() {
-		serving.NodeOf(s.node).HandOver(ctx)
+		left := serving.NodeOf(s.node).HandOver(ctx)
+		if s.inFleet {
+			ctx, cancel = context.WithTimeout(ctx, drainTimeout)
+			defer cancel()
+		}
 		if err := s.node.Transfer(ctx); err != nil {
 			s.log.Warn("cannot transfer leadership: the other nodes will elect a leader", "error", err)
 		}
 		err := s.stopProtocols(ctx)
 		_ = s.node.Stop(ctx) // release returns the same error
-		s.stopErr = errors.Join(err, s.release())
+		s.stopErr = errors.Join(left, err, s.release())
 	})
 	return s.stopErr
 }
 
-// Leave is Stop for a node with [cluster.Config.Voters] that will not come back: see
-// [cluster.Node.Leave]. The server is closed even after an error.
-func (s *Server) Leave(ctx context.Context) error {
-	err := serving.NodeOf(s.node).Resign(ctx)
-	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
-	defer cancel()
-	return errors.Join(err, s.Stop(ctx))
-}
-
-// drainTimeout is how long Leave waits for clients to move. Those that are running move at once.
+// drainTimeout is how long a fleet's node waits for clients to move. Its deadline is meant for
+// leaving, and clients that are running move immediately.
 const drainTimeout = 2 * time.Second
 
 // Close disconnects all clients and closes the node immediately, even during a Stop. The outcome of

@@ -138,9 +138,6 @@ func (s *Supervisor) Err() error {
 	return s.err
 }
 
-// Leave is [Server.Leave].
-func (s *Supervisor) Leave(ctx context.Context) error { return s.last().Leave(ctx) }
-
 // Stop is [Server.Stop].
 func (s *Supervisor) Stop(ctx context.Context) error { return s.last().Stop(ctx) }
 

@@ -33,7 +33,6 @@ type serveFlags struct {
 	passwordFile   string // for Redis clients; "" requires none
 	externalURLs   []string
 	access         accessFlags
-	leaveOnStop    bool
 	temporary      bool              // the data directory is the default one
 	probeOnly      bool              // check a running node's readiness instead of starting one
 	checkOnly      bool              // validate the settings instead of starting a node

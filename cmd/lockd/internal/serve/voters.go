@@ -3,7 +3,6 @@ package serve
 import (
 	"cmp"
 	"context"
-	"time"
 
 	"github.com/spf13/pflag"
 
@@ -11,15 +10,12 @@ import (
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 )
 
-// leaveTimeout fits in the 30 s that Kubernetes and ECS allow after SIGTERM.
-const leaveTimeout = 20 * time.Second
-
 func (f *serveFlags) addVoters(flags *pflag.FlagSet) {
 	flags.IntVar(&f.config.Voters, "voters", 0, "manage membership automatically, with this many voters: 1, 3, 5 or 7")
 	flags.StringVar(&f.config.Zone, "zone", "",
 		"with --voters: `NAME` of this node's failure domain, to spread the voters")
-	flags.BoolVar(&f.leaveOnStop, "leave-on-stop", false,
-		"with --voters: leave the cluster on SIGTERM (default: only without --data-dir)")
+	flags.BoolVar(&f.config.LeaveOnStop, "leave-on-stop", false,
+		"with --voters: leave the cluster on SIGTERM (always without --data-dir)")
 }
 
 // setDefaults fills in what differs between the otherwise identical nodes of a fleet.
@@ -28,8 +24,8 @@ func (f *serveFlags) setDefaults(ctx context.Context, flags *pflag.FlagSet) erro
 		return err
 	}
 	f.temporary = f.config.DataDir == ""
-	if !flags.Changed("leave-on-stop") {
-		f.leaveOnStop = f.temporary
+	if f.temporary && flags.Changed("leave-on-stop") && !f.config.LeaveOnStop {
+		return cli.Usagef("--leave-on-stop=false requires --data-dir")
 	}
 	return inFlags(f.config.SetDefaults(ctx, f.fleet.Name))
 }
@@ -52,10 +48,7 @@ func (f *serveFlags) keepDefaults(running *serveFlags) {
 
 // checkVoters validates the flags of automatic membership that cluster.Open does not.
 func (f *serveFlags) checkVoters() error {
-	switch {
-	case f.config.Voters == 0 && f.leaveOnStop:
-		return cli.Usagef("--leave-on-stop requires --voters")
-	case f.config.Voters != 0 && len(f.config.Join) == 0: // each node would be alone, and grant every lock
+	if f.config.Voters != 0 && len(f.config.Join) == 0 { // each node would be alone, and grant every lock
 		return cli.Usagef("--voters requires --join, with a DNS name or a list that includes every running node")
 	}
 	return nil
@@ -63,14 +56,12 @@ func (f *serveFlags) checkVoters() error {
 
 // stop ends a server after a signal.
 func (f *serveFlags) stop(s *server.Supervisor) error {
-	if !f.leaveOnStop {
+	if !f.config.LeaveOnStop && !f.temporary {
 		ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 		defer cancel()
 		return s.Stop(ctx)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
-	defer cancel()
-	if err := s.Leave(ctx); err != nil { // the directory stays: its next start might restore the quorum
+	if err := s.Stop(context.Background()); err != nil { // leaving has a limit of its own
 		return cli.Error(cli.ExitUnavailable, err)
 	}
 	return nil
