@@ -190,5 +190,5 @@ func (c *Config) discover(ctx context.Context) ([]string, error) {
 	if c.Discover != nil {
 		return c.Discover(ctx)
 	}
-	return member.ResolveAll(ctx, c.Join)
+	return member.ResolveAll(ctx, net.DefaultResolver, c.Join)
 }

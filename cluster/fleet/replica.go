@@ -176,9 +176,11 @@ func (r *Replica) ID() string {
 // Ready is for a readiness probe. It paces deployments, and does not say that locks are granted.
 // A new replica is not ready, and the error says why:
 //
-//   - while it sees a working cluster in which it could not take a vote;
+//   - while it sees a working cluster in which it could not take a vote, or which its own
+//     discovery has not found;
 //   - while lockd at a listed address rejects its key, name or build;
 //   - while it looks for a cluster, which ends 10 s after discovery lists it, or else after 40 s.
+//     A failed lookup restarts that time.
 //
 // Once it is ready, it stays so until it stops.
 func (r *Replica) Ready() error { return r.node.Ready() }

@@ -50,6 +50,15 @@ func (s *State) toCheck() []string {
 	})
 }
 
+// toConfirm returns the whole view if that must respond for D2, or if a leader has found this
+// replica before its own discovery has found any.
+func (s *State) toConfirm() []string {
+	if s.Unconfirmed || !s.discovery.proven && s.Attached() != nil && !s.within(s.attachedAt, freshFor) {
+		return s.discovery.view
+	}
+	return nil
+}
+
 // toReach returns the addresses of the replicas that no leader has reached yet. A replica that can
 // call might still be unreachable.
 func (s *State) toReach() (addresses []string) {

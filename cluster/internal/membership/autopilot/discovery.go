@@ -44,6 +44,8 @@ type discovery struct {
 	err      error         // of the last lookup
 	at       time.Duration // when it ended
 	unbroken time.Duration // since when lookups have succeeded, without a gap or a pause
+	answered time.Duration // since when none has failed, or forever. "No such name" is an answer
+	proven   bool          // it has listed this replica, or another one that has responded
 
 	shared   string // the last address that has led to several replicas
 	sharedAt time.Duration
@@ -59,8 +61,11 @@ type listing struct {
 	reachedSelf bool          // a call to it has reached this replica
 }
 
-// NeedsLookups reports whether this replica should poll discovery. A spare with a leader need not.
-func (s *State) NeedsLookups() bool { return s.isMember() || s.Attached() == nil }
+// NeedsLookups reports whether this replica should poll discovery. A spare with a leader need not,
+// once it knows that its discovery and its advertised address work.
+func (s *State) NeedsLookups() bool {
+	return s.isMember() || s.Attached() == nil || !s.discovery.proven || !s.reached
+}
 
 // Listed records the result of a lookup that began at the time asked. After an error, the answer
 // can be partial.
@@ -78,6 +83,11 @@ func (s *State) Listed(asked time.Duration, answer map[string]Ownership, err err
 	//fault:unlisted-replica-forms false
 	if err != nil || d.err != nil || !s.within(d.at, listedFor) {
 		d.unbroken = s.now
+	}
+	d.answered = min(d.answered, s.now)
+	//fault:failed-lookup-is-an-answer false
+	if err != nil && !member.IsNoSuchName(err) {
+		d.answered = forever
 	}
 	d.err, d.at = err, s.now
 	maps.DeleteFunc(d.listings, func(_ string, l *listing) bool { return !s.within(l.last, forgetAfter) })
@@ -107,6 +117,7 @@ func (s *State) list(asked time.Duration, address string, ownership Ownership) {
 		l.appeared = s.now
 	}
 	l.ownership, l.last = ownership, asked
+	d.proven = d.proven || c != nil || s.owns(address)
 }
 
 // ownership returns what makes an address this replica's, as of the last lookup that listed it.

@@ -86,14 +86,6 @@ func (s *State) duplication() string {
 		"its directory", s.twin.address)
 }
 
-// toConfirm returns the addresses that must respond for D2.
-func (s *State) toConfirm() []string {
-	if !s.Unconfirmed {
-		return nil
-	}
-	return s.discovery.view
-}
-
 // doubt says why D2 does not hold, or returns "".
 func (s *State) doubt() string {
 	if s.Alone || !s.applies("a moved directory is checked") {

@@ -33,6 +33,9 @@ func (s *State) Unready() string {
 		return why
 	}
 	looked := s.now - s.leaderAt // an election must not let an unsound replica through
+	if !s.cluster.Known() {      // a failed lookup is no evidence that there is none
+		looked = min(looked, s.now-s.discovery.answered)
+	}
 	mightBeStale := !s.cluster.Known() && looked < listingLag*s.Interval && !s.hasBeenListed(lookFor)
 	if looked < lookFor*s.Interval || mightBeStale {
 		return "looking for a cluster: " + s.Waiting()
@@ -52,6 +55,9 @@ func (s *State) unreadyIn(roster *Roster) string {
 		return "this replica cannot take a vote: the leader has not reached it at " + s.Address
 	case !own.Voter && s.now < (stableAfter+1)*s.Interval: // the leader needs a report that shows it
 		return "this replica cannot take a vote yet: it has just started"
+	//fault:wrong-peers-roll-out false
+	case !s.discovery.proven && !s.Resumed: // a fleet of such replicas could not find its next ones
+		return "this replica's discovery has listed no replica: " + s.viewObstacle()
 	}
 	return ""
 }

@@ -2,6 +2,9 @@ package autopilot
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"net"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -21,7 +24,7 @@ func newNewcomer() *State {
 // A replica that finds no cluster holds up a deployment for a bounded time, which allows for
 // caches.
 func TestReadyWithoutACluster(t *testing.T) {
-	for want, listed := range map[time.Duration][]string{lookFor + 1: {"a", "b"}, listingLag: {"b"}} {
+	for want, listed := range map[time.Duration][]string{lookFor + 1: {"a", "b"}, listingLag + 1: {"b"}} {
 		s := newNewcomer()
 		for s.Unready() != "" && s.now < time.Hour {
 			s.pass(time.Second, listed...)
@@ -70,4 +73,41 @@ func TestReadyAfterTheLeaderIsLost(t *testing.T) {
 	s.Receive(Report{Ref: ref("b"), Address: "b", Dialed: "a", Cluster: oldest, Roster: new(Roster)})
 	s.pass((stableAfter+1)*time.Second, "b")
 	require.True(t, s.Unready() == "", "a sound replica holds up its deployment: "+s.Unready())
+}
+
+// While DNS is down, a deployment must not replace the old replicas with ones that cannot find them.
+//
+//fault:failed-lookup-is-an-answer
+func TestOnlyAnswersEndTheSearch(t *testing.T) {
+	s := newNewcomer()
+	readyAfter := func(intervals int, err error) bool {
+		for range intervals {
+			s.Advance(s.now + s.Interval)
+			s.Listed(s.now, nil, err)
+		}
+		return s.Unready() == ""
+	}
+	require.True(t, !readyAfter(10*listingLag, &net.DNSError{IsTimeout: true}), "it is ready without an answer")
+	require.True(t, !readyAfter(listingLag, &net.DNSError{IsNotFound: true}), "the failures have started its timer")
+	require.True(t, readyAfter(1, &net.DNSError{IsNotFound: true}), `"no such name" is not an answer`)
+}
+
+// The old replicas find a release with a wrong Peers, which could not find the next one.
+//
+//fault:wrong-peers-roll-out
+func TestWrongDiscoveryStallsARollout(t *testing.T) {
+	for listed, want := range map[string]bool{"": false, "stranger": false, "a": true, "name-of-b": true} {
+		s := newNewcomer()
+		leader := Report{Ref: ref("b"), Address: "b", Dialed: "a", Cluster: oldest, Roster: new(Roster)}
+		for range 2 * listingLag {
+			s.Receive(leader)
+			s.pass(time.Second, strings.Fields(listed)...)
+			if slices.Contains(s.Calls(rand.IntN), "name-of-b") {
+				s.ReceiveReply("name-of-b", s.now, leader)
+			}
+		}
+		if why := s.Unready(); (why == "") != want || s.NeedsLookups() == want {
+			t.Errorf("with %q listed: got %q; want readiness, and no more lookups: %v", listed, why, want)
+		}
+	}
 }

@@ -13,7 +13,7 @@ var situations = []func(*world){
 	(*world).thawedVoter, (*world).staleDirectory, (*world).changingVerdict, (*world).wrongDiscovery,
 	(*world).firstRollout, (*world).gracefulStop, (*world).stoppedPair, (*world).restartBelowMinimum,
 	(*world).omittedCluster, (*world).unlistedCluster, (*world).lonelyNewcomer, (*world).leavingWitness,
-	(*world).secondCrash, (*world).restartAfterMeeting, (*world).wrongClock,
+	(*world).secondCrash, (*world).restartAfterMeeting, (*world).wrongClock, (*world).deployedWithoutDNS,
 	(*world).movedDirectories, (*world).copiedDirectory, (*world).crashThenStop,
 	(*world).deployedWithoutQuorum, (*world).evictedSurvivors, (*world).deposedSurvivor, (*world).crashedFounder,
 }
@@ -254,6 +254,18 @@ func (w *world) wrongDiscovery() {
 			}
 		}
 	}
+}
+
+// deployedWithoutDNS stops the old replica if its successor becomes ready while lookups fail.
+func (w *world) deployedWithoutDNS() {
+	c := w.startFleet(1)
+	w.dns.failing = true
+	old, next := w.pick(), w.start()
+	w.run(2 * listingLag * second)
+	w.dns.failing = next.wasReady
+	w.await("readiness", func() bool { return next.wasReady })
+	w.terminate(old, leaveTimeout)
+	w.requireKept(c, leaveTimeout)
 }
 
 // restartBelowMinimum scales a fleet to fewer than MinReplicas, and restarts its only voter.

@@ -141,7 +141,7 @@ const never = -1000 * time.Hour
 func NewState(c Config) *State {
 	s := &State{
 		Config: c, cluster: c.Seen, rosterAt: never,
-		discovery: discovery{at: never, listings: make(map[string]*listing)},
+		discovery: discovery{at: never, answered: forever, listings: make(map[string]*listing)},
 		contacts:  make(map[string]*contact), called: make(map[string]time.Duration),
 	}
 	s.resume()

@@ -1,7 +1,6 @@
 package member
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -122,15 +121,37 @@ func withPort(hosts []string, port string) (all []string) {
 }
 
 // ResolveAll resolves each HOST:PORT to all its addresses, however many. If a name does not
-// resolve, it returns the addresses of the others with the error.
-func ResolveAll(ctx context.Context, names []string) (all []string, failure error) {
+// resolve, it returns the addresses of the others with an error, which IsNoSuchName only if every
+// lookup was answered.
+func ResolveAll(ctx context.Context, r *net.Resolver, names []string) (all []string, failure error) {
 	for _, name := range names {
 		host, port, _ := net.SplitHostPort(name) // already validated
-		hosts, err := net.DefaultResolver.LookupHost(ctx, host)
-		failure = cmp.Or(failure, err)
+		hosts, err := lookUp(ctx, r, host)
+		if failure == nil || err != nil && IsNoSuchName(failure) {
+			failure = err
+		}
 		for _, host := range hosts {
 			all = append(all, net.JoinHostPort(host, port))
 		}
 	}
 	return all, failure
+}
+
+// lookUp verifies "no such name". Go's resolver also reports that for a short name if the server
+// has failed for the search domain in which the name exists. StrictErrors reveals that, but for the
+// first lookup it would let any broken search domain hide a name in a later one.
+func lookUp(ctx context.Context, r *net.Resolver, host string) ([]string, error) {
+	hosts, err := r.LookupHost(ctx, host)
+	if !IsNoSuchName(err) {
+		return hosts, err
+	}
+	strict := net.Resolver{PreferGo: r.PreferGo, Dial: r.Dial, StrictErrors: true}
+	return strict.LookupHost(ctx, host)
+}
+
+// IsNoSuchName reports whether an error is DNS's answer that a name has no address, rather than a
+// failure to get an answer.
+func IsNoSuchName(err error) bool {
+	dns, is := errors.AsType[*net.DNSError](err)
+	return is && dns.IsNotFound
 }
