@@ -5,10 +5,8 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -34,7 +32,8 @@ const (
 //
 //   - Listen is all addresses, at the port of the first address in Join, or 7600.
 //   - Advertise is the address of this host that discovery lists, or else the one that leads to the
-//     other nodes, or else the first that is not loopback.
+//     other nodes, or else the first that is not loopback. If discovery lists another before the
+//     node is a member, the node stops with ErrRetired, and the next SetDefaults chooses that one.
 //   - DataDir is in the system's temporary directory, and named after the user, the fleet's name,
 //     the port and any specific host in Listen. A process that restarts therefore finds its disk.
 //     For a node that is alone or listens on port 0, the name is random.
@@ -43,7 +42,7 @@ const (
 // The node manages a default DataDir itself. At a new address, it resumes only once every address
 // that discovery lists has responded, and none has a leader or the same directory. If one has, or
 // if the directory is known to be damaged, the node logs an error, moves the contents to
-// "set-aside" in it, and stops with ErrRetired. Leave deletes the directory, except for a record of
+// "set-aside" in it, and stops with ErrRetired. Stop deletes the directory, except for a record of
 // the clusters that have ended.
 //
 // After ErrRetired, call SetDefaults again, which chooses another default ID if the node needs one.
@@ -58,19 +57,14 @@ func (c *Config) SetDefaults(ctx context.Context, fleetName string) error {
 		}
 		c.Listen = net.JoinHostPort("", port)
 	}
-	if c.Advertise == "" && member.Unspecified(c.bound()) {
-		host, err := c.ownHost(ctx)
-		if err != nil {
-			return &ConfigError{[]FieldError{{Field: "Advertise", Problem: "required: " + err.Error()}}}
-		}
-		_, port, _ := net.SplitHostPort(c.bound())
-		c.Advertise = net.JoinHostPort(host.String(), port)
-	}
 	if c.DataDir == "" {
 		c.chooseDir(fleetName)
 		if err := datadir.CheckOwner(c.DataDir); err != nil {
 			return &ConfigError{[]FieldError{{Field: "DataDir", Problem: "required: " + err.Error()}}}
 		}
+	}
+	if err := c.chooseAdvertise(ctx); err != nil {
+		return &ConfigError{[]FieldError{{Field: "Advertise", Problem: "required: " + err.Error()}}}
 	}
 	if c.ID == "" || c.ID == c.defaults.id {
 		c.ID = cmp.Or(c.recordedID(), newID())
@@ -84,6 +78,7 @@ type defaults struct {
 	id          string
 	dir         string
 	dirIsRandom bool
+	guess       *guess // nil unless Advertise might need a correction
 }
 
 func (c *Config) hasDefaultDir() bool { return c.Voters > 0 && c.DataDir == c.defaults.dir }
@@ -139,50 +134,6 @@ func newID() string {
 	host, _, _ = strings.Cut(host, ".")
 	host = plain(host[:min(len(host), hostnameSizeMax)])
 	return cmp.Or(host, "node") + "-" + strings.ToLower(rand.Text()[:5])
-}
-
-// ownHost returns the address at which other nodes most likely reach this host.
-func (c *Config) ownHost(ctx context.Context) (netip.Addr, error) {
-	ctx, cancel := context.WithTimeout(ctx, guessTimeout)
-	defer cancel()
-	own, err := interfaceAddresses()
-	if err != nil {
-		return netip.Addr{}, err
-	}
-	listed, _ := c.discover(ctx) // a new replica is often not listed yet
-	var others []netip.AddrPort
-	for _, address := range listed {
-		if at, err := netip.ParseAddrPort(address); err == nil {
-			others = append(others, at)
-		}
-	}
-	for _, at := range others {
-		if slices.Contains(own, at.Addr()) {
-			return at.Addr(), nil
-		}
-	}
-	for _, at := range others {
-		if conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(at)); err == nil { // sends nothing
-			source, err := netip.ParseAddrPort(conn.LocalAddr().String())
-			return source.Addr(), errors.Join(err, conn.Close())
-		}
-	}
-	if i := slices.IndexFunc(own, netip.Addr.IsGlobalUnicast); i >= 0 {
-		return own[i], nil
-	}
-	return netip.Addr{}, errors.New("this host has only loopback addresses")
-}
-
-// interfaceAddresses returns this host's addresses, IPv4 first.
-func interfaceAddresses() (own []netip.Addr, err error) {
-	all, err := net.InterfaceAddrs()
-	for _, a := range all {
-		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
-			own = append(own, prefix.Addr())
-		}
-	}
-	slices.SortStableFunc(own, func(a, b netip.Addr) int { return cmp.Compare(a.BitLen(), b.BitLen()) })
-	return own, err
 }
 
 // discover lists the running nodes.

@@ -162,8 +162,8 @@ var (
 	// entries.
 	ErrStorage = failure.ErrStorage
 	// ErrRetired means that a node with Config.Voters is no longer a member: it was replaced, or
-	// its cluster has ended. Close it and open it again. It then starts as a new, empty node. Open
-	// returns it after it has set aside a default data directory: see Config.SetDefaults.
+	// its cluster has ended. Close it and open it again. It then starts as a new, empty node. Its
+	// defaults can also need a new start, even during Open: see Config.SetDefaults.
 	ErrRetired = errors.New("the node is no longer a member, and must be opened again")
 	// ErrStuck means that Raft is in a state from which it will not recover on its own.
 	ErrStuck = failure.ErrStuck

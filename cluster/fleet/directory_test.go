@@ -13,6 +13,8 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -201,4 +203,26 @@ func TestEndLeavesARecord(t *testing.T) {
 	f.listed = []string{c.Listen, crashed.config.Listen}
 	f.mu.Unlock()
 	f.token(f.open(crashed.config, c)[0])
+}
+
+// A founder crashes as soon as its record names the cluster, and restarts at a new address. It must
+// still set the cluster up.
+func TestFounderMovesBeforeItHasALog(t *testing.T) {
+	f := newTestFleet(t, nil)
+	c, dir := f.listDefault()
+	c.MinReplicas = 2 // so that it forms nothing itself
+	founder := f.launch(c)
+	f.crash(founder)
+	identity, err := datadir.Open(dir, founder.ID())
+	require.NoError(t, err)
+	record := identity.Record()
+	record.Cluster = member.NewClusterID(time.Now())
+	record.InitialMembers = []datadir.InitialMember{{Ref: record.Ref, Address: c.Listen, Level: api.LevelFirst}}
+	require.NoError(t, errors.Join(identity.Save(record), identity.Close()))
+
+	c, moved := f.listDefault()
+	require.NoError(t, os.Rename(dir, moved))
+	resumed := f.launch(c)
+	f.token(resumed)
+	require.True(t, resumed.status().ClusterID == record.Cluster.String(), "it has formed another cluster")
 }

@@ -1,12 +1,14 @@
 package fleet
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -51,4 +53,51 @@ func TestSecondLossKeepsTheRestoredLog(t *testing.T) {
 	require.Eventually(t, "a restore of the successor's log", func() bool {
 		return strings.Contains(f.log.String(), "from_cluster="+second)
 	})
+}
+
+// loseTheVoter stores a value, and kills the only voter, which stays listed. The survivor has the
+// default directory.
+func (f *testFleet) loseTheVoter() (voter, survivor *testReplica) {
+	f.t.Helper()
+	voter = f.start(1)[0]
+	c, _ := f.listDefault()
+	survivor = f.open(c)[0]
+	f.store(voter)
+	stored := voter.status().AppliedIndex
+	require.Eventually(f.t, "the survivor's log to have the value", func() bool {
+		return survivor.status().AppliedIndex >= stored
+	})
+	voter.kill()
+	return voter, survivor
+}
+
+// The only survivor is stopped while the recovery waits for discovery.
+//
+//fault:survivor-deletes-its-log
+func TestSurvivorKeepsItsDirectory(t *testing.T) {
+	testsize.Large(t)
+	f := newTestFleet(t, func(c *Config) { c.Client.TTL = 3 * time.Second })
+	voter, survivor := f.loseTheVoter()
+	f.declareLost(survivor)
+	err := survivor.Close(t.Context())
+	require.True(t, strings.Contains(fmt.Sprint(err), "keeps its directory"), fmt.Sprint("want an error, got ", err))
+	f.unlist(voter)
+	f.requireStored(f.launch(survivor.config))
+}
+
+// The first replacement remembers the lost cluster, but cannot pass that on.
+func TestReplacingEveryReplicaTwice(t *testing.T) {
+	testsize.Large(t)
+	f := newTestFleet(t, nil)
+	voter, survivor := f.loseTheVoter()
+	f.unlist(voter)
+	first := f.launch(f.list())
+	f.awaitWaiting(first, "every replica twice")
+	f.crash(survivor)
+	second := f.launch(f.list())
+	f.awaitWaiting(second, "no cluster yet")
+	require.Eventually(t, "readiness", func() bool { return second.Ready() == nil })
+	require.True(t, second.Health() != nil, "a cluster has formed next to a replica that knows of the old one")
+	f.leave(first)
+	f.token(second)
 }

@@ -167,7 +167,7 @@ func (r *Replica) closeClient(ctx context.Context) error {
 }
 
 // ID returns Config.ID, or its default. It suits an election's candidate. The default changes if
-// the replica finds that it runs on a copy of another's directory.
+// the replica finds that it runs on a copy of another's directory, or corrects its Advertise.
 func (r *Replica) ID() string {
 	status, _ := serving.NodeOf(r.node.Server().Node()).Status(context.Background()) // never fails
 	return status.Node

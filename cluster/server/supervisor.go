@@ -58,7 +58,7 @@ func Supervise(c Config) (*Supervisor, error) {
 // gets an ID of its own.
 func openAgain(c *Config) (_ *Server, err error) {
 	before := c.Node.ID
-	if err := c.Node.SetDefaults(context.Background(), ""); err != nil { // only the ID can change
+	if err := c.Node.SetDefaults(context.Background(), ""); err != nil { // only the ID and a guess can change
 		return nil, err
 	}
 	if reissue := wiring.Of(c.Node.Internal).Reissue; reissue != nil && c.Node.ID != before {

@@ -1,34 +1,53 @@
 package member
 
 import (
-	"slices"
+	"context"
+	"encoding/binary"
+	"io"
+	"net"
+	"strings"
 	"testing"
 )
 
-// Several nodes have one DNS name, like a headless service in Kubernetes: all addresses are used.
-func TestNameOfSeveralNodes(t *testing.T) {
-	if got := withPort([]string{"10.0.0.1", "10.0.0.2", "::1"}, "76"); !slices.Equal(got,
-		[]string{"10.0.0.1:76", "10.0.0.2:76", "[::1]:76"}) {
-		t.Errorf("got %v; want each address with the port", got)
+// serveDNS responds to one query on a stream. It fails the queries for the IPv4 addresses of names
+// that begin with "failing", and says of all others that there is no such name.
+func serveDNS(conn net.Conn) {
+	const serverFailure, noSuchName = 0x8582, 0x8583
+	defer conn.Close()
+	var size uint16
+	if binary.Read(conn, binary.BigEndian, &size) != nil {
+		return
 	}
-	if got := withPort(slices.Repeat([]string{"10.0.0.1"}, 99), "76"); len(got) != resolvedMax {
-		t.Errorf("%d addresses of one name", len(got))
+	message := make([]byte, size)
+	if _, err := io.ReadFull(conn, message); err != nil {
+		return
 	}
-	if got := Resolve(t.Context(), "localhost:7600"); len(got) == 0 || got[0] == "localhost:7600" {
-		t.Errorf("localhost is %v", got)
+	flags := uint16(noSuchName)
+	if strings.Contains(string(message), "failing\x04test\x00\x00\x01") {
+		flags = serverFailure
 	}
-	for _, same := range []string{"10.0.0.1:7600", "[::1]:7600", "nowhere"} {
-		if got := Resolve(t.Context(), same); !slices.Equal(got, []string{same}) {
-			t.Errorf("%s: got %v; want it unchanged", same, got)
-		}
-	}
+	binary.BigEndian.PutUint16(message[2:], flags)
+	_, _ = conn.Write(append(binary.BigEndian.AppendUint16(nil, size), message...))
 }
 
-func TestPortBelow(t *testing.T) {
-	for address, want := range map[string]string{"h:7601": "h:7600", "[::1]:2": "[::1]:1", "h:1": "", "h:x": "", "h": ""} {
-		got, ok := PortBelow(address)
-		if ok != (want != "") || ok && got != want {
-			t.Errorf("%s: %q %t, want %q", address, got, ok, want)
+// Go 1.26's resolver reports the error of only one of a lookup's queries, so "no such host" can hide
+// a server's failure: see findings/go-resolver-hides-a-failure.sh.
+func TestFailureOutranksNoSuchName(t *testing.T) {
+	resolver := &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		client, server := net.Pipe()
+		go serveDNS(server)
+		return client, nil
+	}}
+	for names, want := range map[string]bool{
+		"missing.test.:1":                 true,
+		"failing.test.:1":                 false,
+		"missing.test.:1 failing.test.:1": false,
+		"failing.test.:1 missing.test.:1": false,
+	} {
+		for range 100 { // the order of the responses decides which error it is
+			if _, err := ResolveAll(t.Context(), resolver, strings.Fields(names)); err == nil || IsNoSuchName(err) != want {
+				t.Fatalf("%s: got %v; want it to count as an answer: %v", names, err, want)
+			}
 		}
 	}
 }

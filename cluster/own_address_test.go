@@ -1,0 +1,44 @@
+package cluster
+
+import (
+	"context"
+	"crypto/rand"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// A node that has guessed the wrong one of its addresses forms its cluster at the listed one. It
+// keeps that when it restarts while discovery fails.
+//
+//fault:guess-stays
+func TestGuessedAddressIsCorrected(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	_, port, _ := net.SplitHostPort(porttest.Address(t))
+	listed, wrong := net.JoinHostPort("127.0.0.1", port), net.JoinHostPort("127.0.0.2", port)
+	given := Config{
+		Voters: 3, Listen: ":" + port, ClusterKey: []byte(rand.Text()), HeartbeatTimeout: 200 * time.Millisecond,
+		Discover: func(context.Context) ([]string, error) { return []string{listed}, nil },
+	}
+	c := given
+	require.NoError(t, c.SetDefaults(t.Context(), ""))
+	c.Advertise, c.defaults.guess.address = wrong, wrong // this host might have no second network
+	run := func() error {
+		require.NoError(t, c.SetDefaults(t.Context(), ""))
+		n, err := Open(c)
+		require.NoError(t, err)
+		defer n.Close()
+		return n.WaitReady(t.Context())
+	}
+	require.ErrorIs(t, run(), ErrRetired)
+	require.NoError(t, run())
+	wantEqual(t, "the corrected address", c.Advertise, listed)
+
+	c = given
+	c.Discover = func(context.Context) ([]string, error) { return nil, context.DeadlineExceeded }
+	require.NoError(t, c.SetDefaults(t.Context(), ""))
+	wantEqual(t, "the address after a restart", c.Advertise, listed)
+}
