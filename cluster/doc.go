@@ -24,7 +24,7 @@
 //
 // [Node.Stop] transfers leadership and waits for commands in flight, and [Node.Close] does neither.
 // Either way the node remains a member, and rejoins when its data directory is opened again. With
-// [Config.Voters], [Node.Leave] ends its membership.
+// [Config.LeaveOnStop], it also ends its membership.
 //
 // # Operating a node
 //

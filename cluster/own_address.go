@@ -117,7 +117,8 @@ func (n *Node) ownAddresses(ctx context.Context, addresses []string) map[string]
 		for _, resolved := range member.Resolve(ctx, address) {
 			if at, err := netip.ParseAddrPort(resolved); err == nil && listensAt(bound, interfaces, at) {
 				own[address] = autopilot.Local
-				if slices.Contains(interfaces, at.Addr()) { // unlike 127.0.1.1, Debian's address for its own name
+				// /etc/hosts can map the host's own name to a loopback address.
+				if !at.Addr().IsLoopback() || resolved == address && slices.Contains(interfaces, at.Addr()) {
 					local = append(local, resolved)
 				}
 			} else if slices.Contains(advertised, resolved) {

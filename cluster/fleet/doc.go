@@ -37,6 +37,6 @@
 // be reached by it. Both then grant the same locks until they meet: see [Config.MinReplicas]. So do
 // hosts that boot from old images of the data directory, at their old addresses.
 //
-// After quorum loss the fleet grants nothing, until an operator intervenes or [Config.RecoverAfter]
-// has passed. Stored values and jobs end with the last replica, but fencing tokens keep rising.
+// After quorum loss the fleet grants nothing, until an operator runs "lockd fleet recover".
+// Stored values and jobs end with the last replica, but fencing tokens keep rising.
 package fleet
