@@ -91,16 +91,18 @@ func TestIntactSnapshotIsNotDamaged(t *testing.T) {
 	cfg := a.cfg
 	makeUnrestorable(t, filepath.Join(cfg.DataDir, datadir.SnapshotDir, meta.ID), "poison")
 
+	w.kill(a)
 	log := filepath.Join(cfg.DataDir, datadir.LogDir)
 	require.NoError(t, os.Rename(log, log+"-away")) // it would make up for the snapshot
-	saved, err := pilotedNode{a.Node}.Backup(a.identity.ClusterID())
+	var saved bytes.Buffer
+	damage, err := SaveDataDir(cfg.DataDir, &saved)
+	assert.ErrorIs(t, damage, ErrBug)
 	require.NoError(t, errors.Join(err, os.Rename(log+"-away", log)))
-	_, state, err := backup.Read(bytes.NewReader(saved))
+	_, state, err := backup.Read(&saved)
 	require.NoError(t, err)
 	_, held, _ := state.Sizes()
 	wantEqual(t, "locks in the backup", held, 1)
 
-	w.kill(a)
 	_, err = Open(Config{ID: cfg.ID, DataDir: cfg.DataDir, Listen: a.address, ClusterKey: w.key, NoGossip: true})
 	assert.ErrorIs(t, err, ErrBug)
 	require.True(t, !errors.Is(err, ErrCorrupt), "it is reported as corrupt")

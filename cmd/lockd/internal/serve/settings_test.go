@@ -82,10 +82,9 @@ func TestInvalidSettings(t *testing.T) {
 		"--guard-hold 1s":                    "need --mirror",
 		"--voters 3":                         "--voters requires --join",
 		"--voters 2 --join a:1":              "--voters 2: must be",
-		"--voters 3 --join a:1 --data-dir= --leave-on-stop=false": "requires --data-dir",
-		"--leave-on-stop":  "requires --voters",
-		"--zone a":         "--zone: requires --voters",
-		"--log-format xml": "--log-format",
+		"--leave-on-stop":                    "requires --voters",
+		"--zone a":                           "--zone: requires --voters",
+		"--log-format xml":                   "--log-format",
 	} {
 		if err := parsed(t, line).printCheck(io.Discard); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v, want %q", line, err, want)

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -20,5 +21,15 @@ func TestVotersDefaults(t *testing.T) {
 		require.NoError(t, f.setDefaults(t.Context(), flags))
 		require.NoError(t, f.validate(new(serveFlags)))
 		require.NoError(t, (&nextStart{running: f}).check())
+	}
+}
+
+// A default directory always leaves, and no flag is ignored silently.
+func TestStayingNeedsADataDir(t *testing.T) {
+	f, flags := new(serveFlags), pflag.NewFlagSet("serve", pflag.ContinueOnError)
+	f.add(flags)
+	require.NoError(t, flags.Parse(strings.Fields("--voters 3 --join 127.0.0.1:1 --leave-on-stop=false")))
+	if err := f.setDefaults(t.Context(), flags); !strings.Contains(fmt.Sprint(err), "requires --data-dir") {
+		t.Errorf("got %v; want it to ask for --data-dir", err)
 	}
 }
