@@ -60,7 +60,7 @@ spec:
         app: billing
         lockd-fleet: billing
     spec:
-      terminationGracePeriodSeconds: 40 # 5 s for preStop, 10 s for requests, and 20 s for Close
+      terminationGracePeriodSeconds: 45 # 10 s for preStop, 10 s for requests, and 20 s for Close
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -73,6 +73,21 @@ spec:
           labelSelector:
             matchLabels:
               app: billing
+      initContainers:
+        # Gives the kubelet time to report the pod's address. DNS would cache the result of an
+        # earlier lookup, "no such name", and a first rollout would grant nothing for 30 s.
+        - name: await-dns
+          image: busybox:1.37 # or any image that has sleep
+          command: [sleep, "3"]
+          resources:
+            requests:
+              cpu: 100m
+              memory: 16Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
       containers:
         - name: billing
           image: example.com/billing:1
@@ -111,9 +126,11 @@ spec:
             periodSeconds: 2
             failureThreshold: 5
           lifecycle:
-            preStop: # keep serving until the Service has stopped sending requests
+            # Keep serving until the Service has stopped sending requests, and a successor is past
+            # await-dns. Without one, deleting all pods at once would end the cluster.
+            preStop:
               sleep:
-                seconds: 5
+                seconds: 10
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
