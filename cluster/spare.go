@@ -77,6 +77,9 @@ func (n *Node) addFleet(s *admin.Status) {
 	if s.Leader == "" && (known.Leader == "" || !s.Fleet.Spare) {
 		s.Fleet.Listed = slices.Clone(known.Listed)
 		s.Fleet.LastTerm, s.Fleet.LastIndex = api.Term(pilotedNode{n}.lastTerm()), api.Index(n.lastIndex())
+		if kept := n.identity.Record().Previous.Kept(); s.Fleet.Spare {
+			s.Fleet.LastTerm, s.Fleet.LastIndex = api.Term(kept.LastTerm), kept.LastIndex
+		}
 	}
 	s.Predecessors = slices.Clone(s.Predecessors)
 	for _, id := range known.Predecessors {

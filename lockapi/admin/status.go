@@ -53,7 +53,8 @@ type FleetStatus struct {
 	Problems []string `json:"problems,omitempty"`
 
 	// Listed has the addresses that the responding node's discovery lists. LastTerm and LastIndex
-	// identify its last log entry. All three are set only while it follows no leader.
+	// identify its last log entry; for a spare, in a log that it keeps of a lost cluster. All three
+	// are set only while it follows no leader.
 	Listed    []string  `json:"listed,omitempty"`
 	LastTerm  api.Term  `json:"last_term,omitempty"`
 	LastIndex api.Index `json:"last_index,omitempty"`

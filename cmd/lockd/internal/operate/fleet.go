@@ -53,8 +53,8 @@ Sessions lose their locks. Nothing is granted until the leases known to the
 survivors have expired, and then only higher tokens. They can have missed one,
 so first let your clients' longest TTL pass.
 
-Replacing every replica twice also gives a new cluster, but that keeps nothing,
-and waits for no lease.`
+Replacing every replica twice, on empty directories, also gives a new cluster.
+But that keeps nothing, and waits for no lease.`
 
 func newFleetRecover() *cobra.Command {
 	var service cli.Service

@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/internal/operator"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
@@ -31,7 +32,7 @@ func surveyFleet(ctx context.Context, nodes *operator.Client) (*survey, error) {
 	asked := make(map[string]bool)
 	for next := nodes.Endpoints(); len(next) > 0; {
 		for _, r := range nodes.StatusOfAll(ctx, next) {
-			if errors.Is(r.Err, lockapi.ErrForbidden) || errors.Is(r.Err, lockapi.ErrOverloaded) {
+			if isWithheld(r.Err) {
 				return nil, fmt.Errorf("cannot check %s: %w", r.Address, r.Err)
 			}
 			asked[r.Endpoint] = true
@@ -49,6 +50,12 @@ func surveyFleet(ctx context.Context, nodes *operator.Client) (*survey, error) {
 		return nil, operator.AllFailed(s.failed)
 	}
 	return s, context.Cause(ctx) // after an interrupt, every address looks dead
+}
+
+// isWithheld reports whether a request for a status has failed at a running node.
+func isWithheld(err error) bool {
+	return errors.Is(err, lockapi.ErrForbidden) || errors.Is(err, lockapi.ErrOverloaded) ||
+		errors.Is(err, certs.ErrFleetKey)
 }
 
 func (s *survey) add(r operator.Reply) {
@@ -91,7 +98,7 @@ func (s *survey) judge(out io.Writer) (best operator.Reply, err error) {
 		}
 	}
 	best = slices.MaxFunc(s.replies, func(a, b operator.Reply) int {
-		return cmp.Or(compareLogs(a, b), cmp.Compare(s.rank(a), s.rank(b)))
+		return cmp.Or(cmp.Compare(s.rank(a), s.rank(b)), compareLogs(a, b))
 	})
 	if best.ClusterID == "" {
 		return best, fmt.Errorf("no replica that responds knows of a cluster to recover; %s says: %s",
@@ -117,10 +124,10 @@ func (s *survey) checkReach() error {
 		"address: repair discovery (--join, or Peers) first")
 }
 
-// rank orders replicas with equal logs. One that knows the members also knows the longest lease,
+// rank orders replicas by what they know. One that knows the members also knows the longest lease,
 // and an address that the fleet does not use might be a load balancer's.
 func (s *survey) rank(r operator.Reply) (rank int) {
-	for _, good := range []bool{r.ClusterID != "", len(r.Nodes) > 0, s.used[r.Endpoint]} {
+	for _, good := range []bool{r.ClusterID != "", !r.Fleet.Spare, len(r.Nodes) > 0, s.used[r.Endpoint]} {
 		rank *= 2
 		if good {
 			rank++
@@ -188,10 +195,15 @@ func (s *survey) printLoss(out io.Writer, best operator.Reply) {
 		fmt.Fprintln(out, "no replica that responds knows the voters or the leases: a voter that discovery does not "+
 			"list was not checked")
 	}
-	if best.Fleet.Spare {
+	keeps := slices.IndexFunc(s.replies, func(r operator.Reply) bool { return r.Fleet.LastIndex > 0 })
+	switch {
+	case keeps < 0:
 		fmt.Fprintln(out, "no replica that responds has a log: stored values and manual holds vanish, and a job's "+
 			"slot can run again")
-	} else {
+	case best.Fleet.Spare:
+		fmt.Fprintf(out, "no replica that responds has this cluster's log, but %s has an earlier one's\n",
+			cli.Printable(s.replies[keeps].Node))
+	default:
 		fmt.Fprintf(out, "replica %s at %s has the best log: term %d, index %d\n",
 			cli.Printable(best.Node), cli.Printable(best.Address), best.Fleet.LastTerm, best.Fleet.LastIndex)
 	}

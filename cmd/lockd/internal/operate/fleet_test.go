@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"regexp"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // A fakeReplica describes a status. IDs and addresses are letters, and a member's are the same.
@@ -19,7 +21,8 @@ type fakeReplica struct {
 	id              string // if it differs from the address
 	cluster, leader string
 	voters, listed  string
-	term, index     int // 0 without a log
+	term, index     int  // 0 without a log
+	kept            bool // the log is an earlier cluster's
 	manual, denies  bool
 }
 
@@ -59,7 +62,9 @@ func (r fakeReplica) status(at rune, addresses map[rune]string) admin.Status {
 		s.Nodes = append(s.Nodes, admin.NodeStatus{ID: string(id), Address: addresses[id], Voter: true})
 	}
 	if !r.manual {
-		s.Fleet = &admin.FleetStatus{Spare: r.index == 0, LastTerm: api.Term(r.term), LastIndex: api.Index(r.index)}
+		s.Fleet = &admin.FleetStatus{
+			Spare: r.index == 0 || r.kept, LastTerm: api.Term(r.term), LastIndex: api.Index(r.index),
+		}
 	}
 	for _, other := range r.listed {
 		s.Fleet.Listed = append(s.Fleet.Listed, addresses[other])
@@ -94,6 +99,8 @@ func TestFleetRecover(t *testing.T) {
 			"knows the voters.*has a log: stored values and manual holds vanish"},
 		{"a roster survives", "d", fakeFleet{'d': {cluster: "x", listed: "de"}, 'e': {cluster: "x", voters: "a"}}, "e",
 			"voter a .*vanish"},
+		{"an earlier log survives", "d", fakeFleet{'d': {cluster: "x", listed: "de"}, 'e': {term: 9, index: 9, kept: true}},
+			"d", "e has an earlier one's"},
 		{"two lost clusters", "a", fakeFleet{'a': voter, 'b': {cluster: "y", term: 1, index: 1}}, "a", "cluster, y"},
 
 		{"an election is due", "a", fakeFleet{'a': voter, 'b': logged("abc", 1, 9)}, "", "2 of 3 voters are running"},
@@ -136,5 +143,12 @@ func TestFleetRecover(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// After a botched rotation, the voters that reject the operator's key can be a working quorum.
+func TestRejectedKeyIsNoSilence(t *testing.T) {
+	if !isWithheld(&url.Error{Err: &certs.Problem{Err: certs.ErrFleetKey}}) {
+		t.Error("a voter with another key counts as dead")
 	}
 }
