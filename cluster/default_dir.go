@@ -42,7 +42,10 @@ func (n *Node) openIdentity() (err error) {
 			return err
 		}
 		n.closers = append(n.closers, n.identity.Close)
-		return n.identity.StartOver()
+		if err := n.identity.StartOver(); err != nil {
+			return err
+		}
+		return n.recordGuess()
 	}
 	if n.dir.Default, err = datadir.OpenDefault(n.cfg.DataDir); err != nil {
 		return err

@@ -78,7 +78,7 @@ type defaults struct {
 	id          string
 	dir         string
 	dirIsRandom bool
-	guess       *guess // nil unless Advertise might need a correction
+	guess       *guess // nil if Advertise was given, or not needed
 }
 
 func (c *Config) hasDefaultDir() bool { return c.Voters > 0 && c.DataDir == c.defaults.dir }

@@ -24,7 +24,7 @@
 //
 // [Node.Stop] transfers leadership and waits for commands in flight, and [Node.Close] does neither.
 // Either way the node remains a member, and rejoins when its data directory is opened again. With
-// [Config.LeaveOnStop], Stop ends its membership.
+// [Config.LeaveOnStop] or a default directory, Stop ends its membership.
 //
 // # Operating a node
 //

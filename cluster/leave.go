@@ -12,24 +12,25 @@ import (
 // leaveTimeout fits in the 30 s that Kubernetes, ECS and systemd allow after SIGTERM.
 const leaveTimeout = 20 * time.Second
 
-// HandOver is the first step of Stop, in which a node with Config.Voters gives up its vote. Only
-// the first call has an effect, and only leaving can fail.
-func (n internalNode) HandOver(ctx context.Context) error {
-	if n.pilot == nil || n.exiting.Swap(true) {
-		return nil
-	}
-	ctx, done := wait.Until(ctx, n.done)
-	defer done()
-	if n.cfg.LeaveOnStop {
-		return n.leave(ctx)
-	}
-	n.pilot.Stop(ctx)
-	return nil
+// HandOver is the first step of Stop, in which a node with Config.Voters gives up its vote. It
+// reports whether the node leaves. Further calls only wait for the first, and return no error.
+func (n internalNode) HandOver(ctx context.Context) (leaves bool, err error) {
+	n.handOverOnce.Do(func() {
+		ctx, done := wait.Until(ctx, n.done)
+		defer done()
+		if n.cfg.LeaveOnStop {
+			err = n.leave(ctx)
+		} else if n.pilot != nil {
+			n.pilot.Stop(ctx)
+		}
+	})
+	return n.cfg.LeaveOnStop, err
 }
 
 func (n *Node) leave(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
+	n.leaving.Store(true)
 	err := n.pilot.Leave(ctx)
 	switch failure := n.Err(); {
 	case failure != nil && !errors.Is(failure, ErrRetired):

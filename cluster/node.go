@@ -76,7 +76,7 @@ type Node struct {
 	caughtUp             atomic.Pointer[leader.Leader]        // the leader this node has caught up with
 	firstCaughtUp        chan struct{}                        // closed once caughtUp is set
 	stopping             atomic.Bool                          // see Stop
-	exiting              atomic.Bool                          // see HandOver
+	leaving              atomic.Bool                          // see HandOver
 	diskLow, diskFull    atomic.Bool                          // readable while the disk hangs
 	boot                 uint64                               // random; see attachNonce
 	retention            retention
@@ -96,6 +96,7 @@ type Node struct {
 
 	failure      atomic.Pointer[error] // why the node failed
 	done         chan struct{}
+	handOverOnce sync.Once
 	shutDownOnce sync.Once
 	closeOnce    sync.Once
 	closeErr     error

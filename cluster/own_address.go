@@ -56,6 +56,17 @@ func (n *Node) correctGuess(listed []string) {
 	}
 }
 
+// recordGuess lets the next start on a DataDir repeat a guess. A default directory always has the
+// address.
+func (n *Node) recordGuess() error {
+	record := n.identity.Record()
+	if n.cfg.defaults.guess == nil || record.Address == n.address {
+		return nil
+	}
+	record.Address = n.address
+	return n.identity.Save(record)
+}
+
 // ownHost returns the address at which other nodes most likely reach this host.
 func (c *Config) ownHost(ctx context.Context) (netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(ctx, guessTimeout)

@@ -17,10 +17,16 @@ import (
 //fault:guess-stays
 func TestGuessedAddressIsCorrected(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
+	testGuess(t, "")
+	testGuess(t, t.TempDir())
+}
+
+func testGuess(t *testing.T, dir string) {
 	_, port, _ := net.SplitHostPort(porttest.Address(t))
 	listed, wrong := net.JoinHostPort("127.0.0.1", port), net.JoinHostPort("127.0.0.2", port)
 	given := Config{
-		Voters: 3, Listen: ":" + port, ClusterKey: []byte(rand.Text()), HeartbeatTimeout: 200 * time.Millisecond,
+		DataDir: dir,
+		Voters:  3, Listen: ":" + port, ClusterKey: []byte(rand.Text()), HeartbeatTimeout: 200 * time.Millisecond,
 		Discover: func(context.Context) ([]string, error) { return []string{listed}, nil },
 	}
 	c := given

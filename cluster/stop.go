@@ -70,16 +70,16 @@ func (n *Node) Err() error {
 // a member, and its sessions last until their TTL expires. With Config.Voters, a voter first hands
 // its vote to a standby, if there is a sound one.
 //
-// With Config.LeaveOnStop, the node instead leaves its cluster. It waits up to 20 s for a node that
-// is staying to take its vote, and settles for fewer voters after half of its time. The last node
-// ends the cluster, with its stored values. If leaving fails, as it does without a quorum, the node
-// is closed too, but keeps its directory, and the error says why.
+// With Config.LeaveOnStop or a default directory, the node instead leaves its cluster. It waits up
+// to 20 s for a node that is staying to take its vote, and settles for fewer voters after half of
+// its time. The last node ends the cluster, with its stored values. If leaving fails, as it does
+// without a quorum, the node is closed too, but keeps its directory, and the error says why.
 //
 // Other steps that do not finish before ctx ends are logged and skipped: the other nodes then elect
 // a leader, and the remaining commands fail with ErrUnknown. Stop also returns Close's error. A
 // server should redirect its clients before calling Stop.
 func (n *Node) Stop(ctx context.Context) error {
-	left := n.internal().HandOver(ctx)
+	_, leaveErr := n.internal().HandOver(ctx)
 	n.stopping.Store(true)
 	if err := n.Transfer(ctx); err != nil {
 		n.cfg.Logger.Warn("leadership transfer failed; the other nodes must elect a leader", "error", err)
@@ -95,7 +95,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	}
 	// The node may have been reelected meanwhile.
 	_ = n.Transfer(ctx)
-	return errors.Join(left, n.Close())
+	return errors.Join(leaveErr, n.Close())
 }
 
 // Close stops the node without transferring leadership; see Stop for a graceful shutdown. Pending

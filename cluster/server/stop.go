@@ -12,7 +12,7 @@ import (
 
 // Stop shuts the server down gracefully: it transfers leadership, asks clients to move to other
 // nodes, waits for their requests, and closes the server. The node remains a member, unless it
-// first leaves its fleet: see [cluster.Node.Stop].
+// first leaves its fleet, which needs up to 20 s more: see [cluster.Node.Stop].
 //
 // Give ctx a deadline of a few seconds, since a client might have no other node. Steps that have
 // not finished by then are logged and skipped. The server is closed even after an error.
@@ -22,8 +22,8 @@ func (s *Server) Stop(ctx context.Context) error {
 	stop := context.AfterFunc(s.closing, cancel)
 	defer stop()
 	s.stopOnce.Do(func() {
-		left := serving.NodeOf(s.node).HandOver(ctx)
-		if s.inFleet {
+		leaves, leaveErr := serving.NodeOf(s.node).HandOver(ctx)
+		if leaves {
 			ctx, cancel = context.WithTimeout(ctx, drainTimeout)
 			defer cancel()
 		}
@@ -32,12 +32,12 @@ func (s *Server) Stop(ctx context.Context) error {
 		}
 		err := s.stopProtocols(ctx)
 		_ = s.node.Stop(ctx) // release returns the same error
-		s.stopErr = errors.Join(left, err, s.release())
+		s.stopErr = errors.Join(leaveErr, err, s.release())
 	})
 	return s.stopErr
 }
 
-// drainTimeout is how long a fleet's node waits for clients to move. Its deadline is meant for
+// drainTimeout is how long a leaving node waits for clients to move. Its deadline is meant for
 // leaving, and clients that are running move immediately.
 const drainTimeout = 2 * time.Second
 

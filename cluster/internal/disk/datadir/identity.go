@@ -82,9 +82,10 @@ type Record struct {
 	// Retired means that the node has given up this directory's contents: see StartOver. It is
 	// never modified in place.
 	Retired *member.Retirement `json:"retired,omitempty"`
-	// Previous is the retirement from which this instance began, until it knows of a cluster.
+	// Previous is the retirement from which this instance began.
 	Previous member.Retirement `json:"previous,omitzero"`
-	// Address is where a Default directory's node was last known not to be a copy.
+	// Address is where a Default directory's node was last known not to be a copy. In another
+	// directory, it is the last advertised address that the node has chosen itself.
 	Address string `json:"address,omitempty"`
 	// Endings are the ended clusters that the last node to leave a Default directory knew of.
 	Endings []member.Ending `json:"endings,omitempty"`

@@ -60,16 +60,13 @@ func (p *Pilot) Leave(ctx context.Context) error {
 	p.with(func(s *State) { s.Leave(timeLeft(ctx)) })
 	p.Wake()
 	wait.Wake(p.wakeLead)
+	var timeout error
 	select {
 	case <-p.released:
 	case <-ctx.Done():
-		if record := p.node.Record(); record.Cluster.Known() && record.Retired == nil {
-			status := p.Status()
-			why := cmp.Or(status.Waiting, strings.Join(status.Problems, "; "), "no other replica has taken over")
-			return fmt.Errorf("%w: this replica is still a member, and keeps its directory: %s", context.Cause(ctx), why)
-		}
+		timeout = context.Cause(ctx)
 	}
-	err := p.finishLeaving() // first, so that no leader admits it meanwhile
+	err := p.finishLeaving(timeout) // first, so that no leader admits it meanwhile
 	//fault:spare-leaves-silently skip
 	p.sayGoodbye(ctx)
 	return err
@@ -78,8 +75,14 @@ func (p *Pilot) Leave(ctx context.Context) error {
 var errKeepsLog = errors.New("this replica keeps its directory, which might have the lost cluster's best log: " +
 	"restart it before a new cluster forms. Without a log, " + withoutLog)
 
-// finishLeaving retires a replica that has no vote, unless a recovery needs its directory.
-func (p *Pilot) finishLeaving() error {
+// finishLeaving retires the node, unless its cluster or a recovery needs its directory. timeout is
+// nil if the replica has been released.
+func (p *Pilot) finishLeaving(timeout error) error {
+	if record := p.node.Record(); timeout != nil && record.Cluster.Known() && record.Retired == nil {
+		status := p.Status()
+		why := cmp.Or(status.Waiting, strings.Join(status.Problems, "; "), "no other replica has taken over")
+		return fmt.Errorf("%w: this replica is still a member, and keeps its directory: %s", timeout, why)
+	}
 	needed := false
 	p.with(func(s *State) { needed = s.needsDirectory() && s.applies("a survivor keeps its directory") })
 	//fault:survivor-deletes-its-log false
@@ -110,7 +113,7 @@ func (p *Pilot) Endings() (all []member.Ending) {
 func (p *Pilot) Stop(ctx context.Context) {
 	done := false
 	p.with(func(s *State) {
-		done = s.isExiting() || !s.isMember()
+		done = !s.isMember()
 		s.Stop()
 	})
 	if done {

@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// The Pilot decides what the data directory's record says, and the node only stores it. So the
+// The Pilot decides what the data directory's record says, apart from the node's admission. So the
 // simulation runs these decisions too. After an error from any function here, the node has stopped.
 
 // oldAddressTimeout bounds the call to where a directory was last used. A host that is down never

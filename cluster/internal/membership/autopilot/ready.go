@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
@@ -48,6 +49,8 @@ func (s *State) unreadyIn(roster *Roster) string {
 	report := s.Report()
 	own, isMember := find(roster.Members, s.Self)
 	why := unsound(&report, roster.Level, roster.Members)
+	// A member that restarts while DNS is down must not take its program out of service.
+	inOutage := s.Resumed && s.discovery.err != nil && !member.IsNoSuchName(s.discovery.err)
 	switch {
 	case why != "" && s.applies("only sound replicas are ready"):
 		return "this replica cannot take a vote: " + why
@@ -56,7 +59,7 @@ func (s *State) unreadyIn(roster *Roster) string {
 	case !own.Voter && s.now < (stableAfter+1)*s.Interval: // the leader needs a report that shows it
 		return "this replica cannot take a vote yet: it has just started"
 	//fault:wrong-peers-roll-out false
-	case !s.discovery.proven && !s.Resumed: // a fleet of such replicas could not find its next ones
+	case !s.discovery.proven && !inOutage: // a fleet of such replicas could not find its next ones
 		return "this replica's discovery has listed no replica: " + s.viewObstacle()
 	}
 	return ""

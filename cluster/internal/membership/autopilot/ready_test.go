@@ -111,3 +111,15 @@ func TestWrongDiscoveryStallsARollout(t *testing.T) {
 		}
 	}
 }
+
+func TestMemberRestartsWithoutDNS(t *testing.T) {
+	for err, want := range map[*net.DNSError]bool{{IsTimeout: true}: true, {IsNotFound: true}: false} {
+		s := NewState(Config{Self: ref("a"), Address: "a", Interval: time.Second, Resumed: true})
+		s.pass(time.Minute)
+		s.Listed(s.now, nil, err)
+		s.Receive(Report{Ref: ref("b"), Address: "b", Dialed: "a", Cluster: oldest, Roster: new(Roster)})
+		if why := s.Unready(); (why == "") != want {
+			t.Errorf("after %#v: got %q; want readiness: %v", err, why, want)
+		}
+	}
+}

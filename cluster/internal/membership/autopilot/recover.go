@@ -71,6 +71,6 @@ func (s *State) quorumLoss() string {
 		return fmt.Sprintf("looking for the leader of cluster %s", s.cluster)
 	}
 	return fmt.Sprintf("cluster %s has no leader, and has probably lost quorum: once its missing voters are known to be "+
-		"dead, run lockd fleet recover, which keeps the best surviving log. Replacing every replica twice works too, "+
-		"but waits for no lease and keeps no log. Without a log, %s", s.cluster, withoutLog)
+		"dead, run lockd fleet recover, which keeps the best surviving log. Replacing every replica twice, on empty "+
+		"directories, works too, but waits for no lease and keeps no log. Without a log, %s", s.cluster, withoutLog)
 }

@@ -46,7 +46,7 @@ func TestKeptLogOutlastsABriefLeader(t *testing.T) {
 		}
 		require.True(t, !lead(steadyFor-1), "it has discarded its log under a brief leader")
 		s.pass(deadAfter * time.Second)
-		require.True(t, s.needsDirectory(), "it would delete its log, although the successor has no leader")
+		require.True(t, !s.Released(), "it would leave with its log, although the successor has no leader")
 		require.True(t, !lead(steadyFor/2), "two brief leaders have counted as a steady one")
 		s.Update(Facts{CaughtUp: caughtUp})
 		require.True(t, lead(1) == caughtUp, "want the log discarded exactly if the replica has caught up")

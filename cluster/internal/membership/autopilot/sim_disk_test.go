@@ -29,9 +29,10 @@ func (w *world) open(r *replica) {
 	d.Record = d.ClaimedBy(id, r.address)
 }
 
-// leave is what a node does once a leaving replica is released.
-func (w *world) leave(r *replica) {
-	if r.pilot.finishLeaving() == nil {
+// leave is what a node does when a leaving replica is released, or runs out of time.
+func (w *world) leave(r *replica, timeout error) {
+	w.exit(r)
+	if r.pilot.finishLeaving(timeout) == nil {
 		w.checkDeletion(r)
 		r.disk, r.members, r.changes = w.newDisk(), nil, 0
 		r.disk.Endings = r.pilot.Endings()

@@ -19,6 +19,9 @@ func (w *world) checkDeletion(r *replica) {
 	if r.disk.cluster != nil {
 		c = r.disk.cluster
 	}
+	if r.disk.cluster != nil && r.isVoter() && !c.hasEnded() && !c.lost && !r.disk.Retired.Cluster.Known() {
+		w.failf("%s deletes the log of a voter of %v", r.disk.ID, c)
+	}
 	if c != nil && c.lost && c == w.clusters[len(w.clusters)-1] {
 		w.failf("%s deletes its log of %v, which has no successor yet", r.disk.ID, c)
 	}

@@ -259,8 +259,9 @@ func (w *world) act(r *replica) {
 	}
 	switch {
 	case r.leaving != staying && err == nil && (stopped || d.released):
-		w.exit(r)
-		w.leave(r)
+		w.leave(r, nil)
+	case r.leaving != staying && err == nil && w.now-r.leftAt >= leaveTimeout:
+		w.leave(r, errTimeout)
 	case r.leftAt > 0 && (stopped || d.released || w.now-r.leftAt >= r.grace):
 		w.exit(r)
 	case stopped || d.released:
