@@ -220,10 +220,10 @@ func (n pilotedNode) LongestLease() time.Duration { return n.machine.LongestLeas
 
 func (n pilotedNode) Stores() bool { return n.machine.View().Stores() }
 
-// Ending commits entries until one changes nothing, because the inbox can still hold commands that
-// it accepted before the suspension.
+// Ending commits entries until one adds no token and no longer lease, because the inbox can still
+// hold commands that it accepted before the suspension.
 func (n pilotedNode) Ending(ctx context.Context) (e member.Ending, err error) {
-	for before := (member.Ending{Quiet: -1}); e != before; {
+	for before := (member.Ending{Quiet: -1}); e.Token > before.Token || e.Quiet > before.Quiet; {
 		before = e
 		if err := n.Barrier(ctx); err != nil {
 			return member.Ending{}, err

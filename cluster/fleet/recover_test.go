@@ -101,3 +101,14 @@ func TestReplacingEveryReplicaTwice(t *testing.T) {
 	f.leave(first)
 	f.token(second)
 }
+
+// The longest lease shrinks with every entry of a grace period, which must not hold up the end.
+func TestLastReplicaClosesInTheGracePeriod(t *testing.T) {
+	testsize.Large(t)
+	f := newTestFleet(t, func(c *Config) { c.Client.TTL = time.Hour })
+	voter, survivor := f.loseTheVoter()
+	f.unlist(voter)
+	f.declareLost(survivor)
+	require.Eventually(t, "the restore", func() bool { return strings.Contains(f.log.String(), "restored a backup") })
+	require.NoError(t, survivor.Close(t.Context()))
+}

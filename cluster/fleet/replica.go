@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"sync"
 	"time"
@@ -81,6 +82,10 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 // connect creates the client. Its only endpoint is the replica's own node, which names the members.
 func (r *Replica) connect(c *Config, node *cluster.Config) (err error) {
 	own := cmp.Or(node.Advertise, r.node.Server().Addr().String())
+	if node.Advertise != c.Advertise { // a guess, which can be wrong; the node listens on all addresses
+		_, port, _ := net.SplitHostPort(own)
+		own = net.JoinHostPort("127.0.0.1", port)
+	}
 	if r.backend, err = remote.Open([]string{own}, remote.Options{Credentials: node.Credentials}); err != nil {
 		return err
 	}

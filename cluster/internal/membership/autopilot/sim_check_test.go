@@ -128,7 +128,7 @@ func (w *world) checkGrant(c *simCluster) {
 		}
 	}
 	for _, loser := range w.clusters {
-		if loser.yieldedTo != c.id || w.faultAt >= loser.endedAt-tick {
+		if loser.yieldedTo != c.id || w.faultAt >= loser.endedAt-tick || loser.unannounced && !l.hasEnded(loser.id) {
 			continue
 		}
 		if w.now < loser.grantedAt+leaseTTL || c.token < loser.token {

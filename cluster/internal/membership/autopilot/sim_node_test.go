@@ -71,9 +71,12 @@ func (n simNode) Amend(change func(*datadir.Record)) error {
 			w.end(r.disk.cluster, r)
 		}
 	})
-	r.failed = r.failed || err != nil
+	if err != nil {
+		w.trace("%s fails to write its record", r.disk.ID)
+		r.failed = true
+	}
 	if c := r.disk.cluster; r.failed && c != nil && c.endedAt == w.now {
-		c.unheard = true
+		c.unheard, c.unannounced = true, true
 	}
 	return err
 }

@@ -32,6 +32,7 @@ type simCluster struct {
 	yieldedTo          member.ClusterID
 	inherited          member.ClusterID // whose state it has restored
 	unheard            bool             // it ended during a fault, so some replicas might not know
+	unannounced        bool             // its last voter crashed while it recorded the end
 	lost               bool             // it was declared lost
 }
 
