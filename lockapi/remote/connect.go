@@ -63,11 +63,27 @@ func (b *Backend) connect(l *link, failures int) *link {
 // pause waits before the next round, and reports false if the backend is closed. A cluster can be
 // without a quorum for long, and l shows when that ends, so its clients search less often.
 func (b *Backend) pause(l *link, failures int, overload error) bool {
-	longest, broken := backoffMax, (<-chan struct{})(nil)
-	if l != nil && l.works() && isLeaderless(l.hello.Load()) {
-		longest, broken = leaderlessBackoffMax, l.broken
+	if l == nil || !l.works() || !isLeaderless(l.hello.Load()) {
+		return wait.For(b.ctx, nil, backoff(failures, backoffMax, overload))
 	}
-	return wait.For(b.ctx, broken, max(wait.Backoff(failures-1, backoffMin, longest), backend.PauseAfter(overload, 0)))
+	timer := time.NewTimer(backoff(failures, leaderlessBackoffMax, overload))
+	defer timer.Stop()
+	for overload != nil || isLeaderless(l.hello.Load()) {
+		select {
+		case <-l.changed:
+		case <-l.broken:
+			return true
+		case <-timer.C:
+			return true
+		case <-b.ctx.Done():
+			return false
+		}
+	}
+	return true
+}
+
+func backoff(failures int, longest time.Duration, overload error) time.Duration {
+	return max(wait.Backoff(failures-1, backoffMin, longest), backend.PauseAfter(overload, 0))
 }
 
 // isLeaderless reports whether a hello comes from a cluster's node that knows no leader.

@@ -150,6 +150,28 @@ func TestLeaderlessNodeIsKeptUntilOneHasALeader(t *testing.T) {
 	})
 }
 
+// A fleet's spare learns of the first leader while its client is between two rounds.
+func TestNewLeaderEndsThePause(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, b *Backend) {
+		first, err := b.currentLink(t.Context())
+		require.NoError(t, err)
+		s.leaderless.Store(true)
+		b.mu.Lock()
+		b.addSession(7)
+		b.mu.Unlock()
+		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1"}
+		pass(time.Minute)
+		for links := s.links.Load(); s.links.Load() == links; { // until the next round
+			pass(backoffMin)
+		}
+		pass(backoffMin)
+		s.leaderless.Store(false)
+		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1", Leader: "n2", Draining: true}
+		pass(backoffMin)
+		require.True(t, first.ctx.Err() != nil, "the client waits out its pause")
+	})
+}
+
 // The process can have only one connection at a time.
 func TestHungLinkGivesUpItsDescriptor(t *testing.T) {
 	t.Parallel()
