@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -21,12 +22,14 @@ const (
 	unreadyMax = 45 * time.Second
 )
 
-// A step is something that a team does to its service, with nothing but kubectl.
+// A step is something that a team does to its service, or that happens to it.
 type step struct {
 	name string
 	do   func(*trial)
 	// graceful means that no pod dies while it gets requests, so no request without a lock fails.
 	graceful bool
+	// granting means that no request for a lock fails either.
+	granting bool
 	// quiet means that nothing goes wrong, so no pod logs a warning or an error.
 	quiet bool
 	// newCluster means that the step can replace the cluster.
@@ -37,16 +40,20 @@ func steps() []step {
 	return []step{
 		{name: "first-rollout", do: (*trial).apply, graceful: true, quiet: true, newCluster: true},
 		{name: "restart", do: func(t *trial) { t.kubectl("rollout", "restart", deployment) }, graceful: true, quiet: true},
-		{name: "scale", do: (*trial).scale, graceful: true, quiet: true},
+		{name: "scale", do: func(t *trial) { t.scale(10, 1, 3) }, graceful: true, quiet: true},
+		{name: "three-to-one", do: func(t *trial) { t.scale(1, 3) }, graceful: true, quiet: true},
+		{name: "drain", do: (*trial).drain, graceful: true, quiet: true},
+		{name: "dns-down", do: (*trial).stopDNS, graceful: true, granting: true},
 		{name: "crash-0s", do: func(t *trial) { t.crash("0s") }},
 		{name: "crash-2.5s", do: func(t *trial) { t.crash("2.5s") }},
 		{name: "crash-20s", do: func(t *trial) { t.crash("20s") }},
 		{name: "wrong-key", do: (*trial).useWrongKey, graceful: true},
 		{name: "force-delete", do: (*trial).forceDelete},
 		{name: "delete-all", do: func(t *trial) { t.deleteAll("--wait=false") }},
-		// No successor is ready within two seconds, so this loses the quorum.
-		{name: "force-all", do: func(t *trial) { t.deleteAll("--force") }, newCluster: true},
-		{name: "crash-everywhere", do: (*trial).crashEverywhere, newCluster: true},
+		{name: "force-all", do: (*trial).forceAll, newCluster: true},
+		{name: "crash-everywhere-repair", do: (*trial).crashAndRepair},
+		{name: "crash-everywhere-recover", do: (*trial).crashAndRecover, newCluster: true},
+		{name: "replace-twice", do: (*trial).loseTwoAndReplace, newCluster: true},
 	}
 }
 
@@ -91,14 +98,17 @@ func (s *service) run(t *trial, step step) {
 }
 
 func (s *service) check(t *trial, step step, began time.Time) {
-	prices := s.prices.since(began)
+	prices, invoices := s.prices.since(began), s.invoices.since(began)
 	t.Logf("from %s, for %.0f s. Longest time without a grant: %v. Without the other route: %v",
-		began.UTC().Format(time.TimeOnly), time.Since(began).Seconds(), s.invoices.since(began), prices)
+		began.UTC().Format(time.TimeOnly), time.Since(began).Seconds(), invoices, prices)
 	if gap := s.prices.since(t.healthySince).gap; gap > outageMax {
 		t.Errorf("the route without a lock was down for %v; want it up while a healthy pod exists", gap)
 	}
 	if step.graceful && len(prices.failures) > 0 {
 		t.Errorf("a request without a lock failed at %v: %v; want none to", prices.failures[0].at, prices.failures[0].err)
+	}
+	if step.granting && len(invoices.failures) > 0 {
+		t.Errorf("a request for a lock failed at %v: %v; want none to", invoices.failures[0].at, invoices.failures[0].err)
 	}
 	lines := s.logs.read(t.T)
 	for _, work := range []string{"billing", "scheduling"} {
@@ -127,11 +137,17 @@ func (t *trial) kubectl(args ...string) {
 func (t *trial) apply() { t.kubectl("apply", "-f", manifest) }
 func (t *trial) undo()  { t.kubectl("rollout", "undo", deployment) }
 
-func (t *trial) scale() {
-	for _, size := range []int{10, 1, 3} {
+func (t *trial) scale(sizes ...int) {
+	for _, size := range sizes {
 		t.kubectl("scale", deployment, fmt.Sprint("--replicas=", size))
 		settle(t.T)
 	}
+}
+
+// stopDNS freezes CoreDNS for two minutes, so that every lookup times out.
+func (t *trial) stopDNS() {
+	pid := strings.TrimSpace(string(readFile(t.T, "/run/node/coredns.pid")))
+	require.Command(t, "sh", "-c", "kill -STOP $0 && sleep 120 && kill -CONT $0", pid)
 }
 
 // crash rolls out a release that crashes after some time, and undoes that once it has crashed.
@@ -168,26 +184,5 @@ func (t *trial) deleteAll(how string) {
 	old := names(pods(t.T))
 	t.kubectl("delete", "pods", "--all", how)
 	awaitNewPod(t.T, old)
-	t.healthySince = time.Now().Add(unreadyMax)
-}
-
-// crashEverywhere defeats minReadySeconds, as a release does that crashes later than that. The
-// crashing pods replace all others, and have the only copies of the log when they are rolled back.
-func (t *trial) crashEverywhere() {
-	old := names(pods(t.T))
-	t.kubectl("patch", deployment, "-p", `{"spec": {"minReadySeconds": 0}}`)
-	t.Cleanup(t.apply)
-	t.kubectl("set", "image", deployment, "billing=localhost/crash:20s")
-	var bad []string
-	await(t.T, func(pods []pod) error {
-		bad = names(pods)
-		if slices.ContainsFunc(pods, func(p pod) bool { return slices.Contains(old, p.Metadata.Name) || !p.hasRestarted() }) {
-			return fmt.Errorf("the pods %v have not all crashed", bad)
-		}
-		return nil
-	})
-	awaitPod(t.T, "has crashed again", func(p pod) bool { return !p.isRunning() })
-	t.undo()
-	awaitNewPod(t.T, bad)
 	t.healthySince = time.Now().Add(unreadyMax)
 }

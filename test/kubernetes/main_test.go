@@ -81,7 +81,20 @@ func importImages(t *testing.T, content map[string][]byte, images map[string]ima
 	require.Command(t, "ctr", "images", "import", path)
 }
 
-// importBusybox imports the image that holds a pod's namespaces, and backup-shell.yaml's.
+// importLockd imports an image like that of packaging/image/build, under each name.
+func importLockd(t *testing.T, lockd []byte, names ...string) {
+	images := make(map[string]image)
+	for _, name := range names {
+		images[name] = image{
+			Entrypoint: []string{"/usr/bin/lockd"}, User: "65532:65532",
+			Env: []string{"PATH=/usr/bin", "LOCKD_CONFIG=/etc/lockd/lockd.yaml"},
+		}
+	}
+	config := readFile(t, "../../packaging/image/lockd.yaml")
+	importImages(t, map[string][]byte{"usr/bin/lockd": lockd, "etc/lockd/lockd.yaml": config}, images)
+}
+
+// importBusybox imports the image that holds a pod's namespaces, and the one that manifests name.
 func importBusybox(t *testing.T) {
 	path, err := exec.LookPath("busybox")
 	require.NoError(t, err)

@@ -45,12 +45,7 @@ func newOperator(t *testing.T) *operator {
 	importBusybox(t)
 	example := string(readFile(t, packaging+"/kubernetes/job.yaml"))
 	name := regexp.MustCompile(`image: (\S+):(\S+)`).FindStringSubmatch(example)
-	released := image{ // as in packaging/image/build
-		Entrypoint: []string{"/usr/bin/lockd"}, User: "65532:65532",
-		Env: []string{"PATH=/usr/bin", "LOCKD_CONFIG=/etc/lockd/lockd.yaml"},
-	}
-	files := map[string][]byte{"usr/bin/lockd": lockd, "etc/lockd/lockd.yaml": readFile(t, packaging+"/image/lockd.yaml")}
-	importImages(t, files, map[string]image{name[1] + ":" + name[2]: released, name[1] + ":next": released})
+	importLockd(t, lockd, name[1]+":"+name[2], name[1]+":next")
 
 	require.NoError(t, os.WriteFile(o.dir+"/kubeconfig", readFile(t, os.Getenv("KUBECONFIG")), 0o600))
 	t.Setenv("KUBECONFIG", o.dir+"/kubeconfig")

@@ -22,7 +22,7 @@ import (
 const (
 	manifest   = "../../examples/fleet/kubernetes.yaml"
 	deployment = "deployment/billing"
-	// stuckAfter is when a wait fails. It allows for the example's RecoverAfter, and the DNS cache.
+	// stuckAfter is when a wait fails. It allows for a whole rollout, and the DNS cache.
 	stuckAfter = 5 * time.Minute
 )
 
@@ -42,12 +42,15 @@ func startService(t *testing.T) *service {
 		"localhost/crash:0s":    {Entrypoint: []string{"/release", "crash", "0s", "/fleet"}},
 		"localhost/crash:2.5s":  {Entrypoint: []string{"/release", "crash", "2.5s", "/fleet"}},
 		"localhost/crash:20s":   {Entrypoint: []string{"/release", "crash", "20s", "/fleet"}},
+		"localhost/fragile:1":   {Entrypoint: []string{"/release", "fragile", "/fleet"}},
 	})
+	importLockd(t, build(t, "../../cmd/lockd"), "registry.example.com/lockd:VERSION")
 	for _, name := range []string{"billing-lockd", "wrong"} {
 		kubectl(t, "create", "secret", "generic", name, "--from-literal=key="+rand.Text()+rand.Text())
 	}
 	kubectl(t, "apply", "-f", "testdata/before.yaml")
 	kubectl(t, "rollout", "status", deployment, fmt.Sprint("--timeout=", stuckAfter))
+	kubectl(t, "label", "namespace/default", "pod-security.kubernetes.io/enforce=restricted")
 	url := "http://" + string(kubectl(t, "get", "service/billing", "-o=jsonpath={.spec.clusterIP}"))
 	require.Eventually(t, "the Service responds", func() bool {
 		_, err := request(http.MethodGet, url+"/prices", time.Second)
@@ -82,6 +85,7 @@ type pod struct {
 		ContainerStatuses []struct {
 			Ready, Started bool
 			RestartCount   int
+			ContainerID    string
 		}
 	}
 }
