@@ -73,7 +73,7 @@ type Record struct {
 	// AwaitBackup means that the cluster replaces a lost one. While it has members to add, the
 	// bootstrap node ensures that nothing is granted until the backup is restored.
 	AwaitBackup bool `json:"await_backup,omitempty"`
-	// Established means that enough of a fleet's replicas have known of the cluster for it to grant.
+	// Established means that a fleet's minimum of replicas has known of the cluster.
 	Established bool `json:"established,omitempty"`
 	// Seen is the first cluster that this node has met. It is set only until the node joins one.
 	Seen Sighting `json:"seen,omitzero"`

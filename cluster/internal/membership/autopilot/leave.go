@@ -27,7 +27,7 @@ func (s *State) isExiting() bool { return s.leaving != staying || s.stopping }
 // Released reports whether a leaving replica can exit without taking a vote with it.
 func (s *State) Released() bool {
 	if !s.cluster.Known() || !s.isMember() {
-		// With a kept log, it waits for a known successor's election. No successor forms while it waits.
+		// With a kept log, it waits only for a known successor: none could form meanwhile.
 		return !s.facts.Founding && (!s.needsDirectory() || !s.cluster.Known())
 	}
 	roster := s.Attached()

@@ -75,7 +75,7 @@ func TestReadyAfterTheLeaderIsLost(t *testing.T) {
 	require.True(t, s.Unready() == "", "a sound replica holds up its deployment: "+s.Unready())
 }
 
-// While DNS is down, a deployment must not replace the old replicas with ones that cannot find them.
+// While DNS is down, a deployment must not replace old replicas with ones that cannot find them.
 //
 //fault:failed-lookup-is-an-answer
 func TestOnlyAnswersEndTheSearch(t *testing.T) {

@@ -30,7 +30,7 @@ func serveDNS(conn net.Conn) {
 	_, _ = conn.Write(append(binary.BigEndian.AppendUint16(nil, size), message...))
 }
 
-// Go 1.26's resolver reports the error of only one of a lookup's queries, so "no such host" can hide
+// Go 1.26's resolver reports only one error of a lookup's queries, so "no such host" can hide
 // a server's failure: see findings/go-resolver-hides-a-failure.sh.
 func TestFailureOutranksNoSuchName(t *testing.T) {
 	resolver := &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
