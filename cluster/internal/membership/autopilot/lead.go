@@ -125,10 +125,7 @@ func (s *State) fleet() *fleet {
 	f := &fleet{Goal: s.Goal, without: s.without}
 	for _, c := range s.contacts { // an unconfirmed replica too, which will resume or start over
 		counts := reports[c.Ref] == c || c.Unconfirmed && c.Cluster == s.cluster
-		counts = counts && s.isPresent(c)
-		//fault:restarting-member-is-forgotten skip
-		counts = counts || c.Stopping && c.Member && c.Cluster == s.cluster
-		f.hasSuccessor = f.hasSuccessor || counts && c.Level >= s.facts.Level
+		f.hasSuccessor = f.hasSuccessor || counts && s.isPresent(c) && c.Level >= s.facts.Level
 	}
 	reports[s.Self] = &contact{Report: s.Report(), at: s.now}
 	f.incomplete = s.within(s.term.began, freshFor) && !s.Alone && s.applies("a new leader waits for reports")

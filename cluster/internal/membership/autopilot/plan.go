@@ -27,7 +27,7 @@ type fleet struct {
 	// incomplete means that there might be replicas that have not reported to this leader yet.
 	incomplete bool
 	// hasSuccessor means that another replica is staying, and could apply the log, even if it is
-	// not sound now, or is restarting.
+	// not sound now.
 	hasSuccessor bool
 	without      rule
 }

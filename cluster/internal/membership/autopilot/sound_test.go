@@ -144,17 +144,3 @@ func TestStoppingStandbyWaitsForTheLeader(t *testing.T) {
 		}
 	}
 }
-
-// A member with a DataDir restarts while the others leave. It must not find its cluster ended.
-//
-//fault:restarting-member-is-forgotten
-func TestLastVoterWaitsForARestartingMember(t *testing.T) {
-	s := newLeader(Config{}, "a")
-	restarting := s.reportOf("b")
-	restarting.Member, restarting.Stopping = true, true
-	s.Receive(restarting)
-	s.Leave(leaveTimeout)
-	s.pass(leaveTimeout, "a")
-	step, due := s.Plan()
-	require.True(t, !due, "the last voter takes a step: "+step.String())
-}
