@@ -32,8 +32,8 @@ const (
 //
 //   - Listen is all addresses, at the port of the first address in Join, or 7600.
 //   - Advertise is the address of this host that discovery lists, or else the one that leads to the
-//     other nodes, or else the first that is not loopback. If discovery lists another before the
-//     node is a member, the node stops with ErrRetired, and the next SetDefaults chooses that one.
+//     other nodes, or else the first that is not loopback. If discovery lists another before a
+//     cluster has accepted it, the node stops with ErrRetired, and SetDefaults then takes that one.
 //   - DataDir is in the system's temporary directory, and named after the user, the fleet's name,
 //     the port and any specific host in Listen. A process that restarts therefore finds its disk.
 //     For a node that is alone or listens on port 0, the name is random.

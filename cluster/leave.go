@@ -12,9 +12,9 @@ import (
 // leaveTimeout fits in the 30 s that Kubernetes, ECS and systemd allow after SIGTERM.
 const leaveTimeout = 20 * time.Second
 
-// HandOver is the first step of Stop, in which a node with Config.Voters gives up its vote. It
-// reports whether the node leaves. Further calls only wait for the first, and return no error.
-func (n internalNode) HandOver(ctx context.Context) (leaves bool, err error) {
+// HandOver is the first step of Stop, in which a node with Config.Voters gives up its vote.
+// Further calls only wait for the first, and return no error.
+func (n internalNode) HandOver(ctx context.Context) (err error) {
 	n.handOverOnce.Do(func() {
 		ctx, done := wait.Until(ctx, n.done)
 		defer done()
@@ -24,7 +24,7 @@ func (n internalNode) HandOver(ctx context.Context) (leaves bool, err error) {
 			n.pilot.Stop(ctx)
 		}
 	})
-	return n.cfg.LeaveOnStop, err
+	return err
 }
 
 func (n *Node) leave(ctx context.Context) error {

@@ -42,15 +42,16 @@ func (c *Config) chooseAdvertise(ctx context.Context) error {
 }
 
 // correctGuess restarts the node if discovery lists it only at other addresses than its guess. It
-// cannot have formed a cluster yet, because that needs the listing. A member keeps its address, or
-// discovery could take a vote.
+// cannot have formed a cluster yet, because that needs the listing. A member keeps the address that
+// its cluster has committed, or discovery could take a vote.
 func (n *Node) correctGuess(listed []string) {
 	g := n.cfg.defaults.guess
 	if g == nil || g.address != n.address || len(listed) == 0 || slices.Contains(listed, n.address) {
 		return
 	}
+	at, isMember := n.members.Member(n.cfg.ID)
 	//fault:guess-stays false
-	if !n.identity.ClusterID().Known() || n.dir.unconfirmed() {
+	if !n.identity.ClusterID().Known() || isMember && at.Address != n.address {
 		g.correction.Store(&listed[0])
 		n.fail(fmt.Errorf("%w: discovery lists it at %s, not at %s", ErrRetired, listed[0], n.address))
 	}

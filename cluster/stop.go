@@ -79,7 +79,7 @@ func (n *Node) Err() error {
 // a leader, and the remaining commands fail with ErrUnknown. Stop also returns Close's error. A
 // server should redirect its clients before calling Stop.
 func (n *Node) Stop(ctx context.Context) error {
-	_, leaveErr := n.internal().HandOver(ctx)
+	leaveErr := n.internal().HandOver(ctx)
 	n.stopping.Store(true)
 	if err := n.Transfer(ctx); err != nil {
 		n.cfg.Logger.Warn("leadership transfer failed; the other nodes must elect a leader", "error", err)

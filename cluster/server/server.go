@@ -33,6 +33,7 @@ type Server struct {
 	guard    *access.Guard
 	port     *transport.Port
 	ownsPort bool
+	inFleet  bool
 	node     *cluster.Node
 	host     host.Host
 	monitor  *diagnose.Monitor
@@ -51,7 +52,7 @@ func Open(c Config) (*Server, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
-	s := &Server{log: logqueue.New(c.Node.Logger)}
+	s := &Server{log: logqueue.New(c.Node.Logger), inFleet: c.Node.Voters > 0}
 	s.closing, s.cancel = context.WithCancel(context.Background())
 	for _, step := range []func(*Config) error{s.openGuard, s.openNode, s.openHost, s.startProtocols} {
 		if err := step(&c); err != nil {

@@ -22,8 +22,8 @@ func (s *Server) Stop(ctx context.Context) error {
 	stop := context.AfterFunc(s.closing, cancel)
 	defer stop()
 	s.stopOnce.Do(func() {
-		leaves, leaveErr := serving.NodeOf(s.node).HandOver(ctx)
-		if leaves {
+		leaveErr := serving.NodeOf(s.node).HandOver(ctx)
+		if s.inFleet {
 			ctx, cancel = context.WithTimeout(ctx, drainTimeout)
 			defer cancel()
 		}
@@ -37,7 +37,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	return s.stopErr
 }
 
-// drainTimeout is how long a leaving node waits for clients to move. Its deadline is meant for
+// drainTimeout is how long a fleet's node waits for clients to move. Its deadline is meant for
 // leaving, and clients that are running move immediately.
 const drainTimeout = 2 * time.Second
 

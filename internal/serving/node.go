@@ -45,7 +45,7 @@ type Node interface {
 	Status(context.Context) (admin.Status, error)
 	Leader() (id, address string)
 	LeaderChanges() <-chan struct{}
-	HandOver(context.Context) (leaves bool, err error)
+	HandOver(context.Context) error
 
 	// For diagnostics, notifications and the mirror.
 	Follow(after api.Index) (*feed.Follower, error)

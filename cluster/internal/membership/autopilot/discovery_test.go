@@ -1,6 +1,7 @@
 package autopilot
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -42,5 +43,17 @@ func TestAdviceWaitsForCaches(t *testing.T) {
 	for _, want := range []string{"DNS cache", "check that the name"} {
 		s.pass(30*time.Second, "b")
 		require.True(t, strings.Contains(s.Waiting(), want), fmt.Sprintf("got %q, want %q in it", s.Waiting(), want))
+	}
+}
+
+// The node can correct a guessed address only by the names that it is asked to resolve.
+func TestUnreachedReplicaResolvesNames(t *testing.T) {
+	_, r := soleVoter(t)
+	r.pilot.options.Locate = func(_ context.Context, names []string) map[string]Ownership {
+		require.True(t, (len(names) == 0) == r.reached, "want names resolved exactly while the replica is unreached")
+		return nil
+	}
+	for _, r.reached = range []bool{true, false} {
+		r.pilot.locate(t.Context(), []string{"host:7600"})
 	}
 }

@@ -44,13 +44,15 @@ func (p *Pilot) lookUpOnce(ctx context.Context) (needed bool) {
 }
 
 // locate says which of the listed addresses are this replica's. Discovery can return a name for
-// each replica, so it resolves only those that have led here.
+// each replica, so it resolves only those that have led here, unless its leader cannot reach it:
+// it might then advertise the wrong address.
 func (p *Pilot) locate(ctx context.Context, listed []string) map[string]Ownership {
 	var likely []string
 	p.with(func(s *State) {
+		unreached := s.Attached() != nil && !s.reached
 		likely = slices.DeleteFunc(slices.Clone(listed), func(address string) bool {
 			_, err := netip.ParseAddrPort(address)
-			return err != nil && address != s.Address && !s.hasReachedSelf(address)
+			return err != nil && address != s.Address && !s.hasReachedSelf(address) && !unreached
 		})
 	})
 	own := p.options.Locate(ctx, likely)

@@ -54,7 +54,8 @@ func (s *State) unreadyIn(roster *Roster) string {
 	switch {
 	case why != "" && s.applies("only sound replicas are ready"):
 		return "this replica cannot take a vote: " + why
-	case isMember && !own.Alive:
+	//fault:previous-process-makes-ready false
+	case isMember && (!own.Alive || !s.reached):
 		return "this replica cannot take a vote: the leader has not reached it at " + s.Address
 	case !own.Voter && s.now < (stableAfter+1)*s.Interval: // the leader needs a report that shows it
 		return "this replica cannot take a vote yet: it has just started"

@@ -123,3 +123,16 @@ func TestMemberRestartsWithoutDNS(t *testing.T) {
 		}
 	}
 }
+
+// Right after a restart, the leader's roster still describes the previous process.
+//
+//fault:previous-process-makes-ready
+func TestRestartedMemberMustBeReached(t *testing.T) {
+	s := NewState(Config{Self: ref("a"), Address: "a", Interval: time.Second, Resumed: true})
+	s.pass(time.Second, "a", "b")
+	roster := &Roster{Members: []Replica{{Ref: s.Self, Voter: true, Alive: true}}}
+	s.ReceiveReply("b", s.now, Report{Ref: ref("b"), Address: "b", Cluster: oldest, Roster: roster})
+	require.True(t, s.Unready() != "", "it is ready at an address that no leader has reached")
+	s.Update(Facts{Cluster: oldest, Leader: "b"})
+	require.True(t, s.Unready() == "", "a follower is not ready: "+s.Unready())
+}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"net"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/lockd-io/lockd/transport"
@@ -124,14 +125,23 @@ func withPort(hosts []string, port string) (all []string) {
 // resolve, it returns the addresses of the others with an error, which IsNoSuchName only if every
 // lookup was answered.
 func ResolveAll(ctx context.Context, r *net.Resolver, names []string) (all []string, failure error) {
-	for _, name := range names {
-		host, port, _ := net.SplitHostPort(name) // already validated
-		hosts, err := lookUp(ctx, r, host)
+	found, errs := make([][]string, len(names)), make([]error, len(names))
+	var lookups sync.WaitGroup
+	for i, name := range names {
+		lookups.Go(func() { // one that hangs must not use up the others' time
+			host, port, _ := net.SplitHostPort(name) // already validated
+			var hosts []string
+			hosts, errs[i] = lookUp(ctx, r, host)
+			for _, host := range hosts {
+				found[i] = append(found[i], net.JoinHostPort(host, port))
+			}
+		})
+	}
+	lookups.Wait()
+	for i, err := range errs {
+		all = append(all, found[i]...)
 		if failure == nil || err != nil && IsNoSuchName(failure) {
 			failure = err
-		}
-		for _, host := range hosts {
-			all = append(all, net.JoinHostPort(host, port))
 		}
 	}
 	return all, failure
