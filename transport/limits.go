@@ -50,8 +50,8 @@ const (
 	freePortTries = 16
 	// freePortFirst and freePorts define the range that Listen searches. Linux's ephemeral ports
 	// start at 32768.
-	freePortFirst = 10_000
-	freePorts     = 20_000
+	freePortFirst = 22_000
+	freePorts     = 10_000
 	// ListenerBacklog limits one protocol's connections waiting for Accept, like a socket's
 	// backlog.
 	ListenerBacklog = 2048

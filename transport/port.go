@@ -79,12 +79,13 @@ func Listen(address string, o Options) (*Port, error) {
 }
 
 // listen opens a socket. For port 0 it picks one below the ephemeral range, where an outgoing
-// connection could take the next port before gossip does.
+// connection could take the next port before gossip does. It picks an even one, so that other
+// nodes that do the same neither take nor probe the next.
 func listen(address string) (net.Listener, error) {
 	config := net.ListenConfig{KeepAliveConfig: keepAlive()}
 	if host, port, err := net.SplitHostPort(address); err == nil && port == "0" {
 		for range freePortTries {
-			number := freePortFirst + rand.IntN(freePorts)
+			number := freePortFirst + 2*rand.IntN(freePorts/2)
 			listener, err := config.Listen(context.Background(), "tcp", net.JoinHostPort(host, strconv.Itoa(number)))
 			if err == nil && nextPortIsFree(listener.Addr()) {
 				return listener, nil

@@ -9,10 +9,11 @@ import (
 	"testing"
 )
 
-// The ports are below the ephemeral range, so they are still free when a server restarts.
+// The ports are below the ephemeral range, and below those that transport.Listen picks for port 0.
+// So they are still free when a server restarts.
 const (
 	lowest = 10_000
-	pairs  = 10_000
+	pairs  = 6_000
 )
 
 // Tests run in parallel, so each call uses a different port, and each process starts at a random
