@@ -20,6 +20,7 @@ import (
 // it, so that the node can leave the correction for its next start.
 type guess struct {
 	address    string
+	confirmed  atomic.Bool // discovery has listed it
 	correction atomic.Pointer[string]
 }
 
@@ -41,17 +42,22 @@ func (c *Config) chooseAdvertise(ctx context.Context) error {
 	return nil
 }
 
-// correctGuess restarts the node if discovery lists it only at other addresses than its guess. It
-// cannot have formed a cluster yet, because that needs the listing. A member keeps the address that
-// its cluster has committed, or discovery could take a vote.
+// correctGuess restarts the node if discovery first lists it at another address than its guess. It
+// cannot have formed a cluster yet, because that needs the listing. A member keeps an address at
+// which other voters have reached it, or discovery could take a vote.
 func (n *Node) correctGuess(listed []string) {
 	g := n.cfg.defaults.guess
-	if g == nil || g.address != n.address || len(listed) == 0 || slices.Contains(listed, n.address) {
+	if g == nil || g.address != n.address || g.confirmed.Load() || len(listed) == 0 || n.leaving.Load() {
+		return
+	}
+	if slices.Contains(listed, n.address) {
+		g.confirmed.Store(true)
 		return
 	}
 	at, isMember := n.members.Member(n.cfg.ID)
+	unreached := at.Address != n.address || n.members.OnlyVoter() // which commits any address by itself
 	//fault:guess-stays false
-	if !n.identity.ClusterID().Known() || isMember && at.Address != n.address {
+	if !n.identity.ClusterID().Known() || isMember && unreached {
 		g.correction.Store(&listed[0])
 		n.fail(fmt.Errorf("%w: discovery lists it at %s, not at %s", ErrRetired, listed[0], n.address))
 	}

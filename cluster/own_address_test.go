@@ -48,3 +48,24 @@ func testGuess(t *testing.T, dir string) {
 	require.NoError(t, c.SetDefaults(t.Context(), ""))
 	wantEqual(t, "the address after a restart", c.Advertise, listed)
 }
+
+// The only voter moves to a host with two networks, and commits its guess before it is listed.
+func TestOnlyVoterCorrectsItsGuess(t *testing.T) {
+	_, port, _ := net.SplitHostPort(porttest.Address(t))
+	listed, wrong := net.JoinHostPort("127.0.0.1", port), net.JoinHostPort("127.0.0.2", port)
+	c := Config{
+		DataDir: t.TempDir(), Advertise: wrong,
+		Voters: 3, Listen: ":" + port, ClusterKey: []byte(rand.Text()), HeartbeatTimeout: 200 * time.Millisecond,
+		Discover: func(context.Context) ([]string, error) { return []string{wrong}, nil },
+	}
+	require.NoError(t, c.SetDefaults(t.Context(), ""))
+	c.defaults.guess = &guess{address: wrong} // unconfirmed, because it is no interface's address
+	n, err := Open(c)
+	require.NoError(t, err)
+	defer n.Close()
+	require.NoError(t, n.WaitReady(t.Context()))
+
+	n.correctGuess([]string{listed})
+	require.NoError(t, c.SetDefaults(t.Context(), ""))
+	wantEqual(t, "the corrected address", c.Advertise, listed)
+}
