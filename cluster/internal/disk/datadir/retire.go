@@ -38,14 +38,15 @@ func (i *Identity) StartOver() error {
 }
 
 // StartedOver returns the record that succeeds a retired one. It keeps knowing of a cluster that
-// has not ended, and keeps waiting for an earlier one's leases.
+// has not ended, and waits for the leases of every cluster that has.
 func (s Record) StartedOver() Record {
 	next := newRecord(s.ID)
 	next.Address, next.Endings = s.Address, s.Endings
 	next.Previous = s.Retired.After(s.Previous)
 	//fault:start-over-forgets-the-wait skip
 	next.Awaited = s.Awaited
-	if s.Retired.Ended && next.Previous.Cluster != s.Retired.Cluster {
+	//fault:start-over-awaits-nothing false
+	if s.Retired.Ended && (s.Retired.Quiet > s.Awaited.Quiet || next.Previous.Cluster != s.Retired.Cluster) {
 		next.Awaited = s.Retired.Ending
 		next.Awaited.Quiet = max(next.Awaited.Quiet, s.Awaited.Quiet)
 	}

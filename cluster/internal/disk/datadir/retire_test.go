@@ -81,3 +81,15 @@ func TestStartOverKeepsTheWait(t *testing.T) {
 		})
 	}
 }
+
+// The winner can admit the node before its autopilot has saved anything. After a crash, it would
+// then tell the other replicas that the loser's leases had expired.
+//
+//fault:start-over-awaits-nothing
+func TestStartOverBeginsTheWait(t *testing.T) {
+	ended := member.Ending{Cluster: member.ClusterID{1}, Quiet: time.Minute}
+	old := Record{Cluster: ended.Cluster, Retired: &member.Retirement{Ending: ended, Ended: true}}
+	if got := old.StartedOver().Awaited; got != ended {
+		t.Errorf("it awaits %+v, want %+v", got, ended)
+	}
+}

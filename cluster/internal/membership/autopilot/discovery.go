@@ -199,8 +199,17 @@ func (d *discovery) silence(address string) string {
 	return text
 }
 
-// listsSelf reports whether the view includes this replica.
-func (s *State) listsSelf() bool { return slices.ContainsFunc(s.discovery.view, s.owns) }
+// listsSelf reports whether discovery has listed this replica within viewFor. The view itself can
+// be older, by the time since the last lookup.
+func (s *State) listsSelf() bool {
+	return slices.ContainsFunc(s.discovery.view, func(address string) bool {
+		//fault:expired-listing-counts false
+		if !s.within(s.discovery.listings[address].last, viewFor) {
+			return false
+		}
+		return s.owns(address)
+	})
+}
 
 // others returns the addresses in the view that are not this replica's.
 func (s *State) others() []string { return slices.DeleteFunc(slices.Clone(s.discovery.view), s.owns) }

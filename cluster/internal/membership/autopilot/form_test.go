@@ -2,6 +2,7 @@ package autopilot
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -48,4 +49,18 @@ func TestEstablishedClusterRestartsBelowItsMinimum(t *testing.T) {
 	w := newWorld(0, "", func(string, ...any) {})
 	w.restartBelowMinimum()
 	require.True(t, w.problems == nil, fmt.Sprint("want grants, got ", w.problems))
+}
+
+// The view changes only with a lookup, but a listing expires between two.
+//
+//fault:expired-listing-counts
+func TestOwnListingExpires(t *testing.T) {
+	s, _ := newProposer(t)
+	for range viewFor {
+		s.pass(time.Second, "b")
+	}
+	s.Advance(s.now + time.Millisecond)
+	if why := s.viewObstacle(); !strings.Contains(why, "does not list this replica") {
+		t.Errorf("the obstacle is %q, want the missing listing", why)
+	}
 }

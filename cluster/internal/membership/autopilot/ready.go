@@ -1,6 +1,7 @@
 package autopilot
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -39,7 +40,7 @@ func (s *State) Unready() string {
 	}
 	mightBeStale := !s.cluster.Known() && looked < listingLag*s.Interval && !s.hasBeenListed(lookFor)
 	if looked < lookFor*s.Interval || mightBeStale {
-		return "looking for a cluster: " + s.Waiting()
+		return "looking for a cluster: " + cmp.Or(s.Waiting(), "waiting for the leader's first report")
 	}
 	return ""
 }

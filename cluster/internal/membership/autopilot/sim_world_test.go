@@ -247,7 +247,10 @@ func (w *world) act(r *replica) {
 	if err == nil && d.removed {
 		p.node.CheckRemoved(ctx)
 	}
-	stopped := err != nil || r.failed || r.disk.Retired != nil
+	if r.failed {
+		err = errInjected
+	}
+	stopped := err != nil || r.disk.Retired != nil
 	if !stopped && !r.wasReady && r.Unready() == "" {
 		r.wasReady = true
 		w.checkReady(r)
