@@ -16,7 +16,7 @@ linters:
         lockapi:
           files: ["${base-path}/{lockapi,internal}/**", "!${base-path}/internal/{serving,testing,wiring}/**", "!$test"]
           deny:
-            - {pkg: github.com/lockd-io/lockd/internal/serving, desc: &up a folder imports only from those below it}
+            - {pkg: github.com/lockd-io/lockd/transport/serving, desc: &up a folder imports only from those below it}
             - {pkg: github.com/lockd-io/lockd/transport, desc: *up}
             - {pkg: github.com/lockd-io/lockd/cluster, desc: *up}
         serving:

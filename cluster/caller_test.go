@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
+	"github.com/lockd-io/lockd/transport/serving/agent"
 )
 
 // agentAt returns an agent whose session is open.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/views/feed"
-	"github.com/lockd-io/lockd/internal/views/history"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/serving/history"
 )
 
 // watchStartHeartbeats is how many heartbeat timeouts a watch waits for its node to catch up, which

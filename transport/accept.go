@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/serving/clientcerts"
-	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/transport/internal/clientcerts"
+	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 // acceptLoop accepts connections until the port is closed.

@@ -3,7 +3,7 @@ package transport
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/internal/serving/usage"
+	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 // Limits on what an unauthenticated peer can use. A connection that exceeds one is refused or

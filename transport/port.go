@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
-	"github.com/lockd-io/lockd/internal/serving/clientcerts"
-	"github.com/lockd-io/lockd/internal/serving/contain"
-	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/transport/internal/clientcerts"
+	"github.com/lockd-io/lockd/transport/serving/contain"
+	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 // Options configures a Port. The zero value is valid.

@@ -15,14 +15,14 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving"
-	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/election"
+	"github.com/lockd-io/lockd/transport/serving"
+	"github.com/lockd-io/lockd/transport/serving/agent"
 )
 
 // Replicas that start together form one cluster, and exclude each other whatever their roles.

@@ -9,9 +9,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/wiring"
 	"github.com/lockd-io/lockd/transport"
+	"github.com/lockd-io/lockd/transport/serving/host"
 )
 
 // Config configures a server. Only Node is required.

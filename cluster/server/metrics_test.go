@@ -14,14 +14,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving/diagnose"
-	"github.com/lockd-io/lockd/internal/serving/mirror"
-	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/etcd"
 	"github.com/lockd-io/lockd/transport/resp"
+	"github.com/lockd-io/lockd/transport/serving/diagnose"
+	"github.com/lockd-io/lockd/transport/serving/mirror"
+	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
 // fullCounts has a value for each kind of metric.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
-	"github.com/lockd-io/lockd/internal/serving"
+	"github.com/lockd-io/lockd/transport/serving"
 )
 
 // Stop shuts the server down gracefully: it transfers leadership, asks clients to move to other

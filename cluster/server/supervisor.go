@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/wiring"
+	"github.com/lockd-io/lockd/transport/serving"
 )
 
 // A Supervisor runs a server, and opens it again whenever its node stops with

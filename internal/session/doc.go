@@ -1,6 +1,6 @@
 // Package session implements the client side of a session: it numbers commands, retries them until
 // they get a response, renews the lease, and decides by the local clock which grants are still
-// valid. Applications use it through lockapi, and nodes through internal/serving/agent.
+// valid. Applications use it through lockapi, and nodes through transport/serving/agent.
 //
 // A Client owns a sequence of Sessions: when one ends, the next command opens another. The files
 // follow the life of a command:

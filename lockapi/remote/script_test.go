@@ -19,8 +19,6 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/lockd-io/lockd/internal/serving/host"
-	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -29,6 +27,8 @@ import (
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/rpc"
+	"github.com/lockd-io/lockd/transport/serving/host"
+	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
 // openInMemory returns a backend that reaches l at every address, so that it works in virtual time.

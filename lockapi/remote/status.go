@@ -12,7 +12,7 @@ import (
 
 // fullNode waits for a link, and then returns "". Instead it returns the endpoint of a node that
 // refuses new links because this client has used up its connection quota. Such a node still reports
-// its status; see package internal/serving/usage.
+// its status; see package transport/serving/usage.
 func (b *Backend) fullNode(ctx context.Context) string {
 	for {
 		within, cancel := context.WithTimeout(ctx, helloTimeout)

@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/servers"
+	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
 // A difference allows some fields to differ from etcd's. An unset field's value is "".

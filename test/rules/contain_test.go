@@ -8,30 +8,30 @@ import (
 // uncontained lists the functions under transport that start a goroutine without containing its
 // panics, and why that is safe. All other goroutines must defer a call to Contain.
 var uncontained = map[string]string{
-	"transport.NewPort":                                  "it accepts connections, and each has its own goroutine",
-	"internal/serving/access.OpenAudit":                  "it writes the audit log of the node",
-	"internal/serving/advice.New":                        "it belongs to the node, not to a connection",
-	"transport/etcd.newGateway":                          "each call is contained: see package calls",
-	"transport/etcd.server.Close":                        "the node is shutting down",
-	"transport/etcd.feed.add":                            "it contains each step",
-	"transport/etcd.renewals.add":                        "the request is contained",
-	"internal/reload.Open":                               "it reads files of the node",
-	"internal/serving/agent.Agent.startKeyed":            "it runs the agent's shared session, not a connection's code",
-	"transport/resp.server.Shutdown":                     "the node is shutting down",
-	"transport/resp.server.Serve":                        "it contains the reading, and has to clean up after it",
-	"transport/resp.server.announceLeaders":              "it only notifies connections of the leader",
-	"transport/resp.hub.update":                          "it contains each step",
-	"transport/resp/internal/script.launch":              "it waits for a process to exit",
-	"transport/resp/internal/script.Runner.worker":       "it starts a process: what scripts send is contained",
-	"transport/resp/internal/script.Runner.fill":         "it ends a process",
-	"transport/resp/internal/script.Runner.remove":       "it ends a process",
-	"transport/resp/internal/script.Runner.prepare":      "it starts a process",
-	"transport/resp/internal/script.Runner.awaitReady":   "the worker has run no script yet",
-	"transport/resp/internal/script/scripttest.Serve":    "for tests",
-	"transport/resp/worker.enterSandbox":                 "it runs in a worker process, outside the node",
-	"transport/rpc.Server.watchLeader":                   "it only notifies connections of the leader",
-	"internal/serving/service.Service.submitBlocking":    "for backends without a node",
-	"internal/serving/service.Service.subscribeBlocking": "for backends without a node",
+	"transport.NewPort":                                   "it accepts connections, and each has its own goroutine",
+	"transport/serving/access.OpenAudit":                  "it writes the audit log of the node",
+	"transport/serving/advice.New":                        "it belongs to the node, not to a connection",
+	"transport/etcd.newGateway":                           "each call is contained: see package calls",
+	"transport/etcd.server.Close":                         "the node is shutting down",
+	"transport/etcd.feed.add":                             "it contains each step",
+	"transport/etcd.renewals.add":                         "the request is contained",
+	"internal/reload.Open":                                "it reads files of the node",
+	"transport/serving/agent.Agent.startKeyed":            "it runs the agent's shared session, not a connection's code",
+	"transport/resp.server.Shutdown":                      "the node is shutting down",
+	"transport/resp.server.Serve":                         "it contains the reading, and has to clean up after it",
+	"transport/resp.server.announceLeaders":               "it only notifies connections of the leader",
+	"transport/resp.hub.update":                           "it contains each step",
+	"transport/resp/internal/script.launch":               "it waits for a process to exit",
+	"transport/resp/internal/script.Runner.worker":        "it starts a process: what scripts send is contained",
+	"transport/resp/internal/script.Runner.fill":          "it ends a process",
+	"transport/resp/internal/script.Runner.remove":        "it ends a process",
+	"transport/resp/internal/script.Runner.prepare":       "it starts a process",
+	"transport/resp/internal/script.Runner.awaitReady":    "the worker has run no script yet",
+	"transport/resp/internal/script/scripttest.Serve":     "for tests",
+	"transport/resp/worker.enterSandbox":                  "it runs in a worker process, outside the node",
+	"transport/rpc.Server.watchLeader":                    "it only notifies connections of the leader",
+	"transport/serving/service.Service.submitBlocking":    "for backends without a node",
+	"transport/serving/service.Service.subscribeBlocking": "for backends without a node",
 }
 
 // TestGoroutinesContainPanics finds protocol goroutines in which one connection's panic would crash
@@ -40,7 +40,7 @@ func TestGoroutinesContainPanics(t *testing.T) {
 	contains := map[string]bool{} // functions that defer Contain, by directory and bare name
 	var all []*source
 	for _, f := range sources(t) {
-		if f.test || f.generated || !under(f.dir, servingFolders) || f.dir == "internal/serving/mirror" {
+		if f.test || f.generated || !under(f.dir, servingFolders) || f.dir == "transport/serving/mirror" {
 			continue
 		}
 		all = append(all, f)
@@ -109,4 +109,4 @@ func defersContain(body *ast.BlockStmt) bool {
 }
 
 // servingFolders contain the code that handles clients' connections. The mirror handles none.
-var servingFolders = []string{"transport", "internal/serving", "internal/reload", "internal/wire", "lockapi/certs"}
+var servingFolders = []string{"transport", "transport/serving", "internal/reload", "internal/wire", "lockapi/certs"}

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/transport/serving"
 )
 
 // An acquire keeps its queue position, and its session survives, while the session sends more

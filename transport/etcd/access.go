@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
+	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
 // Actions in access.Needs that are also checked within transactions and streams.

@@ -7,10 +7,10 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
+	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
 // callerWith returns a client with the given policy rules.

@@ -6,9 +6,9 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/serving"
-	"github.com/lockd-io/lockd/internal/serving/contain"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/transport/serving"
+	"github.com/lockd-io/lockd/transport/serving/contain"
 )
 
 // A feed notifies watches of new changes in the node's history. It does not carry the changes: a

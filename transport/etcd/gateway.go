@@ -27,11 +27,11 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/lockd-io/lockd/internal/serving"
-	"github.com/lockd-io/lockd/internal/serving/access"
-	"github.com/lockd-io/lockd/internal/serving/contain/calls"
-	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
+	"github.com/lockd-io/lockd/transport/serving"
+	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/contain/calls"
+	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
 // A gateway serves a server's API as JSON over HTTP/1, as etcd does: clients POST a request message

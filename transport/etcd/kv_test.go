@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/serving"
+	"github.com/lockd-io/lockd/transport/serving"
 )
 
 // An emptyQueue is a node whose local state has no key ahead of any waiter.

@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/serving/contain/calls"
+	"github.com/lockd-io/lockd/transport/serving/contain/calls"
 )
 
 // LeaseGrant implements pb.LeaseServer.

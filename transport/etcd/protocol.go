@@ -1,8 +1,8 @@
 package etcd
 
 import (
-	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/transport"
+	"github.com/lockd-io/lockd/transport/serving/host"
 )
 
 // Protocol adds etcd's gRPC services and its JSON API to a node's port, as an element of

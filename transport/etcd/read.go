@@ -5,7 +5,7 @@ import (
 	"runtime"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
 // Reads bypass the log, where they would delay all clients. A node serves them from a keyspace

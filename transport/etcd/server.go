@@ -13,11 +13,11 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
-	"github.com/lockd-io/lockd/internal/serving"
-	"github.com/lockd-io/lockd/internal/serving/access"
-	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
+	"github.com/lockd-io/lockd/transport/serving"
+	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
 // protocol identifies this protocol in logs.

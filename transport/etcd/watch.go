@@ -12,9 +12,9 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/serving/access"
-	"github.com/lockd-io/lockd/internal/serving/contain/calls"
-	"github.com/lockd-io/lockd/internal/serving/usage"
+	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/contain/calls"
+	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 // noWatch is the watch ID in messages that concern no watch, or one that failed to start.

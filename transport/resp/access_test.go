@@ -6,15 +6,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/serving/access"
-	"github.com/lockd-io/lockd/internal/serving/service"
-	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/service"
+	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 // With a policy, the password is a token. An empty one fails, even if anonymous clients have

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
+	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
 // A name is blocked if the state machine says that a prefix lock or a waiter has taken it. To a

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
+	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
 // A lock that a native client has cached is a key only if that client is using it, which takes a

@@ -9,9 +9,9 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving/access"
-	"github.com/lockd-io/lockd/internal/serving/contain"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
+	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/contain"
 )
 
 // changeStream is a stream of lock changes in log order. Next appends the next changes to dst,

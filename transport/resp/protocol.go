@@ -5,9 +5,9 @@ import (
 	"crypto/subtle"
 	"errors"
 
-	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
+	"github.com/lockd-io/lockd/transport/serving/host"
 )
 
 // Protocol adds the Redis protocol to a node's port, as an element of server.Config.Protocols. The

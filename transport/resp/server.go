@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
-	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
+	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
 // options configures a server. The zero value is valid.

@@ -3,11 +3,11 @@ package resp
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/serving/access"
-	"github.com/lockd-io/lockd/internal/serving/host"
-	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/host"
+	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
 // A policy would replace the password check.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/serving/usage"
+	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 // A replySlot holds a reply's position in command order.

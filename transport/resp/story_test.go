@@ -15,7 +15,6 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -23,6 +22,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/resp/internal/script/scripttest"
 	"github.com/lockd-io/lockd/transport/resp/worker"
+	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
 func TestMain(m *testing.M) {

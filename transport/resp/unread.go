@@ -3,8 +3,8 @@ package resp
 import (
 	"fmt"
 
-	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
+	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 // Unread replies stay in the node's memory. A reply is therefore charged from the moment it exists,

@@ -10,12 +10,12 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
 // A securedListener accepts connections like a TLS port.

@@ -8,9 +8,9 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"github.com/lockd-io/lockd/internal/serving/access"
-	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/wire"
+	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 // portCredentials expose a connection's TLS state to its calls. The port has already completed the

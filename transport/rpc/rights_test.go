@@ -4,12 +4,12 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/serving/access"
-	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
 // A client that may release locks under a prefix makes calls for those locks, for other locks, and

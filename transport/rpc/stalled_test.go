@@ -4,8 +4,8 @@ import (
 	"context"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
 type stalledNode struct{ *machine }

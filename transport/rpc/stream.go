@@ -12,10 +12,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving/contain/calls"
-	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
+	"github.com/lockd-io/lockd/transport/serving/contain/calls"
+	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
 // A stream is one client stream. Its gRPC handler goroutine reads commands, and a second goroutine

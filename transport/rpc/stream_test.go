@@ -9,9 +9,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
+	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
 func TestEndedStreamUnsubscribes(t *testing.T) {

@@ -14,12 +14,12 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving/service"
-	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/serving/service"
+	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 // TestCallsWithoutBody: a call whose request has not arrived yet delays no other call of the same

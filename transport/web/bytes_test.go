@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/serving/usage"
+	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 func TestLargeBodiesAreCharged(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 // Events are filtered by prefix and followed by the index to resume from. Discarded history is an

@@ -6,8 +6,8 @@ import (
 	"strconv"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/serving/agent"
 )
 
 // A client refers to its grant by a handle, which acquire returns in the field grant. With a

@@ -6,10 +6,10 @@ import (
 	"net/http"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/views/jobview"
 	"github.com/lockd-io/lockd/internal/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
 var errNoJob = &httpError{http.StatusNotFound, codeNoJob, "no such job: GET /v1/jobs lists them"}

@@ -7,10 +7,10 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/lockd-io/lockd/internal/serving/access"
-	"github.com/lockd-io/lockd/internal/serving/overview"
 	"github.com/lockd-io/lockd/internal/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
 // changeMembers is the equivalent of lockd members add, remove and the like. It checks its own

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"net/netip"
 
-	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
 // mountedKey marks the context of a request that arrived at the program's own HTTP server.

@@ -10,10 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/serving/overview"
-	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/transport/serving/overview"
+	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 // getMounted sends a GET request from this machine to the read-only handler, below a prefix.

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/serving/access"
-	"github.com/lockd-io/lockd/internal/serving/overview"
-	"github.com/lockd-io/lockd/internal/serving/usage"
+	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/overview"
+	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 const typeEvents = "text/event-stream"

@@ -18,15 +18,15 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving/advice"
-	"github.com/lockd-io/lockd/internal/serving/diagnose"
-	"github.com/lockd-io/lockd/internal/serving/overview"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/views/history"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/serving/advice"
+	"github.com/lockd-io/lockd/transport/serving/diagnose"
+	"github.com/lockd-io/lockd/transport/serving/history"
+	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
 // An operated node executes operators' requests, and its locks never change by themselves.

@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/internal/serving/access"
-	"github.com/lockd-io/lockd/internal/serving/overview"
+	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
 // A node without a log knows no locks, so it relays reads to a member. Otherwise its dashboard

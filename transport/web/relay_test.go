@@ -7,8 +7,8 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
+	"github.com/lockd-io/lockd/transport/serving/host"
 )
 
 // A node without a log relays a read to the first member that can serve it. It never relays twice,

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving/access"
-	"github.com/lockd-io/lockd/internal/serving/service"
-	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/service"
+	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 const (

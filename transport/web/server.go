@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
-	"github.com/lockd-io/lockd/internal/serving/advice"
-	"github.com/lockd-io/lockd/internal/serving/diagnose"
-	"github.com/lockd-io/lockd/internal/serving/host"
-	"github.com/lockd-io/lockd/internal/serving/overview"
-	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/transport/serving/advice"
+	"github.com/lockd-io/lockd/transport/serving/diagnose"
+	"github.com/lockd-io/lockd/transport/serving/host"
+	"github.com/lockd-io/lockd/transport/serving/overview"
+	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
 // Options configures a node's HTTP server. The zero value is valid.

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
 // A node reports its role when it accepts a stream, and whenever that changes. It names no other

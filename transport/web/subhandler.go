@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/serving/access"
-	"github.com/lockd-io/lockd/internal/serving/host"
-	"github.com/lockd-io/lockd/internal/serving/service"
-	"github.com/lockd-io/lockd/internal/serving/usage"
+	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/host"
+	"github.com/lockd-io/lockd/transport/serving/service"
+	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 // subHandler returns the handler that serves a path, or nil.

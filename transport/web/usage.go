@@ -4,8 +4,8 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/lockd-io/lockd/internal/serving/access"
-	"github.com/lockd-io/lockd/internal/serving/usage"
+	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 // begin admits a request, and counts it and its body against the client's quota until the returned

@@ -5,6 +5,6 @@
 //     space and write latency.
 //   - failure defines the errors with which a node stops when it can no longer trust its state.
 //
-// Package cluster polls these for its Condition, which internal/serving/diagnose reports to
+// Package cluster polls these for its Condition, which transport/serving/diagnose reports to
 // operators.
 package disk

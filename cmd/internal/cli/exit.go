@@ -9,9 +9,9 @@ import (
 	"syscall"
 
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
-	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
 // Exit codes, after BSD's sysexits. Scripts rely on them.

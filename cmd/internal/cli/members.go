@@ -6,8 +6,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/transport/serving/diagnose"
 )
 
 // PrintMembers prints a cluster's members, with tabs between the columns, and a fleet's summary.

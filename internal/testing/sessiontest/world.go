@@ -1,6 +1,6 @@
 // Package sessiontest runs clients and agents against one state machine in virtual time, over
 // connections with injectable faults. The tests of lockapi, internal/session and
-// internal/serving/agent share it.
+// transport/serving/agent share it.
 package sessiontest
 
 import (
@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/transport/serving/agent"
 )
 
 // TTL is the clients' TTL.

@@ -52,7 +52,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/fsmbug"
 	"github.com/lockd-io/lockd/internal/views/feed"
-	"github.com/lockd-io/lockd/internal/views/history"
+	"github.com/lockd-io/lockd/transport/serving/history"
 )
 
 // A Machine implements raft.FSM on an fsm.State. Raft calls Apply, Snapshot and Restore from one

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/transport/serving/diagnose"
 )
 
 const (

@@ -13,12 +13,12 @@ import (
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving/contain"
-	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/transport/serving/contain"
+	"github.com/lockd-io/lockd/transport/serving/diagnose"
 )
 
 // A fakeCluster simulates three healthy nodes, n1 to n3, led by n1. The system test TestDoctor

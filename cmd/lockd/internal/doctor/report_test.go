@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/transport/serving/diagnose"
 )
 
 // The doctor asks the node whose status it has first, skips silent ones, and omits advice.

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
 func newToken() *cobra.Command {

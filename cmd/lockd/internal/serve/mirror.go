@@ -7,10 +7,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/internal/serving"
-	"github.com/lockd-io/lockd/internal/serving/host"
-	"github.com/lockd-io/lockd/internal/serving/mirror"
 	"github.com/lockd-io/lockd/transport"
+	"github.com/lockd-io/lockd/transport/serving"
+	"github.com/lockd-io/lockd/transport/serving/host"
+	"github.com/lockd-io/lockd/transport/serving/mirror"
 )
 
 type mirrorFlags struct{ options mirror.Options }

@@ -15,9 +15,9 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/internal/serving"
-	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/transport/serving"
+	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
 // nextStartInterval is how often a node validates its files. lockd doctor takes twice as long, so

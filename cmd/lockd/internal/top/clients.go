@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/internal/serving/overview"
+	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
 // drawClients renders the heaviest clients and their blockers, within a limit of lines.

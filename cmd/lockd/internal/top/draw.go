@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/internal/serving/diagnose"
-	"github.com/lockd-io/lockd/internal/serving/overview"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/transport/serving/diagnose"
+	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
 // nodesHeightMin is the minimum terminal height for showing the nodes.

@@ -10,7 +10,7 @@ import (
 	"github.com/gdamore/tcell/v2"
 
 	"github.com/lockd-io/lockd/internal/operator"
-	"github.com/lockd-io/lockd/internal/serving/overview"
+	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
 // Each file scripts a session: "page" arrives from the cluster, "keys" are pressed, "after"

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/serving/overview"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
 func TestKeys(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving/overview"
+	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
 // queueSplitMin is the minimum number of lines that the queue shares with the recent events.

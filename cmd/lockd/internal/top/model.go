@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving/overview"
+	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
 // reorderDelay is how long the list keeps its order after the selection has moved, so that the user

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 
 	"github.com/lockd-io/lockd/internal/operator"
-	"github.com/lockd-io/lockd/internal/serving/overview"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
 const path = "/v1/overview"

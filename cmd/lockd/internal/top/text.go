@@ -11,7 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/serving/overview"
+	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
 // elide fits s into a width by eliding its middle, because names tend to differ at the ends.

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/serving/contain"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 	"github.com/lockd-io/lockd/transport/resp/internal/script/frame"
+	"github.com/lockd-io/lockd/transport/serving/contain"
 )
 
 // Options configures a Runner.

@@ -1,0 +1,339 @@
+package access
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/binary"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/serving/usage"
+)
+
+// A Caller is the client behind a connection or a single request. All methods are safe for
+// concurrent use.
+type Caller struct {
+	client
+	last atomic.Pointer[decision]
+}
+
+// A client holds the credentials that a caller has presented.
+type client struct {
+	guard    *Guard
+	protocol string
+	from     net.Addr
+	address  string             // see IdentityOrAddress
+	secure   bool               // its connection is encrypted
+	names    []string           // the names in its certificate
+	token    *[sha256.Size]byte // nil if it sent none
+	proven   bool               // see Proven
+	usage    *usage.Conn        // nil if its connection is not metered
+}
+
+// A decision is a caller's identity under a policy.
+type decision struct {
+	policy   *Policy // nil if there is none
+	identity *Identity
+	badToken bool
+}
+
+// A secureConn is a connection that might be encrypted, such as one from a transport.Port.
+type secureConn interface {
+	// Secure reports whether the connection is encrypted.
+	Secure() bool
+	// PeerCertificate returns the client's verified certificate, or nil.
+	PeerCertificate() *x509.Certificate
+}
+
+// Caller returns the client of a connection from an address. conn is the connection, or any value
+// that describes its encryption. If conn does not implement Secure and PeerCertificate, it counts
+// as plaintext.
+func (g *Guard) Caller(protocol string, from net.Addr, conn any) *Caller {
+	c := &Caller{client: client{guard: g, protocol: protocol, from: from, address: usage.AddressOf(from)}}
+	if conn, ok := conn.(interface{ Usage() *usage.Conn }); ok {
+		c.usage = conn.Usage()
+	}
+	if conn, ok := conn.(secureConn); ok && conn.Secure() {
+		c.secure, c.names = true, namesOf(conn.PeerCertificate())
+	}
+	return c
+}
+
+// Anonymous returns a client without credentials, which has only the rights granted to anyone.
+func (g *Guard) Anonymous(protocol string) *Caller {
+	return &Caller{client: client{guard: g, protocol: protocol, secure: true, address: usage.AddressOf(nil)}}
+}
+
+// Usage returns the resource usage of the client's connection, or nil if it is not metered, as in
+// tests.
+func (c *Caller) Usage() *usage.Conn { return c.usage }
+
+// Secure reports whether the client's connection is encrypted.
+func (c *Caller) Secure() bool { return c.secure }
+
+// With returns the caller for a request with a bearer token, which takes precedence over a
+// certificate. An empty token is ignored, as is any token when there is no policy.
+func (c *Caller) With(token string) *Caller {
+	if token == "" || !c.guard.HasPolicy() {
+		return c
+	}
+	now, sum := c.client, sha256.Sum256([]byte(token))
+	now.token = &sum
+	return &Caller{client: now}
+}
+
+// Proven returns the caller after it has passed a password check outside any policy. Without a
+// policy it may then do everything, like a client with a certificate.
+func (c *Caller) Proven() *Caller {
+	now := c.client
+	now.proven = true
+	return &Caller{client: now}
+}
+
+// decide returns the client's identity under the current policy.
+func (c *Caller) decide() *decision {
+	var policy *Policy
+	if c.guard.policy != nil {
+		policy = c.guard.policy.Get()
+	}
+	if d := c.last.Load(); d != nil && d.policy == policy {
+		return d
+	}
+	d := &decision{policy: policy}
+	switch {
+	case policy == nil:
+		d.identity = &Identity{Name: cmp.Or(c.names...)}
+		if !c.secure || len(c.names) > 0 || c.proven {
+			d.identity.rules = everything()
+		}
+	case c.token != nil:
+		d.identity = policy.tokens[*c.token]
+		if d.identity == nil {
+			d.identity, d.badToken = &Identity{}, true
+		}
+	default:
+		d.identity = policy.anyone
+		for _, name := range c.names {
+			if i := policy.certificates[name]; i != nil {
+				d.identity = i
+				break
+			}
+		}
+	}
+	c.last.Store(d)
+	return d
+}
+
+// HasPolicy reports whether the node has a policy. Tokens are meaningless without one.
+func (c *Caller) HasPolicy() bool { return c.guard.HasPolicy() }
+
+// Identity returns the name of the client's identity, or "" if the client is anonymous.
+func (c *Caller) Identity() string { return c.decide().identity.Name }
+
+// Known reports whether the client has any rights at all.
+func (c *Caller) Known() bool { return len(c.decide().identity.rules) > 0 }
+
+// May reports whether the client has rights r on a name. Use it to filter results, where nothing is
+// denied or audited.
+func (c *Caller) May(r Rights, name string) bool { return c.decide().identity.May(r, name) }
+
+// MayDo reports whether the client may perform an action from Needs on a name. It writes no audit
+// record.
+func (c *Caller) MayDo(action, name string) bool {
+	need := c.guard.needs[action]
+	return need != nil && c.decide().identity.May(need.Rights, name)
+}
+
+// Check returns a *Denied, and audits the denial, unless the client may perform action on all the
+// names. It returns backend.ErrUnsupported for an action that is not in Needs.
+func (c *Caller) Check(action string, names ...string) error {
+	d := c.decide()
+	need := c.guard.needs[action]
+	if need == nil {
+		return unknownAction(action)
+	}
+	if missing, ok := d.identity.allows(need, names); !ok {
+		return c.deny(d, need, missing, names)
+	}
+	return nil
+}
+
+// CheckAs is like Check, but requires the rights of the action other.
+func (c *Caller) CheckAs(action, other string, names ...string) error {
+	d := c.decide()
+	if c.guard.needs[other] == nil {
+		return unknownAction(other)
+	}
+	need := *c.guard.needs[other]
+	need.Action = action
+	if missing, ok := d.identity.allows(&need, names); !ok {
+		return c.deny(d, &need, missing, names)
+	}
+	return nil
+}
+
+// CheckPrefix is like Check for all names with a prefix.
+func (c *Caller) CheckPrefix(action, prefix string) error {
+	return c.CheckRange(action, prefix, after(prefix))
+}
+
+// CheckRange is like Check for all names in [from, to). A to of "\x00" means no upper bound.
+func (c *Caller) CheckRange(action, from, to string) error {
+	d := c.decide()
+	need := c.guard.needs[action]
+	if need == nil {
+		return unknownAction(action)
+	}
+	if d.identity.MayAll(need.Rights, from, to) {
+		return nil
+	}
+	names := fmt.Sprintf("all names from %q to %q", from, to)
+	switch {
+	case from == "" && to == afterAll:
+		names = "all names"
+	case to == after(from):
+		names = fmt.Sprintf("all names that begin with %q", from)
+	}
+	return c.deny(d, need, names, []string{names})
+}
+
+// CheckPrefixes is CheckPrefix for each prefix lock among specs.
+func (c *Caller) CheckPrefixes(action string, specs []api.LockSpec) error {
+	for i := range specs {
+		if specs[i].Kind != api.KindPrefix {
+			continue
+		}
+		if err := c.CheckPrefix(action, specs[i].Name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckCommand is like Check for a session command.
+func (c *Caller) CheckCommand(command *api.Command) error {
+	action := command.Op.String()
+	if j := command.Job; j != nil && (command.Op == api.OpAcquire || command.Op == api.OpJob) { // others end their own run
+		if err := c.Check(action, j.Name); err != nil || command.Op == api.OpJob {
+			return err
+		}
+	}
+	need, identity := c.guard.needs[action], c.decide().identity
+	if err := c.CheckPrefixes(action, command.Specs); err != nil {
+		return err
+	}
+	may := need != nil && need.Scope == Named && len(command.Specs) > 0
+	for i := 0; may && i < len(command.Specs); i++ {
+		may = identity.May(need.Rights, command.Specs[i].Name)
+	}
+	if may {
+		return nil
+	}
+	names := make([]string, len(command.Specs)) // allocated late, since most commands are allowed
+	for i := range command.Specs {
+		names[i] = command.Specs[i].Name
+	}
+	return c.Check(action, names...)
+}
+
+func unknownAction(action string) error {
+	return fmt.Errorf("%w: action %q is not in the table of rights", backend.ErrUnsupported, action)
+}
+
+// allows reports whether the identity may perform an action and, if not, describes the names on
+// which it lacks rights.
+func (i *Identity) allows(need *Need, names []string) (missing string, ok bool) {
+	switch {
+	case need.Scope == Public:
+		return "", true
+	case need.Scope == Known:
+		return "", len(i.rules) > 0
+	case need.Scope == Somewhere, need.Scope == Named && len(names) == 0:
+		return "names", i.maySomewhere(need.Rights)
+	case need.Scope == Named:
+		for _, name := range names {
+			if !i.May(need.Rights, name) {
+				return strconv.Quote(name), false
+			}
+		}
+		return "", true
+	default:
+		if need.Rights&clusterRights != 0 {
+			return "", i.May(need.Rights, "")
+		}
+		return "all names", i.MayAll(need.Rights, "", afterAll)
+	}
+}
+
+func (c *Caller) deny(d *decision, need *Need, missing string, names []string) error {
+	denied := &Denied{Identity: d.identity.Name, BadToken: d.badToken, Need: *need, Names: missing}
+	c.record(need.Action, names, "", denied)
+	return denied
+}
+
+// Done records the outcome of an operator action in the audit log. effect describes what the action
+// changed, and can be empty.
+type Done func(effect string, outcome error)
+
+// Begin is like Check for what might be an operator action. done is nil if it is not one.
+func (c *Caller) Begin(action string, names ...string) (done Done, err error) {
+	if err := c.Check(action, names...); err != nil || !c.guard.needs[action].Act {
+		return nil, err
+	}
+	return func(effect string, outcome error) { c.record(action, names, effect, outcome) }, nil
+}
+
+// Number returns a nonzero hash of IdentityOrAddress, for use where an identity must be numeric.
+func (c *Caller) Number() uint64 {
+	sum := sha256.Sum256([]byte(c.IdentityOrAddress()))
+	return max(binary.LittleEndian.Uint64(sum[:]), 1)
+}
+
+// Secret binds a session secret to the client's identity for use in the state machine; see
+// backend.BindSecret.
+func (c *Caller) Secret(secret api.Secret) api.Secret {
+	return backend.BindSecret(secret, c.Identity())
+}
+
+// A Denied is the error for a request that the client lacks the rights for. The request had no
+// effect. It matches backend.ErrForbidden.
+type Denied struct {
+	Identity string // "" for an anonymous client
+	BadToken bool   // the client sent a token that is not in the policy
+	Need     Need
+	Names    string // human-readable names on which rights are missing
+}
+
+// WhoAreYou ends the error message for an anonymous client. How to follow the advice depends on the
+// client.
+const WhoAreYou = "give a token or a certificate"
+
+// Error describes the missing rights, with advice for an anonymous client.
+func (d *Denied) Error() string {
+	if d.BadToken {
+		return "this token is not in the node's policy"
+	}
+	what := "needs some right"
+	if d.Need.Rights != 0 {
+		what = strings.TrimSpace(fmt.Sprintf("needs the right to %s %s", d.Need.Rights, d.Names))
+	}
+	if d.Need.Rights == Script {
+		what = `needs the right "script" to run scripts ("acquire" includes it, unless the policy says "no-script")`
+	}
+	if d.Identity == "" {
+		return "this " + what + ", and the node does not know this client: " + WhoAreYou
+	}
+	return d.Identity + " " + what
+}
+
+// Is reports whether target is backend.ErrForbidden.
+func (d *Denied) Is(target error) bool { return target == backend.ErrForbidden }
+
+// Unknown reports whether the client is anonymous, and so might gain rights by authenticating.
+func (d *Denied) Unknown() bool { return d.Identity == "" }

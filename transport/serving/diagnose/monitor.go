@@ -1,0 +1,193 @@
+package diagnose
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/transport/internal/clientcerts"
+	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/advice"
+	"github.com/lockd-io/lockd/transport/serving/contain"
+)
+
+const (
+	// pollTimeout is how long a member has to respond. A healthy one needs a single round trip.
+	pollTimeout = 2 * time.Second
+	// pollIntervalMin limits the load that clients can cause: a poll connects to every member.
+	// It is also longer than a healthy follower lags.
+	pollIntervalMin = time.Second
+)
+
+// Node is the part of a serving.Node that a Monitor needs.
+type Node struct {
+	Status func(context.Context) (admin.Status, error)
+	Health func(context.Context) []admin.NodeHealth
+	Look   func(func(fsm.BriefView)) error // may be nil
+	// Jobs is service.Service.DiagnosedJobs. It may be nil.
+	Jobs func(context.Context) []job.Job
+}
+
+// A Monitor polls the members of a cluster on demand, and shares the results among its callers.
+// It is safe for concurrent use.
+type Monitor struct {
+	node    Node
+	advisor *advice.Advisor
+	panics  *contain.Panics
+
+	mu      sync.Mutex    // guards the fields below
+	last    Survey        // without advice
+	polling chan struct{} // closed when the poll in progress ends; nil if there is none
+}
+
+// NewMonitor returns a monitor for a node. If advisor is nil, there are no Advice findings.
+func NewMonitor(n Node, advisor *advice.Advisor, panics *contain.Panics) *Monitor {
+	return &Monitor{node: n, advisor: advisor, panics: panics}
+}
+
+// Survey returns the state of the cluster. If the last poll is older than ageMax, it starts a new
+// one and waits for it, for pollTimeout at most. If that takes longer than waitMax, it returns the
+// previous result, which is empty at first, and the poll continues in the background.
+func (m *Monitor) Survey(ageMax, waitMax time.Duration) *Survey {
+	m.mu.Lock()
+	if m.polling == nil && time.Since(m.last.Time) >= max(ageMax, pollIntervalMin) {
+		m.polling = make(chan struct{})
+		go m.poll(m.last)
+	}
+	polling := m.polling
+	m.mu.Unlock()
+	if polling != nil && waitMax > 0 {
+		select {
+		case <-polling:
+		case <-time.After(waitMax):
+		}
+	}
+	m.mu.Lock()
+	s := m.last
+	m.mu.Unlock()
+	if m.advisor != nil {
+		s.advice = m.advisor.All()
+	}
+	return &s
+}
+
+// poll replaces the survey s with a new one.
+func (m *Monitor) poll(s Survey) {
+	defer func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		close(m.polling)
+		s.Time = time.Now()
+		m.last, m.polling = s, nil
+	}()
+	defer m.panics.Contain("HTTP", nil)
+	ctx, cancel := context.WithTimeout(context.Background(), pollTimeout)
+	defer cancel()
+	earlier := s.Health(s.status.Leader).Applied
+	health := m.node.Health(ctx)
+	status, _ := m.node.Status(context.Background()) // without a status, there are no members
+	s = Survey{status: status, earlierApplied: earlier, restored: findRestoredHolds(m.node.Look)}
+	if m.node.Jobs != nil {
+		s.jobs = m.node.Jobs(context.Background()) // it reads only this node's state
+	}
+	for _, n := range status.Nodes {
+		if i := slices.IndexFunc(health, func(h admin.NodeHealth) bool { return h.ID == n.ID }); i >= 0 {
+			s.members = append(s.members, Member{n, health[i]})
+			s.certificates = append(s.certificates, health[i].ClientCertificates...)
+		}
+	}
+	s.certificates = clientcerts.InUse(s.certificates, time.Now())
+	if len(status.Nodes) == 0 { // not a member yet: the status says why
+		own := admin.NodeHealth{Responded: true, Waiting: status.Waiting, Condition: status.Condition}
+		s.members = []Member{{admin.NodeStatus{ID: status.Node}, own}}
+	}
+}
+
+// A Survey is the input of the checks: one node's view of the cluster and of its locks.
+type Survey struct {
+	Time time.Time // when the poll ended
+
+	status         admin.Status
+	members        []Member
+	earlierApplied api.Index // the leader's applied index at the previous poll
+	advice         advice.Advice
+	restored       restoredHolds
+	jobs           []job.Job
+	certificates   []admin.ClientCertificate // earliest expiry first
+}
+
+// A Member is a node's entry in the membership, together with its own report.
+type Member struct {
+	admin.NodeStatus
+	Health admin.NodeHealth
+}
+
+// Findings runs the checks. The caller must apply Visible before showing the result to a client.
+func (s *Survey) Findings() (all []Finding) {
+	for _, c := range Checks() {
+		if c.onNode == nil {
+			continue
+		}
+		for _, f := range c.onNode(s) {
+			f.Check, f.Severity = c.Name, c.Severity
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
+// Report returns the findings that the caller is allowed to see.
+func (s *Survey) Report(caller *access.Caller) Report {
+	return Report{Node: s.status.Node, Findings: Visible(s.Findings(), caller)}
+}
+
+// Health returns a member's own report, or the zero value if it did not respond.
+func (s *Survey) Health(id string) admin.NodeHealth {
+	for _, m := range s.responders() {
+		if m.ID == id {
+			return m.Health
+		}
+	}
+	return admin.NodeHealth{}
+}
+
+func (s *Survey) responders() (all []*Member) {
+	for i := range s.members {
+		if s.members[i].Health.Responded {
+			all = append(all, &s.members[i])
+		}
+	}
+	return all
+}
+
+// isDown reports whether neither the leader nor this node is in contact with the member.
+func (m *Member) isDown() bool { return !m.Alive && !m.Health.Responded }
+
+func (s *Survey) voters() (voters, alive int) {
+	for _, m := range s.members {
+		if m.Voter {
+			voters++
+			if !m.isDown() {
+				alive++
+			}
+		}
+	}
+	return voters, alive
+}
+
+// down lists the members that are down, separated by commas.
+func (s *Survey) down() string {
+	var ids []string
+	for _, m := range s.members {
+		if m.isDown() {
+			ids = append(ids, m.ID)
+		}
+	}
+	return strings.Join(ids, ", ")
+}

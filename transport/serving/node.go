@@ -1,0 +1,80 @@
+// Package serving groups what stands between a node and its protocols: sessions (service, agent),
+// rights and quotas (access, usage), and diagnostics (diagnose, advice, overview). Package host
+// hands them to the protocols, and package cluster/server connects them all.
+//
+// This package only defines what they need from a node. It must not depend on gRPC, because package
+// cluster imports it.
+package serving
+
+import (
+	"context"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/internal/views/feed"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/serving/history"
+)
+
+// NodeOf returns the internal methods of a *cluster.Node.
+func NodeOf(node interface{ Internal() any }) Node { return node.Internal().(Node) }
+
+// A Node has those methods. Package cluster documents them.
+type Node interface {
+	backend.Backend
+	backend.Watcher
+	admin.Operator
+	admin.ClientOperator
+	Keyspace
+
+	// For package service.
+	Submit(c api.Command, respond func(api.Key, api.Result, error))
+	Subscribe(a backend.Attachment, onEvent func(*api.Outcome) bool, respond func(error)) (cancel func())
+	Expiry() api.Instant
+	LastTokenAt(time.Time) api.Token
+	HasCached() bool
+
+	// The node's view of the cluster.
+	Ready() error
+	Readiness() error
+	WaitReady(context.Context) error
+	Done() <-chan struct{}
+	Status(context.Context) (admin.Status, error)
+	Leader() (id, address string)
+	LeaderChanges() <-chan struct{}
+	HandOver(context.Context) error
+
+	// For diagnostics, notifications and the mirror.
+	Follow(after api.Index) (*feed.Follower, error)
+	Past(name string, limit int) feed.Past
+	History() *history.Recorder
+	Look(func(fsm.BriefView)) error
+	LookAtCopy(func(fsm.BriefView)) error
+	Health(context.Context) []admin.NodeHealth
+	CheckDataDir() error
+	Guarded() []string
+}
+
+// A Keyspace provides access to etcd's keys.
+type Keyspace interface {
+	// ReadKeyspace returns a snapshot that includes everything acknowledged before the call or, if
+	// stale is set, the node's local state.
+	ReadKeyspace(ctx context.Context, stale bool) (*keyspace.View, error)
+	// KeyspaceRevision returns the latest revision in the node's local state.
+	KeyspaceRevision() keyspace.Revision
+	// KeyspaceGaps returns the ranges of revisions that the local state has skipped, and a channel
+	// that is closed when they change.
+	KeyspaceGaps() ([]fsm.Gap, <-chan struct{})
+	// NoneCreatedUntil reports whether no key in i was created at or before revision last. If so,
+	// it also returns the latest revision and the number of keys in i. It reads only local state,
+	// so false can also mean that the node is behind or that there are too many keys.
+	NoneCreatedUntil(last keyspace.Revision, i keyspace.Interval) (now keyspace.Revision, count int64, none bool)
+	// KeyspaceEvents waits for changes at or after revision from, and appends them to dst, never
+	// splitting a revision. It does not wait if ctx is already done. It returns
+	// keyspace.ErrCompacted if some changes are no longer retained, and backend.ErrClosed after the
+	// last change of a stopped node.
+	KeyspaceEvents(ctx context.Context, from keyspace.Revision, dst []*keyspace.Event) ([]*keyspace.Event, error)
+}

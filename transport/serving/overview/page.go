@@ -1,0 +1,237 @@
+package overview
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/views/display"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/diagnose"
+)
+
+// The actions, as named in package access, for which a page reports the viewer's rights.
+const (
+	// Revoke is checked per lock.
+	Revoke = "POST /v1/locks/{name}/revoke"
+	// ChangeMembers includes transferring leadership.
+	ChangeMembers = "POST /v1/members"
+)
+
+// seesAll reports whether the viewer can read all locks.
+func (v *Viewer) seesAll() bool { return v.caller.May(access.Read, "") }
+
+// page returns the part of a summary that a viewer is allowed to see.
+func (s *summary) page(v *Viewer) *Page {
+	p := &Page{
+		Now: millis(s.at), Seconds: s.seconds, Problem: s.problem, Totals: s.totals, Trends: s.trends,
+		Cluster: Cluster{
+			ID: s.status.ClusterID, Node: s.status.Node, Leader: s.status.Leader, Term: s.status.Term, Waiting: s.status.Waiting,
+			Fleet: diagnose.FleetOf(&s.status),
+		},
+		Nodes: s.members(),
+		May:   Rights{Who: v.caller.Identity(), Transfer: v.caller.MayDo(ChangeMembers, ""), All: v.seesAll()},
+	}
+	p.Findings = diagnose.Visible(s.findings, v.caller)
+	p.Findings = p.Findings[:min(len(p.Findings), rowsMax)]
+	may := func(name string) bool { return p.May.All || v.caller.May(access.Read, name) }
+	p.Locks, p.Sessions = s.lists(may), s.loads(p.May.All, may)
+	if row := s.locks[v.chosen]; v.chosen != "" && row != nil && may(v.chosen) {
+		p.Chosen = row.detail(may)
+		p.Chosen.MayRelease = v.caller.MayDo(Revoke, v.chosen)
+	}
+	return p
+}
+
+// members combines the membership with each node's own report.
+func (s *summary) members() []Member {
+	all := make([]Member, 0, len(s.status.Nodes))
+	for _, n := range s.status.Nodes {
+		h := s.survey.Health(n.ID)
+		if s.status.Leader == "" && h.Responded { // only a leader knows which nodes are alive
+			n.Alive = true
+		}
+		all = append(all, Member{
+			ID: n.ID, Address: n.Address, Voter: n.Voter, Alive: n.Alive, Known: h.Responded, Term: h.Term,
+			Behind: h.Behind, DiskFree: h.DiskFree &^ diskStep, DiskSize: h.DiskSize, DiskLow: h.DiskLow,
+			Zone: n.Zone, Leaving: n.Leaving, Links: s.links(n.ID),
+		})
+	}
+	return all
+}
+
+func (s *summary) links(from string) (all []Link) {
+	measured := s.survey.Health(from).Links
+	for _, to := range s.status.Nodes {
+		if l, known := measured[to.ID]; known {
+			all = append(all, Link{to.ID, l.RoundTrip.Milliseconds(), diagnose.LossPercent(l)})
+		}
+	}
+	return all
+}
+
+// diskStep rounds free space down to 64 MiB, so that it rarely changes the page.
+const diskStep = 64<<20 - 1
+
+// lists returns the busiest locks, the longest queues and the chains between them, among the locks
+// that may accepts. The result is sorted by name.
+func (s *summary) lists(may func(string) bool) []Lock {
+	var visible, chosen []*lockRow
+	for name, row := range s.locks {
+		if may(name) && (row.Kind != 0 || row.rate > 0) {
+			visible = append(visible, row)
+			if slices.Contains(s.chains, name) {
+				chosen = append(chosen, row)
+			}
+		}
+	}
+	byName := func(a, b *lockRow) int { return cmp.Compare(a.Name, b.Name) }
+	for _, order := range []func(a, b *lockRow) int{
+		func(a, b *lockRow) int { return cmp.Or(cmp.Compare(b.rate, a.rate), byName(a, b)) },
+		func(a, b *lockRow) int { return cmp.Or(cmp.Compare(b.Waits, a.Waits), byName(a, b)) },
+	} {
+		slices.SortFunc(visible, order)
+		chosen = append(chosen, visible[:min(len(visible), rowsMax)]...)
+	}
+	slices.SortFunc(chosen, byName)
+	chosen = slices.Compact(chosen)
+	listed := make([]Lock, 0, len(chosen))
+	for _, row := range chosen {
+		listed = append(listed, row.document(listedMax, may))
+	}
+	return listed
+}
+
+// loads returns the sessions. A restricted viewer sees a session only through locks that it can
+// read.
+func (s *summary) loads(all bool, may func(string) bool) []Session {
+	listed := make([]Session, 0, len(s.sessions))
+	for _, row := range s.sessions {
+		d := Session{
+			Session: row.Session, Label: row.Label, HoldCount: row.holds, WaitCount: row.waits, Holds: []string{},
+			Waits: []string{}, Client: display.Holder(&api.HolderView{Session: row.Session, Label: row.Label}),
+		}
+		d.Holds = append(d.Holds, row.Holds...)
+		for i := range row.Waits {
+			for _, want := range row.Waits[i].Specs {
+				d.Waits = append(d.Waits, want.Name)
+			}
+		}
+		if !all {
+			hidden := func(name string) bool { return !may(name) }
+			d.Holds, d.Waits = slices.DeleteFunc(d.Holds, hidden), slices.DeleteFunc(d.Waits, hidden)
+			d.HoldCount, d.WaitCount = len(d.Holds), len(d.Waits)
+			if d.HoldCount+d.WaitCount == 0 {
+				continue
+			}
+		}
+		d.Holds, d.Waits = d.Holds[:min(len(d.Holds), listedMax)], d.Waits[:min(len(d.Waits), listedMax)]
+		listed = append(listed, d)
+		if len(listed) == sessionsMax {
+			break
+		}
+	}
+	return listed
+}
+
+// document describes a lock with its first holders and waiters.
+func (row *lockRow) document(listed int, may func(string) bool) Lock {
+	l := Lock{
+		Name: row.Name, Kind: backend.KindName(row.Kind), Limit: row.Limit, Grants: row.rate,
+		HolderCount: row.Holds, WaiterCount: row.Waits, Blocker: row.blocker(may),
+		Holders: make([]Holder, min(len(row.Holders), listed)), Waiters: make([]Who, min(len(row.Waiters), listed)),
+	}
+	for i := range l.Holders {
+		l.Holders[i] = row.holder(&row.Holders[i])
+	}
+	for i := range l.Waiters {
+		l.Waiters[i] = row.waiter(&row.Waiters[i])
+	}
+	return l
+}
+
+// whoIs returns the fields of a Who that identify it.
+func whoIs(h *api.HolderView) Who {
+	return Who{
+		Client: truncate(display.Holder(h), clientShownMax), Session: h.Session, Label: h.Label,
+		Owner: truncate(display.Detail(h), ownerShownMax),
+	}
+}
+
+func truncate(text string, size int) string {
+	if len(text) <= size {
+		return text
+	}
+	return strings.ToValidUTF8(text[:size], "") + "…"
+}
+
+func (row *lockRow) holder(h *api.HolderView) Holder {
+	note, _ := admin.NoteOf(h)
+	who := whoIs(h)
+	who.Mode, who.Permits = backend.ModeName(h.Mode), h.Permits
+	who.Since = millis(row.at - api.Instant(h.Held) - api.Instant(note.Before))
+	return Holder{Who: who, Token: h.Token, Cached: h.Cached, Wanted: h.Recalled}
+}
+
+func (row *lockRow) waiter(w *api.WaiterView) Who {
+	who := whoIs(display.OfWaiter(w))
+	who.Mode, who.Permits = backend.ModeName(w.Mode), w.Permits
+	who.Since = millis(row.at - api.Instant(w.Waiting))
+	for _, outer := range w.Within {
+		who.Within = append(who.Within, outer.String())
+	}
+	return who
+}
+
+// blocker returns Lock.Blocker. A viewer sees the prefix locks above a name that it can read, but
+// not necessarily the names below.
+func (row *lockRow) blocker(may func(string) bool) *Blocker {
+	a := row.Availability()
+	if !a.Taken() || a.Reason == api.ReasonHeld || a.Reason == api.ReasonUsedBelow && !may(a.Name) {
+		return nil
+	}
+	b := &Blocker{Reason: a.Reason.String(), Lock: a.Name, Text: backend.ExplainTaken(a)}
+	if a.Waiter != nil {
+		b.Who = row.waiter(a.Waiter)
+		return b
+	}
+	b.Who = row.holder(a.Holder).Who
+	if left, ends := a.Expires(); ends && b.Session == api.ReservedSession {
+		at := millis(row.at + api.Instant(left))
+		b.Ends = &at
+	}
+	return b
+}
+
+// detail describes a chosen lock.
+func (row *lockRow) detail(may func(string) bool) *Detail {
+	d := &Detail{Lock: row.document(detailMax, may)}
+	for i := range row.stopped {
+		if w := &row.stopped[i]; may(w.Name) {
+			d.Stopped = append(d.Stopped, Stopped{row.waiter(&w.WaiterView), w.Name})
+		}
+	}
+	for i := range d.Holders {
+		if h := &row.Holders[i]; h.Ends() {
+			ends := millis(row.at + api.Instant(h.Expires))
+			d.Holders[i].Ends = &ends
+		}
+	}
+	row.past.describe(d)
+	return d
+}
+
+func millis(at api.Instant) int64 { return int64(at) / int64(api.Millisecond) }
+
+// round keeps two significant digits, so that a steady rate does not change the page.
+func round(rate float64) float64 {
+	if rate < idleThreshold {
+		return 0
+	}
+	unit := math.Pow(10, math.Floor(math.Log10(rate))-1)
+	return math.Round(math.Round(rate/unit)*unit*1000) / 1000
+}

@@ -1,0 +1,123 @@
+package service
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/session/pending"
+	"github.com/lockd-io/lockd/internal/testing/accesstest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/transport/serving/usage"
+)
+
+// A scriptedBackend gives every command the same response, and accepts every attach.
+type scriptedBackend struct {
+	plainBackend
+	result   api.Result
+	err      error
+	attached backend.Attachment
+	onEvent  func(*api.Outcome) bool
+}
+
+func (b *scriptedBackend) Submit(c api.Command, respond func(api.Key, api.Result, error)) {
+	respond(c.Key(), b.result, b.err)
+}
+
+func (b *scriptedBackend) Subscribe(a backend.Attachment, onEvent func(*api.Outcome) bool, respond func(error)) func() {
+	b.attached, b.onEvent = a, onEvent
+	respond(nil)
+	return func() {}
+}
+
+// An eventRecorder treats an event like a response.
+type eventRecorder struct{ recorder }
+
+func (l *eventRecorder) Event(o *api.Outcome) bool {
+	l.Respond(o.Key, o.Result, nil)
+	return true
+}
+
+// scriptedConn returns a connection that has attached session 1, and may use the prefix "n".
+func scriptedConn(t *testing.T) (*Conn, *scriptedBackend, *eventRecorder) {
+	b, l := &scriptedBackend{plainBackend: plainBackend{mem.New()}}, &eventRecorder{}
+	s := serve(t, b, Options{Guard: accesstest.Open(t, "identities: []\nanyone: [{prefix: n, rights: [acquire]}]\n")})
+	conn := s.NewConn(anyone(s), l, 2)
+	conn.Submit(attachCommand(1, 1))
+	return conn, b, l
+}
+
+func TestAttachKeepsEveryField(t *testing.T) {
+	conn, b, _ := scriptedConn(t)
+	conn.Submit(&api.Command{Op: api.OpAttach, Session: 1, Seq: 3, Seen: 4, Observed: 5, Secret: secret})
+	want := backend.Attachment{
+		Session: 1, Renewal: 3, Seen: 4, Observed: 5, Secret: secret, Identity: "unknown address",
+	}
+	require.True(t, b.attached == want, fmt.Sprintf("%+v", b.attached))
+}
+
+func TestDeadlocksAreRedactedInResponsesAndEvents(t *testing.T) {
+	conn, b, l := scriptedConn(t)
+	b.result = api.Result{Status: api.StatusDeadlock, Body: api.EncodeLinks([]api.Link{{Name: "n1"}, {Name: "secret"}})}
+	want := api.EncodeLinks([]api.Link{{Name: "n1"}, {}})
+	conn.Submit(acquireCommand(1, 1))
+	require.True(t, l.lastResult.Body == want, "the response is not redacted")
+	shared := &api.Outcome{Result: b.result}
+	b.onEvent(shared)
+	require.True(t, len(l.log) == 3 && l.lastResult.Body == want, "the event is not redacted")
+	require.True(t, shared.Result.Body == b.result.Body, "other subscribers get the redacted event")
+}
+
+func TestCommandsThatAConnRejects(t *testing.T) {
+	conn, b, l := scriptedConn(t)
+	for _, c := range []api.Command{{Behalf: api.BehalfNobody}, {Own: true}, {Expires: 1}} {
+		c.Op, c.Session = api.OpRelease, 1
+		conn.Submit(&c)
+		require.True(t, l.lastResult.Status == api.StatusLevel, fmt.Sprintf("a client may send %+v", c))
+	}
+	b.err = pending.ErrKeyReused
+	conn.Submit(acquireCommand(1, 1))
+	require.True(t, l.lastResult.Status == api.StatusSeqReused && l.errs == nil, "a reused seq is an ordinary error")
+	conn.Submit(&api.Command{Op: api.OpAcquire, Session: 1, Specs: []api.LockSpec{{Name: "secret"}}})
+	require.ErrorIs(t, errors.Join(l.errs...), backend.ErrForbidden)
+}
+
+func TestOnlyASuccessfulOpenAddsItsSession(t *testing.T) {
+	for status, want := range map[api.Status]error{api.StatusOK: nil, api.StatusInvalid: ErrNotAttached} {
+		conn, b, l := scriptedConn(t)
+		b.result = api.Result{Status: status, Session: 2}
+		conn.Submit(openCommand(1))
+		conn.Submit(acquireCommand(2, 1))
+		require.ErrorIs(t, errors.Join(l.errs...), want)
+	}
+}
+
+func TestAttachesAndEventsContainPanics(t *testing.T) {
+	conn, b, l := scriptedConn(t)
+	l.fails = true
+	b.onEvent(&api.Outcome{})
+	require.True(t, l.ended, "a panic in an event leaves the connection open")
+	l.ended = false
+	conn.Submit(attachCommand(1, 2))
+	require.True(t, l.ended, "a panic in an attach leaves the connection open")
+	require.True(t, conn.mu.TryLock(), "the connection stays locked, so its next event would block the node")
+}
+
+func TestOverloadSparesWhatAClientHolds(t *testing.T) {
+	conn, _, l := scriptedConn(t)
+	conn.service.Usage.WithLimit(usage.Commands, 8)
+	conn.account.Add(usage.Commands, 2)
+	for _, op := range []api.Op{
+		api.OpRenew, api.OpAttach, api.OpClose, api.OpRelease, api.OpExtend, api.OpAbandon,
+	} {
+		conn.Submit(&api.Command{Op: op, Session: 1})
+		require.NoError(t, errors.Join(l.errs...), op.String())
+	}
+	conn.Close()
+	conn.Submit(openCommand(1))
+	conn.Submit(attachCommand(1, 2))
+	require.True(t, conn.service.Usage.Total(usage.Commands) == 2, "a closed connection leaks quota")
+}

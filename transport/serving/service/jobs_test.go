@@ -1,0 +1,134 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/accesstest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/transport/serving/access"
+)
+
+// countedQueries is a backend that counts its queries.
+type countedQueries struct {
+	backend.Backend
+	queries int
+}
+
+func (b *countedQueries) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
+	b.queries++
+	return b.Backend.Inspect(ctx, q)
+}
+
+// withJobs runs a test in virtual time. run starts a job, and finishes it unless result is Running.
+func withJobs(t *testing.T, test func(s *Service, b *countedQueries, run func(job.Spec, job.Result))) {
+	synctest.Test(t, func(t *testing.T) {
+		machine := mem.New()
+		defer machine.Close()
+		client, err := lockapi.New(machine.Another(), lockapi.Options{TTL: time.Hour})
+		require.NoError(t, err)
+		defer client.Close(t.Context())
+		b := &countedQueries{Backend: machine}
+		s, err := New(b, Options{})
+		require.NoError(t, err)
+		defer s.Close(t.Context())
+		test(s, b, func(spec job.Spec, result job.Result) {
+			grant, err := client.Mutex(spec.Name).WithJob(spec).TryAcquire(t.Context())
+			require.NoError(t, err)
+			if result != job.Running {
+				require.NoError(t, grant.Finish(t.Context(), job.End{Result: result}))
+			}
+		})
+	})
+}
+
+// A job whose only schedule was rejected has no deadline, and must still reach the alerts.
+func TestRejectedJobIsReported(t *testing.T) {
+	anyone := accesstest.Open(t, "identities: []\nanyone: [{prefix: '', rights: [read]}]\n").Anonymous("test")
+	withJobs(t, func(s *Service, b *countedQueries, run func(job.Spec, job.Result)) {
+		ctx := context.Background()
+		run(job.Spec{Name: "fine", Schedule: "@daily", Zone: "UTC"}, job.OK)
+		client, err := lockapi.New(b.Backend.(*mem.Backend).Another(), lockapi.Options{})
+		require.NoError(t, err)
+		defer client.Close(ctx)
+		_, err = client.Mutex("typo").WithJob(job.Spec{Schedule: "at dawn", Zone: "UTC"}).TryAcquire(ctx)
+		require.ErrorIs(t, err, lockapi.ErrInvalid)
+
+		diagnosed := s.DiagnosedJobs(ctx)
+		require.True(t, len(diagnosed) == 1 && diagnosed[0].Name == "typo", fmt.Sprint("want only typo; got ", diagnosed))
+		gauges := s.JobMetrics(ctx, anyone).ByName["typo"]
+		require.True(t, gauges.Misconfigured && gauges.Deadline.Equal(time.Now()), fmt.Sprintf("got %+v", gauges))
+	})
+}
+
+func TestJobMetrics(t *testing.T) {
+	app := accesstest.Open(t, fmt.Sprintf(
+		"identities: [{name: app, tokens: [%s], rules: [{prefix: app/, rights: [read]}]}]\n", access.HashToken("app"),
+	)).Anonymous("test").With("app")
+	withJobs(t, func(s *Service, _ *countedQueries, run func(job.Spec, job.Result)) {
+		const every, late = 8 * time.Hour, 16 * time.Hour
+		start := time.Now().UTC()
+		run(job.Spec{Name: "app/ok", Schedule: job.Every(every), Zone: "UTC"}, job.OK)
+		run(job.Spec{Name: "app/failed", Schedule: job.Every(every), Zone: "UTC"}, job.Failed)
+		run(job.Spec{Name: "app/hung", Schedule: job.Every(every), Zone: "UTC", MaxRun: time.Minute}, job.Running)
+		run(job.Spec{Name: "app/no deadline"}, job.Failed)
+		run(job.Spec{Name: "secret", Schedule: job.Every(every), Zone: "UTC"}, job.OK)
+		time.Sleep(time.Hour)
+		m, deadline := s.JobMetrics(t.Context(), app), start.Add(late)
+		if m.Total != 5 || m.NeedAttention != 3 || m.Hidden != 1 || !maps.Equal(m.ByName, map[string]JobGauges{
+			"app/ok":     {LastSuccess: start, Deadline: deadline},
+			"app/failed": {Deadline: start.Add(every), Failures: 1},
+			"app/hung":   {Deadline: deadline, Running: true, Hung: true},
+		}) {
+			t.Errorf("got %+v; want the totals, and gauges for the readable jobs", m)
+		}
+		time.Sleep(late)
+		if m := s.JobMetrics(t.Context(), app); m.NeedAttention != 5 {
+			t.Errorf("all jobs are late: %+v", m)
+		}
+	})
+}
+
+// A small list is always current. A large one is scanned once for all readers, and not for long.
+func TestJobScanIsShared(t *testing.T) {
+	withJobs(t, func(s *Service, b *countedQueries, run func(job.Spec, job.Result)) {
+		who := s.Guard.Caller("test", nil, nil)
+		first := func() (name string, total int) {
+			page, err := s.Jobs(t.Context(), who, "", 0, 1)
+			require.NoError(t, err)
+			return slices.Collect(page.Jobs)[0].Name, page.Total
+		}
+		const many = backend.PageMax + 1
+		for i := range many {
+			run(job.Spec{Name: fmt.Sprint(i)}, job.OK)
+			if i < 2 {
+				if _, total := first(); total != i+1 {
+					t.Errorf("%d of %d jobs are listed", total, i+1)
+				}
+			}
+		}
+		b.queries = 0
+		for range 10 {
+			if _, total := first(); total != many || s.JobMetrics(t.Context(), who).Total != many {
+				t.Errorf("%d of %d jobs are listed", total, many)
+			}
+		}
+		if b.queries != 2 {
+			t.Errorf("%d queries for two pages", b.queries)
+		}
+		run(job.Spec{Name: "last"}, job.Failed)
+		time.Sleep(time.Second)
+		if name, _ := first(); name != "last" {
+			t.Errorf("%q precedes the job that failed", name)
+		}
+	})
+}

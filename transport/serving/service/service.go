@@ -1,0 +1,307 @@
+// Package service implements what all protocols on a node's port share: session access, event
+// delivery, and load limits.
+//
+// A protocol translates its messages into calls to this package. There are two ways to lock:
+//
+//   - Clients with sessions use one [Conn] per connection, and prove ownership with their secrets.
+//   - For clients without sessions, the service uses its own session, through the Agent.
+//
+// The package makes no locking decisions, never retries a command, and never logs a secret.
+package service
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/session/caller"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/agent"
+	"github.com/lockd-io/lockd/transport/serving/contain"
+	"github.com/lockd-io/lockd/transport/serving/usage"
+)
+
+// Options configures a Service. The zero value is valid.
+type Options struct {
+	// Status returns this node's view of the cluster. It is called often and must not block. If
+	// nil, the backend's Status method is used, if it has one.
+	Status func(context.Context) (admin.Status, error)
+	// Guard authorizes clients. The caller still owns it. If nil, unencrypted clients may do
+	// anything.
+	Guard *access.Guard
+	// Panics recovers from panics in connection handlers, and is normally the port's. If nil, the
+	// service creates its own.
+	Panics *contain.Panics
+	// Usage tracks this node's client quotas, and is normally the port's. If nil, the service
+	// creates its own.
+	Usage *usage.Table
+	// Logger receives the agent's log messages. If nil, nothing is logged.
+	Logger *slog.Logger
+}
+
+// A Service connects any number of protocols to one backend. All methods are safe for concurrent
+// use.
+type Service struct {
+	// Agent acquires locks for clients that have no session.
+	Agent *agent.Agent
+	// Guard authorizes clients. Protocols must consult it before calling the methods that take no
+	// Caller. A Conn consults it for each command.
+	Guard *access.Guard
+	// Panics protects every goroutine that a protocol starts for a connection.
+	Panics *contain.Panics
+	// Usage counts the resources that a protocol holds for a client; see Begin.
+	Usage *usage.Table
+
+	backend       backend.Backend
+	submit        func(api.Command, func(api.Key, api.Result, error))
+	subscribe     func(backend.Attachment, func(*api.Outcome) bool, func(error)) (cancel func())
+	status        func(context.Context) (admin.Status, error)
+	leaderChanges func() <-chan struct{}
+	ready         func() error
+	expiry        func() api.Instant
+	lastTokenAt   func(time.Time) api.Token
+	jobs          jobScanner
+	clusterID     atomic.Pointer[string] // cached by CheckCluster; a node never changes its cluster
+
+	ctx    context.Context
+	cancel context.CancelFunc
+	work   sync.WaitGroup // goroutines for backends without Submit or Subscribe
+}
+
+// Optional backend methods. A serving.Node has all of them.
+type (
+	// A submitter runs a command without blocking a goroutine. It calls the callback once, from any
+	// goroutine, possibly before Submit returns.
+	submitter interface {
+		Submit(c api.Command, respond func(api.Key, api.Result, error))
+	}
+	// A subscriber attaches to a session without blocking a goroutine. It calls respond once. If
+	// the attach succeeds, it calls onEvent for each event, one at a time, until cancel is called
+	// or the session ends.
+	subscriber interface {
+		Subscribe(a backend.Attachment, onEvent func(*api.Outcome) bool, respond func(error)) (cancel func())
+	}
+	statuser interface {
+		Status(context.Context) (admin.Status, error)
+	}
+	// A leaderWatcher returns a channel that is closed when the leader changes. Get the channel
+	// before the status to avoid missing a change.
+	leaderWatcher interface{ LeaderChanges() <-chan struct{} }
+	readier       interface{ Ready() error }
+	// An expirer knows when a request that has just arrived becomes stale; see serving.Node.
+	expirer interface{ Expiry() api.Instant }
+	// A tokenHistory knows which tokens had been issued at a recent time; see serving.Node.
+	tokenHistory interface{ LastTokenAt(time.Time) api.Token }
+	// A cacheCounter knows without blocking whether any lock is cached.
+	cacheCounter interface{ HasCached() bool }
+)
+
+// agentLabel precedes the node ID in the label of the session that a node uses for sessionless
+// clients.
+const agentLabel = "node"
+
+// New returns a service for a backend. The caller still owns the backend and must close it after
+// the service. For a cluster.Node, pass the result of Internal, which has the optional methods.
+func New(b backend.Backend, o Options) (*Service, error) {
+	s := &Service{Guard: o.Guard, Panics: o.Panics, backend: b, Usage: o.Usage, status: o.Status}
+	if s.Panics == nil {
+		s.Panics = contain.New(o.Logger)
+	}
+	if s.Usage == nil {
+		s.Usage = usage.New()
+	}
+	if s.Guard == nil {
+		var err error
+		if s.Guard, err = access.Open(access.Options{}); err != nil {
+			return nil, fmt.Errorf("service: %w", err)
+		}
+	}
+	label := agentLabel
+	if own, ok := b.(statuser); ok {
+		if now, err := own.Status(context.Background()); err == nil {
+			label += " " + now.Node
+			label = label[:min(len(label), api.LabelSizeMax)]
+		}
+	}
+	delegate, err := agent.New(b, agent.Options{Label: label, Logger: o.Logger})
+	if err != nil {
+		return nil, fmt.Errorf("service: %w", err)
+	}
+	s.Agent = delegate
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.submit, s.subscribe = s.submitBlocking, s.subscribeBlocking
+	if b, ok := b.(submitter); ok {
+		s.submit = b.Submit
+	}
+	if b, ok := b.(subscriber); ok {
+		s.subscribe = b.Subscribe
+	}
+	if own, ok := b.(statuser); ok && s.status == nil {
+		s.status = own.Status
+		if w, ok := b.(leaderWatcher); ok {
+			s.leaderChanges = w.LeaderChanges
+		}
+	}
+	if e, ok := b.(expirer); ok {
+		s.expiry = e.Expiry
+	}
+	if h, ok := b.(tokenHistory); ok {
+		s.lastTokenAt = h.LastTokenAt
+	}
+	if r, ok := b.(readier); ok {
+		s.ready = r.Ready
+	}
+	return s, nil
+}
+
+// Close stops the agent and waits for the service's goroutines. Clients waiting through the agent
+// get an unknown outcome, and held locks stay held. It returns the error from the agent's Close.
+// Call it before the protocols' Shutdown, which would otherwise wait for those clients.
+func (s *Service) Close(ctx context.Context) error {
+	err := s.Agent.Close(ctx)
+	s.cancel()
+	s.work.Wait()
+	return err
+}
+
+// Inspect calls the backend's Inspect.
+func (s *Service) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
+	return s.backend.Inspect(ctx, q)
+}
+
+// Status returns this node's view of the cluster. It returns ErrUnsupported if the backend is not a
+// cluster.
+func (s *Service) Status(ctx context.Context) (admin.Status, error) {
+	if s.status == nil {
+		return admin.Status{}, fmt.Errorf("%w: this backend is not a cluster", backend.ErrUnsupported)
+	}
+	return s.status(ctx)
+}
+
+// Operator returns the backend as an Operator. It returns ErrUnsupported if the backend is not a
+// cluster.
+func (s *Service) Operator() (admin.Operator, error) {
+	o, ok := s.backend.(admin.Operator)
+	if !ok {
+		return nil, fmt.Errorf("%w: this backend is not a cluster", backend.ErrUnsupported)
+	}
+	return o, nil
+}
+
+// LeaderChanges returns a channel that is closed when the leader changes. Get the channel before
+// the status to avoid missing a change. It is nil if the backend does not report changes; poll
+// Status instead.
+func (s *Service) LeaderChanges() <-chan struct{} {
+	if s.leaderChanges == nil {
+		return nil
+	}
+	return s.leaderChanges()
+}
+
+// Ready returns nil if the node can accept commands, or an error that says what it is waiting for.
+func (s *Service) Ready() error {
+	if s.ready == nil {
+		return nil
+	}
+	return s.ready()
+}
+
+// Readiness is what a readiness probe gets. It differs from Ready only in a fleet, where it paces
+// deployments.
+func (s *Service) Readiness() error {
+	if node, is := s.backend.(interface{ Readiness() error }); is {
+		return node.Readiness()
+	}
+	return s.Ready()
+}
+
+// A request is a short request's context.
+type request struct {
+	context.Context
+	arrived   time.Time
+	endsHolds atomic.Bool // see SetEndsHolds
+	expires   api.Instant
+	postponed api.Duration // how far recalls have moved expires
+
+	mu      sync.Mutex  // guards the fields below; a gateway's request can outlive its client
+	gate    *usage.Gate // that Run has entered; nil after Yield
+	free    func()      // see UntilReplied
+	replied bool
+}
+
+type requestKey struct{}
+
+// requestOf returns ctx's request, or nil.
+func requestOf(ctx context.Context) *request {
+	r, _ := ctx.Value(requestKey{}).(*request)
+	return r
+}
+
+// Arrived returns a context for a request that has just been read and may have to wait before it
+// runs. Call replied once the reply is encoded.
+func (s *Service) Arrived(ctx context.Context) (with context.Context, replied func()) {
+	r := &request{Context: ctx, arrived: time.Now(), expires: s.Expiry(ctx), free: func() {}}
+	return r, r.end
+}
+
+func (r *request) end() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.replied = true
+	r.free()
+}
+
+// Forward copies the request, if any, from one context to ctx. It is for a gateway that calls
+// another server.
+func Forward(ctx, from context.Context) context.Context {
+	ctx = context.WithValue(ctx, caller.Key{}, from.Value(caller.Key{}))
+	return context.WithValue(ctx, requestKey{}, from.Value(requestKey{}))
+}
+
+// UntilReplied arranges for free to be called once the request's reply is encoded, and immediately
+// calls the function passed previously. If ctx has no request, or the client is no longer waiting,
+// free is called immediately. free must be idempotent.
+func UntilReplied(ctx context.Context, free func()) {
+	r := requestOf(ctx)
+	if r == nil {
+		free()
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.free()
+	r.free = free
+	if r.replied {
+		free()
+	}
+}
+
+// Expiry returns Command.Expires for a sessionless client's request, which arrived at the time
+// recorded in ctx, or just now. A duplicate that is delayed because this node was paused or
+// partitioned then has no effect. The result is 0 (never) if the backend is not a cluster.
+func (s *Service) Expiry(ctx context.Context) api.Instant {
+	if r := requestOf(ctx); r != nil {
+		return r.expires
+	}
+	if s.expiry == nil {
+		return 0
+	}
+	return s.expiry()
+}
+
+// Do calls the backend's Do. It does not retry: a node resends the command to each new leader until
+// ctx ends.
+func (s *Service) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	return s.backend.Do(ctx, c)
+}
+
+// Attach calls the backend's Attach.
+func (s *Service) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
+	return s.backend.Attach(ctx, a)
+}

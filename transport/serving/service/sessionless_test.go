@@ -1,0 +1,157 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/session/caller"
+	"github.com/lockd-io/lockd/internal/testing/accesstest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/transport/serving/access"
+)
+
+// A loggingBackend records acquires and writes. Its requests expire after an hour.
+type loggingBackend struct {
+	*interrupting
+	sent []api.Command
+}
+
+func (*loggingBackend) Expiry() api.Instant { return api.Instant(api.Hour) }
+
+func (*loggingBackend) LastTokenAt(at time.Time) api.Token { return api.Token(at.UnixNano()) }
+
+func (b *loggingBackend) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpAcquire || c.Op == api.OpWrite {
+		b.sent = append(b.sent, c)
+	}
+	return b.interrupting.Do(ctx, c)
+}
+
+func withLog(t *testing.T, test func(*people, *loggingBackend)) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &loggingBackend{interrupting: &interrupting{Backend: mem.New()}}
+		s := serve(t, b, Options{})
+		test(&people{t, s, b.interrupting, s.Guard}, b)
+	})
+}
+
+func TestSessionlessCommandsHaveAnIdentityAndAnExpiry(t *testing.T) {
+	withLog(t, func(p *people, b *loggingBackend) {
+		p.want(p.hold("anna", "one", api.Hour, 0), "anna for 1h0m0s: one")
+		p.want(p.hold("anna", "two", 2*api.Hour, 0), "anna for 2h0m0s: two")
+		p.want(p.free("anna", false), "true anna")
+
+		ctx, identity := p.Context(), p.as("").IdentityOrAddress()
+		claim, err := p.ClaimCached(ctx, identity, "x", b.Expiry())
+		require.True(p, err == nil && claim.Token != 0, fmt.Sprint(claim, err))
+		p.Unclaim(ctx, claim)
+		_, err = p.LockState(ctx, p.as(""), "x", "id", "value", b.Expiry())
+		require.NoError(p, err)
+		p.want(p.free("anna", false), "value")
+		for i, c := range b.sent {
+			if c.Identity != identity || c.Expires == 0 {
+				p.Errorf("command %d is for %q, and expires at %v", i, c.Identity, c.Expires)
+			}
+		}
+	})
+}
+
+func TestTakingACachedLockYieldsAndPostpones(t *testing.T) {
+	withLog(t, func(p *people, b *loggingBackend) {
+		ctx, _ := p.Arrived(p.Context())
+		p.Service.Run(ctx, p.as(""))
+		p.expiry = func() api.Instant { return b.Expiry() + 1 }
+		_, _ = p.ClaimCached(ctx, "i", "x", 0)
+		require.True(p, requestOf(ctx).gate == nil, "the request keeps its turn")
+		require.True(p, p.Expiry(ctx) == b.Expiry()+1, "the expiry is not postponed")
+	})
+}
+
+// A turn that is not returned would eventually block all of an identity's requests.
+func TestTurnsAreReturned(t *testing.T) {
+	withLog(t, func(p *people, _ *loggingBackend) {
+		who := p.as("")
+		for range 2 * api.WindowSize {
+			ctx, _ := p.Arrived(p.Context())
+			p.Service.Run(ctx, who)
+			Yield(ctx)
+			p.Open(who)()
+		}
+	})
+}
+
+func TestForwardedRequestKeepsItsArrival(t *testing.T) {
+	withLog(t, func(p *people, b *loggingBackend) {
+		ctx, _ := p.Arrived(p.Context())
+		want := b.LastTokenAt(time.Now().Add(caller.RetryAfter))
+		time.Sleep(time.Minute)
+		ctx = Forward(p.Context(), ctx)
+		require.True(p, p.LastTokenBeforeRetry(SetEndsHolds(ctx, true)) == want, "the token is from another time")
+		require.True(p, !caller.Of(ctx).Wants(api.OpKeyspace, caller.Unsent), "an overdue command is sent")
+	})
+}
+
+func TestRecursiveHoldNeedsTheWholePrefix(t *testing.T) {
+	guard := accesstest.Open(t, "identities: []\nanyone: [{prefix: a//, rights: [acquire]}]\n")
+	withLog(t, func(p *people, _ *loggingBackend) {
+		h := admin.Hold{Name: "a/", By: admin.Person{User: "anna", Key: "k"}, Recursive: true}
+		_, _, err := p.Hold(p.Context(), guard.Anonymous("test"), h)
+		require.ErrorIs(p, err, backend.ErrForbidden)
+		_, lock, err := p.Hold(p.Context(), p.as(""), h)
+		require.True(p, err == nil && lock.Kind == api.KindPrefix, fmt.Sprint(lock, err))
+
+		h.Name, h.Recursive = "a/b/", false
+		held, _, err := p.Hold(p.Context(), p.as(""), h)
+		require.True(p, held && err == nil, "the key does not pass its own prefix")
+		h.Recursive = true
+		_, _, err = p.Hold(p.Context(), p.as(""), h)
+		require.ErrorIs(p, err, backend.ErrConflict)
+	})
+}
+
+func TestAskRecordsItsEffect(t *testing.T) {
+	withLog(t, func(p *people, b *loggingBackend) {
+		cacheAndDie(p.T, b, "cached")
+		p.hold("anna", "", 0, 0)
+		for name, want := range map[string]string{"cached": "1 of 1", "x": "0 of 1", "free": "0 of 0"} {
+			ctx, effect := access.WithEffect(p.Context())
+			_, err := p.Ask(ctx, p.as(""), name)
+			require.NoError(p, err)
+			p.want(*effect, want)
+		}
+	})
+}
+
+// A jobBackend has jobs that all use the lock "secret".
+type jobBackend struct{ plainBackend }
+
+func (jobBackend) Inspect(_ context.Context, q backend.Query) (v backend.View, _ error) {
+	if !q.Stale {
+		return v, backend.ErrUnavailable // there is no leader
+	}
+	for _, name := range []string{"a0", "a1", "a2", "a3", "b"} {
+		v.Jobs = append(v.Jobs, api.JobView{Job: &api.Job{Name: name, Lock: "secret"}})
+	}
+	return v, nil
+}
+
+func TestJobPageIsFilteredAndRedacted(t *testing.T) {
+	s := serve(t, jobBackend{plainBackend{mem.New()}}, Options{})
+	restricted := accesstest.Open(t, "identities: []\nanyone: [{prefix: a, rights: [read]}]\n").Anonymous("test")
+	for prefix, who := range map[string]*access.Caller{"": restricted, "a": anyone(s)} {
+		page, err := s.Jobs(t.Context(), who, prefix, 1, 2)
+		require.NoError(t, err)
+		jobs := slices.Collect(page.Jobs)
+		if page.Total != 4 || len(jobs) != 2 || jobs[0].Name != "a1" || (jobs[0].Lock == "") != (who == restricted) {
+			t.Errorf("prefix %q: %+v of %d", prefix, jobs, page.Total)
+		}
+	}
+}
