@@ -20,7 +20,7 @@ TESTFLAGS := -vet=off -p=8 -parallel=12
 # These packages wait longest, so they start first, and the others fill the CPUs until the end.
 SLOWEST := ./cluster ./clients ./cluster/... ./transport/... ./lockapi/...
 ADAPTERS := lockapi/otellockd lockapi/manager/prometheus
-CORE := ./cluster ./internal/session ./lockapi
+CORE := ./cluster ./lockapi/plumbing/session ./lockapi
 CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/... ./test/scenarios ./jepsen/workload
 # Each history of the simulation runs on one goroutine.
 RACED = $$(go list $(CONCURRENT) | grep -v /internal/sim$$)

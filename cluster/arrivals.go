@@ -8,8 +8,8 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session/caller"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
 )
 
 // A sessionless client, such as a Redis client, that gets no response retries through another node.

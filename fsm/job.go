@@ -23,12 +23,12 @@ import (
 //
 // Invariant: unless forced, no slot starts after its success or beyond its attempts, scheduled runs
 // do not overlap (I14), and a slot that needed a run and got none makes a registered job late until
-// a later one succeeds. That needs no timer: readers work it out (internal/views/jobview).
+// a later one succeeds. That needs no timer: readers work it out (lockapi/job/jobview).
 //
 // Assumptions:
 //
 //   - A tick is still due when it is granted. Enforced by [State.mayRun], and for the window by the
-//     clients, because machine time stops in an outage (internal/session/job.go).
+//     clients, because machine time stops in an outage (lockapi/plumbing/session/job.go).
 //   - Only a live client claims a slot. Enforced by [State.isConnected], and by deadUsers in
 //     lockapi/local. A silent host keeps its claim for a TTL, and its run then counts as failed.
 //   - A confirmed report counts, even without its grant. Enforced by [State.reportLate].

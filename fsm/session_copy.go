@@ -13,9 +13,9 @@ import "github.com/lockd-io/lockd/fsm/api"
 // Assumptions:
 //
 //   - Copies salt their acquires differently, so one seq with two contents is proof of a copy.
-//     Enforced by internal/session/copy.go and [State.earlierResponse].
+//     Enforced by lockapi/plumbing/session/copy.go and [State.earlierResponse].
 //   - An event has no salt, so a client trusts it only after the acquire's response. Enforced by
-//     internal/session/copy.go.
+//     lockapi/plumbing/session/copy.go.
 //   - The first copy's grants outlast its local lease. Enforced by [State.endCopied].
 //   - The process held no grant when it was copied, and neither copy closes the session or
 //     withdraws the other's acquire. Left to the user: "Copied processes" in

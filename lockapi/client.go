@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // A Client holds locks through a session with the service, which it renews in the background. It

@@ -14,7 +14,7 @@ import (
 func (c *Client) Internal() any { return oneShot{c} }
 
 // A oneShot has the methods that only `lockd run` and the adapters need. Package
-// internal/session/oneshot documents them.
+// lockapi/plumbing/session/oneshot documents them.
 type oneShot struct{ *Client }
 
 func (oneShot) WithJob(a *All, s job.Spec, work string) *All {

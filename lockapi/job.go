@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session"
-	"github.com/lockd-io/lockd/internal/views/jobview"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/lockapi/job/jobview"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // ErrNotDue means that a scheduled job leaves nothing to do: its slot has succeeded, is in the

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/lockd-io/lockd/internal/session"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // A Pending is an acquire that runs in the background, so that a goroutine can select on it:

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // A Report says how an acquire ended, or that a grant was lost: see Options.OnReport.

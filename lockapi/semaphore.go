@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // A Semaphore is a lock with a limited number of permits. Like a Mutex, it is a stateless handle

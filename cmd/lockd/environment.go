@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/run"
-	"github.com/lockd-io/lockd/internal/clientconfig"
+	"github.com/lockd-io/lockd/lockapi/plumbing/clientconfig"
 )
 
 // fromEnvironment fills in the flags that the command line does not set: first from LOCKD_*

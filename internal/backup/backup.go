@@ -41,7 +41,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/fsmbug"
+	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/lockd-io/lockd/internal/session/oneshot"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/oneshot"
 )
 
 // NewTask returns a task that calls f under the mutex spec.Name, if the current slot of

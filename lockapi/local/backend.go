@@ -10,12 +10,12 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/fsmbug"
-	"github.com/lockd-io/lockd/internal/schedule"
-	"github.com/lockd-io/lockd/internal/views/query"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
+	"github.com/lockd-io/lockd/lockapi/job/schedule"
+	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/query"
 )
 
 // All processes append their commands to one log, and each applies the whole log to its own replica

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/fsmbug"
+	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
 )
 
 // fixedTerm is the only term: there are no elections.

@@ -19,9 +19,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // T is the part of testing.TB that a Service uses.

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/schedule"
-	"github.com/lockd-io/lockd/internal/views/feed"
-	"github.com/lockd-io/lockd/internal/views/query"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
 	inner "github.com/lockd-io/lockd/lockapi/internal/machine"
+	"github.com/lockd-io/lockd/lockapi/job/schedule"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/feed"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/query"
 )
 
 // A machine is a state machine and the backends that share it. A timer applies an empty entry at

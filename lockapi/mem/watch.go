@@ -5,8 +5,8 @@ import (
 	"iter"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/views/feed"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/feed"
 )
 
 var _ backend.Watcher = (*Backend)(nil)

@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session/async"
-	"github.com/lockd-io/lockd/internal/session/mailbox"
-	"github.com/lockd-io/lockd/internal/session/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/internal/async"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/mailbox"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/pending"
 )
 
 // Internal is for package lockapi, which uses it to keep idle sessions cheap. It is not a stable

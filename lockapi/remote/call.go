@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session/mailbox"
-	"github.com/lockd-io/lockd/internal/session/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/mailbox"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/pending"
 )
 
 // A call is a command that is waiting for its response.

@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/wire"
-	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
+	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
 )
 
 // Three callers wait for the same command, and the first and last give up. Both get ErrUnknown if

@@ -1,6 +1,6 @@
 package remote
 
-import "github.com/lockd-io/lockd/internal/wire/lockdv1"
+import "github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
 
 // linkHealth is the state of a link's periodic checks.
 //

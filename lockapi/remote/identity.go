@@ -5,9 +5,9 @@ import (
 	"crypto/tls"
 	"errors"
 
-	"github.com/lockd-io/lockd/internal/wire"
-	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
+	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
 )
 
 // An identity is the credentials that the client presents on a connection. The node uses them for

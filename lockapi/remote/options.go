@@ -10,11 +10,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/dial"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/internal/urlquery"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
 )
 
 // Scheme is the scheme of this backend's URLs.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/lockd-io/lockd/internal/dial"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
 )
 
 // A name is what the resolver has said about one of the endpoints passed to Open. The name server

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session/mailbox"
-	"github.com/lockd-io/lockd/internal/session/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/mailbox"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/pending"
 )
 
 // A session is the backend's record of one session: what it needs to reattach it on a new link, its

@@ -3,7 +3,7 @@ package remote
 import (
 	"maps"
 
-	"github.com/lockd-io/lockd/internal/wire/lockdv1"
+	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
 )
 
 // A lost cluster has a successor if its backup was restored into a new cluster, which then lists it

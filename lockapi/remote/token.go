@@ -8,8 +8,8 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"github.com/lockd-io/lockd/internal/dial"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
 )
 
 // A bearer sends a token with each call.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/harness/overlap"
+	"github.com/lockd-io/lockd/internal/overlap"
 )
 
 // errCallFailed marks an exception that the application recorded.

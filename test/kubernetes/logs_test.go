@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/overlap"
+	"github.com/lockd-io/lockd/internal/overlap"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wait"
 )

@@ -155,7 +155,7 @@ func TestProtocolsAreOptional(t *testing.T) {
 func TestLaboratoryIsNotInTheProduct(t *testing.T) {
 	laboratory := []string{module + "/jepsen", module + "/internal/harness", module + "/internal/testing",
 		"github.com/anishathalye/porcupine"}
-	forBench := []string{module + "/internal/harness/loadgen", module + "/internal/harness/overlap"}
+	forBench := []string{module + "/lockapi/plumbing/loadgen", module + "/internal/overlap"}
 	for _, linked := range dependencies(t, "cmd/lockd") {
 		if under(linked, laboratory) && !under(linked, forBench) {
 			t.Errorf("lockd links %s, which belongs in lockd-jepsen or in tests", linked)

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/views/jsondoc"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 )
 
 var weekLasts = flag.Duration("week", time.Hour, "how long TestWeek takes, from 28m to 1h")

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/harness/clientdriver"
-	"github.com/lockd-io/lockd/internal/session/oneshot"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/oneshot"
 )
 
 // The kinds of an ending, other than a driver's error codes.

@@ -18,7 +18,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/servers"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
-	"github.com/lockd-io/lockd/internal/views/jsondoc"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 )
 
 const page = "../../docs/reference/ticks.md"

@@ -7,7 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/session/caller"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
 )
 
 // Patroni maintains its leader key with a nested transaction: if the key is mine, rewrite it with

@@ -4,8 +4,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/wire"
-	"github.com/lockd-io/lockd/internal/wire/lockdv1"
+	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
+	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
 )
 
 // Watch implements lockdv1.LockdServer. A client that stops reading blocks only this call, and

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session/lease"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/lease"
 )
 
 // leased reports whether the local lease on the session is valid. It is not if the clock has misrun

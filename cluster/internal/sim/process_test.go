@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session/lease"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/lease"
 )
 
 // A process is a client with one session. It follows the client protocol: it

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session/lease"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/lease"
 )
 
 // A cache is the system of cache.pml.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session/lease"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/lease"
 )
 
 // A session is the system of session.pml.

@@ -3,7 +3,7 @@ package cli
 import (
 	"github.com/spf13/pflag"
 
-	"github.com/lockd-io/lockd/internal/clientconfig"
+	"github.com/lockd-io/lockd/lockapi/plumbing/clientconfig"
 )
 
 // AddFleetFlags adds the flags that secure a node or a client with a fleet's key.

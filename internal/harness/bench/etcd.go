@@ -9,8 +9,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
-	"github.com/lockd-io/lockd/internal/harness/loadgen"
 	"github.com/lockd-io/lockd/internal/testing/etcdclient"
+	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
 )
 
 // EtcdMutex is the adapter for etcd's concurrency.Mutex. Each client has its own session, opened on

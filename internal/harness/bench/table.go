@@ -8,7 +8,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/loadgen"
+	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
 )
 
 // A Table compares contenders in several cases.

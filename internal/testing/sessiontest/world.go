@@ -1,5 +1,5 @@
 // Package sessiontest runs clients and agents against one state machine in virtual time, over
-// connections with injectable faults. The tests of lockapi, internal/session and
+// connections with injectable faults. The tests of lockapi, lockapi/plumbing/session and
 // transport/serving/agent share it.
 package sessiontest
 
@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 	"github.com/lockd-io/lockd/transport/serving/agent"
 )
 

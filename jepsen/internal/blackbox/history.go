@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/overlap"
+	"github.com/lockd-io/lockd/internal/overlap"
 )
 
 // A history is what the clients claimed, and the faults. Its times count from the trial's start,

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/fsmbug"
+	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
 )
 
 // A Timeline records when nodes ran and which one led, in wall-clock time. It is parsed from their

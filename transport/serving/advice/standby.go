@@ -2,8 +2,8 @@ package advice
 
 import (
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/views/display"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/display"
 )
 
 // isStandby reports whether a wait is a campaign behind another candidate. lockd run and etcd's

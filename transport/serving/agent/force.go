@@ -5,7 +5,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // EndSession ends a session, with its grants and waits, at an operator's request. Its client gets

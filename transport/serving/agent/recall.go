@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // Recall recalls a lock's cached grants without joining its queue. With notify, it also notifies

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // Store sets the value of a lock that the beneficiary's grant holds: see lockapi.Grant.Store. It

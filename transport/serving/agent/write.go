@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // Write writes keys for the Redis client with the given identity: see api.Write. If a key does not

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/views/jobview"
+	"github.com/lockd-io/lockd/lockapi/job/jobview"
 )
 
 // refusedTicks reports the jobs that need attention although their ticks arrive.

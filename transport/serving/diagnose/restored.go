@@ -5,7 +5,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/views/display"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/display"
 )
 
 const (

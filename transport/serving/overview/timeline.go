@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/views/display"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/display"
 )
 
 // A past holds a chosen lock's last events.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session/caller"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
 )
 
 // Value implements context.Context.

@@ -13,7 +13,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/fsmbug"
+	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
 )
 
 // Salvage returns the latest state in a stopped node's data directory: its newest snapshot plus all

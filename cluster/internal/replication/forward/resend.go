@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session/caller"
-	"github.com/lockd-io/lockd/internal/session/pending"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/pending"
 )
 
 const (

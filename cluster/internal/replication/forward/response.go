@@ -6,7 +6,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/session/pending"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/pending"
 )
 
 // A pending command gets its response in one of three ways, whichever comes first: the leader

@@ -11,8 +11,8 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/internal/fsmbug"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
 )
 
 // installsMax is how many consecutive snapshots may be installed without an entry in between. More

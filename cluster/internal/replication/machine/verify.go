@@ -11,7 +11,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/durable"
-	"github.com/lockd-io/lockd/internal/fsmbug"
+	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
 )
 
 // Raft gives up the log and an older snapshot for each new one. If a bug made those unrestorable,

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/internal/operator"
+	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 )
 
 // Advise returns lockd advise.

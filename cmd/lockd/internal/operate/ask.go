@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/internal/operator"
-	"github.com/lockd-io/lockd/internal/views/jsondoc"
+	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 )
 
 func newAsk() *cobra.Command {

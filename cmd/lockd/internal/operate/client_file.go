@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/internal/clientconfig"
+	"github.com/lockd-io/lockd/lockapi/plumbing/clientconfig"
 )
 
 // A clientFile is the client configuration that lockd cert client writes.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 )
 
 // A slowHolder grants a hold after ten minutes. A change of that hold ends with err.

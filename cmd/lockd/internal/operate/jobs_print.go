@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/internal/views/jobview"
-	"github.com/lockd-io/lockd/internal/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/lockapi/job/jobview"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 )
 
 const noJobs = "No jobs yet. Start one with lockd run --schedule, or list other runs with lockd jobs --all."

@@ -15,9 +15,9 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/backup"
-	"github.com/lockd-io/lockd/internal/operator"
-	"github.com/lockd-io/lockd/internal/views/display"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/display"
 )
 
 const restoreHelp = `Make a new cluster the successor of a lost one. Values, jobs and etcd keys

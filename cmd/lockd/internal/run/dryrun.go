@@ -7,11 +7,11 @@ import (
 	"io"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/internal/session"
-	"github.com/lockd-io/lockd/internal/session/oneshot"
-	"github.com/lockd-io/lockd/internal/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/oneshot"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 )
 
 // dryRun reports whether the locks are free, without acquiring them.

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/internal/operator"
+	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 )
 
 // firstResponseTimeout is how long top retries at startup. It covers a node's restart.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/harness/loadgen"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/local"
+	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
 )
 
 func lockDir(dir string) string { return filepath.Join(dir, "locks") }

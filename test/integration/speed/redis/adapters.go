@@ -9,7 +9,7 @@ import (
 	"github.com/go-redsync/redsync/v4/redis/goredis/v9"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/lockd-io/lockd/internal/harness/loadgen"
+	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
 )
 
 // goRedis is the adapter for a lock library that is built on go-redis.

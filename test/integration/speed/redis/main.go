@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/harness/bench"
-	"github.com/lockd-io/lockd/internal/harness/loadgen"
+	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
 	_ "github.com/lockd-io/lockd/lockapi/redis" // redis://
 )
 

@@ -1,0 +1,116 @@
+// Package dial has what a cluster's two Go clients share when they connect: lockapi/remote for
+// sessions, and lockapi/plumbing/operator for operators.
+package dial
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"syscall"
+
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/certs"
+)
+
+const (
+	// tokenSizeMax is below the node's limit on request headers.
+	tokenSizeMax = 4096
+	// resolvedMax limits the addresses tried for one host name.
+	resolvedMax = 32
+)
+
+var (
+	// ErrClear prevents an eavesdropper from stealing the token.
+	ErrClear = errors.New("refusing to send the token over an unencrypted connection: use TLS, or a node on this host")
+	// ErrSilent means that a node did not respond in time.
+	ErrSilent = errors.New("no response")
+)
+
+// A Func connects to HOST:PORT.
+type Func = func(ctx context.Context, address string) (net.Conn, error)
+
+// TCP is the default Func.
+func TCP(ctx context.Context, address string) (net.Conn, error) {
+	var d net.Dialer
+	return d.DialContext(ctx, "tcp", address)
+}
+
+// Loopback connects to an address that will get a token without TLS. The error is ErrClear if the
+// address leads to another host.
+func Loopback(ctx context.Context, connect Func, address string) (net.Conn, error) {
+	c, err := connect(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	if to, ok := c.RemoteAddr().(*net.TCPAddr); ok && !to.IP.IsLoopback() {
+		_ = c.Close()
+		return nil, ErrClear
+	}
+	return c, nil
+}
+
+// ReadToken returns the token in a file, or "" if file is "". Call it for each connection, so that
+// the token can be rotated.
+func ReadToken(file string) (string, error) {
+	if file == "" {
+		return "", nil
+	}
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return "", err
+	}
+	token := bytes.TrimSpace(text)
+	if len(token) == 0 || len(token) > tokenSizeMax ||
+		bytes.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return "", fmt.Errorf("%s contains no token: expected one word of at most %d letters and digits",
+			file, tokenSizeMax)
+	}
+	return string(token), nil
+}
+
+// Resolve returns an endpoint's addresses. Several nodes may share a name, and each must be dialed
+// in case another is down. If the name has only one address or does not resolve, or lookup is nil,
+// Resolve returns the endpoint itself and leaves any error to the dial.
+func Resolve(ctx context.Context, lookup func(context.Context, string) ([]string, error), endpoint string) []string {
+	host, port, err := net.SplitHostPort(endpoint)
+	if err != nil || net.ParseIP(host) != nil || lookup == nil {
+		return []string{endpoint}
+	}
+	hosts, err := lookup(ctx, host)
+	if err != nil || len(hosts) < 2 {
+		return []string{endpoint}
+	}
+	slices.Sort(hosts)
+	hosts = slices.Compact(hosts)
+	var all []string
+	for _, host := range hosts[:min(len(hosts), resolvedMax)] {
+		all = append(all, net.JoinHostPort(host, port))
+	}
+	return all
+}
+
+// Cause returns the useful part of a connection error, without the address and operation. It
+// returns nil if err has no such part.
+func Cause(err error) error {
+	var errno syscall.Errno
+	var op *net.OpError
+	var problem *certs.Problem
+	var overload *backend.OverloadError
+	switch {
+	case errors.As(err, &problem):
+		return problem
+	case errors.As(err, &overload):
+		return overload
+	case errors.As(err, &errno):
+		return errno
+	case errors.As(err, &op):
+		return op.Err
+	case errors.Is(err, context.DeadlineExceeded):
+		return ErrSilent
+	}
+	return nil
+}

@@ -1,0 +1,103 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
+	"github.com/lockd-io/lockd/lockapi/remote"
+)
+
+func TestChoiceOfNode(t *testing.T) {
+	type nodes = map[string]admin.Status
+	spare, restored := member("c1", "s", "c"), member("c2", "b", "b")
+	spare.Fleet, restored.Predecessors = &admin.FleetStatus{Spare: true}, []string{"c1"}
+	own, mutual := member("c1", "b", "b"), member("c1", "a", "a") // have restored their own backup, and c2's
+	own.Predecessors, mutual.Predecessors = []string{"c1"}, []string{"c2", "c1"}
+	for name, row := range map[string]struct {
+		nodes   nodes
+		cluster string
+		want    string // the address and the cluster header, or "" for a *remote.ClustersError
+	}{
+		"the leader":         {nodes{"a:1": member("c1", "a", "b"), "b:1": member("c1", "b", "b")}, "", "b:1 c1"},
+		"the one that runs":  {nodes{"b:1": member("c1", "b", "")}, "", "b:1 c1"},
+		"an unlisted leader": {nodes{"a:1": spare, "c:1": member("c1", "c", "c")}, "", "c:1 c1"},
+		"past a partition":   {nodes{"a:1": member("c1", "a", ""), "c:1": member("c1", "c", "c")}, "", "c:1 c1"},
+		"a member, no spare": {nodes{"a:1": spare, "b:1": member("c1", "b", "c")}, "", "b:1 c1"},
+		"not a new node":     {nodes{"a:1": member("", "a", ""), "b:1": member("c1", "b", "")}, "", "b:1 c1"},
+		"not a stranger":     {nodes{"a:1": member("c1", "a", "c"), "c:1": member("c2", "c", "c")}, "", "a:1 c1"},
+		"the successor":      {nodes{"a:1": member("c1", "a", "a"), "b:1": restored}, "c1", "b:1 c2"},
+		"its own successor":  {nodes{"b:1": own}, "c1", "b:1 c1"},
+		"before its restore": {nodes{"a:1": member("c1", "a", "a"), "b:1": own}, "", "a:1 c1"},
+		"mutual successors":  {nodes{"a:1": mutual, "b:1": restored}, "", ""},
+		"two clusters":       {nodes{"a:1": member("c1", "a", "a"), "b:1": member("c2", "b", "b")}, "", ""},
+		"another cluster":    {nodes{"a:1": member("c1", "a", "a")}, "c2", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scripted(t, func(t *testing.T, s *script, _ *Client) {
+				s.set(row.nodes)
+				s.silent["silent:1"] = true
+				c, began := s.open(remote.Options{Cluster: row.cluster}, "silent:1", "a:1", "b:1"), time.Now()
+				if row.want != "" {
+					s.steps <- reply(200, "{}")
+				}
+				_, err := c.Finalize(t.Context(), false)
+				wantEqual(t, strings.Join(s.served, ","), row.want)
+				wantEqual(t, errors.As(err, new(*remote.ClustersError)), row.want == "")
+				wantEqual(t, time.Since(began), stragglerWait)
+			})
+		})
+	}
+}
+
+// An action that could not be sent goes to another node, even one behind the same name.
+func TestFailoverBeforeSending(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, _ *Client) {
+		c := s.open(remote.Options{}, "nodes:1")
+		c.lookup = func(context.Context, string) ([]string, error) { return []string{"a", "b"}, nil }
+		for _, id := range []string{"a", "b"} {
+			s.set(map[string]admin.Status{id + ":1": member("c1", id, id)})
+			s.steps <- reply(200, "{}")
+			_, err := c.Finalize(t.Context(), false)
+			require.NoError(t, err)
+		}
+		wantEqual(t, s.served, []string{"a:1 c1", "b:1 c1"})
+	})
+}
+
+// However long an action may take, the client soon gives up on nodes that do not respond.
+func TestUnreachedNodes(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, _ *Client) {
+		s.silent["silent:1"] = true
+		for endpoint, want := range map[string]struct {
+			after time.Duration
+			why   error
+		}{"silent:1": {reachTimeout, dial.ErrSilent}, "down:1": {refusedTimeout, syscall.ECONNREFUSED}} {
+			began := time.Now()
+			_, err := s.open(remote.Options{}, endpoint).Finalize(t.Context(), false)
+			wantOutcome(t, err, backend.ErrUnavailable)
+			unreached, _ := errors.AsType[*remote.UnreachedError](err)
+			wantEqual(t, unreached.Endpoints, []remote.EndpointError{{Endpoint: endpoint, Err: want.why}})
+			wantEqual(t, time.Since(began), want.after)
+		}
+	})
+}
+
+// Without a quorum, the operator needs to know which nodes are down.
+func TestErrorWithoutLeaderNamesEveryEndpoint(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, _ *Client) {
+		s.set(map[string]admin.Status{"a:1": member("c1", "a", "")})
+		s.steps <- reply(503, `{"code":"unavailable"}`)
+		_, err := s.open(remote.Options{}, "a:1", "down:1").Finalize(t.Context(), false)
+		unreached, _ := errors.AsType[*remote.UnreachedError](err)
+		want := []remote.EndpointError{{Endpoint: "a:1"}, {Endpoint: "down:1", Err: syscall.ECONNREFUSED}}
+		wantEqual(t, unreached.Endpoints, want)
+	})
+}

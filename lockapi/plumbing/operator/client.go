@@ -1,0 +1,198 @@
+// Package operator is the client of a cluster's HTTP API for operators: see
+// docs/reference/http.md. The command line and the test harnesses use it.
+//
+// An action goes to one node, preferably the leader (choose.go). The client tries another node only
+// if it could not connect. After backend.ErrUnknown the action might have taken effect, and after
+// any other error it has not. Only Hold, whose attempts have one outcome, is ever sent twice.
+//
+// Reads that need no particular node try each endpoint in turn (read.go).
+package operator
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
+	"github.com/lockd-io/lockd/lockapi/remote"
+)
+
+const (
+	typeEvents = "text/event-stream"
+	typeJSON   = "application/json"
+	typeBackup = "application/octet-stream"
+
+	// responseTimeout is how long a node may take to accept a connection, and to start its response
+	// to a read. The overview first counts changes for a second.
+	responseTimeout = 5 * time.Second
+	// deadlineMargin is how long before the client's deadline a node abandons an action, so that
+	// the client learns how far it got.
+	deadlineMargin = 500 * time.Millisecond
+	// sizeMax protects against a server that is not a node. A real document is about 100 KB.
+	sizeMax = 8 << 20
+)
+
+// A Client sends requests to a cluster's nodes. It is safe for concurrent use.
+type Client struct {
+	endpoints []string
+	options   remote.Options
+	lookup    func(ctx context.Context, host string) ([]string, error) // nil if options.Dial resolves names
+
+	chosen atomic.Pointer[node] // the node for actions; nil before the first, and after a failure
+}
+
+// Open returns a client, which must be closed. It uses the same TLS settings, certificate, token
+// and cluster ID as a remote.Backend with these options. It does not connect. The error is
+// ErrInvalid.
+func Open(endpoints []string, o remote.Options) (*Client, error) {
+	if err := remote.Check(endpoints, o); err != nil {
+		return nil, err
+	}
+	c := &Client{endpoints: slices.Clone(endpoints), options: o}
+	if o.Dial == nil {
+		c.options.Dial, c.lookup = dial.TCP, net.DefaultResolver.LookupHost
+	}
+	if o.TLS.Given() {
+		var err error
+		if c.options.Credentials, err = certs.OpenClient(o.Logger, o.TLS); err != nil {
+			return nil, fmt.Errorf("%w: TLS: %w", backend.ErrInvalid, err)
+		}
+	}
+	return c, nil
+}
+
+// Close stops watching the TLS files.
+func (c *Client) Close() {
+	if c.options.TLS.Given() {
+		c.options.Credentials.Close()
+	}
+}
+
+// Endpoints returns the endpoints passed to Open.
+func (c *Client) Endpoints() []string { return slices.Clone(c.endpoints) }
+
+// A target is one of an endpoint's addresses. Except in a fleet, the certificate there must name
+// the endpoint's host.
+type target struct{ endpoint, address string }
+
+// A request is what to send to a node. Without a content type it is a GET, and otherwise a POST.
+type request struct {
+	path        string
+	header      http.Header
+	contentType string
+	body        io.Reader
+	cluster     string // the ID of the only cluster that may serve it, or ""
+}
+
+// Get sends a GET request to an endpoint. It does not follow redirects, which nodes never send. The
+// caller must close the response body.
+func (c *Client) Get(ctx context.Context, endpoint, path string, header http.Header) (*http.Response, error) {
+	response, _, err := c.send(ctx, target{endpoint, endpoint}, request{path: path, header: header})
+	return response, err
+}
+
+// send makes one request, on a connection of its own so that it uses the current certificate and
+// token. If sent is false, the node has received nothing.
+func (c *Client) send(ctx context.Context, to target, q request) (_ *http.Response, sent bool, err error) {
+	r, err := c.newRequest(ctx, to.endpoint, q)
+	if err != nil {
+		return nil, false, err
+	}
+	conn, err := c.connect(ctx, to)
+	if err != nil {
+		return nil, false, c.explain(err)
+	}
+	connected := func(context.Context, string, string) (net.Conn, error) { return conn, nil }
+	transport := &http.Transport{
+		DialContext: connected, DialTLSContext: connected, DisableKeepAlives: true,
+		ExpectContinueTimeout: responseTimeout,
+	}
+	if r.Method == http.MethodGet {
+		transport.ResponseHeaderTimeout = responseTimeout
+	} else if deadline, ok := ctx.Deadline(); ok {
+		left := time.Until(deadline)
+		left -= min(deadlineMargin, left/4)
+		r.Header.Set("Lockd-Timeout-Ms", strconv.FormatInt(max(1, left.Milliseconds()), 10))
+	}
+	response, err := transport.RoundTrip(r)
+	if err != nil {
+		_ = conn.Close() // in case the transport never took it
+		return nil, true, c.explain(err)
+	}
+	return response, true, nil
+}
+
+func (c *Client) newRequest(ctx context.Context, endpoint string, q request) (*http.Request, error) {
+	token, err := dial.ReadToken(c.options.TokenFile)
+	if err != nil {
+		return nil, err
+	}
+	method, scheme := http.MethodGet, "http://"
+	if q.contentType != "" {
+		method = http.MethodPost
+	}
+	if c.options.Credentials != nil {
+		scheme = "https://"
+	}
+	r, err := http.NewRequestWithContext(ctx, method, scheme+endpoint+q.path, q.body)
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(r.Header, q.header)
+	if q.contentType != "" {
+		r.Header.Set("Content-Type", q.contentType)
+	}
+	if q.cluster != "" {
+		r.Header.Set("Lockd-Cluster", q.cluster)
+	}
+	if token != "" {
+		r.Header.Set("Authorization", "Bearer "+token)
+	}
+	return r, nil
+}
+
+func (c *Client) connect(ctx context.Context, to target) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+	defer cancel()
+	if c.options.Credentials == nil && c.options.TokenFile != "" {
+		return dial.Loopback(ctx, c.options.Dial, to.address)
+	}
+	conn, err := c.options.Dial(ctx, to.address)
+	if err != nil || c.options.Credentials == nil {
+		return conn, err
+	}
+	host, _, _ := net.SplitHostPort(to.endpoint)
+	config := c.options.Credentials.Call(host)
+	config.NextProtos = []string{pki.ProtocolHTTP}
+	secure := tls.Client(conn, config)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
+	return silentClose{secure}, nil
+}
+
+// A silentClose closes without TLS's closing alert, which HTTP does not need. A node closes after
+// its response without reading again, so an alert that arrives first would make its kernel reset
+// the connection. One reset ends a kubectl port-forward.
+type silentClose struct{ *tls.Conn }
+
+func (c silentClose) Close() error { return c.NetConn().Close() }
+
+// explain returns the useful part of a connection's error.
+func (c *Client) explain(err error) error {
+	err = c.options.Credentials.Explain(err)
+	return cmp.Or(dial.Cause(err), err)
+}

@@ -1,0 +1,88 @@
+package operator
+
+import (
+	"encoding/json"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
+)
+
+var alice = admin.Person{As: "alice", User: "user", Key: "key"}
+
+func TestManualCallsKeepEveryField(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, c *Client) {
+		const person = `"as":"alice","user":"user","key":"key"`
+		s.expect(`/v1/locks/a%2Fx/hold {`+person+`,"why":"why","max_hold_ms":1,"wait_ms":2,"recursive":true}`,
+			200, `{"name":"a/x"}`)
+		held, lock, err := c.Hold(t.Context(), admin.Hold{
+			Name: "a/x", By: alice, Why: "why", Life: 1, Wait: 2 * time.Millisecond, Recursive: true,
+		})
+		wantEqual(t, []any{held, lock.Name, err}, []any{true, "a/x", nil})
+		s.expect(`/v1/locks/x/hold {`+person+`}`, 409, `{"code":"busy","lock":{"name":"x"}}`)
+		held, lock, err = c.Hold(t.Context(), admin.Hold{Name: "x", By: alice, Life: api.KeepTTL})
+		wantEqual(t, []any{held, lock.Name, err}, []any{false, "x", nil})
+		s.expect(`/v1/locks/x/free {`+person+`,"force":true}`, 200, `{"name":"x"}`)
+		freed, lock, err := c.Free(t.Context(), admin.Free{Name: "x", By: alice, Force: true})
+		wantEqual(t, []any{freed, lock.Name, err}, []any{true, "x", nil})
+		s.expect(`/v1/locks/x/ask {}`, 200, `{"name":"x"}`)
+		asked, err := c.Ask(t.Context(), "x")
+		wantEqual(t, []any{asked.Name, err}, []any{"x", nil})
+	})
+}
+
+func TestHoldRetriesWithSameRequestAndDeadline(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, c *Client) {
+		end, keys := time.Now().Add(time.Minute), make(chan string, 3)
+		for _, respond := range []http.HandlerFunc{disconnect, reply(503, `{"code":"unavailable"}`), reply(200, `{}`)} {
+			s.steps <- func(w http.ResponseWriter, r *http.Request) {
+				var body jsondoc.Hold
+				assert.NoError(t, json.NewDecoder(r.Body).Decode(&body))
+				wantEqual(t, body.WaitMS, millis(time.Until(end)))
+				keys <- r.Header.Get("Idempotency-Key")
+				respond(w, r)
+			}
+		}
+		held, _, err := c.Hold(t.Context(), admin.Hold{By: alice, Wait: time.Minute})
+		wantEqual(t, []any{held, err}, []any{true, nil})
+		first := <-keys
+		require.True(t, first != "" && first != "0", "want a request ID")
+		wantEqual(t, []string{<-keys, <-keys}, []string{first, first})
+	})
+}
+
+// Only a refusal proves that an interrupted attempt will not get the lock.
+func TestHoldAfterFailedRetry(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, c *Client) {
+		unavailable, denied := reply(503, `{"code":"unavailable"}`), reply(403, `{"code":"forbidden"}`)
+		for _, row := range []struct {
+			first, second http.HandlerFunc
+			want          error
+		}{
+			{disconnect, reply(409, `{"code":"busy","lock":{}}`), nil},
+			{disconnect, denied, backend.ErrUnknown},
+			{unavailable, denied, backend.ErrForbidden},
+		} {
+			s.steps <- row.first
+			s.steps <- row.second
+			_, _, err := c.Hold(t.Context(), admin.Hold{By: alice})
+			wantOutcome(t, err, row.want)
+		}
+	})
+}
+
+func TestLockIsReadAgain(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, c *Client) {
+		s.steps <- disconnect
+		s.steps <- reply(503, `{"code":"unavailable"}`)
+		s.expect("/v1/locks/x ", 200, `{"name":"x"}`)
+		lock, err := c.Lock(t.Context(), "x")
+		wantEqual(t, []any{lock.Name, err}, []any{"x", nil})
+	})
+}

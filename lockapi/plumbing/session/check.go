@@ -1,0 +1,186 @@
+package session
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/lease"
+)
+
+// Validate checks a request before it is sent. The state machine checks it again.
+func (c *Client) Validate(q *Request) error {
+	if q.Specs == nil {
+		if err := checkSpec(q.Spec); err != nil {
+			return err
+		}
+	} else if err := checkSpecs(q.Specs); err != nil {
+		return err
+	}
+	switch {
+	case !api.ValidText(q.Owner, api.OwnerSizeMax):
+		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitOwner)
+	case strings.HasPrefix(q.Owner, admin.OwnerPrefix):
+		return fmt.Errorf("%w: an owner must not begin with %q", backend.ErrInvalid, admin.OwnerPrefix)
+	case len(q.HoldKey) > api.HoldKeySizeMax:
+		return fmt.Errorf("%w: a hold key has at most %d bytes", backend.ErrInvalid, api.HoldKeySizeMax)
+	case q.Need < 0 || q.Need > len(q.Specs):
+		return fmt.Errorf("%w: %d of %d names", backend.ErrInvalid, q.Need, len(q.Specs))
+	case q.MaxWaiters < 0 || int64(q.MaxWaiters) > math.MaxUint32:
+		return fmt.Errorf("%w: at most %d waiters", backend.ErrInvalid, q.MaxWaiters)
+	case q.MaxHold != 0:
+		if err := checkMaxHold(q.MaxHold, c.config.TTL); err != nil {
+			return err
+		}
+	}
+	if !c.capabilities.Prefixes && (isPrefix(q.Spec) || slices.ContainsFunc(q.Specs, isPrefix)) {
+		return c.unsupported("a prefix lock")
+	}
+	if q.Job != nil {
+		if err := c.checkJob(q.Job); err != nil {
+			return err
+		}
+	}
+	if q.Need != 0 && !c.capabilities.Choice {
+		return c.unsupported("acquiring only some of several locks")
+	}
+	if q.Cache != 0 {
+		return c.checkCache(q)
+	}
+	return c.checkMinHold(q)
+}
+
+// cacheConflict names what keeps a request's holds from beginning and ending without the service,
+// or returns "".
+func (q *Request) cacheConflict() string {
+	switch {
+	case q.Spec.Kind != api.KindLock:
+		return "names below it"
+	case q.Owner != "":
+		return "an owner"
+	case q.HoldKey != "":
+		return "a hold key"
+	case q.MaxHold != 0:
+		return "a max hold"
+	case q.MinHold != 0:
+		return "a min hold"
+	case q.Job != nil:
+		return "a job"
+	}
+	return ""
+}
+
+func (c *Client) checkCache(q *Request) error {
+	switch {
+	case q.Cache < cacheTimeMin || api.Duration(q.Cache) > api.MaxHoldMax:
+		return fmt.Errorf("%w: a cache time must be 0, or %v to a year; it is %v", backend.ErrInvalid, cacheTimeMin, q.Cache)
+	case q.cacheConflict() != "":
+		return fmt.Errorf("%w: a lock with %s cannot be cached, because the service must see each of its holds",
+			backend.ErrInvalid, q.cacheConflict())
+	case !c.capabilities.Caching:
+		return c.unsupported("cached locks")
+	}
+	return nil
+}
+
+func isPrefix(w api.LockSpec) bool { return w.Kind == api.KindPrefix }
+
+func (c *Client) checkMinHold(q *Request) error {
+	if q.MinHold == 0 {
+		return nil
+	}
+	switch {
+	//mutant:equivalent <= MinHold is not 0 here
+	case q.MinHold < 0 || api.Duration(q.MinHold) > api.MaxHoldMax || q.MaxHold != 0 && q.MinHold > q.MaxHold:
+		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitMinHold)
+	case !c.capabilities.MinHold:
+		return c.unsupported("a min hold")
+	}
+	return nil
+}
+
+func checkSpecs(specs []api.LockSpec) error {
+	switch n := len(specs); {
+	case n == 0:
+		return fmt.Errorf("%w: no names (%s)", backend.ErrInvalid, api.LimitSpecs)
+	case n > api.SpecsMax:
+		return fmt.Errorf("%w: %d names (%s)", backend.ErrInvalid, n, api.LimitSpecs)
+	}
+	for i := range specs {
+		if err := checkSpec(specs[i]); err != nil {
+			return fmt.Errorf("%w: name %d of %d", err, i+1, len(specs))
+		}
+		for k := range i {
+			if specs[k].Name == specs[i].Name {
+				return fmt.Errorf("%w: names %d and %d are both %q (%s)",
+					backend.ErrInvalid, k+1, i+1, specs[i].Name, api.LimitSpecs)
+			}
+		}
+	}
+	return nil
+}
+
+func checkSpec(w api.LockSpec) error {
+	if err := CheckName(w.Name); err != nil {
+		return err
+	}
+	if w.Kind == api.KindSemaphore {
+		return CheckPermits(int64(w.Permits), int64(w.Limit))
+	}
+	if w.Kind == api.KindPrefix {
+		return backend.CheckPrefix(w.Name)
+	}
+	if w.Mode == 0 {
+		return fmt.Errorf("%w: lock %q has no valid mode", backend.ErrInvalid, w.Name)
+	}
+	return nil
+}
+
+// CheckName validates a lock name.
+func CheckName(name string) error {
+	var why string
+	switch {
+	case api.ValidName(name):
+		return nil
+	case name == "":
+		why = "the name is empty"
+	case len(name) > api.NameSizeMax:
+		why = fmt.Sprintf("the name has %d bytes", len(name))
+	case !utf8.ValidString(name):
+		why = fmt.Sprintf("the name %q is not UTF-8", name)
+	default:
+		why = fmt.Sprintf("the name %q has a NUL byte", name)
+	}
+	return fmt.Errorf("%w: %s (%s)", backend.ErrInvalid, why, api.LimitName)
+}
+
+// CheckPermits validates a number of permits and a semaphore's limit.
+func CheckPermits(n, limit int64) error {
+	switch {
+	case limit < 1 || limit > backend.PermitsMax:
+		return fmt.Errorf("%w: a semaphore's limit must be 1 to %d, not %d", backend.ErrInvalid, backend.PermitsMax, limit)
+	case n < 1:
+		return fmt.Errorf("%w: %d permits: must be at least 1", backend.ErrInvalid, n)
+	case n > limit:
+		return fmt.Errorf("%w: %d permits are more than the limit of %d", backend.ErrInvalid, n, limit)
+	}
+	return nil
+}
+
+// checkMaxHold validates a MaxHold for a session with the given TTL.
+func checkMaxHold(d, ttl time.Duration) error {
+	switch margin := lease.Margin(ttl); {
+	case d < 0 || api.Duration(d) > api.MaxHoldMax:
+		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitMaxHold)
+	case d <= margin:
+		return fmt.Errorf("%w: a max hold must be longer than %v, the margin by which a holder stops early; it is %v",
+			backend.ErrInvalid, margin, d)
+	}
+	return nil
+}

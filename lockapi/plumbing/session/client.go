@@ -1,0 +1,226 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/bootclock"
+	"github.com/lockd-io/lockd/internal/logging/logqueue"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/capability"
+	"github.com/lockd-io/lockd/lockapi/internal/async"
+)
+
+// A Client opens a session on first use, and a new one whenever the last has ended. It is safe for
+// concurrent use.
+type Client struct {
+	backend      backend.Backend
+	async        *async.Backend       // nil if the backend has none
+	config       Config               // with defaults
+	now          func() time.Duration // monotonic; should keep running while the host sleeps
+	capabilities capability.Set       // read once
+	warnings     warningQueue
+	diagnoser    backend.Diagnoser // nil if the backend is none, or without Config.OutageLogger
+	stopReports  func()            // ends the logging of outages
+	releaseLog   *slog.Logger      // gets the failures of pending releases
+
+	running      running // see Drain
+	unreported   unreported
+	declarations declarations
+	zones        sync.Map // of *time.Location, by name
+
+	// spareAcquires holds zeroed *pendingAcquire values, the largest allocation of a lock cycle.
+	spareAcquires sync.Pool
+
+	caching       atomic.Pointer[Session] // the latest session that has cached a grant
+	localAcquires atomic.Uint64           // of the grants that have left the cache
+	recalls       atomic.Uint64
+
+	mu      sync.Mutex // guards the fields below; never held across a backend call
+	current *Session   // nil before the first acquire
+	closing bool
+	closed  chan struct{} // closed when Close is done
+	err     error         // result of Close; read only after closed
+	tasks   sync.WaitGroup
+}
+
+// NewClient returns a client that uses b. It sends nothing. The error is ErrInvalid, or
+// ErrUnsupported if b does not meet o.Require.
+func NewClient(b backend.Backend, o Config) (*Client, error) {
+	if err := o.Validate(); err != nil {
+		return nil, err
+	}
+	c := &Client{backend: b, capabilities: b.Capabilities(), closed: make(chan struct{}), stopReports: func() {}}
+	if err := backend.CheckCapabilities(c.capabilities, o.Require); err != nil {
+		return nil, err
+	}
+	if clocked, ok := b.(Clocked); ok {
+		c.backend, c.now = clocked.Backend, clocked.Now
+	} else {
+		c.now = bootclock.System()
+	}
+	c.async = async.Of(c.backend)
+	c.config, c.warnings.call = o.withDefaults(), o.OnWarning
+	c.releaseLog = c.config.Logger
+	if o.BackgroundRelease && o.Logger == nil { // the application might have no other way to notice
+		c.releaseLog = logqueue.New(o.OutageLogger)
+	}
+	if d, ok := c.backend.(backend.Diagnoser); ok && o.OutageLogger != nil {
+		c.diagnoser, c.stopReports = d, d.ReportOutages(o.OutageLogger)
+	}
+	if caveat := c.capabilities.Caveat; caveat != "" {
+		log := c.config.Logger
+		if o.Logger == nil {
+			log = cmp.Or(o.OutageLogger, log)
+		}
+		log.Warn("mutual exclusion might be weaker than expected", "cause", caveat)
+	}
+	return c, nil
+}
+
+// Capabilities returns the backend's capabilities.
+func (c *Client) Capabilities() capability.Set { return c.capabilities }
+
+// Now reads the monotonic clock by which the client measures leases.
+func (c *Client) Now() time.Duration { return c.now() }
+
+func (c *Client) unsupported(feature string) error {
+	return fmt.Errorf("%w: backend %q does not support %s", backend.ErrUnsupported, c.capabilities.Backend, feature)
+}
+
+// SessionID returns the ID of the current session, or 0 if none is open.
+func (c *Client) SessionID() api.SessionID {
+	c.mu.Lock()
+	s := c.current
+	c.mu.Unlock()
+	if s == nil {
+		return 0
+	}
+	return s.currentID()
+}
+
+// Close ends all grants and closes the session. See lockapi.Client.Close.
+func (c *Client) Close(ctx context.Context) error {
+	unreported := c.unreported.await(ctx, c.config.TTL)
+	//fault:close-ignores-pending-release skip
+	_ = c.awaitAllReleases(ctx) // closing the session releases the rest, but would hide their failures
+	c.mu.Lock()
+	first := !c.closing
+	c.closing = true
+	s := c.current
+	c.mu.Unlock()
+	ctx, cancel := withGracePeriod(ctx) // a deferred Close often gets an ended context, which would send nothing
+	defer cancel()
+	if !first {
+		select {
+		case <-c.closed:
+			return c.err
+		case <-ctx.Done():
+			return fmt.Errorf("%w: %w", backend.ErrUnknown, context.Cause(ctx))
+		}
+	}
+	var err error
+	if s != nil {
+		_, err = s.close(ctx, nil)
+		err = c.Explain(cmp.Or(unreported, err))
+	}
+	c.tasks.Wait() // they all end with the session's context
+	if c.config.CloseBackend {
+		err = errors.Join(err, c.backend.Close())
+	}
+	c.err = err
+	var flushes sync.WaitGroup // each can wait a second for the same blocked logger
+	flushes.Go(c.stopReports)
+	if c.releaseLog != c.config.Logger {
+		flushes.Go(func() { logqueue.Flush(c.releaseLog) })
+	}
+	logqueue.Flush(c.config.Logger)
+	flushes.Wait()
+	close(c.closed)
+	return c.err
+}
+
+// Go runs f in a goroutine that Close waits for; f must return when the session ends. If the client
+// is closed, Go does nothing and returns false.
+func (c *Client) Go(f func()) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.closing {
+		c.tasks.Go(f)
+	}
+	return !c.closing
+}
+
+// Session returns the open session, opening one if necessary. If ctx ends first, nothing was sent
+// for the caller.
+func (c *Client) Session(ctx context.Context) (*Session, error) { return c.awaitSession(ctx, false) }
+
+// Connect is Session ahead of the first acquire. A session that it opens accepts commands while it
+// is still attaching to its events, so that acquire need not wait for another commit.
+func (c *Client) Connect(ctx context.Context) error {
+	_, err := c.awaitSession(ctx, true)
+	return err
+}
+
+func (c *Client) awaitSession(ctx context.Context, byConnect bool) (*Session, error) {
+	s, err := c.currentSession(byConnect)
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case <-s.opened: // fast path: takes no lock on the other channels
+		return s, nil
+	default:
+	}
+	select {
+	case <-s.opened:
+		return s, nil
+	case <-s.ctx.Done():
+		return s, s.cause()
+	case <-ctx.Done():
+		return nil, fmt.Errorf("%w: %w", backend.ErrUnavailable, ctx.Err())
+	}
+}
+
+// currentSession returns the current session, which might not be open yet, or starts a new one.
+func (c *Client) currentSession(byConnect bool) (*Session, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closing {
+		return nil, backend.ErrClosed
+	}
+	if c.current != nil && c.current.cause() == nil {
+		return c.current, nil
+	}
+	rest := time.Duration(0)
+	if last := c.current; last != nil && (byConnect || !last.byConnect) {
+		// Limit the rate at which short-lived sessions are replaced. A failed Connect must not
+		// delay an acquire, which could time out before it gets the same error.
+		rest = min(max(0, c.config.TTL/renewDivisor-(c.now()-last.born)), reopenPauseMax)
+	}
+	c.current = newSession(c)
+	s := c.current
+	s.byConnect = byConnect
+	c.launch(s, rest)
+	return s, nil
+}
+
+// withGracePeriod returns a context that ends withdrawTimeout after ctx, with ctx's error as its
+// cause. The caller must call cancel.
+func withGracePeriod(ctx context.Context) (longer context.Context, cancel func()) {
+	longer, end := context.WithCancelCause(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() {
+		time.AfterFunc(withdrawTimeout, func() { end(ctx.Err()) })
+	})
+	return longer, func() {
+		stop()
+		end(nil)
+	}
+}

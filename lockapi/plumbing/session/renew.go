@@ -1,0 +1,211 @@
+package session
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/lease"
+)
+
+const (
+	// renewDivisor: a session renews after 1/renewDivisor of its TTL, so it survives two failed
+	// renewals.
+	renewDivisor = 3
+	// renewJitter: renewals are shifted randomly by up to one part in renewJitter, so that clients
+	// that started together do not renew together.
+	renewJitter = 10
+	// renewTogether: renewals are aligned to multiples of TTL/renewTogether, so that a process's
+	// sessions share one message.
+	renewTogether = 40
+	// missedAfter is how soon a session that has missed events renews again. Each renewal
+	// redelivers only some of them.
+	missedAfter = 100 * time.Millisecond
+)
+
+// renewals tracks a session's renewals, including those that an attach performs.
+type renewals struct {
+	last     api.Seq       // sequence number of the last renewal
+	sent     time.Duration // when the last renewal was first sent
+	inFlight int
+	wanted   bool // send one soon
+	// lastEvent is the ID of the session's last event, according to a renewal's response. If the
+	// last events were lost, no gap would reveal it.
+	lastEvent api.EventID
+
+	begun     bool          // the session is open, so maintain runs
+	next      time.Duration // when the next renewal is due
+	nextCheck time.Duration // when maintain next checks for expired grants
+	shared    bool          // a shared timer will call maintain
+	started   *renewal      // in flight without a goroutine, or nil
+
+	ctx  context.Context // shared by the other renewals in flight
+	stop func()          // cancels ctx; nil while there is none
+}
+
+// renewAt returns when to renew next after a renewal at now.
+func renewAt(now, ttl time.Duration) time.Duration {
+	d := ttl / renewDivisor
+	at := now + d - d/renewJitter + rand.N(2*d/renewJitter)
+	return at - at%(ttl/renewTogether)
+}
+
+// wantRenewal requests a renewal. If one was sent recently, its response is awaited first.
+func (s *Session) wantRenewal() {
+	s.mu.Lock()
+	s.renewals.wanted = true
+	s.unlock()
+	s.wakeRenewals()
+}
+
+// wakeRenewals makes maintain run soon. mu may be held.
+func (s *Session) wakeRenewals() { s.timer.Reset(0) }
+
+// beginRenewals makes maintain run until the session ends.
+func (s *Session) beginRenewals() {
+	s.mu.Lock()
+	s.renewals.begun = true
+	s.renewals.next = renewAt(s.now(), s.life)
+	s.unlock()
+	s.maintain()
+}
+
+// maintain renews the session, sends warnings and expires grants, and schedules its next call.
+func (s *Session) maintain() {
+	s.mu.Lock()
+	defer s.unlockShared()
+	if s.over != nil || !s.renewals.begun {
+		return
+	}
+	now := s.now()
+	s.expire(now)
+	s.warnIfDue(now)
+	s.keepRecalled(now)
+	s.sweepCache(now)
+	// Expired grants are released before the session sends anything else. The release renews it.
+	if s.expired == 0 {
+		s.hedgeIfDue(now)
+		s.renewIfDue(now)
+	}
+	s.renewals.nextCheck = s.maintainAt(now)
+	if !s.shareTimer(now) {
+		s.timer.Reset(s.renewals.nextCheck - now)
+	}
+}
+
+// maintainAt returns when maintain must run next. mu must be held.
+func (s *Session) maintainAt(now time.Duration) time.Duration {
+	next := now + s.life/hedgeDivisor // timers can stop while the host sleeps
+	if len(s.maxHolds)+s.guards.Len() > 0 {
+		next = min(next, now+s.ttl/hedgeDivisor)
+	}
+	if s.expired == 0 {
+		next = min(next, s.renewals.next)
+	}
+	if at, ok := s.hedgeAt(); ok {
+		next = min(next, at)
+	}
+	if at, ok := s.nextExpiry(); ok {
+		next = min(next, at)
+	}
+	if at, ok := s.cacheDueAt(); ok {
+		next = min(next, at)
+	}
+	if at, ok := s.warnAt(); ok {
+		next = min(next, at)
+	}
+	return next
+}
+
+// renewIfDue sends a renewal if one is due or was requested. mu must be held.
+func (s *Session) renewIfDue(now time.Duration) {
+	r := &s.renewals
+	if len(s.cache.grants) > 0 {
+		r.next = min(r.next, s.renewCacheAt())
+	}
+	if r.lastEvent > s.seen && r.inFlight == 0 {
+		r.next = min(r.next, r.sent+missedAfter)
+	}
+	busy := r.inFlight > 0 && now-r.sent < s.ttl/hedgeDivisor
+	if now >= r.next || r.wanted && !busy {
+		s.startRenewal(now)
+		r.next = renewAt(now, s.life)
+		if len(s.acquires) > 0 {
+			s.renewWhileWaiting(now)
+		}
+	}
+}
+
+// renewWhileWaiting brings the next renewal forward, if the TTL is so long that an acquire of a
+// guarded name would lack a recent sample. mu must be held.
+func (s *Session) renewWhileWaiting(now time.Duration) {
+	if at := now + lease.GuardRenewal; at < s.renewals.next && s.client.capabilities.Expiry {
+		s.renewals.next = at
+		s.wakeRenewals()
+	}
+}
+
+func (s *Session) startRenewal(now time.Duration) {
+	s.renewals.last++
+	s.renewals.sent = now
+	s.renewals.inFlight++
+	s.renewals.wanted = false
+	r := &renewal{seq: s.renewals.last, mark: s.window.mark, seen: s.seen, sent: now}
+	if !s.tryStart(r) {
+		s.retryRenewal(r, nil)
+	}
+}
+
+// retryRenewal sends r in the background until there is a response. failure is the error of an
+// earlier attempt, or nil. mu must be held.
+func (s *Session) retryRenewal(r *renewal, failure error) {
+	if s.renewals.stop == nil {
+		s.renewals.ctx, s.renewals.stop = context.WithCancel(s.ctx)
+	}
+	ctx := s.renewals.ctx
+	s.spawn(func() { s.renew(ctx, r, failure) })
+}
+
+// renew is retryRenewal's goroutine. The lease counts from the first attempt, so a response after
+// more than a TTL would be useless.
+func (s *Session) renew(ctx context.Context, r *renewal, failure error) {
+	ctx, cancel := context.WithTimeout(ctx, r.sent+s.ttl-s.now())
+	c := s.renewalCommand(r)
+	if failure != nil && !endsSessionError(failure) {
+		wait.For(ctx, nil, s.retryDelay(&c, failure, 0))
+	}
+	result, err := s.doHedged(ctx, &c)
+	cancel()
+	if r.withdraw != nil {
+		r.withdraw()
+	}
+	s.mu.Lock()
+	if err == nil {
+		s.creditRenewal(r, &result)
+	}
+	s.finishRenewal()
+	s.unlock()
+	if err == nil {
+		s.endIfGone(&result)
+	}
+}
+
+// creditRenewal handles a response to r, of which there can be several. mu must be held.
+func (s *Session) creditRenewal(r *renewal, result *api.Result) {
+	s.credit(r.sent, s.now(), result)
+	s.renewals.lastEvent = max(s.renewals.lastEvent, result.LastEvent())
+	if result.Status == api.StatusOK {
+		s.cache.lease.Renewed(result, s.seen)
+		s.publishCacheLease()
+	}
+}
+
+// finishRenewal records that a renewal is no longer in flight. mu must be held.
+func (s *Session) finishRenewal() {
+	s.renewals.inFlight--
+	if s.renewals.wanted || s.renewals.lastEvent > s.seen {
+		s.wakeRenewals()
+	}
+}

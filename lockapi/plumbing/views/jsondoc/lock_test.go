@@ -1,0 +1,91 @@
+package jsondoc_test
+
+import (
+	"encoding/json"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
+)
+
+// TestLockJSON checks the JSON that users' scripts depend on.
+func TestLockJSON(t *testing.T) {
+	for _, c := range []struct {
+		view api.LockView
+		want string
+	}{
+		{
+			api.LockView{Name: "idle"},
+			`{"name":"idle","kind":"","limit":0,"holder_count":0,"waiter_count":0,"holders":[],"waiters":[]}`,
+		},
+		{
+			api.LockView{
+				Name: "a/b", Kind: api.KindLock, Holds: 1, Waits: 1,
+				Holders: []api.HolderView{{
+					Session: 1<<63 + 1, Label: "host/1/x", Owner: "~1.1", Mode: api.Exclusive, Count: 2,
+					Token: 32<<48 | 7, Held: 1999 * api.Millisecond, Expires: -api.Second,
+				}},
+				Waiters: []api.WaiterView{{
+					Session: 9, Label: "host/2/x", Owner: "me", Mode: api.Shared, Position: 1, Waiting: api.Second + 1,
+				}},
+			},
+			`{"name":"a/b","kind":"lock","limit":0,"holder_count":1,"waiter_count":1,"holders":[{"session":"9223372036854775809","label":"host/1/x",` +
+				`"owner":"","mode":"exclusive","permits":0,"count":2,"token":"9007199254740999","held_ms":1999,"expires_in_ms":0}],` +
+				`"waiters":[{"session":"9","label":"host/2/x","owner":"me","mode":"shared","permits":0,"position":1,"waiting_ms":1000}]}`,
+		},
+		{
+			api.LockView{
+				Name: "s", Kind: api.KindSemaphore, Limit: 5, Holds: 70000, Waits: 2,
+				Holders: []api.HolderView{{
+					Session: 1, Mode: api.Counted, Permits: 3, Count: 1, Token: 4, Expires: 2 * api.MaxHoldMax,
+				}},
+				Waiters: []api.WaiterView{{Session: 2, Mode: 77, Position: 1, Disconnected: true, Skipped: true}},
+			},
+			`{"name":"s","kind":"semaphore","limit":5,"holder_count":70000,"waiter_count":2,"holders":[{"session":"1","label":"","owner":"","mode":"permits","permits":3,` +
+				`"count":1,"token":"4","held_ms":0,"expires_in_ms":63072000000}],` +
+				`"waiters":[{"session":"2","label":"","owner":"","mode":"","permits":0,"position":1,"waiting_ms":0,` +
+				`"disconnected":true,"skipped":true}]}`,
+		},
+	} {
+		document := jsondoc.NewLock(c.view)
+		text, err := json.Marshal(document)
+		require.NoError(t, err)
+		if diff := cmp.Diff(c.want, string(text)); diff != "" {
+			t.Errorf("want no difference, got:\n%s", diff)
+		}
+		var back jsondoc.Lock
+		require.NoError(t, json.Unmarshal(text, &back))
+		if diff := cmp.Diff(document, back); diff != "" {
+			t.Errorf("want no difference, got:\n%s", diff)
+		}
+	}
+}
+
+func TestViewKeepsWhatTheDocumentShows(t *testing.T) {
+	const ms = api.Millisecond
+	note := admin.Note{Who: "anna", Operation: admin.NoteByHand, Before: time.Second}
+	want := api.LockView{
+		Name: "a/x", Kind: api.KindSemaphore, Limit: 9, Holds: 3, Cached: 1, Waits: 2,
+		Holders: []api.HolderView{
+			{
+				Session: 1, Label: "l", Identity: "i", Owner: "o", Mode: api.Counted, Permits: 2, Count: 3, Token: 4,
+				Held: 5 * ms, Expires: 6 * ms, Cached: true, Listens: true, Recalled: true,
+			},
+			{Owner: note.String(), Mode: api.Exclusive, Held: 7 * ms, Expires: api.KeyTTLMax},
+		},
+		Waiters: []api.WaiterView{{
+			Session: 2, Label: "w", Owner: "p", Mode: api.Shared, Permits: 1, Position: 1, Waiting: 8 * ms,
+			Disconnected: true, Skipped: true,
+		}},
+		Overlaps: []api.LockView{{Name: "a/", Kind: api.KindPrefix}, {Name: "b", Kind: api.KindLock}},
+	}
+	if got := new(jsondoc.NewLock(want)).View(); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}

@@ -1,0 +1,68 @@
+// Package query runs a backend.Query against the state machine. It is separate from package
+// backend so that clients do not link the state machine.
+package query
+
+import (
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/job/schedule"
+)
+
+// Run runs the query against a view of the state machine. The error is backend.ErrInvalid.
+func Run(q backend.Query, v *fsm.View) (backend.View, error) {
+	if err := q.Validate(); err != nil {
+		return backend.View{}, err
+	}
+	limit := q.PageSize()
+	if q.Jobs {
+		return jobs(q, v, limit)
+	}
+	found := backend.View{Index: v.Applied(), At: v.Now()}
+	if q.Name != "" && q.Brief {
+		return RunBrief(q, v.Brief()), nil
+	}
+	if q.Name != "" {
+		found.Locks = []api.LockView{v.Lock(q.Name)}
+		return found, nil
+	}
+	found.Locks, found.More = v.Locks(q.Prefix, q.After, limit)
+	return found, nil
+}
+
+// RunBrief runs a Brief query for one name.
+func RunBrief(q backend.Query, v fsm.BriefView) backend.View {
+	return backend.View{Index: v.Applied(), At: v.Now(), Locks: []api.LockView{v.Summary(q.Name, 1)}}
+}
+
+// jobs runs a query for jobs.
+func jobs(q backend.Query, v *fsm.View, limit int) (backend.View, error) {
+	found := backend.View{Index: v.Applied(), At: v.Now(), Clock: api.WallTime(time.Now().UnixNano())}
+	if q.Name == "" {
+		found.Jobs, found.More = v.Jobs(q.Prefix, q.After, limit)
+	} else if j, exists := v.Job(q.Name); exists {
+		found.Jobs = []api.JobView{j}
+	}
+	addSlots(&found)
+	return found, nil
+}
+
+// schedulesPerPage bounds the work of one query: a rare schedule takes up to a millisecond.
+const schedulesPerPage = 32
+
+// addSlots evaluates the jobs' schedules, and ends the page early if it has too many.
+func addSlots(page *backend.View) {
+	evaluated := 0
+	for i := range page.Jobs {
+		if evaluated == schedulesPerPage {
+			page.Jobs, page.More = page.Jobs[:i], true
+			return
+		}
+		if j := &page.Jobs[i]; j.Schedule.Expression != "" {
+			j.Slots, j.ZoneProblem = schedule.Slots(j.Job, page.Clock)
+			evaluated++
+		}
+	}
+}
