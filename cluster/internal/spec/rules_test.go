@@ -16,7 +16,7 @@ const root = "../../../"
 
 // citing lists the packages that implement the rules.
 var citing = []string{
-	"fsm", "internal/backup", "lockapi/plumbing/session/lease", "cluster/internal/replication/clock",
+	"fsm", "cluster/plumbing/backup", "lockapi/plumbing/session/lease", "cluster/internal/replication/clock",
 	"cluster/internal/replication/leader",
 }
 

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/statelog"
-	"github.com/lockd-io/lockd/internal/wiring"
 )
 
 // insideDir reports whether file is inside dir. Neither has to exist.
