@@ -77,7 +77,7 @@ test-system: build ## upgrades, and real processes under kills, pauses and parti
 		./fsm ./cluster ./cluster/internal/disk/datadir ./cluster/internal/membership/bootstrap \
 		./cluster/internal/replication/forward ./lockapi/local
 	go test -tags=grpcnotrace,root -vet=off -count=1 -parallel=8 -timeout=40m \
-		./test/system ./internal/harness/netns ./jepsen/internal/volume ./jepsen/internal/blackbox $(ARGS)
+		./test/system ./test/harness/netns ./jepsen/internal/volume ./jepsen/internal/blackbox $(ARGS)
 	go test -tags=grpcnotrace,root -vet=off -count=1 -run=Container ./lockapi/local
 
 jepsen: build ## check histories under real faults (root; make deps): WORKLOAD=mixed ARGS=-duration=1m

@@ -18,9 +18,9 @@ import (
 	"github.com/lockd-io/lockd/cluster/plumbing/backup"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
+	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // rejectPoison is a Restore with a bug: it rejects every state in which "poison" is held.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // Operators are warned about a limit before clients are rejected.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/transport"
 )
 

@@ -3,9 +3,9 @@ package cluster
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/backend/backendtest"
+	"github.com/lockd-io/lockd/test/backendtest"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // The backend contract, on a cluster of one node.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
-	"github.com/lockd-io/lockd/internal/testing/logtest"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A client of an embedded node that cannot find its peers logs why it waits, and its errors say so.

@@ -23,8 +23,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/transport"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/lockd-io/lockd/internal/testing/leaktest"
+	"github.com/lockd-io/lockd/test/kit/leaktest"
 )
 
 // TestMain ignores one memberlist goroutine: a probe waits about a second for its response, even

@@ -6,9 +6,9 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // awaitReports waits until a node knows every voter's links and write time, and could transfer

@@ -11,7 +11,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/plumbing/backup"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // image copies a node's data directory as a power failure would leave it.

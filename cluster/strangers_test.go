@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/logtest"
+	"github.com/lockd-io/lockd/test/kit/logtest"
 )
 
 // If nodes that were meant to form one cluster have formed two, both of them log that.

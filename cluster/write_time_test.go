@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/orders"
+	"github.com/lockd-io/lockd/test/kit/orders"
 )
 
 // The write time is the median of the latest writes, and becomes unknown soon after them.

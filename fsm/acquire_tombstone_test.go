@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // A busy client uses a thousand idempotency keys per second. Each is remembered for the full TTL,

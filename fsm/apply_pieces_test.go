@@ -5,7 +5,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/test/kit/assert"
 )
 
 // TestEndedInPieces: a session that has ended is unknown immediately, and gets nothing that becomes

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/test/kit/assert"
 )
 
 // TestOtherFormats: another build's entry or snapshot is rejected by its version, whatever follows,

@@ -17,9 +17,9 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
-	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // A corpus has everything that running the storybooks encodes.
@@ -40,7 +40,7 @@ func collect(t testing.TB) *corpus {
 	if collected != nil {
 		return collected
 	}
-	books, err := filepath.Glob("../internal/testing/story/*.txt")
+	books, err := filepath.Glob("../test/story/*.txt")
 	if err != nil || len(books) == 0 {
 		t.Fatal("no storybooks", err)
 	}

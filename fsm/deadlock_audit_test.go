@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // In random programs that declare every wait, with prefixes, any-of requests and disconnects, no

@@ -33,7 +33,7 @@
 //	entry 5  s2#2 Acquire "y"               -> ok grant=3 token=3
 //	entry 6  s2#2 Acquire "y" (retry)       -> ok grant=3 token=3, as of entry 5
 //
-// The storybooks in internal/testing/story show every feature in a similar form, and run as tests.
+// The storybooks in test/story show every feature in a similar form, and run as tests.
 //
 // # Terms
 //

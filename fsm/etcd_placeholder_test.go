@@ -6,7 +6,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // TestPlaceholderKeepsNoEntry: a decoded entry's strings alias one buffer of up to EntrySizeMax,

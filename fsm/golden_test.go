@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/testing/golden"
+	"github.com/lockd-io/lockd/test/kit/golden"
 )
 
 // These tests pin what storybooks do not print, but two builds in one cluster must agree on:

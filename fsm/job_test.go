@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/orders"
+	"github.com/lockd-io/lockd/test/kit/orders"
 )
 
 func printJob(b *strings.Builder, j *jobRecord) {

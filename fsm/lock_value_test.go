@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
-	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/test/kit/assert"
 )
 
 // storedIn returns a state in which each of n locks has a value, and is held.

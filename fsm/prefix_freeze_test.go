@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // TestFreezesWithOtherFeatures is like TestHistories, with frequent freezes.

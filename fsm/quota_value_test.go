@@ -8,7 +8,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/test/kit/assert"
 )
 
 // A valueDriver sends the commands of several identities, and checks after each that an identity

@@ -11,7 +11,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/internal/codec"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // The grace period covers the spans of sessionless holds and waiters, unless they are long.

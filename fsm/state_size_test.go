@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // TestValuesSize: all keys together have a limit, also after a restart, and room again when keys

@@ -84,7 +84,7 @@ func TestStoriesAcrossRestore(t *testing.T) { runStories(t, true) }
 // storybooks returns the paths of all storybooks. Those about edge cases are not in package story,
 // because backends need not replay them.
 func storybooks(t testing.TB) []string {
-	books, _ := filepath.Glob("../internal/testing/story/*.txt")
+	books, _ := filepath.Glob("../test/story/*.txt")
 	edges, _ := filepath.Glob("testdata/edges/*.txt")
 	if len(books) == 0 || len(edges) == 0 {
 		t.Fatal("no storybooks")

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/orders"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/orders"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func startOf(year int) api.WallTime {

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A node can peek for every request. If that cloned a tree, each entry would copy what it modifies.

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
-	"github.com/lockd-io/lockd/internal/harness/netns"
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/harness/netns"
 )
 
 const (

@@ -6,11 +6,11 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/internal/conformance"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 // Unsupported is the outcome of a Case that needs a feature which the client does not declare.

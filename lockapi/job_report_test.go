@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/oneshot"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestJobReportsCarryEveryField(t *testing.T) {

@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit/leaktest"
 )
 
 func TestMain(m *testing.M) {

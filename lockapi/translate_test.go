@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func wantEqual[T any](t *testing.T, got, want T) {

@@ -3,7 +3,7 @@ package lockapi_test
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/sessiontest"
+	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
 const ttl = sessiontest.TTL

@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/logtest"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A connection that has ended leaves nothing behind that could evict another.

@@ -17,9 +17,9 @@ import (
 
 	"github.com/lockd-io/lockd/internal/expiry"
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/internal/testing/orders"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/test/kit/orders"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // issueChain returns a client's certificate, its intermediate CA and its root, which expire in the

@@ -4,7 +4,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/leaktest"
+	"github.com/lockd-io/lockd/test/kit/leaktest"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }

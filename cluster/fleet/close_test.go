@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // startDefault starts three voters with default directories, and returns those too.

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/capability"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestExactlyOneOfPeersDiscoverAndAlone(t *testing.T) {

@@ -14,13 +14,13 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 

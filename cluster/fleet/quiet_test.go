@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // Warnings and errors alert an operator, so a fleet in which nothing fails must log none: not when

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // declareLost is lockd fleet recover. It returns the lost cluster's ID.

@@ -3,8 +3,8 @@ package fleet
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // Pods with persistent volumes all get new addresses when they restart together.

@@ -26,9 +26,9 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
+	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/transport/etcd"
 	"github.com/lockd-io/lockd/transport/resp"
 	"github.com/lockd-io/lockd/transport/serving/access"

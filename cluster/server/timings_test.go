@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestReplayCountsNoWaitsOrHolds(t *testing.T) {

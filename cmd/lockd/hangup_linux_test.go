@@ -6,9 +6,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/console"
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/test/kit/console"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // Without a terminal, SIGHUP comes from logrotate or a reload, and does not stop a node.

@@ -21,10 +21,10 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/servers"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
 	_ "github.com/lockd-io/lockd/lockapi/mem" // for --backend mem://
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // TestMain makes the test binary behave as lockd if it is called by that name.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // Given a node's settings, --probe reports whether the node is ready, with or without TLS. It dials

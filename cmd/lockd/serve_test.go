@@ -15,8 +15,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // A node serves, stops on a signal, and keeps its state across a restart.

@@ -7,9 +7,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // Signals that were ignored at the start, as under nohup, do not stop long-running

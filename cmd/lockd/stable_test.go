@@ -12,8 +12,8 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/run"
-	"github.com/lockd-io/lockd/internal/testing/golden"
 	"github.com/lockd-io/lockd/lockapi/plumbing/clientconfig"
+	"github.com/lockd-io/lockd/test/kit/golden"
 )
 
 // The keys of a node's YAML file are the names of the flags of lockd serve.

@@ -4,9 +4,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/internal/testing/console"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/lockd-io/lockd/test/kit/console"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // On a terminal, lockd top shows a newly acquired lock, opens its details, and restores the

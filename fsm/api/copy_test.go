@@ -7,7 +7,7 @@ import (
 	"testing/quick"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // One process applies the copy and all others decode, so any difference would make them diverge.

@@ -8,7 +8,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
-	"github.com/lockd-io/lockd/internal/testing/story"
+	"github.com/lockd-io/lockd/test/story"
 )
 
 // A command exactly at a limit is valid and can be read from the log. One beyond it is rejected.

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/internal/quota"
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 func put(key, value string, lease LeaseID) Op {

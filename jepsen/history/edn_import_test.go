@@ -8,7 +8,7 @@ import (
 
 	"olympos.io/encoding/edn"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A history can be one map per line, a vector, a list, or records.

@@ -10,8 +10,8 @@ import (
 
 	"olympos.io/encoding/edn"
 
-	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // all returns a history in which every field is used.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/internal/fleetbed"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 var everyEvent = flag.Bool("every-event", false, "run each event of the workload fleet, even if that exceeds -duration")

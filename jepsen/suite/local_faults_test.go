@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // Faults of a localTrial.

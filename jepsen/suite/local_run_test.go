@@ -16,11 +16,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/overlay"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
+	"github.com/lockd-io/lockd/test/kit/overlay"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 const (

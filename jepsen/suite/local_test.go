@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // localWorkloads are the workloads that need only a backend.

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // announceLosses enables the faults that lose the cluster's state, and reports each to the clients,

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/overlay"
 	"github.com/lockd-io/lockd/jepsen/internal/fleetbed"
+	"github.com/lockd-io/lockd/test/kit/overlay"
 )
 
 // TestPlantedFleet is TestPlanted for the workload "fleet".

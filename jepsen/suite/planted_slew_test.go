@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/slew"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/slew"
 )
 
 // TestPlantedSlew is TestPlanted for the workload "slew-daemon". All nodes are fast, so that the

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/overlay"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/overlay"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // together is the workload in which clients of all protocols contend for the same locks, alongside

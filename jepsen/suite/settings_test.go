@@ -5,9 +5,9 @@ package suite_test
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/servers"
-	"github.com/lockd-io/lockd/internal/testing/slew"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
+	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/slew"
 )
 
 // A setting is a special cluster configuration with its own faults. Its clients run the "mixed"

@@ -10,8 +10,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // replay runs a sequence of reads and writes and returns the tally. r1 is a read by application 1

@@ -8,8 +8,8 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/golden"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/golden"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // This package cannot import the backends, so the test finds their parameters in their source.

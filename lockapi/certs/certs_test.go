@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/internal/testing/logtest"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func newCA(t *testing.T) *pki.CA {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func keyOf(letter string) []byte { return []byte(strings.Repeat(letter, fleetKeySizeMin)) }

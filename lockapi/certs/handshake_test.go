@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // handshake connects a client to a server and returns each side's error.

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/election"
+	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
 func TestObserveReportsOnlyChangesAtItsInterval(t *testing.T) {

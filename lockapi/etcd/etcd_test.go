@@ -5,10 +5,10 @@ package etcd_test
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/leaktest"
-	"github.com/lockd-io/lockd/internal/testing/storetest"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/backend/backendtest"
+	"github.com/lockd-io/lockd/test/backendtest"
+	"github.com/lockd-io/lockd/test/kit/leaktest"
+	"github.com/lockd-io/lockd/test/kit/storetest"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }

@@ -7,11 +7,11 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/harness/tcpproxy"
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/servers"
-	"github.com/lockd-io/lockd/internal/testing/storetest"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/harness/tcpproxy"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/storetest"
 )
 
 // A lossy proxy can drop the connection instead of forwarding a response.

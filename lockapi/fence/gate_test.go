@@ -3,7 +3,7 @@ package fence
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/test/kit/assert"
 )
 
 // Requests with the tokens 6 and 7 have waited for one with 5, and 7 was faster. Then 6 is late.

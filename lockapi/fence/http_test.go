@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/fence"
+	"github.com/lockd-io/lockd/test/kit/assert"
 )
 
 func byPath(r *http.Request) string { return r.URL.Path }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
@@ -19,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/oneshot"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 const day = 24 * time.Hour

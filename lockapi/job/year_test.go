@@ -10,9 +10,9 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
 	"github.com/lockd-io/lockd/lockapi/job/schedule"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A yearJob is a schedule, and its meaning in code that shares nothing with package schedule.

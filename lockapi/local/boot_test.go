@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func mustOpen(t *testing.T, dir string) *Backend {

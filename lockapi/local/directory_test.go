@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/local"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // The directory is deleted under its users and recreated by other processes. Both the holder and

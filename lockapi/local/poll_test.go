@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // openUnwatched returns a backend that polls only when the test does.

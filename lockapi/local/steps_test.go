@@ -18,8 +18,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // A stepTrial runs a process that sends itself a signal at one of its passes of a step.

@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/manager"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestTotalOfOneLockHasEveryCounter(t *testing.T) {

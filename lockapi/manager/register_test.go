@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/manager"
+	"github.com/lockd-io/lockd/test/kit/assert"
 )
 
 // An invalid registration is rejected and changes nothing.

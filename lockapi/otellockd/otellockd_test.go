@@ -15,10 +15,10 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/locktest"
 	"github.com/lockd-io/lockd/lockapi/otellockd"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestSpansAndMetrics(t *testing.T) {

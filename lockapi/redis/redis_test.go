@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/leaktest"
-	"github.com/lockd-io/lockd/internal/testing/storetest"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/backend/backendtest"
 	"github.com/lockd-io/lockd/lockapi/redis"
+	"github.com/lockd-io/lockd/test/backendtest"
+	"github.com/lockd-io/lockd/test/kit/leaktest"
+	"github.com/lockd-io/lockd/test/kit/storetest"
 )
 
 func TestMain(m *testing.M) {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/lockd-io/lockd/internal/testing/porttest"
 	_ "github.com/lockd-io/lockd/lockapi/redis"
+	"github.com/lockd-io/lockd/test/kit/porttest"
 )
 
 // A server is a test's redis-server, with its own directory.

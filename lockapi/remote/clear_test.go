@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
+	"github.com/lockd-io/lockd/test/kit/assert"
 )
 
 // A token is only sent unencrypted to this host: an eavesdropper on any network, even a private

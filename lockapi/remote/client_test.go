@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/backend/backendtest"
+	"github.com/lockd-io/lockd/test/backendtest"
+	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // TestClientsUnderFaults: several clients compete for a few locks while connections break,

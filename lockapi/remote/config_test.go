@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestConfiguredCredentialsAreUsed(t *testing.T) {

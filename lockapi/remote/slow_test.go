@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestEveryHandshakeExceedsTheTimeout(t *testing.T) {

@@ -20,12 +20,12 @@ import (
 	"github.com/tus/tusd/v2/pkg/filestore"
 	"github.com/tus/tusd/v2/pkg/handler"
 
-	"github.com/lockd-io/lockd/internal/testing/porttest"
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/servers"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/lockapi/tusdlockd"
+	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
 func TestMain(m *testing.M) { servers.MainOrReplica(m, serve) }

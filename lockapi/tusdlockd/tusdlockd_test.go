@@ -13,10 +13,10 @@ import (
 
 	"github.com/tus/tusd/v2/pkg/handler"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/locktest"
 	"github.com/lockd-io/lockd/lockapi/tusdlockd"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func newLock(t *testing.T, client *lockapi.Client) handler.Lock {

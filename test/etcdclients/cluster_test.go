@@ -13,11 +13,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"github.com/lockd-io/lockd/internal/testing/installed"
-	"github.com/lockd-io/lockd/internal/testing/launcher"
-	"github.com/lockd-io/lockd/internal/testing/porttest"
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/servers"
+	"github.com/lockd-io/lockd/test/kit/installed"
+	"github.com/lockd-io/lockd/test/kit/launcher"
+	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
 // cached returns the path of a program installed by .ci/deps clients: etcd 3.7 in etcd, or

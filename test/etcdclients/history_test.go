@@ -10,15 +10,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/internal/testing/installed"
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/servers"
-	"github.com/lockd-io/lockd/internal/testing/storetest"
 	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/workload"
 	_ "github.com/lockd-io/lockd/lockapi/etcd"
+	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/lockd-io/lockd/test/kit/installed"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/storetest"
 )
 
 // Clients of lockapi/etcd contend for locks in every mode while etcd's servers, including the

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/servers"
+	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
 // deathTTL is the TTL of a killed process's lock, in seconds.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A scheduler is a real program that runs on a simulated clock. It reads $ZONE, $FROM, $TO and

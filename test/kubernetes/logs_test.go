@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/overlap"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // containerLogs keeps the log of every container open, because the kubelet deletes it with the pod.

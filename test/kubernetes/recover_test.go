@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // The guide to recovery, and the phrases that begin its paragraphs.

@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A client waits for a lock until it has it.

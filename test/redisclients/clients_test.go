@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/servers"
+	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
 var redisOnly = flag.Bool("redis-only", false, "run the clients against redis-server alone")

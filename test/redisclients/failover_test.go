@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/servers"
+	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
 // goesOnWithin is how long a killed node stays down if a client does not fail over. It is far above

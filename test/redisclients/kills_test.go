@@ -10,8 +10,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/servers"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
 const (

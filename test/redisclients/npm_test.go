@@ -5,8 +5,8 @@ package redisclients
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/installed"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/installed"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // npmClients are the programs in node/. .ci/deps clients installs their packages.

@@ -2,7 +2,7 @@
 
 package redisclients
 
-import "github.com/lockd-io/lockd/internal/testing/installed"
+import "github.com/lockd-io/lockd/test/kit/installed"
 
 // phpClients are the programs in php/, whose first argument selects the Redis driver. They use
 // Debian's packages.

@@ -2,7 +2,7 @@
 
 package redisclients
 
-import "github.com/lockd-io/lockd/internal/testing/installed"
+import "github.com/lockd-io/lockd/test/kit/installed"
 
 // pythonClients are programs in python/, run with Debian's Python and its packages.
 func pythonClients() []client {

@@ -6,7 +6,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/redistest"
+	"github.com/lockd-io/lockd/test/kit/redistest"
 )
 
 // An address is where a server listens.

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/golden"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/golden"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 var adapters = flag.Bool("adapters", false, "let TestStableGoAPI check the adapters' modules too, which compiles them")

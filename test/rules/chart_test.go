@@ -8,8 +8,8 @@ import (
 	"path"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/golden"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/golden"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A schema has the parts of a JSON schema that lead to keys.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // eachFile visits the repository's files that have one of the suffixes. It skips .git, which
@@ -41,7 +41,7 @@ func TestDocumentsNameTests(t *testing.T) {
 			there = append(there, string(m[1]))
 		}
 	}, "_test.go")
-	stories, err := filepath.Glob("internal/testing/story/*.txt")
+	stories, err := filepath.Glob("test/story/*.txt")
 	require.NoError(t, err)
 	edges, err := filepath.Glob("fsm/testdata/edges/*.txt")
 	require.NoError(t, err)

@@ -13,8 +13,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // embedded lists the third-party modules that a program with an embedded node may link or require.
@@ -153,7 +153,7 @@ func TestProtocolsAreOptional(t *testing.T) {
 
 // lockd links none of the checkers, harnesses and test helpers, except what lockd bench needs.
 func TestLaboratoryIsNotInTheProduct(t *testing.T) {
-	laboratory := []string{module + "/jepsen", module + "/internal/harness", module + "/internal/testing",
+	laboratory := []string{module + "/jepsen", module + "/test/harness", module + "/test/kit",
 		"github.com/anishathalye/porcupine"}
 	forBench := []string{module + "/lockapi/plumbing/loadgen", module + "/internal/overlap"}
 	for _, linked := range dependencies(t, "cmd/lockd") {

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // listedPackages returns the two tables of packages in the reference.

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 const module = "github.com/lockd-io/lockd"

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // resendAll simulates delayed duplicates: it resends all of a client's commands to every node, in

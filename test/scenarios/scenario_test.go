@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/internal/testing/leaktest"
-	"github.com/lockd-io/lockd/internal/testing/porttest"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/test/kit/leaktest"
+	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }

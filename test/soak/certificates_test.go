@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // An issuer replaces the CA and all certificates in each rotation. Processes trust the previous and

@@ -19,7 +19,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"github.com/lockd-io/lockd/internal/testing/etcdclient"
+	"github.com/lockd-io/lockd/test/kit/etcdclient"
 )
 
 // shortTTL is for what clients leave behind.

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/installed"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/installed"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // TestAccess exercises tokens and a policy with the programs that operators use. Every protocol

@@ -11,11 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/internal/testing/installed"
-	"github.com/lockd-io/lockd/internal/testing/porttest"
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/servers"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
 	_ "github.com/lockd-io/lockd/lockapi/etcd"
@@ -23,6 +18,11 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/mem"
 	_ "github.com/lockd-io/lockd/lockapi/redis"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/lockd-io/lockd/test/kit/installed"
+	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
 var rewrite = flag.Bool("rewrite", false, "regenerate the documentation tables that tests check")

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/porttest"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // singleNode returns the arguments for a single-node cluster.

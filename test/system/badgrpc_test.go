@@ -20,9 +20,9 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // badGRPC returns malformed gRPC requests, and well-formed ones that must be rejected.

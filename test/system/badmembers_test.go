@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/test/kit/porttest"
 )
 
 // badMembers returns membership changes that must be rejected. key is the cluster key file.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A client keeps reacquiring a cached lock while its cluster is replaced by a backup that is older

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/tcpproxy"
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/servers"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/test/harness/tcpproxy"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // A trial is a cluster, the flags for its clients, and the faults to inject while they run.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A nameServer is a DNS server for a settable map of names to IPv4 addresses.

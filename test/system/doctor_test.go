@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // Each node develops a problem, and lockd doctor reports them, most serious first. A problem that

@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/porttest"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // startNode starts a single-node cluster.

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/netns"
-	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/harness/netns"
+	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A network has hosts that are numbered from 1.

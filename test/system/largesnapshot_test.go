@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // largeState is small by default, so that the test is quick.

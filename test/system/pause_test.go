@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // holderEnv turns the test binary into an application that holds or caches locks.

@@ -17,9 +17,9 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/internal/testing/launcher"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/test/kit/launcher"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/fence"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A task is a section of docs/guide/tasks.md, with its code by language.

@@ -12,10 +12,10 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/servers"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // change restarts a node with another build.

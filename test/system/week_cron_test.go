@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // install puts the jobs' programs in the directory that all hosts share.

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 var weekLasts = flag.Duration("week", time.Hour, "how long TestWeek takes, from 28m to 1h")

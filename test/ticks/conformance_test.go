@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/servers"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/jepsen"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 func TestConformance(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 // A nameServer implements the feature "hosts" for Go's resolver.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 // driverVariable makes the test binary a driver: of the Go client if it is "go", and otherwise of

@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/oneshot"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // The kinds of an ending, other than a driver's error codes.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/bench"
+	"github.com/lockd-io/lockd/test/harness/bench"
 )
 
 // attemptsMax is how often a figure must be too low in a row to fail. On a busy host, a single

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
+	"github.com/lockd-io/lockd/test/harness/bench"
 )
 
 const (

@@ -11,12 +11,12 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/bench"
-	"github.com/lockd-io/lockd/internal/harness/netns"
-	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/harness/bench"
+	"github.com/lockd-io/lockd/test/harness/netns"
+	"github.com/lockd-io/lockd/test/kit/launcher"
 )
 
 // A hostedCluster has each node and each client on a host of its own, so that rules can delay or

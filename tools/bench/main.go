@@ -22,8 +22,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
+	"github.com/lockd-io/lockd/test/harness/bench"
 )
 
 func main() {

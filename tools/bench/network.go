@@ -7,10 +7,10 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/bench"
-	"github.com/lockd-io/lockd/internal/harness/netns"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
+	"github.com/lockd-io/lockd/test/harness/bench"
+	"github.com/lockd-io/lockd/test/harness/netns"
 )
 
 const (

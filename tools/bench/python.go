@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/bench"
+	"github.com/lockd-io/lockd/test/harness/bench"
 )
 
 //go:embed python.py

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
+	"github.com/lockd-io/lockd/test/harness/bench"
 )
 
 // redis compares the Redis port of three nodes with one redis-server that fsyncs every write. It

@@ -6,8 +6,8 @@ import (
 	"os/exec"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/bench"
-	"github.com/lockd-io/lockd/internal/testing/installed"
+	"github.com/lockd-io/lockd/test/harness/bench"
+	"github.com/lockd-io/lockd/test/kit/installed"
 )
 
 // executionsMin keeps a median meaningful when -time is short or the host is slow.

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/harness/bench"
 )
 
 // sessionOpeners is how many sessions are opened at a time.

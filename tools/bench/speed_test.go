@@ -5,8 +5,8 @@ import (
 	"os"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/harness/bench"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/harness/bench"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // replay returns a contender that reports these costs in rotation.

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/bench"
-	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
+	"github.com/lockd-io/lockd/test/harness/bench"
+	"github.com/lockd-io/lockd/test/kit/launcher"
 )
 
 // A build is a lockd binary, and its cluster.

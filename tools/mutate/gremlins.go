@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/lockd-io/lockd/internal/testing/overlay"
+	"github.com/lockd-io/lockd/test/kit/overlay"
 )
 
 // A mutant replaces one operator.

@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/overlay"
+	"github.com/lockd-io/lockd/test/kit/overlay"
 )
 
 // scoreMin is the percentage of each package's mutants that the tests must kill.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/lockd-io/lockd/internal/testing/overlay"
+	"github.com/lockd-io/lockd/test/kit/overlay"
 )
 
 // planted checks that each test that names a fault passes without the fault and fails with it.

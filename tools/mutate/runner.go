@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/overlay"
+	"github.com/lockd-io/lockd/test/kit/overlay"
 )
 
 // A runner builds test binaries with mutants, and runs single tests.

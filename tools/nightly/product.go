@@ -14,7 +14,7 @@ import (
 var notProduct = regexp.MustCompile(strings.Join([]string{
 	`\.md$`, `^docs/`, `^examples/`, `^findings/`,
 
-	`_test\.go$`, `(^|/)testdata/`, `^test/`, `^internal/testing/`, `^cluster/internal/clustertest/`,
+	`_test\.go$`, `(^|/)testdata/`, `^test/`, `^test/kit/`, `^cluster/internal/clustertest/`,
 	`^clients/\w+/(tests?|typetest)/`, `^jepsen/(suite|adapters|internal/(clients|fleetbed|testbed))/`,
 
 	`^tools/`, `^\.ci/`, `^\.github/`, `^\.gitignore$`, `^\.golangci\.yaml$`,
@@ -22,7 +22,7 @@ var notProduct = regexp.MustCompile(strings.Join([]string{
 
 // The public package backendtest includes the storybooks, so they are the product too.
 func isOutsideProduct(file string) bool {
-	isStory := strings.HasPrefix(file, "internal/testing/story/") && !strings.HasSuffix(file, "_test.go")
+	isStory := strings.HasPrefix(file, "test/story/") && !strings.HasSuffix(file, "_test.go")
 	return !isStory && notProduct.MatchString(file)
 }
 

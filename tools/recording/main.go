@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/launcher"
+	"github.com/lockd-io/lockd/test/kit/launcher"
 )
 
 // report is the command that must not run concurrently with itself.

@@ -18,8 +18,8 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/transport/serving/host"
 	"github.com/lockd-io/lockd/transport/web"
 )

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // TestIdleWatches compares the tree with a list.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // Only a comparison that a newer key cannot satisfy makes a delayed write harmless.

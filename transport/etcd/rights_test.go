@@ -19,8 +19,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
 	"github.com/lockd-io/lockd/transport/serving"
 	"github.com/lockd-io/lockd/transport/serving/access"

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // Programs express "forever" as a huge TTL. An overflow would expire the lock that the client has

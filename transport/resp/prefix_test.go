@@ -3,8 +3,8 @@ package resp
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // To a Redis client, every key below a prefix lock is taken, with a TTL that makes it retry. It can

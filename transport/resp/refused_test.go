@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/accesstest"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/accesstest"
+	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/service"

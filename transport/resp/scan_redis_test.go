@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/redistest"
+	"github.com/lockd-io/lockd/test/kit/redistest"
 )
 
 func TestScanAgainstRedis(t *testing.T) {

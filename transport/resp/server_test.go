@@ -3,8 +3,8 @@ package resp
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/accesstest"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/accesstest"
+	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/host"
 	"github.com/lockd-io/lockd/transport/serving/service"

@@ -9,10 +9,10 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
+	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
 

@@ -12,11 +12,11 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/accesstest"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
+	"github.com/lockd-io/lockd/test/kit/accesstest"
+	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/transport/serving/service"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )

@@ -9,10 +9,10 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
+	"github.com/lockd-io/lockd/test/kit/leaktest"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }

@@ -24,13 +24,13 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
+	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/transport/serving/host"
 	"github.com/lockd-io/lockd/transport/serving/service"
 )

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/internal/testing/logtest"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
+	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A testServer is a server with a log and request helpers.

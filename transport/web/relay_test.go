@@ -7,7 +7,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/accesstest"
+	"github.com/lockd-io/lockd/test/kit/accesstest"
 	"github.com/lockd-io/lockd/transport/serving/host"
 )
 

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A stream's limits bound what is outstanding, not what it has served. A missing reset shows only

@@ -22,7 +22,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // heartbeat is so long that no timeout that derives from it expires in a test.

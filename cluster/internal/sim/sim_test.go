@@ -15,7 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 var (

@@ -20,7 +20,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A cluster is the system of takeover.pml: two nodes' leaderships, with their goroutines, and one

@@ -10,8 +10,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/golden"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/golden"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestGoldenFormat(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/golden"
+	"github.com/lockd-io/lockd/test/kit/golden"
 )
 
 func TestStableExitCodes(t *testing.T) {

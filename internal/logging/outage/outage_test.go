@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/logtest"
+	"github.com/lockd-io/lockd/test/kit/logtest"
 )
 
 func TestReporter(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/lockd-io/lockd/internal/testing/overlay"
+	"github.com/lockd-io/lockd/test/kit/overlay"
 )
 
 // The paths are relative to jepsen/adapters, where this program runs.

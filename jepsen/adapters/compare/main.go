@@ -20,8 +20,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/netns"
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
+	"github.com/lockd-io/lockd/test/harness/netns"
 )
 
 const resultsFile = "compare/results.jsonl"

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 var update = flag.Bool("update", false, "regenerate the pages from the recorded results")

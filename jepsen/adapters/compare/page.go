@@ -9,8 +9,8 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 //go:embed *.tmpl

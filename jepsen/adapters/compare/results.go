@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 const (

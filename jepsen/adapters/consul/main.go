@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/consul/api"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/adapters/internal/adapter"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 const script = "consul/server.sh"

@@ -11,8 +11,8 @@ import (
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/adapters/internal/adapter"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 func main() {

@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/adapters/internal/adapter"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/etcd"   // etcd://
 	_ "github.com/lockd-io/lockd/lockapi/local"  // local://
 	_ "github.com/lockd-io/lockd/lockapi/redis"  // redis://
 	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 func main() {

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 var (

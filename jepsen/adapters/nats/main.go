@@ -10,8 +10,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/adapters/internal/adapter"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 func main() {

@@ -13,8 +13,8 @@ import (
 	"github.com/go-redsync/redsync/v4/redis/goredis/v9"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/adapters/internal/adapter"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 func main() {

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
-	"github.com/lockd-io/lockd/internal/harness/netns"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/workload"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/harness/netns"
 )
 
 // updatesPerTTL sets the length of an update. It must fit well within a client's safety margin,

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 // A Fault is one kind of failure. Its durations are relative to the TTL, so that it is the same

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/netns"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/internal/nemesis"
+	"github.com/lockd-io/lockd/test/harness/netns"
 )
 
 const repaired = "the network is repaired"

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/netns"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/internal/nemesis"
+	"github.com/lockd-io/lockd/test/harness/netns"
 )
 
 // restartAfter kills servers, changes their disks, and starts them again.

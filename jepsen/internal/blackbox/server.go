@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/netns"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/internal/volume"
+	"github.com/lockd-io/lockd/test/harness/netns"
 )
 
 const (

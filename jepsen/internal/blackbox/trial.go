@@ -16,10 +16,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
-	"github.com/lockd-io/lockd/internal/harness/netns"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/workload"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/harness/netns"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestCompareJournals(t *testing.T) {

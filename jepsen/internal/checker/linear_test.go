@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func histories(t *testing.T, kind string) map[string]history.History {

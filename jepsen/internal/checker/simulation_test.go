@@ -8,9 +8,9 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/workload"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // A simulation runs concurrent clients against the state machine. Each operation is called,

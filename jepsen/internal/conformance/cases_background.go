@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 // overtakeTime is how long a request gets to overtake a withheld release. On a slow machine, a case

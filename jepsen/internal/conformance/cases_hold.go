@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 func holdCases() []testCase {

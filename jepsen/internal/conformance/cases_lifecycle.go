@@ -3,7 +3,7 @@ package conformance
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 func lifecycleCases() []testCase {

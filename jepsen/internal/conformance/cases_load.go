@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 const (

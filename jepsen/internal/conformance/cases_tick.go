@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 // These cases are about ticks that must not run, and must not pass for a success either.

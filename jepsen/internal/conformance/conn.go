@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/tcpproxy"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/test/harness/tcpproxy"
 )
 
 const (

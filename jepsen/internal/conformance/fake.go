@@ -3,8 +3,8 @@ package conformance
 import (
 	"context"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 // rivalNumber is the rival's number among the clients of a fake. The first client under test has

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 // A rival competes with the client under test, and reports what is really held. No fault affects

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 type fields = map[string]any

@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 // A subject is a client for the suite to test, written from docs/reference/client-protocol.md, with

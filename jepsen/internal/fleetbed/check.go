@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/overlap"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A Verdict is the result of checking a fleet's history.

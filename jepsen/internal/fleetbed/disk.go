@@ -5,8 +5,8 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/internal/volume"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // smallDiskSize has room for a node's reserve and a few log segments.

@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/netns"
-	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/test/harness/netns"
+	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 const (

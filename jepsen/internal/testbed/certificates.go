@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/test/kit/launcher"
 )
 
 // A trust holds a rig's CA and the certificate files of its nodes and clients.

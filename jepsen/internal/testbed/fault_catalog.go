@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/netns"
 	"github.com/lockd-io/lockd/jepsen/internal/nemesis"
+	"github.com/lockd-io/lockd/test/harness/netns"
 )
 
 // fromCatalog adapts faults of package nemesis.

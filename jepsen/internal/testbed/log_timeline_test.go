@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/launcher"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
+	"github.com/lockd-io/lockd/test/kit/launcher"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 const (

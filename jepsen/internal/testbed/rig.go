@@ -11,9 +11,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/netns"
-	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/jepsen/internal/volume"
+	"github.com/lockd-io/lockd/test/harness/netns"
+	"github.com/lockd-io/lockd/test/kit/launcher"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestZoneNameMustMatchTheClock(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	_ "time/tzdata"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 const berlin = "Europe/Berlin"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/golden"
+	"github.com/lockd-io/lockd/test/kit/golden"
 )
 
 // A key counts if the error for an unknown key lists it, and does not get that error itself.

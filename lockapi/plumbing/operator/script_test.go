@@ -16,10 +16,10 @@ import (
 
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A script is a cluster in memory. Each node reports a status, and handles any other request with

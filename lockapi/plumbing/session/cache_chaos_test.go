@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/sessiontest"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/sessiontest"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // TestCacheChaos is TestChaos with three caching clients and an ordinary one. Their TTLs are

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
 // ErrNotAcquired means that another owner holds the lock, so an application can leave its work to

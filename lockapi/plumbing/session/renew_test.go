@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // silent is a Backend that never responds.

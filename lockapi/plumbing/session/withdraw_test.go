@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // The service rejects a release for another session without that session's credentials.

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/types/descriptorpb"
 
-	"github.com/lockd-io/lockd/internal/testing/golden"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
+	"github.com/lockd-io/lockd/test/kit/golden"
 )
 
 // Go clients keep working with nodes of a later version.

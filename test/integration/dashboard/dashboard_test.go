@@ -22,8 +22,8 @@ import (
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 
-	"github.com/lockd-io/lockd/internal/testing/installed"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/installed"
 )
 
 // markup is a lock name that would run a script if the page parsed it as HTML.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/lockd-io/lockd/internal/testing/servers"
+	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
 // Under a policy, the page asks for a token, keeps it in this tab, and shows what the token can

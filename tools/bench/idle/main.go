@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/test/harness/bench"
 )
 
 // settleTime passes before the first measurement, so that it excludes the work of starting.

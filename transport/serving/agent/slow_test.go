@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/sessiontest"
+	"github.com/lockd-io/lockd/test/kit/sessiontest"
 	"github.com/lockd-io/lockd/transport/serving/agent"
 )
 

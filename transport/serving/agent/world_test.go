@@ -3,8 +3,8 @@ package agent_test
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/leaktest"
-	"github.com/lockd-io/lockd/internal/testing/sessiontest"
+	"github.com/lockd-io/lockd/test/kit/leaktest"
+	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
 const ttl = sessiontest.TTL

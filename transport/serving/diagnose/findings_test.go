@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/test/kit/accesstest"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/advice"
 	"github.com/lockd-io/lockd/transport/serving/contain"

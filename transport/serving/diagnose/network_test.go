@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/orders"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/test/kit/orders"
 )
 
 func TestSlowNetwork(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/redistest"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/redistest"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func newTestServer(t *testing.T) (*server, *redistest.Server) {

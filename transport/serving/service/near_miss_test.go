@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/accesstest"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
+	"github.com/lockd-io/lockd/test/kit/accesstest"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // Only commands that could undo what a client did after a retry are withdrawn, and only once the

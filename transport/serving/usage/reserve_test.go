@@ -3,8 +3,8 @@ package usage
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestReserveIsRefundedAndOnlyForOperators(t *testing.T) {

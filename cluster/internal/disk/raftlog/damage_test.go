@@ -13,8 +13,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // A writtenLog holds a log's files, and the entries acknowledged before and after its last write.

@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // An append that finds the disk full changes nothing, and succeeds once there is space.

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/golden"
+	"github.com/lockd-io/lockd/test/kit/golden"
 )
 
 func TestGoldenFormat(t *testing.T) {

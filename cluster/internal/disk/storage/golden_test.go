@@ -9,8 +9,8 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/internal/testing/golden"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/golden"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestGoldenFormat(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A single flipped bit never makes a node forget its last vote, wherever it is.

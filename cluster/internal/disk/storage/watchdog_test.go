@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/internal/testing/pause"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/lockd-io/lockd/test/kit/pause"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // writesPaused is set in the process that TestPausedProcessIsNotAHungDisk stops.

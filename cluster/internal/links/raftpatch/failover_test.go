@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/transport"
 )
 

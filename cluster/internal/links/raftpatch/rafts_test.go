@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/transport"
 )
 

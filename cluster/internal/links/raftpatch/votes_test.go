@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/test/kit/assert"
 )
 
 // A candidate whose promotion this node has not seen requests a pre-vote and then a vote. Both

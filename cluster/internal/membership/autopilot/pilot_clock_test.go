@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A time daemon speeds up the monotonic clock by a twelfth. That does not shorten the wait for the

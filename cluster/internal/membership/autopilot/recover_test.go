@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 var lost, successor = member.ClusterID{2}, member.ClusterID{3}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func ref(id string) member.Ref { return member.Ref{ID: id, Instance: member.Instance{Lo: 1}} }

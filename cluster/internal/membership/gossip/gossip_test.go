@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
-	"github.com/lockd-io/lockd/internal/testing/porttest"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // gossipAs starts a node that advertises a DNS name, on a new loopback port. It detects failures

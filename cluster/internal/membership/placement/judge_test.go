@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/orders"
+	"github.com/lockd-io/lockd/test/kit/orders"
 )
 
 // decision describes the first decision about a view that does not change, or returns "stays".

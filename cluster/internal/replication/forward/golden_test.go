@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/golden"
+	"github.com/lockd-io/lockd/test/kit/golden"
 )
 
 func TestGoldenFormat(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/test/kit/assert"
 )
 
 // A testProposer is a Proposer with a real Machine and a fake Raft, which commits every entry

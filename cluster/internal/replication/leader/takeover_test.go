@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/test/kit/assert"
 )
 
 // A takeover takes a while to commit. It is preceded in the log by entries that the previous leader

@@ -12,7 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/internal/testing/logtest"
+	"github.com/lockd-io/lockd/test/kit/logtest"
 )
 
 // A node with a mismatch polls at a steady rate until the other voters decide, even if one hangs.

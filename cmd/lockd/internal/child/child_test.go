@@ -16,9 +16,9 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/internal/testing/leaktest"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/lockd-io/lockd/test/kit/leaktest"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // runnerVar holds a shell script that the test binary runs under a grant, so that tests can kill a

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/console"
+	"github.com/lockd-io/lockd/test/kit/console"
 )
 
 // The command starts in the foreground only if no other process in the job might need the terminal.

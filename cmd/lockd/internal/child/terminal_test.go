@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/console"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/console"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // eachShell runs a test in each shell that has job control. In that shell, $RUNNER runs the script

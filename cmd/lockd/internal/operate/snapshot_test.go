@@ -13,8 +13,8 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A proxy can cut a backup short without an error. The save fails, and the earlier backup stays.

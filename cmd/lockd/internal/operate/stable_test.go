@@ -4,7 +4,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/golden"
+	"github.com/lockd-io/lockd/test/kit/golden"
 )
 
 // The other commands print documents of the HTTP API.

@@ -16,10 +16,10 @@ import (
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // serviceKey is the context key of the backend that fake:// opens.

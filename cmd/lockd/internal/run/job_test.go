@@ -17,10 +17,10 @@ import (
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // dryRunFlags has a use of every flag of run, other than those that select the service.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // The flags reach a running server, which --probe then finds at its listen address.

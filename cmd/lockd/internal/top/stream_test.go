@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/leaktest"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/kit/leaktest"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 // A prober is a client library with background releases.

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/test/harness/clientdriver"
 )
 
 // checkEvery is the interval between a holder's checks. Each costs a round trip to its process.

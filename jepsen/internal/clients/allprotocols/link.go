@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/tcpproxy"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/test/harness/tcpproxy"
 )
 
 // A link relays one client's TCP connections to the nodes, so that a fault can hit between a

@@ -13,7 +13,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestFire(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestMailboxRecoversFromEachOverflow(t *testing.T) {

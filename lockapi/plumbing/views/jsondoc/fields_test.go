@@ -9,11 +9,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // wantJSON ignores the line breaks and tabs in want.

@@ -9,9 +9,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
+	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // TestLockJSON checks the JSON that users' scripts depend on.

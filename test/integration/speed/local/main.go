@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/bench"
+	"github.com/lockd-io/lockd/test/harness/bench"
 )
 
 // roles are the child processes: local ROLE DIRECTORY NAME NUMBER.

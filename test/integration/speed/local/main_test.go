@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/bench"
+	"github.com/lockd-io/lockd/test/harness/bench"
 )
 
 // TestMain lets the test binary act as the child processes.

@@ -10,7 +10,7 @@ import (
 	"os/exec"
 	"strconv"
 
-	"github.com/lockd-io/lockd/internal/harness/bench"
+	"github.com/lockd-io/lockd/test/harness/bench"
 )
 
 // A run is one measurement, with its own directory and child processes.

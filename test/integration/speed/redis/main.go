@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/harness/bench"
 	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
 	_ "github.com/lockd-io/lockd/lockapi/redis" // redis://
+	"github.com/lockd-io/lockd/test/harness/bench"
 )
 
 func main() { bench.Main(compare, os.Args[1:]) }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/harness/bench"
+	"github.com/lockd-io/lockd/test/harness/bench"
 )
 
 // A short run: the servers start, every library works, and no lock has two holders.

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
 	"github.com/lockd-io/lockd/transport/resp/internal/script/frame"
 	"github.com/lockd-io/lockd/transport/resp/internal/script/scripttest"

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/leaktest"
-	"github.com/lockd-io/lockd/internal/testing/testsize"
+	"github.com/lockd-io/lockd/test/kit/leaktest"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 	"github.com/lockd-io/lockd/transport/resp/internal/data/datatest"
 	"github.com/lockd-io/lockd/transport/resp/internal/script"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/lockd-io/lockd/internal/testing/redistest"
+	"github.com/lockd-io/lockd/test/kit/redistest"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 	"github.com/lockd-io/lockd/transport/resp/internal/data/datatest"
 )

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 	"github.com/lockd-io/lockd/transport/resp/internal/data/datatest"
 	"github.com/lockd-io/lockd/transport/resp/internal/script/interpreter"

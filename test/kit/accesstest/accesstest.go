@@ -1,0 +1,22 @@
+// Package accesstest opens policies for tests.
+package accesstest
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/transport/serving/access"
+)
+
+// Open returns a guard for a policy, and closes it when the test ends.
+func Open(t testing.TB, policy string) *access.Guard {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "policy.yaml")
+	require.NoError(t, os.WriteFile(file, []byte(policy), 0o600))
+	guard, err := access.Open(access.Options{Policy: file})
+	require.NoError(t, err)
+	t.Cleanup(guard.Close)
+	return guard
+}

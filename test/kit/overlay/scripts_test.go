@@ -1,0 +1,46 @@
+package overlay
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/lockd-io/lockd/test/kit/require"
+)
+
+func TestScriptMarkers(t *testing.T) {
+	faultsIn := func(text string) (root string, faults map[string]*Fault, err error) {
+		root = t.TempDir()
+		require.NoError(t, os.CopyFS(root, fstest.MapFS{"src/a.py": {Data: []byte(text)}}))
+		faults, err = Faults(root)
+		return root, faults, err
+	}
+	const source = "# fault:late sent -> now()\na = sent\nb = sent\n  # fault:late 1 -> 22\n  c = 1\n"
+	root, faults, err := faultsIn(source)
+	require.NoError(t, err)
+	to := t.TempDir()
+	require.NoError(t, faults["late"].Mutant.CopyScripts(root, "src", to))
+	got, err := os.ReadFile(filepath.Join(to, "src", "a.py"))
+	require.NoError(t, err)
+	if want := strings.NewReplacer("a = sent", "a = now()", "c = 1", "c = 22").Replace(source); string(got) != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	for _, text := range []string{"# fault:x a -> b\nc\n", "# fault:x a -> b\na + a\n", "# fault:x skip\nskip\n"} {
+		if _, _, err := faultsIn(text); err == nil {
+			t.Errorf("%q was accepted", text)
+		}
+	}
+}
+
+func TestInstalledPackagesAreSkipped(t *testing.T) {
+	root := t.TempDir()
+	require.NoError(t, os.CopyFS(root, fstest.MapFS{"src/node_modules/a.js": {Data: []byte("// fault:x\nx\n")}}))
+	_, err := Faults(root)
+	require.NoError(t, err)
+	to := t.TempDir()
+	require.NoError(t, Mutant{}.CopyScripts(root, "src", to))
+	_, err = os.Stat(filepath.Join(to, "src", "node_modules"))
+	require.True(t, os.IsNotExist(err), "node_modules was copied")
+}

@@ -1,0 +1,95 @@
+//go:build unix
+
+// Package redistest runs a redis-server that tests can kill and pause.
+package redistest
+
+import (
+	"bytes"
+	"context"
+	"net"
+	"os/exec"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/maintnotifications"
+
+	"github.com/lockd-io/lockd/test/kit/pause"
+	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/require"
+)
+
+// startTimeout bounds the wait for a server to start.
+const startTimeout = time.Minute
+
+// A Server is a restartable redis-server on loopback, with its own directory.
+type Server struct {
+	// Address is its HOST:PORT.
+	Address string
+	// Client is connected to it.
+	Client *redis.Client
+
+	t         *testing.T
+	dir       string
+	persist   bool
+	arguments []string
+	process   *exec.Cmd
+	output    bytes.Buffer // read it only after Kill
+}
+
+// Start starts a server that stops when the test ends. If persist is set, its keys survive Kill.
+// The arguments come first on its command line.
+func Start(t *testing.T, persist bool, arguments ...string) *Server {
+	t.Helper()
+	s := &Server{Address: porttest.Address(t), t: t, dir: t.TempDir(), persist: persist, arguments: arguments}
+	s.Client = redis.NewClient(&redis.Options{
+		Addr: s.Address, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
+	})
+	t.Cleanup(func() { _ = s.Client.Close() })
+	s.Restart()
+	t.Cleanup(s.Kill)
+	return s
+}
+
+// URL returns the URL of database 0.
+func (s *Server) URL() string { return "redis://" + s.Address + "/0" }
+
+// Restart starts the server after Kill and waits until it responds.
+func (s *Server) Restart() {
+	s.t.Helper()
+	keep := "no"
+	if s.persist {
+		keep = "yes"
+	}
+	_, port, _ := net.SplitHostPort(s.Address)
+	s.process = exec.Command("redis-server", s.arguments...)
+	s.process.Args = append(s.process.Args,
+		"--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", keep, "--dir", s.dir)
+	s.process.Stdout, s.process.Stderr = &s.output, &s.output
+	if err := s.process.Start(); err != nil {
+		s.t.Fatalf("%v: install redis-server", err)
+	}
+	for began := time.Now(); s.Client.Ping(context.Background()).Err() != nil; time.Sleep(10 * time.Millisecond) {
+		if time.Since(began) > startTimeout {
+			s.Kill()
+			s.t.Fatalf("redis-server on port %s does not respond:\n%s", port, s.output.String())
+		}
+	}
+}
+
+// Kill ends the server with SIGKILL.
+func (s *Server) Kill() {
+	_ = s.process.Process.Kill()
+	_ = s.process.Wait() // it was killed
+}
+
+// Pause suspends the process until Continue, and waits until it has stopped. To clients this looks
+// like a network partition.
+func (s *Server) Pause() {
+	s.t.Helper()
+	require.NoError(s.t, pause.Processes(s.process.Process))
+}
+
+// Continue resumes the process after Pause.
+func (s *Server) Continue() { _ = s.process.Process.Signal(syscall.SIGCONT) }

@@ -1,0 +1,87 @@
+package servers
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/lockd-io/lockd/test/kit/require"
+)
+
+// Program returns the absolute path of the lockd under test: $TEST_LOCKD, which make sets, or else
+// a build of this tree. A test process builds at most once.
+func Program(t testing.TB) string {
+	t.Helper()
+	program, err := FindProgram()
+	require.NoError(t, err)
+	return program
+}
+
+// Jepsen returns the absolute path of the lockd-jepsen under test, which is next to Program.
+func Jepsen(t testing.TB) string {
+	t.Helper()
+	program := filepath.Join(filepath.Dir(Program(t)), "lockd-jepsen")
+	if os.Getenv("TEST_LOCKD") == "" {
+		_, err := buildJepsen()
+		require.NoError(t, err, "build lockd-jepsen")
+	}
+	_, err := os.Stat(program) // makes the file an input of the cached result
+	require.NoError(t, err, "want lockd-jepsen next to $TEST_LOCKD: run make build")
+	return program
+}
+
+// NextLevel returns the absolute path of this tree's lockd with one more feature level, for upgrade
+// tests: see fsm/level_next.go. It recompiles nearly everything, so -short tests must not call it.
+func NextLevel(t testing.TB) string {
+	t.Helper()
+	program, err := buildNextLevel()
+	require.NoError(t, err, "build lockd with -tags=nextlevel")
+	return program
+}
+
+// FindProgram is Program for TestMain. The test cache records only what happens during m.Run, so a
+// test must also call Program if its cached result is to expire when lockd changes.
+func FindProgram() (string, error) {
+	program := os.Getenv("TEST_LOCKD")
+	if program == "" {
+		var err error
+		if program, err = buildLockd(); err != nil {
+			return "", fmt.Errorf("build lockd: %w", err)
+		}
+	}
+	if _, err := os.Stat(program); err != nil { // makes the file an input of the cached result
+		return "", err
+	}
+	return filepath.Abs(program)
+}
+
+var (
+	buildLockd  = sync.OnceValues(func() (string, error) { return build("lockd", "lockd") })
+	buildJepsen = sync.OnceValues(func() (string, error) { return build("lockd-jepsen", "lockd-jepsen") })
+
+	// The tags are those of make test-system, whose compiled packages it can then reuse.
+	buildNextLevel = sync.OnceValues(func() (string, error) {
+		return build("lockd-next", "lockd", "-tags=grpcnotrace,nextlevel")
+	})
+)
+
+// build builds into bin, because no test could remove a temporary directory that all share.
+func build(name, command string, flags ...string) (string, error) {
+	out, err := exec.Command("go", "list", "-m", "-f={{.Dir}}", "github.com/lockd-io/lockd").Output()
+	if err != nil {
+		return "", fmt.Errorf("find the module: %w", err)
+	}
+	root := strings.TrimSpace(string(out))
+	program := filepath.Join(root, "bin", "test", name)
+	partial := fmt.Sprint(program, ".", os.Getpid()) // another test process might be running program
+	args := slices.Concat([]string{"build", "-C", root}, flags, []string{"-o", partial, "./cmd/" + command})
+	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("%w\n%s", err, out)
+	}
+	return program, os.Rename(partial, program)
+}

@@ -1,0 +1,17 @@
+package servers
+
+import (
+	"testing"
+
+	"github.com/lockd-io/lockd/test/harness/tcpproxy"
+	"github.com/lockd-io/lockd/test/kit/require"
+)
+
+// Proxy starts a proxy on loopback for the duration of the test.
+func Proxy(t testing.TB, handle func(*tcpproxy.Conn)) *tcpproxy.Proxy {
+	t.Helper()
+	p, err := tcpproxy.Listen("127.0.0.1:0", handle)
+	require.NoError(t, err)
+	t.Cleanup(p.Close)
+	return p
+}

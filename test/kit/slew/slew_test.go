@@ -1,0 +1,23 @@
+//go:build linux && amd64
+
+package slew
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/testsize"
+)
+
+func TestRates(t *testing.T) {
+	testsize.Large(t)
+	for clock, want := range map[Clock]string{Slow: "11 11 12 12", Fast: "13 13 12 12", FastOscillator: "13 13 13 12"} {
+		out, err := exec.Command(clock.Build(t, "../../..", "test/kit/slew/testdata/rates")).Output()
+		require.NoError(t, err)
+		if got := strings.TrimSpace(string(out)); got != want {
+			t.Errorf("%s: the monotonic, boot, raw and wall clocks count %s twelfths; want %s", clock, got, want)
+		}
+	}
+}
