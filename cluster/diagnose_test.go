@@ -9,10 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/kit/logtest"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A client of an embedded node that cannot find its peers logs why it waits, and its errors say so.
@@ -29,8 +31,8 @@ func TestEmbeddedClientExplainsWait(t *testing.T) {
 	require.NoError(t, err)
 	defer client.Close(t.Context())
 	const want = "found 1 of 3 empty nodes to form a cluster (no response from 127.0.0.1:2"
-	require.Eventually(t, "a diagnosis", func() bool { return strings.Contains(n.internal().Diagnose().Error(), want) })
-	require.Eventually(t, "a warning", func() bool { return strings.Contains(log.String(), "found 1 of 3") })
+	waitfor.Condition(t, "a diagnosis", func() bool { return strings.Contains(n.internal().Diagnose().Error(), want) })
+	waitfor.Condition(t, "a warning", func() bool { return strings.Contains(log.String(), "found 1 of 3") })
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
 	_, err = client.Inspect(ctx, "x")

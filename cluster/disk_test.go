@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
 	"github.com/lockd-io/lockd/test/kit/logtest"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A node keeps fewer log entries only while its disk is nearly full, and logs each change.
@@ -28,6 +28,6 @@ func TestDiskSpaceChanges(t *testing.T) {
 		n.adaptToSpace(before, c.space)
 		before = c.space
 		wantEqual(t, c.logged, n.raft.ReloadableConfig().TrailingLogs, c.trailing)
-		require.Eventually(t, c.logged, func() bool { return strings.Contains(log.String(), c.logged) })
+		waitfor.Condition(t, c.logged, func() bool { return strings.Contains(log.String(), c.logged) })
 	}
 }

@@ -4,8 +4,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 // A follower that has installed a snapshot knows that it has its entries, so it does not install a

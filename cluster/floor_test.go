@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/plumbing/backup"
 	"github.com/lockd-io/lockd/fsm"
@@ -18,8 +20,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -225,7 +227,7 @@ func TestTokensPassStrayCluster(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	w.grant("x")
 	seen, attempt := newTestCluster(t, 1, nil).grant("x"), 0
-	require.Eventually(t, "a higher token", func() bool {
+	waitfor.Condition(t, "a higher token", func() bool {
 		attempt++
 		return w.grant(strconv.Itoa(attempt)).Token > seen.Token+1_000_000 // more than grants can add
 	})
@@ -251,13 +253,13 @@ func TestFleetRecoversWithWrongClock(t *testing.T) {
 	for name, year := range map[string]int{"ahead": 2036, "behind": 2027} {
 		t.Run(name, func(t *testing.T) {
 			all := startFleetIn(t, year, 2031, 2031)
-			require.Eventually(t, "three voters", func() bool { return len(all[0].voterIDs()) == 3 })
+			waitfor.Condition(t, "three voters", func() bool { return len(all[0].voterIDs()) == 3 })
 			require.NoError(t, errors.Join(all[1].Close(), all[2].Close()))
-			require.Eventually(t, "the declaration", func() bool {
+			waitfor.Condition(t, "the declaration", func() bool {
 				_, err := all[0].internal().DeclareLost()
 				return err == nil
 			})
-			require.Eventually(t, "the retirement", func() bool { return errors.Is(all[0].Err(), ErrRetired) })
+			waitfor.Condition(t, "the retirement", func() bool { return errors.Is(all[0].Err(), ErrRetired) })
 			_ = all[0].Close()
 			now := startOf(2031) + api.WallTime(time.Minute)
 			for i, old := range all {
@@ -270,7 +272,7 @@ func TestFleetRecoversWithWrongClock(t *testing.T) {
 				t.Cleanup(func() { _ = n.Close() })
 				all[i] = n
 			}
-			require.Eventually(t, "the restore", func() bool { return len(all[0].members.Members()) > 1 })
+			waitfor.Condition(t, "the restore", func() bool { return len(all[0].members.Members()) > 1 })
 			require.True(t, len(all[0].machine.Predecessors()) == 1, "nothing was restored")
 			if last := all[0].machine.View().LastToken(); last < fsm.FloorAt(now) || tokenLead(last, now) > leadTolerated {
 				t.Errorf("the counter is at %v, want about %v", last, fsm.FloorAt(now))
@@ -284,12 +286,12 @@ func TestFleetRecoversWithWrongClock(t *testing.T) {
 //fault:restarted-voter-sets-floor
 func TestRestartedVoterWaitsForClocks(t *testing.T) {
 	all := startFleetIn(t, 2036, 2031)
-	require.Eventually(t, "a standby", func() bool { return len(all[0].members.Members()) == 2 })
+	waitfor.Condition(t, "a standby", func() bool { return len(all[0].members.Members()) == 2 })
 	require.NoError(t, errors.Join(all[0].Close(), all[1].Close()))
 	voter, err := openNode(all[0].cfg, all[0].hooks)
 	require.NoError(t, err)
 	defer voter.Close()
-	require.Eventually(t, "a takeover", func() bool { return voter.machine.Facts().Term > all[0].machine.Facts().Term })
+	waitfor.Condition(t, "a takeover", func() bool { return voter.machine.Facts().Term > all[0].machine.Facts().Term })
 	token := voter.machine.View().LastToken()
 	if voter.pilot.Suspended() { // afterwards, one clock is all that there is
 		wantOf2031(t, token)
@@ -316,7 +318,7 @@ func startFleetIn(t *testing.T, years ...int) (all []*Node) {
 		all = append(all, n)
 	}
 	for _, n := range all {
-		require.Eventually(t, "a ready replica", func() bool { return n.Ready() == nil })
+		waitfor.Condition(t, "a ready replica", func() bool { return n.Ready() == nil })
 	}
 	return all
 }

@@ -12,14 +12,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/assert"
 	"github.com/lockd-io/lockd/test/kit/logtest"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // acquireAtLatest returns a command that requires LevelLatest: see fsm/api/level_next.go.
@@ -168,20 +170,20 @@ func TestUpgradeWaitsForSpares(t *testing.T) {
 	old := startReplica(t, "old", testHooks{knows: api.LevelFirst})
 	require.NoError(t, old.WaitReady(t.Context()))
 	next := startReplica(t, "next", testHooks{}, old)
-	require.Eventually(t, "a standby", func() bool { return len(next.members.Nodes()) == 2 })
+	waitfor.Condition(t, "a standby", func() bool { return len(next.members.Nodes()) == 2 })
 	require.NoError(t, old.Stop(t.Context()))
 	standby := startReplica(t, "standby", testHooks{}, next)
-	require.Eventually(t, "only new members", func() bool {
+	waitfor.Condition(t, "only new members", func() bool {
 		_, stays := next.members.Member("old")
 		return !stays && !standby.isSpare()
 	})
 	spare := startReplica(t, "spare", testHooks{knows: api.LevelFirst}, next)
-	require.Eventually(t, "the spare to be in the way", func() bool {
+	waitfor.Condition(t, "the spare to be in the way", func() bool {
 		u, _ := next.internal().Finalize(t.Context(), true)
 		return strings.Contains(strings.Join(u.Missing(), " "), "spare")
 	})
 	require.NoError(t, spare.Stop(t.Context()))
-	require.Eventually(t, "the upgrade to be finalized", func() bool {
+	waitfor.Condition(t, "the upgrade to be finalized", func() bool {
 		u, err := next.internal().Finalize(t.Context(), false)
 		return err == nil && u.Level == api.LevelLatest
 	})
@@ -195,7 +197,7 @@ func TestUpgradeLeavesOldReplicaUnready(t *testing.T) {
 	current := startReplica(t, "current", testHooks{})
 	require.NoError(t, current.WaitReady(t.Context()))
 	old := startReplica(t, "old", testHooks{knows: api.LevelFirst}, current)
-	require.Eventually(t, "the explanations", func() bool {
+	waitfor.Condition(t, "the explanations", func() bool {
 		err := old.internal().Readiness()
 		require.True(t, err != nil, "the replica is ready")
 		return strings.Contains(err.Error(), why) &&

@@ -3,12 +3,13 @@ package cluster
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A node that responds at an absent member's address says nothing about that member's build.

@@ -9,9 +9,11 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // The service runs alone, serves only its own routes, and exits cleanly on SIGTERM.
@@ -33,9 +35,9 @@ func TestFleet(t *testing.T) {
 			return strings.HasPrefix(string(body), want)
 		}
 	}
-	require.Eventually(t, "readiness", responds(http.MethodGet, "/debug/lockd/readyz", "ready"))
-	require.Eventually(t, "an invoice", responds(http.MethodPost, "/invoices/17", "billed"))
-	require.Eventually(t, "the prices", responds(http.MethodGet, "/prices", "10 EUR"))
+	waitfor.Condition(t, "readiness", responds(http.MethodGet, "/debug/lockd/readyz", "ready"))
+	waitfor.Condition(t, "an invoice", responds(http.MethodPost, "/invoices/17", "billed"))
+	waitfor.Condition(t, "the prices", responds(http.MethodGet, "/prices", "10 EUR"))
 	require.True(t, responds(http.MethodGet, "/debug/vars", "404")(), "the service shows its command line")
 	service.signal(syscall.SIGTERM)
 	service.success()

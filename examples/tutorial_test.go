@@ -13,10 +13,12 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/servers"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 const tutorialPage = "../docs/tutorial.md"
@@ -204,7 +206,7 @@ func (r *reader) await(shown string, replicas ...*servers.Process) (found *serve
 			}
 		}
 	}()
-	require.Eventually(r.t, "a replica prints "+shown, func() bool {
+	waitfor.Condition(r.t, "a replica prints "+shown, func() bool {
 		for _, replica := range replicas {
 			if matches(replica.Output(), shown) {
 				found = replica
@@ -220,7 +222,7 @@ func (r *reader) inspect(script, shown string) {
 	r.t.Helper()
 	var output string
 	defer func() { r.t.Log(output) }()
-	require.Eventually(r.t, "the commands print\n"+shown, func() bool {
+	waitfor.Condition(r.t, "the commands print\n"+shown, func() bool {
 		output = r.run(script)
 		// The next step needs this number, which matches ignores.
 		return matches(output, shown) && strings.Contains(output, "tolerates the failure of 1 voter")
@@ -232,7 +234,7 @@ func (r *reader) inspect(script, shown string) {
 func (r *reader) freeze(leader *servers.Process) {
 	r.t.Helper()
 	ledger := filepath.Join(r.dir, "invoices.txt")
-	require.Eventually(r.t, "the leader is frozen during an invoice", func() bool {
+	waitfor.Condition(r.t, "the leader is frozen during an invoice", func() bool {
 		fence, err := os.Open(ledger + ".fence")
 		require.NoError(r.t, err)
 		defer fence.Close()
@@ -251,7 +253,7 @@ func (r *reader) freeze(leader *servers.Process) {
 func (r *reader) interrupt(replica *servers.Process, shown string) {
 	r.t.Helper()
 	replica.Signal(os.Interrupt)
-	require.Eventually(r.t, "the replica exits", func() bool { return !replica.Running() })
+	waitfor.Condition(r.t, "the replica exits", func() bool { return !replica.Running() })
 	r.expect(replica.Output(), shown)
 	require.True(r.t, replica.Cmd.ProcessState.Success(), "want exit code 0 after\n"+replica.Output())
 }

@@ -3,9 +3,10 @@ package fsm
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/test/kit/assert"
 )
 
 // TestEndedInPieces: a session that has ended is unknown immediately, and gets nothing that becomes

@@ -6,8 +6,9 @@ import (
 	"io"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A workload has a state machine with many sessions, which hold many names, and the next entry.

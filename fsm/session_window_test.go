@@ -3,9 +3,10 @@ package fsm
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
-	"github.com/lockd-io/lockd/test/kit/assert"
 )
 
 // TestSlotsAreReused: a session's command 1 stays outstanding for a long time, and later ones do

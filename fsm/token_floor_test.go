@@ -6,9 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/test/kit/orders"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func startOf(year int) api.WallTime {

@@ -3,8 +3,9 @@ package fsm
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A node can peek for every request. If that cloned a tree, each entry would copy what it modifies.

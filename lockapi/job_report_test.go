@@ -6,11 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/oneshot"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestJobReportsCarryEveryField(t *testing.T) {

@@ -15,11 +15,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/internal/expiry"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/test/kit/orders"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // issueChain returns a client's certificate, its intermediate CA and its root, which expire in the

@@ -5,9 +5,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/test/kit/logtest"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // Both nodes learn why they cannot connect, whichever of them rejects the other.
@@ -27,7 +29,7 @@ func TestAnotherFleetIsExplained(t *testing.T) {
 			p := openPort(t, Options{Credentials: own, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 			_, err = Dial(t.Context(), p.Addr().String(), KindControl, Identity{ID: "n2"}, Key{}, other, nil)
 			require.ErrorIs(t, err, certs.ErrFleetKey)
-			require.Eventually(t, "the acceptor logs the reason", func() bool {
+			waitfor.Condition(t, "the acceptor logs the reason", func() bool {
 				return strings.Contains(log.String(), "the fleet's key or name differs")
 			})
 		})

@@ -6,10 +6,11 @@ import (
 	"os"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/capability"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestExactlyOneOfPeersDiscoverAndAlone(t *testing.T) {

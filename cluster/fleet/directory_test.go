@@ -11,13 +11,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // listDefault is list for a replica with the default directory and ID. It also returns the
@@ -48,7 +50,7 @@ func (f *testFleet) requireStored(r *testReplica) {
 
 func (f *testFleet) awaitWaiting(r *testReplica, text string) {
 	f.t.Helper()
-	require.Eventually(f.t, "the status: "+text, func() bool { return strings.Contains(r.status().Waiting, text) })
+	waitfor.Condition(f.t, "the status: "+text, func() bool { return strings.Contains(r.status().Waiting, text) })
 }
 
 // The only voter restarts at a new address. It takes no part in Raft while a listed address is
@@ -66,7 +68,7 @@ func TestDefaultDirectoryMoves(t *testing.T) {
 	require.NoError(t, os.Rename(dir, moved))
 	silent := f.list()
 	second := f.launch(c)
-	require.Eventually(t, "the wait for the silent address", func() bool {
+	waitfor.Condition(t, "the wait for the silent address", func() bool {
 		require.True(t, second.status().Leader == "", "it leads before every address has responded")
 		return strings.Contains(second.status().Waiting, "not a copy: no response from "+silent.Listen)
 	})
@@ -106,7 +108,7 @@ func TestCopiedDefaultDirectory(t *testing.T) {
 			c, dir := f.listDefault()
 			original := f.open(c)[0]
 			f.hold(original, "x")
-			require.Eventually(t, "the founder's last write", func() bool {
+			waitfor.Condition(t, "the founder's last write", func() bool {
 				record, err := datadir.ReadIdentity(dir)
 				return err == nil && len(record.InitialMembers) == 0
 			})
@@ -192,7 +194,7 @@ func TestEndLeavesARecord(t *testing.T) {
 	crashed := f.start(1)[0]
 	f.awaitShape([]*testReplica{last, crashed}, 1, 1)
 	f.crash(crashed)
-	require.Eventually(t, "the leader notices the crash", func() bool { // or it would promote the standby
+	waitfor.Condition(t, "the leader notices the crash", func() bool { // or it would promote the standby
 		return !slices.ContainsFunc(last.status().Nodes, func(n admin.NodeStatus) bool { return !n.Voter && n.Alive })
 	})
 	f.leave(last)

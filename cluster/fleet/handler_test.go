@@ -13,14 +13,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
@@ -75,7 +77,7 @@ func TestHandlerInEveryRole(t *testing.T) {
 			"readyz": "ready", "metrics": "lockd_findings", "ui": "<html", "ui/nodes.js": "Standby",
 			"v1/locks?prefix=inv": "invoice", "v1/jobs": `"jobs"`, "v1/findings": `"findings"`,
 		} {
-			require.Eventually(t, r.ID()+" to serve "+path, func() bool {
+			waitfor.Condition(t, r.ID()+" to serve "+path, func() bool {
 				got := send(t, r, http.MethodGet, path)
 				return got.Code == http.StatusOK && strings.Contains(got.Body.String(), want)
 			})
@@ -92,7 +94,7 @@ func TestHandlerInEveryRole(t *testing.T) {
 	f.requireManaged(spare)
 
 	f.crash(without(all, spare)...)
-	require.Eventually(t, "the spare to report the quorum loss", func() bool {
+	waitfor.Condition(t, "the spare to report the quorum loss", func() bool {
 		return strings.Contains(send(t, spare, http.MethodGet, "v1/findings").Body.String(), "lockd fleet recover")
 	})
 	require.True(t, send(t, spare, http.MethodGet, "v1/locks").Code == http.StatusServiceUnavailable,

@@ -6,10 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // declareLost is lockd fleet recover. It returns the lost cluster's ID.
@@ -32,14 +34,14 @@ func TestSecondLossKeepsTheRestoredLog(t *testing.T) {
 	survivors := without(all, voter)
 	f.hold(voter, "x")
 	held := voter.status().AppliedIndex
-	require.Eventually(t, "the survivors' logs to have the session", func() bool {
+	waitfor.Condition(t, "the survivors' logs to have the session", func() bool {
 		return min(survivors[0].status().AppliedIndex, survivors[1].status().AppliedIndex) >= held
 	})
 	f.crash(voter)
 	first := f.declareLost(survivors[0])
 
 	for _, r := range survivors {
-		require.Eventually(t, "a survivor to give up its old log for the restored one", func() bool {
+		waitfor.Condition(t, "a survivor to give up its old log for the restored one", func() bool {
 			record, err := datadir.ReadIdentity(r.config.DataDir)
 			return err == nil && record.Previous.Cluster.String() == first && record.Previous.LastIndex == 0
 		})
@@ -50,7 +52,7 @@ func TestSecondLossKeepsTheRestoredLog(t *testing.T) {
 	}
 	f.crash(founder)
 	second := f.declareLost(without(survivors, founder)[0])
-	require.Eventually(t, "a restore of the successor's log", func() bool {
+	waitfor.Condition(t, "a restore of the successor's log", func() bool {
 		return strings.Contains(f.log.String(), "from_cluster="+second)
 	})
 }
@@ -64,7 +66,7 @@ func (f *testFleet) loseTheVoter() (voter, survivor *testReplica) {
 	survivor = f.open(c)[0]
 	f.store(voter)
 	stored := voter.status().AppliedIndex
-	require.Eventually(f.t, "the survivor's log to have the value", func() bool {
+	waitfor.Condition(f.t, "the survivor's log to have the value", func() bool {
 		return survivor.status().AppliedIndex >= stored
 	})
 	voter.kill()
@@ -96,7 +98,7 @@ func TestReplacingEveryReplicaTwice(t *testing.T) {
 	f.crash(survivor)
 	second := f.launch(f.list())
 	f.awaitWaiting(second, "no cluster yet")
-	require.Eventually(t, "readiness", func() bool { return second.Ready() == nil })
+	waitfor.Condition(t, "readiness", func() bool { return second.Ready() == nil })
 	require.True(t, second.Health() != nil, "a cluster has formed next to a replica that knows of the old one")
 	f.leave(first)
 	f.token(second)
@@ -109,6 +111,6 @@ func TestLastReplicaClosesInTheGracePeriod(t *testing.T) {
 	voter, survivor := f.loseTheVoter()
 	f.unlist(voter)
 	f.declareLost(survivor)
-	require.Eventually(t, "the restore", func() bool { return strings.Contains(f.log.String(), "restored a backup") })
+	waitfor.Condition(t, "the restore", func() bool { return strings.Contains(f.log.String(), "restored a backup") })
 	require.NoError(t, survivor.Close(t.Context()))
 }

@@ -13,14 +13,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/election"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving"
 	"github.com/lockd-io/lockd/transport/serving/agent"
 )
@@ -142,7 +144,7 @@ func TestVotersSpreadOverZones(t *testing.T) {
 	for _, zone = range []string{"b", "c"} {
 		all = append(all, f.start(1)...)
 	}
-	require.Eventually(t, "one voter in each zone", func() bool {
+	waitfor.Condition(t, "one voter in each zone", func() bool {
 		zones := map[string]bool{}
 		for _, r := range f.awaitShape(all, 3, 2) {
 			zones[r.config.Zone] = true
@@ -179,7 +181,7 @@ func TestTwoClustersMeet(t *testing.T) {
 	f.mu.Lock()
 	f.listed = []string{older.config.Listen, younger.config.Listen}
 	f.mu.Unlock()
-	require.Eventually(t, "the younger cluster to end", func() bool { return younger.status().ClusterID == id })
+	waitfor.Condition(t, "the younger cluster to end", func() bool { return younger.status().ClusterID == id })
 	next := f.hold(older, "x")
 	require.True(t, !held.Valid() && time.Now().After(lease), "two holders")
 	require.True(t, next.Token > held.Token, "the token did not rise")
@@ -201,7 +203,7 @@ func TestQuorumLoss(t *testing.T) {
 	require.NoError(t, held.Store(t.Context(), "kept"))
 	err := holdWithoutSession(f.context(), survivor)
 	require.NoError(t, err)
-	require.Eventually(t, "the survivor's log to have the value", func() bool {
+	waitfor.Condition(t, "the survivor's log to have the value", func() bool {
 		return survivor.status().AppliedIndex >= max(all[1].status().AppliedIndex, all[2].status().AppliedIndex)
 	})
 	_, err = admin.Of(survivor.node.Server().Node()).DeclareLost()
@@ -290,7 +292,7 @@ func TestWaitIsExplained(t *testing.T) {
 			c := f.list()
 			change(f, &c)
 			r := f.launch(c)
-			require.Eventually(t, "the reason in an error, in Health and in the log", func() bool {
+			waitfor.Condition(t, "the reason in an error, in Health and in the log", func() bool {
 				ctx, cancel := context.WithTimeout(t.Context(), heartbeat)
 				defer cancel()
 				_, err := r.Mutex("x").Acquire(ctx)
@@ -309,10 +311,10 @@ func TestReadinessOutlastsTheCluster(t *testing.T) {
 	all := f.start(2)
 	voter := f.awaitShape(all, 1, 1)[0]
 	survivor := without(all, voter)[0]
-	require.Eventually(t, "readiness", func() bool { return survivor.Ready() == nil })
+	waitfor.Condition(t, "readiness", func() bool { return survivor.Ready() == nil })
 	first := survivor.node.Server()
 	f.crash(voter)
-	require.Eventually(t, "a new node", func() bool {
+	waitfor.Condition(t, "a new node", func() bool {
 		require.NoError(t, survivor.Ready())
 		_, _ = admin.Of(survivor).DeclareLost() // refused until the replica is adrift
 		return survivor.node.Server() != first
@@ -327,7 +329,7 @@ func TestCloseHandsOverTheVote(t *testing.T) {
 	all := f.start(2)
 	voter := f.awaitShape(all, 1, 1)[0]
 	standby := without(all, voter)[0]
-	require.Eventually(t, "readiness", func() bool { return standby.Ready() == nil })
+	waitfor.Condition(t, "readiness", func() bool { return standby.Ready() == nil })
 	require.NoError(t, voter.Close(t.Context()))
 	f.token(standby)
 }
@@ -354,7 +356,7 @@ func TestAlone(t *testing.T) {
 	t.Setenv("TMPDIR", temporary)
 	r, err := Open(t.Context(), Config{Alone: true})
 	require.NoError(t, err)
-	require.Eventually(t, "readiness", func() bool { return r.Ready() == nil })
+	waitfor.Condition(t, "readiness", func() bool { return r.Ready() == nil })
 	mux := http.NewServeMux()
 	mux.Handle("/debug/lockd/", r.Handler())
 	mux.Handle("GET /stripped/", http.StripPrefix("/stripped", r.Handler()))

@@ -3,7 +3,8 @@ package fleet
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 

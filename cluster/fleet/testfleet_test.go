@@ -10,11 +10,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/test/kit/logtest"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 const (
@@ -166,7 +168,7 @@ func (r *testReplica) status() admin.Status {
 // them alive, and returns the voters.
 func (f *testFleet) awaitShape(all []*testReplica, voters, standbys int) (voting []*testReplica) {
 	f.t.Helper()
-	require.Eventually(f.t, fmt.Sprintf("%d voters and %d standbys", voters, standbys), func() bool {
+	waitfor.Condition(f.t, fmt.Sprintf("%d voters and %d standbys", voters, standbys), func() bool {
 		first := all[0].status()
 		leader := slices.IndexFunc(all, func(r *testReplica) bool { return r.ID() == first.Leader })
 		if leader < 0 {

@@ -9,12 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/test/kit/logtest"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/resp"
 )
 
@@ -69,7 +71,7 @@ func TestClientCertificatesAreReported(t *testing.T) {
 		require.NoError(t, err)
 		return body
 	}
-	require.Eventually(t, "the metrics have four clients", func() bool {
+	waitfor.Condition(t, "the metrics have four clients", func() bool {
 		return strings.Contains(page("/metrics", operator), `{check="client-certificate",severity="warning"} 4`)
 	})
 	earliest := fmt.Sprintln("lockd_client_certificate_expiry_timestamp_seconds", float64(ending(-1).Until.Unix()))

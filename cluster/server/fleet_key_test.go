@@ -11,15 +11,17 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/assert"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -118,7 +120,7 @@ func TestFleetClientIsToldTheRemedy(t *testing.T) {
 	} {
 		b, err := remote.Open([]string{s.address()}, o)
 		require.NoError(t, err)
-		require.Eventually(t, want, func() bool {
+		waitfor.Condition(t, want, func() bool {
 			unreached, is := errors.AsType[*remote.UnreachedError](b.Diagnose())
 			return is && strings.Contains(unreached.Diagnosis(), want) &&
 				strings.Contains(unreached.Diagnosis(), "LOCKD_FLEET_KEY")
@@ -140,7 +142,7 @@ func TestLeftoverFleetKeyIsNamed(t *testing.T) {
 	b, err := remote.Open([]string{at}, o)
 	require.NoError(t, err)
 	defer b.Close()
-	require.Eventually(t, "gRPC's error to name the key", func() bool { return named(b.Diagnose()) })
+	waitfor.Condition(t, "gRPC's error to name the key", func() bool { return named(b.Diagnose()) })
 	web, err := operator.Open([]string{at}, o)
 	require.NoError(t, err)
 	defer web.Close()

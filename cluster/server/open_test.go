@@ -13,10 +13,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/test/kit/logtest"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/serving/host"
 )
@@ -65,7 +67,7 @@ func TestConfigTakesEffect(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, strings.Contains(string(lines), "GET /v1/sessions"), "the audit log has "+string(lines))
 	for _, want := range []string{"a protocol's bug", "cannot serve", "cannot drain"} {
-		require.Eventually(t, "the log has "+want, func() bool { return strings.Contains(log.String(), want) })
+		waitfor.Condition(t, "the log has "+want, func() bool { return strings.Contains(log.String(), want) })
 	}
 }
 

@@ -3,10 +3,12 @@ package server
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 func TestReplayCountsNoWaitsOrHolds(t *testing.T) {
@@ -23,7 +25,7 @@ func TestReplayCountsNoWaitsOrHolds(t *testing.T) {
 		require.NoError(t, err)
 		c.Node.Listen = s.address()
 		lockThrough(t, s.address(), remote.Options{})
-		require.Eventually(t, "the hold is counted", func() bool { return count(admin.Of(s.node).Metrics().Holds) > 0 })
+		waitfor.Condition(t, "the hold is counted", func() bool { return count(admin.Of(s.node).Metrics().Holds) > 0 })
 		m := admin.Of(s.node).Metrics()
 		require.NoError(t, s.Close())
 		require.True(t, m.Commands[api.OpAcquire] > earlier, "the log was not replayed")

@@ -6,8 +6,10 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/console"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/exectest"
 	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
@@ -24,7 +26,7 @@ func TestHangupWithoutTerminal(t *testing.T) {
 		node, lines := program(t, cmd)
 		address := awaitLine(t, lines, began)
 		require.NoError(t, node.Process.Signal(syscall.SIGHUP))
-		require.Command(t, "lockd", "run", "--wait", "1m", "--endpoints", address, "x", "--", "true")
+		exectest.Run(t, "lockd", "run", "--wait", "1m", "--endpoints", address, "x", "--", "true")
 		stopProgram(t, node, syscall.SIGTERM)
 	}
 }

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/serve"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A node notifies systemd when it has started, even without its peers, when it has joined them, and

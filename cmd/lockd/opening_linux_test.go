@@ -9,10 +9,10 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // Another process is paused while it opens the lock directory. run still honors its timeout and

@@ -14,8 +14,9 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 

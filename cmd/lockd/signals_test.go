@@ -7,8 +7,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 

@@ -4,7 +4,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/stretchr/testify/assert"
+
 	"github.com/lockd-io/lockd/test/kit/console"
 	"github.com/lockd-io/lockd/test/kit/testsize"
 )

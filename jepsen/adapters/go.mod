@@ -8,6 +8,7 @@ require (
 	github.com/lockd-io/lockd v0.0.0
 	github.com/nats-io/nats.go v1.56.0
 	github.com/redis/go-redis/v9 v9.24.1
+	github.com/stretchr/testify v1.12.1
 	go.etcd.io/etcd/client/v3 v3.7.1
 	k8s.io/apimachinery v0.34.13
 	k8s.io/client-go v0.34.13

@@ -6,9 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"olympos.io/encoding/edn"
-
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A history can be one map per line, a vector, a list, or records.

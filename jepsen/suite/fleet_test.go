@@ -10,8 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/jepsen/internal/fleetbed"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/exectest"
 )
 
 var everyEvent = flag.Bool("every-event", false, "run each event of the workload fleet, even if that exceeds -duration")
@@ -50,7 +52,7 @@ func TestFleet(t *testing.T) {
 func buildReplica(t testing.TB) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "fleetreplica")
-	require.Command(t, "go", "build", "-o", program, "../internal/clients/fleetreplica")
+	exectest.Run(t, "go", "build", "-o", program, "../internal/clients/fleetreplica")
 	return program
 }
 

@@ -12,8 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/jepsen/internal/report"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/exectest"
 )
 
 // Faults of a localTrial.
@@ -158,12 +160,12 @@ func mountLocks(t *testing.T, ext4 bool) (dir string) {
 	dir = t.TempDir()
 	if ext4 {
 		image := filepath.Join(t.TempDir(), "image")
-		require.Command(t, "truncate", "-s", "12M", image)
-		require.Command(t, "mkfs.ext4", "-q", image)
-		require.Command(t, "mount", "-o", "loop", image, dir)
+		exectest.Run(t, "truncate", "-s", "12M", image)
+		exectest.Run(t, "mkfs.ext4", "-q", image)
+		exectest.Run(t, "mount", "-o", "loop", image, dir)
 	} else {
-		require.Command(t, "mount", "-t", "tmpfs", "-o", "size=4M,mode=700", "locks", dir)
+		exectest.Run(t, "mount", "-t", "tmpfs", "-o", "size=4M,mode=700", "locks", dir)
 	}
-	t.Cleanup(func() { require.Command(t, "umount", dir) })
+	t.Cleanup(func() { exectest.Run(t, "umount", dir) })
 	return dir
 }

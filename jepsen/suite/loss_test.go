@@ -10,9 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // announceLosses enables the faults that lose the cluster's state, and reports each to the clients,

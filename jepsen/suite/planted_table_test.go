@@ -5,8 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/overlay"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // together is the workload in which clients of all protocols contend for the same locks, alongside

@@ -16,9 +16,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/overlay"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 var (

@@ -11,7 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 

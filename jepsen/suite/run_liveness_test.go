@@ -11,9 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // checkLiveness runs after the clients have exited and the faults have ended. Every node must serve

@@ -8,11 +8,12 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
-	"github.com/lockd-io/lockd/test/kit/assert"
 )
 
 // reportFaults adds the faults to the report. began is the start of the history.

@@ -8,8 +8,9 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/golden"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // This package cannot import the backends, so the test finds their parameters in their source.

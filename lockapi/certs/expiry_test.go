@@ -7,8 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 const day = 24 * time.Hour

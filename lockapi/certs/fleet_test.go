@@ -10,8 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func keyOf(letter string) []byte { return []byte(strings.Repeat(letter, fleetKeySizeMin)) }

@@ -11,8 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // handshake connects a client to a server and returns each side's error.

@@ -5,12 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/storetest"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // delayDraws delays the requests for revisions until arrive is called. The first one closes sent.
@@ -72,7 +73,7 @@ func assertFenced(t *testing.T, s *store, stale *lockapi.Pending, arrive func())
 	t.Helper()
 	next := storetest.Hold(t, s.client(t).Mutex("x"))
 	arrive()
-	require.Eventually(t, "the acquire ends, or queues again in a new session", func() bool {
+	waitfor.Condition(t, "the acquire ends, or queues again in a new session", func() bool {
 		select {
 		case <-stale.Done():
 			return true

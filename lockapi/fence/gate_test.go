@@ -3,7 +3,7 @@ package fence
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/stretchr/testify/assert"
 )
 
 // Requests with the tokens 6 and 7 have waited for one with 5, and 7 was faster. Then 6 is late.

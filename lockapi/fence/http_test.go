@@ -10,9 +10,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/fence"
-	"github.com/lockd-io/lockd/test/kit/assert"
 )
 
 func byPath(r *http.Request) string { return r.URL.Path }

@@ -12,12 +12,12 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 	"github.com/google/uuid"
+	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/gocronlockd"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/locktest"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // These tests run real schedulers in virtual time, which starts at a full minute.

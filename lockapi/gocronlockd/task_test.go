@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/gocronlockd"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/locktest"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // Virtual time starts on Saturday, 1 January 2000, at midnight UTC.

@@ -8,11 +8,12 @@ import (
 	"time"
 	_ "time/tzdata"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
 	"github.com/lockd-io/lockd/lockapi/job/schedule"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A yearJob is a schedule, and its meaning in code that shares nothing with package schedule.

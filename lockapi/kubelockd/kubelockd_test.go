@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 	"k8s.io/klog/v2"
@@ -18,7 +19,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/kubelockd"
 	"github.com/lockd-io/lockd/lockapi/locktest"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 const name = "operator"

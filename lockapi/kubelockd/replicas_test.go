@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 	"sigs.k8s.io/controller-runtime/pkg/log"
@@ -21,8 +22,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/kubelockd"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 func TestMain(m *testing.M) { servers.MainOrReplica(m, operator) }
@@ -79,7 +80,7 @@ func TestThreeManagers(t *testing.T) {
 	}
 	nextLeader := func(event string) (leader *servers.Process) {
 		began := time.Now()
-		require.Eventually(t, "a leader after "+event, func() bool {
+		waitfor.Condition(t, "a leader after "+event, func() bool {
 			for _, m := range managers {
 				require.True(t, m.Running(), m.Output())
 				if m.Stdout.String() != "" {

@@ -6,10 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A holder does not follow the log. Its cache must nevertheless outlast the recall timeout, and a
@@ -27,7 +29,7 @@ func TestIdleProcessReturnsCachedLock(t *testing.T) {
 	defer other.Close(t.Context())
 
 	x := idle.Mutex("x").WithCache(time.Hour)
-	require.Eventually(t, "a local acquire after a long idle time", func() bool { // a busy host can lose the lease
+	waitfor.Condition(t, "a local acquire after a long idle time", func() bool { // a busy host can lose the lease
 		before := idle.CacheStats().LocalAcquires
 		g, err := x.Acquire(t.Context())
 		require.NoError(t, err)

@@ -12,10 +12,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/local"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // The directory is deleted under its users and recreated by other processes. Both the holder and

@@ -6,7 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/stretchr/testify/assert"
+
 	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 

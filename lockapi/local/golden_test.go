@@ -9,10 +9,11 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/test/kit/golden"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestGoldenFormat(t *testing.T) {

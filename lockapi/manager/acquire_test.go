@@ -7,12 +7,14 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/manager"
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving/agent"
 )
 
@@ -105,7 +107,7 @@ func TestGlobalOrder(t *testing.T) {
 			done <- err
 		}()
 	}
-	require.Eventually(t, "both hold the lock of the first service and wait at the second", func() bool {
+	waitfor.Condition(t, "both hold the lock of the first service and wait at the second", func() bool {
 		return len(one.show("a").Holders) == 2 && len(two.show("b").Waiters) == 2
 	})
 	assert.NoError(t, holder.Release(timed(t)))

@@ -8,9 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/manager"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestTotalOfOneLockHasEveryCounter(t *testing.T) {

@@ -7,12 +7,14 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/manager"
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A pair is a manager with the locks a and b of two services, and c of the second.
@@ -46,7 +48,7 @@ func (p *pair) fail(t *testing.T, meanwhile func(cancel func())) *manager.Acquir
 		_, err := p.AcquireAll(ctx, "c", "b", "a")
 		done <- err
 	}()
-	require.Eventually(t, "it waits for b and holds a", func() bool {
+	waitfor.Condition(t, "it waits for b and holds a", func() bool {
 		return len(p.two.show("b").Waiters) == 1 && len(p.one.show("a").Holders) == 1
 	})
 	meanwhile(cancel)
@@ -127,7 +129,7 @@ func TestRollBackIsNotConfirmed(t *testing.T) {
 	}
 	p.two.wantIdle()
 	p.deaf.silent.Store(false)
-	require.Eventually(t, "the client has released it", func() bool { return len(p.one.show("a").Holders) == 0 })
+	waitfor.Condition(t, "the client has released it", func() bool { return len(p.one.show("a").Holders) == 0 })
 }
 
 // A slow backend calls a function between an acquire and its response.
@@ -150,7 +152,7 @@ func TestLostBeforeLastResponse(t *testing.T) {
 	first, m := one.service("1"), manager.New()
 	second := two.serviceOver(&slow{two.Backend, func() {
 		one.endSession(first.Client)
-		require.Eventually(t, "the loss is counted", func() bool { return m.Stats().Total.Lost == 1 })
+		waitfor.Condition(t, "the loss is counted", func() bool { return m.Stats().Total.Lost == 1 })
 	}}, "2")
 	register(t, m, "a", first, lockapi.Exclusive("a"))
 	register(t, m, "b", second, lockapi.Exclusive("b"))
@@ -172,7 +174,7 @@ func TestLossAtEitherService(t *testing.T) {
 		} else {
 			p.two.endSession(p.second.Client)
 		}
-		require.Eventually(t, "the hold is not valid", func() bool { return !h.Valid() })
+		waitfor.Condition(t, "the hold is not valid", func() bool { return !h.Valid() })
 		select {
 		case <-h.Context().Done():
 		case <-timed(t).Done():

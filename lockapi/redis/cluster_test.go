@@ -12,10 +12,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/storetest"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // startCluster starts a Redis Cluster of three masters, and returns its URL.
@@ -34,7 +36,7 @@ func startCluster(t *testing.T) string {
 		all = append(all, s)
 	}
 	for _, s := range all {
-		require.Eventually(t, "the cluster is complete", func() bool {
+		waitfor.Condition(t, "the cluster is complete", func() bool {
 			info := s.client.ClusterInfo(ctx).Val()
 			return strings.Contains(info, "cluster_state:ok") && strings.Contains(info, "cluster_known_nodes:3")
 		})
@@ -75,7 +77,7 @@ func TestSentinel(t *testing.T) {
 	master, ctx := startServer(t), storetest.Context(t)
 	host, port, _ := net.SplitHostPort(master.address)
 	replica := startServer(t, "--replicaof", host, port)
-	require.Eventually(t, "the replica is connected", func() bool {
+	waitfor.Condition(t, "the replica is connected", func() bool {
 		return strings.Contains(replica.client.Info(ctx, "replication").Val(), "master_link_status:up")
 	})
 	config := filepath.Join(t.TempDir(), "sentinel.conf")
@@ -83,14 +85,14 @@ func TestSentinel(t *testing.T) {
 		"failover-timeout locks 5000\n", host, port)
 	require.NoError(t, os.WriteFile(config, []byte(text), 0o600))
 	sentinel := launch(t, []string{config, "--sentinel"})
-	require.Eventually(t, "the sentinel knows the replica", func() bool {
+	waitfor.Condition(t, "the sentinel knows the replica", func() bool {
 		return strings.Contains(sentinel.client.Info(ctx, "sentinel").Val(), "slaves=1")
 	})
 	u := storetest.User(t, "redis://"+sentinel.address+"?mode=sentinel&master_name=locks",
 		lockapi.Options{TTL: 20 * time.Second})
 	kept, err := u.Mutex("kept").Acquire(ctx)
 	require.NoError(t, err)
-	require.Eventually(t, "the replica has the lock", func() bool { return replica.client.Exists(ctx, "kept").Val() == 1 })
+	waitfor.Condition(t, "the replica has the lock", func() bool { return replica.client.Exists(ctx, "kept").Val() == 1 })
 	master.stop()
 	next, err := u.Mutex("x").Acquire(ctx)
 	if err != nil || next.Token <= kept.Token || !kept.Valid() {

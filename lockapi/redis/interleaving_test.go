@@ -8,11 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/redis"
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/storetest"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 var longTTL = lockapi.Options{TTL: time.Minute}
@@ -173,7 +175,7 @@ func TestRedlockRestoresDuringMinHold(t *testing.T) {
 	m := storetest.User(t, urlOf(all), lockapi.Options{TTL: time.Hour}).Mutex("x").WithOwner("worker")
 	storetest.Hold(t, m)
 	all[0].client.Del(ctx, "x")
-	require.Eventually(t, "the key is restored", func() bool {
+	waitfor.Condition(t, "the key is restored", func() bool {
 		storetest.Hold(t, m.WithMinHold(time.Minute))
 		return all[0].client.Exists(ctx, "x").Val() == 1
 	})

@@ -7,9 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/storetest"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A key lives for the MinHold however short the session's TTL is, because nothing else keeps the
@@ -26,7 +28,7 @@ func TestMinHoldInRedis(t *testing.T) {
 		t.Fatal(err)
 	}
 	handed := u.Mutex("x").WithMinHold(least).AcquireAsync(ctx)
-	require.Eventually(t, "it is in the queue", func() bool { return s.client.HLen(ctx, queueOfX).Val() == 1 })
+	waitfor.Condition(t, "it is in the queue", func() bool { return s.client.HLen(ctx, queueOfX).Val() == 1 })
 	require.NoError(t, before.Release(ctx))
 	grants := make(map[string]*lockapi.Grant)
 	for key, acquire := range map[string]func() (*lockapi.Grant, error){

@@ -11,12 +11,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/assert"
 	"github.com/lockd-io/lockd/test/kit/pause"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/storetest"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 func startServers(t *testing.T, n int) []*server {
@@ -91,7 +93,7 @@ func TestRedlockRestores(t *testing.T) {
 	for _, s := range all {
 		s.stop()
 		s.start()
-		require.Eventually(t, "the lock is back on "+s.address, func() bool { return s.client.Exists(ctx, "x").Val() == 1 })
+		waitfor.Condition(t, "the lock is back on "+s.address, func() bool { return s.client.Exists(ctx, "x").Val() == 1 })
 	}
 	if !g.Valid() {
 		t.Fatalf("the lock is lost: %v", context.Cause(g.Context()))
@@ -120,7 +122,7 @@ func TestNativeRedlock(t *testing.T) {
 	all := startServers(t, 3)
 	u, ctx := storetest.User(t, urlOf(all), lockapi.Options{}), storetest.Context(t)
 	try := 0
-	require.Eventually(t, "what is not enough is given back", func() bool { // except on a server that responds too late
+	waitfor.Condition(t, "what is not enough is given back", func() bool { // except on a server that responds too late
 		try++
 		name := fmt.Sprint("theirs", try)
 		for _, s := range all[:2] {

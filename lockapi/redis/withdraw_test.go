@@ -10,13 +10,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/redis"
 	"github.com/lockd-io/lockd/test/harness/tcpproxy"
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/servers"
 	"github.com/lockd-io/lockd/test/kit/storetest"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 func TestTimedOutWaiter(t *testing.T) {
@@ -50,13 +52,13 @@ func TestReentryOfWithdrawnWaiter(t *testing.T) {
 	s.client.Set(ctx, "x", "theirs", 0)
 	impatient, cancel := context.WithCancel(ctx)
 	first := mutex.AcquireAsync(impatient)
-	require.Eventually(t, "it is in the queue", func() bool { return s.client.HLen(ctx, queueOfX).Val() == 1 })
+	waitfor.Condition(t, "it is in the queue", func() bool { return s.client.HLen(ctx, queueOfX).Val() == 1 })
 	s.client.Del(ctx, "x")
-	require.Eventually(t, "its poll has set the key", delayed.Load)
+	waitfor.Condition(t, "its poll has set the key", delayed.Load)
 	cancel()
 	_, err = first.Result()
 	assert.ErrorIs(t, err, context.Canceled, "the first acquire")
-	require.Eventually(t, "another client has the key", func() bool { return s.client.SetNX(ctx, "x", "theirs", 0).Val() })
+	waitfor.Condition(t, "another client has the key", func() bool { return s.client.SetNX(ctx, "x", "theirs", 0).Val() })
 
 	// Under contention, Go's mutex serves goroutines in turn, so the two acquires interleave.
 	busy, stop := context.WithCancel(ctx)

@@ -3,8 +3,9 @@ package remote
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi/internal/async"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // Clients would silently fall back to a goroutine for each session.

@@ -6,9 +6,10 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
-	"github.com/lockd-io/lockd/test/kit/assert"
 )
 
 // A token is only sent unencrypted to this host: an eavesdropper on any network, even a private

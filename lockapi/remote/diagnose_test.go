@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -22,7 +23,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
 	"github.com/lockd-io/lockd/test/kit/logtest"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -100,7 +101,7 @@ func TestOutageDuringSession(t *testing.T) {
 	grant, err := client.Mutex("x").Acquire(t.Context())
 	require.NoError(t, err)
 	w.nodes[0].proxy.Close()
-	require.Eventually(t, "a diagnosis", func() bool { return b.Diagnose() != nil })
+	waitfor.Condition(t, "a diagnosis", func() bool { return b.Diagnose() != nil })
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if err := grant.Release(ctx); !errors.Is(err, lockapi.ErrUnknown) || errors.Is(err, lockapi.ErrUnavailable) ||

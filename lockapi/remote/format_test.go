@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -15,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // The client does not rely on the node's check: it sends no command to a node of another build.
@@ -45,7 +46,7 @@ func TestClientRejectsAnotherBuildsNode(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			go func() { _, _ = b.Do(ctx, api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), TTL: api.Hour}) }()
-			require.Eventually(t, "a diagnosis that names the build", func() bool {
+			waitfor.Condition(t, "a diagnosis that names the build", func() bool {
 				err := b.Diagnose()
 				return err != nil && strings.Contains(err.(*UnreachedError).Diagnosis(), "no node of this build")
 			})

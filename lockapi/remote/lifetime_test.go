@@ -9,9 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/rpc"
 )
 
@@ -20,7 +22,7 @@ import (
 func TestConnectionOutlivesItsLimits(t *testing.T) {
 	t.Parallel()
 	b := newWorld(t, 1).open(Options{}, 0)
-	ctx, cancel := context.WithTimeout(t.Context(), require.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), waitfor.Timeout)
 	defer cancel()
 	connect := func() *lockapi.Client {
 		client, err := lockapi.New(b, lockapi.Options{TTL: time.Hour})

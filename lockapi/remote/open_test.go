@@ -7,10 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // Only a limited number of opens are in flight. A caller that gives up before its open is sent gets

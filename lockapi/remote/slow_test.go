@@ -7,9 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 func TestEveryHandshakeExceedsTheTimeout(t *testing.T) {
@@ -20,7 +22,7 @@ func TestEveryHandshakeExceedsTheTimeout(t *testing.T) {
 		return dial.TCP(ctx, address)
 	}
 	b := newWorld(t, 1).open(Options{helloTimeout: timeout, Dial: slowDial}, 0)
-	ctx, cancel := context.WithTimeout(t.Context(), require.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), waitfor.Timeout)
 	defer cancel()
 	require.NoError(t, b.Reach(ctx))
 }

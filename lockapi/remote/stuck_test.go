@@ -6,8 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A node responds slowly but in order, and callers retry commands that are in its queue. The client
@@ -82,7 +84,7 @@ func TestStuckCommandOnBusyLink(t *testing.T) {
 	b := w.open(Options{}, 0, 1)
 	u, other := w.user(b, 1), w.user(b, 2)
 	until(t, "connected to the leader", func() bool { return b.connectedTo() == "n0" })
-	ctx, cancel := context.WithTimeout(context.Background(), require.Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), waitfor.Timeout)
 	defer cancel()
 	stop := make(chan struct{})
 	var others sync.WaitGroup

@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -16,8 +18,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/feed"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/transport/serving/access"
 )
 

@@ -4,12 +4,14 @@ go 1.26.0
 
 require (
 	github.com/lockd-io/lockd v0.1.0
+	github.com/stretchr/testify v1.12.1
 	github.com/tus/tusd/v2 v2.9.1
 )
 
 require (
 	github.com/google/btree v1.1.3 // indirect
 	github.com/netresearch/go-cron v0.19.0 // indirect
+	go.yaml.in/yaml/v3 v3.0.6 // indirect
 	golang.org/x/exp v0.0.0-20250106191152-7588d65b2ba8 // indirect
 	golang.org/x/net v0.60.0 // indirect
 	golang.org/x/sys v0.50.0 // indirect

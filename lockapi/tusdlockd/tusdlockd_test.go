@@ -11,12 +11,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"github.com/tus/tusd/v2/pkg/handler"
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/locktest"
 	"github.com/lockd-io/lockd/lockapi/tusdlockd"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func newLock(t *testing.T, client *lockapi.Client) handler.Lock {

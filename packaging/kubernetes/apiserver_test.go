@@ -16,7 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 const dryRun = "?fieldValidation=Strict&dryRun=All"
@@ -82,7 +84,7 @@ func TestChartOnAnAPIServer(t *testing.T) {
 		args := []string{"install", "lockd", chart, "-f", everything, "--kubeconfig", config}
 		return exec.Command("helm", append(args, flags...)...).CombinedOutput()
 	}
-	require.Eventually(t, "Helm discovers the definitions", func() bool {
+	waitfor.Condition(t, "Helm discovers the definitions", func() bool {
 		_, err := install("--dry-run=server")
 		return err == nil
 	})

@@ -11,12 +11,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/exectest"
 )
 
 const everything = "testdata/everything.yaml"
@@ -53,7 +54,7 @@ const withOperators = "-a cert-manager.io/v1 -a monitoring.coreos.com/v1 "
 // Unless Helm generates the certificates, rendering is repeatable, so tools such as Argo CD see no
 // difference where there is none.
 func TestRendering(t *testing.T) {
-	require.Command(t, "helm", "lint", "--strict", chart, "-f", everything)
+	exectest.Run(t, "helm", "lint", "--strict", chart, "-f", everything)
 	first, err := render(withOperators + "-f " + everything)
 	require.NoError(t, err, first)
 	second, _ := render(withOperators + "-f " + everything)

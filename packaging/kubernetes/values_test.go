@@ -7,9 +7,8 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
-
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 const (

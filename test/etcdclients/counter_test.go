@@ -15,7 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 const (
@@ -47,7 +49,7 @@ func testCount(t *testing.T, c client, s target) string {
 	for kill := range kills {
 		_, leader := s.Roles(t)
 		number := 0
-		require.Eventually(t, "some of it is done", func() bool { number = n.number(); return number >= total*(kill+1)/4 })
+		waitfor.Condition(t, "some of it is done", func() bool { number = n.number(); return number >= total*(kill+1)/4 })
 		if number == total {
 			t.Error("all was done before the leader was killed")
 		}
@@ -62,7 +64,7 @@ func testCount(t *testing.T, c client, s target) string {
 
 // TestCounter checks that the counter detects concurrent holders, by running without a lock.
 func TestCounter(t *testing.T) {
-	require.Eventually(t, "processes that do not exclude each other count wrong", func() bool {
+	waitfor.Condition(t, "processes that do not exclude each other count wrong", func() bool {
 		n := startCounting(t, func(_ int, file string) []string {
 			return []string{"sh", "shell/count.sh", file, strconv.Itoa(increments), "env"}
 		})

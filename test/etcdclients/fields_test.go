@@ -15,8 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
@@ -116,7 +118,7 @@ func etcdLeader(t *testing.T, authenticated bool) string {
 	_, leader := startEtcd(t, cached(t, "etcd", "etcd")).Roles(t)
 	client := connect(t, leader.Address)
 	defer client.Close()
-	require.Eventually(t, "etcd has determined its storage version", func() bool {
+	waitfor.Condition(t, "etcd has determined its storage version", func() bool {
 		s, err := client.Status(t.Context(), leader.Address)
 		return err == nil && s.StorageVersion != ""
 	})

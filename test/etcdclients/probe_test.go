@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
@@ -20,8 +21,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/lockd-io/lockd/test/kit/launcher"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // probeTimeout bounds one trial. The longest ones wait for etcd's 7 s timeouts and for leases.
@@ -232,7 +233,7 @@ func (c *pending) end() {
 // queued waits until the trial has that many keys.
 func (p *probe) queued(n int64) {
 	p.t.Helper()
-	require.Eventually(p.t, fmt.Sprint(n, " keys"), func() bool {
+	waitfor.Condition(p.t, fmt.Sprint(n, " keys"), func() bool {
 		r, err := p.Range(p.ctx, &pb.RangeRequest{Key: p.k(""), RangeEnd: p.afterAll(), CountOnly: true})
 		p.check(err)
 		return r.Count == n

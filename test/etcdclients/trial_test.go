@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/test/kit/launcher"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 var (
@@ -77,7 +77,7 @@ func answersOf(t *testing.T, c *servers.Cluster) map[string]string {
 				n.Kill()
 			}
 		}
-		require.Eventually(t, "no leader", func() bool { return c.Leader(follower) == "" })
+		waitfor.Condition(t, "no leader", func() bool { return c.Leader(follower) == "" })
 		a.run(t, alone, func() *launcher.Node { return follower })
 	})
 	return a.found

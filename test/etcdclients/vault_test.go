@@ -12,10 +12,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/launcher"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 const vaultNodes = "http://10.0.0.1:7600,http://10.0.0.2:7600,http://10.0.0.3:7600"
@@ -84,7 +86,7 @@ func startVaults(t *testing.T, cluster *servers.Lockd) *vaults {
 
 // awaitActive returns the address of the only active server.
 func (v *vaults) awaitActive(t *testing.T) (active string) {
-	require.Eventually(t, "an active server", func() bool {
+	waitfor.Condition(t, "an active server", func() bool {
 		for address := range v.servers {
 			if _, err := launcher.Get(t.Context(), "http://"+address+"/v1/sys/health"); err == nil {
 				require.True(t, active == "", "two servers are active")
@@ -112,7 +114,7 @@ func (v *vaults) call(address, method, path, body string, result any) error {
 		return err
 	}
 	request.Header.Set("X-Vault-Token", v.Token)
-	response, err := (&http.Client{Timeout: require.Timeout}).Do(request)
+	response, err := (&http.Client{Timeout: waitfor.Timeout}).Do(request)
 	if err != nil {
 		return err
 	}

@@ -10,8 +10,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/exectest"
 	"github.com/lockd-io/lockd/test/kit/installed"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
@@ -79,12 +81,12 @@ func javascriptInstaller(t *testing.T) func(*trial) {
 	// Packing writes the types, so parallel tests each need a copy of the source.
 	pack := exec.Command("npm", "pack", "--offline", "--pack-destination", project)
 	pack.Dir = t.TempDir()
-	require.Command(t, "cp", "-R", filepath.Join(*clients, "javascript")+"/.", pack.Dir)
+	exectest.Run(t, "cp", "-R", filepath.Join(*clients, "javascript")+"/.", pack.Dir)
 	out, err := pack.CombinedOutput()
 	require.NoError(t, err, "packing needs the compiler from .ci/deps hosts: "+string(out))
 	tarballs, err := filepath.Glob(filepath.Join(project, "*.tgz"))
 	require.NoError(t, err)
-	require.Command(t, "npm", "install", "--offline", "--no-audit", "--prefix", project, tarballs[0])
+	exectest.Run(t, "npm", "install", "--offline", "--no-audit", "--prefix", project, tarballs[0])
 
 	return func(tr *trial) { require.NoError(tr.t, os.CopyFS(tr.dir, os.DirFS(project))) }
 }

@@ -10,9 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/launcher"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 const (
@@ -77,8 +79,8 @@ func TestJavaScriptDeployments(t *testing.T) {
 
 			// The journal ends here, because the first replica's scheduler logs the interruption.
 			require.NoError(t, syscall.Kill(tr.slots.hung, syscall.SIGTERM))
-			require.Eventually(t, "the replica exits", func() bool { return !tr.processes[0].Running() })
-			require.Eventually(t, "its run is stopped, and the successor runs the slot", func() bool {
+			waitfor.Condition(t, "the replica exits", func() bool { return !tr.processes[0].Running() })
+			waitfor.Condition(t, "its run is stopped, and the successor runs the slot", func() bool {
 				tr.readHistory()
 				return tr.recorded(slot.UnixMilli(), "stopped") == 1 && tr.recorded(slot.UnixMilli(), "ok") == 1
 			})

@@ -12,9 +12,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/launcher"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 const celeryWorker = "celery -b $BROKER -A tasks worker --without-mingle --without-gossip --concurrency 2 -n $$"
@@ -101,7 +103,7 @@ func TestPythonRecipesTickAtStartup(t *testing.T) {
 			})
 			require.NoError(t, tr.slots.apply(fmt.Sprint("kill ", tr.slots.hung)))
 			require.NoError(t, syscall.Kill(old.PID(), c.signal))
-			require.Eventually(t, "the replica exits", func() bool { return !old.Running() })
+			waitfor.Condition(t, "the replica exits", func() bool { return !old.Running() })
 			tr.await("the successor runs the slot", func() bool {
 				tr.readHistory()
 				return tr.recorded(slot, "ok") > 0

@@ -18,10 +18,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/test/kit/redistest"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 const (
@@ -195,7 +197,7 @@ func (tr *trial) read() error {
 // await waits for a state of the journal. It fails at any violation, or if the application exits.
 func (tr *trial) await(what string, met func() bool) {
 	tr.t.Helper()
-	require.Eventually(tr.t, what, func() bool {
+	waitfor.Condition(tr.t, what, func() bool {
 		running := slices.ContainsFunc(tr.processes, (*servers.Process).Running)
 		require.NoError(tr.t, tr.read(), "before "+what)
 		if met() {
@@ -278,7 +280,7 @@ func (tr *trial) awaitExit() {
 func (tr *trial) awaitRefusal() {
 	p := tr.processes[0]
 	var failure string
-	require.Eventually(tr.t, "the first call fails", func() bool {
+	waitfor.Condition(tr.t, "the first call fails", func() bool {
 		running := p.Running()
 		err := tr.read()
 		require.True(tr.t, tr.journal.holder == nil, "the first call succeeded, instead of naming "+tr.refusal)

@@ -16,9 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
-
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // TestCertManager runs the chart with the Secrets that its Certificates specify. The test issues

@@ -9,9 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
-
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 const (

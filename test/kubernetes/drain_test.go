@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 // drain evicts every pod as soon as the budget allows. kubectl drain would also cordon the only

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/exectest"
 )
 
 const (
@@ -147,7 +147,7 @@ func (t *trial) scale(sizes ...int) {
 // stopDNS freezes CoreDNS for two minutes, so that every lookup times out.
 func (t *trial) stopDNS() {
 	pid := strings.TrimSpace(string(readFile(t.T, "/run/node/coredns.pid")))
-	require.Command(t, "sh", "-c", "kill -STOP $0 && sleep 120 && kill -CONT $0", pid)
+	exectest.Run(t, "sh", "-c", "kill -STOP $0 && sleep 120 && kill -CONT $0", pid)
 }
 
 // crash rolls out a release that crashes after some time, and undoes that once it has crashed.

@@ -18,9 +18,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/internal/overlap"
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/exectest"
 )
 
 // containerLogs keeps the log of every container open, because the kubelet deletes it with the pod.
@@ -85,7 +87,7 @@ func (c *containerLogs) save(t *testing.T) {
 		fmt.Fprintln(&text, l)
 	}
 	require.NoError(t, os.WriteFile(filepath.Join(t.ArtifactDir(), "pods.log"), []byte(text.String()), 0o600))
-	require.Command(t, "sh", "-c", `cp /var/log/*.log "$0"`, t.ArtifactDir())
+	exectest.Run(t, "sh", "-c", `cp /var/log/*.log "$0"`, t.ArtifactDir())
 }
 
 // holdsOf returns the periods in which the example was doing some work under a lock, in order. The

@@ -20,7 +20,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/exectest"
 )
 
 func TestMain(m *testing.M) {
@@ -51,7 +53,7 @@ type image struct {
 // build returns a program for an image.
 func build(t *testing.T, source string) []byte {
 	t.Setenv("CGO_ENABLED", "0") // the images have no C library
-	return readFile(t, require.Build(t, source))
+	return readFile(t, exectest.Build(t, source))
 }
 
 func readFile(t *testing.T, path string) []byte {
@@ -78,7 +80,7 @@ func importImages(t *testing.T, content map[string][]byte, images map[string]ima
 	files["manifest.json"] = encode(t, manifest)
 	path := filepath.Join(t.TempDir(), "images.tar") // in the format of "docker save"
 	require.NoError(t, os.WriteFile(path, archive(t, files), 0o600))
-	require.Command(t, "ctr", "images", "import", path)
+	exectest.Run(t, "ctr", "images", "import", path)
 }
 
 // importLockd imports an image like that of packaging/image/build, under each name.

@@ -17,7 +17,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 const (
@@ -196,7 +198,7 @@ func (o *operator) forward(command string) (disconnect func()) {
 		running.Wait()
 	}
 	o.Cleanup(disconnect)
-	require.Eventually(o, "kubectl listens", func() bool {
+	waitfor.Condition(o, "kubectl listens", func() bool {
 		c, err := net.Dial("tcp", "127.0.0.1:7600")
 		return err == nil && c.Close() == nil
 	})

@@ -10,7 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/exectest"
 )
 
 // The guide to recovery, and the phrases that begin its paragraphs.
@@ -73,7 +75,7 @@ func (t *trial) loseTwoAndReplace() {
 	lost := pods(t.T)[:2]
 	for _, p := range lost {
 		id := strings.TrimPrefix(p.Status.ContainerStatuses[0].ContainerID, "containerd://")
-		require.Command(t, "ctr", "tasks", "kill", "--signal=SIGSTOP", id)
+		exectest.Run(t, "ctr", "tasks", "kill", "--signal=SIGSTOP", id)
 	}
 	t.kubectl(append([]string{"delete", "pod", "--force"}, names(lost)...)...)
 	t.requireQuorumLoss()

@@ -15,8 +15,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 const (
@@ -52,7 +54,7 @@ func startService(t *testing.T) *service {
 	kubectl(t, "rollout", "status", deployment, fmt.Sprint("--timeout=", stuckAfter))
 	kubectl(t, "label", "namespace/default", "pod-security.kubernetes.io/enforce=restricted")
 	url := "http://" + string(kubectl(t, "get", "service/billing", "-o=jsonpath={.spec.clusterIP}"))
-	require.Eventually(t, "the Service responds", func() bool {
+	waitfor.Condition(t, "the Service responds", func() bool {
 		_, err := request(http.MethodGet, url+"/prices", time.Second)
 		return err == nil
 	})

@@ -13,12 +13,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 func TestMain(m *testing.M) { servers.MainOrReplica(m, greedyApplication) }
@@ -65,7 +67,7 @@ func TestStarvedLeaderIsReplaced(t *testing.T) {
 		defer opened.Close()
 		node = opened
 	}
-	require.Eventually(t, "the application leads", func() bool {
+	waitfor.Condition(t, "the application leads", func() bool {
 		transfer := admin.MemberChange{Action: admin.TransferLeadership, ID: "greedy"}
 		return admin.Of(node).ChangeMembers(ctx, transfer, func(string) {}) == nil && len(admin.Of(node).Metrics().Peers) == 2
 	})
@@ -75,7 +77,7 @@ func TestStarvedLeaderIsReplaced(t *testing.T) {
 
 	began, longest := time.Now(), time.Duration(0)
 	require.NoError(t, greedy.Cmd.Process.Signal(syscall.SIGUSR1))
-	require.Eventually(t, "another voter leads", func() bool {
+	waitfor.Condition(t, "another voter leads", func() bool {
 		start := time.Now()
 		grant, err := client.Mutex("lock").Acquire(ctx)
 		require.NoError(t, err)

@@ -9,10 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit/launcher"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // aftermath is long enough for a holder to lose its lock, and for two idle timeouts.
@@ -77,7 +79,7 @@ func TestProxies(t *testing.T) {
 
 // queue returns when the holder has the lock, and the waiter is in its queue.
 func (p *pair) queue(t *testing.T, node *launcher.Node, name string) {
-	ctx, cancel := context.WithTimeout(context.Background(), require.Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), waitfor.Timeout)
 	t.Cleanup(cancel)
 	var err error
 	p.held, err = p.holder(ctx, name)
@@ -88,7 +90,7 @@ func (p *pair) queue(t *testing.T, node *launcher.Node, name string) {
 		p.next, err = p.waiter(ctx, name)
 		granted <- err
 	}(p.granted)
-	require.Eventually(t, "a waiter for "+name, func() bool {
+	waitfor.Condition(t, "a waiter for "+name, func() bool {
 		var lock struct {
 			Waiters int `json:"waiter_count"`
 		}

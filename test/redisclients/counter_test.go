@@ -12,7 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 const (
@@ -32,7 +34,7 @@ func testCount(t *testing.T, c client, s targets) {
 		follower, leader := s.lockd.Roles(t)
 		counting = startCounting(t, c, addressOf(follower.Address), key)
 		number := 0
-		require.Eventually(t, "a quarter is done", func() bool { number = counting.number(); return number >= total/4 })
+		waitfor.Condition(t, "a quarter is done", func() bool { number = counting.number(); return number >= total/4 })
 		if number == total {
 			t.Error("all was done before the leader was killed")
 		}
@@ -48,7 +50,7 @@ func testCount(t *testing.T, c client, s targets) {
 // lock.
 func TestCounter(t *testing.T) {
 	server := startRedis(t)
-	require.Eventually(t, "processes that do not exclude each other count wrong", func() bool {
+	waitfor.Condition(t, "processes that do not exclude each other count wrong", func() bool {
 		counter := startCounting(t, goClients(t)[0], server, func(process int) string { return fmt.Sprint("own-", process) })
 		counter.running.Wait()
 		return counter.number() != total

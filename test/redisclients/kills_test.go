@@ -10,8 +10,10 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 const (
@@ -67,7 +69,7 @@ func testKills(t *testing.T, c client, s targets) {
 	for range rounds {
 		_, leader := s.lockd.Roles(t)
 		before := leader.Status(t.Context()).AppliedIndex
-		require.Eventually(t, "names are locked", func() bool {
+		waitfor.Condition(t, "names are locked", func() bool {
 			return leader.Status(t.Context()).AppliedIndex >= before+progress
 		})
 		s.lockd.Crash(t, leader)

@@ -5,8 +5,9 @@ package redisclients
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/installed"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // npmClients are the programs in node/. .ci/deps clients installs their packages.

@@ -13,8 +13,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/golden"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 var adapters = flag.Bool("adapters", false, "let TestStableGoAPI check the adapters' modules too, which compiles them")

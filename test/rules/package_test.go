@@ -8,7 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/exectest"
 	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
@@ -18,9 +20,9 @@ func TestPackage(t *testing.T) {
 	testsize.Large(t)
 	const program = "#!/bin/sh\necho 'lockd version v1.2.3-rc-1 (go1.26.0 linux/amd64)'\n"
 	from := writeFiles(t, map[string]string{"lockd": program, "lockd-jepsen": program})
-	require.Command(t, "chmod", "-R", "u+x", from)
+	exectest.Run(t, "chmod", "-R", "u+x", from)
 	dir := t.TempDir()
-	require.Command(t, "packaging/package", from, dir)
+	exectest.Run(t, "packaging/package", from, dir)
 	config, err := os.ReadFile("packaging/goreleaser.yaml")
 	require.NoError(t, err)
 	installed := func(format string) []string {

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 const module = "github.com/lockd-io/lockd"

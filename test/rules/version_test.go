@@ -6,8 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/internal/version"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // Each package manager needs the version in its own file.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving"
 )
 
@@ -84,7 +84,7 @@ func TestLeaderWithoutQuorumCountsNoTime(t *testing.T) {
 				s.close(n)
 			}
 		}
-		require.Eventually(s.t, "the leader to notice", func() bool { id, _ := leads.Leader(); return id == "" })
+		waitfor.Condition(s.t, "the leader to notice", func() bool { id, _ := leads.Leader(); return id == "" })
 		time.Sleep(ttl * 6 / 5)
 		for _, n := range s.nodes {
 			if n != leads {

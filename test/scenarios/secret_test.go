@@ -13,13 +13,15 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/assert"
 	"github.com/lockd-io/lockd/test/kit/logtest"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving"
 )
 
@@ -46,7 +48,7 @@ func TestSecretsAreNotExposed(t *testing.T) {
 		require.NoError(t, err)
 		fmt.Fprintf(shown, "%s %+v\n", text, what)
 	}
-	require.Eventually(s.t, "snapshots", func() bool {
+	waitfor.Condition(s.t, "snapshots", func() bool {
 		s.send(s.nodes[0], holder.numbered(api.Command{Op: api.OpRelease, Grant: 1 << 40}))
 		for _, n := range s.nodes {
 			if admin.Of(n).Metrics().SnapshotsTaken == 0 {

@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/kit/etcdclient"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // clients last for the whole run. Those that cannot follow the leader use the oldest node.

@@ -13,9 +13,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // The policy changes while a client is connected and holds a lock. The client keeps its lock, gets
@@ -47,7 +49,7 @@ func TestPolicyChangesUnderClients(t *testing.T) {
 	require.NoError(t, err)
 	for round, right := range []string{"acquire", "read", "acquire", "read"} {
 		allow(right)
-		require.Eventually(t, fmt.Sprintf("in round %d the client may %s", round, right), func() bool {
+		waitfor.Condition(t, fmt.Sprintf("in round %d the client may %s", round, right), func() bool {
 			err := cycle(t.Context(), client.Mutex("app/x").Acquire)
 			if err != nil && !errors.Is(err, lockapi.ErrForbidden) {
 				t.Fatalf("round %d: %v", round, err)

@@ -13,8 +13,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/installed"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // TestAccess exercises tokens and a policy with the programs that operators use. Every protocol
@@ -84,7 +86,7 @@ func TestAccess(t *testing.T) {
 	}
 
 	writeFile(t, path("policy.yaml"), fmt.Sprintf(policy, hash("app"), "read", hash("ops")))
-	require.Eventually(t, "the new policy is in force", func() bool {
+	waitfor.Condition(t, "the new policy is in force", func() bool {
 		code, _ := run("app", binary, "run", "app/x", "--", "true")
 		return code == 77
 	})

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // Three nodes are each configured to bootstrap a single-node cluster and to join the other two, and
@@ -40,7 +40,7 @@ func clustersOfOne(t *testing.T, flag string) {
 		c.nodes[i].boot()
 		time.Sleep(rand.N(50 * time.Millisecond)) // nearly simultaneous, in any order
 	}
-	require.Eventually(t, "each node bootstraps or logs why not", func() bool {
+	waitfor.Condition(t, "each node bootstraps or logs why not", func() bool {
 		for _, n := range c.nodes {
 			if n.logged("nodes could bootstrap")+n.logged("bootstrapping a cluster")+n.logged("waits to be added") == 0 {
 				return false
@@ -60,7 +60,7 @@ func clustersOfOne(t *testing.T, flag string) {
 		text, _ := os.ReadFile(inside) // the file does not exist before the first holder
 		return strings.Count(string(text), "in\n")
 	}
-	require.Eventually(t, "all have tried", func() bool {
+	waitfor.Condition(t, "all have tried", func() bool {
 		over := entered()
 		for _, p := range clients {
 			if !p.Running() {

@@ -11,6 +11,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
 	_ "github.com/lockd-io/lockd/lockapi/etcd"
@@ -18,10 +21,9 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/mem"
 	_ "github.com/lockd-io/lockd/lockapi/redis"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/lockd-io/lockd/test/kit/exectest"
 	"github.com/lockd-io/lockd/test/kit/installed"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
@@ -30,7 +32,7 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the documentation tables t
 // TestBackends checks that one program prints the same output with five backend URLs, and that the
 // table in docs/reference/go-packages.md matches each backend's capabilities.
 func TestBackends(t *testing.T) {
-	program := require.Build(t, "github.com/lockd-io/lockd/examples/tour")
+	program := exectest.Build(t, "github.com/lockd-io/lockd/examples/tour")
 	t.Parallel()
 	ports := []int{porttest.Port(t), porttest.Port(t)}
 	redis, etcd := fmt.Sprintf("127.0.0.1:%d", ports[0]), fmt.Sprintf("127.0.0.1:%d", ports[1])

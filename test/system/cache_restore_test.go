@@ -11,8 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A client keeps reacquiring a cached lock while its cluster is replaced by a backup that is older
@@ -38,7 +40,7 @@ func TestRestoreWhileLocksAreCached(t *testing.T) {
 			}
 		}
 	})
-	require.Eventually(t, "local acquires", func() bool { return caching.CacheStats().LocalAcquires > 100 })
+	waitfor.Condition(t, "local acquires", func() bool { return caching.CacheStats().LocalAcquires > 100 })
 	c.all().Kill()
 	for _, n := range c.nodes {
 		require.NoError(t, os.RemoveAll(n.DataDir()))
@@ -54,5 +56,5 @@ func TestRestoreWhileLocksAreCached(t *testing.T) {
 		t.Error("two holders")
 	}
 	require.NoError(t, next.Release(ctx))
-	require.Eventually(t, "the first client continues", func() bool { return last.Load() > uint64(next.Token) })
+	waitfor.Condition(t, "the first client continues", func() bool { return last.Load() > uint64(next.Token) })
 }

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/test/harness/tcpproxy"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/servers"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A trial is a cluster, the flags for its clients, and the faults to inject while they run.
@@ -56,7 +56,7 @@ func killLeaders(t *testing.T) trial {
 
 func killLeaderTwice(c *cluster, progress func() int) {
 	for _, at := range []int{runsTotal() / 4, runsTotal() / 2} {
-		require.Eventually(c.t, "progress", func() bool { return progress() >= at })
+		waitfor.Condition(c.t, "progress", func() bool { return progress() >= at })
 		leader := c.leader()
 		leader.Kill()
 		c.t.Logf("killed the leader %s at %d", leader.ID, progress())
@@ -73,14 +73,14 @@ func installedSnapshot(t *testing.T) trial {
 	away.Kill()
 	last := statusOf(t, c.leader().Address).AppliedIndex
 	faults := func(progress func() int) {
-		require.Eventually(t, "progress", func() bool { return progress() >= runsTotal()/2 })
+		waitfor.Condition(t, "progress", func() bool { return progress() >= runsTotal()/2 })
 		for _, n := range c.without(away).nodes {
 			// Beyond the trailing logs, and an entry that might have been in flight.
-			require.Eventually(t, n.ID+" has compacted its log", func() bool { return n.hasSnapshot(last + 20) })
+			waitfor.Condition(t, n.ID+" has compacted its log", func() bool { return n.hasSnapshot(last + 20) })
 		}
 		before := away.logged("snapshot restored")
 		away.boot()
-		require.Eventually(t, away.ID+" installs a snapshot", func() bool {
+		waitfor.Condition(t, away.ID+" installs a snapshot", func() bool {
 			return away.logged("snapshot restored") > before
 		})
 		t.Logf("%s came back through a snapshot at %d", away.ID, progress())

@@ -12,12 +12,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/assert"
 	"github.com/lockd-io/lockd/test/kit/logtest"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 const (
@@ -165,7 +167,7 @@ func (k *crowd) awaitGrants() {
 	for i := range k.locks {
 		before[i] = k.locks[i].grants.Load()
 	}
-	require.Eventually(k.t, "every name is granted", func() bool {
+	waitfor.Condition(k.t, "every name is granted", func() bool {
 		for i := range k.locks {
 			if k.locks[i].grants.Load() == before[i] {
 				return false

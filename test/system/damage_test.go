@@ -10,7 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // Each of a node's files is corrupted in turn, by a bit flip or truncation, except raft.db, which
@@ -27,7 +29,7 @@ func TestDamagedNode(t *testing.T) {
 		require.NoError(t, cycle(ctx, client.Mutex("n").Acquire))
 	}
 	lock()
-	require.Eventually(t, "the node has two snapshots", func() bool {
+	waitfor.Condition(t, "the node has two snapshots", func() bool {
 		lock()
 		pace()
 		found, err := filepath.Glob(filepath.Join(bad.DataDir(), "snapshots", "*[0-9]"))

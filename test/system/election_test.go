@@ -10,8 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 const electionTTL = 10 * time.Second
@@ -114,7 +116,7 @@ func TestTTLAcrossElection(t *testing.T) {
 		holder.stop(t)
 		var asked time.Time
 		var left time.Duration
-		require.Eventually(t, "a quarter of the TTL is left", func() bool {
+		waitfor.Condition(t, "a quarter of the TTL is left", func() bool {
 			asked = time.Now()
 			left = c.expiresIn(name)
 			time.Sleep(left - ttl/4) // instead of polling
@@ -134,7 +136,7 @@ func TestTTLAcrossElection(t *testing.T) {
 		}
 		leader.boot()
 		holder.Kill()
-		require.Eventually(t, leader.ID+" is ready", func() bool { return leader.Running() && c.alive() == 3 })
+		waitfor.Condition(t, leader.ID+" is ready", func() bool { return leader.Running() && c.alive() == 3 })
 	}
 }
 

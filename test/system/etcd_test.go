@@ -14,8 +14,10 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // startNode starts a single-node cluster.
@@ -77,7 +79,7 @@ func TestEtcdWaysToLock(t *testing.T) {
 		curl(t, n, "/v3/lease/revoke", fmt.Sprintf(`{"ID":%q}`, lease))
 		holder := start(t, exec.Command(binary, "run", "--endpoints", n.Address, name, "--", "sh", "-c",
 			"echo held; exec sleep 600"))
-		require.Eventually(t, "`lockd run` has the lock", func() bool { return holder.Stdout.String() != "" })
+		waitfor.Condition(t, "`lockd run` has the lock", func() bool { return holder.Stdout.String() != "" })
 		if made, _ := lock(name); made {
 			t.Errorf("%s: an etcd client got the lock of `lockd run`", c.compare)
 		}
@@ -166,7 +168,7 @@ func TestEtcdRightsAtANodeThatIsBehind(t *testing.T) {
 	c := startCluster(t, flags...)
 	first := c.nodes[0]
 	var leader string
-	require.Eventually(t, "a leader", func() bool {
+	waitfor.Condition(t, "a leader", func() bool {
 		out, err := exec.Command("curl", "-sS", "-H", alice, "http://"+first.Address+"/v1/status").Output()
 		var s status
 		if err == nil && json.Unmarshal(out, &s) == nil {

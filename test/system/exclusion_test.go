@@ -12,10 +12,11 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/test/kit/console"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/exectest"
 	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
@@ -236,7 +237,7 @@ func setUID(t *testing.T, dir string) string {
 	require.NoError(t, err)
 	path := filepath.Join(dir, "like-sudo")
 	// If this process wrote it, a parallel test's fork could make its execution fail with ETXTBSY.
-	require.Command(t, "install", "-m", "4755", setpriv, path)
+	exectest.Run(t, "install", "-m", "4755", setpriv, path)
 	return path
 }
 

@@ -13,9 +13,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/harness/netns"
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A network has hosts that are numbered from 1.
@@ -104,7 +106,7 @@ func TestFormationInSplitViews(t *testing.T) {
 		return ids, leaders
 	}
 	var ids, leaders map[string]int
-	require.Eventually(t, "three nodes are members and know one leader", func() bool { // two during an election
+	waitfor.Condition(t, "three nodes are members and know one leader", func() bool { // two during an election
 		ids, leaders = members()
 		return len(ids) > 0 && largest(ids) >= 3 && (len(leaders) == 1 || len(ids) > 1)
 	})
@@ -131,7 +133,7 @@ func TestBootstrapNodeAloneGrantsNothing(t *testing.T) {
 	c := prepareCluster(t)
 	c.bootAll()
 	founder, others := c.nodes[0], c.nodes[1:]
-	require.Eventually(t, "n1 bootstraps the cluster", func() bool {
+	waitfor.Condition(t, "n1 bootstraps the cluster", func() bool {
 		return founder.logged("bootstrapping a cluster") > 0
 	})
 	for _, n := range others {

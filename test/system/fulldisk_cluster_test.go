@@ -16,11 +16,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // The nodes' disks fill up one at a time while a client locks and unlocks. With one full disk,
@@ -53,14 +54,14 @@ func TestFullDisks(t *testing.T) {
 
 	first := c.leader()
 	makeRoomOnFirst := eatDisk(t, disks[first])
-	require.Eventually(t, "the node with the full disk gives up the leadership",
+	waitfor.Condition(t, "the node with the full disk gives up the leadership",
 		func() bool { return c.leader() != first })
-	require.Eventually(t, "it cannot store more", func() bool { return strings.Contains(says(first), "stores nothing") })
+	waitfor.Condition(t, "it cannot store more", func() bool { return strings.Contains(says(first), "stores nothing") })
 	w.grants(50)
 
 	second := c.leader()
 	makeRoomOnSecond := eatDisk(t, disks[second])
-	require.Eventually(t, "the second cannot store more", func() bool {
+	waitfor.Condition(t, "the second cannot store more", func() bool {
 		return strings.Contains(says(second), "stores nothing")
 	})
 	before := w.count.Load()
@@ -182,7 +183,7 @@ func (w *longWorkload) awaitStandstill() int64 {
 	w.t.Helper()
 	const quiet = 3 * time.Second // only time shows an absence; a grant usually takes milliseconds
 	count, changed := w.count.Load(), time.Now()
-	require.Eventually(w.t, "the grants stop", func() bool {
+	waitfor.Condition(w.t, "the grants stop", func() bool {
 		if now := w.count.Load(); now != count {
 			count, changed = now, time.Now()
 		}
@@ -195,5 +196,5 @@ func (w *longWorkload) awaitStandstill() int64 {
 func (w *longWorkload) grants(n int64) {
 	w.t.Helper()
 	until := w.count.Load() + n
-	require.Eventually(w.t, fmt.Sprintf("%d further grants", n), func() bool { return w.count.Load() >= until })
+	waitfor.Condition(w.t, fmt.Sprintf("%d further grants", n), func() bool { return w.count.Load() >= until })
 }

@@ -10,11 +10,12 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A disk has no room for a snapshot. The node keeps running, the failed snapshot leaves nothing
@@ -31,7 +32,7 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 		return found
 	}
 	// A node is ready within milliseconds, and might still be creating files that it will delete.
-	require.Eventually(t, "the first snapshot", func() bool { return len(snapshots("[0-9]")) > 0 })
+	waitfor.Condition(t, "the first snapshot", func() bool { return len(snapshots("[0-9]")) > 0 })
 	fillDisk(t, disk, 48<<10)
 
 	client, err := lockapi.Open(t.Context(), fmt.Sprintf("lockd://127.0.0.1:%d", port), lockapi.Options{})
@@ -49,10 +50,10 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 	})
 	n.awaitLog(t, "failed to take snapshot")
 	// Each retry briefly creates a file.
-	require.Eventually(t, "nothing is left of it", func() bool { return len(snapshots(".tmp")) == 0 })
+	waitfor.Condition(t, "nothing is left of it", func() bool { return len(snapshots(".tmp")) == 0 })
 	before := snapshots("[0-9]")
 	require.NoError(t, os.Remove(filepath.Join(disk, "filler")))
-	require.Eventually(t, "a snapshot is taken", func() bool {
+	waitfor.Condition(t, "a snapshot is taken", func() bool {
 		return slices.ContainsFunc(snapshots("[0-9]"), func(taken string) bool { return !slices.Contains(before, taken) })
 	})
 	if !n.Running() {
@@ -66,7 +67,7 @@ func fillDisk(t *testing.T, disk string, left int64) {
 	file, err := os.Create(filepath.Join(disk, "filler"))
 	require.NoError(t, err)
 	defer file.Close()
-	require.Eventually(t, "the disk is full", func() bool { // the node can write concurrently
+	waitfor.Condition(t, "the disk is full", func() bool { // the node can write concurrently
 		var free unix.Statfs_t
 		require.NoError(t, unix.Statfs(disk, &free))
 		return unix.Fallocate(int(file.Fd()), 0, 0, int64(free.Bavail)*free.Bsize-left) == nil

@@ -18,7 +18,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/exectest"
 	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
@@ -29,7 +29,7 @@ var hostileFor = flag.Duration("duration", 20*time.Second, "how long TestHostile
 // logged. The test uses all CPUs, so it runs alone.
 func TestHostileClients(t *testing.T) {
 	dir := t.TempDir()
-	generator := require.Build(t, "./hostile")
+	generator := exectest.Build(t, "./hostile")
 	policy := "identities:\n"
 	for who, prefix := range map[string]string{"mallory": "m/", "worker": "w/"} {
 		policy += fmt.Sprintf("  - {name: %s, tokens: [%s], rules: [{prefix: %s, rights: [acquire]}]}\n",

@@ -12,9 +12,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // largeState is small by default, so that the test is quick.
@@ -47,7 +49,7 @@ func TestSnapshotWhileANodeIsDown(t *testing.T) {
 	installed := snapshots(behind)
 	start = time.Now()
 	behind.boot()
-	require.Eventually(t, "the snapshot arrives", func() bool { return snapshots(behind) > installed })
+	waitfor.Condition(t, "the snapshot arrives", func() bool { return snapshots(behind) > installed })
 	down.Kill()
 	deadline := start.Add(10 * time.Minute) // a large one takes longer than waitTimeout
 	for behind.logged("snapshot restored") == 0 {

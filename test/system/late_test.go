@@ -11,7 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // isLate reports whether a response rejects a request as late. TRYAGAIN or status 503 alone would
@@ -113,7 +115,7 @@ func TestStoppedNodeExecutesNothingLate(t *testing.T) {
 			}
 			// The node serves new requests.
 			again := connectRedis(t, slow.Address)
-			require.Eventually(t, "the node executes what comes now", func() bool {
+			waitfor.Condition(t, "the node executes what comes now", func() bool {
 				return again("set new v nx px 600000") == "+OK"
 			})
 		})

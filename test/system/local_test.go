@@ -13,10 +13,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/local"
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // Processes share locks on a disk that fills up. They continue until their log is full. Then calls
@@ -33,7 +36,7 @@ func localLocksOnAFullDisk(t *testing.T, disk string) {
 		return start(t, exec.Command(binary, append([]string{"run", "--backend", url}, args...)...))
 	}
 	holder := run("held", "--", "sh", "-c", "echo holds; exec sleep 1000")
-	require.Eventually(t, "it holds", func() bool { return holder.Stdout.String() != "" })
+	waitfor.Condition(t, "it holds", func() bool { return holder.Stdout.String() != "" })
 	fillDisk(t, disk, 1<<20)
 	run("free", "--", "true").assertExit(t, 0)
 	client, err := lockapi.Open(t.Context(), url, lockapi.Options{})
@@ -44,7 +47,7 @@ func localLocksOnAFullDisk(t *testing.T, disk string) {
 		defer cancel()
 		return cycle(ctx, client.Mutex("x").Acquire)
 	}
-	require.Eventually(t, "the log is full", func() bool {
+	waitfor.Condition(t, "the log is full", func() bool {
 		for err = nil; err == nil; {
 			err = use(time.Second)
 		}
@@ -74,9 +77,9 @@ func sharedDirectory(
 	t.Helper()
 	top := t.TempDir()
 	dir, program := filepath.Join(top, "locks"), filepath.Join(top, "lockd")
-	require.Command(t, "cp", binary, program)
-	require.Command(t, "chmod", "755", filepath.Dir(top), top, program)
-	require.Command(t, "install", "-d", "-m", mode, "-o", owner, "-g", group, dir)
+	exectest.Run(t, "cp", binary, program)
+	exectest.Run(t, "chmod", "755", filepath.Dir(top), top, program)
+	exectest.Run(t, "install", "-d", "-m", mode, "-o", owner, "-g", group, dir)
 	return dir, func(user, group uint32, args ...string) *process {
 		cmd := exec.Command(program, append([]string{"run", "--backend", "local://" + dir}, args...)...)
 		cmd.Dir = top
@@ -90,7 +93,7 @@ func TestLocalLocksOfAGroup(t *testing.T) {
 	const group, one, two, stranger = 54000, 54001, 54002, 54003
 	_, run := sharedDirectory(t, "root", "54000", "2770")
 	holder := run(one, group, "x", "--", "sh", "-c", "echo holds; exec sleep 1000")
-	require.Eventually(t, "it holds", func() bool { return holder.Stdout.String() != "" || !holder.Running() })
+	waitfor.Condition(t, "it holds", func() bool { return holder.Stdout.String() != "" || !holder.Running() })
 	run(two, group, "--wait", "0", "x", "--", "true").assertExit(t, 75)
 	next := run(two, group, "x", "--", "true")
 	holder.Kill()
@@ -110,7 +113,7 @@ func TestLocalLocksOfAUserAndRoot(t *testing.T) {
 	require.NoError(t, err)
 	defer client.Close(t.Context())
 	holder := run(user, user, "x", "--", "sh", "-c", "echo holds; exec sleep 1000")
-	require.Eventually(t, "it holds", func() bool { return holder.Stdout.String() != "" || !holder.Running() })
+	waitfor.Condition(t, "it holds", func() bool { return holder.Stdout.String() != "" || !holder.Running() })
 	for first := ""; ; {
 		logs, err := filepath.Glob(filepath.Join(dir, "log.*"))
 		if err != nil || len(logs) == 0 {

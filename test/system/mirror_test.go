@@ -16,13 +16,14 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/assert"
 	"github.com/lockd-io/lockd/test/kit/redistest"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A counter is an unprotected number in a file: concurrent increments lose updates.
@@ -54,7 +55,7 @@ func (c *counter) increment() error {
 func startGuarded(t *testing.T, server *redistest.Server, flags ...string) *cluster {
 	t.Helper()
 	c := startCluster(t, append(flags, "--mirror", server.URL(), "--guard", "lock:")...)
-	require.Eventually(t, "names are guarded", func() bool { return c.leader().logged("mirroring locks to Redis") > 0 })
+	waitfor.Condition(t, "names are guarded", func() bool { return c.leader().logged("mirroring locks to Redis") > 0 })
 	return c
 }
 
@@ -139,7 +140,7 @@ func TestMigration(t *testing.T) {
 		})
 	}
 	reached := func(share int64) {
-		require.Eventually(t, "progress", func() bool { return number.done.Load() >= int64(total)*share/8 || t.Failed() })
+		waitfor.Condition(t, "progress", func() bool { return number.done.Load() >= int64(total)*share/8 || t.Failed() })
 		t.Logf("after %v: %d increments, %d by Redis clients, %d by lockd clients",
 			time.Since(began).Round(time.Millisecond), number.done.Load(), old.Load(), moved.Load())
 	}
@@ -181,7 +182,7 @@ func TestGuardedLockOutlivesItsLeader(t *testing.T) {
 		}
 	}
 	assert.NoError(t, grant.Release(ctx))
-	require.Eventually(t, "the key is deleted", func() bool { return server.Client.Exists(ctx, "lock:a").Val() == 0 })
+	waitfor.Condition(t, "the key is deleted", func() bool { return server.Client.Exists(ctx, "lock:a").Val() == 0 })
 }
 
 // TestRedisForgets measures how long a held lock's key is missing after Redis restarts without
@@ -199,7 +200,7 @@ func TestRedisForgets(t *testing.T) {
 		server.Kill()
 		server.Restart()
 		answers := time.Now()
-		require.Eventually(t, "the key is set again", func() bool { return server.Client.Exists(ctx, "lock:a").Val() == 1 })
+		waitfor.Condition(t, "the key is set again", func() bool { return server.Client.Exists(ctx, "lock:a").Val() == 1 })
 		missing = append(missing, time.Since(answers))
 	}
 	slices.Sort(missing)

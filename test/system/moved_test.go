@@ -11,9 +11,10 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/lockd-io/lockd/test/kit/exectest"
 	"github.com/lockd-io/lockd/test/kit/launcher"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // token runs a command under a lock and returns its token.
@@ -96,12 +97,12 @@ func TestUndeclaredMoveIsRefused(t *testing.T) {
 	n.Signal(syscall.SIGTERM)
 	n.wait(t)
 	copied := filepath.Join(t.TempDir(), "copy")
-	require.Command(t, "cp", "-a", n.DataDir(), copied)
+	exectest.Run(t, "cp", "-a", n.DataDir(), copied)
 	n.boot()
 	c.awaitAddresses()
 	for flag, says := range map[string]string{"": "--moved", "--moved": "Stop one of them"} {
 		dir := filepath.Join(t.TempDir(), "copy")
-		require.Command(t, "cp", "-a", copied, dir)
+		exectest.Run(t, "cp", "-a", copied, dir)
 		duplicate := &node{Node: &launcher.Node{ID: n.ID, Program: binary, Args: slices.Clone(n.Args)}, t: t}
 		duplicate.moveTo(porttest.Address(t), c.endpoints())
 		duplicate.SetFlag("--data-dir", dir)
@@ -113,7 +114,7 @@ func TestUndeclaredMoveIsRefused(t *testing.T) {
 			t.Errorf("%q: exits %d, says\n%s", flag, code, duplicate.Stderr.String())
 		}
 		if flag == "" {
-			require.Eventually(t, "another node to say why", func() bool {
+			waitfor.Condition(t, "another node to say why", func() bool {
 				return c.nodes[0].logged("--moved")+c.nodes[1].logged("--moved")+c.nodes[2].logged("--moved") > 0
 			})
 		}

@@ -14,10 +14,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // holderEnv turns the test binary into an application that holds or caches locks.
@@ -115,7 +117,7 @@ func TestStoppedRun(t *testing.T) {
 	pid, file := filepath.Join(dir, "pid"), filepath.Join(dir, "granted")
 	holder := c.run("--ttl", pauseTTL.String(), "stopped", "--", "sh", "-c",
 		fmt.Sprintf("echo $$ > %s.new; mv %s.new %s; exec sleep 600", pid, pid, pid))
-	require.Eventually(t, "the child runs", func() bool { return fileExists(pid) })
+	waitfor.Condition(t, "the child runs", func() bool { return fileExists(pid) })
 	child := int(number(t, readFile(t, pid)))
 	next := c.run("stopped", "--", "sh", "-c", "date +%s%N > "+file)
 	c.awaitWaiters("stopped", 1)
@@ -133,7 +135,7 @@ func TestStoppedRun(t *testing.T) {
 	t.Logf("stopped; the next was granted %v later", granted.Sub(stopped))
 	holder.Signal(syscall.SIGCONT)
 	holder.assertExit(t, 74)
-	require.Eventually(t, "the child is gone", func() bool { return syscall.Kill(child, 0) != nil })
+	waitfor.Condition(t, "the child is gone", func() bool { return syscall.Kill(child, 0) != nil })
 }
 
 // A paused leader that resumes never shows a holder from before an acknowledged change.

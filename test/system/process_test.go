@@ -16,9 +16,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/servers"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // binary is the lockd that all tests run.
@@ -67,12 +69,12 @@ func installAndRun(m *testing.M) error {
 	return err
 }
 
-const waitTimeout = require.Timeout
+const waitTimeout = waitfor.Timeout
 
-// poll is like require.Eventually, but slower, for a condition that starts a process.
+// poll is like waitfor.Condition, but slower, for a condition that starts a process.
 func poll(t *testing.T, what string, met func() bool) {
 	t.Helper()
-	require.Eventually(t, what, func() bool {
+	waitfor.Condition(t, what, func() bool {
 		if met() {
 			return true
 		}

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // holdingRun starts a run that writes its token to a file, and holds the lock until
@@ -22,7 +22,7 @@ func (c *cluster) holdingRun(name, ttl string) (p *process, token uint64, releas
 	p = c.run("--ttl", ttl, name, "--", "sh", "-c",
 		fmt.Sprintf(`echo $LOCKD_TOKEN > %s.new; mv %s.new %s; while [ ! -e %s ]; do sleep 0.05; done`,
 			file, file, file, stop))
-	require.Eventually(c.t, "the child runs under "+name, func() bool { return fileExists(file) })
+	waitfor.Condition(c.t, "the child runs under "+name, func() bool { return fileExists(file) })
 	return p, number(c.t, readFile(c.t, file)), func() { writeFile(c.t, stop, "") }
 }
 
@@ -64,7 +64,7 @@ func TestOutageLongerThanTTL(t *testing.T) {
 	alive, granted := filepath.Join(dir, "alive"), filepath.Join(dir, "granted")
 	holder := c.run("--ttl", ttl.String(), "outage", "--", "sh", "-c",
 		fmt.Sprintf(`while :; do date +%%s%%N > %s.new; mv %s.new %s; sleep 0.02; done`, alive, alive, alive))
-	require.Eventually(t, "the child runs", func() bool { return fileExists(alive) })
+	waitfor.Condition(t, "the child runs", func() bool { return fileExists(alive) })
 	next := c.run("outage", "--", "sh", "-c", "date +%s%N > "+granted)
 	c.awaitWaiters("outage", 1)
 	c.all().Kill()

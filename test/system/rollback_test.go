@@ -11,8 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // All nodes restart from disks that have a client's session, but not its latest grant. The outage
@@ -48,7 +50,7 @@ func TestRolledBackSessionEnds(t *testing.T) {
 		require.NoError(t, os.CopyFS(n.DataDir(), os.DirFS(filepath.Join(old, n.ID))))
 	}
 	c.start()
-	require.Eventually(t, "the client gives up its lock", func() bool { return forgotten.Context().Err() != nil })
+	waitfor.Condition(t, "the client gives up its lock", func() bool { return forgotten.Context().Err() != nil })
 	if next := acquire("second"); next.Token <= forgotten.Token {
 		t.Errorf("token %v after %v", next.Token, forgotten.Token)
 	}

@@ -12,14 +12,16 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/assert"
 	"github.com/lockd-io/lockd/test/kit/logtest"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // All certificates and then the CA are rotated while clients run: trust both CAs, switch all
@@ -45,7 +47,7 @@ func TestTLSRotation(t *testing.T) {
 		}
 		clientBefore := strings.Count(clientLog.String(), loaded)
 		change()
-		require.Eventually(t, what+": all have read the new files", func() bool {
+		waitfor.Condition(t, what+": all have read the new files", func() bool {
 			for i, n := range c.nodes {
 				if n.logged(loaded) == before[i] {
 					return false

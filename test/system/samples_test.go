@@ -14,9 +14,11 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/fence"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/exectest"
 )
 
 // A task is a section of docs/guide/tasks.md, with its code by language.
@@ -78,7 +80,7 @@ func buildGoSamples(t *testing.T, tasks []task) (program string) {
 	}
 	source := filepath.Join(t.TempDir(), "samples.go")
 	writeFile(t, source, fmt.Sprintf(goSamples, &functions))
-	return require.Build(t, source)
+	return exectest.Build(t, source)
 }
 
 // sampleDirectory returns a directory that has the script ./work, and both clients for import.
@@ -93,7 +95,7 @@ func sampleDirectory(t *testing.T) string {
 	// Another process writes the script: a parallel test's fork could keep our descriptor open, and
 	// executing the file would then fail with ETXTBSY.
 	const write = `printf '#!/bin/sh\necho working\n' >"$0" && chmod +x "$0"`
-	require.Command(t, "sh", "-c", write, filepath.Join(dir, "work"))
+	exectest.Run(t, "sh", "-c", write, filepath.Join(dir, "work"))
 	return dir
 }
 

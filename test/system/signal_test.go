@@ -10,9 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // elapsed returns a condition that becomes true once span has passed.
@@ -46,7 +47,7 @@ func TestSignalsWhileWaiting(t *testing.T) {
 			p := waiting()
 			if stopped {
 				p.Signal(unix.SIGTSTP)
-				require.Eventually(t, "it is stopped", func() bool {
+				waitfor.Condition(t, "it is stopped", func() bool {
 					return strings.Contains(readFile(t, fmt.Sprintf("/proc/%d/stat", p.PID())), ") T ")
 				})
 			}

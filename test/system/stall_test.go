@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/exectest"
 )
 
 // All nodes share one disk, which stalls for a few seconds, as during a hypervisor snapshot.
@@ -21,9 +21,9 @@ func TestSharedDiskStalls(t *testing.T) {
 	c.start()
 	w := startLongWorkload(t, c)
 	w.grants(50)
-	require.Command(t, "fsfreeze", "--freeze", d.dir)
+	exectest.Run(t, "fsfreeze", "--freeze", d.dir)
 	time.Sleep(4 * time.Second) // a leader steps down after half of this
-	require.Command(t, "fsfreeze", "--unfreeze", d.dir)
+	exectest.Run(t, "fsfreeze", "--unfreeze", d.dir)
 	w.grants(50)
 	running := 0
 	for _, n := range c.nodes {

@@ -11,10 +11,11 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A stuckPipe is a pipe that is open but never read.
@@ -62,7 +63,7 @@ func TestLeaderWithAStuckLog(t *testing.T) {
 		if c.leader() != n {
 			mustLockd(t, "members", "transfer", "--to", n.ID, "--endpoints", c.endpoints())
 		}
-		require.Eventually(t, n.ID+" leads", func() bool { return c.leader() == n })
+		waitfor.Condition(t, n.ID+" leads", func() bool { return c.leader() == n })
 	}
 	lead(c.nodes[1])
 	pipe.fill(t)
@@ -82,7 +83,7 @@ func TestRunnerWithAStuckLog(t *testing.T) {
 	args := append(pipe.prefix(), binary, "run", "--endpoints", c.endpoints(), "--ttl", "4s", "x", "--", "sh", "-c",
 		"echo $$ >"+pid+"; exec sleep 1000")
 	runner := start(t, exec.Command(args[0], args[1:]...))
-	require.Eventually(t, "the command runs", func() bool {
+	waitfor.Condition(t, "the command runs", func() bool {
 		text, _ := os.ReadFile(pid)
 		return strings.HasSuffix(string(text), "\n")
 	})

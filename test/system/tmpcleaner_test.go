@@ -9,7 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // clean runs systemd-tmpfiles on a directory as if all of its contents were old.
@@ -17,7 +20,7 @@ func clean(t *testing.T, dir string) {
 	t.Helper()
 	rule := filepath.Join(t.TempDir(), "rule.conf")
 	require.NoError(t, os.WriteFile(rule, []byte("d "+dir+" - - - 0\n"), 0o600))
-	require.Command(t, "systemd-tmpfiles", "--clean", rule)
+	exectest.Run(t, "systemd-tmpfiles", "--clean", rule)
 }
 
 // systemd-tmpfiles cleans the lock directory's parent. It removes nothing that a holder uses, and
@@ -30,7 +33,7 @@ func TestLocalLocksSurviveTmpfiles(t *testing.T) {
 		return start(t, exec.Command(binary, append([]string{"run", "--backend", "local://" + dir}, args...)...))
 	}
 	holder := run("x", "--", "sh", "-c", "echo holds; exec sleep 1000")
-	require.Eventually(t, "it holds", func() bool { return holder.Stdout.String() != "" || !holder.Running() })
+	waitfor.Condition(t, "it holds", func() bool { return holder.Stdout.String() != "" || !holder.Running() })
 	clean(t, filepath.Dir(dir))
 	p := run("--wait", "0", "x", "--", "true")
 	if code := p.wait(t); code != 75 || !holder.Running() {
@@ -53,7 +56,7 @@ func TestLocalLocksSurviveTmpfiles(t *testing.T) {
 func TestLocalLocksInAPrivateTmp(t *testing.T) {
 	top := t.TempDir()
 	own, tmp := filepath.Join(top, "systemd-private-1-a.service-2", "tmp"), filepath.Join(top, "tmp")
-	require.Command(t, "mkdir", "-p", own, tmp)
+	exectest.Run(t, "mkdir", "-p", own, tmp)
 	run := func(before ...string) string {
 		args := append(before, binary, "run", "--backend", "local://"+tmp+"/locks", "x", "--", "true")
 		p := start(t, exec.Command(args[0], args[1:]...))

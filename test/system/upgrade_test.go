@@ -11,11 +11,14 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/exectest"
 	"github.com/lockd-io/lockd/test/kit/servers"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // change restarts a node with another build.
@@ -97,7 +100,7 @@ func TestRollingUpgrade(t *testing.T) {
 		for _, n := range c.nodes {
 			before := runs()
 			n.change(program)
-			require.Eventually(t, fmt.Sprintf("work continues with %s as %s", n.ID, program),
+			waitfor.Condition(t, fmt.Sprintf("work continues with %s as %s", n.ID, program),
 				func() bool { return runs() > before+4 })
 		}
 	}
@@ -164,7 +167,7 @@ func TestClusterOfTwoBuilds(t *testing.T) {
 		mustLockd(t, "members", "transfer", "--to", n.ID, "--endpoints", c.endpoints())
 		c.nodes[2].change(n.Program) // on the other build's data directory
 		before := runs()
-		require.Eventually(t, "work continues", func() bool { return runs() > before+4 })
+		waitfor.Condition(t, "work continues", func() bool { return runs() > before+4 })
 	}
 	stop()
 	for _, n := range c.nodes {
@@ -200,9 +203,9 @@ func TestRestoreBackupOfOlderBuild(t *testing.T) {
 func TestLocalDirectoryOfTwoBuilds(t *testing.T) {
 	first, next, url := binary, servers.NextLevel(t), "local://"+t.TempDir()
 	t.Parallel()
-	require.Command(t, first, "run", "--backend", url, "x", "--", "true")
+	exectest.Run(t, first, "run", "--backend", url, "x", "--", "true")
 	runs, stop := workers(t, url, next, first)
-	require.Eventually(t, "both builds to work", func() bool { return runs() > 20 })
+	waitfor.Condition(t, "both builds to work", func() bool { return runs() > 20 })
 	out, err := exec.Command(next, "run", "--backend", url, "next-level", "--", "true").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "delete it") {
 		t.Errorf("a feature of the new level: %v, want advice to delete the directory\n%s", err, out)
@@ -210,10 +213,10 @@ func TestLocalDirectoryOfTwoBuilds(t *testing.T) {
 	stop()
 
 	url = "local://" + t.TempDir()
-	require.Command(t, next, "run", "--backend", url, "x", "--", "true")
+	exectest.Run(t, next, "run", "--backend", url, "x", "--", "true")
 	out, err = exec.Command(first, "run", "--backend", url, "x", "--", "true").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), api.ErrLevel.Error()) {
 		t.Errorf("the older build: %v, want a refusal\n%s", err, out)
 	}
-	require.Command(t, next, "run", "--backend", url, "next-level", "--", "true")
+	exectest.Run(t, next, "run", "--backend", url, "next-level", "--", "true")
 }

@@ -12,13 +12,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/exectest"
 )
 
 // install puts the jobs' programs in the directory that all hosts share.
 func (w *week) install() {
 	require.NoError(w.t, os.CopyFS(w.dir, os.DirFS("testdata/week")))
-	require.Command(w.t, "go", "build", "-o", filepath.Join(w.dir, "tick"), "./testdata/week")
+	exectest.Run(w.t, "go", "build", "-o", filepath.Join(w.dir, "tick"), "./testdata/week")
 	for _, j := range weekJobs {
 		w.write(j.file()+".sh", j.script)
 		w.write(j.file()+".ledger", "")

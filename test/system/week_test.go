@@ -15,8 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 var weekLasts = flag.Duration("week", time.Hour, "how long TestWeek takes, from 28m to 1h")

@@ -8,11 +8,13 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/harness/clientdriver"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 const failure = "the disk is full"
@@ -171,7 +173,7 @@ func forgotten(s *scene) ending {
 	s.rivalHolds()
 	call := s.tick()
 	require.True(s.t, s.waits(call), "the tick must wait for its lock")
-	require.Eventually(s.t, "a library's declaration, which would create the job again", func() bool {
+	waitfor.Condition(s.t, "a library's declaration, which would create the job again", func() bool {
 		view, err := s.node.backend.Inspect(s.t.Context(), backend.Query{Jobs: true, Name: s.job.Name, Limit: 1})
 		require.NoError(s.t, err)
 		return s.client.command != nil || view.Jobs[0].Declared != 0

@@ -10,11 +10,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/oneshot"
 	"github.com/lockd-io/lockd/test/harness/clientdriver"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // The kinds of an ending, other than a driver's error codes.
@@ -67,7 +69,7 @@ func (s *scene) tick() *clientdriver.Call {
 }
 
 func (s *scene) await(call *clientdriver.Call) clientdriver.Response {
-	ctx, cancel := context.WithTimeout(s.t.Context(), 2*require.Timeout)
+	ctx, cancel := context.WithTimeout(s.t.Context(), 2*waitfor.Timeout)
 	defer cancel()
 	r, err := call.Wait(ctx)
 	if e, is := errors.AsType[*clientdriver.Error](err); is {
@@ -121,7 +123,7 @@ func (s *scene) revoke(work clientdriver.ID) {
 }
 
 func (s *scene) awaitLoss(work clientdriver.ID) {
-	require.Eventually(s.t, "the loss to be noticed", func() bool {
+	waitfor.Condition(s.t, "the loss to be noticed", func() bool {
 		return !s.await(s.process.Send(clientdriver.Request{Op: "check", Grant: work})).OK
 	})
 }
@@ -147,7 +149,7 @@ func (s *scene) rivalHolds() *lockapi.Grant {
 
 // waits reports whether a tick joins its lock's queue, rather than ends.
 func (s *scene) waits(call *clientdriver.Call) (isWaiting bool) {
-	require.Eventually(s.t, "the tick to wait or end", func() bool {
+	waitfor.Condition(s.t, "the tick to wait or end", func() bool {
 		select {
 		case <-call.Done():
 			return true

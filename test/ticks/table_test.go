@@ -13,12 +13,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 	"github.com/lockd-io/lockd/test/harness/clientdriver"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/servers"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 const page = "../../docs/reference/ticks.md"
@@ -196,7 +198,7 @@ func containsAll(text string, parts []string) bool {
 // checkJob waits until lockd jobs agrees with a cell: a state, and then parts of the summary.
 func (s *scene) checkJob(cell string) {
 	var got string
-	for deadline := time.Now().Add(require.Timeout); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(waitfor.Timeout); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 		state, summary := s.shown()
 		want := spans(cell)
 		if state == cell || len(want) > 0 && state == want[0] && containsAll(summary, want[1:]) {

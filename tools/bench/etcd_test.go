@@ -6,8 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/harness/bench"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A short run: both clusters start, the clients can lock, and no lock has two holders.

@@ -5,8 +5,9 @@ import (
 	"os"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/harness/bench"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // replay returns a contender that reports these costs in rotation.

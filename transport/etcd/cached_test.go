@@ -4,10 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
-
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // Both kinds of try fail only while a cached lock is in use.

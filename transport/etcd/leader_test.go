@@ -4,12 +4,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/status"
 
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
@@ -69,7 +70,7 @@ func waitsTogether(t *testing.T, n *testNode) {
 	for range many {
 		require.NoError(t, stream(t, n).Send(create(&pb.WatchCreateRequest{Key: []byte("k")})))
 	}
-	require.Eventually(t, "watches that begin", func() bool { return table.Total(usage.Watches) == before+many })
+	waitfor.Condition(t, "watches that begin", func() bool { return table.Total(usage.Watches) == before+many })
 	began := make(chan struct{})
 	go func() {
 		for range 100 { // some might have been about to wait

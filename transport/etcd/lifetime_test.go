@@ -6,9 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
@@ -30,7 +31,7 @@ func TestOpenConnectionIsRefunded(t *testing.T) {
 		require.NoError(t, err)
 		cancel()
 		for _, r := range []usage.Resource{usage.Requests, usage.Watches, usage.RequestBytes, usage.UnreadBytes} {
-			require.Eventually(t, fmt.Sprint("a refund of resource ", r), func() bool {
+			waitfor.Condition(t, fmt.Sprint("a refund of resource ", r), func() bool {
 				return n.server.service.Usage.Total(r) == 0
 			})
 		}

@@ -6,14 +6,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
@@ -139,7 +140,7 @@ func TestManyWatches(t *testing.T) {
 			t.Fatalf("got %v, %v; want watch %d", r, err, i)
 		}
 	}
-	require.Eventually(t, "watches of all streams", func() bool { return node.server.Watches() == streams+watches })
+	waitfor.Condition(t, "watches of all streams", func() bool { return node.server.Watches() == streams+watches })
 	for _, i := range []int64{0, watches / 2, watches - 1} {
 		put(t, c, fmt.Sprint("k", i), "v")
 		if r, err := s.Recv(); err != nil || r.WatchId != i || len(r.Events) != 1 {
@@ -147,7 +148,7 @@ func TestManyWatches(t *testing.T) {
 		}
 	}
 	stop()
-	require.Eventually(t, "end of the other watches", func() bool { return node.server.Watches() == watches })
+	waitfor.Condition(t, "end of the other watches", func() bool { return node.server.Watches() == watches })
 }
 
 // Watches never crowd out renewals.

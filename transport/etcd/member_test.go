@@ -5,9 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // Patroni uses only the addresses in this list, verbatim.

@@ -6,14 +6,15 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving"
 )
 
@@ -112,13 +113,13 @@ func TestMutexWaitersLeave(t *testing.T) {
 	gaveUp := make(chan error, 1)
 	go func() { gaveUp <- impatient.Lock(given) }()
 	next := concurrency.NewMutex(session(t, dial(t, nodes[2]), 10), "n")
-	require.Eventually(t, "a waiter", func() bool { return waiters(t, nodes[0]) == 1 })
+	waitfor.Condition(t, "a waiter", func() bool { return waiters(t, nodes[0]) == 1 })
 	got := make(chan error, 1)
 	go func() { got <- next.Lock(ctx) }()
-	require.Eventually(t, "two waiters", func() bool { return waiters(t, nodes[0]) == 2 })
+	waitfor.Condition(t, "two waiters", func() bool { return waiters(t, nodes[0]) == 2 })
 	cancel()
 	assert.ErrorIs(t, <-gaveUp, context.Canceled)
-	require.Eventually(t, "one waiter less", func() bool { return waiters(t, nodes[0]) == 1 })
+	waitfor.Condition(t, "one waiter less", func() bool { return waiters(t, nodes[0]) == 1 })
 	assert.NoError(t, holder.Close())
 	assert.NoError(t, <-got, "after the end of the holder's session")
 }
@@ -151,7 +152,7 @@ func TestMutexThroughFailures(t *testing.T) {
 			locked <- errors.Join(err, m.Unlock(ctx))
 		}()
 	}
-	require.Eventually(t, "waiters who watch", func() bool {
+	waitfor.Condition(t, "waiters who watch", func() bool {
 		watches := 0
 		for _, n := range nodes {
 			watches += n.server.Watches()

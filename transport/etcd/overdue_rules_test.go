@@ -3,8 +3,9 @@ package etcd
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // Only a comparison that a newer key cannot satisfy makes a delayed write harmless.

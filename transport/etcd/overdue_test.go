@@ -7,13 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving"
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
@@ -80,7 +81,7 @@ func deleteAfterAnOutage(t *testing.T, r *pb.TxnRequest) {
 	for _, again := range []bool{false, true} {
 		put, err := c.Put(contextOf(t), "k", "me")
 		require.NoError(t, err)
-		require.Eventually(t, "a sample", func() bool {
+		waitfor.Condition(t, "a sample", func() bool {
 			return serving.NodeOf(n).LastTokenAt(time.Now()) >= api.Token(put.Header.Revision)
 		})
 		outage := sync.OnceFunc(func() {

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
@@ -20,7 +21,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
 	"github.com/lockd-io/lockd/transport/serving"
 	"github.com/lockd-io/lockd/transport/serving/access"
@@ -132,7 +133,7 @@ func TestObserveAfterRightsRevoked(t *testing.T) {
 		&observing{ctx: me.Context(t.Context()), sent: func(r *lockpb.LeaderResponse) {
 			told++
 			change("", "")
-			require.Eventually(t, "end of the rights", func() bool { return me.Check(actionObserve, "e") != nil })
+			waitfor.Condition(t, "end of the rights", func() bool { return me.Check(actionObserve, "e") != nil })
 			proclaim("two")
 		}})
 	if !errors.Is(err, rpctypes.ErrGRPCPermissionDenied) || told != 1 {

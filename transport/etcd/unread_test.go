@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -16,7 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
@@ -41,7 +42,7 @@ func TestUnreadReplies(t *testing.T) {
 	ctx, stop := context.WithCancel(contextOf(t))
 	defer stop()
 	calls := 0
-	require.Eventually(t, "refusal", func() bool {
+	waitfor.Condition(t, "refusal", func() bool {
 		for range 100 { // never received
 			stream, err := greedy.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, "/etcdserverpb.KV/Range")
 			if err != nil || stream.SendMsg(ask) != nil || stream.CloseSend() != nil {
@@ -60,7 +61,7 @@ func TestUnreadReplies(t *testing.T) {
 		t.Errorf("another connection, which reads its replies: %v", err)
 	}
 	_ = greedy.Close()
-	require.Eventually(t, "end of what the connection had", func() bool {
+	waitfor.Condition(t, "end of what the connection had", func() bool {
 		return node.server.service.Usage.Total(usage.UnreadBytes) == 0
 	})
 }
@@ -92,13 +93,13 @@ func TestLargeUnreadReplies(t *testing.T) {
 			calls = append(calls, stream)
 		}
 	}
-	require.Eventually(t, "all calls have begun", func() bool {
+	waitfor.Condition(t, "all calls have begun", func() bool {
 		return node.server.service.Usage.Total(usage.Requests) >= len(calls)
 	})
 	for _, stream := range calls { // never received
 		require.NoError(t, errors.Join(stream.SendMsg(ask), stream.CloseSend()))
 	}
-	require.Eventually(t, "end of the calls", func() bool { return node.server.service.Usage.Total(usage.Requests) == 0 })
+	waitfor.Condition(t, "end of the calls", func() bool { return node.server.service.Usage.Total(usage.Requests) == 0 })
 	if kept := node.server.service.Usage.Total(usage.UnreadBytes); kept < limit/8 || kept > limit/2 {
 		t.Errorf("%d bytes of replies are kept", kept)
 	}

@@ -6,12 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/service"
 	"github.com/lockd-io/lockd/transport/serving/usage"
@@ -275,8 +277,8 @@ func TestIdentityOfEarlierCommands(t *testing.T) {
 	s, address := serveWith(t, b, service.Options{Guard: accesstest.Open(t, text)}, options{})
 	c := dial(t, address)
 	c.send("AUTH anna\r\nSET x v NX\r\nMGET x y\r\nRESET\r\n")
-	require.Eventually(t, "the command to run", func() bool { return b.reads.Load() > 0 })
-	require.Eventually(t, "RESET", func() bool { return onlyConn(s).who.Load().Identity() == "" })
+	waitfor.Condition(t, "the command to run", func() bool { return b.reads.Load() > 0 })
+	waitfor.Condition(t, "RESET", func() bool { return onlyConn(s).who.Load().Identity() == "" })
 	close(b.release)
 	c.wantReplies("+OK", "+OK", `*["v" null]`, "+RESET")
 }

@@ -7,14 +7,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/assert"
+
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // awaits waits until the given number of clients are blocked on keys.
 func awaits(t *testing.T, s *server, clients int) {
 	t.Helper()
-	require.Eventually(t, "clients to wait", func() bool {
+	waitfor.Condition(t, "clients to wait", func() bool {
 		s.hub.mu.Lock()
 		defer s.hub.mu.Unlock()
 		all := make(map[*waiter]struct{})

@@ -11,12 +11,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
@@ -187,7 +189,7 @@ func TestQuitAndClosedSide(t *testing.T) {
 	c.send("SET a me NX PX 30000\r\nQUIT\r\n")
 	require.NoError(t, c.Conn.(*net.TCPConn).CloseWrite())
 	<-b.arrived
-	require.Eventually(t, "the server to notice", func() bool {
+	waitfor.Condition(t, "the server to notice", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for c := range s.conns {
@@ -219,12 +221,12 @@ func goneClient(t *testing.T, line string) (other *testClient) {
 	gone.send(line + "\r\n")
 	<-b.arrived
 	_ = gone.Close()
-	require.Eventually(t, "the server to notice", func() bool {
+	waitfor.Condition(t, "the server to notice", func() bool {
 		c := onlyConn(s)
 		return c != nil && c.isBroken()
 	})
 	close(b.release)
-	require.Eventually(t, "the server to forget it", func() bool {
+	waitfor.Condition(t, "the server to forget it", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return len(s.conns) == 0

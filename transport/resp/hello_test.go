@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 // Each case checks how earlier commands affect a connection's next reply.

@@ -12,11 +12,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving/contain"
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
@@ -106,7 +108,7 @@ func TestTrackingOwnChanges(t *testing.T) {
 		now, err := b.Inspect(t.Context(), backend.Query{Name: "k"}) // one entry after DEL
 		require.NoError(t, err)
 		by := onlyConn(s)
-		require.Eventually(t, "DEL to end, which is after its answer", func() bool {
+		waitfor.Condition(t, "DEL to end, which is after its answer", func() bool {
 			s.hub.mu.Lock()
 			defer s.hub.mu.Unlock()
 			return s.hub.tracked["k"][by].running == 0
@@ -154,7 +156,7 @@ func TestTrackingEnds(t *testing.T) {
 	c.ask("HELLO 3")
 	c.send("CLIENT TRACKING ON\r\nSET a 1\r\nSET a 2\r\nCLIENT TRACKING ON NOLOOP\r\n" +
 		"CLIENT TRACKING OFF\r\n")
-	require.Eventually(t, "the tracking to end", func() bool {
+	waitfor.Condition(t, "the tracking to end", func() bool {
 		s.hub.mu.Lock()
 		defer s.hub.mu.Unlock()
 		return len(b.arrived) > 0 && len(s.hub.trackers) == 0

@@ -6,9 +6,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // Programs express "forever" as a huge TTL. An overflow would expire the lock that the client has
@@ -40,7 +42,7 @@ func TestHalfClosed(t *testing.T) {
 	c.send("SET a 1 NX\r\n")
 	<-b.arrived
 	require.NoError(t, c.Conn.(*net.TCPConn).CloseWrite())
-	require.Eventually(t, "the server to notice", func() bool {
+	waitfor.Condition(t, "the server to notice", func() bool {
 		c := onlyConn(s)
 		return c != nil && c.isBroken()
 	})

@@ -7,9 +7,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
@@ -63,13 +65,13 @@ func TestEvents(t *testing.T) {
 			t.Errorf("%s: got %s; want a text with %q", query, got, `"code":"`+code+`"`)
 		}
 	}
-	require.Eventually(t, "the followers have left", func() bool { return s.service.Usage.Total(usage.Followers) == 0 })
+	waitfor.Condition(t, "the followers have left", func() bool { return s.service.Usage.Total(usage.Followers) == 0 })
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		get(s.Handler(), "/v1/events")
 	}()
-	require.Eventually(t, "a follower", func() bool { return s.service.Usage.Total(usage.Followers) == 1 })
+	waitfor.Condition(t, "a follower", func() bool { return s.service.Usage.Total(usage.Followers) == 1 })
 	assert.NoError(t, closeServer(t.Context(), s))
 	<-ended
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 const tryA = `"op":"acquire","locks":[{"name":"a"}]`
@@ -126,7 +126,7 @@ func TestStreamReportsADeadlockThatAFreezeCauses(t *testing.T) {
 		strings.NewReader(`{"as":"operator","key":"k","recursive":true,"wait_ms":600000}`))
 	freeze.Header.Set("Content-Type", typeJSON)
 	go s.Handler().ServeHTTP(httptest.NewRecorder(), freeze)
-	require.Eventually(t, "the freeze waits", func() bool {
+	waitfor.Condition(t, "the freeze waits", func() bool {
 		return strings.Contains(get(s.Handler(), "/v1/locks/deploy%2F").Body.String(), "operator")
 	})
 	c.call(8, releaseOf(api), "ok")

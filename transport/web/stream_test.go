@@ -13,11 +13,12 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
@@ -57,7 +58,7 @@ func dialStream(t *testing.T, address string) *streamClient {
 
 func dialStreamWith(t *testing.T, address string, o *websocket.DialOptions) *streamClient {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), require.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), waitfor.Timeout)
 	t.Cleanup(cancel)
 	ws, r, err := websocket.Dial(ctx, "ws://"+address+"/v1/stream", o)
 	require.NoError(t, err)
@@ -264,7 +265,7 @@ func TestStreamEndsOnBadLines(t *testing.T) {
 		c.expect(`{"event":"error","status":"invalid"}`)
 		require.NoError(t, c.ws.CloseNow())
 	}
-	require.Eventually(t, "all streams have ended", func() bool { return s.service.Usage.Total(usage.Requests) == 0 })
+	waitfor.Condition(t, "all streams have ended", func() bool { return s.service.Usage.Total(usage.Requests) == 0 })
 	require.True(t, get(s.Handler(), "/v1/stream").Code == http.StatusUpgradeRequired, "no Upgrade header is needed")
 }
 

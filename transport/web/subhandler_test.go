@@ -14,8 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 

@@ -5,8 +5,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 // StoppedRaft returns a Raft that has shut down, and whose latest configuration has these servers.

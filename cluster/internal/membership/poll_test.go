@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestCanceledPollIsNoQuorumLoss(t *testing.T) {

@@ -5,10 +5,10 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/links/raftpatch"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // After a transfer, even a failed one, the transport must learn from which entry on it may block

@@ -14,8 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/golden"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 var large = flag.Bool("large", false, "also check the larger bounds, for minutes")

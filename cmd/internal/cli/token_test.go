@@ -4,8 +4,7 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
-
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 func TestTokenFileMustHaveAnEffect(t *testing.T) {

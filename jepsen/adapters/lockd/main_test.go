@@ -9,9 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 	"github.com/lockd-io/lockd/test/harness/clientdriver"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/exectest"
 )
 
 var (
@@ -21,7 +23,7 @@ var (
 
 // The Redis backend has one holder at a time when a lock expires on servers that are out of memory.
 func TestFullMemory(t *testing.T) {
-	program := require.Build(t, "github.com/lockd-io/lockd/jepsen/adapters/lockd")
+	program := exectest.Build(t, "github.com/lockd-io/lockd/jepsen/adapters/lockd")
 	t.Chdir("..") // the adapter's scripts are relative to it
 	faults := blackbox.Faults()
 	fault := faults[slices.IndexFunc(faults, func(f blackbox.Fault) bool { return f.Name == "full-memory" })]

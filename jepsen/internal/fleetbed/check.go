@@ -10,10 +10,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/internal/overlap"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A Verdict is the result of checking a fleet's history.

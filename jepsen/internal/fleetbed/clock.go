@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 // No namespace shifts the wall clock, and a Go program reads it without the C library, so

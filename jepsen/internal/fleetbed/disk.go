@@ -5,8 +5,10 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/jepsen/internal/volume"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/exectest"
 )
 
 // smallDiskSize has room for a node's reserve and a few log segments.
@@ -48,7 +50,7 @@ func (f *Fleet) CopyDisk(r *Replica) *Disk {
 	d := f.newDisk()
 	r.host.Pause()
 	defer r.host.Resume()
-	require.Command(f.t, "cp", "--archive", r.disk.dir+"/.", d.dir)
+	exectest.Run(f.t, "cp", "--archive", r.disk.dir+"/.", d.dir)
 	return d
 }
 

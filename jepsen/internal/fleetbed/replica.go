@@ -9,9 +9,10 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/test/harness/netns"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A Replica is one process of a fleet.

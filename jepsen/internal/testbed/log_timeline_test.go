@@ -9,9 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
 	"github.com/lockd-io/lockd/test/kit/launcher"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 const (

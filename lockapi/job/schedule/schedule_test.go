@@ -6,8 +6,9 @@ import (
 	"time"
 	_ "time/tzdata"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 const berlin = "Europe/Berlin"

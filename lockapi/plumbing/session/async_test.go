@@ -9,11 +9,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/async"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/mailbox"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // scriptedAsync lets a test respond to first attempts. Retries get no response.

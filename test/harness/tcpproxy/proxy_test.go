@@ -8,8 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/harness/tcpproxy"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // connect returns a proxy, and both ends of a connection through it.
@@ -44,7 +46,7 @@ func send(t *testing.T, c net.Conn, text string) {
 
 func expect(t *testing.T, c net.Conn, want string) {
 	t.Helper()
-	require.NoError(t, c.SetReadDeadline(time.Now().Add(require.Timeout)))
+	require.NoError(t, c.SetReadDeadline(time.Now().Add(waitfor.Timeout)))
 	got := make([]byte, len(want))
 	if _, err := io.ReadFull(c, got); err != nil || string(got) != want {
 		t.Fatalf("read %q, %v; want %q", got, err, want)
@@ -64,7 +66,7 @@ func TestForwardsDataAndEnd(t *testing.T) {
 	send(t, server, "response")
 	require.NoError(t, server.Close())
 	expect(t, client, "response")
-	require.ErrorIs(t, readError(client, require.Timeout), io.EOF)
+	require.ErrorIs(t, readError(client, waitfor.Timeout), io.EOF)
 }
 
 func TestHookWithholdsDataAndEnd(t *testing.T) {
@@ -106,8 +108,8 @@ func TestDownProxyResetsAndRefuses(t *testing.T) {
 	client := dial(t, p)
 	expect(t, client, "hello")
 	p.SetDown(true)
-	require.ErrorIs(t, readError(client, require.Timeout), syscall.ECONNRESET)
-	require.ErrorIs(t, readError(dial(t, p), require.Timeout), io.EOF)
+	require.ErrorIs(t, readError(client, waitfor.Timeout), syscall.ECONNRESET)
+	require.ErrorIs(t, readError(dial(t, p), waitfor.Timeout), io.EOF)
 	p.SetDown(false)
 	expect(t, dial(t, p), "hello")
 	require.True(t, p.Accepted() == 3, "not every connection was counted")

@@ -5,7 +5,7 @@ package dashboard
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 // Every node, leader or not, shows what happened before the page was opened.

@@ -24,9 +24,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
-
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // Keys that make the terminal send a signal or EOF.

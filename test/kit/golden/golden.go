@@ -17,8 +17,7 @@ import (
 	"testing"
 
 	_ "github.com/cockroachdb/datadriven" // defines -rewrite, which the storybooks use too
-
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 // Rewriting reports whether the test runs with -rewrite.

@@ -3,8 +3,9 @@ package servers
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/harness/tcpproxy"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // Proxy starts a proxy on loopback for the duration of the test.

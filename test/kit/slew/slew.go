@@ -13,8 +13,10 @@ package slew
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/exectest"
 	"github.com/lockd-io/lockd/test/kit/overlay"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A Clock is the error of a program's clocks.
@@ -50,5 +52,5 @@ func (c Clock) Build(t testing.TB, root, program string, fault ...overlay.Edit) 
 	description, err := overlay.Mutant(fault).Write(root, t.TempDir(), changes...)
 	require.NoError(t, err)
 	// Unlike an environment variable, this also applies to the helpers that a program starts.
-	return require.Build(t, module+program, "-overlay", description, "-ldflags=-s -w -X "+inject+".clock="+string(c))
+	return exectest.Build(t, module+program, "-overlay", description, "-ldflags=-s -w -X "+inject+".clock="+string(c))
 }

@@ -6,11 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/harness/tcpproxy"
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A lateContext ends some time after its deadline, as on a busy host.
@@ -49,6 +51,6 @@ func TimedOutWaiter(t *testing.T, scheme, address string, queued func() bool) {
 		if errors.Is(err, lockapi.ErrNotAcquired) && queued() {
 			t.Errorf("with a context that is %v late, the waiter is still queued after: %v", late, err)
 		}
-		require.Eventually(t, "the waiter has left", func() bool { return !queued() })
+		waitfor.Condition(t, "the waiter has left", func() bool { return !queued() })
 	}
 }

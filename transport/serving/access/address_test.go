@@ -4,7 +4,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 // A host gets one quota, whichever of its addresses it uses.

@@ -13,11 +13,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A guarded lock and the key of its name exclude each other, both ways.
@@ -31,13 +33,13 @@ func TestExclusion(t *testing.T) {
 		t.Errorf("the key is %q", value)
 	}
 	w.release(grant)
-	require.Eventually(t, "the key is free", func() bool { return w.setNX("lock:a") })
+	waitfor.Condition(t, "the key is free", func() bool { return w.setNX("lock:a") })
 
 	if _, err := w.client.Mutex("lock:a").TryAcquire(w.ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 		t.Fatalf("the key is a client's of Redis, and an attempt to acquire the lock gets: %v", err)
 	}
 	pending := w.acquireLater("lock:a")
-	require.Eventually(t, "the name is known to be another's", func() bool {
+	waitfor.Condition(t, "the name is known to be another's", func() bool {
 		return w.mirror.Metrics().Names == [stateEnd]int{Foreign: 1}
 	})
 	if value := w.value("lock:a"); value != "theirs" {
@@ -56,12 +58,12 @@ func TestPrefixThatIsGuardedLater(t *testing.T) {
 	})
 	require.NoError(t, err)
 	defer m.Close()
-	require.Eventually(t, "the mirror works", func() bool { return m.guard.Load() != nil })
+	waitfor.Condition(t, "the mirror works", func() bool { return m.guard.Load() != nil })
 	if got := w.node.Guarded(); !slices.Equal(got, []string{"lock:"}) {
 		t.Errorf("%q are guarded", got)
 	}
 	w.node.busy.Store(false)
-	require.Eventually(t, "all are guarded", func() bool { return len(w.node.Guarded()) == 2 })
+	waitfor.Condition(t, "all are guarded", func() bool { return len(w.node.Guarded()) == 2 })
 	w.release(w.acquire("late:a"))
 }
 
@@ -113,7 +115,7 @@ func TestLostKey(t *testing.T) {
 	grant := w.acquire("lock:a")
 	before := w.value("lock:a")
 	require.NoError(t, w.redis.Client.FlushAll(w.ctx).Err())
-	require.Eventually(t, "the key is set again", func() bool { return w.value("lock:a") == before })
+	waitfor.Condition(t, "the key is set again", func() bool { return w.value("lock:a") == before })
 	if m := w.mirror.Metrics(); m.Lost != 1 || !grant.Valid() {
 		t.Errorf("%d keys lost, the grant is valid: %v", m.Lost, grant.Valid())
 	}
@@ -143,7 +145,7 @@ func TestNotifications(t *testing.T) {
 		_, marked := heard.take(batchMax)[name]
 		return marked
 	}
-	require.Eventually(t, "it is heard that a key is free", func() bool {
+	waitfor.Condition(t, "it is heard that a key is free", func() bool {
 		w.setNX("lock:a")
 		w.redis.Client.Del(w.ctx, "lock:a")
 		return hears("lock:a")
@@ -151,7 +153,7 @@ func TestNotifications(t *testing.T) {
 	grant := w.acquire("lock:b")
 	w.redis.Kill()
 	w.redis.Restart()
-	require.Eventually(t, "it is heard that Redis has restarted", func() bool { return hears("lock:b") })
+	waitfor.Condition(t, "it is heard that Redis has restarted", func() bool { return hears("lock:b") })
 	w.release(grant)
 	stop()
 	<-ended
@@ -188,7 +190,7 @@ func TestWaitEnds(t *testing.T) {
 		ctx, stop := context.WithCancel(w.ctx)
 		defer stop()
 		pending := w.client.Mutex("lock:a").AcquireAsync(ctx)
-		require.Eventually(t, until, func() bool {
+		waitfor.Condition(t, until, func() bool {
 			view, err := w.node.Inspect(w.ctx, backend.Query{Name: "lock:a"})
 			return err == nil && len(view.Locks[0].Waiters) == 1 && met(&view.Locks[0].Waiters[0])
 		})
@@ -230,7 +232,7 @@ func (w *world) confirmedLate() (since, unwritten api.Instant) {
 	w.delayWrites()
 	pending := w.acquireLater("lock:a")
 	waits := regexp.MustCompile(`flags=b .*cmd=evalsha`)
-	require.Eventually(w.t, "a script waits in Redis", func() bool {
+	waitfor.Condition(w.t, "a script waits in Redis", func() bool {
 		return waits.MatchString(w.redis.Client.ClientList(w.ctx).Val())
 	})
 	view, err := w.node.Inspect(w.ctx, backend.Query{Name: "lock:a"})
@@ -263,7 +265,7 @@ func TestQueueLeavesTheKeyFree(t *testing.T) {
 			}
 		}()
 	}
-	require.Eventually(t, "there is a queue", func() bool {
+	waitfor.Condition(t, "there is a queue", func() bool {
 		view, err := w.node.Inspect(w.ctx, backend.Query{Name: "lock:a"})
 		return err == nil && len(view.Locks[0].Waiters) == clients-1
 	})
@@ -285,7 +287,7 @@ func TestGuardEnds(t *testing.T) {
 		t.Fatal("the key is not free")
 	}
 	pending := w.acquireLater("lock:b")
-	require.Eventually(t, "a client waits", func() bool { return w.mirror.Metrics().Names[Foreign] == 1 })
+	waitfor.Condition(t, "a client waits", func() bool { return w.mirror.Metrics().Names[Foreign] == 1 })
 	r, err := w.node.Do(w.ctx, api.Command{Op: api.OpGuard, Nonce: backend.NewNonce()})
 	if err != nil || r.Status != api.StatusOK {
 		t.Fatalf("got %v, %v; want %v", r.Status, err, api.StatusOK)

@@ -10,8 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/redistest"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 func newTestServer(t *testing.T) (*server, *redistest.Server) {
@@ -103,12 +105,12 @@ func TestPublished(t *testing.T) {
 	w := newWorld(t)
 	grant := w.acquire("shown/x")
 	read := func() map[string]string { return w.redis.Client.HGetAll(w.ctx, "lockd:held:shown/x").Val() }
-	require.Eventually(t, "it is published", func() bool {
+	waitfor.Condition(t, "it is published", func() bool {
 		is := read()
 		return is["holders"] == "1" && is["token"] == grant.Token.String() && is["label"] != ""
 	})
 	w.release(grant)
-	require.Eventually(t, "its release is published", func() bool {
+	waitfor.Condition(t, "its release is published", func() bool {
 		is := read()
 		return is["holders"] == "0" && is["token"] == grant.Token.String() && is["label"] == ""
 	})

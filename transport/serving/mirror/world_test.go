@@ -12,21 +12,22 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/assert"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
 	"github.com/lockd-io/lockd/test/kit/redistest"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // waitTimeout bounds every wait, generously.
-const waitTimeout = require.Timeout
+const waitTimeout = waitfor.Timeout
 
 // A world is a cluster of one node with a mirror, and a Redis server.
 type world struct {
@@ -84,7 +85,7 @@ func newWorldHolding(t *testing.T, hold time.Duration) *world {
 	t.Cleanup(func() {
 		assert.NoError(t, w.mirror.Close())
 	})
-	require.Eventually(t, "the mirror works", func() bool { return w.mirror.guard.Load() != nil })
+	waitfor.Condition(t, "the mirror works", func() bool { return w.mirror.guard.Load() != nil })
 	w.client = w.newClient()
 	return w
 }

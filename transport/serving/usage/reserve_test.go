@@ -3,8 +3,9 @@ package usage
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func TestReserveIsRefundedAndOnlyForOperators(t *testing.T) {

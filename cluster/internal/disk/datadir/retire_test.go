@@ -7,8 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A retired directory becomes a new instance, even if the first attempt is interrupted. Only an

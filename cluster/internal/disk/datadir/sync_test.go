@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // A file is replaced only by a durable one. If the new file accepts writes but fails to fsync, like

@@ -5,8 +5,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 // Appends small entries one at a time, on the disk that holds TMPDIR.

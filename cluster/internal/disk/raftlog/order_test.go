@@ -7,8 +7,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 // Records that are intact and at the right offset, but out of sequence, are also corruption. A

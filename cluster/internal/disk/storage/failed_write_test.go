@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // For each of a node's files, the disk fails one write and then recovers. The failed write is never

@@ -11,9 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/test/kit/pause"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // writesPaused is set in the process that TestPausedProcessIsNotAHungDisk stops.

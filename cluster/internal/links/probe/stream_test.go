@@ -5,8 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 const example = `{"priority":1,"uptime_ns":2,"unfit":true,"write_ns":3,"delay_ns":4,"peak_delay_ns":5,` +

@@ -6,8 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 // A successor is asked to campaign only if it has the whole log, and only once per transfer.

@@ -4,8 +4,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/stretchr/testify/assert"
 )
 
 // A candidate whose promotion this node has not seen requests a pre-vote and then a vote. Both

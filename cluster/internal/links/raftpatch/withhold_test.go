@@ -5,8 +5,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 // Only members that remain voters receive an uncommitted membership change, however Raft sends it.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 // newProposer returns a replica that has just begun to ask the only other one for its promise. That

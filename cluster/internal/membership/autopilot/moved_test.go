@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 // A copy cannot find an original that is down. If that is the only voter and comes back, no other

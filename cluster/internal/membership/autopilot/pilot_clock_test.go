@@ -5,8 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A time daemon speeds up the monotonic clock by a twelfth. That does not shorten the wait for the

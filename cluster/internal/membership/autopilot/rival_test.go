@@ -3,9 +3,10 @@ package autopilot
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // meet lets a leader hear from another cluster's leader, which has that many replicas.

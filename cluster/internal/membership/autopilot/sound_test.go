@@ -8,9 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 func ref(id string) member.Ref { return member.Ref{ID: id, Instance: member.Instance{Lo: 1}} }

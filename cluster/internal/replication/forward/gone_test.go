@@ -3,10 +3,11 @@ package forward
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // A goneCaller has left before its command was submitted.

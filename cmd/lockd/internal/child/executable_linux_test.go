@@ -11,9 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
-
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // Check enforces approximately the system's limits.

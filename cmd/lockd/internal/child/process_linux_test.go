@@ -11,9 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
-
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // startInGroup starts a program in the given process group, or in a new one if group is 0.

@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/test/kit/assert"
-	"github.com/lockd-io/lockd/test/kit/require"
 	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 

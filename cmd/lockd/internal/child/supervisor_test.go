@@ -7,9 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
-
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // newTestSupervisor starts a command for a supervisor that the test drives. The command's

@@ -4,9 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
-
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // Only the command is asked, once, after it has had time to start. What it leaves behind is ended.

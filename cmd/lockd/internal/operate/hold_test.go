@@ -9,12 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 func TestHoldBelongsToItsKey(t *testing.T) {
@@ -48,7 +50,7 @@ func TestHoldWaitsInTheQueue(t *testing.T) {
 	var holding sync.WaitGroup
 	t.Cleanup(holding.Wait)
 	holding.Go(func() { term.run("hold x --as anna --wait 1h", 0, "held by anna") })
-	require.Eventually(t, "the hold waits", func() bool {
+	waitfor.Condition(t, "the hold waits", func() bool {
 		lock, _ := term.client.Inspect(t.Context(), "x")
 		return lock.WaiterCount == 1 || t.Failed()
 	})

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // --keep deletes only this cluster's oldest dated backups, and only after it has saved a new one.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
@@ -20,7 +21,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // dryRunFlags has a use of every flag of run, other than those that select the service.
@@ -210,7 +211,7 @@ func TestKeepOutputSurvivesItsReader(t *testing.T) {
 	require.NoError(t, err)
 	defer writer.Close()
 	require.NoError(t, reader.Close())
-	ctx, cancel := context.WithTimeout(t.Context(), require.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), waitfor.Timeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), inner+"=1")

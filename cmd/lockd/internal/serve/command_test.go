@@ -9,7 +9,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // The flags reach a running server, which --probe then finds at its listen address.
@@ -31,7 +33,7 @@ func TestServeWithFlags(t *testing.T) {
 	var address string
 	_, err := fmt.Fscanf(output, "ready node=a listen=%s\n", &address)
 	require.NoError(t, err)
-	require.Eventually(t, "the probe succeeds", func() bool {
+	waitfor.Condition(t, "the probe succeeds", func() bool {
 		return parsed(t, "--advertise localhost:1 --listen "+address).probe(t.Context(), io.Discard) == nil
 	})
 	for name, want := range map[string]int{
@@ -47,7 +49,7 @@ func TestServeWithFlags(t *testing.T) {
 		require.True(t, response.StatusCode == want, name+": "+response.Status)
 	}
 	for _, file := range []string{"journal", "audit"} {
-		require.Eventually(t, file+" is written", func() bool {
+		waitfor.Condition(t, file+" is written", func() bool {
 			text, _ := os.ReadFile(file)
 			return len(text) > 0
 		})

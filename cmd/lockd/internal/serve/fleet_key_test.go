@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 // inKeyDir changes to a directory with the key files a and b.

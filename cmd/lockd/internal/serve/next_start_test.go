@@ -7,8 +7,7 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
-
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 // Each edit of a running node's files is judged as its next start would judge it.

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 
 	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
@@ -20,7 +21,6 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // parsed returns the flags of "lockd serve LINE".

@@ -6,8 +6,7 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
-
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 // The defaults of a node are not mistaken for an edit of its configuration.

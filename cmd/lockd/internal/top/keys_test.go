@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
@@ -61,5 +63,5 @@ func TestOpeningLockReplacesStream(t *testing.T) {
 	require.True(t, s.updates == first, "the stream is replaced for the same lock")
 	s.follow(t.Context(), "b")
 	require.True(t, (<-s.updates).lock == "b", "the page is not for the opened lock")
-	require.Eventually(t, "the old stream ends", func() bool { return request.Err() != nil })
+	waitfor.Condition(t, "the old stream ends", func() bool { return request.Err() != nil })
 }

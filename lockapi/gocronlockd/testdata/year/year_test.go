@@ -12,8 +12,7 @@ import (
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
-
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
 )
 
 func TestFire(t *testing.T) {

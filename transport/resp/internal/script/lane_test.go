@@ -12,7 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
 	"github.com/lockd-io/lockd/transport/resp/internal/script/frame"
 	"github.com/lockd-io/lockd/transport/resp/internal/script/scripttest"

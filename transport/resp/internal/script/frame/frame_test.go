@@ -11,7 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/assert"
+	"github.com/stretchr/testify/assert"
+
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 

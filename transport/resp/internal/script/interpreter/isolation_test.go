@@ -5,9 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	lua "github.com/yuin/gopher-lua"
-
-	"github.com/lockd-io/lockd/test/kit/require"
 )
 
 // No mutable value is reachable from two scripts, so it does not matter what a script can change.

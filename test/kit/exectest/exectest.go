@@ -1,4 +1,5 @@
-package require
+// Package exectest builds and runs programs for tests.
+package exectest
 
 import (
 	"os/exec"
@@ -8,8 +9,8 @@ import (
 	"testing"
 )
 
-// Command runs a program, and stops the test with its output if it fails.
-func Command(t testing.TB, args ...string) {
+// Run runs a program, and stops the test with its output if it fails.
+func Run(t testing.TB, args ...string) {
 	t.Helper()
 	if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
 		t.Fatalf("%s: got %v\n%s\nwant no error", strings.Join(args, " "), err, out)
@@ -20,6 +21,6 @@ func Command(t testing.TB, args ...string) {
 func Build(t testing.TB, pkg string, flags ...string) (program string) {
 	t.Helper()
 	program = filepath.Join(t.TempDir(), filepath.Base(pkg))
-	Command(t, slices.Concat([]string{"go", "build"}, flags, []string{"-o", program, pkg})...)
+	Run(t, slices.Concat([]string{"go", "build"}, flags, []string{"-o", program, pkg})...)
 	return program
 }
