@@ -56,7 +56,8 @@ func elementOf(t reflect.Type) reflect.Type {
 
 func kindOf(t reflect.Type) string {
 	switch kind := t.Kind(); {
-	case t.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
+	case t.Implements(reflect.TypeFor[encoding.TextMarshaler]()),
+		reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextUnmarshaler]()):
 		return "text"
 	case t.Implements(reflect.TypeFor[json.Marshaler]()):
 		return "json"
