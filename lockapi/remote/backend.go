@@ -196,7 +196,11 @@ func (b *Backend) callNode(
 			return nil
 		}
 		definite := wire.ErrorOf(err)
-		outdated := errors.Is(definite, backend.ErrForbidden) && b.isOutdated(l)
+		outdated := false
+		if errors.Is(definite, backend.ErrForbidden) {
+			b.checkRotation(l)
+			outdated = l.outdated.Load()
+		}
 		if !errors.Is(definite, backend.ErrUnavailable) && !outdated {
 			return fmt.Errorf("%s: %w", what, definite)
 		}

@@ -26,22 +26,21 @@ func (o *Options) identity() (identity, error) {
 	return identity{token, o.Credentials.Certificate()}, nil
 }
 
-// isOutdated reports whether a refusal on l is due to a rotated token or certificate: the client
-// has new credentials, and the node no longer accepts the ones presented on l. maintain then
-// creates a new link, on which the request is retried.
+// checkRotation marks l as outdated if a refusal on it is due to a rotated token or certificate:
+// the client has new credentials, and the node no longer accepts the ones presented on l. maintain
+// then creates a new link, on which the request is retried.
 //
 // The check only runs after a refusal, because a client that switched tokens immediately could get
 // ahead of the nodes' policies. It reads a file and calls the node, so mu must not be held.
-func (b *Backend) isOutdated(l *link) bool {
-	if l.outdated.Load() {
-		return true
+func (b *Backend) checkRotation(l *link) {
+	if l.outdated.Load() || l.kept.Load() || !b.isReplaced(l.identity) {
+		return
 	}
-	if l.kept.Load() || !b.isReplaced(l.identity) || l.isKnown() {
-		return false
+	err := l.probeIdentity()
+	if errors.Is(err, backend.ErrForbidden) || errors.Is(err, backend.ErrUnavailable) { // a stopping node cannot tell
+		l.outdated.Store(true)
+		l.signalChange()
 	}
-	l.outdated.Store(true)
-	l.signalChange()
-	return true
 }
 
 // isReplaced reports whether the client's credentials have changed.
@@ -50,15 +49,14 @@ func (b *Backend) isReplaced(shown identity) bool {
 	return err == nil && now != shown
 }
 
-// isKnown reports whether the node still recognizes the credentials presented on l. It calls
+// probeIdentity asks whether the node still recognizes the credentials presented on l. It calls
 // Status, which any right permits regardless of lock names. A working link is more trustworthy than
 // the token file, which might be wrong.
-func (l *link) isKnown() bool {
+func (l *link) probeIdentity() error {
 	ctx, cancel := context.WithTimeout(l.ctx, helloTimeout)
 	defer cancel()
 	_, err := l.node.Status(ctx, &lockdv1.StatusRequest{})
-	err = wire.ErrorOf(err)
-	return !errors.Is(err, backend.ErrForbidden) && !errors.Is(err, backend.ErrUnavailable) // a stopping node cannot tell
+	return wire.ErrorOf(err)
 }
 
 // keep is called when no replacement for l could be established. If l is outdated, the commands
@@ -81,7 +79,7 @@ func (b *Backend) keep(l *link) {
 func (b *Backend) checkIdentity(l *link, outcomes []wire.Outcome) {
 	for i := range outcomes {
 		if outcomes[i].Refusal == lockdv1.Refusal_REFUSAL_FORBIDDEN {
-			b.isOutdated(l)
+			b.checkRotation(l)
 			return
 		}
 	}

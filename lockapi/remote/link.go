@@ -39,7 +39,7 @@ type link struct {
 	responded   atomic.Bool                   // the state machine has responded to a command
 	suspect     atomic.Bool                   // see markSuspect and markStuck
 	failed      atomic.Bool                   // it is suspect, and not just because of markStuck
-	outdated    atomic.Bool                   // see isOutdated
+	outdated    atomic.Bool                   // see checkRotation
 	kept        atomic.Bool                   // see keep
 	silent      atomic.Bool                   // a heartbeat is overdue; see check
 	pinging     atomic.Bool                   // nothing has arrived since the last heartbeat

@@ -70,8 +70,11 @@ func (b *Backend) watch(
 		return context.Cause(within)
 	case b.ctx.Err() != nil:
 		return backend.ErrClosed
-	case errors.Is(definite, backend.ErrForbidden) && b.isOutdated(l): // the next link uses the new token
-		return fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
+	case errors.Is(definite, backend.ErrForbidden):
+		b.checkRotation(l)
+		if l.outdated.Load() { // the next link uses the new token
+			return fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
+		}
 	}
 	return definite
 }
