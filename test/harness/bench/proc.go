@@ -1,59 +1,75 @@
 package bench
 
 import (
-	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
+
+	"github.com/prometheus/procfs"
 )
 
-// Processes are process IDs. Each method returns a total, read from Linux's /proc.
+// Processes are process IDs. Each method returns a total, read from Linux's /proc. They ignore
+// errors, because a process or a thread can exit at any time, and then counts as zero.
 type Processes []int
 
 // CPUTime returns the CPU time of the live threads, in seconds.
-func (p Processes) CPUTime() float64 { return p.sum("task/*/schedstat", "") / 1e9 }
+func (p Processes) CPUTime() (seconds float64) {
+	for _, thread := range p.threads() {
+		stat, _ := thread.Schedstat()
+		seconds += float64(stat.RunningNanoseconds) / 1e9
+	}
+	return seconds
+}
 
 // Wakeups returns how often the live threads have blocked, and so how often they were woken.
-func (p Processes) Wakeups() float64 { return p.sum("task/*/status", "voluntary_ctxt_switches:") }
+func (p Processes) Wakeups() (n float64) {
+	for _, thread := range p.threads() {
+		status, _ := thread.NewStatus()
+		n += float64(status.VoluntaryCtxtSwitches)
+	}
+	return n
+}
 
 // ResidentMemory returns the resident set size in bytes.
-func (p Processes) ResidentMemory() float64 { return 1024 * p.sum("status", "VmRSS:") }
+func (p Processes) ResidentMemory() (bytes float64) {
+	for _, process := range p.live() {
+		status, _ := process.NewStatus()
+		bytes += float64(status.VmRSS)
+	}
+	return bytes
+}
 
 // PeakMemory returns the highest resident set size so far, in bytes.
-func (p Processes) PeakMemory() float64 { return 1024 * p.sum("status", "VmHWM:") }
-
-// PrivateMemory returns the bytes that are not shared with other processes.
-func (p Processes) PrivateMemory() float64 {
-	return 1024 * (p.sum("smaps_rollup", "Private_Clean:") + p.sum("smaps_rollup", "Private_Dirty:"))
+func (p Processes) PeakMemory() (bytes float64) {
+	for _, process := range p.live() {
+		status, _ := process.NewStatus()
+		bytes += float64(status.VmHWM)
+	}
+	return bytes
 }
 
 // Children returns the processes that these have started.
 func (p Processes) Children() (children Processes) {
-	entries, _ := os.ReadDir("/proc") // not every kernel has task/*/children
-	for _, entry := range entries {
-		pid, err := strconv.Atoi(entry.Name())
-		if err == nil && slices.Contains(p, int(Processes{pid}.sum("status", "PPid:"))) {
-			children = append(children, pid)
+	all, _ := procfs.AllProcs()
+	for _, process := range all {
+		if stat, err := process.Stat(); err == nil && slices.Contains(p, stat.PPID) {
+			children = append(children, process.PID)
 		}
 	}
 	return children
 }
 
-// sum adds up the numbers that follow prefix in the files that match pattern.
-func (p Processes) sum(pattern, prefix string) (total float64) {
+func (p Processes) live() (all procfs.Procs) {
 	for _, pid := range p {
-		paths, _ := filepath.Glob(fmt.Sprintf("/proc/%d/%s", pid, pattern))
-		for _, path := range paths {
-			text, _ := os.ReadFile(path) // the thread may have exited
-			for line := range strings.Lines(string(text)) {
-				if rest, found := strings.CutPrefix(line, prefix); found {
-					n, _ := strconv.ParseFloat(strings.Fields(rest)[0], 64)
-					total += n
-				}
-			}
+		if process, err := procfs.NewProc(pid); err == nil {
+			all = append(all, process)
 		}
 	}
-	return total
+	return all
+}
+
+func (p Processes) threads() (all procfs.Procs) {
+	for _, pid := range p {
+		threads, _ := procfs.AllThreads(pid)
+		all = append(all, threads...)
+	}
+	return all
 }
