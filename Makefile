@@ -1,32 +1,19 @@
 # docs/internals/testing.md describes the tiers of tests, and has the commands for the rare suites.
 
-# Every target uses the same flags, and so one build cache. They make compiling and linking faster;
-# for a debugger, use go build directly.
-#   - No debug information.
-#   - No cgo and no trace pages for gRPC, as in a release. The pages keep unused methods alive.
-#   - No inlining in COLD, which is large, and not on the path of a lock.
-#   - The compiler and the linker collect garbage only if they get large.
-COLD := github.com/redis github.com/prometheus github.com/grpc-ecosystem github.com/miekg github.com/gdamore \
-	github.com/spf13 go.etcd.io/etcd/client go.uber.org $(addprefix github.com/lockd-io/lockd/,cmd examples test tools)
-export CGO_ENABLED := 0
-export GOFLAGS := $(shell go env GOFLAGS) -trimpath -tags=grpcnotrace -gcflags=all=-dwarf=false \
-	$(foreach tree,$(COLD),'-gcflags=$(tree)/...=-dwarf=false -l') '-toolexec=env GOGC=off GOMEMLIMIT=2GiB'
-
 GOLANGCI_LINT ?= go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.2
 FUZZTIME ?= 1m
 
 # Most tests wait, so more of them run at a time than there are CPUs. make lint runs go vet.
-TESTFLAGS := -vet=off -p=8 -parallel=12
-# These packages wait longest, so they start first, and the others fill the CPUs until the end.
-SLOWEST := ./cluster ./clients ./cluster/... ./transport/... ./lockapi/...
+TESTFLAGS := -vet=off -p=4 -parallel=8
 ADAPTERS := lockapi/otellockd lockapi/manager/prometheus
 CORE := ./cluster ./lockapi/plumbing/session ./lockapi
-CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/... ./test/scenarios ./jepsen/workload
+CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/... \
+	./test/backendtest ./test/harness/... ./test/kit/... ./test/scenarios ./jepsen/workload
 # Each history of the simulation runs on one goroutine.
 RACED = $$(go list $(CONCURRENT) | grep -v /internal/sim$$)
 
 .PHONY: build run install test test-full test-race test-system jepsen spec faults fuzz bench nightly
-.PHONY: goflags compile-race lint lint-adapters apidiff fmt proto deps package release clean help
+.PHONY: compile-race lint lint-adapters apidiff fmt proto deps package release clean help
 
 build: ## build bin/lockd and bin/lockd-jepsen
 	@.ci/build ./cmd/lockd ./cmd/lockd-jepsen
@@ -35,25 +22,21 @@ run: build ## run a three-node cluster in this terminal until Ctrl-C
 	@exec bin/lockd dev
 
 install: ## install both programs in Go's bin directory
-	env -u GOFLAGS go install ./cmd/lockd ./cmd/lockd-jepsen
+	go install ./cmd/lockd ./cmd/lockd-jepsen
 
 test test-full test-race test-system jepsen: export TEST_LOCKD = $(CURDIR)/bin/lockd
-# The linter and the tests are faster with more memory.
-test test-full test-race lint: export GOGC ?= 400
 # The linter's cache has absolute paths, so another checkout's results would escape the exclusions.
 lint lint-adapters: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
 
 test: ## unit and in-process tests; needs no root and no other servers
 	@.ci/build ./cmd/lockd
-	go test -short $(TESTFLAGS) $(SLOWEST) ./... $(ARGS)
+	go test -short $(TESTFLAGS) ./... $(ARGS)
 	@python3 -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null || \
 		echo 'WARNING: THE PYTHON CLIENT WAS NOT TESTED: install Python 3.9 or later'
 	@node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' 2>/dev/null || \
 		echo 'WARNING: THE JAVASCRIPT CLIENT WAS NOT TESTED: install Node.js 20 or later'
 
 test-full: build ## those tests at full size and the large ones, with the coverage gate
-	go mod download # the tutorial's test builds a module without the network
-	go mod download github.com/hashicorp/go-msgpack github.com/hashicorp/raft-boltdb # its workspace needs their v1 too
 	go test $(TESTFLAGS) -coverprofile=bin/fsm.out -coverpkg=./fsm,./fsm/api ./fsm ./fsm/api $(ARGS)
 	go test $(TESTFLAGS) -coverprofile=bin/core.out $(CORE) $(ARGS)
 	go test $(TESTFLAGS) -coverprofile=bin/fleet.out -coverpkg=./cluster ./cluster/fleet $(ARGS)
@@ -73,20 +56,20 @@ compile-race:
 	CGO_ENABLED=1 go list -race -test -deps -export ./fsm $(RACED) >/dev/null
 
 test-system: build ## upgrades, and real processes under kills, pauses and partitions (root; make deps)
-	go test -tags=grpcnotrace,nextlevel $(TESTFLAGS) -run='Upgrade|Golden|InitialLevel' \
+	go test -tags=nextlevel $(TESTFLAGS) -run='Upgrade|Golden|InitialLevel' \
 		./fsm ./cluster ./cluster/internal/disk/datadir ./cluster/internal/membership/bootstrap \
 		./cluster/internal/replication/forward ./lockapi/local
-	go test -tags=grpcnotrace,root -vet=off -count=1 -parallel=8 -timeout=40m \
+	go test -tags=root -vet=off -count=1 -parallel=8 -timeout=40m \
 		./test/system ./test/harness/netns ./jepsen/internal/volume ./jepsen/internal/blackbox $(ARGS)
-	go test -tags=grpcnotrace,root -vet=off -count=1 -run=Container ./lockapi/local
+	go test -tags=root -vet=off -count=1 -run=Container ./lockapi/local
 
 jepsen: build ## check histories under real faults (root; make deps): WORKLOAD=mixed ARGS=-duration=1m
-	go test -tags=grpcnotrace,root -vet=off -count=1 -timeout=0 -v ./jepsen/suite \
+	go test -tags=root -vet=off -count=1 -timeout=0 -v ./jepsen/suite \
 		-run='Test(Suite|Pauses|Local|Fleet)/$(WORKLOAD)' \
 		$(if $(WORKLOAD)$(filter -only% -duration%,$(ARGS)),,-enough) $(ARGS)
 
 spec: ## model-check the lease argument with Spin (make deps); ARGS=-large takes minutes
-	go test -tags=grpcnotrace,spin -vet=off -count=1 -timeout=30m -v -run='TestModels|TestTraces' \
+	go test -tags=spin -vet=off -count=1 -timeout=30m -v -run='TestModels|TestTraces' \
 		./cluster/internal/spec $(ARGS)
 
 faults: ## check that the tests detect each fault that is marked in the source
@@ -100,10 +83,6 @@ bench: build ## compare this tree's speed with that of .ci/baseline, or ARGS=-be
 
 nightly: ## all suites that are too slow for .ci/run (root; hours); see .ci/nightly --help
 	.ci/nightly $(ARGS)
-
-# For scripts that run the go command themselves.
-goflags:
-	@printenv GOFLAGS
 
 lint: lint-adapters ## run the linters for Go, Python and JavaScript, and check the terminology
 	.ci/phrases
@@ -128,6 +107,8 @@ deps: ## install what test-system, jepsen, spec and release need (Debian)
 	.ci/deps spin
 	.ci/deps etcd
 
+# A package must not depend on this host's C library.
+package: export CGO_ENABLED = 0
 package: build ## package both programs for this host in bin/package
 	packaging/package bin bin/package
 

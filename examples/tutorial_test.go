@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/test/kit/exectest"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/test/kit/servers"
 	"github.com/lockd-io/lockd/test/kit/testsize"
@@ -103,6 +104,9 @@ type reader struct {
 func newReader(t *testing.T) *reader {
 	clone, err := filepath.Abs("..")
 	require.NoError(t, err)
+	// The reader's module is built from the module cache. Its workspace needs two older modules too.
+	exectest.Run(t, "go", "mod", "download")
+	exectest.Run(t, "go", "mod", "download", "github.com/hashicorp/go-msgpack", "github.com/hashicorp/raft-boltdb")
 	changes := []string{
 		"/path/to/lockd/bin/lockd", servers.Program(t),
 		"/path/to/lockd", clone,

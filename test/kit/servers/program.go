@@ -64,9 +64,8 @@ var (
 	buildLockd  = sync.OnceValues(func() (string, error) { return build("lockd", "lockd") })
 	buildJepsen = sync.OnceValues(func() (string, error) { return build("lockd-jepsen", "lockd-jepsen") })
 
-	// The tags are those of make test-system, whose compiled packages it can then reuse.
 	buildNextLevel = sync.OnceValues(func() (string, error) {
-		return build("lockd-next", "lockd", "-tags=grpcnotrace,nextlevel")
+		return build("lockd-next", "lockd", "-tags=nextlevel")
 	})
 )
 
