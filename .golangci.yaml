@@ -9,29 +9,31 @@ linters:
   settings:
     depguard:
       rules:
-        # The order of the folders in docs/ARCHITECTURE.md, from the bottom up. Tests may use a real node.
+        # The layers of docs/ARCHITECTURE.md: each rule keeps one out of those below it.
         fsm:
+          files: ["${base-path}/internal/**", "!$test"]
+          deny: [{pkg: github.com/lockd-io/lockd/fsm, desc: &up a folder imports only from those below it}]
+        lockapi:
+          files: ["${base-path}/{internal,fsm}/**", "!$test"]
+          deny: [{pkg: github.com/lockd-io/lockd/lockapi, desc: *up}]
+        transport:
+          files: ["${base-path}/{internal,fsm,lockapi}/**", "!$test"]
+          deny: [{pkg: github.com/lockd-io/lockd/transport, desc: *up}]
+        cluster:
+          files: ["${base-path}/{internal,fsm,lockapi,transport}/**", "!$test"]
+          deny: [{pkg: github.com/lockd-io/lockd/cluster, desc: *up}]
+        test:
+          files: ["${base-path}/{internal,fsm,lockapi,transport,cluster}/**", "!$test"]
+          deny: [{pkg: github.com/lockd-io/lockd/test, desc: *up}]
+        jepsen:
+          files: ["${base-path}/{internal,fsm,lockapi,transport,cluster,test}/**", "!$test"]
+          deny: [{pkg: github.com/lockd-io/lockd/jepsen, desc: *up}]
+        cmd:
+          files: ["${base-path}/{internal,fsm,lockapi,transport,cluster,test,jepsen}/**", "!$test"]
+          deny: [{pkg: github.com/lockd-io/lockd/cmd, desc: *up}]
+        pure:
           files: ["${base-path}/fsm/**", "!$test"]
           allow: [$gostd, github.com/google/btree, github.com/lockd-io/lockd/fsm]
-        lockapi:
-          files: ["${base-path}/{lockapi,internal}/**", "!${base-path}/internal/{serving,testing,wiring}/**", "!$test"]
-          deny:
-            - {pkg: github.com/lockd-io/lockd/transport/serving, desc: &up a folder imports only from those below it}
-            - {pkg: github.com/lockd-io/lockd/transport, desc: *up}
-            - {pkg: github.com/lockd-io/lockd/cluster, desc: *up}
-        serving:
-          files: ["${base-path}/internal/serving/**", "!$test"]
-          deny:
-            - {pkg: github.com/lockd-io/lockd/transport, desc: *up}
-            - {pkg: github.com/lockd-io/lockd/cluster, desc: *up}
-        transport:
-          files: ["${base-path}/transport/**", "!$test"]
-          deny:
-            - {pkg: github.com/lockd-io/lockd/cluster, desc: *up}
-        jepsen:
-          files: ["${base-path}/{fsm,lockapi,internal,transport,cluster,cmd/lockd,cmd/internal}/**"]
-          deny:
-            - {pkg: github.com/lockd-io/lockd/jepsen, desc: the checkers belong to lockd-jepsen}
         raft:
           files: [$all, "!${base-path}/cluster/**"]
           deny:

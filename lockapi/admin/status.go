@@ -60,7 +60,7 @@ type FleetStatus struct {
 	LastIndex api.Index `json:"last_index,omitempty"`
 }
 
-// Condition is a node's report on itself, and the input of package transport/serving/diagnose. Disk,
+// Condition is a node's report on itself, and the input of transport/serving/diagnose. Disk,
 // Certificate, Size and Files each describe a problem, and are empty if there is none.
 type Condition struct {
 	Build     string        `json:"build"`         // the lockd version

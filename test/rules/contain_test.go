@@ -109,4 +109,4 @@ func defersContain(body *ast.BlockStmt) bool {
 }
 
 // servingFolders contain the code that handles clients' connections. The mirror handles none.
-var servingFolders = []string{"transport", "transport/serving", "internal/reload", "lockapi/plumbing/wire", "lockapi/certs"}
+var servingFolders = []string{"transport", "internal/reload", "lockapi/plumbing/wire", "lockapi/certs"}

@@ -151,13 +151,12 @@ func TestProtocolsAreOptional(t *testing.T) {
 	}
 }
 
-// lockd links none of the checkers, harnesses and test helpers, except what lockd bench needs.
+// lockd links none of the checkers, harnesses and test helpers.
 func TestLaboratoryIsNotInTheProduct(t *testing.T) {
-	laboratory := []string{module + "/jepsen", module + "/test/harness", module + "/test/kit",
+	laboratory := []string{module + "/jepsen", module + "/test", "github.com/stretchr/testify",
 		"github.com/anishathalye/porcupine"}
-	forBench := []string{module + "/lockapi/plumbing/loadgen", module + "/internal/overlap"}
 	for _, linked := range dependencies(t, "cmd/lockd") {
-		if under(linked, laboratory) && !under(linked, forBench) {
+		if under(linked, laboratory) {
 			t.Errorf("lockd links %s, which belongs in lockd-jepsen or in tests", linked)
 		}
 	}

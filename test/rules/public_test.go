@@ -8,9 +8,10 @@ import (
 	"testing"
 )
 
-// TestPublicPackages checks that each importable package has a package comment and an example that
-// go test runs.
+// TestPublicPackages checks that each package that the reference lists by name has a package
+// comment, and an example that go test runs.
 func TestPublicPackages(t *testing.T) {
+	named := slices.Concat(listedPackages(t))
 	public := map[string]bool{}
 	hasComment := map[string]bool{}
 	hasExample := map[string]bool{}
@@ -20,7 +21,7 @@ func TestPublicPackages(t *testing.T) {
 			if slices.ContainsFunc(doc.Examples(f.ast), func(e *doc.Example) bool { return e.Output != "" }) {
 				hasExample[f.dir] = true
 			}
-		case name != "main" && !slices.Contains(strings.Split(f.dir, "/"), "internal"):
+		case slices.Contains(named, f.dir):
 			public[f.dir] = true
 			if strings.HasPrefix(f.ast.Doc.Text(), "Package "+name+" ") {
 				hasComment[f.dir] = true

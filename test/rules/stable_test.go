@@ -24,7 +24,7 @@ func listedPackages(t *testing.T) (stable, unstable []string) {
 	require.True(t, tables != nil, "want a table of stable packages in go-packages.md, and one of the others")
 	firstColumn := func(table []byte) (dirs []string) {
 		for _, cell := range regexp.MustCompile(`(?m)^\|[^|]*`).FindAll(table, -1) {
-			for _, name := range regexp.MustCompile("`([a-z/]+)`").FindAllSubmatch(cell, -1) {
+			for _, name := range regexp.MustCompile("`([a-z/.]+)`").FindAllSubmatch(cell, -1) {
 				dirs = append(dirs, string(name[1]))
 			}
 		}
@@ -37,9 +37,15 @@ func listedPackages(t *testing.T) (stable, unstable []string) {
 func TestPackagesAreListed(t *testing.T) {
 	stable, unstable := listedPackages(t)
 	listed := slices.Concat(stable, unstable)
+	var trees []string
+	for _, pattern := range unstable {
+		if root, ok := strings.CutSuffix(pattern, "/..."); ok {
+			trees = append(trees, root)
+		}
+	}
 	for _, f := range sources(t) {
 		importable := !f.test && f.ast.Name.Name != "main" && !slices.Contains(strings.Split(f.dir, "/"), "internal")
-		if importable && !slices.Contains(listed, f.dir) {
+		if importable && !slices.Contains(listed, f.dir) && !under(f.dir, trees) {
 			t.Errorf("%s can be imported: want it in one of the tables of docs/reference/go-packages.md", f.dir)
 			listed = append(listed, f.dir)
 		}

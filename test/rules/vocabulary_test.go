@@ -14,7 +14,8 @@ func TestClientsDoNotDependOnTheState(t *testing.T) {
 		"github.com/google/btree":      true,
 	}
 	listing := run(t, ".", "list", `-f={{.ImportPath}} {{join .Deps " "}}`,
-		"./fsm/api", "./lockapi/plumbing/session", "./lockapi/plumbing/wire", "./lockapi", "./lockapi/admin", "./lockapi/backend",
+		"./fsm/api", "./lockapi/plumbing/session", "./lockapi/plumbing/wire",
+		"./lockapi", "./lockapi/admin", "./lockapi/backend",
 		"./lockapi/election", "./lockapi/fence", "./lockapi/job", "./lockapi/manager", "./lockapi/remote")
 	for line := range strings.Lines(listing) {
 		client, deps, _ := strings.Cut(line, " ")

@@ -14,16 +14,21 @@ import (
 var notProduct = regexp.MustCompile(strings.Join([]string{
 	`\.md$`, `^docs/`, `^examples/`, `^findings/`,
 
-	`_test\.go$`, `(^|/)testdata/`, `^test/`, `^test/kit/`, `^cluster/internal/clustertest/`,
+	`_test\.go$`, `(^|/)testdata/`, `^test/`, `^cluster/internal/clustertest/`,
 	`^clients/\w+/(tests?|typetest)/`, `^jepsen/(suite|adapters|internal/(clients|fleetbed|testbed))/`,
 
 	`^tools/`, `^\.ci/`, `^\.github/`, `^\.gitignore$`, `^\.golangci\.yaml$`,
 }, "|"))
 
-// The public package backendtest includes the storybooks, so they are the product too.
+// shipped matches what is product although it is under test: the backends' contract suite with its
+// storybooks, and the harnesses that lockd-jepsen links.
+var shipped = regexp.MustCompile(`^test/(backendtest|story|harness)/`)
+
 func isOutsideProduct(file string) bool {
-	isStory := strings.HasPrefix(file, "test/story/") && !strings.HasSuffix(file, "_test.go")
-	return !isStory && notProduct.MatchString(file)
+	if shipped.MatchString(file) {
+		file = strings.TrimPrefix(file, "test/")
+	}
+	return notProduct.MatchString(file)
 }
 
 // productDigest identifies the product's files in HEAD. It still does so after a rebase, and in a
