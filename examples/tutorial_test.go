@@ -104,7 +104,7 @@ type reader struct {
 func newReader(t *testing.T) *reader {
 	clone, err := filepath.Abs("..")
 	require.NoError(t, err)
-	// The reader's module is built from the module cache. Its workspace needs two older modules too.
+	// The reader's module is built from the module cache. Its workspace needs two older ones too.
 	exectest.Run(t, "go", "mod", "download")
 	exectest.Run(t, "go", "mod", "download", "github.com/hashicorp/go-msgpack", "github.com/hashicorp/raft-boltdb")
 	changes := []string{
