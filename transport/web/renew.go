@@ -11,9 +11,9 @@ import (
 )
 
 type renewRequest struct {
-	Seen       decimal `json:"seen"`    // the last event that the client knows of
-	Stamp      stamp   `json:"stamp"`   // from the last renewal
-	WaitMillis int64   `json:"wait_ms"` // how long to delay a response that has no events
+	Seen       uint64 `json:"seen,string"` // the last event that the client knows of
+	Stamp      stamp  `json:"stamp"`       // from the last renewal
+	WaitMillis int64  `json:"wait_ms"`     // how long to delay a response that has no events
 }
 
 type renewResponse struct {
@@ -69,7 +69,7 @@ func (s *Server) renewSession(w http.ResponseWriter, r *http.Request, id string)
 		return err
 	}
 	a := renewResponse{
-		Session: b.Session, Seen: min(uint64(q.Seen), uint64(result.LastEvent())), Stamp: stamp(result.At),
+		Session: b.Session, Seen: min(q.Seen, uint64(result.LastEvent())), Stamp: stamp(result.At),
 		Lost: []lossResponse{}, Wanted: []wantedResponse{},
 	}
 	a.collect(events, result.LastEvent())

@@ -53,50 +53,37 @@ func decode(r *http.Request, to any) error {
 		err = d.Decode(to)
 	}
 	if err != nil {
-		return invalidJSON("body", err)
+		return invalidJSON("body", `IDs, tokens and "seen"`, err)
 	}
 	return nil
 }
 
-// A decimal is a number that JSON carries as a string. Unlike the struct tag for that, it fails
-// with an error that has a type and names the field.
-type decimal uint64
-
-func (d *decimal) UnmarshalText(text []byte) error {
-	n, err := strconv.ParseUint(string(text), 10, 64)
-	if err != nil {
-		return &json.UnmarshalTypeError{Value: "different string", Type: reflect.TypeFor[decimal]()}
-	}
-	*d = decimal(n)
-	return nil
-}
-
-// invalidJSON explains why a body or a line could not be decoded.
-func invalidJSON(what string, err error) error {
+// invalidJSON explains why a body or a line could not be decoded. quoted names its numbers that
+// are written as strings.
+func invalidJSON(what, quoted string, err error) error {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		kind := "a whole number"
+		switch wrong.Type.Kind() {
+		case reflect.String:
+			kind = "a string"
+		case reflect.Bool:
+			kind = "true or false"
+		case reflect.Slice:
+			kind = "a list"
+			if wrong.Type.Elem().Kind() == reflect.Uint8 {
+				kind = "a string in base64"
+			}
+		case reflect.Struct:
+			kind = "an object"
+		default: // a number
+		}
 		field := wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:] // without embedded types
-		err = fmt.Errorf("field %s must be %s, not a %s", field, describeType(wrong.Type), wrong.Value)
+		err = fmt.Errorf("field %s must be %s, not a %s", field, kind, wrong.Value)
+	}
+	if strings.Contains(err.Error(), ",string struct tag") { // this error has no type
+		err = errors.New(quoted + ` must be decimal strings, such as "7"`)
 	}
 	return invalid("invalid " + what + ": " + err.Error())
-}
-
-// describeType says what JSON a field of a Go type takes.
-func describeType(t reflect.Type) string {
-	switch {
-	case t == reflect.TypeFor[decimal]():
-		return `a decimal string, such as "7"`
-	case t == reflect.TypeFor[[]byte]():
-		return "a string in base64"
-	case t.Kind() == reflect.String:
-		return "a string"
-	case t.Kind() == reflect.Bool:
-		return "true or false"
-	case t.Kind() == reflect.Slice:
-		return "a list"
-	case t.Kind() == reflect.Struct:
-		return "an object"
-	}
-	return "a whole number"
 }
 
 // checkFields requires a single JSON object in which each field occurs once, is lowercase, and has

@@ -148,6 +148,6 @@ func (q *streamRequest) addReport(c *api.Command) error {
 		return err
 	}
 	c.Job.Name, c.Job.Action = q.Name, api.JobEnded
-	c.Job.Run, c.Job.Proof = api.Token(q.Token), backend.Ref(0, api.Secret(secret), 0).Proof
+	c.Job.Run, c.Job.Proof = q.Token, backend.Ref(0, api.Secret(secret), 0).Proof
 	return nil
 }

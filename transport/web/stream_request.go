@@ -20,11 +20,11 @@ import (
 type openRequest struct {
 	Op string `json:"op"`
 	sessionRequest
-	Cluster string      `json:"cluster"`
-	Secret  string      `json:"secret"`
-	Session decimal     `json:"session"`
-	Seen    api.EventID `json:"seen"`
-	Stamp   stamp       `json:"stamp"`
+	Cluster string        `json:"cluster"`
+	Secret  string        `json:"secret"`
+	Session api.SessionID `json:"session,string"`
+	Seen    api.EventID   `json:"seen"`
+	Stamp   stamp         `json:"stamp"`
 }
 
 // parseOpen returns the OpOpen for the first line, without its nonce, and the client's cluster. If
@@ -46,7 +46,7 @@ func parseOpen(line []byte) (c api.Command, cluster string, err error) {
 	}
 	return api.Command{
 		Op: api.OpOpen, Secret: api.Secret(secret), TTL: api.Duration(ttl), Label: cmp.Or(q.Label, "http"),
-		Session: api.SessionID(q.Session), Seen: q.Seen, Observed: api.Instant(q.Stamp),
+		Session: q.Session, Seen: q.Seen, Observed: api.Instant(q.Stamp),
 	}, q.Cluster, nil
 }
 
@@ -68,7 +68,7 @@ type streamRequest struct {
 	Salt          uint32       `json:"salt"`
 	Within        []string     `json:"within"`
 	Target        api.Seq      `json:"target"`
-	Grant         decimal      `json:"grant"`
+	Grant         api.GrantID  `json:"grant,string"`
 	Void          bool         `json:"void"`
 	Name          string       `json:"name"`
 	Value         string       `json:"value"`
@@ -76,7 +76,7 @@ type streamRequest struct {
 
 	Job    *streamJob `json:"job"`
 	End    *streamEnd `json:"end"`
-	Token  decimal    `json:"token"`
+	Token  api.Token  `json:"token,string"`
 	Secret string     `json:"secret"`
 }
 
@@ -91,7 +91,7 @@ func decodeLine(line []byte, to any) error {
 	d.DisallowUnknownFields()
 	switch err := d.Decode(to); {
 	case err != nil:
-		return invalidJSON("line", err)
+		return invalidJSON("line", "session and grant", err)
 	case !utf8.Valid(line) || len(bytes.TrimSpace(line[d.InputOffset():])) > 0:
 		return invalid("a line must be one JSON object, in UTF-8")
 	}
@@ -111,7 +111,7 @@ func (q *streamRequest) command(session api.SessionID, proof uint64) (api.Comman
 		err = cmp.Or(err, leastErr, q.addLocks(&c), q.addOwner(&c), q.addWait(&c, proof), q.addJob(&c))
 		c.Salt = q.Salt
 	case "release":
-		c.Op, c.Grant = api.OpRelease, api.GrantID(q.Grant)
+		c.Op, c.Grant = api.OpRelease, q.Grant
 		c.Void = q.Void
 		err = cmp.Or(err, q.addEnd(&c))
 	case "report":
@@ -121,13 +121,13 @@ func (q *streamRequest) command(session api.SessionID, proof uint64) (api.Comman
 		c.Op = api.OpJob
 		err = cmp.Or(err, q.addDeclaration(&c))
 	case "watch":
-		c.Op, c.Grant = api.OpKeep, api.GrantID(q.Grant)
+		c.Op, c.Grant = api.OpKeep, q.Grant
 	case "store":
 		c.Op = api.OpStore
 		err = cmp.Or(err, q.addValue(&c, proof))
 	case "extend":
 		c.Op = api.OpExtend
-		c.Grant = api.GrantID(q.Grant)
+		c.Grant = q.Grant
 		c.MaxHold = api.Duration(hold)
 	case "abandon":
 		c.Op, c.Target = api.OpAbandon, q.Target
@@ -186,7 +186,7 @@ func (q *streamRequest) addValue(c *api.Command, proof uint64) error {
 		return invalid(api.LimitStored.String())
 	}
 	c.Specs = []api.LockSpec{{Name: q.Name}}
-	c.Within = []api.GrantRef{{Session: c.Session, Grant: api.GrantID(q.Grant), Proof: proof}}
+	c.Within = []api.GrantRef{{Session: c.Session, Grant: q.Grant, Proof: proof}}
 	return nil
 }
 

@@ -54,7 +54,7 @@ func (q *streamRequest) scan(line []byte) bool {
 			q.Salt = uint32(s.number(math.MaxUint32))
 		case "grant":
 			s.expect('"')
-			q.Grant = decimal(s.number(math.MaxInt64))
+			q.Grant = api.GrantID(s.number(math.MaxInt64))
 			s.expect('"')
 		default:
 			return false

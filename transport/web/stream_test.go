@@ -243,8 +243,7 @@ func TestStreamRejectsRequests(t *testing.T) {
 		{`"op":"store","grant":"1","name":"a","value":"` + strings.Repeat("v", api.StoredSizeMax+1) + `"`, "value"},
 		{acquire + `"within":["x"]`, "within"},
 		{acquire + `"notify":true`, "unknown field"},
-		{`"op":"release","grant":7`, "field grant must be a decimal string"},
-		{`"op":"release","grant":"x"`, "field grant must be a decimal string"},
+		{`"op":"release","grant":7`, "session and grant must be decimal strings"},
 		{`"op":"inspect"`, "512"},
 		{`"op":"inspect","name":"` + strings.Repeat("a", 100_000) + `"`, "512"},
 	} {

@@ -56,8 +56,7 @@ func elementOf(t reflect.Type) reflect.Type {
 
 func kindOf(t reflect.Type) string {
 	switch kind := t.Kind(); {
-	case t.Implements(reflect.TypeFor[encoding.TextMarshaler]()),
-		reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextUnmarshaler]()):
+	case t.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
 		return "text"
 	case t.Implements(reflect.TypeFor[json.Marshaler]()):
 		return "json"
