@@ -51,6 +51,7 @@ func (n *Node) correctGuess(listed []string) {
 		return
 	}
 	if slices.Contains(listed, n.address) {
+		//fault:listed-guess-is-corrected skip
 		g.confirmed.Store(true)
 		return
 	}

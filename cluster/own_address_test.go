@@ -70,3 +70,26 @@ func TestOnlyVoterCorrectsItsGuess(t *testing.T) {
 	require.NoError(t, c.SetDefaults(t.Context(), ""))
 	wantEqual(t, "the corrected address", c.Advertise, listed)
 }
+
+// Otherwise a change in DNS would restart the only voter of a working cluster.
+//
+//fault:listed-guess-is-corrected
+func TestListedGuessIsKept(t *testing.T) {
+	own := porttest.Address(t)
+	_, port, _ := net.SplitHostPort(own)
+	c := Config{
+		DataDir: t.TempDir(), Advertise: own,
+		Voters: 3, Listen: ":" + port, ClusterKey: []byte(rand.Text()), HeartbeatTimeout: 200 * time.Millisecond,
+		Discover: func(context.Context) ([]string, error) { return []string{own}, nil },
+	}
+	require.NoError(t, c.SetDefaults(t.Context(), ""))
+	c.defaults.guess = &guess{address: own}
+	n, err := Open(c)
+	require.NoError(t, err)
+	defer n.Close()
+	require.NoError(t, n.WaitReady(t.Context()))
+
+	n.correctGuess([]string{net.JoinHostPort("127.0.0.2", port)})
+	require.NoError(t, c.SetDefaults(t.Context(), ""))
+	require.Equal(t, own, c.Advertise)
+}
