@@ -38,7 +38,7 @@ const (
 // clockFiles read a clock through a system call. They use package unix for nothing else.
 var clockFiles = []string{
 	"internal/bootclock/system_linux.go", "internal/bootclock/unslewed_linux.go",
-	"cmd/lockd/internal/child/guard_linux.go",
+	"cmd/lockd/internal/child/killer_linux.go",
 }
 
 // Build builds a program of the module at root, such as cmd/lockd, with the edits of a planted
