@@ -316,7 +316,7 @@ func TestReadinessOutlastsTheCluster(t *testing.T) {
 	f.crash(voter)
 	waitfor.Condition(t, "a new node", func() bool {
 		require.NoError(t, survivor.Ready())
-		_, _ = admin.Of(survivor).DeclareLost() // refused until the replica is adrift
+		_, _ = admin.Of(survivor).DeclareLost() // refused until the replica notices the outage
 		return survivor.node.Server() != first
 	})
 	require.NoError(t, survivor.Ready())

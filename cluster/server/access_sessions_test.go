@@ -27,7 +27,7 @@ import (
 // can, over any protocol.
 func TestSessionsBelongToIdentities(t *testing.T) {
 	t.Parallel()
-	s := startGuarded(t)
+	s := startWithRights(t)
 	owner, thief := s.backend(t, "acquire"), s.backend(t, "all")
 	secret := api.Secret{1, 2, 3}
 	r, err := owner.Do(t.Context(), api.Command{
@@ -59,7 +59,7 @@ func TestSessionsBelongToIdentities(t *testing.T) {
 }
 
 // dialStream opens a WebSocket, on which each write is a message.
-func (s *guardedServer) dialStream(t *testing.T, token string) net.Conn {
+func (s *policyServer) dialStream(t *testing.T, token string) net.Conn {
 	t.Helper()
 	ws, _, err := websocket.Dial(t.Context(), "ws://"+s.address()+"/v1/stream",
 		&websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"Bearer " + token}}})
@@ -69,7 +69,7 @@ func (s *guardedServer) dialStream(t *testing.T, token string) net.Conn {
 }
 
 // openStream attaches a stream to a session, and returns the first event.
-func (s *guardedServer) openStream(t *testing.T, token, session, secret string) string {
+func (s *policyServer) openStream(t *testing.T, token, session, secret string) string {
 	t.Helper()
 	stream := s.dialStream(t, token)
 	defer stream.Close()
@@ -83,7 +83,7 @@ func (s *guardedServer) openStream(t *testing.T, token, session, secret string) 
 // A store needs the right to its name, and works with a secret that is bound to an identity.
 func TestStreamStoresAndWatchesUnderAPolicy(t *testing.T) {
 	t.Parallel()
-	s := startGuarded(t)
+	s := startWithRights(t)
 	call := s.newStreamSession(t)
 	grant := call("grant", `{"op":"acquire","id":1,"locks":[{"name":"mine/x"}]}`)
 	for _, c := range []struct{ fields, want string }{
@@ -102,7 +102,7 @@ func TestStreamStoresAndWatchesUnderAPolicy(t *testing.T) {
 // An acquire that the policy denies fails immediately, and the client remains usable.
 func TestForbiddenAcquire(t *testing.T) {
 	t.Parallel()
-	s := startGuarded(t)
+	s := startWithRights(t)
 	for token, names := range map[string]map[string]error{
 		"read":    {"mine/x": lockapi.ErrForbidden},
 		"acquire": {"others/x": lockapi.ErrForbidden, "mine/x": nil},
@@ -130,7 +130,7 @@ func TestForbiddenAcquire(t *testing.T) {
 }
 
 // backend returns a client that authenticates with a token.
-func (s *guardedServer) backend(t *testing.T, token string) *remote.Backend {
+func (s *policyServer) backend(t *testing.T, token string) *remote.Backend {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(file, []byte(token+"\n"), 0o600))
@@ -142,7 +142,7 @@ func (s *guardedServer) backend(t *testing.T, token string) *remote.Backend {
 
 // post sends JSON with a token and a session secret. It retries if the node rejects the request as
 // too old, which happens briefly after a pause.
-func (s *guardedServer) post(t *testing.T, token, path, secret, body string, want int) (response map[string]any) {
+func (s *policyServer) post(t *testing.T, token, path, secret, body string, want int) (response map[string]any) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+s.address()+path, strings.NewReader(body))
 	require.NoError(t, err)
@@ -170,7 +170,7 @@ func (s *guardedServer) post(t *testing.T, token, path, secret, body string, wan
 // session. Otherwise it would wait for itself.
 func TestReferencesOfIdentities(t *testing.T) {
 	t.Parallel()
-	s := startGuarded(t)
+	s := startWithRights(t)
 	var clients [2]*lockapi.Client
 	for i := range clients {
 		var err error

@@ -77,7 +77,7 @@ func (c *rightsClient) may(n *access.Need, name string) bool {
 // against the rights table.
 func TestRights(t *testing.T) {
 	t.Parallel()
-	s := startGuarded(t)
+	s := startWithRights(t)
 	do := map[string]func(*testing.T, *access.Need, string, string) string{
 		"lockd": s.command, "gRPC": s.call, "etcd": s.call, "HTTP": s.request, "Redis": s.redis, "Redis, etcd": s.login,
 	}
@@ -97,13 +97,13 @@ func TestRights(t *testing.T) {
 	}
 }
 
-// A guardedServer is a node whose policy defines the rightsClients.
-type guardedServer struct {
+// A policyServer is a node whose policy defines the rightsClients.
+type policyServer struct {
 	*Server
 	conn *grpc.ClientConn
 }
 
-func startGuarded(t *testing.T) *guardedServer {
+func startWithRights(t *testing.T) *policyServer {
 	t.Helper()
 	policy := "identities:\n"
 	for _, c := range rightsClients() {
@@ -122,7 +122,7 @@ func startGuarded(t *testing.T) *guardedServer {
 	return startWithPolicy(t, policy, nil)
 }
 
-func startWithPolicy(t *testing.T, policy string, audit io.Writer) *guardedServer {
+func startWithPolicy(t *testing.T, policy string, audit io.Writer) *policyServer {
 	t.Helper()
 	s := start(t, Config{
 		PolicyFile: writePolicy(t, policy), AuditWriter: audit,
@@ -132,7 +132,7 @@ func startWithPolicy(t *testing.T, policy string, audit io.Writer) *guardedServe
 	conn, err := grpc.NewClient("passthrough:///"+s.address(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
-	return &guardedServer{s, conn}
+	return &policyServer{s, conn}
 }
 
 // with returns a gRPC context that carries a token.
@@ -146,7 +146,7 @@ func with(t *testing.T, token string) context.Context {
 }
 
 // command sends a session command and returns the reason if it is denied.
-func (s *guardedServer) command(t *testing.T, n *access.Need, token, name string) string {
+func (s *policyServer) command(t *testing.T, n *access.Need, token, name string) string {
 	ctx, cancel := context.WithCancel(with(t, token))
 	defer cancel()
 	md, _ := metadata.FromOutgoingContext(ctx)
@@ -187,7 +187,7 @@ func endsOwn(action string) bool {
 }
 
 // call calls a method with only a name in the request, and returns the reason if it is denied.
-func (s *guardedServer) call(t *testing.T, n *access.Need, token, name string) string {
+func (s *policyServer) call(t *testing.T, n *access.Need, token, name string) string {
 	method, ofRange := strings.CutSuffix(n.Action, " of a range")
 	method, ofAnother := strings.CutSuffix(method, " (other holder)")
 	if method == "/etcdserverpb.Watch/Watch" {
@@ -263,7 +263,7 @@ func setName(request *dynamicpb.Message, name string) {
 }
 
 // setLease points a request at a new lease with one key.
-func (s *guardedServer) setLease(t *testing.T, request *dynamicpb.Message, key string) {
+func (s *policyServer) setLease(t *testing.T, request *dynamicpb.Message, key string) {
 	fields := request.Descriptor().Fields()
 	request.Set(fields.ByName("ID"), protoreflect.ValueOfInt64(s.lease(t, key)))
 	if keys := fields.ByName("keys"); keys != nil {
@@ -273,7 +273,7 @@ func (s *guardedServer) setLease(t *testing.T, request *dynamicpb.Message, key s
 
 // lease creates a key with a lease as the all-rights identity, and returns the lease. A key NAME/
 // gets the lease ID appended, and so locks NAME.
-func (s *guardedServer) lease(t *testing.T, key string) int64 {
+func (s *policyServer) lease(t *testing.T, key string) int64 {
 	ctx := with(t, "all")
 	lease, err := pb.NewLeaseClient(s.conn).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 600})
 	if strings.HasSuffix(key, "/") {
@@ -296,7 +296,7 @@ func refusal(err error) string {
 	return ""
 }
 
-func (s *guardedServer) watch(t *testing.T, token, name string) string {
+func (s *policyServer) watch(t *testing.T, token, name string) string {
 	ctx, cancel := context.WithCancel(with(t, token))
 	defer cancel()
 	stream, err := pb.NewWatchClient(s.conn).Watch(ctx)
@@ -310,7 +310,7 @@ func (s *guardedServer) watch(t *testing.T, token, name string) string {
 }
 
 // request sends an HTTP request and returns the reason if it is denied.
-func (s *guardedServer) request(t *testing.T, n *access.Need, token, name string) string {
+func (s *policyServer) request(t *testing.T, n *access.Need, token, name string) string {
 	method, path, _ := strings.Cut(n.Action, " ")
 	path, ofAnother := strings.CutSuffix(path, " (other holder)")
 	path = strings.NewReplacer("{name}", url.PathEscape(name), "{id}", "1").Replace(path)
@@ -365,7 +365,7 @@ func redisWords() map[string]string {
 }
 
 // redis sends a Redis command and returns the reason if it is denied.
-func (s *guardedServer) redis(t *testing.T, n *access.Need, token, name string) string {
+func (s *policyServer) redis(t *testing.T, n *access.Need, token, name string) string {
 	nc, err := net.Dial("tcp", s.address())
 	require.NoError(t, err)
 	defer nc.Close()
@@ -406,7 +406,7 @@ func (s *guardedServer) redis(t *testing.T, n *access.Need, token, name string) 
 }
 
 // login sends the token as an etcd password.
-func (s *guardedServer) login(t *testing.T, _ *access.Need, token, _ string) string {
+func (s *policyServer) login(t *testing.T, _ *access.Need, token, _ string) string {
 	r, err := pb.NewAuthClient(s.conn).Authenticate(with(t, ""), &pb.AuthenticateRequest{Name: "any", Password: token})
 	if err == nil && r.Token != token {
 		t.Errorf("token %q", r.Token)

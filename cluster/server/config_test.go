@@ -55,9 +55,9 @@ func TestStatusReportsAPolicyThatFailsToReload(t *testing.T) {
 	t.Parallel()
 	c := alone(t, Config{PolicyFile: readerPolicy(t)})
 	s := new(Server)
-	synctest.Test(t, func(t *testing.T) { // the guard polls its file
-		require.NoError(t, s.openGuard(&c))
-		defer s.guard.Close()
+	synctest.Test(t, func(t *testing.T) { // the authorizer polls its file
+		require.NoError(t, s.openAuthorizer(&c))
+		defer s.authorizer.Close()
 		require.NoError(t, os.Remove(c.PolicyFile))
 		time.Sleep(time.Minute)
 	})

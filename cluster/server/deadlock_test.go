@@ -17,14 +17,14 @@ import (
 
 // A nester holds mine/outer. The function that it returns waits for mine/inner, nested, and returns
 // the error's text.
-type nester func(t *testing.T, s *guardedServer) (nest func() string)
+type nester func(t *testing.T, s *policyServer) (nest func() string)
 
 // A waiter whose cycle closes later gets the cycle, without the names that it has no right to read.
 func TestLateDeadlockReachesEveryClient(t *testing.T) {
 	t.Parallel()
 	for name, hold := range map[string]nester{"go": nestInGo, "http": nestOverHTTP, "stream": nestOverStream} {
 		t.Run(name, func(t *testing.T) {
-			s, ctx := startGuarded(t), t.Context()
+			s, ctx := startWithRights(t), t.Context()
 			nest, b := hold(t, s), s.backend(t, "all")
 			others, err := lockapi.New(b, lockapi.Options{})
 			require.NoError(t, err)
@@ -61,7 +61,7 @@ func TestLateDeadlockReachesEveryClient(t *testing.T) {
 	}
 }
 
-func nestInGo(t *testing.T, s *guardedServer) func() string {
+func nestInGo(t *testing.T, s *policyServer) func() string {
 	client, err := lockapi.New(s.backend(t, "acquire"), lockapi.Options{})
 	require.NoError(t, err)
 	outer, err := client.Mutex("mine/outer").Acquire(t.Context())
@@ -74,7 +74,7 @@ func nestInGo(t *testing.T, s *guardedServer) func() string {
 	}
 }
 
-func nestOverHTTP(t *testing.T, s *guardedServer) func() string {
+func nestOverHTTP(t *testing.T, s *policyServer) func() string {
 	opened := s.post(t, "acquire", "/v1/sessions", "", `{"ttl_ms":600000}`, http.StatusOK)
 	acquire := func(name string, within any, want int) map[string]any {
 		body := fmt.Sprintf(`{"session":%q,"wait_ms":60000,"within":%q}`, opened["session"], within)
@@ -86,7 +86,7 @@ func nestOverHTTP(t *testing.T, s *guardedServer) func() string {
 
 // newStreamSession opens a session as the identity "acquire". The returned function sends a line,
 // and returns a field of the first message that has it.
-func (s *guardedServer) newStreamSession(t *testing.T) func(field, format string, args ...any) any {
+func (s *policyServer) newStreamSession(t *testing.T) func(field, format string, args ...any) any {
 	stream := s.dialStream(t, "acquire")
 	in := json.NewDecoder(stream)
 	call := func(field, format string, args ...any) any {
@@ -102,7 +102,7 @@ func (s *guardedServer) newStreamSession(t *testing.T) func(field, format string
 	return call
 }
 
-func nestOverStream(t *testing.T, s *guardedServer) func() string {
+func nestOverStream(t *testing.T, s *policyServer) func() string {
 	call := s.newStreamSession(t)
 	const acquire = `{"op":"acquire","mark":1,"wait_ms":60000,`
 	outer := call("grant", acquire+`"id":1,"locks":[{"name":"mine/outer"}]}`)

@@ -35,7 +35,7 @@ func fullCounts(t *testing.T) []any {
 	mirrored := mirror.Metrics{Up: true, Lost: 6}
 	mirrored.Names[mirror.Held] = 8
 	s := start(t, Config{Protocols: []Protocol{resp.Protocol{}, etcd.Protocol{}}})
-	served := s.counts(s.guard.Anonymous("test").Context(t.Context()))
+	served := s.counts(s.authorizer.Anonymous("test").Context(t.Context()))
 	scripts := reflect.New(reflect.TypeOf(served[1])).Elem() // the type is internal to resp
 	scripts.FieldByName("TooLong").SetInt(3)
 	own := counts{m, transport.Stats{Accepted: 9, Evicted: 1, Unknown: 2, Refused: 3, Clients: 4},

@@ -49,14 +49,14 @@ func TestConfigTakesEffect(t *testing.T) {
 		}
 	}
 	body := browse(s, "https://localhost/v1/status").Body.String()
-	require.True(t, strings.Contains(body, `"policy":"`+s.guard.PolicyHash()), body)
+	require.True(t, strings.Contains(body, `"policy":"`+s.authorizer.PolicyHash()), body)
 	require.True(t, s.host.Service.Usage == s.port.Usage(), "connections and requests have separate quotas")
 
 	func() {
 		defer s.host.Service.Panics.Contain("test", func() {})
 		panic("a protocol's bug")
 	}()
-	c := s.counts(s.guard.Anonymous("test").Context(t.Context()))[0].(counts)
+	c := s.counts(s.authorizer.Anonymous("test").Context(t.Context()))[0].(counts)
 	if c.Port.Panics != 1 || !c.Until.Equal(own.Until()) || len(c.Findings) == 0 {
 		t.Errorf("the metrics have %+v, the expiry %v and %d findings", c.Port, c.Until, len(c.Findings))
 	}

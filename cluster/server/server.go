@@ -28,17 +28,17 @@ import (
 
 // A Server is a node and the protocols on its port. All methods are safe for concurrent use.
 type Server struct {
-	log      *slog.Logger
-	audit    *access.Audit // nil without an audit log
-	guard    *access.Guard
-	port     *transport.Port
-	ownsPort bool
-	inFleet  bool
-	node     *cluster.Node
-	host     host.Host
-	monitor  *diagnose.Monitor
-	handler  http.Handler
-	running  sync.WaitGroup // the calls of host.Server.Serve
+	log        *slog.Logger
+	audit      *access.Audit // nil without an audit log
+	authorizer *access.Authorizer
+	port       *transport.Port
+	ownsPort   bool
+	inFleet    bool
+	node       *cluster.Node
+	host       host.Host
+	monitor    *diagnose.Monitor
+	handler    http.Handler
+	running    sync.WaitGroup // the calls of host.Server.Serve
 
 	closing  context.Context // canceled by Close, which cuts a Stop short
 	cancel   context.CancelFunc
@@ -54,7 +54,7 @@ func Open(c Config) (*Server, error) {
 	}
 	s := &Server{log: logqueue.New(c.Node.Logger), inFleet: c.Node.Voters > 0}
 	s.closing, s.cancel = context.WithCancel(context.Background())
-	for _, step := range []func(*Config) error{s.openGuard, s.openNode, s.openHost, s.startProtocols} {
+	for _, step := range []func(*Config) error{s.openAuthorizer, s.openNode, s.openHost, s.startProtocols} {
 		if err := step(&c); err != nil {
 			return nil, errors.Join(err, s.Close())
 		}
@@ -78,14 +78,14 @@ func (s *Server) Addr() net.Addr { return s.port.Addr() }
 // every client, or [Config.PublicHandler].
 func (s *Server) Handler() http.Handler { return s.handler }
 
-func (s *Server) openGuard(c *Config) (err error) {
+func (s *Server) openAuthorizer(c *Config) (err error) {
 	if c.AuditFile != "" || c.AuditWriter != nil {
 		s.audit, err = access.OpenAudit(cmp.Or(c.AuditFile, auditToWriter), c.AuditWriter, s.log)
 		if err != nil {
 			return fieldError("AuditFile", err)
 		}
 	}
-	s.guard, err = access.Open(access.Options{Policy: c.PolicyFile, Audit: s.audit, Logger: s.log})
+	s.authorizer, err = access.Open(access.Options{Policy: c.PolicyFile, Audit: s.audit, Logger: s.log})
 	if err != nil {
 		return fieldError("PolicyFile", err)
 	}
@@ -109,7 +109,7 @@ func (s *Server) openNode(c *Config) (err error) {
 	}
 	wiring.Change(&c.Node.Internal, func(w *wiring.Extras) {
 		w.Port = s.port
-		w.Policy = func() (string, error) { return s.guard.PolicyHash(), s.guard.Failure() }
+		w.Policy = func() (string, error) { return s.authorizer.PolicyHash(), s.authorizer.Failure() }
 	})
 	s.node, err = cluster.Open(c.Node)
 	return err
@@ -119,7 +119,7 @@ func (s *Server) openNode(c *Config) (err error) {
 func (s *Server) openHost(c *Config) error {
 	node := serving.NodeOf(s.node)
 	svc, err := service.New(node, service.Options{
-		Logger: s.log, Guard: s.guard, Panics: s.port.Panics(), Usage: s.port.Usage(),
+		Logger: s.log, Authorizer: s.authorizer, Panics: s.port.Panics(), Usage: s.port.Usage(),
 	})
 	if err != nil {
 		return err

@@ -173,7 +173,7 @@ func TestHandlerRights(t *testing.T) {
 	t.Parallel()
 	open := start(t, Config{})
 	secure := start(t, Config{Node: cluster.Config{Credentials: credentials(t)}})
-	guarded := start(t, Config{PolicyFile: readerPolicy(t)})
+	withPolicy := start(t, Config{PolicyFile: readerPolicy(t)})
 	closed := start(t, Config{})
 	require.NoError(t, closed.Close())
 	for i, c := range []struct {
@@ -188,8 +188,8 @@ func TestHandlerRights(t *testing.T) {
 		{secure, "GET", "http://localhost/v1/status", "", 401},
 		{secure, "GET", "http://localhost/ui", "", 403},
 		{secure, "GET", "https://localhost/ui", "", 200},
-		{guarded, "GET", "http://localhost/v1/status", "", 401},
-		{guarded, "GET", "http://localhost/v1/status", "reader", 200},
+		{withPolicy, "GET", "http://localhost/v1/status", "", 401},
+		{withPolicy, "GET", "http://localhost/v1/status", "reader", 200},
 		{closed, "GET", "http://localhost/healthz", "", 503},
 	} {
 		r := httptest.NewRequest(c.method, c.url, nil)

@@ -112,8 +112,8 @@ func (s *Server) release() (err error) {
 	if s.ownsPort {
 		err = errors.Join(err, s.port.Close())
 	}
-	if s.guard != nil {
-		s.guard.Close()
+	if s.authorizer != nil {
+		s.authorizer.Close()
 	}
 	if s.audit != nil {
 		s.audit.Close()

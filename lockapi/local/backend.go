@@ -35,7 +35,7 @@ type Backend struct {
 	queue   queue
 	work    sync.WaitGroup
 	stopped chan struct{}  // closed when err is set
-	guard   sync.WaitGroup // watchDirectory
+	watcher sync.WaitGroup // watchDirectory
 
 	mu      sync.Mutex // guards the fields below; taken after the order lock, never before
 	replica *replica
@@ -83,7 +83,7 @@ func Open(ctx context.Context, dir string) (*Backend, error) {
 	b.checkDeleted()
 	b.work.Go(b.watch)
 	//fault:deletion-unnoticed skip
-	b.guard.Go(b.watchDirectory)
+	b.watcher.Go(b.watchDirectory)
 	return b, nil
 }
 
@@ -247,7 +247,7 @@ func (b *Backend) Close() error {
 	b.mu.Unlock()
 	b.queue.users.Wait()
 	b.work.Wait()
-	b.guard.Wait()
+	b.watcher.Wait()
 	b.readers.Close()
 	b.replica.closeLog()
 	b.control.close()

@@ -20,13 +20,13 @@ import (
 // A process holds its locks until it dies, regardless of copies of its open files.
 func TestInheritedFiles(t *testing.T) {
 	dir := t.TempDir()
-	holder, out := startChild(t, "bequeath", dir)
+	holder, out := startChild(t, "share-files", dir)
 	line, err := out.ReadString('\n')
 	require.NoError(t, err)
-	heir, err := strconv.Atoi(strings.TrimSpace(line))
+	grandchild, err := strconv.Atoi(strings.TrimSpace(line))
 	require.NoError(t, err)
 	defer func() {
-		assert.NoError(t, syscall.Kill(heir, syscall.SIGKILL), "the child did not live")
+		assert.NoError(t, syscall.Kill(grandchild, syscall.SIGKILL), "the child did not live")
 	}()
 	client, err := lockapi.New(open(t, dir), lockapi.Options{})
 	require.NoError(t, err)

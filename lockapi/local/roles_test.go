@@ -35,8 +35,8 @@ func childMain(role string) error {
 		return err
 	}
 	switch arguments[0] {
-	case "bequeath":
-		return bequeath(client, arguments[1])
+	case "share-files":
+		return shareFiles(client, arguments[1])
 	case "full":
 		return fillLog(client, arguments[1])
 	case "compact":
@@ -103,8 +103,8 @@ func workInSteps(client *lockapi.Client) error {
 	return errors.Join(held.Release(ctx), client.Close(ctx))
 }
 
-// bequeath is a process that holds x, and whose child has all of its open files.
-func bequeath(client *lockapi.Client, dir string) error {
+// shareFiles is a process that holds x, and whose child has all of its open files.
+func shareFiles(client *lockapi.Client, dir string) error {
 	if _, err := client.Mutex("x").Acquire(context.Background()); err != nil {
 		return err
 	}

@@ -25,10 +25,10 @@ import (
 
 // A policyFile is the policy of all nodes of a world.
 type policyFile struct {
-	t     *testing.T
-	path  string
-	guard *access.Guard
-	only  string // the prefix of the names that the identity may use
+	t          *testing.T
+	path       string
+	authorizer *access.Authorizer
+	only       string // the prefix of the names that the identity may use
 }
 
 // setPolicy restarts all nodes with a policy that assigns these tokens to one identity.
@@ -37,12 +37,12 @@ func (w *world) setPolicy(tokens ...string) *policyFile {
 	p := &policyFile{t: w.t, path: filepath.Join(w.t.TempDir(), "policy.yaml")}
 	p.write(tokens)
 	var err error
-	p.guard, err = access.Open(access.Options{Policy: p.path})
+	p.authorizer, err = access.Open(access.Options{Policy: p.path})
 	require.NoError(w.t, err)
-	w.t.Cleanup(p.guard.Close)
+	w.t.Cleanup(p.authorizer.Close)
 	for _, n := range w.nodes {
 		n.stop()
-		n.guard = p.guard
+		n.authorizer = p.authorizer
 		n.start()
 	}
 	return p
@@ -67,7 +67,9 @@ func (p *policyFile) change(known, unknown string, tokens ...string) {
 	until(p.t, "the nodes have the new policy", func() bool { return p.knows(known) && !p.knows(unknown) })
 }
 
-func (p *policyFile) knows(token string) bool { return p.guard.Anonymous("test").With(token).Known() }
+func (p *policyFile) knows(token string) bool {
+	return p.authorizer.Anonymous("test").With(token).Known()
+}
 
 func replaceFile(t *testing.T, path, text string) {
 	t.Helper()

@@ -78,7 +78,7 @@ func TestWatchSurvivesNodes(t *testing.T) {
 func TestWatchIsRefused(t *testing.T) {
 	w := newWorld(t, 1)
 	w.nodes[0].stop()
-	w.nodes[0].guard = accesstest.Open(t, "identities: [{name: me, tokens: ["+access.HashToken("me")+
+	w.nodes[0].authorizer = accesstest.Open(t, "identities: [{name: me, tokens: ["+access.HashToken("me")+
 		"]}]\nanyone: [{prefix: mine/, rights: [read]}]\n")
 	w.nodes[0].start()
 	b := w.open(Options{}, 0)

@@ -85,17 +85,17 @@ func (w *world) open(o Options, nodes ...int) *Backend {
 // A node is a server over the shared machine that can fail in several ways.
 type node struct {
 	*mem.Backend
-	w       *world
-	id      string
-	cluster string
-	after   []string // the predecessors of its cluster
-	awaits  bool     // the cluster awaits its backup
-	proxy   *tcpproxy.Proxy
-	address atomic.Value  // of the current server
-	guard   *access.Guard // of its policy; nil without one
-	server  *rpc.Server
-	service *service.Service
-	serving sync.WaitGroup
+	w          *world
+	id         string
+	cluster    string
+	after      []string // the predecessors of its cluster
+	awaits     bool     // the cluster awaits its backup
+	proxy      *tcpproxy.Proxy
+	address    atomic.Value       // of the current server
+	authorizer *access.Authorizer // of its policy; nil without one
+	server     *rpc.Server
+	service    *service.Service
+	serving    sync.WaitGroup
 
 	mu         sync.Mutex
 	fault      fault
@@ -230,7 +230,7 @@ func (n *node) Status(context.Context) (admin.Status, error) {
 func (n *node) start() {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(n.w.t, err)
-	n.service, err = service.New(n, service.Options{Guard: n.guard})
+	n.service, err = service.New(n, service.Options{Authorizer: n.authorizer})
 	require.NoError(n.w.t, err)
 	n.server = rpc.New(&host.Host{Service: n.service}, rpc.Options{})
 	server := n.server

@@ -20,7 +20,7 @@ import (
 func Guard(uploads http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Body != nil {
-			body := &guardedBody{ReadCloser: r.Body}
+			body := &lockedBody{ReadCloser: r.Body}
 			r = r.WithContext(context.WithValue(r.Context(), bodyKey{}, body))
 			r.Body = body
 		}
@@ -28,15 +28,15 @@ func Guard(uploads http.Handler) http.Handler {
 	})
 }
 
-// bodyKey finds the request's guardedBody in the context that tusd passes to Lock.
+// bodyKey finds the request's lockedBody in the context that tusd passes to Lock.
 type bodyKey struct{}
 
-type guardedBody struct {
+type lockedBody struct {
 	io.ReadCloser
 	grant atomic.Pointer[lockapi.Grant]
 }
 
-func (b *guardedBody) Read(p []byte) (int, error) {
+func (b *lockedBody) Read(p []byte) (int, error) {
 	grant := b.grant.Load()
 	if grant == nil {
 		return b.ReadCloser.Read(p)

@@ -59,7 +59,7 @@ func (l *lock) Lock(ctx context.Context, requestUnlock func()) error {
 		return err
 	}
 	l.grant = grant
-	if body, ok := ctx.Value(bodyKey{}).(*guardedBody); ok {
+	if body, ok := ctx.Value(bodyKey{}).(*lockedBody); ok {
 		body.grant.Store(grant)
 	}
 	go watch(grant, requestUnlock)

@@ -34,7 +34,7 @@ const (
 type crowd struct {
 	t       *testing.T
 	clients []*lockapi.Client
-	locks   [crowdNames]guarded
+	locks   [crowdNames]protected
 	log     logtest.Buffer
 	calls   context.Context // for all calls; canceled only if the test fails
 	stop    context.CancelFunc
@@ -47,8 +47,8 @@ type crowd struct {
 	failed int
 }
 
-// guarded is the data that one lock protects. A holder reads both fields, works, and writes them.
-type guarded struct {
+// protected is the data that one lock protects. A holder reads both fields, works, and writes them.
+type protected struct {
 	writes atomic.Int64
 	token  atomic.Uint64
 	grants atomic.Int64 // counted without the lock

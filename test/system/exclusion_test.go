@@ -203,7 +203,7 @@ func TestSignalExclusion(t *testing.T) {
 	})
 }
 
-// The runner is killed or stopped and cannot terminate its command. Its guard kills everything that
+// The runner is killed or stopped and cannot terminate its command. Its killer ends everything that
 // the command started before the next holder writes.
 func TestRunnerExclusion(t *testing.T) {
 	t.Parallel()

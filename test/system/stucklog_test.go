@@ -73,7 +73,7 @@ func TestLeaderWithAStuckLog(t *testing.T) {
 	stuck.assertExit(t, 0)
 }
 
-// A runner's standard error is blocked when it has to report that its guard was killed. It still
+// A runner's standard error is blocked when it has to report that its killer was killed. It still
 // terminates its command when the lock is lost.
 func TestRunnerWithAStuckLog(t *testing.T) {
 	t.Parallel()

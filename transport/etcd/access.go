@@ -33,7 +33,7 @@ const (
 
 // allow is the server's access.Gate. Watches are checked individually when they start.
 func (s *server) allow(ctx context.Context, method string, request any) error {
-	err := check(s.service.Guard.CallerOf(ctx), method, request)
+	err := check(s.service.Authorizer.CallerOf(ctx), method, request)
 	if errors.Is(err, backend.ErrUnsupported) {
 		return status.Errorf(codes.Unimplemented,
 			"lockd: %s is not supported: only keys, leases, watches, locks and elections are",
@@ -135,10 +135,10 @@ func denied(err error) error {
 // Authenticate implements pb.AuthServer. The password is a lockd token and the user is ignored.
 // Clients then send the token with every call.
 func (s *server) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
-	if !s.service.Guard.HasPolicy() {
+	if !s.service.Authorizer.HasPolicy() {
 		return nil, rpctypes.ErrGRPCAuthNotEnabled // clients continue without a token
 	}
-	if r.Password == "" || s.service.Guard.CallerOf(ctx).With(r.Password).Check("login") != nil {
+	if r.Password == "" || s.service.Authorizer.CallerOf(ctx).With(r.Password).Check("login") != nil {
 		return nil, rpctypes.ErrGRPCAuthFailed
 	}
 	return &pb.AuthenticateResponse{Header: s.header(s.node.KeyspaceRevision()), Token: r.Password}, nil
@@ -146,8 +146,8 @@ func (s *server) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*
 
 // AuthStatus implements pb.AuthServer.
 func (s *server) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*pb.AuthStatusResponse, error) {
-	a := &pb.AuthStatusResponse{Header: &pb.ResponseHeader{}, Enabled: s.service.Guard.HasPolicy(), AuthRevision: 1}
-	if s.service.Guard.CallerOf(ctx).Known() { // the method is public, but the header is not
+	a := &pb.AuthStatusResponse{Header: &pb.ResponseHeader{}, Enabled: s.service.Authorizer.HasPolicy(), AuthRevision: 1}
+	if s.service.Authorizer.CallerOf(ctx).Known() { // the method is public, but the header is not
 		a.Header = s.header(s.node.KeyspaceRevision())
 	}
 	return a, nil
@@ -160,10 +160,10 @@ func (s *server) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*pb.A
 
 // caller returns a request's client, or nil if there is no policy and everything is allowed.
 func (s *server) caller(ctx context.Context) *access.Caller {
-	if !s.service.Guard.HasPolicy() {
+	if !s.service.Authorizer.HasPolicy() {
 		return nil
 	}
-	return s.service.Guard.CallerOf(ctx)
+	return s.service.Authorizer.CallerOf(ctx)
 }
 
 // restrict records a client's restrictions in a request. A nil client has none.

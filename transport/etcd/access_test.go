@@ -16,8 +16,9 @@ import (
 // callerWith returns a client with the given policy rules.
 func callerWith(t *testing.T, rules string) *access.Caller {
 	t.Helper()
-	guard := accesstest.Open(t, "identities:\n  - {name: me, tokens: ["+access.HashToken("me")+"], rules: ["+rules+"]}\n")
-	return guard.Caller("etcd", nil, nil).With("me")
+	authorizer := accesstest.Open(t,
+		"identities:\n  - {name: me, tokens: ["+access.HashToken("me")+"], rules: ["+rules+"]}\n")
+	return authorizer.Caller("etcd", nil, nil).With("me")
 }
 
 // Every part of a transaction is checked, in both branches.
@@ -110,12 +111,12 @@ func TestOwnOnly(t *testing.T) {
 // A gateway client disconnects before its request is handled. Without a policy it has no rights on
 // an encrypted port, even though the gateway's own connection is plaintext.
 func TestDisconnectedCaller(t *testing.T) {
-	guard, err := access.Open(access.Options{})
+	authorizer, err := access.Open(access.Options{})
 	require.NoError(t, err)
-	defer guard.Close()
-	callers := &httpCallers{guard: guard}
+	defer authorizer.Close()
+	callers := &httpCallers{authorizer: authorizer}
 	ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs(callerKey, "7"))
-	if guard.CallerOf(callers.TagRPC(ctx, nil)).May(access.Acquire, "x") {
+	if authorizer.CallerOf(callers.TagRPC(ctx, nil)).May(access.Acquire, "x") {
 		t.Error("an unidentified caller may lock")
 	}
 }

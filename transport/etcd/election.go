@@ -113,7 +113,7 @@ func (s *server) Observe(r *lockpb.LeaderRequest, stream grpc.ServerStreamingSer
 		}
 		now := string(l.Kv.GetKey())
 		if l.Kv != nil && (now != key || l.Kv.ModRevision != notified) {
-			if err := check(s.service.Guard.CallerOf(ctx), actionObserve, r); err != nil { // the policy may have changed
+			if err := check(s.service.Authorizer.CallerOf(ctx), actionObserve, r); err != nil { // the policy may have changed
 				return denied(err)
 			}
 			if err := stream.Send(l); err != nil {

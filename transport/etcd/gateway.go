@@ -56,7 +56,7 @@ func newGateway(s *server) (*gateway, error) {
 	if err != nil {
 		return nil, fmt.Errorf("etcd: %w", err)
 	}
-	callers := &httpCallers{guard: s.service.Guard}
+	callers := &httpCallers{authorizer: s.service.Authorizer}
 	routes := runtime.NewServeMux(
 		runtime.WithMetadata(callers.metadata),
 		runtime.WithMarshalerOption(runtime.MIMEWildcard, marshaler()),
@@ -209,9 +209,9 @@ const callerKey = "lockd-caller"
 // httpCallers passes an HTTP context's caller and request through the gateway's connection, which
 // all clients share. A large response thus keeps its slot until it has been encoded as JSON.
 type httpCallers struct {
-	guard   *access.Guard
-	last    atomic.Int64
-	waiting sync.Map // caller ID to context.Context
+	authorizer *access.Authorizer
+	last       atomic.Int64
+	waiting    sync.Map // caller ID to context.Context
 }
 
 // metadata returns the metadata for a request: an ID that stands for the caller until the request
@@ -232,7 +232,7 @@ func (h *httpCallers) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.C
 			return service.Forward(access.From(from).Context(ctx), from)
 		}
 	}
-	return h.guard.Anonymous("etcd").Context(ctx)
+	return h.authorizer.Anonymous("etcd").Context(ctx)
 }
 
 // HandleRPC implements stats.Handler.

@@ -121,7 +121,7 @@ func (s *server) do(ctx context.Context, r *keyspace.Request) (*keyspace.Respons
 	if !r.Idempotent() {
 		expires = s.service.Expiry(ctx)
 	}
-	a, err := s.run(ctx, s.service.Guard.CallerOf(ctx).IdentityOrAddress(), r, expires)
+	a, err := s.run(ctx, s.service.Authorizer.CallerOf(ctx).IdentityOrAddress(), r, expires)
 	switch {
 	case err != nil:
 		return nil, err

@@ -81,8 +81,8 @@ func TestLeases(t *testing.T) {
 func TestLeaseBelongsToItsIdentity(t *testing.T) {
 	withFakeNode(t, func(t *testing.T, _ *fakeNode, s *server) {
 		const rule = "{prefix: a, rights: [acquire]}"
-		s.service.Guard, _ = guardOf(t, rule, rule)
-		anonymous := s.service.Guard.Caller("etcd", nil, nil)
+		s.service.Authorizer, _ = authorizerOf(t, rule, rule)
+		anonymous := s.service.Authorizer.Caller("etcd", nil, nil)
 		me, other := anonymous.With("me").Context(t.Context()), anonymous.Context(t.Context())
 		require.NoError(t, errOf(s.LeaseGrant(me, &pb.LeaseGrantRequest{ID: 7, TTL: 60})))
 		renewal, revoke := &pb.LeaseKeepAliveRequest{ID: 7}, &pb.LeaseRevokeRequest{ID: 7}

@@ -30,7 +30,7 @@ func (s *server) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.M
 	}
 	a := &pb.MemberListResponse{Header: s.header(0)} // as in etcd, members have no revision
 	scheme := "http://"
-	if s.service.Guard.CallerOf(ctx).Secure() { // assume that all nodes are configured like this one
+	if s.service.Authorizer.CallerOf(ctx).Secure() { // assume that all nodes are configured like this one
 		scheme = "https://"
 	}
 	for _, n := range now.Nodes {

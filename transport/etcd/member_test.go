@@ -14,8 +14,8 @@ func TestMemberList(t *testing.T) {
 	t.Parallel()
 	node := startNodes(t, 1)[0]
 	for scheme, ctx := range map[string]context.Context{
-		"http://":  node.server.service.Guard.Caller("etcd", nil, nil).Context(t.Context()),
-		"https://": node.server.service.Guard.Anonymous("etcd").Context(t.Context()),
+		"http://":  node.server.service.Authorizer.Caller("etcd", nil, nil).Context(t.Context()),
+		"https://": node.server.service.Authorizer.Anonymous("etcd").Context(t.Context()),
 	} {
 		r, err := node.server.MemberList(ctx, &pb.MemberListRequest{})
 		if err != nil || len(r.Members) != 1 || r.Members[0].ClientURLs[0] != scheme+node.address {
@@ -26,7 +26,7 @@ func TestMemberList(t *testing.T) {
 
 func TestMembersAndStatusOfALearner(t *testing.T) {
 	withFakeNode(t, func(t *testing.T, n *fakeNode, s *server) {
-		ctx := s.service.Guard.Caller("etcd", nil, nil).Context(t.Context())
+		ctx := s.service.Authorizer.Caller("etcd", nil, nil).Context(t.Context())
 		h := &pb.ResponseHeader{ClusterId: numericID("cluster"), MemberId: numericID("a"), RaftTerm: 3}
 		a, b := []string{"http://a:1"}, []string{"http://b:2"}
 		list, err := s.MemberList(ctx, &pb.MemberListRequest{})

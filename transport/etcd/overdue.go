@@ -31,11 +31,11 @@ func (s *server) send(
 		return nil, err
 	}
 	service.SetEndsHolds(ctx, false)
-	guarded := ifUnchangedSince(r, keyspace.Revision(s.service.LastTokenBeforeRetry(arrived)))
-	a, guardedErr := s.service.Agent.Keyspace(ctx, identity, guarded, expires)
+	conditional := ifUnchangedSince(r, keyspace.Revision(s.service.LastTokenBeforeRetry(arrived)))
+	a, retryErr := s.service.Agent.Keyspace(ctx, identity, conditional, expires)
 	switch {
-	case guardedErr != nil:
-		return nil, fmt.Errorf("%w: %w", err, guardedErr)
+	case retryErr != nil:
+		return nil, fmt.Errorf("%w: %w", err, retryErr)
 	case a.Code != keyspace.OK && !sent:
 		return a, nil
 	case a.Code != keyspace.OK, !a.Succeeded, sent && a.Results[0].Count == 0:
@@ -80,14 +80,14 @@ func namesRevision(c keyspace.Compare) bool {
 // ifUnchangedSince returns a transaction's Then branch, with the further condition that no key that
 // it writes was modified after a revision.
 func ifUnchangedSince(r *keyspace.Request, last keyspace.Revision) *keyspace.Request {
-	guarded := *r
-	guarded.Txn = keyspace.Txn{If: slices.Clone(r.Txn.If), Then: r.Txn.Then}
+	conditional := *r
+	conditional.Txn = keyspace.Txn{If: slices.Clone(r.Txn.If), Then: r.Txn.Then}
 	for _, o := range r.Txn.Then {
 		if o.Kind != keyspace.Get {
-			guarded.Txn.If = append(guarded.Txn.If, keyspace.Compare{
+			conditional.Txn.If = append(conditional.Txn.If, keyspace.Compare{
 				Interval: o.Interval, Field: keyspace.FieldModified, Relation: keyspace.Less, Number: int64(last) + 1,
 			})
 		}
 	}
-	return &guarded
+	return &conditional
 }

@@ -12,8 +12,8 @@ import (
 func TestWhichRequestsCanEndANewerHold(t *testing.T) {
 	deletes := []keyspace.Op{{Kind: keyspace.Get}, {Kind: keyspace.Delete}}
 	for _, c := range []struct {
-		guard    keyspace.Compare
-		harmless bool
+		condition keyspace.Compare
+		harmless  bool
 	}{
 		{keyspace.Compare{Field: keyspace.FieldCreated, Relation: keyspace.Equal, Number: 7}, true},
 		{keyspace.Compare{Field: keyspace.FieldModified, Relation: keyspace.Less, Number: 7}, true},
@@ -23,9 +23,9 @@ func TestWhichRequestsCanEndANewerHold(t *testing.T) {
 		{keyspace.Compare{Field: keyspace.FieldVersion, Relation: keyspace.Greater}, false},
 		{keyspace.Compare{Field: keyspace.FieldValue, Relation: keyspace.Equal}, false},
 	} {
-		r := keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{If: []keyspace.Compare{c.guard}, Then: deletes}}
+		r := keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{If: []keyspace.Compare{c.condition}, Then: deletes}}
 		if canEndNewerHold(&r) == c.harmless {
-			t.Errorf("a delete if %+v: want harmless to be %t", c.guard, c.harmless)
+			t.Errorf("a delete if %+v: want harmless to be %t", c.condition, c.harmless)
 		}
 		r.Txn.Else = deletes
 		require.True(t, canEndNewerHold(&r), "a comparison excuses a delete in the other branch")
@@ -34,7 +34,7 @@ func TestWhichRequestsCanEndANewerHold(t *testing.T) {
 }
 
 // The second attempt keeps the client's identity and conditions, and never takes the other branch.
-func TestGuardOfAnOverdueTransaction(t *testing.T) {
+func TestConditionOfAnOverdueTransaction(t *testing.T) {
 	key := keyspace.Interval{Key: "a", End: "b"}
 	mine := keyspace.Compare{Interval: key, Field: keyspace.FieldValue, Value: "me"}
 	unchanged := keyspace.Compare{Interval: key, Field: keyspace.FieldModified, Relation: keyspace.Less, Number: 8}

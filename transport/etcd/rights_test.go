@@ -28,8 +28,8 @@ import (
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
-// guardOf returns a guard for a policy with rules for the identity "me" and for anyone.
-func guardOf(t *testing.T, rules, anyone string) (guard *access.Guard, change func(rules, anyone string)) {
+// authorizerOf returns an authorizer for a policy with rules for the identity "me" and for anyone.
+func authorizerOf(t *testing.T, rules, anyone string) (_ *access.Authorizer, change func(rules, anyone string)) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "policy.yaml")
 	change = func(rules, anyone string) {
@@ -38,17 +38,17 @@ func guardOf(t *testing.T, rules, anyone string) (guard *access.Guard, change fu
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 	}
 	change(rules, anyone)
-	guard, err := access.Open(access.Options{Policy: file})
+	authorizer, err := access.Open(access.Options{Policy: file})
 	require.NoError(t, err)
-	t.Cleanup(guard.Close)
-	return guard, change
+	t.Cleanup(authorizer.Close)
+	return authorizer, change
 }
 
 // A denied lock transaction names the right to write, although it compares and reads first. A
 // denied read keeps etcd's exact error, which health checks expect.
 func TestDenialNamesSufficientRight(t *testing.T) {
-	guard, _ := guardOf(t, "{prefix: mine, rights: [acquire]}", "")
-	me, key := guard.Caller("etcd", nil, nil).With("me"), []byte("other")
+	authorizer, _ := authorizerOf(t, "{prefix: mine, rights: [acquire]}", "")
+	me, key := authorizer.Caller("etcd", nil, nil).With("me"), []byte("other")
 	get := &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: key}}}
 	put := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key}}}
 	nested := func(op *pb.RequestOp) []*pb.RequestOp {
@@ -75,11 +75,11 @@ func TestDenialNamesSufficientRight(t *testing.T) {
 func TestKeysOfALease(t *testing.T) {
 	t.Parallel()
 	n := startNodes(t, 1)[0]
-	guard, _ := guardOf(t, "{prefix: mine, rights: [acquire]}, {prefix: seen, rights: [read]}", "")
-	svc, err := service.New(serving.NodeOf(n), service.Options{Guard: guard})
+	authorizer, _ := authorizerOf(t, "{prefix: mine, rights: [acquire]}, {prefix: seen, rights: [read]}", "")
+	svc, err := service.New(serving.NodeOf(n), service.Options{Authorizer: authorizer})
 	require.NoError(t, err)
 	defer svc.Close(context.Background())
-	s, me := newServer(svc, serving.NodeOf(n), nil), guard.Caller("etcd", nil, nil).With("me").Context(t.Context())
+	s, me := newServer(svc, serving.NodeOf(n), nil), authorizer.Caller("etcd", nil, nil).With("me").Context(t.Context())
 	defer s.Close(context.Background())
 	for lease, keys := range [][]string{{"mine/a", "seen/a"}, {"mine/b", "other"}} {
 		id := int64(lease + 1)
@@ -116,11 +116,11 @@ func (o *observing) Send(r *lockpb.LeaderResponse) error {
 func TestObserveAfterRightsRevoked(t *testing.T) {
 	t.Parallel()
 	n := startNodes(t, 1)[0]
-	guard, change := guardOf(t, "{prefix: e, rights: [read]}", "")
-	svc, err := service.New(serving.NodeOf(n), service.Options{Guard: guard})
+	authorizer, change := authorizerOf(t, "{prefix: e, rights: [read]}", "")
+	svc, err := service.New(serving.NodeOf(n), service.Options{Authorizer: authorizer})
 	require.NoError(t, err)
 	defer svc.Close(context.Background())
-	s, me := newServer(svc, serving.NodeOf(n), nil), guard.Caller("etcd", nil, nil).With("me")
+	s, me := newServer(svc, serving.NodeOf(n), nil), authorizer.Caller("etcd", nil, nil).With("me")
 	defer s.Close(context.Background())
 	proclaim := func(value string) {
 		if _, err := n.server.Put(t.Context(), &pb.PutRequest{Key: []byte("e/1"), Value: []byte(value)}); err != nil {
@@ -145,12 +145,12 @@ func TestObserveAfterRightsRevoked(t *testing.T) {
 // locks through it.
 func TestRenewalAfterRightsRevoked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		guard, change := guardOf(t, "{prefix: a, rights: [acquire]}", "")
-		s := &server{service: &service.Service{Guard: guard}}
+		authorizer, change := authorizerOf(t, "{prefix: a, rights: [acquire]}", "")
+		s := &server{service: &service.Service{Authorizer: authorizer}}
 		s.renewals.run = func(context.Context, *keyspace.Request) (*keyspace.Response, error) {
 			return nil, errors.New("not needed")
 		}
-		r := &renewing{ctx: guard.Caller("etcd", nil, nil).With("me").Context(t.Context()), before: func(n int) {
+		r := &renewing{ctx: authorizer.Caller("etcd", nil, nil).With("me").Context(t.Context()), before: func(n int) {
 			if n == 2 {
 				change("", "")
 				time.Sleep(time.Minute)
@@ -236,13 +236,13 @@ func TestRequestsExpire(t *testing.T) {
 // Only a token is a valid password. An empty one fails, so that the client does not consider itself
 // logged in.
 func TestLoginNeedsAToken(t *testing.T) {
-	guard, _ := guardOf(t, "{prefix: a, rights: [acquire]}", "{prefix: public, rights: [read]}")
-	anonymous := guard.Caller("etcd", nil, nil).Context(t.Context())
+	authorizer, _ := authorizerOf(t, "{prefix: a, rights: [acquire]}", "{prefix: public, rights: [read]}")
+	anonymous := authorizer.Caller("etcd", nil, nil).Context(t.Context())
 	for password, want := range map[string]error{
 		"me": nil, "wrong": rpctypes.ErrGRPCAuthFailed, "": rpctypes.ErrGRPCAuthFailed,
 	} {
 		withFakeNode(t, func(t *testing.T, _ *fakeNode, s *server) {
-			s.service.Guard = guard
+			s.service.Authorizer = authorizer
 			_, err := s.Authenticate(anonymous, &pb.AuthenticateRequest{Name: "x", Password: password})
 			if !errors.Is(err, want) {
 				t.Errorf("%q: got %v; want %v", password, err, want)
@@ -252,11 +252,11 @@ func TestLoginNeedsAToken(t *testing.T) {
 }
 
 func TestAuthStatusHidesTheClusterFromUnknownClients(t *testing.T) {
-	guard, _ := guardOf(t, "{prefix: a, rights: [acquire]}", "")
+	authorizer, _ := authorizerOf(t, "{prefix: a, rights: [acquire]}", "")
 	withFakeNode(t, func(t *testing.T, _ *fakeNode, s *server) {
-		s.service.Guard = guard
+		s.service.Authorizer = authorizer
 		for token, header := range map[string]*pb.ResponseHeader{"me": s.header(1), "wrong": {}, "": {}} {
-			got, err := s.AuthStatus(guard.Caller("etcd", nil, nil).With(token).Context(t.Context()), nil)
+			got, err := s.AuthStatus(authorizer.Caller("etcd", nil, nil).With(token).Context(t.Context()), nil)
 			require.NoError(t, err)
 			wantMessage(t, got, &pb.AuthStatusResponse{Header: header, Enabled: true, AuthRevision: 1})
 		}

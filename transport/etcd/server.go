@@ -79,8 +79,8 @@ func (s *server) Register(to grpc.ServiceRegistrar) {
 		pb.KV_ServiceDesc, pb.Lease_ServiceDesc, pb.Watch_ServiceDesc, pb.Cluster_ServiceDesc, pb.Maintenance_ServiceDesc,
 		pb.Auth_ServiceDesc, lockpb.Lock_ServiceDesc, lockpb.Election_ServiceDesc,
 	} {
-		guarded := access.Guarded(service, s.allow)
-		to.RegisterService(&guarded, s)
+		gated := access.Gated(service, s.allow)
+		to.RegisterService(&gated, s)
 	}
 }
 

@@ -51,7 +51,7 @@ func (s *server) Watch(stream pb.Watch_WatchServer) error {
 	if err != nil {
 		return err
 	}
-	who := s.service.Guard.CallerOf(stream.Context())
+	who := s.service.Authorizer.CallerOf(stream.Context())
 	w := &watchStream{
 		server: s, Watch_WatchServer: stream, who: who, account: s.service.Usage.Of(who.IdentityOrAddress()),
 		reader: newReader(), watches: make(map[int64]*clientWatch),

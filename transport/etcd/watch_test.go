@@ -333,9 +333,9 @@ func TestProgressNeverPrecedesAWatch(t *testing.T) {
 
 func TestWatchNeedsItsRightsThroughout(t *testing.T) {
 	withFakeNode(t, func(t *testing.T, n *fakeNode, s *server) {
-		guard, change := guardOf(t, "{prefix: a, rights: [read]}", "")
-		s.service.Guard = guard
-		w := openWatch(guard.Caller("etcd", nil, nil).With("me").Context(t.Context()), s)
+		authorizer, change := authorizerOf(t, "{prefix: a, rights: [read]}", "")
+		s.service.Authorizer = authorizer
+		w := openWatch(authorizer.Caller("etcd", nil, nil).With("me").Context(t.Context()), s)
 		reason := rpctypes.ErrPermissionDenied.Error()
 		tooWide := w.ask(create(&pb.WatchCreateRequest{Key: []byte("a"), RangeEnd: []byte("z")}))
 		wantEqual(t, tooWide.GetCancelReason(), reason)

@@ -24,10 +24,10 @@ import (
 func TestLoginNeedsAToken(t *testing.T) {
 	text := "identities: [{name: me, tokens: [" + access.HashToken("me") +
 		"], rules: []}]\nanyone: [{prefix: public, rights: [read]}]\n"
-	guard := accesstest.Open(t, text)
+	authorizer := accesstest.Open(t, text)
 	for password, want := range map[string]bool{"me": true, "wrong": false, "": false} {
 		c := &conn{server: &server{service: &service.Service{Usage: usage.New()}}}
-		c.who.Store(guard.Caller(protocolName, nil, nil))
+		c.who.Store(authorizer.Caller(protocolName, nil, nil))
 		x := &call{conn: c}
 		if known := x.login("default", password); known != want || strings.Contains(string(x.bytes), "WRONGPASS") == want {
 			t.Errorf("%q: got %t, %q; want known: %t, and otherwise WRONGPASS", password, known, x.bytes, want)
@@ -39,9 +39,9 @@ func TestLoginNeedsAToken(t *testing.T) {
 func TestHiddenKeys(t *testing.T) {
 	b := newBackend(t)
 	all, own := "{prefix: '', rights: [acquire, release]}", "{prefix: mine, rights: [acquire]}"
-	guard := accesstest.Open(t, "identities: [{name: all, tokens: ["+access.HashToken("all")+"], rules: ["+all+
+	authorizer := accesstest.Open(t, "identities: [{name: all, tokens: ["+access.HashToken("all")+"], rules: ["+all+
 		"]}, {name: me, tokens: ["+access.HashToken("me")+"], rules: ["+own+"]}]\n")
-	_, address := serveWith(t, b, service.Options{Guard: guard}, options{})
+	_, address := serveWith(t, b, service.Options{Authorizer: authorizer}, options{})
 	one, two := dial(t, address), dial(t, address)
 	one.ask("AUTH all")
 	two.ask("AUTH me")
@@ -86,7 +86,7 @@ func TestDenialNamesSufficientRight(t *testing.T) {
 }
 
 // annaBenAndRoot returns a policy in which all three may acquire any name, and root may release it.
-func annaBenAndRoot(t *testing.T) *access.Guard {
+func annaBenAndRoot(t *testing.T) *access.Authorizer {
 	identity := func(name, rights string) string {
 		return fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: '', rights: [%s]}]}\n",
 			name, access.HashToken(name), rights)
@@ -99,9 +99,9 @@ func annaBenAndRoot(t *testing.T) *access.Guard {
 // for a program with the holder's identity.
 func TestLockByHand(t *testing.T) {
 	b := newBackend(t)
-	guard := annaBenAndRoot(t)
-	s, address := serveWith(t, b, service.Options{Guard: guard}, options{})
-	anna := guard.Caller("gRPC", nil, nil).With("anna")
+	authorizer := annaBenAndRoot(t)
+	s, address := serveWith(t, b, service.Options{Authorizer: authorizer}, options{})
+	anna := authorizer.Caller("gRPC", nil, nil).With("anna")
 	if held, _, err := s.service.Hold(t.Context(), anna, admin.Hold{Name: "x"}); err != nil || !held {
 		t.Fatalf("got %v, %v; want the hold", held, err)
 	}
@@ -120,7 +120,8 @@ func TestLockByHand(t *testing.T) {
 func TestLockByHandWithGuest(t *testing.T) {
 	b := newBackend(t)
 	s, address := serveWith(t, b, service.Options{}, options{})
-	anna, hold := s.service.Guard.Caller("gRPC", nil, nil), admin.Hold{Name: "x", By: admin.Person{As: "anna", Key: "k"}}
+	anna := s.service.Authorizer.Caller("gRPC", nil, nil)
+	hold := admin.Hold{Name: "x", By: admin.Person{As: "anna", Key: "k"}}
 	if held, _, err := s.service.Hold(t.Context(), anna, hold); err != nil || !held {
 		t.Fatalf("got %v, %v; want the hold", held, err)
 	}
@@ -139,8 +140,8 @@ func TestLockByHandWithGuest(t *testing.T) {
 // extending or replacing another identity's lock.
 func TestLockOfAnotherIdentity(t *testing.T) {
 	b := newBackend(t)
-	guard := annaBenAndRoot(t)
-	_, address := serveWith(t, b, service.Options{Guard: guard}, options{})
+	authorizer := annaBenAndRoot(t)
+	_, address := serveWith(t, b, service.Options{Authorizer: authorizer}, options{})
 	as := func(name, line string) string {
 		c := dial(t, address)
 		c.ask("AUTH " + name)
@@ -234,9 +235,9 @@ func TestReleaseWithoutTheRight(t *testing.T) {
 func TestReleaseByScriptAlone(t *testing.T) {
 	b := newBackend(t)
 	for _, c := range []struct{ rights, want string }{{"acquire", "+OK"}, {"read", "-NOPERM"}, {"script", ":1"}} {
-		guard := accesstest.Open(t, "identities: [{name: anna, tokens: ["+access.HashToken("anna")+
+		authorizer := accesstest.Open(t, "identities: [{name: anna, tokens: ["+access.HashToken("anna")+
 			"], rules: [{prefix: '', rights: ["+c.rights+"]}]}]\n")
-		_, address := serveWith(t, b.Another(), service.Options{Guard: guard}, options{})
+		_, address := serveWith(t, b.Another(), service.Options{Authorizer: authorizer}, options{})
 		client := dial(t, address)
 		client.ask("AUTH anna")
 		line := "SET x v NX"
@@ -258,7 +259,8 @@ func askAs(t *testing.T, b backend.Backend, prefix string) func(who, line string
 			"', rights: [acquire]}]}"
 	}
 	_, address := serveWith(t, b,
-		service.Options{Guard: accesstest.Open(t, "identities: ["+identity("anna")+", "+identity("ben")+"]\n")}, options{})
+		service.Options{Authorizer: accesstest.Open(t, "identities: ["+identity("anna")+", "+identity("ben")+"]\n")},
+		options{})
 	return func(who, line string) string {
 		c := dial(t, address)
 		c.ask("AUTH " + who)
@@ -274,7 +276,7 @@ func TestIdentityOfEarlierCommands(t *testing.T) {
 	t.Cleanup(func() { _ = b.Close() })
 	text := "identities: [{name: anna, tokens: [" + access.HashToken("anna") +
 		"], rules: [{prefix: '', rights: [acquire]}]}]\n"
-	s, address := serveWith(t, b, service.Options{Guard: accesstest.Open(t, text)}, options{})
+	s, address := serveWith(t, b, service.Options{Authorizer: accesstest.Open(t, text)}, options{})
 	c := dial(t, address)
 	c.send("AUTH anna\r\nSET x v NX\r\nMGET x y\r\nRESET\r\n")
 	waitfor.Condition(t, "the command to run", func() bool { return b.reads.Load() > 0 })
@@ -285,7 +287,7 @@ func TestIdentityOfEarlierCommands(t *testing.T) {
 
 // A transaction proves ownership with the arguments and the scripts of its commands.
 func TestReleaseInTransaction(t *testing.T) {
-	_, address := serveWith(t, newBackend(t), service.Options{Guard: annaBenAndRoot(t)}, options{})
+	_, address := serveWith(t, newBackend(t), service.Options{Authorizer: annaBenAndRoot(t)}, options{})
 	c := dial(t, address)
 	c.want("AUTH anna", "+OK")
 	sum := c.ask(`SCRIPT LOAD "return redis.call('delifeq', 'k', 'secret')"`)

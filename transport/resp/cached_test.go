@@ -151,9 +151,9 @@ func TestCachingClientDoesNotOvertake(t *testing.T) {
 
 func TestReaderDoesNotRecall(t *testing.T) {
 	b := newBackend(t)
-	guard := accesstest.Open(t, "identities: [{name: r, tokens: ["+access.HashToken("r")+
+	authorizer := accesstest.Open(t, "identities: [{name: r, tokens: ["+access.HashToken("r")+
 		"], rules: [{prefix: '', rights: [read]}]}]\n")
-	_, address := serveWith(t, b, service.Options{Guard: guard}, options{})
+	_, address := serveWith(t, b, service.Options{Authorizer: authorizer}, options{})
 	cacheAndDie(t, b, "x")
 	c := dial(t, address)
 	c.ask("AUTH r")

@@ -89,7 +89,7 @@ func newConn(s *server, nc net.Conn, id int64) *conn {
 
 // identifyPeer sets the client's initial identity, before any command.
 func (c *conn) identifyPeer() {
-	c.identify(c.server.service.Guard.Caller(protocolName, c.net.RemoteAddr(), c.net))
+	c.identify(c.server.service.Authorizer.Caller(protocolName, c.net.RemoteAddr(), c.net))
 	if c.server.authenticate != nil && !c.who.Load().HasPolicy() {
 		c.trust(false)
 	}

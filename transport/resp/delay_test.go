@@ -57,7 +57,7 @@ func TestReaderDelaysNoWriter(t *testing.T) {
 	identity := func(name, rules string) string {
 		return "{name: " + name + ", tokens: [" + access.HashToken(name) + "], rules: [" + rules + "]}"
 	}
-	guard := accesstest.Open(t,
+	authorizer := accesstest.Open(t,
 		"identities: ["+identity("reader", "{prefix: k, rights: [read]}, {prefix: own, rights: [acquire]}")+", "+
 			identity("writer", "{prefix: k, rights: [acquire]}")+"]\n")
 	for name, line := range map[string]string{
@@ -68,7 +68,7 @@ func TestReaderDelaysNoWriter(t *testing.T) {
 			b := &contended{stalling: *newStalling()}
 			b.Backend = mem.New()
 			t.Cleanup(func() { _ = b.Close() })
-			_, address := serveWith(t, b, service.Options{Guard: guard}, options{})
+			_, address := serveWith(t, b, service.Options{Authorizer: authorizer}, options{})
 			reader, writer := dial(t, address), dial(t, address)
 			reader.ask("AUTH reader")
 			writer.ask("AUTH writer")

@@ -27,7 +27,7 @@ func shortestLine(name string, k command, key string) string {
 func TestEveryCommandChecksRights(t *testing.T) {
 	policy := "identities: [{name: anna, tokens: [" + access.HashToken("anna") +
 		"], rules: [{prefix: mine/, rights: [read]}]}]\n"
-	_, address := serveWith(t, newBackend(t), service.Options{Guard: accesstest.Open(t, policy)}, options{})
+	_, address := serveWith(t, newBackend(t), service.Options{Authorizer: accesstest.Open(t, policy)}, options{})
 	stranger, anna := dial(t, address), dial(t, address)
 	anna.want("AUTH anna", "+OK")
 	wantDenied := func(c *testClient, line, code string) {

@@ -30,7 +30,7 @@ func TestSubscriptionsOfOneIdentity(t *testing.T) {
 		{"SUBSCRIBE __keyevent@0__:set", similarSubscriptionsMax, 1},
 	} {
 		t.Run(c.command, func(t *testing.T) {
-			o := service.Options{Guard: accesstest.Open(t, policy)}
+			o := service.Options{Authorizer: accesstest.Open(t, policy)}
 			s, address := serveWith(t, mem.New(), o, options{})
 			connect := func(identity string) *testClient {
 				client := dial(t, address)

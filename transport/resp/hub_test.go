@@ -189,8 +189,8 @@ func TestMissedChangesWakeWaiters(t *testing.T) {
 
 func TestMessagesNeedTheRightToRead(t *testing.T) {
 	f := newFeed()
-	guard := accesstest.Open(t, "identities: []\nanyone: [{prefix: 'a:seen', rights: [read]}]\n")
-	_, address := serveWith(t, newBackend(t), service.Options{Guard: guard}, options{Follow: f.follow})
+	authorizer := accesstest.Open(t, "identities: []\nanyone: [{prefix: 'a:seen', rights: [read]}]\n")
+	_, address := serveWith(t, newBackend(t), service.Options{Authorizer: authorizer}, options{Follow: f.follow})
 	subscribers := make(map[string]*testClient)
 	for _, line := range []string{
 		"SUBSCRIBE a-release", "PSUBSCRIBE redisson*", "SUBSCRIBE __keyevent@0__:expired", "PSUBSCRIBE __keyspace*",

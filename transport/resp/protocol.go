@@ -28,7 +28,7 @@ func (p Protocol) Internal() any { return p.start }
 func (p Protocol) start(port *transport.Port, h *host.Host) (host.Extension, error) {
 	o := options{Logger: h.Logger, Follow: func() (changeStream, error) { return h.Node.Follow(0) }}
 	if p.Password != "" {
-		if h.Service.Guard.HasPolicy() {
+		if h.Service.Authorizer.HasPolicy() {
 			return host.Extension{}, errors.New("resp: Password cannot be used with a policy: add it to the policy as a token")
 		}
 		o.Authenticate = requirePassword(p.Password)

@@ -22,9 +22,9 @@ func TestTooManyConnections(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = port.Close() })
 	port.Usage().WithLimit(usage.Connections, 4) // two of them for the first identity
-	guard := accesstest.Open(t, "identities: [{name: alice, tokens: ["+access.HashToken("alice")+
+	authorizer := accesstest.Open(t, "identities: [{name: alice, tokens: ["+access.HashToken("alice")+
 		"], rules: [{prefix: '', rights: [acquire]}]}]\nanyone: [{prefix: '', rights: [acquire]}]\n")
-	s, _ := serveWith(t, b, service.Options{Guard: guard, Usage: port.Usage()}, options{})
+	s, _ := serveWith(t, b, service.Options{Authorizer: authorizer, Usage: port.Usage()}, options{})
 	go func(l net.Listener) { _ = s.Serve(l) }(port.Listener(transport.RESP))
 	for range 2 {
 		if got := dial(t, port.Addr().String()).ask("PING"); got != "+PONG" {

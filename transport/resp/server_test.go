@@ -13,9 +13,9 @@ import (
 
 // A policy would replace the password check.
 func TestPasswordWithPolicy(t *testing.T) {
-	guard := accesstest.Open(t,
+	authorizer := accesstest.Open(t,
 		"identities: [{name: a, tokens: ["+access.HashToken("a")+"], rules: [{prefix: k, rights: [read]}]}]\n")
-	svc, err := service.New(newBackend(t), service.Options{Guard: guard})
+	svc, err := service.New(newBackend(t), service.Options{Authorizer: authorizer})
 	require.NoError(t, err)
 	defer svc.Close(t.Context())
 	if _, err := (Protocol{Password: "secret"}).start(nil, &host.Host{Service: svc}); err == nil {

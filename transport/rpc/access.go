@@ -20,7 +20,7 @@ func (s *Server) allow(ctx context.Context, method string, request any) error {
 			return err
 		}
 	}
-	who := s.service.Guard.CallerOf(ctx)
+	who := s.service.Authorizer.CallerOf(ctx)
 	switch r, inspects := request.(*lockdv1.InspectRequest); {
 	case !inspects:
 		return wire.StatusError(who.Check(method))

@@ -15,12 +15,12 @@ import (
 
 // portCredentials expose a connection's TLS state to its calls. The port has already completed the
 // TLS handshake.
-type portCredentials struct{ guard *access.Guard }
+type portCredentials struct{ authorizer *access.Authorizer }
 
 // ServerHandshake implements credentials.TransportCredentials.
 func (p portCredentials) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	info := connInfo{conn: c}
-	info.caller = p.guard.Caller("gRPC", c.RemoteAddr(), info)
+	info.caller = p.authorizer.Caller("gRPC", c.RemoteAddr(), info)
 	if counted := info.Usage(); counted != nil {
 		return meteredConn{c, counted}, info, nil
 	}
@@ -43,7 +43,7 @@ func (p portCredentials) Clone() credentials.TransportCredentials { return p }
 // OverrideServerName implements credentials.TransportCredentials.
 func (portCredentials) OverrideServerName(string) error { return nil }
 
-// A connInfo exposes a connection's TLS state to access.Guard.Caller.
+// A connInfo exposes a connection's TLS state to access.Authorizer.Caller.
 type connInfo struct {
 	conn   net.Conn
 	caller *access.Caller

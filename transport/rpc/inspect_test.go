@@ -33,8 +33,8 @@ func (linkedMachine) Inspect(context.Context, backend.Query) (backend.View, erro
 
 func TestInspectHidesUnreadableNames(t *testing.T) {
 	for prefix, want := range map[string]bool{"''": true, "mine/": false} {
-		guard := accesstest.Open(t, "identities: []\nanyone: [{prefix: "+prefix+", rights: [read]}]\n")
-		_, conn := serve(t, linkedMachine{newMachine()}, service.Options{Guard: guard})
+		authorizer := accesstest.Open(t, "identities: []\nanyone: [{prefix: "+prefix+", rights: [read]}]\n")
+		_, conn := serve(t, linkedMachine{newMachine()}, service.Options{Authorizer: authorizer})
 		for _, q := range []backend.Query{{Name: "mine/a"}, {Name: "mine/a", Jobs: true}} {
 			reply, err := lockdv1.NewLockdClient(conn).Inspect(t.Context(), wire.QueryRequest(q))
 			require.NoError(t, err)

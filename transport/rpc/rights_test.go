@@ -17,10 +17,10 @@ import (
 func TestCallRights(t *testing.T) {
 	text := "identities: [{name: me, tokens: [" + access.HashToken("me") +
 		"], rules: [{prefix: mine/, rights: [release]}]}]\n"
-	guard := accesstest.Open(t, text)
-	s := newServer(t, newMachine(), service.Options{Guard: guard})
+	authorizer := accesstest.Open(t, text)
+	s := newServer(t, newMachine(), service.Options{Authorizer: authorizer})
 	defer s.Close()
-	ctx := guard.Caller("gRPC", nil, nil).With("me").Context(t.Context())
+	ctx := authorizer.Caller("gRPC", nil, nil).With("me").Context(t.Context())
 	const inspect = "/lockd.v1.Lockd/Inspect"
 	for _, c := range []struct {
 		method  string

@@ -69,7 +69,7 @@ func New(h *host.Host, o Options) *Server {
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.grpc = grpc.NewServer(
-		grpc.Creds(portCredentials{svc.Guard}),
+		grpc.Creds(portCredentials{svc.Authorizer}),
 		grpc.ForceServerCodecV2(s.codec),
 		grpc.MaxRecvMsgSize(wire.FrameSizeMax),
 		grpc.MaxConcurrentStreams(callsPerConnectionMax),
@@ -83,8 +83,8 @@ func New(h *host.Host, o Options) *Server {
 		grpc.NumStreamWorkers(workers),
 	)
 	to := &calls.Server{Server: s.grpc, Panics: svc.Panics, Begin: s.begin}
-	guarded := access.Guarded(lockdv1.Lockd_ServiceDesc, s.allow)
-	to.RegisterService(&guarded, &lockdServer{Server: s})
+	gated := access.Gated(lockdv1.Lockd_ServiceDesc, s.allow)
+	to.RegisterService(&gated, &lockdServer{Server: s})
 	grpc_health_v1.RegisterHealthServer(to, s.health)
 	for _, e := range h.Extensions {
 		if e.Register != nil {
@@ -153,10 +153,10 @@ func (s *lockdServer) Inspect(ctx context.Context, r *lockdv1.InspectRequest) (*
 		return nil, wire.StatusError(err)
 	}
 	if q.Jobs {
-		s.service.Guard.CallerOf(ctx).RedactJobs(v.Jobs)
+		s.service.Authorizer.CallerOf(ctx).RedactJobs(v.Jobs)
 		return wire.JobsResponse(q, v), nil
 	}
-	s.service.Guard.CallerOf(ctx).RedactLocks(v.Locks)
+	s.service.Authorizer.CallerOf(ctx).RedactLocks(v.Locks)
 	return wire.ViewResponse(v), nil
 }
 

@@ -39,7 +39,7 @@ type stream struct {
 
 func newStream(s *Server, rpc grpc.ServerStream) *stream {
 	st := &stream{server: s, rpc: rpc, out: wire.NewPacker()}
-	st.conn = s.service.NewConn(s.service.Guard.CallerOf(rpc.Context()), st, wire.StreamSessionsMax)
+	st.conn = s.service.NewConn(s.service.Authorizer.CallerOf(rpc.Context()), st, wire.StreamSessionsMax)
 	st.ctx, st.cancel = context.WithCancel(rpc.Context())
 	st.stop = context.AfterFunc(s.ctx, st.cancel)
 	return st

@@ -35,8 +35,8 @@ type countedCall struct {
 
 // begin counts a call. It is calls.Server.Begin.
 func (s *Server) begin(ctx context.Context, method string, streams bool) (calls.Call, error) {
-	who := s.service.Guard.CallerOf(ctx)
-	rank := s.service.Guard.Rank(method)
+	who := s.service.Authorizer.CallerOf(ctx)
+	rank := s.service.Authorizer.Rank(method)
 	end, err := s.service.Begin(who, rank)
 	if err != nil {
 		return nil, wire.StatusError(err)

@@ -12,7 +12,7 @@ import (
 // eventually gets ErrTooLate.
 func (s *lockdServer) Watch(r *lockdv1.WatchRequest, to grpc.ServerStreamingServer[lockdv1.Events]) error {
 	ctx := to.Context()
-	who := s.service.Guard.CallerOf(ctx)
+	who := s.service.Authorizer.CallerOf(ctx)
 	for events, err := range s.service.Watch(ctx, who, lockdv1.Lockd_Watch_FullMethodName, r.GetPrefix(),
 		api.Index(r.GetAfter())) {
 		if err != nil {

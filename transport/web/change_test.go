@@ -505,7 +505,7 @@ func TestRequestsAgeInTheGate(t *testing.T) {
 	require.NoError(t, err)
 	defer closeServer(t.Context(), s)
 	r := httptest.NewRequest(http.MethodPost, "/", nil)
-	r = r.WithContext(s.service.Guard.Caller(protocolName, nil, nil).Context(r.Context()))
+	r = r.WithContext(s.service.Authorizer.Caller(protocolName, nil, nil).Context(r.Context()))
 	w := http.ResponseWriter(httptest.NewRecorder())
 	defer s.run(&w, &r)()
 	if first, later := s.service.Expiry(r.Context()), s.service.Expiry(r.Context()); first != later {

@@ -56,8 +56,8 @@ var streamFields = map[string][]string{
 // namedRequests returns every entry point that takes a name, for a client that has its rights only
 // below mine/. It fails if a route or an op is missing from the tables.
 func namedRequests(t *testing.T) (*Server, map[string]namedRequest) {
-	guard := accesstest.Open(t, "identities: []\nanyone: [{prefix: mine/, rights: [acquire, read, release]}]\n")
-	s, address := serveStreams(t, newBackend(t), func(s *Server) { s.service.Guard = guard })
+	authorizer := accesstest.Open(t, "identities: []\nanyone: [{prefix: mine/, rights: [acquire, read, release]}]\n")
+	s, address := serveStreams(t, newBackend(t), func(s *Server) { s.service.Authorizer = authorizer })
 	ts := &testServer{Server: s, t: t}
 	grant := ts.expect(200, "", "POST", "/v1/locks/mine%2Fheld/acquire", routeBodies[acquireLock])["grant"].(string)
 	all := make(map[string]namedRequest)

@@ -38,7 +38,7 @@ func serverWithJobs(t *testing.T) *testServer {
 		require.NoError(t, grant.Finish(t.Context(), job.EndOf(result)))
 	}
 	const identity = "- {name: %s, tokens: [%s], rules: [{prefix: %q, rights: [read]}]}\n"
-	svc, err := service.New(b, service.Options{Guard: accesstest.Open(t, "identities:\n"+
+	svc, err := service.New(b, service.Options{Authorizer: accesstest.Open(t, "identities:\n"+
 		fmt.Sprintf(identity, "ops", access.HashToken("ops"), "")+
 		fmt.Sprintf(identity, "app", access.HashToken("app"), "app/"))})
 	require.NoError(t, err)

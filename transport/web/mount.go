@@ -27,7 +27,7 @@ func (s *Server) ReadOnly(secure bool) http.Handler {
 			return
 		}
 		from, _ := netip.ParseAddrPort(r.RemoteAddr) // clients without an IP address share a quota
-		who := s.service.Guard.Caller(protocolName, net.TCPAddrFromAddrPort(from), mountedConn{secure})
+		who := s.service.Authorizer.Caller(protocolName, net.TCPAddrFromAddrPort(from), mountedConn{secure})
 		ctx := context.WithValue(who.Context(r.Context()), mountedKey{}, true)
 		s.handle(w, r.WithContext(ctx))
 	})

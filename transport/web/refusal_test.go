@@ -143,11 +143,11 @@ func TestKeyOfAnotherClient(t *testing.T) {
 		text += fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: \"\", rights: [acquire]}]}\n",
 			name, access.HashToken(name))
 	}
-	guard := accesstest.Open(t, text)
+	authorizer := accesstest.Open(t, text)
 	nonceOf := func(token string) api.Nonce {
 		r := httptest.NewRequest("POST", "/v1/locks/x/acquire", nil)
 		r.Header.Set(headerKey, "k")
-		n, err := idempotencyNonce(r.WithContext(guard.Caller(protocolName, nil, nil).With(token).Context(r.Context())),
+		n, err := idempotencyNonce(r.WithContext(authorizer.Caller(protocolName, nil, nil).With(token).Context(r.Context())),
 			"acquire", "x")
 		require.NoError(t, err)
 		return n

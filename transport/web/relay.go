@@ -32,7 +32,7 @@ func isRelayed(r *http.Request) bool { return r.Header.Get(headerRelayed) != "" 
 // relay serves a read from a member if this node has no log, and rejects an operator's action,
 // which would wait in vain. If served is false, the node itself must serve the request.
 func (s *Server) relay(w http.ResponseWriter, r *http.Request, action string) (served bool, err error) {
-	acts := s.service.Guard.IsAct(action) && action != declareLost
+	acts := s.service.Authorizer.IsAct(action) && action != declareLost
 	if s.toMembers == nil || !acts && !slices.Contains(relayedActions(), action) {
 		return false, nil
 	}
@@ -46,7 +46,7 @@ func (s *Server) relay(w http.ResponseWriter, r *http.Request, action string) (s
 		}
 	}
 	// A member sees this node's rights, which equal the client's only without a policy.
-	if acts || isRelayed(r) || s.service.Guard.HasPolicy() {
+	if acts || isRelayed(r) || s.service.Authorizer.HasPolicy() {
 		return true, newHTTPError(http.StatusServiceUnavailable, "this node has no log: use a member, such as "+members[0])
 	}
 	if err := s.checkRelayed(r, action); err != nil {

@@ -36,6 +36,6 @@ func TestRelay(t *testing.T) {
 	s.Handler().ServeHTTP(w, again)
 	wantEqual(t, w.Code, http.StatusServiceUnavailable)
 
-	s.service.Guard = accesstest.Open(t, "identities: []\n")
+	s.service.Authorizer = accesstest.Open(t, "identities: []\n")
 	wantEqual(t, get(s.Handler(), "/v1/locks").Code, http.StatusServiceUnavailable)
 }

@@ -54,7 +54,7 @@ func TestResponseHeaders(t *testing.T) {
 			t.Errorf("%+v: got %d %v; want %s: %q", c, w.Code, w.Header(), name, want)
 		}
 	}
-	s.service.Guard = accesstest.Open(t, "identities: []\n")
+	s.service.Authorizer = accesstest.Open(t, "identities: []\n")
 	wantEqual(t, get(s.Handler(), "/v1/status").Header().Get("WWW-Authenticate"), `Bearer realm="lockd"`)
 }
 
@@ -128,7 +128,7 @@ func TestLockHidesUnreadableNames(t *testing.T) {
 	n := &fakeNode{view: backend.View{Locks: []api.LockView{{Name: "mine/a", WaitChain: []api.Link{{Name: "hidden"}}}}}}
 	s := serverFor(t, n, fixture{})
 	require.True(t, strings.Contains(get(s.Handler(), "/v1/locks/mine%2Fa").Body.String(), "hidden"), "no chain")
-	s.service.Guard = accesstest.Open(t, "identities: []\nanyone: [{prefix: mine/, rights: [read]}]\n")
+	s.service.Authorizer = accesstest.Open(t, "identities: []\nanyone: [{prefix: mine/, rights: [read]}]\n")
 	w := get(s.Handler(), "/v1/locks/mine%2Fa")
 	require.True(t, w.Code == http.StatusOK && !strings.Contains(w.Body.String(), "hidden"), w.Body.String())
 }

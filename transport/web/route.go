@@ -127,7 +127,7 @@ func (to *route) match(path string) (subject string, ok bool) {
 
 // withCaller attaches the client's identity to a connection's context.
 func (s *Server) withCaller(ctx context.Context, conn net.Conn) context.Context {
-	return s.service.Guard.Caller(protocolName, conn.RemoteAddr(), conn).Context(ctx)
+	return s.service.Authorizer.Caller(protocolName, conn.RemoteAddr(), conn).Context(ctx)
 }
 
 // handle serves a request as the connection's client, or as the identity that its token names.
@@ -179,7 +179,7 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 		return invalid(err.Error())
 	}
 	// A backup is as large as the state, and is read only after its sender's rights are checked.
-	end, err := s.begin(w, r, s.service.Guard.Rank(to.action), to.action != restoreBackup)
+	end, err := s.begin(w, r, s.service.Authorizer.Rank(to.action), to.action != restoreBackup)
 	if err != nil {
 		return err
 	}
@@ -216,9 +216,9 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 
 // serve handles a request that is not a stream.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, to *route, subject string) error {
-	who, rank := access.From(r.Context()), s.service.Guard.Rank(to.action)
+	who, rank := access.From(r.Context()), s.service.Authorizer.Rank(to.action)
 	limit := to.limit
-	if s.service.Guard.IsAct(to.action) {
+	if s.service.Authorizer.IsAct(to.action) {
 		var err error
 		if limit, err = actionTimeout(r, limit); err != nil {
 			return err

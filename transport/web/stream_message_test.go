@@ -32,7 +32,7 @@ func newMeteredStream(t *testing.T) (*sessionStream, *streamClient, *usage.Table
 	s, table := newTestServer(t, newBackend(t)).Server, usage.New().WithLimit(usage.UnreadBytes, 1<<20)
 	st := &sessionStream{
 		server: s, socket: socket, wake: make(chan struct{}, 1), written: make(chan struct{}),
-		who: s.service.Guard.Caller(protocolName, nil, countedConn{socket.conn, table.Open("client", nil)}),
+		who: s.service.Authorizer.Caller(protocolName, nil, countedConn{socket.conn, table.Open("client", nil)}),
 	}
 	st.ctx, st.end = context.WithCancel(t.Context())
 	return st, c, table

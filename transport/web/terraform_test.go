@@ -135,7 +135,7 @@ func TestStateOfAnotherIdentity(t *testing.T) {
 		text += fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: \"\", rights: [%s]}]}\n",
 			name, access.HashToken(name), rights)
 	}
-	svc, err := service.New(b, service.Options{Guard: accesstest.Open(t, text)})
+	svc, err := service.New(b, service.Options{Authorizer: accesstest.Open(t, text)})
 	require.NoError(t, err)
 	s, err := New(&host.Host{Service: svc}, Options{})
 	require.NoError(t, err)
@@ -171,7 +171,7 @@ func TestReleaseWithoutTheRight(t *testing.T) {
 			text += fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: %s, rights: [acquire]}]}\n",
 				name, access.HashToken(name), prefix)
 		}
-		svc, err := service.New(b.Another(), service.Options{Guard: accesstest.Open(t, text)})
+		svc, err := service.New(b.Another(), service.Options{Authorizer: accesstest.Open(t, text)})
 		require.NoError(t, err)
 		s, err := New(&host.Host{Service: svc}, Options{})
 		require.NoError(t, err)

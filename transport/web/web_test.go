@@ -122,7 +122,7 @@ func (s *Server) takeAll(r usage.Resource, by usage.Rank) (n int) {
 // Handler returns the server's handler for a plaintext connection.
 func (s *Server) Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.http.Handler.ServeHTTP(w, r.WithContext(s.service.Guard.Caller(protocolName, nil, nil).Context(r.Context())))
+		s.http.Handler.ServeHTTP(w, r.WithContext(s.service.Authorizer.Caller(protocolName, nil, nil).Context(r.Context())))
 	})
 }
 

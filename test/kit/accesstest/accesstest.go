@@ -11,13 +11,13 @@ import (
 	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
-// Open returns a guard for a policy, and closes it when the test ends.
-func Open(t testing.TB, policy string) *access.Guard {
+// Open returns an authorizer for a policy, and closes it when the test ends.
+func Open(t testing.TB, policy string) *access.Authorizer {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "policy.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(policy), 0o600))
-	guard, err := access.Open(access.Options{Policy: file})
+	authorizer, err := access.Open(access.Options{Policy: file})
 	require.NoError(t, err)
-	t.Cleanup(guard.Close)
-	return guard
+	t.Cleanup(authorizer.Close)
+	return authorizer
 }

@@ -5,7 +5,7 @@
 //
 // A time daemon slews CLOCK_MONOTONIC and CLOCK_BOOTTIME. In these programs, those are the Go
 // runtime's monotonic time (time.Since, timers and contexts), bootclock.System, and the clock of
-// the guard of `lockd run`. It does not slew CLOCK_MONOTONIC_RAW, which is bootclock.Unslewed.
+// the killer of `lockd run`. It does not slew CLOCK_MONOTONIC_RAW, which is bootclock.Unslewed.
 //
 // The wall clock and history.HostClock stay right, so a program can still record the true time.
 package slew

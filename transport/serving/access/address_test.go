@@ -9,7 +9,7 @@ import (
 
 // A host gets one quota, whichever of its addresses it uses.
 func TestIdentityOrAddress(t *testing.T) {
-	g, err := Open(Options{})
+	a, err := Open(Options{})
 	require.NoError(t, err)
 	for from, want := range map[string]string{
 		"10.1.2.3:4711":               "10.1.2.3",
@@ -23,19 +23,19 @@ func TestIdentityOrAddress(t *testing.T) {
 	} {
 		host, err := net.ResolveTCPAddr("tcp", from)
 		require.NoError(t, err)
-		if got := g.Caller("test", host, nil).IdentityOrAddress(); got != want {
+		if got := a.Caller("test", host, nil).IdentityOrAddress(); got != want {
 			t.Errorf("%s is %q, want %q", from, got, want)
 		}
 	}
-	if got := g.Anonymous("test").IdentityOrAddress(); got == "" {
+	if got := a.Anonymous("test").IdentityOrAddress(); got == "" {
 		t.Error("an unknown client has the identity of nodes and operators")
 	}
 }
 
 // Anonymous clients get distinct numbers, just as their locks have distinct owners.
 func TestNumber(t *testing.T) {
-	g := openGuard(t, "identities: []\nanyone: [{prefix: \"\", rights: [acquire]}]\n")
-	from := func(address string) *Caller { return g.Caller("test", &net.TCPAddr{IP: net.ParseIP(address)}, nil) }
+	a := openAuthorizer(t, "identities: []\nanyone: [{prefix: \"\", rights: [acquire]}]\n")
+	from := func(address string) *Caller { return a.Caller("test", &net.TCPAddr{IP: net.ParseIP(address)}, nil) }
 	if one, other := from("10.1.2.3").Number(), from("10.1.2.4").Number(); one == other ||
 		one != from("10.1.2.3").Number() {
 		t.Errorf("two hosts have %d and %d", one, other)

@@ -116,7 +116,7 @@ func ForcedEffect(session api.SessionID, token api.Token, ended int) string {
 
 // record adds a line, or counts it as dropped.
 func (c *Caller) record(action string, names []string, effect string, outcome error) {
-	a := c.guard.audit
+	a := c.authorizer.audit
 	if a == nil {
 		return
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
-// Options configures a Guard. The zero value is valid.
+// Options configures an Authorizer. The zero value is valid.
 type Options struct {
 	// Policy is the path of the policy file, which is reloaded when it changes. If it is empty,
 	// clients may do everything, but on encrypted connections only if they have a certificate.
@@ -18,69 +18,69 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// A Guard authorizes a node's clients. All methods are safe for concurrent use.
-type Guard struct {
+// An Authorizer checks the rights of a node's clients. All methods are safe for concurrent use.
+type Authorizer struct {
 	policy *reload.Value[*Policy] // nil without a policy
 	audit  *Audit
 	needs  map[string]*Need
 }
 
-// Open returns a guard, or the error from Load.
-func Open(o Options) (*Guard, error) {
-	g := &Guard{audit: o.Audit, needs: make(map[string]*Need)}
+// Open returns an authorizer, or the error from Load.
+func Open(o Options) (*Authorizer, error) {
+	a := &Authorizer{audit: o.Audit, needs: make(map[string]*Need)}
 	all := Needs()
 	for i := range all {
-		g.needs[all[i].Action] = &all[i]
+		a.needs[all[i].Action] = &all[i]
 	}
 	if o.Policy == "" {
-		return g, nil
+		return a, nil
 	}
 	var err error
-	g.policy, err = reload.Open(o.Logger, func() (*Policy, error) { return Load(o.Policy) }, o.Policy)
+	a.policy, err = reload.Open(o.Logger, func() (*Policy, error) { return Load(o.Policy) }, o.Policy)
 	if err != nil {
 		return nil, err
 	}
-	return g, nil
+	return a, nil
 }
 
 // Close stops reloading the policy. The last one stays in force.
-func (g *Guard) Close() {
-	if g.policy != nil {
-		g.policy.Close()
+func (a *Authorizer) Close() {
+	if a.policy != nil {
+		a.policy.Close()
 	}
 }
 
 // PolicyHash returns a hash of the policy in force, for comparison across nodes, or "" if there is
 // none.
-func (g *Guard) PolicyHash() string {
-	if g.policy == nil {
+func (a *Authorizer) PolicyHash() string {
+	if a.policy == nil {
 		return ""
 	}
-	return g.policy.Get().hash
+	return a.policy.Get().hash
 }
 
 // Failure returns an error if the policy file is currently invalid and an earlier version is in
 // force.
-func (g *Guard) Failure() error {
-	if g.policy == nil {
+func (a *Authorizer) Failure() error {
+	if a.policy == nil {
 		return nil
 	}
-	return g.policy.Failure()
+	return a.policy.Failure()
 }
 
 // IsAct reports whether an action is an operator's: see Need.Act.
-func (g *Guard) IsAct(action string) bool {
-	need := g.needs[action]
+func (a *Authorizer) IsAct(action string) bool {
+	need := a.needs[action]
 	return need != nil && need.Act
 }
 
 // Rank returns how much of its per-node quotas a client may use for an action.
-func (g *Guard) Rank(action string) usage.Rank {
-	if need := g.needs[action]; need != nil {
+func (a *Authorizer) Rank(action string) usage.Rank {
+	if need := a.needs[action]; need != nil {
 		return need.Rank
 	}
 	return usage.Ordinary
 }
 
 // HasPolicy reports whether there is a policy. Tokens are meaningless without one.
-func (g *Guard) HasPolicy() bool { return g.policy != nil }
+func (a *Authorizer) HasPolicy() bool { return a.policy != nil }

@@ -19,18 +19,18 @@ import (
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
-// openGuard returns a guard with a policy, or without one if policy is empty.
-func openGuard(t testing.TB, policy string) *Guard {
+// openAuthorizer returns an authorizer with a policy, or without one if policy is empty.
+func openAuthorizer(t testing.TB, policy string) *Authorizer {
 	t.Helper()
 	o := Options{}
 	if policy != "" {
 		o.Policy = filepath.Join(t.TempDir(), "policy.yaml")
 		require.NoError(t, os.WriteFile(o.Policy, []byte(policy), 0o600))
 	}
-	g, err := Open(o)
+	a, err := Open(o)
 	require.NoError(t, err)
-	t.Cleanup(g.Close)
-	return g
+	t.Cleanup(a.Close)
+	return a
 }
 
 // A new policy applies to connected clients. An invalid or missing file changes nothing.
@@ -43,27 +43,27 @@ func TestPolicyChanges(t *testing.T) {
 		}
 		write(sample)
 		var log logtest.Buffer
-		g, err := Open(Options{Policy: file, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		a, err := Open(Options{Policy: file, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		require.NoError(t, err)
-		defer g.Close()
-		who := g.Caller("test", nil, nil).With("ops")
+		defer a.Close()
+		who := a.Caller("test", nil, nil).With("ops")
 		may := func() bool { return who.Check("acquire", "x") == nil }
 		if may() {
 			t.Error("ops may acquire")
 		}
-		hash := g.PolicyHash()
+		hash := a.PolicyHash()
 		write(strings.ReplaceAll(sample, "[read, admin]", "[read, acquire, admin]"))
-		if !may() || g.PolicyHash() == hash || g.Failure() != nil {
-			t.Errorf("new policy: ops may acquire: %t, hash %q, failure %v", may(), g.PolicyHash(), g.Failure())
+		if !may() || a.PolicyHash() == hash || a.Failure() != nil {
+			t.Errorf("new policy: ops may acquire: %t, hash %q, failure %v", may(), a.PolicyHash(), a.Failure())
 		}
-		hash = g.PolicyHash()
+		hash = a.PolicyHash()
 		for _, bad := range []string{sample[:len(sample)/2], "", "identities: 1\n"} {
 			write(bad)
 			if said := log.Take(); !may() || !strings.Contains(said, "level=ERROR") {
 				t.Errorf("the policy %q has taken effect, or nothing was said:\n%s", bad, said)
 			}
-			if g.PolicyHash() != hash || g.Failure() == nil {
-				t.Errorf("policy %q: hash %q, failure %v", bad, g.PolicyHash(), g.Failure())
+			if a.PolicyHash() != hash || a.Failure() == nil {
+				t.Errorf("policy %q: hash %q, failure %v", bad, a.PolicyHash(), a.Failure())
 			}
 		}
 		require.NoError(t, os.Remove(file))
@@ -74,19 +74,19 @@ func TestPolicyChanges(t *testing.T) {
 	})
 }
 
-func TestGuardWithoutPolicy(t *testing.T) {
-	if g := openGuard(t, ""); g.PolicyHash() != "" || g.Failure() != nil {
-		t.Errorf("hash %q, failure %v", g.PolicyHash(), g.Failure())
+func TestAuthorizerWithoutPolicy(t *testing.T) {
+	if a := openAuthorizer(t, ""); a.PolicyHash() != "" || a.Failure() != nil {
+		t.Errorf("hash %q, failure %v", a.PolicyHash(), a.Failure())
 	}
 }
 
 func TestRank(t *testing.T) {
-	g := openGuard(t, "")
+	a := openAuthorizer(t, "")
 	for action, want := range map[string]usage.Rank{
 		"renew": usage.Urgent, "GET /v1/events": usage.Ordinary, "unknown": usage.Ordinary,
 		"POST /v1/members": usage.Operator, "GET /metrics": usage.Operator,
 	} {
-		if got := g.Rank(action); got != want {
+		if got := a.Rank(action); got != want {
 			t.Errorf("%s has rank %v, want %v", action, got, want)
 		}
 	}
@@ -113,10 +113,10 @@ func TestAudit(t *testing.T) {
 		require.NoError(t, err)
 		policy := filepath.Join(t.TempDir(), "policy")
 		require.NoError(t, os.WriteFile(policy, []byte(sample), 0o600))
-		g, err := Open(Options{Policy: policy, Audit: audit})
+		a, err := Open(Options{Policy: policy, Audit: audit})
 		require.NoError(t, err)
-		defer g.Close()
-		ops := g.Caller("test", nil, nil).With("ops")
+		defer a.Close()
+		ops := a.Caller("test", nil, nil).With("ops")
 		done, err := ops.Begin("POST /v1/upgrade/finalize")
 		require.NoError(t, err)
 		done("", nil)
@@ -126,7 +126,7 @@ func TestAudit(t *testing.T) {
 		}
 		synctest.Wait()
 		require.NoError(t, os.Rename(file, file+".1"))
-		_ = g.Caller("test", nil, nil).With("wrong").Check("GET /v1/status")
+		_ = a.Caller("test", nil, nil).With("wrong").Check("GET /v1/status")
 		synctest.Wait()
 		first, _ := os.ReadFile(file + ".1")
 		second, _ := os.ReadFile(file)
@@ -168,7 +168,7 @@ func BenchmarkCheckCommand(b *testing.B) {
 	for i := range 20 {
 		fmt.Fprintf(&rules, "      - {prefix: service-%d/, rights: [acquire, read]}\n", i)
 	}
-	who := openGuard(b, "identities:\n  - name: a\n    tokens: ["+HashToken("t")+"]\n    rules:\n"+
+	who := openAuthorizer(b, "identities:\n  - name: a\n    tokens: ["+HashToken("t")+"]\n    rules:\n"+
 		rules.String()).Caller("", nil, nil).With("t")
 	c := api.Command{Op: api.OpAcquire, Specs: []api.LockSpec{{Name: "service-19/x"}}}
 	b.ReportAllocs()

@@ -25,15 +25,15 @@ type Caller struct {
 
 // A client holds the credentials that a caller has presented.
 type client struct {
-	guard    *Guard
-	protocol string
-	from     net.Addr
-	address  string             // see IdentityOrAddress
-	secure   bool               // its connection is encrypted
-	names    []string           // the names in its certificate
-	token    *[sha256.Size]byte // nil if it sent none
-	proven   bool               // see Proven
-	usage    *usage.Conn        // nil if its connection is not metered
+	authorizer *Authorizer
+	protocol   string
+	from       net.Addr
+	address    string             // see IdentityOrAddress
+	secure     bool               // its connection is encrypted
+	names      []string           // the names in its certificate
+	token      *[sha256.Size]byte // nil if it sent none
+	proven     bool               // see Proven
+	usage      *usage.Conn        // nil if its connection is not metered
 }
 
 // A decision is a caller's identity under a policy.
@@ -54,8 +54,8 @@ type secureConn interface {
 // Caller returns the client of a connection from an address. conn is the connection, or any value
 // that describes its encryption. If conn does not implement Secure and PeerCertificate, it counts
 // as plaintext.
-func (g *Guard) Caller(protocol string, from net.Addr, conn any) *Caller {
-	c := &Caller{client: client{guard: g, protocol: protocol, from: from, address: usage.AddressOf(from)}}
+func (a *Authorizer) Caller(protocol string, from net.Addr, conn any) *Caller {
+	c := &Caller{client: client{authorizer: a, protocol: protocol, from: from, address: usage.AddressOf(from)}}
 	if conn, ok := conn.(interface{ Usage() *usage.Conn }); ok {
 		c.usage = conn.Usage()
 	}
@@ -66,8 +66,8 @@ func (g *Guard) Caller(protocol string, from net.Addr, conn any) *Caller {
 }
 
 // Anonymous returns a client without credentials, which has only the rights granted to anyone.
-func (g *Guard) Anonymous(protocol string) *Caller {
-	return &Caller{client: client{guard: g, protocol: protocol, secure: true, address: usage.AddressOf(nil)}}
+func (a *Authorizer) Anonymous(protocol string) *Caller {
+	return &Caller{client: client{authorizer: a, protocol: protocol, secure: true, address: usage.AddressOf(nil)}}
 }
 
 // Usage returns the resource usage of the client's connection, or nil if it is not metered, as in
@@ -80,7 +80,7 @@ func (c *Caller) Secure() bool { return c.secure }
 // With returns the caller for a request with a bearer token, which takes precedence over a
 // certificate. An empty token is ignored, as is any token when there is no policy.
 func (c *Caller) With(token string) *Caller {
-	if token == "" || !c.guard.HasPolicy() {
+	if token == "" || !c.authorizer.HasPolicy() {
 		return c
 	}
 	now, sum := c.client, sha256.Sum256([]byte(token))
@@ -99,8 +99,8 @@ func (c *Caller) Proven() *Caller {
 // decide returns the client's identity under the current policy.
 func (c *Caller) decide() *decision {
 	var policy *Policy
-	if c.guard.policy != nil {
-		policy = c.guard.policy.Get()
+	if c.authorizer.policy != nil {
+		policy = c.authorizer.policy.Get()
 	}
 	if d := c.last.Load(); d != nil && d.policy == policy {
 		return d
@@ -131,7 +131,7 @@ func (c *Caller) decide() *decision {
 }
 
 // HasPolicy reports whether the node has a policy. Tokens are meaningless without one.
-func (c *Caller) HasPolicy() bool { return c.guard.HasPolicy() }
+func (c *Caller) HasPolicy() bool { return c.authorizer.HasPolicy() }
 
 // Identity returns the name of the client's identity, or "" if the client is anonymous.
 func (c *Caller) Identity() string { return c.decide().identity.Name }
@@ -146,7 +146,7 @@ func (c *Caller) May(r Rights, name string) bool { return c.decide().identity.Ma
 // MayDo reports whether the client may perform an action from Needs on a name. It writes no audit
 // record.
 func (c *Caller) MayDo(action, name string) bool {
-	need := c.guard.needs[action]
+	need := c.authorizer.needs[action]
 	return need != nil && c.decide().identity.May(need.Rights, name)
 }
 
@@ -154,7 +154,7 @@ func (c *Caller) MayDo(action, name string) bool {
 // names. It returns backend.ErrUnsupported for an action that is not in Needs.
 func (c *Caller) Check(action string, names ...string) error {
 	d := c.decide()
-	need := c.guard.needs[action]
+	need := c.authorizer.needs[action]
 	if need == nil {
 		return unknownAction(action)
 	}
@@ -167,10 +167,10 @@ func (c *Caller) Check(action string, names ...string) error {
 // CheckAs is like Check, but requires the rights of the action other.
 func (c *Caller) CheckAs(action, other string, names ...string) error {
 	d := c.decide()
-	if c.guard.needs[other] == nil {
+	if c.authorizer.needs[other] == nil {
 		return unknownAction(other)
 	}
-	need := *c.guard.needs[other]
+	need := *c.authorizer.needs[other]
 	need.Action = action
 	if missing, ok := d.identity.allows(&need, names); !ok {
 		return c.deny(d, &need, missing, names)
@@ -186,7 +186,7 @@ func (c *Caller) CheckPrefix(action, prefix string) error {
 // CheckRange is like Check for all names in [from, to). A to of "\x00" means no upper bound.
 func (c *Caller) CheckRange(action, from, to string) error {
 	d := c.decide()
-	need := c.guard.needs[action]
+	need := c.authorizer.needs[action]
 	if need == nil {
 		return unknownAction(action)
 	}
@@ -224,7 +224,7 @@ func (c *Caller) CheckCommand(command *api.Command) error {
 			return err
 		}
 	}
-	need, identity := c.guard.needs[action], c.decide().identity
+	need, identity := c.authorizer.needs[action], c.decide().identity
 	if err := c.CheckPrefixes(action, command.Specs); err != nil {
 		return err
 	}
@@ -283,7 +283,7 @@ type Done func(effect string, outcome error)
 
 // Begin is like Check for what might be an operator action. done is nil if it is not one.
 func (c *Caller) Begin(action string, names ...string) (done Done, err error) {
-	if err := c.Check(action, names...); err != nil || !c.guard.needs[action].Act {
+	if err := c.Check(action, names...); err != nil || !c.authorizer.needs[action].Act {
 		return nil, err
 	}
 	return func(effect string, outcome error) { c.record(action, names, effect, outcome) }, nil

@@ -14,7 +14,7 @@ import (
 
 // sampleCallers returns clients of the sample policy. The stranger's token is invalid.
 func sampleCallers(t *testing.T) (app, ops, anyone, stranger *Caller) {
-	anyone = openGuard(t, sample).Anonymous("test")
+	anyone = openAuthorizer(t, sample).Anonymous("test")
 	return anyone.With("new"), anyone.With("ops"), anyone, anyone.With("wrong")
 }
 
@@ -97,7 +97,7 @@ func TestPredicates(t *testing.T) {
 		{anyone.Known(), true}, {stranger.Known(), false},
 		{app.MayDo("acquire", "app/x"), true}, {app.MayDo("acquire", "x"), false}, {app.MayDo("new", "app/x"), false},
 		{app.Owns("app"), true}, {app.Owns("ops"), false}, {anyone.Owns(""), false},
-		{openGuard(t, "").Anonymous("test").Owns("app"), true},
+		{openAuthorizer(t, "").Anonymous("test").Owns("app"), true},
 	} {
 		if c[0] != c[1] {
 			t.Errorf("case %d: got %t", i, c[0])

@@ -22,7 +22,7 @@ import (
 )
 
 func TestEveryKindOfCertificateNameIdentifies(t *testing.T) {
-	g := openGuard(t, `identities:
+	a := openAuthorizer(t, `identities:
 - {name: app, certificates: [a@example.com, 10.0.0.7, "spiffe://example/app"]}
 - {name: later, certificates: [later@example.com]}
 `)
@@ -31,20 +31,20 @@ func TestEveryKindOfCertificateNameIdentifies(t *testing.T) {
 		{IPAddresses: []net.IP{net.IPv4(10, 0, 0, 7)}},
 		{URIs: []*url.URL{{Scheme: "spiffe", Host: "example", Path: "/app"}}},
 	} {
-		require.True(t, g.Caller("test", nil, fakeConn{c}).Identity() == "app", fmt.Sprint("certificate ", i))
+		require.True(t, a.Caller("test", nil, fakeConn{c}).Identity() == "app", fmt.Sprint("certificate ", i))
 	}
 }
 
 func TestCredentialsWithoutAPolicy(t *testing.T) {
-	g := openGuard(t, "")
-	require.True(t, !g.Anonymous("test").Known(), "a client without credentials has rights")
+	a := openAuthorizer(t, "")
+	require.True(t, !a.Anonymous("test").Known(), "a client without credentials has rights")
 	long := fakeConn{&x509.Certificate{DNSNames: []string{strings.Repeat("a", api.IdentitySizeMax+1)}}}
-	require.True(t, len(g.Caller("", nil, long).IdentityOrAddress()) == api.IdentitySizeMax, "the name is not truncated")
+	require.True(t, len(a.Caller("", nil, long).IdentityOrAddress()) == api.IdentitySizeMax, "the name is not truncated")
 }
 
 func TestImpliedRights(t *testing.T) {
 	for right, want := range map[string]Rights{"acquire": Read, "release": Read, "script": Script} {
-		who := openGuard(t, "identities: []\nanyone: [{prefix: x, rights: ["+right+"]}]\n").Anonymous("test")
+		who := openAuthorizer(t, "identities: []\nanyone: [{prefix: x, rights: ["+right+"]}]\n").Anonymous("test")
 		require.True(t, who.May(want, "x"), right+" lacks "+want.String())
 	}
 }
@@ -53,14 +53,14 @@ func (fakeConn) AuthType() string { return "tls" }
 
 // The log of an earlier process is kept, and each line says who did what, from where and when.
 func TestAuditLinesAreComplete(t *testing.T) {
-	g := openGuard(t, sample)
+	a := openAuthorizer(t, sample)
 	synctest.Test(t, func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "audit")
 		require.NoError(t, os.WriteFile(file, []byte("{}\n"), 0o600))
 		var err error
-		g.audit, err = OpenAudit(file, nil, slog.New(slog.DiscardHandler))
+		a.audit, err = OpenAudit(file, nil, slog.New(slog.DiscardHandler))
 		require.NoError(t, err)
-		who := g.CallerOf(peer.NewContext(t.Context(), &peer.Peer{
+		who := a.CallerOf(peer.NewContext(t.Context(), &peer.Peer{
 			Addr:     &net.TCPAddr{IP: net.IPv4(10, 0, 0, 7), Port: 1},
 			AuthInfo: fakeConn{&x509.Certificate{DNSNames: []string{"app.example"}}},
 		}))
@@ -78,7 +78,7 @@ func TestAuditLinesAreComplete(t *testing.T) {
 		}
 		expect("login", "x", "denied", who.CheckAs("login", "acquire", "x").Error())
 		expect("acquire", "all names", "denied", who.CheckPrefix("acquire", "").Error())
-		g.audit.Close()
+		a.audit.Close()
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
 		if diff := cmp.Diff(want, auditLines(t, text)); diff != "" {

@@ -25,12 +25,12 @@ func From(ctx context.Context) *Caller {
 
 // CallerOf returns the client of a gRPC call. It reads a token from the "authorization" metadata,
 // or from "token", which etcd clients use.
-func (g *Guard) CallerOf(ctx context.Context) *Caller {
+func (a *Authorizer) CallerOf(ctx context.Context) *Caller {
 	if c := From(ctx); c != nil {
 		return c
 	}
-	c := g.peerOf(ctx)
-	if !g.HasPolicy() {
+	c := a.peerOf(ctx)
+	if !a.HasPolicy() {
 		return c
 	}
 	for _, key := range [...]string{"authorization", "token"} {
@@ -42,15 +42,15 @@ func (g *Guard) CallerOf(ctx context.Context) *Caller {
 }
 
 // peerOf returns the client of a gRPC call's connection, without the call's token.
-func (g *Guard) peerOf(ctx context.Context) *Caller {
+func (a *Authorizer) peerOf(ctx context.Context) *Caller {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
-		return g.Caller("gRPC", nil, nil)
+		return a.Caller("gRPC", nil, nil)
 	}
 	if conn, ok := p.AuthInfo.(interface{ Caller() *Caller }); ok {
 		return conn.Caller()
 	}
-	return g.Caller("gRPC", p.Addr, p.AuthInfo)
+	return a.Caller("gRPC", p.Addr, p.AuthInfo)
 }
 
 // BearerToken extracts the token from an Authorization header. As in etcd, the "Bearer" prefix is
@@ -67,8 +67,8 @@ func BearerToken(header string) string {
 // request is nil for a client stream, whose messages the service must check itself.
 type Gate func(ctx context.Context, method string, request any) error
 
-// Guarded wraps every method of a gRPC service in a gate.
-func Guarded(service grpc.ServiceDesc, allow Gate) grpc.ServiceDesc {
+// Gated wraps every method of a gRPC service in a gate.
+func Gated(service grpc.ServiceDesc, allow Gate) grpc.ServiceDesc {
 	service.Methods, service.Streams = slices.Clone(service.Methods), slices.Clone(service.Streams)
 	for i := range service.Methods {
 		m := &service.Methods[i]
@@ -87,7 +87,7 @@ func Guarded(service grpc.ServiceDesc, allow Gate) grpc.ServiceDesc {
 		name, serve := "/"+service.ServiceName+"/"+m.StreamName, m.Handler
 		m.Handler = func(with any, stream grpc.ServerStream) error {
 			if !m.ClientStreams {
-				return serve(with, &guardedStream{ServerStream: stream, method: name, allow: allow})
+				return serve(with, &gatedStream{ServerStream: stream, method: name, allow: allow})
 			}
 			if err := allow(stream.Context(), name, nil); err != nil {
 				return err
@@ -98,15 +98,15 @@ func Guarded(service grpc.ServiceDesc, allow Gate) grpc.ServiceDesc {
 	return service
 }
 
-// A guardedStream checks a server-streaming call's request when it is received.
-type guardedStream struct {
+// A gatedStream checks a server-streaming call's request when it is received.
+type gatedStream struct {
 	grpc.ServerStream
 	method string
 	allow  Gate
 }
 
 // RecvMsg implements grpc.ServerStream.
-func (s *guardedStream) RecvMsg(request any) error {
+func (s *gatedStream) RecvMsg(request any) error {
 	if err := s.ServerStream.RecvMsg(request); err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 func TestCallerOf(t *testing.T) {
-	g := openGuard(t, sample)
+	a := openAuthorizer(t, sample)
 	for _, c := range []struct {
 		metadata []string
 		want     string
@@ -26,8 +26,8 @@ func TestCallerOf(t *testing.T) {
 		{[]string{"token", "ops"}, "ops"},
 		{[]string{"token", "ops", "authorization", "new"}, "app"},
 	} {
-		who := g.CallerOf(metadata.NewIncomingContext(t.Context(), metadata.Pairs(c.metadata...)))
-		if who.Identity() != c.want || !who.Known() || g.CallerOf(who.Context(t.Context())) != who {
+		who := a.CallerOf(metadata.NewIncomingContext(t.Context(), metadata.Pairs(c.metadata...)))
+		if who.Identity() != c.want || !who.Known() || a.CallerOf(who.Context(t.Context())) != who {
 			t.Errorf("%q: identity %q, known: %t", c.metadata, who.Identity(), who.Known())
 		}
 	}
@@ -43,7 +43,7 @@ func (fakeStream) Context() context.Context { return context.Background() }
 func (s fakeStream) RecvMsg(any) error      { return s.err }
 
 // Each kind of call passes the gate once before it runs.
-func TestGuarded(t *testing.T) {
+func TestGated(t *testing.T) {
 	failure := status.Error(codes.Internal, "failed")
 	for _, c := range []struct {
 		decode, gate, handler error
@@ -66,7 +66,7 @@ func TestGuarded(t *testing.T) {
 			return nil, serve(decode)
 		}
 		streaming := func(_ any, s grpc.ServerStream) error { return serve(s.RecvMsg) }
-		service := Guarded(grpc.ServiceDesc{
+		service := Gated(grpc.ServiceDesc{
 			ServiceName: "S",
 			Methods:     []grpc.MethodDesc{{MethodName: "U", Handler: unary}},
 			Streams: []grpc.StreamDesc{

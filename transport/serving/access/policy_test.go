@@ -164,7 +164,7 @@ func (c fakeConn) PeerCertificate() *x509.Certificate { return c.certificate }
 // The connection and token determine a client's identity, with and without a policy.
 func TestCallers(t *testing.T) {
 	app := fakeConn{&x509.Certificate{Subject: pkix.Name{CommonName: "some"}, DNSNames: []string{"app.example"}}}
-	none, some := openGuard(t, ""), openGuard(t, sample)
+	none, some := openAuthorizer(t, ""), openAuthorizer(t, sample)
 	for _, c := range []struct {
 		what     string
 		who      *Caller

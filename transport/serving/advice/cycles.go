@@ -41,9 +41,9 @@ func conflict(a, b api.Mode) bool { return a != api.Shared || b != api.Shared }
 
 // exclude reports whether two orders are mutually exclusive, or start at the same lock.
 func (o *orders) exclude(a, b *order) bool {
-	o.work += 1 + len(a.guards)*len(b.guards)
+	o.work += 1 + len(a.outer)*len(b.outer)
 	return a.first.name == b.first.name ||
-		slices.ContainsFunc(a.guards, func(name string) bool { return slices.Contains(b.guards, name) })
+		slices.ContainsFunc(a.outer, func(name string) bool { return slices.Contains(b.outer, name) })
 }
 
 // keep records a cycle, rotated to start at its lowest name.

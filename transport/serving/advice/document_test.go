@@ -14,10 +14,10 @@ import (
 func TestOrderDescribesItsLatestClient(t *testing.T) {
 	inBubble(t, func(m *machine, a *Advisor) {
 		one, two := m.open("one", api.Hour), m.open("two", api.Hour)
-		m.inTurn(one, "o", "guard", "a", "b")
-		m.inTurn(one, "o", "guard", "b", "a")
+		m.inTurn(one, "o", "outer", "a", "b")
+		m.inTurn(one, "o", "outer", "b", "a")
 		time.Sleep(time.Second)
-		m.inTurn(two, "p", "a", "b") // the known order, but now without the guard
+		m.inTurn(two, "p", "a", "b") // the known order, but now without the outer lock
 		time.Sleep(time.Second)
 		want := []Order{{"a", "b", two, "two", "p", 1000, 2}, {"b", "a", one, "one", "o", 2000, 1}}
 		if got := a.All().Orders; len(got) != 1 || !slices.Equal(got[0].Orders, want) {

@@ -12,9 +12,9 @@ type order struct {
 	who           api.Party // the most recent client
 	last          api.Instant
 	times         uint64
-	// guards lists the locks that were held exclusively every time this order was seen. Two orders
+	// outer lists the locks that were held exclusively every time this order was seen. Two orders
 	// that share such a lock cannot run concurrently.
-	guards []string
+	outer []string
 }
 
 // orders is the lock order graph, indexed by each order's first lock.
@@ -31,20 +31,20 @@ func newOrders() orders {
 // add records that a client requested a lock while it held others.
 func (o *orders) add(c *api.Change, before []held) {
 	for _, first := range before {
-		var guards []string
+		var outer []string
 		for _, other := range before {
 			if other.mode == api.Exclusive && other.name != first.name {
-				guards = append(guards, other.name)
+				outer = append(outer, other.name)
 			}
 		}
 		one, fresh := o.order(first, held{c.Name, c.Mode})
-		o.work += len(before) + len(guards)*len(one.guards)
-		less := slices.DeleteFunc(one.guards, func(name string) bool { return !slices.Contains(guards, name) })
+		o.work += len(before) + len(outer)*len(one.outer)
+		less := slices.DeleteFunc(one.outer, func(name string) bool { return !slices.Contains(outer, name) })
 		switch {
 		case fresh:
-			one.guards = guards
-		case len(less) < len(one.guards):
-			one.guards, fresh = less, true
+			one.outer = outer
+		case len(less) < len(one.outer):
+			one.outer, fresh = less, true
 		}
 		one.who, one.last = api.Party{Session: c.Session, Label: c.Label, Owner: c.Owner}, c.At
 		one.times++

@@ -31,9 +31,9 @@ func TestVisible(t *testing.T) {
 		"a": {"disk[]", "order[a1 a2]", "wait[a1]"},
 	} {
 		const policy = "identities: [{name: me, tokens: [%s], rules: [{prefix: %q, rights: [read]}]}]\n"
-		guard := accesstest.Open(t, fmt.Sprintf(policy, access.HashToken("me"), prefix))
+		authorizer := accesstest.Open(t, fmt.Sprintf(policy, access.HashToken("me"), prefix))
 		var got []string
-		for _, f := range s.Report(guard.Caller("test", nil, nil).With("me")).Findings {
+		for _, f := range s.Report(authorizer.Caller("test", nil, nil).With("me")).Findings {
 			got = append(got, f.Check+fmt.Sprint(f.Locks))
 		}
 		if !slices.Equal(got, want) {

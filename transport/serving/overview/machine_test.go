@@ -184,9 +184,9 @@ func (f *follower) Close() {
 // unrestricted returns an unrestricted caller.
 func unrestricted(t testing.TB) *access.Caller {
 	t.Helper()
-	guard, err := access.Open(access.Options{})
+	authorizer, err := access.Open(access.Options{})
 	require.NoError(t, err)
-	return guard.Caller("HTTP", nil, nil)
+	return authorizer.Caller("HTTP", nil, nil)
 }
 
 // only returns a caller that can read only the names under a prefix.

@@ -134,7 +134,7 @@ func TestBegin(t *testing.T) {
 		{meteredConn{first}, 1, backend.ErrOverloaded},
 	} {
 		first.Add(usage.UnreadBytes, c.unread)
-		end, err := s.Begin(s.Guard.Caller("test", nil, c.conn), usage.Urgent)
+		end, err := s.Begin(s.Authorizer.Caller("test", nil, c.conn), usage.Urgent)
 		if !errors.Is(err, c.want) || (s.Usage.Total(usage.Requests) == 1) != (err == nil) {
 			t.Errorf("request %d: %v, with %d counted", i, err, s.Usage.Total(usage.Requests))
 		}

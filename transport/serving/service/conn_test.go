@@ -45,7 +45,7 @@ func (l *eventRecorder) Event(o *api.Outcome) bool {
 // scriptedConn returns a connection that has attached session 1, and may use the prefix "n".
 func scriptedConn(t *testing.T) (*Conn, *scriptedBackend, *eventRecorder) {
 	b, l := &scriptedBackend{plainBackend: plainBackend{mem.New()}}, &eventRecorder{}
-	s := serve(t, b, Options{Guard: accesstest.Open(t, "identities: []\nanyone: [{prefix: n, rights: [acquire]}]\n")})
+	s := serve(t, b, Options{Authorizer: accesstest.Open(t, "identities: []\nanyone: [{prefix: n, rights: [acquire]}]\n")})
 	conn := s.NewConn(anyone(s), l, 2)
 	conn.Submit(attachCommand(1, 1))
 	return conn, b, l

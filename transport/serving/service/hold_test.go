@@ -57,20 +57,22 @@ func (b *interrupting) Do(ctx context.Context, c api.Command) (api.Result, error
 type people struct {
 	*testing.T
 	*Service
-	backend *interrupting
-	guard   *access.Guard
+	backend    *interrupting
+	authorizer *access.Authorizer
 }
 
-func newPeople(t *testing.T, guard *access.Guard) *people {
+func newPeople(t *testing.T, authorizer *access.Authorizer) *people {
 	b := &interrupting{Backend: mem.New()}
 	t.Cleanup(func() { _ = b.Close() })
-	s, err := New(b, Options{Guard: guard})
+	s, err := New(b, Options{Authorizer: authorizer})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.Close(context.Background()) })
-	return &people{t, s, b, s.Guard}
+	return &people{t, s, b, s.Authorizer}
 }
 
-func (p *people) as(token string) *access.Caller { return p.guard.Caller("gRPC", nil, nil).With(token) }
+func (p *people) as(token string) *access.Caller {
+	return p.authorizer.Caller("gRPC", nil, nil).With(token)
+}
 
 // hold returns the holder of x afterward.
 func (p *people) hold(who, why string, life api.Duration, wait time.Duration) string {
@@ -305,9 +307,9 @@ func TestHoldOfAGuardedName(t *testing.T) {
 // A person who may hold a lock does not learn the other names that its holder is waiting for.
 func TestHoldShowsNoOtherNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		guard := accesstest.Open(t, "identities:\n  - {name: ben, tokens: ["+access.HashToken("ben")+
+		authorizer := accesstest.Open(t, "identities:\n  - {name: ben, tokens: ["+access.HashToken("ben")+
 			"], rules: [{prefix: x, rights: [acquire]}]}\n")
-		p := newPeople(t, guard)
+		p := newPeople(t, authorizer)
 		job := func() *lockapi.Client {
 			c, err := lockapi.New(p.backend.Another(), lockapi.Options{TTL: time.Hour})
 			require.NoError(t, err)

@@ -25,16 +25,16 @@ func TestSessionBelongsToAnIdentity(t *testing.T) {
 		text += fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: \"\", rights: [acquire]}]}\n",
 			name, access.HashToken(name))
 	}
-	guard := accesstest.Open(t, text)
+	authorizer := accesstest.Open(t, text)
 	b := &delayingBackend{Backend: mem.New()}
 	defer b.Close()
-	s, err := New(b, Options{Guard: guard})
+	s, err := New(b, Options{Authorizer: authorizer})
 	require.NoError(t, err)
 	defer s.Close(context.Background())
 	// send sends a command over a new connection.
 	send := func(token string, c *api.Command) (api.Result, error) {
 		l := &recorder{}
-		conn := s.NewConn(guard.Caller("test", nil, nil).With(token), l, 9)
+		conn := s.NewConn(authorizer.Caller("test", nil, nil).With(token), l, 9)
 		defer conn.Close()
 		conn.Submit(c)
 		return l.lastResult, errors.Join(append(l.errs, backend.ErrorOf(l.lastResult))...)

@@ -102,7 +102,7 @@ func TestJobMetrics(t *testing.T) {
 // A small list is always current. A large one is scanned once for all readers, and not for long.
 func TestJobScanIsShared(t *testing.T) {
 	withJobs(t, func(s *Service, b *countedQueries, run func(job.Spec, job.Result)) {
-		who := s.Guard.Caller("test", nil, nil)
+		who := s.Authorizer.Caller("test", nil, nil)
 		first := func() (name string, total int) {
 			page, err := s.Jobs(t.Context(), who, "", 0, 1)
 			require.NoError(t, err)

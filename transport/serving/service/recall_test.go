@@ -42,7 +42,7 @@ func TestRecallYields(t *testing.T) {
 			b := mem.New()
 			s := serve(t, b, Options{})
 			cacheAndDie(t, b, "x")
-			who := s.Guard.CallerOf(t.Context())
+			who := s.Authorizer.CallerOf(t.Context())
 			waiting, cancel := context.WithCancel(t.Context())
 			ctx, _ := s.Arrived(waiting)
 			s.Run(ctx, who)

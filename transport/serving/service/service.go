@@ -32,9 +32,9 @@ type Options struct {
 	// Status returns this node's view of the cluster. It is called often and must not block. If
 	// nil, the backend's Status method is used, if it has one.
 	Status func(context.Context) (admin.Status, error)
-	// Guard authorizes clients. The caller still owns it. If nil, unencrypted clients may do
+	// Authorizer checks rights. The caller still owns it. If nil, unencrypted clients may do
 	// anything.
-	Guard *access.Guard
+	Authorizer *access.Authorizer
 	// Panics recovers from panics in connection handlers, and is normally the port's. If nil, the
 	// service creates its own.
 	Panics *contain.Panics
@@ -50,9 +50,9 @@ type Options struct {
 type Service struct {
 	// Agent acquires locks for clients that have no session.
 	Agent *agent.Agent
-	// Guard authorizes clients. Protocols must consult it before calling the methods that take no
+	// Authorizer checks rights. Protocols must consult it before calling the methods that take no
 	// Caller. A Conn consults it for each command.
-	Guard *access.Guard
+	Authorizer *access.Authorizer
 	// Panics protects every goroutine that a protocol starts for a connection.
 	Panics *contain.Panics
 	// Usage counts the resources that a protocol holds for a client; see Begin.
@@ -109,16 +109,16 @@ const agentLabel = "node"
 // New returns a service for a backend. The caller still owns the backend and must close it after
 // the service. For a cluster.Node, pass the result of Internal, which has the optional methods.
 func New(b backend.Backend, o Options) (*Service, error) {
-	s := &Service{Guard: o.Guard, Panics: o.Panics, backend: b, Usage: o.Usage, status: o.Status}
+	s := &Service{Authorizer: o.Authorizer, Panics: o.Panics, backend: b, Usage: o.Usage, status: o.Status}
 	if s.Panics == nil {
 		s.Panics = contain.New(o.Logger)
 	}
 	if s.Usage == nil {
 		s.Usage = usage.New()
 	}
-	if s.Guard == nil {
+	if s.Authorizer == nil {
 		var err error
-		if s.Guard, err = access.Open(access.Options{}); err != nil {
+		if s.Authorizer, err = access.Open(access.Options{}); err != nil {
 			return nil, fmt.Errorf("service: %w", err)
 		}
 	}

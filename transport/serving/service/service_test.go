@@ -129,7 +129,7 @@ func attachCommand(id api.SessionID, n api.Seq) *api.Command {
 func TestResponsePanics(t *testing.T) {
 	s, _ := newService(t)
 	l := &recorder{fails: true}
-	conn := s.NewConn(s.Guard.Caller("test", nil, nil), l, 10)
+	conn := s.NewConn(s.Authorizer.Caller("test", nil, nil), l, 10)
 	defer conn.Close()
 	conn.Submit(openCommand(1))
 	if !l.ended || s.Panics.Total() != 1 {
@@ -296,7 +296,7 @@ func TestCloseDuringAttach(t *testing.T) {
 }
 
 // anyone is a client of a service without a policy.
-func anyone(s *Service) *access.Caller { return s.Guard.Caller("test", nil, nil) }
+func anyone(s *Service) *access.Caller { return s.Authorizer.Caller("test", nil, nil) }
 
 // A connection's in-flight attaches per session are limited, because each adds work to every event.
 func TestAttachesAreLimited(t *testing.T) {
@@ -326,7 +326,7 @@ func TestAttachesAreLimited(t *testing.T) {
 func TestCommandsHaveTheirSender(t *testing.T) {
 	s, b := newService(t)
 	l := &recorder{}
-	conn := s.NewConn(s.Guard.Caller("test", &net.TCPAddr{IP: net.IPv4(10, 0, 0, 7)}, nil), l, 10)
+	conn := s.NewConn(s.Authorizer.Caller("test", &net.TCPAddr{IP: net.IPv4(10, 0, 0, 7)}, nil), l, 10)
 	defer conn.Close()
 	conn.Submit(openCommand(1))
 	id := l.lastResult.Session

@@ -40,7 +40,7 @@ func withLog(t *testing.T, test func(*people, *loggingBackend)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &loggingBackend{interrupting: &interrupting{Backend: mem.New()}}
 		s := serve(t, b, Options{})
-		test(&people{t, s, b.interrupting, s.Guard}, b)
+		test(&people{t, s, b.interrupting, s.Authorizer}, b)
 	})
 }
 
@@ -101,10 +101,10 @@ func TestForwardedRequestKeepsItsArrival(t *testing.T) {
 }
 
 func TestRecursiveHoldNeedsTheWholePrefix(t *testing.T) {
-	guard := accesstest.Open(t, "identities: []\nanyone: [{prefix: a//, rights: [acquire]}]\n")
+	authorizer := accesstest.Open(t, "identities: []\nanyone: [{prefix: a//, rights: [acquire]}]\n")
 	withLog(t, func(p *people, _ *loggingBackend) {
 		h := admin.Hold{Name: "a/", By: admin.Person{User: "anna", Key: "k"}, Recursive: true}
-		_, _, err := p.Hold(p.Context(), guard.Anonymous("test"), h)
+		_, _, err := p.Hold(p.Context(), authorizer.Anonymous("test"), h)
 		require.ErrorIs(p, err, backend.ErrForbidden)
 		_, lock, err := p.Hold(p.Context(), p.as(""), h)
 		require.True(p, err == nil && lock.Kind == api.KindPrefix, fmt.Sprint(lock, err))

@@ -74,18 +74,19 @@ func TestWatchEndsWithTheRight(t *testing.T) {
 		require.NoError(t, os.WriteFile(policy, []byte(may(prefix)), 0o600))
 	}
 	write("mine/")
-	guard, err := access.Open(access.Options{Policy: policy})
+	authorizer, err := access.Open(access.Options{Policy: policy})
 	require.NoError(t, err)
-	defer guard.Close()
-	s, err := New(b, Options{Guard: guard})
+	defer authorizer.Close()
+	s, err := New(b, Options{Authorizer: authorizer})
 	require.NoError(t, err)
 	defer s.Close(context.Background())
 	client, err := lockapi.New(b, lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(t.Context())
-	before, told := guard.PolicyHash(), 0
+	before, told := authorizer.PolicyHash(), 0
 	var last error
-	for events, err := range s.Watch(t.Context(), guard.Caller("test", nil, nil).With("me"), watchAction, "mine/", 0) {
+	me := authorizer.Caller("test", nil, nil).With("me")
+	for events, err := range s.Watch(t.Context(), me, watchAction, "mine/", 0) {
 		last = err
 		if err != nil {
 			break
@@ -95,7 +96,7 @@ func TestWatchEndsWithTheRight(t *testing.T) {
 			t.Fatalf("got %+v; want no more events", events)
 		}
 		write("yours/")
-		for guard.PolicyHash() == before {
+		for authorizer.PolicyHash() == before {
 			time.Sleep(time.Millisecond)
 		}
 		if _, err := client.Mutex("mine/x").Acquire(t.Context()); err != nil {

@@ -22,7 +22,7 @@ type Command struct {
 	Args []string // the first is the program's name
 	Env  []string
 	// Mark is a string in Env that no other program's environment contains, or "". If this process
-	// is killed, the guard uses it to find the command's processes.
+	// is killed, the killer uses it to find the command's processes.
 	Mark  string
 	Files [3]*os.File // its standard input, output and error
 

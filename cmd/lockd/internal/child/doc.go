@@ -14,13 +14,13 @@
 // renewal then succeeds. If a check finds the lease already expired, for example after system
 // sleep, SIGKILL is sent immediately.
 //
-// # The guard
+// # The killer
 //
-// A runner that is killed or stopped cannot terminate the command. It therefore starts a guard: a
-// second process of the same program, in its own session. The runner sends the guard the lease's
-// deadline through a pipe. The guard kills the command's processes at that deadline, or when the
-// pipe closes. It recognizes orphans by a mark in their environment (Command.Mark). If the guard is
-// killed too, the parent-death signal still kills the command itself, on systems that have one.
+// A runner that is killed or stopped cannot terminate the command. It therefore starts a killer: a
+// second process of the same program, in its own session. The runner sends the killer the lease's
+// deadline through a pipe. The killer ends the command's processes at that deadline, or when the
+// pipe closes. It recognizes orphans by a mark in their environment (Command.Mark). If the killer
+// dies too, the parent-death signal still kills the command itself, on systems that have one.
 //
 // # Process groups
 //

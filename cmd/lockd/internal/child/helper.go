@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// A helper is a process of this program that can outlive the runner: the guard, or the copier of
+// A helper is a process of this program that can outlive the runner: the killer, or the copier of
 // PassOn. Its first argument says which.
 
 const copierName = "lockd-output"
@@ -16,13 +16,13 @@ const copierName = "lockd-output"
 // IsHelper reports whether this process was started as a helper. If so, main must call RunHelper
 // and return.
 func IsHelper() bool {
-	return len(os.Args) == 3 && os.Args[0] == guardName || len(os.Args) == 1 && os.Args[0] == copierName
+	return len(os.Args) == 3 && os.Args[0] == killerName || len(os.Args) == 1 && os.Args[0] == copierName
 }
 
 // RunHelper runs the helper until its work is done.
 func RunHelper() {
-	if os.Args[0] == guardName {
-		runGuard()
+	if os.Args[0] == killerName {
+		runKiller()
 		return
 	}
 	runCopier()

@@ -14,37 +14,37 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const guardName = "lockd-guard"
+const killerName = "lockd-killer"
 
-// A guard is the process that kills the command when the runner cannot (see the package comment).
-type guard struct {
+// A killer is the process that kills the command when the runner cannot (see the package comment).
+type killer struct {
 	process *os.Process
 	pipe    *os.File
-	last    guardUpdate
+	last    killerUpdate
 	warn    func(text string)
 }
 
-// A guardUpdate is what the runner sends to its guard.
-type guardUpdate struct {
-	Until int64 // the end of the lease, by guardClock
+// A killerUpdate is what the runner sends to its killer.
+type killerUpdate struct {
+	Until int64 // the end of the lease, by killerClock
 	Group int64 // the command's process group, once it has one
 }
 
-// guardUpdateMin is the smallest change of the deadline that is sent to the guard.
-const guardUpdateMin = 10 * time.Millisecond
+// killerUpdateMin is the smallest change of the deadline that is sent to the killer.
+const killerUpdateMin = 10 * time.Millisecond
 
 // differs reports whether u is worth sending after last.
-func (u guardUpdate) differs(last guardUpdate) bool {
-	return u.Group != last.Group || time.Duration(u.Until-last.Until).Abs() >= guardUpdateMin
+func (u killerUpdate) differs(last killerUpdate) bool {
+	return u.Group != last.Group || time.Duration(u.Until-last.Until).Abs() >= killerUpdateMin
 }
 
-// due reports whether the guard must kill the command at now, by guardClock. It cannot wait for a
+// due reports whether the killer must kill the command at now, by killerClock. It cannot wait for a
 // late update: a slow clock can have used up nearly all of the lease's margin.
-func (u guardUpdate) due(now int64) bool { return u.Until > 0 && now >= u.Until }
+func (u killerUpdate) due(now int64) bool { return u.Until > 0 && now >= u.Until }
 
 // pollTimeout returns the milliseconds until u is due, or -1 if it has no deadline. It returns at
 // most checkIntervalMax, because poll's timeout stops during system sleep.
-func (u guardUpdate) pollTimeout(now int64) int {
+func (u killerUpdate) pollTimeout(now int64) int {
 	if u.Until == 0 {
 		return -1
 	}
@@ -52,63 +52,63 @@ func (u guardUpdate) pollTimeout(now int64) int {
 	return int(max(0, min(left+time.Millisecond, checkIntervalMax)) / time.Millisecond)
 }
 
-// startGuard starts a guard for the processes that have the mark in their environment,
+// startKiller starts a killer for the processes that have the mark in their environment,
 // and for the command's group.
-func startGuard(mark string, warn func(text string)) *guard {
-	g := &guard{warn: warn}
-	if err := g.start(mark); err != nil {
-		g.fail(err)
+func startKiller(mark string, warn func(text string)) *killer {
+	k := &killer{warn: warn}
+	if err := k.start(mark); err != nil {
+		k.fail(err)
 	}
-	return g
+	return k
 }
 
-func (g *guard) start(mark string) error {
+func (k *killer) start(mark string) error {
 	read, write, err := os.Pipe()
 	if err != nil {
 		return err
 	}
 	defer read.Close()
 	session, _ := unix.Getsid(0) // never fails for this process
-	g.process, err = startHelper([]string{guardName, strconv.Itoa(session), mark}, read, read)
+	k.process, err = startHelper([]string{killerName, strconv.Itoa(session), mark}, read, read)
 	if err != nil {
 		_ = write.Close()
 		return err
 	}
-	g.pipe = write
+	k.pipe = write
 	return nil
 }
 
-// fail warns that no guard is running.
-func (g *guard) fail(err error) {
-	if g.warn != nil {
-		g.warn(fmt.Sprintf("no lockd-guard is running: if lockd run is killed by SIGKILL, the command's processes "+
+// fail warns that no killer is running.
+func (k *killer) fail(err error) {
+	if k.warn != nil {
+		k.warn(fmt.Sprintf("no lockd-killer is running: if lockd run is killed by SIGKILL, the command's processes "+
 			"might keep running: %v", err))
 	}
 }
 
-// update sends the guard the deadline, and the command's group once it has started.
-func (g *guard) update(until time.Time, group int) {
-	if g == nil || g.pipe == nil {
+// update sends the killer the deadline, and the command's group once it has started.
+func (k *killer) update(until time.Time, group int) {
+	if k == nil || k.pipe == nil {
 		return
 	}
-	u := guardUpdate{Until: max(1, guardClock()+int64(time.Until(until))), Group: int64(group)}
-	if !u.differs(g.last) {
+	u := killerUpdate{Until: max(1, killerClock()+int64(time.Until(until))), Group: int64(group)}
+	if !u.differs(k.last) {
 		return
 	}
-	g.last = u
-	if err := g.write(u); err != nil {
-		g.stop() // a guard that resumes later would act on a stale deadline
-		g.fail(err)
+	k.last = u
+	if err := k.write(u); err != nil {
+		k.stop() // a killer that resumes later would act on a stale deadline
+		k.fail(err)
 	}
 }
 
 // write sends an update without blocking. Pipe writes this small are atomic.
-func (g *guard) write(u guardUpdate) error {
+func (k *killer) write(u killerUpdate) error {
 	text, err := binary.Append(nil, binary.LittleEndian, u)
 	if err != nil {
 		return err
 	}
-	pipe, err := g.pipe.SyscallConn()
+	pipe, err := k.pipe.SyscallConn()
 	if err != nil {
 		return err
 	}
@@ -119,36 +119,36 @@ func (g *guard) write(u guardUpdate) error {
 	return errors.Join(failed, err)
 }
 
-// stop kills and reaps the guard. It has inherited the runner's descriptors, such as a flock(1)
+// stop kills and reaps the killer. It has inherited the runner's descriptors, such as a flock(1)
 // lock, and a later parent might never reap it.
-func (g *guard) stop() {
-	if g == nil || g.pipe == nil {
+func (k *killer) stop() {
+	if k == nil || k.pipe == nil {
 		return
 	}
-	_ = g.process.Kill()
-	_, _ = g.process.Wait()
-	_ = g.pipe.Close()
-	g.pipe = nil
+	_ = k.process.Kill()
+	_, _ = k.process.Wait()
+	_ = k.pipe.Close()
+	k.pipe = nil
 }
 
-// runGuard returns once the runner has exited and the command's processes are dead.
-func runGuard() {
+// runKiller returns once the runner has exited and the command's processes are dead.
+func runKiller() {
 	signal.Ignore(unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM) // it exits when the runner does
 	session, err := strconv.Atoi(os.Args[1])
 	if err != nil {
 		return
 	}
 	find := func(group int) []int { return commandProcesses(group, session, os.Args[2]) }
-	var last guardUpdate
+	var last killerUpdate
 	for {
 		// Drain the updates before reading the clock, because this process might have been stopped.
-		for awaitUpdate(last.pollTimeout(guardClock())) {
+		for awaitUpdate(last.pollTimeout(killerClock())) {
 			if binary.Read(os.Stdin, binary.LittleEndian, &last) != nil {
 				killCommand(int(last.Group), find, unix.Kill)
 				return
 			}
 		}
-		if last.due(guardClock()) {
+		if last.due(killerClock()) {
 			killCommand(int(last.Group), find, unix.Kill)
 			last.Until = 0 // the runner starts no other command
 		}

@@ -11,8 +11,8 @@ import (
 // ownPath works even if the program's file was replaced or removed.
 func ownPath() (string, error) { return "/proc/self/exe", nil }
 
-// guardClock is shared by all processes, and keeps running during system sleep.
-func guardClock() int64 {
+// killerClock is shared by all processes, and keeps running during system sleep.
+func killerClock() int64 {
 	var t unix.Timespec
 	if unix.ClockGettime(unix.CLOCK_BOOTTIME, &t) != nil {
 		return 0 // never, since Linux 2.6.39

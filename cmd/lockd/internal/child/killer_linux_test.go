@@ -19,16 +19,16 @@ import (
 	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
-// guardOf returns a runner's guard. This process also adopts the guards of killed runners until
+// killerOf returns a runner's killer. This process also adopts the killers of killed runners until
 // they finish, so the mark is needed to tell them apart.
-func guardOf(t *testing.T, runner *exec.Cmd) (pid int) {
+func killerOf(t *testing.T, runner *exec.Cmd) (pid int) {
 	t.Helper()
-	eventually(t, "the runner has a guard", func() bool {
+	eventually(t, "the runner has a killer", func() bool {
 		for _, r := range processTable() {
-			// The child blocks the runner until it execs the guard program. A test that stopped it
+			// The child blocks the runner until it execs the killer program. A test that stopped it
 			// before then would hang.
 			program, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", r.pid))
-			if r.parent == runner.Process.Pid && r.session == r.pid && bytes.HasPrefix(program, []byte(guardName)) &&
+			if r.parent == runner.Process.Pid && r.session == r.pid && bytes.HasPrefix(program, []byte(killerName)) &&
 				bytes.Contains(program, []byte(markOf(runner.Process.Pid))) {
 				pid = r.pid
 			}
@@ -48,12 +48,12 @@ func TestRunnerKilled(t *testing.T) {
 			if shape.name == "with a group of its own" {
 				awaitOwnGroup(t, pids[1])
 			}
-			guard := guardOf(t, runner)
+			killer := killerOf(t, runner)
 			_ = runner.Process.Kill()
 			for _, pid := range pids {
 				awaitDeath(t, pid)
 			}
-			eventually(t, "the guard has ended too", func() bool { _, there := processTable()[guard]; return !there })
+			eventually(t, "the killer has ended too", func() bool { _, there := processTable()[killer]; return !there })
 		})
 	}
 }
@@ -75,7 +75,7 @@ func TestRunnerStopped(t *testing.T) {
 			for _, pid := range pids {
 				awaitDeath(t, pid)
 			}
-			time.Sleep(time.Until(expired)) // the guard might have missed the last renewal
+			time.Sleep(time.Until(expired)) // the killer might have missed the last renewal
 			_ = runner.Process.Signal(unix.SIGCONT)
 			if status := awaitRunner(t, runner); exitCode(status) != lostCode {
 				t.Errorf("the runner ends with %d", exitCode(status))
@@ -84,17 +84,17 @@ func TestRunnerStopped(t *testing.T) {
 	}
 }
 
-// TestRunnerKilledWithItsGuard: the kernel still kills the command itself.
-func TestRunnerKilledWithItsGuard(t *testing.T) {
+// TestRunnerKilledWithItsKiller: the kernel still kills the command itself.
+func TestRunnerKilledWithItsKiller(t *testing.T) {
 	runner, out := startRunner(t, "echo $$; exec sleep 60")
 	pid := readLine(t, out)
-	_ = unix.Kill(guardOf(t, runner), unix.SIGKILL)
+	_ = unix.Kill(killerOf(t, runner), unix.SIGKILL)
 	_ = runner.Process.Kill()
 	awaitDeath(t, pid)
 }
 
-// The guard kills neither unrelated processes nor those left by a command that exited on its own.
-func TestGuardKillsOnlyTheCommand(t *testing.T) {
+// The killer kills neither unrelated processes nor those left by a command that exited on its own.
+func TestKillerKillsOnlyTheCommand(t *testing.T) {
 	beside := exec.Command("sleep", "60")
 	beside.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	require.NoError(t, beside.Start())
@@ -102,10 +102,10 @@ func TestGuardKillsOnlyTheCommand(t *testing.T) {
 	seen := filepath.Join(t.TempDir(), "seen")
 	runner, out := startRunner(t, "sleep 60 >&- 2>&- & echo $!; until [ -e "+seen+" ]; do sleep .01; done")
 	left := readLine(t, out)
-	guard := guardOf(t, runner) // exits with the command
+	killer := killerOf(t, runner) // exits with the command
 	require.NoError(t, os.WriteFile(seen, nil, 0o600))
 	awaitRunner(t, runner)
-	eventually(t, "the guard has ended", func() bool { _, there := processTable()[guard]; return !there })
+	eventually(t, "the killer has ended", func() bool { _, there := processTable()[killer]; return !there })
 	time.Sleep(20 * time.Millisecond)
 	if !alive(t, left) {
 		t.Error("the command's background process was killed")

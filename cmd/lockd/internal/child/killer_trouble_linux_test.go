@@ -18,9 +18,9 @@ import (
 	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
-// runGuarded runs a command in this process, keeps renewing its grant by valid, and
-// returns the pid of its guard.
-func runGuarded(t *testing.T, valid time.Duration, c Command) (guard int, done <-chan Result) {
+// runWithKiller runs a command in this process, keeps renewing its grant by valid, and
+// returns the pid of its killer.
+func runWithKiller(t *testing.T, valid time.Duration, c Command) (killer int, done <-chan Result) {
 	t.Helper()
 	g := newGrant(valid)
 	c.Grace, c.Mark = 0, markOf(os.Getpid())
@@ -37,12 +37,12 @@ func runGuarded(t *testing.T, valid time.Duration, c Command) (guard int, done <
 		}
 	}()
 	done = startRun(t, g, c)
-	return guardOf(t, &exec.Cmd{Process: &os.Process{Pid: os.Getpid()}}), done
+	return killerOf(t, &exec.Cmd{Process: &os.Process{Pid: os.Getpid()}}), done
 }
 
-// The runner checks the grant well before it expires. Otherwise the guard would kill a command
+// The runner checks the grant well before it expires. Otherwise the killer would kill a command
 // whose grant had been renewed.
-func TestGuardLearnsOfRenewalInTime(t *testing.T) {
+func TestKillerLearnsOfRenewalInTime(t *testing.T) {
 	grant := newGrant(time.Hour)
 	s, _, _ := newTestSupervisor(t, grant, "sleep 60")
 	s.grace = 0
@@ -59,25 +59,25 @@ func untilSeen(t *testing.T) (c Command, seen func()) {
 	return shell("until [ -e " + file + " ]; do sleep 0.1; done"), func() { _ = os.WriteFile(file, nil, 0o600) }
 }
 
-func pauseGuard(t *testing.T, pid int) {
+func pauseKiller(t *testing.T, pid int) {
 	t.Helper()
-	guard, err := os.FindProcess(pid)
+	killer, err := os.FindProcess(pid)
 	require.NoError(t, err)
-	defer guard.Release()
-	require.NoError(t, pause.Processes(guard))
+	defer killer.Release()
+	require.NoError(t, pause.Processes(killer))
 }
 
-// A guard that resumes first reads the updates that arrived while it was stopped.
-func TestGuardStopped(t *testing.T) {
+// A killer that resumes first reads the updates that arrived while it was stopped.
+func TestKillerStopped(t *testing.T) {
 	testsize.Large(t)
 	const valid = 6 * time.Second // longer than any pause on a busy host
 	c, seen := untilSeen(t)
-	guard, done := runGuarded(t, valid, c)
-	pauseGuard(t, guard)
+	killer, done := runWithKiller(t, valid, c)
+	pauseKiller(t, killer)
 	time.Sleep(valid + 500*time.Millisecond)
-	_ = unix.Kill(guard, unix.SIGCONT)
-	eventually(t, "the guard has read its updates", func() bool {
-		pipe, err := unix.Open(fmt.Sprintf("/proc/%d/fd/0", guard), unix.O_RDONLY|unix.O_NONBLOCK, 0)
+	_ = unix.Kill(killer, unix.SIGCONT)
+	eventually(t, "the killer has read its updates", func() bool {
+		pipe, err := unix.Open(fmt.Sprintf("/proc/%d/fd/0", killer), unix.O_RDONLY|unix.O_NONBLOCK, 0)
 		if err != nil {
 			return true // it exited with the command, whose result says why
 		}
@@ -91,14 +91,14 @@ func TestGuardStopped(t *testing.T) {
 	}
 }
 
-// If the guard stops reading, the runner warns the user and continues.
-func TestFullGuardPipeDoesNotBlock(t *testing.T) {
+// If the killer stops reading, the runner warns the user and continues.
+func TestFullKillerPipeDoesNotBlock(t *testing.T) {
 	c, seen := untilSeen(t)
 	c.Warn = func(string) { seen() }
-	guard, done := runGuarded(t, time.Minute, c)
-	defer func() { _ = unix.Kill(guard, unix.SIGKILL) }()
-	pauseGuard(t, guard)
-	pipe, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/0", guard))
+	killer, done := runWithKiller(t, time.Minute, c)
+	defer func() { _ = unix.Kill(killer, unix.SIGKILL) }()
+	pauseKiller(t, killer)
+	pipe, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/0", killer))
 	own, _ := os.ReadDir("/proc/self/fd")
 	for _, f := range own {
 		if at, _ := os.Readlink("/proc/self/fd/" + f.Name()); at == pipe {
@@ -114,39 +114,39 @@ func TestFullGuardPipeDoesNotBlock(t *testing.T) {
 	}
 }
 
-// The guard must exit with Run: it inherits the runner's descriptors, and its next parent might
+// The killer must exit with Run: it inherits the runner's descriptors, and its next parent might
 // never reap it.
-func TestGuardDoesNotOutliveRun(t *testing.T) {
+func TestKillerDoesNotOutliveRun(t *testing.T) {
 	c, seen := untilSeen(t)
-	guard, done := runGuarded(t, time.Hour, c)
+	killer, done := runWithKiller(t, time.Hour, c)
 	seen()
 	awaitEnd(t, done)
-	assert.ErrorIs(t, unix.Kill(guard, 0), unix.ESRCH, "the guard is there")
+	assert.ErrorIs(t, unix.Kill(killer, 0), unix.ESRCH, "the killer is there")
 }
 
-// TestGuardKilled: the user is warned.
-func TestGuardKilled(t *testing.T) {
+// TestKillerKilled: the user is warned.
+func TestKillerKilled(t *testing.T) {
 	c, seen := untilSeen(t)
 	warned := make(chan string, 9)
 	c.Warn = func(text string) {
 		warned <- text
 		seen()
 	}
-	guard, done := runGuarded(t, time.Minute, c)
-	_ = unix.Kill(guard, unix.SIGKILL)
+	killer, done := runWithKiller(t, time.Minute, c)
+	_ = unix.Kill(killer, unix.SIGKILL)
 	if result := awaitEnd(t, done); result != (Result{}) || len(warned) != 1 {
 		t.Errorf("%+v, %d warnings", result, len(warned))
 	}
 }
 
-// TestGuardWithoutDevNull: without /dev/null, a Go program does not start unless it has all
+// TestKillerWithoutDevNull: without /dev/null, a Go program does not start unless it has all
 // three standard descriptors.
-func TestGuardWithoutDevNull(t *testing.T) {
+func TestKillerWithoutDevNull(t *testing.T) {
 	c, seen := untilSeen(t)
-	guard, done := runGuarded(t, time.Hour, c)
+	killer, done := runWithKiller(t, time.Hour, c)
 	for fd := range 3 {
 		eventually(t, fmt.Sprintf("descriptor %d is the pipe", fd), func() bool {
-			at, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", guard, fd))
+			at, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", killer, fd))
 			return strings.HasPrefix(at, "pipe:")
 		})
 	}
@@ -155,7 +155,7 @@ func TestGuardWithoutDevNull(t *testing.T) {
 }
 
 // A process with neither the mark nor the group is found through its parent.
-func TestGuardFindsDescendantsWithoutMark(t *testing.T) {
+func TestKillerFindsDescendantsWithoutMark(t *testing.T) {
 	testsize.Large(t)
 	t.Setenv(validVar, "5s") // longer than any pause on a busy host
 	t.Setenv(renewedVar, "yes")

@@ -35,18 +35,18 @@ func TestLimitEndsRemainingProcesses(t *testing.T) {
 	})
 }
 
-// The guard would otherwise kill processes that clean up for longer than one lease.
+// The killer would otherwise kill processes that clean up for longer than one lease.
 //
-//fault:guard-misses-renewals
-func TestGuardLearnsOfRenewalsDuringCleanup(t *testing.T) {
+//fault:killer-misses-renewals
+func TestKillerLearnsOfRenewalsDuringCleanup(t *testing.T) {
 	simulate(t, time.Hour, "zombie, stubborn", func(t *testing.T, _ *host, s *supervisor) {
 		read, write, err := os.Pipe()
 		require.NoError(t, err)
 		defer read.Close()
 		defer write.Close()
-		s.guard, s.limitGrace = &guard{pipe: write}, time.Second
+		s.killer, s.limitGrace = &killer{pipe: write}, time.Second
 		s.enforceLimit()
 		s.result()
-		require.True(t, s.guard.last.Until > 0, "the guard got no deadline")
+		require.True(t, s.killer.last.Until > 0, "the killer got no deadline")
 	})
 }

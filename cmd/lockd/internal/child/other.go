@@ -93,8 +93,8 @@ func (p *process) terminateAll() (left int) {
 	return p.countAlive()
 }
 
-// guardClock is wall-clock time, the only clock that all processes share on every system.
-func guardClock() int64 { return time.Now().UnixNano() }
+// killerClock is wall-clock time, the only clock that all processes share on every system.
+func killerClock() int64 { return time.Now().UnixNano() }
 
 // raiseDefault raises a signal with its default action, as far as Go allows: stop signals become
 // SIGSTOP, and SIGQUIT has no effect.

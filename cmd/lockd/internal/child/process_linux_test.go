@@ -46,8 +46,8 @@ func TestReapOrphans(t *testing.T) {
 	}
 }
 
-// The guard finds the members of the group and the processes with the mark, in its session only.
-func TestGuardFindsGroupAndMark(t *testing.T) {
+// The killer finds the members of the group and the processes with the mark, in its session only.
+func TestKillerFindsGroupAndMark(t *testing.T) {
 	mark := markOf(os.Getpid()) + t.Name()
 	leader := startInGroup(t, 0, nil, "sleep", "60")
 	member, marked := startInGroup(t, leader, nil, "sleep", "60"), startInGroup(t, 0, []string{mark}, "sleep", "60")

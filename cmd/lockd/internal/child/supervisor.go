@@ -16,7 +16,7 @@ import (
 const checkIntervalMax = 250 * time.Millisecond
 
 // checkIntervalMin is the shortest. Each check happens within a quarter of the remaining lease, so
-// that the guard learns of renewals in time.
+// that the killer learns of renewals in time.
 const checkIntervalMin = 10 * time.Millisecond
 
 // startupTime is how long a command has to install its handler for Command.OnWanted. A lock with a
@@ -37,13 +37,13 @@ func Run(grant Grant, c Command) (Result, error) {
 	t.forCommand = t.foreground() != noGroup && aloneInGroup(own)
 	job, stop := jobSignals()
 	defer stop()
-	others := ownChildren() // not the guard, which its session sets apart
-	g := startGuard(c.Mark, c.Warn)
-	defer g.stop()
+	others := ownChildren() // not the killer, which its session sets apart
+	k := startKiller(c.Mark, c.Warn)
+	defer k.stop()
 	if expired(grant) {
 		return Result{Lost: true, NotStarted: true}, nil // this process was stopped after it got the lock
 	}
-	g.update(grant.ValidUntil(), 0)
+	k.update(grant.ValidUntil(), 0)
 	p, err := start(c, t, others)
 	if err != nil {
 		t.reclaim(own, noGroup) // the command's group may have had it for a moment
@@ -51,7 +51,7 @@ func Run(grant Grant, c Command) (Result, error) {
 	}
 	s := &supervisor{
 		grant: grant, grace: c.Grace, warn: c.Warn, process: p, terminal: t, runnerGroup: own, jobSignals: job,
-		signals: c.Signals, guard: g, limit: c.Limit, limitGrace: c.LimitGrace,
+		signals: c.Signals, killer: k, limit: c.Limit, limitGrace: c.LimitGrace,
 		wanted: c.Wanted, onWanted: c.OnWanted,
 	}
 	defer s.restoreTerminal()
@@ -70,7 +70,7 @@ type supervisor struct {
 	runnerGroup int // the runner's process group
 	signals     <-chan os.Signal
 	jobSignals  <-chan os.Signal
-	guard       *guard
+	killer      *killer
 	wanted      <-chan struct{}
 	onWanted    unix.Signal
 
@@ -199,7 +199,7 @@ func (s *supervisor) checkGrant() time.Duration {
 	if s.terminating && s.killAt.Before(until) {
 		until = s.killAt
 	}
-	s.guard.update(until, s.process.pid)
+	s.killer.update(until, s.process.pid)
 	left := time.Until(until)
 	switch {
 	case left <= 0:
@@ -289,8 +289,8 @@ func (s *supervisor) terminateRemaining() {
 		if none == emptyScans {
 			return
 		}
-		//fault:guard-misses-renewals skip
-		s.guard.update(s.grant.ValidUntil(), s.process.pid) // this can outlast the current lease
+		//fault:killer-misses-renewals skip
+		s.killer.update(s.grant.ValidUntil(), s.process.pid) // this can outlast the current lease
 		select {
 		case <-s.signals: // a second signal: kill immediately
 			killAt = time.Now()

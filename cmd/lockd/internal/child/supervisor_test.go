@@ -181,7 +181,7 @@ func TestGrantIsCheckedBeforeResume(t *testing.T) {
 }
 
 // TestRunnerKillsPastValidity: the runner itself kills the command, and does not leave that to the
-// guard, which acts later.
+// killer, which acts later.
 //
 //fault:command-outlives-lease
 func TestRunnerKillsPastValidity(t *testing.T) {

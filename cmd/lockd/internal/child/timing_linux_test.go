@@ -14,7 +14,7 @@ const ms = time.Millisecond
 const emptyScansTime = (1 + 2 + 4 + 8 + 16 + 20) * ms
 
 // A check of the grant sends the signals that are due. The next one is in time for SIGTERM, for
-// SIGKILL, for updating the guard, and for noticing system sleep.
+// SIGKILL, for updating the killer, and for noticing system sleep.
 func TestCheckSchedule(t *testing.T) {
 	for _, c := range []struct {
 		left, grace, next time.Duration
@@ -103,7 +103,7 @@ func TestKillAllCounts(t *testing.T) {
 	}
 }
 
-// Both the runner and the guard scan until several scans in a row find nothing to kill.
+// Both the runner and the killer scan until several scans in a row find nothing to kill.
 func TestKillUntilNoneIsLeft(t *testing.T) {
 	const took = emptyScansTime + 20*ms // one more scan
 	simulate(t, time.Hour, "plain, job", func(t *testing.T, h *host, s *supervisor) {
@@ -115,11 +115,11 @@ func TestKillUntilNoneIsLeft(t *testing.T) {
 		killCommand(commandPID, func(group int) []int { lastGroup = group; return []int{commandPID + 1} }, h.send)
 		h.want(t, took, "0 KILL@0s, 1 KILL@0s, 2 KILL@0s")
 		if lastGroup != 0 {
-			t.Error("the guard still looks for an empty group, whose ID can be reused")
+			t.Error("the killer still looks for an empty group, whose ID can be reused")
 		}
 	})
 	simulate(t, time.Hour, "plain", func(t *testing.T, _ *host, _ *supervisor) {
-		for _, group := range []int{0, 1} { // for kill(2), the guard's own group and all processes
+		for _, group := range []int{0, 1} { // for kill(2), the killer's own group and all processes
 			killCommand(group, func(int) []int { return nil }, func(pid int, _ unix.Signal) error {
 				t.Errorf("group %d: kill(%d)", group, pid)
 				return nil
@@ -161,25 +161,25 @@ func TestAskToStopTimesOut(t *testing.T) {
 	}
 }
 
-// The guard acts when the lease ends, because a slow clock can have used up the margin. It is sent
+// The killer acts when the lease ends, because a slow clock can have used up the margin. It is sent
 // changes of at least 10 ms.
-func TestGuardDeadline(t *testing.T) {
+func TestKillerDeadline(t *testing.T) {
 	const until = time.Hour
-	last := guardUpdate{Until: int64(until), Group: 7}
+	last := killerUpdate{Until: int64(until), Group: 7}
 	for now, timeout := range map[time.Duration]int{0: 250, until - 100*ms: 101, until: 1, until + time.Second: 0} {
 		if got := last.pollTimeout(int64(now)); got != timeout || last.due(int64(now)) != (now >= until) {
 			t.Errorf("at %v: due is %t with a timeout of %d, want %d", now, last.due(int64(now)), got, timeout)
 		}
 	}
-	if none := (guardUpdate{}); none.due(int64(until)) || none.pollTimeout(int64(until)) != -1 {
-		t.Error("the guard acts without a deadline")
+	if none := (killerUpdate{}); none.due(int64(until)) || none.pollTimeout(int64(until)) != -1 {
+		t.Error("the killer acts without a deadline")
 	}
 	for moved, want := range map[time.Duration]bool{-10 * ms: true, -9 * ms: false, 9 * ms: false, 10 * ms: true} {
-		if got := (guardUpdate{Until: int64(until + moved), Group: 7}).differs(last); got != want {
+		if got := (killerUpdate{Until: int64(until + moved), Group: 7}).differs(last); got != want {
 			t.Errorf("moved by %v: sent is %t", moved, got)
 		}
 	}
-	if !last.differs(guardUpdate{Until: last.Until}) {
+	if !last.differs(killerUpdate{Until: last.Until}) {
 		t.Error("the command's group is not sent")
 	}
 }

@@ -17,12 +17,12 @@ const (
 // A run is one execution of a script, and holds everything that the script can change.
 type run struct {
 	*Interpreter
-	lua    *lua.LState
-	call   Call
-	failed error       // from call; no command executes after it
-	guard  *lua.LTable // the metatable of the tables below
-	tables []table     // the globals, and the libraries that the script has used
-	null   *lua.LUserData
+	lua      *lua.LState
+	call     Call
+	failed   error       // from call; no command executes after it
+	readOnly *lua.LTable // the metatable of the tables below
+	tables   []table     // the globals, and the libraries that the script has used
+	null     *lua.LUserData
 }
 
 // A table is a read-only Lua table whose entries are created on first access.
@@ -43,14 +43,14 @@ func (i *Interpreter) newRun(call Call) *run {
 		RegistryGrowStep: stackStep, RegistryMaxSize: stackMax,
 	})}
 	l := r.lua
-	r.guard = l.CreateTable(0, 3)
-	r.guard.RawSetString("__index", l.NewFunction(r.read))
-	r.guard.RawSetString("__newindex", l.NewFunction(func(l *lua.LState) int {
+	r.readOnly = l.CreateTable(0, 3)
+	r.readOnly.RawSetString("__index", l.NewFunction(r.read))
+	r.readOnly.RawSetString("__newindex", l.NewFunction(func(l *lua.LState) int {
 		l.RaiseError("Attempt to modify a readonly table")
 		return 0
 	}))
-	r.guard.RawSetString("__metatable", lua.LFalse)
-	l.SetMetatable(lua.LString(""), r.guard) // for s:rep(3)
+	r.readOnly.RawSetString("__metatable", lua.LFalse)
+	l.SetMetatable(lua.LString(""), r.readOnly) // for s:rep(3)
 	return r
 }
 
@@ -58,7 +58,7 @@ func (i *Interpreter) newRun(call Call) *run {
 // default is 32.
 func (r *run) newProxy(library string, entries int) *lua.LTable {
 	t := r.lua.CreateTable(0, entries)
-	r.lua.SetMetatable(t, r.guard)
+	r.lua.SetMetatable(t, r.readOnly)
 	r.tables = append(r.tables, table{proxy: t, library: library})
 	return t
 }
