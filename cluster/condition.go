@@ -28,7 +28,7 @@ func (n *Node) condition() admin.Condition {
 	}
 	c.Certificate, _ = n.port.Credentials().Expiring(time.Now())
 	c.Descriptors, c.DescriptorsWanted = n.port.Descriptors()
-	extras := n.cfg.extras()
+	extras := n.cfg.Wiring
 	if extras.Policy != nil {
 		hash, err := extras.Policy()
 		c.Policy, c.Files = hash, cmp.Or(fileProblem("policy", err), c.Files)

@@ -25,7 +25,7 @@ func TestSizeProblem(t *testing.T) {
 // An invalid policy file is reported before a problem that only the next start would have.
 func TestPolicyIsReported(t *testing.T) {
 	n := openEmpty(t, Config{
-		Internal: wiring.Extras{
+		Wiring: wiring.Extras{
 			Policy:    func() (string, error) { return "hash", errors.New("one\ntwo\xff") },
 			NextStart: func() error { return errors.New("later") },
 		},

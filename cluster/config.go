@@ -159,8 +159,8 @@ type Config struct {
 	// snapshot that is taken for the number of entries keeps at least 16,384.
 	TrailingLogs uint64
 
-	// Internal is for lockd's own packages. Leave it nil.
-	Internal any
+	// Wiring connects the node to its server. Package cluster/server sets it.
+	Wiring wiring.Extras
 
 	defaults      defaults // what SetDefaults has chosen
 	withoutLogger bool     // Logger was nil before withDefaults
@@ -225,9 +225,7 @@ func (c *Config) Validate() error {
 	err := member.ValidID(c.ID)
 	refuse(err != nil, "ID", "", "%v", err)
 	refuse(c.DataDir == "", "DataDir", "", "required")
-	refuse(c.extras().Port == nil && c.Listen == "", "Listen", "", "required")
-	_, wired := c.Internal.(wiring.Extras)
-	refuse(c.Internal != nil && !wired, "Internal", "", "must be nil")
+	refuse(c.Wiring.Port == nil && c.Listen == "", "Listen", "", "required")
 	if c.Listen != "" {
 		address("Listen", c.Listen, member.ValidAddress(c.Listen, member.Listenable))
 	}
@@ -277,12 +275,10 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-func (c *Config) extras() wiring.Extras { return wiring.Of(c.Internal) }
-
 // bound returns the node's listen address, or "" if Listen is missing.
 func (c *Config) bound() string {
-	if c.extras().Port != nil {
-		return c.extras().Port.Addr().String()
+	if c.Wiring.Port != nil {
+		return c.Wiring.Port.Addr().String()
 	}
 	return c.Listen
 }

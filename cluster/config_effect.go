@@ -29,8 +29,8 @@ func (c *Config) conflicts() (wrong []FieldError) {
 	refuse(c.Voters == 0 && c.Zone != "", "Zone", "requires Voters")
 	refuse(c.Voters == 0 && c.Discover != nil, "Discover", "requires Voters")
 	refuse(c.Discover != nil && len(c.Join) > 0, "Discover", "cannot be used with Join")
-	if c.extras().Port != nil {
-		refuse(c.Credentials != nil && c.Credentials != c.extras().Port.Credentials(), "Credentials",
+	if c.Wiring.Port != nil {
+		refuse(c.Credentials != nil && c.Credentials != c.Wiring.Port.Credentials(), "Credentials",
 			"the Port does not use them: pass them to transport.Listen, in transport.Options")
 		refuse(c.Listen != "" && !canBind(c.Listen, c.bound()), "Listen",
 			"the Port listens on "+c.bound()+": set only one of the two")

@@ -30,7 +30,7 @@ func TestOverriddenFieldsAreRejected(t *testing.T) {
 		{Config{Listen: "localhost:0"}, ""},
 		{Config{Listen: port.Addr().String()}, ""},
 	} {
-		c.ID, c.DataDir, c.Internal = "a", "data", wiring.Extras{Port: port}
+		c.ID, c.DataDir, c.Wiring = "a", "data", wiring.Extras{Port: port}
 		if err := c.Validate(); (err == nil) != (c.field == "") || err != nil && !strings.Contains(err.Error(), c.field) {
 			t.Errorf("%s %s: got %v; want an error only about that field, if any", c.field, c.Listen, err)
 		}

@@ -17,7 +17,7 @@ func TestConfigReportsAllMistakes(t *testing.T) {
 		ID: "a b", Listen: "nowhere", Advertise: "0.0.0.0:1",
 		Join:            []string{"10.0.0.1:7600", "10.0.0.1:0", "10.0.0.1", ":7600"},
 		BootstrapExpect: 10, ClusterKey: []byte("short"), HeartbeatTimeout: time.Hour, SnapshotBytes: -1,
-		SnapshotInterval: time.Millisecond, TrailingLogs: 1 << 20, Internal: "text",
+		SnapshotInterval: time.Millisecond, TrailingLogs: 1 << 20,
 	}
 	err := c.Validate()
 	if err == nil {
@@ -27,7 +27,6 @@ func TestConfigReportsAllMistakes(t *testing.T) {
 		"ID:", "DataDir:", "Listen \"nowhere\":", "Advertise \"0.0.0.0:1\":", "Join \"10.0.0.1:0\":", "Join \"10.0.0.1\":",
 		"Join \":7600\":",
 		"BootstrapExpect", "ClusterKey", "HeartbeatTimeout", "SnapshotBytes", "SnapshotInterval", "TrailingLogs",
-		"Internal",
 	} {
 		if !strings.Contains(err.Error(), field) {
 			t.Errorf("does not mention %s\n%v", field, err)

@@ -49,7 +49,7 @@ const (
 // The Supervisor of package cluster/server does so. The error is a *ConfigError. Nothing is
 // created.
 func (c *Config) SetDefaults(ctx context.Context, fleetName string) error {
-	if c.Listen == "" && c.extras().Port == nil {
+	if c.Listen == "" && c.Wiring.Port == nil {
 		port := portDefault
 		if len(c.Join) > 0 {
 			_, given, _ := net.SplitHostPort(c.Join[0]) // Validate reports the error

@@ -27,7 +27,7 @@ func TestEmbeddedClientExplainsWait(t *testing.T) {
 	require.NoError(t, err)
 	defer n.Close()
 	log := new(logtest.Buffer)
-	client, err := lockapi.New(n, lockapi.Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
+	client, err := lockapi.New(n.Backend(), lockapi.Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
 	require.NoError(t, err)
 	defer client.Close(t.Context())
 	const want = "found 1 of 3 empty nodes to form a cluster (no response from 127.0.0.1:2"
@@ -47,7 +47,7 @@ func TestNextStartIsReported(t *testing.T) {
 	dir := t.TempDir()
 	n, err := Open(Config{
 		ID: "a", DataDir: dir, Listen: "127.0.0.1:0", NoGossip: true,
-		Internal: wiring.Extras{
+		Wiring: wiring.Extras{
 			NextStart: func() error { return errors.New(strings.Repeat("line\n", problemSizeMax)) },
 		},
 	})

@@ -7,7 +7,7 @@
 //	})
 //	...
 //	defer node.Close()
-//	client, err := lockapi.New(node, lockapi.Options{})
+//	client, err := lockapi.New(node.Backend(), lockapi.Options{})
 //
 // Such a node serves only its own process and the other nodes, and links no gRPC. To serve remote
 // clients, the lockd command, metrics and the dashboard too, open it with package
@@ -28,7 +28,7 @@
 //
 // # Operating a node
 //
-// admin.Of(node) has what the lockd command does over HTTP: status, metrics, membership changes,
+// node.Admin() has what the lockd command does over HTTP: status, metrics, membership changes,
 // backups and upgrades. See package [github.com/lockd-io/lockd/lockapi/admin], which is not stable.
 //
 // # Security

@@ -25,7 +25,7 @@ func Example() {
 	}
 	defer node.Close()
 
-	client, err := lockapi.New(node, lockapi.Options{})
+	client, err := lockapi.New(node.Backend(), lockapi.Options{})
 	if err != nil {
 		log.Fatal(err)
 	}

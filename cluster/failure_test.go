@@ -135,7 +135,7 @@ func TestPanicInTheMachineStopsTheNode(t *testing.T) {
 func TestEmbeddedClientOfAFailedNode(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	node := w.leader()
-	client, err := lockapi.New(node, lockapi.Options{TTL: time.Minute})
+	client, err := lockapi.New(node.Backend(), lockapi.Options{TTL: time.Minute})
 	require.NoError(t, err)
 	held, err := client.Mutex("held").Acquire(t.Context())
 	require.NoError(t, err)

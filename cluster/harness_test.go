@@ -241,7 +241,7 @@ func (w *testCluster) start(id string) {
 	w.t.Helper()
 	c := w.nodes[id]
 	cfg := Config{
-		ID: id, DataDir: filepath.Join(w.dir, id), Internal: wiring.Extras{Port: c.port}, ClusterKey: w.key,
+		ID: id, DataDir: filepath.Join(w.dir, id), Wiring: wiring.Extras{Port: c.port}, ClusterKey: w.key,
 		BootstrapExpect: w.expect, HeartbeatTimeout: testHeartbeatTimeout, NoGossip: true,
 	}
 	if os.Getenv("LOCKD_TEST_LOG") != "" {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -72,9 +71,7 @@ func TestLook(t *testing.T) {
 // A node that serves clients still reports a problem as its reason to wait.
 func TestHealthHasTheNodesProblem(t *testing.T) {
 	w := newTestCluster(t, 1, func(c *Config) {
-		wiring.Change(&c.Internal, func(w *wiring.Extras) {
-			w.NextStart = func() error { return errors.New("bad file") }
-		})
+		c.Wiring.NextStart = func() error { return errors.New("bad file") }
 	})
 	n := w.leader()
 	_, err := n.storage.CheckSpace()

@@ -37,7 +37,7 @@ import (
 	"github.com/lockd-io/lockd/transport/serving"
 )
 
-// A Node is one cluster member, running in this process. lockapi.New(node, lockapi.Options{})
+// A Node is one cluster member, running in this process. lockapi.New(node.Backend(), lockapi.Options{})
 // returns an in-process client. All methods are safe for concurrent use.
 type Node struct {
 	cfg           Config
@@ -107,16 +107,18 @@ type Node struct {
 // (see WaitReady). On error, nothing is left open.
 func Open(cfg Config) (*Node, error) { return openNode(cfg, testHooks{}) }
 
-// Internal is for lockd's own packages. What it returns can change in any release.
-func (n *Node) Internal() any { return n.internal() }
+// Backend returns the node as a backend, for lockapi.New. Closing it closes the node.
+func (n *Node) Backend() backend.Backend { return n.internal() }
+
+// Admin returns the node's status, metrics and operator actions. Package admin is not stable.
+func (n *Node) Admin() admin.Node { return n.internal() }
+
+// Serving returns what package cluster/server needs to serve the node's clients. Package serving is
+// not stable.
+func (n *Node) Serving() serving.Node { return n.internal() }
 
 // An internalNode has the methods that are not part of the stable API.
 type internalNode struct{ *Node }
-
-var (
-	_ serving.Node = internalNode{}
-	_ admin.Node   = internalNode{}
-)
 
 func (n *Node) internal() internalNode { return internalNode{n} }
 
@@ -154,7 +156,7 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 	}
 	cfg = cfg.withDefaults()
 	n := &Node{
-		cfg: cfg, hooks: hooks, startedAt: time.Now(), unslewed: bootclock.Unslewed(), port: cfg.extras().Port,
+		cfg: cfg, hooks: hooks, startedAt: time.Now(), unslewed: bootclock.Unslewed(), port: cfg.Wiring.Port,
 		leadershipChanges: make(chan bool), opened: make(chan struct{}), raftStopped: make(chan struct{}),
 		done: make(chan struct{}), firstCaughtUp: make(chan struct{}), boot: backend.NewNonce().Hi,
 	}

@@ -77,7 +77,7 @@ func (n *Node) openDisk(writeTimeout time.Duration) (err error) {
 
 func (n *Node) createParts(writeTimeout time.Duration) {
 	self := n.identity.Record().Ref
-	journal := n.cfg.extras().Journal
+	journal := n.cfg.Wiring.Journal
 	if journal == nil {
 		journal = func(fsm.Check) {}
 	}
@@ -131,7 +131,7 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 	})
 	if n.cfg.Voters > 0 {
 		n.pilot = n.newPilot()
-		n.wasReady = cmp.Or(n.cfg.extras().WasReady, new(atomic.Bool))
+		n.wasReady = cmp.Or(n.cfg.Wiring.WasReady, new(atomic.Bool))
 	}
 }
 

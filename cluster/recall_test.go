@@ -18,7 +18,7 @@ import (
 func TestBurstOfRecallsIsNotDropped(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	ctx, node := w.ctx(), w.leader()
-	client, err := lockapi.New(node, lockapi.Options{})
+	client, err := lockapi.New(node.Backend(), lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(ctx)
 	// On a starved host, the cache's lease of 4.5 s can run out before the writer arrives.

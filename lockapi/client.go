@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
@@ -47,20 +46,14 @@ func Open(ctx context.Context, rawURL string, o Options) (*Client, error) {
 	return c, err
 }
 
-// A Backend keeps locks: an embedded *cluster.Node, or an implementation of the interface in
-// package lockapi/backend, which has further methods.
-type Backend interface {
-	Capabilities() capability.Set
-}
-
-// New returns a client that uses b. It sends nothing, and Close leaves b open. The error is
-// ErrInvalid, listing every invalid option, or ErrUnsupported if b does not meet Options.Require.
-func New(b Backend, o Options) (*Client, error) {
-	full := backend.Of(b)
-	if full == nil {
-		return nil, fmt.Errorf("lockapi: %w: %T does not implement backend.Backend", ErrInvalid, b)
+// New returns a client that uses b, such as the Backend of an embedded cluster.Node. It sends
+// nothing, and Close leaves b open. The error is ErrInvalid for a nil b or, listing all of them,
+// for invalid options. It is ErrUnsupported if b does not meet Options.Require.
+func New(b backend.Backend, o Options) (*Client, error) {
+	if b == nil {
+		return nil, fmt.Errorf("lockapi: %w: the backend is nil", ErrInvalid)
 	}
-	return newClient(full, o.config())
+	return newClient(b, o.config())
 }
 
 func newClient(b backend.Backend, config session.Config) (*Client, error) {

@@ -11,30 +11,38 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
-// A dryRunResult is oneshot.DryRunResult, which this package cannot import.
-type dryRunResult = struct {
-	Free     bool
-	Position int
-	Lock     LockInfo
-	Cached   bool
+// A DryRunResult describes what an acquire would have encountered.
+//
+// Experimental: it can change or be removed in a minor release.
+type DryRunResult struct {
+	Free     bool     // the acquire would have been granted immediately
+	Position int      // otherwise, its position in the longest queue, from 1
+	Lock     LockInfo // and the first lock that it would have waited for
+	// Cached means that it is free only if cached locks are returned, which are possibly in use.
+	// The acquire would have waited for their recall: see Mutex.WithCache.
+	Cached bool
 }
 
-func (oneShot) DryRun(ctx context.Context, a *All) (dryRunResult, error) {
+// DryRun reports whether a.Acquire would wait, and for what, without acquiring anything. The result
+// can be stale by the time it arrives: to take the locks if they are free, use TryAcquire. A
+// guarded name counts as free if no lockd client holds it, and so does a cached lock. The errors
+// are ErrConflict and those of Client.Inspect.
+func (OneShot) DryRun(ctx context.Context, a *All) (DryRunResult, error) {
 	q := &a.q
 	if err := a.Validate(); err != nil {
-		return dryRunResult{}, err
+		return DryRunResult{}, err
 	}
-	result, free := dryRunResult{Free: true}, 0
+	result, free := DryRunResult{Free: true}, 0
 	cached := 0 // the names that are free once cached locks are returned
 	for _, s := range q.Specs {
 		v, err := inspect(ctx, q.engine, s.Name)
 		switch {
 		case err != nil:
-			return dryRunResult{}, err
+			return DryRunResult{}, err
 		case v.Kind != 0 && v.Kind != s.Kind:
-			return dryRunResult{}, q.wrapError(&backend.ConflictError{Spec: s, Kind: v.Kind})
+			return DryRunResult{}, q.wrapError(&backend.ConflictError{Spec: s, Kind: v.Kind})
 		case v.Kind == api.KindSemaphore && v.Limit != s.Limit && !q.engine.Capabilities().Resizing:
-			return dryRunResult{}, q.wrapError(&backend.ConflictError{Spec: s, Kind: v.Kind, Limit: v.Limit})
+			return DryRunResult{}, q.wrapError(&backend.ConflictError{Spec: s, Kind: v.Kind, Limit: v.Limit})
 		}
 		l, spec := publicLock(v), publicSpec(s)
 		if q.passOwnPrefixes(ctx, &v) {
@@ -45,7 +53,7 @@ func (oneShot) DryRun(ctx context.Context, a *All) (dryRunResult, error) {
 			continue
 		}
 		if only, err := q.isOnlyCached(ctx, s, &v); err != nil {
-			return dryRunResult{}, err
+			return DryRunResult{}, err
 		} else if only {
 			cached++
 			continue
@@ -56,7 +64,7 @@ func (oneShot) DryRun(ctx context.Context, a *All) (dryRunResult, error) {
 		result.Position = max(result.Position, l.WaiterCount+1)
 	}
 	if need := cmp.Or(q.Need, len(q.Specs)); free+cached >= need {
-		return dryRunResult{Free: true, Cached: free < need}, nil
+		return DryRunResult{Free: true, Cached: free < need}, nil
 	}
 	return result, nil
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/plumbing/session/oneshot"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -18,7 +17,7 @@ func TestDryRun(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
 		other, _ := w.Client(lockapi.Options{Label: "other"})
-		dry := func(a *lockapi.All) oneshot.DryRunResult {
+		dry := func(a *lockapi.All) lockapi.DryRunResult {
 			t.Helper()
 			p, err := a.DryRun(w.Ctx)
 			require.NoError(t, err)

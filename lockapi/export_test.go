@@ -2,5 +2,5 @@ package lockapi
 
 import "context"
 
-// DryRun is oneshot.Client.DryRun.
-func (a *All) DryRun(ctx context.Context) (dryRunResult, error) { return oneShot{}.DryRun(ctx, a) }
+// DryRun is OneShot.DryRun.
+func (a *All) DryRun(ctx context.Context) (DryRunResult, error) { return OneShot{}.DryRun(ctx, a) }

@@ -11,7 +11,6 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
-	"github.com/lockd-io/lockd/lockapi/plumbing/session/oneshot"
 )
 
 func TestJobReportsCarryEveryField(t *testing.T) {
@@ -33,7 +32,7 @@ func TestJobReportsCarryEveryField(t *testing.T) {
 		require.NoError(t, g.Finish(w.Ctx, job.End{Result: job.OK, Output: "kept only for a failure"}))
 		wantEqual(t, l.Sent(api.OpRelease)[0].Job.End, api.RunEnd{Result: api.RunOK, Took: api.Second})
 
-		require.ErrorIs(t, oneshot.Of(c).ReportNotStarted(w.Ctx, spec, errors.New("not found")), lockapi.ErrNotDue)
+		require.ErrorIs(t, c.OneShot().ReportNotStarted(w.Ctx, spec, errors.New("not found")), lockapi.ErrNotDue)
 		want.Action, want.End = api.JobNotStarted, api.RunEnd{Result: api.RunNotStarted, Output: "not found"}
 		wantEqual(t, *l.Sent(api.OpJob)[0].Job, want)
 
@@ -52,7 +51,7 @@ func TestFinishAndCloseClosesTheClient(t *testing.T) {
 		for c, m := range map[*lockapi.Client]*lockapi.Mutex{
 			plain: plain.Mutex("x"), runner: runner.Mutex("x").WithJob(job.Spec{}),
 		} {
-			require.NoError(t, oneshot.Of(c).FinishAndClose(w.Ctx, w.Acquire(m), job.EndOf(nil)))
+			require.NoError(t, c.OneShot().FinishAndClose(w.Ctx, w.Acquire(m), job.EndOf(nil)))
 			w.WantIdle("x")
 			require.ErrorIs(t, errorOf(m.Acquire(w.Ctx)), lockapi.ErrClosed)
 		}

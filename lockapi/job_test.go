@@ -11,7 +11,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/lockapi/plumbing/session/oneshot"
 )
 
 // jobClients returns two clients of one service, and a function that lists its jobs and runs.
@@ -54,7 +53,7 @@ func TestJobRuns(t *testing.T) {
 	require.NoError(t, twice.Finish(ctx, job.EndOf(errors.New("no disk"))))
 	require.NoError(t, twice.Finish(ctx, job.EndOf(nil)))
 	last := start(both.WithJob(job.Spec{Name: "named"}))
-	require.NoError(t, oneshot.Of(a).FinishAndClose(ctx, last, job.EndOf(nil)))
+	require.NoError(t, a.OneShot().FinishAndClose(ctx, last, job.EndOf(nil)))
 	if got := history(); got != "y (y): failed lost; named (y): ok; " || last.Valid() {
 		t.Errorf("got %v; want the runs of both jobs, and an ended grant", got)
 	}
@@ -65,12 +64,12 @@ func TestReportNotStarted(t *testing.T) {
 	a, b, history := jobClients(t)
 	yearly := job.Spec{Name: "x", Schedule: "@yearly", Zone: "UTC", Within: 400 * 24 * time.Hour}
 	ctx, missing := t.Context(), errors.New("not found")
-	require.NoError(t, oneshot.Of(a).ReportNotStarted(ctx, yearly, missing))
+	require.NoError(t, a.OneShot().ReportNotStarted(ctx, yearly, missing))
 	g, err := b.Mutex("x").WithJob(yearly).TryAcquire(ctx)
 	require.NoError(t, err)
-	require.ErrorIs(t, oneshot.Of(a).ReportNotStarted(ctx, yearly, missing), lockapi.ErrNotDue)
+	require.ErrorIs(t, a.OneShot().ReportNotStarted(ctx, yearly, missing), lockapi.ErrNotDue)
 	require.NoError(t, g.Finish(ctx, job.EndOf(nil)))
-	require.ErrorIs(t, oneshot.Of(a).ReportNotStarted(ctx, yearly, missing), lockapi.ErrNotDue)
+	require.ErrorIs(t, a.OneShot().ReportNotStarted(ctx, yearly, missing), lockapi.ErrNotDue)
 	j, err := a.Job(ctx, "x")
 	require.NoError(t, err)
 	if got := history(); got != "x (x): ok not_started; " || j.Runs[1].Output != "not found" {
@@ -96,7 +95,7 @@ func TestJobErrors(t *testing.T) {
 	require.ErrorIs(t, a.ExpectJob(ctx, "x", 401*24*time.Hour), lockapi.ErrInvalid)
 	require.ErrorIs(t, a.ExpectJob(ctx, "x", 0), lockapi.ErrNotHeld)
 	require.ErrorIs(t, a.ForgetJob(ctx, "x"), lockapi.ErrNotHeld)
-	require.ErrorIs(t, oneshot.Of(a).ReportNotStarted(ctx, job.Spec{}, err), lockapi.ErrInvalid)
+	require.ErrorIs(t, a.OneShot().ReportNotStarted(ctx, job.Spec{}, err), lockapi.ErrInvalid)
 	if got := history(); got != "" {
 		t.Errorf("got %v; want none", got)
 	}

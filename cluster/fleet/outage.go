@@ -31,7 +31,7 @@ func (c *connection) Capabilities() capability.Set {
 
 // Diagnose implements backend.Diagnoser.
 func (c *connection) Diagnose() error {
-	if err := c.node.Server().Node().Internal().(backend.Diagnoser).Diagnose(); err != nil {
+	if err := c.node.Server().Node().Serving().Diagnose(); err != nil {
 		return err
 	}
 	return c.Backend.Diagnose()

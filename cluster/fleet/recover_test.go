@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
-	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/test/kit/testsize"
 	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
@@ -18,7 +17,7 @@ import (
 func (f *testFleet) declareLost(r *testReplica) (cluster string) {
 	f.t.Helper()
 	f.awaitWaiting(r, "lockd fleet recover")
-	cluster, err := admin.Of(r.node.Server().Node()).DeclareLost()
+	cluster, err := r.node.Server().Node().Admin().DeclareLost()
 	require.NoError(f.t, err)
 	return cluster
 }

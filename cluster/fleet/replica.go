@@ -14,8 +14,8 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/transport/serving"
 )
 
 const (
@@ -174,7 +174,7 @@ func (r *Replica) closeClient(ctx context.Context) error {
 // ID returns Config.ID, or its default. It suits an election's candidate. The default changes if
 // the replica finds that it runs on a copy of another's directory, or corrects its Advertise.
 func (r *Replica) ID() string {
-	status, _ := serving.NodeOf(r.node.Server().Node()).Status(context.Background()) // never fails
+	status, _ := r.Admin().Status(context.Background()) // never fails
 	return status.Node
 }
 
@@ -195,8 +195,9 @@ func (r *Replica) Ready() error { return r.node.Ready() }
 // or taking it out of service, only widens an outage.
 func (r *Replica) Health() error { return r.node.Server().Node().Ready() }
 
-// Internal is for lockd's own packages. What it returns can change in any release.
-func (r *Replica) Internal() any { return r.node.Server().Node().Internal() }
+// Admin returns the status, metrics and operator actions of the replica's current node. A replica
+// can replace its node, so call Admin for each use. Package admin is not stable.
+func (r *Replica) Admin() admin.Node { return r.node.Server().Node().Admin() }
 
 // Done returns a channel that is closed when the replica has stopped, or its node has failed, for
 // example because of its disk. The fleet then replaces the node. The client works for as long as it

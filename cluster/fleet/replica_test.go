@@ -18,12 +18,10 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/election"
 	"github.com/lockd-io/lockd/test/kit/testsize"
 	"github.com/lockd-io/lockd/test/kit/waitfor"
-	"github.com/lockd-io/lockd/transport/serving"
 	"github.com/lockd-io/lockd/transport/serving/agent"
 )
 
@@ -206,7 +204,7 @@ func TestQuorumLoss(t *testing.T) {
 	waitfor.Condition(t, "the survivor's log to have the value", func() bool {
 		return survivor.status().AppliedIndex >= max(all[1].status().AppliedIndex, all[2].status().AppliedIndex)
 	})
-	_, err = admin.Of(survivor.node.Server().Node()).DeclareLost()
+	_, err = survivor.node.Server().Node().Admin().DeclareLost()
 	require.ErrorIs(t, err, backend.ErrRefused)
 	cluster := survivor.status().ClusterID
 	f.crash(all[1:]...)
@@ -221,7 +219,7 @@ func TestQuorumLoss(t *testing.T) {
 
 // holdWithoutSession holds "deploy" for two hours, and "state" without an expiry.
 func holdWithoutSession(ctx context.Context, r *testReplica) error {
-	a, err := agent.New(serving.NodeOf(r.node.Server().Node()), agent.Options{TTL: 3 * time.Second})
+	a, err := agent.New(r.node.Server().Node().Serving(), agent.Options{TTL: 3 * time.Second})
 	if err != nil {
 		return err
 	}
@@ -316,7 +314,7 @@ func TestReadinessOutlastsTheCluster(t *testing.T) {
 	f.crash(voter)
 	waitfor.Condition(t, "a new node", func() bool {
 		require.NoError(t, survivor.Ready())
-		_, _ = admin.Of(survivor).DeclareLost() // refused until the replica notices the outage
+		_, _ = survivor.Admin().DeclareLost() // refused until the replica notices the outage
 		return survivor.node.Server() != first
 	})
 	require.NoError(t, survivor.Ready())

@@ -160,7 +160,7 @@ func (f *testFleet) leave(all ...*testReplica) {
 }
 
 func (r *testReplica) status() admin.Status {
-	status, _ := admin.Of(r).Status(context.Background()) // never fails
+	status, _ := r.Admin().Status(context.Background()) // never fails
 	return status
 }
 

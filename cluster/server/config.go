@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/serving/host"
 )
@@ -54,8 +53,9 @@ type Config struct {
 // A Protocol is a [github.com/lockd-io/lockd/transport/resp.Protocol] or a
 // [github.com/lockd-io/lockd/transport/etcd.Protocol].
 type Protocol interface {
-	// Internal is for lockd's own packages.
-	Internal() any
+	// Start adds the protocol to a server. Open calls it once. On error, nothing is left running.
+	// Its types are not stable, so another implementation can break in a minor release.
+	Start(*transport.Port, *host.Host) (host.Extension, error)
 }
 
 // validate returns a *cluster.ConfigError that lists the invalid fields, or nil. It leaves Node to
@@ -67,14 +67,14 @@ func (c *Config) validate() error {
 			wrong = append(wrong, cluster.FieldError{Field: field, Problem: problem})
 		}
 	}
-	refuse(wiring.Of(c.Node.Internal).Port == nil && c.Node.Listen == "", "Listen", "required")
+	refuse(c.Node.Wiring.Port == nil && c.Node.Listen == "", "Listen", "required")
 	refuse(c.PublicHandler && c.PolicyFile != "", "PublicHandler", "cannot be used with PolicyFile")
 	refuse(c.AuditFile != "" && c.AuditWriter != nil, "AuditWriter", "cannot be used with AuditFile")
 	refuse(c.AuditFile == auditToWriter, "AuditFile", "not a file: set AuditWriter instead")
 	listed := make(map[string]bool)
 	for _, p := range c.Protocols {
 		name := strings.TrimPrefix(fmt.Sprintf("%T", p), "*")
-		refuse(starterOf(p) == nil, "Protocols", "contains "+name+", which is not a protocol")
+		refuse(p == nil, "Protocols", "contains nil")
 		refuse(listed[name], "Protocols", "contains "+name+" twice")
 		listed[name] = true
 	}
@@ -82,19 +82,6 @@ func (c *Config) validate() error {
 		return nil
 	}
 	return &cluster.ConfigError{Fields: wrong}
-}
-
-// A starter is what Protocol.Internal returns. It is called once, and on error leaves nothing
-// running.
-type starter = func(*transport.Port, *host.Host) (host.Extension, error)
-
-// starterOf returns the function that starts p, or nil.
-func starterOf(p Protocol) starter {
-	if p == nil {
-		return nil
-	}
-	start, _ := p.Internal().(starter)
-	return start
 }
 
 // auditToWriter is the path with which access.OpenAudit uses its writer.

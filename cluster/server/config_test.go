@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // Browsers can use the configured host names and the node's own, and no others.
@@ -44,7 +43,7 @@ func TestOptionsReachTheNodeAndProtocols(t *testing.T) {
 	c.RegisterGRPC = func(grpc.ServiceRegistrar) { registered = true }
 	s := start(t, c)
 	require.True(t, registered, "the program's gRPC services are not registered")
-	status, err := admin.Of(s.Node()).Status(t.Context())
+	status, err := s.Node().Admin().Status(t.Context())
 	require.NoError(t, err)
 	require.True(t, status.Condition.Policy != "", "the status lacks the policy's hash")
 	until := s.counts(t.Context())[0].(counts).Until
@@ -66,7 +65,7 @@ func TestStatusReportsAPolicyThatFailsToReload(t *testing.T) {
 		_ = s.node.Close()
 		_ = s.port.Close()
 	})
-	status, err := admin.Of(s.node).Status(t.Context())
+	status, err := s.node.Admin().Status(t.Context())
 	require.NoError(t, err)
 	require.True(t, strings.Contains(status.Condition.Files, "policy"), "the status lacks the policy's failure")
 }

@@ -10,7 +10,7 @@
 //	})
 //	...
 //	defer s.Close()
-//	client, err := lockapi.New(s.Node(), lockapi.Options{})
+//	client, err := lockapi.New(s.Node().Backend(), lockapi.Options{})
 //
 // The node's port always serves gRPC and HTTP: lockd's clients, every lockd command including top
 // and doctor, /metrics, /healthz, /readyz, and the dashboard at /ui. The Redis and etcd protocols

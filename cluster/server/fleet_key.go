@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
@@ -29,7 +28,7 @@ func UseFleetKey(node *cluster.Config, fleet certs.Fleet) error {
 		return err
 	}
 	node.Credentials = own
-	wiring.Change(&node.Internal, func(w *wiring.Extras) { w.Reissue = fleet.Node })
+	node.Wiring.Reissue = fleet.Node
 	if len(node.ClusterKey) == 0 {
 		node.ClusterKey = []byte(fleetClusterKey)
 		node.NoGossip = true

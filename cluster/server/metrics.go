@@ -44,12 +44,12 @@ type buildInfo struct {
 
 // counts returns the server's counts, and each protocol's struct of the same kind.
 func (s *Server) counts(ctx context.Context) []any {
-	c := counts{Metrics: admin.Of(s.node).Metrics(), Port: s.port.Stats()}
+	c := counts{Metrics: s.node.Admin().Metrics(), Port: s.port.Stats()}
 	// An unresponsive member must not delay a scrape, which then gets the previous poll.
 	survey := s.monitor.Survey(5*time.Second, 250*time.Millisecond)
 	c.Findings, c.ClientsUntil = diagnose.Counts(survey.Findings()), survey.ClientExpiry()
 	c.Jobs = s.host.Service.JobMetrics(ctx, access.From(ctx))
-	status, _ := admin.Of(s.node).Status(ctx) // never fails
+	status, _ := s.node.Admin().Status(ctx) // never fails
 	c.Build = map[string]buildInfo{status.Condition.Build: {Running: true}}
 	if own := s.port.Credentials(); own != nil {
 		c.Until = own.Until()

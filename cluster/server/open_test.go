@@ -74,9 +74,7 @@ func TestConfigTakesEffect(t *testing.T) {
 // A brokenProtocol starts, and then fails.
 type brokenProtocol struct{}
 
-func (p brokenProtocol) Internal() any { return p.start }
-
-func (p brokenProtocol) start(port *transport.Port, _ *host.Host) (host.Extension, error) {
+func (p brokenProtocol) Start(port *transport.Port, _ *host.Host) (host.Extension, error) {
 	return host.Extension{Server: p, Listener: port.Listener(toyProtocol)}, nil
 }
 
@@ -105,7 +103,7 @@ func TestCallerKeepsItsPort(t *testing.T) {
 	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
 	require.NoError(t, err)
 	defer port.Close()
-	s := start(t, Config{Node: cluster.Config{Internal: wiring.Extras{Port: port}}})
+	s := start(t, Config{Node: cluster.Config{Wiring: wiring.Extras{Port: port}}})
 	require.NoError(t, s.Close())
 	conn, err := net.Dial("tcp", s.address())
 	require.NoError(t, err)

@@ -150,10 +150,9 @@ func serveFaulty(t *testing.T) (*transport.Port, string) {
 	svc, err := service.New(b, service.Options{Panics: port.Panics()})
 	require.NoError(t, err)
 	h := &host.Host{Node: faultyNode{}, Service: svc}
-	type starter = func(*transport.Port, *host.Host) (host.Extension, error)
-	keys, err := etcd.Protocol{}.Internal().(starter)(port, h)
+	keys, err := etcd.Protocol{}.Start(port, h)
 	require.NoError(t, err)
-	redis, err := resp.Protocol{}.Internal().(starter)(port, h)
+	redis, err := resp.Protocol{}.Start(port, h)
 	require.NoError(t, err)
 	h.Extensions = []host.Extension{keys}
 	pages, err := web.New(h, web.Options{})

@@ -28,9 +28,7 @@ type toy struct {
 
 var toyProtocol = transport.Protocol{Name: "toy", Prefixes: []string{"TOY "}, Refusal: "not served\n"}
 
-func (p *toy) Internal() any { return p.start }
-
-func (p *toy) start(port *transport.Port, h *host.Host) (host.Extension, error) {
+func (p *toy) Start(port *transport.Port, h *host.Host) (host.Extension, error) {
 	p.service = h.Service
 	return host.Extension{Server: p, Listener: port.Listener(toyProtocol)}, nil
 }

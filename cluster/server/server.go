@@ -11,12 +11,10 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
-	"github.com/lockd-io/lockd/transport/serving"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/advice"
 	"github.com/lockd-io/lockd/transport/serving/diagnose"
@@ -93,7 +91,7 @@ func (s *Server) openAuthorizer(c *Config) (err error) {
 }
 
 func (s *Server) openNode(c *Config) (err error) {
-	s.port = wiring.Of(c.Node.Internal).Port
+	s.port = c.Node.Wiring.Port
 	if s.port == nil {
 		s.port, err = transport.Listen(c.Node.Listen, transport.Options{Logger: s.log, Credentials: c.Node.Credentials})
 		if err != nil {
@@ -107,17 +105,15 @@ func (s *Server) openNode(c *Config) (err error) {
 	if c.Node.Logger != nil {
 		c.Node.Logger = s.log // one queue keeps the lines in order
 	}
-	wiring.Change(&c.Node.Internal, func(w *wiring.Extras) {
-		w.Port = s.port
-		w.Policy = func() (string, error) { return s.authorizer.PolicyHash(), s.authorizer.Failure() }
-	})
+	c.Node.Wiring.Port = s.port
+	c.Node.Wiring.Policy = func() (string, error) { return s.authorizer.PolicyHash(), s.authorizer.Failure() }
 	s.node, err = cluster.Open(c.Node)
 	return err
 }
 
 // openHost starts what the protocols share.
 func (s *Server) openHost(c *Config) error {
-	node := serving.NodeOf(s.node)
+	node := s.node.Serving()
 	svc, err := service.New(node, service.Options{
 		Logger: s.log, Authorizer: s.authorizer, Panics: s.port.Panics(), Usage: s.port.Usage(),
 	})
@@ -165,7 +161,7 @@ func (s *Server) membersOfSpare(ctx context.Context) (addresses []string) {
 // startProtocols serves no client until every protocol has started.
 func (s *Server) startProtocols(c *Config) error {
 	for _, p := range c.Protocols {
-		e, err := starterOf(p)(s.port, &s.host)
+		e, err := p.Start(s.port, &s.host)
 		if err != nil {
 			return err
 		}

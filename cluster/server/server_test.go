@@ -145,7 +145,7 @@ func TestRejectedConfigs(t *testing.T) {
 		"Listen: required":  func(c *Config) { c.Node.Listen = "" },
 		"DataDir: required": func(c *Config) { c.Node.DataDir = "" },
 		"Credentials: ": func(c *Config) {
-			c.Node.Internal, c.Node.Credentials = wiring.Extras{Port: plaintext}, credentials(t)
+			c.Node.Wiring, c.Node.Credentials = wiring.Extras{Port: plaintext}, credentials(t)
 		},
 		"PolicyFile: ":    func(c *Config) { c.PolicyFile = missing },
 		"Password cannot": func(c *Config) { c.PolicyFile = readerPolicy(t) },
@@ -210,9 +210,7 @@ type stubborn struct {
 	closed chan struct{}
 }
 
-func (p stubborn) Internal() any { return p.start }
-
-func (p stubborn) start(port *transport.Port, _ *host.Host) (host.Extension, error) {
+func (p stubborn) Start(port *transport.Port, _ *host.Host) (host.Extension, error) {
 	return host.Extension{
 		Server:    p,
 		Listener:  port.Listener(toyProtocol),

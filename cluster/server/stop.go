@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
-	"github.com/lockd-io/lockd/transport/serving"
 )
 
 // Stop shuts the server down gracefully: it transfers leadership, asks clients to move to other
@@ -22,7 +21,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	stop := context.AfterFunc(s.closing, cancel)
 	defer stop()
 	s.stopOnce.Do(func() {
-		leaveErr := serving.NodeOf(s.node).HandOver(ctx)
+		leaveErr := s.node.Serving().HandOver(ctx)
 		if s.inFleet {
 			ctx, cancel = context.WithTimeout(ctx, drainTimeout)
 			defer cancel()

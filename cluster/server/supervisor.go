@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
-	"github.com/lockd-io/lockd/transport/serving"
 )
 
 // A Supervisor runs a server, and opens it again whenever its node stops with
@@ -29,10 +27,10 @@ type Supervisor struct {
 
 // Supervise is like Open.
 func Supervise(c Config) (*Supervisor, error) {
-	if wiring.Of(c.Node.Internal).Port != nil {
+	if c.Node.Wiring.Port != nil {
 		return nil, fieldError("Port", errors.New("cannot be opened again: set Listen instead"))
 	}
-	wiring.Change(&c.Node.Internal, func(w *wiring.Extras) { w.WasReady = new(atomic.Bool) })
+	c.Node.Wiring.WasReady = new(atomic.Bool)
 	first, err := Open(c)
 	if errors.Is(err, cluster.ErrRetired) {
 		first, err = openAgain(&c)
@@ -61,7 +59,7 @@ func openAgain(c *Config) (_ *Server, err error) {
 	if err := c.Node.SetDefaults(context.Background(), ""); err != nil { // only the ID and a guess can change
 		return nil, err
 	}
-	if reissue := wiring.Of(c.Node.Internal).Reissue; reissue != nil && c.Node.ID != before {
+	if reissue := c.Node.Wiring.Reissue; reissue != nil && c.Node.ID != before {
 		if c.Node.Credentials, err = reissue(c.Node.ID); err != nil {
 			return nil, err
 		}
@@ -107,7 +105,7 @@ func (s *Supervisor) Server() *Server {
 
 // Ready returns what the server's /readyz reports. With [cluster.Config.Voters], that paces
 // deployments: once it is nil it stays so, even without a leader and across restarts of the node.
-func (s *Supervisor) Ready() error { return serving.NodeOf(s.Server().Node()).Readiness() }
+func (s *Supervisor) Ready() error { return s.Server().Node().Serving().Readiness() }
 
 // WaitReady is [cluster.Node.WaitReady], across restarts of the node.
 func (s *Supervisor) WaitReady(ctx context.Context) error {

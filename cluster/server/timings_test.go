@@ -25,8 +25,8 @@ func TestReplayCountsNoWaitsOrHolds(t *testing.T) {
 		require.NoError(t, err)
 		c.Node.Listen = s.address()
 		lockThrough(t, s.address(), remote.Options{})
-		waitfor.Condition(t, "the hold is counted", func() bool { return count(admin.Of(s.node).Metrics().Holds) > 0 })
-		m := admin.Of(s.node).Metrics()
+		waitfor.Condition(t, "the hold is counted", func() bool { return count(s.node.Admin().Metrics().Holds) > 0 })
+		m := s.node.Admin().Metrics()
 		require.NoError(t, s.Close())
 		require.True(t, m.Commands[api.OpAcquire] > earlier, "the log was not replayed")
 		if count(m.Waits) != 1 || count(m.Holds) != 1 {

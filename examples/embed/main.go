@@ -29,7 +29,7 @@ func main() {
 	node, err := cluster.Open(cluster.Config{ID: id, DataDir: dir, Listen: listen, Join: join, BootstrapExpect: 3})
 	must(err)
 	defer node.Close()
-	client, err := lockapi.New(node, lockapi.Options{})
+	client, err := lockapi.New(node.Backend(), lockapi.Options{})
 	must(err)
 	for range 25 {
 		grant, err := client.Mutex("counter").Acquire(context.Background())

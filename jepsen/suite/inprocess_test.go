@@ -22,7 +22,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/transport/serving"
 )
 
 func load(ways ...backend.Backend) *workload.Load {
@@ -133,7 +132,7 @@ func TestCluster(t *testing.T) {
 		})
 		require.NoError(t, err)
 		t.Cleanup(func() { node.Close() })
-		nodes = append(nodes, serving.NodeOf(node))
+		nodes = append(nodes, node.Serving())
 	}
 	client, err := lockapi.New(nodes[0], lockapi.Options{})
 	require.NoError(t, err)

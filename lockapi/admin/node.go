@@ -2,7 +2,8 @@ package admin
 
 import "context"
 
-// A Node is an embedded node, as the operator of its program sees it.
+// A Node is an embedded node, as the operator of its program sees it: see cluster.Node.Admin
+// and fleet.Replica.Admin.
 type Node interface {
 	Operator
 
@@ -16,7 +17,3 @@ type Node interface {
 	// this node has recently had a leader.
 	DeclareLost() (cluster string, err error)
 }
-
-// Of returns the operator's interface of a *cluster.Node, or of a *fleet.Replica's current node.
-// It panics for any other type.
-func Of(node interface{ Internal() any }) Node { return node.Internal().(Node) }

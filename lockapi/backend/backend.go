@@ -56,19 +56,6 @@ type Backend interface {
 	Close() error
 }
 
-// Of returns b if it is a Backend, and the Backend within it if it is a *cluster.Node, whose stable
-// API cannot have these methods. Otherwise it returns nil.
-func Of(b any) Backend {
-	if full, is := b.(Backend); is {
-		return full
-	}
-	if node, is := b.(interface{ Internal() any }); is {
-		full, _ := node.Internal().(Backend)
-		return full
-	}
-	return nil
-}
-
 // An Attachment identifies and authenticates a session for Attach.
 type Attachment struct {
 	Session api.SessionID

@@ -10,7 +10,6 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
-	"github.com/lockd-io/lockd/lockapi/plumbing/session/oneshot"
 )
 
 // NewTask returns a task that calls f under the mutex spec.Name, if the current slot of
@@ -30,7 +29,7 @@ func NewTask(client *lockapi.Client, spec job.Spec, f func(context.Context, lock
 	spec.Days = cmp.Or(spec.Days, job.EitherDay)
 	mutex := client.Mutex(spec.Name).WithJob(spec)
 	if !spec.CatchUp {
-		mutex = oneshot.Of(client).Distinct(mutex) // ErrNotDue would hide a second task of that name
+		mutex = client.OneShot().Distinct(mutex) // ErrNotDue would hide a second task of that name
 	}
 	return gocron.NewTask(func(ctx context.Context) error {
 		grant, err := mutex.Acquire(ctx) // apart from Do, because f's error can match ErrNotDue too

@@ -19,7 +19,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
-	"github.com/lockd-io/lockd/lockapi/plumbing/session/oneshot"
 )
 
 const day = 24 * time.Hour
@@ -323,7 +322,7 @@ func TestLateReport(t *testing.T) {
 	for name, finish := range map[string]func(*host, *lockapi.Grant) bool{
 		"release": func(h *host, g *lockapi.Grant) bool { return errors.Is(g.Finish(h.t.Context(), ok), lockapi.ErrLost) },
 		"close": func(h *host, g *lockapi.Grant) bool {
-			return oneshot.Of(h.Client).FinishAndClose(h.t.Context(), g, ok) == nil
+			return h.OneShot().FinishAndClose(h.t.Context(), g, ok) == nil
 		},
 	} {
 		withHosts(t, func(t *testing.T, a, b *host) {
@@ -350,7 +349,7 @@ func TestRunTakesNoExtraCommands(t *testing.T) {
 		long := strings.Repeat("é\x00", 5000)
 		g := a.start(job.Spec{User: long, Why: long})
 		end := job.End{Result: job.Failed, Code: 2, Output: long + "end"}
-		require.NoError(t, oneshot.Of(a.Client).FinishAndClose(t.Context(), g, end))
+		require.NoError(t, a.OneShot().FinishAndClose(t.Context(), g, end))
 		j, err := b.Job(t.Context(), "x")
 		require.NoError(t, err)
 		if out := j.Runs[0].Output; a.commands.Load() != 3 || len(out) != 4096 || !strings.HasSuffix(out, "end") {

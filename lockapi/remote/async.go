@@ -10,9 +10,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/pending"
 )
 
-// Internal is for package lockapi, which uses it to keep idle sessions cheap. It is not a stable
-// API.
-func (b *Backend) Internal() *async.Backend { return &b.async }
+// Async is an optional method of a backend, with which a client keeps idle sessions cheap.
+func (b *Backend) Async() *async.Backend { return &b.async }
 
 // startAsync is async.Backend.Start.
 func (b *Backend) startAsync(c api.Command, respond pending.Func) (withdraw func(), err error) {

@@ -69,9 +69,9 @@ func TestStarvedLeaderIsReplaced(t *testing.T) {
 	}
 	waitfor.Condition(t, "the application leads", func() bool {
 		transfer := admin.MemberChange{Action: admin.TransferLeadership, ID: "greedy"}
-		return admin.Of(node).ChangeMembers(ctx, transfer, func(string) {}) == nil && len(admin.Of(node).Metrics().Peers) == 2
+		return node.Admin().ChangeMembers(ctx, transfer, func(string) {}) == nil && len(node.Admin().Metrics().Peers) == 2
 	})
-	client, err := lockapi.New(node, lockapi.Options{TTL: time.Minute})
+	client, err := lockapi.New(node.Backend(), lockapi.Options{TTL: time.Minute})
 	require.NoError(t, err)
 	defer client.Close(context.Background())
 

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 
@@ -64,6 +65,9 @@ type apiPrinter struct {
 }
 
 func (p apiPrinter) print(name string, feature ...any) {
+	if isExperimental(p.pkg.Name() + "." + name) {
+		return
+	}
 	fmt.Fprintln(p.w, append([]any{strings.TrimPrefix(p.pkg.Path(), module+"/") + "." + name}, feature...)...)
 }
 
@@ -112,7 +116,7 @@ func (p apiPrinter) namedType(name string, typ types.Type) {
 // fields includes those of embedded structs.
 func (p apiPrinter) fields(name string, s *types.Struct) {
 	for field := range s.Fields() {
-		if field.Exported() && !isExperimental(p.pkg.Name()+"."+name+"."+field.Name()) {
+		if field.Exported() {
 			p.print(name+"."+field.Name(), "field", p.text(field.Type()))
 		}
 		typ := field.Type()
@@ -125,13 +129,14 @@ func (p apiPrinter) fields(name string, s *types.Struct) {
 	}
 }
 
-// isExperimental reports whether a field belongs to an experimental flag.
-func isExperimental(field string) bool {
-	switch field {
-	case "cluster.Config.SnapshotBytes", "cluster.Config.SnapshotInterval", "cluster.Config.TrailingLogs":
-		return true
-	}
-	return false
+var experimental = []string{
+	"cluster.Config.SnapshotBytes", "cluster.Config.SnapshotInterval", "cluster.Config.TrailingLogs",
+	"fleet.Replica.OneShot", "lockapi.Client.OneShot", "lockapi.DryRunResult", "lockapi.OneShot",
+}
+
+// isExperimental reports whether name is experimental, or a member of an experimental type.
+func isExperimental(name string) bool {
+	return slices.ContainsFunc(experimental, func(e string) bool { return strings.HasPrefix(name+".", e+".") })
 }
 
 // methodsToImplement puts an interface's methods on one line, because a new one breaks its

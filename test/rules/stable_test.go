@@ -52,6 +52,13 @@ func TestPackagesAreListed(t *testing.T) {
 	}
 }
 
+// passedAlong lists the unstable types that stable declarations may name. An application hands them
+// from one lockd package to another, or else uses an API that is documented as unstable.
+var passedAlong = []string{
+	"admin.Node", "backend.Backend", "host.Extension", "host.Host", "serving.Node", "transport.Port",
+	"wiring.Extras",
+}
+
 // If a stable declaration mentioned another type of lockd's, a permitted change to that type could
 // break applications.
 func TestStableAPIMentionsOnlyStableTypes(t *testing.T) {
@@ -93,7 +100,9 @@ func (w *apiWalker) walk(files []*ast.File) {
 		}
 	}
 	for at, name := range w.leaks {
-		w.t.Errorf("%s: want only stable types in a stable declaration, got %s", w.fset.Position(at), name)
+		if !slices.Contains(passedAlong, name) {
+			w.t.Errorf("%s: want only stable types in a stable declaration, got %s", w.fset.Position(at), name)
+		}
 	}
 }
 

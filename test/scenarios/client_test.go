@@ -13,7 +13,6 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/workload"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/transport/serving"
 )
 
 // A client performs a scenario's steps in its own session. Its operations are recorded, but
@@ -58,7 +57,7 @@ func (a *client) send(at *node, c api.Command) api.Result {
 func (s *scenario) send(at *node, c api.Command) api.Result {
 	s.t.Helper()
 	for {
-		r, err := serving.NodeOf(at).Do(s.ctx, c)
+		r, err := at.Serving().Do(s.ctx, c)
 		if err == nil {
 			return r
 		}
@@ -146,7 +145,7 @@ func (w *queuedAcquire) awaitGrant(at *node) api.Result {
 	ctx, cancel := context.WithCancel(w.a.s.ctx)
 	defer cancel()
 	w.a.renewal++
-	events, err := serving.NodeOf(at).Attach(ctx, backend.Attachment{
+	events, err := at.Serving().Attach(ctx, backend.Attachment{
 		Session: w.a.id, Renewal: w.a.renewal, Secret: w.a.secret,
 	})
 	require.NoError(w.a.s.t, err)
@@ -201,7 +200,7 @@ func (a *client) closeSession(at *node) {
 func (a *client) inspect(at *node, name string) api.LockView {
 	a.s.t.Helper()
 	op := a.call(at, history.Op{Kind: history.Inspect, Name: name})
-	v, err := serving.NodeOf(at).Inspect(a.s.ctx, backend.Query{Name: name})
+	v, err := at.Serving().Inspect(a.s.ctx, backend.Query{Name: name})
 	require.NoError(a.s.t, err)
 	op.Holders = workload.Holders(v.Locks[0].Holders)
 	op.At = &history.Position{Index: uint64(v.Index)}

@@ -16,7 +16,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/transport/serving"
 )
 
 // A faultyBackend is a client's connection to a node, on which a test can intercept commands. While
@@ -75,7 +74,7 @@ func (w *faultyBackend) route(node backend.Backend, intercept func(api.Command) 
 // newLockClient returns a lockapi client on a faultyBackend.
 func (s *scenario) newLockClient(at *node, ttl time.Duration) (*lockapi.Client, *faultyBackend) {
 	s.t.Helper()
-	w := &faultyBackend{Backend: serving.NodeOf(at)}
+	w := &faultyBackend{Backend: at.Serving()}
 	c, err := lockapi.New(w, lockapi.Options{TTL: ttl, Label: "application"})
 	require.NoError(s.t, err)
 	return c, w
@@ -127,7 +126,7 @@ func (s *scenario) delayedRenewalResponse() bool {
 	a, backend := s.newLockClient(s.nodes[0], ttl)
 	b, _ := s.newLockClient(s.nodes[1], ttl)
 	defer b.Close(s.ctx)
-	defer backend.route(serving.NodeOf(s.nodes[0]), nil)
+	defer backend.route(s.nodes[0].Serving(), nil)
 	defer a.Close(s.ctx)
 	g, err := a.Mutex("x").Acquire(s.ctx)
 	require.NoError(t, err)
@@ -138,7 +137,7 @@ func (s *scenario) delayedRenewalResponse() bool {
 		at     time.Time
 	}
 	given := 0
-	backend.route(serving.NodeOf(s.nodes[0]), func(c api.Command) (api.Result, error, bool) {
+	backend.route(s.nodes[0].Serving(), func(c api.Command) (api.Result, error, bool) {
 		mu.Lock()
 		defer mu.Unlock()
 		switch {
@@ -167,7 +166,7 @@ func (s *scenario) delayedRenewalResponse() bool {
 	if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrLost) {
 		t.Errorf("the grant ended with %v", cause)
 	}
-	backend.route(serving.NodeOf(s.nodes[0]), nil)
+	backend.route(s.nodes[0].Serving(), nil)
 	return given > 0
 }
 
@@ -197,7 +196,7 @@ func TestOutageLongerThanLocalLease(t *testing.T) {
 	time.Sleep(ttl) // make the outage outlast the TTL
 	session := a.Session()
 	s.open(s.nodes[1])
-	backend.route(serving.NodeOf(s.nodes[1]), nil) // before there is a quorum and machine time resumes
+	backend.route(s.nodes[1].Serving(), nil) // before there is a quorum and machine time resumes
 	s.open(s.nodes[0])
 	s.open(s.nodes[2])
 	s.ready()

@@ -9,7 +9,6 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/test/kit/testsize"
 	"github.com/lockd-io/lockd/test/kit/waitfor"
-	"github.com/lockd-io/lockd/transport/serving"
 )
 
 // An acquire keeps its queue position, and its session survives, while the session sends more
@@ -30,7 +29,7 @@ func TestLongWaitSurvivesRestarts(t *testing.T) {
 			c := first.numbered(api.Command{Op: api.OpRelease, Grant: 1 << 40})
 			c.Mark = mark
 			all.Go(func() {
-				if r, err := serving.NodeOf(at(round)).Do(s.ctx, c); err != nil || r.Status != api.StatusNotHeld {
+				if r, err := at(round).Serving().Do(s.ctx, c); err != nil || r.Status != api.StatusNotHeld {
 					t.Errorf("got %+v, %v; want StatusNotHeld", r, err)
 				}
 			})

@@ -18,11 +18,9 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit/logtest"
 	"github.com/lockd-io/lockd/test/kit/waitfor"
-	"github.com/lockd-io/lockd/transport/serving"
 )
 
 // A session's secret is enough to release its locks. It must not appear in any response, error or
@@ -51,18 +49,18 @@ func TestSecretsAreNotExposed(t *testing.T) {
 	waitfor.Condition(s.t, "snapshots", func() bool {
 		s.send(s.nodes[0], holder.numbered(api.Command{Op: api.OpRelease, Grant: 1 << 40}))
 		for _, n := range s.nodes {
-			if admin.Of(n).Metrics().SnapshotsTaken == 0 {
+			if n.Admin().Metrics().SnapshotsTaken == 0 {
 				return false
 			}
 		}
 		return true
 	})
 	for _, n := range s.nodes {
-		show(serving.NodeOf(n).Inspect(s.ctx, backend.Query{Name: "x"}))
-		show(admin.Of(n).Status(s.ctx))
+		show(n.Serving().Inspect(s.ctx, backend.Query{Name: "x"}))
+		show(n.Admin().Status(s.ctx))
 	}
 	denied := backend.Attachment{Session: holder.id, Secret: waiter.secret}
-	_, err := serving.NodeOf(s.nodes[2]).Attach(s.ctx, denied)
+	_, err := s.nodes[2].Serving().Attach(s.ctx, denied)
 	show(fmt.Sprint(err), nil)
 	show(holder.release(s.nodes[0], "x", g.Grant), nil)
 	for _, n := range s.nodes {

@@ -14,7 +14,6 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
-	"github.com/lockd-io/lockd/lockapi/plumbing/session/oneshot"
 	"github.com/lockd-io/lockd/test/harness/clientdriver"
 	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
@@ -132,7 +131,7 @@ func (s *scene) awaitLoss(work clientdriver.ID) {
 func (s *scene) rivalTicks(maxRun time.Duration) (*lockapi.Grant, error) {
 	spec, rival := specOf(s.job), s.node.rival
 	spec.Host, spec.MaxRun = rivalHost, maxRun
-	return oneshot.Of(rival).WithJob(rival.All(lockapi.Exclusive(s.lock())), spec, "").Acquire(s.t.Context())
+	return rival.OneShot().WithJob(rival.All(lockapi.Exclusive(s.lock())), spec, "").Acquire(s.t.Context())
 }
 
 func (s *scene) rivalRuns(result error) {

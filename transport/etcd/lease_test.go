@@ -13,7 +13,6 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // A stream renews many leases with few log entries. Expired leases get a TTL of 0.
@@ -30,7 +29,7 @@ func TestKeepAliveOfManyLeases(t *testing.T) {
 	}
 	s, err := api.LeaseKeepAlive(ctx)
 	require.NoError(t, err)
-	before := admin.Of(node).Metrics().Entries
+	before := node.Admin().Metrics().Entries
 	for id := int64(1); id <= leases; id++ {
 		require.NoError(t, s.Send(&pb.LeaseKeepAliveRequest{ID: id}))
 	}
@@ -46,7 +45,7 @@ func TestKeepAliveOfManyLeases(t *testing.T) {
 	}
 	_, err = s.Recv()
 	assert.ErrorIs(t, err, io.EOF)
-	if n := admin.Of(node).Metrics().Entries - before; n > leases/10 {
+	if n := node.Admin().Metrics().Entries - before; n > leases/10 {
 		t.Errorf("%d entries for %d renewals", n, leases)
 	}
 }

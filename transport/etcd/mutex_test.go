@@ -11,11 +11,9 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit/testsize"
 	"github.com/lockd-io/lockd/test/kit/waitfor"
-	"github.com/lockd-io/lockd/transport/serving"
 )
 
 // etcd and native clients on different nodes increment a counter under one lock.
@@ -61,7 +59,7 @@ func TestMutexCounter(t *testing.T) {
 
 func native(t testing.TB, n *testNode) *lockapi.Client {
 	t.Helper()
-	c, err := lockapi.New(n.Node, lockapi.Options{})
+	c, err := lockapi.New(n.Backend(), lockapi.Options{})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = c.Close(context.Background()) })
 	return c
@@ -127,7 +125,7 @@ func TestMutexWaitersLeave(t *testing.T) {
 // waiters counts the waiters for the lock "n".
 func waiters(t testing.TB, n *testNode) int {
 	t.Helper()
-	v, err := serving.NodeOf(n).Inspect(contextOf(t), backend.Query{Name: "n"})
+	v, err := n.Serving().Inspect(contextOf(t), backend.Query{Name: "n"})
 	require.NoError(t, err)
 	if len(v.Locks) == 0 {
 		return 0
@@ -172,7 +170,7 @@ func TestForcedReleaseEndsTheSession(t *testing.T) {
 	n, ctx := startNodes(t, 1)[0], contextOf(t)
 	s := session(t, dial(t, n), 10)
 	require.NoError(t, concurrency.NewMutex(s, "seat").Lock(ctx))
-	_, err := admin.Of(n).ForceRelease(ctx, "seat", 0, 0)
+	_, err := n.Admin().ForceRelease(ctx, "seat", 0, 0)
 	require.NoError(t, err)
 	select {
 	case <-s.Done():

@@ -53,7 +53,7 @@ func startNodes(t testing.TB, n int) []*testNode {
 	for i := range n {
 		node := startNode(t, ports[i], cluster.Config{
 			ID: fmt.Sprintf("n%d", i+1), DataDir: t.TempDir(), Join: join, NoGossip: true, BootstrapExpect: n,
-			Internal:   wiring.Extras{Port: ports[i]},
+			Wiring:     wiring.Extras{Port: ports[i]},
 			ClusterKey: key,
 		})
 		t.Cleanup(func() {
@@ -74,7 +74,7 @@ func startConsecutive(t testing.TB) *testNode {
 	node := startNodes(t, 1)[0]
 	tomorrow := fsm.FloorAt(api.WallTime(time.Now().Add(24 * time.Hour).UnixNano()))
 	ahead := admin.Restore{NoBackup: true, ClientsStopped: true, MinToken: tomorrow}
-	_, err := admin.Of(node).RestoreSnapshot(contextOf(t), nil, ahead)
+	_, err := node.Admin().RestoreSnapshot(contextOf(t), nil, ahead)
 	require.NoError(t, err)
 	return node
 }
@@ -90,9 +90,9 @@ func startNode(t testing.TB, port *transport.Port, c cluster.Config) *testNode {
 	t.Helper()
 	node, err := cluster.Open(c)
 	require.NoError(t, err)
-	svc, err := service.New(noExpiry{serving.NodeOf(node)}, service.Options{Usage: port.Usage()})
+	svc, err := service.New(noExpiry{node.Serving()}, service.Options{Usage: port.Usage()})
 	require.NoError(t, err)
-	s := newServer(svc, serving.NodeOf(node), nil)
+	s := newServer(svc, node.Serving(), nil)
 	grpc := rpc.New(&host.Host{Service: svc}, rpc.Options{Register: s.Register})
 	listener := port.Listener(transport.GRPC) // from here on the port serves gRPC
 	served := make(chan error, 1)

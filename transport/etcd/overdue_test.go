@@ -48,10 +48,10 @@ func (n lateReader) ReadKeyspace(ctx context.Context, stale bool) (*keyspace.Vie
 }
 
 func serveAfter(t *testing.T, n *testNode, outage func()) *server {
-	svc, err := service.New(&leaderless{noExpiry{serving.NodeOf(n)}, outage}, service.Options{})
+	svc, err := service.New(&leaderless{noExpiry{n.Serving()}, outage}, service.Options{})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = svc.Close(contextOf(t)) })
-	return newServer(svc, serving.NodeOf(n), nil)
+	return newServer(svc, n.Serving(), nil)
 }
 
 // A delete that waited for a leader executes, unless its key was written after a possible retry.
@@ -82,7 +82,7 @@ func deleteAfterAnOutage(t *testing.T, r *pb.TxnRequest) {
 		put, err := c.Put(contextOf(t), "k", "me")
 		require.NoError(t, err)
 		waitfor.Condition(t, "a sample", func() bool {
-			return serving.NodeOf(n).LastTokenAt(time.Now()) >= api.Token(put.Header.Revision)
+			return n.Serving().LastTokenAt(time.Now()) >= api.Token(put.Header.Revision)
 		})
 		outage := sync.OnceFunc(func() {
 			time.Sleep(caller.RetryAfter)

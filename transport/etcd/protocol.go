@@ -13,10 +13,8 @@ type metrics struct {
 	Watches int `gauge:"lockd_etcd_watches" help:"etcd watches at this node."`
 }
 
-// Internal is for lockd's own packages. What it returns can change in any release.
-func (p Protocol) Internal() any { return p.start }
-
-func (Protocol) start(_ *transport.Port, h *host.Host) (host.Extension, error) {
+// Start implements server.Protocol.
+func (Protocol) Start(_ *transport.Port, h *host.Host) (host.Extension, error) {
 	s := newServer(h.Service, h.Node, h.Logger)
 	g, err := newGateway(s)
 	if err != nil {

@@ -11,7 +11,6 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // Reads stay out of the log, where they would slow down all clients. The exception is the first
@@ -51,7 +50,7 @@ func TestReadsAreNotInTheLog(t *testing.T) {
 }
 
 func appliedBy(t testing.TB, n *cluster.Node) api.Index {
-	s, err := admin.Of(n).Status(contextOf(t))
+	s, err := n.Admin().Status(contextOf(t))
 	require.NoError(t, err)
 	return api.Index(s.AppliedIndex)
 }
@@ -60,7 +59,7 @@ func appliedBy(t testing.TB, n *cluster.Node) api.Index {
 func TestReadsShowOtherHolders(t *testing.T) {
 	t.Parallel()
 	node, ctx := startNodes(t, 1)[0], contextOf(t)
-	client, err := lockapi.New(node.Node, lockapi.Options{})
+	client, err := lockapi.New(node.Backend(), lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(ctx)
 	for range 2 { // the queue is hidden again once the lock has been free

@@ -11,7 +11,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/transport/serving"
 )
 
 // Two clients are waiting for a lock, each on the key ahead of its own, when the cluster is lost.
@@ -30,12 +29,12 @@ func TestWaitersAfterRestore(t *testing.T) {
 		from = clientv3.WithRev(r.Header.Revision + 1)
 	}
 	var file bytes.Buffer
-	require.NoError(t, admin.Of(old).SaveSnapshot(ctx, &file))
+	require.NoError(t, old.Admin().SaveSnapshot(ctx, &file))
 	restored := startNodes(t, 1)[0]
 	c = dial(t, restored)
 	early := c.Watch(ctx, keys[0], from, clientv3.WithCreatedNotify())
 	<-early
-	_, err = admin.Of(restored).RestoreSnapshot(ctx, &file, admin.Restore{ClientsStopped: true})
+	_, err = restored.Admin().RestoreSnapshot(ctx, &file, admin.Restore{ClientsStopped: true})
 	require.NoError(t, err)
 	for when, watch := range map[string]clientv3.WatchChan{"before": early, "after": c.Watch(ctx, keys[1], from)} {
 		if r := <-watch; !errors.Is(r.Err(), rpctypes.ErrCompacted) {
@@ -66,11 +65,11 @@ func TestWaiterAfterAllDisksAreLost(t *testing.T) {
 func TestWatchBeforeItsGap(t *testing.T) {
 	t.Parallel()
 	node, ctx := startNodes(t, 2)[0], contextOf(t)
-	lost := serving.NodeOf(node).KeyspaceRevision() + 1<<40 // the floor takes a day to get there
+	lost := node.Serving().KeyspaceRevision() + 1<<40 // the floor takes a day to get there
 	watch := dial(t, node).Watch(ctx, "key", clientv3.WithRev(int64(lost)), clientv3.WithCreatedNotify())
 	<-watch
 	restore := admin.Restore{NoBackup: true, ClientsStopped: true, MinToken: api.Token(lost) + 1}
-	_, err := admin.Of(node).RestoreSnapshot(ctx, nil, restore)
+	_, err := node.Admin().RestoreSnapshot(ctx, nil, restore)
 	require.NoError(t, err)
 	if r := <-watch; !errors.Is(r.Err(), rpctypes.ErrCompacted) {
 		t.Errorf("the watch gets %+v", r)

@@ -23,7 +23,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
-	"github.com/lockd-io/lockd/transport/serving"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
@@ -76,10 +75,10 @@ func TestKeysOfALease(t *testing.T) {
 	t.Parallel()
 	n := startNodes(t, 1)[0]
 	authorizer, _ := authorizerOf(t, "{prefix: mine, rights: [acquire]}, {prefix: seen, rights: [read]}", "")
-	svc, err := service.New(serving.NodeOf(n), service.Options{Authorizer: authorizer})
+	svc, err := service.New(n.Serving(), service.Options{Authorizer: authorizer})
 	require.NoError(t, err)
 	defer svc.Close(context.Background())
-	s, me := newServer(svc, serving.NodeOf(n), nil), authorizer.Caller("etcd", nil, nil).With("me").Context(t.Context())
+	s, me := newServer(svc, n.Serving(), nil), authorizer.Caller("etcd", nil, nil).With("me").Context(t.Context())
 	defer s.Close(context.Background())
 	for lease, keys := range [][]string{{"mine/a", "seen/a"}, {"mine/b", "other"}} {
 		id := int64(lease + 1)
@@ -117,10 +116,10 @@ func TestObserveAfterRightsRevoked(t *testing.T) {
 	t.Parallel()
 	n := startNodes(t, 1)[0]
 	authorizer, change := authorizerOf(t, "{prefix: e, rights: [read]}", "")
-	svc, err := service.New(serving.NodeOf(n), service.Options{Authorizer: authorizer})
+	svc, err := service.New(n.Serving(), service.Options{Authorizer: authorizer})
 	require.NoError(t, err)
 	defer svc.Close(context.Background())
-	s, me := newServer(svc, serving.NodeOf(n), nil), authorizer.Caller("etcd", nil, nil).With("me")
+	s, me := newServer(svc, n.Serving(), nil), authorizer.Caller("etcd", nil, nil).With("me")
 	defer s.Close(context.Background())
 	proclaim := func(value string) {
 		if _, err := n.server.Put(t.Context(), &pb.PutRequest{Key: []byte("e/1"), Value: []byte(value)}); err != nil {

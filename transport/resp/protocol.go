@@ -22,10 +22,8 @@ type Protocol struct {
 	Scripts bool
 }
 
-// Internal is for lockd's own packages. What it returns can change in any release.
-func (p Protocol) Internal() any { return p.start }
-
-func (p Protocol) start(port *transport.Port, h *host.Host) (host.Extension, error) {
+// Start implements server.Protocol.
+func (p Protocol) Start(port *transport.Port, h *host.Host) (host.Extension, error) {
 	o := options{Logger: h.Logger, Follow: func() (changeStream, error) { return h.Node.Follow(0) }}
 	if p.Password != "" {
 		if h.Service.Authorizer.HasPolicy() {

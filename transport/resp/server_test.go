@@ -18,7 +18,7 @@ func TestPasswordWithPolicy(t *testing.T) {
 	svc, err := service.New(newBackend(t), service.Options{Authorizer: authorizer})
 	require.NoError(t, err)
 	defer svc.Close(t.Context())
-	if _, err := (Protocol{Password: "secret"}).start(nil, &host.Host{Service: svc}); err == nil {
+	if _, err := (Protocol{Password: "secret"}).Start(nil, &host.Host{Service: svc}); err == nil {
 		t.Error("it serves")
 	}
 }

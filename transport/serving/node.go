@@ -19,13 +19,11 @@ import (
 	"github.com/lockd-io/lockd/transport/serving/history"
 )
 
-// NodeOf returns the internal methods of a *cluster.Node.
-func NodeOf(node interface{ Internal() any }) Node { return node.Internal().(Node) }
-
-// A Node has those methods. Package cluster documents them.
+// A Node is what cluster.Node.Serving returns. Package cluster documents its methods.
 type Node interface {
 	backend.Backend
 	backend.Watcher
+	backend.Diagnoser
 	admin.Operator
 	admin.ClientOperator
 	Keyspace

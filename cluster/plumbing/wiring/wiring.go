@@ -1,4 +1,4 @@
-// Package wiring defines the contents of cluster.Config.Internal.
+// Package wiring defines the type of cluster.Config.Wiring.
 package wiring
 
 import (
@@ -37,17 +37,4 @@ type Extras struct {
 	// restarts unless they have diverged. Journal delays the next entry, so it must not call the
 	// node or block: a blocked leader would keep its leadership but serve no requests.
 	Journal func(fsm.Check)
-}
-
-// Of returns the Extras in a cluster.Config.Internal, which may be nil.
-func Of(internal any) Extras {
-	w, _ := internal.(Extras)
-	return w
-}
-
-// Change changes the Extras in a cluster.Config.Internal. Copies of the Config keep theirs.
-func Change(internal *any, change func(*Extras)) {
-	w := Of(*internal)
-	change(&w)
-	*internal = w
 }

@@ -18,11 +18,9 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/server"
-	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/test/harness/clientdriver"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
 	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/transport/serving"
 )
 
 // subjectVariable makes the test binary run a subject with the bug that it names.
@@ -50,7 +48,7 @@ func startNode(t *testing.T) Suite {
 	node := s.Node()
 	require.NoError(t, node.WaitReady(t.Context()))
 	return Suite{
-		Cluster: serving.NodeOf(node), Operator: admin.Of(node), Endpoints: []string{s.Addr().String()},
+		Cluster: node.Serving(), Operator: node.Admin(), Endpoints: []string{s.Addr().String()},
 		Seed: 1, Time: time.Second, Locks: 1500,
 	}
 }

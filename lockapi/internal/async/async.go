@@ -32,8 +32,8 @@ type Backend struct {
 // Of returns b's variants, or nil. A wrapper that embeds a backend has none, because they would
 // bypass the wrapper's own methods.
 func Of(b backend.Backend) *Backend {
-	if has, ok := b.(interface{ Internal() *Backend }); ok && has.Internal().Owner == b {
-		return has.Internal()
+	if has, ok := b.(interface{ Async() *Backend }); ok && has.Async().Owner == b {
+		return has.Async()
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ type owner struct {
 	async Backend
 }
 
-func (o *owner) Internal() *Backend { return &o.async }
+func (o *owner) Async() *Backend { return &o.async }
 
 func TestWrappersAreNotBypassed(t *testing.T) {
 	o := &owner{}

@@ -32,7 +32,7 @@ type firstAttempt struct {
 	respond func(api.Key, api.Result, error)
 }
 
-func (b *scriptedAsync) Internal() *async.Backend { return &b.async }
+func (b *scriptedAsync) Async() *async.Backend { return &b.async }
 
 func (b *scriptedAsync) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	b.retries <- c

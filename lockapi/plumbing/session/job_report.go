@@ -114,7 +114,7 @@ func (g *Grant) releaseAndReport(ctx context.Context, report *api.JobReport) err
 	return err
 }
 
-// FinishAndClose is Close with the result of a grant's run. See package oneshot.
+// FinishAndClose is Close with the result of a grant's run. See lockapi.OneShot.
 func (c *Client) FinishAndClose(ctx context.Context, h Hold, end api.RunEnd) error {
 	g := h.grant
 	if g.run == nil {

@@ -75,11 +75,11 @@ func newWorldHolding(t *testing.T, hold time.Duration) *world {
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = node.Close() })
-	w.node = &recorder{Node: serving.NodeOf(node)}
+	w.node = &recorder{Node: node.Serving()}
 	require.NoError(t, node.WaitReady(ctx))
 	w.mirror, err = Start(w.node, Options{
 		URL: w.redis.URL(), Publish: []string{"shown/"}, Guard: []string{"lock:"}, Hold: hold, Logger: log,
-		Follow: func() (Changes, error) { return serving.NodeOf(node).Follow(0) },
+		Follow: func() (Changes, error) { return node.Serving().Follow(0) },
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() {

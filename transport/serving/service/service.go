@@ -107,7 +107,7 @@ type (
 const agentLabel = "node"
 
 // New returns a service for a backend. The caller still owns the backend and must close it after
-// the service. For a cluster.Node, pass the result of Internal, which has the optional methods.
+// the service.
 func New(b backend.Backend, o Options) (*Service, error) {
 	s := &Service{Authorizer: o.Authorizer, Panics: o.Panics, backend: b, Usage: o.Usage, status: o.Status}
 	if s.Panics == nil {

@@ -10,7 +10,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
-	"github.com/lockd-io/lockd/lockapi/plumbing/session/oneshot"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 )
 
@@ -30,7 +29,7 @@ func (f *runFlags) dryRun(ctx context.Context, out io.Writer) error {
 	if err := f.findHoldKey(ctx, b); err != nil {
 		return err
 	}
-	p, err := oneshot.Of(client).DryRun(cli.Within(ctx), f.request.lock(client))
+	p, err := client.OneShot().DryRun(cli.Within(ctx), f.request.lock(client))
 	cached := ""
 	if p.Cached {
 		cached = ", but cached: another client must return it first, and might be using it"

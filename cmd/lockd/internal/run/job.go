@@ -18,7 +18,6 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
-	"github.com/lockd-io/lockd/lockapi/plumbing/session/oneshot"
 )
 
 // jobFlags describe the job of which the command is a run.
@@ -85,7 +84,7 @@ func (f *runFlags) isJob() bool { return f.schedule.isSet() || f.job.name != "" 
 func (f *runFlags) acquireAsJob(
 	ctx context.Context, client *lockapi.Client, locks *lockapi.All, stderr io.Writer,
 ) (*lockapi.Grant, error) {
-	grant, err := f.acquireInTime(ctx, oneshot.Of(client).WithJob(locks, f.jobSpec(), f.work()))
+	grant, err := f.acquireInTime(ctx, client.OneShot().WithJob(locks, f.jobSpec(), f.work()))
 	switch {
 	case !errors.Is(err, lockapi.ErrUnsupported):
 		return grant, err
@@ -118,7 +117,7 @@ func (f *runFlags) reportNotStarted(ctx context.Context, cause error) {
 	}
 	defer b.Close()
 	if client, err := f.newClient(b); err == nil {
-		_ = oneshot.Of(client).ReportNotStarted(ctx, spec, cause) // the cause is printed either way
+		_ = client.OneShot().ReportNotStarted(ctx, spec, cause) // the cause is printed either way
 		_ = closeClient(client, closeTimeoutLost, nil)
 	}
 }
@@ -157,6 +156,6 @@ func (f *runFlags) finish(
 		timeout = closeTimeoutLost
 	}
 	return withTimeout(timeout, signals, func(ctx context.Context) error {
-		return oneshot.Of(client).FinishAndClose(ctx, grant, end)
+		return client.OneShot().FinishAndClose(ctx, grant, end)
 	})
 }

@@ -24,7 +24,6 @@ import (
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
-	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -107,7 +106,7 @@ func dev(ctx context.Context, f *devFlags, stdout, stderr io.Writer) (err error)
 		id := "n" + strconv.Itoa(i+1)
 		s, err := server.Open(server.Config{Protocols: protocols("", new(mirrorFlags)), Node: cluster.Config{
 			ID: id, DataDir: filepath.Join(dir, id), Join: addresses, BootstrapExpect: devNodes, ClusterKey: key,
-			Internal: wiring.Extras{Port: port}, Logger: logger.With("node", id),
+			Wiring: wiring.Extras{Port: port}, Logger: logger.With("node", id),
 		}})
 		if err != nil {
 			return err
@@ -158,7 +157,7 @@ func checkDevDir(dir string) error {
 // would look for each other there and never become ready.
 func checkAddresses(ctx context.Context, nodes []*server.Server, addresses []string) error {
 	for i, s := range nodes {
-		status, err := admin.Of(s.Node()).Status(ctx)
+		status, err := s.Node().Admin().Status(ctx)
 		if err != nil {
 			return err
 		}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/statelog"
@@ -70,7 +69,7 @@ func openJournal(path string, c *cluster.Config) (stop func(), err error) {
 		to: file, entries: make(chan statelog.Entry, journalQueue), stop: make(chan struct{}), stopped: make(chan struct{}),
 		log: c.Logger.With("file", path),
 	}
-	wiring.Change(&c.Internal, func(w *wiring.Extras) { w.Journal = j.add })
+	c.Wiring.Journal = j.add
 	go func() { j.run(); _ = file.Close() }()
 	return j.close, nil
 }

@@ -40,12 +40,9 @@ func (f *mirrorFlags) check() error {
 	return nil
 }
 
-// Internal implements server.Protocol.
-func (f *mirrorFlags) Internal() any { return f.start }
-
-// start implements server.Protocol: it mirrors locks to Redis until the server stops. Without a
+// Start implements server.Protocol: it mirrors locks to Redis until the server stops. Without a
 // URL, it only warns if the cluster needs a mirror.
-func (f *mirrorFlags) start(_ *transport.Port, h *host.Host) (host.Extension, error) {
+func (f *mirrorFlags) Start(_ *transport.Port, h *host.Host) (host.Extension, error) {
 	o := f.options
 	if o.URL == "" {
 		go warnOfNoMirror(h.Node, h.Logger)

@@ -16,7 +16,6 @@ import (
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/transport/serving"
 	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
@@ -49,7 +48,7 @@ func (n *nextStart) watch(ctx context.Context, s *server.Supervisor) {
 		return // its content is gone, and the next start will get a new one
 	}
 	for wait.For(ctx, nil, nextStartInterval) {
-		err := cmp.Or(serving.NodeOf(s.Server().Node()).CheckDataDir(), n.check())
+		err := cmp.Or(s.Server().Node().Serving().CheckDataDir(), n.check())
 		if err != nil && err.Error() != fmt.Sprint(n.problem()) {
 			f.config.Logger.Warn("do not restart this node yet", "error", err)
 		}

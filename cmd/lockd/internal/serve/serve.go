@@ -14,7 +14,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
@@ -82,7 +81,7 @@ func serve(command *cobra.Command, f *serveFlags) error {
 	ctx, _ := cli.Interruptible(command.Context())
 	next := &nextStart{running: f}
 	c.Node = f.config
-	wiring.Change(&c.Node.Internal, func(w *wiring.Extras) { w.NextStart = next.problem })
+	c.Node.Wiring.NextStart = next.problem
 	s, err := server.Supervise(c)
 	if errors.Is(err, syscall.EADDRNOTAVAIL) { // not exit code 64: a booting host might get the address soon
 		return fmt.Errorf("%w: this host does not have the --listen address; if it is an external address, use --advertise",

@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
@@ -138,7 +137,7 @@ func TestJournalIsCompleteAcrossRestarts(t *testing.T) {
 			stop, err := openJournal(path, &c)
 			require.NoError(t, err)
 			for range 50 {
-				wiring.Of(c.Internal).Journal(fsm.Check{Index: 1, Hash: 2})
+				c.Wiring.Journal(fsm.Check{Index: 1, Hash: 2})
 			}
 			stop()
 		}

@@ -61,7 +61,7 @@ func (w *world) openInNode(_ context.Context, o lockapi.Options) (*lockapi.Clien
 	if node == nil {
 		return nil, nil, errors.New("the embedded node has not started")
 	}
-	client, err := lockapi.New(node, o)
+	client, err := lockapi.New(node.Backend(), o)
 	return client, func() {}, err
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
@@ -82,6 +83,15 @@ func (h *hold) validAt(at int64) bool {
 	return at < h.until
 }
 
+// A wayState is what a client keeps between locks. A way uses at most one of the fields.
+type wayState struct {
+	native    *lockapi.Client
+	linked    *linkedClient
+	embedded  *embeddedNode
+	web       *webSessionState
+	etcdLease string
+}
+
 type client struct {
 	*world
 	number int
@@ -89,7 +99,7 @@ type client struct {
 	way    way
 	rng    *rand.Rand
 	// session is the way's state between locks.
-	session any
+	session wayState
 	// sessionID is the last lockapi session that it has recorded.
 	sessionID uint64
 	// backend, if not nil, is its connection to the cluster.

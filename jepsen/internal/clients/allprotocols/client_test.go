@@ -44,7 +44,7 @@ func TestSecondGrantIsRequestedAfterFirst(t *testing.T) {
 			require.NoError(t, err)
 			defer session.Close(t.Context())
 			c := &client{
-				world: &world{names: []string{"outer"}}, name: "inner", way: w, session: session,
+				world: &world{names: []string{"outer"}}, name: "inner", way: w, session: wayState{native: session},
 				rng: rand.New(rand.NewPCG(1, 2)),
 			}
 			if !c.attempt(t.Context()) {

@@ -53,7 +53,7 @@ func (w *world) endNode(ctx context.Context) {
 // beNode joins this process to the cluster as a node. It starts over if the cluster was lost and
 // restored from a backup.
 func beNode(ctx context.Context, c *client) error {
-	n, _ := c.session.(*embeddedNode)
+	n := c.session.embedded
 	if n != nil {
 		ready, done := context.WithTimeout(ctx, lateFor)
 		defer done()
@@ -61,11 +61,11 @@ func beNode(ctx context.Context, c *client) error {
 			return nil
 		}
 		n.close()
-		c.session = nil
+		c.session.embedded = nil
 	}
 	n, err := c.embed(ctx)
 	if err == nil {
-		c.session = n
+		c.session.embedded = n
 	}
 	return err
 }
@@ -74,7 +74,7 @@ func beNode(ctx context.Context, c *client) error {
 func inNode(ctx context.Context, c *client, name string) (*hold, error) {
 	ctx, done := context.WithTimeout(ctx, lateFor)
 	defer done()
-	return c.acquire(ctx, c.session.(*embeddedNode).Client, name)
+	return c.acquire(ctx, c.session.embedded.Client, name)
 }
 
 func (c *client) embed(ctx context.Context) (_ *embeddedNode, err error) {
@@ -117,7 +117,7 @@ func (c *client) embed(ctx context.Context) (_ *embeddedNode, err error) {
 	if err := n.node.WaitReady(ready); err != nil {
 		return nil, err
 	}
-	n.Client, err = lockapi.New(n.node, lockapi.Options{TTL: ttl})
+	n.Client, err = lockapi.New(n.node.Backend(), lockapi.Options{TTL: ttl})
 	return n, err
 }
 

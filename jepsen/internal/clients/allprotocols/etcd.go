@@ -69,7 +69,7 @@ func etcdLock(ctx context.Context, c *client, name string) (*hold, error) {
 func etcdLeaseAgain(ctx context.Context, c *client, name string) (*hold, error) {
 	waiting, done := context.WithTimeout(ctx, ttl*3/4)
 	defer done()
-	lease, _ := c.session.(string)
+	lease := c.session.etcdLease
 	until := int64(0)
 	if lease != "" && !c.resent { // a delayed duplicate of the last release would name the same key
 		until = c.keepAlive(waiting, lease)
@@ -79,12 +79,12 @@ func etcdLeaseAgain(ctx context.Context, c *client, name string) (*hold, error) 
 		if lease, until, err = c.newLease(waiting); err != nil {
 			return nil, err
 		}
-		c.session = lease
+		c.session.etcdLease = lease
 		wait.For(ctx, nil, ttl/6)
 	}
 	h, err := c.lockWith(waiting, name, lease, until)
 	if err != nil {
-		c.session = nil
+		c.session.etcdLease = ""
 	}
 	return h, err
 }

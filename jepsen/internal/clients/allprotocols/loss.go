@@ -59,7 +59,7 @@ func lossWays() []way {
 // but not the hold.
 func unrenewed(lock locker) locker {
 	return func(ctx context.Context, c *client, name string) (*hold, error) {
-		c.session = nil
+		c.session = wayState{}
 		h, err := lock(ctx, c, name)
 		if err == nil {
 			h.renew = nil

@@ -38,12 +38,12 @@ func native(ctx context.Context, c *client, name string) (h *hold, err error) {
 
 // native returns the lockapi client that c uses for all its locks.
 func (c *client) native() (*lockapi.Client, error) {
-	if client, ok := c.session.(*lockapi.Client); ok {
+	if client := c.session.native; client != nil {
 		return client, nil
 	}
 	client, err := c.open(nil)
 	if err == nil {
-		c.session = client
+		c.session.native = client
 	}
 	return client, err
 }

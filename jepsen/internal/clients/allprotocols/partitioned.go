@@ -55,8 +55,8 @@ type linkedClient struct {
 // partitioned locks with lockapi. Whenever its session is old enough to have accumulated a clock's
 // error, it is partitioned during a hold, so that only its local lease ends that hold.
 func partitioned(ctx context.Context, c *client, name string) (*hold, error) {
-	client, ok := c.session.(*linkedClient)
-	if !ok {
+	client := c.session.linked
+	if client == nil {
 		var err error
 		if c.backend, err = remote.Open(c.nodes.addresses, remote.Options{TLS: c.nodes.files}); err != nil {
 			return nil, err
@@ -66,7 +66,7 @@ func partitioned(ctx context.Context, c *client, name string) (*hold, error) {
 		if client.Client, err = lockapi.New(b, lockapi.Options{TTL: ttl}); err != nil {
 			return nil, err
 		}
-		c.session = client
+		c.session.linked = client
 	}
 	h, err := c.acquire(ctx, client.Client, name)
 	from := history.HostClock()

@@ -87,7 +87,7 @@ type webSessionState struct {
 func webSession(ctx context.Context, c *client, name string) (*hold, error) {
 	ctx, done := context.WithTimeout(ctx, 2*webWait)
 	defer done()
-	life, _ := c.session.(*webSessionState)
+	life := c.session.web
 	if life == nil || !c.renewWeb(ctx, life) {
 		sent := history.HostClock()
 		got, err := c.nodes.request(ctx, "POST", c.anyNode(), "/v1/sessions", fields{"ttl_ms": ttl.Milliseconds()})
@@ -95,13 +95,13 @@ func webSession(ctx context.Context, c *client, name string) (*hold, error) {
 			return nil, err
 		}
 		life = &webSessionState{got.text("session"), got.text("secret"), sent + int64(ttl)}
-		c.session = life
+		c.session.web = life
 		c.issued("session", life.id)
 	}
 	got, err := c.nodes.request(ctx, "POST", c.anyNode(), pathOf(name, "acquire"),
 		fields{"session": life.id, "wait_ms": webWait.Milliseconds()}, "Lockd-Session-Secret", life.secret)
 	if err != nil && !isRefused(err) {
-		c.session = nil // the lock might still be granted; only the session's end rules that out
+		c.session.web = nil // the lock might still be granted; only the session's end rules that out
 	}
 	h, err := c.webHold(name, got, 0, err, life)
 	if err != nil {

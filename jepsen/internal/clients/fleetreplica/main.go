@@ -28,7 +28,6 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // period is the pause between two grants of a replica's own lock, and so the resolution of a stall.
@@ -109,7 +108,7 @@ func (r *replica) run() (err error) {
 }
 
 func (r *replica) state(ctx context.Context) history.ReplicaState {
-	status, _ := admin.Of(r).Status(ctx) // an empty state says as much as the error
+	status, _ := r.Admin().Status(ctx) // an empty state says as much as the error
 	s := history.ReplicaState{
 		Client: r.client, At: history.HostClock(), ID: status.Node, Cluster: status.ClusterID,
 		Leader: status.Leader != "" && status.Leader == status.Node,
