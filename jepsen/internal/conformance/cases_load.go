@@ -69,7 +69,7 @@ func manyLocks(t *trial) {
 		}
 	}
 	t.poll("every lock to be free", func() bool {
-		for _, err := range t.rival.(*goRival).client.List(t.ctx, t.prefix) {
+		for _, err := range t.real.client.List(t.ctx, t.prefix) {
 			t.must(err)
 			return false
 		}

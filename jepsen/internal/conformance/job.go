@@ -67,7 +67,7 @@ func (c *client) finish(g *clientdriver.Grant, failure string) bool {
 func (t *trial) recorded(j clientdriver.Job) *job.Job {
 	ctx, cancel := t.step()
 	defer cancel()
-	recorded, err := t.rival.(*goRival).client.Job(ctx, j.Name)
+	recorded, err := t.real.client.Job(ctx, j.Name)
 	t.must(err)
 	t.require(recorded != nil, "the cluster has no job %q", j.Name)
 	return recorded

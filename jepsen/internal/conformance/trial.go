@@ -35,6 +35,7 @@ type trial struct {
 	jobs   []string  // their names
 	node   *fastNode // if the case has one
 
+	real        *goRival   // the rival, if the suite tests a cluster
 	fake        *fakeRival // the rival, if the suite tests a fake
 	fakeClients int        // apart from the rival
 
@@ -69,7 +70,8 @@ func (t *trial) run(ctx context.Context, c testCase) error {
 			t.rival = t.fake
 			t.fake.connectToFake()
 		} else {
-			t.rival = newGoRival(t)
+			t.real = newGoRival(t)
+			t.rival = t.real
 		}
 		c.run(t)
 	})
