@@ -42,7 +42,8 @@ func (s *State) Calls(random func(n int) int) (due []string) {
 // toCheck returns the listed addresses that are this replica's only by its configuration, while it
 // has no leader. If one leads to several replicas, some call will reach another.
 func (s *State) toCheck() []string {
-	if s.hasLeader() || s.Alone || !s.applies("check own addresses") {
+	//fault:shared-address-unnoticed true
+	if s.hasLeader() || s.Alone {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(s.discovery.view), func(address string) bool {
@@ -111,7 +112,7 @@ func (s *State) hints() (addresses []string) {
 // unless it is short of voters.
 func (s *State) toGreet() (addresses []string) {
 	//fault:newcomer-not-greeted true
-	if !s.cluster.Known() || !s.isMember() || !s.applies("members greet newcomers") {
+	if !s.cluster.Known() || !s.isMember() {
 		return nil
 	}
 	searches := s.term != nil && (!s.within(s.term.began, 1) || s.isShortOfVoters())

@@ -14,7 +14,8 @@ func (s *State) Clocks() map[string]api.WallTime {
 		counts = counts || c.promised == s.Self
 		//fault:reported-clock-never-expires skip
 		counts = counts && s.within(c.at, listingLag)
-		if !counts || c.ID == s.Self.ID || !s.applies("other clocks count") {
+		//fault:other-clocks-ignored true
+		if !counts || c.ID == s.Self.ID {
 			continue
 		}
 		clock := c.Clock + api.WallTime(s.now-c.at)

@@ -71,12 +71,6 @@ func (s *State) NeedsLookups() bool {
 // can be partial.
 func (s *State) Listed(asked time.Duration, answer map[string]Ownership, err error) {
 	d := &s.discovery
-	if err != nil && !s.applies("a failed lookup is no view") {
-		answer, err = map[string]Ownership{s.Address: Local}, nil
-	}
-	if !s.applies("listed itself") {
-		s.list(asked, s.Address, Local)
-	}
 	for address, ownership := range answer {
 		s.list(asked, address, ownership)
 	}
@@ -93,7 +87,10 @@ func (s *State) Listed(asked time.Duration, answer map[string]Ownership, err err
 	maps.DeleteFunc(d.listings, func(_ string, l *listing) bool { return !s.within(l.last, forgetAfter) })
 	d.view = nil
 	for address, l := range d.listings {
-		if l.last == asked || s.within(l.last, viewFor) && s.applies("the view unites recent answers") {
+		recent := l.last == asked
+		//fault:view-is-last-answer skip
+		recent = recent || s.within(l.last, viewFor)
+		if recent {
 			d.view = append(d.view, address)
 		}
 	}
@@ -136,13 +133,11 @@ func (s *State) owns(address string) bool { return s.ownership(address) != Forei
 // ReachedSelf records that a call to an address has reached this replica. That does not make the
 // address its own: the next call might reach another replica.
 func (s *State) ReachedSelf(address string, ownership Ownership) {
-	if !s.applies("check own addresses") {
-		ownership = Local
-	}
 	if l := s.discovery.listings[address]; l != nil {
 		l.ownership, l.reachedSelf, l.failure = ownership, true, nil
 	}
 	//fault:balanced-address-is-own false
+	//fault:shared-address-unnoticed false
 	if ownership == Foreign {
 		s.share(address)
 	}
@@ -160,7 +155,8 @@ func (s *State) checkAlternation(address string, r *Report) {
 	c := s.contacts[address]
 	alternates := c != nil && c.Ref != r.Ref && s.within(c.at, freshFor) &&
 		min(c.Uptime, r.Uptime) > (freshFor+settleFor)*s.Interval
-	if (alternates || s.owns(address)) && s.applies("check own addresses") {
+		//fault:shared-address-unnoticed false
+	if alternates || s.owns(address) {
 		s.share(address)
 	}
 }

@@ -38,7 +38,8 @@ func (s *State) resume() {
 // keep it durably: after a restart it can be elected before any replica has reminded it.
 func (s *State) Awaiting() (last member.Ending) {
 	for _, e := range s.endings {
-		if left := e.quietUntil - s.now; left > last.Quiet && s.applies("remember the loser's leases") {
+		//fault:loser-leases-not-recorded false
+		if left := e.quietUntil - s.now; left > last.Quiet {
 			last = e.Ending
 			last.Quiet = left
 		}
@@ -130,7 +131,7 @@ func (s *State) Retirement() (_ member.Retirement, ok bool) {
 	if e, ended := s.endingOf(own); ended {
 		return s.retirementAfter(e), true
 	}
-	return member.Retirement{Ending: member.Ending{Cluster: own}, Orphaned: true}, s.isAdrift() && s.Rival() != nil
+	return member.Retirement{Ending: member.Ending{Cluster: own}, Orphaned: true}, s.isLeaderless() && s.Rival() != nil
 }
 
 // retirementAfter returns how this replica retires when its cluster has ended.
@@ -144,9 +145,8 @@ func (s *State) retirementAfter(e member.Ending) member.Retirement {
 // Floor returns the token that the cluster must exceed before it grants a lock.
 func (s *State) Floor() (floor api.Token) {
 	for _, e := range s.endings {
-		if s.applies("exceed the loser's tokens") {
-			floor = max(floor, e.Token)
-		}
+		//fault:loser-tokens-ignored skip
+		floor = max(floor, e.Token)
 	}
 	return floor
 }
@@ -170,16 +170,18 @@ func (p *Suspension) Covers(now time.Duration) bool { return now < p.Until }
 func (s *State) Suspension() Suspension {
 	var p Suspension
 	for _, e := range s.endings {
-		//fault:loser-leases-ignored false
-		if s.applies("wait for the loser's leases") {
-			p.Until = max(p.Until, e.quietUntil)
-		}
+		//fault:loser-leases-ignored skip
+		p.Until = max(p.Until, e.quietUntil)
 	}
 	if countVoters(s.members()) == 1 && !s.Alone {
 		// After a restart or a pause, the fleet might have formed another cluster, and no other
 		// voter says so.
-		p.IfPaused = s.applies("a pause is a restart")
-		if s.Resumed || s.awake > 0 && p.IfPaused {
+		//fault:grants-after-pause skip
+		p.IfPaused = true
+		interrupted := s.Resumed
+		//fault:grants-after-pause skip
+		interrupted = interrupted || s.awake > 0
+		if interrupted {
 			p.Until = max(p.Until, s.awake+settleFor*s.Interval)
 		}
 	}
@@ -190,9 +192,11 @@ func (s *State) Suspension() Suspension {
 	//fault:twin-voters-grant false
 	case s.isDuplicate():
 		p.Until, p.Reason = forever, s.duplication()
-	case rival != nil && s.applies("rivals stop granting"):
+		//fault:rivals-keep-granting false
+	case rival != nil:
 		p.Until, p.Reason = forever, fmt.Sprintf("found a second cluster, whose leader is at %s", rival.Address)
-	case !s.Established && s.MinReplicas > 1 && s.applies("a new cluster waits for enough replicas"):
+		//fault:grants-before-established false
+	case !s.Established && s.MinReplicas > 1:
 		p.Until, p.Reason = forever, fmt.Sprintf("waiting until %d replicas know of the new cluster", s.MinReplicas)
 	case s.facts.LastToken < s.Floor():
 		p.Until, p.Reason = forever, "raising the tokens above an earlier cluster's"

@@ -37,7 +37,7 @@ func TestRestartKeepsTheWait(t *testing.T) {
 
 // soleVoter returns a world in which one replica grants locks.
 func soleVoter(t *testing.T) (*world, *replica) {
-	w := newWorld(0, "", func(string, ...any) {})
+	w := newWorld(0, func(string, ...any) {})
 	w.startFleet(1)
 	require.True(t, len(w.problems) == 0 && !w.pick().pilot.Suspended(), "the replica grants no locks")
 	return w, w.pick()

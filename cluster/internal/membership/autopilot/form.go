@@ -90,10 +90,12 @@ func (s *State) MayForm() (level api.Level, ok bool) {
 		}
 		// The promise lasts for settleFor after the call arrived, if that call asked for it.
 		//fault:unrenewed-promise-counts false
-		if c.asked < s.forming.proposingSince && s.applies("promises") {
+		//fault:forms-without-promises false
+		if c.asked < s.forming.proposingSince {
 			return 0, false
 		}
-		if (c.promised != s.Self || !s.within(c.asked, freshFor)) && s.applies("promises") {
+		//fault:forms-without-promises false
+		if c.promised != s.Self || !s.within(c.asked, freshFor) {
 			return 0, false
 		}
 		level = min(level, c.Level)
@@ -118,7 +120,8 @@ func (s *State) obstacle() string {
 	for _, c := range s.contacts {
 		knows := c.Cluster.Known() || c.Member
 		switch {
-		case knows && s.within(c.at, settleFor) && s.applies("no known cluster"):
+		//fault:known-cluster-ignored false
+		case knows && s.within(c.at, settleFor):
 			return fmt.Sprintf("replica %s at %s knows of a cluster, whose leader has not responded", c.ID, c.Address)
 		case s.within(c.at, freshFor) && s.ranksBelow(&c.Report):
 			return fmt.Sprintf("waiting for replica %s at %s to form the cluster", c.ID, c.Address)
@@ -129,14 +132,17 @@ func (s *State) obstacle() string {
 		if c := s.contacts[address]; c != nil && s.within(c.at, freshFor) {
 			replicas[c.Ref] = true
 			settled = min(settled, c.Uptime)
-		} else if s.applies("all respond") {
+		} else {
+			//fault:silent-address-ignored skip
 			return s.discovery.silence(address)
 		}
 	}
-	if len(replicas) < s.MinReplicas && s.applies("enough replicas") {
+	//fault:forms-with-too-few false
+	if len(replicas) < s.MinReplicas {
 		return fmt.Sprintf("found %d of the %d replicas that are needed to form a cluster", len(replicas), s.MinReplicas)
 	}
-	if settled < settleFor*s.Interval && s.applies("a stable view") {
+	//fault:forms-before-settling false
+	if settled < settleFor*s.Interval {
 		return "waiting a few seconds for an existing cluster to announce itself"
 	}
 	return ""
@@ -152,10 +158,12 @@ func (s *State) viewObstacle() string {
 	switch sharing := s.sharing(); {
 	case sharing != "":
 		return sharing
+		//fault:failed-lookup-is-a-view false
 	case d.err != nil:
 		return fmt.Sprintf("discovery failed: %v (%s)", d.err, advice)
 	case !s.within(d.at, listedFor):
 		return "waiting for discovery to respond"
+		//fault:unlisted-self-accepted false
 	case !s.listsSelf():
 		return fmt.Sprintf("discovery does not list this replica's address, %s (%s)", s.Address, advice)
 	}

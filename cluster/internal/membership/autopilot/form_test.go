@@ -46,7 +46,7 @@ func TestNoPromiseWhileForming(t *testing.T) {
 
 //fault:restart-forgets-established
 func TestEstablishedClusterRestartsBelowItsMinimum(t *testing.T) {
-	w := newWorld(0, "", func(string, ...any) {})
+	w := newWorld(0, func(string, ...any) {})
 	w.restartBelowMinimum()
 	require.True(t, w.problems == nil, fmt.Sprint("want grants, got ", w.problems))
 }

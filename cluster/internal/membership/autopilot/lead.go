@@ -122,13 +122,14 @@ func (s *State) StepFailed(step planner.Step) {
 // fleet returns the planner's input: the members, and then the spares.
 func (s *State) fleet() *fleet {
 	reports := s.reporting()
-	f := &fleet{Goal: s.Goal, without: s.without}
+	f := &fleet{Goal: s.Goal}
 	for _, c := range s.contacts { // an unconfirmed replica too, which will resume or start over
 		counts := reports[c.Ref] == c || c.Unconfirmed && c.Cluster == s.cluster
 		f.hasSuccessor = f.hasSuccessor || counts && s.isPresent(c) && c.Level >= s.facts.Level
 	}
 	reports[s.Self] = &contact{Report: s.Report(), at: s.now}
-	f.incomplete = s.within(s.term.began, freshFor) && !s.Alone && s.applies("a new leader waits for reports")
+	//fault:plans-without-reports skip
+	f.incomplete = s.within(s.term.began, freshFor) && !s.Alone
 	for _, m := range s.facts.Members {
 		if c := reports[m.Ref]; c != nil {
 			s.describe(&m, c)
@@ -154,14 +155,19 @@ func (s *State) describe(r *Replica, c *contact) {
 	r.Leaving, r.LeavingFor = c.Leaving, c.LeavingFor
 	r.Overdue = c.Leaving != staying && c.LeavingFor+s.now-c.at >= s.Interval ||
 		c.Stopping && isChanging(s.facts.Members)
-	r.Unsound, r.Full = unsound(&c.Report, s.facts.Level, s.facts.Members), c.Full
-	if !s.applies("only sound replicas vote") {
-		r.Unsound = ""
-	}
+	//fault:unsound-replica-votes skip
+	r.Unsound = unsound(&c.Report, s.facts.Level, s.facts.Members)
+	r.Full = c.Full
 	r.Uptime = c.Uptime + s.now - c.at
-	r.Stable = c.Uptime >= stableAfter*s.Interval || !s.applies("promote only stable replicas")
+	r.Stable = s.isStable(c)
 	// A report from an earlier term would not show that the replica has since begun to leave.
 	r.Eligible = c.at >= s.term.began && (!failed || !s.within(failedAt, deadAfter))
+}
+
+// isStable reports whether a replica has run for so long that it is not in a crash loop.
+func (s *State) isStable(c *contact) bool {
+	//fault:unstable-replica-promoted true
+	return c.Uptime >= stableAfter*s.Interval
 }
 
 // isDead reports whether a silent member should be given up. The leader does not wait if the member

@@ -34,9 +34,14 @@ func (s *State) Released() bool {
 	if roster == nil || s.isVoter() {
 		return false
 	}
-	// Until the leader knows that this replica is leaving, it might be promoting it.
 	listed, _ := find(roster.Members, s.Self)
-	return !listed.Voter && (listed.Leaving != staying || !s.applies("leave with the leader's consent"))
+	if listed.Voter {
+		return false
+	}
+	// Until the leader knows that this replica is leaving, it might be promoting it.
+	//
+	//fault:leaves-without-consent true
+	return listed.Leaving != staying
 }
 
 // HandedOver reports whether a stopping replica has no vote, or no replica could take it. Only a

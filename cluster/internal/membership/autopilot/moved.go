@@ -88,7 +88,8 @@ func (s *State) duplication() string {
 
 // doubt says why D2 does not hold, or returns "".
 func (s *State) doubt() string {
-	if s.Alone || !s.applies("a moved directory is checked") {
+	//fault:moved-directory-unchecked true
+	if s.Alone {
 		return ""
 	}
 	if why := s.viewObstacle(); why != "" {
@@ -115,7 +116,8 @@ func (s *State) CheckMove() (resume bool, setAside error) {
 	if !s.Unconfirmed {
 		return false, nil
 	}
-	if s.twin.address != "" && s.applies("a copy is set aside") {
+	//fault:copy-not-set-aside false
+	if s.twin.address != "" {
 		return false, fmt.Errorf("it is a copy: the replica at %s has the same directory", s.twin.address)
 	}
 	for _, c := range s.contacts {
@@ -124,7 +126,8 @@ func (s *State) CheckMove() (resume bool, setAside error) {
 		if c.asked < (freshFor+1)*s.Interval {
 			continue
 		}
-		if c.Roster != nil && s.within(c.at, freshFor) && s.applies("a moved directory is checked") {
+		//fault:moved-directory-unchecked false
+		if c.Roster != nil && s.within(c.at, freshFor) {
 			return false, fmt.Errorf("it was last used at another address, and the fleet works without it: "+
 				"replica %s leads", c.ID)
 		}

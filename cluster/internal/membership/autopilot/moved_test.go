@@ -34,7 +34,7 @@ func TestOriginalReturnsNextToItsCopy(t *testing.T) {
 
 // A replica does not wait for a silent address if its cluster can do without it.
 func TestUnconfirmedReplicaYieldsToALeader(t *testing.T) {
-	w := newWorld(0, "", func(string, ...any) {})
+	w := newWorld(0, func(string, ...any) {})
 	c := w.startFleet(3)
 	old := w.runningVoters(c)[0]
 	w.dns.foreign = true

@@ -84,7 +84,7 @@ func (p *Pilot) finishLeaving(timeout error) error {
 		return fmt.Errorf("%w: this replica is still a member, and keeps its directory: %s", timeout, why)
 	}
 	needed := false
-	p.with(func(s *State) { needed = s.needsDirectory() && s.applies("a survivor keeps its directory") })
+	p.with(func(s *State) { needed = s.needsDirectory() })
 	//fault:survivor-deletes-its-log false
 	if needed {
 		return errKeepsLog
@@ -99,7 +99,8 @@ func (p *Pilot) finishLeaving(timeout error) error {
 func (p *Pilot) Endings() (all []member.Ending) {
 	p.with(func(s *State) {
 		all = slices.DeleteFunc(s.knownEndings(), func(e member.Ending) bool {
-			return e.Quiet > 0 && (e.Lost || e.Cluster != s.facts.Cluster) || !s.applies("an end leaves a record")
+			//fault:end-leaves-no-record true
+			return e.Quiet > 0 && (e.Lost || e.Cluster != s.facts.Cluster)
 		})
 	})
 	for i := range all {

@@ -100,7 +100,8 @@ func (p *Pilot) checkMove(ctx context.Context) error {
 	p.with(func(s *State) { resume, setAside = s.CheckMove() })
 	old := p.node.Record().Address
 	//fault:unlisted-original-is-missed false
-	if resume && p.options.applies("a moved directory is checked") && p.findsOriginal(ctx, old) {
+	//fault:moved-directory-unchecked false
+	if resume && p.findsOriginal(ctx, old) {
 		setAside = fmt.Errorf("it is a copy: the original still runs at %s", old)
 	}
 	if setAside != nil {

@@ -29,7 +29,6 @@ type fleet struct {
 	// hasSuccessor means that another replica is staying, and could apply the log, even if it is
 	// not sound now.
 	hasSuccessor bool
-	without      rule
 }
 
 // next returns the next step toward the goal, if there is one now. It keeps A2 and A3. A leaving
@@ -77,10 +76,9 @@ func (f *fleet) count(is func(Replica) bool) (n int) {
 // because five voters of which two are dead tolerate no failure, and the three alone one.
 func (f *fleet) target(candidate func(Replica) bool) int {
 	n := f.count(candidate) + f.count(keepsVote)
-	if f.without != "silence never shrinks" {
-		ailing := f.count(func(r Replica) bool { return r.Voter && r.Leaving == staying && !remains(r) })
-		n = max(n, min(n+ailing, votersTolerant))
-	}
+	ailing := f.count(func(r Replica) bool { return r.Voter && r.Leaving == staying && !remains(r) })
+	//fault:silence-shrinks-voters skip
+	n = max(n, min(n+ailing, votersTolerant))
 	n = min(n, f.Voters)
 	if n%2 == 0 {
 		return max(0, n-1)
@@ -109,7 +107,8 @@ func (f *fleet) limit() int {
 func (f *fleet) isExposed() bool {
 	kept := f.count(keepsVote)
 	overdue := f.count(func(r Replica) bool { return r.Voter && r.Overdue })
-	return overdue > 0 && kept > 0 && 2*kept <= f.count(isVoter) && f.without != "hand over quickly"
+	//fault:leavers-keep-quorum false
+	return overdue > 0 && kept > 0 && 2*kept <= f.count(isVoter)
 }
 
 func (f *fleet) isHurried() bool {
@@ -158,7 +157,7 @@ func (f *fleet) retireVoter() (_ planner.Step, ok bool) {
 			continue
 		case len(voters) == 1:
 			//fault:last-copy-is-given-up false
-			if f.hasSuccessor && f.without != "keep the last copy" {
+			if f.hasSuccessor {
 				continue
 			}
 			return stepFor(End, r), true
@@ -181,8 +180,8 @@ func (f *fleet) retireVoter() (_ planner.Step, ok bool) {
 // number, nothing is lost.
 func (f *fleet) awaitsVerdict() bool {
 	silent := f.count(func(r Replica) bool { return r.Voter && !r.Alive && !r.Dead })
-	return silent > 0 && !isChanging(f.replicas) && !f.isHurried() && !f.isExposed() &&
-		f.without != "remove the silent first"
+	//fault:live-voter-demoted-first false
+	return silent > 0 && !isChanging(f.replicas) && !f.isHurried() && !f.isExposed()
 }
 
 // compareDispensable orders voters by which should lose its vote first.
@@ -358,7 +357,11 @@ func (f *fleet) checked(action planner.Action, r Replica) (_ planner.Step, ok bo
 		}
 	}
 	step := stepFor(action, r)
-	return step, step.Check(members) == nil || f.without == "keep a quorum"
+	//fault:step-loses-quorum false
+	if step.Check(members) != nil {
+		return step, false
+	}
+	return step, true
 }
 
 func stepFor(action planner.Action, r Replica) planner.Step {

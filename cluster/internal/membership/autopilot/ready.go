@@ -53,7 +53,8 @@ func (s *State) unreadyIn(roster *Roster) string {
 	// A member that restarts while DNS is down must not take its program out of service.
 	inOutage := s.Resumed && s.discovery.err != nil && !member.IsNoSuchName(s.discovery.err)
 	switch {
-	case why != "" && s.applies("only sound replicas are ready"):
+	//fault:unsound-replica-ready false
+	case why != "":
 		return "this replica cannot take a vote: " + why
 	//fault:previous-process-makes-ready false
 	case isMember && (!own.Alive || !s.reached):

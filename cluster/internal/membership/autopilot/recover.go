@@ -28,7 +28,7 @@ func (s *State) DeclareLost(quiet time.Duration) error {
 	switch {
 	case !s.cluster.Known():
 		return fmt.Errorf("this replica knows of no cluster: %s", s.Waiting())
-	case !s.isAdrift():
+	case !s.isLeaderless():
 		return fmt.Errorf("the cluster has had a leader within the last %v", deadAfter*s.Interval)
 	}
 	if s.roster != nil {
@@ -57,7 +57,7 @@ func (s *State) updateKept() {
 		s.unledAt = s.now
 	}
 	//fault:brief-leader-discards-log false
-	if !s.facts.CaughtUp && s.within(s.unledAt, steadyFor) && s.applies("a kept log outlasts a brief leader") {
+	if !s.facts.CaughtUp && s.within(s.unledAt, steadyFor) {
 		return
 	}
 	if s.hasLeader() {
@@ -67,7 +67,7 @@ func (s *State) updateKept() {
 
 // quorumLoss explains why a known cluster has no leader.
 func (s *State) quorumLoss() string {
-	if !s.isAdrift() {
+	if !s.isLeaderless() {
 		return fmt.Sprintf("looking for the leader of cluster %s", s.cluster)
 	}
 	return fmt.Sprintf("cluster %s has no leader, and has probably lost quorum: once its missing voters are known to be "+

@@ -59,7 +59,7 @@ func TestKeptLogOutlastsABriefLeader(t *testing.T) {
 //
 //fault:successor-sorts-by-its-clock
 func TestSuccessorIsYoungerWhateverItsClock(t *testing.T) {
-	w := newWorld(0, "", func(string, ...any) {})
+	w := newWorld(0, func(string, ...any) {})
 	c := w.withoutQuorum()
 	for _, r := range w.replicas {
 		r.skew = -time.Hour

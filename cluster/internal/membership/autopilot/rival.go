@@ -58,10 +58,14 @@ func (s *State) judge() {
 	for _, rival := range s.rivals() {
 		_, decided := s.term.prevails[rival.Cluster]
 		if !decided && compareAge(s.cluster, rival.Cluster) < 0 && !s.within(s.term.began, freshFor) {
-			s.term.prevails[rival.Cluster] = s.term.roster.live() >= rival.Roster.live() ||
-				!s.applies("the larger cluster wins")
+			s.term.prevails[rival.Cluster] = s.isNoSmallerThan(rival.Roster)
 		}
 	}
+}
+
+func (s *State) isNoSmallerThan(rival *Roster) bool {
+	//fault:older-cluster-always-wins true
+	return s.term.roster.live() >= rival.live()
 }
 
 // supersedes reports whether a list of predecessors includes a cluster.

@@ -4,23 +4,23 @@ import (
 	"flag"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 var (
 	histories = flag.Uint64("histories", 300, "number of histories that TestSimulation runs")
-	searched  = flag.Uint64("search", 10_000, "number of histories in which to look for each rule's counterexample")
 	firstSeed = flag.Uint64("seed", 0, "seed of the first history; with -histories=1, its events are logged")
 )
 
-func newWorld(seed uint64, without rule, trace func(string, ...any)) *world {
+func newWorld(seed uint64, trace func(string, ...any)) *world {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	w := &world{rng: rng, now: tick, zones: 1 + rng.IntN(3), steps: 3, faultAt: never, exposedAt: never}
 	w.trace = func(format string, args ...any) { trace("%v: "+format, append([]any{w.now}, args...)...) }
 	w.config = Config{
-		Goal: Goal{Voters: 3 + 2*(rng.IntN(4)/3), Standbys: 2}, MinReplicas: 1, Interval: second, without: without,
+		Goal: Goal{Voters: 3 + 2*(rng.IntN(4)/3), Standbys: 2}, MinReplicas: 1, Interval: second,
 	}
 	w.dns = dns{lagMax: 4 * rng.IntN(3), dropsEarly: rng.IntN(2) == 0, lingering: make(map[string]time.Duration)}
 	w.dns.capped = rng.IntN(4) == 0
@@ -28,8 +28,8 @@ func newWorld(seed uint64, without rule, trace func(string, ...any)) *world {
 }
 
 // simulate runs one history, and returns its violations.
-func simulate(seed uint64, without rule, trace func(string, ...any)) []string {
-	w := newWorld(seed, without, trace)
+func simulate(seed uint64, trace func(string, ...any)) []string {
+	w := newWorld(seed, trace)
 	switch {
 	case seed%3 == 0:
 		w.orderly()
@@ -230,66 +230,57 @@ func TestSimulation(t *testing.T) {
 	}
 	failures := 0
 	for seed := *firstSeed; seed < *firstSeed+*histories && failures < 10; seed++ {
-		if problems := simulate(seed, "", trace); problems != nil {
+		if problems := simulate(seed, trace); problems != nil {
 			t.Errorf("-seed=%d -histories=1: %s", seed, problems[0])
 			failures++
 		}
 	}
 }
 
-// Leaving out any rule must produce a counterexample. The search starts at the seed that last was
-// one.
+// Each of these faults leaves out one rule, and one of these histories then has a violation. If a
+// change to the simulation makes `make faults` miss one, plant it by hand, and add a seed that
+// TestSimulation reports with -histories=10000.
+//
+//fault:unlisted-self-accepted
+//fault:failed-lookup-is-a-view
+//fault:silent-address-ignored
+//fault:known-cluster-ignored
+//fault:forms-before-settling
+//fault:forms-with-too-few
+//fault:forms-without-promises
+//fault:newcomer-not-greeted
+//fault:cluster-not-remembered
+//fault:grants-before-established
+//fault:leaves-without-consent
+//fault:step-loses-quorum
+//fault:silence-shrinks-voters
+//fault:unstable-replica-promoted
+//fault:plans-without-reports
+//fault:rivals-keep-granting
+//fault:loser-leases-ignored
+//fault:loser-leases-not-recorded
+//fault:loser-tokens-ignored
+//fault:live-voter-demoted-first
+//fault:shared-address-unnoticed
+//fault:view-is-last-answer
+//fault:grants-after-pause
+//fault:unsound-replica-votes
+//fault:unsound-replica-ready
+//fault:leavers-keep-quorum
+//fault:last-copy-is-given-up
+//fault:other-clocks-ignored
+//fault:survivor-deletes-its-log
+//fault:older-cluster-always-wins
+//fault:moved-directory-unchecked
+//fault:copy-not-set-aside
+//fault:end-leaves-no-record
+//fault:brief-leader-discards-log
 func TestSimulationNeedsEveryRule(t *testing.T) {
-	for _, test := range []struct {
-		without   rule
-		violation string
-		seed      uint64
-	}{
-		{"listed itself", "has not listed it", 296},
-		{"a failed lookup is no view", "has not listed it", 46},
-		{"all respond", "discovered it true", 79},
-		{"no known cluster", "forms a cluster next to", 97},
-		{"a stable view", "cut off false", 85},
-		{"enough replicas", "forms a cluster next to", 91},
-		{"promises", "cut off false", 380},
-		{"members greet newcomers", "cut off false", 85},
-		{"remember the cluster", "whose leader it has met", 533},
-		{"a new cluster waits for enough replicas", "replicas know of it", 91},
-		{"leave with the leader's consent", "quorum is lost", 24},
-		{"keep a quorum", "has no quorum after", 39},
-		{"silence never shrinks", "fewer voters", 307},
-		{"promote only stable replicas", "quorum is lost", 87},
-		{"a new leader waits for reports", "quorum is lost", 444},
-		{"rivals stop granting", "grants token", 547},
-		{"wait for the loser's leases", "grants token", 31},
-		{"remember the loser's leases", "grants token", 109},
-		{"exceed the loser's tokens", "grants token", 31},
-		{"remove the silent first", "quorum is lost", 271},
-		{"check own addresses", "has not listed it", 19},
-		{"the view unites recent answers", "discovered it true", 79},
-		{"a pause is a restart", "right after a pause", 31},
-		{"only sound replicas vote", "quorum is lost", 7},
-		{"only sound replicas are ready", "cannot reach it", 13},
-		{"hand over quickly", "quorum is lost", 1},
-		{"keep the last copy", "could continue it", 13},
-		{"other clocks count", "follows a wrong clock", 115},
-		{"a survivor keeps its directory", "deletes its log", 319},
-		{"the larger cluster wins", "the working cluster", 37},
-		{"a moved directory is checked", "has two votes", 301},
-		{"a copy is set aside", "still waiting", 133},
-		{"an end leaves a record", "a cluster that has ended", 307},
-		{"a kept log outlasts a brief leader", "the state of", 2179},
+	t.Parallel()
+	for _, seed := range []uint64{
+		1, 7, 13, 19, 24, 31, 37, 39, 46, 79, 85, 87, 91, 97, 109,
+		115, 133, 271, 296, 301, 307, 319, 380, 444, 533, 547, 2179,
 	} {
-		t.Run(string(test.without), func(t *testing.T) {
-			t.Parallel()
-			for seed := test.seed; seed < test.seed+*searched; seed++ {
-				problems := simulate(seed, test.without, func(string, ...any) {})
-				if len(problems) > 0 && strings.Contains(problems[0], test.violation) {
-					t.Logf("%s: seed %d: %s", test.without, seed, problems[0])
-					return
-				}
-			}
-			t.Error("no counterexample")
-		})
+		assert.Empty(t, simulate(seed, func(string, ...any) {}), "-seed=%d -histories=1", seed)
 	}
 }

@@ -38,8 +38,6 @@ type Config struct {
 	Endings []member.Ending
 	// Established means that MinReplicas have known of the directory's cluster.
 	Established bool
-
-	without rule // in tests, a rule to leave out
 }
 
 // Periods, in intervals.
@@ -60,11 +58,6 @@ const (
 
 // contactsMax bounds the reports that a replica keeps. It far exceeds the size of any fleet.
 const contactsMax = 4096
-
-// A rule is a condition that the simulation leaves out to show that it is needed.
-type rule string
-
-func (c *Config) applies(r rule) bool { return c.without != r }
 
 // Facts are what a node knows from its own data directory and from Raft.
 type Facts struct {
@@ -261,10 +254,11 @@ func (s *State) learnCluster(r *Report) {
 	switch {
 	case !r.Cluster.Known() || s.facts.Cluster.Known() && s.facts.Cluster != r.Cluster:
 		return
-	case !s.cluster.Known() && (leads || vouches) && s.applies("remember the cluster"):
+		//fault:cluster-not-remembered false
+	case !s.cluster.Known() && (leads || vouches):
 		s.adopt(r.Cluster)
 		s.leader = r.Leader
-	case leads && s.isAdrift():
+	case leads && s.isLeaderless():
 		s.adopt(r.Cluster)
 	}
 	if leads && r.Cluster == s.cluster {
@@ -337,9 +331,9 @@ func (s *State) SeemsRemoved() bool {
 
 func (s *State) hasLeader() bool { return s.facts.Leader != "" || s.Attached() != nil }
 
-// isAdrift reports whether this replica has been without a leader for so long that it should join
+// isLeaderless reports whether this replica has been without a leader for so long that it should join
 // any cluster that has one.
-func (s *State) isAdrift() bool { return s.cluster.Known() && !s.within(s.leaderAt, deadAfter) }
+func (s *State) isLeaderless() bool { return s.cluster.Known() && !s.within(s.leaderAt, deadAfter) }
 
 func (s *State) isMember() bool { return s.inConfiguration(s.Self) }
 
