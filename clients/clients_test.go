@@ -90,7 +90,7 @@ func dependOn(t *testing.T, roots ...string) {
 func runFiles(t *testing.T, pattern, program string, args ...string) {
 	files, err := filepath.Glob(pattern)
 	require.NoError(t, err)
-	require.True(t, len(files) > 0, "no file matches "+pattern)
+	require.NotEmpty(t, files, "no file matches "+pattern)
 	binary := servers.Program(t)
 	env := append(os.Environ(), "LOCKD="+binary, "TMPDIR="+t.TempDir(), "TEST_SHORT="+testsize.Pick("", "1"))
 	var running sync.WaitGroup

@@ -175,8 +175,8 @@ func TestAttachCommandHasTheWholeAttachment(t *testing.T) {
 	}
 	wantAllSet(t, a)
 	got := attachCommand(a, api.Nonce{})
-	wantEqual(t, "command", got, api.Command{
+	assert.Equal(t, api.Command{
 		Op: api.OpAttach, Nonce: got.Nonce,
 		Session: 1, Seq: 3, Seen: 4, Observed: 5, Secret: api.Secret{6}, Identity: "alice",
-	})
+	}, got, "command")
 }

@@ -47,8 +47,8 @@ func TestUnrestorableSnapshotCostsNothing(t *testing.T) {
 	}
 	w.until("the leader's report", reports(leader))
 	w.want(leader, p.acquire("later", 0), api.StatusOK)
-	require.True(t, leader.raft.Snapshot().Error() != nil, "a snapshot was taken")
-	require.True(t, api.Index(leader.storage.SnapshotIndex()) < poison.Index, "a snapshot has the poison")
+	require.Error(t, leader.raft.Snapshot().Error(), "a snapshot was taken")
+	require.Less(t, api.Index(leader.storage.SnapshotIndex()), poison.Index, "a snapshot has the poison")
 	for range 2 {
 		w.restart(follower)
 		w.until("the follower's report", reports(follower))
@@ -102,9 +102,9 @@ func TestIntactSnapshotIsNotDamaged(t *testing.T) {
 	_, state, err := backup.Read(&saved)
 	require.NoError(t, err)
 	_, held, _ := state.Sizes()
-	wantEqual(t, "locks in the backup", held, 1)
+	assert.Equal(t, 1, held, "locks in the backup")
 
 	_, err = Open(Config{ID: cfg.ID, DataDir: cfg.DataDir, Listen: a.address, ClusterKey: w.key, NoGossip: true})
 	assert.ErrorIs(t, err, ErrBug)
-	require.True(t, !errors.Is(err, ErrCorrupt), "it is reported as corrupt")
+	require.NotErrorIs(t, err, ErrCorrupt, "it is reported as corrupt")
 }

@@ -62,5 +62,5 @@ func TestNodeSamplesTokens(t *testing.T) {
 	n, before := w.leader().internal(), time.Now()
 	token := w.grant("x").Token
 	w.until("the token to be sampled", func() bool { return n.LastTokenAt(time.Now()) == token })
-	require.True(t, n.LastTokenAt(before) < token, "the token counts as issued before its grant")
+	require.Less(t, n.LastTokenAt(before), token, "the token counts as issued before its grant")
 }

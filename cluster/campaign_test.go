@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -19,15 +20,15 @@ func TestLoneVoterCampaignsImmediately(t *testing.T) {
 		start = time.Now()
 	})
 	c := w.all()[0]
-	require.True(t, time.Since(start) < heartbeatTimeoutMax, "a new node has waited for a leader")
+	require.Less(t, time.Since(start), heartbeatTimeoutMax, "a new node has waited for a leader")
 	term := c.raft.CurrentTerm()
 	w.kill(c)
 	w.restart(c)
 	w.ready(c)
-	require.True(t, time.Since(start) < heartbeatTimeoutMax, "a restarted node has waited for a leader")
+	require.Less(t, time.Since(start), heartbeatTimeoutMax, "a restarted node has waited for a leader")
 	c.members.CampaignIfAlone() // must not depose a leader
 	require.NoError(t, c.raft.Barrier(0).Error())
-	wantEqual(t, "term after one restart", c.raft.CurrentTerm(), term+1)
+	assert.Equal(t, term+1, c.raft.CurrentTerm(), "term after one restart")
 }
 
 // The directory might be a copy from before the cluster grew.
@@ -52,7 +53,7 @@ func TestRestartedVoterWithPeersWaitsForALeader(t *testing.T) {
 			w.restart(c)
 			c.resumeAlone() // returns once Raft has received any request to campaign
 			require.ErrorIs(t, c.raft.VerifyLeader().Error(), raft.ErrNotLeader)
-			wantEqual(t, "state", c.raft.State(), raft.Follower)
+			assert.Equal(t, raft.Follower, c.raft.State(), "state")
 		})
 	}
 }
@@ -69,5 +70,5 @@ func TestRestartedMemberWaitsForALeader(t *testing.T) {
 	w.restart(c)
 	c.resumeAlone()
 	require.ErrorIs(t, c.raft.VerifyLeader().Error(), raft.ErrNotLeader)
-	wantEqual(t, "state", c.raft.State(), raft.Follower)
+	assert.Equal(t, raft.Follower, c.raft.State(), "state")
 }

@@ -142,10 +142,10 @@ func TestSeveralIdentities(t *testing.T) {
 	}
 	ended, err := n.internal().EndIdentity(w.ctx(), "bob")
 	require.NoError(t, err)
-	wantEqual(t, "ended", ended, 1)
+	assert.Equal(t, 1, ended, "ended")
 	left, err := n.internal().Clients(w.ctx(), admin.ClientQuery{Limit: -1})
 	require.NoError(t, err)
-	wantEqual(t, "sessions, after the operator's has closed", len(left.Sessions), 2)
+	assert.Len(t, left.Sessions, 2, "sessions, after the operator's has closed")
 }
 
 // Only successes count, each call frees its slot, and a later success does not hide a failure.
@@ -154,9 +154,9 @@ func TestTerminator(t *testing.T) {
 		e := terminator{slots: make(chan struct{}, 1)}
 		e.end(func() (api.Status, error) { return api.StatusNotHeld, nil })
 		e.end(func() (api.Status, error) { return 0, backend.ErrUnknown })
-		wantEqual(t, "continues", e.end(func() (api.Status, error) { return api.StatusOK, nil }), false)
+		assert.False(t, e.end(func() (api.Status, error) { return api.StatusOK, nil }), "continues")
 		e.running.Wait()
-		wantEqual(t, "ended", e.ended, 1)
+		assert.Equal(t, 1, e.ended, "ended")
 		assert.ErrorIs(t, e.failed, backend.ErrUnknown)
 	})
 }

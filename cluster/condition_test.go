@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
@@ -31,10 +32,11 @@ func TestPolicyIsReported(t *testing.T) {
 		},
 	})
 	h := n.ownHealth()
-	wantEqual(t, "policy", h.Condition.Policy, "hash")
-	wantEqual(t, "files", h.Condition.Files, "invalid policy file; the previous version remains in use: one; two?")
-	wantEqual(t, "latest level", h.Condition.Latest, api.LevelLatest)
+	assert.Equal(t, "hash", h.Condition.Policy, "policy")
+	assert.Equal(t, "invalid policy file; the previous version remains in use: one; two?", h.Condition.Files, "files")
+	assert.Equal(t, api.LevelLatest, h.Condition.Latest, "latest level")
 	limit, wanted := n.port.Descriptors()
-	wantEqual(t, "descriptors", [2]int{h.Condition.Descriptors, h.Condition.DescriptorsWanted}, [2]int{limit, wanted})
-	require.True(t, h.Condition.Clock > 0, "no clock reading")
+	assert.Equal(t, [2]int{limit, wanted}, [2]int{h.Condition.Descriptors, h.Condition.DescriptorsWanted},
+		"descriptors")
+	require.Positive(t, h.Condition.Clock, "no clock reading")
 }

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -110,5 +109,5 @@ func TestUnreachableNodesWaitersReturn(t *testing.T) {
 func TestLeaderCountsItselfAsLive(t *testing.T) {
 	only := newTestCluster(t, 1, nil).leader()
 	live, _ := only.liveTags()
-	require.True(t, slices.Contains(live, only.attachNonce().Lo&nodeBits), "the leader's own sessions count as dead")
+	require.Contains(t, live, only.attachNonce().Lo&nodeBits, "the leader's own sessions count as dead")
 }

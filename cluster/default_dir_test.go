@@ -27,7 +27,7 @@ func TestDefaultDirNames(t *testing.T) {
 		require.NoError(t, c.SetDefaults(t.Context(), name))
 		return c.DataDir
 	}
-	require.True(t, dirOf("", ":7600", "10.0.0.1:7600") == dirOf("", "0.0.0.0:7600", "10.0.0.2:7600"),
+	require.Equal(t, dirOf("", "0.0.0.0:7600", "10.0.0.2:7600"), dirOf("", ":7600", "10.0.0.1:7600"),
 		"the directory depends on the advertised address")
 	seen := make(map[string]bool)
 	for _, node := range [][2]string{
@@ -35,7 +35,7 @@ func TestDefaultDirNames(t *testing.T) {
 		{"a/b", ":7600"}, {"a-b", ":7600"}, {"", "127.0.0.1:0"}, {"", "127.0.0.1:0"},
 	} {
 		dir := dirOf(node[0], node[1], "10.0.0.1:7600")
-		require.True(t, !seen[dir], fmt.Sprintf("%q shares %s with another node", node, dir))
+		require.False(t, seen[dir], "%q shares %s with another node", node, dir)
 		seen[dir] = true
 	}
 }
@@ -70,7 +70,7 @@ func openOnce(c Config) (aside bool, err error) {
 
 func inDir(t *testing.T, c Config, pattern string) string {
 	paths, _ := filepath.Glob(filepath.Join(c.DataDir, pattern))
-	require.True(t, len(paths) == 1, fmt.Sprint(pattern, " matches ", paths))
+	require.Len(t, paths, 1, fmt.Sprint(pattern, " matches ", paths))
 	return paths[0]
 }
 

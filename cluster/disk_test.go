@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
 	"github.com/lockd-io/lockd/test/kit/logtest"
 	"github.com/lockd-io/lockd/test/kit/waitfor"
@@ -27,7 +29,7 @@ func TestDiskSpaceChanges(t *testing.T) {
 	} {
 		n.adaptToSpace(before, c.space)
 		before = c.space
-		wantEqual(t, c.logged, n.raft.ReloadableConfig().TrailingLogs, c.trailing)
+		assert.Equal(t, c.trailing, n.raft.ReloadableConfig().TrailingLogs, c.logged)
 		waitfor.Condition(t, c.logged, func() bool { return strings.Contains(log.String(), c.logged) })
 	}
 }

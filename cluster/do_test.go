@@ -37,6 +37,6 @@ func TestSessionlessCommands(t *testing.T) {
 		{Op: api.OpWrite}:                              true,
 		{Op: api.OpKeyspace}:                           true,
 	} {
-		wantEqual(t, c.Op.String(), isSessionless(c), want)
+		assert.Equal(t, want, isSessionless(c), c.Op.String())
 	}
 }

@@ -273,7 +273,7 @@ func TestFleetRecoversWithWrongClock(t *testing.T) {
 				all[i] = n
 			}
 			waitfor.Condition(t, "the restore", func() bool { return len(all[0].members.Members()) > 1 })
-			require.True(t, len(all[0].machine.Predecessors()) == 1, "nothing was restored")
+			require.Len(t, all[0].machine.Predecessors(), 1, "nothing was restored")
 			if last := all[0].machine.View().LastToken(); last < fsm.FloorAt(now) || tokenLead(last, now) > leadTolerated {
 				t.Errorf("the counter is at %v, want about %v", last, fsm.FloorAt(now))
 			}

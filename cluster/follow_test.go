@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -125,7 +126,7 @@ func TestWatchHasOnlyItsPrefix(t *testing.T) {
 	for events, err := range w.leader().Watch(w.ctx(), "mine/", first.Index-1) {
 		require.NoError(t, err)
 		if len(events.All) > 0 {
-			wantEqual(t, "the first change", events.All[0].Name, "mine/x")
+			assert.Equal(t, "mine/x", events.All[0].Name, "the first change")
 			return
 		}
 	}

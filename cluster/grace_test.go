@@ -68,7 +68,7 @@ func TestReadyAfterGracePeriod(t *testing.T) {
 	}
 	w.until("the countdown", func() bool { return status().Grace < first.Grace })
 	assert.NoError(t, a.WaitReady(w.ctx()))
-	wantEqual(t, "the rest of the grace period", status().Grace, 0)
+	assert.Zero(t, status().Grace, "the rest of the grace period")
 }
 
 // keyspaceRequest sends a request to the keyspace.
@@ -118,7 +118,7 @@ func TestRestoreWithALongLease(t *testing.T) {
 	_, state, err := backup.Read(bytes.NewReader(w.save(w.leader())))
 	require.NoError(t, err)
 	_, done := backup.Recovery("old", state, admin.Restore{})
-	wantEqual(t, "the grace period", done.Quiet, lockapi.DefaultTTL)
+	assert.Equal(t, lockapi.DefaultTTL, done.Quiet, "the grace period")
 }
 
 // A new cluster has its guarded names before its first client, which then waits for the Redis key.

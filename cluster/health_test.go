@@ -78,5 +78,5 @@ func TestHealthHasTheNodesProblem(t *testing.T) {
 	require.NoError(t, err)
 	w.until("the problem to be reported", func() bool { return n.ownHealth().Waiting == "bad file" })
 	wantAllSet(t, n.internal().Health(w.ctx())[0], "Behind", "DiskLow", "ClientCertificates")
-	require.True(t, n.Metrics().DiskFree > 0, "the metrics lack the free space")
+	require.Positive(t, n.Metrics().DiskFree, "the metrics lack the free space")
 }

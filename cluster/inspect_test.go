@@ -35,7 +35,7 @@ func TestUntrustedStateIsNotRead(t *testing.T) {
 
 	own := n.machine.Facts().Chain
 	q := peers.Request{Kind: peers.RequestCompare, Check: fsm.Check{Index: own.Index, Hash: own.Hash + 1}}
-	wantEqual(t, "reply", n.respond(w.ctx(), member.Ref{ID: "a"}, q), peers.Reply{Check: own, Witness: true})
+	assert.Equal(t, peers.Reply{Check: own, Witness: true}, n.respond(w.ctx(), member.Ref{ID: "a"}, q), "reply")
 	wantReads(backend.ErrUnavailable)
 	_, err := n.propose(nil)()
 	assert.ErrorIs(t, err, backend.ErrUnavailable, "a proposal")
@@ -73,5 +73,5 @@ func TestCurrentReadsNeedALeader(t *testing.T) {
 func TestUnknownDigestIsRefused(t *testing.T) {
 	q := peers.Request{Kind: peers.RequestDigest, Check: fsm.Check{Index: 9}}
 	r := openEmpty(t, Config{}).respond(t.Context(), member.Ref{ID: "b"}, q)
-	wantEqual(t, "refusal", r.Refusal.Code, peers.RefusedUnavailable)
+	assert.Equal(t, peers.RefusedUnavailable, r.Refusal.Code, "refusal")
 }

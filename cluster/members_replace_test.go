@@ -30,13 +30,15 @@ func TestJoinAtADeadMembersAddress(t *testing.T) {
 			return node.Alive
 		})
 		old, known := at.members.Nodes().Find(dead.id)
-		require.True(t, known && !old.Alive, "the dead member is unknown or alive")
+		require.True(t, known, "the dead member is unknown or alive")
+		require.False(t, old.Alive, "the dead member is unknown or alive")
 		for _, h := range at.internal().Health(w.ctx()) {
 			require.True(t, h.ID != dead.id || !h.Responded, "the dead member has responded")
 		}
 	}
 	w.mustChange(added, admin.MemberChange{Action: admin.ReplaceMember, Old: dead.id, ID: "d", Address: added.address})
-	require.True(t, leader.isVoter("d") && len(leader.members.Members()) == 3, "the member was not replaced")
+	require.True(t, leader.isVoter("d"), "the member was not replaced")
+	require.Len(t, leader.members.Members(), 3, "the member was not replaced")
 	w.grants(added)
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
@@ -129,18 +130,18 @@ func TestMetricsHaveTheMachinesCounts(t *testing.T) {
 	metrics, counts := n.Metrics(), n.machine.Counts()
 	for field, want := range reflect.ValueOf(counts).Fields() {
 		if got := reflect.ValueOf(metrics).FieldByName(field.Name); got.IsValid() {
-			wantEqual(t, field.Name, got.Interface(), want.Interface())
+			assert.Equal(t, want.Interface(), got.Interface(), field.Name)
 		}
 	}
-	wantEqual(t, "keys and leases", [2]int{metrics.Keys, metrics.Leases}, [2]int{1, 2})
-	require.True(t, metrics.EntryStepsMax > 0, "no entry has a cost")
+	assert.Equal(t, [2]int{1, 2}, [2]int{metrics.Keys, metrics.Leases}, "keys and leases")
+	require.Positive(t, metrics.EntryStepsMax, "no entry has a cost")
 }
 
 func TestAttachedSessionsAreCounted(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	n := w.leader()
 	w.open(n, time.Hour).attach(n, w.ctx(), 1)
-	wantEqual(t, "attached", n.Metrics().Attached, 1)
+	assert.Equal(t, 1, n.Metrics().Attached, "attached")
 }
 
 func TestPendingCommandsAreCounted(t *testing.T) {

@@ -29,9 +29,9 @@ func TestForceReleaseIsConditional(t *testing.T) {
 		})
 		return forced
 	}
-	wantEqual(t, "another session", force(other.Session, 0), admin.Forced{})
-	wantEqual(t, "another token", force(0, other.Token), admin.Forced{})
-	wantEqual(t, "the holder", force(held.Session, held.Token), admin.Forced{Grants: 1, Token: held.Token})
+	assert.Equal(t, admin.Forced{}, force(other.Session, 0), "another session")
+	assert.Equal(t, admin.Forced{}, force(0, other.Token), "another token")
+	assert.Equal(t, admin.Forced{Grants: 1, Token: held.Token}, force(held.Session, held.Token), "the holder")
 }
 
 func TestBackupsNameTheirOrigin(t *testing.T) {
@@ -70,8 +70,8 @@ func TestOnlyTheSameRestoreIsARetry(t *testing.T) {
 		return commands[0].Nonce
 	}
 	first := nonce("old", admin.Restore{})
-	wantEqual(t, "a retry", nonce("old", admin.Restore{}), first)
-	require.True(t, nonce("other", admin.Restore{}) != first, "the cluster is ignored")
-	require.True(t, nonce("old", admin.Restore{MinToken: 9}) != first, "the token is ignored")
-	require.True(t, nonce("old", admin.Restore{LongestTTL: time.Hour}) != first, "the TTL is ignored")
+	assert.Equal(t, first, nonce("old", admin.Restore{}), "a retry")
+	require.NotEqual(t, first, nonce("other", admin.Restore{}), "the cluster is ignored")
+	require.NotEqual(t, first, nonce("old", admin.Restore{MinToken: 9}), "the token is ignored")
+	require.NotEqual(t, first, nonce("old", admin.Restore{LongestTTL: time.Hour}), "the TTL is ignored")
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/test/kit/porttest"
@@ -42,12 +43,12 @@ func testGuess(t *testing.T, dir string) {
 	}
 	require.ErrorIs(t, run(), ErrRetired)
 	require.NoError(t, run())
-	wantEqual(t, "the corrected address", c.Advertise, listed)
+	assert.Equal(t, listed, c.Advertise, "the corrected address")
 
 	c = given
 	c.Discover = func(context.Context) ([]string, error) { return nil, context.DeadlineExceeded }
 	require.NoError(t, c.SetDefaults(t.Context(), ""))
-	wantEqual(t, "the address after a restart", c.Advertise, listed)
+	assert.Equal(t, listed, c.Advertise, "the address after a restart")
 }
 
 // The only voter moves to a host with two networks, and commits its guess before it is listed.
@@ -68,7 +69,7 @@ func TestOnlyVoterCorrectsItsGuess(t *testing.T) {
 
 	n.correctGuess([]string{listed})
 	require.NoError(t, c.SetDefaults(t.Context(), ""))
-	wantEqual(t, "the corrected address", c.Advertise, listed)
+	assert.Equal(t, listed, c.Advertise, "the corrected address")
 }
 
 // Otherwise a change in DNS would restart the only voter of a working cluster.

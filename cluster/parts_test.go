@@ -28,13 +28,6 @@ func openEmpty(t *testing.T, c Config) *Node {
 	return n
 }
 
-func wantEqual[T any](t *testing.T, what string, got, want T) {
-	t.Helper()
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("%s: got %+v, want %+v", what, got, want)
-	}
-}
-
 // wantAllSet fails the test if a struct has a zero field other than the optional ones.
 func wantAllSet(t *testing.T, value any, optional ...string) {
 	t.Helper()
@@ -63,16 +56,18 @@ func TestConfigReachesEveryComponent(t *testing.T) {
 	wantAllSet(t, n.raftOptions(), "NoElections") // only for a default directory that has moved
 	wantAllSet(t, n.driver.Options, "Passive")    // only with Voters
 	wantAllSet(t, n.newProposer().Options, "InboxBytes")
-	wantEqual(t, "snapshot bytes", n.machine.SnapshotBytes, 1<<20)
-	wantEqual(t, "snapshot interval", n.raftOptions().SnapshotInterval, 2*time.Hour)
-	wantEqual(t, "trailing logs", n.raftOptions().TrailingLogs, 77)
+	assert.EqualValues(t, 1<<20, n.machine.SnapshotBytes, "snapshot bytes")
+	assert.Equal(t, 2*time.Hour, n.raftOptions().SnapshotInterval, "snapshot interval")
+	assert.EqualValues(t, 77, n.raftOptions().TrailingLogs, "trailing logs")
 
 	ofTransport := reflect.ValueOf(n.raftTransport).Elem().FieldByName("layer").Elem().FieldByName("Options")
 	for field, v := range ofTransport.Fields() {
-		require.True(t, !v.IsZero(), "the transport lacks "+field.Name)
+		require.False(t, v.IsZero(), "the transport lacks "+field.Name)
 	}
-	wantEqual(t, "the timeout of a Raft call", time.Duration(ofTransport.FieldByName("Timeout").Int()), 4*time.Minute)
-	wantEqual(t, "the timeout of a vote", time.Duration(ofTransport.FieldByName("VoteTimeout").Int()), 10*time.Minute)
+	assert.Equal(t, 4*time.Minute, time.Duration(ofTransport.FieldByName("Timeout").Int()),
+		"the timeout of a Raft call")
+	assert.Equal(t, 10*time.Minute, time.Duration(ofTransport.FieldByName("VoteTimeout").Int()),
+		"the timeout of a vote")
 }
 
 func TestClusterHasEveryCapability(t *testing.T) {
@@ -93,9 +88,9 @@ func TestRefusedProposalsAreMarkedAndCounted(t *testing.T) {
 	for cause, refused := range map[error]bool{raft.ErrEnqueueTimeout: true, raft.ErrLeadershipLost: false} {
 		_, err := n.committed(time.Now(), failedProposal{err: cause})
 		assert.ErrorIs(t, err, cause)
-		wantEqual(t, cause.Error(), errors.Is(err, leader.ErrRefused), refused)
+		assert.Equal(t, refused, errors.Is(err, leader.ErrRefused), cause.Error())
 	}
-	wantEqual(t, "refused proposals", n.internal().Metrics().ProposalsRefused, 1)
+	assert.EqualValues(t, 1, n.internal().Metrics().ProposalsRefused, "refused proposals")
 }
 
 func TestWriteTimeIsReported(t *testing.T) {
@@ -103,6 +98,6 @@ func TestWriteTimeIsReported(t *testing.T) {
 	for range writesMeasured {
 		n.observeWrite(time.Millisecond)
 	}
-	wantEqual(t, "the metric", n.internal().Metrics().WriteTime, time.Millisecond)
-	wantEqual(t, "the condition", n.condition().WriteTime, time.Millisecond)
+	assert.Equal(t, time.Millisecond, n.internal().Metrics().WriteTime, "the metric")
+	assert.Equal(t, time.Millisecond, n.condition().WriteTime, "the condition")
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
@@ -37,7 +38,7 @@ func TestSlowDiskDoesNotLead(t *testing.T) {
 	}
 	first.writeTime.Store(int64(time.Second))
 	time.Sleep(5 * wait.Beat)
-	wantEqual(t, "transfers during a change", first.Metrics().Placements, 0)
+	assert.Zero(t, first.Metrics().Placements, "transfers during a change")
 	first.members.Lock.Release(false, first.now())
 	second := w.successorOf(first)
 	first.writeTime.Store(0)
@@ -58,12 +59,12 @@ func TestTransferPicksTheBestPlaced(t *testing.T) {
 	w.nodes[successors[0].ID].writeTime.Store(int64(time.Second))
 	w.awaitReports(leader)
 	require.NoError(t, leader.Transfer(w.ctx()))
-	wantEqual(t, "the successor", w.successorOf(leader).id, successors[1].ID)
-	wantEqual(t, "the reason", leader.prober.LastMove().Reason, placement.Requested)
+	assert.Equal(t, successors[1].ID, w.successorOf(leader).id, "the successor")
+	assert.Equal(t, placement.Requested, leader.prober.LastMove().Reason, "the reason")
 
 	again := admin.MemberChange{Action: admin.TransferLeadership, ID: successors[1].ID}
 	require.NoError(t, leader.ChangeMembers(w.ctx(), again, func(string) {}))
-	wantEqual(t, "the leader", w.leader().id, successors[1].ID)
+	assert.Equal(t, successors[1].ID, w.leader().id, "the leader")
 }
 
 func TestPreferredVoterLeads(t *testing.T) {
@@ -109,7 +110,7 @@ func TestBlockedLeaderTransfersOnRequest(t *testing.T) {
 	require.NoError(t, ctx.Err())
 	move := blocked.prober.LastMove().Number
 	require.NoError(t, blocked.Transfer(ctx))
-	wantEqual(t, "the last move", blocked.prober.LastMove().Number, move)
+	assert.Equal(t, move, blocked.prober.LastMove().Number, "the last move")
 }
 
 // An operator drains the preferred voter, and then restarts the next leader.
@@ -127,5 +128,5 @@ func TestRespiteOutlastsTheNextTransfer(t *testing.T) {
 	w.awaitReports(second)
 	w.until("c's report", func() bool { return second.prober.Reports()["c"].Resting })
 	require.NoError(t, second.Transfer(w.ctx()))
-	require.True(t, w.successorOf(second) != preferred, "the drained voter leads again")
+	require.NotSame(t, preferred, w.successorOf(second), "the drained voter leads again")
 }

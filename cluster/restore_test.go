@@ -154,7 +154,7 @@ func TestRestoreIntoIdleCluster(t *testing.T) {
 	w.want(a, p.release(before.Grant), api.StatusOK)
 	require.ErrorIs(t, restore(file, false), backend.ErrRefused, "without force")
 	require.ErrorIs(t, restore(w.save(a), true), backend.ErrRefused, "its own backup")
-	require.True(t, !a.machine.View().Unrestored(), "the cluster has stopped granting")
+	require.False(t, a.machine.View().Unrestored(), "the cluster has stopped granting")
 	require.NoError(t, restore(file, true))
 	require.NoError(t, restore(file, false), "a retry")
 	wantHigher(t, before, w.grant("x"))

@@ -32,7 +32,7 @@ func TestSnapshotByCountKeepsItsEntries(t *testing.T) {
 	}
 	writing.Wait()
 	w.until("a snapshot", func() bool { return len(kept) > 0 })
-	wantEqual(t, "trailing entries", <-kept, machine.SnapshotEntries)
+	assert.EqualValues(t, machine.SnapshotEntries, <-kept, "trailing entries")
 	w.until("the configured number of trailing entries", func() bool {
 		return c.raft.ReloadableConfig().TrailingLogs == trailingLogsDefault
 	})
@@ -41,5 +41,5 @@ func TestSnapshotByCountKeepsItsEntries(t *testing.T) {
 func TestLowDiskOverridesASnapshotsTrailingEntries(t *testing.T) {
 	n := openEmpty(t, Config{})
 	n.changeRetention(func(r *retention) { r.diskLow, r.wanted = true, machine.SnapshotEntries })
-	wantEqual(t, "trailing entries", n.raft.ReloadableConfig().TrailingLogs, lowTrailingLogs)
+	assert.EqualValues(t, lowTrailingLogs, n.raft.ReloadableConfig().TrailingLogs, "trailing entries")
 }

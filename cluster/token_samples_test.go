@@ -17,7 +17,7 @@ func TestTokenSamplesWrapAround(t *testing.T) {
 		a.sampleToken(api.Token(i), time.Duration(i)*settleTime)
 	}
 	const oldest = last - tokenSamplesMax + 1
-	require.True(t, len(a.tokens) == tokenSamplesMax, "the samples are not bounded")
-	require.True(t, a.lastTokenAt(oldest*settleTime) == oldest, "a recent sample is missing")
-	require.True(t, a.lastTokenAt(oldest*settleTime-1) == 0, "a token counts as older than it is")
+	require.Len(t, a.tokens, tokenSamplesMax, "the samples are not bounded")
+	require.EqualValues(t, oldest, a.lastTokenAt(oldest*settleTime), "a recent sample is missing")
+	require.Zero(t, a.lastTokenAt(oldest*settleTime-1), "a token counts as older than it is")
 }

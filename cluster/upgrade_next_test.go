@@ -156,7 +156,7 @@ func TestUpgradeIsLearnedBeforeARejection(t *testing.T) {
 	assert.ErrorIs(t, err, backend.ErrUnavailable, "Do")
 	submitted := make(chan error, 1)
 	n.internal().Submit(c, func(key api.Key, _ api.Result, err error) {
-		wantEqual(t, "key", key, c.Key())
+		require.Equal(t, c.Key(), key)
 		submitted <- err
 	})
 	assert.ErrorIs(t, <-submitted, backend.ErrUnavailable, "Submit")
@@ -199,13 +199,13 @@ func TestUpgradeLeavesOldReplicaUnready(t *testing.T) {
 	old := startReplica(t, "old", testHooks{knows: api.LevelFirst}, current)
 	waitfor.Condition(t, "the explanations", func() bool {
 		err := old.internal().Readiness()
-		require.True(t, err != nil, "the replica is ready")
+		require.Error(t, err, "the replica is ready")
 		return strings.Contains(err.Error(), why) &&
 			strings.Contains(current.log.String(), why) && strings.Contains(old.log.String(), why)
 	})
-	wantEqual(t, "cluster", old.pilot.Status().Cluster, current.identity.ClusterID())
+	require.Equal(t, current.identity.ClusterID(), old.pilot.Status().Cluster)
 	require.NoError(t, current.Stop(t.Context()))
-	require.True(t, !strings.Contains(current.log.String(), "old joins"), "the leader tried to add it")
+	require.NotContains(t, current.log.String(), "old joins", "the leader tried to add it")
 }
 
 // A testReplica is a node with an autopilot, which poses as some build.

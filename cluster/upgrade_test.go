@@ -22,8 +22,8 @@ func TestAnotherNodeDoesNotRespondForAMember(t *testing.T) {
 	require.NoError(t, a.raft.AddNonvoter(absent.Server(), absent.Raft(), 0, 0).Error())
 	u, err := a.Finalize(w.ctx(), false)
 	assert.ErrorIs(t, err, backend.ErrRefused)
-	wantEqual(t, "levels", u.Nodes, []admin.NodeLevel{{ID: "a", Latest: api.LevelLatest}, {ID: "absent"}})
-	wantEqual(t, "health", a.internal().Health(w.ctx())[1], admin.NodeHealth{ID: "absent"})
-	wantEqual(t, "voters", a.Metrics().Voters, 1)
-	wantEqual(t, "who decides a mismatch", a.voterIDs(), []string{"a"})
+	assert.Equal(t, []admin.NodeLevel{{ID: "a", Latest: api.LevelLatest}, {ID: "absent"}}, u.Nodes, "levels")
+	assert.Equal(t, admin.NodeHealth{ID: "absent"}, a.internal().Health(w.ctx())[1], "health")
+	assert.Equal(t, 1, a.Metrics().Voters, "voters")
+	assert.Equal(t, []string{"a"}, a.voterIDs(), "who decides a mismatch")
 }

@@ -77,7 +77,7 @@ func TestTutorial(t *testing.T) {
 	if want := r.next("text"); strings.TrimSpace(duplicates) != want {
 		t.Errorf("got %s duplicate invoices; want %s", duplicates, want)
 	}
-	require.True(t, len(r.blocks) == 0, fmt.Sprintf("want a step for each of the remaining blocks: %q", r.blocks))
+	require.Empty(t, r.blocks, "want a step for each of the remaining blocks: %q", r.blocks)
 }
 
 func read(t *testing.T, path string) string {
@@ -128,10 +128,10 @@ func newReader(t *testing.T) *reader {
 // next returns the text of the page's next block.
 func (r *reader) next(language string) string {
 	r.t.Helper()
-	require.True(r.t, len(r.blocks) > 0, "want another block of "+language)
+	require.NotEmpty(r.t, r.blocks, "want another block of "+language)
 	block := r.blocks[0]
 	r.blocks = r.blocks[1:]
-	require.True(r.t, block[1] == language, fmt.Sprintf("want a block of %s, got %s", language, block[0]))
+	require.Equal(r.t, language, block[1], "want a block of %s, got %s", language, block[0])
 	return block[2]
 }
 
@@ -139,9 +139,9 @@ func (r *reader) next(language string) string {
 func (r *reader) save(name string) {
 	r.t.Helper()
 	code := r.next("go") + "\n"
-	require.True(r.t, strings.Contains(r.page, "`"+name+"`:\n\n```go\n"+code), "want the page to name "+name)
+	require.Contains(r.t, r.page, "`"+name+"`:\n\n```go\n"+code, "want the page to name "+name)
 	_, example, _ := strings.Cut(read(r.t, "billing/"+name), "package main")
-	require.True(r.t, code == "package main"+example, "want the same "+name+" in the page and in examples/billing")
+	require.Equal(r.t, "package main"+example, code, "want the same "+name+" in the page and in examples/billing")
 	require.NoError(r.t, os.WriteFile(filepath.Join(r.dir, name), []byte(code), 0o600))
 }
 
@@ -197,7 +197,7 @@ func matches(output, shown string) bool {
 
 func (r *reader) expect(output, shown string) {
 	r.t.Helper()
-	require.True(r.t, matches(output, shown), fmt.Sprintf("got\n%s\nwant\n%s", output, shown))
+	require.True(r.t, matches(output, shown), "got\n%s\nwant\n%s", output, shown)
 }
 
 // await returns the replica that prints what the page shows.

@@ -26,7 +26,7 @@ func successorOf(t testing.TB, s *State) *State {
 	next := New()
 	for _, c := range recoveryOf(backupOf(t, s), 1, 0) {
 		out := next.Apply(next.applied+1, 1, &Entry{Term: 1, Commands: []api.Command{c}})
-		require.True(t, out[0].Result.Status == api.StatusOK, "a part of the backup is rejected")
+		require.Equal(t, api.StatusOK, out[0].Result.Status, "a part of the backup is rejected")
 		require.NoError(t, next.Check())
 	}
 	return next
@@ -58,7 +58,7 @@ func TestBackupHasNoCredentials(t *testing.T) {
 			t.Errorf("the backup has %s; want none", what)
 		}
 	}
-	require.True(t, bytes.Equal(backupBytes(t, s), backupBytes(t, restored(t, s))), "equal states have different backups")
+	require.Equal(t, backupBytes(t, restored(t, s)), backupBytes(t, s), "equal states have different backups")
 }
 
 // What a backup has in place of a proof is no proof, and the real one keeps working.
@@ -68,7 +68,7 @@ func TestHashesAreNoProofs(t *testing.T) {
 		"s1#3 acquire run job=report")
 	old := backupOf(t, s)
 	hash, run := old.grant(0, 1).proof, old.job("report").Runs[0]
-	require.True(t, hash.value != old.grant(0, 2).proof.value, "equal proofs have equal hashes")
+	require.NotEqual(t, old.grant(0, 2).proof.value, hash.value, "equal proofs have equal hashes")
 	s = successorOf(t, successorOf(t, s))
 	id := play(t, s, "open b").Session
 	release := func(seq int, proof uint64) api.Status {
@@ -108,7 +108,7 @@ func TestRecoveryFromHistories(t *testing.T) {
 			}
 		}
 	}
-	require.True(t, carried > 100, "too few holds were carried to test anything")
+	require.Greater(t, carried, 100, "too few holds were carried to test anything")
 }
 
 // The largest values fit in the commands of a recovery, and a grant's names can be in two of them.

@@ -38,10 +38,13 @@ func TestCacheCombinations(t *testing.T) {
 		locker.Lock()
 		time.Sleep(time.Second)
 		locker.Unlock()
-		require.True(t, client.CacheStats() == lockapi.CacheStats{Cached: 1, LocalAcquires: 4}, "an acquire was not local")
+		require.Equal(t, lockapi.CacheStats{Cached: 1, LocalAcquires: 4}, client.CacheStats(),
+			"an acquire was not local")
 		holders, err := m.Holders(w.Ctx)
 		require.NoError(t, err)
-		require.True(t, len(holders) == 1 && holders[0].Cached && !holders[0].Wanted, "it is not listed as cached")
+		require.Len(t, holders, 1, "it is not listed as cached")
+		require.True(t, holders[0].Cached, "it is not listed as cached")
+		require.False(t, holders[0].Wanted, "it is not listed as cached")
 	})
 }
 
@@ -57,6 +60,6 @@ func TestBackendWithoutCaching(t *testing.T) {
 		line.Forget()
 		g.Wanted()
 		time.Sleep(time.Second)
-		require.True(t, len(line.Sent()) == 0, "Wanted has sent a command")
+		require.Empty(t, line.Sent(), "Wanted has sent a command")
 	})
 }

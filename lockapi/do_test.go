@@ -25,7 +25,7 @@ func (w *world) forceRelease(name string) {
 	operator, _ := w.Agent()
 	r, err := operator.Force(w.Ctx, name, 0, 0, 0)
 	require.NoError(w.T, err)
-	require.True(w.T, r.Status == api.StatusOK, "force release: "+r.Status.String())
+	require.Equal(w.T, api.StatusOK, r.Status, "force release: "+r.Status.String())
 }
 
 // uncalled returns a function that Do must not call.
@@ -43,8 +43,9 @@ func TestDoHoldsWhatEachHandleNames(t *testing.T) {
 			return func(ctx context.Context, token lockapi.Token) error {
 				holders, err := c.Mutex("a").Holders(ctx)
 				require.NoError(t, err)
-				require.True(t, len(holders) == 1 && holders[0].Token == token, "the token is not the holder's")
-				require.True(t, holders[0].Mode == mode, "the lock is not held as "+string(mode))
+				require.Len(t, holders, 1, "the token is not the holder's")
+				require.Equal(t, token, holders[0].Token, "the token is not the holder's")
+				require.Equal(t, mode, holders[0].Mode, "the lock is not held as "+string(mode))
 				return nil
 			}
 		}
@@ -95,11 +96,11 @@ func TestDoReleasesAndReportsTheRunHoweverItEnds(t *testing.T) {
 					})
 				}()
 				w.WantIdle("a")
-				require.True(t, got == any(c.want), "the result was changed")
-				require.True(t, work.Err() != nil, "the context outlives the grant")
+				require.Equal(t, any(c.want), got, "the result was changed")
+				require.Error(t, work.Err(), "the context outlives the grant")
 				recorded, err := client.Job(w.Ctx, "a")
 				require.NoError(t, err)
-				require.True(t, recorded.Runs[0].Result == c.recorded, "recorded as "+string(recorded.Runs[0].Result))
+				require.Equal(t, c.recorded, recorded.Runs[0].Result, "recorded as "+string(recorded.Runs[0].Result))
 			})
 		})
 	}
@@ -130,7 +131,7 @@ func TestDoReportsALoss(t *testing.T) {
 					return result
 				})
 				assert.ErrorIs(t, err, lockapi.ErrLost)
-				require.True(t, errors.Is(err, errWork) == (result != nil), "the function's error is not inspectable")
+				require.Equal(t, result != nil, errors.Is(err, errWork), "the function's error is not inspectable")
 			})
 		}
 	}
@@ -214,7 +215,7 @@ func TestDoDerivesANestedContext(t *testing.T) {
 		defer cancel(nil)
 		require.NoError(t, c.Mutex("outer").Do(caller, func(ctx context.Context, _ lockapi.Token) error {
 			return c.Mutex("inner").Do(ctx, func(ctx context.Context, _ lockapi.Token) error {
-				require.True(t, ctx.Value(key{}) == "value", "the caller's values are missing")
+				require.Equal(t, "value", ctx.Value(key{}), "the caller's values are missing")
 				assert.ErrorIs(t, c.Mutex("outer").Do(ctx, uncalled(t)), lockapi.ErrDeadlock)
 				assert.ErrorIs(t, c.Mutex("inner").Do(ctx, uncalled(t)), lockapi.ErrDeadlock)
 				cancel(errWork)

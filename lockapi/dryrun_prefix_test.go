@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -17,7 +18,7 @@ func TestDryRunReadsEveryPageBelowAPrefix(t *testing.T) {
 		pages := 0
 		c := w.clientOf(&canned{Backend: w.Machine, view: func(q backend.Query) backend.View {
 			pages++
-			require.True(t, pages < 20, "the listing does not advance")
+			require.Less(t, pages, 20, "the listing does not advance")
 			q.Limit = 1
 			v, err := w.Machine.Inspect(w.Ctx, q)
 			require.NoError(t, err)
@@ -29,7 +30,7 @@ func TestDryRunReadsEveryPageBelowAPrefix(t *testing.T) {
 			w.Acquire(c.Mutex(held))
 			got, err := c.All(lockapi.Prefix("p/")).DryRun(w.Ctx)
 			require.NoError(t, err)
-			wantEqual(t, got.Free, held == "elsewhere")
+			assert.Equal(t, held == "elsewhere", got.Free)
 		}
 	})
 }
@@ -45,20 +46,20 @@ func TestDryRunPassesOnlyItsOwnHolds(t *testing.T) {
 		permit := c.All(lockapi.Permits("s", 1, 1)).WithOwner("me")
 		w.Take(permit.Acquire)
 		w.Take(c.RWMutex("read").WithOwner("me").RAcquire)
-		for i, test := range []struct {
+		for name, test := range map[string]struct {
 			locks *lockapi.All
 			free  bool
 		}{
-			{c.All(lockapi.Exclusive("p/a")).WithOwner("me"), true},
-			{c.All(lockapi.Exclusive("p/a")).WithOwner("you"), false},
-			{c.All(lockapi.Exclusive("manual")).WithHoldKey("key"), true},
-			{c.All(lockapi.Exclusive("manual")).WithHoldKey("other"), false},
-			{c.All(lockapi.Shared("manual")).WithHoldKey("key"), false},
-			{c.All(lockapi.Exclusive("read")).WithOwner("me"), false},
-			{permit, false},
+			"its own prefix":   {c.All(lockapi.Exclusive("p/a")).WithOwner("me"), true},
+			"another's prefix": {c.All(lockapi.Exclusive("p/a")).WithOwner("you"), false},
+			"the hold's key":   {c.All(lockapi.Exclusive("manual")).WithHoldKey("key"), true},
+			"another key":      {c.All(lockapi.Exclusive("manual")).WithHoldKey("other"), false},
+			"a shared guest":   {c.All(lockapi.Shared("manual")).WithHoldKey("key"), false},
+			"another mode":     {c.All(lockapi.Exclusive("read")).WithOwner("me"), false},
+			"another permit":   {permit, false},
 		} {
 			if got, err := test.locks.DryRun(w.Ctx); err != nil || got.Free != test.free {
-				t.Errorf("%d: got %+v, %v; want free: %t", i, got, err, test.free)
+				t.Errorf("%s: got %+v, %v; want free: %t", name, got, err, test.free)
 			}
 		}
 	})

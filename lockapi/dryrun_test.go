@@ -104,23 +104,23 @@ func TestDryRunCountsCachedLocksAsFree(t *testing.T) {
 		defer w.Release(w.Acquire(other.Mutex("busy/b")))
 		defer w.Release(w.Take(other.RWMutex("mixed").RAcquire))
 		x := lockapi.Exclusive
-		for i, test := range []struct {
+		for name, test := range map[string]struct {
 			locks        *lockapi.All
 			free, cached bool
 		}{
-			{c.All(x("idle/a")), true, true},
-			{c.All(x("idle/a"), x("unused")), true, true},
-			{c.All(x("idle/a"), x("busy/b")), false, false},
-			{c.Some(1, x("idle/a"), x("unused")), true, false},
-			{c.Some(1, x("idle/a"), x("busy/b")), true, true},
-			{c.All(lockapi.Shared("read")), true, false},
-			{c.All(x("read")), true, true},
-			{c.All(x("mixed")), false, false},
-			{c.All(lockapi.Prefix("idle/")), true, true},
-			{c.All(lockapi.Prefix("busy/")), false, false},
+			"cached":                {c.All(x("idle/a")), true, true},
+			"cached and unused":     {c.All(x("idle/a"), x("unused")), true, true},
+			"cached and held":       {c.All(x("idle/a"), x("busy/b")), false, false},
+			"cached or unused":      {c.Some(1, x("idle/a"), x("unused")), true, false},
+			"cached or held":        {c.Some(1, x("idle/a"), x("busy/b")), true, true},
+			"with a cached reader":  {c.All(lockapi.Shared("read")), true, false},
+			"after a cached reader": {c.All(x("read")), true, true},
+			"after a real reader":   {c.All(x("mixed")), false, false},
+			"above cached locks":    {c.All(lockapi.Prefix("idle/")), true, true},
+			"above a held lock":     {c.All(lockapi.Prefix("busy/")), false, false},
 		} {
 			if p, err := test.locks.DryRun(w.Ctx); err != nil || p.Free != test.free || p.Cached != test.cached {
-				t.Errorf("%d: got %+v, %v; want free: %t, cached: %t", i, p, err, test.free, test.cached)
+				t.Errorf("%s: got %+v, %v; want free: %t, cached: %t", name, p, err, test.free, test.cached)
 			}
 		}
 	})

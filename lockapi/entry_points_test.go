@@ -78,9 +78,9 @@ func TestEveryOptionReachesEveryAcquire(t *testing.T) {
 					require.NoError(t, err, name)
 					sent := line.Sent(api.OpAcquire)[0].Command
 					require.True(t, effect.shows(&sent), name+" drops the option")
-					require.True(t, (sent.Wait == 0) == strings.HasPrefix(method, "Try"), name+" has the wrong wait")
+					require.Equal(t, strings.HasPrefix(method, "Try"), sent.Wait == 0, name+" has the wrong wait")
 					shared := sent.Specs[0].Mode == api.Shared
-					require.True(t, shared == strings.Contains(method, "RAcquire"), name+" has the wrong mode")
+					require.Equal(t, strings.Contains(method, "RAcquire"), shared, name+" has the wrong mode")
 					w.Release(grant)
 				}
 			}
@@ -107,7 +107,7 @@ func TestEveryAcquireValidatesItsName(t *testing.T) {
 			assert.ErrorIs(t, client.ExpectJob(w.Ctx, name, time.Hour), lockapi.ErrInvalid, "ExpectJob")
 			assert.ErrorIs(t, client.ForgetJob(w.Ctx, name), lockapi.ErrInvalid, "ForgetJob")
 		}
-		require.True(t, len(line.Sent(api.OpAcquire, api.OpStore, api.OpJob)) == 0, "an invalid request was sent")
+		require.Empty(t, line.Sent(api.OpAcquire, api.OpStore, api.OpJob), "an invalid request was sent")
 		w.Release(w.Acquire(client.Mutex(longest)))
 	})
 }

@@ -85,9 +85,9 @@ func TestOutagesAreReportedUntilClose(t *testing.T) {
 		for given, want := range map[*slog.Logger]*slog.Logger{nil: slog.Default(), own: own} {
 			b := &diagnosing{Backend: w.Machine}
 			c := w.clientOf(b, lockapi.Options{Logger: given})
-			require.True(t, b.reportsTo == want, "outages go to another logger")
+			require.Same(t, want, b.reportsTo, "outages go to another logger")
 			require.NoError(t, c.Close(w.Ctx))
-			require.True(t, b.reportsTo == nil, "outages are still reported")
+			require.Nil(t, b.reportsTo, "outages are still reported")
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -26,20 +27,20 @@ func TestJobReportsCarryEveryField(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		g := w.Acquire(c.Mutex("x").WithJob(spec))
-		wantEqual(t, *l.Sent(api.OpAcquire)[0].Job, want)
+		assert.Equal(t, want, *l.Sent(api.OpAcquire)[0].Job)
 
 		time.Sleep(time.Second)
 		require.NoError(t, g.Finish(w.Ctx, job.End{Result: job.OK, Output: "kept only for a failure"}))
-		wantEqual(t, l.Sent(api.OpRelease)[0].Job.End, api.RunEnd{Result: api.RunOK, Took: api.Second})
+		assert.Equal(t, api.RunEnd{Result: api.RunOK, Took: api.Second}, l.Sent(api.OpRelease)[0].Job.End)
 
 		require.ErrorIs(t, c.OneShot().ReportNotStarted(w.Ctx, spec, errors.New("not found")), lockapi.ErrNotDue)
 		want.Action, want.End = api.JobNotStarted, api.RunEnd{Result: api.RunNotStarted, Output: "not found"}
-		wantEqual(t, *l.Sent(api.OpJob)[0].Job, want)
+		assert.Equal(t, want, *l.Sent(api.OpJob)[0].Job)
 
 		for prefix, n := range map[string]int{"j": 1, "k": 0} {
 			all, err := c.Jobs(w.Ctx, prefix)
 			require.NoError(t, err)
-			wantEqual(t, len(all), n)
+			assert.Len(t, all, n)
 		}
 	})
 }
@@ -70,10 +71,10 @@ func TestLateReportCanBeRepeated(t *testing.T) {
 		l.Heal()
 		for range 2 {
 			err = g.Finish(w.Ctx, job.End{Result: job.Failed})
-			require.True(t, !errors.Is(err, lockapi.ErrUnknown), "the report is still in doubt")
+			require.NotErrorIs(t, err, lockapi.ErrUnknown, "the report is still in doubt")
 		}
 		j, err := c.Job(w.Ctx, "x")
 		require.NoError(t, err)
-		wantEqual(t, j.Runs[0].Result, job.OK) // the first result counts
+		assert.Equal(t, job.OK, j.Runs[0].Result) // the first result counts
 	})
 }

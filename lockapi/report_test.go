@@ -64,11 +64,12 @@ func TestEachAcquireIsReported(t *testing.T) {
 		first, err := c.Mutex("a").Acquire(context.WithValue(w.Ctx, traceKey{}, "request"))
 		require.NoError(t, err)
 		r := got.want(t, "acquired a in request")
-		require.True(t, r.Token == first.Token && r.Err == nil, "wrong token or error")
+		require.Equal(t, first.Token, r.Token, "wrong token or error")
+		require.NoError(t, r.Err)
 
 		_, err = c.Mutex("a").TryAcquire(w.Ctx)
 		r = got.want(t, "not_acquired a")
-		require.True(t, r.Err.Error() == err.Error(), "the error is not the caller's")
+		require.Equal(t, err.Error(), r.Err.Error(), "the error is not the caller's")
 		_, _ = c.Mutex("a").Acquire(w.Timeout(time.Second))
 		_, _ = c.Mutex("").Acquire(w.Ctx)
 		synctest.Wait()
@@ -120,7 +121,8 @@ func TestEachLossIsReportedOnce(t *testing.T) {
 		assert.ErrorIs(t, g.Release(w.Ctx), lockapi.ErrLost)
 		r := got.want(t, "acquired a in request", "lost a in request")
 		assert.ErrorIs(t, r.Err, lockapi.ErrLost)
-		require.True(t, r.Token == g.Token && r.Held == time.Minute, "wrong token or duration")
+		require.Equal(t, g.Token, r.Token, "wrong token or duration")
+		require.Equal(t, time.Minute, r.Held, "wrong token or duration")
 
 		reader, err := w.Acquire(c.Mutex("converted")).Downgrade(w.Ctx)
 		require.NoError(t, err)
@@ -153,7 +155,7 @@ func TestOnlyTheCurrentHoldOfACachedLockIsLost(t *testing.T) {
 		g, err := m.Acquire(context.WithValue(w.Ctx, traceKey{}, "second"))
 		require.NoError(t, err)
 		r := got.want(t, "acquired a", "acquired a in second", "lost a in second")
-		require.True(t, r.Token == g.Token, "the token is an earlier hold's")
+		require.Equal(t, g.Token, r.Token, "the token is an earlier hold's")
 
 		w.Release(w.Acquire(m))
 		w.forceRelease("a")
@@ -186,7 +188,7 @@ func TestAHookThatPanicsLeavesNoHold(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{OnReport: func(context.Context, lockapi.Report) { panic(errWork) }})
 		defer func() {
-			require.True(t, recover() != nil, "the panic was swallowed")
+			require.NotNil(t, recover(), "the panic was swallowed")
 			w.WantIdle("a")
 		}()
 		_, _ = c.Mutex("a").Acquire(w.Ctx)

@@ -4,22 +4,15 @@ import (
 	"context"
 	"iter"
 	"math"
-	"reflect"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
-
-func wantEqual[T any](t *testing.T, got, want T) {
-	t.Helper()
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got  %+v\nwant %+v", got, want)
-	}
-}
 
 // canned is a backend whose reads are scripted.
 type canned struct {
@@ -77,7 +70,7 @@ func TestInspectTranslatesEveryField(t *testing.T) {
 		}}, lockapi.Options{})
 		got, err := c.Inspect(w.Ctx, "a/b")
 		require.NoError(t, err)
-		wantEqual(t, got, lockapi.LockInfo{
+		assert.Equal(t, lockapi.LockInfo{
 			Name: "a/b", Limit: 3, HolderCount: 4, WaiterCount: 5,
 			Holders: []lockapi.Holder{
 				{Party: anna, Identity: "ci", Permits: 6, Count: 7, Token: 8, Held: 9, Expires: 10, Cached: true},
@@ -89,7 +82,7 @@ func TestInspectTranslatesEveryField(t *testing.T) {
 			Blocked:  []lockapi.Dependency{{Name: "c", Waiter: anna, Blocker: ben, Queued: true}},
 			Stored:   lockapi.Stored{Value: "v", Token: 13, Age: 14},
 			Overlaps: []lockapi.LockInfo{{Name: "a/", IsPrefix: true}},
-		})
+		}, got)
 	})
 }
 
@@ -106,10 +99,10 @@ func TestWatchTranslatesEventsOfOneCluster(t *testing.T) {
 			}
 			got = append(got, batch)
 		}
-		wantEqual(t, b.after, []api.Index{5, 7, 8})
-		wantEqual(t, got, []lockapi.Events{{Index: 7, All: []lockapi.Event{{
+		assert.Equal(t, []api.Index{5, 7, 8}, b.after)
+		assert.Equal(t, []lockapi.Events{{Index: 7, All: []lockapi.Event{{
 			Index: 6, At: 2, Kind: lockapi.EventGranted, Name: "x", Grant: 3, Token: 4,
 			Party: lockapi.Party{Mode: lockapi.ModeShared},
-		}}}, {Index: 8}, {}})
+		}}}, {Index: 8}, {}}, got)
 	})
 }

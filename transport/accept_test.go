@@ -3,7 +3,6 @@ package transport
 import (
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -47,7 +46,7 @@ func TestAcceptBacksOffPerOutage(t *testing.T) {
 			}
 		}
 	})
-	require.True(t, strings.Count(log.String(), "outage") == 2, log.String())
+	require.Equal(t, 2, strings.Count(log.String(), "outage"), log.String())
 }
 
 type panickingConn struct{ net.Conn }
@@ -59,7 +58,8 @@ func TestPanicClosesOnlyItsConnection(t *testing.T) {
 		client, server := net.Pipe()
 		l.incoming <- panickingConn{server}
 		synctest.Wait()
-		require.True(t, timeUntilClosed(client) == 0 && p.Stats().Panics == 1, "the panic was not contained")
+		require.Zero(t, timeUntilClosed(client), "the panic was not contained")
+		require.EqualValues(t, 1, p.Stats().Panics, "the panic was not contained")
 	})
 }
 
@@ -75,15 +75,15 @@ func TestStalledTLSHandshakes(t *testing.T) {
 			require.ErrorIs(t, tls.Client(&onlyWrites{stalled}, config).Handshake(), io.EOF)
 			synctest.Wait()
 			l.dial()
-			require.True(t, timeUntilClosed(silent) == 0, "the silent connection was not evicted")
+			require.Zero(t, timeUntilClosed(silent), "the silent connection was not evicted")
 			time.Sleep(SniffTimeout)
 			synctest.Wait()
-			require.True(t, timeUntilClosed(stalled) == 0, "the handshake has no timeout")
+			require.Zero(t, timeUntilClosed(stalled), "the handshake has no timeout")
 		}
-		require.True(t, p.Stats().Refused == 3, "failed handshakes are not counted")
-		require.True(t, len(p.handshakes) == 0, "a failed handshake keeps its slot")
+		require.EqualValues(t, 3, p.Stats().Refused, "failed handshakes are not counted")
+		require.Empty(t, p.handshakes, "a failed handshake keeps its slot")
 	})
-	require.True(t, strings.Count(log.String(), "refused a node") == 1, log.String())
+	require.Equal(t, 1, strings.Count(log.String(), "refused a node"), log.String())
 }
 
 // A node that stops closes its connections at any moment, which says nothing about its key.
@@ -99,7 +99,7 @@ func TestAbandonedTLSHandshakeIsNoWarning(t *testing.T) {
 		require.NoError(t, conn.Close())
 		synctest.Wait()
 	})
-	require.True(t, log.String() == "", "want no log, got "+log.String())
+	require.Empty(t, log.String(), "want no log")
 }
 
 func TestClosedPortAcceptsNothing(t *testing.T) {
@@ -108,18 +108,19 @@ func TestClosedPortAcceptsNothing(t *testing.T) {
 		_, err := p.Listener(Protocol{Name: "toy", Prefixes: []string{"TOY "}}).Accept()
 		require.ErrorIs(t, err, net.ErrClosed)
 		client, server := net.Pipe() // accepted just before Close
-		require.True(t, !p.addPending(p.newConn(server)) && timeUntilClosed(client) == 0, "a connection stays open")
+		require.False(t, p.addPending(p.newConn(server)), "a connection stays open")
+		require.Zero(t, timeUntilClosed(client), "a connection stays open")
 	})
 }
 
 func TestTakenPorts(t *testing.T) {
 	taken := openPort(t, Options{}).Addr().(*net.TCPAddr)
 	_, err := Listen(taken.String(), Options{})
-	require.True(t, strings.Contains(fmt.Sprint(err), "listen on another port"), fmt.Sprint(err))
+	require.ErrorContains(t, err, "listen on another port")
 	udp, err := net.ListenPacket("udp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer udp.Close()
 	for _, port := range []int{taken.Port, udp.LocalAddr().(*net.UDPAddr).Port} {
-		require.True(t, !nextPortIsFree(&net.TCPAddr{IP: taken.IP, Port: port - 1}), "gossip would get a taken port")
+		require.False(t, nextPortIsFree(&net.TCPAddr{IP: taken.IP, Port: port - 1}), "gossip would get a taken port")
 	}
 }

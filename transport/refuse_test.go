@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"net"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,7 +31,7 @@ func TestSlowCallIsRefusedWithReason(t *testing.T) {
 		require.NoError(t, err)
 		response, err := io.ReadAll(client)
 		require.NoError(t, err)
-		require.True(t, strings.Contains(string(response), "needs TLS"), "the response has no reason")
+		require.Contains(t, string(response), "needs TLS", "the response has no reason")
 	})
 }
 
@@ -47,7 +46,7 @@ func TestCallAfterStartupIsServed(t *testing.T) {
 		defer client.Close()
 		client.Connect()
 		synctest.Wait()
-		require.True(t, p.Stats().Refused == 1, "the client has not connected during startup")
+		require.EqualValues(t, 1, p.Stats().Refused, "the client has not connected during startup")
 
 		server, listener := grpc.NewServer(), p.Listener(GRPC)
 		defer server.Stop()

@@ -31,17 +31,17 @@ func TestCachedLocksInDeployment(t *testing.T) {
 	next := f.start(1)[0]
 	lock, err := next.Inspect(f.context(), "left")
 	require.NoError(t, err)
-	require.True(t, len(lock.Holders) == 0, "a replica that has left still holds its cached lock")
-	require.True(t, f.hold(next, "left").Token > left.Token, "the token did not rise")
-	require.True(t, f.hold(next, "unused").Token > unused.Token, "the token did not rise")
+	require.Empty(t, lock.Holders, "a replica that has left still holds its cached lock")
+	require.Greater(t, f.hold(next, "left").Token, left.Token, "the token did not rise")
+	require.Greater(t, f.hold(next, "unused").Token, unused.Token, "the token did not rise")
 
 	grant, err := next.Mutex("used").TryAcquire(f.context())
 	if err == nil {
-		require.True(t, used.Context().Err() != nil, "two holders")
+		require.Error(t, used.Context().Err(), "two holders")
 	} else {
 		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
 		_ = used.Release(f.context())
 		grant = f.hold(next, "used")
 	}
-	require.True(t, grant.Token > used.Token, "the token did not rise")
+	require.Greater(t, grant.Token, used.Token, "the token did not rise")
 }

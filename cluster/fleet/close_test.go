@@ -68,7 +68,7 @@ func TestCloseWithDataDirKeepsMembership(t *testing.T) {
 	}
 	all = f.open(all[0].config, all[1].config, all[2].config)
 	f.requireStored(all[0])
-	require.True(t, all[0].status().ClusterID == id, "the cluster was replaced")
+	require.Equal(t, id, all[0].status().ClusterID, "the cluster was replaced")
 }
 
 func TestLeaveOnCloseScalesIn(t *testing.T) {

@@ -42,7 +42,8 @@ func TestRequireRefusesAlone(t *testing.T) {
 	_, err := Open(t.Context(), c)
 	require.ErrorIs(t, err, lockapi.ErrUnsupported)
 	left, err := os.ReadDir(temporary)
-	require.True(t, err == nil && len(left) == 0, "the replica has left its directory behind")
+	require.NoError(t, err)
+	require.Empty(t, left, "the replica has left its directory behind")
 }
 
 func TestRequireAcceptsPeers(t *testing.T) {

@@ -45,7 +45,8 @@ func (f *testFleet) requireStored(r *testReplica) {
 	f.t.Helper()
 	f.token(r) // waits for the cluster
 	stored, err := r.Load(f.context(), "x")
-	require.True(f.t, err == nil && stored.Value == "kept", fmt.Sprintf("got %+v, %v; want the value", stored, err))
+	require.NoError(f.t, err)
+	require.Equal(f.t, "kept", stored.Value)
 }
 
 func (f *testFleet) awaitWaiting(r *testReplica, text string) {
@@ -69,13 +70,13 @@ func TestDefaultDirectoryMoves(t *testing.T) {
 	silent := f.list()
 	second := f.launch(c)
 	waitfor.Condition(t, "the wait for the silent address", func() bool {
-		require.True(t, second.status().Leader == "", "it leads before every address has responded")
+		require.Empty(t, second.status().Leader, "it leads before every address has responded")
 		return strings.Contains(second.status().Waiting, "not a copy: no response from "+silent.Listen)
 	})
 	time.Sleep(3 * heartbeat) // an election would have begun
-	require.True(t, second.status().Leader == "", "it leads before every address has responded")
+	require.Empty(t, second.status().Leader, "it leads before every address has responded")
 	f.requireStored(f.open(silent)[0])
-	require.True(t, second.ID() == first.ID(), "the member has another ID")
+	require.Equal(t, first.ID(), second.ID(), "the member has another ID")
 }
 
 // Replicas that have all moved do not wait for each other.
@@ -120,11 +121,11 @@ func TestCopiedDefaultDirectory(t *testing.T) {
 			copied := f.open(c)[0]
 			f.requireTaken(copied, "x")
 			f.awaitShape([]*testReplica{original, copied}, 1, 1)
-			require.True(t, copied.ID() != original.ID(), "the copy has kept the original's ID")
+			require.NotEqual(t, original.ID(), copied.ID(), "the copy has kept the original's ID")
 			_, err := datadir.ReadIdentity(filepath.Join(image, datadir.AsideDir))
 			require.NoError(t, err)
-			require.True(t, strings.Contains(f.log.String(), "set the contents aside"), "no alarm was logged")
-			require.True(t, !strings.Contains(f.log.String(), "load balancer"), "the copy counts as a load balancer")
+			require.Contains(t, f.log.String(), "set the contents aside", "no alarm was logged")
+			require.NotContains(t, f.log.String(), "load balancer", "the copy counts as a load balancer")
 		})
 	}
 }
@@ -146,7 +147,7 @@ func TestDefaultDirectoryOfAnotherCluster(t *testing.T) {
 	booted := f.launch(c)
 	f.token(booted)
 	f.requireTaken(booted, "x")
-	require.True(t, !strings.Contains(f.log.String(), "two clusters"), "the image counts as a second cluster")
+	require.NotContains(t, f.log.String(), "two clusters", "the image counts as a second cluster")
 }
 
 // If its default directory is damaged, the replica starts. A DataDir is refused instead.
@@ -176,13 +177,13 @@ func TestDamagedDefaultDirectory(t *testing.T) {
 		explicit := c
 		explicit.DataDir, explicit.ID = dir, r.ID()
 		_, err := Open(t.Context(), explicit)
-		require.True(t, err != nil, name+": a damaged DataDir was accepted")
+		require.Error(t, err, name+": a damaged DataDir was accepted")
 
 		alarms := strings.Count(f.log.String(), "set the contents aside")
 		f.launch(c).kill()
 		_, err = os.Stat(filepath.Join(dir, datadir.AsideDir, datadir.VoteFile))
 		require.NoError(t, err)
-		require.True(t, strings.Count(f.log.String(), "set the contents aside") == alarms+1, name+": want one alarm")
+		require.Equal(t, alarms+1, strings.Count(f.log.String(), "set the contents aside"), name+": want one alarm")
 	}
 }
 
@@ -199,7 +200,8 @@ func TestEndLeavesARecord(t *testing.T) {
 	})
 	f.leave(last)
 	left, err := os.ReadDir(dir)
-	require.True(t, err == nil && len(left) == 1, fmt.Sprintf("got %v, %v; want only the record", left, err))
+	require.NoError(t, err)
+	require.Len(t, left, 1)
 
 	f.mu.Lock()
 	f.listed = []string{c.Listen, crashed.config.Listen}
@@ -226,5 +228,5 @@ func TestFounderMovesBeforeItHasALog(t *testing.T) {
 	require.NoError(t, os.Rename(dir, moved))
 	resumed := f.launch(c)
 	f.token(resumed)
-	require.True(t, resumed.status().ClusterID == record.Cluster.String(), "it has formed another cluster")
+	require.Equal(t, record.Cluster.String(), resumed.status().ClusterID, "it has formed another cluster")
 }

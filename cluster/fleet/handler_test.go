@@ -55,7 +55,7 @@ func (f *testFleet) awaitPage(r *testReplica, accept func(*overview.Page) bool) 
 		if data, found := strings.CutPrefix(lines.Text(), "data: "); found {
 			var page overview.Page
 			require.NoError(f.t, json.Unmarshal([]byte(data), &page))
-			require.True(f.t, !page.May.Transfer, "the page offers an action")
+			require.False(f.t, page.May.Transfer, "the page offers an action")
 			if accept(&page) {
 				return
 			}
@@ -83,7 +83,7 @@ func TestHandlerInEveryRole(t *testing.T) {
 			})
 		}
 		for _, path := range []string{"v1/fleet/recover", "v1/locks/invoice/revoke"} {
-			require.True(t, send(t, r, http.MethodPost, path).Code == http.StatusForbidden, path+" is allowed")
+			require.Equal(t, http.StatusForbidden, send(t, r, http.MethodPost, path).Code, path+" is allowed")
 		}
 		f.awaitPage(r, func(p *overview.Page) bool {
 			fleet := p.Cluster.Fleet
@@ -97,7 +97,7 @@ func TestHandlerInEveryRole(t *testing.T) {
 	waitfor.Condition(t, "the spare to report the quorum loss", func() bool {
 		return strings.Contains(send(t, spare, http.MethodGet, "v1/findings").Body.String(), "lockd fleet recover")
 	})
-	require.True(t, send(t, spare, http.MethodGet, "v1/locks").Code == http.StatusServiceUnavailable,
+	require.Equal(t, http.StatusServiceUnavailable, send(t, spare, http.MethodGet, "v1/locks").Code,
 		"a replica without a log lists no locks instead of failing")
 }
 
@@ -111,7 +111,7 @@ func TestHandlerUnderAHostName(t *testing.T) {
 		request.Header.Set("User-Agent", "Mozilla/5.0")
 		response := httptest.NewRecorder()
 		handler.ServeHTTP(response, request)
-		require.True(t, response.Code == want, host+": "+response.Result().Status)
+		require.Equal(t, want, response.Code, host+": "+response.Result().Status)
 	}
 }
 
@@ -125,7 +125,7 @@ func (f *testFleet) requireNeedsKey(spare *testReplica) {
 	response, err := web.Get(f.context(), spare.config.Listen, "/v1/locks", http.Header{})
 	require.NoError(f.t, err)
 	require.NoError(f.t, response.Body.Close())
-	require.True(f.t, response.StatusCode == http.StatusOK, "with the key: "+response.Status)
+	require.Equal(f.t, http.StatusOK, response.StatusCode, "with the key: "+response.Status)
 
 	anonymous := own.Call("localhost")
 	anonymous.GetClientCertificate = nil
@@ -137,7 +137,7 @@ func (f *testFleet) requireNeedsKey(spare *testReplica) {
 	response, err = transport.RoundTrip(request)
 	require.NoError(f.t, err)
 	require.NoError(f.t, response.Body.Close())
-	require.True(f.t, response.StatusCode == http.StatusUnauthorized, "without the key: "+response.Status)
+	require.Equal(f.t, http.StatusUnauthorized, response.StatusCode, "without the key: "+response.Status)
 }
 
 // requireManaged checks that an operator who knows only a spare's address can act. The spare itself
@@ -155,10 +155,10 @@ func (f *testFleet) requireManaged(spare *testReplica) {
 	held, _, err := nodes.Hold(f.context(), admin.Hold{Name: "deploy", By: admin.Person{Key: "key"}})
 	require.True(f.t, held, fmt.Sprint("want the hold: ", err))
 	ended, err := nodes.ForceRelease(f.context(), "deploy", 0, 0)
-	require.True(f.t, ended.Grants == 1, fmt.Sprint("want the hold to be revoked: ", err))
+	require.Equal(f.t, 1, ended.Grants, fmt.Sprint("want the hold to be revoked: ", err))
 	require.NoError(f.t, nodes.SaveSnapshot(f.context(), io.Discard))
 
 	onlySpare := open(func(ctx context.Context, _ string) (net.Conn, error) { return dial.TCP(ctx, spare.config.Listen) })
 	err = onlySpare.SaveSnapshot(f.context(), io.Discard)
-	require.True(f.t, strings.Contains(fmt.Sprint(err), "use a member"), fmt.Sprint("want a member's address: ", err))
+	require.ErrorContains(f.t, err, "use a member", "want a member's address")
 }

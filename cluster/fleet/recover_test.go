@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -81,7 +80,7 @@ func TestSurvivorKeepsItsDirectory(t *testing.T) {
 	voter, survivor := f.loseTheVoter()
 	f.declareLost(survivor)
 	err := survivor.Close(t.Context())
-	require.True(t, strings.Contains(fmt.Sprint(err), "keeps its directory"), fmt.Sprint("want an error, got ", err))
+	require.ErrorContains(t, err, "keeps its directory", "want an error")
 	f.unlist(voter)
 	f.requireStored(f.launch(survivor.config))
 }
@@ -98,7 +97,7 @@ func TestReplacingEveryReplicaTwice(t *testing.T) {
 	second := f.launch(f.list())
 	f.awaitWaiting(second, "no cluster yet")
 	waitfor.Condition(t, "readiness", func() bool { return second.Ready() == nil })
-	require.True(t, second.Health() != nil, "a cluster has formed next to a replica that knows of the old one")
+	require.Error(t, second.Health(), "a cluster has formed next to a replica that knows of the old one")
 	f.leave(first)
 	f.token(second)
 }

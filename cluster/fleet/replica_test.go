@@ -48,12 +48,12 @@ func TestRollingDeployment(t *testing.T) {
 		f.leave(old)
 		f.requireTaken(all[i], "x")
 		token := f.token(all[i])
-		require.True(t, token > last, "the token did not rise")
+		require.Greater(t, token, last, "the token did not rise")
 		last = token
 	}
 	f.leave(all...)
 	f.awaitShape([]*testReplica{stays}, 1, 0)
-	require.True(t, stays.status().ClusterID == id, "the cluster was replaced")
+	require.Equal(t, id, stays.status().ClusterID, "the cluster was replaced")
 	require.NoError(t, held.Store(t.Context(), "still held"))
 }
 
@@ -69,7 +69,7 @@ func TestLeaderKnowsThatSpareHasLeft(t *testing.T) {
 	f.leave(members[standby])
 	members[standby] = second
 	f.awaitShape(members, 3, 2)
-	require.True(t, !strings.Contains(f.log.String(), first.config.ID+" joins"), "the leader tried to add it")
+	require.NotContains(t, f.log.String(), first.config.ID+" joins", "the leader tried to add it")
 }
 
 // All voters leave together, right after their only successor has started.
@@ -93,7 +93,7 @@ func TestScaleToZeroAndBack(t *testing.T) {
 	f.listed = []string{old[0].config.Listen}
 	f.mu.Unlock()
 	again := f.open(old[0].config)[0] // on a directory that has left
-	require.True(t, f.token(again) > before, "the token did not rise")
+	require.Greater(t, f.token(again), before, "the token did not rise")
 }
 
 // A dead voter is replaced, even by a replica at its address.
@@ -121,7 +121,8 @@ func TestRestartOnItsDirectory(t *testing.T) {
 	require.NoError(t, first.Close(t.Context()))
 	first = f.open(first.config)[0]
 	stored, err := first.Load(t.Context(), "x")
-	require.True(t, err == nil && stored.Value == "kept", "the value was lost")
+	require.NoError(t, err)
+	require.Equal(t, "kept", stored.Value, "the value was lost")
 
 	all := append(f.start(3), first)
 	dead := f.awaitShape(all, 3, 1)[0]
@@ -181,13 +182,14 @@ func TestTwoClustersMeet(t *testing.T) {
 	f.mu.Unlock()
 	waitfor.Condition(t, "the younger cluster to end", func() bool { return younger.status().ClusterID == id })
 	next := f.hold(older, "x")
-	require.True(t, !held.Valid() && time.Now().After(lease), "two holders")
-	require.True(t, next.Token > held.Token, "the token did not rise")
-	require.True(t, older.Session() > session, "the session ID did not rise")
+	require.False(t, held.Valid(), "two holders")
+	require.Greater(t, time.Now(), lease, "two holders")
+	require.Greater(t, next.Token, held.Token, "the token did not rise")
+	require.Greater(t, older.Session(), session, "the session ID did not rise")
 	f.requireTaken(younger, "x")
-	require.True(t, strings.Contains(f.log.String(), "this fleet has two clusters"), "no alarm was logged")
+	require.Contains(t, f.log.String(), "this fleet has two clusters", "no alarm was logged")
 	kept, _ := filepath.Glob(filepath.Join(younger.config.DataDir, "retired", "*", "*"))
-	require.True(t, len(kept) > 1, "the younger cluster's log was deleted")
+	require.Greater(t, len(kept), 1, "the younger cluster's log was deleted")
 }
 
 // After quorum loss nothing is granted, until an operator replaces the cluster.
@@ -208,11 +210,13 @@ func TestQuorumLoss(t *testing.T) {
 	require.ErrorIs(t, err, backend.ErrRefused)
 	cluster := survivor.status().ClusterID
 	f.crash(all[1:]...)
-	require.True(t, f.declareLost(survivor) == cluster, "another cluster was declared lost")
+	require.Equal(t, cluster, f.declareLost(survivor), "another cluster was declared lost")
 	next := f.hold(survivor, "x")
-	require.True(t, !held.Valid() && next.Token > held.Token, "two holders, or the token did not rise")
+	require.False(t, held.Valid(), "two holders, or the token did not rise")
+	require.Greater(t, next.Token, held.Token, "two holders, or the token did not rise")
 	stored, err := survivor.Load(t.Context(), "x")
-	require.True(t, err == nil && stored.Value == "kept", "the value was lost")
+	require.NoError(t, err)
+	require.Equal(t, "kept", stored.Value, "the value was lost")
 	f.requireTaken(survivor, "deploy")
 	f.requireTaken(survivor, "state")
 }
@@ -271,7 +275,8 @@ func TestFailedOpenKeepsTheDirectory(t *testing.T) {
 	_, err := Open(t.Context(), invalid)
 	require.ErrorIs(t, err, lockapi.ErrInvalid)
 	stored, err := f.launch(first.config).Load(f.context(), "x")
-	require.True(t, err == nil && stored.Value == "kept", "the value was lost")
+	require.NoError(t, err)
+	require.Equal(t, "kept", stored.Value, "the value was lost")
 }
 
 // Open returns without a cluster. Calls, Health and the log say what the fleet is waiting for.
@@ -370,5 +375,6 @@ func TestAlone(t *testing.T) {
 	require.NoError(t, r.Close(ended))
 	<-r.Done()
 	left, err := os.ReadDir(temporary)
-	require.True(t, err == nil && len(left) == 0, "the replica has left its directory behind")
+	require.NoError(t, err)
+	require.Empty(t, left, "the replica has left its directory behind")
 }

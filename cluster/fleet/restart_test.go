@@ -25,5 +25,6 @@ func TestEveryReplicaMoves(t *testing.T) {
 	all = f.open(configs...)
 	f.awaitShape(all, 3, 0)
 	stored, err := all[0].Load(f.context(), "x")
-	require.True(t, err == nil && stored.Value == "kept", "the value was lost")
+	require.NoError(t, err)
+	require.Equal(t, "kept", stored.Value, "the value was lost")
 }

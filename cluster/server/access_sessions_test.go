@@ -96,7 +96,7 @@ func TestStreamStoresAndWatchesUnderAPolicy(t *testing.T) {
 		}
 	}
 	s.post(t, "acquire", "/v1/locks/mine%2Fx/ask", "", "{}", http.StatusOK)
-	require.True(t, call("event", `{"op":"renew","id":5}`) == "wanted", "the holder was not asked")
+	require.Equal(t, "wanted", call("event", `{"op":"renew","id":5}`), "the holder was not asked")
 }
 
 // An acquire that the policy denies fails immediately, and the client remains usable.

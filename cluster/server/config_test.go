@@ -4,7 +4,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -45,9 +44,9 @@ func TestOptionsReachTheNodeAndProtocols(t *testing.T) {
 	require.True(t, registered, "the program's gRPC services are not registered")
 	status, err := s.Node().Admin().Status(t.Context())
 	require.NoError(t, err)
-	require.True(t, status.Condition.Policy != "", "the status lacks the policy's hash")
+	require.NotEmpty(t, status.Condition.Policy, "the status lacks the policy's hash")
 	until := s.counts(t.Context())[0].(counts).Until
-	require.True(t, until.Equal(c.Node.Credentials.Until()), "the metrics lack the certificate's expiry")
+	require.WithinDuration(t, c.Node.Credentials.Until(), until, 0, "the metrics lack the certificate's expiry")
 }
 
 func TestStatusReportsAPolicyThatFailsToReload(t *testing.T) {
@@ -67,5 +66,5 @@ func TestStatusReportsAPolicyThatFailsToReload(t *testing.T) {
 	})
 	status, err := s.node.Admin().Status(t.Context())
 	require.NoError(t, err)
-	require.True(t, strings.Contains(status.Condition.Files, "policy"), "the status lacks the policy's failure")
+	require.Contains(t, status.Condition.Files, "policy", "the status lacks the policy's failure")
 }

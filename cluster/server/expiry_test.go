@@ -75,12 +75,12 @@ func TestClientCertificatesAreReported(t *testing.T) {
 		return strings.Contains(page("/metrics", operator), `{check="client-certificate",severity="warning"} 4`)
 	})
 	earliest := fmt.Sprintln("lockd_client_certificate_expiry_timestamp_seconds", float64(ending(-1).Until.Unix()))
-	require.True(t, strings.Contains(page("/metrics", operator), earliest), "missing: "+earliest)
+	require.Contains(t, page("/metrics", operator), earliest, "missing")
 	findings := page("/v1/findings", operator)
 	for _, want := range []string{`grpc\" expires`, `redis\" expires`, `http\" expires`, `late\" has expired`} {
-		require.True(t, strings.Contains(findings, want), findings)
+		require.Contains(t, findings, want)
 	}
-	require.True(t, !strings.Contains(page("/v1/findings", limited), "redis"), "a client learns other clients' names")
+	require.NotContains(t, page("/v1/findings", limited), "redis", "a client learns other clients' names")
 	require.NoError(t, s.Close())
-	require.True(t, strings.Count(log.String(), "refused a client") == 1, log.String())
+	require.Equal(t, 1, strings.Count(log.String(), "refused a client"), log.String())
 }

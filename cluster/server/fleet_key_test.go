@@ -93,7 +93,7 @@ func TestFleetClientDialsAnyName(t *testing.T) {
 	metrics, err := fetch(t, "billing.prod.example:7600", "/metrics", o)
 	require.NoError(t, err)
 	const never = "\nlockd_certificate_expiry_timestamp_seconds 2.53402300799e+11\n"
-	require.True(t, strings.Contains(metrics, never), "an alert would report that the certificate has expired")
+	require.Contains(t, metrics, never, "an alert would report that the certificate has expired")
 }
 
 func TestEmptyURLUsesFleetKey(t *testing.T) {
@@ -185,11 +185,12 @@ func TestUseFleetKey(t *testing.T) {
 	node := cluster.Config{ID: "n1"}
 	require.NoError(t, UseFleetKey(&node, fleetOf("a")))
 	require.True(t, node.NoGossip, "gossip would use a public key")
-	require.True(t, UseFleetKey(&node, fleetOf("b")) != nil, "existing credentials were replaced")
+	require.Error(t, UseFleetKey(&node, fleetOf("b")), "existing credentials were replaced")
 
 	node = cluster.Config{ID: "n1", ClusterKey: []byte("the operator's")}
 	require.NoError(t, UseFleetKey(&node, fleetOf("a")))
-	require.True(t, !node.NoGossip && string(node.ClusterKey) == "the operator's", "the cluster key was overridden")
+	require.False(t, node.NoGossip, "the cluster key was overridden")
+	require.Equal(t, "the operator's", string(node.ClusterKey), "the cluster key was overridden")
 }
 
 // Two voters commit only if they connect, so each lock proves that adjacent steps are compatible.

@@ -3,13 +3,11 @@ package server
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -49,8 +47,8 @@ func TestConfigTakesEffect(t *testing.T) {
 		}
 	}
 	body := browse(s, "https://localhost/v1/status").Body.String()
-	require.True(t, strings.Contains(body, `"policy":"`+s.authorizer.PolicyHash()), body)
-	require.True(t, s.host.Service.Usage == s.port.Usage(), "connections and requests have separate quotas")
+	require.Contains(t, body, `"policy":"`+s.authorizer.PolicyHash())
+	require.Same(t, s.port.Usage(), s.host.Service.Usage, "connections and requests have separate quotas")
 
 	func() {
 		defer s.host.Service.Panics.Contain("test", func() {})
@@ -65,7 +63,7 @@ func TestConfigTakesEffect(t *testing.T) {
 	require.NoError(t, s.Close())
 	lines, err := os.ReadFile(audit)
 	require.NoError(t, err)
-	require.True(t, strings.Contains(string(lines), "GET /v1/sessions"), "the audit log has "+string(lines))
+	require.Contains(t, string(lines), "GET /v1/sessions")
 	for _, want := range []string{"a protocol's bug", "cannot serve", "cannot drain"} {
 		waitfor.Condition(t, "the log has "+want, func() bool { return strings.Contains(log.String(), want) })
 	}
@@ -112,5 +110,5 @@ func TestCallerKeepsItsPort(t *testing.T) {
 
 func TestBrowsersCanUseTheNodesAddresses(t *testing.T) {
 	got := hosts(cluster.Config{Advertise: "a.example:1", Listen: "b.example:1"}, new(transport.Port))
-	require.True(t, slices.Equal(got, []string{"a.example", "b.example"}), fmt.Sprint(got))
+	require.Equal(t, []string{"a.example", "b.example"}, got)
 }

@@ -28,7 +28,7 @@ func TestReplayCountsNoWaitsOrHolds(t *testing.T) {
 		waitfor.Condition(t, "the hold is counted", func() bool { return count(s.node.Admin().Metrics().Holds) > 0 })
 		m := s.node.Admin().Metrics()
 		require.NoError(t, s.Close())
-		require.True(t, m.Commands[api.OpAcquire] > earlier, "the log was not replayed")
+		require.Greater(t, m.Commands[api.OpAcquire], earlier, "the log was not replayed")
 		if count(m.Waits) != 1 || count(m.Holds) != 1 {
 			t.Errorf("after %d restarts: waits %v, holds %v", earlier, m.Waits, m.Holds)
 		}

@@ -41,10 +41,12 @@ func TestCommandsWarnAboutTheirCertificate(t *testing.T) {
 	url := "--backend=lockd://" + s.Addr().String() + "?ca=" + f.CA + "&cert=" + f.Cert + "&key=" + f.Key
 	var output logtest.Buffer
 	code := execute([]string{"run", "--dry-run", url, "a", "--", "true"}, io.Discard, &output)
-	require.True(t, code == 0 && strings.Count(output.String(), warning) == 1, output.String())
+	require.Zero(t, code)
+	require.Equal(t, 1, strings.Count(output.String(), warning))
 
 	output.Take()
 	code = execute([]string{"doctor", "--endpoints", s.Addr().String(), "--ca", f.CA, "--cert", f.Cert, "--key", f.Key},
 		&output, &output)
-	require.True(t, code == cli.ExitProblemsFound && strings.Count(output.String(), warning) == 1, output.String())
+	require.Equal(t, cli.ExitProblemsFound, code)
+	require.Equal(t, 1, strings.Count(output.String(), warning))
 }

@@ -67,5 +67,5 @@ func TestFleetKeyAlone(t *testing.T) {
 		}
 	}
 	stopProgram(t, node, syscall.SIGTERM)
-	require.True(t, !strings.Contains(log.String(), "k3yk3y"), "the node has logged the key")
+	require.NotContains(t, log.String(), "k3yk3y", "the node has logged the key")
 }

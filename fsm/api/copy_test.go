@@ -35,7 +35,7 @@ func TestPlainCopyEqualsDecoding(t *testing.T) {
 			}
 		}
 	}
-	require.True(t, copied > 50, "too few commands were plain")
+	require.Greater(t, copied, 50, "too few commands were plain")
 }
 
 func setNonzero(v reflect.Value, random *rand.Rand) {

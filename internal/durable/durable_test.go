@@ -59,7 +59,7 @@ func TestOnlyVerifiedContentReplaces(t *testing.T) {
 func TestWriteVerified(t *testing.T) {
 	var to bytes.Buffer
 	assert.NoError(t, WriteVerified(&to, writing("good, and more", nil), acceptGood))
-	require.True(t, to.String() == "good, and more", "the content is incomplete")
+	require.Equal(t, "good, and more", to.String(), "the content is incomplete")
 	assert.ErrorIs(t, WriteVerified(&to, writing("bad, and more", nil), acceptGood), errRejected)
 	assert.ErrorIs(t, WriteVerified(&to, writing("go", io.ErrNoProgress), acceptGood), io.ErrNoProgress)
 }

@@ -90,7 +90,7 @@ func TestValidLater(t *testing.T) {
 		require.NoError(t, os.WriteFile(file, []byte("new"), 0o600))
 		time.Sleep(time.Minute + 2*interval)
 		require.NoError(t, v.Failure())
-		require.True(t, v.Get() == "new", "the old version is still in use")
+		require.Equal(t, "new", v.Get(), "the old version is still in use")
 	})
 }
 

@@ -21,7 +21,7 @@ func TestStableURLs(t *testing.T) {
 			fmt.Fprintf(w, "%s:// is in %s%s\n", scheme, packageRoot, name)
 			files, err := filepath.Glob("../" + name + "/op*[ns].go") // open.go and options.go
 			require.NoError(t, err)
-			require.True(t, len(files) > 0, "want the source of the backend "+name)
+			require.NotEmpty(t, files, "want the source of the backend "+name)
 			for _, file := range files {
 				source, err := os.ReadFile(file)
 				require.NoError(t, err)

@@ -80,5 +80,5 @@ func TestExpiringCA(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(files.CA, append(next.Cert, old.Cert...), 0o600))
 	require.True(t, warns(OpenNode(nil, files, "n1", "")), "a node that depends on the old CA does not warn")
-	require.True(t, !warns(OpenClient(nil, Files{CA: files.CA})), "a client warns although it has the new CA")
+	require.False(t, warns(OpenClient(nil, Files{CA: files.CA})), "a client warns although it has the new CA")
 }

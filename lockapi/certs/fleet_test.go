@@ -81,7 +81,7 @@ func TestFleetRoles(t *testing.T) {
 // Two versions of lockd must derive the same CA. The fingerprint was computed independently.
 func TestFleetCAIsFrozen(t *testing.T) {
 	got := nodeOf(t, Fleet{Name: "prod", Key: keyOf("a")}).Certificate().Leaf.Issuer.String()
-	require.True(t, got == "SERIALNUMBER=296ee41e84adba51,CN=lockd fleet CA", got)
+	require.Equal(t, "SERIALNUMBER=296ee41e84adba51,CN=lockd fleet CA", got)
 }
 
 func TestFleetIgnoresTheClock(t *testing.T) {
@@ -95,9 +95,10 @@ func TestFleetIgnoresTheClock(t *testing.T) {
 			t.Errorf("in %d: %s", year, wrong)
 		}
 		own := node.Certificate().Leaf
-		require.True(t, own.NotBefore.Before(now) && node.Until().After(now), fmt.Sprint("invalid in ", year))
+		require.Less(t, own.NotBefore, now, fmt.Sprint("invalid in ", year))
+		require.Greater(t, node.Until(), now, fmt.Sprint("invalid in ", year))
 		warning, _ := node.Expiring(now)
-		require.True(t, warning == "", warning)
+		require.Empty(t, warning)
 	}
 	require.NoError(t, node.Failure())
 	node.Close()
@@ -114,14 +115,15 @@ func TestFleetValidation(t *testing.T) {
 		_, client := f.Client("me")
 		for _, err := range []error{f.Validate(), node, client} {
 			text := fmt.Sprint(err)
-			require.True(t, strings.Contains(text, want) && !strings.Contains(text, "sss"), text)
+			require.Contains(t, text, want)
+			require.NotContains(t, text, "sss")
 		}
 	}
 	f := Fleet{Key: keyOf("a")}
 	_, err := f.Node("")
-	require.True(t, err != nil, "a node without an ID got a certificate")
+	require.Error(t, err, "a node without an ID got a certificate")
 	_, err = f.Client("")
-	require.True(t, err != nil, "a client without a name got a certificate")
+	require.Error(t, err, "a client without a name got a certificate")
 }
 
 func TestFleetPrintsNoKey(t *testing.T) {
@@ -136,6 +138,6 @@ func TestFleetPrintsNoKey(t *testing.T) {
 		require.NoError(t, json.NewEncoder(&out).Encode(v))
 	}
 	for _, form := range []string{"sss", "115 115", "0x73", "737373737373", "c3Nz"} {
-		require.True(t, !strings.Contains(out.String(), form), out.String())
+		require.NotContains(t, out.String(), form)
 	}
 }

@@ -138,7 +138,7 @@ func TestRunAfterDrain(t *testing.T) {
 		return nil
 	})
 	assert.ErrorIs(t, err, lockapi.ErrClosed)
-	require.True(t, campaigns == 1, "it has campaigned again")
+	require.Equal(t, 1, campaigns, "it has campaigned again")
 }
 
 func TestLeadersStandByForEachOther(t *testing.T) {

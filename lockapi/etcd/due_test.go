@@ -24,7 +24,7 @@ func TestAcquireWhileHoldIsDue(t *testing.T) {
 	}
 	b.mu.Unlock()
 	second := storetest.Hold(t, mutex)
-	require.True(t, second.Token > first.Token, "the token did not rise")
+	require.Greater(t, second.Token, first.Token, "the token did not rise")
 	_, err := s.client(t).Mutex("x").TryAcquire(t.Context())
 	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "another process's try")
 }

@@ -43,7 +43,7 @@ func TestLocksOutlastALoss(t *testing.T) {
 				s.deleteRange(b.queueRange("deleted"))
 				promised := storetest.LastPromise(t, held)
 				storetest.Granted(t, waiting)
-				require.True(t, time.Now().After(promised), "the next holder started before ValidUntil")
+				require.Greater(t, time.Now(), promised, "the next holder started before ValidUntil")
 			})
 		}
 	}

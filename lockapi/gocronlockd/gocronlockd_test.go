@@ -39,7 +39,7 @@ func tickAt(t *testing.T, second int, task gocron.Task, options ...gocron.Schedu
 func history(t *testing.T, client *lockapi.Client) []job.Run {
 	report, err := client.Job(t.Context(), "report")
 	require.NoError(t, err)
-	require.True(t, report != nil, "no job was recorded")
+	require.NotNil(t, report, "no job was recorded")
 	slices.SortFunc(report.Runs, func(a, b job.Run) int { return cmp.Compare(a.Token, b.Token) })
 	return report.Runs
 }
@@ -65,7 +65,7 @@ func TestFastJobRunsOnce(t *testing.T) {
 				var runs atomic.Int32
 				after := func(d time.Duration, want int32, what string) {
 					time.Sleep(d)
-					require.True(t, runs.Load() == want, fmt.Sprintf("%s: %d runs, want %d", what, runs.Load(), want))
+					require.Equal(t, want, runs.Load(), "%s: %d runs, want %d", what, runs.Load(), want)
 				}
 				time.Sleep(30 * time.Second)
 				// The last session outlasts its partition, because its end would also end the tick.
@@ -119,8 +119,8 @@ func TestFailuresAreNoSuccess(t *testing.T) {
 		for _, run := range history(t, locks.Client()) {
 			succeeded = append(succeeded, run.Result == job.OK)
 		}
-		require.True(t, slices.Equal(succeeded, []bool{false, false, false, true}), fmt.Sprint("successes: ", succeeded))
-		require.True(t, failures.Load() == 4, fmt.Sprint("gocron saw ", failures.Load(), " errors, want 4"))
+		require.Equal(t, []bool{false, false, false, true}, succeeded, "successes")
+		require.EqualValues(t, 4, failures.Load(), fmt.Sprint("gocron saw ", failures.Load(), " errors, want 4"))
 	})
 }
 

@@ -99,7 +99,7 @@ func TestThreeSchedulers(t *testing.T) {
 				before := p.Stdout.String()
 				p.Await(t, "another tick", func() bool { return p.Stdout.String() != before })
 			}
-			require.True(t, printed("run") < 0, "two replicas ran the job at the same time")
+			require.Negative(t, printed("run"), "two replicas ran the job at the same time")
 			runner.Kill()
 			waitfor.Condition(t, "a success", func() bool { return printed("run succeeds") >= 0 })
 			if adapter == "task" {
@@ -120,8 +120,8 @@ func checkHistory(t *testing.T, cluster *servers.Lockd) {
 		return len(runs) >= len(want) && runs[len(want)-1].Result != job.Running
 	})
 	for i, result := range want {
-		require.True(t, runs[i].Result == result, fmt.Sprintf("run %d is not %v: %+v", i, result, runs))
+		require.Equal(t, result, runs[i].Result, "run %d is not %v: %+v", i, result, runs)
 	}
-	require.True(t, runs[1].Output == "out of paper", "the failure's output is "+runs[1].Output)
-	require.True(t, runs[3].Slot.After(runs[2].Slot), "a slot succeeded twice")
+	require.Equal(t, "out of paper", runs[1].Output)
+	require.Greater(t, runs[3].Slot, runs[2].Slot, "a slot succeeded twice")
 }

@@ -3,7 +3,6 @@ package gocronlockd_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -44,7 +43,8 @@ func requireState(t *testing.T, client *lockapi.Client, want job.State) {
 	t.Helper()
 	report, err := client.Job(t.Context(), "report")
 	require.NoError(t, err)
-	require.True(t, report != nil && report.State == want, fmt.Sprintf("got %+v; want %s", report, want))
+	require.NotNil(t, report)
+	require.Equal(t, want, report.State)
 }
 
 func TestExpressionsMeanWhatTheyDoToGocron(t *testing.T) {
@@ -65,7 +65,7 @@ func TestExpressionsMeanWhatTheyDoToGocron(t *testing.T) {
 				time.Sleep(day)
 				requireState(t, client, job.StateOK)
 			}
-			require.True(t, runs.Load() == want, fmt.Sprintf("%s: %d runs, want %d", schedule, runs.Load(), want))
+			require.Equal(t, want, runs.Load(), "%s: %d runs, want %d", schedule, runs.Load(), want)
 		})
 	}
 }
@@ -102,7 +102,7 @@ func TestStartupMakesUpForAnInterruptedRun(t *testing.T) {
 			stop()
 		}
 		requireState(t, client, job.StateOK)
-		require.True(t, runs.Load() == 1, fmt.Sprintf("%d runs after two restarts, want 1", runs.Load()))
+		require.EqualValues(t, 1, runs.Load())
 	})
 }
 
@@ -113,7 +113,8 @@ func TestTaskThatNeverTicksIsLate(t *testing.T) {
 		time.Sleep(day)
 		report, err := client.Job(t.Context(), "report")
 		require.NoError(t, err)
-		require.True(t, report != nil && report.Late(), fmt.Sprintf("got %+v; want a late job", report))
+		require.NotNil(t, report)
+		require.True(t, report.Late(), "got %+v; want a late job", report)
 	})
 }
 

@@ -38,12 +38,12 @@ func TestDeclaredJobIsLateWithoutATick(t *testing.T) {
 		a.Mutex("x").WithJob(job.Spec{Schedule: "@daily", Force: true})
 		a.Mutex("x").WithJob(job.Spec{})
 		synctest.Wait()
-		require.True(t, a.commands.Load() == 0, "only a scheduler's job may be declared")
+		require.Zero(t, a.commands.Load(), "only a scheduler's job may be declared")
 		for range 3 {
 			a.Mutex("x").WithJob(nightly)
 			synctest.Wait()
 		}
-		require.True(t, a.commands.Load() == 2, "want a session, and one declaration")
+		require.EqualValues(t, 2, a.commands.Load(), "want a session, and one declaration")
 		time.Sleep(day + 3*time.Hour)
 		require.True(t, b.job().Late(), "a declared job must be late after its first window")
 	})
@@ -57,10 +57,10 @@ func TestEveryJobAndScheduleIsDeclared(t *testing.T) {
 		synctest.Wait()
 		a.down.Store(false)
 		time.Sleep(time.Minute)
-		require.True(t, b.job() != nil, "the second job is not declared")
+		require.NotNil(t, b.job(), "the second job is not declared")
 		a.Mutex("x").WithJob(job.Spec{Schedule: "0 * * * *"})
 		synctest.Wait()
-		require.True(t, b.job().Schedule == "0 * * * *", "a later schedule is not declared")
+		require.Equal(t, "0 * * * *", b.job().Schedule, "a later schedule is not declared")
 	})
 }
 
@@ -74,7 +74,7 @@ func TestDeclarationOutlastsAnOutageButNotClose(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		began := time.Now()
 		require.NoError(t, b.Client.Close(t.Context()))
-		require.True(t, time.Since(began) == 0, "Close must not wait for a declaration")
+		require.Zero(t, time.Since(began), "Close must not wait for a declaration")
 		a.down.Store(false)
 		time.Sleep(time.Minute)
 		a.want("never_ran (has not run yet)") // an outage is not clock skew
@@ -116,7 +116,7 @@ func TestDaysAreTheWireValues(t *testing.T) {
 	for days, want := range map[job.Days]api.Days{
 		job.EitherDay: api.DaysEither, job.BothDays: api.DaysBoth, job.CronDays: api.DaysCron,
 	} {
-		require.True(t, api.Days(days) == want, "a job.Days must convert to its api.Days")
+		require.Equal(t, want, api.Days(days), "a job.Days must convert to its api.Days")
 	}
 }
 
@@ -183,9 +183,10 @@ func TestDrainStopsTheRun(t *testing.T) {
 		}()
 		synctest.Wait()
 		require.NoError(t, a.Drain(t.Context()))
-		require.True(t, slot.Equal(began), "the context must have the slot")
+		require.WithinDuration(t, began, slot, 0, "the context must have the slot")
 		j := b.job()
-		require.True(t, j.State == job.StateStopped && j.NeedsAttention, "want a stopped job that needs attention")
+		require.Equal(t, job.StateStopped, j.State, "want a stopped job that needs attention")
+		require.True(t, j.NeedsAttention, "want a stopped job that needs attention")
 
 		twice := nightly
 		twice.Attempts = 2

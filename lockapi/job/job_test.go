@@ -156,7 +156,8 @@ func TestNightlyJob(t *testing.T) {
 		b.want("ok (ok, but unusually short)")
 		j, err := b.Job(t.Context(), "x")
 		require.NoError(t, err)
-		require.True(t, j.Runs[0].Result == job.Repeated && j.Runs[1].Result == job.OK, "the slot has two successes")
+		require.Equal(t, job.Repeated, j.Runs[0].Result, "the slot has two successes")
+		require.Equal(t, job.OK, j.Runs[1].Result, "the slot has two successes")
 	})
 }
 
@@ -284,7 +285,8 @@ func TestListHasEverySchedule(t *testing.T) {
 		}
 		all, err := b.Jobs(t.Context(), "")
 		require.NoError(t, err)
-		require.True(t, len(all) == many && !all[0].NeedsAttention, "a job or its slots are missing")
+		require.Len(t, all, many, "a job or its slots are missing")
+		require.False(t, all[0].NeedsAttention, "a job or its slots are missing")
 	})
 }
 

@@ -20,7 +20,7 @@ func (h *host) wantSlots(want ...job.SlotState) {
 	for _, s := range j.Slots {
 		got = append(got, s.State)
 	}
-	require.True(h.t, fmt.Sprint(got) == fmt.Sprint(want), fmt.Sprintf("got the slots %v, want %v", got, want))
+	require.Equal(h.t, fmt.Sprint(want), fmt.Sprint(got), "got the slots %v, want %v", got, want)
 }
 
 func TestEarlyTicksExplainALateJob(t *testing.T) {
@@ -46,8 +46,10 @@ func TestRejectedTickCreatesItsJob(t *testing.T) {
 		require.ErrorIs(t, err, lockapi.ErrInvalid)
 		j, err := b.Job(t.Context(), "x")
 		require.NoError(t, err)
-		require.True(t, j.NeedsAttention && j.State == job.StateMisconfigured && len(j.Refusals) == 1 &&
-			j.Refusals[0].Verdict == "bad_expression", fmt.Sprintf("got %+v, want the rejection as an alarm", j))
+		require.True(t, j.NeedsAttention, "got %+v, want the rejection as an alarm", j)
+		require.Equal(t, job.StateMisconfigured, j.State)
+		require.Len(t, j.Refusals, 1)
+		require.EqualValues(t, "bad_expression", j.Refusals[0].Verdict)
 		a.run(nightly, 0, ok)
 		b.want("ok (ok)")
 	})

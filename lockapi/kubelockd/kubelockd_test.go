@@ -60,7 +60,7 @@ func elect(t *testing.T, times timing, release bool) (*election, *candidate) {
 		})
 		synctest.Wait()
 	}
-	require.True(t, e.leader.Load() != nil, "no first leader")
+	require.NotNil(t, e.leader.Load(), "no first leader")
 	return e, e.leader.Load()
 }
 
@@ -87,11 +87,12 @@ func TestNeverTwoLeaders(t *testing.T) {
 						e, first := elect(t, times, round%2 == 0)
 						settled := 3 * times.lease * time.Duration(min(round%3, 1)) // or its timings are still unknown
 						time.Sleep(settled + times.retry*time.Duration(round)/10 + time.Millisecond)
-						require.True(t, e.leader.Load() == first, "a healthy leader was replaced")
+						require.Same(t, first, e.leader.Load(), "a healthy leader was replaced")
 						fault(e, first)
 						time.Sleep(2*times.lease*10/9 + 5*times.retry + 5*time.Second)
 						next := e.leader.Load()
-						require.True(t, next != nil && next.Token() > first.Token(), "no leader with a higher token")
+						require.NotNil(t, next, "no leader with a higher token")
+						require.Greater(t, next.Token(), first.Token(), "no leader with a higher token")
 					})
 				}
 			})
@@ -112,13 +113,15 @@ func TestTerm(t *testing.T) {
 			record, _, err := kubelockd.New(e.Client(), name).Get(t.Context())
 			require.NoError(t, err)
 			got := time.Duration(record.LeaseDurationSeconds) * time.Second
-			require.True(t, got*9/10 > times.retry+times.renew, fmt.Sprint("a slow leader outlasts its term of ", got))
-			require.True(t, got == term, fmt.Sprint("the term is ", got))
+			require.Greater(t, got*9/10, times.retry+times.renew,
+				fmt.Sprint("a slow leader outlasts its term of ", got))
+			require.Equal(t, term, got)
 			e.Partition(first.client)
 			const jitter = 2.2 // a candidate polls to see the last renewal, and again after the term
 			time.Sleep(term + time.Duration(2*jitter*float64(times.retry)))
 			next := e.leader.Load()
-			require.True(t, next != nil && next != first, "no successor after the term")
+			require.NotNil(t, next, "no successor after the term")
+			require.NotSame(t, first, next, "no successor after the term")
 		})
 	}
 }
@@ -162,7 +165,7 @@ func TestLeaderOutlastsItsSession(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		e.Heal(first.client)
 		time.Sleep(time.Minute)
-		require.True(t, e.leader.Load() == first, "an outage below RenewDeadline replaced the leader")
+		require.Same(t, first, e.leader.Load(), "an outage below RenewDeadline replaced the leader")
 	})
 }
 
@@ -222,12 +225,12 @@ func TestLateResponseIsNoRenewal(t *testing.T) {
 		require.NoError(t, err)
 		defer client.Close(t.Context())
 		lock := kubelockd.New(client, name)
-		require.True(t, renew(t, lock) != nil, "a late response counts as a renewal")
-		require.True(t, lock.Update(t.Context(), resourcelock.LeaderElectionRecord{}) != nil,
+		require.Error(t, renew(t, lock), "a late response counts as a renewal")
+		require.Error(t, lock.Update(t.Context(), resourcelock.LeaderElectionRecord{}),
 			"a leader that might still be working has stepped down")
 		record, _, err := lock.Get(t.Context())
 		require.NoError(t, err)
-		require.True(t, record.HolderIdentity == lock.Identity(), "the record does not name the leader")
+		require.Equal(t, lock.Identity(), record.HolderIdentity, "the record does not name the leader")
 	})
 }
 
@@ -245,12 +248,12 @@ func TestSecondElectionKeepsTheLongTerm(t *testing.T) {
 		}
 		require.NoError(t, renew(t, lock))
 		locks.Partition(client)
-		require.True(t, update() != nil, "a renewal succeeds in a partition")
+		require.Error(t, update(), "a renewal succeeds in a partition")
 		locks.Heal(client)
 		require.NoError(t, renew(t, lock))
 		require.NoError(t, update())
 		record, _, err := lock.Get(t.Context())
 		require.NoError(t, err)
-		require.True(t, record.LeaseDurationSeconds > 24, fmt.Sprint("the term is ", record.LeaseDurationSeconds, " s"))
+		require.Greater(t, record.LeaseDurationSeconds, 24)
 	})
 }

@@ -34,7 +34,7 @@ func TestLocksOutlastTheRequestedTTL(t *testing.T) {
 	take(t, b, "x", 1)
 	v, err := b.Inspect(t.Context(), backend.Query{Name: "x"})
 	require.NoError(t, err)
-	require.True(t, v.Locks[0].Holders[0].Expires > api.TTLMax/2, "a paused process would lose its lock")
+	require.Greater(t, v.Locks[0].Holders[0].Expires, api.TTLMax/2, "a paused process would lose its lock")
 }
 
 func TestStaleInspectCatchesUpWithoutAppending(t *testing.T) {
@@ -44,7 +44,7 @@ func TestStaleInspectCatchesUpWithoutAppending(t *testing.T) {
 	if v, err := b.Inspect(t.Context(), q); err != nil || v.Index != held.Index {
 		t.Errorf("got %+v, %v; want the index of the grant", v, err)
 	}
-	require.True(t, b.control.order.Load() == 0, "it keeps the order lock")
+	require.Zero(t, b.control.order.Load(), "it keeps the order lock")
 	require.NoError(t, b.Close())
 	_, err := b.Inspect(t.Context(), q)
 	assert.ErrorIs(t, err, backend.ErrClosed)
@@ -70,7 +70,7 @@ func TestIdleProcessFindsFileDeleted(t *testing.T) {
 		removePart(t, dir, part)
 		_, err := b.Do(t.Context(), api.Command{Op: api.OpRead})
 		assert.ErrorIs(t, err, errDeleted, part)
-		require.True(t, !Used(dir), "the control file remains")
+		require.False(t, Used(dir), "the control file remains")
 	}
 }
 
@@ -106,9 +106,9 @@ func TestBatchesAreBoundedAndOrdered(t *testing.T) {
 			q.add(&call{body: body})
 		}
 		all := slices.Clone(q.calls)
-		require.True(t, slices.Equal(q.take(), all[:want]), "wrong first batch")
+		require.Equal(t, all[:want], q.take(), "wrong first batch")
 		q.putBack(all[1:want])
-		require.True(t, slices.Equal(q.take(), all[1:want+1]), "returned calls lost their place")
+		require.Equal(t, all[1:want+1], q.take(), "returned calls lost their place")
 	}
 }
 
@@ -118,7 +118,7 @@ func TestOtherUsersGetNoAccess(t *testing.T) {
 	for _, path := range []string{dir, controlPath(dir)} {
 		info, err := os.Stat(path)
 		require.NoError(t, err)
-		require.True(t, info.Mode()&0o077 == 0, path+" is not private")
+		require.Zero(t, info.Mode()&0o077, path+" is not private")
 	}
 	link := filepath.Join(dir, "link")
 	require.NoError(t, os.Symlink(controlPath(dir), link))

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -143,11 +142,11 @@ func TestNewLogKeepsOwners(t *testing.T) {
 		ask(t, holder, api.Command{Op: api.OpClose, Session: newSession(t, holder, 2), Seq: 1})
 		replace(holder, t)
 		next := openUnwatched(t, dir)
-		require.True(t, next.replica.log.start > first, name+": no new log")
-		require.True(t, take(t, next, "x", 3).Status == api.StatusBusy, name+": a live holder lost its lock")
+		require.Greater(t, next.replica.log.start, first, name+": no new log")
+		require.Equal(t, api.StatusBusy, take(t, next, "x", 3).Status, name+": a live holder lost its lock")
 		require.NoError(t, holder.Close())
-		require.True(t, take(t, next, "x", 4).Status == api.StatusOK, name+": a dead holder keeps its lock")
-		require.True(t, next.replica.log.ownerCount() == 1, name+": an ended session keeps its owner")
+		require.Equal(t, api.StatusOK, take(t, next, "x", 4).Status, name+": a dead holder keeps its lock")
+		require.EqualValues(t, 1, next.replica.log.ownerCount(), name+": an ended session keeps its owner")
 	}
 }
 
@@ -187,8 +186,8 @@ func TestNewLogKeepsRecordsAfterItsSnapshot(t *testing.T) {
 	start, view := b.replica.at, b.replica.state.View()
 	take(t, other, "x", 2)
 	b.compact(start, view, nil)
-	require.True(t, b.control.current.Load() == start, "no new log")
-	require.True(t, take(t, mustOpen(t, dir), "x", 3).Status == api.StatusBusy, "the lock was lost")
+	require.Equal(t, start, b.control.current.Load(), "no new log")
+	require.Equal(t, api.StatusBusy, take(t, mustOpen(t, dir), "x", 3).Status, "the lock was lost")
 }
 
 // The current log stays if no process could read the next one.
@@ -202,13 +201,13 @@ func TestUnrestorableLogReplacesNothing(t *testing.T) {
 	current, good, unrestorable := logPath(dir, r.log.start), r.state, fsm.NewAt(api.LevelLatest+1)
 	b.compact(r.at, unrestorable.View(), nil)
 	wantFiles(t, dir, controlPath(dir), current)
-	require.True(t, take(t, openUnwatched(t, dir), "x", 2).Status == api.StatusBusy, "the lock was lost")
+	require.Equal(t, api.StatusBusy, take(t, openUnwatched(t, dir), "x", 2).Status, "the lock was lost")
 
 	r.state = unrestorable
 	err := r.replaceLog()
 	r.state = good
 	require.ErrorIs(t, err, fsmbug.Err)
-	require.True(t, !strings.Contains(err.Error(), "free space"), "the disk is blamed")
+	require.NotContains(t, err.Error(), "free space", "the disk is blamed")
 }
 
 // A panic in the state machine stops the backend, but not the program.
@@ -218,5 +217,5 @@ func TestPanicStopsOnlyTheBackend(t *testing.T) {
 	open := api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Second, Label: "billing"}
 	_, err := b.Do(t.Context(), open)
 	require.ErrorIs(t, err, fsmbug.Err)
-	require.True(t, strings.Contains(err.Error(), `client="billing"`), "the error does not name the client")
+	require.ErrorContains(t, err, `client="billing"`, "the error does not name the client")
 }

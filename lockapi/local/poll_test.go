@@ -62,7 +62,7 @@ func TestLosersAreWokenFirst(t *testing.T) {
 	ask(t, active, api.Command{Op: api.OpRead})
 	force := newCall(&api.Command{Op: api.OpForce, Specs: onlyX})
 	woken := asleep.wakes(func() { active.wakeLosers([]*call{force}) })
-	require.True(t, woken == 1, "the holder must be woken before its lock is released by force")
+	require.EqualValues(t, 1, woken, "the holder must be woken before its lock is released by force")
 }
 
 func TestCommandsThatNeedAnEarlierPoll(t *testing.T) {

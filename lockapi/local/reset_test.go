@@ -4,7 +4,6 @@ package local
 
 import (
 	"errors"
-	"maps"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -80,7 +79,7 @@ func TestResetIsReportedAfterUsersStopped(t *testing.T) {
 	b := openUnwatched(t, dir)
 	b.replica.closeLog()
 	removePart(t, dir, "log.*")
-	require.True(t, !b.follow(), "the process must stop")
+	require.False(t, b.follow(), "the process must stop")
 	require.NoError(t, b.Close())
 	wantWarning(t, dir, "one of its files was missing")
 }
@@ -112,6 +111,6 @@ func TestFailedResetChangesNothing(t *testing.T) {
 	if !errors.Is(err, lockapi.ErrUnavailable) || !errors.Is(err, unix.EFBIG) {
 		t.Errorf("got %v; want no room for the log", err)
 	}
-	require.True(t, maps.Equal(contents(t, dir), before), "the directory has changed")
+	require.Equal(t, before, contents(t, dir), "the directory has changed")
 	wantWarning(t, dir, "the host has rebooted")
 }

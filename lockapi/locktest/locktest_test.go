@@ -70,7 +70,7 @@ func TestLoseEndsEveryHoldOfOneLock(t *testing.T) {
 
 		locks.Lose("a")
 		for _, g := range readers {
-			require.True(t, !g.Valid(), "a reader has kept the lock")
+			require.False(t, g.Valid(), "a reader has kept the lock")
 		}
 		next, err := writer.Result()
 		require.NoError(t, err)
@@ -133,10 +133,12 @@ func TestAPartitionHoldsBackAllTraffic(t *testing.T) {
 		pending := c.Mutex("free").AcquireAsync(t.Context())
 		synctest.Wait()
 		acquire(t, other.Mutex("free").WithMaxHold(2*time.Second).TryAcquire)
-		require.True(t, lost.Valid() && len(events) == 0, "an event crossed the partition")
+		require.True(t, lost.Valid(), "an event crossed the partition")
+		require.Empty(t, events, "an event crossed the partition")
 
 		locks.Heal(c)
-		require.True(t, kept.Valid() && !lost.Valid(), "Heal did not deliver exactly the loss")
+		require.True(t, kept.Valid(), "Heal did not deliver exactly the loss")
+		require.False(t, lost.Valid(), "Heal did not deliver exactly the loss")
 		<-events
 		_, err = pending.Result()
 		assert.NoError(t, err)
@@ -160,5 +162,5 @@ func TestMistakesFailTheTest(t *testing.T) {
 	locks.Lose("misspelled")
 	locks.Lose("")
 	locks.Partition(locktest.New(t).Client())
-	require.True(t, len(r.errors) == 3, fmt.Sprint(r.errors))
+	require.Len(t, r.errors, 3)
 }

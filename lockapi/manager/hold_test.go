@@ -61,7 +61,7 @@ func TestHoldsAcrossServicesAreComparedOnce(t *testing.T) {
 		register(t, m, "b", two.serviceOver(&looked{two, func() { reads++ }}, "2"), lockapi.Exclusive("b"))
 		release(t, acquire(t, m, "a", "b"))
 		release(t, acquire(t, m, "a", "b"))
-		require.True(t, reads == 1, "the services were not compared exactly once")
+		require.Equal(t, 1, reads, "the services were not compared exactly once")
 	})
 }
 

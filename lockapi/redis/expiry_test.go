@@ -55,7 +55,7 @@ func TestFreeLockGoesToFirstWaiter(t *testing.T) {
 			if value := s.client.Get(ctx, "x").Val(); !strings.HasPrefix(value, first) {
 				t.Errorf("after a %s, the key is %q; want the first waiter's", finder, value)
 			}
-			require.True(t, s.client.Exists(ctx, "a").Val() == 0, "a refused acquire has set a key")
+			require.Zero(t, s.client.Exists(ctx, "a").Val(), "a refused acquire has set a key")
 		}
 	}
 	s.client.Del(ctx, "x")

@@ -114,7 +114,7 @@ func TestRedlockKeepsUnconfirmedKeys(t *testing.T) {
 	all[1].stop()
 	promised := storetest.LastPromise(t, g)
 	storetest.Hold(t, storetest.User(t, urlOf(all), lockapi.Options{}).Mutex("x"))
-	require.True(t, time.Now().After(promised), "the next holder started before ValidUntil")
+	require.Greater(t, time.Now(), promised, "the next holder started before ValidUntil")
 }
 
 // Clients of other libraries hold a lock if they have its key on a majority.

@@ -80,7 +80,7 @@ func TestFailedReleaseKeepsMinHold(t *testing.T) {
 			})
 			v, err := storetest.Open(t, s.url()).Inspect(ctx, backend.Query{Name: "x"})
 			require.NoError(t, err)
-			require.True(t, len(v.Locks[0].Holders) > 0, "the name is free")
+			require.NotEmpty(t, v.Locks[0].Holders, "the name is free")
 		})
 	}
 }

@@ -171,7 +171,7 @@ func TestAllKeysLost(t *testing.T) {
 		t.Errorf("%d locks are held whose keys are lost", len(s.holds))
 	}
 	for seq := 1; seq < 3*fsm.SweepMax; seq++ {
-		require.True(t, len(b.machine.State.Users(fmt.Sprint(seq))) == 0, "the state machine has a lock whose key is lost")
+		require.Empty(t, b.machine.State.Users(fmt.Sprint(seq)), "the state machine has a lock whose key is lost")
 	}
 }
 
@@ -214,7 +214,7 @@ func TestKeysOutlastALoss(t *testing.T) {
 			if reentered {
 				_ = again.Release(t.Context()) // on a busy host, it might have expired
 			}
-			require.True(t, (<-freed).After(promised), "the name is free before ValidUntil")
+			require.Greater(t, <-freed, promised, "the name is free before ValidUntil")
 		})
 	}
 }

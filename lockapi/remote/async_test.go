@@ -10,5 +10,5 @@ import (
 
 // Clients would silently fall back to a goroutine for each session.
 func TestClientsFindTheAsyncVariants(t *testing.T) {
-	require.True(t, async.Of(newWorld(t, 1).open(Options{}, 0)) != nil, "the backend has none")
+	require.NotNil(t, async.Of(newWorld(t, 1).open(Options{}, 0)), "the backend has none")
 }

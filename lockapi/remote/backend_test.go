@@ -19,7 +19,7 @@ import (
 
 func TestCapabilities(t *testing.T) {
 	all := fmt.Sprintf("%+v", new(Backend).Capabilities())
-	require.True(t, !strings.Contains(all, "false"), all)
+	require.NotContains(t, all, "false")
 }
 
 func TestInspectRetriesWithLongerTimeouts(t *testing.T) {
@@ -27,7 +27,7 @@ func TestInspectRetriesWithLongerTimeouts(t *testing.T) {
 		for _, factor := range []time.Duration{1, 2, 4, 4} {
 			s.steps <- func(stream grpc.ServerStream) error {
 				deadline, _ := stream.Context().Deadline()
-				wantEqual(t, time.Until(deadline), factor*inspectTimeout)
+				assert.Equal(t, factor*inspectTimeout, time.Until(deadline))
 				return wire.StatusError(&backend.OverloadError{RetryAfter: time.Second})
 			}
 		}
@@ -35,8 +35,8 @@ func TestInspectRetriesWithLongerTimeouts(t *testing.T) {
 		began := time.Now()
 		_, err := b.Inspect(t.Context(), backend.Query{Jobs: true})
 		assert.NoError(t, err)
-		require.True(t, time.Since(began) >= 4*time.Second, "the node's delay was ignored")
-		wantEqual(t, s.links.Load(), 1)
+		require.GreaterOrEqual(t, time.Since(began), 4*time.Second, "the node's delay was ignored")
+		assert.EqualValues(t, 1, s.links.Load())
 	})
 }
 
@@ -59,8 +59,8 @@ func TestLaterHellosUpdateDiagnosis(t *testing.T) {
 		require.NoError(t, b.Diagnose())
 		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1"}
 		pass(time.Minute)
-		require.True(t, strings.Contains(s.log.String(), "run lockd status --endpoints a:1"), s.log.String())
-		require.True(t, s.links.Load() == 1, "a link without sessions needs no leader")
+		require.Contains(t, s.log.String(), "run lockd status --endpoints a:1")
+		require.EqualValues(t, 1, s.links.Load(), "a link without sessions needs no leader")
 		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1", AwaitsBackup: true}
 		synctest.Wait()
 		assert.ErrorIs(t, b.Diagnose(), errAwaitsBackup)
@@ -77,9 +77,9 @@ func TestConnectedNodeJoinsAnotherCluster(t *testing.T) {
 		for links := int32(2); links < 4; links++ {
 			s.hellos <- &lockdv1.Hello{ClusterId: "c2", Node: "n1"}
 			pass(avoidMin / 2)
-			wantEqual(t, s.links.Load(), links)
-			wantEqual(t, b.book.avoids("a:1", time.Now()), true)
-			wantEqual(t, b.book.avoids("a:1", time.Now().Add(avoidMin)), false)
+			assert.Equal(t, links, s.links.Load())
+			assert.True(t, b.book.avoids("a:1", time.Now()))
+			assert.False(t, b.book.avoids("a:1", time.Now().Add(avoidMin)))
 			pass(2 * stableAfter)
 		}
 	})
@@ -95,6 +95,6 @@ func TestGracePeriodIsDiagnosed(t *testing.T) {
 			pass(checkInterval)
 			assert.ErrorIs(t, b.Diagnose(), errGracePeriod)
 		}
-		require.True(t, s.pings.Load() > 0, "no response was overdue")
+		require.Positive(t, s.pings.Load(), "no response was overdue")
 	})
 }

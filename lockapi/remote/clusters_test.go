@@ -252,11 +252,11 @@ func TestConflictEndsWithItsCause(t *testing.T) {
 		b.book.learnCluster("c:1", "c:1", &lockdv1.Hello{Node: "n"})
 		b.book.learnCluster("advertised:1", "advertised:1", &lockdv1.Hello{Node: "n", ClusterId: "c3"})
 		resolveTo("x", "y")(b)
-		wantEqual[error](t, b.checkClusters(), &ClustersError{map[string]string{"a:1": "c1", "x:1": "c2"}})
-		wantEqual(t, b.book.endpointsToPoll(), []string{"b:1", "c:1"})
+		assert.Equal(t, &ClustersError{map[string]string{"a:1": "c1", "x:1": "c2"}}, b.checkClusters())
+		assert.Equal(t, []string{"b:1", "c:1"}, b.book.endpointsToPoll())
 		end(b)
 		assert.NoError(t, errors.Join(b.checkClusters(), b.Reach(t.Context())), name)
-		wantEqual(t, b.book.endpointsToPoll(), []string{"c:1"})
+		assert.Equal(t, []string{"c:1"}, b.book.endpointsToPoll())
 	}
 }
 
@@ -274,10 +274,10 @@ func TestStaleAddressesAreForgotten(t *testing.T) {
 	b := newAddressBook([]string{"a:1"})
 	b.learn("a:1", &lockdv1.Hello{Node: "n1", Addresses: []string{"old:1"}})
 	b.learn("a:1", &lockdv1.Hello{Node: "n2", Addresses: []string{"new:1"}})
-	wantEqual(t, b.candidates(time.Now()), []string{"a:1", "new:1"})
-	wantEqual(t, b.leader(&lockdv1.Hello{Leader: "n1", LeaderAddress: "new:1"}), "new:1")
+	assert.Equal(t, []string{"a:1", "new:1"}, b.candidates(time.Now()))
+	assert.Equal(t, "new:1", b.leader(&lockdv1.Hello{Leader: "n1", LeaderAddress: "new:1"}))
 	b.follow("c2")
-	wantEqual(t, b.leader(&lockdv1.Hello{Leader: "n2", LeaderAddress: "new:1"}), "new:1")
+	assert.Equal(t, "new:1", b.leader(&lockdv1.Hello{Leader: "n2", LeaderAddress: "new:1"}))
 }
 
 // A cluster that has restored its own backup is its own predecessor, and still the same cluster.

@@ -1,11 +1,11 @@
 package remote
 
 import (
-	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/internal/pki"
@@ -33,15 +33,16 @@ func TestConfiguredCredentialsAreUsed(t *testing.T) {
 		o := b.(*Backend).options
 		return []any{o.TLS, o.TokenFile, o.Spread}
 	}
-	wantEqual(t, options(), []any{certs.Files(files), token, false})
+	assert.Equal(t, []any{certs.Files(files), token, false}, options())
 	t.Setenv("LOCKD_ENDPOINTS", "")
 	t.Setenv("LOCKD_BACKEND", "lockd://127.0.0.1:1?spread=1")
-	wantEqual(t, options(), []any{certs.Files{}, token, true})
+	assert.Equal(t, []any{certs.Files{}, token, true}, options())
 }
 
 func TestFilesAndCredentialsConflict(t *testing.T) {
 	own, err := certs.Fleet{Key: []byte(strings.Repeat("a", 32))}.Client("me")
 	require.NoError(t, err)
 	_, err = Open([]string{"127.0.0.1:1"}, Options{TLS: certs.Files{CA: "ca.pem"}, Credentials: own})
-	require.True(t, err != nil && strings.Contains(err.Error(), "either TLS or Credentials"), fmt.Sprint(err))
+	require.Error(t, err)
+	require.ErrorContains(t, err, "either TLS or Credentials")
 }

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/test/bufconn"
 
@@ -48,10 +49,10 @@ func TestLongRunningClientWarnsAndPresentsItsRenewal(t *testing.T) {
 			return func() int { return strings.Count(log.String(), "the certificate of this client expires") }
 		}
 		first := newClient()
-		wantEqual(t, first(), 0)
+		assert.Zero(t, first())
 		pass(3 * time.Minute)
-		wantEqual(t, first(), 1)
-		wantEqual(t, newClient()(), 1)
+		assert.Equal(t, 1, first())
+		assert.Equal(t, 1, newClient()())
 
 		link, year := b.responsiveLink(), pki.Days(365)
 		renewed, err := ca.Client("app", year)
@@ -59,9 +60,11 @@ func TestLongRunningClientWarnsAndPresentsItsRenewal(t *testing.T) {
 		replaceFile(t, files.Cert, string(renewed.Cert))
 		replaceFile(t, files.Key, string(renewed.Key))
 		pass(2 * time.Minute)
-		wantEqual(t, newClient()(), 0)
+		assert.Zero(t, newClient()())
 		seen := port.ClientCertificates()
-		require.True(t, len(seen) == 1 && seen[0].Until.Equal(year.Until), "the node has not seen the renewal")
-		require.True(t, link != nil && b.responsiveLink() == link, "the link was replaced")
+		require.Len(t, seen, 1, "the node has not seen the renewal")
+		require.WithinDuration(t, year.Until, seen[0].Until, 0, "the node has not seen the renewal")
+		require.NotNil(t, link, "the link was replaced")
+		require.Same(t, link, b.responsiveLink(), "the link was replaced")
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -90,9 +91,9 @@ func TestUnresponsiveLinksAreReplaced(t *testing.T) {
 				require.NoError(t, err)
 				pass(time.Until(l.established.Add(checks*checkInterval<<doublings - 1)))
 				require.NoError(t, l.ctx.Err(), "replaced too early")
-				wantEqual(t, b.Diagnose() != nil, hung)
+				assert.Equal(t, hung, b.Diagnose() != nil)
 				pass(2 * checkInterval)
-				require.True(t, l.ctx.Err() != nil, "not replaced")
+				require.Error(t, l.ctx.Err(), "not replaced")
 			}
 		})
 	}
@@ -101,13 +102,13 @@ func TestUnresponsiveLinksAreReplaced(t *testing.T) {
 func TestOnlyLinksWithSessionsArePinged(t *testing.T) {
 	scripted(t, func(t *testing.T, s *script, b *Backend) {
 		pass(time.Minute)
-		wantEqual(t, s.pings.Load(), 0)
+		assert.Zero(t, s.pings.Load())
 		b.mu.Lock()
 		b.addSession(7)
 		b.mu.Unlock()
 		pass(10 * (idleChecks + 1) * checkInterval)
-		wantEqual(t, s.pings.Load(), 10)
-		wantEqual(t, s.links.Load(), 1)
+		assert.EqualValues(t, 10, s.pings.Load())
+		assert.EqualValues(t, 1, s.links.Load())
 	})
 }
 
@@ -118,14 +119,15 @@ func TestResponseResetsHealth(t *testing.T) {
 	l.received.Store(2)
 	l.pongs.Store(1)
 	b.check(l, &h)
-	wantEqual(t, h, linkHealth{received: 2, pongs: 1, took: 5})
-	wantEqual(t, l.silent.Load(), false)
+	assert.Equal(t, linkHealth{received: 2, pongs: 1, took: 5}, h)
+	assert.False(t, l.silent.Load())
 }
 
 func TestManySessionsAllowLongerSilence(t *testing.T) {
 	for sessions, extra := range map[int]int{1: 0, sessionsPerCheck: 1, 1 << 20: extraChecksMax} {
-		wantEqual(t, new(link).giveUpReason(&linkHealth{silent: silentChecks + extra - 1}, 0, sessions), "")
-		wantEqual(t, new(link).giveUpReason(&linkHealth{silent: silentChecks + extra}, 0, sessions), "the node is silent")
+		assert.Empty(t, new(link).giveUpReason(&linkHealth{silent: silentChecks + extra - 1}, 0, sessions))
+		assert.Equal(t, "the node is silent",
+			new(link).giveUpReason(&linkHealth{silent: silentChecks + extra}, 0, sessions))
 	}
 }
 
@@ -141,13 +143,13 @@ func TestLeaderlessNodeIsKeptUntilOneHasALeader(t *testing.T) {
 		s.leaderless.Store(true)
 		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1"}
 		pass(2 * time.Second)
-		require.True(t, s.links.Load() > 1, "the client does not look for another node")
+		require.Greater(t, s.links.Load(), int32(1), "the client does not look for another node")
 		pass(time.Minute)
 		require.NoError(t, first.ctx.Err(), "the client has moved to a node that is no better")
-		require.True(t, s.links.Load() < 45, "the client dials a cluster without a quorum every second")
+		require.Less(t, s.links.Load(), int32(45), "the client dials a cluster without a quorum every second")
 		s.leaderless.Store(false)
 		pass(2 * leaderlessBackoffMax)
-		require.True(t, first.ctx.Err() != nil, "the client stays with a node without a leader")
+		require.Error(t, first.ctx.Err(), "the client stays with a node without a leader")
 	})
 }
 
@@ -169,7 +171,7 @@ func TestNewLeaderEndsThePause(t *testing.T) {
 		s.leaderless.Store(false)
 		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1", Leader: "n2", Draining: true}
 		pass(backoffMin)
-		require.True(t, first.ctx.Err() != nil, "the client waits out its pause")
+		require.Error(t, first.ctx.Err(), "the client waits out its pause")
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -62,12 +63,13 @@ func TestAttachesReportObservedTime(t *testing.T) {
 		b.reattach(b.sessions[7], b.link)
 		b.exchange(t, attach, api.Result{Status: api.StatusOK})
 		sent := b.takeSent(t)
-		require.True(t, len(sent) == 2 && sent[0].Key() != sent[1].Key(), "want two distinct attaches")
+		require.Len(t, sent, 2, "want two distinct attaches")
+		require.NotEqual(t, sent[1].Key(), sent[0].Key(), "want two distinct attaches")
 		for i, seen := range []api.EventID{0, 4} {
-			wantEqual(t, fmt.Sprint(sent[i]), fmt.Sprint(api.Command{
+			assert.Equal(t, fmt.Sprint(api.Command{
 				Op: api.OpAttach, Session: 7, Seq: 3, Seen: seen, Secret: api.Secret{5},
 				Nonce: sent[i].Nonce, Observed: c.want,
-			}))
+			}), fmt.Sprint(sent[i]))
 		}
 	}
 }
@@ -88,14 +90,14 @@ func TestFailedReattach(t *testing.T) {
 			first, _ := b.start(&api.Command{Op: api.OpRelease, Session: 7, Seq: 1})
 			_, _ = b.start(&api.Command{Op: api.OpRelease, Session: 7, Seq: 2})
 			sent := b.takeSent(t)
-			require.True(t, len(sent) == 1, "want one attach for both commands")
+			require.Len(t, sent, 1, "want one attach for both commands")
 			o.Kind, o.Key = api.OutcomeResponse, sent[0].Key()
 			b.deliver(l, *o)
 			pass(time.Second - 1)
-			require.True(t, b.takeSent(t) == nil, "retried too early")
+			require.Nil(t, b.takeSent(t), "retried too early")
 			pass(time.Second)
 			failed := strings.Contains(fmt.Sprint(first.err), "no right")
-			wantEqual(t, effect{b.takeSent(t) != nil, l.suspect.Load(), failed}, want)
+			assert.Equal(t, want, effect{b.takeSent(t) != nil, l.suspect.Load(), failed})
 		})
 	}
 }
@@ -109,7 +111,7 @@ func TestRefusalsThatReplaceTheLink(t *testing.T) {
 		c := openCommand(1)
 		_, _ = b.start(&c)
 		b.deliver(l, wire.Outcome{Refusal: refusal, Outcome: api.Outcome{Kind: api.OutcomeResponse, Key: c.Key()}})
-		wantEqual(t, l.suspect.Load() && len(l.changed) == 1, want)
+		assert.Equal(t, want, l.suspect.Load() && len(l.changed) == 1)
 	}
 }
 
@@ -129,8 +131,8 @@ func TestEndedSessionsAreForgotten(t *testing.T) {
 	} {
 		b, l := idleBackend()
 		b.exchange(t, openCommand(1), ok)
-		wantEqual(t, l.responded.Load(), true)
+		assert.True(t, l.responded.Load())
 		end(b)
-		require.True(t, len(b.sessions) == 0, name)
+		require.Empty(t, b.sessions, name)
 	}
 }

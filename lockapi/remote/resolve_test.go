@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestLastAnswerIsKept(t *testing.T) {
@@ -29,7 +31,7 @@ func TestLastAnswerIsKept(t *testing.T) {
 				}
 				return step.hosts, nil
 			}
-			wantEqual(t, b.resolve(t.Context(), "a:1"), step.want)
+			assert.Equal(t, step.want, b.resolve(t.Context(), "a:1"))
 			b.work.Wait()
 		}
 	})

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net"
 	"path/filepath"
-	"reflect"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -85,20 +84,20 @@ func scripted(t *testing.T, test func(*testing.T, *script, *Backend)) {
 		go func() { _ = server.Serve(l) }()
 		t.Cleanup(server.Stop)
 		test(t, s, openInMemory(t, l, Options{TokenFile: token, Logger: slog.New(slog.NewTextHandler(&s.log, nil))}))
-		require.True(t, len(s.steps) == 0, "an expected call was not made")
+		require.Empty(t, s.steps, "an expected call was not made")
 	})
 }
 
 func (s *script) serve(_ any, stream grpc.ServerStream) error {
 	ctx := stream.Context()
 	method, _ := grpc.Method(ctx)
-	wantEqual(s.t, metadata.ValueFromIncomingContext(ctx, "authorization"), []string{"Bearer secret"})
+	assert.Equal(s.t, []string{"Bearer secret"}, metadata.ValueFromIncomingContext(ctx, "authorization"))
 	switch method {
 	case lockdv1.Lockd_Stream_FullMethodName:
 		return s.greet(stream)
 	case lockdv1.Lockd_Status_FullMethodName: // statusAt works for any cluster's node
 	default:
-		wantEqual(s.t, metadata.ValueFromIncomingContext(ctx, wire.ClusterKey), []string{"c1"})
+		assert.Equal(s.t, []string{"c1"}, metadata.ValueFromIncomingContext(ctx, wire.ClusterKey))
 	}
 	select {
 	case next := <-s.steps:
@@ -177,11 +176,4 @@ func hang(stream grpc.ServerStream) error {
 func pass(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
-}
-
-func wantEqual[T any](t *testing.T, got, want T) {
-	t.Helper()
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, want %+v", got, want)
-	}
 }

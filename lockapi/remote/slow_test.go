@@ -56,6 +56,6 @@ func TestLinkThatCatchesUpIsKept(t *testing.T) {
 		w.user(b, 1)
 		gate.Unlock()
 		until(t, "kept or replaced", func() bool { return !l.suspect.Load() || !l.works() })
-		require.True(t, l.works() != failed, "a slow link was replaced, or a failed one kept")
+		require.NotEqual(t, failed, l.works(), "a slow link was replaced, or a failed one kept")
 	}
 }

@@ -70,7 +70,7 @@ func TestStatusAt(t *testing.T) {
 		s.expect(&lockdv1.StatusRequest{}, &lockdv1.StatusResponse{Node: "n2"})
 		other, err := b.statusAt(t.Context(), "b:1", "b:1")
 		require.NoError(t, err)
-		wantEqual(t, other, admin.Status{Node: "n2"})
+		assert.Equal(t, admin.Status{Node: "n2"}, other)
 		s.fail(backend.ErrForbidden)
 		_, err = b.statusAt(t.Context(), "b:1", "b:1")
 		assert.ErrorIs(t, err, backend.ErrForbidden)

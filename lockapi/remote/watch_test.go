@@ -146,9 +146,9 @@ func TestSilentWatchFails(t *testing.T) {
 				}
 			}
 			assert.ErrorIs(t, last, errNoEvents)
-			wantEqual(t, time.Since(began), time.Duration(messages)*time.Minute+watchSilence)
+			assert.Equal(t, time.Duration(messages)*time.Minute+watchSilence, time.Since(began))
 			pass(time.Second)
-			wantEqual(t, s.links.Load(), 2)
+			assert.EqualValues(t, 2, s.links.Load())
 		})
 	}
 }
@@ -165,12 +165,12 @@ func TestWatchJoinsMessagesIntoBatches(t *testing.T) {
 				got = append(got, events)
 			}
 		}
-		wantEqual(t, got, []backend.Events{
+		assert.Equal(t, []backend.Events{
 			{Index: 4, Cluster: "c1", All: []api.Change{{Name: "a"}, {Name: "b"}}},
 			{Index: 5, Cluster: "c1", All: []api.Change{{Name: "c"}}},
-		})
+		}, got)
 		pass(2 * watchSilence)
-		require.True(t, s.links.Load() == 1, "the timer of a finished watch replaced the link")
+		require.EqualValues(t, 1, s.links.Load(), "the timer of a finished watch replaced the link")
 	})
 }
 

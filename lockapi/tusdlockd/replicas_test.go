@@ -78,7 +78,7 @@ func TestThreeServers(t *testing.T) {
 		began := time.Now()
 		got := expect(t, send(t, address, "HEAD", id), http.StatusOK).Get("Upload-Offset")
 		t.Logf("offset %s after %v", got, time.Since(began))
-		require.True(t, got == strconv.Itoa(offset), "the offset is "+got)
+		require.Equal(t, strconv.Itoa(offset), got)
 		conn := send(t, address, "PATCH", id, "Upload-Offset: "+got, "Content-Type: application/offset+octet-stream",
 			fmt.Sprint("Content-Length: ", len(content)-offset))
 		write(t, conn, content[offset:offset+1])
@@ -98,7 +98,7 @@ func TestThreeServers(t *testing.T) {
 	expect(t, resume(addresses[0], 3), http.StatusNoContent)
 	replicas[2].Signal(syscall.SIGCONT)
 	expect(t, paused, http.StatusBadRequest)
-	require.True(t, stored() == content, "the upload is "+stored())
+	require.Equal(t, content, stored())
 	waitfor.Condition(t, "no lock is left", func() bool { return len(cluster.Held(t)) == 0 })
 }
 
@@ -126,6 +126,6 @@ func expect(t *testing.T, conn net.Conn, status int) http.Header {
 	require.NoError(t, conn.SetReadDeadline(time.Now().Add(waitfor.Timeout)))
 	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	require.NoError(t, err)
-	require.True(t, response.StatusCode == status, "the response is "+response.Status)
+	require.Equal(t, status, response.StatusCode, "the response is "+response.Status)
 	return response.Header
 }

@@ -53,7 +53,7 @@ func TestInterruptions(t *testing.T) {
 					require.True(t, asked.Load(), "the unlock was not requested")
 					data, err := io.ReadAll(r.Body)
 					require.ErrorIs(t, err, handler.ErrUploadInterrupted)
-					require.True(t, len(data) == 0, "the store got data")
+					require.Empty(t, data, "the store got data")
 				})).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("PATCH", "/a", strings.NewReader("data")))
 			})
 		})

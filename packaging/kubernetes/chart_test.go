@@ -58,7 +58,7 @@ func TestRendering(t *testing.T) {
 	first, err := render(withOperators + "-f " + everything)
 	require.NoError(t, err, first)
 	second, _ := render(withOperators + "-f " + everything)
-	require.True(t, first == second, "two renderings differ")
+	require.Equal(t, second, first, "two renderings differ")
 }
 
 // object renders the first object of a template.

@@ -89,7 +89,7 @@ func (v *vaults) awaitActive(t *testing.T) (active string) {
 	waitfor.Condition(t, "an active server", func() bool {
 		for address := range v.servers {
 			if _, err := launcher.Get(t.Context(), "http://"+address+"/v1/sys/health"); err == nil {
-				require.True(t, active == "", "two servers are active")
+				require.Empty(t, active, "two servers are active")
 				active = address
 			}
 		}

@@ -45,7 +45,7 @@ func table(t *testing.T, hosts []host) string {
 		var tested []string
 		for _, name := range h.packages {
 			versions := all.versions(name, h.rows)
-			require.True(t, len(versions) > 0, "no row of "+h.name+" has a pinned version of "+name)
+			require.NotEmpty(t, versions, "no row of "+h.name+" has a pinned version of "+name)
 			tested = append(tested, name+" "+strings.Join(versions, " and "))
 		}
 		text += fmt.Sprintf("| %s | %s | %s |\n", h.title, strings.Join(tested, ", "), cmp.Or(h.setting, "nothing"))

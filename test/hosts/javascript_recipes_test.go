@@ -2,7 +2,6 @@ package hosts
 
 import (
 	"os"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -22,7 +21,7 @@ func TestJavaScriptRecipes(t *testing.T) {
 		code, err := os.ReadFile(path)
 		require.NoError(t, err)
 		for _, want := range []string{string(code) + "```", framework + " " + readPins(t)[npm][framework]} {
-			require.True(t, strings.Contains(string(guide), want), "docs/guide/frameworks.md lacks\n"+want)
+			require.Contains(t, string(guide), want)
 		}
 	}
 }

@@ -108,7 +108,7 @@ func TestPythonRecipesTickAtStartup(t *testing.T) {
 				tr.readHistory()
 				return tr.recorded(slot, "ok") > 0
 			})
-			require.True(t, tr.recorded(slot, c.result) == 1, fmt.Sprintf("got %v, want one run %s", tr.history, c.result))
+			require.Equal(t, 1, tr.recorded(slot, c.result), "got %v, want one run %s", tr.history, c.result)
 		})
 	}
 }
@@ -139,7 +139,7 @@ func installPythonRecipe(tr *trial, heading string, edits []edit) {
 	sample, _, _ = strings.Cut(sample, "```")
 	rename := edit{`job("report"`, `job("` + tr.t.Name() + `"`}
 	for _, e := range append([]edit{rename}, edits...) {
-		require.True(tr.t, strings.Contains(sample, e.from), "the sample for "+heading+" does not contain "+e.from)
+		require.Contains(tr.t, sample, e.from, "the sample for "+heading+" does not contain "+e.from)
 		sample = strings.Replace(sample, e.from, e.to, 1)
 	}
 	require.NoError(tr.t, os.WriteFile(filepath.Join(tr.dir, "tasks.py"), []byte(sample), 0o600))

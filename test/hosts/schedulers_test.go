@@ -94,7 +94,7 @@ func (tr *schedulerTrial) awaitSuccesses(what string) {
 // killReplica kills all processes of the replica whose run hangs, as a crash of its host would.
 func (tr *schedulerTrial) killReplica() {
 	victim := tr.owner(tr.slots.hung)
-	require.True(tr.t, victim != nil, "the run is not in one of the trial's processes")
+	require.NotNil(tr.t, victim, "the run is not in one of the trial's processes")
 	require.NoError(tr.t, tr.read())
 	require.NoError(tr.t, tr.slots.apply(fmt.Sprint("kill ", tr.slots.hung)))
 	require.NoError(tr.t, syscall.Kill(-victim.PID(), syscall.SIGKILL))

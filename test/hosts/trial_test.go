@@ -95,7 +95,7 @@ func (tr *trial) run() {
 	}
 	tr.awaitHolds("several processes hold the lock in turn")
 	if tr.is(preloads) {
-		require.True(tr.t, tr.journal.holds[tr.processes[0].PID()] > 0, "the first process never held the lock")
+		require.Positive(tr.t, tr.journal.holds[tr.processes[0].PID()], "the first process never held the lock")
 	}
 	if tr.is(cooperative) {
 		tr.order("compute")
@@ -245,7 +245,7 @@ func (tr *trial) awaitWaiters() {
 func (tr *trial) killHolder() {
 	pid := tr.journal.hung
 	tr.victim = tr.owner(pid)
-	require.True(tr.t, tr.victim != nil, "the holder is not one of the trial's processes")
+	require.NotNil(tr.t, tr.victim, "the holder is not one of the trial's processes")
 	require.NoError(tr.t, tr.read())
 	require.NoError(tr.t, tr.journal.apply(fmt.Sprint("kill ", pid)))
 	require.NoError(tr.t, syscall.Kill(pid, syscall.SIGKILL))
@@ -283,7 +283,7 @@ func (tr *trial) awaitRefusal() {
 	waitfor.Condition(tr.t, "the first call fails", func() bool {
 		running := p.Running()
 		err := tr.read()
-		require.True(tr.t, tr.journal.holder == nil, "the first call succeeded, instead of naming "+tr.refusal)
+		require.Nil(tr.t, tr.journal.holder, "the first call succeeded, instead of naming "+tr.refusal)
 		if err != nil {
 			require.ErrorIs(tr.t, err, errCallFailed)
 			failure = err.Error()
@@ -292,6 +292,6 @@ func (tr *trial) awaitRefusal() {
 		failure = p.Output()
 		return !running
 	})
-	require.True(tr.t, strings.Contains(failure, tr.refusal), "the error does not name "+tr.refusal+": "+failure)
+	require.Contains(tr.t, failure, tr.refusal, "the error does not name "+tr.refusal+": "+failure)
 	tr.t.Log(failure)
 }

@@ -75,7 +75,7 @@ func (y *year) run(meant, fired []firing) {
 	begin, end := time.Unix(yearBegins, 0).Add(day).Truncate(step), time.Unix(yearEnds, 0).Add(-day)
 	y.now = begin.Add(time.Minute).In(y.host)
 	declared := y.apply(api.Command{Op: api.OpJob, Session: y.open(), Job: y.report(api.JobDeclare)})
-	require.True(y.t, declared.Status == api.StatusOK, fmt.Sprintf("%v: got %+v; want OK", y.schedule, declared))
+	require.Equal(y.t, api.StatusOK, declared.Status, "%v: got %+v; want OK", y.schedule, declared)
 	highest := reading(begin.In(y.host))
 	fired = slices.DeleteFunc(slices.Clone(fired), func(f firing) bool { return f.Before(begin.Add(step)) })
 	for at := begin.Add(step); at.Before(end); at = at.Add(step) {

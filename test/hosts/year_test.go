@@ -55,7 +55,8 @@ func TestYear(t *testing.T) {
 					// In Node.js's own database, Vancouver still changes its clocks.
 					// Whitehorse has the offsets that Vancouver should have.
 					if outdated := s.checkYear(t, zone, meant, fired); outdated {
-						require.True(t, !s.checkYear(t, zone, meant, s.fire(t, "America/Whitehorse")), "want current offsets")
+						require.False(t, s.checkYear(t, zone, meant, s.fire(t, "America/Whitehorse")),
+							"want current offsets")
 					}
 				})
 			}

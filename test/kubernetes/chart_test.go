@@ -65,7 +65,7 @@ func (o *operator) checkRendering() {
 
 	before := o.run(secrets)
 	o.refused(render+"secrets.yaml | kubectl apply -f -", "field is immutable")
-	require.True(o, o.run(secrets) == before, "applying another rendering has changed a Secret")
+	require.Equal(o, before, o.run(secrets), "applying another rendering has changed a Secret")
 }
 
 // upgrade replaces every pod while the client works.
@@ -75,8 +75,8 @@ func (o *operator) upgrade() {
 	o.timed("upgrade", upgrade+"--set image.tag=next,backup.keep=2\n"+rollout)
 	o.checkClient("the upgrade", began)
 	images := o.run("kubectl get pods -l app.kubernetes.io/component=node -o jsonpath={..spec.containers[*].image}")
-	require.True(o, strings.Count(images, ":next") == 3, "not all pods have the new image: "+images)
-	require.True(o, o.run(secrets) == before, "the upgrade has changed a Secret")
+	require.Equal(o, 3, strings.Count(images, ":next"), "not all pods have the new image: "+images)
+	require.Equal(o, before, o.run(secrets), "the upgrade has changed a Secret")
 }
 
 // checkClient checks that the client has had no error, that its holds have not overlapped, and that
@@ -139,7 +139,7 @@ func (o *operator) scale() {
 	o.run("lockd members remove lockd-4\nlockd members remove lockd-3")
 	notes = o.run(upgrade + "--set replicas=3,scaleDownFrom=5")
 	o.run(o.commands(notes, "removed nodes' volumes:", "If lockd's") + rollout)
-	require.True(o, o.run(identify) == before, "scaling has restarted a node")
+	require.Equal(o, before, o.run(identify), "scaling has restarted a node")
 }
 
 func (o *operator) replaceVolume() {
@@ -154,7 +154,7 @@ func (o *operator) restore(token uint64) {
 	o.awaitJobs()
 	o.timed("copying the backups", o.section("Copy the backups"))
 	backups := strings.Fields(o.run("ls backups/*.backup"))
-	require.True(o, len(backups) == 2, fmt.Sprint("want the newest two of three backups, got ", backups))
+	require.Len(o, backups, 2, "want the newest two of three backups")
 
 	o.run("touch my-values.yaml\n" + o.commands(string(readFile(o.T, guide)), "# Restore a backup\n", "The pods run"))
 	o.await("kubectl get pod lockd-0 -o jsonpath={..started} | grep true")

@@ -170,7 +170,7 @@ func (o *operator) connect() (disconnect func()) {
 	o.Helper()
 	notes := o.commands(o.run("helm get notes lockd"), "To administer the cluster:", "The policy")
 	parts := regexp.MustCompile(`(?s)^(.*\n)([^\n]*port-forward[^\n]*) &\n(.*)$`).FindStringSubmatch(notes)
-	require.True(o, parts != nil, "the notes have no port-forward: "+notes)
+	require.NotNil(o, parts, "the notes have no port-forward: "+notes)
 	for line := range strings.Lines(o.run(parts[1] + "env | grep ^LOCKD_")) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		o.Setenv(name, value)

@@ -30,7 +30,7 @@ func (t *trial) follow(paragraph string) {
 	o := &operator{t.T, t.TempDir()}
 	_, section, _ := strings.Cut(string(readFile(t.T, fleetGuide)), "# On Kubernetes\n")
 	script := o.commands(section, paragraph, "\n**")
-	require.True(t, script != "", "no commands follow "+paragraph)
+	require.NotEmpty(t, script, "no commands follow "+paragraph)
 	t.Log(o.timed(paragraph, script))
 }
 

@@ -109,7 +109,7 @@ func (p *pair) handOver(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, valid, "the holder has lost its lock")
 	require.NoError(t, <-p.granted)
-	require.True(t, p.next.token > p.held.token, "the waiter's token is not higher")
+	require.Greater(t, p.next.token, p.held.token, "the waiter's token is not higher")
 	valid, err = p.next.release(t.Context())
 	require.NoError(t, err)
 	require.True(t, valid, "the waiter has lost its lock")

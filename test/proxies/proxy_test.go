@@ -112,7 +112,7 @@ func fromGuide(t *testing.T, language string) string {
 	text, err := os.ReadFile("../../docs/operate/proxies.md")
 	require.NoError(t, err)
 	block := regexp.MustCompile("(?s)```" + language + "\n(.*?)\n```").FindSubmatch(text)
-	require.True(t, block != nil, "the guide has no block of "+language)
+	require.NotNil(t, block, "the guide has no block of "+language)
 	return string(block[1]) + "\n"
 }
 

@@ -76,7 +76,7 @@ import ("context"; "github.com/lockd-io/lockd/cluster/fleet"; "github.com/lockd-
 func sample(ctx context.Context, key []byte, bill func(context.Context, lockapi.Token) error) error {
 %s}`
 	samples := programsOf(t, "README.md")
-	require.True(t, len(samples) == 1, "want one Go sample in README.md")
+	require.Len(t, samples, 1, "want one Go sample in README.md")
 	dir := writeFiles(t, map[string]string{"sample.go": fmt.Sprintf(program, samples[0])})
 	run(t, ".", "list", "-export", filepath.Join(dir, "sample.go"))
 }
@@ -92,7 +92,7 @@ func TestEmbeddingSnippets(t *testing.T) {
 		require.NoError(t, err)
 		words := func(code string) string { return strings.Join(strings.Fields(code), " ") }
 		snippets := programsOf(t, page)
-		require.True(t, len(snippets) > 0, "want Go code in "+page)
+		require.NotEmpty(t, snippets, "want Go code in "+page)
 		for line := range strings.Lines(strings.Join(snippets, "")) {
 			if !strings.Contains(words(string(source)), words(line)) {
 				t.Errorf("%s does not have this line of %s: %s", path, page, line)

@@ -28,7 +28,7 @@ func TestAdapterSnippets(t *testing.T) {
 		_, section, _ := strings.Cut(string(guide)+string(reference), "# "+heading+"\n")
 		section, _, _ = strings.Cut(section, "\n#")
 		parts := strings.Split(section, "```")
-		require.True(t, len(parts) > 1, "the guide has no code under the heading "+heading)
+		require.Greater(t, len(parts), 1, "the guide has no code under the heading "+heading)
 		for i := 1; i < len(parts); i += 2 {
 			for _, line := range strings.Split(parts[i], "\n")[1:] {
 				if !strings.Contains(string(tested), line) {

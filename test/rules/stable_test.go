@@ -21,7 +21,7 @@ func listedPackages(t *testing.T) (stable, unstable []string) {
 	guide, err := os.ReadFile("docs/reference/go-packages.md")
 	require.NoError(t, err)
 	tables := regexp.MustCompile(`(?s)\n\*\*Stable\.\*\*(.*?)\n\*\*Not stable\.\*\*(.*?)\n## `).FindSubmatch(guide)
-	require.True(t, tables != nil, "want a table of stable packages in go-packages.md, and one of the others")
+	require.NotNil(t, tables, "want a table of stable packages in go-packages.md, and one of the others")
 	firstColumn := func(table []byte) (dirs []string) {
 		for _, cell := range regexp.MustCompile(`(?m)^\|[^|]*`).FindAll(table, -1) {
 			for _, name := range regexp.MustCompile("`([a-z/.]+)`").FindAllSubmatch(cell, -1) {
@@ -66,7 +66,7 @@ func TestStableAPIMentionsOnlyStableTypes(t *testing.T) {
 	for _, dir := range stable {
 		paths, err := filepath.Glob(dir + "/*.go") // sources omits the adapters, which are modules
 		require.NoError(t, err)
-		require.True(t, len(paths) > 0, "want Go files in the stable package "+dir)
+		require.NotEmpty(t, paths, "want Go files in the stable package "+dir)
 		api := apiWalker{t: t, stable: stable, fset: token.NewFileSet(), reached: map[string]bool{}}
 		var files []*ast.File
 		for _, p := range paths {

@@ -25,7 +25,8 @@ var (
 const heldThroughout = "held-throughout"
 
 func TestSoak(t *testing.T) {
-	require.True(t, *duration >= time.Minute && *pace > 0, "-duration must be at least 1m, and -pace positive")
+	require.GreaterOrEqual(t, *duration, time.Minute, "-duration must be at least 1m, and -pace positive")
+	require.Positive(t, *pace, "-duration must be at least 1m, and -pace positive")
 	c := connect(t, startCluster(t))
 	held, err := c.lockd.Mutex(heldThroughout).Acquire(t.Context())
 	require.NoError(t, err)
@@ -55,9 +56,9 @@ func TestSoak(t *testing.T) {
 	final := c.scrape(t)
 	for _, name := range []string{"entries_total", "leader_changes_total", `snapshots_total{kind="taken"}`} {
 		t.Logf("%s: %.0f", name, final("lockd_"+name))
-		require.True(t, final("lockd_"+name) > 1, name)
+		require.Greater(t, final("lockd_"+name), float64(1), name)
 	}
-	require.True(t, final("lockd_panics_total") == 0, "the node has panicked")
+	require.Zero(t, final("lockd_panics_total"), "the node has panicked")
 	for _, s := range all {
 		earlier, later := levels(samples[s.name])
 		t.Logf("%-18s %9.1f %9.1f", s.name, earlier, later)

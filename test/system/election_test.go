@@ -164,6 +164,6 @@ func (c *cluster) expiresIn(name string) time.Duration {
 		} `json:"holders"`
 	}
 	mustQuery(c.t, &s, "show", name, "--endpoints", c.endpoints())
-	require.True(c.t, len(s.Holders) == 1, name+" does not have one holder")
+	require.Len(c.t, s.Holders, 1, name+" does not have one holder")
 	return time.Duration(s.Holders[0].ExpiresInMS) * time.Millisecond
 }

@@ -61,10 +61,10 @@ func TestFleetRollingReplacement(t *testing.T) {
 		next.start()
 		c.nodes[i].terminate()
 		c.nodes[i] = next
-		require.True(t, c.awaitVoters().ClusterID == id, "the cluster was replaced")
+		require.Equal(t, id, c.awaitVoters().ClusterID, "the cluster was replaced")
 		grant, err := client.Mutex("other").Acquire(t.Context())
 		require.NoError(t, err)
-		require.True(t, grant.Token > last, "the token did not rise")
+		require.Greater(t, grant.Token, last, "the token did not rise")
 		require.NoError(t, grant.Release(t.Context()))
 		last = grant.Token
 	}
@@ -96,11 +96,12 @@ func TestFleetRecover(t *testing.T) {
 		said, err = lockd(t.Context(), "fleet", "recover", "--endpoints", c.nodes[2].Address)
 		return err == nil
 	})
-	require.True(t, strings.Contains(said, "has the best log") && !strings.Contains(said, "term 0"), said)
+	require.Contains(t, said, "has the best log")
+	require.NotContains(t, said, "term 0")
 	for _, n := range c.nodes {
 		n.AwaitReady(t)
 	}
-	require.True(t, c.awaitVoters().ClusterID != id, "the cluster was not replaced")
+	require.NotEqual(t, id, c.awaitVoters().ClusterID, "the cluster was not replaced")
 	value := mustLockd(t, "value", "x", "--endpoints", c.endpoints())
-	require.True(t, strings.Contains(value, "kept"), "the value was lost")
+	require.Contains(t, value, "kept", "the value was lost")
 }

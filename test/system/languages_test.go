@@ -86,7 +86,7 @@ func TestLanguagesAndOtherLocks(t *testing.T) {
 		cacheLocks(t, rival, language)
 		g, err := acquireIn(t, p, language, 0)
 		require.NoError(t, err, language)
-		require.True(t, g != nil, language+": the cached lock is busy")
+		require.NotNil(t, g, language+": the cached lock is busy")
 		_, err = acquireIn(t, p, "lock:"+language, clientdriver.Forever)
 		if err == nil || !strings.Contains(err.Error(), "--guard") {
 			t.Errorf("%s acquires a guarded name: %v", language, err)

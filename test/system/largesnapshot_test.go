@@ -53,7 +53,8 @@ func TestSnapshotWhileANodeIsDown(t *testing.T) {
 	down.Kill()
 	deadline := start.Add(10 * time.Minute) // a large one takes longer than waitTimeout
 	for behind.logged("snapshot restored") == 0 {
-		require.True(t, behind.Running() && time.Now().Before(deadline), "the snapshot was not installed")
+		require.True(t, behind.Running(), "the snapshot was not installed")
+		require.Less(t, time.Now(), deadline, "the snapshot was not installed")
 		time.Sleep(50 * time.Millisecond)
 	}
 	took := time.Since(start)

@@ -49,7 +49,8 @@ func completeTasks(t *testing.T, page string) (tasks []task) {
 		}
 		code := make(map[string]string)
 		for _, language := range []string{"sh", "go", "python", "js"} {
-			require.True(t, connect[language] != "" && use[language] != "", title+": no sample in "+language)
+			require.NotEmpty(t, connect[language], title+": no sample in "+language)
+			require.NotEmpty(t, use[language], title+": no sample in "+language)
 			code[language] = connect[language] + use[language]
 		}
 		tasks = append(tasks, task{title, code})

@@ -80,7 +80,7 @@ func useNextLevel(t *testing.T, url string) error {
 		Specs: []api.LockSpec{backend.Exclusive("next-level")},
 	})
 	require.NoError(t, err)
-	require.True(t, (opened.Value > 0) == (r.Status != api.StatusLevel),
+	require.Equal(t, r.Status != api.StatusLevel, opened.Value > 0,
 		"want the result of an open to change exactly when the new command is accepted")
 	return backend.ErrorOf(r)
 }

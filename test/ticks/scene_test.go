@@ -81,7 +81,7 @@ func (s *scene) await(call *clientdriver.Call) clientdriver.Response {
 // refused returns the ending of a tick that must not start its work.
 func (s *scene) refused(call *clientdriver.Call) ending {
 	r := s.await(call)
-	require.True(s.t, !r.OK, "the work must not start")
+	require.False(s.t, r.OK, "the work must not start")
 	switch {
 	case r.Error != "":
 		return ending{r.Error, r.Message}
@@ -95,7 +95,7 @@ func (s *scene) refused(call *clientdriver.Call) ending {
 func (s *scene) start() clientdriver.ID {
 	call := s.tick()
 	r := s.await(call)
-	require.True(s.t, r.OK, fmt.Sprintf("got %+v; want the work to start", r))
+	require.True(s.t, r.OK, "got %+v; want the work to start", r)
 	return call.ID
 }
 

@@ -56,7 +56,7 @@ func readTable(t *testing.T) (rows []row) {
 			headings = cells
 			continue
 		}
-		require.True(t, len(cells) == len(headings), "want a cell for each heading: "+line)
+		require.Len(t, cells, len(headings), "want a cell for each heading: "+line)
 		r := row{}
 		for i, heading := range headings {
 			r[heading] = cells[i]
@@ -70,11 +70,11 @@ func TestTableIsComplete(t *testing.T) {
 	var names []string
 	for _, r := range readTable(t) {
 		names = append(names, r.name())
-		require.True(t, scenarios[r.name()] != nil, "want a scenario for the row "+r.name())
+		require.NotNil(t, scenarios[r.name()], "want a scenario for the row "+r.name())
 	}
-	require.True(t, len(names) == len(scenarios), "want one row for each scenario")
+	require.Len(t, names, len(scenarios), "want one row for each scenario")
 	for v := api.TickDue; v.String() != "unknown"; v++ {
-		require.True(t, slices.Contains(names, v.String()), "want a row for the verdict "+v.String())
+		require.Contains(t, names, v.String(), "want a row for the verdict "+v.String())
 	}
 }
 

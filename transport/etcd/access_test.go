@@ -139,7 +139,7 @@ func TestEveryRequestIsCheckedByItsKey(t *testing.T) {
 		}
 	}
 	key, end := []byte("mine"), []byte("z")
-	require.True(t, check(who, actionRange, &pb.RangeRequest{Key: key, RangeEnd: end}) != nil, "other keys are read")
+	require.Error(t, check(who, actionRange, &pb.RangeRequest{Key: key, RangeEnd: end}), "other keys are read")
 	compare := &pb.TxnRequest{Compare: []*pb.Compare{{Key: key, RangeEnd: end}}}
-	require.True(t, check(who, "/etcdserverpb.KV/Txn", compare) != nil, "other keys are compared")
+	require.Error(t, check(who, "/etcdserverpb.KV/Txn", compare), "other keys are compared")
 }

@@ -3,7 +3,6 @@ package etcd
 import (
 	"context"
 	"fmt"
-	"reflect"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -21,13 +20,6 @@ import (
 	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
-func wantEqual[T any](t *testing.T, got, want T) {
-	t.Helper()
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v\nwant %+v", got, want)
-	}
-}
-
 func wantMessage(t *testing.T, got, want proto.Message) {
 	t.Helper()
 	if !proto.Equal(got, want) {
@@ -43,19 +35,19 @@ func TestRequestsKeepEveryField(t *testing.T) {
 		require.NoError(t, err)
 		return op
 	}
-	wantEqual(t, valid(rangeOp(&pb.RangeRequest{
+	assert.Equal(t, keyspace.Op{Kind: keyspace.Get, Interval: many, Range: keyspace.Range{
+		Limit: 1, Revision: 2, KeysOnly: true, Sort: keyspace.FieldModified, Order: keyspace.Descending,
+		ModifiedMin: 3, ModifiedMax: 4, CreatedMin: 5, CreatedMax: 6,
+	}}, valid(rangeOp(&pb.RangeRequest{
 		Key: key, RangeEnd: end, Limit: 1, Revision: 2, KeysOnly: true,
 		SortTarget: pb.RangeRequest_MOD, SortOrder: pb.RangeRequest_DESCEND,
 		MinModRevision: 3, MaxModRevision: 4, MinCreateRevision: 5, MaxCreateRevision: 6,
-	})), keyspace.Op{Kind: keyspace.Get, Interval: many, Range: keyspace.Range{
-		Limit: 1, Revision: 2, KeysOnly: true, Sort: keyspace.FieldModified, Order: keyspace.Descending,
-		ModifiedMin: 3, ModifiedMax: 4, CreatedMin: 5, CreatedMax: 6,
-	}})
-	wantEqual(t, valid(rangeOp(&pb.RangeRequest{Key: key, CountOnly: true})).Range, keyspace.Range{CountOnly: true})
-	wantEqual(t, valid(putOp(&pb.PutRequest{Key: key, Lease: 7, IgnoreValue: true, PrevKv: true})),
-		keyspace.Op{Kind: keyspace.Put, Interval: one, Lease: 7, KeepValue: true, WithPrevious: true})
-	wantEqual(t, valid(deleteOp(&pb.DeleteRangeRequest{Key: key, RangeEnd: end, PrevKv: true})),
-		keyspace.Op{Kind: keyspace.Delete, Interval: many, WithPrevious: true})
+	})))
+	assert.Equal(t, keyspace.Range{CountOnly: true}, valid(rangeOp(&pb.RangeRequest{Key: key, CountOnly: true})).Range)
+	assert.Equal(t, keyspace.Op{Kind: keyspace.Put, Interval: one, Lease: 7, KeepValue: true, WithPrevious: true},
+		valid(putOp(&pb.PutRequest{Key: key, Lease: 7, IgnoreValue: true, PrevKv: true})))
+	assert.Equal(t, keyspace.Op{Kind: keyspace.Delete, Interval: many, WithPrevious: true},
+		valid(deleteOp(&pb.DeleteRangeRequest{Key: key, RangeEnd: end, PrevKv: true})))
 	for field, c := range map[keyspace.Field]*pb.Compare{
 		keyspace.FieldVersion:  {Target: pb.Compare_VERSION, TargetUnion: &pb.Compare_Version{Version: 7}},
 		keyspace.FieldCreated:  {Target: pb.Compare_CREATE, TargetUnion: &pb.Compare_CreateRevision{CreateRevision: 7}},
@@ -64,7 +56,8 @@ func TestRequestsKeepEveryField(t *testing.T) {
 	} {
 		c.Key, c.RangeEnd = key, end
 		c.Result = pb.Compare_LESS
-		wantEqual(t, compareOf(c), keyspace.Compare{Interval: many, Field: field, Relation: keyspace.Less, Number: 7})
+		assert.Equal(t, keyspace.Compare{Interval: many, Field: field, Relation: keyspace.Less, Number: 7},
+			compareOf(c))
 	}
 }
 
@@ -121,6 +114,6 @@ func TestErrorsAreEtcds(t *testing.T) {
 		keyspace.ReadOnly, keyspace.Ordinary, keyspace.Semaphore,
 		keyspace.Prefix, keyspace.BelowPrefix, keyspace.Guarded,
 	} {
-		wantEqual(t, status.Code(refusal(code, "k")), codes.FailedPrecondition)
+		assert.Equal(t, codes.FailedPrecondition, status.Code(refusal(code, "k")))
 	}
 }

@@ -203,5 +203,5 @@ func TestWhichPathsWait(t *testing.T) {
 	} {
 		require.True(t, new(gateway).Waits(path), path+" would time out")
 	}
-	require.True(t, !new(gateway).Waits("/v3/lock/unlock"), "an unlock counts as a waiter")
+	require.False(t, new(gateway).Waits("/v3/lock/unlock"), "an unlock counts as a waiter")
 }

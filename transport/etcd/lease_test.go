@@ -85,12 +85,12 @@ func TestLeaseBelongsToItsIdentity(t *testing.T) {
 		me, other := anonymous.With("me").Context(t.Context()), anonymous.Context(t.Context())
 		require.NoError(t, errOf(s.LeaseGrant(me, &pb.LeaseGrantRequest{ID: 7, TTL: 60})))
 		renewal, revoke := &pb.LeaseKeepAliveRequest{ID: 7}, &pb.LeaseRevokeRequest{ID: 7}
-		wantEqual(t, openKeepAlive(other, s).ask(renewal).GetTTL(), 0)
+		assert.Zero(t, openKeepAlive(other, s).ask(renewal).GetTTL())
 		assert.ErrorIs(t, errOf(s.LeaseRevoke(other, revoke)), rpctypes.ErrGRPCLeaseNotFound)
 		own := openKeepAlive(me, s)
 		for range 3 {
 			time.Sleep(40 * time.Second)
-			wantEqual(t, own.ask(renewal).GetTTL(), 60)
+			assert.EqualValues(t, 60, own.ask(renewal).GetTTL())
 		}
 		assert.NoError(t, errOf(s.LeaseRevoke(me, revoke)))
 	})
@@ -107,9 +107,9 @@ func TestFullBatchOfRenewalsIsSentOnce(t *testing.T) {
 		for range keyspace.RenewalsMax + 1 {
 			last = r.add(keyspace.Renewal{Lease: 1}, last)
 		}
-		wantEqual(t, last.at, []int{0})
+		assert.Equal(t, []int{0}, last.at)
 		for _, want := range []int{keyspace.RenewalsMax, 1, 0} {
-			wantEqual(t, nextOrZero(sizes), want)
+			assert.Equal(t, want, nextOrZero(sizes))
 		}
 	})
 }

@@ -35,7 +35,7 @@ func TestMembersAndStatusOfALearner(t *testing.T) {
 			{ID: numericID("a"), Name: "a", PeerURLs: a, ClientURLs: a, IsLearner: true},
 			{ID: numericID("b"), Name: "b", PeerURLs: b, ClientURLs: b},
 		}})
-		require.True(t, numericID("a") != numericID("b"), "the members have the same ID")
+		require.NotEqual(t, numericID("b"), numericID("a"), "the members have the same ID")
 
 		h.Revision = 1
 		want := &pb.StatusResponse{

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -94,7 +95,7 @@ func TestNestedResponses(t *testing.T) {
 		})
 		require.NoError(t, err)
 		wantMessage(t, r.Header, s.header(1))
-		wantEqual(t, r.Responses[1].GetResponseRange().GetCount(), 1)
+		assert.EqualValues(t, 1, r.Responses[1].GetResponseRange().GetCount())
 		wantMessage(t, r.Responses[0].GetResponseTxn(),
 			&pb.TxnResponse{Header: &pb.ResponseHeader{}, Responses: r.Responses[1:]})
 	})

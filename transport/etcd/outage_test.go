@@ -181,8 +181,8 @@ func TestRequestsInAnOutage(t *testing.T) {
 		assert.ErrorIs(t, errOf(s.MemberList(ctx, &pb.MemberListRequest{Linearizable: true})), rpctypes.ErrGRPCTimeout)
 
 		// Some clients would repeat a write after Unavailable.
-		wantEqual(t, status.Code(errOf(s.Put(ctx, &pb.PutRequest{Key: key}))), codes.DeadlineExceeded)
-		wantEqual(t, status.Code(errOf(s.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 9}))), codes.DeadlineExceeded)
+		assert.Equal(t, codes.DeadlineExceeded, status.Code(errOf(s.Put(ctx, &pb.PutRequest{Key: key}))))
+		assert.Equal(t, codes.DeadlineExceeded, status.Code(errOf(s.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 9}))))
 
 		renewals := openKeepAlive(ctx, s)
 		renewals.requests <- &pb.LeaseKeepAliveRequest{ID: 1}
@@ -190,7 +190,7 @@ func TestRequestsInAnOutage(t *testing.T) {
 
 		health := httptest.NewRecorder()
 		(&gateway{node: s.node}).ServeHTTP(health, httptest.NewRequest(http.MethodGet, healthPath, nil))
-		wantEqual(t, health.Code, http.StatusServiceUnavailable)
+		assert.Equal(t, http.StatusServiceUnavailable, health.Code)
 	})
 }
 
@@ -209,13 +209,14 @@ func TestStreamsInAnOutage(t *testing.T) {
 		n.elect("")
 		assert.ErrorIs(t, nextOrZero(watches.ended), rpctypes.ErrGRPCNoLeader)
 		assert.ErrorIs(t, nextOrZero(renewals.ended), rpctypes.ErrGRPCNoLeader)
-		require.True(t, len(openWatch(strict, s).ended) == 1, "a new watch stream is accepted")
-		require.True(t, len(openKeepAlive(strict, s).ended) == 1, "a new keep-alive stream is accepted")
+		require.Len(t, openWatch(strict, s).ended, 1, "a new watch stream is accepted")
+		require.Len(t, openKeepAlive(strict, s).ended, 1, "a new keep-alive stream is accepted")
 
 		began := time.Now()
 		for range 3 {
-			wantEqual(t, patient.ask(create(&pb.WatchCreateRequest{Key: []byte("k")})).GetHeader().GetRevision(), 1)
+			assert.EqualValues(t, 1,
+				patient.ask(create(&pb.WatchCreateRequest{Key: []byte("k")})).GetHeader().GetRevision())
 		}
-		wantEqual(t, time.Since(began), watchStartTimeout) // only the first one waits
+		assert.Equal(t, watchStartTimeout, time.Since(began)) // only the first one waits
 	})
 }

@@ -3,6 +3,7 @@ package etcd
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
@@ -40,6 +41,6 @@ func TestConditionOfAnOverdueTransaction(t *testing.T) {
 	unchanged := keyspace.Compare{Interval: key, Field: keyspace.FieldModified, Relation: keyspace.Less, Number: 8}
 	ops := []keyspace.Op{{Kind: keyspace.Get}, {Kind: keyspace.Delete, Interval: key}}
 	r := &keyspace.Request{By: 3, Txn: keyspace.Txn{If: []keyspace.Compare{mine}, Then: ops, Else: ops}}
-	wantEqual(t, ifUnchangedSince(r, 7),
-		&keyspace.Request{By: 3, Txn: keyspace.Txn{If: []keyspace.Compare{mine, unchanged}, Then: ops}})
+	assert.Equal(t, &keyspace.Request{By: 3, Txn: keyspace.Txn{If: []keyspace.Compare{mine, unchanged}, Then: ops}},
+		ifUnchangedSince(r, 7))
 }

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -299,20 +300,21 @@ func TestWatchProgress(t *testing.T) {
 func TestPeriodicProgress(t *testing.T) {
 	withFakeNode(t, func(t *testing.T, _ *fakeNode, s *server) {
 		w := openWatch(t.Context(), s)
-		wantEqual(t, w.ask(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{}}).GetWatchId(), noWatch)
+		assert.EqualValues(t, noWatch,
+			w.ask(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{}}).GetWatchId())
 		w.ask(create(&pb.WatchCreateRequest{Key: []byte("k")}))
 		w.ask(create(&pb.WatchCreateRequest{Key: []byte("k"), WatchId: 7, ProgressNotify: true}))
 		for range 3 {
 			began := time.Now()
 			wantMessage(t, nextOrZero(w.responses), &pb.WatchResponse{Header: s.header(1), WatchId: 7})
-			wantEqual(t, time.Since(began), progressInterval)
+			assert.Equal(t, progressInterval, time.Since(began))
 		}
 		w.ask(&pb.WatchRequest{
 			RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: 7}},
 		})
-		wantEqual(t, nextOrZero(w.responses), nil)
-		wantEqual(t, s.Watches(), 1)
-		wantEqual(t, s.service.Usage.Total(usage.Watches), 1)
+		assert.Nil(t, nextOrZero(w.responses))
+		assert.Equal(t, 1, s.Watches())
+		assert.Equal(t, 1, s.service.Usage.Total(usage.Watches))
 	})
 }
 
@@ -323,11 +325,11 @@ func TestProgressNeverPrecedesAWatch(t *testing.T) {
 		w := openWatch(t.Context(), s)
 		progress := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{}}
 		w.ask(create(&pb.WatchCreateRequest{Key: []byte("k"), StartRevision: 3, ProgressNotify: true}))
-		wantEqual(t, w.ask(progress), nil)
-		wantEqual(t, nextOrZero(w.responses), nil)
+		assert.Nil(t, w.ask(progress))
+		assert.Nil(t, nextOrZero(w.responses))
 		synctest.Wait() // the last periodic notification has read the keys
 		n.keys.put("other")
-		wantEqual(t, w.ask(progress).GetHeader().GetRevision(), 2)
+		assert.EqualValues(t, 2, w.ask(progress).GetHeader().GetRevision())
 	})
 }
 
@@ -338,7 +340,7 @@ func TestWatchNeedsItsRightsThroughout(t *testing.T) {
 		w := openWatch(authorizer.Caller("etcd", nil, nil).With("me").Context(t.Context()), s)
 		reason := rpctypes.ErrPermissionDenied.Error()
 		tooWide := w.ask(create(&pb.WatchCreateRequest{Key: []byte("a"), RangeEnd: []byte("z")}))
-		wantEqual(t, tooWide.GetCancelReason(), reason)
+		assert.Equal(t, reason, tooWide.GetCancelReason())
 		w.ask(create(&pb.WatchCreateRequest{Key: []byte("a"), WatchId: 7}))
 		change("", "")
 		time.Sleep(time.Minute)
@@ -347,6 +349,6 @@ func TestWatchNeedsItsRightsThroughout(t *testing.T) {
 		s.feed.advance()
 		wantMessage(t, nextOrZero(w.responses),
 			&pb.WatchResponse{Header: s.header(2), WatchId: 7, Canceled: true, CancelReason: reason})
-		wantEqual(t, s.Watches(), 0)
+		assert.Zero(t, s.Watches())
 	})
 }

@@ -110,9 +110,9 @@ func TestCachedLockOfDeadHolder(t *testing.T) {
 		all.Go(func() { two.want("SET x second NX", "null") })
 		all.Go(func() { three.want("EXISTS y z", ":0") })
 		other.want("GET free", `"v"`)
-		require.True(t, time.Since(began) == 0, "another key has waited")
+		require.Zero(t, time.Since(began), "another key has waited")
 		all.Wait()
-		require.True(t, time.Since(began) < 2*time.Duration(api.RecallTimeout), "the keys were recalled in turn")
+		require.Less(t, time.Since(began), 2*time.Duration(api.RecallTimeout), "the keys were recalled in turn")
 	})
 }
 

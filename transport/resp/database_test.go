@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,7 +43,7 @@ func TestFenceUsesSelectedDatabase(t *testing.T) {
 	inBubble(t, options{}, func(t *testing.T, connect func() *testClient) {
 		c := listen(connect(), "SET k v; SELECT 3; SET k v")
 		token := connect().ask("LOCKD.FENCE redis/3/k v")
-		require.True(t, strings.HasPrefix(token, `"`), "no token")
+		require.Regexp(t, `^"`, token, "no token")
 		c.want("LOCKD.FENCE k v", token)
 	})
 }

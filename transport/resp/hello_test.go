@@ -82,6 +82,6 @@ func TestNotificationsEnd(t *testing.T) {
 func TestPasswordIsForTheDefaultUser(t *testing.T) {
 	accepts := requirePassword("secret")
 	require.True(t, accepts("default", "secret"), "the password is rejected")
-	require.True(t, !accepts("default", "secre"), "another password is accepted")
-	require.True(t, !accepts("anna", "secret"), "another user is accepted")
+	require.False(t, accepts("default", "secre"), "another password is accepted")
+	require.False(t, accepts("anna", "secret"), "another user is accepted")
 }

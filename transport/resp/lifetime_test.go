@@ -64,8 +64,8 @@ func TestLateWritesStayBounded(t *testing.T) {
 	for token := range api.Token(last + 1) {
 		late.add(token, now)
 	}
-	require.True(t, len(late.arrived) <= lateWritesMax, "the table exceeds its limit")
+	require.LessOrEqual(t, len(late.arrived), lateWritesMax, "the table exceeds its limit")
 	require.True(t, late.precedes(last, now), "the latest write is forgotten")
-	require.True(t, !late.precedes(last, now.Add(-1)), "a write precedes an earlier command")
-	require.True(t, !late.precedes(last+1, now), "an unknown write precedes a command")
+	require.False(t, late.precedes(last, now.Add(-1)), "a write precedes an earlier command")
+	require.False(t, late.precedes(last+1, now), "an unknown write precedes a command")
 }

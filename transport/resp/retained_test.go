@@ -48,7 +48,7 @@ func TestRetainedStateIsCharged(t *testing.T) {
 						// Its replies also count until the node has written them.
 						go func() { _, _ = io.Copy(io.Discard, client.Conn) }()
 						synctest.Wait()
-						require.True(t, table.Total(usage.UnreadBytes) < before, c.after+" returns no quota")
+						require.Less(t, table.Total(usage.UnreadBytes), before, c.after+" returns no quota")
 					}
 				}
 			})

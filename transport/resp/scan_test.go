@@ -149,14 +149,15 @@ func TestScanPageLimits(t *testing.T) {
 			var all, page []string
 			for at := "0"; at != "0" || all == nil; {
 				at, page = c.scan(at, "COUNT 1000000 MATCH "+test.pattern)
-				require.True(t, len(page) > 0 && 2*len(page) < len(test.keys), "the page is empty or unbounded")
+				require.NotEmpty(t, page, "the page is empty or unbounded")
+				require.Less(t, 2*len(page), len(test.keys), "the page is empty or unbounded")
 				c.deleteAll(page)
 				all = append(all, page...)
 			}
 			wantKeys(t, all, test.keys)
 			s.bookmarks.mu.Lock()
 			defer s.bookmarks.mu.Unlock()
-			require.True(t, len(s.bookmarks.all)+len(s.bookmarks.counts) == 0, "bookmarks outlast the iteration")
+			require.Zero(t, len(s.bookmarks.all)+len(s.bookmarks.counts), "bookmarks outlast the iteration")
 		})
 	}
 }

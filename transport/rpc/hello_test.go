@@ -5,10 +5,9 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/google/go-cmp/cmp"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -40,10 +39,10 @@ func TestHelloIsCurrent(t *testing.T) {
 	check := func(serving bool) {
 		t.Helper()
 		s.refreshForStream(t.Context())
-		wantEqual(t, s.hello, want)
+		assert.EqualExportedValues(t, want, s.hello)
 		r, err := s.health.Check(t.Context(), &grpc_health_v1.HealthCheckRequest{})
 		require.NoError(t, err)
-		wantEqual(t, r.GetStatus() == grpc_health_v1.HealthCheckResponse_SERVING, serving)
+		assert.Equal(t, serving, r.GetStatus() == grpc_health_v1.HealthCheckResponse_SERVING)
 	}
 	check(true)
 	close(n.changed)
@@ -64,13 +63,6 @@ func TestDrainingNodeIsUnhealthy(t *testing.T) {
 		synctest.Wait()
 		r, err := grpc_health_v1.NewHealthClient(conn).Check(t.Context(), &grpc_health_v1.HealthCheckRequest{})
 		require.NoError(t, err)
-		wantEqual(t, r.GetStatus(), grpc_health_v1.HealthCheckResponse_NOT_SERVING)
+		assert.Equal(t, grpc_health_v1.HealthCheckResponse_NOT_SERVING, r.GetStatus())
 	})
-}
-
-func wantEqual[T any](t *testing.T, got, want T) {
-	t.Helper()
-	if diff := cmp.Diff(want, got, cmp.Comparer(proto.Equal)); diff != "" {
-		t.Errorf("-want +got:\n%s", diff)
-	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -38,7 +39,7 @@ func TestInspectHidesUnreadableNames(t *testing.T) {
 		for _, q := range []backend.Query{{Name: "mine/a"}, {Name: "mine/a", Jobs: true}} {
 			reply, err := lockdv1.NewLockdClient(conn).Inspect(t.Context(), wire.QueryRequest(q))
 			require.NoError(t, err)
-			wantEqual(t, strings.Contains(reply.String(), "hidden"), want)
+			assert.Equal(t, want, strings.Contains(reply.String(), "hidden"))
 		}
 	}
 }
@@ -52,14 +53,14 @@ func TestInspectIsChargedAndRefunded(t *testing.T) {
 			_, err := lockdv1.NewLockdClient(conn).Inspect(t.Context(), &lockdv1.InspectRequest{Name: strings.Repeat("n", size)})
 			return status.Code(err)
 		}
-		wantEqual(t, inspect(1), codes.OK)
-		wantEqual(t, inspect(2*usage.SmallRequest), codes.OK)
+		assert.Equal(t, codes.OK, inspect(1))
+		assert.Equal(t, codes.OK, inspect(2*usage.SmallRequest))
 		synctest.Wait()
 		for _, r := range []usage.Resource{usage.Requests, usage.RequestBytes, usage.UnreadBytes} {
-			wantEqual(t, table.Total(r), 0)
+			assert.Zero(t, table.Total(r))
 		}
 		table.Of("bufconn").Add(usage.RequestBytes, usage.RequestBytesMax)
-		wantEqual(t, inspect(1), codes.OK)
-		wantEqual(t, inspect(2*usage.SmallRequest), codes.ResourceExhausted)
+		assert.Equal(t, codes.OK, inspect(1))
+		assert.Equal(t, codes.ResourceExhausted, inspect(2*usage.SmallRequest))
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
@@ -21,10 +22,10 @@ func TestEndedStreamUnsubscribes(t *testing.T) {
 		c := dial(t, conn)
 		id := c.open(1)
 		c.do(attach(id, 1, secretOf(1)))
-		wantEqual(t, m.subscriptions(id), 1)
+		assert.Equal(t, 1, m.subscriptions(id))
 		c.cancel()
 		synctest.Wait()
-		wantEqual(t, m.subscriptions(id), 0)
+		assert.Zero(t, m.subscriptions(id))
 	})
 }
 
@@ -35,7 +36,8 @@ func TestFullStreamDropsEvents(t *testing.T) {
 	st := newStream(s, idleStream{ctx: t.Context()})
 	loss := &api.Outcome{Kind: api.OutcomeLoss, Event: 1}
 	for st.Event(loss) {
-		require.True(t, st.out.Size() > 0 && st.out.Size() < 2*backlogSizeMax, "the backlog is empty or unbounded")
+		require.Positive(t, st.out.Size(), "the backlog is empty or unbounded")
+		require.Less(t, st.out.Size(), 2*backlogSizeMax, "the backlog is empty or unbounded")
 	}
 	require.True(t, st.Event(&api.Outcome{Kind: api.OutcomeEnded}), "the end of a session was dropped")
 	st.End()
@@ -49,7 +51,7 @@ func TestHeartbeatIsAnswered(t *testing.T) {
 		require.NoError(t, c.stream.Send(new(lockdv1.ClientFrame)))
 		frame, err := c.stream.Recv()
 		require.NoError(t, err)
-		wantEqual(t, proto.Size(frame), 0)
+		assert.Zero(t, proto.Size(frame))
 	})
 }
 
@@ -65,6 +67,6 @@ func TestFullStreamSendsHeartbeats(t *testing.T) {
 		time.Sleep(4 * heartbeatInterval)
 		st.mu.Lock()
 		defer st.mu.Unlock()
-		wantEqual(t, len(st.out.Take(nil)), 1)
+		assert.Len(t, st.out.Take(nil), 1)
 	})
 }

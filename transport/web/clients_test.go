@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -42,16 +43,17 @@ func TestListAndEndClients(t *testing.T) {
 	s, err := newServer(n, fixture{})
 	require.NoError(t, err)
 	w := get(s.Handler(), "/v1/sessions?identity=i&client=c&after=3&after_identity=a&limit=9")
-	wantEqual(t, n.query, admin.ClientQuery{
+	assert.Equal(t, admin.ClientQuery{
 		ClientFilter: api.ClientFilter{Identity: "i", Label: "c"}, After: 3, AfterIdentity: "a", Limit: 9,
-	})
-	wantEqual(t, w.Body.String(), `{"sessions":[{"session":"7","label":"ci","identity":"a/b","age_ms":4000,`+
+	}, n.query)
+	assert.Equal(t, `{"sessions":[{"session":"7","label":"ci","identity":"a/b","age_ms":4000,`+
 		`"expires_in_ms":1000,"holds":2,"waits":3,"hold_names":["h"],"wait_names":["w"]}],"more":"8",`+
-		`"identities":[{"identity":"a/b","quotas":[{"resource":"holds","used":5,"allowed":6}]}],"hold_names":["k"]}`+"\n")
+		`"identities":[{"identity":"a/b","quotas":[{"resource":"holds","used":5,"allowed":6}]}],"hold_names":["k"]}`+"\n",
+		w.Body.String())
 
 	ts := &testServer{Server: s, t: t}
-	wantEqual(t, ts.expect(200, "", "POST", "/v1/sessions/7/end", ""), document{"ended": 1.0})
-	wantEqual(t, ts.expect(200, "", "POST", "/v1/identities/a%2Fb/end", ""), document{"ended": 4.0})
+	assert.Equal(t, document{"ended": 1.0}, ts.expect(200, "", "POST", "/v1/sessions/7/end", ""))
+	assert.Equal(t, document{"ended": 4.0}, ts.expect(200, "", "POST", "/v1/identities/a%2Fb/end", ""))
 	ts.expect(404, codeNoSession, "POST", "/v1/sessions/8/end", "")
 	ts.expect(400, "invalid", "POST", "/v1/sessions/x/end", "")
 	ts.expect(400, "invalid", "GET", "/v1/sessions?after=x", "")

@@ -44,39 +44,40 @@ func TestRequestFieldsReachTheBackend(t *testing.T) {
 		defer func() { assert.NoError(t, closeServer(t.Context(), server)) }()
 		ts, identity := &testServer{Server: server, t: t}, usage.AddressOf(nil)
 
-		wantEqual(t, ts.expect(200, "", "POST", "/v1/sessions", `{"ttl_ms":7000,"label":"ci"}`)["ttl_ms"], 7000.0)
+		assert.Equal(t, 7000.0, ts.expect(200, "", "POST", "/v1/sessions", `{"ttl_ms":7000,"label":"ci"}`)["ttl_ms"])
 		c := b.last(api.OpOpen)
-		wantEqual(t, []any{c.TTL, c.Label, c.Identity}, []any{7 * api.Second, "ci", identity})
+		assert.Equal(t, []any{7 * api.Second, "ci", identity}, []any{c.TTL, c.Label, c.Identity})
 		s := ts.open()
-		wantEqual(t, b.last(api.OpOpen).Label, "http")
+		assert.Equal(t, "http", b.last(api.OpOpen).Label)
 
 		held := s.acquire("s", `"permits":2,"limit":5,"wait_ms":9000,"max_waiters":3,"min_hold_ms":1000,"max_hold_ms":2000`)
-		wantEqual(t, []any{held["mode"], held["permits"]}, []any{"permits", 2.0})
+		assert.Equal(t, []any{"permits", 2.0}, []any{held["mode"], held["permits"]})
 		c = b.last(api.OpAcquire)
-		wantEqual(t, []any{c.MaxWaiters, c.MinHold, c.Identity}, []any{uint32(3), api.Second, identity})
+		assert.Equal(t, []any{uint32(3), api.Second, identity}, []any{c.MaxWaiters, c.MinHold, c.Identity})
 
 		renewed := <-s.renew(`{"wait_ms":20000}`)
-		wantEqual[any](t, renewed["lost"],
-			[]any{map[string]any{"grant": held["grant"], "token": held["token"], "why": "max_hold"}})
+		assert.Equal(t, []any{map[string]any{"grant": held["grant"], "token": held["token"], "why": "max_hold"}},
+			renewed["lost"])
 		again := <-s.renew(`{"seen":"1"}`)
-		require.True(t, again["stamp"].(string) > renewed["stamp"].(string) && again["session"] == s.id, fmt.Sprint(again))
+		require.Greater(t, again["stamp"].(string), renewed["stamp"].(string))
+		require.Equal(t, s.id, again["session"])
 		c = b.last(api.OpRenew)
-		wantEqual(t, []any{c.Seen, c.Identity}, []any{api.EventID(1), identity})
+		assert.Equal(t, []any{api.EventID(1), identity}, []any{c.Seen, c.Identity})
 		a := b.latest.Load()
-		wantEqual(t, []any{a.Seen, a.Identity}, []any{api.EventID(1), identity})
+		assert.Equal(t, []any{api.EventID(1), identity}, []any{a.Seen, a.Identity})
 		ts.expect(200, "", "DELETE", "/v1/sessions/"+s.id, "", s.secret)
-		wantEqual(t, b.last(api.OpClose).Identity, identity)
+		assert.Equal(t, identity, b.last(api.OpClose).Identity)
 
 		// A delayed request must not take effect after its client has given up.
 		held = ts.expect(200, "", "POST", "/v1/locks/x/acquire", `{"max_hold_ms":1000}`)
 		ts.expect(200, "", "POST", "/v1/locks/x/store", fmt.Sprintf(`{"grant":%q,"value":"v"}`, held["grant"]))
 		sent := []api.Command{b.last(api.OpAcquire), b.last(api.OpStore)}
 		for _, method := range []string{"LOCK", "UNLOCK"} {
-			wantEqual(t, askForState(server, method, "state", `{"ID":"1"}`).Code, 200)
+			assert.Equal(t, 200, askForState(server, method, "state", `{"ID":"1"}`).Code)
 		}
 		sent = append(sent, b.last(api.OpAcquire), b.last(api.OpWrite))
 		for _, c := range sent {
-			wantEqual(t, []any{c.Op, c.Expires, c.Identity}, []any{c.Op, requestExpiry, identity})
+			assert.Equal(t, []any{c.Op, requestExpiry, identity}, []any{c.Op, c.Expires, c.Identity})
 		}
 	})
 }
@@ -87,7 +88,7 @@ func TestRenewalDoesNotWaitBeyondTheQuota(t *testing.T) {
 		s := newTestServer(t, newBackend(t)).open()
 		s.takeAll(usage.Requests, usage.Ordinary)
 		began := time.Now()
-		wantEqual(t, (<-s.renew(`{"wait_ms":20000}`))["seen"], "0")
-		wantEqual(t, time.Since(began), 0)
+		assert.Equal(t, "0", (<-s.renew(`{"wait_ms":20000}`))["seen"])
+		assert.Zero(t, time.Since(began))
 	})
 }

@@ -32,7 +32,7 @@ func TestMountedRedirectKeepsThePrefix(t *testing.T) {
 	response.Request = httptest.NewRequest("GET", "/debug/lockd/ui/", nil)
 	to, err := response.Location()
 	require.NoError(t, err)
-	wantEqual(t, to.Path, "/debug/lockd/ui")
+	assert.Equal(t, "/debug/lockd/ui", to.Path)
 }
 
 func TestMountedIndexListsOnlyReads(t *testing.T) {
@@ -58,13 +58,13 @@ func TestMountedOverviewOffersNoActions(t *testing.T) {
 				cancel()
 				var page overview.Page
 				require.NoError(t, json.NewDecoder(strings.NewReader(strings.TrimPrefix(w.Body.String(), "data: "))).Decode(&page))
-				wantEqual(t, page.May, overview.Rights{Transfer: mayAct, All: true})
-				wantEqual(t, page.Chosen.MayRelease, mayAct)
+				assert.Equal(t, overview.Rights{Transfer: mayAct, All: true}, page.May)
+				assert.Equal(t, mayAct, page.Chosen.MayRelease)
 			}
 		}
 		assert.NoError(t, closeServer(t.Context(), s))
-		wantEqual(t, get(s.Handler(), "/v1/overview").Code, http.StatusServiceUnavailable)
-		wantEqual(t, s.service.Usage.Total(usage.Followers), 0)
+		assert.Equal(t, http.StatusServiceUnavailable, get(s.Handler(), "/v1/overview").Code)
+		assert.Zero(t, s.service.Usage.Total(usage.Followers))
 	})
 }
 
@@ -72,9 +72,9 @@ func TestMountedClientsHaveTheirOwnQuotas(t *testing.T) {
 	s := serverFor(t, &fakeNode{}, fixture{})
 	s.service.Usage.Of("127.0.0.1").Add(usage.Requests, usage.RequestsMax)
 	w := getMounted(s, "/v1/locks")
-	require.True(t, strings.Contains(w.Body.String(), "127.0.0.1"), w.Body.String())
-	wantEqual(t, w.Header().Get("Connection"), "close")
+	require.Contains(t, w.Body.String(), "127.0.0.1")
+	assert.Equal(t, "close", w.Header().Get("Connection"))
 	w = httptest.NewRecorder()
 	s.ReadOnly(false).ServeHTTP(w, httptest.NewRequest("HEAD", "/healthz", nil))
-	wantEqual(t, w.Code, http.StatusOK)
+	assert.Equal(t, http.StatusOK, w.Code)
 }

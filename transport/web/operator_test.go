@@ -102,7 +102,8 @@ func TestBackupNeedsChunks(t *testing.T) {
 	r.Header.Set("Content-Type", typeJSON)
 	r.ProtoMinor = 0
 	s.Handler().ServeHTTP(w, r)
-	require.True(t, w.Code == 400 && strings.Contains(w.Body.String(), "HTTP/1.1"), "want a rejection: "+w.Body.String())
+	require.Equal(t, 400, w.Code, "want a rejection")
+	require.Contains(t, w.Body.String(), "HTTP/1.1", "want a rejection")
 }
 
 func TestFinalizeSaysWhetherItWasSent(t *testing.T) {
@@ -195,9 +196,9 @@ func TestManualHoldsKeepTheirFields(t *testing.T) {
 		const hold, free = "/v1/locks/a%2Fx/hold", "/v1/locks/a%2Fx/free"
 		lock := fmt.Sprint(ts.expect(200, "", "POST", "/v1/locks/a%2F/hold",
 			`{"key":"k","as":"anna","why":"repairs","recursive":true,"max_hold_ms":60000}`))
-		require.True(t, strings.Contains(lock, "who:anna why:repairs"), "want the holder and the reason in "+lock)
+		require.Contains(t, lock, "who:anna why:repairs")
 		busy := fmt.Sprint(ts.expect(409, "busy", "POST", hold, `{"key":"ben's"}`)["lock"])
-		require.True(t, strings.Contains(busy, "prefix_held"), "want the blocker in "+busy)
+		require.Contains(t, busy, "prefix_held")
 		const waits = `{"key":"ben's","user":"ben","wait_ms":3600000}`
 		ts.expect(200, "", "POST", hold, waits, headerKey+": request")
 		ts.expect(409, "busy", "POST", free, `{"user":"ben"}`)

@@ -7,6 +7,8 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/lockd-io/lockd/test/kit/accesstest"
 	"github.com/lockd-io/lockd/transport/serving/host"
 )
@@ -25,17 +27,17 @@ func TestRelay(t *testing.T) {
 	members := []string{member(http.StatusServiceUnavailable), member(http.StatusOK)}
 	s := serverFor(t, &fakeNode{}, fixture{})
 	s.toMembers = &host.Relay{Members: func(context.Context) []string { return members }}
-	wantEqual(t, getMounted(s, "/v1/locks/a%2Fb?stale=true").Body.String(), "/v1/locks/a%2Fb?stale=true 1")
+	assert.Equal(t, "/v1/locks/a%2Fb?stale=true 1", getMounted(s, "/v1/locks/a%2Fb?stale=true").Body.String())
 
 	s.relays.Add(relaysMax)
-	wantEqual(t, getMounted(s, "/v1/locks").Code, http.StatusServiceUnavailable)
-	wantEqual(t, s.relays.Swap(0), relaysMax)
+	assert.Equal(t, http.StatusServiceUnavailable, getMounted(s, "/v1/locks").Code)
+	assert.EqualValues(t, relaysMax, s.relays.Swap(0))
 
 	w, again := httptest.NewRecorder(), httptest.NewRequest("GET", "/v1/locks", nil)
 	again.Header.Set(headerRelayed, "1")
 	s.Handler().ServeHTTP(w, again)
-	wantEqual(t, w.Code, http.StatusServiceUnavailable)
+	assert.Equal(t, http.StatusServiceUnavailable, w.Code)
 
 	s.service.Authorizer = accesstest.Open(t, "identities: []\n")
-	wantEqual(t, get(s.Handler(), "/v1/locks").Code, http.StatusServiceUnavailable)
+	assert.Equal(t, http.StatusServiceUnavailable, get(s.Handler(), "/v1/locks").Code)
 }

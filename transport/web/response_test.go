@@ -5,11 +5,10 @@ import (
 	"errors"
 	"iter"
 	"net/http"
-	"reflect"
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -17,13 +16,6 @@ import (
 	"github.com/lockd-io/lockd/test/kit/accesstest"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
-
-func wantEqual[T any](t *testing.T, got, want T) {
-	t.Helper()
-	if diff := cmp.Diff(want, got, cmp.Exporter(func(reflect.Type) bool { return true })); diff != "" {
-		t.Errorf("-want +got:\n%s", diff)
-	}
-}
 
 func TestResponseHeaders(t *testing.T) {
 	n, _ := newOperated(t)
@@ -55,7 +47,7 @@ func TestResponseHeaders(t *testing.T) {
 		}
 	}
 	s.service.Authorizer = accesstest.Open(t, "identities: []\n")
-	wantEqual(t, get(s.Handler(), "/v1/status").Header().Get("WWW-Authenticate"), `Bearer realm="lockd"`)
+	assert.Equal(t, `Bearer realm="lockd"`, get(s.Handler(), "/v1/status").Header().Get("WWW-Authenticate"))
 }
 
 func TestForeignPagesLearnWhichOptionAllowsThem(t *testing.T) {
@@ -93,9 +85,9 @@ func TestHandlerPanicIsCounted(t *testing.T) {
 		panic("a bug")
 	}}})
 	defer func() {
-		wantEqual[any](t, recover(), http.ErrAbortHandler)
-		wantEqual(t, s.service.Panics.Total(), 1)
-		wantEqual(t, s.service.Usage.Total(usage.Requests), 0)
+		assert.Equal(t, http.ErrAbortHandler, recover())
+		assert.EqualValues(t, 1, s.service.Panics.Total())
+		assert.Zero(t, s.service.Usage.Total(usage.Requests))
 	}()
 	get(s.Handler(), "/guest/x")
 }
@@ -119,16 +111,17 @@ func TestIdleEventStream(t *testing.T) {
 	s, err := newServer(new(idleLog), fixture{})
 	require.NoError(t, err)
 	w := get(s.Handler(), "/v1/events")
-	wantEqual(t, w.Body.String(), ": events\nid: 7\n\n: still here\n\n")
-	wantEqual(t, w.Header().Get("Content-Type"), typeEvents)
-	wantEqual(t, w.Header().Get("Lockd-Cluster-Id"), "c1")
+	assert.Equal(t, ": events\nid: 7\n\n: still here\n\n", w.Body.String())
+	assert.Equal(t, typeEvents, w.Header().Get("Content-Type"))
+	assert.Equal(t, "c1", w.Header().Get("Lockd-Cluster-Id"))
 }
 
 func TestLockHidesUnreadableNames(t *testing.T) {
 	n := &fakeNode{view: backend.View{Locks: []api.LockView{{Name: "mine/a", WaitChain: []api.Link{{Name: "hidden"}}}}}}
 	s := serverFor(t, n, fixture{})
-	require.True(t, strings.Contains(get(s.Handler(), "/v1/locks/mine%2Fa").Body.String(), "hidden"), "no chain")
+	require.Contains(t, get(s.Handler(), "/v1/locks/mine%2Fa").Body.String(), "hidden", "no chain")
 	s.service.Authorizer = accesstest.Open(t, "identities: []\nanyone: [{prefix: mine/, rights: [read]}]\n")
 	w := get(s.Handler(), "/v1/locks/mine%2Fa")
-	require.True(t, w.Code == http.StatusOK && !strings.Contains(w.Body.String(), "hidden"), w.Body.String())
+	require.Equal(t, http.StatusOK, w.Code)
+	require.NotContains(t, w.Body.String(), "hidden")
 }

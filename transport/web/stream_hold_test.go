@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
@@ -45,7 +47,7 @@ func TestStreamShowsNotes(t *testing.T) {
 		c.call(1, tryA+","+note, "ok")
 		c.call(2, tryA+","+note, "busy")
 		h := c.inspectA(3)["holders"].([]any)[0].(map[string]any)
-		wantEqual(t, fmt.Sprintf("%v|%v|%v", h["who"], h["why"], h["owner"]), want)
+		assert.Equal(t, want, fmt.Sprintf("%v|%v|%v", h["who"], h["why"], h["owner"]))
 	}
 }
 
@@ -86,7 +88,7 @@ func TestStreamStoresValues(t *testing.T) {
 	wantStored := func(id int, field string, want any) {
 		t.Helper()
 		stored, _ := c.inspectA(id)["stored"].(map[string]any)
-		wantEqual(t, stored[field], want)
+		assert.Equal(t, want, stored[field])
 	}
 	c.call(2, store(`"name":"a","value":"one"`), "ok")
 	wantStored(3, "token", grant["tokens"].([]any)[1])

@@ -83,6 +83,6 @@ func TestStampReachesTheBackend(t *testing.T) {
 		machine := newBackend(t)
 		b := &attachRecorder{Backend: machine}
 		renewed := <-newTestServerWith(t, machine, b).open().renew(`{"stamp":"0000000000000010"}`)
-		require.True(t, b.latest.Load().Observed == 0x10, fmt.Sprint("a renewal drops the stamp: ", renewed))
+		require.EqualValues(t, 0x10, b.latest.Load().Observed, fmt.Sprint("a renewal drops the stamp: ", renewed))
 	})
 }

@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -78,5 +77,5 @@ func TestShutdownEndsStreams(t *testing.T) {
 	c.call(2, waitForA, "queued")
 	require.NoError(t, s.Shutdown(t.Context()))
 	_, err := io.Copy(io.Discard, c.in)
-	require.True(t, !errors.Is(err, context.DeadlineExceeded), "the stream is still open")
+	require.NotErrorIs(t, err, context.DeadlineExceeded, "the stream is still open")
 }

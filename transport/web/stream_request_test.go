@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -44,7 +45,7 @@ func TestStreamLinesBecomeCommands(t *testing.T) {
 		want.Session = 7
 		want.Seq, want.Mark = 5, 4
 		want.Seen = 3
-		wantEqual(t, got, want)
+		assert.Equal(t, want, got)
 	}
 }
 
@@ -62,7 +63,7 @@ func TestEventsBecomeStreamLines(t *testing.T) {
 		},
 	} {
 		o.Event, o.Result.At = 2, 0x10
-		wantEqual(t, string(encode(newEventMessage(&o))), want)
+		assert.Equal(t, want, string(encode(newEventMessage(&o))))
 	}
 }
 
@@ -80,7 +81,7 @@ func TestStreamSaysWhyItEnds(t *testing.T) {
 		end(st)
 		st.Event(lossEvent(1)) // nothing follows the last message
 		last := st.out[len(st.out)-1]
-		wantEqual(t, last.Event+" "+last.Status, want)
+		assert.Equal(t, want, last.Event+" "+last.Status)
 	}
 }
 
@@ -90,11 +91,11 @@ func TestLongStreamLinesAreCharged(t *testing.T) {
 	c.send(line + line)
 	got, err := st.readLine()
 	require.NoError(t, err)
-	wantEqual(t, string(got), line)
-	wantEqual(t, table.Total(usage.UnreadBytes), 0)
+	assert.Equal(t, line, string(got))
+	assert.Zero(t, table.Total(usage.UnreadBytes))
 	st.who.Usage().Add(usage.UnreadBytes, 1<<20)
 	_, err = st.readLine()
-	require.True(t, err != nil, "a long line was read beyond the quota")
+	require.Error(t, err, "a long line was read beyond the quota")
 }
 
 func TestStalledConnectionsEnd(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -32,7 +33,7 @@ func TestStreamReportsItsNodesRole(t *testing.T) {
 	node.set(admin.Status{})
 	_, address := serveStreams(t, node)
 	earlier, _ := openStreamAs(t, address, 1, "")
-	wantEqual(t, earlier.header.Get("Lockd-Role"), "leaderless")
+	assert.Equal(t, "leaderless", earlier.header.Get("Lockd-Role"))
 	for _, step := range []struct {
 		status        admin.Status
 		role, cluster string
@@ -45,10 +46,10 @@ func TestStreamReportsItsNodesRole(t *testing.T) {
 		{admin.Status{Leader: "n1", AwaitsBackup: true}, "leader", ""},
 	} {
 		node.set(step.status)
-		wantEqual(t, earlier.expect(`{"event":"role"}`)["role"], any(step.role))
+		assert.Equal(t, any(step.role), earlier.expect(`{"event":"role"}`)["role"])
 		later := dialStream(t, address)
-		wantEqual(t, later.header.Get("Lockd-Role"), step.role)
-		wantEqual(t, later.header.Get("Lockd-Cluster"), step.cluster)
+		assert.Equal(t, step.role, later.header.Get("Lockd-Role"))
+		assert.Equal(t, step.cluster, later.header.Get("Lockd-Cluster"))
 	}
 }
 
@@ -70,7 +71,7 @@ func TestEveryStreamHearsOfARoleAfterAnIdleTime(t *testing.T) {
 func TestStoppingNodeAsksStreamsToMove(t *testing.T) {
 	s, address := serveStreams(t, newBackend(t))
 	c, _ := openStreamAs(t, address, 1, "")
-	wantEqual(t, c.header.Get("Lockd-Role"), "leader")
+	assert.Equal(t, "leader", c.header.Get("Lockd-Role"))
 	s.stop()
 	c.expect(`{"event":"role","role":"draining"}`)
 	c.call(1, waitForA, "ok")
@@ -86,9 +87,9 @@ func TestRoleOvertakesQueuedMessages(t *testing.T) {
 	st.setRole(service.RoleDraining)
 	st.Event(&api.Outcome{Kind: api.OutcomeEnded})
 	go st.write()
-	require.True(t, c.expect(`{}`)["role"] == "draining", "the notice waited behind other messages")
+	require.Equal(t, "draining", c.expect(`{}`)["role"], "the notice waited behind other messages")
 	for id := range events {
-		wantEqual(t, fmt.Sprint(c.expect(`{}`)["seen"]), fmt.Sprint(id+1))
+		assert.Equal(t, fmt.Sprint(id+1), fmt.Sprint(c.expect(`{}`)["seen"]))
 	}
 	<-st.written
 }

@@ -3,7 +3,6 @@ package web
 import (
 	"bufio"
 	"encoding/binary"
-	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/test/kit/waitfor"
@@ -51,11 +51,11 @@ func sendFrames(t *testing.T, address string, frames ...string) string {
 	in := bufio.NewReader(conn)
 	r, err := http.ReadResponse(in, nil)
 	require.NoError(t, err)
-	wantEqual(t, r.StatusCode, http.StatusSwitchingProtocols)
+	assert.Equal(t, http.StatusSwitchingProtocols, r.StatusCode)
 	_, err = io.WriteString(conn, strings.Join(frames, ""))
 	require.NoError(t, err)
 	received, err := io.ReadAll(in)
-	require.True(t, !errors.Is(err, os.ErrDeadlineExceeded), "the node keeps the connection open")
+	require.NotErrorIs(t, err, os.ErrDeadlineExceeded, "the node keeps the connection open")
 	return string(received)
 }
 
@@ -65,7 +65,7 @@ func TestStreamJoinsFragmentsAroundAPing(t *testing.T) {
 	got := sendFrames(t, address, frame(firstText, open[:20]), frame(ping, "hello"), frame(lastPart, open[20:]+"\n"),
 		frame(wholeText, `{"op":"close","id":1}`))
 	for _, want := range []string{"\x8a\x05hello", `"opened"`, `"ended"`, "\x88\x02\x03\xe8"} {
-		require.True(t, strings.Contains(got, want), "no "+want+" in "+got)
+		require.Contains(t, got, want, "no "+want+" in "+got)
 	}
 }
 
@@ -83,7 +83,7 @@ func TestStreamIgnoresATruncatedFrame(t *testing.T) {
 func TestStreamLimitsPings(t *testing.T) {
 	_, address := serveStreams(t, newBackend(t))
 	got := sendFrames(t, address, frame(wholeText, openLine(1, "")), strings.Repeat(frame(ping, "!"), 2*streamControlsMax))
-	require.True(t, strings.Count(got, "\x8a\x01!") <= streamControlsMax, "the node answered every ping")
+	require.LessOrEqual(t, strings.Count(got, "\x8a\x01!"), streamControlsMax, "the node answered every ping")
 }
 
 //fault:page-opens-session

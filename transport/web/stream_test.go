@@ -266,7 +266,7 @@ func TestStreamEndsOnBadLines(t *testing.T) {
 		require.NoError(t, c.ws.CloseNow())
 	}
 	waitfor.Condition(t, "all streams have ended", func() bool { return s.service.Usage.Total(usage.Requests) == 0 })
-	require.True(t, get(s.Handler(), "/v1/stream").Code == http.StatusUpgradeRequired, "no Upgrade header is needed")
+	require.Equal(t, http.StatusUpgradeRequired, get(s.Handler(), "/v1/stream").Code, "no Upgrade header is needed")
 }
 
 // An alteredBackend lets a test replace results.

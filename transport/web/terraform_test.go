@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -76,11 +77,11 @@ func TestManualHoldHasAnID(t *testing.T) {
 	ts.expect(http.StatusOK, "", "POST", "/v1/locks/prod/hold", `{"as":"anna","key":"k","why":"incident"}`)
 	got := askForState(ts.Server, "LOCK", "prod", `{"ID":"1"}`).Body.String()
 	for _, want := range []string{`"ID":"lockd-`, `"Who":"anna"`, `"Info":"incident"`} {
-		require.True(t, strings.Contains(got, want), got+" lacks "+want)
+		require.Contains(t, got, want)
 	}
-	wantEqual(t, askForState(ts.Server, "LOCK", "prod", got).Code, http.StatusLocked)
-	wantEqual(t, askForState(ts.Server, "UNLOCK", "prod", got).Code, http.StatusOK) // tofu force-unlock
-	wantEqual(t, askForState(ts.Server, "LOCK", "prod", `{"ID":"1"}`).Code, http.StatusOK)
+	assert.Equal(t, http.StatusLocked, askForState(ts.Server, "LOCK", "prod", got).Code)
+	assert.Equal(t, http.StatusOK, askForState(ts.Server, "UNLOCK", "prod", got).Code) // tofu force-unlock
+	assert.Equal(t, http.StatusOK, askForState(ts.Server, "LOCK", "prod", `{"ID":"1"}`).Code)
 }
 
 func askForState(s *Server, method, name, body string) *httptest.ResponseRecorder {

@@ -32,7 +32,7 @@ func TestDeferredExit(t *testing.T) {
 	})
 	m.DeferExit()
 	m.CheckRemoved(t.Context())
-	require.True(t, !stopped, "it stopped before it responded")
+	require.False(t, stopped, "it stopped before it responded")
 
 	alone := newTestManager(t, "C")
 	var polled atomic.Bool

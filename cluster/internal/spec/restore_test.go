@@ -78,7 +78,7 @@ func (r *restore) restore(o admin.Restore) {
 	commands, _ := backup.Recovery(origin.ClusterID, old, o)
 	for _, c := range commands {
 		c.Floor = r.floor
-		require.True(r.t, r.apply(c).Status == api.StatusOK, "the restore has failed")
+		require.Equal(r.t, api.StatusOK, r.apply(c).Status, "the restore has failed")
 	}
 }
 

@@ -123,7 +123,7 @@ func TestTraces(t *testing.T) {
 			}
 			got, err := os.ReadFile(tracesFile(model))
 			require.NoError(t, err)
-			require.True(t, string(got) == want, "the traces are out of date: run make spec ARGS=-rewrite")
+			require.Equal(t, want, string(got), "the traces are out of date: run make spec ARGS=-rewrite")
 		})
 	}
 }
@@ -142,7 +142,7 @@ func (w workspace) counterexamples(model string) (all []trace) {
 func (w workspace) walks(model string) (all []trace) {
 	wanted := regexp.MustCompile(walkings[model].pattern)
 	for seed := 1; len(all) < walks; seed++ {
-		require.True(w.t, seed < 100*walks, "too few walks match the pattern")
+		require.Less(w.t, seed, 100*walks, "too few walks match the pattern")
 		steps := w.steps("spin %s -T -n%d -u5000 %s.pml", walkings[model].bounds, seed, model)
 		steps = steps[:min(len(steps), walkSteps)]
 		if wanted.MatchString(strings.Join(steps, " ")) {

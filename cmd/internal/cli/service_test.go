@@ -28,7 +28,7 @@ func TestSettingsComeFromFlagsOrFile(t *testing.T) {
 		}
 	}
 	require.NoError(t, os.WriteFile(file, []byte(`{"backend": "local:///a"}`), 0o600))
-	require.True(t, configured(t, "--config "+file).String() == "local:///a", "the file's backend is ignored")
+	require.Equal(t, "local:///a", configured(t, "--config "+file).String(), "the file's backend is ignored")
 }
 
 func TestServicesThatCannotBeRead(t *testing.T) {
@@ -64,6 +64,6 @@ func TestWebSendsToken(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, response.Body.Close())
 		nodes.Close()
-		require.True(t, response.Header.Get("Received") == "Bearer secret", flag+" sends no token")
+		require.Equal(t, "Bearer secret", response.Header.Get("Received"), flag+" sends no token")
 	}
 }

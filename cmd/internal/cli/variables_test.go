@@ -79,9 +79,9 @@ func TestRequesterInPipeline(t *testing.T) {
 	require.NoError(t, r.SaveKey("a/x", "k"))
 	note := admin.Note{KeyHash: api.HashHoldKey("k"), Operation: admin.NoteByHand, Who: "anna"}
 	lock := api.LockView{Name: "a/x", Holders: []api.HolderView{{Owner: note.String()}}}
-	require.True(t, r.KeyOf(&lock) == "k", "the saved key is not found")
+	require.Equal(t, "k", r.KeyOf(&lock), "the saved key is not found")
 	above := api.LockView{Name: "a/", Overlaps: []api.LockView{lock}}
-	require.True(t, r.KeyOf(&above) == "", "a hold's key applies to the prefix above it")
+	require.Empty(t, r.KeyOf(&above), "a hold's key applies to the prefix above it")
 	t.Setenv("GITHUB_RUN_ID", "8")
-	require.True(t, r.KeyOf(&lock) == "", "another pipeline finds the key")
+	require.Empty(t, r.KeyOf(&lock), "another pipeline finds the key")
 }

@@ -36,11 +36,11 @@ func TestPage(t *testing.T) {
 		require.NoError(t, err)
 		got, err := os.ReadFile(page.file)
 		require.NoError(t, err)
-		require.True(t, bytes.Equal(got, want), page.file+" is out of date: run this test with -update")
+		require.Equal(t, want, got, page.file+" is out of date: run this test with -update")
 	}
 	for _, a := range adapters("") {
 		service := all.get(a.id, "").Service
-		require.True(t, service != nil, a.id+" has no results")
+		require.NotNil(t, service, a.id+" has no results")
 		for _, f := range blackbox.Faults() {
 			if f.Inapplicable(*service) == "" && !all.get(a.id, f.Name).isSettled() {
 				t.Errorf("%s/%s needs more runs", a.id, f.Name)
@@ -71,7 +71,7 @@ func TestSettled(t *testing.T) {
 func TestLagIsNoticed(t *testing.T) {
 	lag, err := lagDuring(exec.Command("sh", "-c", "kill -STOP $PPID; sleep 2; kill -CONT $PPID").Run)
 	require.NoError(t, err)
-	require.True(t, lag > lagMax, "the pause went unnoticed")
+	require.Greater(t, lag, lagMax, "the pause went unnoticed")
 }
 
 // A run of some services must not erase the versions with which the others were measured.
@@ -87,7 +87,7 @@ func TestExamplesFitOnAPage(t *testing.T) {
 	for _, file := range []string{"sqlite.py", "flock.sh", "redis/main.go"} {
 		text, err := os.ReadFile(filepath.Join("examples", file))
 		require.NoError(t, err)
-		require.True(t, bytes.Count(text, []byte("\n")) < 60, file+" has 60 lines or more")
+		require.Less(t, bytes.Count(text, []byte("\n")), 60, file+" has 60 lines or more")
 	}
 }
 

@@ -41,7 +41,7 @@ func TestPlantedAdapterBugs(t *testing.T) {
 			t.Parallel()
 			text, file := string(example), filepath.Join(t.TempDir(), "adapter.py")
 			for i := 0; i < len(c.edits); i += 2 {
-				require.True(t, strings.Count(text, c.edits[i]) == 1, "the example must contain once: "+c.edits[i])
+				require.Equal(t, 1, strings.Count(text, c.edits[i]), "the example must contain once: "+c.edits[i])
 				text = strings.Replace(text, c.edits[i], c.edits[i+1], 1)
 			}
 			require.NoError(t, os.WriteFile(file, []byte(text), 0o600))

@@ -33,5 +33,5 @@ func TestVolumeFillsAndRestores(t *testing.T) {
 	require.NoError(t, v.Restore(snapshot))
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
-	require.True(t, string(text) == "synced", "the snapshot has "+string(text))
+	require.Equal(t, "synced", string(text))
 }

@@ -21,8 +21,8 @@ func (o *owner) Async() *Backend { return &o.async }
 func TestWrappersAreNotBypassed(t *testing.T) {
 	o := &owner{}
 	o.async.Owner = o
-	require.True(t, Of(o) == &o.async, "the owner has no variants")
-	require.True(t, Of(struct{ *owner }{o}) == nil, "a wrapper has variants")
+	require.Same(t, &o.async, Of(o), "the owner has no variants")
+	require.Nil(t, Of(struct{ *owner }{o}), "a wrapper has variants")
 }
 
 func TestTimersAreNeverLate(t *testing.T) {
@@ -33,9 +33,9 @@ func TestTimersAreNeverLate(t *testing.T) {
 		require.True(t, timers.At(3*time.Second, 0, call), "no timer")
 		time.Sleep(time.Second)
 		require.True(t, timers.At(3*time.Second, time.Second, call), "not shared")
-		require.True(t, !timers.At(3*time.Second, 2*time.Second, call), "shared, although the host slept for a second")
-		require.True(t, !timers.At(time.Second, time.Second, call), "accepted a time that has come")
-		require.True(t, !timers.At(time.Hour, time.Second, call), "keeps a function for an hour")
+		require.False(t, timers.At(3*time.Second, 2*time.Second, call), "shared, although the host slept for a second")
+		require.False(t, timers.At(time.Second, time.Second, call), "accepted a time that has come")
+		require.False(t, timers.At(time.Hour, time.Second, call), "keeps a function for an hour")
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		if calls.Load() != 2 || len(timers.due) != 0 {

@@ -2,21 +2,15 @@ package jobview
 
 import (
 	"errors"
-	"reflect"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/job"
 )
-
-func wantEqual[T any](t *testing.T, got, want T) {
-	t.Helper()
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got  %+v\nwant %+v", got, want)
-	}
-}
 
 func stampAt(second int64) api.Stamp {
 	return api.Stamp{Wall: api.WallTime(second * int64(time.Second))}
@@ -40,7 +34,7 @@ func TestViewIsTranslated(t *testing.T) {
 			{Session: 1, Label: "a run is no pause", Owner: admin.RunOwner("ben", "")},
 		}},
 	}
-	wantEqual(t, FromView(view, stampAt(100), true), job.Job{
+	assert.Equal(t, job.Job{
 		Name: "j", Lock: "x", State: job.StateFailed, NeedsAttention: true, Now: timeAt(100),
 		Judged: true, Expect: 200 * time.Second, Deadline: timeAt(205), Failures: 1,
 		Runs: []job.Run{{Token: 6, End: job.End{Result: job.Running}, Started: timeAt(40), Took: time.Minute}, {
@@ -48,9 +42,9 @@ func TestViewIsTranslated(t *testing.T) {
 			End: job.End{Result: job.Failed, Code: 2, Output: "o"}, Took: 3, Started: timeAt(10), Ended: timeAt(20),
 		}},
 		Pause: &job.Pause{By: "anna (ops)", Why: "freeze", Until: timeAt(150)},
-	})
+	}, FromView(view, stampAt(100), true))
 	view.LockNow.Holders[0].Expires = api.KeyTTLMax
-	wantEqual(t, FromView(view, stampAt(100), true).Pause.Until, time.Time{})
+	assert.Equal(t, time.Time{}, FromView(view, stampAt(100), true).Pause.Until)
 }
 
 func TestViewSummarizesTheHistory(t *testing.T) {
@@ -63,27 +57,27 @@ func TestViewSummarizesTheHistory(t *testing.T) {
 	}
 	view.Runs[4].Manual = true
 	j := FromView(view, stampAt(100), false)
-	wantEqual(t, j.Usually, 5)
-	wantEqual(t, j.LastSuccess.Ended, timeAt(3))
-	wantEqual(t, LastFailure(&j).Ended, timeAt(4))
-	wantEqual(t, j.NeedsAttention, false) // only a manual run has failed since the last success
+	assert.EqualValues(t, 5, j.Usually)
+	assert.Equal(t, timeAt(3), j.LastSuccess.Ended)
+	assert.Equal(t, timeAt(4), LastFailure(&j).Ended)
+	assert.False(t, j.NeedsAttention) // only a manual run has failed since the last success
 	view.Expect = api.Hour
-	wantEqual(t, FromView(view, stampAt(100), false).NeedsAttention, true)
+	assert.True(t, FromView(view, stampAt(100), false).NeedsAttention)
 }
 
 func TestSummaryPicksItsRunAndZone(t *testing.T) {
 	j := job.Job{Now: timeAt(0), Pause: &job.Pause{By: "anna", Until: timeAt(60)}, Runs: []job.Run{
 		{End: job.End{Result: job.Running}, Host: "new"}, {End: job.End{Result: job.Running}, Host: "old"},
 	}}
-	wantEqual(t, Summary(&j, time.FixedZone("", 3600)), "paused by anna until 01:01; running for 0s on old")
+	assert.Equal(t, "paused by anna until 01:01; running for 0s on old", Summary(&j, time.FixedZone("", 3600)))
 	j.Runs[0].Hung = true
 	j.State, j.Pause = job.StateHung, nil
-	wantEqual(t, Summary(&j, time.UTC), "hung: running for 0s on new")
+	assert.Equal(t, "hung: running for 0s on new", Summary(&j, time.UTC))
 	for result, want := range map[job.Result]string{
 		job.NotStarted: "could not start", job.Interrupted: "interrupted, lock lost",
 		job.Forced: "released by an operator", job.OK: "ok",
 	} {
-		wantEqual(t, Outcome(&job.Run{End: job.End{Result: result}}), want)
+		assert.Equal(t, want, Outcome(&job.Run{End: job.End{Result: result}}))
 	}
-	wantEqual(t, job.EndOf(errors.New("no disk")), job.End{Result: job.Failed, Code: 1, Output: "no disk"})
+	assert.Equal(t, job.End{Result: job.Failed, Code: 1, Output: "no disk"}, job.EndOf(errors.New("no disk")))
 }

@@ -115,7 +115,7 @@ func TestInvalidSchedules(t *testing.T) {
 		}
 	}
 	for _, zone := range []string{"", "Local", "localtime", "Europe/Atlantis", "Europe//Berlin"} {
-		require.True(t, resolve("@daily", zone, time.Now()).Invalid == api.TickBadZone, "want a bad zone for "+zone)
+		require.Equal(t, api.TickBadZone, resolve("@daily", zone, time.Now()).Invalid, "want a bad zone for "+zone)
 	}
 }
 

@@ -2,7 +2,6 @@ package schedule
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -28,20 +27,23 @@ func TestTheTicksOffsetWins(t *testing.T) {
 		"America/Atlantis": "does not know the zone",
 	} {
 		tick := summerTick(t, "0 3 * * *", zone, "2027-01-05 10:00:00")
-		require.True(t, tick.Slot.At == tick.At, "want a slot at the tick; got "+describe(tick.Slot)+tick.Cause)
+		require.Equal(t, tick.At, tick.Slot.At, "want a slot at the tick; got "+describe(tick.Slot)+tick.Cause)
 
 		calendar := api.Calendar{Schedule: tick.Schedule, FirstSlot: tick.At, Ticked: tick.At, Offset: tick.Offset}
 		slots, got := Slots(&api.Job{Calendar: calendar}, tick.At)
-		require.True(t, len(slots) == 2 && slots[0] == tick.Slot, "want the tick's slot and the next in the row")
-		require.True(t, strings.Contains(got, problem), "got "+got+"; want "+problem)
+		require.Len(t, slots, 2, "want the tick's slot and the next in the row")
+		require.Equal(t, tick.Slot, slots[0], "want the tick's slot and the next in the row")
+		require.Contains(t, got, problem)
 	}
 }
 
 func TestAnOffsetBelongsToItsZone(t *testing.T) {
 	tick := summerTick(t, "CRON_TZ=UTC 0 3 * * *", stale, "2027-01-05 03:00:00")
-	require.True(t, tick.Zone == "UTC" && tick.Slot.At == tick.At, "want 03:00 UTC; got "+describe(tick.Slot))
+	require.Equal(t, "UTC", tick.Zone, "want 03:00 UTC; got "+describe(tick.Slot))
+	require.Equal(t, tick.At, tick.Slot.At, "want 03:00 UTC; got "+describe(tick.Slot))
 	for _, zone := range []string{"", "Local"} {
-		require.True(t, summerTick(t, "@daily", zone, "2027-01-05 03:00:00").Invalid == api.TickBadZone, "want a bad zone")
+		require.Equal(t, api.TickBadZone, summerTick(t, "@daily", zone, "2027-01-05 03:00:00").Invalid,
+			"want a bad zone")
 	}
 }
 
@@ -49,7 +51,7 @@ func TestAnOffsetBelongsToItsZone(t *testing.T) {
 func TestAChangeThatDoesNotHappenDropsNoRun(t *testing.T) {
 	before := summerTick(t, "0,30 1,2 * * *", stale, "2027-11-07 08:30:00").Slot
 	after := summerTick(t, "0,30 1,2 * * *", stale, "2027-11-07 09:00:00").Slot
-	require.True(t, !before.Matches(after), "01:30 counts for 02:00; want two runs")
+	require.False(t, before.Matches(after), "01:30 counts for 02:00; want two runs")
 }
 
 // Once node and host agree again, the node's zone has the earlier slots an hour after their runs.
@@ -66,7 +68,7 @@ func TestPastSlotsStayAsTheyRan(t *testing.T) {
 		}
 		j.FirstSlot = j.Results[0].At
 		slots, problem := Slots(j, j.Ticked)
-		require.True(t, problem == "", "got "+problem+"; want no problem")
+		require.Empty(t, problem)
 		for _, slot := range slots[:len(slots)-1] {
 			ran := slices.ContainsFunc(j.Results, func(r api.SlotResult) bool { return r.At == slot.At })
 			require.True(t, ran, "got "+describe(slot)+"; want only slots that ran")
@@ -82,7 +84,7 @@ func TestAChangeOfOffsetHidesNoMissedSlot(t *testing.T) {
 		Schedule: monday.Schedule, FirstSlot: saturday.At, Ticked: monday.At, Offset: monday.Offset,
 		Results: []api.SlotResult{{Slot: saturday.Slot, Result: api.RunOK}},
 	}}, monday.At)
-	require.True(t, len(slots) == 4, "want Saturday, Sunday, Monday and the next slot")
+	require.Len(t, slots, 4, "want Saturday, Sunday, Monday and the next slot")
 }
 
 func TestAliasesAreOneZone(t *testing.T) {
@@ -99,5 +101,6 @@ func TestAliasesAreOneZone(t *testing.T) {
 
 func TestAZoneIsReadOnce(t *testing.T) {
 	first := findZone(berlin).location
-	require.True(t, first != nil && findZone(berlin).location == first, "want the same location again")
+	require.NotNil(t, first, "want the same location again")
+	require.Same(t, first, findZone(berlin).location, "want the same location again")
 }

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -120,10 +119,10 @@ func TestErrorsNameTheSource(t *testing.T) {
 		path := write(t, t.TempDir(), FileName, text)
 		c, err := Resolve(Settings{}, path)
 		require.NoError(t, c.Blame(err))
-		require.True(t, strings.Contains(c.Source(), want), c.Source())
+		require.Contains(t, c.Source(), want)
 		err = c.Blame(os.ErrInvalid)
 		require.ErrorIs(t, err, os.ErrInvalid)
-		require.True(t, strings.Contains(err.Error(), path), err.Error())
+		require.ErrorContains(t, err, path, err.Error())
 	}
 }
 

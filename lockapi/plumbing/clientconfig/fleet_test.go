@@ -34,7 +34,8 @@ func TestFleetFromVariables(t *testing.T) {
 			if err != nil {
 				got = err.Error()
 			}
-			require.True(t, source.Given() && strings.Contains(got, want), got)
+			require.True(t, source.Given(), got)
+			require.Contains(t, got, want)
 		})
 	}
 }
@@ -47,7 +48,9 @@ func TestFleetReplacesCredentials(t *testing.T) {
 	fleet := Fleet{KeyFile: "key"}
 	c, err := Resolve(Settings{Fleet: fleet}, "f")
 	require.NoError(t, err)
-	require.True(t, c.Endpoints[0] == "a:1" && c.CA == "" && !c.hasIdentity(), fmt.Sprint(c))
+	require.Equal(t, "a:1", c.Endpoints[0])
+	require.Empty(t, c.CA)
+	require.False(t, c.hasIdentity(), fmt.Sprint(c))
 	_, err = Resolve(Settings{Fleet: fleet, Endpoints: []string{"b:1"}}, "missing")
 	require.NoError(t, err)
 	for _, given := range []Settings{{CA: "a"}, {Cert: "c"}, {Key: "k"}} {

@@ -24,7 +24,7 @@ func TestSharedCases(t *testing.T) {
 	}
 	text, err := os.ReadFile("../../../clients/testdata/config.json")
 	require.NoError(t, errors.Join(err, json.Unmarshal(text, &cases)))
-	require.True(t, len(cases) > 0, "want some cases")
+	require.NotEmpty(t, cases, "want some cases")
 	for _, c := range cases {
 		got, err := parse([]byte(c.File))
 		s := c.Settings

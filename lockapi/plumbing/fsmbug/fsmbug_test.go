@@ -72,7 +72,7 @@ func TestPanicNamesCommandsAndClients(t *testing.T) {
 		`release grant=5 session=7 for=1 client="billing"`, `store ["stored"]`, `write ["redis/key"] identity="cache"`,
 		`keyspace ["etcd/key"]`, `job ["nightly"]`, "stack: fsmbug.failWith (fsmbug_test.go:")
 	for _, hidden := range []string{"private", fmt.Sprint(proof), fmt.Sprintf("%x", proof), "\n"} {
-		require.True(t, !strings.Contains(err.Error(), hidden), "the message contains "+hidden)
+		require.NotContains(t, err.Error(), hidden, "the message contains "+hidden)
 	}
 	assert.NoError(t, Applying(nil, 2, e, func() {}))
 }
@@ -109,7 +109,7 @@ func TestPanicInALargeEntry(t *testing.T) {
 	e.Commands[900] = api.Command{Op: api.OpRenew, Session: 1, Identity: "culprit"}
 	err := Applying(panickedAt(900), 2, e, func() { panic(strings.Repeat("p", 1<<20)) })
 	wantTexts(t, err, `running: renew session=1 identity="culprit"; also`, "and 46 more]", "and 991 more;")
-	require.True(t, len(err.Error()) < 8<<10, "the message is too long")
+	require.Less(t, len(err.Error()), 8<<10, "the message is too long")
 }
 
 type panickingReader struct{ once *bool }

@@ -24,17 +24,17 @@ func TestActionsKeepEveryField(t *testing.T) {
 		change := admin.MemberChange{Action: admin.AddMember, ID: "i", Address: "a", Old: "o", NonVoter: true, DryRun: true}
 		progress := ""
 		require.NoError(t, c.ChangeMembers(t.Context(), change, func(text string) { progress += text }))
-		wantEqual(t, progress, "12")
+		assert.Equal(t, "12", progress)
 
 		s.expect(`/v1/upgrade/finalize {"dry_run":true}`, 200, `{"level":1,"latest":3,"nodes":[{"id":"n","latest":2}]}`)
 		upgrade, err := c.Finalize(t.Context(), true)
 		require.NoError(t, err)
-		wantEqual(t, upgrade, admin.Upgrade{Level: 1, Latest: 3, Nodes: []admin.NodeLevel{{ID: "n", Latest: 2}}})
+		assert.Equal(t, admin.Upgrade{Level: 1, Latest: 3, Nodes: []admin.NodeLevel{{ID: "n", Latest: 2}}}, upgrade)
 
 		s.expect(`/v1/locks/x/revoke {"session":"1","token":"2"}`, 200, `{"grants":3,"token":"4"}`)
 		forced, err := c.ForceRelease(t.Context(), "x", 1, 2)
 		require.NoError(t, err)
-		wantEqual(t, forced, admin.Forced{Grants: 3, Token: 4})
+		assert.Equal(t, admin.Forced{Grants: 3, Token: 4}, forced)
 
 		for o, request := range map[admin.Restore]string{
 			{NoBackup: true, Force: true}: "clients_stopped=false&force=true&longest_ttl_ms=0&min_token=0&" +
@@ -45,9 +45,9 @@ func TestActionsKeepEveryField(t *testing.T) {
 			s.expect("/v1/restore?"+request, 200, `{"floor":"3","grace_ms":4,"keys":5,"holds":6,"without_expiry":["x"]}`)
 			done, err := c.RestoreSnapshot(t.Context(), strings.NewReader("backup"), o)
 			require.NoError(t, err)
-			wantEqual(t, done, admin.Restored{
+			assert.Equal(t, admin.Restored{
 				Floor: 3, Quiet: 4 * time.Millisecond, Keys: 5, Holds: 6, WithoutExpiry: []string{"x"},
-			})
+			}, done)
 		}
 	})
 }
@@ -107,7 +107,7 @@ func TestChangeEndsWithItsOutcome(t *testing.T) {
 func TestActionHasDeadline(t *testing.T) {
 	scripted(t, func(t *testing.T, s *script, c *Client) {
 		s.steps <- func(_ http.ResponseWriter, r *http.Request) {
-			wantEqual(t, r.Header.Get("Lockd-Timeout-Ms"), "3599500")
+			assert.Equal(t, "3599500", r.Header.Get("Lockd-Timeout-Ms"))
 			_, _ = io.Copy(io.Discard, r.Body)
 			<-r.Context().Done()
 		}
@@ -115,7 +115,7 @@ func TestActionHasDeadline(t *testing.T) {
 		defer cancel()
 		_, err := c.Finalize(ctx, false)
 		wantOutcome(t, err, backend.ErrUnknown)
-		require.True(t, ctx.Err() != nil, "want the client to wait until its deadline")
+		require.Error(t, ctx.Err(), "want the client to wait until its deadline")
 	})
 }
 
@@ -129,7 +129,7 @@ func TestIncompleteBackupIsAnError(t *testing.T) {
 		var saved strings.Builder
 		s.steps <- send
 		require.NoError(t, c.SaveSnapshot(t.Context(), &saved))
-		wantEqual(t, saved.String(), "ab")
+		assert.Equal(t, "ab", saved.String())
 		s.steps <- send
 		assert.ErrorIs(t, c.SaveSnapshot(t.Context(), (*os.File)(nil)), os.ErrInvalid, "a failed write")
 		s.steps <- func(w http.ResponseWriter, r *http.Request) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -50,9 +51,9 @@ func TestChoiceOfNode(t *testing.T) {
 					s.steps <- reply(200, "{}")
 				}
 				_, err := c.Finalize(t.Context(), false)
-				wantEqual(t, strings.Join(s.served, ","), row.want)
-				wantEqual(t, errors.As(err, new(*remote.ClustersError)), row.want == "")
-				wantEqual(t, time.Since(began), stragglerWait)
+				assert.Equal(t, row.want, strings.Join(s.served, ","))
+				assert.Equal(t, row.want == "", errors.As(err, new(*remote.ClustersError)))
+				assert.Equal(t, stragglerWait, time.Since(began))
 			})
 		})
 	}
@@ -69,7 +70,7 @@ func TestFailoverBeforeSending(t *testing.T) {
 			_, err := c.Finalize(t.Context(), false)
 			require.NoError(t, err)
 		}
-		wantEqual(t, s.served, []string{"a:1 c1", "b:1 c1"})
+		assert.Equal(t, []string{"a:1 c1", "b:1 c1"}, s.served)
 	})
 }
 
@@ -85,8 +86,8 @@ func TestUnreachedNodes(t *testing.T) {
 			_, err := s.open(remote.Options{}, endpoint).Finalize(t.Context(), false)
 			wantOutcome(t, err, backend.ErrUnavailable)
 			unreached, _ := errors.AsType[*remote.UnreachedError](err)
-			wantEqual(t, unreached.Endpoints, []remote.EndpointError{{Endpoint: endpoint, Err: want.why}})
-			wantEqual(t, time.Since(began), want.after)
+			assert.Equal(t, []remote.EndpointError{{Endpoint: endpoint, Err: want.why}}, unreached.Endpoints)
+			assert.Equal(t, want.after, time.Since(began))
 		}
 	})
 }
@@ -99,6 +100,6 @@ func TestErrorWithoutLeaderNamesEveryEndpoint(t *testing.T) {
 		_, err := s.open(remote.Options{}, "a:1", "down:1").Finalize(t.Context(), false)
 		unreached, _ := errors.AsType[*remote.UnreachedError](err)
 		want := []remote.EndpointError{{Endpoint: "a:1"}, {Endpoint: "down:1", Err: syscall.ECONNREFUSED}}
-		wantEqual(t, unreached.Endpoints, want)
+		assert.Equal(t, want, unreached.Endpoints)
 	})
 }

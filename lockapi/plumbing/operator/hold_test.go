@@ -25,16 +25,16 @@ func TestManualCallsKeepEveryField(t *testing.T) {
 		held, lock, err := c.Hold(t.Context(), admin.Hold{
 			Name: "a/x", By: alice, Why: "why", Life: 1, Wait: 2 * time.Millisecond, Recursive: true,
 		})
-		wantEqual(t, []any{held, lock.Name, err}, []any{true, "a/x", nil})
+		assert.Equal(t, []any{true, "a/x", nil}, []any{held, lock.Name, err})
 		s.expect(`/v1/locks/x/hold {`+person+`}`, 409, `{"code":"busy","lock":{"name":"x"}}`)
 		held, lock, err = c.Hold(t.Context(), admin.Hold{Name: "x", By: alice, Life: api.KeepTTL})
-		wantEqual(t, []any{held, lock.Name, err}, []any{false, "x", nil})
+		assert.Equal(t, []any{false, "x", nil}, []any{held, lock.Name, err})
 		s.expect(`/v1/locks/x/free {`+person+`,"force":true}`, 200, `{"name":"x"}`)
 		freed, lock, err := c.Free(t.Context(), admin.Free{Name: "x", By: alice, Force: true})
-		wantEqual(t, []any{freed, lock.Name, err}, []any{true, "x", nil})
+		assert.Equal(t, []any{true, "x", nil}, []any{freed, lock.Name, err})
 		s.expect(`/v1/locks/x/ask {}`, 200, `{"name":"x"}`)
 		asked, err := c.Ask(t.Context(), "x")
-		wantEqual(t, []any{asked.Name, err}, []any{"x", nil})
+		assert.Equal(t, []any{"x", nil}, []any{asked.Name, err})
 	})
 }
 
@@ -45,16 +45,17 @@ func TestHoldRetriesWithSameRequestAndDeadline(t *testing.T) {
 			s.steps <- func(w http.ResponseWriter, r *http.Request) {
 				var body jsondoc.Hold
 				assert.NoError(t, json.NewDecoder(r.Body).Decode(&body))
-				wantEqual(t, body.WaitMS, millis(time.Until(end)))
+				assert.Equal(t, millis(time.Until(end)), body.WaitMS)
 				keys <- r.Header.Get("Idempotency-Key")
 				respond(w, r)
 			}
 		}
 		held, _, err := c.Hold(t.Context(), admin.Hold{By: alice, Wait: time.Minute})
-		wantEqual(t, []any{held, err}, []any{true, nil})
+		assert.Equal(t, []any{true, nil}, []any{held, err})
 		first := <-keys
-		require.True(t, first != "" && first != "0", "want a request ID")
-		wantEqual(t, []string{<-keys, <-keys}, []string{first, first})
+		require.NotEmpty(t, first, "want a request ID")
+		require.NotEqual(t, "0", first, "want a request ID")
+		assert.Equal(t, []string{first, first}, []string{<-keys, <-keys})
 	})
 }
 
@@ -84,6 +85,6 @@ func TestLockIsReadAgain(t *testing.T) {
 		s.steps <- reply(503, `{"code":"unavailable"}`)
 		s.expect("/v1/locks/x ", 200, `{"name":"x"}`)
 		lock, err := c.Lock(t.Context(), "x")
-		wantEqual(t, []any{lock.Name, err}, []any{"x", nil})
+		assert.Equal(t, []any{"x", nil}, []any{lock.Name, err})
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -48,7 +49,7 @@ func TestOperatorWithoutAFreeConnection(t *testing.T) {
 		require.NoError(t, err)
 		_, _ = io.Copy(io.Discard, response.Body)
 		require.NoError(t, response.Body.Close())
-		wantEqual(t, response.StatusCode, want)
+		assert.Equal(t, want, response.StatusCode)
 	}
 	c, err := Open([]string{address}, remote.Options{})
 	require.NoError(t, err)

@@ -7,13 +7,13 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"reflect"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/test/bufconn"
 
@@ -40,7 +40,7 @@ func scripted(t *testing.T, test func(*testing.T, *script, *Client)) {
 		s := &script{t: t, steps: make(chan http.HandlerFunc, 8), silent: map[string]bool{}}
 		s.set(map[string]admin.Status{"a:1": member("c1", "a", "a")})
 		test(t, s, s.open(remote.Options{}, "a:1"))
-		require.True(t, len(s.steps) == 0, "an expected request was not made")
+		require.Empty(t, s.steps, "an expected request was not made")
 	})
 }
 
@@ -107,7 +107,7 @@ func (s *script) step(address string, w http.ResponseWriter, r *http.Request) {
 func (s *script) expect(request string, status int, response string) {
 	s.steps <- func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		wantEqual(s.t, r.RequestURI+" "+string(body), request)
+		assert.Equal(s.t, request, r.RequestURI+" "+string(body))
 		reply(status, response)(w, r)
 	}
 }
@@ -125,13 +125,6 @@ func reply(status int, body string) http.HandlerFunc {
 
 // disconnect is a step that closes the connection without a response.
 func disconnect(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
-
-func wantEqual[T any](t *testing.T, got, want T) {
-	t.Helper()
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, want %+v", got, want)
-	}
-}
 
 // wantOutcome checks an error's kind, and that an outcome is never both definite and unknown.
 func wantOutcome(t *testing.T, err, want error) {

@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -89,7 +88,7 @@ func TestOverdueAsyncRenewalIsHedged(t *testing.T) {
 		if d := s.now() - sent; d != s.ttl/hedgeDivisor || hedge.Key() != a.Key() || hedge.Seen != a.Seen {
 			t.Errorf("after %v: %+v", d, hedge)
 		}
-		require.True(t, b.withdrawn.Load() == 0, "the first attempt was withdrawn")
+		require.Zero(t, b.withdrawn.Load(), "the first attempt was withdrawn")
 		a.respond(a.Key(), api.Result{Status: api.StatusOK}, nil)
 		s.mu.Lock()
 		defer s.unlock()
@@ -114,7 +113,7 @@ func TestAsyncRenewalReportsTheEnd(t *testing.T) {
 	withAsync(t, func(t *testing.T, s *Session, _ *scriptedAsync, a firstAttempt) {
 		a.respond(a.Key(), api.Result{Status: api.StatusSessionGone}, nil)
 		synctest.Wait()
-		require.True(t, errors.Is(s.cause(), backend.ErrSessionGone), "the session is still open")
+		require.ErrorIs(t, s.cause(), backend.ErrSessionGone, "the session is still open")
 	})
 }
 
@@ -122,14 +121,15 @@ func TestAsyncRenewalReportsTheEnd(t *testing.T) {
 func TestAsyncRenewalIsWithdrawn(t *testing.T) {
 	withAsync(t, func(t *testing.T, s *Session, b *scriptedAsync, _ firstAttempt) {
 		s.end(backend.ErrClosed)
-		require.True(t, b.withdrawn.Load() == 1, "it outlives the session")
+		require.EqualValues(t, 1, b.withdrawn.Load(), "it outlives the session")
 	})
 	withAsync(t, func(t *testing.T, s *Session, b *scriptedAsync, _ firstAttempt) {
 		s.mu.Lock()
 		s.expired++
 		s.unlock()
 		time.Sleep(s.ttl)
-		require.True(t, b.withdrawn.Load() == 1 && len(b.first)+len(b.retries) == 0, "it renews an expired grant")
+		require.EqualValues(t, 1, b.withdrawn.Load(), "it renews an expired grant")
+		require.Zero(t, len(b.first)+len(b.retries), "it renews an expired grant")
 	})
 }
 
@@ -156,12 +156,13 @@ func TestListenerReattaches(t *testing.T) {
 		require.NoError(t, s.follow())
 		(<-b.mailboxes).Close()
 		time.Sleep(time.Second)
-		require.True(t, len(b.mailboxes) == 1, "not attached again")
+		require.Len(t, b.mailboxes, 1, "not attached again")
 		(<-b.mailboxes).Add(&api.Outcome{
 			Kind: api.OutcomeEnded, Result: api.Result{Status: api.StatusSessionGone},
 		})
 		time.Sleep(time.Second)
-		require.True(t, s.cause() != nil && len(b.mailboxes) == 0, "the end was not delivered")
+		require.Error(t, s.cause(), "the end was not delivered")
+		require.Empty(t, b.mailboxes, "the end was not delivered")
 	})
 }
 

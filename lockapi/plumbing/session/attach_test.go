@@ -44,7 +44,7 @@ func TestAttachContinuesTheStream(t *testing.T) {
 		}
 		time.Sleep(s.ttl)
 		require.NoError(t, b.last.Err(), "the attach's timeout has ended its stream")
-		require.True(t, s.secret != testSession(t, b).secret, "two sessions have the same secret")
+		require.NotEqual(t, testSession(t, b).secret, s.secret, "two sessions have the same secret")
 	})
 }
 

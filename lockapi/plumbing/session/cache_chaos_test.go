@@ -69,10 +69,10 @@ func (c cacheChaos) run(d time.Duration) {
 	local := uint64(0)
 	for n, client := range c.w.Clients {
 		c.w.WantWindowKept(c.w.Lines[n])
-		require.True(c.t, client.CacheStats().Cached == 0, "a grant is still in the cache")
+		require.Zero(c.t, client.CacheStats().Cached, "a grant is still in the cache")
 		local += client.CacheStats().LocalAcquires
 	}
-	require.True(c.t, local > 0, "no acquire was local: nothing was tested")
+	require.Positive(c.t, local, "no acquire was local: nothing was tested")
 }
 
 func (c cacheChaos) warned(w lockapi.Warning) {

@@ -99,7 +99,7 @@ func TestNothingIsSentBeforeTheKeep(t *testing.T) {
 		require.True(t, g.Valid(), "the failed upgrade ended the hold")
 		_, err = g.Downgrade(ctx)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
-		require.True(t, !g.Valid(), "the failed downgrade did not end the hold")
+		require.False(t, g.Valid(), "the failed downgrade did not end the hold")
 		w.wantSent(api.OpStore, 0)
 		w.wantSent(api.OpAcquire, 1)
 		w.WantIdle("x")
@@ -114,11 +114,11 @@ func TestDelayedAndDuplicatedRecall(t *testing.T) {
 		w.line.Behave(nil, func(o api.Outcome) bool { return !recall.CompareAndSwap(nil, &o) })
 		began := time.Now()
 		w.Release(w.Acquire(w.plain)) // the next renewal redelivers it
-		require.True(t, time.Since(began) < 2*time.Second, "the recall timed out")
+		require.Less(t, time.Since(began), 2*time.Second, "the recall timed out")
 		w.cycle(w.cached, 1)
 		w.line.Inject(*recall.Load())
 		synctest.Wait()
-		require.True(t, w.Show("x").Cached == 1, "an old recall ended a new grant")
+		require.EqualValues(t, 1, w.Show("x").Cached, "an old recall ended a new grant")
 	})
 }
 
@@ -132,7 +132,7 @@ func TestLocalAcquireChecksTheLease(t *testing.T) {
 		w.Stall(recallTimeout)
 		g := w.Acquire(w.cached)
 		w.wantSent(api.OpAcquire, 2)
-		require.True(t, g.Token > last, "the token has not increased")
+		require.Greater(t, g.Token, last, "the token has not increased")
 		w.Stall(recallTimeout)
 		require.ErrorIs(t, g.Release(w.Ctx), lockapi.ErrLost)
 	})
@@ -155,17 +155,18 @@ func TestRecallThatOvertakesItsGrant(t *testing.T) {
 			if delay > recallTimeout { // the grant has ended, and the acquire starts over
 				g := <-second
 				time.Sleep(delay)
-				require.True(t, len(first) == 0, "two holders")
+				require.Empty(t, first, "two holders")
 				w.line.Heal()
 				w.Release(g)
 				w.Release(<-first)
 				return
 			}
 			g := <-first // its first use
-			require.True(t, isClosed(g.Wanted()) && len(second) == 0, "the recall was not noticed")
+			require.True(t, isClosed(g.Wanted()), "the recall was not noticed")
+			require.Empty(t, second, "the recall was not noticed")
 			w.Release(g)
 			synctest.Wait()
-			require.True(t, len(second) == 1, "the lock stayed in the cache")
+			require.Len(t, second, 1, "the lock stayed in the cache")
 		})
 	}
 }
@@ -186,7 +187,7 @@ func TestAcquireIsCanceledWhileItsGrantIsKept(t *testing.T) {
 		_, err := w.cached.Acquire(w.Timeout(recallTimeout + time.Second))
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.ErrorIs(t, err, lockapi.ErrUnknown)
-		require.True(t, w.Show("x").Holds == 1, "the lock was released already")
+		require.EqualValues(t, 1, w.Show("x").Holds, "the lock was released already")
 		w.line.Heal()
 		time.Sleep(recallTimeout)
 		w.WantIdle("x")
@@ -223,10 +224,10 @@ func TestSessionEndsDuringALocalHold(t *testing.T) {
 			t.Errorf("endangered: %v", got)
 		}
 		<-g.Context().Done()
-		require.True(t, len(w.Show("x").Holders) == 1, "the service ended the hold first")
+		require.Len(t, w.Show("x").Holders, 1, "the service ended the hold first")
 		time.Sleep(time.Second)
 		line.Heal()
-		require.True(t, w.Acquire(m).Token > g.Token, "the token has not increased")
+		require.Greater(t, w.Acquire(m).Token, g.Token, "the token has not increased")
 	})
 }
 
@@ -276,6 +277,6 @@ func TestCachingClientsExcludeEachOther(t *testing.T) {
 			})
 		}
 		group.Wait()
-		require.True(t, w.client.CacheStats().LocalAcquires > 1000, "few acquires were local")
+		require.Greater(t, w.client.CacheStats().LocalAcquires, uint64(1000), "few acquires were local")
 	})
 }

@@ -27,7 +27,7 @@ func (w cacheWorld) fill(keepFor time.Duration) {
 	for n := range manyCached {
 		w.cycle(w.client.Mutex("many/"+strconv.Itoa(n)).WithCache(keepFor), 1)
 	}
-	require.True(w.T, w.client.CacheStats().Cached >= manyCached, "not all locks are cached")
+	require.GreaterOrEqual(w.T, w.client.CacheStats().Cached, manyCached, "not all locks are cached")
 	w.line.Behave(overSlowLine, nil)
 }
 

@@ -108,18 +108,19 @@ func TestLockInUseIsReturnedAtItsRelease(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		w.cycle(w.cached, 3)
 		g := w.Acquire(w.cached)
-		require.True(t, !isClosed(g.Wanted()), "wanted without a waiter")
+		require.False(t, isClosed(g.Wanted()), "wanted without a waiter")
 		began := time.Now()
 		_, err := w.plain.TryAcquire(w.Ctx)
 		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
-		require.True(t, time.Since(began) == 0, "the response was put off")
+		require.Zero(t, time.Since(began), "the response was put off")
 		require.True(t, isClosed(g.Wanted()), "not wanted after a try")
 		if h := w.Show("x").Holders[0]; h.Cached || h.Token != api.Token(g.Token) {
 			t.Errorf("the service shows %+v for token %d", h, g.Token)
 		}
 		next := w.Taking(w.plain.Acquire)
 		time.Sleep(10 * recallTimeout)
-		require.True(t, g.Valid() && len(next) == 0, "the hold did not outlast the recall's deadline")
+		require.True(t, g.Valid(), "the hold did not outlast the recall's deadline")
+		require.Empty(t, next, "the hold did not outlast the recall's deadline")
 		w.Release(g)
 		again := w.Taking(w.cached.Acquire) // behind the waiter
 		w.Release(<-next)
@@ -148,7 +149,7 @@ func TestGoroutinesOfOneClientExcludeEachOther(t *testing.T) {
 		_, err := w.cached.TryAcquire(w.Ctx)
 		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
 		next := w.Taking(w.cached.Acquire)
-		require.True(t, len(next) == 0, "two holders")
+		require.Empty(t, next, "two holders")
 		w.Release(g)
 		w.Release(<-next)
 	})
@@ -159,19 +160,19 @@ func TestReadersEachCacheAGrant(t *testing.T) {
 		rw := w.client.RWMutex("x").WithCache(time.Hour)
 		for range 5 {
 			first, second := w.Take(rw.RAcquire), w.Take(rw.RAcquire)
-			require.True(t, first.Token != second.Token, "readers share a token")
+			require.NotEqual(t, second.Token, first.Token, "readers share a token")
 			w.Release(first)
 			w.Release(second)
 		}
 		w.wantSent(api.OpAcquire, 2)
 		writer := w.Take(rw.TryAcquire) // recalls its own client's readers
-		require.True(t, w.Show("x").Holds == 1, "a writer next to readers")
+		require.EqualValues(t, 1, w.Show("x").Holds, "a writer next to readers")
 		w.Release(writer)
 		time.Sleep(time.Second) // the pause after a try
 		w.Release(w.Take(rw.Acquire))
-		require.True(t, w.Show("x").Cached == 1, "the writer's grant is not cached")
+		require.EqualValues(t, 1, w.Show("x").Cached, "the writer's grant is not cached")
 		w.Take(rw.RAcquire)
-		require.True(t, w.Show("x").Holders[0].Mode == api.Shared, "a reader reused the writer's grant")
+		require.Equal(t, api.Shared, w.Show("x").Holders[0].Mode, "a reader reused the writer's grant")
 	})
 }
 
@@ -189,9 +190,14 @@ func TestEarlierHoldCannotAffectTheNext(t *testing.T) {
 		require.ErrorIs(t, err, lockapi.ErrNotHeld)
 		_, err = old.Upgrade(w.Ctx)
 		require.ErrorIs(t, err, lockapi.ErrNotHeld)
-		require.True(t, !old.Valid() && old.ValidUntil().IsZero() && old.Context().Err() != nil && old.Chain() == "" &&
-			old.TokenOf("x") == token && old.Held()[0].Token == token, "the earlier hold has changed")
-		require.True(t, g.Valid() && g.Context().Err() == nil, "the current hold has ended")
+		require.False(t, old.Valid(), "the earlier hold has changed")
+		require.True(t, old.ValidUntil().IsZero(), "the earlier hold has changed")
+		require.Error(t, old.Context().Err(), "the earlier hold has changed")
+		require.Empty(t, old.Chain(), "the earlier hold has changed")
+		require.Equal(t, token, old.TokenOf("x"), "the earlier hold has changed")
+		require.Equal(t, token, old.Held()[0].Token, "the earlier hold has changed")
+		require.True(t, g.Valid(), "the current hold has ended")
+		require.NoError(t, g.Context().Err())
 		w.wantSent(api.OpAcquire, 1)
 	})
 }
@@ -218,21 +224,22 @@ func TestStoreAndConversionsUseTheHoldsToken(t *testing.T) {
 		w.cycle(w.cached, 3)
 		g := w.Acquire(w.cached)
 		require.NoError(t, g.Store(w.Ctx, "v"))
-		require.True(t, w.Show("x").Stored.Token == api.Token(g.Token), "the value has another token")
+		require.Equal(t, api.Token(g.Token), w.Show("x").Stored.Token, "the value has another token")
 		w.Release(g)
 		w.WantIdle("x")
 
 		w.cycle(w.cached, 3)
 		g = w.Acquire(w.cached)
 		reader := w.Take(g.Downgrade)
-		require.True(t, reader.Token == g.Token && !g.Valid(), "the downgrade changed the token")
+		require.Equal(t, g.Token, reader.Token, "the downgrade changed the token")
+		require.False(t, g.Valid(), "the downgrade changed the token")
 		w.Release(reader)
 
 		rw := w.client.RWMutex("x").WithCache(time.Hour)
 		w.Release(w.Take(rw.RAcquire))
 		reader = w.Take(rw.RAcquire)
 		writer := w.Take(reader.TryUpgrade)
-		require.True(t, writer.Token > reader.Token, "the upgrade has a lower token")
+		require.Greater(t, writer.Token, reader.Token, "the upgrade has a lower token")
 		w.Release(writer)
 		w.WantIdle("x")
 	})
@@ -257,12 +264,13 @@ func TestIdleLockIsReturnedAfterItsCacheTime(t *testing.T) {
 func TestLongHoldBecomesOrdinary(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		g := w.Acquire(w.cached)
-		require.True(t, time.Until(g.ValidUntil()) < recallTimeout, "a cached hold has the session's lease")
+		require.Less(t, time.Until(g.ValidUntil()), recallTimeout, "a cached hold has the session's lease")
 		time.Sleep(3 * time.Second)
 		synctest.Wait()
 		w.line.Cut()
 		time.Sleep(30 * time.Second)
-		require.True(t, g.Valid() && !w.Show("x").Holders[0].Cached, "the hold is still cached")
+		require.True(t, g.Valid(), "the hold is still cached")
+		require.False(t, w.Show("x").Holders[0].Cached, "the hold is still cached")
 	})
 }
 
@@ -293,7 +301,7 @@ func TestNameIsNotCachedRightAfterATry(t *testing.T) {
 		w.WantIdle("x")
 		time.Sleep(100 * time.Millisecond)
 		w.cycle(w.cached, 1)
-		require.True(t, w.Show("x").Cached == 1, "it is still not cached")
+		require.EqualValues(t, 1, w.Show("x").Cached, "it is still not cached")
 	})
 }
 
@@ -303,11 +311,11 @@ func TestCacheIsBounded(t *testing.T) {
 		for i := range most + 10 {
 			w.cycle(w.client.Mutex(strconv.Itoa(i)).WithCache(time.Minute), 1)
 		}
-		require.True(t, w.client.CacheStats().Cached == most, "the cache is not full")
+		require.Equal(t, most, w.client.CacheStats().Cached, "the cache is not full")
 		w.wantSent(api.OpRelease, 10)
 		time.Sleep(time.Minute + 5*time.Second)
 		w.cycle(w.cached, 1)
-		require.True(t, w.client.CacheStats().Cached == 1, "the cache has not drained")
+		require.Equal(t, 1, w.client.CacheStats().Cached, "the cache has not drained")
 	})
 }
 

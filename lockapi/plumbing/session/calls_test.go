@@ -112,12 +112,12 @@ func TestEveryCallChecksTheClock(t *testing.T) {
 	forCalls(t, "Release Finish Extend Store Upgrade Downgrade", func(t *testing.T, h holder, call func() error) {
 		h.Stall(ttl)
 		require.ErrorIs(t, call(), lockapi.ErrLost)
-		require.True(t, len(h.line.Sent(api.OpExtend, api.OpStore, api.OpAcquire)) == 0, "an expired grant was used")
+		require.Empty(t, h.line.Sent(api.OpExtend, api.OpStore, api.OpAcquire), "an expired grant was used")
 	})
 	forCalls(t, "Acquire ExpectJob", func(t *testing.T, h holder, call func() error) {
 		h.Stall(ttl)
 		require.NoError(t, call())
-		require.True(t, h.line.Sent()[0].Op == api.OpRelease, "the session was renewed with an expired grant")
+		require.Equal(t, api.OpRelease, h.line.Sent()[0].Op, "the session was renewed with an expired grant")
 	})
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		g := w.Acquire(w.plain)
@@ -131,7 +131,7 @@ func TestEveryResponseCanReportALoss(t *testing.T) {
 	forCalls(t, "Release Extend Store Upgrade", func(t *testing.T, h holder, call func() error) {
 		respondOnce(h.line, api.StatusNotHeld, nil)
 		require.ErrorIs(t, call(), lockapi.ErrLost)
-		require.True(t, !h.grant.Valid(), "the grant is still valid")
+		require.False(t, h.grant.Valid(), "the grant is still valid")
 	})
 }
 
@@ -191,6 +191,6 @@ func TestRenewalAcknowledgesResponses(t *testing.T) {
 	forCalls(t, "Extend", func(t *testing.T, h holder, call func() error) {
 		require.NoError(t, call())
 		time.Sleep(ttl / 2)
-		require.True(t, h.line.Sent(api.OpRenew)[0].Mark > h.line.Sent(api.OpExtend)[0].Seq, "the mark is stuck")
+		require.Greater(t, h.line.Sent(api.OpRenew)[0].Mark, h.line.Sent(api.OpExtend)[0].Seq, "the mark is stuck")
 	})
 }

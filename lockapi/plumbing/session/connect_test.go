@@ -50,7 +50,7 @@ func TestConnectKeepsAGrantThatPrecedesTheAttach(t *testing.T) {
 		granted := w.Begin(c.Mutex("x"))
 		synctest.Wait()
 		w.Release(held)
-		require.True(t, len(w.Show("x").Holders) == 1, "the acquire has waited for the attach")
+		require.Len(t, w.Show("x").Holders, 1, "the acquire has waited for the attach")
 		attach <- nil
 		w.Release(<-granted)
 	})
@@ -64,7 +64,7 @@ func TestConnectRenewsUntilTheAttachFails(t *testing.T) {
 		require.True(t, g.Valid(), "renewals have waited for the attach")
 		attach <- backend.ErrDenied
 		synctest.Wait()
-		require.True(t, !g.Valid(), "the grant is valid, but would never be notified of a loss")
+		require.False(t, g.Valid(), "the grant is valid, but would never be notified of a loss")
 	})
 }
 

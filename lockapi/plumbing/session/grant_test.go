@@ -50,14 +50,15 @@ func TestConversionReplacesTheWholeGrant(t *testing.T) {
 		other := w.Take(w.other.RWMutex("y").RAcquire)
 		began := w.Now()
 		require.ErrorIs(t, errorOf(reader.TryUpgrade(w.Timeout(time.Second))), lockapi.ErrNotAcquired)
-		require.True(t, w.Now() == began, "TryUpgrade has waited")
+		require.Equal(t, began, w.Now(), "TryUpgrade has waited")
 		upgraded := w.Taking(reader.Upgrade)
 		w.Release(other)
 		writer := <-upgraded
-		require.True(t, !reader.Valid() && writer.Owner() == "me", "the grant was not replaced")
+		require.False(t, reader.Valid(), "the grant was not replaced")
+		require.Equal(t, "me", writer.Owner(), "the grant was not replaced")
 		w.Release(reader)
 		w.wantSent(api.OpRelease, 0)
-		require.True(t, w.Show("y").Holders[0].Mode == api.Exclusive, "the second lock was not upgraded")
+		require.Equal(t, api.Exclusive, w.Show("y").Holders[0].Mode, "the second lock was not upgraded")
 	})
 }
 

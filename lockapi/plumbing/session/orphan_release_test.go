@@ -35,7 +35,7 @@ func TestMinHoldAfterAnOrphanRelease(t *testing.T) {
 			<-p.Done()
 			c.end(w, l, p)
 			time.Sleep(ttl)
-			require.True(t, len(l.Executed(api.OpRelease)) == 1, name+": not released")
+			require.Len(t, l.Executed(api.OpRelease), 1, name+": not released")
 			assert.ErrorIs(t, errorOf(client.Mutex("x").TryAcquire(w.Ctx)), c.want, name)
 		})
 	}

@@ -54,15 +54,16 @@ func TestBackgroundReleaseReturnsAtOnce(t *testing.T) {
 			w.Release(g)
 			assert.NoError(t, errorOf(c.Mutex("xy").TryAcquire(w.Ctx)))
 		})
-		require.True(t, took == 0, "two releases and a try of another name have waited; want none to")
-		require.True(t, !g.Valid() && g.Context().Err() != nil, "the grant has not ended")
+		require.Zero(t, took, "two releases and a try of another name have waited; want none to")
+		require.False(t, g.Valid(), "the grant has not ended")
+		require.Error(t, g.Context().Err(), "the grant has not ended")
 		next := w.Begin(c.Mutex("x"))
 		synctest.Wait()
-		require.True(t, len(w.Show("x").Waiters) == 1, "want the next acquire in the queue, behind the release")
-		require.True(t, (<-next).Token > g.Token, "want a higher token")
+		require.Len(t, w.Show("x").Waiters, 1, "want the next acquire in the queue, behind the release")
+		require.Greater(t, (<-next).Token, g.Token, "want a higher token")
 		synctest.Wait() // the grant can arrive before the line has logged the release
 		releases := len(l.Executed(api.OpRelease))
-		require.True(t, releases == 1, fmt.Sprintf("got %d releases; want one", releases))
+		require.Equal(t, 1, releases)
 	})
 }
 
@@ -115,7 +116,7 @@ func TestClientNeverSeesItsPendingRelease(t *testing.T) {
 				defer cancel()
 				err := next(short, c)
 				assert.ErrorIs(t, err, lockapi.ErrUnavailable, name)
-				require.True(t, !errors.Is(err, lockapi.ErrNotAcquired), name+": the lock is reported as busy")
+				require.NotErrorIs(t, err, lockapi.ErrNotAcquired, name+": the lock is reported as busy")
 				assert.NoError(t, next(w.Ctx, c), name)
 			})
 		}
@@ -180,7 +181,7 @@ func TestReleasesThatStillWait(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
 			c, _ := w.slowReleaser(lockapi.Options{})
 			w.Release(acquire(w, c))
-			require.True(t, len(w.Show("x").Holders) == 0, name+": the release returned before it took effect")
+			require.Empty(t, w.Show("x").Holders, name+": the release returned before it took effect")
 		})
 	}
 }
@@ -209,7 +210,7 @@ func TestDrainAndCloseWaitForPendingReleases(t *testing.T) {
 			require.NoError(t, c.Mutex("x").Do(w.Ctx, func(context.Context, lockapi.Token) error { return nil }))
 			releaseTwoReaders(w, c)
 			require.NoError(t, end(c, w.Ctx))
-			require.True(t, len(l.Executed(api.OpRelease)) == 3, name+" returned before every release took effect")
+			require.Len(t, l.Executed(api.OpRelease), 3, name+" returned before every release took effect")
 		})
 	}
 }

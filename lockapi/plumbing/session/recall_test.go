@@ -18,9 +18,10 @@ func TestOrdinaryHolderLearnsThatItIsWanted(t *testing.T) {
 		wanted := g.Wanted()
 		_, err := w.plain.TryAcquire(w.Ctx)
 		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
-		require.True(t, !isClosed(wanted), "a try counts as waiting")
+		require.False(t, isClosed(wanted), "a try counts as waiting")
 		next := w.Taking(w.plain.Acquire)
-		require.True(t, isClosed(wanted) && g.Wanted() == wanted, "not wanted")
+		require.True(t, isClosed(wanted), "not wanted")
+		require.Equal(t, wanted, g.Wanted(), "the channel has changed")
 		w.wantSent(api.OpKeep, 1)
 		time.Sleep(10 * recallTimeout)
 		require.True(t, g.Valid(), "an ordinary holder had to respond")
@@ -55,7 +56,7 @@ func TestConvertedGrantIsStillWanted(t *testing.T) {
 func TestGrantIsWantedAfterAnAbandonedUpgrade(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		g := w.Take(w.client.RWMutex("x").RAcquire)
-		require.True(t, !isClosed(g.Wanted()), "wanted without a waiter")
+		require.False(t, isClosed(g.Wanted()), "wanted without a waiter")
 		var next <-chan *lockapi.Grant
 		upgrading, giveUp := context.WithCancel(w.Ctx)
 		w.line.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
@@ -69,7 +70,8 @@ func TestGrantIsWantedAfterAnAbandonedUpgrade(t *testing.T) {
 		}, nil)
 		_, err := g.Upgrade(upgrading)
 		require.ErrorIs(t, err, context.Canceled)
-		require.True(t, isClosed(g.Wanted()) && g.Valid(), "not wanted")
+		require.True(t, isClosed(g.Wanted()), "not wanted")
+		require.True(t, g.Valid(), "not wanted")
 		w.Release(g)
 		w.Release(<-next)
 	})

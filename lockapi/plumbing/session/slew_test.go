@@ -38,7 +38,7 @@ func TestSlewedClock(t *testing.T) {
 					line.Cut()
 					rival, _ := w.Client(lockapi.Options{})
 					next := w.Acquire(rival.Mutex("x"))
-					require.True(t, !g.Valid(), "two holders")
+					require.False(t, g.Valid(), "two holders")
 					w.Release(next)
 					line.Heal()
 				})
@@ -63,7 +63,7 @@ func TestSlowCommandKeepsThePromise(t *testing.T) {
 			return pass()
 		}, nil)
 		time.Sleep(time.Until(promised) - time.Millisecond)
-		require.True(t, !later.ValidUntil().Before(promised), "a longer max hold ends first")
+		require.GreaterOrEqual(t, later.ValidUntil(), promised, "a longer max hold ends first")
 		<-g.Context().Done()
 		if early := time.Until(promised); early > 0 {
 			t.Errorf("the grant ended %v early", early)

@@ -127,18 +127,18 @@ func TestStoreErrors(t *testing.T) {
 		g, reader := w.Acquire(c.Mutex("x")), w.Take(c.RWMutex("r").RAcquire)
 		permit := w.Take(c.All(lockapi.Permits("s", 1, 1)).Acquire)
 		most := strings.Repeat("v", api.StoredSizeMax)
-		for i, test := range []struct{ got, want error }{
-			{c.Store(g.Context(), "x", most), nil},
-			{g.Store(w.Ctx, most+"v"), lockapi.ErrInvalid},
-			{reader.Store(w.Ctx, "v"), lockapi.ErrConflict},
-			{c.Store(reader.Context(), "r", "v"), lockapi.ErrConflict},
-			{c.Store(permit.Context(), "s", "v"), lockapi.ErrConflict},
-			{c.Store(reader.Context(), "x", "v"), lockapi.ErrNotHeld},
-			{c.Store(g.Context(), "", "v"), lockapi.ErrInvalid},
+		for name, test := range map[string]struct{ got, want error }{
+			"the largest value":   {c.Store(g.Context(), "x", most), nil},
+			"too large":           {g.Store(w.Ctx, most+"v"), lockapi.ErrInvalid},
+			"a reader":            {reader.Store(w.Ctx, "v"), lockapi.ErrConflict},
+			"within a reader":     {c.Store(reader.Context(), "r", "v"), lockapi.ErrConflict},
+			"within a permit":     {c.Store(permit.Context(), "s", "v"), lockapi.ErrConflict},
+			"within another lock": {c.Store(reader.Context(), "x", "v"), lockapi.ErrNotHeld},
+			"no name":             {c.Store(g.Context(), "", "v"), lockapi.ErrInvalid},
 		} {
 			if !errors.Is(test.got, test.want) || test.want == lockapi.ErrConflict &&
 				!strings.Contains(test.got.Error(), "only the exclusive holder") {
-				t.Errorf("%d: %v, want %v", i, test.got, test.want)
+				t.Errorf("%s: %v, want %v", name, test.got, test.want)
 			}
 		}
 		if v, err := c.Load(w.Ctx, "x"); v.Value != most || v.Token != g.Token || err != nil {

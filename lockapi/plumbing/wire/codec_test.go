@@ -18,9 +18,9 @@ func TestCountedMessageHoldsQuotaUntilFreed(t *testing.T) {
 	}
 	data, err := Codec().Marshal(m)
 	require.NoError(t, err)
-	require.True(t, used == data.Len()+countedOverhead, "the wrong size was taken")
+	require.Equal(t, data.Len()+countedOverhead, used, "the wrong size was taken")
 	data.Free()
-	require.True(t, used == 0, "the wrong size was freed")
+	require.Zero(t, used, "the wrong size was freed")
 	m.Take = func(int) error { return backend.ErrOverloaded }
 	_, err = Codec().Marshal(m)
 	require.ErrorIs(t, err, backend.ErrOverloaded)

@@ -28,12 +28,12 @@ func TestCallErrorsRoundTrip(t *testing.T) {
 		}
 	}
 	overload := &backend.OverloadError{What: "a queue", RetryAfter: time.Second}
-	require.True(t, reflect.DeepEqual(ErrorOf(StatusError(overload)), overload), "the overload changed")
+	require.Equal(t, overload, ErrorOf(StatusError(overload)), "the overload changed")
 	require.ErrorIs(t, ErrorOf(status.Error(codes.Aborted, "")), backend.ErrUnknown)
 	for err, want := range map[error]codes.Code{
 		nil: codes.OK, context.Canceled: codes.Canceled, context.DeadlineExceeded: codes.DeadlineExceeded,
 	} {
-		require.True(t, status.Code(ErrorOf(StatusError(err))) == want, want.String())
+		require.Equal(t, want, status.Code(ErrorOf(StatusError(err))), want.String())
 	}
 }
 
@@ -43,7 +43,7 @@ func TestCommandErrorsRoundTrip(t *testing.T) {
 	limit := &backend.LimitError{Limit: api.LimitName, Value: 2, Identity: "me", Allowed: 1}
 	p := NewPacker()
 	p.Hello(&lockdv1.Hello{})
-	require.True(t, len(p.Take(nil)) == 1, "an empty hello was not sent")
+	require.Len(t, p.Take(nil), 1, "an empty hello was not sent")
 	for sent, want := range map[error]Outcome{
 		backend.ErrDenied:      result(api.StatusBadSecret),
 		backend.ErrSessionGone: result(api.StatusSessionGone),

@@ -85,7 +85,7 @@ func TestMessagesKeepEveryField(t *testing.T) {
 func TestJobListOmitsOutput(t *testing.T) {
 	job := &api.Job{Runs: []*api.Run{{RunEnd: api.RunEnd{Output: "text"}}}}
 	v := ViewOf(JobsResponse(backend.Query{}, backend.View{Jobs: []api.JobView{{Job: job}}}))
-	require.True(t, v.Jobs[0].Runs[0].Output == "", "the output was sent")
+	require.Empty(t, v.Jobs[0].Runs[0].Output, "the output was sent")
 }
 
 func TestLargePagesAreCut(t *testing.T) {
@@ -107,8 +107,10 @@ func TestLargeBatchesOfEventsAreSplit(t *testing.T) {
 		for m := range EventsMessages(backend.Events{Index: 7, All: make([]api.Change, events)}) {
 			want--
 			got = AppendEvents(got, m)
-			require.True(t, m.GetIndex() == 7 && m.GetMore() == (want > 0), "wrong Index or More")
+			require.EqualValues(t, 7, m.GetIndex(), "wrong Index or More")
+			require.Equal(t, want > 0, m.GetMore(), "wrong Index or More")
 		}
-		require.True(t, want == 0 && len(got) == events, "wrong number of messages or events")
+		require.Equal(t, want, 0, "wrong number of messages or events")
+		require.Len(t, got, events, "wrong number of messages or events")
 	}
 }

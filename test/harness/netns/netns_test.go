@@ -76,12 +76,12 @@ func TestHostsDropAndDelay(t *testing.T) {
 	const delay = 100 * time.Millisecond
 	n.AddRule(func(p netns.Packet) netns.Action { return netns.Action{Drop: p.Data && attempts.Add(1) < 3} })
 	require.NoError(t, sendByte(t, client, server))
-	require.True(t, attempts.Load() >= 3, "a dropped packet arrived")
+	require.GreaterOrEqual(t, attempts.Load(), int32(3), "a dropped packet arrived")
 
 	n.AddRule(func(netns.Packet) netns.Action { return netns.Action{Delay: delay} })
 	began := time.Now()
 	require.NoError(t, sendByte(t, server, client))
-	require.True(t, time.Since(began) >= delay, "a packet arrived before its delay")
+	require.GreaterOrEqual(t, time.Since(began), delay, "a packet arrived before its delay")
 }
 
 // A host's processes include those that have started their own session.
@@ -97,7 +97,7 @@ func TestHostsKillEveryProcess(t *testing.T) {
 	n.Hosts[0].Kill()
 	_, err = io.ReadAll(out) // ends only when both have exited
 	require.NoError(t, err)
-	require.True(t, cmd.Wait() != nil, "the shell saw its child die")
+	require.Error(t, cmd.Wait(), "the shell saw its child die")
 }
 
 // A rule stays in effect when another is added and removed.

@@ -112,5 +112,5 @@ func TestDownProxyResetsAndRefuses(t *testing.T) {
 	require.ErrorIs(t, readError(dial(t, p), waitfor.Timeout), io.EOF)
 	p.SetDown(false)
 	expect(t, dial(t, p), "hello")
-	require.True(t, p.Accepted() == 3, "not every connection was counted")
+	require.Equal(t, 3, p.Accepted(), "not every connection was counted")
 }

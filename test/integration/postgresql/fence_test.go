@@ -26,7 +26,7 @@ import (
 func open(t *testing.T) *sql.DB {
 	t.Helper()
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
-	require.True(t, len(found) > 0, "want Debian's PostgreSQL: run .ci/deps others")
+	require.NotEmpty(t, found, "want Debian's PostgreSQL: run .ci/deps others")
 	data, err := os.MkdirTemp("", "postgresql") // other users cannot access t.TempDir
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(data) })

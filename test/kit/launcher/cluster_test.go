@@ -21,7 +21,7 @@ func TestLeader(t *testing.T) {
 		c[i].Prefix = []string{"sh", "-c", "exec sleep 600"}
 		c[i].Get = func(context.Context, string) ([]byte, error) { return fmt.Appendf(nil, `{"leader":%q}`, leader), nil }
 	}
-	require.True(t, c.Leader(t.Context()) == -1, "a leader before the start")
+	require.Equal(t, -1, c.Leader(t.Context()), "a leader before the start")
 	require.NoError(t, c.Start())
 	defer c.Kill()
 	ended, cancel := context.WithCancel(t.Context())
@@ -32,9 +32,9 @@ func TestLeader(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled, "a paused leader")
 	c[0].Signal(syscall.SIGCONT)
 	leader, _ := c.AwaitLeader(ended)
-	require.True(t, leader == 0, "a resumed leader is not found")
+	require.Zero(t, leader, "a resumed leader is not found")
 	c[0].Kill()
-	require.True(t, c.Leader(t.Context()) == 2, "a dead leader is not skipped")
+	require.Equal(t, 2, c.Leader(t.Context()), "a dead leader is not skipped")
 }
 
 func TestExitBeforeReadinessShowsTheOutput(t *testing.T) {

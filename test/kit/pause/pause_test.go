@@ -18,7 +18,7 @@ func TestProcessHasStoppedOnReturn(t *testing.T) {
 		require.NoError(t, Processes(cmd.Process))
 		states, err := threadStates(cmd.Process.Pid)
 		require.NoError(t, err)
-		require.True(t, states == "T", "the process is in state "+states)
+		require.Equal(t, "T", states, "the process is in state "+states)
 		require.NoError(t, cmd.Process.Signal(syscall.SIGCONT))
 	}
 	require.NoError(t, cmd.Process.Kill())

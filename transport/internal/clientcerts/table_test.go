@@ -79,7 +79,7 @@ func TestRetiredClientIsForgotten(t *testing.T) {
 		p.n1.Accepted(&evicted, "b", issue("other", year, year))
 		p.after(7*day+time.Hour, "a")
 		p.after(day)
-		require.True(p, len(p.n1.records) == 0, "records remain")
+		require.Empty(p, p.n1.records, "records remain")
 	})
 }
 
@@ -141,10 +141,11 @@ func TestTableIsBounded(t *testing.T) {
 			p.n1.visit(fmt.Sprintf("%39d", i), issue(name, year, 40*day))
 			p.n2.visit("c", issue(fmt.Sprint(i), year, year))
 		}
-		require.True(p, len(p.n1.records) == clientsMax && len(p.n2.records) == clientsMax, "wrong size")
+		require.Len(p, p.n1.records, clientsMax, "wrong size")
+		require.Len(p, p.n2.records, clientsMax, "wrong size")
 		report, err := json.Marshal(p.n1.List())
 		require.NoError(p, err)
-		require.True(p, len(report) < 900<<10, "the report might exceed transport.FrameSizeMax")
+		require.Less(p, len(report), 900<<10, "the report might exceed transport.FrameSizeMax")
 		p.after(80*day, "a", "b")
 	})
 }
@@ -159,7 +160,7 @@ func TestRejectionsAreLoggedRarely(t *testing.T) {
 					logged++
 				}
 			}
-			require.True(p, logged == want, fmt.Sprint(logged, " lines for ", hosts, " hosts"))
+			require.Equal(p, want, logged, fmt.Sprint(logged, " lines for ", hosts, " hosts"))
 			time.Sleep(logInterval)
 		}
 	})

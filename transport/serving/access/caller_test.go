@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -93,16 +95,15 @@ func TestChecks(t *testing.T) {
 
 func TestPredicates(t *testing.T) {
 	app, _, anyone, stranger := sampleCallers(t)
-	for i, c := range [][2]bool{ // got, want
-		{anyone.Known(), true}, {stranger.Known(), false},
-		{app.MayDo("acquire", "app/x"), true}, {app.MayDo("acquire", "x"), false}, {app.MayDo("new", "app/x"), false},
-		{app.Owns("app"), true}, {app.Owns("ops"), false}, {anyone.Owns(""), false},
-		{openAuthorizer(t, "").Anonymous("test").Owns("app"), true},
-	} {
-		if c[0] != c[1] {
-			t.Errorf("case %d: got %t", i, c[0])
-		}
-	}
+	assert.True(t, anyone.Known())
+	assert.False(t, stranger.Known())
+	assert.True(t, app.MayDo("acquire", "app/x"))
+	assert.False(t, app.MayDo("acquire", "x"))
+	assert.False(t, app.MayDo("new", "app/x"))
+	assert.True(t, app.Owns("app"))
+	assert.False(t, app.Owns("ops"))
+	assert.False(t, anyone.Owns(""))
+	assert.True(t, openAuthorizer(t, "").Anonymous("test").Owns("app"))
 }
 
 // Every acquire is checked, so an allowed one must not allocate, however many names it has.

@@ -31,15 +31,15 @@ func TestEveryKindOfCertificateNameIdentifies(t *testing.T) {
 		{IPAddresses: []net.IP{net.IPv4(10, 0, 0, 7)}},
 		{URIs: []*url.URL{{Scheme: "spiffe", Host: "example", Path: "/app"}}},
 	} {
-		require.True(t, a.Caller("test", nil, fakeConn{c}).Identity() == "app", fmt.Sprint("certificate ", i))
+		require.Equal(t, "app", a.Caller("test", nil, fakeConn{c}).Identity(), fmt.Sprint("certificate ", i))
 	}
 }
 
 func TestCredentialsWithoutAPolicy(t *testing.T) {
 	a := openAuthorizer(t, "")
-	require.True(t, !a.Anonymous("test").Known(), "a client without credentials has rights")
+	require.False(t, a.Anonymous("test").Known(), "a client without credentials has rights")
 	long := fakeConn{&x509.Certificate{DNSNames: []string{strings.Repeat("a", api.IdentitySizeMax+1)}}}
-	require.True(t, len(a.Caller("", nil, long).IdentityOrAddress()) == api.IdentitySizeMax, "the name is not truncated")
+	require.Len(t, a.Caller("", nil, long).IdentityOrAddress(), api.IdentitySizeMax, "the name is not truncated")
 }
 
 func TestImpliedRights(t *testing.T) {

@@ -22,7 +22,7 @@ func (m *machine) collide(first, second string, n int) {
 	m.apply(c)
 	c.Session, c.Specs = two, []api.LockSpec{backend.Exclusive(first)}
 	for range n {
-		require.True(m.t, m.apply(c).Status == api.StatusDeadlock, "no deadlock")
+		require.Equal(m.t, api.StatusDeadlock, m.apply(c).Status, "no deadlock")
 	}
 }
 
@@ -45,6 +45,6 @@ func TestRejectedDeadlocks(t *testing.T) {
 		}
 		a.Close() // spares a day of scans
 		time.Sleep(25 * time.Hour)
-		require.True(m.t, len(a.All().Deadlocks) == 0, "deadlocks are reported forever")
+		require.Empty(m.t, a.All().Deadlocks, "deadlocks are reported forever")
 	})
 }

@@ -69,7 +69,7 @@ func TestWaitsAndRenewalsNeedTheRightToRead(t *testing.T) {
 func TestWaitForAPrefixHidesTheHolderBelow(t *testing.T) {
 	var w longWait
 	w.Availability = api.Availability{Reason: api.ReasonUsedBelow, Holder: &api.HolderView{Label: "secret"}}
-	require.True(t, w.document().Holder == "", "the holder is shown")
+	require.Empty(t, w.document().Holder, "the holder is shown")
 }
 
 func TestRemovedEntryDoesNotReturnFromTheOldGeneration(t *testing.T) {
@@ -78,5 +78,5 @@ func TestRemovedEntryDoesNotReturnFromTheOldGeneration(t *testing.T) {
 	r.put(2, 2)
 	r.remove(1)
 	_, known := r.get(1)
-	require.True(t, !known, "the entry is still known")
+	require.False(t, known, "the entry is still known")
 }

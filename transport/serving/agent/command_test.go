@@ -103,12 +103,12 @@ func TestOnlyHarmlessCommandsAreRepeatedInTheNextSession(t *testing.T) {
 		_, err := a.Store(ctx, sessiontest.NoSession, "x", 1, "v", 0)
 		assert.ErrorIs(t, err, backend.ErrUnknown)
 	}, results...)
-	require.True(t, len(sent) == 2, "a store is repeated")
+	require.Len(t, sent, 2, "a store is repeated")
 	for kind, want := range map[keyspace.Kind]int{keyspace.Revoke: 2, keyspace.Transact: 3} {
 		sent = script(t, api.OpKeyspace, func(ctx context.Context, a *agent.Agent) {
 			_, _ = a.Keyspace(ctx, "", &keyspace.Request{Kind: kind}, 0)
 		}, results...)
-		require.True(t, len(sent) == want, fmt.Sprint(len(sent), " attempts of kind ", kind))
+		require.Len(t, sent, want, fmt.Sprint(len(sent), " attempts of kind ", kind))
 	}
 	script(t, api.OpRecall, func(ctx context.Context, a *agent.Agent) {
 		if r, err := a.Recall(ctx, "x", false); err != nil || r.Status != api.StatusNotHeld {
@@ -123,7 +123,7 @@ func TestRecallSucceedsIfTheRemainingHoldsEnd(t *testing.T) {
 			t.Errorf("got %v, %v; want %v", r.Status, err, api.StatusOK)
 		}
 	}, api.Result{Status: api.StatusOK, Position: 1}, api.Result{Status: api.StatusNotHeld})
-	require.True(t, len(sent) == 2, "the remaining holds are not recalled")
+	require.Len(t, sent, 2, "the remaining holds are not recalled")
 }
 
 // The later commands of a forced release are limited by a token instead of the expiry.

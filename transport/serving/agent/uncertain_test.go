@@ -85,12 +85,12 @@ func TestKeyedAcquireCountsItsCallers(t *testing.T) {
 
 func TestManualKeyNearMisses(t *testing.T) {
 	key := agent.ManualKey("x", 1, "key", "k")
-	require.True(t, key == agent.ManualKey("x", 1, "key", "k"), "a retry has another key")
+	require.Equal(t, agent.ManualKey("x", 1, "key", "k"), key, "a retry has another key")
 	for i, other := range []api.Nonce{
 		agent.ManualKey("y", 1, "key", "k"), agent.ManualKey("x", 2, "key", "k"), agent.ManualKey("x", 1, "key k"),
 	} {
-		require.True(t, key != other, fmt.Sprint("request ", i, " counts as a retry"))
+		require.NotEqual(t, other, key, fmt.Sprint("request ", i, " counts as a retry"))
 	}
 	unnumbered := agent.ManualKey("x", 0)
-	require.True(t, unnumbered != agent.ManualKey("x", 0), "requests without a number count as one")
+	require.NotEqual(t, agent.ManualKey("x", 0), unnumbered, "requests without a number count as one")
 }

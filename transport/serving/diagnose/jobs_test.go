@@ -21,8 +21,10 @@ func TestOtherClientsJobsDisplaceNoFinding(t *testing.T) {
 		return Visible(refusedTicks(&s), accesstest.Open(t, policy).Anonymous("test"))
 	}
 	a, b := visibleTo("a/"), visibleTo("b/")
-	require.True(t, len(a) == findingsMax+1 && a[findingsMax].Problem == "7 more findings of this kind",
+	require.Len(t, a, findingsMax+1, fmt.Sprint("want the list abridged; got ", a))
+	require.Equal(t, "7 more findings of this kind", a[findingsMax].Problem,
 		fmt.Sprint("want the list abridged; got ", a))
-	require.True(t, len(b) == 1 && b[0].Problem == `job "b/own": rejected`,
+	require.Len(t, b, 1, fmt.Sprint("want only its own job, without the holder of its lock; got ", b))
+	require.Equal(t, `job "b/own": rejected`, b[0].Problem,
 		fmt.Sprint("want only its own job, without the holder of its lock; got ", b))
 }

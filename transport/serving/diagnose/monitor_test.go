@@ -3,7 +3,6 @@ package diagnose
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -24,11 +23,12 @@ func TestLagIsMeasuredAgainstThePreviousPoll(t *testing.T) {
 			Status: func(context.Context) (admin.Status, error) { return status, nil },
 			Health: func(context.Context) []admin.NodeHealth { return health },
 		}, nil, contain.New(nil))
-		require.True(t, m.Survey(0, time.Hour).Findings() == nil, "one poll shows a lag")
+		require.Nil(t, m.Survey(0, time.Hour).Findings(), "one poll shows a lag")
 		time.Sleep(pollIntervalMin)
 		all := m.Survey(0, time.Hour).Findings()
-		require.True(t, len(all) == 1 && strings.HasPrefix(all[0].Summary(), "a: lags"), fmt.Sprint(all))
-		require.True(t, slices.Contains(Counts(all), Count{"lag", Warning, 1}), fmt.Sprint(Counts(all)))
+		require.Len(t, all, 1)
+		require.True(t, strings.HasPrefix(all[0].Summary(), "a: lags"), fmt.Sprint(all))
+		require.Contains(t, Counts(all), Count{"lag", Warning, 1})
 	})
 }
 

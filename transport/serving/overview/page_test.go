@@ -86,7 +86,7 @@ func TestBoardRestarts(t *testing.T) {
 		for range 2 {
 			v := watch(t, b, who, "")
 			want := time.Now().Truncate(time.Minute).String()
-			require.True(t, next(t, v).Problem == want, "the page is outdated, or lacks the problem")
+			require.Equal(t, want, next(t, v).Problem, "the page is outdated, or lacks the problem")
 			v.Close()
 			time.Sleep(time.Minute)
 		}

@@ -61,6 +61,6 @@ func TestTimelineIsBounded(t *testing.T) {
 			}
 		}
 		w.choose(nil)
-		require.True(t, w.tally.names["a"].past == nil, "the events outlive their viewer")
+		require.Nil(t, w.tally.names["a"].past, "the events outlive their viewer")
 	})
 }

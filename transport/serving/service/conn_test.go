@@ -2,7 +2,6 @@ package service
 
 import (
 	"errors"
-	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -57,7 +56,7 @@ func TestAttachKeepsEveryField(t *testing.T) {
 	want := backend.Attachment{
 		Session: 1, Renewal: 3, Seen: 4, Observed: 5, Secret: secret, Identity: "unknown address",
 	}
-	require.True(t, b.attached == want, fmt.Sprintf("%+v", b.attached))
+	require.Equal(t, want, b.attached)
 }
 
 func TestDeadlocksAreRedactedInResponsesAndEvents(t *testing.T) {
@@ -65,11 +64,12 @@ func TestDeadlocksAreRedactedInResponsesAndEvents(t *testing.T) {
 	b.result = api.Result{Status: api.StatusDeadlock, Body: api.EncodeLinks([]api.Link{{Name: "n1"}, {Name: "secret"}})}
 	want := api.EncodeLinks([]api.Link{{Name: "n1"}, {}})
 	conn.Submit(acquireCommand(1, 1))
-	require.True(t, l.lastResult.Body == want, "the response is not redacted")
+	require.Equal(t, want, l.lastResult.Body, "the response is not redacted")
 	shared := &api.Outcome{Result: b.result}
 	b.onEvent(shared)
-	require.True(t, len(l.log) == 3 && l.lastResult.Body == want, "the event is not redacted")
-	require.True(t, shared.Result.Body == b.result.Body, "other subscribers get the redacted event")
+	require.Len(t, l.log, 3, "the event is not redacted")
+	require.Equal(t, want, l.lastResult.Body, "the event is not redacted")
+	require.Equal(t, b.result.Body, shared.Result.Body, "other subscribers get the redacted event")
 }
 
 func TestCommandsThatAConnRejects(t *testing.T) {
@@ -77,11 +77,12 @@ func TestCommandsThatAConnRejects(t *testing.T) {
 	for _, c := range []api.Command{{Behalf: api.BehalfNobody}, {Own: true}, {Expires: 1}} {
 		c.Op, c.Session = api.OpRelease, 1
 		conn.Submit(&c)
-		require.True(t, l.lastResult.Status == api.StatusLevel, fmt.Sprintf("a client may send %+v", c))
+		require.Equal(t, api.StatusLevel, l.lastResult.Status, "a client may send %+v", c)
 	}
 	b.err = pending.ErrKeyReused
 	conn.Submit(acquireCommand(1, 1))
-	require.True(t, l.lastResult.Status == api.StatusSeqReused && l.errs == nil, "a reused seq is an ordinary error")
+	require.Equal(t, api.StatusSeqReused, l.lastResult.Status, "a reused seq is an ordinary error")
+	require.Nil(t, l.errs, "a reused seq is an ordinary error")
 	conn.Submit(&api.Command{Op: api.OpAcquire, Session: 1, Specs: []api.LockSpec{{Name: "secret"}}})
 	require.ErrorIs(t, errors.Join(l.errs...), backend.ErrForbidden)
 }
@@ -120,5 +121,5 @@ func TestOverloadSparesWhatAClientHolds(t *testing.T) {
 	conn.Close()
 	conn.Submit(openCommand(1))
 	conn.Submit(attachCommand(1, 2))
-	require.True(t, conn.service.Usage.Total(usage.Commands) == 2, "a closed connection leaks quota")
+	require.Equal(t, 2, conn.service.Usage.Total(usage.Commands), "a closed connection leaks quota")
 }

@@ -65,9 +65,11 @@ func TestRejectedJobIsReported(t *testing.T) {
 		require.ErrorIs(t, err, lockapi.ErrInvalid)
 
 		diagnosed := s.DiagnosedJobs(ctx)
-		require.True(t, len(diagnosed) == 1 && diagnosed[0].Name == "typo", fmt.Sprint("want only typo; got ", diagnosed))
+		require.Len(t, diagnosed, 1, fmt.Sprint("want only typo; got ", diagnosed))
+		require.Equal(t, "typo", diagnosed[0].Name, fmt.Sprint("want only typo; got ", diagnosed))
 		gauges := s.JobMetrics(ctx, anyone).ByName["typo"]
-		require.True(t, gauges.Misconfigured && gauges.Deadline.Equal(time.Now()), fmt.Sprintf("got %+v", gauges))
+		require.True(t, gauges.Misconfigured, "got %+v", gauges)
+		require.WithinDuration(t, time.Now(), gauges.Deadline, 0)
 	})
 }
 

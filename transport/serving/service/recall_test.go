@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -27,7 +26,8 @@ func cacheAndDie(t *testing.T, b backend.Backend, names ...string) {
 			Op: api.OpAcquire, Session: opened.Session, Seq: api.Seq(i + 1), Owner: "dead",
 			Specs: []api.LockSpec{backend.Exclusive(name)}, Cache: api.BlockMin,
 		})
-		require.True(t, err == nil && r.Value > 0, fmt.Sprint(r, err))
+		require.NoError(t, err)
+		require.Positive(t, r.Value)
 	}
 }
 
@@ -68,8 +68,8 @@ func TestRecallsPostponeExpiry(t *testing.T) {
 		ctx, _ := s.Arrived(t.Context())
 		first := s.Expiry(ctx)
 		require.NoError(t, s.Recall(ctx, "x"))
-		require.True(t, s.Expiry(ctx).Sub(first) >= api.RecallTimeout, "the first wait counts")
+		require.GreaterOrEqual(t, s.Expiry(ctx).Sub(first), api.RecallTimeout, "the first wait counts")
 		require.NoError(t, s.Recall(ctx, "y"))
-		require.True(t, s.Expiry(ctx).Sub(first) == recallPostponeMax, "the waits exceed the limit")
+		require.Equal(t, recallPostponeMax, s.Expiry(ctx).Sub(first), "the waits exceed the limit")
 	})
 }

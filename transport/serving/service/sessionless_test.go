@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -52,7 +51,8 @@ func TestSessionlessCommandsHaveAnIdentityAndAnExpiry(t *testing.T) {
 
 		ctx, identity := p.Context(), p.as("").IdentityOrAddress()
 		claim, err := p.ClaimCached(ctx, identity, "x", b.Expiry())
-		require.True(p, err == nil && claim.Token != 0, fmt.Sprint(claim, err))
+		require.NoError(p, err)
+		require.NotZero(p, claim.Token)
 		p.Unclaim(ctx, claim)
 		_, err = p.LockState(ctx, p.as(""), "x", "id", "value", b.Expiry())
 		require.NoError(p, err)
@@ -71,8 +71,8 @@ func TestTakingACachedLockYieldsAndPostpones(t *testing.T) {
 		p.Service.Run(ctx, p.as(""))
 		p.expiry = func() api.Instant { return b.Expiry() + 1 }
 		_, _ = p.ClaimCached(ctx, "i", "x", 0)
-		require.True(p, requestOf(ctx).gate == nil, "the request keeps its turn")
-		require.True(p, p.Expiry(ctx) == b.Expiry()+1, "the expiry is not postponed")
+		require.Nil(p, requestOf(ctx).gate, "the request keeps its turn")
+		require.Equal(p, b.Expiry()+1, p.Expiry(ctx), "the expiry is not postponed")
 	})
 }
 
@@ -95,8 +95,8 @@ func TestForwardedRequestKeepsItsArrival(t *testing.T) {
 		want := b.LastTokenAt(time.Now().Add(caller.RetryAfter))
 		time.Sleep(time.Minute)
 		ctx = Forward(p.Context(), ctx)
-		require.True(p, p.LastTokenBeforeRetry(SetEndsHolds(ctx, true)) == want, "the token is from another time")
-		require.True(p, !caller.Of(ctx).Wants(api.OpKeyspace, caller.Unsent), "an overdue command is sent")
+		require.Equal(p, want, p.LastTokenBeforeRetry(SetEndsHolds(ctx, true)), "the token is from another time")
+		require.False(p, caller.Of(ctx).Wants(api.OpKeyspace, caller.Unsent), "an overdue command is sent")
 	})
 }
 
@@ -107,11 +107,13 @@ func TestRecursiveHoldNeedsTheWholePrefix(t *testing.T) {
 		_, _, err := p.Hold(p.Context(), authorizer.Anonymous("test"), h)
 		require.ErrorIs(p, err, backend.ErrForbidden)
 		_, lock, err := p.Hold(p.Context(), p.as(""), h)
-		require.True(p, err == nil && lock.Kind == api.KindPrefix, fmt.Sprint(lock, err))
+		require.NoError(p, err)
+		require.Equal(p, api.KindPrefix, lock.Kind)
 
 		h.Name, h.Recursive = "a/b/", false
 		held, _, err := p.Hold(p.Context(), p.as(""), h)
-		require.True(p, held && err == nil, "the key does not pass its own prefix")
+		require.True(p, held, "the key does not pass its own prefix")
+		require.NoError(p, err)
 		h.Recursive = true
 		_, _, err = p.Hold(p.Context(), p.as(""), h)
 		require.ErrorIs(p, err, backend.ErrConflict)

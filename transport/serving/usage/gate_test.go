@@ -14,11 +14,11 @@ func TestAccountWithARunningTaskIsKept(t *testing.T) {
 	for _, g := range []*Gate{&a.Running, &a.Delivering, &a.Opening} {
 		g.Enter()
 		u.forget()
-		require.True(t, u.Of("a") == a, "the identity gets a second set of gates")
+		require.Same(t, a, u.Of("a"), "the identity gets a second set of gates")
 		g.Leave()
 	}
 	u.forget()
-	require.True(t, u.Of("a") != a, "an idle account is kept")
+	require.NotSame(t, a, u.Of("a"), "an idle account is kept")
 }
 
 // A slot that is released just before a task enqueues admits that task, and no other.
@@ -27,8 +27,8 @@ func TestSlotReleasedBeforeTheWaiterEnqueues(t *testing.T) {
 		g := &Gate{max: 1}
 		g.in.Store(2) // one task runs, and another is about to enqueue
 		g.Leave()
-		require.True(t, g.Enter() == 0, "the slot is lost")
+		require.Zero(t, g.Enter(), "the slot is lost")
 		time.AfterFunc(time.Second, g.Leave)
-		require.True(t, g.Enter() == time.Second, "the slot is used twice")
+		require.Equal(t, time.Second, g.Enter(), "the slot is used twice")
 	})
 }

@@ -29,10 +29,10 @@ func TestMeterRefundsExactlyItsCharge(t *testing.T) {
 			require.NoError(t, meter.Reach(size))
 		}
 		require.ErrorIs(t, meter.Reach(RequestBytesMax), backend.ErrOverloaded)
-		require.True(t, table.Total(RequestBytes) == 300, "the charge is not the largest accepted size")
+		require.Equal(t, 300, table.Total(RequestBytes), "the charge is not the largest accepted size")
 		meter.Free()
 		meter.Free()
-		require.True(t, table.Total(RequestBytes) == 0, "the refund differs from the charge")
+		require.Zero(t, table.Total(RequestBytes), "the refund differs from the charge")
 	}
 }
 
@@ -53,5 +53,5 @@ func TestSparedConnection(t *testing.T) {
 	conn.Close()
 	require.NoError(t, conn.Take(UnreadBytes, 1, spared))
 	conn.Add(UnreadBytes, -spared)
-	require.True(t, table.Total(UnreadBytes) == UnreadBytesMax, "a closed connection changes the total")
+	require.Equal(t, UnreadBytesMax, table.Total(UnreadBytes), "a closed connection changes the total")
 }

@@ -19,7 +19,7 @@ func TestReserveIsRefundedAndOnlyForOperators(t *testing.T) {
 	_, err := u.Take("a", Connections, 1, Urgent)
 	require.ErrorIs(t, err, backend.ErrOverloaded)
 	require.NoError(t, u.Open("a", func() { t.Error("admitted beyond the quota") }).Admit("a", Operator))
-	require.True(t, u.Total(Connections) == taken, "operator requests change the total")
+	require.Equal(t, taken, u.Total(Connections), "operator requests change the total")
 }
 
 func TestOrdinaryMeterLeavesRoomForUrgentRequests(t *testing.T) {
@@ -35,8 +35,8 @@ func TestRejectedPartialRequestIsRefunded(t *testing.T) {
 	require.NoError(t, c.Received(partialStep, PartialBytesMax))
 	require.ErrorIs(t, c.Received(PartialBytesMax, PartialBytesMax), backend.ErrOverloaded)
 	c.EndRequest(0)
-	require.True(t, u.Total(PartialBytes) == 0, "the request is still charged")
+	require.Zero(t, u.Total(PartialBytes), "the request is still charged")
 	c.Close()
 	require.NoError(t, c.Admit("a", Urgent))
-	require.True(t, u.Total(Connections) == 0, "a closed connection is admitted")
+	require.Zero(t, u.Total(Connections), "a closed connection is admitted")
 }

@@ -3,7 +3,6 @@
 package datadir
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -46,11 +45,12 @@ func TestDefaultAtANewAddress(t *testing.T) {
 	d, _ := mustDefault(t)
 	keep := func(*Record) {}
 	first := reopen(t, d, "a", "old:1", keep)
-	require.True(t, reopen(t, d, "a", "old:1", keep).Ref == first.Ref, "a restart has changed the instance")
+	require.Equal(t, first.Ref, reopen(t, d, "a", "old:1", keep).Ref, "a restart has changed the instance")
 	spare := reopen(t, d, "a", "new:1", func(r *Record) { r.Cluster = member.ClusterID{1} })
-	require.True(t, spare.Instance != first.Instance, "a spare's copy has the original's instance")
+	require.NotEqual(t, first.Instance, spare.Instance, "a spare's copy has the original's instance")
 	moved := reopen(t, d, "a", "third:1", keep)
-	require.True(t, moved.Ref == spare.Ref && moved.Address == "new:1", "want a member's record unchanged")
+	require.Equal(t, spare.Ref, moved.Ref, "want a member's record unchanged")
+	require.Equal(t, "new:1", moved.Address, "want a member's record unchanged")
 }
 
 func TestSetAsideKeepsOnlyTheLast(t *testing.T) {
@@ -62,6 +62,7 @@ func TestSetAsideKeepsOnlyTheLast(t *testing.T) {
 	}
 	top, _ := filepath.Glob(filepath.Join(dir, "*"))
 	kept, _ := filepath.Glob(filepath.Join(dir, AsideDir, "[abs]*"))
-	require.True(t, len(top) == 1 && len(kept) == 1 && filepath.Base(kept[0]) == "b",
-		fmt.Sprint("want only the last contents, got ", top, kept))
+	require.Len(t, top, 1, "want only the last contents")
+	require.Len(t, kept, 1, "want only the last contents")
+	require.Equal(t, "b", filepath.Base(kept[0]), "want only the last contents")
 }

@@ -280,7 +280,7 @@ func TestUnreadableIdentityReplacesNothing(t *testing.T) {
 	me := mustIdentity(t, dir, "n1")
 	invalid := me.Record()
 	invalid.ID = ""
-	require.True(t, me.Save(invalid) != nil, "it was saved")
+	require.Error(t, me.Save(invalid), "it was saved")
 	_, err := ReadIdentity(dir)
 	require.NoError(t, err)
 }

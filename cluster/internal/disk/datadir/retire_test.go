@@ -47,7 +47,7 @@ func TestStartOver(t *testing.T) {
 			_, err = os.Stat(filepath.Join(dir, LogDir))
 			require.ErrorIs(t, err, os.ErrNotExist)
 			_, err = os.Stat(filepath.Join(RetiredDir(dir, cluster), LogDir, "segment"))
-			require.True(t, (err == nil) == why.Orphaned, "the wrong log was kept, or none")
+			require.Equal(t, why.Orphaned, err == nil, "the wrong log was kept, or none")
 		})
 	}
 }

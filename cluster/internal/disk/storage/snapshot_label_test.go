@@ -116,16 +116,16 @@ func TestRestoreSkipsTheLabel(t *testing.T) {
 		head := snapshotLabel(1, 2, 3, raft.Configuration{}, 4)[:len(labelMagic)+labelFixed-4]
 		return string(binary.LittleEndian.AppendUint32(head, size)) + strings.Repeat("c", int(size))
 	}
-	for i, c := range []struct{ content, state, err string }{
-		{label(labelConfigurationMax) + "state", "state", "<nil>"},
-		{label(labelConfigurationMax+1) + "state", "", "a configuration of 1048577 bytes"},
-		{"x" + label(0), "", "bad magic"},
-		{labelMagic, "", "unexpected EOF"},
+	for name, c := range map[string]struct{ content, state, err string }{
+		"the largest label": {label(labelConfigurationMax) + "state", "state", "<nil>"},
+		"too large":         {label(labelConfigurationMax+1) + "state", "", "a configuration of 1048577 bytes"},
+		"bad magic":         {"x" + label(0), "", "bad magic"},
+		"truncated":         {labelMagic, "", "unexpected EOF"},
 	} {
 		m := new(memoryFSM)
 		err := storedFSM{FSM: m}.Restore(io.NopCloser(strings.NewReader(c.content)))
 		if fmt.Sprint(m.state) != c.state || !strings.Contains(fmt.Sprint(err), c.err) {
-			t.Errorf("case %d: restored %.20q, %v", i, m.state, err)
+			t.Errorf("%s: restored %.20q, %v", name, m.state, err)
 		}
 	}
 }

@@ -56,7 +56,7 @@ func TestNonVoterNeverLeads(t *testing.T) {
 			RespChan: make(chan raft.RPCResponse, 1),
 		}
 		time.Sleep(10 * testHeartbeat)
-		require.True(t, w.leader(w.all...) != demoted, "a non-voter leads")
+		require.NotSame(t, demoted, w.leader(w.all...), "a non-voter leads")
 	})
 }
 
@@ -89,7 +89,7 @@ func TestCandidateKeepsNoOldQuorum(t *testing.T) {
 
 			close(network.deliver)
 			time.Sleep(10 * testHeartbeat)
-			require.True(t, a.termAt(write.Index()) == term, "an acknowledged entry was replaced")
+			require.Equal(t, term, a.termAt(write.Index()), "an acknowledged entry was replaced")
 		})
 	}
 }
@@ -106,13 +106,13 @@ func TestVotesNeedThePreVotesRound(t *testing.T) {
 		return errors.Is(a.RequestVote(id, at, q, new(raft.RequestVoteResponse)), errRoundChanged)
 	}
 	_ = a.RequestPreVote(id, at, &raft.RequestPreVoteRequest{Term: 5, LastLogIndex: 9}, new(raft.RequestPreVoteResponse))
-	require.True(t, !refuses(5, 9), "refused although nothing has changed")
+	require.False(t, refuses(5, 9), "refused although nothing has changed")
 	require.True(t, refuses(5, 10), "sent with another log")
 	setMembers(t, a, voters("a", "b", "c", "d")...)
 	require.True(t, refuses(5, 9), "sent with another quorum")
-	require.True(t, !refuses(6, 10), "refused in a term without a pre-vote")
+	require.False(t, refuses(6, 10), "refused in a term without a pre-vote")
 	require.ErrorIs(t, a.takeOver(0, raft.RPC{}), errBusy)
-	require.True(t, !refuses(5, 10), "refused after the round has ended")
+	require.False(t, refuses(5, 10), "refused after the round has ended")
 }
 
 // The leader's process exits while this node is writing to a slow disk. Another node has requested

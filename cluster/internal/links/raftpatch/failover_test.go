@@ -120,6 +120,6 @@ func TestLeaderSurvivesSuddenDelay(t *testing.T) {
 		}
 		time.Sleep(15 * testHeartbeat)
 		require.NoError(t, leader.Apply(nil, 0).Error())
-		require.True(t, leader.CurrentTerm() == term, "there was an election")
+		require.Equal(t, term, leader.CurrentTerm(), "there was an election")
 	})
 }

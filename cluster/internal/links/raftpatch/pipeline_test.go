@@ -108,6 +108,6 @@ func TestOnlyWritesFillThePipeline(t *testing.T) {
 		for range writesInFlightMax {
 			require.True(t, isSent(&raft.Log{Index: 2}), "an entry waits behind empty requests")
 		}
-		require.True(t, !isSent(&raft.Log{Index: 2}), "writes pile up at a slow member")
+		require.False(t, isSent(&raft.Log{Index: 2}), "writes pile up at a slow member")
 	})
 }

@@ -2,8 +2,6 @@ package autopilot
 
 import (
 	"context"
-	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -17,8 +15,8 @@ func TestBalancerIsReported(t *testing.T) {
 	s.ReachedSelf("service", Foreign)
 	s.pass(10*time.Second, "service")
 	_, forms := s.MayForm()
-	require.True(t, !forms, "a replica forms a cluster behind a balancer")
-	require.True(t, strings.Contains(s.Waiting(), "clusterIP: None"), "want advice on the Service, got: "+s.Waiting())
+	require.False(t, forms, "a replica forms a cluster behind a balancer")
+	require.Contains(t, s.Waiting(), "clusterIP: None", "want advice on the Service, got")
 
 	s.pass(time.Minute, "a")
 	_, forms = s.MayForm()
@@ -42,7 +40,7 @@ func TestAdviceWaitsForCaches(t *testing.T) {
 	s := newNewcomer()
 	for _, want := range []string{"DNS cache", "check that the name"} {
 		s.pass(30*time.Second, "b")
-		require.True(t, strings.Contains(s.Waiting(), want), fmt.Sprintf("got %q, want %q in it", s.Waiting(), want))
+		require.Contains(t, s.Waiting(), want)
 	}
 }
 
@@ -50,7 +48,7 @@ func TestAdviceWaitsForCaches(t *testing.T) {
 func TestUnreachedReplicaResolvesNames(t *testing.T) {
 	_, r := soleVoter(t)
 	r.pilot.options.Locate = func(_ context.Context, names []string) map[string]Ownership {
-		require.True(t, (len(names) == 0) == r.reached, "want names resolved exactly while the replica is unreached")
+		require.Equal(t, r.reached, len(names) == 0, "want names resolved exactly while the replica is unreached")
 		return nil
 	}
 	for _, r.reached = range []bool{true, false} {

@@ -3,7 +3,6 @@ package autopilot
 import (
 	"context"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -32,14 +31,15 @@ func TestRestartKeepsTheWait(t *testing.T) {
 		Interval: time.Second, MinReplicas: 1,
 		Resumed: true, Retired: member.Retirement{Ending: ended, Ended: true}, Awaited: ended,
 	})
-	require.True(t, s.Suspension().Until == time.Minute, "it would grant under the ended cluster's leases")
+	require.Equal(t, time.Minute, s.Suspension().Until, "it would grant under the ended cluster's leases")
 }
 
 // soleVoter returns a world in which one replica grants locks.
 func soleVoter(t *testing.T) (*world, *replica) {
 	w := newWorld(0, func(string, ...any) {})
 	w.startFleet(1)
-	require.True(t, len(w.problems) == 0 && !w.pick().pilot.Suspended(), "the replica grants no locks")
+	require.Empty(t, w.problems, "the replica grants no locks")
+	require.False(t, w.pick().pilot.Suspended(), "the replica grants no locks")
 	return w, w.pick()
 }
 
@@ -55,15 +55,15 @@ func TestFailedEndResumes(t *testing.T) {
 	_, r := soleVoter(t)
 	r.pilot.node = failingNode{r.pilot.node}
 	require.ErrorIs(t, r.pilot.end(t.Context()), errInjected)
-	require.True(t, !r.pilot.Suspended(), "the leader stays suspended")
+	require.False(t, r.pilot.Suspended(), "the leader stays suspended")
 }
 
 func TestEndIsReported(t *testing.T) {
 	w, r := soleVoter(t)
 	w.terminate(r, leaveTimeout)
 	w.run(3 * second)
-	require.True(t, w.alarms == nil && strings.Contains(fmt.Sprint(w.warnings), "manual holds are gone"),
-		fmt.Sprint("want only a warning about the stored values, got ", w.alarms, w.warnings))
+	require.Nil(t, w.alarms, "want only a warning about the stored values")
+	require.Contains(t, fmt.Sprint(w.warnings), "manual holds are gone", "want only a warning about the stored values")
 }
 
 // A request can be the first thing that a woken process sees.
@@ -76,5 +76,5 @@ func TestSoleVoterIsSuspendedByAPause(t *testing.T) {
 	w.run(second)
 	require.True(t, r.pilot.Suspended(), "it grants before another cluster can have reached it")
 	w.run(settleFor * second)
-	require.True(t, !r.pilot.Suspended(), "it does not resume")
+	require.False(t, r.pilot.Suspended(), "it does not resume")
 }

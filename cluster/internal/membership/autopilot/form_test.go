@@ -1,7 +1,6 @@
 package autopilot
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -15,7 +14,7 @@ func newProposer(t *testing.T) (s *State, reply Report) {
 	s = newNewcomer()
 	reply = Report{Ref: ref("b"), Address: "b", Uptime: time.Hour, Promised: s.Self}
 	for !s.forming.proposing {
-		require.True(t, s.now < time.Minute, "the replica does not propose")
+		require.Less(t, s.now, time.Minute, "the replica does not propose")
 		s.ReceiveReply("b", s.now, reply)
 		s.pass(time.Second, "a", "b")
 		s.Update(Facts{})
@@ -27,7 +26,7 @@ func newProposer(t *testing.T) (s *State, reply Report) {
 func TestOnlyARenewedPromiseCounts(t *testing.T) {
 	s, reply := newProposer(t)
 	_, forms := s.MayForm()
-	require.True(t, !forms, "it relies on a promise that might be about to expire")
+	require.False(t, forms, "it relies on a promise that might be about to expire")
 	s.ReceiveReply("b", s.now, reply)
 	_, forms = s.MayForm()
 	require.True(t, forms, "it does not rely on a renewed promise")
@@ -41,14 +40,14 @@ func TestNoPromiseWhileForming(t *testing.T) {
 	s.ReceiveReply("b", s.now, reply)
 	s.MayForm()
 	s.Receive(Report{Ref: ref("c"), Address: "0", Proposing: true})
-	require.True(t, s.Report().Promised != ref("c"), "it has promised itself to another while it forms a cluster")
+	require.NotEqual(t, ref("c"), s.Report().Promised, "it has promised itself to another while it forms a cluster")
 }
 
 //fault:restart-forgets-established
 func TestEstablishedClusterRestartsBelowItsMinimum(t *testing.T) {
 	w := newWorld(0, func(string, ...any) {})
 	w.restartBelowMinimum()
-	require.True(t, w.problems == nil, fmt.Sprint("want grants, got ", w.problems))
+	require.Nil(t, w.problems, "want grants")
 }
 
 // The view changes only with a lookup, but a listing expires between two.

@@ -20,16 +20,17 @@ func TestOriginalReturnsNextToItsCopy(t *testing.T) {
 	w.freed = nil
 	copied := w.startOn(original)
 	w.run(20 * second)
-	require.True(t, !copied.pilot.Suspended(), "the directory has not resumed at its new address")
+	require.False(t, copied.pilot.Suspended(), "the directory has not resumed at its new address")
 
 	w.boot(original)
 	w.replicas = append(w.replicas, original)
 	w.run(10 * second)
-	require.True(t, copied.pilot.Suspended() && original.pilot.Suspended(), "one of two twins grants locks")
-	require.True(t, strings.Contains(fmt.Sprint(w.alarms), "copies of one data directory"), "no alarm was logged")
+	require.True(t, copied.pilot.Suspended(), "one of two twins grants locks")
+	require.True(t, original.pilot.Suspended(), "one of two twins grants locks")
+	require.Contains(t, fmt.Sprint(w.alarms), "copies of one data directory", "no alarm was logged")
 	w.exit(original)
 	w.run(settleFor * second)
-	require.True(t, !copied.pilot.Suspended(), "the remaining replica stays suspended")
+	require.False(t, copied.pilot.Suspended(), "the remaining replica stays suspended")
 }
 
 // A replica does not wait for a silent address if its cluster can do without it.
@@ -42,7 +43,8 @@ func TestUnconfirmedReplicaYieldsToALeader(t *testing.T) {
 	w.freed = nil
 	moved := w.startOn(old)
 	w.settle()
-	require.True(t, moved.Self != old.Self && w.problems == nil, fmt.Sprint("want a new replica: ", w.problems))
+	require.NotEqual(t, old.Self, moved.Self, "want a new replica")
+	require.Nil(t, w.problems, "want a new replica")
 }
 
 func TestLastVoterWaitsForAnUnconfirmedReplica(t *testing.T) {
@@ -56,7 +58,7 @@ func TestLastVoterWaitsForAnUnconfirmedReplica(t *testing.T) {
 	w.run(settleFor * second)
 	w.terminate(voter, leaveTimeout)
 	w.requireKept(w.clusters[0], leaveTimeout)
-	require.True(t, w.problems == nil, fmt.Sprint("want the cluster to be handed over: ", w.problems))
+	require.Nil(t, w.problems, "want the cluster to be handed over")
 }
 
 // imageOfOnlyVoter returns a fleet that has grown and lost its first replica, and an image of that
@@ -75,7 +77,8 @@ func TestOldImageDoesNotResume(t *testing.T) {
 	w, image := imageOfOnlyVoter(t)
 	booted := w.startOn(&image)
 	w.settle()
-	require.True(t, booted.Self != image.Self && w.problems == nil, fmt.Sprint("want a new replica: ", w.problems))
+	require.NotEqual(t, image.Self, booted.Self, "want a new replica")
+	require.Nil(t, w.problems, "want a new replica")
 }
 
 // At their old addresses, images cannot be told from a restart, and can elect a leader.
@@ -117,7 +120,7 @@ func TestOldImageGrantsNothingOnceItKnowsTheLeader(t *testing.T) {
 	s.Receive(other)
 	suspension := s.Suspension()
 	require.True(t, suspension.Covers(s.now), "it would grant when it is elected")
-	require.True(t, s.OwnProblems() == nil, fmt.Sprint("want no alarm; got ", s.OwnProblems()))
+	require.Nil(t, s.OwnProblems(), fmt.Sprint("want no alarm; got ", s.OwnProblems()))
 }
 
 // A voter comes back at a new address before its leader has missed it.
@@ -170,5 +173,5 @@ func TestCopyCallsItsOldAddress(t *testing.T) {
 	copied := w.startOn(original)
 	copied.members = nil // as if the configuration had an earlier address
 	w.run(2 * settleFor * second)
-	require.True(t, copied.Self != original.Self, "the copy has resumed")
+	require.NotEqual(t, original.Self, copied.Self, "the copy has resumed")
 }

@@ -22,6 +22,6 @@ func TestWaitIsNotSlewed(t *testing.T) {
 	p.with(func(s *State) { s.End(member.Ending{Cluster: member.ClusterID{1}, Quiet: time.Hour}) })
 	elapsed = 56 * time.Minute
 	p.with(func(s *State) {
-		require.True(t, s.Awaiting().Quiet == 4*time.Minute, "the wait has been shortened")
+		require.Equal(t, 4*time.Minute, s.Awaiting().Quiet, "the wait has been shortened")
 	})
 }

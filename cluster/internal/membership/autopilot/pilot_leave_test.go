@@ -43,6 +43,6 @@ func TestLeaveCallsTheLeader(t *testing.T) {
 		p.state.leader = leader
 		p.release()
 		require.NoError(t, p.Leave(t.Context()))
-		require.True(t, called == leader, "the spare left without calling the leader")
+		require.Equal(t, leader, called, "the spare left without calling the leader")
 	})
 }

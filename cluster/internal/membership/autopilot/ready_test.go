@@ -57,15 +57,15 @@ func TestReadyOnceReached(t *testing.T) {
 	s.CallFailed("wrong key", transport.ErrKey)
 	leader := Report{Ref: ref("b"), Address: "b", Cluster: member.NewClusterID(time.Now()), Roster: new(Roster)}
 	s.ReceiveReply("b", s.now, leader)
-	require.True(t, strings.Contains(s.Unready(), "has not reached it"), "a reply makes the replica ready")
+	require.Contains(t, s.Unready(), "has not reached it", "a reply makes the replica ready")
 	leader.Dialed = "another of its addresses"
 	s.Receive(leader)
-	require.True(t, s.Unready() != "", "a call at an address that it does not advertise makes the replica ready")
+	require.NotEmpty(t, s.Unready(), "a call at an address that it does not advertise makes the replica ready")
 	leader.Dialed = "a"
 	s.Receive(leader)
-	require.True(t, s.Unready() == "", "a sound replica is not ready: "+s.Unready())
+	require.Empty(t, s.Unready(), "a sound replica is not ready")
 	s.pass(time.Minute, "a", "b", "wrong key")
-	require.True(t, s.OwnProblems() == nil, "without a leader, it blames itself for the other replica's key")
+	require.Nil(t, s.OwnProblems(), "without a leader, it blames itself for the other replica's key")
 }
 
 // Forced deletions can end a cluster just after its replacements have joined.
@@ -73,7 +73,7 @@ func TestReadyAfterTheLeaderIsLost(t *testing.T) {
 	s := newNewcomer()
 	s.Receive(Report{Ref: ref("b"), Address: "b", Dialed: "a", Cluster: oldest, Roster: new(Roster)})
 	s.pass((stableAfter+1)*time.Second, "b")
-	require.True(t, s.Unready() == "", "a sound replica holds up its deployment: "+s.Unready())
+	require.Empty(t, s.Unready(), "a sound replica holds up its deployment")
 }
 
 // While DNS is down, a deployment must not replace old replicas with ones that cannot find them.
@@ -88,8 +88,8 @@ func TestOnlyAnswersEndTheSearch(t *testing.T) {
 		}
 		return s.Unready() == ""
 	}
-	require.True(t, !readyAfter(10*listingLag, &net.DNSError{IsTimeout: true}), "it is ready without an answer")
-	require.True(t, !readyAfter(listingLag, &net.DNSError{IsNotFound: true}), "the failures have started its timer")
+	require.False(t, readyAfter(10*listingLag, &net.DNSError{IsTimeout: true}), "it is ready without an answer")
+	require.False(t, readyAfter(listingLag, &net.DNSError{IsNotFound: true}), "the failures have started its timer")
 	require.True(t, readyAfter(1, &net.DNSError{IsNotFound: true}), `"no such name" is not an answer`)
 }
 
@@ -133,7 +133,7 @@ func TestRestartedMemberMustBeReached(t *testing.T) {
 	s.pass(time.Second, "a", "b")
 	roster := &Roster{Members: []Replica{{Ref: s.Self, Voter: true, Alive: true}}}
 	s.ReceiveReply("b", s.now, Report{Ref: ref("b"), Address: "b", Cluster: oldest, Roster: roster})
-	require.True(t, s.Unready() != "", "it is ready at an address that no leader has reached")
+	require.NotEmpty(t, s.Unready(), "it is ready at an address that no leader has reached")
 	s.Update(Facts{Cluster: oldest, Leader: "b"})
-	require.True(t, s.Unready() == "", "a follower is not ready: "+s.Unready())
+	require.Empty(t, s.Unready(), "a follower is not ready")
 }

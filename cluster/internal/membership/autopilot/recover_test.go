@@ -45,12 +45,12 @@ func TestKeptLogOutlastsABriefLeader(t *testing.T) {
 			}
 			return !s.kept().Exists()
 		}
-		require.True(t, !lead(steadyFor-1), "it has discarded its log under a brief leader")
+		require.False(t, lead(steadyFor-1), "it has discarded its log under a brief leader")
 		s.pass(deadAfter * time.Second)
-		require.True(t, !s.Released(), "it would leave with its log, although the successor has no leader")
-		require.True(t, !lead(steadyFor/2), "two brief leaders have counted as a steady one")
+		require.False(t, s.Released(), "it would leave with its log, although the successor has no leader")
+		require.False(t, lead(steadyFor/2), "two brief leaders have counted as a steady one")
 		s.Update(Facts{CaughtUp: caughtUp})
-		require.True(t, lead(1) == caughtUp, "want the log discarded exactly if the replica has caught up")
+		require.Equal(t, caughtUp, lead(1), "want the log discarded exactly if the replica has caught up")
 		require.True(t, caughtUp || lead(steadyFor), "it has kept its log under a steady leader")
 	}
 }
@@ -65,7 +65,8 @@ func TestSuccessorIsYoungerWhateverItsClock(t *testing.T) {
 		r.skew = -time.Hour
 	}
 	w.requireRestored(c)
-	require.True(t, w.problems == nil && compareAge(c.id, w.clusters[1].id) < 0, "the successor is the older cluster")
+	require.Nil(t, w.problems, "the successor is the older cluster")
+	require.Negative(t, compareAge(c.id, w.clusters[1].id), "the successor is the older cluster")
 }
 
 // A record without its wait would hide the wait from the replicas that hear it first.

@@ -22,20 +22,21 @@ var oldest, youngest = member.ClusterID{0, 1}, member.ClusterID{255}
 
 func TestOlderClusterDecides(t *testing.T) {
 	s := newLeader(Config{}, "a")
-	require.True(t, s.meet(youngest, 2).Action == End, "the smaller cluster does not end")
+	require.Equal(t, End, s.meet(youngest, 2).Action, "the smaller cluster does not end")
 
 	s = newLeader(Config{}, "a")
-	require.True(t, s.meet(youngest, 1).Action != End, "the older of two equal clusters ends")
+	require.NotEqual(t, End, s.meet(youngest, 1).Action, "the older of two equal clusters ends")
 	loser, due := s.Verdict()
-	require.True(t, due && loser == youngest, "the verdict is not to be committed")
-	require.True(t, s.Report().Roster.Predecessors == nil, "the verdict is reported before it is committed")
-	require.True(t, s.meet(youngest, 9).Action != End, "the leader changes its verdict")
+	require.True(t, due, "the verdict is not to be committed")
+	require.Equal(t, youngest, loser, "the verdict is not to be committed")
+	require.Nil(t, s.Report().Roster.Predecessors, "the verdict is reported before it is committed")
+	require.NotEqual(t, End, s.meet(youngest, 9).Action, "the leader changes its verdict")
 }
 
 func TestYoungerClusterAwaitsTheVerdict(t *testing.T) {
 	s := newLeader(Config{}, "a")
-	require.True(t, s.meet(oldest, 9).Action != End, "the younger cluster decides")
-	require.True(t, s.meet(oldest, 1, s.cluster.String()).Action == End, "it ignores the verdict")
+	require.NotEqual(t, End, s.meet(oldest, 9).Action, "the younger cluster decides")
+	require.Equal(t, End, s.meet(oldest, 1, s.cluster.String()).Action, "it ignores the verdict")
 }
 
 // The other cluster might be ending already.
@@ -44,7 +45,7 @@ func TestYoungerClusterAwaitsTheVerdict(t *testing.T) {
 func TestNextLeaderKeepsTheVerdict(t *testing.T) {
 	s := newLeader(Config{}, "a")
 	s.facts.Predecessors = []string{youngest.String()}
-	require.True(t, s.meet(youngest, 9).Action != End, "both clusters end")
+	require.NotEqual(t, End, s.meet(youngest, 9).Action, "both clusters end")
 }
 
 // The winner must have stopped granting when the loser ends.
@@ -53,5 +54,6 @@ func TestNextLeaderKeepsTheVerdict(t *testing.T) {
 func TestNewLeaderWaitsToBeHeardOf(t *testing.T) {
 	s := newLeader(Config{}, "a")
 	s.term.began = s.now
-	require.True(t, s.meet(oldest, 1, s.cluster.String()).Action != End, "it ends before the winner knows of its term")
+	require.NotEqual(t, End, s.meet(oldest, 1, s.cluster.String()).Action,
+		"it ends before the winner knows of its term")
 }

@@ -1,9 +1,7 @@
 package autopilot
 
 import (
-	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -62,9 +60,9 @@ func TestFullVoterIsNotCountedOn(t *testing.T) {
 		s.Receive(s.reportOf("c"))
 	}
 	step, due := s.Plan()
-	require.True(t, !due, "without a successor, the planner takes a step: "+step.String())
-	require.True(t, s.Attached().Tolerates() == 0, "the fleet claims to tolerate a failure")
-	require.True(t, slices.Contains(s.Attached().Problems, "replica b cannot take a vote: its disk is full"),
+	require.False(t, due, "without a successor, the planner takes a step: "+step.String())
+	require.Zero(t, s.Attached().Tolerates(), "the fleet claims to tolerate a failure")
+	require.Contains(t, s.Attached().Problems, "replica b cannot take a vote: its disk is full",
 		"the full disk is not among the problems")
 }
 
@@ -80,12 +78,12 @@ func TestLastVoterWaitsForUnreachedReplica(t *testing.T) {
 	s.Leave(0)
 	s.Advance(s.now)
 	step, due := s.Plan()
-	require.True(t, !due, "the last voter takes a step: "+step.String())
-	require.True(t, slices.Contains(s.Calls(rand.IntN), "b"), "the leader does not call the newcomer")
+	require.False(t, due, "the last voter takes a step: "+step.String())
+	require.Contains(t, s.Calls(rand.IntN), "b", "the leader does not call the newcomer")
 
 	s.Receive(s.reportOf("b"))
 	step, _ = s.Plan()
-	require.True(t, step.Action == planner.Join, "want a join, got "+step.String())
+	require.Equal(t, planner.Join, step.Action, "want a join, got "+step.String())
 }
 
 // A replica whose build could never apply the log is no reason to keep the cluster.
@@ -96,7 +94,8 @@ func TestLastVoterEndsNextToAnOldBuild(t *testing.T) {
 	s.Leave(0)
 	s.Advance(s.now)
 	step, due := s.Plan()
-	require.True(t, due && step.Action == End, "want the end, got "+step.String())
+	require.True(t, due, "want the end, got "+step.String())
+	require.Equal(t, End, step.Action, "want the end, got "+step.String())
 }
 
 func TestLeaderComparesReportsWithDiscovery(t *testing.T) {
@@ -108,10 +107,10 @@ func TestLeaderComparesReportsWithDiscovery(t *testing.T) {
 		s.Plan()
 		return strings.Join(s.Attached().Problems, "\n")
 	}
-	require.True(t, problems(2*time.Second) == "", "a change that has just happened is a problem")
+	require.Empty(t, problems(2*time.Second), "a change that has just happened is a problem")
 	got := problems(time.Minute)
 	for _, want := range []string{"second cluster: c at c", "from forming: other"} {
-		require.True(t, strings.Contains(got, want), fmt.Sprintf("got %q, want %q in it", got, want))
+		require.Contains(t, got, want)
 	}
 }
 
@@ -123,14 +122,14 @@ func TestStoppingVoterWaitsForThePlan(t *testing.T) {
 	s := newLeader(Config{}, "a")
 	s.Plan()
 	s.Stop()
-	require.True(t, !s.HandedOver(), "it relies on a roster from before its announcement")
+	require.False(t, s.HandedOver(), "it relies on a roster from before its announcement")
 	s.Plan()
 	require.True(t, decide(s, rand.IntN).released, "it waits, although there is no standby")
 
 	s.facts.Members = append(s.facts.Members, Replica{Ref: ref("b"), Address: "b", Alive: true, CaughtUp: true})
 	s.Receive(s.reportOf("b"))
 	step, due := s.Plan()
-	require.True(t, !due, "while it shuts down, it takes a step: "+step.String())
+	require.False(t, due, "while it shuts down, it takes a step: "+step.String())
 }
 
 func TestStoppingStandbyWaitsForTheLeader(t *testing.T) {

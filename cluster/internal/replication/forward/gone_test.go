@@ -22,5 +22,6 @@ func TestCommandWithoutCallerIsNeverSent(t *testing.T) {
 	_, err := p.Submit(goneCaller{}, &c, nil, new(listener).respond)
 	require.ErrorIs(t, err, caller.ErrGone)
 	require.ErrorIs(t, err, backend.ErrUnavailable)
-	require.True(t, len(route.sent) == 0 && p.outstanding() == 0, "the command was sent or kept")
+	require.Empty(t, route.sent, "the command was sent or kept")
+	require.Zero(t, p.outstanding(), "the command was sent or kept")
 }

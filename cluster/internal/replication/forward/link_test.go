@@ -364,7 +364,7 @@ func TestMuteLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newTestLeader(time.Second)
 		applyEmpty(f.Machine, 8, fsm.Check{Index: 7, Hash: 1})
-		require.True(t, f.Machine.Mismatch() != nil, "want a mismatch after an entry with a wrong hash")
+		require.NotNil(t, f.Machine.Mismatch(), "want a mismatch after an entry with a wrong hash")
 		defer f.start()()
 		c := clustertest.Release(1, 1)
 		l := f.submitted(c)

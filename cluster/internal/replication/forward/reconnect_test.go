@@ -68,7 +68,8 @@ func TestReadEndsWithItsStream(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		_, ok := f.ReadIndex(ctx)
-		require.True(t, !ok && ctx.Err() == nil, "it waits for a response that cannot come")
+		require.False(t, ok, "it waits for a response that cannot come")
+		require.NoError(t, ctx.Err())
 	})
 }
 
@@ -77,5 +78,5 @@ func TestFormerLeaderHasNoRoute(t *testing.T) {
 	deposed, cancel := context.WithCancel(t.Context())
 	cancel()
 	f.Run(deposed, Destination{ID: "self", Local: new(recordingSender)})
-	require.True(t, f.Pending.Route() == nil, "commands still go to its inbox")
+	require.Nil(t, f.Pending.Route(), "commands still go to its inbox")
 }

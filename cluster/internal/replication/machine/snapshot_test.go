@@ -26,7 +26,7 @@ func TestSnapshotRestartsTheByteCount(t *testing.T) {
 	installer.installSnapshotOf(taker)
 	for what, m := range both {
 		m.run(fsm.Check{}, openCommand(1))
-		require.True(t, len(m.SnapshotDue) == 0, "a snapshot is due right after "+what+" one")
+		require.Empty(t, m.SnapshotDue, "a snapshot is due right after "+what+" one")
 	}
 	if taken, installed := taker.Counts().SnapshotsTaken, installer.Counts().SnapshotsInstalled; taken != 1 ||
 		installed != 1 {
@@ -40,15 +40,17 @@ func TestSnapshotIsDueByCount(t *testing.T) {
 		for range SnapshotEntries - 1 {
 			m.countEntry(100)
 		}
-		require.True(t, len(m.SnapshotDue) == 0 && m.TrailingEntries() == 0, "a snapshot is due too early")
+		require.Empty(t, m.SnapshotDue, "a snapshot is due too early")
+		require.Zero(t, m.TrailingEntries(), "a snapshot is due too early")
 		m.countEntry(100)
-		require.True(t, len(m.SnapshotDue) == 1, "no snapshot is due")
-		require.True(t, m.TrailingEntries() == SnapshotEntries, "small entries are not kept")
+		require.Len(t, m.SnapshotDue, 1, "no snapshot is due")
+		require.EqualValues(t, SnapshotEntries, m.TrailingEntries(), "small entries are not kept")
 		_, err := m.Snapshot()
 		require.NoError(t, err)
 	}
 	m.countEntry(int(m.SnapshotBytes))
-	require.True(t, len(m.SnapshotDue) == 1 && m.TrailingEntries() == 0, "want a snapshot that keeps no large entries")
+	require.Len(t, m.SnapshotDue, 1, "want a snapshot that keeps no large entries")
+	require.Zero(t, m.TrailingEntries(), "want a snapshot that keeps no large entries")
 }
 
 // However many entries there are, they must outweigh the state that a snapshot would rewrite.
@@ -63,9 +65,9 @@ func TestSnapshotByCountWaitsForTwiceTheState(t *testing.T) {
 			m.countEntry(0)
 		}
 		m.countEntry(2*int(size) - 1)
-		require.True(t, len(m.SnapshotDue) == 0, "a snapshot is due too early after "+what+" one")
+		require.Empty(t, m.SnapshotDue, "a snapshot is due too early after "+what+" one")
 		m.countEntry(1)
-		require.True(t, len(m.SnapshotDue) == 1, "no snapshot is due after "+what+" one")
+		require.Len(t, m.SnapshotDue, 1, "no snapshot is due after "+what+" one")
 	}
 }
 
@@ -78,7 +80,7 @@ func TestSnapshotSatisfiesEarlierRequests(t *testing.T) {
 	m.run(fsm.Check{}, openCommand(1))
 	_, err := m.Snapshot()
 	require.NoError(t, err)
-	require.True(t, len(m.SnapshotDue) == 0, "a second snapshot is due")
+	require.Empty(t, m.SnapshotDue, "a second snapshot is due")
 }
 
 // A snapshot completes waiting commands, and no Reading from before it counts.
@@ -105,7 +107,7 @@ func TestFailedMachineDoesNotShareItsState(t *testing.T) {
 	_, err := m.Snapshot()
 	assert.ErrorIs(t, err, ErrFailed, "Snapshot")
 	assert.ErrorIs(t, m.Restore(io.NopCloser(strings.NewReader(""))), ErrFailed, "Restore")
-	require.True(t, m.ViewAt(0) == nil, "it serves reads")
+	require.Nil(t, m.ViewAt(0), "it serves reads")
 }
 
 // A slowFile takes a minute to deliver its first byte.

@@ -179,7 +179,7 @@ func TestManyListenersOfOneSession(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	require.True(t, len(s.bySession) == 0, "events would visit clients that have not attached")
+	require.Empty(t, s.bySession, "events would visit clients that have not attached")
 	ended := []api.Outcome{{Kind: api.OutcomeEnded, Key: api.Key{Session: 1}}}
 	s.deliver(ended, fromApply)
 	if notified != 0 {

@@ -44,15 +44,17 @@ func TestUnrestorableSnapshotIsDiscarded(t *testing.T) {
 			m.countEntry(int(m.SnapshotBytes))
 			var sink discard
 			require.ErrorIs(t, m.persist(&sink), fsmbug.Err)
-			require.True(t, sink.canceled && m.Counts().SnapshotsTaken == 0, "the snapshot was kept")
-			require.True(t, m.snapshotSize.Load() > 0, "its size does not delay the next attempt")
+			require.True(t, sink.canceled, "the snapshot was kept")
+			require.Zero(t, m.Counts().SnapshotsTaken, "the snapshot was kept")
+			require.Positive(t, m.snapshotSize.Load(), "its size does not delay the next attempt")
 			_, err := m.Snapshot()
 			assert.ErrorIs(t, err, fsmbug.Err, "a second attempt at the same state")
 			m.run(fsm.Check{})
-			require.True(t, len(m.SnapshotDue) == 0, "the next entry causes another attempt")
+			require.Empty(t, m.SnapshotDue, "the next entry causes another attempt")
 		}
 		assert.ErrorIs(t, m.Unrestorable(), fsmbug.Err)
-		require.True(t, m.failure == nil && alarms == 1, "want a node that keeps running, and one alarm")
+		require.NoError(t, m.failure)
+		require.Equal(t, 1, alarms, "want a node that keeps running, and one alarm")
 		repair(m)
 		assert.NoError(t, m.Unrestorable(), name)
 	}
@@ -76,7 +78,7 @@ func TestPanicIsNotCorruption(t *testing.T) {
 	m.run(fsm.Check{}, openCommand(1))
 	fail := m.Fail
 	m.Fail = func(err error) {
-		require.True(t, !m.mu.TryLock(), "the state is readable")
+		require.False(t, m.mu.TryLock(), "the state is readable")
 		fail(err)
 	}
 	m.index-- // out of order

@@ -30,7 +30,7 @@ func TestLimitEndsRemainingProcesses(t *testing.T) {
 	simulate(t, time.Hour, "zombie, stubborn", func(t *testing.T, h *host, s *supervisor) {
 		s.limitGrace = 30 * time.Second
 		s.enforceLimit()
-		require.True(t, s.result() == Result{TimedOut: true}, "the limit is not reported")
+		require.Equal(t, Result{TimedOut: true}, s.result(), "the limit is not reported")
 		h.want(t, 30111*ms, "1 CONT@0s, 1 KILL@30.011s, 1 TERM@0s")
 	})
 }
@@ -47,6 +47,6 @@ func TestKillerLearnsOfRenewalsDuringCleanup(t *testing.T) {
 		s.killer, s.limitGrace = &killer{pipe: write}, time.Second
 		s.enforceLimit()
 		s.result()
-		require.True(t, s.killer.last.Until > 0, "the killer got no deadline")
+		require.Positive(t, s.killer.last.Until, "the killer got no deadline")
 	})
 }

@@ -18,12 +18,12 @@ func TestWantedSignal(t *testing.T) {
 		s.process.send = func(pid int, sig unix.Signal) error {
 			if sig == unix.SIGUSR1 {
 				asked++
-				require.True(t, asked == 1, "the command is asked again")
+				require.Equal(t, 1, asked, "the command is asked again")
 			}
 			return h.send(pid, sig)
 		}
 		time.AfterFunc(2*time.Second, func() { close(s.process.ended) })
-		require.True(t, s.supervise() == Result{Stopped: true}, "the command did not end normally")
+		require.Equal(t, Result{Stopped: true}, s.supervise(), "the command did not end normally")
 		h.want(t, time.Since(h.start), "0 TERM@2s, 0 USR1@1s, 1 TERM@2s")
 	})
 }

@@ -30,7 +30,7 @@ func TestReportSources(t *testing.T) {
 		})
 		require.NoError(t, err)
 		got := fmt.Sprintln(<-asked, <-asked, r.Nodes, r.status.Leader, filter(r.Findings, true))
-		require.True(t, got == "[n1:7600] [n1:7600 n3:7600] 2 n1 []\n", got)
+		require.Equal(t, "[n1:7600] [n1:7600 n3:7600] 2 n1 []\n", got)
 		_, err = examine(t.Context(), fakeBackend{w}, func(...string) ([]diagnose.Finding, error) { return nil, io.EOF })
 		require.ErrorIs(t, err, io.EOF)
 	})
@@ -49,5 +49,5 @@ func TestAdvisePrintsOnlyAdvice(t *testing.T) {
 	command.SetArgs([]string{"--endpoints", node.Listener.Addr().String()})
 	command.SetOut(&out)
 	require.NoError(t, command.Execute())
-	require.True(t, regexp.MustCompile("^1. P\ufffd.*\n +R\ufffd\n$").MatchString(out.String()), out.String())
+	require.Regexp(t, regexp.MustCompile("^1. P\ufffd.*\n +R\ufffd\n$"), out.String())
 }

@@ -27,7 +27,7 @@ func TestIssuedCertificatesWork(t *testing.T) {
 	node, err := certs.OpenNode(cli.NoLog(), files, "n1", "b")
 	require.NoError(t, err)
 	defer node.Close()
-	require.True(t, time.Until(node.Until()).Round(24*time.Hour) == 48*time.Hour, "--days has no effect")
+	require.Equal(t, 48*time.Hour, time.Until(node.Until()).Round(24*time.Hour), "--days has no effect")
 	for _, c := range []struct{ flags, file, want string }{
 		{"--out a", "a/client.json", `(?s)h:1.*"ca": "ca.pem".*"cert": "cert.pem".*"key": "key.pem"`},
 		{"--out b --config etc/c.json", "etc/c.json", `"key": "/.*/b/key.pem"`},
@@ -49,7 +49,7 @@ func TestTokenFileIsPrivateAndKept(t *testing.T) {
 	term.run("token file", 0, fmt.Sprint(access.HashToken(strings.TrimSpace(string(text)))))
 	info, err := os.Stat("file")
 	require.NoError(t, err)
-	require.True(t, info.Mode().Perm() == 0o600, "other users can read the token")
+	require.EqualValues(t, 0o600, info.Mode().Perm(), "other users can read the token")
 	require.NoError(t, os.Truncate("file", 0))
 	term.run("token file", cli.ExitUsage, "is empty")
 }
@@ -62,6 +62,6 @@ func TestFlagsThatIgnoreVariables(t *testing.T) {
 	} {
 		t.Setenv(cli.Variable(flag), "1")
 		require.NoError(t, cli.Configure(command.Flags()))
-		require.True(t, !command.Flags().Changed(flag), command.Name()+" reads "+cli.Variable(flag))
+		require.False(t, command.Flags().Changed(flag), command.Name()+" reads "+cli.Variable(flag))
 	}
 }

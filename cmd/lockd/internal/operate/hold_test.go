@@ -34,7 +34,7 @@ func TestHoldBelongsToItsKey(t *testing.T) {
 	term.run("free x --as anna", cli.ExitNotHeld, "not held")
 	keys, err := os.ReadDir(filepath.Join(os.Getenv("XDG_STATE_HOME"), "lockd", "holds"))
 	require.NoError(t, err)
-	require.True(t, len(keys) == 0, "a key remains without its hold")
+	require.Empty(t, keys, "a key remains without its hold")
 
 	term.run("hold x --as anna --hold-key k", 0, "")
 	term.run("hold x --as anna --hold-key k2", cli.ExitNotAcquired, "")
@@ -177,9 +177,10 @@ func TestHoldAfterUnknownOutcome(t *testing.T) {
 		term := serveBackend(t, b)
 		if retryFailure == nil {
 			term.run("hold x", 0, "^x is held")
-			require.True(t, len(b.requests) == 2, "the hold was not retried once")
+			require.Len(t, b.requests, 2, "the hold was not retried once")
 			first := <-b.requests
-			require.True(t, first == <-b.requests && first != api.Nonce{}, "the retry is another request")
+			require.Equal(t, <-b.requests, first, "the retry is another request")
+			require.NotEqual(t, api.Nonce{}, first, "the retry is another request")
 		} else {
 			term.run("hold x", cli.ExitFailure, "You might hold the lock")
 		}

@@ -52,14 +52,14 @@ func TestRequestsReachTheCluster(t *testing.T) {
 	check := func(line, want string) {
 		t.Helper()
 		term.run(line, 0, "")
-		require.True(t, len(r.calls) == 1, line+" sends no request")
+		require.Len(t, r.calls, 1, line+" sends no request")
 		if got := fmt.Sprintf("%+v", <-r.calls); got != want {
 			t.Errorf("%s sends %s, want %s", line, got, want)
 		}
 	}
 	for flag, want := range map[string]string{"": "^a step\ndone\n$", "--dry-run": "^a step\n$"} {
 		term.run("members remove n4 "+flag, 0, want)
-		require.True(t, len(r.calls) == 1, "members remove sends no request")
+		require.Len(t, r.calls, 1, "members remove sends no request")
 		<-r.calls
 	}
 	type change = admin.MemberChange
@@ -133,7 +133,7 @@ func TestBackupRoundTrip(t *testing.T) {
 	require.ErrorIs(t, saveBackup(nil, file, func(io.Writer) error { return io.ErrClosedPipe }), io.ErrClosedPipe)
 	files, err := os.ReadDir(filepath.Dir(file))
 	require.NoError(t, err)
-	require.True(t, len(files) == 2, "a failed save leaves a file behind")
+	require.Len(t, files, 2, "a failed save leaves a file behind")
 	lost.run("snapshot inspect "+file, 0, `\na/ +1\n`)
 	lost.run("snapshot inspect --json "+file, 0, `(?s)"token": "[1-9].*"held": 1,\s+"waiting": 0`)
 	lost.run("snapshot inspect "+file+".txt", cli.ExitFailure, "")

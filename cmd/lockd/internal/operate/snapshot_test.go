@@ -33,7 +33,7 @@ func TestUnusableBackupReplacesNothing(t *testing.T) {
 			return err
 		})
 		assert.ErrorIs(t, err, api.ErrCorrupt, path)
-		require.True(t, cli.ExitCode(err) == cli.ExitFailure, "wrong exit code")
+		require.Equal(t, cli.ExitFailure, cli.ExitCode(err), "wrong exit code")
 	}
 	node.run("snapshot inspect "+file, 0, "")
 }

@@ -50,7 +50,7 @@ func TestFlagsReachTheAcquire(t *testing.T) {
 	if c := <-sent; c.HoldKey == "" || !strings.Contains(c.Owner, "anna") || !strings.Contains(c.Owner, "fix") {
 		t.Errorf("hold key %q, owner %q", c.HoldKey, c.Owner)
 	}
-	require.True(t, parsed(t, "--backend fake:// --hold-key k a").request.holdKey == "", "only a cluster has hold keys")
+	require.Empty(t, parsed(t, "--backend fake:// --hold-key k a").request.holdKey, "only a cluster has hold keys")
 }
 
 func TestFlagsAgainstReader(t *testing.T) {

@@ -165,7 +165,8 @@ func TestInvalidScheduleLeavesATrace(t *testing.T) {
 		s.run(line, "echo ran", cli.ExitUsage, message)
 		j, err := newClient(t, s.Backend).Job(t.Context(), "j")
 		require.NoError(t, err)
-		require.True(t, j != nil && j.State == job.StateMisconfigured, line+": want a misconfigured job")
+		require.NotNil(t, j, line+": want a misconfigured job")
+		require.Equal(t, job.StateMisconfigured, j.State, line+": want a misconfigured job")
 	}
 	newJobService(t).run("--schedule @yearly --within 400d --tz UTC j", "echo ran", 0, "^ran\n$")
 }
@@ -204,7 +205,7 @@ func TestKeepOutputSurvivesItsReader(t *testing.T) {
 	if os.Getenv(inner) != "" {
 		s := newJobService(t)
 		s.run("--keep-output j", `trap "" PIPE; while echo kept >&2; do :; done; exit 3`, 3, "")
-		require.True(t, strings.Contains(s.runs("j")[0].Output, "kept"), "the output is not recorded")
+		require.Contains(t, s.runs("j")[0].Output, "kept", "the output is not recorded")
 		return
 	}
 	reader, writer, err := os.Pipe()

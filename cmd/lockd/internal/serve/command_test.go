@@ -46,7 +46,7 @@ func TestServeWithFlags(t *testing.T) {
 		response, err := http.DefaultClient.Do(r)
 		require.NoError(t, err)
 		require.NoError(t, response.Body.Close())
-		require.True(t, response.StatusCode == want, name+": "+response.Status)
+		require.Equal(t, want, response.StatusCode, name+": "+response.Status)
 	}
 	for _, file := range []string{"journal", "audit"} {
 		waitfor.Condition(t, file+" is written", func() bool {

@@ -27,9 +27,12 @@ func validated(t *testing.T, line string) *serveFlags {
 func TestFleetKeyIsEnoughOffLoopback(t *testing.T) {
 	inKeyDir(t)
 	c := validated(t, "--listen 192.0.2.1:7600 --fleet-key-file a").config
-	require.True(t, c.Credentials != nil && c.NoGossip, "the node is unprotected")
+	require.NotNil(t, c.Credentials, "the node is unprotected")
+	require.True(t, c.NoGossip, "the node is unprotected")
 	c = validated(t, "--listen 192.0.2.1:7600 --fleet-key-file a --cluster-key-file b").config
-	require.True(t, c.Credentials != nil && !c.NoGossip && c.ClusterKey[0] == 'b', "gossip does not use its key")
+	require.NotNil(t, c.Credentials, "gossip does not use its key")
+	require.False(t, c.NoGossip, "gossip does not use its key")
+	require.EqualValues(t, 'b', c.ClusterKey[0], "gossip does not use its key")
 	for line, want := range map[string]string{
 		"--fleet-name prod":                         "but not its key",
 		"--fleet-key-file a --tls-ca ca.pem":        "not both",
@@ -55,7 +58,7 @@ func TestFleetKeyChangeIsJudged(t *testing.T) {
 			}
 		}
 		for _, line := range []string{"", "--fleet-name other --fleet-key-file " + was} {
-			require.True(t, running.breakingChange(validated(t, line)) != "", "counts as safe: "+line)
+			require.NotEmpty(t, running.breakingChange(validated(t, line)), "counts as safe: "+line)
 		}
 	}
 }

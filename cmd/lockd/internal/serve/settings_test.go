@@ -65,7 +65,7 @@ func TestFlagsReachTheNode(t *testing.T) {
 	} {
 		var got server.Config
 		require.NoError(t, parsed(t, line).access.apply(&got, io.Discard))
-		require.True(t, reflect.DeepEqual(got, want), line+" does not reach the server")
+		require.Equal(t, want, got, line+" does not reach the server")
 	}
 }
 
@@ -89,8 +89,8 @@ func TestInvalidSettings(t *testing.T) {
 			t.Errorf("%s: %v, want %q", line, err, want)
 		}
 	}
-	require.True(t, parsed(t, "").breakingChange(parsed(t, "--tls-ca a")) != "", "turning TLS on counts as safe")
-	require.True(t, checkDevDir(".") != nil, "dev accepts a directory with other files")
+	require.NotEmpty(t, parsed(t, "").breakingChange(parsed(t, "--tls-ca a")), "turning TLS on counts as safe")
+	require.Error(t, checkDevDir("."), "dev accepts a directory with other files")
 }
 
 // The certificate must be for this node and its advertised host, and its key should be private.
@@ -125,7 +125,7 @@ func TestLogLevelAndFormat(t *testing.T) {
 			require.NoError(t, err)
 			logger.Debug("kept")
 			logqueue.Flush(logger)
-			require.True(t, strings.Contains(out.String(), want), format+": "+out.String())
+			require.Contains(t, out.String(), want, format+": "+out.String())
 		})
 	}
 }
@@ -143,9 +143,9 @@ func TestJournalIsCompleteAcrossRestarts(t *testing.T) {
 		}
 		text, err := os.ReadFile(path)
 		require.NoError(t, err)
-		require.True(t, string(text) == strings.Repeat("1 0000000000000002\n", 100), string(text))
+		require.Equal(t, strings.Repeat("1 0000000000000002\n", 100), string(text))
 		require.NoError(t, os.WriteFile(path, []byte("notes\n"), 0o600))
 		_, err = openJournal(path, &c)
-		require.True(t, err != nil, "the journal is appended to another file")
+		require.Error(t, err, "the journal is appended to another file")
 	})
 }

@@ -62,6 +62,6 @@ func TestOpeningLockReplacesStream(t *testing.T) {
 	s.follow(t.Context(), "a")
 	require.True(t, s.updates == first, "the stream is replaced for the same lock")
 	s.follow(t.Context(), "b")
-	require.True(t, (<-s.updates).lock == "b", "the page is not for the opened lock")
+	require.Equal(t, "b", (<-s.updates).lock, "the page is not for the opened lock")
 	waitfor.Condition(t, "the old stream ends", func() bool { return request.Err() != nil })
 }

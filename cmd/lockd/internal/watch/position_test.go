@@ -26,7 +26,8 @@ func TestStreamForgetsEarlierGaps(t *testing.T) {
 	p.record(true, io.EOF)
 	for range 2 {
 		p.record(false, io.EOF)
-		require.True(t, !p.skipGap(2, &said) && said.Len() == 0, "an outage is reported as a gap")
+		require.False(t, p.skipGap(2, &said), "an outage is reported as a gap")
+		require.Zero(t, said.Len(), "an outage is reported as a gap")
 	}
 	p.record(true, io.EOF)
 	lacks(20, 1) // the other node has not been tried since the stream

@@ -17,7 +17,7 @@ func TestMailboxRecoversFromEachOverflow(t *testing.T) {
 			accepted := 0
 			for m.Add(&api.Outcome{Kind: api.OutcomeLoss}) {
 				accepted++
-				require.True(t, accepted < 2*queueMax, "no overflow is reported")
+				require.Less(t, accepted, 2*queueMax, "no overflow is reported")
 			}
 			for range accepted {
 				<-m.Events()

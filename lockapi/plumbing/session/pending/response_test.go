@@ -22,13 +22,13 @@ func TestResponsesReachEveryCaller(t *testing.T) {
 					t.Errorf("%+v got status %v, %v", k, r.Status, err)
 				}
 			})
-			require.True(t, c.Op == api.OpRelease, "the op is missing")
+			require.Equal(t, api.OpRelease, c.Op, "the op is missing")
 			table.Complete(c, &api.Result{Status: api.StatusOK}, nil, &out)
 		}
 		if failure != nil {
 			out.Fail(failure)
 		}
 		out.Deliver()
-		require.True(t, delivered == 2, "a caller has no response")
+		require.Equal(t, 2, delivered, "a caller has no response")
 	}
 }

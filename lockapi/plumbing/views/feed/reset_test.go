@@ -27,14 +27,16 @@ func TestResetAndCloseWakeFollowers(t *testing.T) {
 
 func TestResetForgetsTheOldState(t *testing.T) {
 	var f Feed
-	require.True(t, f.Oldest() == 1, "an index of 0 would mean from now on")
+	require.EqualValues(t, 1, f.Oldest(), "an index of 0 would mean from now on")
 	f.Add(1, []api.Change{{Index: 1, Name: "a", Owner: "b", Label: "c"}})
-	require.True(t, f.text == 3, "a string is not counted")
+	require.Equal(t, 3, f.text, "a string is not counted")
 	f.Reset(9)
-	require.True(t, f.text == 0 && f.Oldest() == 9, "the old changes still count")
+	require.Zero(t, f.text, "the old changes still count")
+	require.EqualValues(t, 9, f.Oldest(), "the old changes still count")
 	_, err := f.Follow(1)
 	late, ok := errors.AsType[*backend.TooLateError](err)
-	require.True(t, ok && late.Oldest == 9, "the error does not say where to resume")
+	require.True(t, ok, "the error does not say where to resume")
+	require.EqualValues(t, 9, late.Oldest, "the error does not say where to resume")
 	f.Add(10, nil)
-	require.True(t, follow(t, &f, 0).after == 10, "an entry without changes is ignored")
+	require.EqualValues(t, 10, follow(t, &f, 0).after, "an entry without changes is ignored")
 }

@@ -26,5 +26,5 @@ func TestWatchBatches(t *testing.T) {
 		})
 	}
 	want := []api.Change{{Index: 1, Name: "a/", Prefix: true}, {Index: 2, Name: "a/", Prefix: true}}
-	require.True(t, slices.Equal(slices.Concat(batches...), want), fmt.Sprint(batches))
+	require.Equal(t, want, slices.Concat(batches...), fmt.Sprint(batches))
 }

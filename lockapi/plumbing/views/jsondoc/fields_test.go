@@ -64,7 +64,8 @@ func TestBlockedLockJSON(t *testing.T) {
 	wantJSON(t, d.Stored, `{"value_base64":"/w==","token":"3","age_ms":1000}`)
 	wantJSON(t, d.Blocker, `{"reason":"prefix_held","lock":"a/","who":"anna","why":"freeze","expires_in_ms":1000,
 		"text":"below \"a/\", which is held by anna (freeze)"}`)
-	require.True(t, len(d.Overlaps) == 1 && len(d.Blocked) == 1, "the overlaps or the wait chain are missing")
+	require.Len(t, d.Overlaps, 1, "the overlaps or the wait chain are missing")
+	require.Len(t, d.Blocked, 1, "the overlaps or the wait chain are missing")
 }
 
 func TestJobKeepsEveryField(t *testing.T) {

@@ -29,5 +29,5 @@ func TestStringCannotPoseAsAnotherType(t *testing.T) {
 	w := newWorld(t)
 	encodedList := w["l"].Value
 	w.Run(t, "set", "k", encodedList)
-	require.True(t, w.Run(t, "get", "k") == encodedList, "the string has changed")
+	require.Equal(t, encodedList, w.Run(t, "get", "k"), "the string has changed")
 }

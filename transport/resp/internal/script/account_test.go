@@ -62,7 +62,7 @@ func TestWarningsAreRateLimited(t *testing.T) {
 		var a account
 		for range 2 {
 			require.True(t, a.mayWarn(), "the first warning is suppressed")
-			require.True(t, !a.mayWarn(), "the second warning is logged")
+			require.False(t, a.mayWarn(), "the second warning is logged")
 			time.Sleep(warnInterval)
 		}
 	})

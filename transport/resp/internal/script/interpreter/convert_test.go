@@ -67,5 +67,5 @@ func TestScriptCannotCatchAnAbort(t *testing.T) {
 		return nil, data.ErrCostly
 	})
 	require.ErrorIs(t, err, data.ErrCostly)
-	require.True(t, calls == 1, "a command ran after the abort")
+	require.Equal(t, 1, calls, "a command ran after the abort")
 }
