@@ -1,9 +1,6 @@
 package fsm
 
-import (
-	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/fsm/internal/ordered"
-)
+import "github.com/lockd-io/lockd/fsm/api"
 
 // A request holds the parameters of a new or waiting acquire, apart from its names.
 type request struct {
@@ -191,26 +188,6 @@ func (s *State) checkSpec(r *request, w *api.LockSpec) (admitted bool, refusal a
 	return l.fits(w.Mode, w.Permits, w.Limit) && !s.overtakes(l, r) && s.clearsPrefixes(r, w), api.Result{}
 }
 
-// grantable reports whether a waiter can be granted now. A guarded name is granted only by
-// OpConfirm, unless its owner re-enters it.
-func (s *State) grantable(w *waiter) bool {
-	s.steps += len(w.specs)
-	if s.isEnding(w) || s.disconnectionOf(w.sender) != nil {
-		return false
-	}
-	mayLack := len(w.specs) - w.needed(len(w.specs))
-	for i := range w.specs {
-		spec := &w.specs[i]
-		if admitted, _ := s.checkSpec(&w.request, spec); !admitted || s.needsKey(&w.request, spec) {
-			mayLack--
-			if mayLack < 0 {
-				return false
-			}
-		}
-	}
-	return true
-}
-
 // needed returns how many of its names the request requires, given their total.
 func (r *request) needed(of int) int {
 	if r.need > 0 {
@@ -231,84 +208,4 @@ func (s *State) choose(r *request, specs []api.LockSpec) (chosen []api.LockSpec,
 		}
 	}
 	return chosen, which
-}
-
-// reenters reports whether the owner already holds the lock in the requested mode. Re-entry
-// bypasses the queue, or an owner would deadlock behind a waiter for its own lock. A waiter that is
-// blocked only by its other names therefore does not block this queue, until its owner releases the
-// lock and its position counts again. State.lines omits such waiters.
-//
-// Semaphores are not reentrant: each acquire takes more permits. A hold with ReentryMax grants
-// cannot be re-entered until one is released.
-func (s *State) reenters(l *lock, h *holder, mode api.Mode) bool {
-	g := s.ownHold(l, h)
-	return g != nil && g.mode == mode && g.depth() < api.ReentryMax
-}
-
-// overtakes reports whether a request would overtake a waiter in the lock's queue.
-func (s *State) overtakes(l *lock, r *request) bool {
-	first := s.firstInLine(l)
-	//fault:queue-jumping false
-	return first != nil && first.before(r)
-}
-
-// next returns the waiter that can be granted without overtaking another, or nil. Waiters that
-// re-enter the lock are found by updateReentries instead.
-func (s *State) next(l *lock) *waiter {
-	if s.guests.Len() > 0 { //mutant:equivalent >= only a shortcut
-		if guest := s.firstGuest(l); guest != nil && s.grantable(guest) {
-			return guest
-		}
-	}
-	if freeze := s.firstFreeze(l.name); freeze != nil && s.grantable(freeze) {
-		return freeze
-	}
-	if first := s.firstInLine(l); first != nil && s.grantable(first) {
-		return first
-	}
-	return nil
-}
-
-// firstInLine returns the first waiter that blocks later requests for the lock, or nil: the first
-// in State.lines that does not yield.
-func (s *State) firstInLine(l *lock) (first *waiter) {
-	if l.waiting == 0 {
-		return nil
-	}
-	p, yielding := &s.probe.inner, 0
-	p.spec.Name = l.name
-	p.waiter.turn = 0
-	p.waiter.converts = 1
-	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
-	ordered.AscendFrom(s.lines, &p.entry, func(e *queueEntry) bool {
-		if e.spec.Name != l.name {
-			return false
-		}
-		if yielding < yieldingMax && s.yields(l, e) {
-			yielding, s.steps = yielding+1, s.steps+1
-			return true
-		}
-		first = e.waiter
-		return false
-	})
-	return first
-}
-
-// updateReentries records which of a holder's waiters re-enter the lock, after its hold has
-// changed. It reports whether any does.
-func (s *State) updateReentries(l *lock, h holder) (any bool) {
-	if l.waiting == 0 || l.kind == api.KindSemaphore {
-		return false
-	}
-	s.ownersQueue(h, l.name, 0, func(e *queueEntry) bool {
-		s.steps++
-		if s.reenters(l, &h, e.spec.Mode) {
-			any = true
-			s.leaveLine(e)
-		} else if s.gateOf(&e.waiter.request, l.name) == "" && !s.isSkipped(l, e.waiter) {
-			s.joinLine(e)
-		}
-		return true
-	})
-	return any
 }

@@ -106,3 +106,15 @@ func (p *etcdLocks) Leave(name, key string) {
 		s.wakeQueues(e.waiter)
 	}
 }
+
+func (p *etcdLocks) ShowHeld(name string) {
+	s := (*State)(p)
+	if l := s.lock(name); l != nil && l.kind == api.KindLock && !l.named && s.space.Pair(name) == nil {
+		s.ownLock(l).named = true
+		s.space.AddPlaceholder(l.name, "", p.Next()) // name might alias the entry
+		s.wakeListeners(l.name)
+	}
+}
+
+// Keyspace returns the keyspace, which the caller must not modify.
+func (s *State) Keyspace() *keyspace.State { return s.space }

@@ -86,42 +86,6 @@ func (s *State) hideQueue(l *lock) {
 	s.wakeQueue(l.name)
 }
 
-func (p *etcdLocks) ShowHeld(name string) {
-	s := (*State)(p)
-	if l := s.lock(name); l != nil && l.kind == api.KindLock && !l.named && s.space.Pair(name) == nil {
-		s.ownLock(l).named = true
-		s.space.AddPlaceholder(l.name, "", p.Next()) // name might alias the entry
-		s.wakeListeners(l.name)
-	}
-}
-
-// HoldBack precedes Enter for a key that will stop at a gate. Its client considers itself the
-// holder once no earlier key exists, and the prefix's holder can overtake it with a later key. So
-// the waiter gets a placeholder ahead of its own key, which lasts as long as the wait.
-func (p *etcdLocks) HoldBack(name, key string) {
-	s, at := (*State)(p), p.Next()
-	t := &placeholder{name: name, holder: holder{api.ReservedSession, holderKey, key}, turn: turnLast}
-	t.key = keyspace.PlaceholderKey(name, 'p', uint64(at))
-	s.placeholders.ReplaceOrInsert(t)
-	s.space.AddPlaceholder(t.key, "a prefix lock", at)
-}
-
-// numberPlaceholder gives the placeholder from HoldBack, if there is one, its waiter's turn.
-func (s *State) numberPlaceholder(name string, h holder, turn api.WaiterID) {
-	if t, had := s.placeholders.Delete(&placeholder{name: name, holder: h, turn: turnLast}); had {
-		t.name = s.lock(name).name // the old strings alias the entry
-		t.owner = h.owner
-		t.turn = turn
-		s.placeholders.ReplaceOrInsert(t)
-	}
-}
-
-// isHeldBack reports whether a waiter has a placeholder from HoldBack.
-func (s *State) isHeldBack(w *waiter) bool {
-	name := w.specs[0].Name
-	return w.isEtcdKey() && w.owner != name && s.placeholders.Has(&placeholder{name: name, holder: w.holder, turn: w.turn})
-}
-
 // needsPlaceholder reports whether the lock's queue is shown to etcd clients and h has no key of
 // its own in it.
 func (l *lock) needsPlaceholder(h *holder) bool {
@@ -179,13 +143,3 @@ func (s *State) removePlaceholder(name string, h holder, turn api.WaiterID) {
 		s.space.Remove(t.key, (*etcdLocks)(s).Next())
 	}
 }
-
-// endValue ends the hold of a Redis key that is getting a new value. The next hold inherits the
-// placeholder, since a new one would sort behind the waiters.
-func (s *State) endValue(g *grant, next holder) {
-	s.movePlaceholder(g.name, g.holder(), 0, holder{next.session, next.kind, next.keptOwner()})
-	s.endGrant(g, api.StatusOK)
-}
-
-// Keyspace returns the keyspace, which the caller must not modify.
-func (s *State) Keyspace() *keyspace.State { return s.space }

@@ -61,30 +61,6 @@ func (s *State) converts(l *lock, g *grant, to api.Mode) bool {
 	return g.mode == to || g.depth() == 1 && (to == api.Shared || l.holds == 1)
 }
 
-// upgradeCycle returns the cycle that an upgrade would form with another waiting upgrade, or nil.
-func (s *State) upgradeCycle(r *request, specs []api.LockSpec) (links []api.Link) {
-	for i := range specs {
-		w := &specs[i]
-		s.walkQueue(&s.probe.outer, w.Name, func(e *queueEntry) bool {
-			if e.waiter.isTryingConversion() {
-				return true
-			}
-			if o := e.waiter; o.converts != 0 && o.converts != r.converts {
-				me, other := s.party(r.holder), s.party(o.holder)
-				links = []api.Link{
-					{Name: w.Name, Mode: w.Mode, Waiter: me, Blocker: other, Has: api.Shared, Since: o.since},
-					{Name: w.Name, Mode: e.spec.Mode, Waiter: other, Blocker: me, Has: api.Shared, Since: s.now},
-				}
-			}
-			return false
-		})
-		if links != nil {
-			return links
-		}
-	}
-	return nil
-}
-
 // convert gives a grant a new ID and the modes in specs.
 func (s *State) convert(r *request, specs []api.LockSpec) api.Result {
 	s.lastGrant++

@@ -103,26 +103,6 @@ func (s *State) followsStopped(gate string, e *queueEntry) bool {
 	return e.waiter.isEtcdKey() || !s.isClosed(gate, s.prefixLock(gate), first.turn)
 }
 
-// isBoundByEtcd reports whether an entry might be, or precede, an etcd key that cannot wait at a
-// gate, because it has no placeholder from etcdLocks.HoldBack.
-func (s *State) isBoundByEtcd(ahead *queueEntry) bool {
-	if !s.lock(ahead.spec.Name).shown {
-		return false
-	}
-	left := sendBackVisitsMax / len(ahead.waiter.entries)
-	for e := range from(s.queues, ahead) {
-		if e.spec.Name != ahead.spec.Name {
-			break
-		}
-		s.steps++
-		left--
-		if left < 0 || e.waiter.isEtcdKey() && !s.isHeldBack(e.waiter) {
-			return true
-		}
-	}
-	return false
-}
-
 // spare lets a waiter pass the gate at which only a later freeze has stopped it.
 func (s *State) spare(t stop) {
 	w := s.entryOf(t.name, t.turn).waiter

@@ -229,27 +229,6 @@ func (s *State) stopAgain(e *queueEntry, gate string) {
 	s.wakeQueue(e.spec.Name)
 }
 
-// isEtcdKeyPast reports whether an etcd key behind an entry might have passed a gate. It can have
-// while the prefix's waiter was disconnected.
-func (s *State) isEtcdKeyPast(gate string, ahead *queueEntry) bool {
-	name, visits := ahead.spec.Name, 0
-	for e := range from(s.queues, ahead) {
-		if e.spec.Name != name {
-			break
-		}
-		s.steps++
-		visits++
-		if visits > sendBackVisitsMax {
-			return true
-		}
-		if e.waiter.isEtcdKey() { // keys pass gates in order, so the first one decides
-			at := s.gateOf(&e.waiter.request, name)
-			return at == "" || api.IsBelow(at, gate)
-		}
-	}
-	return false
-}
-
 // approach stops a waiter that is about to rejoin its queues at their closed gates.
 func (s *State) approach(w *waiter) {
 	for i := range w.specs {

@@ -62,11 +62,6 @@ func (w *waiter) isEtcdKey() bool { return w.kind == holderKey }
 // ofSession reports whether w waits for the session that sent the acquire.
 func (w *waiter) ofSession() bool { return !w.onBehalf() && !w.isEtcdKey() }
 
-// mayHaveKey reports whether w may wait for a guarded name.
-func (w *waiter) mayHaveKey() bool {
-	return w.ofSession() && w.minHold == 0 && w.converts == 0 && !w.run.isScheduled()
-}
-
 // park appends an acquire to the queues of its names. A non-blocking acquire is parked only to wait
 // for a guarded name's key.
 func (s *State) park(r request, specs []api.LockSpec, wait api.Duration, hash uint64) api.Result {
@@ -159,26 +154,11 @@ func (s *State) enqueue(w *waiter) (position uint32) {
 	return position
 }
 
-// joinLine puts an entry in line, unless it already is.
-func (s *State) joinLine(e *queueEntry) {
-	if _, was := s.lines.ReplaceOrInsert(e); was {
-		return
-	}
-	s.demands.add(e.spec.Name, demand{awaited: int64(e.spec.Permits)})
-	if e.waiter.isFreeze() {
-		s.freezes.ReplaceOrInsert(e)
-	}
-}
-
-// leaveLine takes an entry out of line, if it is in line.
-func (s *State) leaveLine(e *queueEntry) {
-	if _, was := s.lines.Delete(e); !was {
-		return
-	}
-	s.demands.add(e.spec.Name, demand{awaited: -int64(e.spec.Permits)})
-	if e.waiter.isFreeze() {
-		s.freezes.Delete(e)
-	}
+// refuseWaiter ends a wait without a grant.
+func (s *State) refuseWaiter(w *waiter, why api.Status) {
+	s.withdraw(w, why)
+	s.wakeQueues(w)
+	s.endWait(w, api.Result{Status: why})
 }
 
 // withdraw removes a waiter that is not granted from its queues.

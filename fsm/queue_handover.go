@@ -1,9 +1,6 @@
 package fsm
 
-import (
-	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/fsm/internal/ordered"
-)
+import "github.com/lockd-io/lockd/fsm/api"
 
 // A wakeup identifies waiters that might now be grantable: a changed name's queue or, if entered is
 // set, the waits of an owner that now holds the name and can re-enter it.
@@ -66,14 +63,41 @@ func (s *State) grantQueue(name string) {
 	}
 }
 
-// grantReentries grants waiters whose owner now holds the name, wherever they are in the queue.
-func (s *State) grantReentries(m wakeup) {
-	for e := s.ownersWaiter(&m, 0); e != nil; e = s.ownersWaiter(&m, e.waiter.turn) {
-		s.steps++
-		if s.reenters(s.lock(m.name), &m.holder, e.spec.Mode) && s.mayStart(e.waiter) {
-			s.grantWaiter(e.waiter, "", nil)
+// next returns the waiter that can be granted without overtaking another, or nil. Waiters that
+// re-enter the lock are found by updateReentries instead.
+func (s *State) next(l *lock) *waiter {
+	if s.guests.Len() > 0 { //mutant:equivalent >= only a shortcut
+		if guest := s.firstGuest(l); guest != nil && s.grantable(guest) {
+			return guest
 		}
 	}
+	if freeze := s.firstFreeze(l.name); freeze != nil && s.grantable(freeze) {
+		return freeze
+	}
+	if first := s.firstInLine(l); first != nil && s.grantable(first) {
+		return first
+	}
+	return nil
+}
+
+// grantable reports whether a waiter can be granted now. A guarded name is granted only by
+// OpConfirm, unless its owner re-enters it.
+func (s *State) grantable(w *waiter) bool {
+	s.steps += len(w.specs)
+	if s.isEnding(w) || s.disconnectionOf(w.sender) != nil {
+		return false
+	}
+	mayLack := len(w.specs) - w.needed(len(w.specs))
+	for i := range w.specs {
+		spec := &w.specs[i]
+		if admitted, _ := s.checkSpec(&w.request, spec); !admitted || s.needsKey(&w.request, spec) {
+			mayLack--
+			if mayLack < 0 {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // grantWaiter grants w, and wakes its queues except checked, which the caller handles. key is the
@@ -110,44 +134,5 @@ func (s *State) wakeQueue(name string) { s.wakeups = append(s.wakeups, wakeup{na
 func (s *State) wakeQueues(w *waiter) {
 	for i := range w.specs {
 		s.wakeQueue(w.specs[i].Name)
-	}
-}
-
-// wakeOwner makes handOver check the waiters of g's owner for g's name.
-func (s *State) wakeOwner(g *grant) {
-	s.wakeups = append(s.wakeups, wakeup{name: g.name, entered: true, holder: g.holder()})
-}
-
-// ownersWaiter returns the owner's first waiter for the name after a given turn.
-func (s *State) ownersWaiter(m *wakeup, after api.WaiterID) (found *queueEntry) {
-	s.ownersQueue(m.holder, m.name, after, func(e *queueEntry) bool {
-		found = e
-		return false
-	})
-	return found
-}
-
-// ownersQueue visits a holder's entries in a name's queue after a given turn, until visit returns
-// false.
-func (s *State) ownersQueue(h holder, name string, after api.WaiterID, visit func(*queueEntry) bool) {
-	p := &s.probe.outer
-	p.spec.Name = name
-	p.waiter.holder = h
-	p.waiter.turn = after + 1
-	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
-	ordered.AscendFrom(s.ownerQueues, &p.entry, func(e *queueEntry) bool {
-		return e.spec.Name == name && e.waiter.holder == h && visit(e)
-	})
-}
-
-// ownerQueueLess orders by holder, name and turn.
-func ownerQueueLess(a, b *queueEntry) bool {
-	switch v, w := a.waiter, b.waiter; {
-	case v.holder != w.holder:
-		return v.holder.less(&w.holder)
-	case a.spec.Name != b.spec.Name:
-		return a.spec.Name < b.spec.Name //mutant:equivalent <= they differ
-	default:
-		return v.turn < w.turn
 	}
 }

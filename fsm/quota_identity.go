@@ -14,37 +14,9 @@ import (
 // sessionless grant belongs to the identity that acquired it.
 type identity = quota.Identity
 
-// sharedSpansMax is the number of distinct TTLs for which an identity's grants share terms. Each
-// new grant searches them all.
-const sharedSpansMax = 4
-
 // newQuotas returns an empty quota table in which each identity has its own sharedTerms.
 func newQuotas() *quota.Table {
 	return quota.New(func(i *identity) any { return &sharedTerms{untimed: terms{identity: i}} })
-}
-
-// sharedTerms caches the terms of an identity's plain grants, which have at most a deadline. A
-// program uses few distinct TTLs, so the most recent ones cover most grants. It is derived state,
-// which no View reads.
-type sharedTerms struct {
-	untimed terms
-	timed   [sharedSpansMax]*terms
-	oldest  int // index into timed
-}
-
-// withSpan returns the terms of a plain grant. A span of 0 means no deadline.
-func (p *sharedTerms) withSpan(span api.Duration) *terms {
-	if span == 0 {
-		return &p.untimed
-	}
-	for _, t := range &p.timed {
-		if t != nil && t.span == span {
-			return t
-		}
-	}
-	t := &terms{span: span, identity: p.untimed.identity}
-	p.timed[p.oldest], p.oldest = t, (p.oldest+1)%sharedSpansMax
-	return t
 }
 
 // requester returns the identity charged for an acquire whose grant goes to the session to.

@@ -93,6 +93,11 @@ func (s *State) guardConflict(specs []api.LockSpec, self bool) uint32 {
 	return uint32(slices.IndexFunc(specs, func(w api.LockSpec) bool { return !plain && s.guardsSpec(&w) }) + 1)
 }
 
+// mayHaveKey reports whether w may wait for a guarded name.
+func (w *waiter) mayHaveKey() bool {
+	return w.ofSession() && w.minHold == 0 && w.converts == 0 && !w.run.isScheduled()
+}
+
 // needsKey reports whether only OpConfirm can grant a request. The owner of a guarded name can
 // re-enter it immediately.
 func (s *State) needsKey(r *request, w *api.LockSpec) bool {
@@ -221,13 +226,6 @@ func (s *State) turnOf(name string, turn api.WaiterID) (holds []*grant, w *waite
 		w = e.waiter
 	}
 	return holds, w
-}
-
-// refuseWaiter ends a wait without a grant.
-func (s *State) refuseWaiter(w *waiter, why api.Status) {
-	s.withdraw(w, why)
-	s.wakeQueues(w)
-	s.endWait(w, api.Result{Status: why})
 }
 
 // setGuarded replaces the guarded prefixes. Current holders of newly guarded names keep them,

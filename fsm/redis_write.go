@@ -204,6 +204,13 @@ func (s *State) writeKey(w *api.Write) api.Token {
 	return 0
 }
 
+// endValue ends the hold of a Redis key that is getting a new value. The next hold inherits the
+// placeholder, since a new one would sort behind the waiters.
+func (s *State) endValue(g *grant, next holder) {
+	s.movePlaceholder(g.name, g.holder(), 0, holder{next.session, next.kind, next.keptOwner()})
+	s.endGrant(g, api.StatusOK)
+}
+
 // endAfter returns the deadline d from now, or 0 (never) if d is 0.
 func (s *State) endAfter(d api.Duration) api.Instant {
 	if d == 0 {

@@ -107,13 +107,6 @@ func (c *content) SuccessorFloor() api.Token {
 		api.Token(c.lastGrant)*tokensPerGrant, api.Token(c.lastWaiter)*tokensPerGrant)
 }
 
-// nextToken issues a token.
-func (s *State) nextToken() api.Token {
-	//fault:repeated-token skip
-	s.lastToken++ // I3: tokens never repeat and always increase
-	return s.lastToken
-}
-
 // followFloor applies an entry's floor. What it skips was not lost, and a gap for every second
 // would soon evict those that matter. Only a state's first floor passes earlier clusters.
 func (s *State) followFloor(floor api.Token) {

@@ -1,0 +1,62 @@
+package fsm
+
+import "github.com/lockd-io/lockd/fsm/api"
+
+// terms holds a grant's rarely used fields, kept separate because there can be millions of grants.
+// It is immutable.
+type terms struct {
+	key          api.Nonce    // idempotency key of an acquire on behalf of another
+	proof        credential   // Command.Proof; an upgrade keeps it
+	minUntil     api.Instant  // when its MinHold ends; 0 if it has none
+	inheritedMin api.Instant  // the latest MinHold end inherited from ended grants of its hold
+	span         api.Duration // the duration for which until was last set; the client can extend by as much again
+	guard        *guard       // nil unless the name is guarded
+	// former is the grant before an upgrade, or nil.
+	former *former
+	// identity is charged for the grant. Its plain grants share their terms.
+	identity *identity
+	// carried means that it is from a backup, and that its holder has not set its deadline since.
+	carried bool
+}
+
+var noTerms = &terms{}
+
+// keep returns a pointer to terms equal to t, shared if possible.
+func (t terms) keep() *terms {
+	switch {
+	case t == terms{}:
+		return noTerms
+	case t.identity != nil && t == terms{span: t.span, identity: t.identity}:
+		return t.identity.Shared.(*sharedTerms).withSpan(t.span)
+	}
+	kept := t // allocate only on this path
+	return &kept
+}
+
+// sharedSpansMax is the number of distinct TTLs for which an identity's grants share terms. Each
+// new grant searches them all.
+const sharedSpansMax = 4
+
+// sharedTerms caches the terms of an identity's plain grants, which have at most a deadline. A
+// program uses few distinct TTLs, so the most recent ones cover most grants. It is derived state,
+// which no View reads.
+type sharedTerms struct {
+	untimed terms
+	timed   [sharedSpansMax]*terms
+	oldest  int // index into timed
+}
+
+// withSpan returns the terms of a plain grant. A span of 0 means no deadline.
+func (p *sharedTerms) withSpan(span api.Duration) *terms {
+	if span == 0 {
+		return &p.untimed
+	}
+	for _, t := range &p.timed {
+		if t != nil && t.span == span {
+			return t
+		}
+	}
+	t := &terms{span: span, identity: p.untimed.identity}
+	p.timed[p.oldest], p.oldest = t, (p.oldest+1)%sharedSpansMax
+	return t
+}

@@ -1,0 +1,57 @@
+package fsm
+
+import "github.com/lockd-io/lockd/fsm/internal/ordered"
+
+// overtakes reports whether a request would overtake a waiter in the lock's queue.
+func (s *State) overtakes(l *lock, r *request) bool {
+	first := s.firstInLine(l)
+	//fault:queue-jumping false
+	return first != nil && first.before(r)
+}
+
+// firstInLine returns the first waiter that blocks later requests for the lock, or nil: the first
+// in State.lines that does not yield.
+func (s *State) firstInLine(l *lock) (first *waiter) {
+	if l.waiting == 0 {
+		return nil
+	}
+	p, yielding := &s.probe.inner, 0
+	p.spec.Name = l.name
+	p.waiter.turn = 0
+	p.waiter.converts = 1
+	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
+	ordered.AscendFrom(s.lines, &p.entry, func(e *queueEntry) bool {
+		if e.spec.Name != l.name {
+			return false
+		}
+		if yielding < yieldingMax && s.yields(l, e) {
+			yielding, s.steps = yielding+1, s.steps+1
+			return true
+		}
+		first = e.waiter
+		return false
+	})
+	return first
+}
+
+// joinLine puts an entry in line, unless it already is.
+func (s *State) joinLine(e *queueEntry) {
+	if _, was := s.lines.ReplaceOrInsert(e); was {
+		return
+	}
+	s.demands.add(e.spec.Name, demand{awaited: int64(e.spec.Permits)})
+	if e.waiter.isFreeze() {
+		s.freezes.ReplaceOrInsert(e)
+	}
+}
+
+// leaveLine takes an entry out of line, if it is in line.
+func (s *State) leaveLine(e *queueEntry) {
+	if _, was := s.lines.Delete(e); !was {
+		return
+	}
+	s.demands.add(e.spec.Name, demand{awaited: -int64(e.spec.Permits)})
+	if e.waiter.isFreeze() {
+		s.freezes.Delete(e)
+	}
+}
