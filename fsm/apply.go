@@ -29,7 +29,7 @@ func (s *State) Apply(at api.Index, term api.Term, e *Entry) []api.Outcome {
 	s.applied = at
 	s.term = term
 	s.space.Reset()
-	s.quotas.Trim()
+	s.quotas.Trim(s.terms.evict)
 	s.awaited = false
 	s.visitsLeft = deadlockVisitsMax
 	s.unchecked = 0

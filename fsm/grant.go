@@ -71,7 +71,7 @@ func (s *State) grantAll(specs []api.LockSpec, r *request, key *guard, token api
 	if r.minHold > 0 {
 		t.minUntil = s.now.Add(r.minHold)
 	}
-	kept := t.keep()
+	kept := s.terms.keep(t)
 	var rest []byte
 	for i := range specs {
 		g := s.addHold(&specs[i], r, token)

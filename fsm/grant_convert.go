@@ -137,7 +137,7 @@ func (s *State) releaseConverted(ss *session, c *api.Command) {
 		later, changed := *row, *row.terms                                 // row might be in a View
 		changed.inheritedMin = max(changed.inheritedMin, changed.minUntil) // the client did receive the original grant
 		changed.former = nil
-		later.era, later.terms = s.era, changed.keep()
+		later.era, later.terms = s.era, s.terms.keep(changed)
 		s.replaceGrant(&later)
 	}
 }
@@ -169,7 +169,7 @@ func (s *State) exchange(id api.SessionID, old api.GrantID, becomes func(*grant)
 		later.mode = f.mode
 		later.token = f.token
 		later.timer = timer
-		later.terms = changed.keep()
+		later.terms = s.terms.keep(changed)
 		s.noteGrant(api.ChangeEnded, g, api.StatusOK)
 		s.grants.Delete(g)
 		s.grants.ReplaceOrInsert(&later)

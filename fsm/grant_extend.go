@@ -47,7 +47,7 @@ func (s *State) moveEnd(g *grant, until api.Instant, key *guard) api.Instant {
 		later.era = s.era
 		later.until = until
 		later.timer = t
-		later.terms = changed.keep()
+		later.terms = s.terms.keep(changed)
 		s.replaceGrant(&later)
 		s.noteGrant(api.ChangeExtended, &later, api.StatusOK)
 	}

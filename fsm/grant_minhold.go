@@ -34,7 +34,7 @@ func (s *State) keepHold(l *lock, ended *grant, until api.Instant) {
 		name:  ended.name, mode: ended.mode, permits: ended.permits, limit: ended.limit,
 		token: s.newToken(api.ReservedSession, ended.name),
 		since: ended.since,
-		until: until, terms: terms{span: s.spanTo(until), identity: ended.identity}.keep(),
+		until: until, terms: s.terms.keep(terms{span: s.spanTo(until), identity: ended.identity}),
 		timer: s.timers.add(until, timerGrant, uint64(s.lastGrant), api.ReservedSession),
 	}
 	s.grants.ReplaceOrInsert(g)
@@ -54,7 +54,7 @@ func (s *State) leaveMinHold(to *grant, until api.Instant) *grant {
 	}
 	later, changed := *to, *to.terms // to might be in a View
 	changed.inheritedMin = until
-	later.era, later.terms = s.era, changed.keep()
+	later.era, later.terms = s.era, s.terms.keep(changed)
 	s.replaceGrant(&later)
 	return &later
 }

@@ -21,13 +21,24 @@ type terms struct {
 
 var noTerms = &terms{}
 
+// A termsCache lets an identity's grants share their terms. It is derived state, which no View
+// reads.
+type termsCache map[*identity]*sharedTerms
+
+func (c termsCache) evict(i *identity) { delete(c, i) }
+
 // keep returns a pointer to terms equal to t, shared if possible.
-func (t terms) keep() *terms {
+func (c termsCache) keep(t terms) *terms {
 	switch {
 	case t == terms{}:
 		return noTerms
 	case t.identity != nil && t == terms{span: t.span, identity: t.identity}:
-		return t.identity.Shared.(*sharedTerms).withSpan(t.span)
+		shared := c[t.identity]
+		if shared == nil {
+			shared = &sharedTerms{untimed: terms{identity: t.identity}}
+			c[t.identity] = shared
+		}
+		return shared.withSpan(t.span)
 	}
 	kept := t // allocate only on this path
 	return &kept
@@ -38,8 +49,7 @@ func (t terms) keep() *terms {
 const sharedSpansMax = 4
 
 // sharedTerms caches the terms of an identity's plain grants, which have at most a deadline. A
-// program uses few distinct TTLs, so the most recent ones cover most grants. It is derived state,
-// which no View reads.
+// program uses few distinct TTLs, so the most recent ones cover most grants.
 type sharedTerms struct {
 	untimed terms
 	timed   [sharedSpansMax]*terms

@@ -1,25 +1,29 @@
 package fsm
 
 import (
+	"strconv"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
 // Grants share terms only if these are equal, and later grants do not change them.
 func TestSharedTerms(t *testing.T) {
-	quotas := newQuotas()
+	quotas, cache := quota.New(), make(termsCache)
 	a, b := quotas.Identify("a"), quotas.Identify("b")
 	kept := make(map[*terms]terms)
 	for span := range api.Duration(3 * sharedSpansMax) {
 		plain := terms{span: span, identity: a}
-		first := plain.keep()
+		first := cache.keep(plain)
 		for _, want := range []terms{
 			plain, {span: span}, {span: span, identity: b}, {span: span, identity: a, proof: noProof},
 		} {
-			kept[want.keep()] = want
+			kept[cache.keep(want)] = want
 		}
-		if plain.keep() != first {
+		if cache.keep(plain) != first {
 			t.Errorf("two grants with span %d do not share their terms", span)
 		}
 	}
@@ -28,4 +32,18 @@ func TestSharedTerms(t *testing.T) {
 			t.Errorf("terms are %+v, want %+v", *got, want)
 		}
 	}
+}
+
+// Every client address can be an identity, so the cache must not outlive their accounts.
+func TestTermsOfIdleIdentitiesAreEvicted(t *testing.T) {
+	s := New()
+	busy := s.quotas.Identify("busy")
+	s.quotas.Add(busy, quota.Grants, 1)
+	s.terms.keep(terms{identity: busy})
+	for i := range 1000 {
+		s.terms.keep(terms{identity: s.quotas.Identify(strconv.Itoa(i))})
+	}
+	s.Apply(1, 1, &Entry{Term: 1})
+	require.Less(t, len(s.terms), 500)
+	require.Contains(t, s.terms, busy)
 }

@@ -128,9 +128,9 @@ func codeStored[T string | []byte](x *codec.Coder[T], v *stored) {
 }
 
 // codeStoredOf codes a value and its identity.
-func codeStoredOf(x *codec.Coder[[]byte], v *stored) {
+func (ids *identityTable) codeStoredOf(x *codec.Coder[[]byte], v *stored) {
 	codeStored(x, v)
-	codeIdentity(x, &v.identity)
+	ids.codeIdentity(x, &v.identity)
 }
 
 // stored checks I12 for the current values.

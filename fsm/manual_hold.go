@@ -71,7 +71,7 @@ func (s *State) changeManualHold(c *api.Command) api.Result {
 	s.endKey(g)
 	later, changed := *g, *g.terms // g might be in a View
 	changed.key = c.Nonce
-	later.era, later.terms = s.era, changed.keep()
+	later.era, later.terms = s.era, s.terms.keep(changed)
 	s.replaceGrant(&later)
 	s.keys[later.idempotencyKey()] = later.id
 	s.completeManualWaits(name, c.Nonce)

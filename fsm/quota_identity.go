@@ -14,11 +14,6 @@ import (
 // sessionless grant belongs to the identity that acquired it.
 type identity = quota.Identity
 
-// newQuotas returns an empty quota table in which each identity has its own sharedTerms.
-func newQuotas() *quota.Table {
-	return quota.New(func(i *identity) any { return &sharedTerms{untimed: terms{identity: i}} })
-}
-
 // requester returns the identity charged for an acquire whose grant goes to the session to.
 func (s *State) requester(to *session, c *api.Command) *identity {
 	if to.id != api.ReservedSession {
@@ -27,29 +22,36 @@ func (s *State) requester(to *session, c *api.Command) *identity {
 	return s.quotas.Identify(c.Identity)
 }
 
-// An identityTable numbers the identities of a snapshot. It is the Table of the snapshot's coder.
+// An identityTable numbers the identities of a snapshot, and codes the records that refer to them.
 type identityTable struct {
 	positions map[*identity]uint64 // for encoding
 	listed    []*identity          // for decoding
+	terms     termsCache           // for decoding
 }
 
-func identitiesOf(x *codec.Coder[[]byte]) *identityTable { return x.Table.(*identityTable) }
+// numberIdentities returns the table for encoding the view.
+func (v *View) numberIdentities() *identityTable {
+	positions := make(map[*identity]uint64, v.accounts.Len())
+	for a := range v.accounts.Ascend {
+		positions[a.Identity] = uint64(len(positions) + 1)
+	}
+	return &identityTable{positions: positions}
+}
 
 // codeIdentity codes an identity as its 1-based position among a snapshot's accounts. 0 is the
 // reserved identity.
-func codeIdentity(x *codec.Coder[[]byte], i **identity) {
+func (ids *identityTable) codeIdentity(x *codec.Coder[[]byte], i **identity) {
 	n := uint64(0)
 	if !x.Reads && *i != nil {
-		n = identitiesOf(x).positions[*i]
+		n = ids.positions[*i]
 	}
 	codec.Number(x, &n)
 	if !x.Reads || n == 0 {
 		return
 	}
-	listed := identitiesOf(x).listed
-	x.Check(n <= uint64(len(listed)))
+	x.Check(n <= uint64(len(ids.listed)))
 	if !x.Bad {
-		*i = listed[n-1]
+		*i = ids.listed[n-1]
 	}
 }
 

@@ -82,7 +82,7 @@ func (s *State) carry(holds []*carriedHold) {
 		s.own(s.session(api.ReservedSession)) // loadGrant counts in it
 		t := terms{key: h.key, proof: h.proof, span: h.span, identity: s.quotas.Identify(h.identity), carried: true}
 		g := &grant{
-			era: s.era, id: h.id, kind: h.kind, owner: h.owner, token: h.token, since: s.now, terms: t.keep(),
+			era: s.era, id: h.id, kind: h.kind, owner: h.owner, token: h.token, since: s.now, terms: s.terms.keep(t),
 			name: h.spec.Name, mode: h.spec.Mode, permits: h.spec.Permits, limit: h.spec.Limit,
 		}
 		s.loadGrant(g)

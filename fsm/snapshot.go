@@ -74,18 +74,14 @@ type snapshotWriter struct {
 
 // WriteTo writes the canonical snapshot of the view.
 func (v *View) WriteTo(w io.Writer) (int64, error) {
-	return v.write(w, secretCoders{codeSession, codeGrant, codeWaiter, codeJob[[]byte]})
+	ids := v.numberIdentities()
+	return v.write(w, ids, secretCoders{ids.codeSession, ids.codeGrant, ids.codeWaiter, codeJob[[]byte]})
 }
 
-func (v *View) write(w io.Writer, code secretCoders) (int64, error) {
+func (v *View) write(w io.Writer, ids *identityTable, code secretCoders) (int64, error) {
 	sw := &snapshotWriter{w: w}
 	sw.Out = api.AppendFormat(append(sw.Out, snapshotMagic...))
 	write(sw, recordHeader, &v.content, codeContent)
-	positions := make(map[*identity]uint64, v.accounts.Len())
-	for a := range v.accounts.Ascend {
-		positions[a.Identity] = uint64(len(positions) + 1)
-	}
-	sw.Table = &identityTable{positions: positions}
 	writeAll(sw, recordAccount, v.accounts.Ascend, codeAccount)
 	writeAll(sw, recordSession, from(v.sessions, &session{id: api.ReservedSession + 1}), code.session)
 	writeAll(sw, recordEnded, v.ended.Ascend, codeEnded)
@@ -115,13 +111,13 @@ func (v *View) write(w io.Writer, code secretCoders) (int64, error) {
 	}
 	writeAll(sw, recordPostponed, v.backlog.Ascend, codePostponed)
 	writeAll(sw, recordTombstone, v.tombstonesByEnd.Ascend, codeTombstone)
-	writeAll(sw, recordStored, v.stored.Ascend, codeStoredOf)
+	writeAll(sw, recordStored, v.stored.Ascend, ids.codeStoredOf)
 	writeAll(sw, recordJob, v.jobs.Ascend, code.job)
 	writeAll(sw, recordWaitingRun, v.waitingRuns, codeWaitingRun)
 	if v.space != nil {
 		write(sw, recordKeyspace, &v.space.Header, codeHeader)
-		writeAll(sw, recordPair, v.space.Pairs, codePairOf)
-		writeAll(sw, recordLease, v.space.AllLeases, codeLease)
+		writeAll(sw, recordPair, v.space.Pairs, ids.codePairOf)
+		writeAll(sw, recordLease, v.space.AllLeases, ids.codeLease)
 		writeAll(sw, recordCanceledLease, v.space.CanceledLeases, codeCanceledLease)
 		writeAll(sw, recordKeyEvent, func(visit func(*keyspace.Event) bool) { v.space.Events(0, visit) }, codeKeyEvent)
 		writeAll(sw, recordPlaceholder, v.placeholders.Ascend, codePlaceholder)
@@ -191,13 +187,13 @@ func codeContent(x *codec.Coder[[]byte], c *content) {
 	c.upgrade.code(x, c.level)
 }
 
-func codeSession(x *codec.Coder[[]byte], ss *session) {
+func (ids *identityTable) codeSession(x *codec.Coder[[]byte], ss *session) {
 	codec.Number(x, &ss.id)
 	x.Flag(&ss.fenced)
 	x.Bytes(ss.secret[:])
 	api.CodeNonce(x, &ss.nonce)
 	x.Text(&ss.label, api.LabelSizeMax)
-	codeIdentity(x, &ss.identity)
+	ids.codeIdentity(x, &ss.identity)
 	codec.Number(x, &ss.opened)
 	codec.Number(x, &ss.ttl)
 	codec.Number(x, &ss.deadline)
@@ -248,7 +244,7 @@ func codeLock(x *codec.Coder[[]byte], l *lock) {
 	x.Flag(&l.named)
 }
 
-func codeGrant(x *codec.Coder[[]byte], g *grant) {
+func (ids *identityTable) codeGrant(x *codec.Coder[[]byte], g *grant) {
 	codeHolder(x, &g.session, &g.kind, &g.owner)
 	codec.Number(x, &g.id)
 	codec.Number(x, &g.seq)
@@ -259,7 +255,7 @@ func codeGrant(x *codec.Coder[[]byte], g *grant) {
 	codec.Number(x, &g.since)
 	codec.Number(x, &g.until)
 	t := *g.terms
-	codeIdentity(x, &t.identity)
+	ids.codeIdentity(x, &t.identity)
 	api.CodeNonce(x, &t.key)
 	if g.session == api.ReservedSession {
 		codeCredential(x, &t.proof)
@@ -282,13 +278,13 @@ func codeGrant(x *codec.Coder[[]byte], g *grant) {
 		codec.Number(x, &t.former.token)
 	}
 	if x.Reads {
-		g.terms = t.keep()
+		g.terms = ids.terms.keep(t)
 	}
 }
 
-func codeWaiter(x *codec.Coder[[]byte], w *waiter) {
+func (ids *identityTable) codeWaiter(x *codec.Coder[[]byte], w *waiter) {
 	codeHolder(x, &w.session, &w.kind, &w.owner)
-	codeIdentity(x, &w.identity)
+	ids.codeIdentity(x, &w.identity)
 	codec.Number(x, &w.turn)
 	codec.Number(x, &w.sender)
 	codec.Number(x, &w.seq)
@@ -337,13 +333,13 @@ func codeHeader(x *codec.Coder[[]byte], h *keyspace.Header) {
 }
 
 // codePairOf codes a key and its identity.
-func codePairOf(x *codec.Coder[[]byte], p *keyspace.Pair) {
+func (ids *identityTable) codePairOf(x *codec.Coder[[]byte], p *keyspace.Pair) {
 	codePair(x, p)
-	codeIdentity(x, &p.Owner)
+	ids.codeIdentity(x, &p.Owner)
 }
 
-func codeLease(x *codec.Coder[[]byte], l *keyspace.Lease) {
-	codeIdentity(x, &l.Owner)
+func (ids *identityTable) codeLease(x *codec.Coder[[]byte], l *keyspace.Lease) {
+	ids.codeIdentity(x, &l.Owner)
 	codec.Signed(x, &l.ID)
 	codec.Signed(x, &l.TTL)
 	codec.Signed(x, &l.End)

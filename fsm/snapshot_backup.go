@@ -67,43 +67,50 @@ type secretCoders struct {
 func (v *View) WriteBackup(w io.Writer) (int64, error) {
 	public := *v
 	public.tombstonesByEnd = ordered.New(tombstoneLess)
-	return public.write(w, secretCoders{codeBackupSession, v.codeBackupGrant, codeBackupWaiter, v.codeBackupJob})
+	b := backupCoder{ids: v.numberIdentities(), chain: v.chain}
+	return public.write(w, b.ids, secretCoders{b.codeSession, b.codeGrant, b.codeWaiter, b.codeJob})
+}
+
+// A backupCoder encodes records without their credentials.
+type backupCoder struct {
+	ids   *identityTable
+	chain uint64
 }
 
 // salt returns a salt that differs between records, backups and clusters.
-func (v *View) salt(record uint64) uint64 { return codec.Mix(v.chain, record) }
+func (b backupCoder) salt(record uint64) uint64 { return codec.Mix(b.chain, record) }
 
-func codeBackupSession(x *codec.Coder[[]byte], ss *session) {
+func (b backupCoder) codeSession(x *codec.Coder[[]byte], ss *session) {
 	public := *ss
 	//fault:backup-has-secrets skip
 	public.secret = api.Secret{}
 	public.nonce = api.Nonce{Lo: uint64(ss.id)}
 	//fault:backup-has-command-hashes skip
 	public.window = window{}
-	codeSession(x, &public)
+	b.ids.codeSession(x, &public)
 }
 
-func codeBackupWaiter(x *codec.Coder[[]byte], w *waiter) {
+func (b backupCoder) codeWaiter(x *codec.Coder[[]byte], w *waiter) {
 	public := *w
 	public.proof, public.hash = 0, 0
-	codeWaiter(x, &public)
+	b.ids.codeWaiter(x, &public)
 }
 
-func (v *View) codeBackupGrant(x *codec.Coder[[]byte], g *grant) {
+func (b backupCoder) codeGrant(x *codec.Coder[[]byte], g *grant) {
 	public, t := *g, *g.terms
 	//fault:backup-has-proofs skip
-	t.proof = t.proof.hashed(v.salt(uint64(g.id)))
+	t.proof = t.proof.hashed(b.salt(uint64(g.id)))
 	public.terms = &t
-	codeGrant(x, &public)
+	b.ids.codeGrant(x, &public)
 }
 
-func (v *View) codeBackupJob(x *codec.Coder[[]byte], j *jobRecord) {
+func (b backupCoder) codeJob(x *codec.Coder[[]byte], j *jobRecord) {
 	public := *j
 	public.Runs = slices.Clone(j.Runs)
 	for i, r := range j.Runs {
 		run := *r
 		//fault:backup-has-run-proofs skip
-		run.proof = run.proof.hashed(v.salt(uint64(r.Token)))
+		run.proof = run.proof.hashed(b.salt(uint64(r.Token)))
 		public.Runs[i] = &run
 	}
 	codeJob(x, &public)

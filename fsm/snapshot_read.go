@@ -67,13 +67,14 @@ func Restore(from io.Reader) (*State, error) {
 	if err := api.CheckEncodedFormat(magic[len(snapshotMagic):]); err != nil {
 		return nil, err
 	}
-	s, known := New(), new(identityTable)
+	s := New()
+	ids := &identityTable{terms: s.terms}
 	for {
 		kind, body, err := sr.record()
 		if err != nil {
 			return nil, err
 		}
-		x := &codec.Coder[[]byte]{In: body, Reads: true, Table: known}
+		x := &codec.Coder[[]byte]{In: body, Reads: true}
 		if kind == recordEnd {
 			if err := sr.finish(x); err != nil {
 				return nil, err
@@ -84,7 +85,7 @@ func Restore(from io.Reader) (*State, error) {
 			level > api.LevelLatest {
 			return nil, errLevel(level)
 		}
-		if (kind == recordHeader) != (sr.count == 1) || !s.load(kind, x) || x.Bad || len(x.In) > 0 {
+		if (kind == recordHeader) != (sr.count == 1) || !s.load(kind, x, ids) || x.Bad || len(x.In) > 0 {
 			return nil, fmt.Errorf("%w: snapshot record %d of kind %d", api.ErrCorrupt, sr.count, kind)
 		}
 	}
@@ -114,7 +115,7 @@ func (sr *snapshotReader) finish(x *codec.Coder[[]byte]) error {
 
 // load adds one record to the state. It returns false if the record contradicts earlier ones, and
 // sets x.Bad if the record is malformed.
-func (s *State) load(kind byte, x *codec.Coder[[]byte]) bool {
+func (s *State) load(kind byte, x *codec.Coder[[]byte], ids *identityTable) bool {
 	switch kind {
 	case recordHeader:
 		codeContent(x, &s.content)
@@ -125,10 +126,9 @@ func (s *State) load(kind byte, x *codec.Coder[[]byte]) bool {
 		s.gaps = *read(x, codeGaps)
 		return len(s.gaps) > 0 && s.gaps[len(s.gaps)-1].To <= s.lastToken
 	case recordSession:
-		return s.loadSession(read(x, codeSession))
+		return s.loadSession(read(x, ids.codeSession))
 	case recordAccount:
-		known := identitiesOf(x)
-		known.listed = append(known.listed, s.quotas.Identify(read(x, codeAccount).Identity.Title()))
+		ids.listed = append(ids.listed, s.quotas.Identify(read(x, codeAccount).Identity.Title()))
 		return true
 	case recordLock, recordDormantLock:
 		return s.loadLock(read(x, codeLock), kind == recordDormantLock)
@@ -136,10 +136,10 @@ func (s *State) load(kind byte, x *codec.Coder[[]byte]) bool {
 		return !s.addStop(*read(x, codeStop))
 	case recordGrant:
 		g := &grant{terms: noTerms}
-		codeGrant(x, g)
+		ids.codeGrant(x, g)
 		return s.loadGrant(g)
 	case recordWaiter:
-		return s.loadWaiter(read(x, codeWaiter))
+		return s.loadWaiter(read(x, ids.codeWaiter))
 	case recordGuest:
 		return s.loadGuest(read(x, codeGuest))
 	case recordManualWaiter:
@@ -172,24 +172,24 @@ func (s *State) load(kind byte, x *codec.Coder[[]byte]) bool {
 		p := read(x, codePostponed)
 		return !s.addPostponed(p)
 	case recordStored:
-		return !s.putStored(read(x, codeStoredOf))
+		return !s.putStored(read(x, ids.codeStoredOf))
 	case recordJob:
 		return s.loadJob(read(x, codeJob))
 	case recordWaitingRun:
 		return s.loadWaitingRun(read(x, codeWaitingRun))
 	}
-	return s.loadKeyspace(kind, x)
+	return s.loadKeyspace(kind, x, ids)
 }
 
 // loadKeyspace is load for the records of the keyspace.
-func (s *State) loadKeyspace(kind byte, x *codec.Coder[[]byte]) bool {
+func (s *State) loadKeyspace(kind byte, x *codec.Coder[[]byte], ids *identityTable) bool {
 	switch kind {
 	case recordKeyspace:
-		return s.space.Load(*read(x, codeHeader))
+		return s.space.LoadHeader(*read(x, codeHeader))
 	case recordPair:
-		return s.space.Load(read(x, codePairOf))
+		return s.space.LoadPair(read(x, ids.codePairOf))
 	case recordLease:
-		return s.space.Load(read(x, codeLease))
+		return s.space.LoadLease(read(x, ids.codeLease))
 	case recordCanceledLease:
 		return s.space.Cancel(read(x, codeCanceledLease).ID)
 	case recordKeyEvent:
@@ -197,7 +197,7 @@ func (s *State) loadKeyspace(kind byte, x *codec.Coder[[]byte]) bool {
 		if e.Pair != nil {
 			e.Pair = s.space.Shared(e.Pair)
 		}
-		return s.space.Load(e)
+		return s.space.LoadEvent(e)
 	case recordPlaceholder:
 		_, twice := s.placeholders.ReplaceOrInsert(read(x, codePlaceholder))
 		return !twice

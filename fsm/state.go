@@ -25,6 +25,7 @@ type State struct {
 	era         uint64
 	lastStamped api.Index // see LastStamped
 	quotas      *quota.Table
+	terms       termsCache
 	timers      timerHeap
 	sessionByID map[api.SessionID]*session     // index of sessions: a search there misses the cache at each step
 	opens       map[api.Nonce]api.SessionID    // nonces of open sessions
@@ -182,7 +183,8 @@ func NewAt(level api.Level) *State {
 		jobIndex:    newJobIndex(),
 		recallIndex: newRecallIndex(),
 		budget:      standardSteps,
-		quotas:      newQuotas(),
+		quotas:      quota.New(),
+		terms:       make(termsCache),
 		tombstones:  make(map[idempotencyKey]*tombstone),
 		postponed:   make(map[wakeup]bool),
 		sessionByID: make(map[api.SessionID]*session),

@@ -6,6 +6,7 @@ import (
 )
 
 // A keyspace snapshot is a Header followed by the pairs, leases and history, each in key order.
+// To restore one, pass each record to its Load method, and then call Check.
 
 // A Header holds the keyspace's scalar fields.
 type Header struct {
@@ -19,37 +20,41 @@ func (d *data) Pairs(visit func(*Pair) bool) { d.pairs.Ascend(visit) }
 // AllLeases visits all leases until visit returns false.
 func (v *View) AllLeases(visit func(*Lease) bool) { v.leases.Ascend(visit) }
 
-// Load adds a snapshot's header, pair, lease or event to the state. It returns false if the record
-// is invalid or contradicts earlier ones. The header must come first, and pairs before events. Call
-// Check after the last record.
-func (s *State) Load(record any) bool {
-	switch r := record.(type) {
-	case Header:
-		first := s.Unused()
-		s.Header = r
-		return first && r.Dropped >= 0 && r.Resumed >= 0
-	case *Pair:
-		_, twice := s.pairs.ReplaceOrInsert(r)
-		if !twice {
-			s.noteCreation(r, 1)
-		}
-		s.charge(r, 1)
-		s.attach(r)
-		return !twice && r.isValid()
-	case *Lease:
-		known := s.lease(r.ID) != nil
-		s.addLease(r)
-		return !known && r.ID != 0 && r.TTL >= TTLMin && r.TTL <= TTLMax && r.Noted >= 0 && r.End >= 0
-	case *Event:
-		if !r.isValid() {
-			return false
-		}
-		last, any := s.events.Max()
-		s.events.ReplaceOrInsert(r)
-		s.eventBytes += r.size()
-		return !any || last.Revision < r.Revision && r.Order == 0 || last.Revision == r.Revision && last.Order+1 == r.Order
+// LoadHeader restores a snapshot's header, which must come first. It reports whether that is valid.
+func (s *State) LoadHeader(h Header) bool {
+	first := s.Unused()
+	s.Header = h
+	return first && h.Dropped >= 0 && h.Resumed >= 0
+}
+
+// LoadPair adds a snapshot's pair, and reports whether it is valid and new.
+func (s *State) LoadPair(p *Pair) bool {
+	_, twice := s.pairs.ReplaceOrInsert(p)
+	if !twice {
+		s.noteCreation(p, 1)
 	}
-	return false
+	s.charge(p, 1)
+	s.attach(p)
+	return !twice && p.isValid()
+}
+
+// LoadLease adds a snapshot's lease, and reports whether it is valid and new.
+func (s *State) LoadLease(l *Lease) bool {
+	known := s.lease(l.ID) != nil
+	s.addLease(l)
+	return !known && l.ID != 0 && l.TTL >= TTLMin && l.TTL <= TTLMax && l.Noted >= 0 && l.End >= 0
+}
+
+// LoadEvent adds a snapshot's event, after all pairs. It reports whether it is valid and in order.
+func (s *State) LoadEvent(e *Event) bool {
+	if !e.isValid() {
+		return false
+	}
+	last, found := s.events.Max()
+	s.events.ReplaceOrInsert(e)
+	s.eventBytes += e.size()
+	return !found || last.Revision < e.Revision && e.Order == 0 ||
+		last.Revision == e.Revision && last.Order+1 == e.Order
 }
 
 func (p *Pair) isValid() bool {
@@ -64,7 +69,7 @@ func (e *Event) isValid() bool {
 }
 
 // Check returns an error if the keyspace is inconsistent. latest is the current revision. It walks
-// the whole state, and is meant for tests and for use after Load.
+// the whole state, and is meant for tests and for use after loading a snapshot.
 func (s *State) Check(latest Revision) error {
 	attached, events := 0, 0
 	for p := range s.pairs.Ascend {

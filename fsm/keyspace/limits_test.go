@@ -121,10 +121,10 @@ func TestNumbers(t *testing.T) {
 	*c = 1
 	key := func(i int) string { return strconv.Itoa(10_000_000 + i) } // in order, which loads fastest
 	for i := range quota.PairsMax {
-		s.Load(&Pair{Key: key(i), Created: 1, Modified: 1, Version: 1})
+		s.LoadPair(&Pair{Key: key(i), Created: 1, Modified: 1, Version: 1})
 	}
 	for i := range quota.LeasesMax {
-		s.Load(&Lease{ID: LeaseID(i + 1), TTL: 60})
+		s.LoadLease(&Lease{ID: LeaseID(i + 1), TTL: 60})
 	}
 	want(t, s, c, then(put("x", "", 0)), Full, "etcd clients' keys: 1048576")
 	want(t, s, c, then(put(key(1), "again", 0)), OK, "")

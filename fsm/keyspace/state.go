@@ -72,7 +72,7 @@ func (d *data) own() *probes {
 }
 
 // New returns an empty keyspace.
-func New() *State { return NewWith(quota.New(nil)) }
+func New() *State { return NewWith(quota.New()) }
 
 // NewWith returns an empty keyspace that charges identities in the given table.
 func NewWith(quotas *Quotas) *State {

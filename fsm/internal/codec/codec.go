@@ -16,8 +16,6 @@ type Coder[T string | []byte] struct {
 	Out   []byte
 	Reads bool
 	Bad   bool
-	// Table is the caller's own data, for a format whose values refer to earlier ones.
-	Table any
 }
 
 func (x *Coder[T]) fail() { x.In, x.Bad = x.In[:0], true }

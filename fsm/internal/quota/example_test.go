@@ -8,7 +8,7 @@ import (
 
 // A client's quota shrinks as other clients use more, but a greedy one cannot lock it out.
 func Example() {
-	table := quota.New(nil)
+	table := quota.New()
 	table.Add(table.Identify("greedy"), quota.Jobs, quota.Share(0, quota.JobsMax))
 
 	excess, ok := table.Check(table.Identify("greedy"), quota.Jobs, 1)

@@ -47,9 +47,7 @@ const (
 // An Identity is the party charged for a request: the client's name in the policy, or its address.
 // A million grants can share one Identity.
 type Identity struct {
-	Name string
-	// Shared is the caller's own data for the identity: see New.
-	Shared  any
+	Name    string
 	account *Account // the latest version, private to the Table; nil if never used
 }
 
@@ -83,17 +81,16 @@ type Table struct {
 	total    Use // including the reserved identity
 	accounts Accounts
 	era      uint64
-	share    func(*Identity) any
 
 	byName map[string]*Identity // never iterated
 	idle   []*Identity          // oldest first; some might be in use again
 }
 
-// New returns an empty table. share, if not nil, creates each identity's Shared.
-func New(share func(*Identity) any) *Table {
+// New returns an empty table.
+func New() *Table {
 	return &Table{
 		accounts: ordered.New(func(a, b *Account) bool { return a.Identity.Name < b.Identity.Name }),
-		byName:   make(map[string]*Identity), share: share,
+		byName:   make(map[string]*Identity),
 	}
 }
 
@@ -107,9 +104,6 @@ func (t *Table) Identify(name string) *Identity {
 		return i
 	}
 	i := &Identity{Name: string([]byte(name))}
-	if t.share != nil {
-		i.Shared = t.share(i)
-	}
 	//fault:identity-has-two-objects skip
 	t.byName[i.Name] = i
 	t.idle = append(t.idle, i)
@@ -146,15 +140,18 @@ func (t *Table) Add(i *Identity, r Resource, n int) {
 }
 
 // Trim forgets identities that use nothing, apart from the most recent. The caller must not keep
-// such an identity across the call.
-func (t *Table) Trim() {
+// such an identity across the call, except in a cache from which evict removes it.
+func (t *Table) Trim(evict func(*Identity)) {
 	if len(t.idle) < idleMax {
 		return
 	}
 	oldest := len(t.idle) - idleMax/2
 	for _, i := range t.idle[:oldest] {
-		isUnused := i.account == nil || i.account.Use == Use{}
-		if isUnused && t.byName[i.Name] == i { // the list can have an identity twice, or its predecessor
+		if i.account != nil && i.account.Use != (Use{}) {
+			continue
+		}
+		evict(i)
+		if t.byName[i.Name] == i { // the list can have an identity twice, or its predecessor
 			delete(t.byName, i.Name)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 // TestGreedy: whatever greedy identities take in turn, a modest one gets what it needs.
 func TestGreedy(t *testing.T) {
 	for r := range resources {
-		q, most := New(nil), 0
+		q, most := New(), 0
 		for n := range 1000 {
 			greedy := q.Identify(fmt.Sprint("greedy", n))
 			share := Share(q.Total(r), limits[r].max)
@@ -42,13 +42,13 @@ func TestGreedy(t *testing.T) {
 // TestAccounts: an account is there as long as its identity has something, and a clone of the
 // accounts does not change.
 func TestAccounts(t *testing.T) {
-	q := New(func(i *Identity) any { return i.Name })
+	q := New()
 	a := q.Identify("a")
 	q.Add(a, Sessions, 2)
 	before := q.Accounts()
 	q.Add(a, Sessions, -1)
 	q.Add(a, Waiters, 1)
-	if old, _ := before.Min(); old.Use != (Use{Sessions: 2}) || a.Shared != "a" {
+	if old, _ := before.Min(); old.Use != (Use{Sessions: 2}) {
 		t.Errorf("a clone has changed: %+v", old)
 	}
 	if q.Identify("a") != a {
@@ -61,7 +61,7 @@ func TestAccounts(t *testing.T) {
 		q.Add(i, Grants, 1)
 		q.Add(i, Grants, -1)
 		q.Identify(fmt.Sprint("rejected", n))
-		q.Trim()
+		q.Trim(func(*Identity) {})
 	}
 	if len(q.byName) > idleMax || q.accounts.Len() > 0 || q.total != (Use{}) {
 		t.Errorf("%d identities are remembered, and %d have accounts: %v", len(q.byName), q.accounts.Len(), q.total)
