@@ -32,7 +32,7 @@ const turnLast = api.WaiterID(1<<64 - 1)
 
 // before reports whether r is ahead of o in a queue.
 func (r *request) before(o *request) bool {
-	if first := r.converts != 0; first != (o.converts != 0) {
+	if first := r.isConversion(); first != o.isConversion() {
 		return first
 	}
 	return r.turn < o.turn
@@ -159,19 +159,19 @@ func (s *State) checkWait(ss *session, r *request, c *api.Command, blocked int) 
 
 // checkSpec reports whether one name can be granted to a request now. A nonzero refusal says why it
 // never can.
-func (s *State) checkSpec(r *request, w *api.LockSpec) (admitted bool, refusal api.Result) {
-	l := s.lock(w.Name)
+func (s *State) checkSpec(r *request, spec *api.LockSpec) (admitted bool, refusal api.Result) {
+	l := s.lock(spec.Name)
 	if l == nil {
-		return s.clearsPrefixes(r, w), api.Result{}
+		return s.clearsPrefixes(r, spec), api.Result{}
 	}
-	if refusal := l.conflict(w, s.externalStore); refusal.Status != 0 {
+	if refusal := l.conflict(spec, s.externalStore); refusal.Status != 0 {
 		return false, refusal
 	}
 	if g := s.ownHold(l, &r.holder); g != nil {
-		if r.converts != 0 {
-			return s.converts(l, g, w.Mode), api.Result{}
+		if r.isConversion() {
+			return s.converts(l, g, spec.Mode), api.Result{}
 		}
-		if g.mode != w.Mode {
+		if g.mode != spec.Mode {
 			return false, api.Result{Status: api.StatusModeConflict}
 		}
 		if n := g.depth(); n >= api.ReentryMax {
@@ -179,13 +179,13 @@ func (s *State) checkSpec(r *request, w *api.LockSpec) (admitted bool, refusal a
 		}
 		return true, api.Result{}
 	}
-	if r.mayBeGuest(w) && r.presents(l.value()) {
+	if r.mayBeGuest(spec) && r.presents(l.value()) {
 		return s.admitsGuest(l, r), api.Result{}
 	}
 	if freeze := s.firstFreeze(l.name); freeze != nil {
 		return freeze.turn == r.turn && l.holds == 0 && s.isClearBelow(l.name, 0), api.Result{}
 	}
-	return l.fits(w.Mode, w.Permits, w.Limit) && !s.overtakes(l, r) && s.clearsPrefixes(r, w), api.Result{}
+	return l.fits(spec.Mode, spec.Permits, spec.Limit) && !s.overtakes(l, r) && s.clearsPrefixes(r, spec), api.Result{}
 }
 
 // needed returns how many of its names the request requires, given their total.

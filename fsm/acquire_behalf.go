@@ -105,9 +105,9 @@ func (s *State) endKey(g *grant) {
 	}
 }
 
-func rowNamed(rows []*grant, w *api.LockSpec) *grant {
+func rowNamed(rows []*grant, spec *api.LockSpec) *grant {
 	for _, row := range rows {
-		if row.name == w.Name && row.mode == w.Mode && row.permits == w.Permits {
+		if row.name == spec.Name && row.mode == spec.Mode && row.permits == spec.Permits {
 			return row
 		}
 	}

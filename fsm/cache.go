@@ -94,3 +94,7 @@ func (s *State) wakeWatched() {
 		}
 	}
 }
+
+// isReturnedOnRecall reports whether a grant ends even while its owner waits for another lock. A
+// client returns an unused cached grant in the background.
+func (s *State) isReturnedOnRecall(g *grant) bool { return s.listenerOf(g).isCached() }

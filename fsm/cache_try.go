@@ -48,43 +48,43 @@ func (s *State) mayYetBeGranted(r *request, specs []api.LockSpec, scan int) bool
 
 // dependsOnRecall reports whether an unavailable name might become available to a try just because
 // cached grants are returned, and earlier tries fail.
-func (s *State) dependsOnRecall(r *request, w *api.LockSpec, scan int) bool {
-	l := s.lock(w.Name)
-	if l != nil && r.mayBeGuest(w) && r.presents(l.value()) {
+func (s *State) dependsOnRecall(r *request, spec *api.LockSpec, scan int) bool {
+	l := s.lock(spec.Name)
+	if l != nil && r.mayBeGuest(spec) && r.presents(l.value()) {
 		first := s.firstGuest(l)
 		return l.holds == 1 && first != nil && first.awaitsRecall
 	}
-	if s.firstFreeze(w.Name) != nil {
+	if s.firstFreeze(spec.Name) != nil {
 		return false
 	}
-	if l != nil && w.Kind == api.KindPrefix && s.overtakes(l, r) {
+	if l != nil && spec.Kind == api.KindPrefix && s.overtakes(l, r) {
 		scan = 1 // the first in line checks them
 	}
-	gate := s.gateOf(r, w.Name)
-	if gate != "" && s.staysClosed(gate, r) || w.Kind == api.KindPrefix && s.isInUseBelow(w.Name, scan) {
+	gate := s.gateOf(r, spec.Name)
+	if gate != "" && s.staysClosed(gate, r) || spec.Kind == api.KindPrefix && s.isInUseBelow(spec.Name, scan) {
 		return false
 	}
-	undecided := gate != "" || w.Kind == api.KindPrefix
+	undecided := gate != "" || spec.Kind == api.KindPrefix
 	if l == nil {
 		return undecided
 	}
 	switch first := s.firstInLine(l); {
 	case first == nil || !first.before(r):
-	case first.awaitsRecall, w.Mode != api.Exclusive && s.grantable(first): // it might leave room
+	case first.awaitsRecall, spec.Mode != api.Exclusive && s.grantable(first): // it might leave room
 		undecided = true
-	case w.Mode != api.Shared || l.mode != api.Exclusive:
+	case spec.Mode != api.Shared || l.mode != api.Exclusive:
 		// Only a reader can share the lock with an ordinary waiter, and only if that waits for a
 		// writer.
 		return false
 	}
 	ordinary := l.holds - l.cached
 	switch {
-	case undecided && l.fits(w.Mode, w.Permits, w.Limit):
+	case undecided && l.fits(spec.Mode, spec.Permits, spec.Limit):
 		return true
-	case r.converts != 0:
+	case r.isConversion():
 		return l.cached > 0 && ordinary == 1
 	default:
-		return l.cached > 0 && (ordinary == 0 || w.Mode == api.Shared && l.mode == api.Shared)
+		return l.cached > 0 && (ordinary == 0 || spec.Mode == api.Shared && l.mode == api.Shared)
 	}
 }
 
@@ -190,4 +190,4 @@ func (s *State) indexTry(w *waiter) {
 func (s *State) isTransient(w *waiter) bool { return w.awaitsRecall || s.isEnding(w) }
 
 // isTryingConversion reports whether a waiter is a try at the head of its queues.
-func (w *waiter) isTryingConversion() bool { return w.awaitsRecall && w.converts != 0 }
+func (w *waiter) isTryingConversion() bool { return w.awaitsRecall && w.isConversion() }

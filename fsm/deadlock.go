@@ -11,9 +11,7 @@ import (
 // own holder.
 //
 // The search assumes that a waiting holder keeps its grants, and that every other holder eventually
-// releases them. It simulates those releases, grants what becomes free by the queue rules, and
-// repeats until nothing changes. Any request still waiting then would wait forever. Each step only
-// adds grants, so the result does not depend on the order of the steps.
+// releases them. It simulates which waiters are then granted: see deadlock_search.go.
 //
 // The new request is rejected if it is stuck in that simulation, but is granted in a second one in
 // which its own holder releases everything. Exactly one request is therefore rejected per deadlock:
@@ -54,7 +52,7 @@ func nestedLess(a, b nestedWait) bool {
 // deadlock reports whether queuing a request would close a cycle. Without Command.Detect, it finds
 // only competing upgrades. cycle is nil if the budget ran out while tracing it.
 func (s *State) deadlock(r *request, c *api.Command, blocked bool) (cycle []api.Link, closes bool) {
-	if r.converts != 0 {
+	if r.isConversion() {
 		cycle = s.upgradeCycle(r, c.Specs)
 		if cycle != nil {
 			return cycle, true
@@ -88,7 +86,7 @@ func (s *State) encloses(within []api.GrantRef, specs []api.LockSpec) bool {
 		}
 		for _, g := range s.namesOf(ref.Session, ref.Grant) {
 			s.visitsLeft--
-			if slices.ContainsFunc(specs, func(w api.LockSpec) bool { return w.Name == g.name || w.Covers(g.name) }) {
+			if slices.ContainsFunc(specs, func(spec api.LockSpec) bool { return spec.Name == g.name || spec.Covers(g.name) }) {
 				return true
 			}
 		}
@@ -118,7 +116,7 @@ func (s *State) closesCycle(r request, specs []api.LockSpec) (cycle []api.Link, 
 	plain := *w
 	plain.converts = 0
 	asks := []*waiter{&plain}
-	if r.converts != 0 {
+	if r.isConversion() {
 		asks = append(asks, w)
 	}
 	for _, as := range asks {
@@ -174,7 +172,7 @@ func (s *State) mayCloseCycle(r *request, specs []api.LockSpec) bool {
 	check := func(g *grant) {
 		s.visitsLeft--
 		may = may || s.lock(g.name).waiting > 0 ||
-			slices.ContainsFunc(specs, func(w api.LockSpec) bool { return w.Name == g.name }) || s.mayObstruct(g.name, specs)
+			slices.ContainsFunc(specs, func(spec api.LockSpec) bool { return spec.Name == g.name }) || s.mayObstruct(g.name, specs)
 	}
 	for g := range from(s.grants, &grant{session: r.session}) {
 		seen++

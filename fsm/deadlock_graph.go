@@ -147,7 +147,7 @@ func (g *waitGraph) isBlocked(w *waiter, spec *api.LockSpec) bool {
 	switch {
 	case g.s.reenters(l, &w.holder, spec.Mode):
 		return false
-	case w.converts != 0:
+	case w.isConversion():
 		return g.isHeld(l, spec, w.converts)
 	case w.mayBeGuest(spec) && w.presents(l.value()):
 		first := g.s.firstGuest(l)
@@ -259,8 +259,7 @@ func (g *waitGraph) isKeptByRecent(spec *api.LockSpec, except api.GrantID) (kept
 	return kept
 }
 
-// isKept reports whether a stuck waiter is nested in a grant, or has the same owner. A client
-// returns an unused cached grant whatever its owner waits for.
+// isKept reports whether a stuck waiter is nested in a grant, or has the same owner.
 func (g *waitGraph) isKept(hold *grant) (kept bool) {
 	g.s.steps++
 	if g.s.session(hold.session) == nil {
@@ -274,7 +273,7 @@ func (g *waitGraph) isKept(hold *grant) (kept bool) {
 	if !kept && hold.former != nil { // moveNested might have run out of budget
 		g.s.waitsWithin(api.GrantRef{Session: hold.session, Grant: hold.former.id}, visit)
 	}
-	if !kept && !g.s.listenerOf(hold).isCached() {
+	if !kept && !g.s.isReturnedOnRecall(hold) {
 		owner := hold.holder()
 		g.s.waitsOf(&owner, visit)
 	}

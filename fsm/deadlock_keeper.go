@@ -6,66 +6,74 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// ends reports whether a grant will be released. If not, its name is rescanned when the wait that
-// keeps it held is granted.
-func (f *deadlockSearch) ends(g *grant, name string) bool {
-	return f.waitsForHolder(g, name) == nil && f.waitsForNested(g.ref(), name) == nil
+// A grant's keeper is a blocked waiter that keeps it from being released: one with the same holder,
+// or one that is nested in the grant. These are the edges from holds to waiters that a
+// deadlockSearch follows. Each function takes the name whose scan relies on its result, and has
+// that name rescanned if the keeper is granted.
+
+// keeperOf returns a keeper of a grant, or nil if the grant will be released.
+func (d *deadlockSearch) keeperOf(g *grant, name string) *waiter {
+	if w := d.ownKeeper(g, name); w != nil {
+		return w
+	}
+	return d.nestedKeeper(g.ref(), name)
 }
 
-// waitsForHolder returns a waiter that blocks a grant's holder, or nil. A client returns an unused
-// cached grant whatever its owner waits for.
-func (f *deadlockSearch) waitsForHolder(g *grant, name string) *waiter {
-	if f.s.listenerOf(g).isCached() {
+// ownKeeper returns a keeper with the same holder as the grant, or nil.
+func (d *deadlockSearch) ownKeeper(g *grant, name string) *waiter {
+	if d.s.isReturnedOnRecall(g) {
 		return nil
 	}
 	h := g.holder()
-	return f.waitsFor(&h, name)
+	return d.blockedWaitOf(&h, name)
 }
 
-// waitsFor returns a waiter that blocks a holder, or nil.
-func (f *deadlockSearch) waitsFor(h *holder, name string) (blocked *waiter) {
-	if h.kind == holderValue || h.kind == holderNobody {
-		return nil // these never wait
+// blockedWaitOf returns one of a holder's blocked waiters, or nil.
+func (d *deadlockSearch) blockedWaitOf(h *holder, name string) (blocked *waiter) {
+	if !h.canWait() {
+		return nil
 	}
-	if f.asked.holder == *h && f.isBlocked(f.asked, name) {
-		return f.asked
+	if d.asked.holder == *h && d.isBlocked(d.asked, name) {
+		return d.asked
 	}
-	f.s.waitsOf(h, func(w *waiter) bool {
-		f.s.visitsLeft--
-		if f.isBlocked(w, name) {
+	d.s.waitsOf(h, func(w *waiter) bool {
+		d.s.visitsLeft--
+		if d.isBlocked(w, name) {
 			blocked = w
 		}
-		return blocked == nil && f.s.visitsLeft > 0
+		return blocked == nil && d.s.visitsLeft > 0
 	})
 	return blocked
 }
 
-// waitsForNested returns a blocked waiter that is nested in a grant and so keeps it held, or nil.
-func (f *deadlockSearch) waitsForNested(ref api.GrantRef, name string) (blocked *waiter) {
-	if slices.Contains(f.asked.within, ref) && f.isBlocked(f.asked, name) {
-		return f.asked
+// nestedKeeper returns a keeper that is nested in the grant, or nil.
+func (d *deadlockSearch) nestedKeeper(ref api.GrantRef, name string) (blocked *waiter) {
+	if slices.Contains(d.asked.within, ref) && d.isBlocked(d.asked, name) {
+		return d.asked
 	}
-	f.s.waitsWithin(ref, func(w *waiter) bool {
-		f.s.visitsLeft--
-		if f.isBlocked(w, name) {
+	d.s.waitsWithin(ref, func(w *waiter) bool {
+		d.s.visitsLeft--
+		if d.isBlocked(w, name) {
 			blocked = w
 		}
-		return blocked == nil && f.s.visitsLeft > 0
+		return blocked == nil && d.s.visitsLeft > 0
 	})
 	return blocked
 }
 
-func (f *deadlockSearch) isBlocked(w *waiter, name string) bool {
-	if w == f.asked && f.free {
+// isBlocked reports whether the search has not granted a waiter so far. Until the search is
+// complete, asking also makes the waiter part of it.
+func (d *deadlockSearch) isBlocked(w *waiter, name string) bool {
+	if w == d.asked && d.assumeReleased {
 		return false
 	}
-	if f.known {
-		p := f.waiters[w]
-		return p != nil && p.granted == 0
+	if d.known {
+		state := d.waiters[w]
+		return state != nil && state.granted == 0
 	}
-	p := f.state(w)
-	if p.granted == 0 {
-		p.block(name)
+	state := d.stateOf(w)
+	if state.granted == 0 {
+		state.block(name)
 	}
-	return p.granted == 0
+	return state.granted == 0
 }

@@ -17,10 +17,24 @@ type obstacle struct {
 	entry *queueEntry // if hold is nil
 }
 
+// staysAtGate reports whether a waiter is stopped at a gate for the whole of a walk. In the second
+// walk, it passes if all obstacles there end.
+func (d *deadlockSearch) staysAtGate(scan *queueScan, w *waiter) bool {
+	if d.gateOf(w, scan.name) == "" {
+		return false
+	}
+	return !scan.isSecond || d.anyObstacleAbove(w, scan.name, d.hasKeeper(scan.name))
+}
+
+// isBlockedBelow reports whether a waiter wants a prefix below which an obstacle stays in place.
+func (d *deadlockSearch) isBlockedBelow(w *waiter, spec *api.LockSpec) bool {
+	return d.anyObstacleBelow(w, spec, d.hasKeeper(spec.Name))
+}
+
 // mayObstruct reports whether a hold of a name can be an obstacle to any request, including a new
 // one for specs.
 func (s *State) mayObstruct(name string, specs []api.LockSpec) bool {
-	if slices.ContainsFunc(specs, func(w api.LockSpec) bool { return w.Covers(name) }) {
+	if slices.ContainsFunc(specs, func(spec api.LockSpec) bool { return spec.Covers(name) }) {
 		return true
 	}
 	if s.prefixes == 0 {
@@ -35,46 +49,46 @@ func (s *State) mayObstruct(name string, specs []api.LockSpec) bool {
 }
 
 // gate returns the result of find, whose steps it charges to the search's budget.
-func (f *deadlockSearch) gate(find func() string) string {
-	before := f.s.steps
+func (d *deadlockSearch) gate(find func() string) string {
+	before := d.s.steps
 	gate := find()
-	f.s.visitsLeft -= f.s.steps - before
-	f.s.steps = before
+	d.s.visitsLeft -= d.s.steps - before
+	d.s.steps = before
 	return gate
 }
 
-func (f *deadlockSearch) gateOf(w *waiter, name string) string {
-	return f.gate(func() string { return f.s.gateOf(&w.request, name) })
+func (d *deadlockSearch) gateOf(w *waiter, name string) string {
+	return d.gate(func() string { return d.s.gateOf(&w.request, name) })
 }
 
-// obstaclesAbove visits the obstacles at the gates that a waiter for a name has yet to pass, until
-// visit returns false. It reports whether it has visited all.
-func (f *deadlockSearch) obstaclesAbove(w *waiter, name string, visit func(obstacle) bool) (all bool) {
-	first := f.gateOf(w, name)
-	for gate := first; gate != ""; gate = f.gate(func() string { return f.s.nextGate(&w.request, name, gate) }) {
-		l := f.s.lock(gate)
+// anyObstacleAbove reports whether an obstacle at the gates that a waiter for a name has yet to
+// pass matches. It also reports true if the budget runs out.
+func (d *deadlockSearch) anyObstacleAbove(w *waiter, name string, match func(obstacle) bool) bool {
+	first := d.gateOf(w, name)
+	for gate := first; gate != ""; gate = d.gate(func() string { return d.s.nextGate(&w.request, name, gate) }) {
+		l := d.s.lock(gate)
 		if l == nil || l.kind != api.KindPrefix {
 			continue
 		}
 		precedes := func(o *waiter) bool {
-			at := f.gateOf(o, gate)
+			at := d.gateOf(o, gate)
 			// If its own holder gets an inner prefix first, the waiter passes that gate.
 			return o.before(&w.request) && (at == "" || at == first) && (gate == first || o.holder != w.holder)
 		}
-		if !f.obstaclesOf(l, precedes, visit) {
-			return false
+		if d.anyObstacleIn(l, precedes, match) {
+			return true
 		}
 	}
-	return true
+	return false
 }
 
-// obstaclesBelow is like obstaclesAbove for the names below a prefix. Other kinds have none.
-func (f *deadlockSearch) obstaclesBelow(w *waiter, spec *api.LockSpec, visit func(obstacle) bool) (all bool) {
+// anyObstacleBelow is like anyObstacleAbove for the names below a prefix. Other kinds have none.
+func (d *deadlockSearch) anyObstacleBelow(w *waiter, spec *api.LockSpec, match func(obstacle) bool) bool {
 	if spec.Kind != api.KindPrefix {
-		return true
+		return false
 	}
-	own := f.gateOf(w, spec.Name)
-	for l := range f.s.locks.from(spec.Name + "\x00") {
+	own := d.gateOf(w, spec.Name)
+	for l := range d.s.locks.from(spec.Name + "\x00") {
 		if !spec.Covers(l.name) {
 			break
 		}
@@ -82,54 +96,52 @@ func (f *deadlockSearch) obstaclesBelow(w *waiter, spec *api.LockSpec, visit fun
 			if w.isFreeze() {
 				return false // o might be held back
 			}
-			at := f.gateOf(o, l.name)
+			at := d.gateOf(o, l.name)
 			return at == "" || api.IsBelow(at, spec.Name) || o.before(&w.request) && (at == spec.Name || at == own)
 		}
-		if !f.obstaclesOf(l, precedes, visit) {
-			return false
+		if d.anyObstacleIn(l, precedes, match) {
+			return true
 		}
 	}
-	return true
+	return false
 }
 
-// obstaclesOf visits a lock's holds, and its waiters for which precedes is true.
-func (f *deadlockSearch) obstaclesOf(l *lock, precedes func(*waiter) bool, visit func(obstacle) bool) (all bool) {
-	all = true
+// anyObstacleIn is like anyObstacleAbove for a lock's holds, and its waiters for which precedes is
+// true.
+func (d *deadlockSearch) anyObstacleIn(l *lock, precedes func(*waiter) bool, match func(obstacle) bool) (found bool) {
 	l.holders.each(nil, func(g *grant) bool {
-		f.s.visitsLeft--
-		all = f.s.visitsLeft > 0 && visit(obstacle{hold: g})
-		return all
+		d.s.visitsLeft--
+		found = d.s.visitsLeft <= 0 || match(obstacle{hold: g})
+		return !found
 	})
-	f.s.walkQueue(new(queueProbe), l.name, func(e *queueEntry) bool {
-		f.s.visitsLeft--
-		all = all && f.s.visitsLeft > 0 && (f.s.isTransient(e.waiter) || !precedes(e.waiter) || visit(obstacle{entry: e}))
-		return all
+	d.s.walkQueue(new(queueProbe), l.name, func(e *queueEntry) bool {
+		d.s.visitsLeft--
+		found = found || d.s.visitsLeft <= 0 ||
+			!d.s.isTransient(e.waiter) && precedes(e.waiter) && match(obstacle{entry: e})
+		return !found
 	})
-	return all
+	return found
 }
 
 // keeper returns the blocked waiter that keeps an obstacle in place, or nil. name is rescanned when
 // that waiter is granted.
-func (f *deadlockSearch) keeper(o obstacle, name string) *waiter {
-	if g := o.hold; g != nil {
-		if w := f.waitsForHolder(g, name); w != nil {
-			return w
-		}
-		return f.waitsForNested(g.ref(), name)
+func (d *deadlockSearch) keeper(o obstacle, name string) *waiter {
+	if o.hold != nil {
+		return d.keeperOf(o.hold, name)
 	}
 	switch w := o.entry.waiter; {
-	case f.isBlocked(w, name):
+	case d.isBlocked(w, name):
 		return w
 	case w.need > 0:
 		return nil // it might get another name
 	default:
-		return f.waitsFor(&w.holder, name)
+		return d.blockedWaitOf(&w.holder, name)
 	}
 }
 
-// endsFor returns a visitor that reports whether an obstacle to a name ends.
-func (f *deadlockSearch) endsFor(name string) func(obstacle) bool {
-	return func(o obstacle) bool { return f.keeper(o, name) == nil }
+// hasKeeper returns a function that reports whether an obstacle to a name stays in place.
+func (d *deadlockSearch) hasKeeper(name string) func(obstacle) bool {
+	return func(o obstacle) bool { return d.keeper(o, name) != nil }
 }
 
 // link describes how an obstacle blocks a waiter.

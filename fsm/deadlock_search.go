@@ -2,27 +2,43 @@ package fsm
 
 import (
 	"math/bits"
-	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
+// The search is graph reduction, as in R. C. Holt, "Some Deadlock Properties of Computer Systems"
+// (ACM Computing Surveys 4(3), 1972), with FIFO queues added. It simulates the release of every
+// hold that no blocked waiter keeps (deadlock_keeper.go), grants what becomes free, and repeats
+// until nothing changes. A request that is still waiting then would wait forever.
+//
+// Invariant: a simulated grant is never taken back. Whenever the scan of a name relies on a waiter
+// being blocked, that name is rescanned if the waiter is granted (waiterState.blocks). So an empty
+// worklist is a fixed point, whatever the order of the scans.
+//
+// The search changes nothing but its budget, State.visitsLeft. If that runs out, it has no result.
+//
+// Other features answer these questions. Without them, each answer is no:
+//
+//	isTransient      does a waiter leave soon, whatever happens?   cache_try.go
+//	isConversion     does a request join at the head of a queue?   grant_convert.go
+//	replaces         does the first waiter take over this hold?    deadlock_convert.go
+//	keepsConverted   does another wait keep the waiter's hold?     deadlock_convert.go
+//	staysAtGate      is a waiter out of line, blocking no other?   deadlock_prefix.go
+//	isBlockedBelow   is a waiter blocked by another name?          deadlock_prefix.go
+
 // A deadlockSearch determines which waiters are granted if every holder that is not waiting
-// releases its grants: see deadlock.go. It visits only the waiters on which the new request
-// depends.
+// releases its grants. It visits only the waiters on which the new request depends.
 type deadlockSearch struct {
-	s     *State
-	asked *waiter // the new request, not yet queued
-	free  bool    // assume that its holder and enclosing grants do not wait for it
+	s              *State
+	asked          *waiter // the new request, not yet queued
+	assumeReleased bool    // its holder and enclosing grants do not wait for it
 
 	waiters map[*waiter]*waiterState
 	queues  map[string]*waiter // for each relevant name, its last relevant waiter
 	todo    []string           // names to scan
 	due     map[string]bool    // todo as a set
-	order   int
-	known   bool // run has completed: unvisited waiters block nothing relevant
-
-	second, skipped bool // of scanQueue: this is its second walk; a stopped waiter was skipped
+	order   int                // how many waiters have been granted
+	known   bool               // run has completed: unvisited waiters block nothing relevant
 }
 
 // A waiterState is what the search knows about a waiter.
@@ -33,89 +49,89 @@ type waiterState struct {
 	blocks   []string // names to rescan once it is granted
 }
 
-func newDeadlockSearch(s *State, asked *waiter, free bool) *deadlockSearch {
+func newDeadlockSearch(s *State, asked *waiter, assumeReleased bool) *deadlockSearch {
 	return &deadlockSearch{
-		s: s, asked: asked, free: free, waiters: make(map[*waiter]*waiterState), queues: make(map[string]*waiter),
-		due: make(map[string]bool),
+		s: s, asked: asked, assumeReleased: assumeReleased,
+		waiters: make(map[*waiter]*waiterState), queues: make(map[string]*waiter), due: make(map[string]bool),
 	}
 }
 
 // run reports whether the new request will be granted. known is false if the budget ran out.
-func (f *deadlockSearch) run() (granted, known bool) {
-	p := f.state(f.asked)
-	for len(f.todo) > 0 && p.granted == 0 && f.s.visitsLeft > 0 {
-		name := f.todo[len(f.todo)-1]
-		f.todo = f.todo[:len(f.todo)-1]
-		delete(f.due, name)
-		f.scanQueue(name)
+func (d *deadlockSearch) run() (granted, known bool) {
+	state := d.stateOf(d.asked)
+	for len(d.todo) > 0 && state.granted == 0 && d.s.visitsLeft > 0 {
+		name := d.todo[len(d.todo)-1]
+		d.todo = d.todo[:len(d.todo)-1]
+		delete(d.due, name)
+		d.scanQueue(name)
 	}
-	f.known = f.s.visitsLeft > 0
-	return p.granted > 0, f.known
+	d.known = d.s.visitsLeft > 0
+	return state.granted > 0, d.known
 }
 
 // schedule queues a name for scanning.
-func (f *deadlockSearch) schedule(name string) {
-	if !f.due[name] {
-		f.due[name] = true
-		f.todo = append(f.todo, name)
+func (d *deadlockSearch) schedule(name string) {
+	if !d.due[name] {
+		d.due[name] = true
+		d.todo = append(d.todo, name)
 	}
 }
 
-// state returns a waiter's state. The first call makes all of the waiter's names relevant.
-func (f *deadlockSearch) state(w *waiter) *waiterState {
-	p := f.waiters[w]
-	if p != nil {
-		return p
+// stateOf returns a waiter's state. The first call makes all of the waiter's names relevant.
+func (d *deadlockSearch) stateOf(w *waiter) *waiterState {
+	state := d.waiters[w]
+	if state != nil {
+		return state
 	}
-	p = new(waiterState)
-	f.waiters[w] = p
-	if f.s.isTransient(w) { // it blocks no other waiter
-		f.order++
-		p.granted = f.order
-		return p
+	state = new(waiterState)
+	d.waiters[w] = state
+	if d.s.isTransient(w) { // it blocks no other waiter
+		d.order++
+		state.granted = d.order
+		return state
 	}
-	f.s.visitsLeft -= len(w.specs)
+	d.s.visitsLeft -= len(w.specs)
 	for i := range w.specs {
 		spec := &w.specs[i]
-		if l := f.s.lock(spec.Name); l != nil && f.s.reenters(l, &w.holder, spec.Mode) {
-			p.enters |= 1 << i
-			f.admit(w, p, i)
-		} else if last := f.queues[spec.Name]; last == nil || last.before(&w.request) {
-			f.queues[spec.Name] = w
-			f.schedule(spec.Name)
+		if l := d.s.lock(spec.Name); l != nil && d.s.reenters(l, &w.holder, spec.Mode) {
+			state.enters |= 1 << i
+			d.admit(w, state, i)
+		} else if last := d.queues[spec.Name]; last == nil || last.before(&w.request) {
+			d.queues[spec.Name] = w
+			d.schedule(spec.Name)
 		}
 	}
-	return p
+	return state
 }
 
 // block records a name to rescan. Comparing with the last one removes most duplicates.
-func (p *waiterState) block(name string) {
-	if n := len(p.blocks); n == 0 || p.blocks[n-1] != name {
-		p.blocks = append(p.blocks, name)
+func (state *waiterState) block(name string) {
+	if n := len(state.blocks); n == 0 || state.blocks[n-1] != name {
+		state.blocks = append(state.blocks, name)
 	}
 }
 
-// admit records that a name will admit a waiter.
-func (f *deadlockSearch) admit(w *waiter, p *waiterState, name int) {
-	p.admitted |= 1 << name
-	if bits.OnesCount64(p.admitted) >= w.needed(len(w.specs)) && p.granted == 0 {
-		f.order++
-		p.granted = f.order
-		for _, name := range p.blocks {
-			f.schedule(name)
+// admit records that a waiter's name at index i will admit it, and grants it if that is enough.
+func (d *deadlockSearch) admit(w *waiter, state *waiterState, i int) {
+	state.admitted |= 1 << i
+	if bits.OnesCount64(state.admitted) >= w.needed(len(w.specs)) && state.granted == 0 {
+		d.order++
+		state.granted = d.order
+		for _, name := range state.blocks {
+			d.schedule(name)
 		}
-		p.blocks = nil
+		state.blocks = nil
 	}
 }
 
-// kept summarizes the holds of a name that are never released.
-type kept struct {
+// keptHolds summarizes the holds of a name that are never released.
+type keptHolds struct {
 	exclusive, shared bool
 	permits           uint64
 	limit             api.Permits // the lowest limit of a semaphore's holders; 0 if none
 }
 
-func (k *kept) add(mode api.Mode, permits, limit api.Permits) {
+func (k *keptHolds) add(mode api.Mode, permits, limit api.Permits) {
 	k.exclusive = k.exclusive || mode == api.Exclusive
 	k.shared = k.shared || mode == api.Shared
 	k.permits += uint64(permits)
@@ -124,102 +140,123 @@ func (k *kept) add(mode api.Mode, permits, limit api.Permits) {
 	}
 }
 
-func (k *kept) admits(w *api.LockSpec) bool {
-	if w.Kind == api.KindSemaphore {
-		return k.permits == 0 || k.permits+uint64(w.Permits) <= uint64(min(k.limit, w.Limit))
+func (k *keptHolds) admits(spec *api.LockSpec) bool {
+	if spec.Kind == api.KindSemaphore {
+		return k.permits == 0 || k.permits+uint64(spec.Permits) <= uint64(min(k.limit, spec.Limit))
 	}
-	return !k.exclusive && (!k.shared || w.Mode == api.Shared)
+	return !k.exclusive && (!k.shared || spec.Mode == api.Shared)
 }
 
-// scanQueue simulates a name's queue. Waiters that are stopped at a gate block no others, so they
-// join only in a second walk.
-func (f *deadlockSearch) scanQueue(name string) {
-	f.second, f.skipped = false, false
-	f.walk(name)
-	if f.skipped {
-		f.second = true
-		f.walk(name)
+// A queueScan is one walk along a name's queue.
+type queueScan struct {
+	name string
+	kept keptHolds // by the holders, and by the waiters so far
+	// Waiters that are out of line block no others, so they join only in a second walk.
+	isSecond, needsSecond bool
+}
+
+// scanQueue simulates a name's queue.
+func (d *deadlockSearch) scanQueue(name string) {
+	first := queueScan{name: name}
+	d.walk(&first)
+	if first.needsSecond {
+		d.walk(&queueScan{name: name, isSecond: true})
 	}
 }
 
-// walk walks a name's queue from its head to the first blocked waiter, which cannot be overtaken.
-func (f *deadlockSearch) walk(name string) {
-	l := f.s.lock(name)
-	k := kept{}
-	open := true
-	if l != nil {
-		converted, to := f.converted(name)
-		l.holders.each(nil, func(g *grant) bool {
-			f.s.visitsLeft--
-			if (g.id != converted || g.mode == to) && !f.ends(g, name) {
-				k.add(g.mode, g.permits, g.limit)
-			}
-			return f.s.visitsLeft > 0
-		})
-		last := f.queues[name]
-		open = f.asked.converts == 0 || f.passAsked(name, &k)
-		f.s.walkQueue(&f.s.probe.ahead, name, func(e *queueEntry) bool {
-			f.s.visitsLeft--
-			if !open || last.before(&e.waiter.request) || f.s.visitsLeft <= 0 {
+// walk serves a queue from its head to the first blocked waiter, which cannot be overtaken.
+func (d *deadlockSearch) walk(scan *queueScan) {
+	open, askedIsFirst := true, d.asked.isConversion()
+	if l := d.s.lock(scan.name); l != nil {
+		scan.kept = d.keptHoldsOf(l)
+		last := d.queues[scan.name]
+		if askedIsFirst {
+			open = d.serveAsked(scan)
+		}
+		d.s.walkQueue(&d.s.probe.ahead, scan.name, func(e *queueEntry) bool {
+			d.s.visitsLeft--
+			if !open || last.before(&e.waiter.request) || d.s.visitsLeft <= 0 {
 				return false
 			}
-			open = f.pass(e.waiter, e.spec, &k)
+			open = d.serve(scan, e.waiter, e.spec)
 			return open
 		})
 	}
-	if open && f.asked.converts == 0 {
-		f.passAsked(name, &k)
+	if open && !askedIsFirst {
+		d.serveAsked(scan)
 	}
 }
 
-// passAsked is pass for the new request, which is not in any queue yet.
-func (f *deadlockSearch) passAsked(name string, k *kept) (open bool) {
-	i := slices.IndexFunc(f.asked.specs, func(w api.LockSpec) bool { return w.Name == name })
-	return i < 0 || f.s.visitsLeft > 0 && f.pass(f.asked, &f.asked.specs[i], k)
+// keptHoldsOf returns the current holds of a lock that blocked waiters keep.
+func (d *deadlockSearch) keptHoldsOf(l *lock) (kept keptHolds) {
+	first := d.firstConversion(l.name)
+	l.holders.each(nil, func(g *grant) bool {
+		d.s.visitsLeft--
+		if !first.replaces(g) && d.keeperOf(g, l.name) != nil {
+			kept.add(g.mode, g.permits, g.limit)
+		}
+		return d.s.visitsLeft > 0
+	})
+	return kept
 }
 
-// pass simulates one waiter, and reports whether the waiters behind it get their turn.
-func (f *deadlockSearch) pass(w *waiter, spec *api.LockSpec, k *kept) bool {
-	if f.s.isTransient(w) {
+// serveAsked is serve for the new request, which is not in any queue yet.
+func (d *deadlockSearch) serveAsked(scan *queueScan) (open bool) {
+	i := d.asked.indexOf(scan.name)
+	if i < 0 {
 		return true
 	}
-	if f.gateOf(w, spec.Name) != "" && (!f.second || !f.obstaclesAbove(w, spec.Name, f.endsFor(spec.Name))) {
-		f.skipped = true
+	return d.s.visitsLeft > 0 && d.serve(scan, d.asked, &d.asked.specs[i])
+}
+
+// serve simulates one waiter, and reports whether the waiters behind it get their turn.
+func (d *deadlockSearch) serve(scan *queueScan, w *waiter, spec *api.LockSpec) (open bool) {
+	if d.s.isTransient(w) {
 		return true
 	}
-	p := f.state(w)
-	i := slices.IndexFunc(w.specs, func(o api.LockSpec) bool { return o.Name == spec.Name })
-	if p.enters&(1<<i) != 0 {
+	if d.staysAtGate(scan, w) {
+		scan.needsSecond = true
+		return true
+	}
+	state, i := d.stateOf(w), w.indexOf(scan.name)
+	if state.enters&(1<<i) != 0 {
 		return true // the existing hold determines whether others are blocked
 	}
-	admitted := f.second && p.admitted&(1<<i) != 0 || k.admits(spec) && f.obstaclesBelow(w, spec, f.endsFor(spec.Name))
+	wentFirst := scan.isSecond && state.admitted&(1<<i) != 0
+	admitted := wentFirst || scan.kept.admits(spec) && !d.isBlockedBelow(w, spec)
 	if admitted {
-		f.admit(w, p, i)
+		d.admit(w, state, i)
 	}
-	if p.granted == 0 && (admitted || w.need > 0) {
-		p.block(spec.Name)
-	}
-	if p.granted == 0 || !admitted {
-		return p.granted > 0 && w.need > 0 // it got other names, and has left this queue
-	}
-	if w.converts != 0 && f.waitsForNested(w.within[0], spec.Name) != nil {
-		k.add(spec.Mode, spec.Permits, spec.Limit)
+	switch {
+	case state.granted == 0:
+		if admitted || w.need > 0 { // its other names can still get it out of this queue
+			state.block(scan.name)
+		}
+		return false
+	case !admitted:
+		return w.need > 0 // it got other names, and has left this queue
+	default:
+		d.hold(scan, w, spec)
 		return true
 	}
-	if f.isOnlyWait(w) {
-		return true // it gets the lock and then releases everything
+}
+
+// hold simulates the hold of a granted waiter, which is kept while its holder is blocked elsewhere.
+func (d *deadlockSearch) hold(scan *queueScan, w *waiter, spec *api.LockSpec) {
+	kept := d.keepsConverted(w, scan.name)
+	if !kept && !d.isOnlyWait(w) {
+		d.reenter(w, spec)
+		kept = w.need == 0 && d.blockedWaitOf(&w.holder, scan.name) != nil // with need > 0 it might get another name
 	}
-	f.reenter(w, spec)
-	if w.need == 0 && f.waitsFor(&w.holder, spec.Name) != nil { // with need > 0 it might get another name
-		k.add(spec.Mode, spec.Permits, spec.Limit)
+	if kept {
+		scan.kept.add(spec.Mode, spec.Permits, spec.Limit)
 	}
-	return true
 }
 
 // isOnlyWait reports whether a waiter's holder waits for nothing else.
-func (f *deadlockSearch) isOnlyWait(w *waiter) bool {
-	only := f.asked.holder != w.holder
-	f.s.waitsOf(&w.holder, func(other *waiter) bool {
+func (d *deadlockSearch) isOnlyWait(w *waiter) bool {
+	only := d.asked.holder != w.holder
+	d.s.waitsOf(&w.holder, func(other *waiter) bool {
 		only = only && other == w
 		return only
 	})
@@ -227,25 +264,25 @@ func (f *deadlockSearch) isOnlyWait(w *waiter) bool {
 }
 
 // reenter admits the holder's other requests for a lock that it will hold.
-func (f *deadlockSearch) reenter(w *waiter, has *api.LockSpec) {
+func (d *deadlockSearch) reenter(w *waiter, held *api.LockSpec) {
 	enter := func(other *waiter) {
 		for i := range other.specs {
-			if o := &other.specs[i]; other != w && o.Name == has.Name && o.Mode == has.Mode {
-				p := f.state(other)
-				p.enters |= 1 << i
-				f.admit(other, p, i)
+			if o := &other.specs[i]; other != w && o.Name == held.Name && o.Mode == held.Mode {
+				state := d.stateOf(other)
+				state.enters |= 1 << i
+				d.admit(other, state, i)
 			}
 		}
 	}
-	if has.Kind == api.KindSemaphore {
+	if held.Kind == api.KindSemaphore {
 		return
 	}
-	f.s.waitsOf(&w.holder, func(other *waiter) bool {
-		f.s.visitsLeft--
+	d.s.waitsOf(&w.holder, func(other *waiter) bool {
+		d.s.visitsLeft--
 		enter(other)
-		return f.s.visitsLeft > 0
+		return d.s.visitsLeft > 0
 	})
-	if f.asked.holder == w.holder {
-		enter(f.asked)
+	if d.asked.holder == w.holder {
+		enter(d.asked)
 	}
 }

@@ -49,7 +49,7 @@ func (p *etcdLocks) ShowQueue(name string, most int) (shown int) {
 		if s.isAbsent(e.waiter) {
 			s.updateLine(e)
 		}
-		if e.waiter.converts == 0 {
+		if !e.waiter.isConversion() {
 			s.addPlaceholder(l, e.waiter.holder, e.waiter.turn, 0)
 		}
 		return true

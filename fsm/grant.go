@@ -45,7 +45,7 @@ func grantLess(a, b *grant) bool {
 // token is a preassigned token for a single name, or 0.
 func (s *State) grantAll(specs []api.LockSpec, r *request, key *guard, token api.Token) api.Result {
 	s.timings.Granted++
-	if r.converts != 0 {
+	if r.isConversion() {
 		return s.convert(r, specs)
 	}
 	if r.manual != nil {
@@ -105,14 +105,14 @@ func (s *State) grantAll(specs []api.LockSpec, r *request, key *guard, token api
 
 // addHold adds a grant of one name: to the owner's existing hold, with its token, or to a new
 // hold with a new token.
-func (s *State) addHold(w *api.LockSpec, r *request, token api.Token) *grant {
-	l := s.useLock(w)
+func (s *State) addHold(spec *api.LockSpec, r *request, token api.Token) *grant {
+	l := s.useLock(spec)
 	s.granted[s.lastGrant%recentGrants] = l
 	before := s.ownHold(l, &r.holder)
 	g := s.spareGrants.take()
 	*g = grant{
 		era: s.era, id: s.lastGrant, session: r.session,
-		name: l.name, kind: r.kind, mode: w.Mode, permits: w.Permits, limit: w.Limit,
+		name: l.name, kind: r.kind, mode: spec.Mode, permits: spec.Permits, limit: spec.Limit,
 	}
 	if r.sender == r.session {
 		g.seq = r.seq
@@ -128,7 +128,7 @@ func (s *State) addHold(w *api.LockSpec, r *request, token api.Token) *grant {
 			g.token = s.newToken(r.session, l.name)
 		}
 		g.owner, g.since = r.keptOwner(), s.now
-		l.take(w.Mode, w.Permits, w.Limit)
+		l.take(spec.Mode, spec.Permits, spec.Limit)
 		s.wakeSemaphore(l)
 	}
 	l.grants++

@@ -26,6 +26,10 @@ type former struct {
 	token api.Token
 }
 
+// isConversion reports whether r replaces a grant. Its owner then already holds its names, and it
+// waits at the head of their queues.
+func (r *request) isConversion() bool { return r.converts != 0 }
+
 // convertible checks that a request can replace the grant it names, and gives the request that
 // grant's owner.
 func (s *State) convertible(r *request, c *api.Command) api.Result {
@@ -38,16 +42,16 @@ func (s *State) convertible(r *request, c *api.Command) api.Result {
 		return api.Result{Status: api.StatusInvalid}
 	}
 	for i := range c.Specs {
-		w := &c.Specs[i]
-		at := slices.IndexFunc(rows, func(g *grant) bool { return g.name == w.Name })
+		spec := &c.Specs[i]
+		at := slices.IndexFunc(rows, func(g *grant) bool { return g.name == spec.Name })
 		switch {
 		case at < 0:
 			return api.Result{Status: api.StatusInvalid, Position: uint32(i + 1)}
-		case s.lock(w.Name).kind != api.KindLock:
+		case s.lock(spec.Name).kind != api.KindLock:
 			return api.Result{Status: api.StatusKindConflict, Position: uint32(i + 1)}
-		case rows[at].mode != w.Mode && rows[at].depth() > 1: // the hold's other grants would change mode too
+		case rows[at].mode != spec.Mode && rows[at].depth() > 1: // the hold's other grants would change mode too
 			return api.Result{Status: api.StatusModeConflict, Position: uint32(i + 1)}
-		case rows[at].mode != w.Mode && s.hasGuest(w.Name): // a guest is exclusive, like its host
+		case rows[at].mode != spec.Mode && s.hasGuest(spec.Name): // a guest is exclusive, like its host
 			return api.Result{Status: api.StatusModeConflict, Position: uint32(i + 1)}
 		}
 	}
@@ -70,9 +74,9 @@ func (s *State) convert(r *request, specs []api.LockSpec) api.Result {
 	}
 	s.exchange(r.session, r.converts, func(g *grant) former {
 		f := now
-		w := specs[slices.IndexFunc(specs, func(w api.LockSpec) bool { return w.Name == g.name })]
-		f.mode, f.token = w.Mode, g.token
-		if g.mode == api.Shared && w.Mode == api.Exclusive {
+		spec := specs[slices.IndexFunc(specs, func(spec api.LockSpec) bool { return spec.Name == g.name })]
+		f.mode, f.token = spec.Mode, g.token
+		if g.mode == api.Shared && spec.Mode == api.Exclusive {
 			f.token = s.newToken(g.session, g.name) // higher than the other readers' tokens
 		}
 		return f
@@ -228,7 +232,7 @@ func (s *State) endConversions(name string, of api.GrantRef, by api.Nonce) {
 		if w := e.waiter; w.converts == of.Grant && w.session == of.Session && (by == api.Nonce{} || w.key != by) {
 			all = append(all, w)
 		}
-		return e.waiter.converts != 0
+		return e.waiter.isConversion()
 	})
 	for _, w := range all {
 		s.refuseWaiter(w, api.StatusNotHeld)

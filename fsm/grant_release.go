@@ -103,7 +103,7 @@ func (s *State) endGrant(g *grant, why api.Status) (left uint32) {
 				s.wakeOwner(other)
 				s.wakeQueue(l.name)
 			case left == 1:
-				if first := s.firstInLine(l); first != nil && first.converts != 0 { // a conversion needs a single-grant hold
+				if first := s.firstInLine(l); first != nil && first.isConversion() { // a conversion needs a single-grant hold
 					s.wakeQueue(l.name)
 				}
 			}

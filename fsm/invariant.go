@@ -176,10 +176,10 @@ func (c *checker) entry(e *queueEntry) bool {
 		return c.broken("I6: waiter %d is in line for %q but must not be, or the reverse", w.turn, name)
 	case w.turn > c.s.lastWaiter:
 		return c.broken("I6: waiter %d was never numbered", w.turn)
-	case w.converts == 0 && w.since < c.since:
+	case !w.isConversion() && w.since < c.since:
 		return c.broken("I6: waiter %d of %q came before the one ahead of it", w.turn, name)
 	}
-	if w.converts == 0 {
+	if !w.isConversion() {
 		c.since = w.since
 	}
 	return true

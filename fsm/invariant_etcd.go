@@ -74,7 +74,7 @@ func (c *checker) shownQueue(l *lock, placeholders *int) bool {
 		return ok
 	})
 	s.walkQueue(&s.probe.outer, l.name, func(e *queueEntry) bool {
-		if e.waiter.converts != 0 {
+		if e.waiter.isConversion() {
 			return true
 		}
 		at := created(e.waiter.holder, e.waiter.turn)

@@ -126,13 +126,13 @@ func (l *lock) countLimit(limit api.Permits, more int) {
 
 // conflict returns a rejection if a spec does not match the name's kind or, in an external store,
 // its limit.
-func (l *lock) conflict(w *api.LockSpec, externalStore bool) api.Result {
+func (l *lock) conflict(spec *api.LockSpec, externalStore bool) api.Result {
 	switch {
 	case l.isIdle():
 		return api.Result{}
-	case l.kind != w.Kind:
+	case l.kind != spec.Kind:
 		return api.Result{Status: api.StatusKindConflict}
-	case l.limit != w.Limit && externalStore:
+	case l.limit != spec.Limit && externalStore:
 		return api.Result{Status: api.StatusLimitConflict, Value: uint64(l.limit)}
 	}
 	return api.Result{}
@@ -143,13 +143,13 @@ func (l *lock) conflict(w *api.LockSpec, externalStore bool) api.Result {
 func (l *lock) isIdle() bool { return l.holds == 0 && l.waiting == 0 }
 
 // useLock returns a name's active lock for modification, creating it if the name is idle.
-func (s *State) useLock(w *api.LockSpec) *lock {
-	if l := s.lock(w.Name); l != nil {
+func (s *State) useLock(spec *api.LockSpec) *lock {
+	if l := s.lock(spec.Name); l != nil {
 		l = s.ownLock(l)
-		if l.isIdle() && l.kind != w.Kind {
+		if l.isIdle() && l.kind != spec.Kind {
 			s.countPrefix(l, -1)
-			l.kind = w.Kind
-			l.limit = w.Limit
+			l.kind = spec.Kind
+			l.limit = spec.Limit
 			l.shown = false
 			s.countPrefix(l, 1)
 		}
@@ -159,7 +159,7 @@ func (s *State) useLock(w *api.LockSpec) *lock {
 		return l
 	}
 	l := s.spareLocks.take()
-	*l = lock{era: s.era, name: strings.Clone(w.Name), kind: w.Kind, limit: w.Limit}
+	*l = lock{era: s.era, name: strings.Clone(spec.Name), kind: spec.Kind, limit: spec.Limit}
 	s.putLock(l)
 	s.countPrefix(l, 1)
 	return l

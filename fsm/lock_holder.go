@@ -36,6 +36,9 @@ type holder struct {
 	owner   string
 }
 
+// canWait reports whether a holder of this kind can also be a waiter.
+func (h *holder) canWait() bool { return h.kind != holderValue && h.kind != holderNobody }
+
 // keptOwner returns a copy of the owner that can outlive the command. An etcd key shares the
 // keyspace's string.
 func (h *holder) keptOwner() string {

@@ -59,8 +59,8 @@ func (r *request) presents(g *grant) bool { return r.keyHash != "" && r.keyHash 
 // mayBeGuest reports whether a request has a hold key, and is a session's own for an exclusive
 // lock. A shared guest would turn the host's lock into a shared one, and the guest of a prefix
 // would close its gate to the key. For other requests, a key only opens gates.
-func (r *request) mayBeGuest(w *api.LockSpec) bool {
-	return r.keyHash != "" && w.Kind == api.KindLock && w.Mode == api.Exclusive && r.sender == r.session
+func (r *request) mayBeGuest(spec *api.LockSpec) bool {
+	return r.keyHash != "" && spec.Kind == api.KindLock && spec.Mode == api.Exclusive && r.sender == r.session
 }
 
 // value returns the lock's hold by value, or nil. It sorts before its guest.

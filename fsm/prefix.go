@@ -35,12 +35,12 @@ func (s *State) countPrefix(l *lock, change int) {
 }
 
 // clearsPrefixes reports whether both rules admit a request to one name.
-func (s *State) clearsPrefixes(r *request, w *api.LockSpec) bool {
-	return s.prefixes == 0 && w.Kind != api.KindPrefix || s.isUnobstructed(r, w)
+func (s *State) clearsPrefixes(r *request, spec *api.LockSpec) bool {
+	return s.prefixes == 0 && spec.Kind != api.KindPrefix || s.isUnobstructed(r, spec)
 }
 
-func (s *State) isUnobstructed(r *request, w *api.LockSpec) bool {
-	return s.gateOf(r, w.Name) == "" && (w.Kind != api.KindPrefix || s.isClearBelow(w.Name, r.turn))
+func (s *State) isUnobstructed(r *request, spec *api.LockSpec) bool {
+	return s.gateOf(r, spec.Name) == "" && (spec.Kind != api.KindPrefix || s.isClearBelow(spec.Name, r.turn))
 }
 
 // isClearBelow reports whether nothing below a prefix precedes the request with this turn.

@@ -47,10 +47,13 @@ func firstOf(name string) *queueEntry {
 	return &queueEntry{waiter: &waiter{request: request{converts: 1}}, spec: &api.LockSpec{Name: name}}
 }
 
-// entry returns w's entry in the queue of one of its names.
-func (w *waiter) entry(name string) *queueEntry {
-	return &w.entries[slices.IndexFunc(w.specs, func(spec api.LockSpec) bool { return spec.Name == name })]
+// indexOf returns the index of a name in w.specs, or -1.
+func (w *waiter) indexOf(name string) int {
+	return slices.IndexFunc(w.specs, func(spec api.LockSpec) bool { return spec.Name == name })
 }
+
+// entry returns w's entry in the queue of one of its names.
+func (w *waiter) entry(name string) *queueEntry { return &w.entries[w.indexOf(name)] }
 
 // onBehalf reports whether w waits for a sessionless client, or for another session, which might
 // end first.
@@ -93,7 +96,7 @@ func (s *State) joinQueues(w *waiter) (position uint32) {
 	position = s.enqueue(w)
 	for i := range w.specs {
 		l := s.lock(w.specs[i].Name)
-		if l.shown && w.converts == 0 { // a conversion's hold already has a key
+		if l.shown && !w.isConversion() { // a conversion's hold already has a key
 			s.addPlaceholder(l, w.holder, w.turn, 0)
 			if s.mayHide(l) {
 				s.wakeQueue(l.name)
@@ -148,7 +151,7 @@ func (s *State) enqueue(w *waiter) (position uint32) {
 	if w.awaitsRecall {
 		s.indexTry(w)
 	}
-	if w.converts != 0 {
+	if w.isConversion() {
 		return s.positionOf(w)
 	}
 	return position
@@ -263,7 +266,7 @@ func (s *State) queuedAgain(w *waiter) api.Result {
 // so it returns an upper bound when counting would take too long. A conversion is always first:
 // only conversions of the same grant can precede it, and they end with it.
 func (s *State) positionOf(w *waiter) (longest uint32) {
-	if w.converts != 0 {
+	if w.isConversion() {
 		return 1
 	}
 	visits := 0

@@ -167,7 +167,7 @@ func codeListeningWaiter(x *codec.Coder[[]byte], w *waiter) {
 func (s *State) loadListeningWaiter(record *waiter) bool {
 	w := s.waiter(record.sender, record.seq)
 	if w == nil || w.awaitsRecall ||
-		(record.notify || record.cache > 0) && (w.session == api.ReservedSession || w.converts != 0) ||
+		(record.notify || record.cache > 0) && (w.session == api.ReservedSession || w.isConversion()) ||
 		record.cache > 0 && (len(w.specs) > 1 || w.specs[0].Kind != api.KindLock) {
 		return false
 	}

@@ -79,8 +79,8 @@ func (c *content) guards(name string) bool {
 }
 
 // guardsSpec reports whether a spec is for a guarded name. A prefix lock has no key.
-func (c *content) guardsSpec(w *api.LockSpec) bool {
-	return c.guards(w.Name) && w.Kind != api.KindPrefix
+func (c *content) guardsSpec(spec *api.LockSpec) bool {
+	return c.guards(spec.Name) && spec.Kind != api.KindPrefix
 }
 
 // guardConflict returns the 1-based index of the first guarded name in a request that must not
@@ -90,21 +90,21 @@ func (s *State) guardConflict(specs []api.LockSpec, self bool) uint32 {
 		return 0
 	}
 	plain := self && len(specs) == 1 && specs[0].Mode == api.Exclusive
-	return uint32(slices.IndexFunc(specs, func(w api.LockSpec) bool { return !plain && s.guardsSpec(&w) }) + 1)
+	return uint32(slices.IndexFunc(specs, func(spec api.LockSpec) bool { return !plain && s.guardsSpec(&spec) }) + 1)
 }
 
 // mayHaveKey reports whether w may wait for a guarded name.
 func (w *waiter) mayHaveKey() bool {
-	return w.ofSession() && w.minHold == 0 && w.converts == 0 && !w.run.isScheduled()
+	return w.ofSession() && w.minHold == 0 && !w.isConversion() && !w.run.isScheduled()
 }
 
 // needsKey reports whether only OpConfirm can grant a request. The owner of a guarded name can
 // re-enter it immediately.
-func (s *State) needsKey(r *request, w *api.LockSpec) bool {
-	if !s.guards(w.Name) || w.Kind == api.KindPrefix {
+func (s *State) needsKey(r *request, spec *api.LockSpec) bool {
+	if !s.guards(spec.Name) || spec.Kind == api.KindPrefix {
 		return false
 	}
-	l := s.lock(w.Name)
+	l := s.lock(spec.Name)
 	return l == nil || s.ownHold(l, &r.holder) == nil
 }
 
