@@ -5,6 +5,9 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
+// A waiter that is stopped at a prefix's gate can be overtaken (prefix_gate.go), but etcd clients
+// go by the order of their keys (etcd_placeholder.go). This file keeps I11 where the two meet.
+
 // HoldBack precedes Enter for a key that will stop at a gate. Its client considers itself the
 // holder once no earlier key exists, and the prefix's holder can overtake it with a later key. So
 // the waiter gets a placeholder ahead of its own key, which lasts as long as the wait.
@@ -26,8 +29,8 @@ func (s *State) numberPlaceholder(name string, h holder, turn api.WaiterID) {
 	}
 }
 
-// isHeldBack reports whether a waiter has a placeholder from HoldBack.
-func (s *State) isHeldBack(w *waiter) bool {
+// hasGatePlaceholder reports whether a waiter has a placeholder from HoldBack.
+func (s *State) hasGatePlaceholder(w *waiter) bool {
 	name := w.specs[0].Name
 	return w.isEtcdKey() && w.owner != name && s.placeholders.Has(&placeholder{name: name, holder: w.holder, turn: w.turn})
 }
@@ -66,7 +69,7 @@ func (s *State) isBoundByEtcd(ahead *queueEntry) bool {
 		}
 		s.steps++
 		left--
-		if left < 0 || e.waiter.isEtcdKey() && !s.isHeldBack(e.waiter) {
+		if left < 0 || e.waiter.isEtcdKey() && !s.hasGatePlaceholder(e.waiter) {
 			return true
 		}
 	}

@@ -5,10 +5,27 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
-// An etcd client learns who is ahead of it from the keys under NAME/, in creation order. So once
-// one requests a lock that is in use, every holder and waiter without such a key gets a
-// placeholder. It is created when its owner joins the queue, survives the grant, and is deleted
-// when the hold ends. Its position among the keys thus matches its owner's in the queue (I11).
+// An etcd client considers itself the holder of NAME once no key under NAME/ is older than its own:
+// see Mutex in go.etcd.io/etcd/client/v3/concurrency. So once one requests a lock that is in use,
+// the lock is shown: every holder and waiter without such a key gets a placeholder.
+//
+// Invariant: the keys of a shown lock were created in the order in which their owners hold and wait
+// for it (I11). A new key sorts last, so a placeholder is created once, and then only reassigned:
+//
+//	the lock becomes shown   ShowQueue          creates them for holds, then for waiters in order
+//	a request is queued      showWaiter         creates one, at the end like its waiter
+//	a waiter is granted      keepPlaceholders   reassigns it to the hold
+//	a hold begins            showHold           creates one, unless its wait has left one
+//	a hold replaces another  movePlaceholder    reassigns it
+//	a wait or a hold ends    removePlaceholder  deletes it
+//
+// That suffices for a queue that is served in order. Each feature that lets a request overtake
+// another has its own way to keep the invariant:
+//
+//	isConversion        this waiter needs no key, since its hold has one     grant_convert.go
+//	isGuest             this hold needs no key, since another covers it      manual_guest.go
+//	updateSkipping      no waiter is skipped while its lock is shown         queue_absence.go
+//	hasGatePlaceholder  this waiter has an extra key, until its wait ends    etcd_gate.go
 
 // A placeholder is an etcd key that stands for a waiter or a hold.
 type placeholder struct {
@@ -29,6 +46,7 @@ func placeholderLess(a, b *placeholder) bool {
 	}
 }
 
+// ShowQueue implements keyspace.Locks.
 func (p *etcdLocks) ShowQueue(name string, most int) (shown int) {
 	s := (*State)(p)
 	l := s.lock(name)
@@ -42,28 +60,24 @@ func (p *etcdLocks) ShowQueue(name string, most int) (shown int) {
 	l = s.ownLock(l)
 	l.shown = true
 	l.holders.each(nil, func(g *grant) bool {
-		s.addPlaceholder(l, g.holder(), 0, g.id)
+		s.showHold(l, g)
 		return true
 	})
 	s.walkQueue(&s.probe.outer, name, func(e *queueEntry) bool {
-		if s.isAbsent(e.waiter) {
-			s.updateLine(e)
-		}
-		if !e.waiter.isConversion() {
-			s.addPlaceholder(l, e.waiter.holder, e.waiter.turn, 0)
-		}
+		s.updateSkipping(e)
+		s.showWaiter(l, e.waiter)
 		return true
 	})
 	return shown
 }
 
-// mayHide reports whether a shown queue can be hidden again if it has no etcd key. A guarded name
-// would gain nothing, since it skips no waiters either way.
+// mayHide reports whether a shown queue can be hidden again if it has no etcd key. The only gain
+// is that absent waiters can be skipped.
 //
 // A hold keeps its placeholder. Observers would take the deletion for a release, and so would a
 // candidate whose own key has just expired: it would consider itself elected alongside the holder.
 func (s *State) mayHide(l *lock) bool {
-	return l.shown && l.holds == 0 && l.waiting <= keyspace.ShownMax && !s.guards(l.name)
+	return l.shown && l.holds == 0 && l.waiting <= keyspace.ShownMax && s.maySkip(l.name)
 }
 
 // hideQueue undoes ShowQueue unless an etcd client waits, so that absent waiters are skipped again.
@@ -78,9 +92,7 @@ func (s *State) hideQueue(l *lock) {
 	s.ownLock(l).shown = false
 	for _, e := range all {
 		s.removePlaceholder(l.name, e.waiter.holder, e.waiter.turn)
-		if s.isAbsent(e.waiter) {
-			s.updateLine(e)
-		}
+		s.updateSkipping(e)
 	}
 	s.steps += s.space.Steps()
 	s.wakeQueue(l.name)
@@ -93,20 +105,29 @@ func (l *lock) needsPlaceholder(h *holder) bool {
 	return l.shown && (h.kind != holderKey || h.owner == l.name) // a key can be the name itself
 }
 
-// addPlaceholder creates the key for the waiter with this turn or, if turn is 0, for a hold that
-// has none left from its wait.
-func (s *State) addPlaceholder(l *lock, h holder, turn api.WaiterID, id api.GrantID) {
-	t := placeholder{name: l.name, holder: h, turn: turn}
-	if !l.needsPlaceholder(&h) || turn == 0 && l.isGuest(&h) || s.placeholders.Has(&t) {
+// showWaiter creates a waiter's placeholder, if it needs one.
+func (s *State) showWaiter(l *lock, w *waiter) {
+	if l.needsPlaceholder(&w.holder) && !w.isConversion() {
+		s.addPlaceholder(&placeholder{name: l.name, holder: w.holder, turn: w.turn}, 'w', uint64(w.turn))
+	}
+}
+
+// showHold creates the placeholder of g's hold, if it needs one.
+func (s *State) showHold(l *lock, g *grant) {
+	if h := g.holder(); l.needsPlaceholder(&h) && !l.isGuest(&h) {
+		s.addPlaceholder(&placeholder{name: l.name, holder: h}, 'g', uint64(g.id))
+	}
+}
+
+// addPlaceholder adds t, unless it exists, with a key that ends in a letter and a number.
+func (s *State) addPlaceholder(t *placeholder, letter byte, number uint64) {
+	if s.placeholders.Has(t) {
 		return
 	}
-	t.key = keyspace.PlaceholderKey(l.name, 'w', uint64(turn))
-	if turn == 0 {
-		t.key = keyspace.PlaceholderKey(l.name, 'g', uint64(id))
-	}
-	s.placeholders.ReplaceOrInsert(&t)
+	t.key = keyspace.PlaceholderKey(t.name, letter, number)
+	s.placeholders.ReplaceOrInsert(t)
 	label := ""
-	if ss := s.session(h.session); ss != nil {
+	if ss := s.session(t.session); ss != nil {
 		label = ss.label
 	}
 	s.space.AddPlaceholder(t.key, label, (*etcdLocks)(s).Next())
@@ -123,7 +144,7 @@ func (s *State) movePlaceholder(name string, of holder, turn api.WaiterID, to ho
 // keepPlaceholders reassigns w's placeholders to its holds, just before w is granted. Those for
 // names that it re-enters or does not get are deleted with the wait.
 func (s *State) keepPlaceholders(w *waiter, granted []api.LockSpec) {
-	if s.isHeldBack(w) {
+	if s.hasGatePlaceholder(w) {
 		return
 	}
 	for i := range granted {

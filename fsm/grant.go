@@ -141,7 +141,7 @@ func (s *State) addHold(spec *api.LockSpec, r *request, token api.Token) *grant 
 		s.wakeOwner(g)
 	}
 	if l.shown && before == nil {
-		s.addPlaceholder(l, g.holder(), 0, g.id)
+		s.showHold(l, g)
 	}
 	return g
 }

@@ -78,7 +78,7 @@ func (c *checker) shownQueue(l *lock, placeholders *int) bool {
 			return true
 		}
 		at := created(e.waiter.holder, e.waiter.turn)
-		heldBack := s.isHeldBack(e.waiter)
+		heldBack := s.hasGatePlaceholder(e.waiter)
 		if heldBack {
 			*placeholders++
 		}

@@ -97,7 +97,7 @@ func (s *State) joinQueues(w *waiter) (position uint32) {
 	for i := range w.specs {
 		l := s.lock(w.specs[i].Name)
 		if l.shown && !w.isConversion() { // a conversion's hold already has a key
-			s.addPlaceholder(l, w.holder, w.turn, 0)
+			s.showWaiter(l, w)
 			if s.mayHide(l) {
 				s.wakeQueue(l.name)
 			}

@@ -54,7 +54,17 @@ func (c *content) isSkipped(l *lock, w *waiter) bool {
 	if l.shown {
 		return false
 	}
-	return c.isAbsent(w) && (l.kind == api.KindPrefix || !c.guards(l.name))
+	return c.isAbsent(w) && (l.kind == api.KindPrefix || c.maySkip(l.name))
+}
+
+// maySkip reports whether a name's absent waiters are skipped while no etcd client sees them.
+func (c *content) maySkip(name string) bool { return !c.guards(name) }
+
+// updateSkipping updates a queue entry after its lock has been shown to etcd clients, or hidden.
+func (s *State) updateSkipping(e *queueEntry) {
+	if s.isAbsent(e.waiter) {
+		s.updateLine(e)
+	}
 }
 
 // disconnect executes OpDisconnect. The status is StatusOK even if the report has no effect.
