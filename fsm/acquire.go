@@ -58,23 +58,16 @@ func (s *State) acquire(ss *session, c *api.Command, hash uint64) api.Result {
 	if refusal != 0 {
 		return api.Result{Status: refusal}
 	}
-	if c.Behalf != api.BehalfSelf {
-		if c.Manual != nil {
-			return s.holdManually(ss, c, hash)
-		}
-		if again, found := s.grantedBefore(to, c.Nonce, c.Proof, c.Specs, c.Need); found {
-			return again
-		}
-		if s.remembered(idempotencyKey{to.id, c.Nonce}) != nil {
-			return api.Result{Status: api.StatusNotHeld}
+	if c.Behalf != api.BehalfSelf { // not plain
+		if result, done := s.resolveOnBehalf(ss, to, c, hash); done {
+			return result
 		}
 	}
 	by := s.requester(to, c)
-	if refusal := s.checkAcquireLimits(to, by, c); refusal.Status != 0 {
+	if refusal := s.checkAcquireLimits(to, by, c); refusal.Status != 0 { // veto
 		return refusal
 	}
-	plain := c.Behalf == api.BehalfSelf && c.MinHold == 0 && c.Converts == 0 && (c.Job == nil || c.Job.Tick == nil)
-	if position := s.guardConflict(c.Specs, plain); position > 0 {
+	if position := s.guardConflict(c.Specs, mayHaveKey(c)); position > 0 { // veto
 		return api.Result{Status: api.StatusGuarded, Position: position}
 	}
 	r := request{
@@ -82,12 +75,12 @@ func (s *State) acquire(ss *session, c *api.Command, hash uint64) api.Result {
 		sender: ss.id, seq: c.Seq, key: c.Nonce, maxHold: c.MaxHold, minHold: c.MinHold, proof: c.Proof, need: c.Need,
 		within: s.proven(c.Within), keyHash: presentedKeyHash(c), notify: c.Notify, cache: c.Cache,
 	}
-	if c.Converts != 0 {
+	if c.Converts != 0 { // not plain
 		if refusal := s.convertible(&r, c); refusal.Status != 0 {
 			return refusal
 		}
 	}
-	if c.Job != nil {
+	if c.Job != nil { // not plain
 		r.run = s.requestRun(c)
 		if c.Job.Tick != nil {
 			return s.admitTick(ss, &r, c, hash)
@@ -112,29 +105,27 @@ func (s *State) admit(ss, to *session, r *request, c *api.Command, hash uint64) 
 			blocked = i + 1
 		}
 	}
-	if c.Need > 0 && free >= c.Need {
+	if c.Need > 0 && free >= c.Need { // not plain
 		blocked = 0
 	}
 	switch {
-	case blocked == 0 && !s.needsKey(r, &c.Specs[0]):
-		if why := s.mayRun(r.run); why != 0 {
+	case blocked == 0 && !s.needsKey(r, &c.Specs[0]): // veto
+		if why := s.mayRun(r.run); why != 0 { // veto
 			return api.Result{Status: why}
 		}
 		specs, which := s.choose(r, c.Specs)
 		given := s.grantAll(specs, r, nil, 0)
 		given.Value |= which
-		s.completeDuplicates(to, c.Nonce)
+		s.completeDuplicates(to, c.Nonce) // hook
 		return given
 	case blocked > 0 && c.Wait == 0:
-		return s.tryBlocked(ss, r, c, hash, blocked)
+		return s.tryBlocked(ss, r, c, hash, blocked) // veto
 	}
-	if refusal := s.checkWait(ss, r, c, blocked); refusal.Status != 0 {
+	if refusal := s.checkWait(ss, r, c, blocked); refusal.Status != 0 { // veto
 		return refusal
 	}
 	r.detect = c.Detect
-	if r.manual != nil && c.Specs[0].Kind == api.KindPrefix {
-		r.detect, r.spared = true, true // see prefix_freeze.go
-	}
+	r.prepareFreeze(c.Specs) // hook
 	return s.park(*r, c.Specs, c.Wait, hash)
 }
 
@@ -162,30 +153,21 @@ func (s *State) checkWait(ss *session, r *request, c *api.Command, blocked int) 
 func (s *State) checkSpec(r *request, spec *api.LockSpec) (admitted bool, refusal api.Result) {
 	l := s.lock(spec.Name)
 	if l == nil {
-		return s.clearsPrefixes(r, spec), api.Result{}
+		return s.clearsPrefixes(r, spec), api.Result{} // veto
 	}
 	if refusal := l.conflict(spec, s.externalStore); refusal.Status != 0 {
 		return false, refusal
 	}
 	if g := s.ownHold(l, &r.holder); g != nil {
-		if r.isConversion() {
-			return s.converts(l, g, spec.Mode), api.Result{}
-		}
-		if g.mode != spec.Mode {
-			return false, api.Result{Status: api.StatusModeConflict}
-		}
-		if n := g.depth(); n >= api.ReentryMax {
-			return false, api.Result{Status: api.StatusLimit, Limit: api.LimitReentry, Value: uint64(n + 1)}
-		}
-		return true, api.Result{}
+		return s.checkReentry(l, g, r, spec)
 	}
-	if r.mayBeGuest(spec) && r.presents(l.value()) {
-		return s.admitsGuest(l, r), api.Result{}
+	if admitted, decided := s.checkOutOfTurn(l, r, spec); decided { // not plain
+		return admitted, api.Result{}
 	}
-	if freeze := s.firstFreeze(l.name); freeze != nil {
-		return freeze.turn == r.turn && l.holds == 0 && s.isClearBelow(l.name, 0), api.Result{}
+	if !l.fits(spec.Mode, spec.Permits, spec.Limit) || s.overtakes(l, r) { // I1, I6
+		return false, api.Result{}
 	}
-	return l.fits(spec.Mode, spec.Permits, spec.Limit) && !s.overtakes(l, r) && s.clearsPrefixes(r, spec), api.Result{}
+	return s.clearsPrefixes(r, spec), api.Result{} // veto
 }
 
 // needed returns how many of its names the request requires, given their total.

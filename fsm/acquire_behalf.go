@@ -42,6 +42,21 @@ func (s *State) entitled(of api.SessionID, g api.GrantID, proof uint64) []*grant
 	return rows
 }
 
+// resolveOnBehalf completes an acquire on behalf of another if it is a retry, or for a manual hold.
+// Any other continues as an ordinary acquire.
+func (s *State) resolveOnBehalf(ss, to *session, c *api.Command, hash uint64) (result api.Result, done bool) {
+	if c.Manual != nil {
+		return s.holdManually(ss, c, hash), true
+	}
+	if again, found := s.grantedBefore(to, c.Nonce, c.Proof, c.Specs, c.Need); found {
+		return again, true
+	}
+	if s.remembered(idempotencyKey{to.id, c.Nonce}) != nil {
+		return api.Result{Status: api.StatusNotHeld}, true
+	}
+	return api.Result{}, false
+}
+
 // grantedBefore finds the grant of an earlier acquire with this key. An HTTP client that gets no
 // response retries, possibly through another node whose session never saw the first attempt.
 func (s *State) grantedBefore(

@@ -64,7 +64,7 @@ func (s *State) reserveTokens(ref api.GrantRef, asked uint32) uint32 {
 }
 
 // isWatched reports whether clients outside the lock's queue might be waiting for it: etcd clients
-// that have found its key, or the clients of the service that guards it.
+// that have found its key, or a guarded name's Redis clients.
 func (s *State) isWatched(l *lock) bool { return l.named || s.guards(l.name) }
 
 // uncache makes a cached grant an ordinary one, with the token of its current hold, and returns

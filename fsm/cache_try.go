@@ -185,6 +185,13 @@ func (s *State) indexTry(w *waiter) {
 	}
 }
 
+// unindexTry undoes indexTry.
+func (s *State) unindexTry(w *waiter) {
+	for i := range w.entries {
+		s.tries.Delete(&w.entries[i])
+	}
+}
+
 // isTransient reports whether deadlock detection ignores a waiter, because it leaves soon whatever
 // the others do.
 func (s *State) isTransient(w *waiter) bool { return w.awaitsRecall || s.isEnding(w) }

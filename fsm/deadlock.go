@@ -86,7 +86,8 @@ func (s *State) encloses(within []api.GrantRef, specs []api.LockSpec) bool {
 		}
 		for _, g := range s.namesOf(ref.Session, ref.Grant) {
 			s.visitsLeft--
-			if slices.ContainsFunc(specs, func(spec api.LockSpec) bool { return spec.Name == g.name || spec.Covers(g.name) }) {
+			wants := func(spec api.LockSpec) bool { return spec.Name == g.name || spec.Covers(g.name) }
+			if slices.ContainsFunc(specs, wants) {
 				return true
 			}
 		}
@@ -172,7 +173,8 @@ func (s *State) mayCloseCycle(r *request, specs []api.LockSpec) bool {
 	check := func(g *grant) {
 		s.visitsLeft--
 		may = may || s.lock(g.name).waiting > 0 ||
-			slices.ContainsFunc(specs, func(spec api.LockSpec) bool { return spec.Name == g.name }) || s.mayObstruct(g.name, specs)
+			slices.ContainsFunc(specs, func(spec api.LockSpec) bool { return spec.Name == g.name }) ||
+			s.mayObstruct(g.name, specs)
 	}
 	for g := range from(s.grants, &grant{session: r.session}) {
 		seen++
@@ -205,6 +207,14 @@ func (s *State) waitsOf(h *holder, visit func(*waiter) bool) {
 	ordered.AscendFrom(s.ownerQueues, &p.entry, func(e *queueEntry) bool {
 		return e.waiter.holder == *h && visit(e.waiter)
 	})
+}
+
+// limitNesting drops a new waiter's enclosing grants if their index is full, except for a grant
+// that it converts. A deadlock might then go undetected.
+func (s *State) limitNesting(r *request) {
+	if s.nested.Len()+len(r.within) > WaitersMax {
+		r.within = r.within[:min(r.converts, 1)]
+	}
 }
 
 // nest indexes a waiter by its enclosing grants.

@@ -35,6 +35,40 @@
 //
 // The storybooks in test/story show every feature in a similar form, and run as tests.
 //
+// # Checking a plain mutex
+//
+// A plain mutex is one name that sessions acquire exclusively, for themselves, and then release or
+// lose. To verify I1 to I3 for it (see Invariants below), read:
+//
+//	apply.go           runAll                       each command is followed by handOver
+//	acquire.go         acquire, admit, checkSpec    a new request is granted only if it fits
+//	lock.go            fits, take, leave            it fits only if the lock has no hold (I1)
+//	grant.go           grantAll, addHold            each new hold is counted, and gets a token
+//	token.go           newToken                     from a counter that only rises (I3)
+//	queue.go           park, refuseWaiter           a waiter that gives up wakes the queue
+//	grant_release.go   release, endGrant, endHold   so does a hold that ends
+//	expiry.go          sweep, expire                deadlines end both in the same way
+//	queue_handover.go  handOver, grantQueue         the first waiter is granted if it fits (I2)
+//
+// queue_line.go finds the first waiter, grant_reentry.go adds grants to an existing hold, and
+// session_end.go ends a session's waits and grants. If an entry's budget is spent, later entries
+// finish the handover.
+//
+// Where an acquire or a release meets another feature, a comment names one of three contracts. You
+// need not follow these calls:
+//
+//	not plain  A branch that a plain mutex never takes.
+//	hook       Keeps a feature's records: see hooks.go. It never begins or ends a hold, or lowers
+//	           the token counter. If it ends a wait, it wakes the queue.
+//	veto       A hook that can refuse or delay a request, but never grant one. The feature wakes
+//	           the queue when the delay ends, except that OpConfirm itself grants a guarded name.
+//
+// Steps, quotas, timings and the methods named note* only count and report.
+//
+// Other features also grant, and each has its own check for I1: convert, confirm, writeKey,
+// etcdLocks.Enter, keepHold and carry. Their holds are counted like any other, so they exclude a
+// plain request.
+//
 // # Terms
 //
 //	session      a client's lease: it owns grants and waits, and expires unless renewed
@@ -98,8 +132,9 @@
 //	session    open, attach, renew, fence, close; responses; copied and rolled-back sessions
 //	lock       a name in use, its holders, and its stored value
 //	acquire    grant or queue a request, also on behalf of another; withdraw it
-//	grant      release, extend, upgrade and downgrade; MinHold; forced release
+//	grant      re-enter, release, extend, upgrade and downgrade; MinHold; forced release
 //	queue      waiters, handing a lock over, and the waiters that are skipped
+//	hooks      where acquires and releases notify the other features
 //	expiry     the deadlines of sessions, grants and waits
 //	deadlock   detection on arrival, and an audit among waiters
 //	prefix     prefix locks, the gates at which requests below them wait, and freezes
@@ -110,7 +145,7 @@
 //	redis      Redis clients' keys, and names that are also locked in a Redis server
 //	etcd       etcd clients' keys, with package keyspace
 //	quota      what each identity uses; limits.go has the bounds of the whole state
-//	token      the floor, which keeps tokens and IDs rising even if all disks are lost
+//	token      the counter; the floor, which keeps tokens and IDs rising even if all disks are lost
 //	snapshot   writing and reading the state, and backups without credentials
 //	restore    replacing a lost cluster, with its sessionless holds; superseding another cluster
 //	level      feature levels, for rolling upgrades

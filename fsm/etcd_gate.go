@@ -32,7 +32,8 @@ func (s *State) numberPlaceholder(name string, h holder, turn api.WaiterID) {
 // hasGatePlaceholder reports whether a waiter has a placeholder from HoldBack.
 func (s *State) hasGatePlaceholder(w *waiter) bool {
 	name := w.specs[0].Name
-	return w.isEtcdKey() && w.owner != name && s.placeholders.Has(&placeholder{name: name, holder: w.holder, turn: w.turn})
+	return w.isEtcdKey() && w.owner != name &&
+		s.placeholders.Has(&placeholder{name: name, holder: w.holder, turn: w.turn})
 }
 
 // isEtcdKeyPast reports whether an etcd key behind an entry might have passed a gate. It can have

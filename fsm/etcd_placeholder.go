@@ -80,8 +80,11 @@ func (s *State) mayHide(l *lock) bool {
 	return l.shown && l.holds == 0 && l.waiting <= keyspace.ShownMax && s.maySkip(l.name)
 }
 
-// hideQueue undoes ShowQueue unless an etcd client waits, so that absent waiters are skipped again.
+// hideQueue undoes ShowQueue if mayHide allows it and no etcd client waits.
 func (s *State) hideQueue(l *lock) {
+	if !s.mayHide(l) {
+		return
+	}
 	all := while(s.queues, firstOf(l.name), func(e *queueEntry) bool {
 		return e.spec.Name == l.name && !e.waiter.isEtcdKey()
 	})
@@ -144,7 +147,7 @@ func (s *State) movePlaceholder(name string, of holder, turn api.WaiterID, to ho
 // keepPlaceholders reassigns w's placeholders to its holds, just before w is granted. Those for
 // names that it re-enters or does not get are deleted with the wait.
 func (s *State) keepPlaceholders(w *waiter, granted []api.LockSpec) {
-	if s.hasGatePlaceholder(w) {
+	if s.placeholders.Len() == 0 || s.hasGatePlaceholder(w) {
 		return
 	}
 	for i := range granted {

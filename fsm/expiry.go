@@ -87,20 +87,15 @@ func (s *State) expire(t *timer) {
 	case timerWait:
 		w := s.waiter(t.session, t.seq)
 		s.expiring.Name = w.specs[0].Name
-		why := api.StatusTimeout
-		if s.isUnconfirmed(w) {
-			why = api.StatusUnconfirmed
-		} else if w.awaitsRecall {
-			why = api.StatusBusy
-		}
+		why := s.timeoutStatus(w) // hook
 		s.refuseWaiter(w, why)
-		s.refuseKey(&w.request, why)
+		s.refuseKey(&w.request, why) // hook
 	case timerGrant:
 		s.expireGrant(t, api.StatusMaxHold)
-	case timerRecall:
+	case timerRecall: // not plain
 		s.expireGrant(t, api.StatusRecallTimeout)
 	case timerAbsence:
-		s.becomeAbsent(t.session)
+		s.becomeAbsent(t.session) // veto
 	case timerSession:
 		s.endSession(s.session(t.session), api.StatusSessionGone)
 	}

@@ -59,13 +59,9 @@ func (s *State) ForgetTokenFloor(name string) { delete(s.numbering.floors, name)
 // NextSession makes id the ID of the next session to be opened.
 func (s *State) NextSession(id api.SessionID) { s.lastSession = id - 1 }
 
-// newToken returns the token for a session's new hold.
-func (s *State) newToken(of api.SessionID, name string) api.Token {
-	n := s.numbering
-	switch {
-	case n == nil:
-		return s.nextToken()
-	case of == n.others:
+// take returns the store's token for a session's new hold.
+func (n *numbering) take(of api.SessionID, name string) api.Token {
+	if of == n.others {
 		return 0
 	}
 	floor, tracked := n.floors[name]

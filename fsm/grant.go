@@ -41,14 +41,14 @@ func grantLess(a, b *grant) bool {
 	return a.name < b.name
 }
 
-// grantAll grants all specs, which must be available. key is the guard of a guarded name, or nil.
-// token is a preassigned token for a single name, or 0.
+// grantAll grants all specs, which must be available (I1). key is nil unless the name is guarded.
+// token is 0, except for an etcd key that has just drawn its revision from the token counter.
 func (s *State) grantAll(specs []api.LockSpec, r *request, key *guard, token api.Token) api.Result {
 	s.timings.Granted++
-	if r.isConversion() {
+	if r.isConversion() { // not plain
 		return s.convert(r, specs)
 	}
-	if r.manual != nil {
+	if r.manual != nil { // not plain
 		r = s.asKey(r, specs[0].Name)
 	}
 	to := s.own(s.session(r.session))
@@ -58,20 +58,14 @@ func (s *State) grantAll(specs []api.LockSpec, r *request, key *guard, token api
 	if r.sender != r.session && r.session != api.ReservedSession {
 		result.Session = r.session
 	}
-	var timer *timer
 	if r.maxHold > 0 {
 		result.Until = s.now.Add(r.maxHold)
 	}
-	guard := s.joinGuard(specs, r, key, &result)
+	kept := s.newTerms(specs, r, key, &result) // hook
+	var timer *timer
 	if result.Until > 0 {
 		timer = s.timers.add(result.Until, timerGrant, uint64(s.lastGrant), to.id)
 	}
-	t := terms{key: r.key, span: s.spanTo(result.Until), guard: guard, identity: r.identity}
-	t.proof.value = r.proof
-	if r.minHold > 0 {
-		t.minUntil = s.now.Add(r.minHold)
-	}
-	kept := s.terms.keep(t)
 	var rest []byte
 	for i := range specs {
 		g := s.addHold(&specs[i], r, token)
@@ -82,24 +76,13 @@ func (s *State) grantAll(specs []api.LockSpec, r *request, key *guard, token api
 		s.noteNew(g, r)
 		if i == 0 {
 			result.Token, result.Count = g.token, g.depth()
-			if g.key != (api.Nonce{}) {
-				s.keys[g.idempotencyKey()] = g.id
-			}
 		} else {
 			rest = g.token.AppendTo(rest)
 		}
 	}
 	result.Rest = api.Tokens(rest)
 	to.grants += uint32(len(specs))
-	if r.run != nil {
-		s.startRun(r, specs[0].Name, &result)
-	}
-	if r.notify || r.cache > 0 {
-		s.acceptRecalls(r, &result)
-	}
-	if r.manual != nil {
-		s.completeManualWaits(specs[0].Name, r.key)
-	}
+	s.afterGrant(r, specs[0].Name, &result) // hook
 	return result
 }
 
@@ -129,19 +112,19 @@ func (s *State) addHold(spec *api.LockSpec, r *request, token api.Token) *grant 
 		}
 		g.owner, g.since = r.keptOwner(), s.now
 		l.take(spec.Mode, spec.Permits, spec.Limit)
-		s.wakeSemaphore(l)
+		s.wakeSemaphore(l) // hook
 	}
 	l.grants++
 	s.quotas.Add(r.identity, quota.Grants, 1)
 	s.quotas.Add(r.identity, quota.KeyBytes, g.valueSize())
 	s.grants.ReplaceOrInsert(g)
-	s.indexGrant(g)
+	s.indexGrant(g) // hook
 	l.holders.put(g)
 	if l.waiting > 0 && (before == nil || g.depth() == api.ReentryMax) && s.updateReentries(l, g.holder()) {
 		s.wakeOwner(g)
 	}
 	if l.shown && before == nil {
-		s.showHold(l, g)
+		s.showHold(l, g) // hook
 	}
 	return g
 }

@@ -65,6 +65,13 @@ func (s *State) converts(l *lock, g *grant, to api.Mode) bool {
 	return g.mode == to || g.depth() == 1 && (to == api.Shared || l.holds == 1)
 }
 
+// wakeConversion wakes a conversion that might have waited for its hold to have a single grant.
+func (s *State) wakeConversion(l *lock) {
+	if first := s.firstInLine(l); first != nil && first.isConversion() {
+		s.wakeQueue(l.name)
+	}
+}
+
 // convert gives a grant a new ID and the modes in specs.
 func (s *State) convert(r *request, specs []api.LockSpec) api.Result {
 	s.lastGrant++

@@ -5,6 +5,9 @@ import (
 	"github.com/lockd-io/lockd/fsm/internal/ordered"
 )
 
+// An owner that acquires a lock that it holds re-enters it. The new grant joins the owner's hold
+// and shares its token, so re-entry changes neither the number of holds (I1) nor the counter (I3).
+
 // ownHold returns the first grant of the holder's hold on a lock, or nil.
 func (s *State) ownHold(l *lock, h *holder) *grant {
 	if l.holds == 0 || l.kind == api.KindSemaphore {
@@ -51,6 +54,20 @@ func (g *grant) join(first *grant) {
 	*g.count++
 }
 
+// checkReentry is checkSpec for a request whose owner holds the lock. g is the hold's first grant.
+func (s *State) checkReentry(l *lock, g *grant, r *request, spec *api.LockSpec) (admitted bool, refusal api.Result) {
+	if r.isConversion() { // not plain
+		return s.converts(l, g, spec.Mode), api.Result{}
+	}
+	if g.mode != spec.Mode {
+		return false, api.Result{Status: api.StatusModeConflict}
+	}
+	if n := g.depth(); n >= api.ReentryMax {
+		return false, api.Result{Status: api.StatusLimit, Limit: api.LimitReentry, Value: uint64(n + 1)}
+	}
+	return true, api.Result{}
+}
+
 // reenters reports whether the owner already holds the lock in the requested mode. Re-entry
 // bypasses the queue, or an owner would deadlock behind a waiter for its own lock. A waiter that is
 // blocked only by its other names therefore does not block this queue, until its owner releases the
@@ -74,12 +91,25 @@ func (s *State) updateReentries(l *lock, h holder) (any bool) {
 		if s.reenters(l, &h, e.spec.Mode) {
 			any = true
 			s.leaveLine(e)
-		} else if s.gateOf(&e.waiter.request, l.name) == "" && !s.isSkipped(l, e.waiter) {
+		} else if !s.isKeptOutOfLine(l, e.waiter) {
 			s.joinLine(e)
 		}
 		return true
 	})
 	return any
+}
+
+// wakeAfterExit wakes the waiters that might be grantable because g's hold has one grant fewer.
+func (s *State) wakeAfterExit(l *lock, g *grant) {
+	switch left := g.depth(); {
+	case l.waiting == 0:
+	case left == api.ReentryMax-1: // the owner can re-enter again, so its waiters stop blocking others
+		s.updateReentries(l, g.holder())
+		s.wakeOwner(g)
+		s.wakeQueue(l.name)
+	case left == 1:
+		s.wakeConversion(l) // hook
+	}
 }
 
 // wakeOwner makes handOver check the waiters of g's owner for g's name.

@@ -9,14 +9,14 @@ import (
 func (s *State) release(ss *session, c *api.Command) api.Result {
 	g, refusal := s.grantOfCommand(ss, c)
 	if refusal != 0 {
-		s.releaseConverted(ss, c)
+		s.releaseConverted(ss, c) // hook
 		return api.Result{Status: refusal}
 	}
 	result := api.Result{Status: api.StatusOK, Grant: g.id, Token: g.token}
 	if c.Job != nil {
-		s.reportRun(g.id, c)
+		s.reportRun(g.id, c) // hook
 	}
-	if c.Void {
+	if c.Void { // not plain
 		result.Count = s.undo(g)
 	} else {
 		result.Count = s.endGrant(g, api.StatusOK)
@@ -51,70 +51,65 @@ func (s *State) loseGrant(g *grant, why api.Status) {
 	s.endGrant(g, why)
 }
 
-// endGrant ends all rows of g's grant. A hold ends with its last grant. For a single-name grant, it
-// returns how many grants remain in the hold.
+// endGrant ends all rows of g's grant. For a single-name grant, it returns how many grants remain
+// in the hold.
 func (s *State) endGrant(g *grant, why api.Status) (left uint32) {
 	rows := s.namesOf(g.session, g.id)
 	s.timers.remove(g.timer)
-	s.endKey(g)
-	if len(s.running) > 0 { //mutant:equivalent >= only a shortcut
-		s.loseRun(g.id, why)
-	}
-	if s.listeners.Len() > 0 { //mutant:equivalent >= only a shortcut
-		s.endListener(rows)
-	}
-	if s.nested.Len() > 0 { //mutant:equivalent >= only a shortcut
-		defer s.endConversions(g.name, g.ref(), api.Nonce{}) // g might be reused by then
-	}
+	s.beforeGrantEnds(g, rows, why) // hook
 	if ss := s.session(g.session); ss != nil {
 		s.own(ss).grants -= uint32(len(rows))
 	}
 	s.steps += changeSteps * len(rows)
+	ref, name := g.ref(), g.name // endRow recycles g
 	for _, row := range rows {
-		s.noteGrant(api.ChangeEnded, row, why)
-		s.grants.Delete(row)
-		s.quotas.Add(row.identity, quota.Grants, -1)
-		s.quotas.Add(row.identity, quota.KeyBytes, -row.valueSize())
-		l, until := s.ownLock(s.lockOf(row)), row.keptUntil(why)
-		l.holders.remove(row)
-		if row.count != nil {
-			*row.count--
-		}
-		switch other := s.remainingHold(l, row); {
-		case other == nil && until > s.now:
-			s.keepHold(l, row, until)
-			s.updateReentries(l, row.holder())
-		case other == nil:
-			s.timings.Holds = append(s.timings.Holds, s.now.Sub(row.since))
-			l.leave(row.permits, row.limit)
-			s.updateReentries(l, row.holder())
-			//fault:lost-wakeup skip
-			s.wakeQueue(l.name)
-			if l.shown {
-				s.leavePlaceholder(l, row)
-			}
-		default:
-			other = s.leaveMinHold(other, until)
-			left = other.depth()
-			switch {
-			case l.waiting == 0:
-			case left == api.ReentryMax-1: // the owner can re-enter again, so its waiters stop blocking others
-				s.updateReentries(l, other.holder())
-				s.wakeOwner(other)
-				s.wakeQueue(l.name)
-			case left == 1:
-				if first := s.firstInLine(l); first != nil && first.isConversion() { // a conversion needs a single-grant hold
-					s.wakeQueue(l.name)
-				}
-			}
-		}
-		l.grants--
-		if row.era == s.era {
-			s.spareGrants.put(row)
-		}
+		left = s.endRow(row, why)
 	}
+	s.afterGrantEnds(ref, name) // hook
 	if len(rows) > 1 {
-		left = 0
+		return 0
 	}
 	return left
+}
+
+// endRow ends a grant of one name, and returns how many grants remain in its hold. The hold ends
+// with its last grant.
+func (s *State) endRow(row *grant, why api.Status) (left uint32) {
+	s.noteGrant(api.ChangeEnded, row, why)
+	s.grants.Delete(row)
+	s.quotas.Add(row.identity, quota.Grants, -1)
+	s.quotas.Add(row.identity, quota.KeyBytes, -row.valueSize())
+	l, minHoldEnd := s.ownLock(s.lockOf(row)), row.keptUntil(why)
+	l.holders.remove(row)
+	if row.count != nil {
+		*row.count--
+	}
+	switch other := s.remainingHold(l, row); {
+	case other != nil:
+		other = s.leaveMinHold(other, minHoldEnd) // hook
+		left = other.depth()
+		s.wakeAfterExit(l, other)
+	case minHoldEnd > s.now: // not plain
+		s.keepHold(l, row, minHoldEnd)
+		s.updateReentries(l, row.holder())
+	default:
+		s.endHold(l, row)
+	}
+	l.grants--
+	if row.era == s.era {
+		s.spareGrants.put(row)
+	}
+	return left
+}
+
+// endHold frees a lock of the hold whose last grant has ended, and wakes its queue (I2).
+func (s *State) endHold(l *lock, last *grant) {
+	s.timings.Holds = append(s.timings.Holds, s.now.Sub(last.since))
+	l.leave(last.permits, last.limit)
+	s.updateReentries(l, last.holder())
+	//fault:lost-wakeup skip
+	s.wakeQueue(l.name)
+	if l.shown {
+		s.leavePlaceholder(l, last) // hook
+	}
 }

@@ -21,6 +21,18 @@ type terms struct {
 
 var noTerms = &terms{}
 
+// newTerms returns the terms of a request's new grant. For a guarded name, it caps the deadline in
+// result: see joinGuard.
+func (s *State) newTerms(specs []api.LockSpec, r *request, key *guard, result *api.Result) *terms {
+	guard := s.joinGuard(specs, r, key, result)
+	t := terms{key: r.key, span: s.spanTo(result.Until), guard: guard, identity: r.identity}
+	t.proof.value = r.proof
+	if r.minHold > 0 {
+		t.minUntil = s.now.Add(r.minHold)
+	}
+	return s.terms.keep(t)
+}
+
 // A termsCache lets an identity's grants share their terms. It is derived state, which no View
 // reads.
 type termsCache map[*identity]*sharedTerms

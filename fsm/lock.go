@@ -147,31 +147,31 @@ func (s *State) useLock(spec *api.LockSpec) *lock {
 	if l := s.lock(spec.Name); l != nil {
 		l = s.ownLock(l)
 		if l.isIdle() && l.kind != spec.Kind {
-			s.countPrefix(l, -1)
+			s.countPrefix(l, -1) // hook
 			l.kind = spec.Kind
 			l.limit = spec.Limit
 			l.shown = false
-			s.countPrefix(l, 1)
+			s.countPrefix(l, 1) // hook
 		}
 		if l.dormant {
-			s.setDormant(l, false)
+			s.setDormant(l, false) // hook
 		}
 		return l
 	}
 	l := s.spareLocks.take()
 	*l = lock{era: s.era, name: strings.Clone(spec.Name), kind: spec.Kind, limit: spec.Limit}
 	s.putLock(l)
-	s.countPrefix(l, 1)
+	s.countPrefix(l, 1) // hook
 	return l
 }
 
 // deleteLock deletes an idle name.
 func (s *State) deleteLock(l *lock) {
 	if l.named {
-		s.space.Remove(l.name, (*etcdLocks)(s).Next())
+		s.space.Remove(l.name, (*etcdLocks)(s).Next()) // hook
 	}
 	s.locks.treeOf(l).Delete(l)
-	s.countPrefix(l, -1)
+	s.countPrefix(l, -1) // hook
 	s.found = found{name: l.name}
 	if l.era == s.era {
 		s.spareLocks.put(l)

@@ -24,6 +24,13 @@ func (w *waiter) isFreeze() bool {
 	return w.manual != nil && w.specs[0].Kind == api.KindPrefix && !w.awaitsRecall
 }
 
+// prepareFreeze makes a request that is about to wait as a freeze audited and spared.
+func (r *request) prepareFreeze(specs []api.LockSpec) {
+	if r.manual != nil && specs[0].Kind == api.KindPrefix {
+		r.detect, r.spared = true, true
+	}
+}
+
 // firstFreeze returns the first freeze in line for a name, or nil.
 func (s *State) firstFreeze(name string) *waiter {
 	if s.freezes.Len() == 0 {
@@ -70,12 +77,6 @@ func (s *State) holdBackFirst(l *lock) bool {
 	}
 	first := s.firstInLine(l)
 	return first != nil && s.holdBack(first)
-}
-
-// mayStart reports whether a waiter is grantable even after holdBack, as it can be if it needs only
-// some of its names.
-func (s *State) mayStart(w *waiter) bool {
-	return s.grantable(w) && (!s.holdBack(w) || s.grantable(w))
 }
 
 // frozenGate returns the outermost gate to which a freeze returns an entry, or "".

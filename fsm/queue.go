@@ -70,14 +70,12 @@ func (w *waiter) ofSession() bool { return !w.onBehalf() && !w.isEtcdKey() }
 func (s *State) park(r request, specs []api.LockSpec, wait api.Duration, hash uint64) api.Result {
 	s.lastWaiter++
 	r.owner, r.turn = r.keptOwner(), s.lastWaiter
-	if s.nested.Len()+len(r.within) > WaitersMax {
-		r.within = r.within[:min(r.converts, 1)] // keep only the converted grant; a deadlock might go undetected
-	}
+	s.limitNesting(&r) // hook
 	w := &waiter{request: r, hash: hash, specs: slices.Clone(specs), since: s.now}
 	for i := range w.specs {
 		w.specs[i].Name = s.useLock(&w.specs[i]).name
 		if s.prefixes > 0 {
-			s.stopAtGate(w, w.specs[i].Name, "")
+			s.stopAtGate(w, w.specs[i].Name, "") // veto
 		}
 	}
 	switch {
@@ -94,22 +92,7 @@ func (s *State) joinQueues(w *waiter) (position uint32) {
 	s.noteWait(api.ChangeQueued, w, api.StatusOK)
 	s.noteUnheld(w)
 	position = s.enqueue(w)
-	for i := range w.specs {
-		l := s.lock(w.specs[i].Name)
-		if l.shown && !w.isConversion() { // a conversion's hold already has a key
-			s.showWaiter(l, w)
-			if s.mayHide(l) {
-				s.wakeQueue(l.name)
-			}
-		}
-		if s.prefixes > 0 {
-			s.settle(l)
-		}
-		s.wakeListeners(l.name)
-	}
-	if w.isFreeze() { // it might be blocked only by waiters
-		s.wakeQueues(w)
-	}
+	s.afterJoiningQueues(w) // hook
 	return position
 }
 
@@ -120,13 +103,6 @@ func (s *State) enqueue(w *waiter) (position uint32) {
 		w.timer.seq = w.seq
 	}
 	s.parked.ReplaceOrInsert(w)
-	if w.onBehalf() {
-		s.onBehalf.ReplaceOrInsert(w)
-	}
-	s.nest(w)
-	if w.detect {
-		s.audited.ReplaceOrInsert(w)
-	}
 	s.quotas.Add(w.identity, quota.Waiters, len(w.specs))
 	if ss := s.session(w.sender); ss != nil {
 		s.own(ss).waiting += uint32(len(w.specs))
@@ -138,20 +114,14 @@ func (s *State) enqueue(w *waiter) (position uint32) {
 		s.queues.ReplaceOrInsert(&w.entries[i])
 		s.ownerQueues.ReplaceOrInsert(&w.entries[i])
 		l := s.ownLock(s.lock(w.specs[i].Name))
-		if !s.reenters(l, &w.holder, w.specs[i].Mode) && s.gateOf(&w.request, l.name) == "" && !s.isSkipped(l, w) {
+		if !s.reenters(l, &w.holder, w.specs[i].Mode) && !s.isKeptOutOfLine(l, w) {
 			s.joinLine(&w.entries[i])
 		}
 		l.waiting++
 		position = max(position, l.waiting)
 	}
-	s.indexGuest(w)
-	if w.run.isScheduled() {
-		s.waitingTicks.ReplaceOrInsert(w)
-	}
-	if w.awaitsRecall {
-		s.indexTry(w)
-	}
-	if w.isConversion() {
+	s.indexWaiter(w)      // hook
+	if w.isConversion() { // not plain
 		return s.positionOf(w)
 	}
 	return position
@@ -164,7 +134,7 @@ func (s *State) refuseWaiter(w *waiter, why api.Status) {
 	s.endWait(w, api.Result{Status: why})
 }
 
-// withdraw removes a waiter that is not granted from its queues.
+// withdraw removes a waiter that is not granted from its queues. The caller must wake them (I2).
 func (s *State) withdraw(w *waiter, why api.Status) {
 	s.leaveQueues(w, why)
 	s.noteUnheld(w)
@@ -173,33 +143,14 @@ func (s *State) withdraw(w *waiter, why api.Status) {
 // leaveQueues announces the end of a wait, and removes the waiter from its queues.
 func (s *State) leaveQueues(w *waiter, why api.Status) {
 	s.noteWait(api.ChangeLeft, w, why)
-	if s.placeholders.Len() > 0 { //mutant:equivalent >= only a shortcut
-		for i := range w.specs {
-			s.removePlaceholder(w.specs[i].Name, w.holder, w.turn)
-		}
-	}
-	if s.prefixes > 0 { //mutant:equivalent >= only a shortcut
-		s.leaveGates(w)
-	}
+	s.beforeLeavingQueues(w) // hook
 	s.dequeue(w)
 }
 
 // dequeue removes a waiter from its tables.
 func (s *State) dequeue(w *waiter) {
 	s.parked.Delete(w)
-	if w.onBehalf() {
-		s.onBehalf.Delete(w)
-	}
-	for _, ref := range w.within {
-		s.nested.Delete(nestedWait{ref, w})
-	}
-	if w.detect {
-		s.audited.Delete(w)
-	}
-	s.unindexGuest(w)
-	if w.run.isScheduled() {
-		s.waitingTicks.Delete(w)
-	}
+	s.unindexWaiter(w) // hook
 	s.timers.remove(w.timer)
 	s.quotas.Add(w.identity, quota.Waiters, -len(w.specs))
 	if ss := s.session(w.sender); ss != nil {
@@ -210,9 +161,6 @@ func (s *State) dequeue(w *waiter) {
 		s.queues.Delete(&w.entries[i])
 		s.ownerQueues.Delete(&w.entries[i])
 		s.leaveLine(&w.entries[i])
-		if w.awaitsRecall {
-			s.tries.Delete(&w.entries[i])
-		}
 		l := s.ownLock(s.lock(w.specs[i].Name))
 		l.waiting--
 	}
@@ -222,7 +170,7 @@ func (s *State) dequeue(w *waiter) {
 // the acquire is settled, also its stored response. Otherwise a delayed duplicate would look new
 // once the event is acknowledged, and would get a grant unknown to the client.
 func (s *State) endWait(w *waiter, r api.Result) {
-	if w.isEtcdKey() {
+	if w.isEtcdKey() { // not plain
 		s.awaited = true // it was granted: only deleting the key ends such a wait otherwise
 		return
 	}
@@ -232,7 +180,7 @@ func (s *State) endWait(w *waiter, r api.Result) {
 	}
 	ss = s.own(ss)
 	r.Interrupted = w.turn <= ss.lastInterrupted
-	if w.run.isScheduled() {
+	if w.run.isScheduled() { // not plain
 		r = s.describeTick(w.run, r)
 	}
 	r = s.addEvent(ss, api.OutcomeGranted, w.seq, r)
@@ -266,7 +214,7 @@ func (s *State) queuedAgain(w *waiter) api.Result {
 // so it returns an upper bound when counting would take too long. A conversion is always first:
 // only conversions of the same grant can precede it, and they end with it.
 func (s *State) positionOf(w *waiter) (longest uint32) {
-	if w.isConversion() {
+	if w.isConversion() { // not plain
 		return 1
 	}
 	visits := 0

@@ -34,7 +34,7 @@ func (s *State) handOver() {
 // grantQueue grants waiters from the head of a queue.
 func (s *State) grantQueue(name string) {
 	for l := s.lock(name); l != nil; l = s.lock(name) {
-		if s.holdBackFirst(l) {
+		if s.holdBackFirst(l) { // veto
 			s.wakeQueue(name)
 			return
 		}
@@ -42,12 +42,12 @@ func (s *State) grantQueue(name string) {
 		if w == nil {
 			if l.isIdle() {
 				s.deleteLock(l)
-			} else if s.mayHide(l) {
-				s.hideQueue(l)
+			} else {
+				s.hideQueue(l) // hook
 			}
 			break
 		}
-		if !s.holdBack(w) {
+		if !s.holdBack(w) { // veto
 			s.grantWaiter(w, name, nil)
 		}
 		if s.isSpent() {
@@ -55,24 +55,14 @@ func (s *State) grantQueue(name string) {
 			return
 		}
 	}
-	if s.prefixes > 0 || s.disconnections.Len() > 0 { // either can leave a lock dormant
-		s.reviewPrefixes(name)
-	}
-	if s.unrecalled.Len()+s.tries.Len() > 0 {
-		s.reviewRecalls(name)
-	}
+	s.afterHandOver(name) // hook
 }
 
 // next returns the waiter that can be granted without overtaking another, or nil. Waiters that
 // re-enter the lock are found by updateReentries instead.
 func (s *State) next(l *lock) *waiter {
-	if s.guests.Len() > 0 { //mutant:equivalent >= only a shortcut
-		if guest := s.firstGuest(l); guest != nil && s.grantable(guest) {
-			return guest
-		}
-	}
-	if freeze := s.firstFreeze(l.name); freeze != nil && s.grantable(freeze) {
-		return freeze
+	if w := s.nextOutOfTurn(l); w != nil { // not plain
+		return w
 	}
 	if first := s.firstInLine(l); first != nil && s.grantable(first) {
 		return first
@@ -80,17 +70,17 @@ func (s *State) next(l *lock) *waiter {
 	return nil
 }
 
-// grantable reports whether a waiter can be granted now. A guarded name is granted only by
-// OpConfirm, unless its owner re-enters it.
+// grantable reports whether a waiter can be granted now.
 func (s *State) grantable(w *waiter) bool {
 	s.steps += len(w.specs)
-	if s.isEnding(w) || s.disconnectionOf(w.sender) != nil {
+	if s.isEnding(w) || s.disconnectionOf(w.sender) != nil { // veto
 		return false
 	}
 	mayLack := len(w.specs) - w.needed(len(w.specs))
 	for i := range w.specs {
 		spec := &w.specs[i]
-		if admitted, _ := s.checkSpec(&w.request, spec); !admitted || s.needsKey(&w.request, spec) {
+		admitted, _ := s.checkSpec(&w.request, spec)
+		if !admitted || s.needsKey(&w.request, spec) { // veto
 			mayLack--
 			if mayLack < 0 {
 				return false
@@ -100,17 +90,27 @@ func (s *State) grantable(w *waiter) bool {
 	return true
 }
 
+// mayStart reports whether a waiter is grantable even after holdBack, as it can be if it needs only
+// some of its names.
+func (s *State) mayStart(w *waiter) bool {
+	if !s.grantable(w) {
+		return false
+	}
+	if s.holdBack(w) { // veto
+		return s.grantable(w)
+	}
+	return true
+}
+
 // grantWaiter grants w, and wakes its queues except checked, which the caller handles. key is the
 // guard of a guarded name, or nil if w re-enters it.
 func (s *State) grantWaiter(w *waiter, checked string, key *guard) {
-	if why := s.mayRun(w.run); why != 0 {
+	if why := s.mayRun(w.run); why != 0 { // veto
 		s.refuseWaiter(w, why)
 		return
 	}
 	specs, which := s.choose(&w.request, w.specs)
-	if s.placeholders.Len() > 0 { //mutant:equivalent >= only a shortcut
-		s.keepPlaceholders(w, specs)
-	}
+	s.keepPlaceholders(w, specs) // hook
 	s.leaveQueues(w, api.StatusOK)
 	if len(specs) < len(w.specs) {
 		s.noteUnheld(w)
@@ -124,7 +124,7 @@ func (s *State) grantWaiter(w *waiter, checked string, key *guard) {
 	given := s.grantAll(specs, &w.request, key, 0)
 	given.Value |= which
 	s.endWait(w, given)
-	s.completeDuplicates(s.session(w.session), w.key)
+	s.completeDuplicates(s.session(w.session), w.key) // hook
 }
 
 // wakeQueue makes handOver check the queue of a name.

@@ -2,6 +2,15 @@ package fsm
 
 import "github.com/lockd-io/lockd/fsm/internal/ordered"
 
+// A lock's line is the part of its queue that blocks later requests. Unless a waiter re-enters the
+// lock or another feature delays it, the two are the same.
+
+// isKeptOutOfLine reports whether a waiter is stopped at a prefix's gate, or skipped because its
+// client is absent. It is not granted meanwhile.
+func (s *State) isKeptOutOfLine(l *lock, w *waiter) bool {
+	return s.gateOf(&w.request, l.name) != "" || s.isSkipped(l, w) // veto
+}
+
 // overtakes reports whether a request would overtake a waiter in the lock's queue.
 func (s *State) overtakes(l *lock, r *request) bool {
 	first := s.firstInLine(l)
@@ -24,7 +33,7 @@ func (s *State) firstInLine(l *lock) (first *waiter) {
 		if e.spec.Name != l.name {
 			return false
 		}
-		if yielding < yieldingMax && s.yields(l, e) {
+		if yielding < yieldingMax && s.yields(l, e) { // not plain
 			yielding, s.steps = yielding+1, s.steps+1
 			return true
 		}
@@ -39,8 +48,8 @@ func (s *State) joinLine(e *queueEntry) {
 	if _, was := s.lines.ReplaceOrInsert(e); was {
 		return
 	}
-	s.demands.add(e.spec.Name, demand{awaited: int64(e.spec.Permits)})
-	if e.waiter.isFreeze() {
+	s.demands.add(e.spec.Name, demand{awaited: int64(e.spec.Permits)}) // hook
+	if e.waiter.isFreeze() {                                           // not plain
 		s.freezes.ReplaceOrInsert(e)
 	}
 }
@@ -50,8 +59,8 @@ func (s *State) leaveLine(e *queueEntry) {
 	if _, was := s.lines.Delete(e); !was {
 		return
 	}
-	s.demands.add(e.spec.Name, demand{awaited: -int64(e.spec.Permits)})
-	if e.waiter.isFreeze() {
+	s.demands.add(e.spec.Name, demand{awaited: -int64(e.spec.Permits)}) // hook
+	if e.waiter.isFreeze() {                                            // not plain
 		s.freezes.Delete(e)
 	}
 }

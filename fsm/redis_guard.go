@@ -7,9 +7,9 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// Guarded names are also locked by the clients of an external lock service that knows nothing of
-// lockd. There, a key with the lock's name exists while the lock is held. A mirror, outside this
-// package, writes that key for lockd's holders.
+// Guarded names are also locked in a Redis server, by clients that know nothing of lockd. There, a
+// key with the lock's name exists while the lock is held. A mirror, outside this package, writes
+// that key for lockd's holders.
 //
 // A guarded name is therefore never granted just because it is free here. The first waiter gets it
 // when OpConfirm reports that its key was written, and only for as long as the key is certain to
@@ -91,6 +91,11 @@ func (s *State) guardConflict(specs []api.LockSpec, self bool) uint32 {
 	}
 	plain := self && len(specs) == 1 && specs[0].Mode == api.Exclusive
 	return uint32(slices.IndexFunc(specs, func(spec api.LockSpec) bool { return !plain && s.guardsSpec(&spec) }) + 1)
+}
+
+// mayHaveKey reports whether an acquire may include a guarded name.
+func mayHaveKey(c *api.Command) bool {
+	return c.Behalf == api.BehalfSelf && c.MinHold == 0 && c.Converts == 0 && (c.Job == nil || c.Job.Tick == nil)
 }
 
 // mayHaveKey reports whether w may wait for a guarded name.

@@ -2,6 +2,17 @@ package fsm
 
 import "github.com/lockd-io/lockd/fsm/api"
 
+// One counter, State.lastToken, issues the tokens of all names, and snapshots include it. Apply
+// changes it in only two other places, and both raise it: raiseCounters and reserveTokens.
+
+// newToken returns the token for a session's new hold.
+func (s *State) newToken(of api.SessionID, name string) api.Token {
+	if s.numbering != nil { // not plain
+		return s.numbering.take(of, name)
+	}
+	return s.nextToken()
+}
+
 // nextToken issues a token.
 func (s *State) nextToken() api.Token {
 	//fault:repeated-token skip

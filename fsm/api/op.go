@@ -34,9 +34,8 @@ const (
 	// machine time. It can carry a Command.Floor.
 	OpTakeover
 	// OpGuard replaces the guarded prefixes with the names in Command.Specs. A guarded name is held
-	// only while lockd owns its key in an external lock service, so an acquire waits until
-	// OpConfirm grants it. If an etcd client waits for such a name, the status is StatusBusy and
-	// nothing changes.
+	// only while lockd owns its key in a Redis server, so an acquire waits until OpConfirm grants
+	// it. If an etcd client waits for such a name, the status is StatusBusy and nothing changes.
 	OpGuard
 	// OpConfirm reports that the key of the guarded name Specs[0].Name was written for Turn after
 	// machine time Since, with a TTL of MaxHold. A MaxHold of 0 means that another client holds the

@@ -68,7 +68,7 @@ const (
 	ReadOnly
 	// Semaphore: Response.Name is a semaphore, which etcd clients cannot use.
 	Semaphore
-	// Guarded: Response.Name is also locked in an external service, and only sessions can hold it.
+	// Guarded: Response.Name is also locked in a Redis server, and only sessions can hold it.
 	Guarded
 	// TooLarge: the response would exceed ResponseSizeMax, or the request VisitsMax.
 	TooLarge

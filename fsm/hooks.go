@@ -1,0 +1,135 @@
+package fsm
+
+import "github.com/lockd-io/lockd/fsm/api"
+
+// The path of a plain mutex calls these hooks so that other features can keep their records. See
+// "Checking a plain mutex" in doc.go. A hook can wake a queue, end a wait and raise the token
+// counter. It must not begin or end a hold, or change a hold's mode or token.
+//
+// The order within a hook is replicated behavior: it determines the order of events and revisions.
+
+// afterJoiningQueues follows a new waiter's arrival in its queues.
+func (s *State) afterJoiningQueues(w *waiter) {
+	for i := range w.specs {
+		l := s.lock(w.specs[i].Name)
+		if l.shown && !w.isConversion() { // a conversion's hold already has a key
+			s.showWaiter(l, w)
+			if s.mayHide(l) {
+				s.wakeQueue(l.name)
+			}
+		}
+		if s.prefixes > 0 {
+			s.settle(l)
+		}
+		s.wakeListeners(l.name)
+	}
+	if w.isFreeze() { // it might be blocked only by waiters
+		s.wakeQueues(w)
+	}
+}
+
+// beforeLeavingQueues precedes the end of a wait, with or without a grant.
+func (s *State) beforeLeavingQueues(w *waiter) {
+	if s.placeholders.Len() > 0 { //mutant:equivalent >= only a shortcut
+		for i := range w.specs {
+			s.removePlaceholder(w.specs[i].Name, w.holder, w.turn)
+		}
+	}
+	if s.prefixes > 0 { //mutant:equivalent >= only a shortcut
+		s.leaveGates(w)
+	}
+}
+
+// indexWaiter adds a waiter to the indexes of the features that it uses.
+func (s *State) indexWaiter(w *waiter) {
+	if w.onBehalf() {
+		s.onBehalf.ReplaceOrInsert(w)
+	}
+	s.nest(w)
+	if w.detect {
+		s.audited.ReplaceOrInsert(w)
+	}
+	s.indexGuest(w)
+	if w.run.isScheduled() {
+		s.waitingTicks.ReplaceOrInsert(w)
+	}
+	if w.awaitsRecall {
+		s.indexTry(w)
+	}
+}
+
+// unindexWaiter undoes indexWaiter.
+func (s *State) unindexWaiter(w *waiter) {
+	if w.onBehalf() {
+		s.onBehalf.Delete(w)
+	}
+	for _, ref := range w.within {
+		s.nested.Delete(nestedWait{ref, w})
+	}
+	if w.detect {
+		s.audited.Delete(w)
+	}
+	s.unindexGuest(w)
+	if w.run.isScheduled() {
+		s.waitingTicks.Delete(w)
+	}
+	if w.awaitsRecall {
+		s.unindexTry(w)
+	}
+}
+
+// afterHandOver follows a wakeup that has granted all it can in a name's queue.
+func (s *State) afterHandOver(name string) {
+	if s.prefixes > 0 || s.disconnections.Len() > 0 { // either can leave a lock dormant
+		s.reviewPrefixes(name)
+	}
+	if s.unrecalled.Len()+s.tries.Len() > 0 {
+		s.reviewRecalls(name)
+	}
+}
+
+// afterGrant follows a new grant, and can add to its result. name is the grant's first name.
+func (s *State) afterGrant(r *request, name string, result *api.Result) {
+	if r.key != (api.Nonce{}) {
+		s.keys[idempotencyKey{r.session, r.key}] = result.Grant
+	}
+	if r.run != nil {
+		s.startRun(r, name, result)
+	}
+	if r.notify || r.cache > 0 {
+		s.acceptRecalls(r, result)
+	}
+	if r.manual != nil {
+		s.completeManualWaits(name, r.key)
+	}
+}
+
+// beforeGrantEnds precedes the removal of the rows of g's grant.
+func (s *State) beforeGrantEnds(g *grant, rows []*grant, why api.Status) {
+	s.endKey(g)
+	if len(s.running) > 0 { //mutant:equivalent >= only a shortcut
+		s.loseRun(g.id, why)
+	}
+	if s.listeners.Len() > 0 { //mutant:equivalent >= only a shortcut
+		s.endListener(rows)
+	}
+}
+
+// afterGrantEnds follows the removal of a grant's rows. name is one of its names.
+func (s *State) afterGrantEnds(ref api.GrantRef, name string) {
+	if s.nested.Len() > 0 { //mutant:equivalent >= only a shortcut
+		s.endConversions(name, ref, api.Nonce{})
+	}
+}
+
+// timeoutStatus returns the result of a wait whose deadline has passed.
+func (s *State) timeoutStatus(w *waiter) api.Status {
+	switch {
+	case s.isUnconfirmed(w):
+		return api.StatusUnconfirmed
+	case w.awaitsRecall:
+		return api.StatusBusy
+	default:
+		return api.StatusTimeout
+	}
+}
