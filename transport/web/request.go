@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"reflect"
 	"strconv"
 	"strings"
 	"time"
@@ -47,43 +46,15 @@ func decode(r *http.Request, to any) error {
 	if err != nil || len(bytes.TrimSpace(body)) == 0 {
 		return err
 	}
-	if err = checkFields(body); err == nil {
-		d := json.NewDecoder(bytes.NewReader(body))
-		d.DisallowUnknownFields()
-		err = d.Decode(to)
+	if err := checkFields(body); err != nil {
+		return invalid("invalid body: " + err.Error())
 	}
-	if err != nil {
-		return invalidJSON("body", `IDs, tokens and "seen"`, err)
+	d := json.NewDecoder(bytes.NewReader(body))
+	d.DisallowUnknownFields()
+	if err := d.Decode(to); err != nil {
+		return invalid("invalid body: " + explainJSON(err, body, to, `IDs, tokens and "seen"`))
 	}
 	return nil
-}
-
-// invalidJSON explains why a body or a line could not be decoded. quoted names its numbers that
-// are written as strings.
-func invalidJSON(what, quoted string, err error) error {
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		kind := "a whole number"
-		switch wrong.Type.Kind() {
-		case reflect.String:
-			kind = "a string"
-		case reflect.Bool:
-			kind = "true or false"
-		case reflect.Slice:
-			kind = "a list"
-			if wrong.Type.Elem().Kind() == reflect.Uint8 {
-				kind = "a string in base64"
-			}
-		case reflect.Struct:
-			kind = "an object"
-		default: // a number
-		}
-		field := wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:] // without embedded types
-		err = fmt.Errorf("field %s must be %s, not a %s", field, kind, wrong.Value)
-	}
-	if strings.Contains(err.Error(), ",string struct tag") { // this error has no type
-		err = errors.New(quoted + ` must be decimal strings, such as "7"`)
-	}
-	return invalid("invalid " + what + ": " + err.Error())
 }
 
 // checkFields requires a single JSON object in which each field occurs once, is lowercase, and has

@@ -91,7 +91,7 @@ func decodeLine(line []byte, to any) error {
 	d.DisallowUnknownFields()
 	switch err := d.Decode(to); {
 	case err != nil:
-		return invalidJSON("line", "session and grant", err)
+		return invalid("invalid line: " + explainJSON(err, line, to, "session and grant"))
 	case !utf8.Valid(line) || len(bytes.TrimSpace(line[d.InputOffset():])) > 0:
 		return invalid("a line must be one JSON object, in UTF-8")
 	}

@@ -1,0 +1,57 @@
+package web
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+)
+
+// explainJSON says why data could not be decoded into the struct to. decimals names its numbers
+// that are written as strings.
+func explainJSON(err error, data []byte, to any, decimals string) string {
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		field := wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:] // without embedded types
+		return fmt.Sprintf("field %s must be %s, not a %s", field, describeType(wrong.Type), wrong.Value)
+	}
+	if hasBadDecimal(data, to) {
+		return decimals + ` must be decimal strings, such as "7"`
+	}
+	return err.Error()
+}
+
+// hasBadDecimal reports whether data is wrong for a field of the struct to that has the option
+// ",string". The decoder's error for that has no type, so it decodes those fields alone.
+//
+// A type with UnmarshalText could return a typed error, but that stops the decoder, and the
+// response would lack a request ID that comes later in the line.
+func hasBadDecimal(data []byte, to any) bool {
+	var decimals []reflect.StructField
+	for _, field := range reflect.VisibleFields(reflect.TypeOf(to).Elem()) {
+		if strings.Contains(field.Tag.Get("json"), ",string") {
+			decimals = append(decimals, field)
+		}
+	}
+	onlyDecimals := reflect.New(reflect.StructOf(decimals)).Interface()
+	return json.Valid(data) && json.Unmarshal(data, onlyDecimals) != nil
+}
+
+// describeType says what JSON a field of a Go type takes.
+func describeType(t reflect.Type) string {
+	switch t.Kind() {
+	case reflect.String:
+		return "a string"
+	case reflect.Bool:
+		return "true or false"
+	case reflect.Slice:
+		if t.Elem().Kind() == reflect.Uint8 {
+			return "a string in base64"
+		}
+		return "a list"
+	case reflect.Struct:
+		return "an object"
+	default:
+		return "a whole number"
+	}
+}

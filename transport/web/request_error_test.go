@@ -1,0 +1,29 @@
+package web
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
+
+func TestBadFieldDoesNotHideALaterID(t *testing.T) {
+	const decimals = "must be decimal strings"
+	for fields, want := range map[string]string{
+		`"grant":7`:             decimals,
+		`"grant":""`:            decimals,
+		`"token":[]`:            decimals,
+		`"grant":"-1"`:          "field grant must be a whole number",
+		`"grant":"7","other":1`: "unknown field",
+		`"session":7`:           "unknown field", // a decimal string only in the first line
+	} {
+		var q streamRequest
+		assert.ErrorContains(t, decodeLine([]byte(`{`+fields+`,"id":5}`), &q), want, fields)
+		assert.Equal(t, api.Seq(5), q.ID, fields)
+	}
+}
+
+func TestSyntaxErrorIsNotABadDecimal(t *testing.T) {
+	assert.ErrorContains(t, decodeLine([]byte(`{"grant":"7",}`), new(streamRequest)), "invalid character")
+}
