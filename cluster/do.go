@@ -113,8 +113,7 @@ func (n *Node) submit(
 		respond(c.Key(), refusal, nil)
 		return pending.Ticket{}, nil
 	}
-	backend.Admit(c)
-	schedule.Resolve(c)
+	backend.Admit(c, schedule.Evaluate)
 	return n.pending.Submit(client, c, view, respond)
 }
 

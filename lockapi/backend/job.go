@@ -85,16 +85,3 @@ func tickErrorOr(plain error, r *api.Result) error {
 	}
 	return plain
 }
-
-// Admit prepares a valid command for the log. It hashes the secret and the hold key, and stamps a
-// command about a job with this host's wall-clock time. A backend calls it once, before it orders
-// or forwards c.
-func Admit(c *api.Command) {
-	if c.HasSecret() {
-		c.Secret = HashSecret(c.Secret)
-	}
-	c.HoldKey = api.HashHoldKey(c.HoldKey)
-	if c.Job != nil {
-		c.Clock = api.WallTime(time.Now().UnixNano())
-	}
-}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
 	"github.com/lockd-io/lockd/lockapi/job/schedule"
 )
@@ -195,8 +196,8 @@ func (y *year) apply(c api.Command) {
 		c.Seen = y.seen[c.Session]
 		c.Seq, c.Mark = y.seq, y.seq
 	}
+	backend.Admit(&c, schedule.Evaluate)
 	c.Clock = api.WallTime(y.now.UnixNano())
-	schedule.Resolve(&c)
 	entry := &fsm.Entry{Now: api.Instant(max(0, y.now.Sub(y.began))), Commands: []api.Command{c}}
 	for _, o := range y.state.Apply(y.state.Applied()+1, 0, entry) {
 		tick, _ := o.Result.Tick()

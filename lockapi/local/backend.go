@@ -117,8 +117,7 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (r api.Result, _ error)
 	if !c.Op.ClientMaySend() && c.Op != api.OpRead { // only nodes may send it
 		return api.Result{Status: api.StatusLevel}, nil
 	}
-	backend.Admit(&c)
-	schedule.Resolve(&c)
+	backend.Admit(&c, schedule.Evaluate)
 	if c.Op == api.OpOpen {
 		c.TTL = api.TTLMax // the session ends with this process
 		b.control.unreported.Store(0)

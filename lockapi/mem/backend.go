@@ -90,8 +90,7 @@ func (b *Backend) Submit(c api.Command, respond func(api.Key, api.Result, error)
 }
 
 func (b *Backend) do(c api.Command) (api.Result, error) {
-	backend.Admit(&c)
-	schedule.Resolve(&c)
+	backend.Admit(&c, schedule.Evaluate)
 	m := b.machine
 	m.mu.Lock()
 	defer m.mu.Unlock()

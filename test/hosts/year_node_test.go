@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
 	"github.com/lockd-io/lockd/lockapi/job/schedule"
 )
@@ -177,8 +178,8 @@ func (y *year) apply(c api.Command) api.Result {
 	if c.Session != 0 {
 		c.Seq, c.Mark = y.seq, y.seq
 	}
+	backend.Admit(&c, schedule.Evaluate)
 	c.Clock = api.WallTime(y.now.UnixNano())
-	schedule.Resolve(&c)
 	now := max(y.state.View().Now(), api.Instant(y.now.Sub(time.Unix(yearBegins, 0))))
 	return y.state.Apply(y.state.Applied()+1, 0, &fsm.Entry{Now: now, Commands: []api.Command{c}})[0].Result
 }

@@ -3,6 +3,8 @@ package rules
 import (
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // A client needs the state machine's vocabulary, package fsm/api, but must not link its state.
@@ -24,5 +26,14 @@ func TestClientsDoNotDependOnTheState(t *testing.T) {
 				t.Errorf("%s depends on %s: use fsm/api instead", client, dep)
 			}
 		}
+	}
+}
+
+// Only a backend with jobs evaluates schedules, and only a program decides to embed the time zones.
+func TestClientsLinkNoCronParser(t *testing.T) {
+	for _, dir := range []string{"lockapi", "lockapi/remote", "lockapi/redis", "lockapi/etcd"} {
+		linked := dependencies(t, dir)
+		assert.NotContains(t, linked, "github.com/netresearch/go-cron", dir)
+		assert.NotContains(t, linked, "time/tzdata", dir)
 	}
 }

@@ -97,16 +97,15 @@ type wrongClocks struct {
 
 func (b *wrongClocks) Do(_ context.Context, c api.Command) (response api.Result, _ error) {
 	const day = api.WallTime(24 * time.Hour)
-	backend.Admit(&c)
-	if c.Job != nil && c.Job.Tick != nil && (c.Job.Host == rivalHost || strings.Contains(c.Job.Name, "skewed")) {
-		report, tick := *c.Job, *c.Job.Tick
-		tick.At += day
-		c.Job, report.Tick = &report, &tick
-		if report.Host == rivalHost {
-			c.Clock += day
+	backend.Admit(&c, func(tick api.Tick) api.Tick {
+		if c.Job.Host == rivalHost || strings.Contains(c.Job.Name, "skewed") {
+			tick.At += day
 		}
+		return schedule.Evaluate(tick)
+	})
+	if c.Job != nil && c.Job.Tick != nil && c.Job.Host == rivalHost {
+		c.Clock += day
 	}
-	schedule.Resolve(&c)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	entry := &fsm.Entry{Now: api.Instant(time.Since(b.began)), Commands: []api.Command{c}}

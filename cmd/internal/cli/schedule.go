@@ -59,11 +59,7 @@ func (s *Schedule) Check() error {
 	case !tick.Valid():
 		return Usagef("invalid schedule, --tz or --within (%s)", api.LimitSchedule)
 	}
-	parsed, err := schedule.Parse(tick.Schedule)
-	if err == nil {
-		_, err = parsed.SlotOf(time.Now())
-	}
-	switch {
+	switch err := schedule.Check(tick.Schedule); {
 	case errors.Is(err, schedule.ErrZone):
 		return Usagef("--tz: %w", err)
 	case err != nil:

@@ -77,7 +77,7 @@ func (n *fastNode) timeAt(now time.Time) api.Instant {
 
 func (n *fastNode) Do(_ context.Context, c api.Command) (response api.Result, _ error) {
 	const term = 1
-	backend.Admit(&c)
+	backend.Admit(&c, backend.NoJobs)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	entry := &fsm.Entry{Term: term, Now: n.timeAt(time.Now()), Commands: []api.Command{c}}

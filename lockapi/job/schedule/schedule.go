@@ -64,12 +64,6 @@ func (i interval) Next(t time.Time) time.Time {
 
 func (i interval) Prev(t time.Time) time.Time { return t.Add(-time.Second).Truncate(time.Duration(i)) }
 
-// Parse parses a schedule, for this host's zone database. The error says what is wrong with the
-// expression, or matches ErrZone.
-func Parse(given api.Schedule) (*Schedule, error) {
-	return parse(canonical(given), 0, api.Offset{})
-}
-
 // parse parses a canonical schedule for a client that had the given offset at a time.
 func parse(given api.Schedule, at api.WallTime, offset api.Offset) (*Schedule, error) {
 	zone, err := chooseZone(given.Zone, at, offset)

@@ -14,9 +14,7 @@ import (
 const berlin = "Europe/Berlin"
 
 func resolveTick(tick api.Tick) *api.Tick {
-	c := api.Command{Job: &api.JobReport{Tick: &tick}}
-	Resolve(&c)
-	return c.Job.Tick
+	return new(Evaluate(tick))
 }
 
 func resolve(expression, zone string, at time.Time) *api.Tick {

@@ -45,24 +45,6 @@ func jobs(q backend.Query, v *fsm.View, limit int) (backend.View, error) {
 	} else if j, exists := v.Job(q.Name); exists {
 		found.Jobs = []api.JobView{j}
 	}
-	addSlots(&found)
+	schedule.AddSlots(&found)
 	return found, nil
-}
-
-// schedulesPerPage bounds the work of one query: a rare schedule takes up to a millisecond.
-const schedulesPerPage = 32
-
-// addSlots evaluates the jobs' schedules, and ends the page early if it has too many.
-func addSlots(page *backend.View) {
-	evaluated := 0
-	for i := range page.Jobs {
-		if evaluated == schedulesPerPage {
-			page.Jobs, page.More = page.Jobs[:i], true
-			return
-		}
-		if j := &page.Jobs[i]; j.Schedule.Expression != "" {
-			j.Slots, j.ZoneProblem = schedule.Slots(j.Job, page.Clock)
-			evaluated++
-		}
-	}
 }
