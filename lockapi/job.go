@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/lockapi/job/jobclient"
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
@@ -87,7 +88,7 @@ func startOf(s job.Spec, lock string) *api.JobReport {
 // withZone gives a schedule without a zone this process's.
 func withZone(s job.Spec) job.Spec {
 	if s.Schedule != "" && s.Zone == "" {
-		s.Zone = jobview.LocalZone()
+		s.Zone = jobclient.LocalZone()
 	}
 	return s
 }
@@ -100,7 +101,7 @@ func tickOf(s job.Spec) *api.Tick {
 	if t == (api.Tick{}) {
 		return nil
 	}
-	t.Zone = fitOrSpoil(jobview.ZoneOf(s.Schedule, s.Zone), api.ZoneSizeMax)
+	t.Zone = fitOrSpoil(jobclient.ZoneOf(s.Schedule, s.Zone), api.ZoneSizeMax)
 	t.Expression = fitOrSpoil(t.Expression, api.ExpressionSizeMax)
 	return &t
 }

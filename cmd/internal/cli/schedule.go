@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/lockapi/job/jobclient"
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
 	"github.com/lockd-io/lockd/lockapi/job/schedule"
 )
@@ -43,12 +44,12 @@ func (s *Schedule) Spec(name string) job.Spec {
 // Check sets the zone, unless it would have to guess, and returns a usage error that says more than
 // a node's would.
 func (s *Schedule) Check() error {
-	if s.Zone = jobview.ZoneOf(s.Expression, s.Zone); s.Zone == "" {
+	if s.Zone = jobclient.ZoneOf(s.Expression, s.Zone); s.Zone == "" {
 		if variable := otherZone(loadZone("/etc/localtime"), os.LookupEnv); variable != "" {
 			return Usagef("%s is not this host's time zone, and schedulers differ on which of them counts: "+
 				"add --tz with the zone in which yours ticks; Debian's cron uses the host's", variable)
 		}
-		s.Zone = jobview.LocalZone()
+		s.Zone = jobclient.LocalZone()
 	}
 	tick := api.Tick{Schedule: api.Schedule{
 		Expression: s.Expression, Zone: s.Zone, Days: api.DaysCron, Within: api.Duration(s.Within),
@@ -77,7 +78,7 @@ func otherZone(host *time.Location, lookup func(string) (string, bool)) string {
 		if !isSet || value == "" && name == "CRON_TZ" {
 			continue
 		}
-		if zone := loadZone(value); zone == nil || !jobview.SameOffsets(zone, cmp.Or(host, time.UTC)) {
+		if zone := loadZone(value); zone == nil || !jobclient.SameOffsets(zone, cmp.Or(host, time.UTC)) {
 			return name + "=" + Printable(value)
 		}
 	}

@@ -1,4 +1,4 @@
-package jobview
+package jobclient
 
 import (
 	"os"
