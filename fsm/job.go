@@ -28,7 +28,7 @@ import (
 // Assumptions:
 //
 //   - A tick is still due when it is granted. Enforced by [State.mayRun], and for the window by the
-//     clients, because machine time stops in an outage (lockapi/plumbing/session/job.go).
+//     clients, because machine time stops in an outage (lockapi/job/jobclient/tick.go).
 //   - Only a live client claims a slot. Enforced by [State.isConnected], and by deadUsers in
 //     lockapi/local. A silent host keeps its claim for a TTL, and its run then counts as failed.
 //   - A confirmed report counts, even without its grant. Enforced by [State.reportLate].

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/lockapi/job/jobclient"
 )
 
 // errNoReturn is the result of a job's run whose function did not return.
@@ -128,7 +129,7 @@ func (g *Grant) conclude(ctx context.Context, result error, end job.End) error {
 	// Without a limit, an outage would block the caller, or its panic, indefinitely.
 	ctx, cancel := context.WithTimeout(ctx, g.state.TTL())
 	defer cancel()
-	err := g.wrapError("release", g.state.Finish(ctx, endOf(end)))
+	err := g.wrapError("release", g.state.Finish(ctx, jobclient.EndOf(end)))
 	switch {
 	//fault:do-ignores-loss true
 	case err == nil:

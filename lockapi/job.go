@@ -3,8 +3,6 @@ package lockapi
 import (
 	"cmp"
 	"context"
-	"os"
-	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -43,7 +41,7 @@ func (m *Mutex) WithJob(s job.Spec) *Mutex { return &Mutex{m.q.withJob(s)} }
 func (a *All) WithJob(s job.Spec) *All { return &All{a.q.withJob(s)} }
 
 func (q request) withJob(s job.Spec) request {
-	q.Job = startOf(withZone(s), q.firstName())
+	q.Job = jobclient.StartOf(jobclient.WithZone(s), q.firstName())
 	q.engine.Declare(q.Job)
 	return q
 }
@@ -53,57 +51,6 @@ func (q *request) firstName() string {
 		return q.Specs[0].Name
 	}
 	return q.Spec.Name
-}
-
-// fit makes a text valid, and at most size bytes long.
-func fit(text string, size int) string {
-	text = strings.ReplaceAll(text, "\x00", "")
-	return strings.ToValidUTF8(text[:min(len(text), size)], "")
-}
-
-// fitOrSpoil is fit for a part of a schedule. If that changes it, the node must reject it, and
-// record that, rather than follow what is left.
-func fitOrSpoil(text string, size int) string {
-	const mark = "..."
-	if api.ValidText(text, size) {
-		return text
-	}
-	return fit(text, size-len(mark)) + mark
-}
-
-func startOf(s job.Spec, lock string) *api.JobReport {
-	if s.Host == "" {
-		s.Host, _ = os.Hostname()
-	}
-	return &api.JobReport{
-		Name: cmp.Or(s.Name, lock), Tick: tickOf(s),
-		RunTerms: api.RunTerms{MaxRun: api.Duration(s.MaxRun), Grace: api.Duration(s.Grace), HistoryOnly: s.HistoryOnly},
-		Origin: api.Origin{
-			Host: fit(s.Host, api.LabelSizeMax), User: fit(s.User, api.LabelSizeMax), Why: fit(s.Why, api.RunWhySizeMax),
-			Manual: s.Manual,
-		},
-	}
-}
-
-// withZone gives a schedule without a zone this process's.
-func withZone(s job.Spec) job.Spec {
-	if s.Schedule != "" && s.Zone == "" {
-		s.Zone = jobclient.LocalZone()
-	}
-	return s
-}
-
-func tickOf(s job.Spec) *api.Tick {
-	t := api.Tick{
-		Schedule: api.Schedule{Expression: s.Schedule, Zone: s.Zone, Days: api.Days(s.Days), Within: api.Duration(s.Within)},
-		Force:    s.Force, CatchUp: s.CatchUp, Attempts: s.Attempts,
-	}
-	if t == (api.Tick{}) {
-		return nil
-	}
-	t.Zone = fitOrSpoil(jobclient.ZoneOf(s.Schedule, s.Zone), api.ZoneSizeMax)
-	t.Expression = fitOrSpoil(t.Expression, api.ExpressionSizeMax)
-	return &t
 }
 
 // Slot returns the scheduled time, in UTC, for which the grant runs its job, or the zero time
@@ -119,18 +66,6 @@ func SlotOf(ctx context.Context) time.Time {
 	return slot
 }
 
-// endOf never returns an invalid end, which would make the state machine reject the release.
-func endOf(e job.End) api.RunEnd {
-	result := api.RunResultNamed(string(e.Result))
-	if !result.Reportable() {
-		result = api.RunFailed
-	}
-	if !result.IsFailure() {
-		e.Output = ""
-	}
-	return api.RunEnd{Result: result, Code: uint8(e.Code), Output: e.Output[max(0, len(e.Output)-api.RunOutputSizeMax):]}
-}
-
 // Finish is Release with the result of the job's run, in the same command. A run whose grant ends
 // in any other way is recorded as job.Lost. A result that clients cannot report counts as
 // job.Failed. If the grant is not for a job, Finish only releases it.
@@ -139,7 +74,7 @@ func endOf(e job.End) api.RunEnd {
 // session if necessary, unless the error also matches ErrUnknown. The client then keeps trying,
 // and Close waits for that. Until a success is reported, another tick can run its slot again.
 func (g *Grant) Finish(ctx context.Context, end job.End) error {
-	return wrapError("release", g.Name, g.state.Finish(ctx, endOf(end)))
+	return wrapError("release", g.Name, g.state.Finish(ctx, jobclient.EndOf(end)))
 }
 
 // Jobs returns the jobs whose names start with prefix: those that need attention first, and
@@ -169,7 +104,8 @@ func (c *Client) Job(ctx context.Context, name string) (*job.Job, error) {
 //
 // The error is a TickError for an invalid schedule, or one of those of ExpectJob.
 func (c *Client) ScheduleJob(ctx context.Context, s job.Spec) error {
-	report := &api.JobReport{Name: s.Name, Action: api.JobSchedule, Tick: cmp.Or(tickOf(withZone(s)), new(api.Tick))}
+	tick := cmp.Or(jobclient.TickOf(jobclient.WithZone(s)), new(api.Tick))
+	report := &api.JobReport{Name: s.Name, Action: api.JobSchedule, Tick: tick}
 	return wrapError("schedule job", s.Name, c.engine.ChangeJob(ctx, report))
 }
 

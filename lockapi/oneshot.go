@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/lockapi/job/jobclient"
 )
 
 // OneShot returns the client's methods for a process that runs one job and exits.
@@ -25,7 +26,7 @@ type OneShot struct{ client *Client }
 // describes what the tick would run, and this host's ticks for one slot must agree on it.
 func (OneShot) WithJob(a *All, s job.Spec, work string) *All {
 	q := a.q
-	q.Job = startOf(s, q.firstName())
+	q.Job = jobclient.StartOf(s, q.firstName())
 	if t := q.Job.Tick; t != nil {
 		t.Caller, t.Work = api.HashText(q.Job.Host), api.HashText(work)
 	}
@@ -46,7 +47,7 @@ func (o OneShot) Distinct(m *Mutex) *Mutex {
 // the client's grants. The errors are those of Close; ErrUnknown also means that the result might
 // not have been reported.
 func (o OneShot) FinishAndClose(ctx context.Context, g *Grant, end job.End) error {
-	return wrapError("close", "", o.client.engine.FinishAndClose(ctx, g.state, endOf(end)))
+	return wrapError("close", "", o.client.engine.FinishAndClose(ctx, g.state, jobclient.EndOf(end)))
 }
 
 // ReportNotStarted records a run of the job s.Name that failed before it requested its lock, such
@@ -54,7 +55,7 @@ func (o OneShot) FinishAndClose(ctx context.Context, g *Grant, end job.End) erro
 // if the job is not due or, without a schedule, another run has started in the last two minutes and
 // has not failed. The other errors are those of Client.ScheduleJob.
 func (o OneShot) ReportNotStarted(ctx context.Context, s job.Spec, cause error) error {
-	report := startOf(s, "")
-	report.Action, report.End = api.JobNotStarted, endOf(job.End{Result: job.NotStarted, Output: cause.Error()})
+	report := jobclient.StartOf(s, "")
+	report.Action, report.End = api.JobNotStarted, jobclient.EndOf(job.End{Result: job.NotStarted, Output: cause.Error()})
 	return wrapError("report job", s.Name, o.client.engine.ChangeJob(ctx, report))
 }

@@ -63,7 +63,7 @@ func newPendingAcquire(ctx context.Context, c *Client, q *Request, wait bool) *p
 	a.cmd.MaxHold, a.cmd.MinHold = api.Duration(q.MaxHold), api.Duration(q.MinHold)
 	a.observer = q.Observer
 	a.cmd.HoldKey = q.HoldKey
-	a.cmd.Job = c.tickNow(q.Job)
+	a.cmd.Job = c.jobClock.Stamp(q.Job)
 	a.nest(ctx, c, q.Owner != "" && ctx.Value(campaignKey{}) == nil)
 	a.cmd.MaxWaiters, a.cmd.Need = uint32(q.MaxWaiters), uint32(q.Need)
 	if q.Specs == nil {

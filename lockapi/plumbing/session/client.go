@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/internal/async"
+	"github.com/lockd-io/lockd/lockapi/job/jobclient"
 )
 
 // A Client opens a session on first use, and a new one whenever the last has ended. It is safe for
@@ -34,7 +35,7 @@ type Client struct {
 	running      running // see Drain
 	unreported   unreported
 	declarations declarations
-	zones        sync.Map // of *time.Location, by name
+	jobClock     jobclient.Clock
 
 	// spareAcquires holds zeroed *pendingAcquire values, the largest allocation of a lock cycle.
 	spareAcquires sync.Pool
