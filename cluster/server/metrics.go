@@ -18,7 +18,7 @@ import (
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/diagnose"
-	"github.com/lockd-io/lockd/transport/serving/service"
+	"github.com/lockd-io/lockd/transport/serving/jobs"
 )
 
 // counts holds the counters of a node and its port. Struct tags name each field's metric, so that
@@ -33,7 +33,7 @@ type counts struct {
 
 	Findings []diagnose.Count `gauge:"lockd_findings,check severity" help:"Current findings of each check, as this node sees the cluster."`
 
-	Jobs service.JobMetrics
+	Jobs jobs.Metrics
 
 	Build map[string]buildInfo // has one key, the version
 }
@@ -48,7 +48,7 @@ func (s *Server) counts(ctx context.Context) []any {
 	// An unresponsive member must not delay a scrape, which then gets the previous poll.
 	survey := s.monitor.Survey(5*time.Second, 250*time.Millisecond)
 	c.Findings, c.ClientsUntil = diagnose.Counts(survey.Findings()), survey.ClientExpiry()
-	c.Jobs = s.host.Service.JobMetrics(ctx, access.From(ctx))
+	c.Jobs = s.host.Service.Jobs.Metrics(ctx, access.From(ctx))
 	status, _ := s.node.Admin().Status(ctx) // never fails
 	c.Build = map[string]buildInfo{status.Condition.Build: {Running: true}}
 	if own := s.port.Credentials(); own != nil {

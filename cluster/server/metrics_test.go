@@ -20,8 +20,8 @@ import (
 	"github.com/lockd-io/lockd/transport/etcd"
 	"github.com/lockd-io/lockd/transport/resp"
 	"github.com/lockd-io/lockd/transport/serving/diagnose"
+	"github.com/lockd-io/lockd/transport/serving/jobs"
 	"github.com/lockd-io/lockd/transport/serving/mirror"
-	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
 // fullCounts has a value for each kind of metric.
@@ -41,7 +41,7 @@ func fullCounts(t *testing.T) []any {
 	own := counts{m, transport.Stats{Accepted: 9, Evicted: 1, Unknown: 2, Refused: 3, Clients: 4},
 		time.Unix(1800000000, 0), time.Unix(1900000000, 0),
 		diagnose.Counts([]diagnose.Finding{{Check: "disk"}, {Check: "disk"}}),
-		service.JobMetrics{Total: 5, NeedAttention: 2, Hidden: 1, ByName: map[string]service.JobGauges{
+		jobs.Metrics{Total: 5, NeedAttention: 2, Hidden: 1, ByName: map[string]jobs.Gauges{
 			"new":    {Deadline: time.Unix(1700000000, 0)},
 			"a\"\nb": {LastSuccess: time.Unix(1600000000, 0), Failures: 3, Running: true, Hung: true},
 		}},

@@ -51,7 +51,7 @@ func (s *Server) jobs(w http.ResponseWriter, r *http.Request, _ string) error {
 			return err
 		}
 	}
-	page, err := s.service.Jobs(r.Context(), access.From(r.Context()), p.prefix, p.offset, p.limit)
+	page, err := s.service.Jobs.List(r.Context(), access.From(r.Context()), p.prefix, p.offset, p.limit)
 	if err != nil {
 		return err
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/agent"
 	"github.com/lockd-io/lockd/transport/serving/contain"
+	"github.com/lockd-io/lockd/transport/serving/jobs"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
@@ -53,6 +54,8 @@ type Service struct {
 	// Authorizer checks rights. Protocols must consult it before calling the methods that take no
 	// Caller. A Conn consults it for each command.
 	Authorizer *access.Authorizer
+	// Jobs reads the backend's jobs.
+	Jobs *jobs.Reader
 	// Panics protects every goroutine that a protocol starts for a connection.
 	Panics *contain.Panics
 	// Usage counts the resources that a protocol holds for a client; see Begin.
@@ -66,7 +69,6 @@ type Service struct {
 	ready         func() error
 	expiry        func() api.Instant
 	lastTokenAt   func(time.Time) api.Token
-	jobs          jobScanner
 	clusterID     atomic.Pointer[string] // cached by CheckCluster; a node never changes its cluster
 
 	ctx    context.Context
@@ -110,6 +112,7 @@ const agentLabel = "node"
 // the service.
 func New(b backend.Backend, o Options) (*Service, error) {
 	s := &Service{Authorizer: o.Authorizer, Panics: o.Panics, backend: b, Usage: o.Usage, status: o.Status}
+	s.Jobs = jobs.NewReader(b)
 	if s.Panics == nil {
 		s.Panics = contain.New(o.Logger)
 	}

@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -131,30 +130,4 @@ func TestAskRecordsItsEffect(t *testing.T) {
 			p.want(*effect, want)
 		}
 	})
-}
-
-// A jobBackend has jobs that all use the lock "secret".
-type jobBackend struct{ plainBackend }
-
-func (jobBackend) Inspect(_ context.Context, q backend.Query) (v backend.View, _ error) {
-	if !q.Stale {
-		return v, backend.ErrUnavailable // there is no leader
-	}
-	for _, name := range []string{"a0", "a1", "a2", "a3", "b"} {
-		v.Jobs = append(v.Jobs, api.JobView{Job: &api.Job{Name: name, Lock: "secret"}})
-	}
-	return v, nil
-}
-
-func TestJobPageIsFilteredAndRedacted(t *testing.T) {
-	s := serve(t, jobBackend{plainBackend{mem.New()}}, Options{})
-	restricted := accesstest.Open(t, "identities: []\nanyone: [{prefix: a, rights: [read]}]\n").Anonymous("test")
-	for prefix, who := range map[string]*access.Caller{"": restricted, "a": anyone(s)} {
-		page, err := s.Jobs(t.Context(), who, prefix, 1, 2)
-		require.NoError(t, err)
-		jobs := slices.Collect(page.Jobs)
-		if page.Total != 4 || len(jobs) != 2 || jobs[0].Name != "a1" || (jobs[0].Lock == "") != (who == restricted) {
-			t.Errorf("prefix %q: %+v of %d", prefix, jobs, page.Total)
-		}
-	}
 }

@@ -1,4 +1,6 @@
-package service
+// Package jobs reads jobs for a node's protocols, metrics and diagnostics. It shows a client only
+// what it has the right to read.
+package jobs
 
 import (
 	"cmp"
@@ -16,7 +18,7 @@ import (
 )
 
 // A job becomes late without a log entry, so no index has the jobs that need attention: finding
-// them takes a scan of all jobs, of which there can be ten thousand. All readers therefore
+// them takes a scan of all jobs, of which there can be ten thousand. All clients therefore
 // share one scan, which is reused for longer the more it cost. That keeps scans to a few percent of
 // a CPU, however often clients ask.
 const (
@@ -31,9 +33,9 @@ const (
 
 // A jobScan is every job in this node's own state. It is immutable.
 type jobScan struct {
-	trouble, others []scannedJob         // by name
-	gauges          map[string]JobGauges // of the jobs that have a deadline or a problem
-	diagnosed       []job.Job            // see DiagnosedJobs
+	trouble, others []scannedJob      // by name
+	gauges          map[string]Gauges // of the jobs that have a deadline or a problem
+	diagnosed       []job.Job         // see Diagnosed
 	expires         time.Time
 }
 
@@ -42,22 +44,28 @@ type scannedJob struct {
 	at api.Stamp // when it was read
 }
 
-type jobScanner struct {
-	mu   sync.Mutex // guards the field below; held during a scan, so that readers share it
+// A Reader reads a backend's jobs. All methods are safe for concurrent use.
+type Reader struct {
+	backend backend.Backend
+
+	mu   sync.Mutex // guards the field below; held during a scan, so that clients share it
 	last *jobScan   // nil unless it is worth reusing
 }
 
-func (s *Service) scanJobs(ctx context.Context) (*jobScan, error) {
-	s.jobs.mu.Lock()
-	defer s.jobs.mu.Unlock()
-	if last := s.jobs.last; last != nil && time.Now().Before(last.expires) {
+// NewReader returns a reader for b, which the caller still owns.
+func NewReader(b backend.Backend) *Reader { return &Reader{backend: b} }
+
+func (r *Reader) scan(ctx context.Context) (*jobScan, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if last := r.last; last != nil && time.Now().Before(last.expires) {
 		return last, nil
 	}
-	s.jobs.last = nil
-	scan, items := &jobScan{gauges: make(map[string]JobGauges)}, 0
+	r.last = nil
+	scan, items := &jobScan{gauges: make(map[string]Gauges)}, 0
 	q := backend.Query{Jobs: true, Stale: true, Limit: backend.PageMax}
 	for more := true; more; {
-		page, err := s.backend.Inspect(ctx, q)
+		page, err := r.backend.Inspect(ctx, q)
 		if err != nil {
 			return nil, err
 		}
@@ -71,7 +79,7 @@ func (s *Service) scanJobs(ctx context.Context) (*jobScan, error) {
 		more = page.More
 	}
 	if reuse := time.Duration(items) * scanReusePerItem; reuse >= scanReuseMin {
-		scan.expires, s.jobs.last = time.Now().Add(reuse), scan
+		scan.expires, r.last = time.Now().Add(reuse), scan
 	}
 	return scan, nil
 }
@@ -89,7 +97,7 @@ func (scan *jobScan) add(v scannedJob) {
 	if j.Deadline.IsZero() && j.Problem == "" {
 		return
 	}
-	g := JobGauges{
+	g := Gauges{
 		Deadline: cmp.Or(j.Deadline, backend.TimeOf(v.Since.Wall)), // its only schedule was rejected
 		Failures: j.Failures, Running: jobview.Running(&j) != nil, Hung: j.State == job.StateHung,
 		Misconfigured: j.Problem != "",
@@ -100,34 +108,34 @@ func (scan *jobScan) add(v scannedJob) {
 	scan.gauges[j.Name] = g
 }
 
-// DiagnosedJobs returns the jobs whose ticks are refused, or disagree with this node's zone
-// database. They are as recent as Jobs, and there are none if Jobs would fail. The caller must not
+// Diagnosed returns the jobs whose ticks are refused, or disagree with this node's zone
+// database. They are as recent as List, and there are none if List would fail. The caller must not
 // modify them, or show them to a client that cannot read their names.
-func (s *Service) DiagnosedJobs(ctx context.Context) []job.Job {
-	scan, err := s.scanJobs(ctx)
+func (r *Reader) Diagnosed(ctx context.Context) []job.Job {
+	scan, err := r.scan(ctx)
 	if err != nil {
 		return nil
 	}
 	return scan.diagnosed
 }
 
-// A JobPage is a part of a list of jobs.
-type JobPage struct {
+// A Page is a part of a list of jobs.
+type Page struct {
 	Jobs iter.Seq[job.Job] // without the output of their runs
 	// Total and NeedAttention count the whole list.
 	Total, NeedAttention int
 }
 
-// Jobs lists the jobs with a prefix that a client can read: those that need attention first, and
+// List lists the jobs with a prefix that a client can read: those that need attention first, and
 // otherwise by name. The page skips offset jobs, and has at most limit. It comes from this node's
 // own state, and can be a few seconds old if there are thousands of runs. The errors are those of
 // Inspect.
-func (s *Service) Jobs(ctx context.Context, who *access.Caller, prefix string, offset, limit int) (JobPage, error) {
-	scan, err := s.scanJobs(ctx)
+func (r *Reader) List(ctx context.Context, who *access.Caller, prefix string, offset, limit int) (Page, error) {
+	scan, err := r.scan(ctx)
 	if err != nil {
-		return JobPage{}, err
+		return Page{}, err
 	}
-	var page JobPage
+	var page Page
 	var chosen []*scannedJob
 	choose := func(from []scannedJob) {
 		for i := range from {
@@ -154,18 +162,18 @@ func (s *Service) Jobs(ctx context.Context, who *access.Caller, prefix string, o
 	return page, nil
 }
 
-// JobMetrics are the metrics of all jobs. The field tags are as in admin.Metrics.
-type JobMetrics struct {
+// Metrics are the metrics of all jobs. The field tags are as in admin.Metrics.
+type Metrics struct {
 	Total         int `gauge:"lockd_jobs" help:"Jobs that the cluster remembers."`
 	NeedAttention int `gauge:"lockd_jobs_needing_attention" help:"Jobs that are hung, late, misconfigured or stopped, or have failed."`
 	Hidden        int `gauge:"lockd_jobs_hidden" help:"Jobs with a deadline whose metrics this client lacks the right to read."`
 
-	ByName map[string]JobGauges
+	ByName map[string]Gauges
 }
 
-// JobGauges are the metrics of one job that has a deadline. Other jobs have none, because clients
+// Gauges are the metrics of one job that has a deadline. Other jobs have none, because clients
 // can create far more of them than Prometheus should store.
-type JobGauges struct {
+type Gauges struct {
 	LastSuccess   time.Time `gauge:"lockd_job_last_success_timestamp_seconds,name" help:"When the job's last successful run ended; 0 if there was none."`
 	Deadline      time.Time `gauge:"lockd_job_deadline_timestamp_seconds,name" help:"When the job is late unless a run succeeds."`
 	Failures      int       `gauge:"lockd_job_consecutive_failures,name" help:"Runs that have failed since the last success."`
@@ -174,15 +182,15 @@ type JobGauges struct {
 	Misconfigured bool      `gauge:"lockd_job_misconfigured,name" help:"1 if the job's ticks are rejected or disagree, or its slots cannot be judged."`
 }
 
-// JobMetrics returns the metrics that a client can read. They are as recent as Jobs, and zero if
-// Jobs would fail.
-func (s *Service) JobMetrics(ctx context.Context, who *access.Caller) JobMetrics {
-	scan, err := s.scanJobs(ctx)
+// Metrics returns the metrics that a client can read. They are as recent as List, and zero if
+// List would fail.
+func (r *Reader) Metrics(ctx context.Context, who *access.Caller) Metrics {
+	scan, err := r.scan(ctx)
 	if err != nil {
-		return JobMetrics{}
+		return Metrics{}
 	}
-	m := JobMetrics{
-		Total: len(scan.trouble) + len(scan.others), NeedAttention: len(scan.trouble), ByName: make(map[string]JobGauges),
+	m := Metrics{
+		Total: len(scan.trouble) + len(scan.others), NeedAttention: len(scan.trouble), ByName: make(map[string]Gauges),
 	}
 	for name, g := range scan.gauges {
 		if who.May(access.Read, name) {

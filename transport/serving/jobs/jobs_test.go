@@ -1,4 +1,4 @@
-package service
+package jobs
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
@@ -30,8 +31,15 @@ func (b *countedQueries) Inspect(ctx context.Context, q backend.Query) (backend.
 	return b.Backend.Inspect(ctx, q)
 }
 
+// unrestricted returns a client of a node without a policy.
+func unrestricted(t *testing.T) *access.Caller {
+	authorizer, err := access.Open(access.Options{})
+	require.NoError(t, err)
+	return authorizer.Caller("test", nil, nil)
+}
+
 // withJobs runs a test in virtual time. run starts a job, and finishes it unless result is Running.
-func withJobs(t *testing.T, test func(s *Service, b *countedQueries, run func(job.Spec, job.Result))) {
+func withJobs(t *testing.T, test func(r *Reader, b *countedQueries, run func(job.Spec, job.Result))) {
 	synctest.Test(t, func(t *testing.T) {
 		machine := mem.New()
 		defer machine.Close()
@@ -39,10 +47,7 @@ func withJobs(t *testing.T, test func(s *Service, b *countedQueries, run func(jo
 		require.NoError(t, err)
 		defer client.Close(t.Context())
 		b := &countedQueries{Backend: machine}
-		s, err := New(b, Options{})
-		require.NoError(t, err)
-		defer s.Close(t.Context())
-		test(s, b, func(spec job.Spec, result job.Result) {
+		test(NewReader(b), b, func(spec job.Spec, result job.Result) {
 			grant, err := client.Mutex(spec.Name).WithJob(spec).TryAcquire(t.Context())
 			require.NoError(t, err)
 			if result != job.Running {
@@ -55,7 +60,7 @@ func withJobs(t *testing.T, test func(s *Service, b *countedQueries, run func(jo
 // A job whose only schedule was rejected has no deadline, and must still reach the alerts.
 func TestRejectedJobIsReported(t *testing.T) {
 	anyone := accesstest.Open(t, "identities: []\nanyone: [{prefix: '', rights: [read]}]\n").Anonymous("test")
-	withJobs(t, func(s *Service, b *countedQueries, run func(job.Spec, job.Result)) {
+	withJobs(t, func(r *Reader, b *countedQueries, run func(job.Spec, job.Result)) {
 		ctx := context.Background()
 		run(job.Spec{Name: "fine", Schedule: "@daily", Zone: "UTC"}, job.OK)
 		client, err := lockapi.New(b.Backend.(*mem.Backend).Another(), lockapi.Options{})
@@ -64,10 +69,10 @@ func TestRejectedJobIsReported(t *testing.T) {
 		_, err = client.Mutex("typo").WithJob(job.Spec{Schedule: "at dawn", Zone: "UTC"}).TryAcquire(ctx)
 		require.ErrorIs(t, err, lockapi.ErrInvalid)
 
-		diagnosed := s.DiagnosedJobs(ctx)
-		require.Len(t, diagnosed, 1, fmt.Sprint("want only typo; got ", diagnosed))
-		require.Equal(t, "typo", diagnosed[0].Name, fmt.Sprint("want only typo; got ", diagnosed))
-		gauges := s.JobMetrics(ctx, anyone).ByName["typo"]
+		diagnosed := r.Diagnosed(ctx)
+		require.Len(t, diagnosed, 1)
+		require.Equal(t, "typo", diagnosed[0].Name)
+		gauges := r.Metrics(ctx, anyone).ByName["typo"]
 		require.True(t, gauges.Misconfigured, "got %+v", gauges)
 		require.WithinDuration(t, time.Now(), gauges.Deadline, 0)
 	})
@@ -77,7 +82,7 @@ func TestJobMetrics(t *testing.T) {
 	app := accesstest.Open(t, fmt.Sprintf(
 		"identities: [{name: app, tokens: [%s], rules: [{prefix: app/, rights: [read]}]}]\n", access.HashToken("app"),
 	)).Anonymous("test").With("app")
-	withJobs(t, func(s *Service, _ *countedQueries, run func(job.Spec, job.Result)) {
+	withJobs(t, func(r *Reader, _ *countedQueries, run func(job.Spec, job.Result)) {
 		const every, late = 8 * time.Hour, 16 * time.Hour
 		start := time.Now().UTC()
 		run(job.Spec{Name: "app/ok", Schedule: job.Every(every), Zone: "UTC"}, job.OK)
@@ -86,8 +91,8 @@ func TestJobMetrics(t *testing.T) {
 		run(job.Spec{Name: "app/no deadline"}, job.Failed)
 		run(job.Spec{Name: "secret", Schedule: job.Every(every), Zone: "UTC"}, job.OK)
 		time.Sleep(time.Hour)
-		m, deadline := s.JobMetrics(t.Context(), app), start.Add(late)
-		if m.Total != 5 || m.NeedAttention != 3 || m.Hidden != 1 || !maps.Equal(m.ByName, map[string]JobGauges{
+		m, deadline := r.Metrics(t.Context(), app), start.Add(late)
+		if m.Total != 5 || m.NeedAttention != 3 || m.Hidden != 1 || !maps.Equal(m.ByName, map[string]Gauges{
 			"app/ok":     {LastSuccess: start, Deadline: deadline},
 			"app/failed": {Deadline: start.Add(every), Failures: 1},
 			"app/hung":   {Deadline: deadline, Running: true, Hung: true},
@@ -95,7 +100,7 @@ func TestJobMetrics(t *testing.T) {
 			t.Errorf("got %+v; want the totals, and gauges for the readable jobs", m)
 		}
 		time.Sleep(late)
-		if m := s.JobMetrics(t.Context(), app); m.NeedAttention != 5 {
+		if m := r.Metrics(t.Context(), app); m.NeedAttention != 5 {
 			t.Errorf("all jobs are late: %+v", m)
 		}
 	})
@@ -103,10 +108,10 @@ func TestJobMetrics(t *testing.T) {
 
 // A small list is always current. A large one is scanned once for all readers, and not for long.
 func TestJobScanIsShared(t *testing.T) {
-	withJobs(t, func(s *Service, b *countedQueries, run func(job.Spec, job.Result)) {
-		who := s.Authorizer.Caller("test", nil, nil)
+	withJobs(t, func(r *Reader, b *countedQueries, run func(job.Spec, job.Result)) {
+		who := unrestricted(t)
 		first := func() (name string, total int) {
-			page, err := s.Jobs(t.Context(), who, "", 0, 1)
+			page, err := r.List(t.Context(), who, "", 0, 1)
 			require.NoError(t, err)
 			return slices.Collect(page.Jobs)[0].Name, page.Total
 		}
@@ -121,7 +126,7 @@ func TestJobScanIsShared(t *testing.T) {
 		}
 		b.queries = 0
 		for range 10 {
-			if _, total := first(); total != many || s.JobMetrics(t.Context(), who).Total != many {
+			if _, total := first(); total != many || r.Metrics(t.Context(), who).Total != many {
 				t.Errorf("%d of %d jobs are listed", total, many)
 			}
 		}
@@ -134,4 +139,30 @@ func TestJobScanIsShared(t *testing.T) {
 			t.Errorf("%q precedes the job that failed", name)
 		}
 	})
+}
+
+// A jobBackend has jobs that all use the lock "secret".
+type jobBackend struct{ backend.Backend }
+
+func (jobBackend) Inspect(_ context.Context, q backend.Query) (v backend.View, _ error) {
+	if !q.Stale {
+		return v, backend.ErrUnavailable // there is no leader
+	}
+	for _, name := range []string{"a0", "a1", "a2", "a3", "b"} {
+		v.Jobs = append(v.Jobs, api.JobView{Job: &api.Job{Name: name, Lock: "secret"}})
+	}
+	return v, nil
+}
+
+func TestJobPageIsFilteredAndRedacted(t *testing.T) {
+	r := NewReader(jobBackend{})
+	restricted := accesstest.Open(t, "identities: []\nanyone: [{prefix: a, rights: [read]}]\n").Anonymous("test")
+	for prefix, who := range map[string]*access.Caller{"": restricted, "a": unrestricted(t)} {
+		page, err := r.List(t.Context(), who, prefix, 1, 2)
+		require.NoError(t, err)
+		jobs := slices.Collect(page.Jobs)
+		if page.Total != 4 || len(jobs) != 2 || jobs[0].Name != "a1" || (jobs[0].Lock == "") != (who == restricted) {
+			t.Errorf("prefix %q: %+v of %d", prefix, jobs, page.Total)
+		}
+	}
 }
