@@ -121,7 +121,7 @@ func (s *Server) openHost(c *Config) error {
 		return err
 	}
 	advisor := advice.New(advice.Node{Follow: node.Follow, Look: node.Look, History: node.History()})
-	polled := diagnose.Node{Status: node.Status, Health: node.Health, Look: node.Look, Jobs: svc.Jobs.Diagnosed}
+	polled := diagnose.Node{Status: node.Status, Health: node.Health, Look: node.Look, Jobs: svc.Jobs.Problems}
 	s.monitor = diagnose.NewMonitor(polled, advisor, s.port.Panics())
 	s.host = host.Host{
 		Node: node, Service: svc, Logger: s.log, Metrics: metricsHandler(s.counts), Advice: advisor,

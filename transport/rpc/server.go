@@ -24,6 +24,7 @@ import (
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/contain/calls"
 	"github.com/lockd-io/lockd/transport/serving/host"
+	"github.com/lockd-io/lockd/transport/serving/jobs"
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
@@ -153,7 +154,7 @@ func (s *lockdServer) Inspect(ctx context.Context, r *lockdv1.InspectRequest) (*
 		return nil, wire.StatusError(err)
 	}
 	if q.Jobs {
-		s.service.Authorizer.CallerOf(ctx).RedactJobs(v.Jobs)
+		jobs.Redact(s.service.Authorizer.CallerOf(ctx), v.Jobs)
 		return wire.JobsResponse(q, v), nil
 	}
 	s.service.Authorizer.CallerOf(ctx).RedactLocks(v.Locks)

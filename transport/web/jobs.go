@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/jobs"
 )
 
 var errNoJob = &httpError{http.StatusNotFound, codeNoJob, "no such job: GET /v1/jobs lists them"}
@@ -32,7 +33,7 @@ func (s *Server) job(w http.ResponseWriter, r *http.Request, name string) error 
 	if len(view.Jobs) == 0 {
 		return errNoJob
 	}
-	access.From(r.Context()).RedactJobs(view.Jobs)
+	jobs.Redact(access.From(r.Context()), view.Jobs)
 	found := jobview.FromView(view.Jobs[0], api.Stamp{Wall: view.Clock, At: view.At}, true)
 	setAsOfHeaders(w, &view)
 	return respond(w, jsondoc.NewJobWithRuns(&found))

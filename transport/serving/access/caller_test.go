@@ -24,17 +24,6 @@ func forJob(op api.Op, job, lock string) *api.Command {
 	return &api.Command{Op: op, Job: &api.JobReport{Name: job}, Specs: []api.LockSpec{{Name: lock}}}
 }
 
-// The right to read a job reveals nothing about a lock of another name.
-func TestRedactJobs(t *testing.T) {
-	app, _, _, _ := sampleCallers(t)
-	shared := &api.Job{Name: "app/job", Lock: "secret"}
-	all := []api.JobView{{Job: shared, LockNow: api.LockView{Holds: 1}}, {Job: &api.Job{Name: "app/b", Lock: "app/b"}}}
-	app.RedactJobs(all)
-	if all[0].Lock != "" || all[0].LockNow.Holds != 0 || all[1].Lock == "" || shared.Lock == "" {
-		t.Errorf("got %+v; want only the unreadable lock redacted, in a copy", all)
-	}
-}
-
 func TestChecks(t *testing.T) {
 	app, ops, anyone, stranger := sampleCallers(t)
 	const leases, get = "/etcdserverpb.Lease/LeaseLeases", "/etcdserverpb.KV/Range"

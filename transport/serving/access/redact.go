@@ -29,16 +29,6 @@ func (c *Caller) RedactLocks(all []api.LockView) {
 	}
 }
 
-// RedactJobs removes the locks that the client cannot read from jobs that it can.
-func (c *Caller) RedactJobs(all []api.JobView) {
-	for i := range all {
-		if j := *all[i].Job; j.Lock != "" && !c.May(Read, j.Lock) {
-			j.Lock = ""
-			all[i] = api.JobView{Job: &j, Slots: all[i].Slots}
-		}
-	}
-}
-
 func (c *Caller) hide(links []api.Link) {
 	for i := range links {
 		if l := &links[i]; !c.May(Read, l.Name) {

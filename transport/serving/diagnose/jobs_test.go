@@ -6,16 +6,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
+	"github.com/lockd-io/lockd/transport/serving/jobs"
 )
 
 func TestOtherClientsJobsDisplaceNoFinding(t *testing.T) {
 	var s Survey
 	for i := range findingsMax + 7 {
-		s.jobs = append(s.jobs, job.Job{Name: fmt.Sprint("a/", i), Problem: "rejected"})
+		s.jobs.Refused = append(s.jobs.Refused, jobs.Problem{Job: fmt.Sprint("a/", i), Text: "rejected"})
 	}
-	s.jobs = append(s.jobs, job.Job{Name: "b/own", Problem: "rejected", Pause: &job.Pause{By: "a secret holder"}})
+	s.jobs.Refused = append(s.jobs.Refused, jobs.Problem{Job: "b/own", Text: "rejected"})
 	visibleTo := func(prefix string) []Finding {
 		policy := fmt.Sprintf("identities: []\nanyone: [{prefix: %s, rights: [read]}]\n", prefix)
 		return Visible(refusedTicks(&s), accesstest.Open(t, policy).Anonymous("test"))
@@ -24,7 +24,6 @@ func TestOtherClientsJobsDisplaceNoFinding(t *testing.T) {
 	require.Len(t, a, findingsMax+1, fmt.Sprint("want the list abridged; got ", a))
 	require.Equal(t, "7 more findings of this kind", a[findingsMax].Problem,
 		fmt.Sprint("want the list abridged; got ", a))
-	require.Len(t, b, 1, fmt.Sprint("want only its own job, without the holder of its lock; got ", b))
-	require.Equal(t, `job "b/own": rejected`, b[0].Problem,
-		fmt.Sprint("want only its own job, without the holder of its lock; got ", b))
+	require.Len(t, b, 1)
+	require.Equal(t, `job "b/own": rejected`, b[0].Problem)
 }

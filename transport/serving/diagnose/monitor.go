@@ -10,11 +10,11 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/transport/internal/clientcerts"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/advice"
 	"github.com/lockd-io/lockd/transport/serving/contain"
+	"github.com/lockd-io/lockd/transport/serving/jobs"
 )
 
 const (
@@ -30,8 +30,8 @@ type Node struct {
 	Status func(context.Context) (admin.Status, error)
 	Health func(context.Context) []admin.NodeHealth
 	Look   func(func(fsm.BriefView)) error // may be nil
-	// Jobs is service.Service.DiagnosedJobs. It may be nil.
-	Jobs func(context.Context) []job.Job
+	// Jobs is jobs.Reader.Problems. It may be nil.
+	Jobs func(context.Context) jobs.Problems
 }
 
 // A Monitor polls the members of a cluster on demand, and shares the results among its callers.
@@ -118,7 +118,7 @@ type Survey struct {
 	earlierApplied api.Index // the leader's applied index at the previous poll
 	advice         advice.Advice
 	restored       restoredHolds
-	jobs           []job.Job
+	jobs           jobs.Problems
 	certificates   []admin.ClientCertificate // earliest expiry first
 }
 

@@ -69,9 +69,9 @@ func TestRejectedJobIsReported(t *testing.T) {
 		_, err = client.Mutex("typo").WithJob(job.Spec{Schedule: "at dawn", Zone: "UTC"}).TryAcquire(ctx)
 		require.ErrorIs(t, err, lockapi.ErrInvalid)
 
-		diagnosed := r.Diagnosed(ctx)
+		diagnosed := r.Problems(ctx).Refused
 		require.Len(t, diagnosed, 1)
-		require.Equal(t, "typo", diagnosed[0].Name)
+		require.Equal(t, "typo", diagnosed[0].Job)
 		gauges := r.Metrics(ctx, anyone).ByName["typo"]
 		require.True(t, gauges.Misconfigured, "got %+v", gauges)
 		require.WithinDuration(t, time.Now(), gauges.Deadline, 0)
@@ -165,4 +165,22 @@ func TestJobPageIsFilteredAndRedacted(t *testing.T) {
 			t.Errorf("prefix %q: %+v of %d", prefix, jobs, page.Total)
 		}
 	}
+}
+
+// The right to read a job reveals nothing about a lock of another name.
+func TestRedactJobs(t *testing.T) {
+	app := accesstest.Open(t, "identities: []\nanyone: [{prefix: app/, rights: [read]}]\n").Anonymous("test")
+	shared := &api.Job{Name: "app/job", Lock: "secret"}
+	all := []api.JobView{{Job: shared, LockNow: api.LockView{Holds: 1}}, {Job: &api.Job{Name: "app/b", Lock: "app/b"}}}
+	Redact(app, all)
+	if all[0].Lock != "" || all[0].LockNow.Holds != 0 || all[1].Lock == "" || shared.Lock == "" {
+		t.Errorf("got %+v; want only the unreadable lock redacted, in a copy", all)
+	}
+}
+
+func TestProblemOmitsTheHolderOfTheLock(t *testing.T) {
+	var p Problems
+	p.add(job.Job{Name: "j", Problem: "rejected", Pause: &job.Pause{By: "a secret holder"}})
+	p.add(job.Job{Name: "j", ZoneProblem: "old"})
+	require.Equal(t, Problems{Refused: []Problem{{"j", "rejected"}}, StaleZones: []Problem{{"j", "old"}}}, p)
 }

@@ -17,15 +17,15 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/transport/serving/contain"
 	"github.com/lockd-io/lockd/transport/serving/diagnose"
+	"github.com/lockd-io/lockd/transport/serving/jobs"
 )
 
 // A fakeCluster simulates three healthy nodes, n1 to n3, led by n1. The system test TestDoctor
 // covers real nodes.
 type fakeCluster struct {
-	jobs []job.Job
+	jobs jobs.Problems
 	admin.Status
 	began   time.Time
 	links   map[string]admin.Link          // of n1
@@ -151,8 +151,8 @@ func (w *fakeCluster) restoreKeys(keys int, ttl api.Duration) {
 // examine runs the doctor against a real monitor on n1.
 func (w *fakeCluster) examine(t *testing.T) *report {
 	c := fakeBackend{w}
-	jobs := func(context.Context) []job.Job { return w.jobs }
-	polled := diagnose.Node{Status: c.Status, Health: c.Health, Look: c.Look, Jobs: jobs}
+	problems := func(context.Context) jobs.Problems { return w.jobs }
+	polled := diagnose.Node{Status: c.Status, Health: c.Health, Look: c.Look, Jobs: problems}
 	monitor := diagnose.NewMonitor(polled, nil, contain.New(nil))
 	r, err := examine(t.Context(), c, func(...string) ([]diagnose.Finding, error) {
 		return monitor.Survey(0, time.Minute).Findings(), nil
@@ -256,10 +256,10 @@ func TestChecks(t *testing.T) {
 		{"a restored hold without an expiry", func(w *fakeCluster) { w.restoreKeys(1, 0) }, `restored-hold : "k0" is held`},
 		{"a restored hold that expires", func(w *fakeCluster) { w.restoreKeys(1, api.Hour) }, ""},
 		{"rejected ticks", func(w *fakeCluster) {
-			w.jobs = []job.Job{{Name: "report", Problem: "rejected on web1"}}
+			w.jobs.Refused = []jobs.Problem{{Job: "report", Text: "rejected on web1"}}
 		}, `job : job "report": rejected on web1`},
 		{"a stale zone database", func(w *fakeCluster) {
-			w.jobs = []job.Job{{Name: "report", ZoneProblem: "an hour apart"}}
+			w.jobs.StaleZones = []jobs.Problem{{Job: "report", Text: "an hour apart"}}
 		}, `time-zone n1: job "report": an hour apart`},
 		{"few files", func(w *fakeCluster) {
 			w.says["n1"] = of(func(c *admin.Condition) { c.Descriptors = 1024 })
