@@ -30,6 +30,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/lockd/internal/bench"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/doctor"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/jobs"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/operate"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/run"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/serve"
@@ -66,7 +67,7 @@ func rootFor(args []string) *cobra.Command {
 // newRoot returns the root with all subcommands.
 func newRoot() *cobra.Command {
 	return rootWith(append(operate.Commands(), serve.Command(), serve.Dev(), run.Command(), top.Command(),
-		watch.Command(), doctor.Advise(), bench.Command(), doctor.Command(), cli.Version(), cli.Manual())...)
+		jobs.Command(), watch.Command(), doctor.Advise(), bench.Command(), doctor.Command(), cli.Version(), cli.Manual())...)
 }
 
 func rootWith(subcommands ...*cobra.Command) *cobra.Command {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"syscall"
+	_ "time/tzdata" // a node must know every zone, even in a container without a zone database
 
 	"github.com/spf13/cobra"
 

@@ -208,6 +208,17 @@ func (s *Service) checkExists() error {
 	return nil
 }
 
+const (
+	// ReadHelp is appended to the help of read-only commands.
+	ReadHelp = `
+
+Exits with 69 if no node responds within 10 s, or if every endpoint refuses
+connections for 2 s.`
+	// ReadLocalHelp follows ReadHelp if the command works without a cluster.
+	ReadLocalHelp = ` With --backend local:///DIRECTORY, 69 means that the
+directory has never been used for locks; this command does not create it.`
+)
+
 // Read runs f with a backend once it is reachable, for at most ten seconds. It does not create a
 // directory.
 func (s *Service) Read(ctx context.Context, f func(context.Context, backend.Backend) error) error {

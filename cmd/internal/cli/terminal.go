@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"text/tabwriter"
 	"unicode"
 
 	"golang.org/x/term"
@@ -65,3 +66,6 @@ func Direct(w io.Writer) io.Writer {
 	}
 	return w
 }
+
+// Table aligns columns that are separated by tabs. It must be flushed.
+func Table(out io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(out, 0, 8, 2, ' ', 0) }

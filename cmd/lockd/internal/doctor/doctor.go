@@ -8,7 +8,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -162,7 +161,7 @@ func (r *report) print(out io.Writer, asJSON bool) (err error) {
 
 func (r *report) printText(out io.Writer) error {
 	if r.Fleet != nil {
-		table := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
+		table := cli.Table(out)
 		cli.PrintMembers(table, r.status)
 		fmt.Fprintln(table)
 		if err := table.Flush(); err != nil {

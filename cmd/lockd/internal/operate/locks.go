@@ -25,7 +25,7 @@ func newList() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "ls [PREFIX]",
 		Short: "List the locks that are held or waited for",
-		Long:  "List the locks that are held or waited for, sorted by name." + readHelp + readLocalHelp,
+		Long:  "List the locks that are held or waited for, sorted by name." + cli.ReadHelp + cli.ReadLocalHelp,
 		Example: `  lockd ls
   lockd ls jobs/
   lockd ls --backend local:///run/locks            # host-local locks
@@ -46,7 +46,7 @@ func newList() *cobra.Command {
 }
 
 func list(ctx context.Context, b backend.Backend, q backend.Query, asJSON bool, out io.Writer) error {
-	w := table(out)
+	w := cli.Table(out)
 	if !asJSON {
 		fmt.Fprintln(w, "NAME\tHOLDER\tTOKEN\tHELD\tWAITING")
 		listAbove(ctx, b, q.Prefix, w)
@@ -125,7 +125,7 @@ holder is itself waiting for. --why prints only that chain.
 "(cached)" marks a lock that its client keeps for reuse, and returns on demand
 if it is unused. "(wanted)" marks a holder that has been asked to release it.
 
-A free lock is not an error: the exit code is 0, and its JSON kind is "".` + readHelp + readLocalHelp,
+A free lock is not an error: the exit code is 0, and its JSON kind is "".` + cli.ReadHelp + cli.ReadLocalHelp,
 		Example: `  lockd show deploy
   lockd show deploy --backend local:///run/locks   # a host-local lock
   lockd show deploy --json | jq -r '.holders[0].token'`,
@@ -199,7 +199,7 @@ func printBlocked(out io.Writer, lock *api.LockView) error {
 }
 
 func show(out io.Writer, lock api.LockView) error {
-	w := table(out)
+	w := cli.Table(out)
 	if len(lock.Holders)+len(lock.Waiters) == 0 {
 		if !lock.Availability().Taken() {
 			fmt.Fprintf(w, "%q is free\n", lock.Name)

@@ -27,7 +27,7 @@ has had contact with it within an election timeout.
 
 Without a leader, this shows the view of the first endpoint that responds, and
 only that node is marked alive. If it is not a member yet, the output says what
-it is waiting for (on standard error with --json).` + readHelp,
+it is waiting for (on standard error with --json).` + cli.ReadHelp,
 		Example: `  lockd members
   lockd members add n4 10.0.0.4:7600
   lockd members --json | jq -r 'select(.alive | not) | .id'   # who is missing`,
@@ -37,7 +37,7 @@ it is waiting for (on standard error with --json).` + readHelp,
 					printWaiting(command.ErrOrStderr(), s)
 					return membersJSON(command.OutOrStdout(), s)
 				}
-				w := table(command.OutOrStdout())
+				w := cli.Table(command.OutOrStdout())
 				cli.PrintMembers(w, s)
 				printWaiting(w, s)
 				return w.Flush()

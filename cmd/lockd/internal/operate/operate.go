@@ -5,8 +5,6 @@ package operate
 import (
 	"context"
 	"fmt"
-	"io"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,21 +15,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 )
 
-const (
-	// readHelp is appended to the help of read-only commands.
-	readHelp = `
-
-Exits with 69 if no node responds within 10 s, or if every endpoint refuses
-connections for 2 s.`
-	// readLocalHelp follows readHelp if the command works without a cluster.
-	readLocalHelp = ` With --backend local:///DIRECTORY, 69 means that the
-directory has never been used for locks; this command does not create it.`
-)
-
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
 		newList(), newShow(), newStatus(), newMembers(), // read-only
-		newValue(), newJobs(),
+		newValue(),
 		newHold(), newFree(), newAsk(), newRevoke(), newSessions(), newSnapshot(), newUpgrade(), newFleet(),
 		newCert(), newToken(),
 	}
@@ -90,6 +77,3 @@ func (f *operatorFlags) operate(ctx context.Context, do func(context.Context, *o
 	defer cancel()
 	return cli.WithExitCode(do(ctx, cluster))
 }
-
-// table aligns columns that are separated by tabs. It must be flushed.
-func table(out io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(out, 0, 8, 2, ' ', 0) }

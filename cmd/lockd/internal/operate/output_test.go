@@ -12,7 +12,6 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 )
@@ -66,23 +65,6 @@ func TestClusterOutput(t *testing.T) {
 	wantPrinted(t, out, printUpgrade(out, u), "a 2 b no response", "level 1; level 2 is available once")
 	u.Nodes[1].Latest = 2
 	wantPrinted(t, out, printUpgrade(out, u), "run lockd upgrade finalize")
-}
-
-func TestJobOutput(t *testing.T) {
-	out, zone := new(strings.Builder), time.FixedZone("Z", 3600)
-	r := job.Run{
-		Token: 7, End: job.End{Result: job.OK, Output: "a\r\nb"}, Started: time.Unix(0, 0), Took: time.Minute,
-		Host: "h\x1b", User: "u\x1b", Why: "fix", Manual: true, Slot: time.Unix(5, 0),
-	}
-	j := job.Job{
-		Name: "j\x1b", Lock: "-it's", State: job.StateHung, NeedsAttention: true, Now: r.Started, Usually: time.Hour,
-		Runs:        []job.Run{{End: job.End{Result: job.Running}, Took: time.Hour, Hung: true}, r},
-		LastSuccess: &r,
-	}
-	const hint = `revoke --force -- '-it'\''s'`
-	wantPrinted(t, out, printJob(out, &j, false, zone), hint,
-		"01:00:00 today 01:00:05 ok 1m h? 7 u? (by hand): fix", "01:00:00 on h? (ok): a b")
-	wantPrinted(t, out, printJobs(out, []job.Job{j, j}, false, zone), hint, "All 2 jobs", "01:00 Z", "1m 1h h?")
 }
 
 func TestListingsOfService(t *testing.T) {

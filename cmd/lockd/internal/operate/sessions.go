@@ -60,7 +60,7 @@ Redis keys, etcd keys and leases, and HTTP locks without a session
 count against their identity too. Those clients wait in their node's session
 ("node n1"), which has no identity (-).
 
-"lockd sessions end" ends sessions. Both commands need the right "admin".` + readHelp,
+"lockd sessions end" ends sessions. Both commands need the right "admin".` + cli.ReadHelp,
 		Example: `  lockd sessions
   lockd sessions --client build-17
   lockd sessions --identity 10.1.2.3 --json`,
@@ -255,7 +255,7 @@ func (f *sessionFlags) end(ctx context.Context, w *operator.Client, ids []api.Se
 }
 
 func printSessions(out io.Writer, all jsondoc.Clients) error {
-	t := table(out)
+	t := cli.Table(out)
 	fmt.Fprintln(t, "SESSION\tCLIENT\tIDENTITY\tAGE\tHOLDS\tWAITS FOR")
 	for _, s := range all.Sessions {
 		age := (time.Duration(s.AgeMillis) * time.Millisecond).Round(time.Second)

@@ -239,7 +239,7 @@ func contentsOf(origin backup.Origin, state *fsm.State) contents {
 const listedPrefixes = 20
 
 func (c *contents) print(out io.Writer) error {
-	w := table(out)
+	w := cli.Table(out)
 	fmt.Fprintf(w, "cluster\t%s\nsaved\t%s by %s\nentry\t%d\nfeature level\t%d\ntoken\t%d\nsessions\t%d\nlocks "+
 		"held\t%d\nwaiting\t%d\netcd keys\t%d\n",
 		c.ClusterID, c.SavedAt.Format(time.DateTime), c.Node, c.Index, c.Level, c.Token, c.Sessions, c.Held,

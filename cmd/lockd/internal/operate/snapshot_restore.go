@@ -208,7 +208,7 @@ note: if clients hold locks that are not in the backup and last longer than that
 	if len(p.Holds) == 0 {
 		return nil
 	}
-	w := table(out)
+	w := cli.Table(out)
 	fmt.Fprintln(w, "\nSTAYS HELD\tFOR\tTOKEN\tHOLDER\tDETAIL")
 	for _, h := range p.Holds[:min(len(p.Holds), listedHolds)] {
 		name, lasts := cli.Printable(h.Name), "no expiry"

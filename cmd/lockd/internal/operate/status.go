@@ -19,7 +19,7 @@ func newStatus() *cobra.Command {
 		Short: "Show the cluster's leader and nodes",
 		Long: `Show the cluster as the leader sees it or, if there is no leader, as the first
 responding endpoint sees it. For a fleet, this includes the zones, how many
-replicas have no log, and how many voters can fail right now.` + readHelp,
+replicas have no log, and how many voters can fail right now.` + cli.ReadHelp,
 		Example: `  lockd status
   lockd status --json | jq -r .leader`,
 		RunE: func(command *cobra.Command, _ []string) error {
@@ -36,7 +36,7 @@ replicas have no log, and how many voters can fail right now.` + readHelp,
 }
 
 func printStatus(out io.Writer, s admin.Status) error {
-	w := table(out)
+	w := cli.Table(out)
 	fmt.Fprintf(w, "cluster\t%s\nleader\t%s\nterm\t%d\napplied\t%d (on %s)\nfeature level\t%d\n\n",
 		cli.Printable(cmp.Or(s.ClusterID, "none yet")), cli.Printable(cmp.Or(s.Leader, "none")), s.Term, s.AppliedIndex,
 		cli.Printable(s.Node), s.Level)

@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/jobs"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
@@ -86,7 +87,7 @@ func serveNode(t *testing.T) *terminal {
 // newRoot returns lockd with this package's commands, and a list of them and their subcommands.
 func newRoot() (root *cobra.Command, all []*cobra.Command) {
 	root = &cobra.Command{Use: "lockd", SilenceErrors: true, SilenceUsage: true}
-	all = Commands()
+	all = append(Commands(), jobs.Command()) // a hold pauses a job
 	root.AddCommand(all...)
 	for i := 0; i < len(all); i++ {
 		all[i].GroupID = ""

@@ -63,7 +63,7 @@ func upgradeCommand(command *cobra.Command, readOnly bool) *cobra.Command {
 
 // printUpgrade prints an upgrade's status and the next step.
 func printUpgrade(out io.Writer, u admin.Upgrade) error {
-	w := table(out)
+	w := cli.Table(out)
 	fmt.Fprintln(w, "NODE\tKNOWS LEVEL")
 	for _, n := range u.Nodes {
 		knows := fmt.Sprint(n.Latest)

@@ -35,7 +35,7 @@ A value is at most 4096 arbitrary bytes, and an empty one deletes it. Any client
 that may read the lock can read it, so do not store secrets. It is printed
 verbatim; on a terminal, a newline is added and control characters are replaced.
 
-Exits with 66, changing nothing, if no enclosing lockd run holds the lock.` + readHelp + readLocalHelp,
+Exits with 66, changing nothing, if no enclosing lockd run holds the lock.` + cli.ReadHelp + cli.ReadLocalHelp,
 		Example: `  lockd run import -- ./import.sh               # which contains
       page=$(lockd value import)                #   where the last run stopped
       lockd value import --set "$page"          #   after each page

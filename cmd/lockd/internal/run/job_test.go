@@ -17,6 +17,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/jobs"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
@@ -188,7 +189,7 @@ func TestOverlappingTick(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newJobService(t).Backend
 		f := runFlags{quiet: true, busyExit: 9}
-		f.schedule.Schedule = cli.Schedule{Expression: "* * * * *", Zone: "UTC"}
+		f.schedule.Schedule = jobs.Schedule{Expression: "* * * * *", Zone: "UTC"}
 		f.request.names = []string{"j"}
 		_, err := newClient(t, b).Mutex("j").WithJob(f.jobSpec()).Acquire(t.Context())
 		require.NoError(t, err)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/jobs"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
@@ -18,7 +19,7 @@ import (
 
 // scheduleFlags make the run a tick of a scheduled job.
 type scheduleFlags struct {
-	cli.Schedule
+	jobs.Schedule
 	every    time.Duration
 	attempts uint8
 	force    bool

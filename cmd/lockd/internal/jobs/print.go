@@ -1,4 +1,4 @@
-package operate
+package jobs
 
 import (
 	"cmp"
@@ -34,7 +34,7 @@ func printJobs(out io.Writer, all []job.Job, asJSON bool, zone *time.Location) e
 	}
 	now := all[0].Now.In(zone)
 	fmt.Fprintf(out, "%s (%s)\n", headline(all), now.Format("Mon 2 Jan 15:04 MST"))
-	w := table(out)
+	w := cli.Table(out)
 	fmt.Fprintln(w, "  JOB\tSTATE\tSLOTS\tNEXT\tLAST SUCCESS\tTOOK\tUSUALLY\tHOST")
 	for i := range all {
 		j := &all[i]
@@ -121,7 +121,7 @@ func printJob(out io.Writer, j *job.Job, asJSON bool, zone *time.Location) error
 	if asJSON {
 		return cli.PrintJSON(out, jsondoc.NewJobWithRuns(j))
 	}
-	now, w := j.Now.In(zone), table(out)
+	now, w := j.Now.In(zone), cli.Table(out)
 	fmt.Fprintf(w, "%s: %s\n", cli.Printable(j.Name), cli.Printable(jobview.Summary(j, zone)))
 	printSchedule(w, j, now)
 	if !j.Deadline.IsZero() && !j.Late() {

@@ -1,4 +1,4 @@
-package cli
+package jobs
 
 import (
 	"cmp"
@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
-	_ "time/tzdata" // a node must know every zone, even in a container without a zone database
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/job/jobclient"
@@ -30,10 +30,10 @@ func (s *Schedule) AddFlags(command *cobra.Command) {
 	flags := command.Flags()
 	flags.StringVar(&s.Zone, "tz", "",
 		"the schedule's time `zone`, such as Europe/Berlin (default: this host's; required if TZ names another)")
-	flags.Var((*Duration)(&s.Within), "within",
+	flags.Var((*cli.Duration)(&s.Within), "within",
 		"how long after its time a slot can start (default: half the time to the next, from 2m to 3h)")
-	flags.Lookup("tz").Annotations = map[string][]string{TypedOnly: {}}
-	flags.Lookup("within").Annotations = map[string][]string{TypedOnly: {}} // see WithinVariable
+	flags.Lookup("tz").Annotations = map[string][]string{cli.TypedOnly: {}}
+	flags.Lookup("within").Annotations = map[string][]string{cli.TypedOnly: {}} // see WithinVariable
 }
 
 // Spec returns the schedule as a job's, in the dialect of Debian's cron.
@@ -46,7 +46,7 @@ func (s *Schedule) Spec(name string) job.Spec {
 func (s *Schedule) Check() error {
 	if s.Zone = jobclient.ZoneOf(s.Expression, s.Zone); s.Zone == "" {
 		if variable := otherZone(loadZone("/etc/localtime"), os.LookupEnv); variable != "" {
-			return Usagef("%s is not this host's time zone, and schedulers differ on which of them counts: "+
+			return cli.Usagef("%s is not this host's time zone, and schedulers differ on which of them counts: "+
 				"add --tz with the zone in which yours ticks; Debian's cron uses the host's", variable)
 		}
 		s.Zone = jobclient.LocalZone()
@@ -56,15 +56,15 @@ func (s *Schedule) Check() error {
 	}}
 	switch {
 	case s.Zone == "":
-		return Usagef("cannot tell the name of this host's time zone: add --tz, such as --tz Europe/Berlin")
+		return cli.Usagef("cannot tell the name of this host's time zone: add --tz, such as --tz Europe/Berlin")
 	case !tick.Valid():
-		return Usagef("invalid schedule, --tz or --within (%s)", api.LimitSchedule)
+		return cli.Usagef("invalid schedule, --tz or --within (%s)", api.LimitSchedule)
 	}
 	switch err := schedule.Check(tick.Schedule); {
 	case errors.Is(err, schedule.ErrZone):
-		return Usagef("--tz: %w", err)
+		return cli.Usagef("--tz: %w", err)
 	case err != nil:
-		return Usagef("invalid schedule %q: %w; for example, --schedule '0 3 1 * *' is 03:00 on the first of each month",
+		return cli.Usagef("invalid schedule %q: %w; for example, --schedule '0 3 1 * *' is 03:00 on the first of each month",
 			s.Expression, err)
 	}
 	return nil
@@ -79,7 +79,7 @@ func otherZone(host *time.Location, lookup func(string) (string, bool)) string {
 			continue
 		}
 		if zone := loadZone(value); zone == nil || !jobclient.SameOffsets(zone, cmp.Or(host, time.UTC)) {
-			return name + "=" + Printable(value)
+			return name + "=" + cli.Printable(value)
 		}
 	}
 	return ""

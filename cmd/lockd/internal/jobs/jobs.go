@@ -1,4 +1,5 @@
-package operate
+// Package jobs implements lockd jobs, and the flags of a schedule, which lockd run shares.
+package jobs
 
 import (
 	"context"
@@ -32,18 +33,20 @@ Exits with 65 if --check is set and a job needs attention, and with 66 if there
 is no job NAME, or if --check finds no job to check.`
 
 type jobsFlags struct {
-	readFlags
+	cli.Service
+	asJSON bool
 	check  bool
 	all    bool
 	prefix string
 }
 
-func newJobs() *cobra.Command {
+// Command returns lockd jobs, with its subcommands.
+func Command() *cobra.Command {
 	var f jobsFlags
 	command := &cobra.Command{
 		Use:   "jobs [NAME]",
 		Short: "Show whether scheduled jobs have run, and how they ended",
-		Long:  jobsHelp + readHelp + readLocalHelp,
+		Long:  jobsHelp + cli.ReadHelp + cli.ReadLocalHelp,
 		Example: `  lockd jobs
   lockd jobs nightly                  # its runs, and why they failed
   lockd jobs --check --prefix billing/
@@ -61,7 +64,8 @@ func newJobs() *cobra.Command {
 			})
 		},
 	}
-	f.add(command, "print one JSON object per job")
+	f.AddFlags(command)
+	command.Flags().BoolVar(&f.asJSON, "json", false, "print one JSON object per job")
 	command.Flags().BoolVar(&f.check, "check", false,
 		"exit with 65 if a job needs attention, and with 66 if there is none")
 	command.Flags().BoolVar(&f.all, "all", false, "also list the runs that are not jobs")
@@ -72,7 +76,7 @@ func newJobs() *cobra.Command {
 
 func newSchedule() *cobra.Command {
 	var f jobsFlags
-	var s cli.Schedule
+	var s Schedule
 	command := &cobra.Command{
 		Use:   "schedule NAME EXPRESSION",
 		Short: "Set or change a job's schedule",
