@@ -90,7 +90,7 @@ func TestJobMetrics(t *testing.T) {
 		run(job.Spec{Name: "app/hung", Schedule: job.Every(every), Zone: "UTC", MaxRun: time.Minute}, job.Running)
 		run(job.Spec{Name: "app/no deadline"}, job.Failed)
 		run(job.Spec{Name: "secret", Schedule: job.Every(every), Zone: "UTC"}, job.OK)
-		time.Sleep(time.Hour)
+		time.Sleep(time.Hour / 2) // within the TTL: in virtual time, the client does not renew
 		m, deadline := r.Metrics(t.Context(), app), start.Add(late)
 		if m.Total != 5 || m.NeedAttention != 3 || m.Hidden != 1 || !maps.Equal(m.ByName, map[string]Gauges{
 			"app/ok":     {LastSuccess: start, Deadline: deadline},
