@@ -1,6 +1,7 @@
 package autopilot
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -62,4 +63,17 @@ func TestOwnListingExpires(t *testing.T) {
 	if why := s.viewObstacle(); !strings.Contains(why, "does not list this replica") {
 		t.Errorf("the obstacle is %q, want the missing listing", why)
 	}
+}
+
+// If one of several names does not resolve, the answer is partial, and might omit a cluster.
+//
+//fault:failed-lookup-is-a-view
+func TestNoClusterFormsAfterAFailedLookup(t *testing.T) {
+	s, reply := newProposer(t)
+	s.ReceiveReply("b", s.now, reply)
+	s.Listed(s.now, map[string]Ownership{"a": Foreign, "b": Foreign}, errors.New("timeout"))
+	s.Update(Facts{})
+	_, forms := s.MayForm()
+	require.False(t, forms, "it relies on a partial answer")
+	require.Contains(t, s.Waiting(), "discovery failed: timeout")
 }

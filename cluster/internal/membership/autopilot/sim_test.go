@@ -242,7 +242,6 @@ func TestSimulation(t *testing.T) {
 // TestSimulation reports with -histories=10000.
 //
 //fault:unlisted-self-accepted
-//fault:failed-lookup-is-a-view
 //fault:silent-address-ignored
 //fault:known-cluster-ignored
 //fault:forms-before-settling
@@ -278,7 +277,7 @@ func TestSimulation(t *testing.T) {
 func TestSimulationNeedsEveryRule(t *testing.T) {
 	t.Parallel()
 	for _, seed := range []uint64{
-		1, 7, 13, 19, 24, 31, 37, 39, 46, 79, 85, 87, 91, 97, 109,
+		1, 7, 13, 19, 24, 31, 37, 39, 79, 85, 87, 91, 97, 109,
 		115, 133, 271, 296, 301, 307, 319, 380, 444, 533, 547, 2179,
 	} {
 		assert.Empty(t, simulate(seed, func(string, ...any) {}), "-seed=%d -histories=1", seed)
