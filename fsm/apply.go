@@ -64,7 +64,7 @@ func (s *State) Apply(at api.Index, term api.Term, e *Entry) []api.Outcome {
 // stamped (T3).
 func (s *State) followClock(e *Entry) {
 	//fault:time-goes-back true
-	if e.Term == s.term && e.Now > s.now { //mutant:equivalent >= it assigns the same time
+	if e.Term == s.term && e.Now > s.now {
 		s.now = e.Now
 	}
 	if len(e.Commands) != 1 || e.Commands[0].Op != api.OpTakeover {

@@ -41,9 +41,9 @@ type nestedWait struct {
 func nestedLess(a, b nestedWait) bool {
 	switch {
 	case a.Session != b.Session:
-		return a.Session < b.Session //mutant:equivalent <= they differ
+		return a.Session < b.Session
 	case a.Grant != b.Grant:
-		return a.Grant < b.Grant //mutant:equivalent <= they differ
+		return a.Grant < b.Grant
 	default:
 		return a.waiter.turn < b.waiter.turn
 	}
@@ -154,7 +154,7 @@ func (s *State) allowSearch(c *api.Command) {
 
 // countSearch charges the command for its visits.
 func (s *State) countSearch() {
-	if visited := s.searched.limit - s.visitsLeft; visited > 0 { //mutant:equivalent >= only a shortcut
+	if visited := s.searched.limit - s.visitsLeft; visited > 0 {
 		s.searched.all += visited
 		s.searched.by[s.searched.of] += visited
 		s.steps += visited
@@ -226,7 +226,7 @@ func (s *State) nest(w *waiter) {
 
 // waitsWithin visits the waits nested in a grant, until visit returns false.
 func (s *State) waitsWithin(ref api.GrantRef, visit func(*waiter) bool) {
-	if s.nested.Len() > 0 { //mutant:equivalent >= only a shortcut
+	if s.nested.Len() > 0 {
 		ordered.AscendFrom(s.nested, nestedWait{ref, &waiter{}}, func(n nestedWait) bool {
 			return n.GrantRef == ref && visit(n.waiter)
 		})

@@ -38,7 +38,7 @@ type placeholder struct {
 func placeholderLess(a, b *placeholder) bool {
 	switch {
 	case a.name != b.name:
-		return a.name < b.name //mutant:equivalent <= they differ
+		return a.name < b.name
 	case a.holder != b.holder:
 		return a.holder.less(&b.holder)
 	default:

@@ -134,12 +134,12 @@ type timerOrder struct {
 
 func (t timerOrder) before(u timerOrder) bool {
 	if t.at != u.at {
-		return t.at < u.at //mutant:equivalent <= they differ
+		return t.at < u.at
 	}
 	if t.kind != u.kind {
-		return t.kind < u.kind //mutant:equivalent <= they differ
+		return t.kind < u.kind
 	}
-	return t.number < u.number //mutant:equivalent <= no two timers are equal
+	return t.number < u.number
 }
 
 // A timerHeap is a heap whose elements know their index, so that they can be removed.

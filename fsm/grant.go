@@ -33,10 +33,10 @@ type grant struct {
 // grantLess orders by session, ID and name.
 func grantLess(a, b *grant) bool {
 	if a.session != b.session {
-		return a.session < b.session //mutant:equivalent <= they differ
+		return a.session < b.session
 	}
 	if a.id != b.id {
-		return a.id < b.id //mutant:equivalent <= they differ
+		return a.id < b.id
 	}
 	return a.name < b.name
 }

@@ -155,7 +155,7 @@ func ownerQueueLess(a, b *queueEntry) bool {
 	case v.holder != w.holder:
 		return v.holder.less(&w.holder)
 	case a.spec.Name != b.spec.Name:
-		return a.spec.Name < b.spec.Name //mutant:equivalent <= they differ
+		return a.spec.Name < b.spec.Name
 	default:
 		return v.turn < w.turn
 	}

@@ -30,12 +30,12 @@ func (s *State) afterJoiningQueues(w *waiter) {
 
 // beforeLeavingQueues precedes the end of a wait, with or without a grant.
 func (s *State) beforeLeavingQueues(w *waiter) {
-	if s.placeholders.Len() > 0 { //mutant:equivalent >= only a shortcut
+	if s.placeholders.Len() > 0 {
 		for i := range w.specs {
 			s.removePlaceholder(w.specs[i].Name, w.holder, w.turn)
 		}
 	}
-	if s.prefixes > 0 { //mutant:equivalent >= only a shortcut
+	if s.prefixes > 0 {
 		s.leaveGates(w)
 	}
 }
@@ -107,17 +107,17 @@ func (s *State) afterGrant(r *request, name string, result *api.Result) {
 // beforeGrantEnds precedes the removal of the rows of g's grant.
 func (s *State) beforeGrantEnds(g *grant, rows []*grant, why api.Status) {
 	s.endKey(g)
-	if len(s.running) > 0 { //mutant:equivalent >= only a shortcut
+	if len(s.running) > 0 {
 		s.loseRun(g.id, why)
 	}
-	if s.listeners.Len() > 0 { //mutant:equivalent >= only a shortcut
+	if s.listeners.Len() > 0 {
 		s.endListener(rows)
 	}
 }
 
 // afterGrantEnds follows the removal of a grant's rows. name is one of its names.
 func (s *State) afterGrantEnds(ref api.GrantRef, name string) {
-	if s.nested.Len() > 0 { //mutant:equivalent >= only a shortcut
+	if s.nested.Len() > 0 {
 		s.endConversions(name, ref, api.Nonce{})
 	}
 }

@@ -54,9 +54,9 @@ func (g *grant) holder() holder { return holder{g.session, g.kind, g.owner} }
 func (h *holder) less(o *holder) bool {
 	switch {
 	case h.session != o.session:
-		return h.session < o.session //mutant:equivalent <= they differ
+		return h.session < o.session
 	case h.kind != o.kind:
-		return h.kind < o.kind //mutant:equivalent <= they differ
+		return h.kind < o.kind
 	default:
 		return h.owner < o.owner
 	}

@@ -20,7 +20,7 @@ func (s *State) checkOutOfTurn(l *lock, r *request, spec *api.LockSpec) (admitte
 
 // nextOutOfTurn returns a guest or a freeze that can be granted now, or nil.
 func (s *State) nextOutOfTurn(l *lock) *waiter {
-	if s.guests.Len() > 0 { //mutant:equivalent >= only a shortcut
+	if s.guests.Len() > 0 {
 		if guest := s.firstGuest(l); guest != nil && s.grantable(guest) {
 			return guest
 		}

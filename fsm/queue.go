@@ -30,14 +30,14 @@ type queueEntry struct {
 
 func parkedLess(a, b *waiter) bool {
 	if a.sender != b.sender {
-		return a.sender < b.sender //mutant:equivalent <= they differ
+		return a.sender < b.sender
 	}
 	return a.seq < b.seq
 }
 
 func queueLess(a, b *queueEntry) bool {
 	if a.spec.Name != b.spec.Name {
-		return a.spec.Name < b.spec.Name //mutant:equivalent <= they differ
+		return a.spec.Name < b.spec.Name
 	}
 	return a.waiter.before(&b.waiter.request)
 }

@@ -109,7 +109,7 @@ func (s *State) becomeAbsent(id api.SessionID) {
 
 // reconnect precedes each of a session's commands.
 func (s *State) reconnect(id api.SessionID) {
-	if s.disconnections.Len() > 0 && s.removeDisconnection(id) { //mutant:equivalent >= only a shortcut
+	if s.disconnections.Len() > 0 && s.removeDisconnection(id) {
 		s.updatePresence(id)
 	}
 }

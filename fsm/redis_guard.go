@@ -116,7 +116,7 @@ func (s *State) needsKey(r *request, spec *api.LockSpec) bool {
 // joinGuard returns the guard of a new grant, or nil if the name is not guarded, and caps the
 // deadline in r at the key's. key is nil on re-entry.
 func (s *State) joinGuard(specs []api.LockSpec, of *request, key *guard, r *api.Result) *guard {
-	if key == nil && len(s.guarded) > 0 && len(specs) == 1 { //mutant:equivalent >= only a shortcut
+	if key == nil && len(s.guarded) > 0 && len(specs) == 1 {
 		if l := s.lock(specs[0].Name); l != nil {
 			if g := s.ownHold(l, &of.holder); g != nil {
 				key = g.guard

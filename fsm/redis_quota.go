@@ -32,7 +32,7 @@ func (a addedKeys) plus(k *writtenKey, times int) addedKeys {
 // kept marks those Writes, and is nil if there are none.
 func (s *State) checkWriteQuotas(c *api.Command) (kept []bool, refusal api.Result) {
 	keys, added := map[string]writtenKey(nil), map[string]addedKeys(nil) // by name; by identity
-	if len(c.Writes) > 1 {                                               //mutant:equivalent >= only a shortcut
+	if len(c.Writes) > 1 {
 		keys, added = make(map[string]writtenKey, len(c.Writes)), make(map[string]addedKeys)
 	}
 	for i := range c.Writes {

@@ -64,7 +64,7 @@ func (s *State) reserve(session api.SessionID, name string) {
 
 // endReservations removes the reservations that a command has used.
 func (s *State) endReservations(c *api.Command) {
-	if len(s.reservations) > 0 { //mutant:equivalent >= only a shortcut
+	if len(s.reservations) > 0 {
 		s.reservations = slices.DeleteFunc(slices.Clone(s.reservations), func(r reservation) bool {
 			return r.until <= s.now || r.session == c.Session && writesName(c, r.name)
 		})

@@ -116,7 +116,7 @@ func (s *State) renewSender(c *api.Command) {
 // moveDeadline moves the deadline but not the timer. A session is renewed far more often than it
 // expires, so its timer is corrected only when it is due.
 func (s *State) moveDeadline(ss *session) {
-	if deadline := s.now.Add(ss.ttl); deadline > ss.deadline { //mutant:equivalent >= only a shortcut
+	if deadline := s.now.Add(ss.ttl); deadline > ss.deadline {
 		s.own(ss).deadline = deadline
 	}
 }

@@ -23,7 +23,7 @@ func (s *State) seqIndexOf(ss *session) *seqIndex {
 	if size > standardSteps.scan { // charge the same under a test's limits
 		s.steps += size
 	}
-	if size <= s.budget.scan { //mutant:equivalent < an index finds the same
+	if size <= s.budget.scan {
 		return nil
 	}
 	n = &seqIndex{events: make(map[api.Seq]api.EventID)}

@@ -269,7 +269,7 @@ func (s *State) lock(name string) *lock {
 	if s.found.name != name {
 		s.probe.lock.name = name
 		l, active := s.locks.active.Get(&s.probe.lock)
-		if !active && s.locks.dormant.Len() > 0 { //mutant:equivalent >= only a shortcut
+		if !active && s.locks.dormant.Len() > 0 {
 			l, _ = s.locks.dormant.Get(&s.probe.lock)
 		}
 		s.found = found{name, l}

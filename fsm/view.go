@@ -133,7 +133,7 @@ func (v *View) showLock(l *lock, listed, counted int) api.LockView {
 		Name: l.name, Kind: l.kind, Limit: l.limit, Holds: l.holds, Cached: l.cached, Waits: l.waiting,
 		Holders: v.holders(l, listed, counted),
 	}
-	if l.waiting > 0 { //mutant:equivalent >= only a shortcut
+	if l.waiting > 0 {
 		shown.Waiters = v.waiters(l, listed)
 		v.listFirstInLine(l, &shown)
 	}

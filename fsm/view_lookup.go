@@ -101,7 +101,7 @@ func (s *State) MaxHoldEnds(id api.SessionID) (first api.Instant, any bool) {
 		if g.session != id {
 			break
 		}
-		if g.until != 0 && (!any || g.until < first) { //mutant:equivalent <= it assigns the same time
+		if g.until != 0 && (!any || g.until < first) {
 			first, any = g.until, true
 		}
 	}

@@ -55,7 +55,7 @@ const Forever Duration = -1
 
 // Add returns i+d, saturating at the maximum Instant.
 func (i Instant) Add(d Duration) Instant {
-	if sum := i + Instant(d); sum >= i || d < 0 { //mutant:equivalent <= sum equals i if d is 0
+	if sum := i + Instant(d); sum >= i || d < 0 {
 		return sum
 	}
 	return InstantMax

@@ -107,7 +107,7 @@ func (c *Command) validateWrites() flaw {
 		return invalid(LimitKeyspace)
 	}
 	names := map[string]WriteKind(nil) // the last Write to each name
-	if len(c.Writes) > 1 {             //mutant:equivalent >= only a shortcut
+	if len(c.Writes) > 1 {
 		names = make(map[string]WriteKind, len(c.Writes))
 	}
 	for i := range c.Writes {

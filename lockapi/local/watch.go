@@ -72,7 +72,7 @@ func (b *Backend) wakeLosers(batch []*call) {
 // wakeOthers wakes the processes that our entry affects. If this process dies first, waiters find
 // out by polling, and holders through wakeLosers.
 func (b *Backend) wakeOthers() {
-	if len(b.woken) == 0 { //mutant:equivalent < only a shortcut
+	if len(b.woken) == 0 {
 		return
 	}
 	for slot := range b.woken {

@@ -20,7 +20,7 @@ const limit = 2 + 3
 
 func Clamp(n int) (int, error) {
 	//fault:forced false
-	if n > limit { //mutant:equivalent >= both branches return the limit
+	if n > limit {
 		//fault:zero return
 		return limit, nil
 	}
@@ -131,6 +131,7 @@ func TestScore(t *testing.T) {
 	require.NoError(t, err)
 	err = r.score(t.Context(), "./p", mutants, &mutantOptions{
 		run: r.only, skip: *regexp.MustCompile("^$"), slow: time.Minute,
+		equivalent: equivalents{"p/p.go": {{"if n > limit {", ">=", "both branches return the limit"}}},
 	})
 	wantFailure(t, err, out.String(),
 		"leaving out TestRed", "p/p.go:7:7: > to >= is equivalent: both", `p/p.go:23:64: \* to / survived 0 tests`,

@@ -23,7 +23,6 @@ type mutant struct {
 	line, column int
 	old          string
 	source       string // the line, for the report
-	equivalent   string // why no test can detect it, if a comment says so
 }
 
 func (m *mutant) String() string {
@@ -122,7 +121,6 @@ func parseReport(data []byte, texts map[string][]byte) (all []mutant, err error)
 			m.File = strings.TrimPrefix(file.Name, "testdata/")
 			m.Start = len(strings.Join(lines[:at.Line-1], "")) + at.Column - 1
 			m.End = m.Start + len(m.old)
-			m.equivalent = equivalence(lines[:at.Line], m.New)
 			all = append(all, m)
 		}
 	}
@@ -130,20 +128,6 @@ func parseReport(data []byte, texts map[string][]byte) (all []mutant, err error)
 		return cmp.Or(cmp.Compare(a.File, b.File), a.Start-b.Start, cmp.Compare(a.New, b.New))
 	})
 	return all, nil
-}
-
-// equivalence returns the REASON of a comment "//mutant:equivalent OPERATOR REASON" at the end of
-// the last line or directly above it. OPERATOR is the one that the mutant inserts.
-func equivalence(lines []string, operator string) string {
-	for i, line := range slices.Backward(lines) {
-		if i < len(lines)-1 && !strings.HasPrefix(strings.TrimSpace(line), "//") {
-			break
-		}
-		if _, reason, ok := strings.Cut(line, "//mutant:equivalent "+operator+" "); ok {
-			return strings.TrimSpace(reason)
-		}
-	}
-	return ""
 }
 
 var hunkHeader = regexp.MustCompile(`^@@ \S+ \+(\d+)(?:,(\d+))? @@`)

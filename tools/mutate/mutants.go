@@ -22,7 +22,7 @@ import (
 // scoreMin is the percentage of each package's mutants that the tests must kill.
 const scoreMin = 90
 
-// mutantOptions are the flags of "faults mutants", which main.go describes.
+// mutantOptions are the flags of "mutate mutants", which main.go describes.
 type mutantOptions struct {
 	pkg, diff, tests string
 	run, skip        regexp.Regexp
@@ -30,12 +30,17 @@ type mutantOptions struct {
 	slow             time.Duration
 	more, list       bool
 	killers          bool
+
+	equivalent equivalents // not a flag
 }
 
 // mutants scores the selected packages, one at a time.
 func (r *runner) mutants(ctx context.Context, o *mutantOptions) error {
 	packages, err := r.selectMutants(ctx, o)
 	if err != nil {
+		return err
+	}
+	if o.equivalent, err = loadEquivalents(); err != nil {
 		return err
 	}
 	if len(packages) == 0 {
@@ -145,7 +150,7 @@ func (t *tracedTest) cost(file string) time.Duration {
 
 // score tests the mutants of a package and prints those that are not killed. It returns an error if
 // the score is below scoreMin. Mutants that no test reaches count as survivors. Those that do not
-// compile, and survivors that are marked as equivalent, do not count.
+// compile, and survivors that are listed as equivalent, do not count.
 func (r *runner) score(ctx context.Context, pkg string, mutants []mutant, o *mutantOptions) error {
 	start := time.Now()
 	edits := make([]overlay.Mutant, len(mutants))
@@ -192,9 +197,9 @@ func (r *runner) score(ctx context.Context, pkg string, mutants []mutant, o *mut
 			if o.killers {
 				fmt.Fprintf(r.out, "%s was killed by %s\n", m, killer.Name)
 			}
-		case m.equivalent != "":
+		case o.equivalent.reason(m) != "":
 			equivalent++
-			fmt.Fprintf(r.out, "%s is equivalent: %s\n", m, m.equivalent)
+			fmt.Fprintf(r.out, "%s is equivalent: %s\n", m, o.equivalent.reason(m))
 		default:
 			survived++
 			fmt.Fprintf(r.out, "%s survived %d tests: %s\n", m, len(reaching), m.source)

@@ -115,10 +115,10 @@ func (m *Manager) ShouldCampaign(ctx context.Context, gone *leader.Leader) bool 
 			mu.Lock()
 			defer mu.Unlock()
 			agree++
-			if node.ID < m.ID { //mutant:equivalent <= IDs are unique
+			if node.ID < m.ID {
 				position++
 			}
-			if r.Check.Index > own || r.Check.Index == own && node.ID < m.ID { //mutant:equivalent <= IDs are unique
+			if r.Check.Index > own || r.Check.Index == own && node.ID < m.ID {
 				before++
 			}
 			if 2*agree > len(voters) {

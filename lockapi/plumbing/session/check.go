@@ -96,7 +96,6 @@ func (c *Client) checkMinHold(q *Request) error {
 		return nil
 	}
 	switch {
-	//mutant:equivalent <= MinHold is not 0 here
 	case q.MinHold < 0 || api.Duration(q.MinHold) > api.MaxHoldMax || q.MaxHold != 0 && q.MinHold > q.MaxHold:
 		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitMinHold)
 	case !c.capabilities.MinHold:

@@ -149,7 +149,7 @@ func (s *Session) recordEvent(e api.EventID) (fresh, gap bool) {
 		s.ahead[e] = struct{}{}
 		return true, true
 	}
-	for s.seen = e; len(s.ahead) > 0; s.seen++ { //mutant:equivalent >= an empty map ends the loop too
+	for s.seen = e; len(s.ahead) > 0; s.seen++ {
 		if _, arrived := s.ahead[s.seen+1]; !arrived {
 			break
 		}

@@ -13,7 +13,7 @@ import (
 // nothing else would. An expired grant never becomes valid again. mu must be held.
 func (s *Session) expire(now time.Duration) {
 	//fault:local-lease-never-expires false
-	if s.held > 0 && now >= s.lease.Deadline() { //mutant:equivalent >= no grant is confirmed if none is held
+	if s.held > 0 && now >= s.lease.Deadline() {
 		cause := fmt.Errorf("%w: the session was not renewed in time", backend.ErrLost)
 		s.warnLost(cause)
 		for _, g := range s.grants {
@@ -70,7 +70,6 @@ type grantHeap []*Grant
 
 func (h grantHeap) Len() int { return len(h) }
 
-//mutant:equivalent <= equal deadlines expire together
 func (h grantHeap) Less(i, k int) bool { return h[i].until < h[k].until }
 func (h grantHeap) Swap(i, k int) {
 	h[i], h[k] = h[k], h[i]

@@ -57,7 +57,7 @@ func (s *Session) hold(g *Grant, now time.Duration) bool {
 	if g.until != 0 {
 		heap.Push(s.heapOf(g), g)
 	}
-	if s.validUntil(g) < s.renewals.nextCheck { //mutant:equivalent <= the loop wakes at that time anyway
+	if s.validUntil(g) < s.renewals.nextCheck {
 		s.wakeRenewals() // otherwise the grant's context would be canceled late
 	}
 	return true

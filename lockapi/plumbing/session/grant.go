@@ -54,7 +54,7 @@ func newGrant(s *Session, c *api.Command, r *api.Result) *Grant {
 	}
 	g := s.allocGrant(r.Grant, specs[0], r.Token, r.Since, r.Until)
 	g.owner, g.count = c.Owner, r.Count
-	if len(specs) > 1 { //mutant:equivalent >= rest would be empty instead of nil
+	if len(specs) > 1 {
 		tokens := r.Rest.All()
 		g.rest = make([]api.HeldView, len(specs)-1)
 		for i := range g.rest {

@@ -22,7 +22,6 @@ const (
 // guardHeap orders the grants of guarded names by deadline.
 type guardHeap struct{ grantHeap }
 
-//mutant:equivalent <= equal deadlines expire together
 func (h guardHeap) Less(i, k int) bool { return h.grantHeap[i].ends < h.grantHeap[k].ends }
 
 // heapOf returns the heap that contains the grant while it is held.
@@ -51,7 +50,7 @@ func (s *Session) updateDeadline(g *Grant, until, since api.Instant) {
 	ends, known := s.lease.GuardDeadline(since, until)
 	switch {
 	case g.since == 0 && since == 0: // not guarded
-		if g.heapIndex < 0 || until <= g.until { //mutant:equivalent < it would store the same deadline
+		if g.heapIndex < 0 || until <= g.until {
 			return
 		}
 		g.until = until
@@ -66,7 +65,7 @@ func (s *Session) updateDeadline(g *Grant, until, since api.Instant) {
 			heap.Push(&s.maxHolds, g)
 		}
 		return
-	case !known || ends <= g.ends: //mutant:equivalent < it would store the same deadline
+	case !known || ends <= g.ends:
 		return
 	default:
 		g.ends = ends

@@ -97,7 +97,7 @@ func (f *asyncSync) await(index uint64) bool {
 func (f *asyncSync) bound(committed uint64) uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.first > 0 { //mutant:equivalent >= first-1 then wraps around, and bounds nothing
+	if f.first > 0 {
 		return min(committed, f.first-1)
 	}
 	return committed

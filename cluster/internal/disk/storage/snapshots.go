@@ -244,7 +244,7 @@ func (p privateSink) Close() error {
 	}
 	_ = p.content.Close() // never written to; Raft might call Close twice
 	for newest := p.newest.Load(); newest != p.index; newest = p.newest.Load() {
-		if newest > p.index { //mutant:equivalent >= the loop has excluded equality
+		if newest > p.index {
 			return fmt.Errorf("the snapshot at index %d is obsolete: one at %d was installed in the meantime", p.index, newest)
 		}
 		p.newest.CompareAndSwap(newest, p.index)

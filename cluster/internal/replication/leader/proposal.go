@@ -128,7 +128,7 @@ func (p *Proposer) finish() error {
 		return e.err
 	}
 	p.progress.end()
-	if e.done.Applied > p.last.Applied { //mutant:equivalent >= no two entries have the same index
+	if e.done.Applied > p.last.Applied {
 		p.last = e.done
 	}
 	awaited := e.done.Awaited

@@ -61,7 +61,6 @@ func (t *terminal) giveToCommand(own, command int) {
 // or to a dead one. The command might have been a shell that gave the terminal to a job.
 func (t *terminal) reclaim(own, command int) {
 	at := t.foreground()
-	//mutant:equivalent >= kill(2) takes group 0 for the caller's own, which is alive
 	if at > 0 && (at == command || at != own && errors.Is(unix.Kill(-at, 0), unix.ESRCH)) {
 		t.setForeground(own)
 	}

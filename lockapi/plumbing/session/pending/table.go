@@ -106,7 +106,7 @@ func (t *Table[S]) Add(k api.Key, op api.Op, raw []byte, respond Func) (*Command
 	} else if api.Sum(c.Raw) != api.Sum(raw) {
 		return nil, Ticket{}, ErrKeyReused
 	}
-	t.lastID++ //mutant:equivalent -- IDs only need to be unique
+	t.lastID++
 	c.callers = append(c.callers, caller{t.lastID, respond})
 	return c, Ticket{k, t.lastID}, nil
 }
