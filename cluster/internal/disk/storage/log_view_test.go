@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 )
@@ -36,7 +37,7 @@ func TestSnapshotReplacesALongerLog(t *testing.T) {
 
 	s := mustStorage(t, t.TempDir())
 	_, own := raft.NewInmemTransport("n1")
-	address, from := raft.NewInmemTransport("n2")
+	address, from := raft.NewInmemTransportWithTimeout("n2", clustertest.Timeout)
 	from.Connect("n1", own)
 	r, err := s.StartRaft(testRaft(), noopFSM{}, testTransport{own})
 	require.NoError(t, err)

@@ -64,7 +64,7 @@ func TestVoteOfAnEarlierTermIsErased(t *testing.T) {
 	o := testRaft()
 	conf := o.config()
 	_, own := raft.NewInmemTransport("n1")
-	candidate, of2 := raft.NewInmemTransport("n2")
+	candidate, of2 := raft.NewInmemTransportWithTimeout("n2", clustertest.Timeout)
 	configuration := raft.Configuration{Servers: []raft.Server{
 		{ID: "n1", Address: "n1"}, {ID: "n2", Address: "n2"}, {ID: "n3", Address: "n3"},
 	}}
