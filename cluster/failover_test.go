@@ -90,20 +90,25 @@ func TestPartitionedCandidateConfirmsNoExit(t *testing.T) {
 	}
 }
 
-// A live leader keeps its leadership while connections break repeatedly.
+// A live leader keeps its leadership while connections break repeatedly: no follower takes that for
+// an exit. A stall of the host must not end its lease, so that is long. Package raftpatch tests in
+// virtual time that a leader reconnects within a short one.
 func TestBrokenConnectionsKeepTheLeader(t *testing.T) {
-	w := newTestCluster(t, 3, nil)
+	w := newTestCluster(t, 3, longestHeartbeat)
 	leader, follower := w.leaderAndFollower()
 	term := leader.raft.CurrentTerm()
 	for range 20 {
 		for _, c := range w.all() {
 			c.gate.breakAll()
 		}
-		w.do(follower, api.Command{Op: api.OpRead, Nonce: backend.NewNonce()})
+		read := w.submit(follower, api.Command{Op: api.OpRead, Nonce: backend.NewNonce()})
+		w.until("a response", func() bool {
+			leader.raft.VerifyLeader() // sends a heartbeat now; replication resumes only after one
+			return len(read.responses()) > 0
+		})
+		require.NoError(t, read.response().err)
 	}
-	if now := leader.raft.CurrentTerm(); now != term {
-		t.Errorf("term %d after %d", now, term)
-	}
+	assert.Equal(t, term, leader.raft.CurrentTerm())
 }
 
 // A firewall refuses one follower's connections to the leader. The other follower still reaches the

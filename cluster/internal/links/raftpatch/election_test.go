@@ -2,6 +2,7 @@ package raftpatch
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -89,43 +90,45 @@ func TestElectionTimeout(t *testing.T) {
 // While Raft writes entries to a slow disk, the leader gets responses to its heartbeats. All other
 // requests wait, in order.
 func TestHeartbeatsWhileEntriesAreWritten(t *testing.T) {
-	three := newTransports(t, "a", "b", "c")
-	a, b, c := three[0], three[1], three[2]
-	b.layer.HeartbeatTimeout = 40 * time.Millisecond
-	entries := heartbeatOf("a", 7)
-	entries.Entries = []*raft.Log{{Index: 1, Term: 7}}
-	stored := heartbeat(a, b, entries)
-	write := <-b.Consumer() // and writes
-	for range 3 {
-		if got := <-heartbeat(a, b, heartbeatOf("a", 7)); got.Term != 7 || got.Success {
-			t.Errorf("got %+v; want the response of a busy member in term 7", got)
+	synctest.Test(t, func(t *testing.T) {
+		three := newTransports(t, "a", "b", "c")
+		a, b, c := three[0], three[1], three[2]
+		b.layer.HeartbeatTimeout = 40 * time.Millisecond
+		entries := heartbeatOf("a", 7)
+		entries.Entries = []*raft.Log{{Index: 1, Term: 7}}
+		stored := heartbeat(a, b, entries)
+		write := <-b.Consumer() // and writes
+		for range 3 {
+			if got := <-heartbeat(a, b, heartbeatOf("a", 7)); got.Term != 7 || got.Success {
+				t.Errorf("got %+v; want the response of a busy member in term 7", got)
+			}
 		}
-	}
-	other := heartbeat(c, b, heartbeatOf("c", 8))
-	time.Sleep(3 * b.layer.HeartbeatTimeout)
-	if got := <-heartbeat(a, b, heartbeatOf("a", 7)); got.Term != 7 || got.Success {
-		t.Errorf("while another request waits: %+v", got)
-	}
-	write.Respond(&raft.AppendEntriesResponse{Term: 7, Success: true}, nil)
-	if got := <-stored; !got.Success {
-		t.Errorf("got %+v; want success", got)
-	}
-	rpc := <-b.Consumer()
-	if q := rpc.Command.(*raft.AppendEntriesRequest); q.Term != 8 {
-		t.Errorf("raft gets term %d", q.Term)
-	}
-	rpc.Respond(&raft.AppendEntriesResponse{Term: 8, Success: true}, nil)
-	if got := <-other; !got.Success {
-		t.Errorf("got %+v; want success", got)
-	}
-	confirmed := heartbeat(a, b, heartbeatOf("a", 8))
-	select {
-	case rpc := <-b.Consumer(): // Raft is idle, and responds itself
+		other := heartbeat(c, b, heartbeatOf("c", 8))
+		time.Sleep(3 * b.layer.HeartbeatTimeout)
+		if got := <-heartbeat(a, b, heartbeatOf("a", 7)); got.Term != 7 || got.Success {
+			t.Errorf("while another request waits: %+v", got)
+		}
+		write.Respond(&raft.AppendEntriesResponse{Term: 7, Success: true}, nil)
+		if got := <-stored; !got.Success {
+			t.Errorf("got %+v; want success", got)
+		}
+		rpc := <-b.Consumer()
+		if q := rpc.Command.(*raft.AppendEntriesRequest); q.Term != 8 {
+			t.Errorf("raft gets term %d", q.Term)
+		}
 		rpc.Respond(&raft.AppendEntriesResponse{Term: 8, Success: true}, nil)
-	case <-time.After(clustertest.Timeout):
-		t.Fatal("raft gets no heartbeat")
-	}
-	if got := <-confirmed; !got.Success {
-		t.Errorf("got %+v; want success", got)
-	}
+		if got := <-other; !got.Success {
+			t.Errorf("got %+v; want success", got)
+		}
+		confirmed := heartbeat(a, b, heartbeatOf("a", 8))
+		select {
+		case rpc := <-b.Consumer(): // Raft is idle, and responds itself
+			rpc.Respond(&raft.AppendEntriesResponse{Term: 8, Success: true}, nil)
+		case <-time.After(clustertest.Timeout):
+			t.Fatal("raft gets no heartbeat")
+		}
+		if got := <-confirmed; !got.Success {
+			t.Errorf("got %+v; want success", got)
+		}
+	})
 }

@@ -123,3 +123,20 @@ func TestLeaderSurvivesSuddenDelay(t *testing.T) {
 		require.Equal(t, term, leader.CurrentTerm(), "there was an election")
 	})
 }
+
+// Each broken connection in the pool costs a heartbeat. The leader must still reach a quorum within
+// its lease.
+func TestLeaderReconnectsWithinItsLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := startRaftsWith(t, func(o *Options) { o.HeartbeatTimeout = testHeartbeat }, "a", "b", "c")
+		leader := w.leader(w.all...)
+		term := leader.CurrentTerm()
+		for range 20 {
+			for _, follower := range w.but(leader) {
+				follower.trans.layer.closeStreams(func(*raftStream) bool { return true })
+			}
+			require.NoError(t, leader.Apply(nil, 0).Error())
+		}
+		require.Equal(t, term, leader.CurrentTerm())
+	})
+}

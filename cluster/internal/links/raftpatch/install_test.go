@@ -198,16 +198,18 @@ func TestRaftStreamWritesSlowly(t *testing.T) {
 
 // A leader that vanishes while it sends a snapshot does not keep this node from voting.
 func TestSnapshotOfALeaderThatVanishes(t *testing.T) {
-	two := newTransports(t, "a", "b")
-	a, b := two[0], two[1]
-	b.layer.Timeout = time.Millisecond
-	back, end := context.WithTimeout(context.Background(), 10*time.Second)
-	defer end()
-	go a.InstallSnapshot(testAddress("b").Server(), b.LocalAddr(), snapshotOf("a", 7), new(raft.InstallSnapshotResponse),
-		readerAfter{strings.NewReader(content), func() { <-back.Done() }})
-	install := <-b.Consumer()
-	if got, err := io.ReadAll(install.Reader); err == nil {
-		t.Fatalf("got %q; want an error", got)
-	}
-	install.Respond(&raft.InstallSnapshotResponse{}, nil)
+	synctest.Test(t, func(t *testing.T) {
+		two := newTransports(t, "a", "b")
+		a, b := two[0], two[1]
+		b.layer.Timeout = time.Millisecond
+		back, end := context.WithTimeout(context.Background(), 10*time.Second)
+		defer end()
+		go a.InstallSnapshot(testAddress("b").Server(), b.LocalAddr(), snapshotOf("a", 7), new(raft.InstallSnapshotResponse),
+			readerAfter{strings.NewReader(content), func() { <-back.Done() }})
+		install := <-b.Consumer()
+		if got, err := io.ReadAll(install.Reader); err == nil {
+			t.Fatalf("got %q; want an error", got)
+		}
+		install.Respond(&raft.InstallSnapshotResponse{}, nil)
+	})
 }
