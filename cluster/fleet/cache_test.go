@@ -12,7 +12,7 @@ import (
 // The voter is replaced. It returns its cached lock when it leaves, and the next leader recalls the
 // locks that another replica has cached: an unused one immediately, and one in use at its release.
 func TestCachedLocksInDeployment(t *testing.T) {
-	f := newTestFleet(t, nil)
+	f := newTestFleet(t, longHeartbeat)
 	cache := func(r *testReplica, name string) *lockapi.Grant {
 		mutex := r.Mutex(name).WithCache(time.Hour)
 		first, err := mutex.Acquire(f.context())
@@ -24,6 +24,7 @@ func TestCachedLocksInDeployment(t *testing.T) {
 	}
 	old := f.start(1)[0]
 	stays := f.start(1)[0]
+	f.awaitShape([]*testReplica{old, stays}, 1, 1)
 	left, unused, used := cache(old, "left"), cache(stays, "unused"), cache(stays, "used")
 	_ = left.Release(f.context())
 	_ = unused.Release(f.context())

@@ -72,7 +72,7 @@ func TestCloseWithDataDirKeepsMembership(t *testing.T) {
 }
 
 func TestLeaveOnCloseScalesIn(t *testing.T) {
-	f := newTestFleet(t, func(c *Config) { c.LeaveOnClose = true })
+	f := newTestFleet(t, longHeartbeat)
 	all := f.start(3)
 	f.awaitShape(all, 3, 0)
 	f.store(all[0])

@@ -39,7 +39,7 @@ func TestColdStart(t *testing.T) {
 
 // Every replica but one is replaced. That one keeps its lock through every role, until it is alone.
 func TestRollingDeployment(t *testing.T) {
-	f := newTestFleet(t, nil)
+	f := newTestFleet(t, longHeartbeat)
 	all := f.start(3)
 	stays := f.start(1)[0]
 	held, id, last := f.hold(stays, "x"), stays.status().ClusterID, f.token(stays)
@@ -75,7 +75,7 @@ func TestLeaderKnowsThatSpareHasLeft(t *testing.T) {
 // All voters leave together, right after their only successor has started.
 func TestVotersLeaveTogether(t *testing.T) {
 	testsize.Large(t)
-	f := newTestFleet(t, nil)
+	f := newTestFleet(t, longHeartbeat)
 	old := f.start(3)
 	f.awaitShape(old, 3, 0)
 	next := f.start(1)[0]
@@ -85,7 +85,7 @@ func TestVotersLeaveTogether(t *testing.T) {
 }
 
 func TestScaleToZeroAndBack(t *testing.T) {
-	f := newTestFleet(t, nil)
+	f := newTestFleet(t, longHeartbeat)
 	old := f.start(3)
 	before := f.token(old[0])
 	f.leave(old...)

@@ -144,6 +144,10 @@ func (f *testFleet) crash(all ...*testReplica) {
 
 func withoutLeaveOnClose(c *Config) { c.LeaveOnClose = false }
 
+// longHeartbeat is for tests in which a voter hands over to another replica. Close has only 20 s
+// for that, and starts over whenever a stall of the host deposes the leader.
+func longHeartbeat(c *Config) { c.HeartbeatTimeout = 3 * heartbeat }
+
 // leave closes replicas together, and unlists them.
 func (f *testFleet) leave(all ...*testReplica) {
 	f.t.Helper()
