@@ -73,6 +73,7 @@ class ClustersTest(Case):
             self.assertFalse(second.lock(self.name).acquire(timeout=0))
         node.kill()
         node.wait()
+        self.patient_waits.stop()
         self.assertRaises(lockd.Unavailable, second.lock(self.name).acquire, timeout=1)
         pinned = self.client([high], cluster=first._engine.cluster)
         self.assertRaisesRegex(lockd.Invalid, "different clusters", pinned.lock(self.name).acquire)

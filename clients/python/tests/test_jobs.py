@@ -459,13 +459,16 @@ class NodeTest(Contract, Case):
         start_nodes([address])
         self.assertIsNone(result())
 
+    def test_catch_up_is_closed_between_two_attempts(self):
+        client = self.client([free_address()], timeout=0.1, on_acquire=lambda _: client.close())
+        self.assertRaisesRegex(lockd.Unavailable, "closed", self.job(client)(work).catch_up)
+
     def test_exit_stops_a_run_on_another_thread(self):
         program = self.program("""
             import threading, time
             started = threading.Event()
             job = client.job(name)(lambda: (started.set(), time.sleep(1000)))
             threading.Thread(target=job, daemon=True).start()
-            lockd._protocol.process._EXIT_TIMEOUT = 120
             started.wait()
         """)
         self.finish(program, "")

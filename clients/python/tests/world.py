@@ -16,6 +16,7 @@ import urllib.error
 import urllib.parse
 import urllib.request
 from concurrent.futures import Future
+from unittest import mock
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path.insert(0, os.path.join(ROOT, "src"))
@@ -39,6 +40,11 @@ os.environ["LOCKD_CONFIG"] = os.devnull
 _scratch = tempfile.mkdtemp(prefix="lockd-python-")
 atexit.register(shutil.rmtree, _scratch, ignore_errors=True)
 _shared = []
+
+_PRELUDE = f"""
+client = lockd.Client(ttl={PATIENCE}, timeout={PATIENCE})
+lockd._protocol.process._EXIT_TIMEOUT = {PATIENCE}
+"""
 
 
 def directory():
@@ -113,6 +119,10 @@ class Case(unittest.TestCase):
             start_nodes(_shared)
         self.address = _shared[0]
         self.name = self.id()
+        # Otherwise a short wait raises Unavailable if the node's response is a second late.
+        self.patient_waits = mock.patch("lockd._core.lock._RESPONSE_ALLOWANCE", PATIENCE)
+        self.patient_waits.start()
+        self.addCleanup(self.patient_waits.stop)
 
     def client(self, endpoints=None, kind=lockd.Client, **options):
         client = kind(
@@ -149,7 +159,7 @@ class Case(unittest.TestCase):
 
         until(matches)
 
-    def program(self, source, prelude="client = lockd.Client(ttl=120, timeout=120)\n"):
+    def program(self, source, prelude=_PRELUDE):
         """Starts a program. It has a `client`, and this test's `name`."""
         env = {
             **os.environ,

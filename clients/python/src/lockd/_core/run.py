@@ -152,10 +152,12 @@ class Attempt:
             try:
                 yield from lock._take(claim, self._register)
                 return claim
-            except Unavailable:
+            except Unavailable as error:
                 # Nothing calls a catch-up again, so it waits until a node responds.
-                if not job.catch_up or claim.engine.closed or claim.request.response:
+                if not job.catch_up or claim.request.response:
                     raise
+                if claim.engine.closed:
+                    raise Unavailable("the client was closed") from error
             except BadTick as error:
                 verdict = claim.request.response["tick"]["verdict"]
                 if verdict == "other_work":
