@@ -17,6 +17,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // limitDescriptors lets this process open only as many further descriptors until the test ends. It
@@ -151,7 +153,7 @@ func TestDescriptorsReservedForFiles(t *testing.T) {
 		t.Cleanup(func() { _ = file.Close() })
 	}
 	nc := dialAndSend(t, p, "")
-	require.NoError(t, nc.SetDeadline(time.Now().Add(20*time.Second)))
+	require.NoError(t, nc.SetDeadline(time.Now().Add(waitfor.Timeout)))
 	_, err := io.ReadAll(nc)
 	assert.NoError(t, err)
 	if s := p.Stats(); s.Refused != 1 {

@@ -10,13 +10,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/local"
+	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // The directory is deleted under its users and recreated by other processes. Both the holder and
@@ -28,7 +28,7 @@ func TestDeletedDirectory(t *testing.T) {
 	client, err := lockapi.New(waits, lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(t.Context())
-	soon, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+	soon, cancel := context.WithTimeout(t.Context(), waitfor.Timeout)
 	defer cancel()
 	waited := make(chan error)
 	go func() {

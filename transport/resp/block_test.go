@@ -5,7 +5,6 @@ import (
 	"maps"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 
@@ -33,7 +32,7 @@ func TestShutdownWithWaiters(t *testing.T) {
 	c := dial(t, address)
 	c.send("BLPOP queue 0\r\n")
 	awaits(t, s, 1)
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), waitfor.Timeout)
 	defer cancel()
 	assert.NoError(t, s.Shutdown(ctx))
 	c.wantReplies("closed")

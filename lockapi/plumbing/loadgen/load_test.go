@@ -6,11 +6,13 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -27,9 +29,25 @@ func memBackends(t testing.TB) func() (backend.Backend, error) {
 	return func() (backend.Backend, error) { return b.Another(), nil }
 }
 
+// A slowBackend takes a millisecond for each command, so that virtual time passes under load.
+type slowBackend struct{ backend.Backend }
+
+func (b slowBackend) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	time.Sleep(time.Millisecond)
+	return b.Backend.Do(ctx, c)
+}
+
+func slowBackends(t *testing.T) func() (backend.Backend, error) {
+	dial := memBackends(t)
+	return func() (backend.Backend, error) {
+		b, err := dial()
+		return slowBackend{b}, err
+	}
+}
+
 func measure(t *testing.T, p Plan) Result {
 	t.Helper()
-	b, err := Open(t.Context(), p, Backend(memBackends(t)))
+	b, err := Open(t.Context(), p, Backend(slowBackends(t)))
 	require.NoError(t, err)
 	m, err := b.Run(t.Context(), time.Now())
 	assert.NoError(t, err)
@@ -41,23 +59,22 @@ func measure(t *testing.T, p Plan) Result {
 
 // The counts are consistent with each other and with the clients' own.
 func TestRunCounts(t *testing.T) {
-	for _, contended := range []bool{false, true} {
-		p := Plan{Clients: 6, Streams: 2, Contended: contended, Duration: 100 * time.Millisecond}
-		m := measure(t, p)
-		for ; m.Summary().Cycles == 0 && p.Duration < time.Minute; m = measure(t, p) {
-			p.Duration *= 2 // on a busy host, no cycle might have completed
+	synctest.Test(t, func(t *testing.T) {
+		for _, contended := range []bool{false, true} {
+			p := Plan{Clients: 6, Streams: 2, Contended: contended, Duration: 100 * time.Millisecond}
+			m := measure(t, p)
+			r, sum := m.Summary(), uint64(0)
+			for _, n := range m.Cycles {
+				sum += n
+			}
+			if r.Clients != 6 || r.Streams != 2 || sum != r.Cycles || sum == 0 || m.Acquire.Count() < sum || r.Seconds < 0.1 {
+				t.Errorf("contended %v: %+v, clients did %d", contended, r, sum)
+			}
+			if r.Cycle.P50 > r.Cycle.P99 || r.Cycle.P99 > r.Cycle.Max {
+				t.Errorf("got %+v; want increasing percentiles", r)
+			}
 		}
-		r, sum := m.Summary(), uint64(0)
-		for _, n := range m.Cycles {
-			sum += n
-		}
-		if r.Clients != 6 || r.Streams != 2 || sum != r.Cycles || sum == 0 || m.Acquire.Count() < sum || r.Seconds < 0.1 {
-			t.Errorf("contended %v: %+v, clients did %d", contended, r, sum)
-		}
-		if r.Cycle.P50 > r.Cycle.P99 || r.Cycle.P99 > r.Cycle.Max {
-			t.Errorf("got %+v; want increasing percentiles", r)
-		}
-	}
+	})
 }
 
 // An interrupted run returns its results so far and leaves no lock held.
@@ -114,37 +131,39 @@ func TestCheckerFindsTwoHolders(t *testing.T) {
 
 // Two workers measure the same as one would.
 func TestRunInWorkers(t *testing.T) {
-	dial := memBackends(t)
-	plans, err := (&Plan{Clients: 5, Streams: 2, Duration: 500 * time.Millisecond}).Split(2)
-	require.NoError(t, err)
-	if plans[0].Clients+plans[1].Clients != 5 || plans[1].First != plans[0].Clients || plans[0].Streams != 1 {
-		t.Errorf("got %+v; want the five clients divided between the workers", plans)
-	}
-	var workers []Worker
-	ended := make(chan error, 2)
-	for range plans {
-		inRead, in := io.Pipe()
-		out, outWrite := io.Pipe()
-		workers = append(workers, Worker{In: in, Out: out})
-		go func() {
-			err := Work(context.Background(), inRead, outWrite, Backend(dial))
-			_ = outWrite.Close()
-			ended <- err
-		}()
-	}
-	m, err := RunInWorkers(t.Context(), plans, workers)
-	require.NoError(t, err)
-	for range plans {
-		assert.NoError(t, <-ended)
-	}
-	sum := uint64(0)
-	for _, n := range m.Cycles {
-		sum += n
-	}
-	if r := m.Summary(); r.Clients != 5 || r.Processes != 2 || r.Streams != 2 || r.Cycles != sum || sum == 0 ||
-		m.Violation != "" {
-		t.Errorf("%+v, clients did %d", r, sum)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		dial := slowBackends(t)
+		plans, err := (&Plan{Clients: 5, Streams: 2, Duration: 500 * time.Millisecond}).Split(2)
+		require.NoError(t, err)
+		if plans[0].Clients+plans[1].Clients != 5 || plans[1].First != plans[0].Clients || plans[0].Streams != 1 {
+			t.Errorf("got %+v; want the five clients divided between the workers", plans)
+		}
+		var workers []Worker
+		ended := make(chan error, 2)
+		for range plans {
+			inRead, in := io.Pipe()
+			out, outWrite := io.Pipe()
+			workers = append(workers, Worker{In: in, Out: out})
+			go func() {
+				err := Work(context.Background(), inRead, outWrite, Backend(dial))
+				_ = outWrite.Close()
+				ended <- err
+			}()
+		}
+		m, err := RunInWorkers(t.Context(), plans, workers)
+		require.NoError(t, err)
+		for range plans {
+			assert.NoError(t, <-ended)
+		}
+		sum := uint64(0)
+		for _, n := range m.Cycles {
+			sum += n
+		}
+		if r := m.Summary(); r.Clients != 5 || r.Processes != 2 || r.Streams != 2 || r.Cycles != sum || sum == 0 ||
+			m.Violation != "" {
+			t.Errorf("%+v, clients did %d", r, sum)
+		}
+	})
 }
 
 // The error of a worker that cannot start is returned.

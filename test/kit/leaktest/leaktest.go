@@ -10,7 +10,7 @@ import (
 
 // exitTimeout is how long goroutines may take to exit after the last test. goleak allows less than
 // half a second, in which they might not even be scheduled on a busy host.
-const exitTimeout = 10 * time.Second
+const exitTimeout = time.Minute
 
 // Main runs a package's tests from its TestMain, and fails if they leave goroutines running.
 func Main(m *testing.M, options ...goleak.Option) {
