@@ -46,7 +46,7 @@ func serve(args []string) error {
 	if err != nil {
 		return err
 	}
-	http.Handle("/files/", http.StripPrefix("/files/", tusdlockd.Guard(uploads)))
+	http.Handle("/files/", http.StripPrefix("/files/", tusdlockd.Middleware(uploads)))
 	listener, err := net.Listen("tcp", args[1])
 	if err != nil {
 		return err

@@ -2,7 +2,7 @@
 //
 //	composer.UseLocker(tusdlockd.New(client, "uploads/"))
 //	...
-//	http.Handle("/files/", http.StripPrefix("/files/", tusdlockd.Guard(uploads)))
+//	http.Handle("/files/", http.StripPrefix("/files/", tusdlockd.Middleware(uploads)))
 //
 // When a client resumes an upload at another server, the request that holds the lock is
 // interrupted. That needs a backend with capability.Set.Recalls, such as a cluster. A request is

@@ -43,7 +43,7 @@ func TestInterruptions(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				locks := locktest.New(t)
 				holder := locks.Client()
-				tusdlockd.Guard(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+				tusdlockd.Middleware(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 					var asked atomic.Bool
 					lock := newLock(t, holder)
 					require.NoError(t, lock.Lock(r.Context(), func() { asked.Store(true) }))

@@ -11,13 +11,13 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// Guard wraps tusd's handler, so that a request's body fails with handler.ErrUploadInterrupted once
-// its lock is lost or wanted. A Locker alone cannot ensure that:
+// Middleware wraps tusd's handler, so that a request's body fails with handler.ErrUploadInterrupted
+// once its lock is lost or wanted. A Locker alone cannot ensure that:
 //
 //   - If tusd is asked to unlock before it starts to read the body, it reads the whole body, and
 //     ignores all further requests to unlock.
 //   - A server that resumes after a pause can append data before it is asked to unlock.
-func Guard(uploads http.Handler) http.Handler {
+func Middleware(uploads http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Body != nil {
 			body := &lockedBody{ReadCloser: r.Body}
