@@ -156,7 +156,7 @@ func TestUpgradeIsLearnedBeforeARejection(t *testing.T) {
 	assert.ErrorIs(t, err, backend.ErrUnavailable, "Do")
 	submitted := make(chan error, 1)
 	n.internal().Submit(c, func(key api.Key, _ api.Result, err error) {
-		require.Equal(t, c.Key(), key)
+		assert.Equal(t, c.Key(), key)
 		submitted <- err
 	})
 	assert.ErrorIs(t, <-submitted, backend.ErrUnavailable, "Submit")

@@ -6,8 +6,6 @@ import (
 	"io"
 	"testing"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
@@ -190,7 +188,9 @@ func BenchmarkView(b *testing.B) {
 			v := w.s.View()
 			for range b.N {
 				n, err := v.WriteTo(io.Discard)
-				require.NoError(b, err)
+				if err != nil {
+					b.Fatal(err)
+				}
 				b.SetBytes(n)
 			}
 		})
@@ -241,7 +241,9 @@ func BenchmarkEntry(b *testing.B) {
 		b.SetBytes(int64(len(encoded)))
 		var e Entry
 		for range b.N {
-			require.NoError(b, DecodeEntry(encoded, &e))
+			if err := DecodeEntry(encoded, &e); err != nil {
+				b.Fatal(err)
+			}
 		}
 	})
 	b.Run("outcomes", func(b *testing.B) {
@@ -257,7 +259,9 @@ func BenchmarkEntry(b *testing.B) {
 			}
 			for rest := frame; len(rest) > 0; {
 				n, err := api.DecodeOutcome(rest, &o)
-				require.NoError(b, err)
+				if err != nil {
+					b.Fatal(err)
+				}
 				rest = rest[n:]
 			}
 		}

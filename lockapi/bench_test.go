@@ -31,8 +31,12 @@ func BenchmarkCycle(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				g, err := m.Acquire(ctx)
-				require.NoError(b, err)
-				require.NoError(b, g.Release(ctx))
+				if err != nil {
+					b.Fatal(err)
+				}
+				if err := g.Release(ctx); err != nil {
+					b.Fatal(err)
+				}
 			}
 		})
 	}
@@ -55,8 +59,12 @@ func BenchmarkHeld(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		g, err := m.Acquire(ctx)
-		require.NoError(b, err)
-		require.NoError(b, g.Release(ctx))
+		if err != nil {
+			b.Fatal(err)
+		}
+		if err := g.Release(ctx); err != nil {
+			b.Fatal(err)
+		}
 	}
 }
 

@@ -96,7 +96,9 @@ func TestDoReleasesAndReportsTheRunHoweverItEnds(t *testing.T) {
 					})
 				}()
 				w.WantIdle("a")
-				require.Equal(t, any(c.want), got, "the result was changed")
+				if got != any(c.want) {
+					t.Fatalf("got %#v, want %#v itself", got, c.want)
+				}
 				require.Error(t, work.Err(), "the context outlives the grant")
 				recorded, err := client.Job(w.Ctx, "a")
 				require.NoError(t, err)

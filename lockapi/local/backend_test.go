@@ -102,8 +102,8 @@ func TestBatchesAreBoundedAndOrdered(t *testing.T) {
 	for size, want := range map[int]int{1: batchMax, entryFull / 2: 2} {
 		var q queue
 		body := make([]byte, size)
-		for range batchMax + 1 {
-			q.add(&call{body: body})
+		for i := range api.Token(batchMax + 1) {
+			q.add(&call{body: body, result: api.Result{Token: i}}) // to tell them apart
 		}
 		all := slices.Clone(q.calls)
 		require.Equal(t, all[:want], q.take(), "wrong first batch")

@@ -85,6 +85,8 @@ func BenchmarkClient(b *testing.B) {
 		if err == nil {
 			err = g.Release(ctx)
 		}
-		require.NoError(b, err)
+		if err != nil {
+			b.Fatal(err)
+		}
 	}
 }

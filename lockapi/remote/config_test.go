@@ -43,6 +43,5 @@ func TestFilesAndCredentialsConflict(t *testing.T) {
 	own, err := certs.Fleet{Key: []byte(strings.Repeat("a", 32))}.Client("me")
 	require.NoError(t, err)
 	_, err = Open([]string{"127.0.0.1:1"}, Options{TLS: certs.Files{CA: "ca.pem"}, Credentials: own})
-	require.Error(t, err)
 	require.ErrorContains(t, err, "either TLS or Credentials")
 }

@@ -65,7 +65,7 @@ func TestStreamJoinsFragmentsAroundAPing(t *testing.T) {
 	got := sendFrames(t, address, frame(firstText, open[:20]), frame(ping, "hello"), frame(lastPart, open[20:]+"\n"),
 		frame(wholeText, `{"op":"close","id":1}`))
 	for _, want := range []string{"\x8a\x05hello", `"opened"`, `"ended"`, "\x88\x02\x03\xe8"} {
-		require.Contains(t, got, want, "no "+want+" in "+got)
+		require.Contains(t, got, want)
 	}
 }
 

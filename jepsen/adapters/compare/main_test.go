@@ -36,7 +36,7 @@ func TestPage(t *testing.T) {
 		require.NoError(t, err)
 		got, err := os.ReadFile(page.file)
 		require.NoError(t, err)
-		require.Equal(t, want, got, page.file+" is out of date: run this test with -update")
+		require.Equal(t, string(want), string(got), page.file+" is out of date: run this test with -update")
 	}
 	for _, a := range adapters("") {
 		service := all.get(a.id, "").Service

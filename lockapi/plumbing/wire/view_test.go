@@ -110,7 +110,7 @@ func TestLargeBatchesOfEventsAreSplit(t *testing.T) {
 			require.EqualValues(t, 7, m.GetIndex(), "wrong Index or More")
 			require.Equal(t, want > 0, m.GetMore(), "wrong Index or More")
 		}
-		require.Equal(t, want, 0, "wrong number of messages or events")
+		require.Zero(t, want, "wrong number of messages or events")
 		require.Len(t, got, events, "wrong number of messages or events")
 	}
 }

@@ -173,6 +173,8 @@ func BenchmarkCheckCommand(b *testing.B) {
 	c := api.Command{Op: api.OpAcquire, Specs: []api.LockSpec{{Name: "service-19/x"}}}
 	b.ReportAllocs()
 	for b.Loop() {
-		require.NoError(b, who.CheckCommand(&c))
+		if err := who.CheckCommand(&c); err != nil {
+			b.Fatal(err)
+		}
 	}
 }

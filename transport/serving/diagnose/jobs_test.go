@@ -21,9 +21,9 @@ func TestOtherClientsJobsDisplaceNoFinding(t *testing.T) {
 		return Visible(refusedTicks(&s), accesstest.Open(t, policy).Anonymous("test"))
 	}
 	a, b := visibleTo("a/"), visibleTo("b/")
-	require.Len(t, a, findingsMax+1, fmt.Sprint("want the list abridged; got ", a))
+	require.Len(t, a, findingsMax+1, "the list is not abridged")
 	require.Equal(t, "7 more findings of this kind", a[findingsMax].Problem,
-		fmt.Sprint("want the list abridged; got ", a))
+		"the list is not abridged")
 	require.Len(t, b, 1)
 	require.Equal(t, `job "b/own": rejected`, b[0].Problem)
 }

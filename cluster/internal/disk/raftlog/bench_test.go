@@ -20,6 +20,8 @@ func BenchmarkAppend(b *testing.B) {
 	var index uint64
 	for b.Loop() {
 		index++
-		require.NoError(b, l.StoreLog(&raft.Log{Index: index, Term: 1, Data: data}))
+		if err := l.StoreLog(&raft.Log{Index: index, Term: 1, Data: data}); err != nil {
+			b.Fatal(err)
+		}
 	}
 }

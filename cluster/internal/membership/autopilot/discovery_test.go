@@ -16,7 +16,7 @@ func TestBalancerIsReported(t *testing.T) {
 	s.pass(10*time.Second, "service")
 	_, forms := s.MayForm()
 	require.False(t, forms, "a replica forms a cluster behind a balancer")
-	require.Contains(t, s.Waiting(), "clusterIP: None", "want advice on the Service, got")
+	require.Contains(t, s.Waiting(), "clusterIP: None", "want advice on the Service")
 
 	s.pass(time.Minute, "a")
 	_, forms = s.MayForm()

@@ -120,7 +120,7 @@ func TestOldImageGrantsNothingOnceItKnowsTheLeader(t *testing.T) {
 	s.Receive(other)
 	suspension := s.Suspension()
 	require.True(t, suspension.Covers(s.now), "it would grant when it is elected")
-	require.Nil(t, s.OwnProblems(), fmt.Sprint("want no alarm; got ", s.OwnProblems()))
+	require.Nil(t, s.OwnProblems(), "a false alarm")
 }
 
 // A voter comes back at a new address before its leader has missed it.
