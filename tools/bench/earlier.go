@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
@@ -21,8 +22,12 @@ func buildCommit(ctx context.Context, commit string) (program string, err error)
 	if err != nil {
 		return "", fmt.Errorf("find commit %s: %w", commit, err)
 	}
-	bin := filepath.Join(root, "bin")
-	program = filepath.Join(bin, "lockd-"+hash[:12])
+	// A program that was built with other settings would skew the comparison.
+	settings, err := outputOf(ctx, root, "go", "env", "GOVERSION", "GOFLAGS", "CGO_ENABLED")
+	if err != nil {
+		return "", err
+	}
+	program = filepath.Join(root, "bin", fmt.Sprintf("lockd-%.12s-%.4x", hash, sha256.Sum256([]byte(settings))))
 	if _, err := os.Stat(program); err == nil {
 		return program, nil
 	}
