@@ -213,7 +213,10 @@ func (s *State) execute(ss *session, c *api.Command, hash uint64) api.Result {
 	}
 	switch c.Op {
 	case api.OpAcquire:
-		return s.noteAcquire(ss, c, hash)
+		noted := len(s.changes)
+		result := s.acquire(ss, c, hash)
+		s.noteOptional(c, noted)
+		return result
 	case api.OpRelease:
 		return s.release(ss, c)
 	case api.OpExtend:

@@ -3,13 +3,13 @@ package fsm
 import "github.com/lockd-io/lockd/fsm/api"
 
 func (c *content) party(h holder) api.Party {
-	state := api.Party{Session: h.session, Owner: h.shown()}
+	p := api.Party{Session: h.session, Owner: h.shown()}
 	if ss, found := c.sessions.Get(&session{id: h.session}); found {
-		state.Label = ss.label
+		p.Label = ss.label
 	} else {
-		state.Label = c.endedLabel(h.session)
+		p.Label = c.endedLabel(h.session)
 	}
-	return state
+	return p
 }
 
 // cycle returns the path from the new request back to itself. free is a search in which no holder

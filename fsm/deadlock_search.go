@@ -17,6 +17,9 @@ import (
 //
 // The search changes nothing but its budget, State.visitsLeft. If that runs out, it has no result.
 //
+// A waiter is granted once all its names admit it or, if need is set, that many. A name that its
+// holder already holds in the same mode admits it regardless of the queue: it re-enters.
+//
 // Other features answer these questions. Without them, each answer is no:
 //
 //	isTransient      does a waiter leave soon, whatever happens?   cache_try.go
@@ -31,7 +34,7 @@ import (
 type deadlockSearch struct {
 	s              *State
 	asked          *waiter // the new request, not yet queued
-	assumeReleased bool    // its holder and enclosing grants do not wait for it
+	assumeReleased bool    // its holder and enclosing grants do not wait for it: see isBlocked
 
 	waiters map[*waiter]*waiterState
 	queues  map[string]*waiter // for each relevant name, its last relevant waiter
@@ -222,6 +225,7 @@ func (d *deadlockSearch) serve(scan *queueScan, w *waiter, spec *api.LockSpec) (
 	if state.enters&(1<<i) != 0 {
 		return true // the existing hold determines whether others are blocked
 	}
+	// If the first walk admitted it, it is served before those that were out of line hold anything.
 	wentFirst := scan.isSecond && state.admitted&(1<<i) != 0
 	admitted := wentFirst || scan.kept.admits(spec) && !d.isBlockedBelow(w, spec)
 	if admitted {

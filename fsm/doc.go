@@ -50,9 +50,10 @@
 //	expiry.go          sweep, expire                deadlines end both in the same way
 //	queue_handover.go  handOver, grantQueue         the first waiter is granted if it fits (I2)
 //
-// queue_line.go finds the first waiter, grant_reentry.go adds grants to an existing hold, and
-// session_end.go ends a session's waits and grants. If an entry's budget is spent, later entries
-// finish the handover.
+// queue_line.go finds the first waiter, and grant_reentry.go adds grants to an existing hold.
+// acquire_abandon.go ends a canceled acquire's wait or grant, and session_end.go all of a
+// session's. Two things delay a handover: a waiter's lost connection (queue_absence.go), and the
+// end of an entry's budget of steps, after which later entries continue it (apply_steps.go).
 //
 // Where an acquire or a release meets another feature, a comment names one of three contracts. You
 // need not follow these calls:
@@ -63,7 +64,7 @@
 //	veto       A hook that can refuse or delay a request, but never grant one. The feature wakes
 //	           the queue when the delay ends, except that OpConfirm itself grants a guarded name.
 //
-// Steps, quotas, timings and the methods named note* only count and report.
+// Timings and the methods named note* only report. A quota can refuse a request or end a session.
 //
 // Other features also grant, and each has its own check for I1: convert, confirm, writeKey,
 // etcdLocks.Enter, keepHold and carry. Their holds are counted like any other, so they exclude a
@@ -164,7 +165,7 @@
 //	    manual hold can have one exclusive guest alongside it.
 //	I2  No waiter is grantable: each is disconnected, or needs a name that is held in a
 //	    conflicting mode, that an earlier waiter needs, that a prefix lock excludes, or that
-//	    is guarded.
+//	    is guarded. This holds once no handover is postponed and no session is ending.
 //	I3  Tokens never repeat and always increase, across all names. A cached grant's block counts
 //	    as issued with the grant.
 //	I4  Every grant belongs to one hold of an open session, and every hold has a grant.

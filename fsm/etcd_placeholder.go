@@ -10,7 +10,7 @@ import (
 // the lock is shown: every holder and waiter without such a key gets a placeholder.
 //
 // Invariant: the keys of a shown lock were created in the order in which their owners hold and wait
-// for it (I11). A new key sorts last, so a placeholder is created once, and then only reassigned:
+// for it (I11). A new key sorts last, so a placeholder is reassigned rather than recreated:
 //
 //	the lock becomes shown   ShowQueue          creates them for holds, then for waiters in order
 //	a request is queued      showWaiter         creates one, at the end like its waiter
@@ -18,12 +18,13 @@ import (
 //	a hold begins            showHold           creates one, unless its wait has left one
 //	a hold replaces another  movePlaceholder    reassigns it
 //	a wait or a hold ends    removePlaceholder  deletes it
+//	the lock is hidden       hideQueue          deletes them all
 //
 // That suffices for a queue that is served in order. Each feature that lets a request overtake
 // another has its own way to keep the invariant:
 //
 //	isConversion        this waiter needs no key, since its hold has one     grant_convert.go
-//	isGuest             this hold needs no key, since another covers it      manual_guest.go
+//	isGuest             this hold shares the key of another, and inherits it manual_guest.go
 //	updateSkipping      no waiter is skipped while its lock is shown         queue_absence.go
 //	hasGatePlaceholder  this waiter has an extra key, until its wait ends    etcd_gate.go
 
@@ -46,16 +47,17 @@ func placeholderLess(a, b *placeholder) bool {
 	}
 }
 
-// ShowQueue implements keyspace.Locks.
-func (p *etcdLocks) ShowQueue(name string, most int) (shown int) {
+// ShowQueue implements keyspace.Locks. It returns how many keys are needed, and creates none if
+// that exceeds most.
+func (p *etcdLocks) ShowQueue(name string, most int) (needed int) {
 	s := (*State)(p)
 	l := s.lock(name)
 	if l == nil || l.shown || l.kind != api.KindLock {
 		return 0
 	}
-	shown = int(l.holds + l.waiting)
-	if shown > most {
-		return shown
+	needed = int(l.holds + l.waiting)
+	if needed > most {
+		return needed
 	}
 	l = s.ownLock(l)
 	l.shown = true
@@ -68,7 +70,7 @@ func (p *etcdLocks) ShowQueue(name string, most int) (shown int) {
 		s.showWaiter(l, e.waiter)
 		return true
 	})
-	return shown
+	return needed
 }
 
 // mayHide reports whether a shown queue can be hidden again if it has no etcd key. The only gain
@@ -102,10 +104,10 @@ func (s *State) hideQueue(l *lock) {
 }
 
 // needsPlaceholder reports whether the lock's queue is shown to etcd clients and h has no key of
-// its own in it.
+// its own in it. An etcd client's key is its owner, and the key NAME itself is not under NAME/.
 func (l *lock) needsPlaceholder(h *holder) bool {
 	//fault:holder-hidden-from-etcd false
-	return l.shown && (h.kind != holderKey || h.owner == l.name) // a key can be the name itself
+	return l.shown && (h.kind != holderKey || h.owner == l.name)
 }
 
 // showWaiter creates a waiter's placeholder, if it needs one.

@@ -16,7 +16,7 @@ func (s *State) release(ss *session, c *api.Command) api.Result {
 	if c.Job != nil {
 		s.reportRun(g.id, c) // hook
 	}
-	if c.Void { // not plain
+	if c.Void { // for a plain mutex, undo is endGrant
 		result.Count = s.undo(g)
 	} else {
 		result.Count = s.endGrant(g, api.StatusOK)

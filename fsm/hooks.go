@@ -35,7 +35,7 @@ func (s *State) beforeLeavingQueues(w *waiter) {
 			s.removePlaceholder(w.specs[i].Name, w.holder, w.turn)
 		}
 	}
-	if s.prefixes > 0 {
+	if s.prefixes > 0 { // otherwise there is no gate
 		s.leaveGates(w)
 	}
 }

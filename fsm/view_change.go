@@ -74,17 +74,14 @@ func (s *State) noteNew(g *grant, r *request) {
 	}
 }
 
-// noteAcquire runs an acquire, and sets Optional in the changes that it records.
-func (s *State) noteAcquire(ss *session, c *api.Command, hash uint64) api.Result {
-	from := len(s.changes)
-	result := s.acquire(ss, c, hash)
+// noteOptional sets Optional in the changes that an acquire has recorded, starting at index from.
+func (s *State) noteOptional(c *api.Command, from int) {
 	// A conversion can also grant the lock to other requests.
 	if optional := c.Wait == 0 || c.Need > 0 && int(c.Need) < len(c.Specs); optional && c.Converts == 0 {
 		for i := from; i < len(s.changes); i++ {
 			s.changes[i].Optional = true
 		}
 	}
-	return result
 }
 
 func innermost(within []api.GrantRef) api.GrantRef {

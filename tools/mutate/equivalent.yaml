@@ -1,5 +1,5 @@
-# Mutants that cannot change behavior. An entry quotes a whole line, without its indentation, and
-# applies wherever the file has that line. The operator is the one that the mutant inserts.
+# Mutants that cannot change behavior. An entry quotes a whole line, without its indentation, which
+# must occur once in its file. The operator is the one that the mutant inserts.
 
 cluster/internal/disk/storage/async_sync.go:
   - line: 'if f.first > 0 {'
@@ -91,7 +91,7 @@ fsm/hooks.go:
   - line: 'if s.placeholders.Len() > 0 {'
     operator: '>='
     reason: only a shortcut
-  - line: 'if s.prefixes > 0 {'
+  - line: 'if s.prefixes > 0 { // otherwise there is no gate'
     operator: '>='
     reason: only a shortcut
   - line: 'if len(s.running) > 0 {'

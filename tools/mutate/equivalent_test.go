@@ -22,7 +22,7 @@ func TestEquivalentMutantsQuoteTheSource(t *testing.T) {
 			lines[strings.TrimSpace(line)]++
 		}
 		for _, e := range entries {
-			assert.Positive(t, lines[e.Line], "update equivalent.yaml: %s no longer has the line %q", file, e.Line)
+			assert.Equal(t, 1, lines[e.Line], "update equivalent.yaml: occurrences in %s of the line %q", file, e.Line)
 		}
 	}
 }
