@@ -155,7 +155,7 @@ func (s *State) checkAlternation(address string, r *Report) {
 	c := s.contacts[address]
 	alternates := c != nil && c.Ref != r.Ref && s.within(c.at, freshFor) &&
 		min(c.Uptime, r.Uptime) > (freshFor+settleFor)*s.Interval
-		//fault:shared-address-unnoticed false
+	//fault:shared-address-unnoticed false
 	if alternates || s.owns(address) {
 		s.share(address)
 	}

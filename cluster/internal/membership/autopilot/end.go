@@ -192,10 +192,10 @@ func (s *State) Suspension() Suspension {
 	//fault:twin-voters-grant false
 	case s.isDuplicate():
 		p.Until, p.Reason = forever, s.duplication()
-		//fault:rivals-keep-granting false
+	//fault:rivals-keep-granting false
 	case rival != nil:
 		p.Until, p.Reason = forever, fmt.Sprintf("found a second cluster, whose leader is at %s", rival.Address)
-		//fault:grants-before-established false
+	//fault:grants-before-established false
 	case !s.Established && s.MinReplicas > 1:
 		p.Until, p.Reason = forever, fmt.Sprintf("waiting until %d replicas know of the new cluster", s.MinReplicas)
 	case s.facts.LastToken < s.Floor():

@@ -158,12 +158,12 @@ func (s *State) viewObstacle() string {
 	switch sharing := s.sharing(); {
 	case sharing != "":
 		return sharing
-		//fault:failed-lookup-is-a-view false
+	//fault:failed-lookup-is-a-view false
 	case d.err != nil:
 		return fmt.Sprintf("discovery failed: %v (%s)", d.err, advice)
 	case !s.within(d.at, listedFor):
 		return "waiting for discovery to respond"
-		//fault:unlisted-self-accepted false
+	//fault:unlisted-self-accepted false
 	case !s.listsSelf():
 		return fmt.Sprintf("discovery does not list this replica's address, %s (%s)", s.Address, advice)
 	}

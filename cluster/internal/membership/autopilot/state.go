@@ -254,7 +254,7 @@ func (s *State) learnCluster(r *Report) {
 	switch {
 	case !r.Cluster.Known() || s.facts.Cluster.Known() && s.facts.Cluster != r.Cluster:
 		return
-		//fault:cluster-not-remembered false
+	//fault:cluster-not-remembered false
 	case !s.cluster.Known() && (leads || vouches):
 		s.adopt(r.Cluster)
 		s.leader = r.Leader
