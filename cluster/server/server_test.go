@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/transport"
@@ -74,7 +75,7 @@ func credentials(t *testing.T) *certs.Credentials {
 	require.NoError(t, err)
 	pair, err := ca.Node("n1", []string{"127.0.0.1", "locks.example.com"}, pki.Days(90))
 	require.NoError(t, err)
-	files, err := pair.Save(t.TempDir(), ca)
+	files, err := certdir.Save(t.TempDir(), pair, ca)
 	require.NoError(t, err)
 	own, err := certs.OpenNode(nil, files, "n1", "127.0.0.1")
 	require.NoError(t, err)
@@ -153,7 +154,7 @@ func TestRejectedConfigs(t *testing.T) {
 		"AuditFile: not":  func(c *Config) { c.AuditFile = "-" },
 		"AuditWriter: ":   func(c *Config) { c.AuditFile, c.AuditWriter = missing, io.Discard },
 		"set Insecure":    func(c *Config) { c.Node.Listen = ":0" },
-		"contains <nil>":  func(c *Config) { c.Protocols = []Protocol{nil} },
+		"contains nil":  func(c *Config) { c.Protocols = []Protocol{nil} },
 		"twice":           func(c *Config) { c.Protocols = append(c.Protocols, &resp.Protocol{}) },
 		"ExternalURLs":    func(c *Config) { c.ExternalURLs = []string{"locks"} },
 	} {
