@@ -20,6 +20,7 @@ import (
 	"github.com/lockd-io/lockd/internal/expiry"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 	"github.com/lockd-io/lockd/test/kit/orders"
 )
 
@@ -56,7 +57,7 @@ func nodeTrusting(t *testing.T, root *x509.Certificate) *certs.Credentials {
 	require.NoError(t, err)
 	pair, err := ca.Node("n1", []string{"a"}, pki.Days(999))
 	require.NoError(t, err)
-	files, err := pair.Save(t.TempDir(), ca)
+	files, err := certdir.Save(t.TempDir(), pair, ca)
 	require.NoError(t, err)
 	trusted := slices.Concat(ca.Cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Raw}))
 	require.NoError(t, os.WriteFile(files.CA, trusted, 0o600))

@@ -24,6 +24,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 )
 
 func newCA(t *testing.T) *pki.CA {
@@ -37,7 +38,7 @@ func newCA(t *testing.T) *pki.CA {
 func saved(t *testing.T, a *pki.CA, pair pki.Pair, err error) certs.Files {
 	t.Helper()
 	require.NoError(t, err)
-	files, err := pair.Save(filepath.Join(t.TempDir(), "files"), a)
+	files, err := certdir.Save(filepath.Join(t.TempDir(), "files"), pair, a)
 	require.NoError(t, err)
 	return files
 }
@@ -228,7 +229,7 @@ func TestNodeCertificates(t *testing.T) {
 
 func otherCA(t *testing.T, a *pki.CA) string {
 	t.Helper()
-	files, err := a.Save(filepath.Join(t.TempDir(), "ca"))
+	files, err := certdir.SaveCA(filepath.Join(t.TempDir(), "ca"), a)
 	require.NoError(t, err)
 	return files.CA
 }

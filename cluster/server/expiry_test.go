@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/test/kit/logtest"
 	"github.com/lockd-io/lockd/test/kit/waitfor"
@@ -32,7 +33,7 @@ func TestClientCertificatesAreReported(t *testing.T) {
 	require.NoError(t, err)
 	save := func(pair pki.Pair, err error) certs.Files {
 		require.NoError(t, err)
-		files, err := pair.Save(t.TempDir(), ca)
+		files, err := certdir.Save(t.TempDir(), pair, ca)
 		require.NoError(t, err)
 		return files
 	}

@@ -1,4 +1,4 @@
-package certs
+package certs_test
 
 import (
 	"crypto/tls"
@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 	"github.com/lockd-io/lockd/test/kit/logtest"
 )
 
@@ -26,16 +28,16 @@ func newCA(t *testing.T) *pki.CA {
 func openAsCA(t *testing.T, p pki.Pair) (*pki.CA, error) {
 	t.Helper()
 	dir := t.TempDir()
-	_, err := (&pki.CA{Pair: p}).Save(dir)
+	_, err := certdir.SaveCA(dir, &pki.CA{Pair: p})
 	require.NoError(t, err)
-	return pki.OpenCA(dir)
+	return certdir.OpenCA(dir)
 }
 
 // saved writes a certificate to files.
-func saved(t *testing.T, a *pki.CA, p pki.Pair, err error) Files {
+func saved(t *testing.T, a *pki.CA, p pki.Pair, err error) certs.Files {
 	t.Helper()
 	require.NoError(t, err)
-	f, err := p.Save(t.TempDir(), a)
+	f, err := certdir.Save(t.TempDir(), p, a)
 	require.NoError(t, err)
 	return f
 }
@@ -44,7 +46,7 @@ func saved(t *testing.T, a *pki.CA, p pki.Pair, err error) Files {
 func TestOpenNode(t *testing.T) {
 	a, other := newCA(t), newCA(t)
 	now := time.Now()
-	node := func(by *pki.CA, id, host string, valid pki.Period) Files {
+	node := func(by *pki.CA, id, host string, valid pki.Period) certs.Files {
 		p, err := by.Node(id, []string{host, "10.0.0.1"}, valid)
 		return saved(t, by, p, err)
 	}
@@ -52,7 +54,7 @@ func TestOpenNode(t *testing.T) {
 	client, err := a.Client("n1", pki.Days(1))
 	theirs := node(other, "n1", "n1.example", pki.Days(1))
 	for what, c := range map[string]struct {
-		files Files
+		files certs.Files
 		host  string
 		want  string // a substring of the error, or "" for success
 	}{
@@ -68,13 +70,13 @@ func TestOpenNode(t *testing.T) {
 		"not valid yet": {node(a, "n1", "n1.example", pki.Period{From: now.AddDate(0, 0, 1), Until: now.AddDate(0, 0, 2)}),
 			"n1.example",
 			"not valid before"},
-		"another authority":  {Files{right.CA, theirs.Cert, theirs.Key}, "n1.example", "not signed by"},
-		"key of another":     {Files{right.CA, right.Cert, second.Key}, "n1.example", "does not match"},
-		"no key":             {Files{right.CA, right.Cert, ""}, "n1.example", "all three"},
-		"no file":            {Files{right.CA + "x", right.Cert, right.Key}, "n1.example", "no such file"},
-		"key as certificate": {Files{right.Key, right.Cert, right.Key}, "n1.example", "no PEM certificate"},
+		"another authority":  {certs.Files{right.CA, theirs.Cert, theirs.Key}, "n1.example", "not signed by"},
+		"key of another":     {certs.Files{right.CA, right.Cert, second.Key}, "n1.example", "does not match"},
+		"no key":             {certs.Files{right.CA, right.Cert, ""}, "n1.example", "all three"},
+		"no file":            {certs.Files{right.CA + "x", right.Cert, right.Key}, "n1.example", "no such file"},
+		"key as certificate": {certs.Files{right.Key, right.Cert, right.Key}, "n1.example", "no PEM certificate"},
 	} {
-		got, err := OpenNode(nil, c.files, "n1", c.host)
+		got, err := certs.OpenNode(nil, c.files, "n1", c.host)
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: got %v; want the error %q", what, err, c.want)
 		}
@@ -89,9 +91,9 @@ func TestOpenNode(t *testing.T) {
 func TestCA(t *testing.T) {
 	a, other := newCA(t), newCA(t)
 	dir := t.TempDir()
-	files, err := a.Save(dir)
+	files, err := certdir.SaveCA(dir, a)
 	require.NoError(t, err)
-	if _, err := other.Save(dir); err == nil || !strings.Contains(err.Error(), "exists") {
+	if _, err := certdir.SaveCA(dir, other); err == nil || !strings.Contains(err.Error(), "exists") {
 		t.Errorf("saved over another: %v", err)
 	}
 	if info, err := os.Stat(files.Key); err != nil || info.Mode().Perm() != 0o600 {
@@ -101,7 +103,7 @@ func TestCA(t *testing.T) {
 		t.Error("a certificate outlives its authority")
 	}
 	require.NoError(t, os.WriteFile(files.CA, append(append([]byte{}, other.Cert...), a.Cert...), 0o600))
-	again, err := pki.OpenCA(dir)
+	again, err := certdir.OpenCA(dir)
 	require.NoError(t, err)
 	p, err := again.Node("n1", []string{"localhost"}, pki.Days(1))
 	f := saved(t, again, p, err)
@@ -109,7 +111,7 @@ func TestCA(t *testing.T) {
 		t.Error("a node is an authority")
 	}
 	require.NoError(t, os.WriteFile(f.CA, a.Cert, 0o600))
-	if c, err := OpenNode(nil, f, "n1", "localhost"); err != nil {
+	if c, err := certs.OpenNode(nil, f, "n1", "localhost"); err != nil {
 		t.Errorf("it has not signed by the key in its directory: %v", err)
 	} else {
 		c.Close()
@@ -122,7 +124,7 @@ func TestReload(t *testing.T) {
 	p, err := a.Node("n1", []string{"localhost"}, pki.Days(1))
 	f := saved(t, a, p, err)
 	log := new(logtest.Buffer)
-	c, err := OpenNode(slog.New(slog.NewTextHandler(log, nil)), f, "n1", "localhost")
+	c, err := certs.OpenNode(slog.New(slog.NewTextHandler(log, nil)), f, "n1", "localhost")
 	require.NoError(t, err)
 	defer c.Close()
 	inForce := func() string { return c.Accept(new(tls.ClientHelloInfo)).Certificates[0].Leaf.SerialNumber.String() }
@@ -153,7 +155,7 @@ func TestReload(t *testing.T) {
 func TestOpenCAOfAFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "ca.pem")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
-	if _, err := pki.OpenCA(file); err == nil || !strings.Contains(err.Error(), "specify the directory") {
+	if _, err := certdir.OpenCA(file); err == nil || !strings.Contains(err.Error(), "specify the directory") {
 		t.Errorf("got %v; want an error with %q", err, "specify the directory")
 	}
 }

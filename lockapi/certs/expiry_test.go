@@ -1,4 +1,4 @@
-package certs
+package certs_test
 
 import (
 	"log/slog"
@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 )
 
 const day = 24 * time.Hour
@@ -17,7 +19,7 @@ const day = 24 * time.Hour
 // Warnings escalate 30, 7 and 1 days before expiry, and at expiry. A one-day certificate warns only
 // in its last third.
 func TestExpiring(t *testing.T) {
-	if text, step := (*Credentials)(nil).Expiring(time.Now()); text != "" || step != 0 {
+	if text, step := (*certs.Credentials)(nil).Expiring(time.Now()); text != "" || step != 0 {
 		t.Errorf("got %v, %v; want no warning", text, step)
 	}
 	for _, c := range []struct {
@@ -39,16 +41,16 @@ func TestExpiring(t *testing.T) {
 		valid := pki.Period{From: now.Add(-time.Hour), Until: now.Add(c.life)}
 		pair, err := authority.Node("n1", []string{"127.0.0.1"}, valid)
 		require.NoError(t, err)
-		files, err := pair.Save(t.TempDir()+"/files", authority)
+		files, err := certdir.Save(t.TempDir()+"/files", pair, authority)
 		require.NoError(t, err)
-		own, err := OpenNode(slog.New(slog.DiscardHandler), files, "n1", "")
+		own, err := certs.OpenNode(slog.New(slog.DiscardHandler), files, "n1", "")
 		require.NoError(t, err)
 		t.Cleanup(own.Close)
 		text, step := own.Expiring(now.Add(c.life - c.left))
 		if step != c.step || !strings.Contains(text, c.says) || (text == "") != (c.says == "") {
 			t.Errorf("%v of %v left: %d, %q", c.left, c.life, step, text)
 		}
-		client, err := OpenClient(nil, files)
+		client, err := certs.OpenClient(nil, files)
 		require.NoError(t, err)
 		t.Cleanup(client.Close)
 		if text, step := client.Expiring(now.Add(c.life - c.left)); step != c.step || !strings.Contains(text, c.says) {
@@ -64,21 +66,21 @@ func TestExpiringCA(t *testing.T) {
 	require.NoError(t, err)
 	pair, err := old.Node("n1", nil, pki.Days(1))
 	require.NoError(t, err)
-	files, err := pair.Save(t.TempDir(), old)
+	files, err := certdir.Save(t.TempDir(), pair, old)
 	require.NoError(t, err)
-	warns := func(c *Credentials, err error) bool {
+	warns := func(c *certs.Credentials, err error) bool {
 		require.NoError(t, err)
 		defer c.Close()
 		text, _ := c.Expiring(now)
 		return strings.HasPrefix(text, "the CA certificate")
 	}
-	require.True(t, warns(OpenNode(nil, files, "n1", "")), "a node does not warn")
-	require.True(t, warns(OpenClient(nil, files)), "a client does not warn")
-	require.True(t, warns(OpenClient(nil, Files{CA: files.CA})), "a client with a token does not warn")
+	require.True(t, warns(certs.OpenNode(nil, files, "n1", "")), "a node does not warn")
+	require.True(t, warns(certs.OpenClient(nil, files)), "a client does not warn")
+	require.True(t, warns(certs.OpenClient(nil, certs.Files{CA: files.CA})), "a client with a token does not warn")
 
 	next, err := pki.NewCA(pki.Days(3000))
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(files.CA, append(next.Cert, old.Cert...), 0o600))
-	require.True(t, warns(OpenNode(nil, files, "n1", "")), "a node that depends on the old CA does not warn")
-	require.False(t, warns(OpenClient(nil, Files{CA: files.CA})), "a client warns although it has the new CA")
+	require.True(t, warns(certs.OpenNode(nil, files, "n1", "")), "a node that depends on the old CA does not warn")
+	require.False(t, warns(certs.OpenClient(nil, certs.Files{CA: files.CA})), "a client warns although it has the new CA")
 }

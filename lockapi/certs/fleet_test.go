@@ -1,4 +1,4 @@
-package certs
+package certs_test
 
 import (
 	"bytes"
@@ -13,25 +13,26 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
-func keyOf(letter string) []byte { return []byte(strings.Repeat(letter, fleetKeySizeMin)) }
+func keyOf(letter string) []byte { return []byte(strings.Repeat(letter, certs.FleetKeySizeMin)) }
 
-func nodeOf(t *testing.T, f Fleet) *Credentials {
+func nodeOf(t *testing.T, f certs.Fleet) *certs.Credentials {
 	t.Helper()
 	c, err := f.Node("n1")
 	require.NoError(t, err)
 	return c
 }
 
-func clientOf(t *testing.T, f Fleet) *Credentials {
+func clientOf(t *testing.T, f certs.Fleet) *certs.Credentials {
 	t.Helper()
 	c, err := f.Client("lockd:node:n1")
 	require.NoError(t, err)
 	return c
 }
 
-func accepting(node *Credentials) *tls.Config {
+func accepting(node *certs.Credentials) *tls.Config {
 	return &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		return node.Accept(hello), nil
 	}}
@@ -39,24 +40,24 @@ func accepting(node *Credentials) *tls.Config {
 
 // Each side checks the other by itself, so the peers here verify nothing.
 func TestFleetRoles(t *testing.T) {
-	f := Fleet{Name: "prod", Key: keyOf("a")}
+	f := certs.Fleet{Name: "prod", Key: keyOf("a")}
 	node, client := nodeOf(t, f), clientOf(t, f)
 	const unknown = "unknown authority"
 	for who, c := range map[string]struct {
-		*Credentials
+		*certs.Credentials
 		asNode, asClient, asServer string // the error, or ""
 	}{
 		"a node":            {Credentials: nodeOf(t, f)},
-		"a final newline":   {Credentials: nodeOf(t, Fleet{Name: "prod", Key: append(keyOf("a"), "\r\n"...)})},
+		"a final newline":   {Credentials: nodeOf(t, certs.Fleet{Name: "prod", Key: append(keyOf("a"), "\r\n"...)})},
 		"a client":          {clientOf(t, f), "not for a node", "", "incompatible key usage"},
-		"another key":       {nodeOf(t, Fleet{Name: "prod", Key: keyOf("b")}), unknown, unknown, unknown},
-		"a longer key":      {nodeOf(t, Fleet{Name: "prod", Key: append(keyOf("a"), 'a')}), unknown, unknown, unknown},
-		"another name":      {nodeOf(t, Fleet{Name: "staging", Key: keyOf("a")}), unknown, unknown, unknown},
-		"a secondary trust": {nodeOf(t, Fleet{"prod", keyOf("b"), [][]byte{f.Key}}), unknown, unknown, unknown},
+		"another key":       {nodeOf(t, certs.Fleet{Name: "prod", Key: keyOf("b")}), unknown, unknown, unknown},
+		"a longer key":      {nodeOf(t, certs.Fleet{Name: "prod", Key: append(keyOf("a"), 'a')}), unknown, unknown, unknown},
+		"another name":      {nodeOf(t, certs.Fleet{Name: "staging", Key: keyOf("a")}), unknown, unknown, unknown},
+		"a secondary trust": {nodeOf(t, certs.Fleet{"prod", keyOf("b"), [][]byte{f.Key}}), unknown, unknown, unknown},
 	} {
 		pretend := func(protocols ...string) *tls.Config {
 			return &tls.Config{
-				Certificates: []tls.Certificate{*c.Certificate()}, GetClientCertificate: c.current().present,
+				Certificates: []tls.Certificate{*c.Certificate()}, GetClientCertificate: c.Present,
 				InsecureSkipVerify: true, NextProtos: protocols,
 			}
 		}
@@ -80,16 +81,16 @@ func TestFleetRoles(t *testing.T) {
 
 // Two versions of lockd must derive the same CA. The fingerprint was computed independently.
 func TestFleetCAIsFrozen(t *testing.T) {
-	got := nodeOf(t, Fleet{Name: "prod", Key: keyOf("a")}).Certificate().Leaf.Issuer.String()
+	got := nodeOf(t, certs.Fleet{Name: "prod", Key: keyOf("a")}).Certificate().Leaf.Issuer.String()
 	require.Equal(t, "SERIALNUMBER=296ee41e84adba51,CN=lockd fleet CA", got)
 }
 
 func TestFleetIgnoresTheClock(t *testing.T) {
-	f := Fleet{Key: keyOf("a")}
+	f := certs.Fleet{Key: keyOf("a")}
 	node, client := nodeOf(t, f), clientOf(t, f)
 	for _, year := range []int{1969, 2038, 3000} {
 		now := time.Date(year, 6, 1, 0, 0, 0, 0, time.UTC)
-		server := node.current().acceptClients()
+		server := node.AcceptClients()
 		server.Time = func() time.Time { return now }
 		if _, wrong := handshake(t, server, client.Call("n1")); wrong != "" {
 			t.Errorf("in %d: %s", year, wrong)
@@ -105,8 +106,8 @@ func TestFleetIgnoresTheClock(t *testing.T) {
 }
 
 func TestFleetValidation(t *testing.T) {
-	short := []byte(" " + strings.Repeat("s", fleetKeySizeMin-1) + "\n")
-	for want, f := range map[string]Fleet{
+	short := []byte(" " + strings.Repeat("s", certs.FleetKeySizeMin-1) + "\n")
+	for want, f := range map[string]certs.Fleet{
 		"key has 0 bytes":          {},
 		"key has 31 bytes":         {Key: short},
 		"other key 2 has 31 bytes": {Key: keyOf("s"), OtherKeys: [][]byte{keyOf("s"), short}},
@@ -119,7 +120,7 @@ func TestFleetValidation(t *testing.T) {
 			require.NotContains(t, text, "sss")
 		}
 	}
-	f := Fleet{Key: keyOf("a")}
+	f := certs.Fleet{Key: keyOf("a")}
 	_, err := f.Node("")
 	require.Error(t, err, "a node without an ID got a certificate")
 	_, err = f.Client("")
@@ -127,9 +128,9 @@ func TestFleetValidation(t *testing.T) {
 }
 
 func TestFleetPrintsNoKey(t *testing.T) {
-	f := Fleet{Name: "prod", Key: keyOf("s"), OtherKeys: [][]byte{keyOf("s")}}
+	f := certs.Fleet{Name: "prod", Key: keyOf("s"), OtherKeys: [][]byte{keyOf("s")}}
 	var out bytes.Buffer
-	for _, v := range []any{f, &f, []Fleet{f}, struct{ Fleet Fleet }{f}} {
+	for _, v := range []any{f, &f, []certs.Fleet{f}, struct{ Fleet certs.Fleet }{f}} {
 		for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%d"} {
 			fmt.Fprintf(&out, verb, v)
 		}

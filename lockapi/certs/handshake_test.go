@@ -1,4 +1,4 @@
-package certs
+package certs_test
 
 import (
 	"crypto"
@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // handshake connects a client to a server and returns each side's error.
@@ -47,7 +48,7 @@ func handshake(t *testing.T, server, client *tls.Config) (resumed bool, wrong st
 // connection.
 func TestRoles(t *testing.T) {
 	a, other := newCA(t), newCA(t)
-	issue := func(by *pki.CA, role string) *Credentials {
+	issue := func(by *pki.CA, role string) *certs.Credentials {
 		p, err := by.Client("n1", pki.Days(1))
 		switch role {
 		case "node":
@@ -60,13 +61,13 @@ func TestRoles(t *testing.T) {
 		}
 		f := saved(t, by, p, err)
 		f.CA = saved(t, a, p, err).CA // all sides trust a
-		c, err := OpenClient(nil, f)
+		c, err := certs.OpenClient(nil, f)
 		require.NoError(t, err)
 		t.Cleanup(c.Close)
 		return c
 	}
 	p, err := a.Node("n1", []string{"n1.example"}, pki.Days(1))
-	node, err := OpenNode(nil, saved(t, a, p, err), "n1", "n1.example")
+	node, err := certs.OpenNode(nil, saved(t, a, p, err), "n1", "n1.example")
 	require.NoError(t, err)
 	defer node.Close()
 	accept := &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config,
@@ -74,7 +75,7 @@ func TestRoles(t *testing.T) {
 		return node.Accept(hello), nil
 	}}
 	for who, c := range map[string]struct {
-		*Credentials
+		*certs.Credentials
 		asNode, asClient string // the accepting node's error, or ""
 		server           string // the error of a node that dials it
 		servesClients    string // the error of a client that dials it
@@ -87,7 +88,7 @@ func TestRoles(t *testing.T) {
 		"a client of others": {issue(other, "client"), "unknown authority", "unknown authority", "unknown authority",
 			"not valid for any names"},
 	} {
-		pretends := &tls.Config{Certificates: []tls.Certificate{*c.files.Get().pair}, NextProtos: []string{pki.ProtocolNode}}
+		pretends := &tls.Config{Certificates: []tls.Certificate{*c.Certificate()}, NextProtos: []string{pki.ProtocolNode}}
 		for what, is := range map[string]struct {
 			server, client *tls.Config
 			wrong          string
@@ -130,7 +131,7 @@ func TestNoIntermediateCA(t *testing.T) {
 	require.NoError(t, err)
 	p, err := by.Node("n1", nil, pki.Period{From: valid.From, Until: valid.Until.Add(-time.Hour)})
 	p.Cert = append(p.Cert, between.Cert...)
-	if c, err := OpenNode(nil, saved(t, a, p, err), "n1", ""); err == nil {
+	if c, err := certs.OpenNode(nil, saved(t, a, p, err), "n1", ""); err == nil {
 		c.Close()
 		t.Error("a certificate signed by an intermediate was accepted")
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 )
 
 func TestConfiguredCredentialsAreUsed(t *testing.T) {
@@ -17,7 +18,7 @@ func TestConfiguredCredentialsAreUsed(t *testing.T) {
 	require.NoError(t, err)
 	pair, err := authority.Client("ops", pki.Days(1))
 	require.NoError(t, err)
-	files, err := pair.Save(t.TempDir(), authority)
+	files, err := certdir.Save(t.TempDir(), pair, authority)
 	require.NoError(t, err)
 	token := filepath.Join(t.TempDir(), "token")
 	replaceFile(t, token, "secret")
@@ -33,7 +34,7 @@ func TestConfiguredCredentialsAreUsed(t *testing.T) {
 		o := b.(*Backend).options
 		return []any{o.TLS, o.TokenFile, o.Spread}
 	}
-	assert.Equal(t, []any{certs.Files(files), token, false}, options())
+	assert.Equal(t, []any{files, token, false}, options())
 	t.Setenv("LOCKD_ENDPOINTS", "")
 	t.Setenv("LOCKD_BACKEND", "lockd://127.0.0.1:1?spread=1")
 	assert.Equal(t, []any{certs.Files{}, token, true}, options())

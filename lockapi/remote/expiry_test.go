@@ -15,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 	"github.com/lockd-io/lockd/test/kit/logtest"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -25,7 +26,7 @@ func TestLongRunningClientWarnsAndPresentsItsRenewal(t *testing.T) {
 		require.NoError(t, err)
 		save := func(pair pki.Pair, err error) certs.Files {
 			require.NoError(t, err)
-			files, err := pair.Save(t.TempDir(), ca)
+			files, err := certdir.Save(t.TempDir(), pair, ca)
 			require.NoError(t, err)
 			return files
 		}

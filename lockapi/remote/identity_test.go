@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 	"github.com/lockd-io/lockd/test/kit/testsize"
 	"github.com/lockd-io/lockd/transport/serving/access"
 )
@@ -232,7 +233,7 @@ func TestCertificateIsReplaced(t *testing.T) {
 		t.Helper()
 		pair, err := authority.Client(name, pki.Days(1))
 		require.NoError(t, err)
-		files, err := pair.Save(t.TempDir(), authority)
+		files, err := certdir.Save(t.TempDir(), pair, authority)
 		require.NoError(t, err)
 		return files
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 )
 
 // An issuer replaces the CA and all certificates in each rotation. Processes trust the previous and
@@ -50,7 +51,7 @@ func (i *issuer) rotate(t *testing.T) {
 	bundle := slices.Concat(g.ca.Cert, g.next.Cert, previous.ca.Cert)
 	g.trusted.AppendCertsFromPEM(bundle)
 	save := func(name string, pair pki.Pair) {
-		files, err := pair.Save(filepath.Join(g.dir, name), g.ca)
+		files, err := certdir.Save(filepath.Join(g.dir, name), pair, g.ca)
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(files.CA, bundle, 0o600))
 	}

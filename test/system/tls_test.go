@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 	"github.com/lockd-io/lockd/test/kit/installed"
 	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
@@ -85,7 +86,7 @@ func (*secureCluster) issueClient(t *testing.T, by *pki.CA, valid pki.Period) ce
 func savePair(t *testing.T, by *pki.CA, p pki.Pair, err error) certs.Files {
 	t.Helper()
 	require.NoError(t, err)
-	f, err := p.Save(filepath.Join(t.TempDir(), "files"), by)
+	f, err := certdir.Save(filepath.Join(t.TempDir(), "files"), p, by)
 	require.NoError(t, err)
 	return f
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 	"github.com/lockd-io/lockd/test/kit/launcher"
 )
 
@@ -64,7 +65,7 @@ func (t *trust) issue(by *pki.CA, n *Node) (certs.Files, error) {
 		return certs.Files{}, err
 	}
 	t.issued++
-	return p.Save(filepath.Join(t.dir, fmt.Sprint(t.issued)), by)
+	return certdir.Save(filepath.Join(t.dir, fmt.Sprint(t.issued)), p, by)
 }
 
 // replaceAll replaces the certificates of all nodes and clients with new ones from a CA.

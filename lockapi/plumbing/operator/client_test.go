@@ -18,6 +18,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
@@ -29,7 +30,7 @@ func TestRequestsUseClientCredentials(t *testing.T) {
 	save := func(p pki.Pair, err error) certs.Files {
 		t.Helper()
 		require.NoError(t, err)
-		files, err := p.Save(t.TempDir(), authority)
+		files, err := certdir.Save(t.TempDir(), p, authority)
 		require.NoError(t, err)
 		return files
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 	"github.com/lockd-io/lockd/test/harness/bench"
 )
 
@@ -90,7 +91,7 @@ func start(ctx context.Context, e *bench.Env, program string, roles []string) (a
 		if err != nil {
 			return err
 		}
-		files, err := pair.Save(filepath.Join(s.Dir, "tls"), ca)
+		files, err := certdir.Save(filepath.Join(s.Dir, "tls"), pair, ca)
 		s.Program = program
 		s.Args = []string{
 			"replica", "-role", roles[slices.Index(servers, s)], "-id", s.ID, "-data", s.Dir, "-listen", s.Address,

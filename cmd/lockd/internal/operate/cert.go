@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 )
 
 // Default validity of certificates, in days.
@@ -58,7 +59,7 @@ func newCertAuthority() *cobra.Command {
 		Example: "  lockd cert ca --out ca",
 	}, caDays, func(valid pki.Period) (saver, error) {
 		a, err := pki.NewCA(valid)
-		return func(dir string) ([]string, error) { return listFiles(a.Save(dir)) }, cli.WithExitCode(err)
+		return func(dir string) ([]string, error) { return listFiles(certdir.SaveCA(dir, a)) }, cli.WithExitCode(err)
 	})
 }
 
@@ -105,7 +106,7 @@ users of a host, use --config to write it to /etc/lockd/client.json.`,
 
 // savePair returns the saver of a certificate that a has issued.
 func savePair(pair pki.Pair, a *pki.CA) saver {
-	return func(dir string) ([]string, error) { return listFiles(pair.Save(dir, a)) }
+	return func(dir string) ([]string, error) { return listFiles(certdir.Save(dir, pair, a)) }
 }
 
 // listFiles returns the files that are set, in the order CA, certificate, key.
@@ -122,7 +123,7 @@ func signing(
 ) *cobra.Command {
 	caDir := command.Flags().String("ca", "", "`DIR` of the CA, from lockd cert ca")
 	return issuing(command, certDays, func(valid pki.Period) (saver, error) {
-		a, err := pki.OpenCA(*caDir)
+		a, err := certdir.OpenCA(*caDir)
 		if err != nil {
 			return nil, cli.Usagef("--ca: %w", err)
 		}

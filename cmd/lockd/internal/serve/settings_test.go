@@ -20,6 +20,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 )
 
 // parsed returns the flags of "lockd serve LINE".
@@ -99,7 +100,7 @@ func TestCertificateMustFitNode(t *testing.T) {
 	require.NoError(t, err)
 	pair, err := ca.Node("n1", []string{"a"}, pki.Days(90))
 	require.NoError(t, err)
-	files, err := pair.Save(t.TempDir(), ca)
+	files, err := certdir.Save(t.TempDir(), pair, ca)
 	require.NoError(t, err)
 	require.NoError(t, os.Chmod(files.Key, 0o644))
 	for line, valid := range map[string]bool{"a:1": true, "b:1": false, "a:1 --node-id n2": false} {
