@@ -196,6 +196,10 @@ func TestDeposedLeaderSendsNoEntriesOfTheNext(t *testing.T) {
 
 		// The late node does not learn of the next leader: only the old one reaches it.
 		isolated := func(from, to *testRaft) bool { return to == late && from != old || from == late }
+		// That breaks their streams. Reconnecting takes a few heartbeats, so it must not count
+		// against the lease that the old leader is about to lose.
+		w.connect(isolated)
+		time.Sleep(2 * testHeartbeat)
 		w.connect(func(from, to *testRaft) bool {
 			return isolated(from, to) || from == old && to != late || to == old
 		})
