@@ -59,16 +59,20 @@ func TestReadWhileNothingIsCommitted(t *testing.T) {
 // of the commit.
 func TestReadAtAFollower(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
-	follower := w.follower()
+	leader, follower := w.leaderAndFollower()
 	p := w.open(follower, time.Minute)
 	for range 5 {
 		grant := w.do(follower, p.acquire("n", 0))
-		before := w.leader().Metrics().Entries
+		// The follower can apply the acquire first, and a leader that lags reads through the log.
+		w.until("the leader to apply it", func() bool {
+			return uint64(leader.machine.AppliedIndex()) == leader.raft.LastIndex()
+		})
+		before := leader.Metrics().Entries
 		v, err := follower.Inspect(t.Context(), backend.Query{Name: "n"})
 		if err != nil || len(v.Locks[0].Holders) != 1 || v.Locks[0].Holders[0].Token != grant.Token {
 			t.Fatalf("%+v, %v; token %d holds", v.Locks, err, grant.Token)
 		}
-		if n := w.leader().Metrics().Entries - before; n != 0 {
+		if n := leader.Metrics().Entries - before; n != 0 {
 			t.Errorf("%d entries for a read", n)
 		}
 		w.do(follower, p.release(grant.Grant))
