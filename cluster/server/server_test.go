@@ -154,7 +154,7 @@ func TestRejectedConfigs(t *testing.T) {
 		"AuditFile: not":  func(c *Config) { c.AuditFile = "-" },
 		"AuditWriter: ":   func(c *Config) { c.AuditFile, c.AuditWriter = missing, io.Discard },
 		"set Insecure":    func(c *Config) { c.Node.Listen = ":0" },
-		"contains nil":  func(c *Config) { c.Protocols = []Protocol{nil} },
+		"contains nil":    func(c *Config) { c.Protocols = []Protocol{nil} },
 		"twice":           func(c *Config) { c.Protocols = append(c.Protocols, &resp.Protocol{}) },
 		"ExternalURLs":    func(c *Config) { c.ExternalURLs = []string{"locks"} },
 	} {
