@@ -37,8 +37,8 @@ import (
 	"github.com/lockd-io/lockd/transport/serving"
 )
 
-// A Node is one cluster member, running in this process. lockapi.New(node.Backend(), lockapi.Options{})
-// returns an in-process client. All methods are safe for concurrent use.
+// A Node is one cluster member, running in this process. lockapi.New(node.Backend(), ...) returns
+// an in-process client. All methods are safe for concurrent use.
 type Node struct {
 	cfg           Config
 	hooks         testHooks

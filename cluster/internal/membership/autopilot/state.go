@@ -331,8 +331,8 @@ func (s *State) SeemsRemoved() bool {
 
 func (s *State) hasLeader() bool { return s.facts.Leader != "" || s.Attached() != nil }
 
-// isLeaderless reports whether this replica has been without a leader for so long that it should join
-// any cluster that has one.
+// isLeaderless reports whether this replica has been without a leader for so long that it should
+// join any cluster that has one.
 func (s *State) isLeaderless() bool { return s.cluster.Known() && !s.within(s.leaderAt, deadAfter) }
 
 func (s *State) isMember() bool { return s.inConfiguration(s.Self) }
