@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -64,12 +65,19 @@ func before(ctx context.Context, e *bench.Env) error {
 	if err != nil {
 		return err
 	}
+	earlier, err := copyBuild(e, "before", binary)
+	if err != nil {
+		return err
+	}
+	now, err := copyBuild(e, "now", e.Lockd)
+	if err != nil {
+		return err
+	}
 	const format = "%-58s %10s %10s %7s\n"
 	if !*asJSON {
 		fmt.Fprintf(e.Out, "Before: commit %.12s. Now: this tree. Medians of %d runs of %v each; "+
 			"a ratio above 1 is an improvement.\n\n"+format, *commit, e.Rounds, e.Duration, "", "BEFORE", "NOW", "RATIO")
 	}
-	earlier, now := &build{Env: e, name: "before", binary: binary}, &build{Env: e, name: "now", binary: e.Lockd}
 	g := gate{*below, base.accepted}
 	var slower []string
 	for _, t := range selected {
@@ -92,6 +100,17 @@ func before(ctx context.Context, e *bench.Env) error {
 			"lockd bench --cpuprofile), or accept a deliberate slowdown in %s", attemptsMax, strings.Join(slower, "; "), *file)
 	}
 	return nil
+}
+
+// copyBuild returns a build that runs a new copy of a program. A file that the linker has written
+// can take up to 30 % more CPU time to start than its copy, and the excess varies between files.
+func copyBuild(e *bench.Env, name, program string) (*build, error) {
+	content, err := os.ReadFile(program)
+	if err != nil {
+		return nil, err
+	}
+	b := &build{Env: e, name: name, binary: filepath.Join(e.Dir, "lockd-"+name)}
+	return b, os.WriteFile(b.binary, content, 0o700)
 }
 
 // compare alternates the two builds, starting and ending with the earlier one. It returns a row per
