@@ -14,7 +14,7 @@ import (
 func TestCachedLocksInDeployment(t *testing.T) {
 	f := newTestFleet(t, longHeartbeat)
 	cache := func(r *testReplica, name string) *lockapi.Grant {
-		mutex := r.Mutex(name).WithCache(time.Hour)
+		mutex := r.Client().Mutex(name).WithCache(time.Hour)
 		first, err := mutex.Acquire(f.context())
 		require.NoError(t, err)
 		_ = first.Release(f.context()) // on a busy host, a cached hold can lapse
@@ -30,13 +30,13 @@ func TestCachedLocksInDeployment(t *testing.T) {
 	_ = unused.Release(f.context())
 	f.leave(old)
 	next := f.start(1)[0]
-	lock, err := next.Inspect(f.context(), "left")
+	lock, err := next.Client().Inspect(f.context(), "left")
 	require.NoError(t, err)
 	require.Empty(t, lock.Holders, "a replica that has left still holds its cached lock")
 	require.Greater(t, f.hold(next, "left").Token, left.Token, "the token did not rise")
 	require.Greater(t, f.hold(next, "unused").Token, unused.Token, "the token did not rise")
 
-	grant, err := next.Mutex("used").TryAcquire(f.context())
+	grant, err := next.Client().Mutex("used").TryAcquire(f.context())
 	if err == nil {
 		require.Error(t, used.Context().Err(), "two holders")
 	} else {

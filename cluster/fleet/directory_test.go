@@ -44,7 +44,7 @@ func (f *testFleet) store(r *testReplica) {
 func (f *testFleet) requireStored(r *testReplica) {
 	f.t.Helper()
 	f.token(r) // waits for the cluster
-	stored, err := r.Load(f.context(), "x")
+	stored, err := r.Client().Load(f.context(), "x")
 	require.NoError(f.t, err)
 	require.Equal(f.t, "kept", stored.Value)
 }

@@ -12,7 +12,8 @@
 //	defer locks.Close(context.Background())
 //	mux.Handle("/debug/lockd/", locks.Handler())
 //
-//	err = locks.Mutex("invoice/17").Do(ctx, func(ctx context.Context, token lockapi.Token) error { ... })
+//	invoice := locks.Client().Mutex("invoice/17")
+//	err = invoice.Do(ctx, func(ctx context.Context, token lockapi.Token) error { ... })
 //
 // Three replicas vote, two more keep the log as standbys, and the rest are spares. Every replica
 // takes locks in the same way, and keeps them when its role changes. Traffic is encrypted and

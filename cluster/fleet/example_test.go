@@ -18,7 +18,7 @@ func Example() {
 	}
 	defer locks.Close(ctx)
 
-	err = locks.Mutex("invoice/17").Do(ctx, func(ctx context.Context, token lockapi.Token) error {
+	err = locks.Client().Mutex("invoice/17").Do(ctx, func(ctx context.Context, token lockapi.Token) error {
 		fmt.Println("billing invoice 17")
 		return nil
 	})

@@ -25,12 +25,10 @@ const (
 	closeTimeout = 5 * time.Second
 )
 
-// A Replica is this process's part in a fleet, and a client of the fleet's locks. All methods are
-// safe for concurrent use.
+// A Replica is this process's part in a fleet. [Replica.Client] takes the fleet's locks. Only Open
+// creates a valid Replica. All methods are safe for concurrent use.
 type Replica struct {
-	// The client talks to the leader, whatever this replica's role.
-	*lockapi.Client
-
+	client  *lockapi.Client
 	backend *remote.Backend
 	node    *server.Supervisor
 
@@ -92,7 +90,7 @@ func (r *Replica) connect(c *Config, node *cluster.Config) (err error) {
 	c.Client.Logger = cmp.Or(c.Client.Logger, c.Logger)
 	explained := &connection{Backend: r.backend, node: r.node}
 	go explained.watchOutages()
-	r.Client, err = lockapi.New(explained, c.Client)
+	r.client, err = lockapi.New(explained, c.Client)
 	return err
 }
 
@@ -120,6 +118,10 @@ func (r *Replica) abandon(c *Config, dir string) error {
 	}
 	return err
 }
+
+// Client returns the replica's client, which is the same on every call. It talks to the leader,
+// whatever this replica's role. Close the replica, which closes the client too.
+func (r *Replica) Client() *lockapi.Client { return r.client }
 
 // Close releases this replica's locks, hands over its vote, and stops it.
 //
@@ -158,13 +160,13 @@ func (r *Replica) closeClient(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
 	//fault:leave-releases-under-work false
-	if err := r.Drain(ctx); err != nil {
+	if err := r.client.Drain(ctx); err != nil {
 		_ = r.backend.Close()   // first, so that the session is not closed
-		_ = r.Client.Close(ctx) // fails without a backend
+		_ = r.client.Close(ctx) // fails without a backend
 		return fmt.Errorf("a function under Do has not returned, or its release is unconfirmed, "+
 			"so this replica's locks are left to expire: %w", err)
 	}
-	err := r.Client.Close(ctx)
+	err := r.client.Close(ctx)
 	if errors.Is(err, lockapi.ErrUnknown) && r.Health() != nil {
 		err = nil // when all members stop, the last has no quorum to close its session, which expires
 	}

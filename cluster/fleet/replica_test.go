@@ -120,7 +120,7 @@ func TestRestartOnItsDirectory(t *testing.T) {
 	require.NoError(t, f.hold(first, "x").Store(t.Context(), "kept"))
 	require.NoError(t, first.Close(t.Context()))
 	first = f.open(first.config)[0]
-	stored, err := first.Load(t.Context(), "x")
+	stored, err := first.Client().Load(t.Context(), "x")
 	require.NoError(t, err)
 	require.Equal(t, "kept", stored.Value, "the value was lost")
 
@@ -176,7 +176,7 @@ func TestTwoClustersMeet(t *testing.T) {
 	}
 	id, held := older.status().ClusterID, f.hold(younger, "x")
 	lease := held.ValidUntil() // a holder that is not notified relies on it
-	session := younger.Session()
+	session := younger.Client().Session()
 	f.mu.Lock()
 	f.listed = []string{older.config.Listen, younger.config.Listen}
 	f.mu.Unlock()
@@ -185,7 +185,7 @@ func TestTwoClustersMeet(t *testing.T) {
 	require.False(t, held.Valid(), "two holders")
 	require.Greater(t, time.Now(), lease, "two holders")
 	require.Greater(t, next.Token, held.Token, "the token did not rise")
-	require.Greater(t, older.Session(), session, "the session ID did not rise")
+	require.Greater(t, older.Client().Session(), session, "the session ID did not rise")
 	f.requireTaken(younger, "x")
 	require.Contains(t, f.log.String(), "this fleet has two clusters", "no alarm was logged")
 	kept, _ := filepath.Glob(filepath.Join(younger.config.DataDir, "retired", "*", "*"))
@@ -214,7 +214,7 @@ func TestQuorumLoss(t *testing.T) {
 	next := f.hold(survivor, "x")
 	require.False(t, held.Valid(), "two holders, or the token did not rise")
 	require.Greater(t, next.Token, held.Token, "two holders, or the token did not rise")
-	stored, err := survivor.Load(t.Context(), "x")
+	stored, err := survivor.Client().Load(t.Context(), "x")
 	require.NoError(t, err)
 	require.Equal(t, "kept", stored.Value, "the value was lost")
 	f.requireTaken(survivor, "deploy")
@@ -244,7 +244,7 @@ func TestCloseWaitsForTheLeaderFunction(t *testing.T) {
 	elected, canceled, finish := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	ran := make(chan error, 1)
 	go func() {
-		ran <- election.New(all[0].Client, "x", "old").Run(f.context(), func(ctx context.Context, _ lockapi.Token) error {
+		ran <- election.New(all[0].Client(), "x", "old").Run(f.context(), func(ctx context.Context, _ lockapi.Token) error {
 			close(elected)
 			<-ctx.Done()
 			close(canceled)
@@ -274,7 +274,7 @@ func TestFailedOpenKeepsTheDirectory(t *testing.T) {
 	invalid.Client.TTL, invalid.LeaveOnClose = -1, true
 	_, err := Open(t.Context(), invalid)
 	require.ErrorIs(t, err, lockapi.ErrInvalid)
-	stored, err := f.launch(first.config).Load(f.context(), "x")
+	stored, err := f.launch(first.config).Client().Load(f.context(), "x")
 	require.NoError(t, err)
 	require.Equal(t, "kept", stored.Value, "the value was lost")
 }
@@ -298,7 +298,7 @@ func TestWaitIsExplained(t *testing.T) {
 			waitfor.Condition(t, "the reason in an error, in Health and in the log", func() bool {
 				ctx, cancel := context.WithTimeout(t.Context(), heartbeat)
 				defer cancel()
-				_, err := r.Mutex("x").Acquire(ctx)
+				_, err := r.Client().Mutex("x").Acquire(ctx)
 				require.ErrorIs(t, err, context.DeadlineExceeded)
 				return strings.Contains(err.Error(), want) && strings.Contains(r.Health().Error(), want) &&
 					strings.Contains(f.log.String(), want)

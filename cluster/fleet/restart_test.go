@@ -24,7 +24,7 @@ func TestEveryReplicaMoves(t *testing.T) {
 	}
 	all = f.open(configs...)
 	f.awaitShape(all, 3, 0)
-	stored, err := all[0].Load(f.context(), "x")
+	stored, err := all[0].Client().Load(f.context(), "x")
 	require.NoError(t, err)
 	require.Equal(t, "kept", stored.Value, "the value was lost")
 }

@@ -132,7 +132,7 @@ func (r *testReplica) kill() {
 	_ = r.node.Close()
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()
-	_ = r.Client.Close(ended)
+	_ = r.Client().Close(ended)
 }
 
 func (f *testFleet) crash(all ...*testReplica) {
@@ -200,7 +200,7 @@ func (f *testFleet) awaitShape(all []*testReplica, voters, standbys int) (voting
 // token takes and releases a lock, and returns its token.
 func (f *testFleet) token(r *testReplica) (token lockapi.Token) {
 	f.t.Helper()
-	require.NoError(f.t, r.Mutex("counter").Do(f.context(), func(_ context.Context, t lockapi.Token) error {
+	require.NoError(f.t, r.Client().Mutex("counter").Do(f.context(), func(_ context.Context, t lockapi.Token) error {
 		token = t
 		return nil
 	}))
@@ -209,14 +209,14 @@ func (f *testFleet) token(r *testReplica) (token lockapi.Token) {
 
 func (f *testFleet) hold(r *testReplica, name string) *lockapi.Grant {
 	f.t.Helper()
-	grant, err := r.Mutex(name).Acquire(f.context())
+	grant, err := r.Client().Mutex(name).Acquire(f.context())
 	require.NoError(f.t, err)
 	return grant
 }
 
 func (f *testFleet) requireTaken(r *testReplica, name string) {
 	f.t.Helper()
-	_, err := r.Mutex(name).TryAcquire(f.context())
+	_, err := r.Client().Mutex(name).TryAcquire(f.context())
 	require.ErrorIs(f.t, err, lockapi.ErrNotAcquired)
 }
 

@@ -53,7 +53,7 @@ func run(address string, alone bool) (err error) {
 	defer func() { err = errors.Join(err, locks.Close(context.Background())) }()
 
 	go func() { // Close waits until schedule has returned
-		err := election.New(locks.Client, "scheduler", locks.ID()).Run(ctx, schedule)
+		err := election.New(locks.Client(), "scheduler", locks.ID()).Run(ctx, schedule)
 		if ctx.Err() == nil {
 			log.Print(err)
 		}
@@ -83,7 +83,7 @@ func routes(locks *fleet.Replica) http.Handler {
 	mux.HandleFunc("POST /invoices/{id}", func(w http.ResponseWriter, r *http.Request) {
 		waiting, cancel := context.WithTimeout(r.Context(), 5*time.Second)
 		defer cancel()
-		grant, err := locks.Mutex("invoice/" + r.PathValue("id")).Acquire(waiting)
+		grant, err := locks.Client().Mutex("invoice/" + r.PathValue("id")).Acquire(waiting)
 		if err == nil {
 			err = grant.Do(r.Context(), bill)
 		}

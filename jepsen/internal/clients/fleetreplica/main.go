@@ -142,7 +142,7 @@ func (r *replica) reportStart(ctx context.Context) {
 func (r *replica) flood(ctx context.Context) {
 	value := strings.Repeat("x", api.ValueSizeMax)
 	for left := floodSize; left > 0 && ctx.Err() == nil; {
-		grant, err := r.Mutex("flood").Acquire(ctx)
+		grant, err := r.Client().Mutex("flood").Acquire(ctx)
 		if err != nil {
 			wait.For(ctx, nil, period)
 			continue
@@ -157,7 +157,7 @@ func (r *replica) flood(ctx context.Context) {
 // do calls f under a lock, again and again, with pauses.
 func (r *replica) do(ctx context.Context, name string, pause time.Duration, f func(*lockapi.Grant)) {
 	for ; ctx.Err() == nil; wait.For(ctx, nil, pause) {
-		grant, err := r.Mutex(name).Acquire(ctx)
+		grant, err := r.Client().Mutex(name).Acquire(ctx)
 		if err == nil {
 			f(grant)
 			err = grant.Release(ctx)
