@@ -15,7 +15,7 @@ const { validateDuration, validateOptions, validateSignal } = require('./validat
 /** @import { AcquireCommand, JobSpec, LockSpec, Result } from './protocol.js' */
 /** @import { CallOptions } from './requests.js' */
 /** @import { Session } from './session.js' */
-/** @import { AcquireReport } from './settings.js' */
+/** @import { Report } from './settings.js' */
 
 /**
  * @typedef {object} AcquireOptions
@@ -97,7 +97,7 @@ class Acquisition {
    * @returns {Promise<Grant | Result>}
    */
   async run() {
-    /** @type {AcquireReport['outcome']} */
+    /** @type {Report['outcome']} */
     let outcome = 'failed';
     this.#countAsEnclosed(1);
     try {
@@ -223,21 +223,21 @@ class Acquisition {
   }
 
   /**
-   * Calls `onAcquire` in a later turn, where it cannot come between the caller and the grant.
-   * @param {AcquireReport['outcome']} outcome
+   * Calls `onReport` in a later turn, where it cannot come between the caller and the grant.
+   * @param {Report['outcome']} outcome
    */
   #report(outcome) {
-    const { onAcquire } = this.#core.settings;
-    if (!onAcquire) {
+    const { onReport } = this.#core.settings;
+    if (!onReport) {
       return;
     }
     const names = this.#target.locks.map(({ name }) => name);
     const report = { names, wait: now() - this.#began, outcome, queued: this.#wasQueued };
     timers.setImmediate(async () => {
       try {
-        await onAcquire(report);
+        await onReport(report);
       } catch (error) {
-        warn(`onAcquire failed: ${messageOf(error)}`);
+        warn(`onReport failed: ${messageOf(error)}`);
       }
     });
   }

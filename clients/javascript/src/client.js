@@ -3,7 +3,7 @@
 const { resolveConfig } = require('./config.js');
 const { Core, kNetwork } = require('./core.js');
 const { Job } = require('./job.js');
-const { Election, Lock, ReadWriteLock } = require('./lock.js');
+const { Election, Lock, RWLock } = require('./lock.js');
 const { SocketNetwork } = require('./network.js');
 const { LIMITS } = require('./protocol.js');
 const { settingsOf } = require('./settings.js');
@@ -79,12 +79,12 @@ class Client {
    * Returns a read-write lock. Its writers and `lock(name)` are the same.
    * @param {string} name
    * @param {LockOptions} [options]
-   * @returns {ReadWriteLock}
+   * @returns {RWLock}
    */
   rwlock(name, options = {}) {
     const write = this.lock(name, options);
     const read = new Lock(this.#core, this.#target({ name, mode: 'shared' }, options));
-    return new ReadWriteLock(read, write);
+    return new RWLock(read, write);
   }
 
   /**

@@ -34,7 +34,7 @@ const {
 const { LockManager } = require('./manager.js');
 
 /** @typedef {import('./acquire.js').AcquireOptions} AcquireOptions */
-/** @typedef {import('./settings.js').AcquireReport} AcquireReport */
+/** @typedef {import('./settings.js').Report} Report */
 /** @typedef {import('./settings.js').ClientOptions} ClientOptions */
 /** @typedef {import('./lock.js').Election} Election */
 /** @typedef {import('./grant.js').Grant} Grant */
@@ -47,7 +47,7 @@ const { LockManager } = require('./manager.js');
 /** @typedef {import('./lock.js').Lock} Lock */
 /** @typedef {import('./client.js').LockOptions} LockOptions */
 /** @typedef {import('./manager.js').ManagerStats} ManagerStats */
-/** @typedef {import('./lock.js').ReadWriteLock} ReadWriteLock */
+/** @typedef {import('./lock.js').RWLock} RWLock */
 /** @typedef {import('./job.js').ScheduledGrant} ScheduledGrant */
 /**
  * @template [Value=string]

@@ -186,7 +186,7 @@ class Lock {
 }
 
 /** A lock that readers share, and that a writer holds alone. Both wait in one FIFO queue. */
-class ReadWriteLock {
+class RWLock {
   /**
    * The lock for readers.
    * @readonly
@@ -273,4 +273,4 @@ class Election extends Lock {
   }
 }
 
-module.exports = { Election, Lock, ReadWriteLock };
+module.exports = { Election, Lock, RWLock };

@@ -19,7 +19,7 @@ const { validateDuration, validateOptions, validateText } = require('./validate.
  * @property {string} [key] A PEM file with the key for `cert`.
  * @property {string} [tokenFile] A file with an access token. It needs TLS, except on loopback.
  * @property {string} [config] The client configuration file, or its directory.
- * @property {(report: AcquireReport) => unknown} [onAcquire] Called after each acquire has settled,
+ * @property {(report: Report) => unknown} [onReport] Called after each acquire has settled,
  *   in a later turn of the event loop. Nothing waits for a promise that it returns, and its
  *   exceptions become process warnings.
  * @property {boolean} [backgroundRelease] Whether releasing a valid grant resolves without waiting
@@ -29,12 +29,13 @@ const { validateDuration, validateOptions, validateText } = require('./validate.
  */
 
 /**
- * What `onAcquire` learns about one acquire.
- * @typedef {object} AcquireReport
+ * What `onReport` learns about one acquire.
+ * @typedef {object} Report
  * @property {string[]} names The locks that were requested.
  * @property {number} wait How long the call took, in milliseconds.
  * @property {'acquired' | 'not_acquired' | 'failed'} outcome `not_acquired` means that another
- *   holder had the lock, or that a job was not due. An aborted acquire has `failed`.
+ *   holder had the lock, or that a job's slot got no grant. An aborted acquire has `failed`.
+ *   Later versions can add outcomes: ignore those you do not know.
  * @property {boolean} queued Whether the acquire had to wait in the lock's queue.
  */
 
@@ -45,7 +46,7 @@ const { validateDuration, validateOptions, validateText } = require('./validate.
  * @property {number} timeout
  * @property {string} label
  * @property {string | undefined} cluster
- * @property {ClientOptions['onAcquire']} onAcquire
+ * @property {ClientOptions['onReport']} onReport
  * @property {boolean} backgroundRelease
  */
 
@@ -59,7 +60,7 @@ const OPTIONS = [
   'key',
   'tokenFile',
   'config',
-  'onAcquire',
+  'onReport',
   'backgroundRelease',
 ];
 
@@ -69,9 +70,9 @@ const OPTIONS = [
  */
 function settingsOf(options) {
   validateOptions(options, OPTIONS);
-  const { ttl = 10_000, timeout = 10_000, label, cluster, onAcquire } = options;
-  if (onAcquire !== undefined && typeof onAcquire !== 'function') {
-    throw new InvalidError('onAcquire must be a function');
+  const { ttl = 10_000, timeout = 10_000, label, cluster, onReport } = options;
+  if (onReport !== undefined && typeof onReport !== 'function') {
+    throw new InvalidError('onReport must be a function');
   }
   const { backgroundRelease = false } = options;
   if (typeof backgroundRelease !== 'boolean') {
@@ -85,7 +86,7 @@ function settingsOf(options) {
     timeout: validateDuration('timeout', timeout, 1),
     label: validateText('label', label ?? defaultLabel(), LIMITS.labelSize),
     cluster,
-    onAcquire,
+    onReport,
     backgroundRelease,
   };
 }

@@ -200,9 +200,9 @@ both('work that would run after the release is refused', async cluster => {
   assert.equal(await lock.isLocked(), false);
 });
 
-both('onAcquire reports every outcome', async cluster => {
+both('onReport reports every outcome', async cluster => {
   const reports = [];
-  const lock = cluster.client({ onAcquire: report => reports.push(report) }).lock('hook');
+  const lock = cluster.client({ onReport: report => reports.push(report) }).lock('hook');
   const grant = await lock.acquire();
   await lock.tryAcquire();
   await assert.rejects(lock.acquire({ within: grant }), DeadlockError);
@@ -218,15 +218,15 @@ both('onAcquire reports every outcome', async cluster => {
   );
 });
 
-both('an onAcquire that throws, rejects or hangs does not affect the lock', async cluster => {
+both('an onReport that throws, rejects or hangs does not affect the lock', async cluster => {
   const hooks = {
     throws: () => assert.fail('broken hook'),
     rejects: () => Promise.reject(new Error('broken hook')),
     hangs: () => new Promise(() => {}),
   };
-  for (const [name, onAcquire] of Object.entries(hooks)) {
+  for (const [name, onReport] of Object.entries(hooks)) {
     const warned = name === 'hangs' ? undefined : once(process, 'warning');
-    const lock = cluster.client({ onAcquire }).lock(name);
+    const lock = cluster.client({ onReport }).lock(name);
     await lock.run(async grant => {
       await warned;
       grant.check();

@@ -1,11 +1,11 @@
 // Compiled, not run: an ES module uses the declarations, without the types of Node.js.
 import { Client, LockLostError, LockManager } from 'lockd';
-import type { AcquireReport, Grant, JobFunction, Lock, Stored } from 'lockd';
+import type { Report, Grant, JobFunction, Lock, Stored } from 'lockd';
 import { FakeCluster } from 'lockd/testing';
 
 const waits: number[] = [];
 const client: Client = new FakeCluster().client({
-  onAcquire: (report: AcquireReport) => waits.push(report.wait),
+  onReport: (report: Report) => waits.push(report.wait),
 });
 const lock: Lock = client.election('a', 'ann', { minHold: 1000 });
 

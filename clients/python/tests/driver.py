@@ -326,8 +326,10 @@ class Driver:
         return await self.while_held(self.grants.get(request["grant"]), lambda g: g.check())
 
     async def op_extend(self, request):
-        ttl = request.get("max_hold_ms", 0) / 1000
-        return await self.while_held(self.grants.get(request["grant"]), lambda g: g.extend(ttl))
+        max_hold = request.get("max_hold_ms", 0) / 1000
+        return await self.while_held(
+            self.grants.get(request["grant"]), lambda g: g.extend(max_hold)
+        )
 
     async def op_store(self, request):
         value = request.get("value", "")

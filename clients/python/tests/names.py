@@ -14,13 +14,15 @@ def print_parameters(path, function):
     for position, parameter in enumerate(p for p in parameters if p.name not in ("self", "cls")):
         if parameter.name.startswith("_"):
             continue
+        # No caller can use the name of a positional-only parameter.
+        name = "_" if parameter.kind is parameter.POSITIONAL_ONLY else parameter.name
         where = f"positional {position}"
         if parameter.kind is parameter.KEYWORD_ONLY:
             where = "keyword"
         elif parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD):
             where = "variadic"
         optional = " optional" if parameter.default is not parameter.empty else ""
-        print(f"{path}({parameter.name}) {where}{optional}")
+        print(f"{path}({name}) {where}{optional}")
 
 
 def print_function(path, function):

@@ -220,8 +220,8 @@ class InterleavingTest(Case):
 
     def test_only_owners_release_and_nothing_remains(self):
         events = []
-        client = self.client(on_acquire=events.append)
-        async_client = self.client(kind=lockd.asyncio.Client, on_acquire=events.append)
+        client = self.client(on_report=events.append)
+        async_client = self.client(kind=lockd.asyncio.Client, on_report=events.append)
         threads = Threads(handles(client, self.name))
         tasks = Tasks(handles(async_client, self.name))
 

@@ -185,7 +185,7 @@ class Contract:
         until(lambda: client._engine.stopped.done)
 
     def test_function_does_not_start_after_close(self):
-        client = self.client(on_acquire=lambda _: client.close())
+        client = self.client(on_report=lambda _: client.close())
         self.assertRaises(lockd.Unavailable, self.job(client)(self.fail))
 
     def test_call_that_cannot_be_bound_does_not_tick(self):
@@ -307,7 +307,7 @@ class Contract:
         self.assertEqual(self.results(), ["stopped", "ok", "repeated"])
 
     def test_undelivered_grant_is_no_run(self):
-        client = self.client(on_acquire=lambda _: throw(KeyboardInterrupt))
+        client = self.client(on_report=lambda _: throw(KeyboardInterrupt))
         self.assertRaises(KeyboardInterrupt, self.job(client)(work))
         self.until_lock_has(0, 0)
         self.assertEqual(self.results(), [])
@@ -447,7 +447,7 @@ class NodeTest(Contract, Case):
 
         def catch_up():
             events.clear()
-            client = self.client([address], timeout=0.1, on_acquire=events.append)
+            client = self.client([address], timeout=0.1, on_report=events.append)
             result = in_thread(self.job(client)(work).catch_up)
             until(lambda: events)
             return client, result
@@ -460,7 +460,7 @@ class NodeTest(Contract, Case):
         self.assertIsNone(result())
 
     def test_catch_up_is_closed_between_two_attempts(self):
-        client = self.client([free_address()], timeout=0.1, on_acquire=lambda _: client.close())
+        client = self.client([free_address()], timeout=0.1, on_report=lambda _: client.close())
         self.assertRaisesRegex(lockd.Unavailable, "closed", self.job(client)(work).catch_up)
 
     def test_exit_stops_a_run_on_another_thread(self):

@@ -222,7 +222,7 @@ class LockTests:
 
     def test_hook_reports_each_acquire(self):
         events = []
-        lock = self.client(on_acquire=events.append).lock(self.name)
+        lock = self.client(on_report=events.append).lock(self.name)
         start = time.monotonic()
         with lock:
             lock.acquire(timeout=0)
@@ -241,7 +241,7 @@ class LockTests:
         self.assertTrue(0.04 < events[2].wait <= time.monotonic() - start)
 
     def test_failing_hook_does_not_affect_the_acquire(self):
-        lock = self.client(on_acquire=lambda event: 1 / 0).lock(self.name)
+        lock = self.client(on_report=lambda event: 1 / 0).lock(self.name)
         with self.assertLogs("lockd", "ERROR"), lock as grant:
             grant.check()
         self.assertFalse(lock.is_locked())
@@ -251,7 +251,7 @@ class LockTests:
             self.revoke()
             lock.grant.lost.wait()
 
-        lock = self.client(on_acquire=outlast_grant).lock(self.name)
+        lock = self.client(on_report=outlast_grant).lock(self.name)
         with self.assertRaises(lockd.LockLost), lock:
             self.fail("the block has started without the lock")
 

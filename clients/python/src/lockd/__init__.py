@@ -12,7 +12,7 @@ a cluster in memory for tests.
 
 from ._core.job import Job
 from ._core.run import Run
-from ._records import AcquireEvent, Stats, Stored
+from ._records import Report, Stats, Stored
 from ._sync.client import Client
 from ._sync.grant import Grant, Lost, Wanted, current_run
 from ._sync.lock import Election, Lock, RWLock, Semaphore
@@ -34,7 +34,6 @@ from .errors import (
 __version__ = "0.1.0"
 
 __all__ = [
-    "AcquireEvent",
     "Ambiguous",
     "BadTick",
     "Client",
@@ -52,6 +51,7 @@ __all__ = [
     "NotAcquired",
     "NotHeld",
     "RWLock",
+    "Report",
     "Run",
     "Semaphore",
     "Stats",

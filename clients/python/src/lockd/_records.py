@@ -9,8 +9,8 @@ Outcome = Literal["acquired", "not_acquired", "failed"]
 
 
 @dataclass(frozen=True)
-class AcquireEvent:
-    """How one acquire ended. A client passes it to its `on_acquire` hook."""
+class Report:
+    """How one acquire ended. A client passes it to its `on_report` hook."""
 
     names: tuple[str, ...]
     """The locks that were requested."""
@@ -19,7 +19,10 @@ class AcquireEvent:
     """The seconds from the call until its outcome."""
 
     outcome: Outcome
-    """It is `not_acquired` if another holder had the lock, and `failed` after any exception."""
+    """It is `not_acquired` if another holder had the lock, or a job's slot got no grant.
+
+    Any other error gives `failed`. Later versions can add outcomes: ignore those you do not know.
+    """
 
     queued: bool
     """Whether the acquire waited in the queue. Otherwise `wait` was spent reaching the cluster."""

@@ -59,19 +59,19 @@ class FakeCluster:
         self._clients: weakref.WeakSet[Client | AsyncClient] = weakref.WeakSet()
 
     def client(
-        self, *, ttl: float = _TTL, on_acquire: Hook | None = None, background_release: bool = False
+        self, *, ttl: float = _TTL, on_report: Hook | None = None, background_release: bool = False
     ) -> Client:
         """Returns a new `lockd.Client` of this cluster. The arguments are as for that class."""
-        client = Client._with_dialer(self._dialer, ttl, on_acquire, background_release)
+        client = Client._with_dialer(self._dialer, ttl, on_report, background_release)
         self._clients.add(client)
         self._engines.add(client._engine)
         return client
 
     def async_client(
-        self, *, ttl: float = _TTL, on_acquire: Hook | None = None, background_release: bool = False
+        self, *, ttl: float = _TTL, on_report: Hook | None = None, background_release: bool = False
     ) -> AsyncClient:
         """Returns a new `lockd.asyncio.Client` of this cluster."""
-        client = AsyncClient._with_dialer(self._dialer, ttl, on_acquire, background_release)
+        client = AsyncClient._with_dialer(self._dialer, ttl, on_report, background_release)
         self._clients.add(client)
         self._engines.add(client._engine)
         return client

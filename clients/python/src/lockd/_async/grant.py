@@ -59,17 +59,17 @@ class Grant(BaseGrant):
         """
         return Wanted(self)
 
-    async def extend(self, ttl: float) -> None:
-        """Moves the end of `max_hold` to `ttl` seconds from now, but never earlier.
+    async def extend(self, max_hold: float) -> None:
+        """Moves the end of the max hold to `max_hold` seconds from now, but never earlier.
 
-        A grant without `max_hold` needs no extension, because the client renews it.
+        A grant without a max hold needs no extension, because the client renews it.
 
         Raises:
             LockLost: The grant was lost.
             NotHeld: The grant was released.
             Unavailable: No node responded. It is unknown whether the cluster has extended it.
         """
-        await run_async(self._extend(ttl))
+        await run_async(self._extend(max_hold))
 
     async def store(self, value: str | bytes, *, name: str | None = None) -> None:
         """Replaces the lock's value, which outlives the grant: see `Lock.load`.

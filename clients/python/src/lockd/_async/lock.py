@@ -66,11 +66,11 @@ class Lock(BaseLock[Grant]):
         """
         return run_async(self._release())
 
-    def extend(self, ttl: float) -> Coroutine[Any, Any, bool]:
-        """Moves the end of the caller's `max_hold` to `ttl` seconds from now, but never earlier.
+    def extend(self, max_hold: float) -> Coroutine[Any, Any, bool]:
+        """Moves the end of the caller's max hold to `max_hold` seconds from now, but never earlier.
 
         Returns True if the caller still holds the lock, and False if it was lost and a later holder
-        now excludes the caller. A lock without `max_hold` needs no extension.
+        now excludes the caller. A lock without a max hold needs no extension.
 
         Raises:
             NotHeld: The caller has no grant.
@@ -78,7 +78,7 @@ class Lock(BaseLock[Grant]):
             LockLost: The grant was lost, but no other holder is known.
             Unavailable: No node responded. It is unknown whether the cluster has extended it.
         """
-        return run_async(self._extend(self.grant, ttl))
+        return run_async(self._extend(self.grant, max_hold))
 
     async def is_locked(self) -> bool:
         """Asks the cluster whether any client, including this one, holds or blocks the lock.

@@ -16,14 +16,14 @@ from .._protocol.lease import safety_margin
 from .._protocol.process import ProcessEngine
 from .._protocol.session import SessionOptions
 from .._protocol.spec import YEAR, Part, Spec, Terms, check_text, to_milliseconds
-from .._records import AcquireEvent
+from .._records import Report
 from ..errors import Invalid
 from .calls import refuse_pickling
 from .functions import Functions
 from .lock import BaseLock
 
 Self = TypeVar("Self", bound="BaseClient")
-Hook = Callable[[AcquireEvent], object]
+Hook = Callable[[Report], object]
 
 _TTL_MIN = 0.5
 _TTL_MAX = 86400
@@ -45,7 +45,7 @@ class BaseClient:
         key: FileName | None = None,
         token_file: FileName | None = None,
         config: FileName | None = None,
-        on_acquire: Hook | None = None,
+        on_report: Hook | None = None,
         background_release: bool = False,
     ) -> None:
         """Creates a client, which connects on first use.
@@ -64,7 +64,7 @@ class BaseClient:
             key: The PEM file with the certificate's key.
             token_file: The file with the client's token. It needs TLS, except on loopback.
             config: The configuration file, or its directory.
-            on_acquire: A function that each acquire's caller runs just before it returns or
+            on_report: A function that each acquire's caller runs just before it returns or
                 raises. Its exceptions are logged, and do not affect the acquire.
             background_release: Whether releasing a valid grant returns without waiting for the
                 cluster. A forced release that the client has not yet learned of is then logged
@@ -78,7 +78,7 @@ class BaseClient:
         """
         files = {"ca": ca, "cert": cert, "key": key, "token-file": token_file}
         dialer = NetworkDialer(resolve(endpoints, files, config))
-        self._configure(dialer, ttl, timeout, label, cluster, on_acquire, background_release)
+        self._configure(dialer, ttl, timeout, label, cluster, on_report, background_release)
 
     def __repr__(self) -> str:
         return f"<Client {','.join(self._engine.options.dialer.endpoints)}>"
@@ -91,12 +91,12 @@ class BaseClient:
         cls: type[Self],
         dialer: Dialer,
         ttl: float,
-        on_acquire: Hook | None,
+        on_report: Hook | None,
         background_release: bool,
     ) -> Self:
         """Creates a client that reads no configuration."""
         client = cls.__new__(cls)
-        client._configure(dialer, ttl, YEAR, None, None, on_acquire, background_release)
+        client._configure(dialer, ttl, YEAR, None, None, on_report, background_release)
         return client
 
     def _configure(
@@ -106,7 +106,7 @@ class BaseClient:
         timeout: float,
         label: str | None,
         cluster: str | None,
-        on_acquire: Hook | None,
+        on_report: Hook | None,
         background_release: bool,
     ) -> None:
         if not _TTL_MIN <= ttl <= _TTL_MAX:
@@ -119,7 +119,7 @@ class BaseClient:
         options = EngineOptions(dialer, session, float(timeout), bool(background_release))
         self._process_engine = ProcessEngine(options, str(cluster or ""))
         self._ttl = ttl
-        self._on_acquire = on_acquire
+        self._on_report = on_report
         self._functions = Functions()
 
     @property

@@ -62,8 +62,8 @@ class BaseGrant:
     def _loss(self, reason: Error) -> LockLost:
         return LockLost(f"{self._spec.name!r} is no longer held: {reason}")
 
-    def _extend(self, ttl: float) -> Steps[None]:
-        request = Extend(self._hold, to_milliseconds("ttl", ttl))
+    def _extend(self, max_hold: float) -> Steps[None]:
+        request = Extend(self._hold, to_milliseconds("max_hold", max_hold))
         yield from self._call(request)
         self.check()
 

@@ -14,7 +14,7 @@ from .._protocol.lease import Hold
 from .._protocol.messages import LockView
 from .._protocol.requests import Acquire, Inspect
 from .._protocol.spec import YEAR, Part, Spec
-from .._records import AcquireEvent, Outcome, Stored
+from .._records import Outcome, Report, Stored
 from .._waiting import Steps, run, run_async
 from ..errors import Ambiguous, Error, Invalid, LockLost, NotAcquired, NotHeld, Unavailable
 from .block import Blocks
@@ -188,14 +188,14 @@ class BaseLock(Generic[G]):
             raise
 
     def _report(self, claim: Claim[G], outcome: Outcome) -> None:
-        hook = self._client._on_acquire
+        hook = self._client._on_report
         if hook is None:
             return
         names = tuple(part.name for part in self._spec.parts)
         try:
-            hook(AcquireEvent(names, now() - claim.start, outcome, claim.request.queued))
+            hook(Report(names, now() - claim.start, outcome, claim.request.queued))
         except Exception:
-            logger.exception("the on_acquire hook failed")
+            logger.exception("the on_report hook failed")
 
     def _acquire(self, timeout: float | None, blocking: bool) -> Steps[bool]:
         # The caller is identified now, because another task might run the steps.
@@ -261,9 +261,9 @@ class BaseLock(Generic[G]):
         self._blocks.end(claim)  # first, because the next holder might end its block at once
         return _await_release(grant._release(), error_type)
 
-    def _extend(self, grant: G, ttl: float) -> Steps[bool]:
+    def _extend(self, grant: G, max_hold: float) -> Steps[bool]:
         try:
-            yield from grant._extend(ttl)
+            yield from grant._extend(max_hold)
         except LockLost:
             if (yield from self._is_taken_over(grant)):
                 return False

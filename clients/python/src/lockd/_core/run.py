@@ -20,7 +20,7 @@ from .._protocol.engine import Engine
 from .._protocol.lease import Hold
 from .._protocol.messages import End, Message, Tick
 from .._protocol.process import spare_engine
-from .._protocol.requests import Release, Report
+from .._protocol.requests import Release, RunReport
 from .._protocol.spec import JobTerms, Spec
 from .._waiting import Steps
 from ..errors import BadTick, LockLost, NotAcquired, NotHeld, Unavailable
@@ -199,7 +199,7 @@ class Attempt:
             return
         hold = claim.grant._hold
         was_valid = hold.remaining() > 0
-        report = Report(self._job.name, hold, self._end)
+        report = RunReport(self._job.name, hold, self._end)
         release = Release(hold, report)
         claim.engine.submit(release)
         if was_valid:
@@ -233,7 +233,7 @@ class Attempt:
         """Reports in a session of its own. If the closed one has reported too, that is harmless."""
         yield from wait_for(closed, closed.stopped, closed.options.timeout)
         engine = spare_engine(closed)
-        report = Report(self._job.name, hold, self._end)
+        report = RunReport(self._job.name, hold, self._end)
         try:
             try:
                 engine.submit(report)
@@ -243,7 +243,7 @@ class Attempt:
         finally:
             engine.close(engine.options.timeout)
 
-    def _confirm(self, engine: Engine, report: Report) -> Steps[None]:
+    def _confirm(self, engine: Engine, report: RunReport) -> Steps[None]:
         yield from wait_for(engine, report, engine.options.timeout)
         if report.response.get("status") in ("ok", "not_held"):  # the latter: reported before
             return
@@ -277,7 +277,7 @@ def _stop_all() -> None:
     for grant in _running.copy():
         job = grant._spec.job
         if job is not None and any(part.mode == "exclusive" for part in grant._spec.parts):
-            grant._engine.submit(Report(job.name, grant._hold, End(result="stopped")))
+            grant._engine.submit(RunReport(job.name, grant._hold, End(result="stopped")))
 
 
 def _end_of(error: BaseException, grant: BaseGrant) -> End:

@@ -115,7 +115,7 @@ class HoldRequest(Request):
             self.fail(loss)
 
 
-class Report(Request):
+class RunReport(Request):
     """The end of a run. It is sent, in any session, only if no `Release` has delivered it."""
 
     __slots__ = ("_run", "end")
@@ -146,7 +146,7 @@ class Release(HoldRequest):
     __slots__ = ("is_background", "report", "void")
     op = "release"
 
-    def __init__(self, hold: Hold, report: Report | None = None) -> None:
+    def __init__(self, hold: Hold, report: RunReport | None = None) -> None:
         super().__init__(hold)
         self.report = report
         self.is_background = False  # its caller does not wait for it
@@ -231,4 +231,4 @@ class Close(Request):
 
 
 def has_result(request: Request) -> bool:
-    return isinstance(request, Report) or (isinstance(request, Release) and bool(request.report))
+    return isinstance(request, RunReport) or (isinstance(request, Release) and bool(request.report))

@@ -38,8 +38,8 @@ from .requests import (
     HoldRequest,
     Release,
     Renew,
-    Report,
     Request,
+    RunReport,
     Store,
     Watch,
     has_result,
@@ -119,7 +119,7 @@ class Session:
     def submit(self, request: Request) -> None:
         if isinstance(request, HoldRequest):
             self._submit_for_hold(request)
-        elif self.closing is None or (isinstance(request, Report) and not self.closing.id):
+        elif self.closing is None or (isinstance(request, RunReport) and not self.closing.id):
             self.window.backlog.append(request)
         else:
             request.fail(Unavailable("the client was closed"))

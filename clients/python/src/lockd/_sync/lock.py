@@ -61,11 +61,11 @@ class Lock(BaseLock[Grant]):
         """
         run(self._release())
 
-    def extend(self, ttl: float) -> bool:
-        """Moves the end of the caller's `max_hold` to `ttl` seconds from now, but never earlier.
+    def extend(self, max_hold: float) -> bool:
+        """Moves the end of the caller's max hold to `max_hold` seconds from now, but never earlier.
 
         Returns True if the caller still holds the lock, and False if it was lost and a later holder
-        now excludes the caller. A lock without `max_hold` needs no extension.
+        now excludes the caller. A lock without a max hold needs no extension.
 
         Raises:
             NotHeld: The caller has no grant.
@@ -73,7 +73,7 @@ class Lock(BaseLock[Grant]):
             LockLost: The grant was lost, but no other holder is known.
             Unavailable: No node responded. It is unknown whether the cluster has extended it.
         """
-        return run(self._extend(self.grant, ttl))
+        return run(self._extend(self.grant, max_hold))
 
     def is_locked(self) -> bool:
         """Asks the cluster whether any client, including this one, holds or blocks the lock.
