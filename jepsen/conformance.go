@@ -22,13 +22,13 @@ const NotApplicable Verdict = "not applicable"
 // Conformance tests whether a lockd client follows docs/reference/client-protocol.md. Each case
 // starts the client behind proxies that inject faults, while a rival competes for its locks.
 type Conformance struct {
-	Command   []string        // a program that drives the client through JSON lines
-	Env       []string        // added to its environment
-	Cluster   backend.Backend // the rival's connection
-	Endpoints []string        // the cluster's addresses; the proxies cannot use TLS
-	TokenFile string          // has a token that may revoke locks, if the cluster has a policy
-	Prefix    string          // of every lock name
-	Fake      bool            // test the client library's in-memory fake, without Cluster and Endpoints
+	Command       []string        // a program that drives the client through JSON lines
+	Env           []string        // added to its environment
+	Cluster       backend.Backend // the rival's connection
+	Endpoints     []string        // the cluster's addresses; the proxies cannot use TLS
+	AuthTokenFile string          // has an auth token that may revoke locks, if the cluster has a policy
+	Prefix        string          // of every lock name
+	Fake          bool            // test the client library's in-memory fake, without Cluster and Endpoints
 
 	Only *regexp.Regexp // selects cases by name; nil selects all
 	Seed uint64         // for the case "random"
@@ -74,7 +74,7 @@ func (c *Conformance) Run(ctx context.Context, progress func(Case)) (Conformance
 		Prefix: c.Prefix, Fake: c.Fake, Only: c.Only, Seed: c.Seed, Time: c.Time,
 	}
 	if !c.Fake {
-		nodes, err := operator.Open(c.Endpoints, remote.Options{TokenFile: c.TokenFile})
+		nodes, err := operator.Open(c.Endpoints, remote.Options{AuthTokenFile: c.AuthTokenFile})
 		if err != nil {
 			return ConformanceResult{}, err
 		}

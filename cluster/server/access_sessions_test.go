@@ -129,19 +129,19 @@ func TestForbiddenAcquire(t *testing.T) {
 	}
 }
 
-// backend returns a client that authenticates with a token.
+// backend returns a client that authenticates with an auth token.
 func (s *policyServer) backend(t *testing.T, token string) *remote.Backend {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(file, []byte(token+"\n"), 0o600))
-	b, err := remote.Open([]string{s.address()}, remote.Options{TokenFile: file})
+	b, err := remote.Open([]string{s.address()}, remote.Options{AuthTokenFile: file})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = b.Close() })
 	return b
 }
 
-// post sends JSON with a token and a session secret. It retries if the node rejects the request as
-// too old, which happens briefly after a pause.
+// post sends JSON with an auth token and a session secret. It retries if the node rejects the
+// request as too old, which happens briefly after a pause.
 func (s *policyServer) post(t *testing.T, token, path, secret, body string, want int) (response map[string]any) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+s.address()+path, strings.NewReader(body))

@@ -34,8 +34,8 @@ import (
 	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
-// A rightsClient is an identity in TestRights. Its token is its name, and its rights apply to names
-// under mine/.
+// A rightsClient is an identity in TestRights. Its auth token is its name, and its rights apply to
+// names under mine/.
 type rightsClient struct {
 	name   string
 	rights access.Rights
@@ -53,7 +53,7 @@ func rightsClients() []rightsClient {
 		{name: "release", rights: access.Release | access.Read},
 		{name: "admin", rights: adminRights},
 		{name: "backup", rights: access.Backup},
-		{}, // without a token
+		{}, // without an auth token
 	}
 }
 
@@ -116,8 +116,8 @@ func startWithRights(t *testing.T) *policyServer {
 		} else if c.rights&adminRights != 0 {
 			prefix = `""`
 		}
-		policy += fmt.Sprintf("  - name: %s\n    tokens: [%s]\n    rules: [{prefix: %s, rights: [%s]}]\n",
-			c.name, access.HashToken(c.name), prefix, rights)
+		policy += fmt.Sprintf("  - name: %s\n    auth-tokens: [%s]\n    rules: [{prefix: %s, rights: [%s]}]\n",
+			c.name, access.HashAuthToken(c.name), prefix, rights)
 	}
 	return startWithPolicy(t, policy, nil)
 }
@@ -135,7 +135,7 @@ func startWithPolicy(t *testing.T, policy string, audit io.Writer) *policyServer
 	return &policyServer{s, conn}
 }
 
-// with returns a gRPC context that carries a token.
+// with returns a gRPC context that carries an auth token.
 func with(t *testing.T, token string) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
@@ -405,11 +405,11 @@ func (s *policyServer) redis(t *testing.T, n *access.Need, token, name string) s
 	return ""
 }
 
-// login sends the token as an etcd password.
+// login sends the auth token as an etcd password.
 func (s *policyServer) login(t *testing.T, _ *access.Need, token, _ string) string {
 	r, err := pb.NewAuthClient(s.conn).Authenticate(with(t, ""), &pb.AuthenticateRequest{Name: "any", Password: token})
 	if err == nil && r.Token != token {
-		t.Errorf("token %q", r.Token)
+		t.Errorf("auth token %q", r.Token)
 	}
 	return status.Convert(err).Message()
 }

@@ -20,8 +20,8 @@ func TestAuditLines(t *testing.T) {
 	for name, rights := range map[string]string{
 		"a": "acquire, release, admin", "b": "acquire, no-script", "c": "read",
 	} {
-		policy += fmt.Sprintf("  - {name: %s, tokens: [%s], rules: [{prefix: '', rights: [%s]}]}\n",
-			name, access.HashToken(name), rights)
+		policy += fmt.Sprintf("  - {name: %s, auth-tokens: [%s], rules: [{prefix: '', rights: [%s]}]}\n",
+			name, access.HashAuthToken(name), rights)
 	}
 	var log strings.Builder
 	s := startWithPolicy(t, policy, &log)

@@ -21,7 +21,7 @@ import (
 	"github.com/lockd-io/lockd/transport/serving/host"
 )
 
-// browse sends a browser's request to the server's handler, with readerPolicy's token.
+// browse sends a browser's request to the server's handler, with readerPolicy's auth token.
 func browse(s *Server, url string) *httptest.ResponseRecorder {
 	w, r := httptest.NewRecorder(), httptest.NewRequest("GET", url, nil)
 	r.Header.Set("User-Agent", "Mozilla/5.0")

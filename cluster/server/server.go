@@ -72,8 +72,8 @@ func (s *Server) Addr() net.Addr { return s.port.Addr() }
 //	mux.Handle("/debug/lockd/", http.StripPrefix("/debug/lockd", s.Handler()))
 //
 // A request has the rights that it would have at the node's port without a client certificate. So
-// if the node has TLS, reading its state takes a policy that grants the right to a token or to
-// every client, or [Config.PublicHandler].
+// if the node has TLS, reading its state takes a policy that grants the right to an auth token or
+// to every client, or [Config.PublicHandler].
 func (s *Server) Handler() http.Handler { return s.handler }
 
 func (s *Server) openAuthorizer(c *Config) (err error) {

@@ -63,10 +63,11 @@ func writePolicy(t *testing.T, policy string) (path string) {
 	return path
 }
 
-// readerPolicy lets the token "reader" read everything.
+// readerPolicy lets the auth token "reader" read everything.
 func readerPolicy(t *testing.T) (path string) {
 	return writePolicy(t,
-		"identities: [{name: r, tokens: ["+access.HashToken("reader")+"], rules: [{prefix: '', rights: [read]}]}]\n")
+		"identities: [{name: r, auth-tokens: ["+access.HashAuthToken("reader")+
+			"], rules: [{prefix: '', rights: [read]}]}]\n")
 }
 
 func credentials(t *testing.T) *certs.Credentials {

@@ -133,7 +133,7 @@ func (f *jepsenFlags) openGiven(ctx context.Context, s *jepsen.Conformance) (fun
 		return nil, cli.Usagef("--client needs a cluster, and %s is not one", &f.Service)
 	}
 	s.Cluster = b
-	s.TokenFile = f.TokenFile()
+	s.AuthTokenFile = f.AuthTokenFile()
 	s.Endpoints = f.Endpoints()
 	s.Env = f.Inherit(nil)
 	return func() { b.Close() }, nil
@@ -198,7 +198,7 @@ func findLockd() (string, error) {
 // withoutHostSettings returns the variables that hide this host's client configuration.
 func withoutHostSettings() []string {
 	return []string{
-		"LOCKD_CONFIG=" + os.DevNull, "LOCKD_CA=", "LOCKD_CERT=", "LOCKD_KEY=", "LOCKD_TOKEN_FILE=",
+		"LOCKD_CONFIG=" + os.DevNull, "LOCKD_CA=", "LOCKD_CERT=", "LOCKD_KEY=", "LOCKD_AUTH_TOKEN_FILE=",
 		"LOCKD_FLEET_NAME=", "LOCKD_FLEET_KEY=", "LOCKD_FLEET_KEY_FILE=",
 		"LOCKD_FLEET_OTHER_KEY=", "LOCKD_FLEET_OTHER_KEY_FILE=",
 	}

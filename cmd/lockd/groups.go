@@ -18,7 +18,7 @@ func groupCommands(root *cobra.Command) {
 		{"operate", "Operate a cluster:", []string{
 			"doctor", "fleet", "members", "revoke", "sessions", "snapshot", "status", "upgrade",
 		}},
-		{"secure", "Create credentials:", []string{"cert", "token"}},
+		{"secure", "Create credentials:", []string{"cert", "auth-token"}},
 		{"test", "Measure a cluster:", []string{"bench"}},
 		{"other", "Other commands:", []string{"manual", "version"}},
 	}

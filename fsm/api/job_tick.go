@@ -65,7 +65,7 @@ func (v Verdict) String() string {
 	return [...]string{
 		TickDue: "due", TickDone: "done", TickClaimed: "claimed", TickSkipped: "skipped", TickPredates: "predates",
 		TickClosed: "closed", TickExhausted: "exhausted", TickForgotten: "forgotten", TickOtherWork: "other_work",
-		TickSkewed: "skewed", TickFuture: "future", TickBadExpression: "bad_expression", TickBadZone: "bad_zone",
+		TickSkewed: "skewed", TickFuture: "future", TickBadExpression: "bad_expression", TickBadZone: "bad_tz",
 	}[v]
 }
 

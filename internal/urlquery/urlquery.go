@@ -25,7 +25,7 @@ func Check(u *url.URL) error {
 		switch {
 		case len(query[key]) > 1:
 			return fmt.Errorf("the parameter %s is repeated: give it once", key)
-		case query.Get(key) == "" && slices.Contains([]string{"ca", "cert", "key", "token-file"}, key):
+		case query.Get(key) == "" && slices.Contains([]string{"ca", "cert", "key", "auth-token-file"}, key):
 			return fmt.Errorf("the parameter %s is empty: check for an unset variable", key)
 		}
 	}

@@ -54,9 +54,9 @@ func togetherNames() []string { return []string{"a", "p/b", "p/q/c"} }
 
 // Files in the trial's directory.
 const (
-	intruderToken = "intruder.token"
-	guestToken    = "guest.token"
-	policyFile    = "policy.yaml" // the active policy; .with and .without are variants for the guest
+	intruderAuthToken = "intruder.token"
+	guestAuthToken    = "guest.token"
+	policyFile        = "policy.yaml" // the active policy; .with and .without are variants for the guest
 )
 
 const (
@@ -78,8 +78,8 @@ func prepareTogether(t *testing.T, r *testbed.Rig, dir string) error {
 		return err
 	}
 	hashes := make(map[string]string)
-	for _, token := range []string{intruderToken, guestToken} {
-		out, err := r.Lockd(context.Background(), "token", filepath.Join(dir, token)).Output()
+	for _, token := range []string{intruderAuthToken, guestAuthToken} {
+		out, err := r.Lockd(context.Background(), "auth-token", filepath.Join(dir, token)).Output()
 		if err != nil {
 			return err
 		}
@@ -89,14 +89,14 @@ func prepareTogether(t *testing.T, r *testbed.Rig, dir string) error {
 	text := fmt.Sprintf(`identities:
   - {name: clients, certificates: [clients], rules: [{prefix: "", rights: [acquire, release, admin]}]}
   - name: intruder
-    tokens: [%s]
+    auth-tokens: [%s]
     rules:
       - {prefix: other, rights: [acquire]}
-`, hashes[intruderToken])
+`, hashes[intruderAuthToken])
 	for _, name := range togetherNames() {
 		text += fmt.Sprintf("      - {prefix: %s/6, rights: [acquire]}\n      - {prefix: %[1]s/7, rights: [acquire]}\n", name)
 	}
-	text += "  - name: guest\n    tokens: [" + hashes[guestToken] + "]\n    rules: "
+	text += "  - name: guest\n    auth-tokens: [" + hashes[guestAuthToken] + "]\n    rules: "
 	policy := filepath.Join(dir, policyFile)
 	for end, rules := range map[string]string{"": "[]", ".without": "[]", ".with": `[{prefix: "", rights: [acquire]}]`} {
 		if err := os.WriteFile(policy+end, []byte(text+rules+"\n"), 0o600); err != nil {
@@ -122,7 +122,7 @@ func prepareTogether(t *testing.T, r *testbed.Rig, dir string) error {
 func (run *trial) startTogether() func(context.Context) clientResult {
 	t := run.t
 	args := []string{
-		"-intruder", filepath.Join(run.dir, intruderToken), "-guest", filepath.Join(run.dir, guestToken),
+		"-intruder", filepath.Join(run.dir, intruderAuthToken), "-guest", filepath.Join(run.dir, guestAuthToken),
 		"-policy", filepath.Join(run.dir, policyFile), "-guarded", guardedName, "-redis",
 		run.rig.ClientsHost() + ":" + redisPort,
 	}

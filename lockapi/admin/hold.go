@@ -8,12 +8,12 @@ import (
 
 // A Person holds locks manually, without a process.
 type Person struct {
-	// As is the name that the person gives. It defaults to the identity in the cluster's policy or,
-	// without one, to User.
-	As   string
+	// Who is the name that the person gives. It defaults to the identity in the cluster's policy
+	// or, without one, to User.
+	Who  string
 	User string // USER@HOST
 	// Key is the hold's credential: a unique string, such as rand.Text(). Changing or freeing the
-	// hold, and acquiring under it, need the same key. As and User only describe the holder.
+	// hold, and acquiring under it, need the same key. Who and User only describe the holder.
 	Key string
 }
 
@@ -26,9 +26,9 @@ type Hold struct {
 	// the person already holds the lock, and otherwise means 0.
 	Life api.Duration
 	Wait time.Duration // how long to wait for holders and earlier waiters; 0 does not wait
-	// Recursive makes the hold a prefix lock, which excludes all names that begin with Name. An
+	// Prefix makes the hold a prefix lock, which excludes all names that begin with Name. An
 	// existing hold stays what it is.
-	Recursive bool
+	Prefix bool
 	// Request is a random number that all attempts of one request share, so that they have one
 	// outcome. With 0, each call is a new request.
 	Request uint64

@@ -108,7 +108,7 @@ const (
 	TickSkewed        Verdict = "skewed"         // this host's clock is over two minutes from the node's
 	TickFuture        Verdict = "future"         // the last successful slot is in the node's future
 	TickBadExpression Verdict = "bad_expression" // the node cannot evaluate Spec.Schedule
-	TickBadZone       Verdict = "bad_zone"       // neither this host nor the node knows Spec.Zone
+	TickBadZone       Verdict = "bad_tz"         // neither this host nor the node knows Spec.Zone
 )
 
 // A Result is the state of a run, by its name in JSON.

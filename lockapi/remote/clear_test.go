@@ -12,10 +12,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
 )
 
-// A token is only sent unencrypted to this host: an eavesdropper on any network, even a private
-// one, could use it.
-func TestTokenInClear(t *testing.T) {
-	clear, secured := Options{TokenFile: "token"}, Options{TokenFile: "token", TLS: certs.Files{CA: "ca"}}
+// An auth token is only sent unencrypted to this host: an eavesdropper on any network, even a
+// private one, could use it.
+func TestAuthTokenInClear(t *testing.T) {
+	clear, secured := Options{AuthTokenFile: "token"}, Options{AuthTokenFile: "token", TLS: certs.Files{CA: "ca"}}
 	for address, may := range map[string]bool{
 		"127.0.0.1": true, "::1": true, "10.0.0.1": false, "192.168.0.1": false, "169.254.0.1": false, "fd00::1": false,
 		"203.0.113.1": false,
@@ -36,12 +36,13 @@ type distantConn struct{ net.Conn }
 func (distantConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)} }
 
 // Where a host name leads is known only after dialing it.
-func TestTokenIsNotSentToDistantName(t *testing.T) {
-	o := Options{TokenFile: filepath.Join(t.TempDir(), "token"), Dial: func(context.Context, string) (net.Conn, error) {
+func TestAuthTokenIsNotSentToDistantName(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "token")
+	o := Options{AuthTokenFile: file, Dial: func(context.Context, string) (net.Conn, error) {
 		near, far := net.Pipe()
 		return distantConn{near}, far.Close()
 	}}
-	replaceFile(t, o.TokenFile, "secret")
+	replaceFile(t, o.AuthTokenFile, "secret")
 	_, err := (&Backend{options: o}).statusAt(t.Context(), "a:1", "a:1")
 	assert.ErrorIs(t, err, dial.ErrClear)
 }

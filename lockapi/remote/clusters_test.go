@@ -262,7 +262,8 @@ func TestConflictEndsWithItsCause(t *testing.T) {
 
 func TestConfiguredClusterOutlastsRetries(t *testing.T) {
 	scripted(t, func(t *testing.T, _ *script, first *Backend) {
-		b, err := Open([]string{"a:1"}, Options{Cluster: "c2", Dial: first.options.Dial, TokenFile: first.options.TokenFile})
+		b, err := Open([]string{"a:1"},
+			Options{Cluster: "c2", Dial: first.options.Dial, AuthTokenFile: first.options.AuthTokenFile})
 		require.NoError(t, err)
 		defer b.Close()
 		pass(time.Second)

@@ -24,7 +24,7 @@ func openConfigured(ctx context.Context) (backend.Backend, error) {
 		return nil, fmt.Errorf("%w: %w", backend.ErrInvalid, err)
 	}
 	b, err := Open(c.Endpoints, Options{
-		TLS: certs.Files{CA: c.CA, Cert: c.Cert, Key: c.Key}, Credentials: fleet, TokenFile: c.TokenFile,
+		TLS: certs.Files{CA: c.CA, Cert: c.Cert, Key: c.Key}, Credentials: fleet, AuthTokenFile: c.AuthTokenFile,
 		source: c.Source(),
 	})
 	if err != nil {

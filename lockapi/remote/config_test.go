@@ -23,7 +23,8 @@ func TestConfiguredCredentialsAreUsed(t *testing.T) {
 	token := filepath.Join(t.TempDir(), "token")
 	replaceFile(t, token, "secret")
 	for name, value := range map[string]string{
-		"ENDPOINTS": "127.0.0.1:1", "BACKEND": "", "CA": files.CA, "CERT": files.Cert, "KEY": files.Key, "TOKEN_FILE": token,
+		"ENDPOINTS": "127.0.0.1:1", "BACKEND": "", "CA": files.CA, "CERT": files.Cert, "KEY": files.Key,
+		"AUTH_TOKEN_FILE": token,
 	} {
 		t.Setenv("LOCKD_"+name, value)
 	}
@@ -32,7 +33,7 @@ func TestConfiguredCredentialsAreUsed(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, b.Close())
 		o := b.(*Backend).options
-		return []any{o.TLS, o.TokenFile, o.Spread}
+		return []any{o.TLS, o.AuthTokenFile, o.Spread}
 	}
 	assert.Equal(t, []any{files, token, false}, options())
 	t.Setenv("LOCKD_ENDPOINTS", "")

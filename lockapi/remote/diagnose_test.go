@@ -114,7 +114,7 @@ func TestOutageDuringSession(t *testing.T) {
 func TestOpenConfigured(t *testing.T) {
 	w := newWorld(t, 1)
 	file := filepath.Join(t.TempDir(), "client.json")
-	for _, name := range []string{"ENDPOINTS", "BACKEND", "CA", "CERT", "KEY", "TOKEN_FILE"} {
+	for _, name := range []string{"ENDPOINTS", "BACKEND", "CA", "CERT", "KEY", "AUTH_TOKEN_FILE"} {
 		t.Setenv("LOCKD_"+name, "")
 	}
 	t.Setenv("LOCKD_CONFIG", file)

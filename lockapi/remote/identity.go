@@ -13,25 +13,25 @@ import (
 // An identity is the credentials that the client presents on a connection. The node uses them for
 // as long as the connection lasts.
 type identity struct {
-	token       bearer           // "" if there is none
+	authToken   bearer           // "" if there is none
 	certificate *tls.Certificate // nil if there is none
 }
 
 // identity returns the credentials to present on a new connection.
 func (o *Options) identity() (identity, error) {
-	token, err := o.readToken()
+	authToken, err := o.readAuthToken()
 	if err != nil || o.Credentials == nil {
-		return identity{token: token}, err
+		return identity{authToken: authToken}, err
 	}
-	return identity{token, o.Credentials.Certificate()}, nil
+	return identity{authToken, o.Credentials.Certificate()}, nil
 }
 
-// checkRotation marks l as outdated if a refusal on it is due to a rotated token or certificate:
-// the client has new credentials, and the node no longer accepts the ones presented on l. maintain
-// then creates a new link, on which the request is retried.
+// checkRotation marks l as outdated if a refusal on it is due to a rotated auth token or
+// certificate: the client has new credentials, and the node no longer accepts the ones presented on
+// l. maintain then creates a new link, on which the request is retried.
 //
-// The check only runs after a refusal, because a client that switched tokens immediately could get
-// ahead of the nodes' policies. It reads a file and calls the node, so mu must not be held.
+// The check only runs after a refusal, because a client that switched auth tokens immediately could
+// get ahead of the nodes' policies. It reads a file and calls the node, so mu must not be held.
 func (b *Backend) checkRotation(l *link) {
 	if l.outdated.Load() || l.kept.Load() || !b.isReplaced(l.identity) {
 		return
@@ -51,7 +51,7 @@ func (b *Backend) isReplaced(shown identity) bool {
 
 // probeIdentity asks whether the node still recognizes the credentials presented on l. It calls
 // Status, which any right permits regardless of lock names. A working link is more trustworthy than
-// the token file, which might be wrong.
+// the auth token file, which might be wrong.
 func (l *link) probeIdentity() error {
 	ctx, cancel := context.WithTimeout(l.ctx, helloTimeout)
 	defer cancel()

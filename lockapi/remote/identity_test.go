@@ -32,7 +32,7 @@ type policyFile struct {
 	only       string // the prefix of the names that the identity may use
 }
 
-// setPolicy restarts all nodes with a policy that assigns these tokens to one identity.
+// setPolicy restarts all nodes with a policy that assigns these auth tokens to one identity.
 func (w *world) setPolicy(tokens ...string) *policyFile {
 	w.t.Helper()
 	p := &policyFile{t: w.t, path: filepath.Join(w.t.TempDir(), "policy.yaml")}
@@ -53,15 +53,15 @@ func (p *policyFile) write(tokens []string) {
 	p.t.Helper()
 	hashes := make([]string, len(tokens))
 	for i, token := range tokens {
-		hashes[i] = access.HashToken(token)
+		hashes[i] = access.HashAuthToken(token)
 	}
-	text := fmt.Sprintf("identities:\n  - name: app\n    tokens: [%s]\n    rules: [{prefix: %q, "+
+	text := fmt.Sprintf("identities:\n  - name: app\n    auth-tokens: [%s]\n    rules: [{prefix: %q, "+
 		"rights: [acquire, read]}]\n", strings.Join(hashes, ", "), p.only)
 	replaceFile(p.t, p.path, text)
 }
 
-// change gives the identity these tokens, and returns when the nodes know one and no longer know
-// the other.
+// change gives the identity these auth tokens, and returns when the nodes know one and no longer
+// know the other.
 func (p *policyFile) change(known, unknown string, tokens ...string) {
 	p.t.Helper()
 	p.write(tokens)
@@ -78,15 +78,15 @@ func replaceFile(t *testing.T, path, text string) {
 	require.NoError(t, os.Rename(path+".new", path))
 }
 
-// An operator rotates a connected client's token in the documented order. The client sees no
+// An operator rotates a connected client's auth token in the documented order. The client sees no
 // denial, whichever request it sends first, and keeps its session.
-func TestTokenIsReplaced(t *testing.T) {
+func TestAuthTokenIsReplaced(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
 	policy := w.setPolicy("t0")
 	file := filepath.Join(t.TempDir(), "token")
 	replaceFile(t, file, "t0\n")
-	b := w.open(Options{TokenFile: file}, 0, 1)
+	b := w.open(Options{AuthTokenFile: file}, 0, 1)
 	u, idle := w.user(b, 1), w.user(b, 2)
 	events := u.attach()
 	renewals := api.Seq(0)
@@ -112,7 +112,7 @@ func TestTokenIsReplaced(t *testing.T) {
 	} {
 		old, next := fmt.Sprint("t", i), fmt.Sprint("t", i+1)
 		replaceFile(t, file, next+"\n")
-		renew() // the nodes do not know the new token yet
+		renew() // the nodes do not know the new auth token yet
 		policy.change(next, "unused", old, next)
 		renew()
 		policy.change(next, old, next)
@@ -120,15 +120,15 @@ func TestTokenIsReplaced(t *testing.T) {
 		renew()
 	}
 
-	// A denial that is not caused by an old token is returned to the caller.
+	// A denial that is not caused by an old auth token is returned to the caller.
 	policy.change("other", "t3", "other")
 	for _, text := range []string{"t3\n", "two words\n"} {
 		replaceFile(t, file, text)
 		if _, err := b.Do(t.Context(), u.acquire("y")); !is(err, lockapi.ErrForbidden) || is(err, lockapi.ErrUnknown) {
-			t.Errorf("with a token that the nodes do not know: %v", err)
+			t.Errorf("with an auth token that the nodes do not know: %v", err)
 		}
 		if _, err := b.Inspect(t.Context(), backend.Query{Name: "y"}); !is(err, lockapi.ErrForbidden) {
-			t.Errorf("with a token that the nodes do not know: %v", err)
+			t.Errorf("with an auth token that the nodes do not know: %v", err)
 		}
 	}
 	select {
@@ -138,15 +138,15 @@ func TestTokenIsReplaced(t *testing.T) {
 	}
 }
 
-// A client is denied a name, and its token file contains a token that the nodes do not know. It
+// A client is denied a name, and its file contains an auth token that the nodes do not know. It
 // keeps the link on which they recognize it.
-func TestWrongTokenInFile(t *testing.T) {
+func TestWrongAuthTokenInFile(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
 	policy := w.setPolicy("t")
 	file := filepath.Join(t.TempDir(), "token")
 	replaceFile(t, file, "t")
-	b := w.open(Options{TokenFile: file}, 0, 1)
+	b := w.open(Options{AuthTokenFile: file}, 0, 1)
 	u := w.user(b, 1)
 	policy.only = "mine/"
 	policy.change("new", "unused", "t", "new")
@@ -164,16 +164,16 @@ func TestWrongTokenInFile(t *testing.T) {
 	}
 }
 
-// The nodes no longer accept a client's old token, and it cannot connect with the new one. It gets
-// refusals until it can.
-func TestNoLinkWithNewToken(t *testing.T) {
+// The nodes no longer accept a client's old auth token, and it cannot connect with the new one. It
+// gets refusals until it can.
+func TestNoLinkWithNewAuthToken(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
 	policy := w.setPolicy("old")
 	file := filepath.Join(t.TempDir(), "token")
 	replaceFile(t, file, "old")
 	var refuse atomic.Bool
-	b := w.open(Options{TokenFile: file, Dial: func(ctx context.Context, address string) (net.Conn, error) {
+	b := w.open(Options{AuthTokenFile: file, Dial: func(ctx context.Context, address string) (net.Conn, error) {
 		if refuse.Load() {
 			return nil, errors.New("no new connections")
 		}
@@ -194,7 +194,7 @@ func TestNoLinkWithNewToken(t *testing.T) {
 		}
 	}
 	refuse.Store(false)
-	until(t, "the new token is used", func() bool {
+	until(t, "the new auth token is used", func() bool {
 		_, err := b.Inspect(t.Context(), backend.Query{Name: "x"})
 		return err == nil
 	})

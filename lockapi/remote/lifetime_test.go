@@ -53,11 +53,11 @@ func TestConnectionOutlivesItsLimits(t *testing.T) {
 }
 
 func TestEveryURLOptionReachesItsField(t *testing.T) {
-	u, err := url.Parse("lockd://a:1?cluster=id&ca=ca&cert=cert&key=key&token-file=token")
+	u, err := url.Parse("lockd://a:1?cluster=id&ca=ca&cert=cert&key=key&auth-token-file=token")
 	require.NoError(t, err)
 	_, o, err := ParseURL(u)
 	require.NoError(t, err)
-	got := []string{o.Cluster, o.TLS.CA, o.TLS.Cert, o.TLS.Key, o.TokenFile}
+	got := []string{o.Cluster, o.TLS.CA, o.TLS.Cert, o.TLS.Key, o.AuthTokenFile}
 	if want := []string{"id", "ca", "cert", "key", "token"}; !slices.Equal(got, want) {
 		t.Errorf("options %q, want %q", got, want)
 	}

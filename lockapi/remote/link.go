@@ -58,7 +58,8 @@ func (b *Backend) openLink(ctx context.Context, endpoint, address string) (*link
 	if err != nil {
 		return nil, err
 	}
-	conn, failed, err := b.newConn(endpoint, address, identity.token, grpc.WithPerRPCCredentials(clusterHeader{b.book}))
+	conn, failed, err := b.newConn(endpoint, address, identity.authToken,
+		grpc.WithPerRPCCredentials(clusterHeader{b.book}))
 	if err != nil {
 		return nil, err
 	}
@@ -85,11 +86,11 @@ func (b *Backend) openLink(ctx context.Context, endpoint, address string) (*link
 // newConn returns a connection to one of the endpoint's addresses, which is dialed on first use.
 // failed receives the last dial or TLS error, which gRPC would flatten to a string.
 func (b *Backend) newConn(
-	endpoint, address string, token bearer, known ...grpc.DialOption,
+	endpoint, address string, authToken bearer, known ...grpc.DialOption,
 ) (conn *grpc.ClientConn, failed *atomic.Pointer[error], err error) {
 	failed = new(atomic.Pointer[error])
-	if token != "" {
-		known = append(known, grpc.WithPerRPCCredentials(token))
+	if authToken != "" {
+		known = append(known, grpc.WithPerRPCCredentials(authToken))
 	}
 	conn, err = grpc.NewClient("passthrough:///"+address, append(known,
 		grpc.WithTransportCredentials(b.security(endpoint, failed)),

@@ -24,8 +24,8 @@ var (
 //   - a command is stuck: a caller has called Do for it again, and either later commands have got
 //     responses or nothing has arrived at all;
 //   - the node is shutting down;
-//   - the cluster's policy no longer recognizes the link's token or certificate, and the client has
-//     a new one.
+//   - the cluster's policy no longer recognizes the link's auth token or certificate, and the
+//     client has a new one.
 //
 // Some of these timeouts grow with the number of sessions, or after consecutive failures.
 //
@@ -103,7 +103,7 @@ func (b *Backend) maintain(l *link, giveUps *int) (better *link) {
 			}
 		}
 		if l.outdated.Load() { // not the node's fault, so do not avoid it
-			b.log.Info("remote: reconnecting with a new token or certificate", "address", l.address)
+			b.log.Info("remote: reconnecting with a new auth token or certificate", "address", l.address)
 			return nil
 		}
 		if reason := l.giveUpReason(&health, *giveUps, sessions); reason != "" {

@@ -28,10 +28,10 @@ type Options struct {
 	// Cluster is the ID of the only cluster to use, as "lockd status" shows it. A cluster that was
 	// restored from its backup counts too. If it is empty, the first nodes to respond determine it.
 	Cluster string
-	// TokenFile is a file containing the client's bearer token; "lockd token" creates one. It is
-	// reread for each new connection and after a refusal, so that a rotated token is picked up. The
-	// token is never sent unencrypted to another host.
-	TokenFile string
+	// AuthTokenFile is a file containing the client's auth token; "lockd auth-token" creates one.
+	// It is reread for each new connection and after a refusal, so that a rotated auth token is
+	// picked up. The auth token is never sent unencrypted to another host.
+	AuthTokenFile string
 	// Logger logs connections being established and lost, and why no node responds. If it is nil,
 	// only the backend's clients log that. It may block; see lockapi.Options.
 	Logger *slog.Logger
@@ -67,8 +67,9 @@ func openURL(ctx context.Context, u *url.URL) (backend.Backend, error) {
 	return Open(endpoints, o)
 }
 
-// ParseURL parses lockd://HOST:PORT,HOST:PORT?spread=1&ca=FILE&cert=FILE&key=FILE&token-file=FILE,
-// and cluster=ID. The error is ErrInvalid.
+// ParseURL parses
+// lockd://HOST:PORT,HOST:PORT?spread=1&ca=FILE&cert=FILE&key=FILE&auth-token-file=FILE, and
+// cluster=ID. The error is ErrInvalid.
 func ParseURL(u *url.URL) (endpoints []string, o Options, err error) {
 	if err := urlquery.Check(u); err != nil {
 		return nil, Options{}, fmt.Errorf("%w: %w", backend.ErrInvalid, err)
@@ -87,8 +88,8 @@ func ParseURL(u *url.URL) (endpoints []string, o Options, err error) {
 			o.TLS.Cert = value
 		case key == "key":
 			o.TLS.Key = value
-		case key == "token-file":
-			o.TokenFile = value
+		case key == "auth-token-file":
+			o.AuthTokenFile = value
 		default:
 			return nil, Options{}, fmt.Errorf("%w: unknown option %s=%s in the URL", backend.ErrInvalid, key, value)
 		}
@@ -109,7 +110,7 @@ func (o *Options) prepare(endpoints []string) error {
 	if o.TLS.Given() && o.Credentials != nil {
 		return fmt.Errorf("%w: set either TLS or Credentials, not both", backend.ErrInvalid)
 	}
-	if err := o.checkToken(endpoints); err != nil {
+	if err := o.checkAuthToken(endpoints); err != nil {
 		return err
 	}
 	o.Logger = logqueue.New(o.Logger)
@@ -138,10 +139,10 @@ func (o *Options) closeFiles() {
 	}
 }
 
-// dialClear connects to an address. It fails if the token would be sent unencrypted to another
+// dialClear connects to an address. It fails if the auth token would be sent unencrypted to another
 // host.
 func (o *Options) dialClear(ctx context.Context, address string) (net.Conn, error) {
-	if o.TokenFile != "" && !o.encrypted() {
+	if o.AuthTokenFile != "" && !o.encrypted() {
 		return dial.Loopback(ctx, o.Dial, address)
 	}
 	return o.Dial(ctx, address)

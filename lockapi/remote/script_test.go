@@ -62,7 +62,7 @@ func serveAlone(t *testing.T, l net.Listener) *node {
 type step func(grpc.ServerStream) error
 
 // A script is a node that never responds to commands, and handles each other call with the next
-// step. Its client has the token "secret".
+// step. Its client has the auth token "secret".
 type script struct {
 	t          *testing.T
 	steps      chan step
@@ -83,7 +83,8 @@ func scripted(t *testing.T, test func(*testing.T, *script, *Backend)) {
 		l, server := bufconn.Listen(1<<16), grpc.NewServer(grpc.UnknownServiceHandler(s.serve))
 		go func() { _ = server.Serve(l) }()
 		t.Cleanup(server.Stop)
-		test(t, s, openInMemory(t, l, Options{TokenFile: token, Logger: slog.New(slog.NewTextHandler(&s.log, nil))}))
+		test(t, s, openInMemory(t, l,
+			Options{AuthTokenFile: token, Logger: slog.New(slog.NewTextHandler(&s.log, nil))}))
 		require.Empty(t, s.steps, "an expected call was not made")
 	})
 }

@@ -32,11 +32,11 @@ func (b *Backend) fullNode(ctx context.Context) string {
 
 // statusAt returns the status of the node at one of an endpoint's addresses, on a new connection.
 func (b *Backend) statusAt(ctx context.Context, endpoint, address string) (s admin.Status, err error) {
-	token, err := b.options.readToken()
+	authToken, err := b.options.readAuthToken()
 	if err != nil {
 		return s, err
 	}
-	conn, failed, err := b.newConn(endpoint, address, token)
+	conn, failed, err := b.newConn(endpoint, address, authToken)
 	if err != nil {
 		return s, err
 	}

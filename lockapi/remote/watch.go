@@ -72,7 +72,7 @@ func (b *Backend) watch(
 		return backend.ErrClosed
 	case errors.Is(definite, backend.ErrForbidden):
 		b.checkRotation(l)
-		if l.outdated.Load() { // the next link uses the new token
+		if l.outdated.Load() { // the next link uses the new auth token
 			return fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
 		}
 	}

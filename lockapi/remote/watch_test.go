@@ -78,7 +78,7 @@ func TestWatchSurvivesNodes(t *testing.T) {
 func TestWatchIsRefused(t *testing.T) {
 	w := newWorld(t, 1)
 	w.nodes[0].stop()
-	w.nodes[0].authorizer = accesstest.Open(t, "identities: [{name: me, tokens: ["+access.HashToken("me")+
+	w.nodes[0].authorizer = accesstest.Open(t, "identities: [{name: me, auth-tokens: ["+access.HashAuthToken("me")+
 		"]}]\nanyone: [{prefix: mine/, rights: [read]}]\n")
 	w.nodes[0].start()
 	b := w.open(Options{}, 0)
@@ -185,8 +185,8 @@ func TestCloseEndsWatch(t *testing.T) {
 	})
 }
 
-// The caller retries after ErrUnavailable, on a link with the new token.
-func TestWatchWithOutdatedToken(t *testing.T) {
+// The caller retries after ErrUnavailable, on a link with the new auth token.
+func TestWatchWithOutdatedAuthToken(t *testing.T) {
 	scripted(t, func(t *testing.T, s *script, b *Backend) {
 		l, err := b.currentLink(t.Context())
 		require.NoError(t, err)

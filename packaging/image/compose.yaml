@@ -39,7 +39,7 @@ services:
   # Creates the nodes' shared secret unless it exists. Any random string will do.
   key:
     image: *image
-    command: [token, /data/key]
+    command: [auth-token, /data/key]
     volumes: ["key:/data"]
 
 volumes: {n1: , n2: , n3: , key: }

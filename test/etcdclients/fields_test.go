@@ -137,8 +137,9 @@ func etcdLeader(t *testing.T, authenticated bool) string {
 func lockdLeader(t *testing.T, authenticated bool) string {
 	var flags []string
 	if authenticated {
-		policy := fmt.Sprintf("identities: [{name: root, tokens: [%s], rules: [{prefix: '', rights: [acquire, release]}]}]\n"+
-			"anyone: [{prefix: public, rights: [read]}]\n", access.HashToken(rootPassword)) // to ask who leads
+		policy := fmt.Sprintf("identities: [{name: root, auth-tokens: [%s], "+
+			"rules: [{prefix: '', rights: [acquire, release]}]}]\n"+
+			"anyone: [{prefix: public, rights: [read]}]\n", access.HashAuthToken(rootPassword)) // to ask who leads
 		path := filepath.Join(t.TempDir(), "policy.yaml")
 		require.NoError(t, os.WriteFile(path, []byte(policy), 0o600))
 		flags = []string{"--policy", path}

@@ -27,17 +27,18 @@ func TestPolicyChangesUnderClients(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	token, policy := filepath.Join(dir, "token"), filepath.Join(dir, "policy.yaml")
-	hash := newToken(t, token)
+	hash := newAuthToken(t, token)
 	allow := func(right string) {
 		t.Helper()
 		writeFile(t, policy+".new",
-			fmt.Sprintf("identities:\n  - name: app\n    tokens: [%s]\n    rules: [{prefix: app/, rights: [%s]}]\n",
+			fmt.Sprintf("identities:\n  - name: app\n    auth-tokens: [%s]\n"+
+				"    rules: [{prefix: app/, rights: [%s]}]\n",
 				hash, right))
 		require.NoError(t, os.Rename(policy+".new", policy))
 	}
 	allow("acquire")
 	address := startNode(t, "--policy", policy).Address
-	client, err := lockapi.Open(t.Context(), "lockd://"+address+"?token-file="+token, lockapi.Options{})
+	client, err := lockapi.Open(t.Context(), "lockd://"+address+"?auth-token-file="+token, lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(t.Context())
 	redis := connectRedis(t, address)

@@ -19,16 +19,16 @@ import (
 	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
-// TestAccess exercises tokens and a policy with the programs that operators use. Every protocol
-// rejects unauthorized requests and records them in the audit log. A new policy takes effect
-// without a restart, but a half-written one does not.
+// TestAccess exercises auth tokens and a policy with the programs that operators use. Every
+// protocol rejects unauthorized requests and records them in the audit log. A new policy takes
+// effect without a restart, but a half-written one does not.
 func TestAccess(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	path := func(name string) string { return filepath.Join(dir, name) }
-	hash := func(name string) string { return newToken(t, path(name)) }
-	const policy = "identities:\n  - name: app\n    tokens: [%s]\n    rules: [{prefix: app/, rights: [%s]}]\n" +
-		"  - name: ops\n    tokens: [%s]\n    rules: [{prefix: \"\", rights: [release, admin]}]\n"
+	hash := func(name string) string { return newAuthToken(t, path(name)) }
+	const policy = "identities:\n  - name: app\n    auth-tokens: [%s]\n    rules: [{prefix: app/, rights: [%s]}]\n" +
+		"  - name: ops\n    auth-tokens: [%s]\n    rules: [{prefix: \"\", rights: [release, admin]}]\n"
 	writeFile(t, path("policy.yaml"), fmt.Sprintf(policy, hash("app"), "acquire", hash("ops")))
 	node := startNode(t, "--policy", path("policy.yaml"), "--audit-log", path("audit.log"))
 	address := node.Address
@@ -41,7 +41,7 @@ func TestAccess(t *testing.T) {
 		c := exec.CommandContext(ctx, args[0], args[1:]...)
 		c.Env = append(os.Environ(), "LOCKD_ENDPOINTS="+address, "ETCDCTL_API=3")
 		if token != "" {
-			c.Env = append(c.Env, "LOCKD_TOKEN_FILE="+path(token))
+			c.Env = append(c.Env, "LOCKD_AUTH_TOKEN_FILE="+path(token))
 		}
 		out, err := c.CombinedOutput()
 		if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
@@ -80,7 +80,7 @@ func TestAccess(t *testing.T) {
 	} {
 		code, said := run(c.token, c.command...)
 		if code != c.code && (c.code >= 0 || code == 0) || !strings.Contains(said, c.said) {
-			t.Errorf("%s, with the token of %q: %d\n%s\nwant %d, %s",
+			t.Errorf("%s, with the auth token of %q: %d\n%s\nwant %d, %s",
 				strings.ReplaceAll(strings.Join(c.command, " "), token, "TOKEN"), c.token, code, said, c.code, c.said)
 		}
 	}
@@ -112,6 +112,6 @@ func TestAccess(t *testing.T) {
 		}
 	}
 	if strings.Contains(string(text)+node.Stderr.String(), token) {
-		t.Error("a log has a token")
+		t.Error("a log has an auth token")
 	}
 }

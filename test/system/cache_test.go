@@ -157,11 +157,11 @@ func TestRecallOutlivesNodes(t *testing.T) {
 func TestCachedLockInEveryProtocol(t *testing.T) {
 	dir := t.TempDir()
 	file, policy := filepath.Join(dir, "token"), filepath.Join(dir, "policy.yaml")
-	writeFile(t, policy, "identities: [{name: app, tokens: ["+newToken(t, file)+
+	writeFile(t, policy, "identities: [{name: app, auth-tokens: ["+newAuthToken(t, file)+
 		"], rules: [{prefix: '', rights: [acquire]}]}]\n")
 	t.Parallel()
 	n, token := startNode(t, "--policy", policy), strings.TrimSpace(readFile(t, file))
-	url, tries := "lockd://"+n.Address+"?token-file="+file, triesOf(t, n, file, token)
+	url, tries := "lockd://"+n.Address+"?auth-token-file="+file, triesOf(t, n, file, token)
 	client, err := lockapi.Open(t.Context(), url, lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(t.Context())
@@ -188,12 +188,12 @@ func TestCachedLockInEveryProtocol(t *testing.T) {
 
 // triesOf returns a function for each protocol that reports whether it has acquired a lock without
 // waiting. They retry requests that a node on a busy host has rejected as late.
-func triesOf(t *testing.T, n *node, tokenFile, token string) map[string]func(name string) bool {
+func triesOf(t *testing.T, n *node, authTokenFile, token string) map[string]func(name string) bool {
 	bearer := "Authorization: Bearer " + token
 	output := func(args ...string) string {
 		return retryLate(t, func() string {
 			cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
-			cmd.Env = append(os.Environ(), "LOCKD_ENDPOINTS="+n.Address, "LOCKD_TOKEN_FILE="+tokenFile)
+			cmd.Env = append(os.Environ(), "LOCKD_ENDPOINTS="+n.Address, "LOCKD_AUTH_TOKEN_FILE="+authTokenFile)
 			text, _ := cmd.CombinedOutput()
 			return fmt.Sprintf("%s#exit %d", text, cmd.ProcessState.ExitCode())
 		})

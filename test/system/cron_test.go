@@ -15,7 +15,7 @@ func TestCronOnSeveralHosts(t *testing.T) {
 	c := startCluster(t)
 	sent := filepath.Join(t.TempDir(), "sent")
 	machine := func(name, script string) int {
-		p := c.run("--wait", "0", "--at-least", "1h", "--quiet", name, "--", "sh", "-c", script)
+		p := c.run("--wait", "0", "--min-hold", "1h", "--quiet", name, "--", "sh", "-c", script)
 		code := p.wait(t)
 		if said := p.Stderr.String(); said != "" {
 			t.Errorf("%s: got %s; want none", name, said)
@@ -32,7 +32,7 @@ func TestCronOnSeveralHosts(t *testing.T) {
 		t.Errorf("%d reports", n)
 	}
 	const backup = "backup"
-	dies := c.run("--ttl", "500ms", "--at-least", "1h", backup, "--", "sleep", "600")
+	dies := c.run("--ttl", "500ms", "--min-hold", "1h", backup, "--", "sleep", "600")
 	c.awaitHolders(backup, 1)
 	dies.Kill()
 	poll(t, "its session to end", func() bool {

@@ -94,14 +94,15 @@ func twoClients(t *testing.T) (flags []string, alice, bob string) {
 	dir := t.TempDir()
 	client := func(name string) (hash, header string) {
 		file := filepath.Join(dir, name)
-		hash = newToken(t, file)
+		hash = newAuthToken(t, file)
 		return hash, "Authorization: Bearer " + strings.TrimSpace(readFile(t, file))
 	}
 	hashOfAlice, alice := client("alice")
 	hashOfBob, bob := client("bob")
 	policy := filepath.Join(dir, "policy.yaml")
-	text := fmt.Sprintf("identities:\n  - {name: alice, tokens: [%s], rules: [{prefix: jobs/, rights: [acquire]}]}\n"+
-		"  - {name: bob, tokens: [%s], rules: [{prefix: jobs/6, rights: [acquire, release]}, {prefix: jobs/7, "+
+	text := fmt.Sprintf("identities:\n  - {name: alice, auth-tokens: [%s], "+
+		"rules: [{prefix: jobs/, rights: [acquire]}]}\n"+
+		"  - {name: bob, auth-tokens: [%s], rules: [{prefix: jobs/6, rights: [acquire, release]}, {prefix: jobs/7, "+
 		"rights: [acquire]}]}\n", hashOfAlice, hashOfBob)
 	require.NoError(t, os.WriteFile(policy, []byte(text), 0o600))
 	return []string{"--policy", policy}, alice, bob

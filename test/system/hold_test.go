@@ -17,7 +17,7 @@ func TestHoldOutlivesItsLeader(t *testing.T) {
 	c := startCluster(t)
 	hold := func(who string, more ...string) *process {
 		return start(t, exec.Command(binary, append([]string{
-			"hold", "deploy", "--as", who, "--hold-key", who + "'s key", "--endpoints", c.endpoints(),
+			"hold", "deploy", "--who", who, "--hold-key", who + "'s key", "--endpoints", c.endpoints(),
 		}, more...)...))
 	}
 	hold("anna", "--why", "freeze").requireExit(t, 0)

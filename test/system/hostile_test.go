@@ -32,8 +32,8 @@ func TestHostileClients(t *testing.T) {
 	generator := exectest.Build(t, "./hostile")
 	policy := "identities:\n"
 	for who, prefix := range map[string]string{"mallory": "m/", "worker": "w/"} {
-		policy += fmt.Sprintf("  - {name: %s, tokens: [%s], rules: [{prefix: %s, rights: [acquire]}]}\n",
-			who, newToken(t, filepath.Join(dir, who)), prefix)
+		policy += fmt.Sprintf("  - {name: %s, auth-tokens: [%s], rules: [{prefix: %s, rights: [acquire]}]}\n",
+			who, newAuthToken(t, filepath.Join(dir, who)), prefix)
 	}
 	writeFile(t, filepath.Join(dir, "policy.yaml"), policy)
 	c := startCluster(t, "--policy", filepath.Join(dir, "policy.yaml"), "--audit-log", os.DevNull)
@@ -46,7 +46,7 @@ func TestHostileClients(t *testing.T) {
 	for i := range 16 {
 		workers.Go(func() { countUnderLocks(ctx, t, c, filepath.Join(dir, "worker"), i%4, &counts[i%4], &cycles, &slowest) })
 	}
-	attack := start(t, exec.Command("nice", "-n", "19", generator, "-endpoints", c.endpoints(), "-token-file",
+	attack := start(t, exec.Command("nice", "-n", "19", generator, "-endpoints", c.endpoints(), "-auth-token-file",
 		filepath.Join(dir, "mallory"),
 		"-time", testsize.Pick(*hostileFor, 5*time.Second).String()))
 	var slowestEver int64 // before the current minute
@@ -92,7 +92,7 @@ func TestHostileClients(t *testing.T) {
 func countUnderLocks(
 	ctx context.Context, t *testing.T, c *cluster, token string, which int, count *int, cycles, slowest *atomic.Int64,
 ) {
-	backend, err := remote.Open(strings.Split(c.endpoints(), ","), remote.Options{TokenFile: token})
+	backend, err := remote.Open(strings.Split(c.endpoints(), ","), remote.Options{AuthTokenFile: token})
 	if err != nil {
 		t.Error(err)
 		return

@@ -214,8 +214,8 @@ func mustLockd(t *testing.T, args ...string) string {
 	return out
 }
 
-// newToken writes a token to a file, unless the file exists, and returns its hash.
-func newToken(t *testing.T, file string) (hash string) {
+// newAuthToken writes an auth token to a file, unless the file exists, and returns its hash.
+func newAuthToken(t *testing.T, file string) (hash string) {
 	t.Helper()
-	return strings.Fields(mustLockd(t, "token", file))[1]
+	return strings.Fields(mustLockd(t, "auth-token", file))[1]
 }

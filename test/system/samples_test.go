@@ -100,8 +100,9 @@ func sampleDirectory(t *testing.T) string {
 	return dir
 }
 
-// startTokenNode starts a node that needs TLS and a token, and writes ca.pem and app.token to dir.
-func startTokenNode(t *testing.T, dir string) *node {
+// startAuthTokenNode starts a node that needs TLS and an auth token, and writes ca.pem and
+// app.token to dir.
+func startAuthTokenNode(t *testing.T, dir string) *node {
 	t.Helper()
 	authority := newCA(t)
 	pair, err := authority.Node("n1", []string{"127.0.0.1"}, pki.Days(1))
@@ -109,8 +110,8 @@ func startTokenNode(t *testing.T, dir string) *node {
 	key, policy := filepath.Join(dir, "key"), filepath.Join(dir, "policy.yaml")
 	writeFile(t, filepath.Join(dir, "ca.pem"), readFile(t, files.CA))
 	writeFile(t, key, clusterKey)
-	const identities = `identities: [{name: app, tokens: ["%s"], rules: [{prefix: "", rights: [acquire]}]}]` + "\n"
-	writeFile(t, policy, fmt.Sprintf(identities, newToken(t, filepath.Join(dir, "app.token"))))
+	const identities = `identities: [{name: app, auth-tokens: ["%s"], rules: [{prefix: "", rights: [acquire]}]}]` + "\n"
+	writeFile(t, policy, fmt.Sprintf(identities, newAuthToken(t, filepath.Join(dir, "app.token"))))
 	return startNode(t, append(tlsArgs(files), "--cluster-key-file", key, "--policy", policy)...)
 }
 
@@ -119,7 +120,7 @@ func startTokenNode(t *testing.T, dir string) *node {
 func TestSamples(t *testing.T) {
 	t.Parallel()
 	dir := sampleDirectory(t)
-	plain, secure := startNode(t), startTokenNode(t, dir)
+	plain, secure := startNode(t), startAuthTokenNode(t, dir)
 	mustLockd(t, "hold", "deploy", "--endpoints", plain.Address)
 	var writes atomic.Int32
 	storage := httptest.NewServer(fence.Handler(

@@ -190,8 +190,8 @@ func TestTLSClients(t *testing.T) {
 			"--endpoints", "https://" + at, "lease", "grant", "60"}, "granted", false},
 
 		{"lockd without a certificate", append([]string{"env", "-u", "LOCKD_CERT", "-u", "LOCKD_KEY"}, status...),
-			"give a token or a certificate", true},
-		{"curl without a certificate", curl, "give a token or a certificate", false},
+			"give an auth token or a certificate", true},
+		{"curl without a certificate", curl, "give an auth token or a certificate", false},
 		{"redis-cli without a certificate", append(redis, "ping"), "NOAUTH", false},
 		{"lockd in plaintext", append([]string{"env", "-u", "LOCKD_CA", "-u", "LOCKD_CERT", "-u", "LOCKD_KEY"}, status...),
 			"this port needs TLS", true},

@@ -96,7 +96,7 @@ func (w *week) cronLine(host string, j weekJob) string {
 	case host == "web3":
 		lag = 20
 	}
-	run := fmt.Sprintf("lockd run --schedule '%s' --tz UTC --within %v --keep-output --quiet %s -- %s %s",
+	run := fmt.Sprintf("lockd run --schedule '%s' --tz UTC --window %v --keep-output --quiet %s -- %s %s",
 		schedule, w.window(), cmp.Or(j.args, j.name), program, j.file())
 	return fmt.Sprintf("%s root cd %s && sleep %d && %s >>%s.mail 2>&1", ticks, w.dir, lag, cmp.Or(j.tick, run), j.file())
 }

@@ -93,7 +93,7 @@ func TestWeek(t *testing.T) {
 	w.install()
 	w.start()
 	w.startCron()
-	w.ctl("jobs", "schedule", "uninstalled", w.schedule(7), "--tz", "UTC", "--within", w.window().String())
+	w.ctl("jobs", "schedule", "uninstalled", w.schedule(7), "--tz", "UTC", "--window", w.window().String())
 	for day := 1; day <= 7; day++ {
 		w.operate(day)
 		compared := 0
@@ -128,7 +128,7 @@ func (w *week) operate(day int) {
 		leader.start()
 	case 6:
 		pastMorning := time.Until(w.startOf(day + 1).Add(morningAt / 3)).Round(time.Second)
-		w.ctl("hold", "deploy/", "--recursive", "--for", pastMorning.String(), "--as", "anna", "--why", "release",
+		w.ctl("hold", "deploy/", "--prefix", "--for", pastMorning.String(), "--who", "anna", "--why", "release",
 			"--hold-key", "week")
 	case 7: // all nodes are down until the first ticks have given up
 		w.sleepUntil(day, -time.Second)

@@ -90,7 +90,7 @@ var scenarios = map[string]func(*scene) ending{
 		s.job.Schedule = "at night"
 		return s.refused(s.tick())
 	},
-	"bad_zone": func(s *scene) ending {
+	"bad_tz": func(s *scene) ending {
 		s.job.Zone = "Europe/Atlantis"
 		return s.refused(s.tick())
 	},

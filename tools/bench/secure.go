@@ -71,7 +71,7 @@ func writeCredentials(lockd, dir string) error {
 	const rule = "      - {prefix: %s/, rights: [acquire]}\n"
 	policy := "identities:\n"
 	for i := range 20 {
-		policy += fmt.Sprintf("  - name: i%d\n    tokens: [%x]\n    rules:\n", i, sha256.Sum256([]byte{byte(i)}))
+		policy += fmt.Sprintf("  - name: i%d\n    auth-tokens: [%x]\n    rules:\n", i, sha256.Sum256([]byte{byte(i)}))
 		for k := range 20 {
 			policy += fmt.Sprintf(rule, fmt.Sprintf("jobs%d/%d", i, k))
 		}

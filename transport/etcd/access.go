@@ -121,7 +121,7 @@ func denied(err error) error {
 	switch {
 	case !is:
 		return err
-	case d.BadToken:
+	case d.BadAuthToken:
 		return rpctypes.ErrGRPCInvalidAuthToken
 	case d.Identity == "":
 		return rpctypes.ErrGRPCUserEmpty
@@ -132,11 +132,11 @@ func denied(err error) error {
 	}
 }
 
-// Authenticate implements pb.AuthServer. The password is a lockd token and the user is ignored.
-// Clients then send the token with every call.
+// Authenticate implements pb.AuthServer. The password is a lockd auth token and the user is
+// ignored. Clients then send the auth token with every call.
 func (s *server) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
 	if !s.service.Authorizer.HasPolicy() {
-		return nil, rpctypes.ErrGRPCAuthNotEnabled // clients continue without a token
+		return nil, rpctypes.ErrGRPCAuthNotEnabled // clients continue without an auth token
 	}
 	if r.Password == "" || s.service.Authorizer.CallerOf(ctx).With(r.Password).Check("login") != nil {
 		return nil, rpctypes.ErrGRPCAuthFailed

@@ -17,7 +17,7 @@ import (
 func callerWith(t *testing.T, rules string) *access.Caller {
 	t.Helper()
 	authorizer := accesstest.Open(t,
-		"identities:\n  - {name: me, tokens: ["+access.HashToken("me")+"], rules: ["+rules+"]}\n")
+		"identities:\n  - {name: me, auth-tokens: ["+access.HashAuthToken("me")+"], rules: ["+rules+"]}\n")
 	return authorizer.Caller("etcd", nil, nil).With("me")
 }
 

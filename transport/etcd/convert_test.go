@@ -105,7 +105,7 @@ func TestErrorsAreEtcds(t *testing.T) {
 		{errorOf(backend.ErrUnavailable), rpctypes.ErrGRPCTimeout},
 		{errorOf(backend.ErrUnknown), rpctypes.ErrGRPCTimeout},
 		{errorOf(caller.ErrGone), status.FromContextError(context.DeadlineExceeded).Err()},
-		{denied(&access.Denied{BadToken: true}), rpctypes.ErrGRPCInvalidAuthToken},
+		{denied(&access.Denied{BadAuthToken: true}), rpctypes.ErrGRPCInvalidAuthToken},
 		{denied(&access.Denied{}), rpctypes.ErrGRPCUserEmpty},
 	} {
 		assert.ErrorIs(t, c.got, c.want, fmt.Sprint("case ", i))

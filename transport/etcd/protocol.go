@@ -6,7 +6,7 @@ import (
 )
 
 // Protocol adds etcd's gRPC services and its JSON API to a node's port, as an element of
-// server.Config.Protocols. With a policy, clients log in with a token as their password.
+// server.Config.Protocols. With a policy, clients log in with an auth token as their password.
 type Protocol struct{}
 
 type metrics struct {

@@ -32,7 +32,8 @@ func authorizerOf(t *testing.T, rules, anyone string) (_ *access.Authorizer, cha
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "policy.yaml")
 	change = func(rules, anyone string) {
-		text := "identities:\n  - {name: me, tokens: [" + access.HashToken("me") + "], rules: [" + rules + "]}\nanyone: [" +
+		text := "identities:\n  - {name: me, auth-tokens: [" + access.HashAuthToken("me") + "], rules: [" + rules +
+			"]}\nanyone: [" +
 			anyone + "]\n"
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 	}
@@ -232,9 +233,9 @@ func TestRequestsExpire(t *testing.T) {
 	}
 }
 
-// Only a token is a valid password. An empty one fails, so that the client does not consider itself
-// logged in.
-func TestLoginNeedsAToken(t *testing.T) {
+// Only an auth token is a valid password. An empty one fails, so that the client does not consider
+// itself logged in.
+func TestLoginNeedsAnAuthToken(t *testing.T) {
 	authorizer, _ := authorizerOf(t, "{prefix: a, rights: [acquire]}", "{prefix: public, rights: [read]}")
 	anonymous := authorizer.Caller("etcd", nil, nil).Context(t.Context())
 	for password, want := range map[string]error{

@@ -39,7 +39,7 @@ func (c *conn) identify(who *access.Caller) {
 func (x *call) identity() string { return x.who.IdentityOrAddress() }
 
 // login authenticates the client, or replies with an error and returns false. With a policy, the
-// password is an identity's token and the user is ignored.
+// password is an identity's auth token and the user is ignored.
 func (x *call) login(user, password string) bool {
 	c := x.conn
 	who, check := c.who.Load(), c.server.authenticate

@@ -19,10 +19,10 @@ import (
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
-// With a policy, the password is a token. An empty one fails, even if anonymous clients have
+// With a policy, the password is an auth token. An empty one fails, even if anonymous clients have
 // rights.
-func TestLoginNeedsAToken(t *testing.T) {
-	text := "identities: [{name: me, tokens: [" + access.HashToken("me") +
+func TestLoginNeedsAnAuthToken(t *testing.T) {
+	text := "identities: [{name: me, auth-tokens: [" + access.HashAuthToken("me") +
 		"], rules: []}]\nanyone: [{prefix: public, rights: [read]}]\n"
 	authorizer := accesstest.Open(t, text)
 	for password, want := range map[string]bool{"me": true, "wrong": false, "": false} {
@@ -39,8 +39,9 @@ func TestLoginNeedsAToken(t *testing.T) {
 func TestHiddenKeys(t *testing.T) {
 	b := newBackend(t)
 	all, own := "{prefix: '', rights: [acquire, release]}", "{prefix: mine, rights: [acquire]}"
-	authorizer := accesstest.Open(t, "identities: [{name: all, tokens: ["+access.HashToken("all")+"], rules: ["+all+
-		"]}, {name: me, tokens: ["+access.HashToken("me")+"], rules: ["+own+"]}]\n")
+	authorizer := accesstest.Open(t,
+		"identities: [{name: all, auth-tokens: ["+access.HashAuthToken("all")+"], rules: ["+all+
+			"]}, {name: me, auth-tokens: ["+access.HashAuthToken("me")+"], rules: ["+own+"]}]\n")
 	_, address := serveWith(t, b, service.Options{Authorizer: authorizer}, options{})
 	one, two := dial(t, address), dial(t, address)
 	one.ask("AUTH all")
@@ -88,8 +89,8 @@ func TestDenialNamesSufficientRight(t *testing.T) {
 // annaBenAndRoot returns a policy in which all three may acquire any name, and root may release it.
 func annaBenAndRoot(t *testing.T) *access.Authorizer {
 	identity := func(name, rights string) string {
-		return fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: '', rights: [%s]}]}\n",
-			name, access.HashToken(name), rights)
+		return fmt.Sprintf("- {name: %s, auth-tokens: [%s], rules: [{prefix: '', rights: [%s]}]}\n",
+			name, access.HashAuthToken(name), rights)
 	}
 	return accesstest.Open(t,
 		"identities:\n"+identity("anna", "acquire")+identity("ben", "acquire")+identity("root", "acquire, release"))
@@ -121,7 +122,7 @@ func TestLockByHandWithGuest(t *testing.T) {
 	b := newBackend(t)
 	s, address := serveWith(t, b, service.Options{}, options{})
 	anna := s.service.Authorizer.Caller("gRPC", nil, nil)
-	hold := admin.Hold{Name: "x", By: admin.Person{As: "anna", Key: "k"}}
+	hold := admin.Hold{Name: "x", By: admin.Person{Who: "anna", Key: "k"}}
 	if held, _, err := s.service.Hold(t.Context(), anna, hold); err != nil || !held {
 		t.Fatalf("got %v, %v; want the hold", held, err)
 	}
@@ -235,7 +236,7 @@ func TestReleaseWithoutTheRight(t *testing.T) {
 func TestReleaseByScriptAlone(t *testing.T) {
 	b := newBackend(t)
 	for _, c := range []struct{ rights, want string }{{"acquire", "+OK"}, {"read", "-NOPERM"}, {"script", ":1"}} {
-		authorizer := accesstest.Open(t, "identities: [{name: anna, tokens: ["+access.HashToken("anna")+
+		authorizer := accesstest.Open(t, "identities: [{name: anna, auth-tokens: ["+access.HashAuthToken("anna")+
 			"], rules: [{prefix: '', rights: ["+c.rights+"]}]}]\n")
 		_, address := serveWith(t, b.Another(), service.Options{Authorizer: authorizer}, options{})
 		client := dial(t, address)
@@ -255,7 +256,7 @@ func TestReleaseByScriptAlone(t *testing.T) {
 func askAs(t *testing.T, b backend.Backend, prefix string) func(who, line string) string {
 	t.Helper()
 	identity := func(name string) string {
-		return "{name: " + name + ", tokens: [" + access.HashToken(name) + "], rules: [{prefix: '" + prefix +
+		return "{name: " + name + ", auth-tokens: [" + access.HashAuthToken(name) + "], rules: [{prefix: '" + prefix +
 			"', rights: [acquire]}]}"
 	}
 	_, address := serveWith(t, b,
@@ -274,7 +275,7 @@ func TestIdentityOfEarlierCommands(t *testing.T) {
 	machine := mem.New()
 	b := &slowReader{Backend: machine, release: make(chan struct{})}
 	t.Cleanup(func() { _ = b.Close() })
-	text := "identities: [{name: anna, tokens: [" + access.HashToken("anna") +
+	text := "identities: [{name: anna, auth-tokens: [" + access.HashAuthToken("anna") +
 		"], rules: [{prefix: '', rights: [acquire]}]}]\n"
 	s, address := serveWith(t, b, service.Options{Authorizer: accesstest.Open(t, text)}, options{})
 	c := dial(t, address)

@@ -151,7 +151,7 @@ func TestCachingClientDoesNotOvertake(t *testing.T) {
 
 func TestReaderDoesNotRecall(t *testing.T) {
 	b := newBackend(t)
-	authorizer := accesstest.Open(t, "identities: [{name: r, tokens: ["+access.HashToken("r")+
+	authorizer := accesstest.Open(t, "identities: [{name: r, auth-tokens: ["+access.HashAuthToken("r")+
 		"], rules: [{prefix: '', rights: [read]}]}]\n")
 	_, address := serveWith(t, b, service.Options{Authorizer: authorizer}, options{})
 	cacheAndDie(t, b, "x")

@@ -55,7 +55,7 @@ func (b *contended) Inspect(ctx context.Context, q backend.Query) (backend.View,
 // A client with read-only access to a key cannot delay its writers, whatever else its command does.
 func TestReaderDelaysNoWriter(t *testing.T) {
 	identity := func(name, rules string) string {
-		return "{name: " + name + ", tokens: [" + access.HashToken(name) + "], rules: [" + rules + "]}"
+		return "{name: " + name + ", auth-tokens: [" + access.HashAuthToken(name) + "], rules: [" + rules + "]}"
 	}
 	authorizer := accesstest.Open(t,
 		"identities: ["+identity("reader", "{prefix: k, rights: [read]}, {prefix: own, rights: [acquire]}")+", "+

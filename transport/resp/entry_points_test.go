@@ -25,7 +25,7 @@ func shortestLine(name string, k command, key string) string {
 
 // The test takes the commands from the server's table, so it includes every new one.
 func TestEveryCommandChecksRights(t *testing.T) {
-	policy := "identities: [{name: anna, tokens: [" + access.HashToken("anna") +
+	policy := "identities: [{name: anna, auth-tokens: [" + access.HashAuthToken("anna") +
 		"], rules: [{prefix: mine/, rights: [read]}]}]\n"
 	_, address := serveWith(t, newBackend(t), service.Options{Authorizer: accesstest.Open(t, policy)}, options{})
 	stranger, anna := dial(t, address), dial(t, address)

@@ -16,9 +16,9 @@ import (
 // One identity's subscriptions add a bounded number of steps to another client's acquire, even if
 // the identity has no right to read the key and so never gets a message.
 func TestSubscriptionsOfOneIdentity(t *testing.T) {
-	const identity = "{name: %s, tokens: [%s], rules: [{prefix: own, rights: [read]}]}"
+	const identity = "{name: %s, auth-tokens: [%s], rules: [{prefix: own, rights: [read]}]}"
 	policy := fmt.Sprintf("identities: ["+identity+", "+identity+"]\n",
-		"greedy", access.HashToken("greedy"), "other", access.HashToken("other"))
+		"greedy", access.HashAuthToken("greedy"), "other", access.HashAuthToken("other"))
 	for _, c := range []struct {
 		command  string // with up to eight * in place of %s
 		limit    int

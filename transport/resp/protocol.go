@@ -27,7 +27,8 @@ func (p Protocol) Start(port *transport.Port, h *host.Host) (host.Extension, err
 	o := options{Logger: h.Logger, Follow: func() (changeStream, error) { return h.Node.Follow(0) }}
 	if p.Password != "" {
 		if h.Service.Authorizer.HasPolicy() {
-			return host.Extension{}, errors.New("resp: Password cannot be used with a policy: add it to the policy as a token")
+			return host.Extension{}, errors.New(
+				"resp: Password cannot be used with a policy: add it to the policy as an auth token")
 		}
 		o.Authenticate = requirePassword(p.Password)
 	}

@@ -22,7 +22,7 @@ func TestTooManyConnections(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = port.Close() })
 	port.Usage().WithLimit(usage.Connections, 4) // two of them for the first identity
-	authorizer := accesstest.Open(t, "identities: [{name: alice, tokens: ["+access.HashToken("alice")+
+	authorizer := accesstest.Open(t, "identities: [{name: alice, auth-tokens: ["+access.HashAuthToken("alice")+
 		"], rules: [{prefix: '', rights: [acquire]}]}]\nanyone: [{prefix: '', rights: [acquire]}]\n")
 	s, _ := serveWith(t, b, service.Options{Authorizer: authorizer, Usage: port.Usage()}, options{})
 	go func(l net.Listener) { _ = s.Serve(l) }(port.Listener(transport.RESP))

@@ -14,7 +14,7 @@ import (
 // A policy would replace the password check.
 func TestPasswordWithPolicy(t *testing.T) {
 	authorizer := accesstest.Open(t,
-		"identities: [{name: a, tokens: ["+access.HashToken("a")+"], rules: [{prefix: k, rights: [read]}]}]\n")
+		"identities: [{name: a, auth-tokens: ["+access.HashAuthToken("a")+"], rules: [{prefix: k, rights: [read]}]}]\n")
 	svc, err := service.New(newBackend(t), service.Options{Authorizer: authorizer})
 	require.NoError(t, err)
 	defer svc.Close(t.Context())

@@ -15,7 +15,7 @@ import (
 // A client that may release locks under a prefix makes calls for those locks, for other locks, and
 // for all locks.
 func TestCallRights(t *testing.T) {
-	text := "identities: [{name: me, tokens: [" + access.HashToken("me") +
+	text := "identities: [{name: me, auth-tokens: [" + access.HashAuthToken("me") +
 		"], rules: [{prefix: mine/, rights: [release]}]}]\n"
 	authorizer := accesstest.Open(t, text)
 	s := newServer(t, newMachine(), service.Options{Authorizer: authorizer})

@@ -46,7 +46,7 @@ func parseHold(r *http.Request, name string) (h admin.Hold, err error) {
 	if body.Key == "" {
 		return h, invalid("key is required: a unique string, which is needed again to change or free the hold")
 	}
-	h = admin.Hold{Name: name, By: personOf(r, body.Person), Why: body.Why, Life: api.KeepTTL, Recursive: body.Recursive}
+	h = admin.Hold{Name: name, By: personOf(r, body.Person), Why: body.Why, Life: api.KeepTTL, Prefix: body.Prefix}
 	if body.MaxHoldMS != nil {
 		life, err := milliseconds(*body.MaxHoldMS, time.Duration(api.KeyTTLMax), "max_hold_ms is out of range")
 		if err != nil {

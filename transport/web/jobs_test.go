@@ -23,8 +23,8 @@ import (
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
-// serverWithJobs returns a server with four jobs, of which app/z and other/z have failed. The token
-// ops can read every name, and app those in app/.
+// serverWithJobs returns a server with four jobs, of which app/z and other/z have failed. The auth
+// token ops can read every name, and app those in app/.
 func serverWithJobs(t *testing.T) *testServer {
 	b := newBackend(t)
 	client, err := lockapi.New(b.Another(), lockapi.Options{})
@@ -37,10 +37,10 @@ func serverWithJobs(t *testing.T) *testServer {
 		require.NoError(t, err)
 		require.NoError(t, grant.Finish(t.Context(), job.EndOf(result)))
 	}
-	const identity = "- {name: %s, tokens: [%s], rules: [{prefix: %q, rights: [read]}]}\n"
+	const identity = "- {name: %s, auth-tokens: [%s], rules: [{prefix: %q, rights: [read]}]}\n"
 	svc, err := service.New(b, service.Options{Authorizer: accesstest.Open(t, "identities:\n"+
-		fmt.Sprintf(identity, "ops", access.HashToken("ops"), "")+
-		fmt.Sprintf(identity, "app", access.HashToken("app"), "app/"))})
+		fmt.Sprintf(identity, "ops", access.HashAuthToken("ops"), "")+
+		fmt.Sprintf(identity, "app", access.HashAuthToken("app"), "app/"))})
 	require.NoError(t, err)
 	s, err := New(&host.Host{Service: svc}, Options{})
 	require.NoError(t, err)

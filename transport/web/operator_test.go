@@ -195,7 +195,7 @@ func TestManualHoldsKeepTheirFields(t *testing.T) {
 		ts := newTestServer(t, newBackend(t))
 		const hold, free = "/v1/locks/a%2Fx/hold", "/v1/locks/a%2Fx/free"
 		lock := fmt.Sprint(ts.expect(200, "", "POST", "/v1/locks/a%2F/hold",
-			`{"key":"k","as":"anna","why":"repairs","recursive":true,"max_hold_ms":60000}`))
+			`{"key":"k","who":"anna","why":"repairs","prefix":true,"max_hold_ms":60000}`))
 		require.Contains(t, lock, "who:anna why:repairs")
 		busy := fmt.Sprint(ts.expect(409, "busy", "POST", hold, `{"key":"ben's"}`)["lock"])
 		require.Contains(t, busy, "prefix_held")

@@ -107,7 +107,7 @@ func TestPageHeaders(t *testing.T) {
 				t.Errorf("%s: got %s; want a policy with %q, and nothing unsafe", path, policy, part)
 			}
 		}
-		r.RemoteAddr = "192.0.2.1:5" // without TLS, a token could be intercepted
+		r.RemoteAddr = "192.0.2.1:5" // without TLS, an auth token could be intercepted
 		w = httptest.NewRecorder()
 		s.Handler().ServeHTTP(w, r)
 		if w.Code != http.StatusForbidden {

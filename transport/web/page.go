@@ -19,8 +19,8 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, file string) error
 	if s.board == nil {
 		return noRoute(r.Method, r.URL.Path)
 	}
-	// The files are public. This keeps users from typing a token into an unencrypted page, so it
-	// can believe a proxy that claims to terminate TLS.
+	// The files are public. This keeps users from typing an auth token into an unencrypted page, so
+	// it can believe a proxy that claims to terminate TLS.
 	if !isEncrypted(r) && !fromLoopback(r) && !isPublic(r) && r.Header.Get("X-Forwarded-Proto") != "https" {
 		return &httpError{http.StatusForbidden, "forbidden",
 			"the dashboard needs TLS, or a browser on this machine: start the nodes with certificates, or use an SSH tunnel"}

@@ -140,8 +140,8 @@ func TestKeyIsForOneRequest(t *testing.T) {
 func TestKeyOfAnotherClient(t *testing.T) {
 	text := "identities:\n"
 	for _, name := range []string{"one", "two"} {
-		text += fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: \"\", rights: [acquire]}]}\n",
-			name, access.HashToken(name))
+		text += fmt.Sprintf("- {name: %s, auth-tokens: [%s], rules: [{prefix: \"\", rights: [acquire]}]}\n",
+			name, access.HashAuthToken(name))
 	}
 	authorizer := accesstest.Open(t, text)
 	nonceOf := func(token string) api.Nonce {

@@ -93,7 +93,7 @@ func routes() []route {
 		{openStream, "a session's requests and events, for client libraries: a WebSocket", readTimeout, nil},
 		{overview.Revoke, `for operators: {"session","token"}`, changeTimeout, (*Server).revoke},
 		{"POST /v1/locks/{name}/ask", "asks the holders to release the lock", changeTimeout, (*Server).ask},
-		{"POST /v1/locks/{name}/hold", `a manual hold: {"key","as","user","why","max_hold_ms","wait_ms","recursive"}`,
+		{"POST /v1/locks/{name}/hold", `a manual hold: {"key","who","user","why","max_hold_ms","wait_ms","prefix"}`,
 			actionTimeoutMax + changeTimeout, (*Server).hold},
 		{"POST /v1/locks/{name}/free", `ends a manual hold: {"key","force"}`, changeTimeout, (*Server).free},
 		{overview.ChangeMembers, `for operators: {"action","id","address","old","non_voter","dry_run"}`, copyTimeout,
@@ -130,7 +130,7 @@ func (s *Server) withCaller(ctx context.Context, conn net.Conn) context.Context 
 	return s.service.Authorizer.Caller(protocolName, conn.RemoteAddr(), conn).Context(ctx)
 }
 
-// handle serves a request as the connection's client, or as the identity that its token names.
+// handle serves a request as the connection's client, or as the identity that its auth token names.
 func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
 	defer s.service.Panics.Contain(protocolName, func() { panic(http.ErrAbortHandler) }) // closes the connection
 	// Prevent browsers from sniffing, caching or sharing responses.
@@ -139,11 +139,11 @@ func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Security-Policy", "default-src 'none'")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("X-Content-Type-Options", "nosniff")
-	token := access.BearerToken(r.Header.Get("Authorization"))
+	authToken := access.BearerToken(r.Header.Get("Authorization"))
 	if _, password, basic := r.BasicAuth(); basic {
-		token = password
+		authToken = password
 	}
-	who := access.From(r.Context()).With(token)
+	who := access.From(r.Context()).With(authToken)
 	r = r.WithContext(who.Context(r.Context()))
 	if err := s.dispatch(w, r); err != nil {
 		s.fail(w, r, err)

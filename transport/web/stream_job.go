@@ -18,7 +18,7 @@ type streamJob struct {
 	MaxRunMillis  int64  `json:"max_run_ms"`
 	Schedule      string `json:"schedule"`
 	Zone          string `json:"tz"`
-	WithinMillis  int64  `json:"within_ms"`
+	WithinMillis  int64  `json:"window_ms"`
 	Days          string `json:"days"`
 	Attempts      int    `json:"attempts"`
 	OffsetSeconds *int32 `json:"offset_s"`
@@ -82,7 +82,7 @@ func (j *streamJob) tick() (*api.Tick, error) {
 	isSpecial := j.Force || j.CatchUp
 	switch {
 	case j.Schedule == "" && (j.Zone != "" || j.WithinMillis != 0 || j.Days != "" || j.Attempts != 0 || isSpecial):
-		return nil, invalid("tz, within_ms, days, attempts, force and catch_up need a schedule")
+		return nil, invalid("tz, window_ms, days, attempts, force and catch_up need a schedule")
 	case j.Schedule == "":
 		return nil, nil
 	case j.Force && j.CatchUp:

@@ -100,10 +100,10 @@ func (st *sessionStream) rejection(id api.Seq, err error) streamMessage {
 	return m
 }
 
-// reject responds to a request with an error of the node. If the stream's token has been revoked,
-// the stream ends instead, and the client retries the request with its current token.
+// reject responds to a request with an error of the node. If the stream's auth token has been
+// revoked, the stream ends instead, and the client retries the request with its current auth token.
 func (st *sessionStream) reject(id api.Seq, err error) {
-	if denied, ok := errors.AsType[*access.Denied](err); ok && denied.BadToken {
+	if denied, ok := errors.AsType[*access.Denied](err); ok && denied.BadAuthToken {
 		st.fail(err)
 		return
 	}

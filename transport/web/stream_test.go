@@ -300,9 +300,9 @@ func TestStreamTranslatesFailures(t *testing.T) {
 	c.check(c.call(2, `"op":"renew"`, "limit")["at_ms"] == nil, "a rejection extends the lease")
 }
 
-// After a rotation, the client's next connection presents the new token, so the request must not
-// fail. A missing right is final.
-func TestStreamEndsWhenItsTokenIsRevoked(t *testing.T) {
+// After a rotation, the client's next connection presents the new auth token, so the request must
+// not fail. A missing right is final.
+func TestStreamEndsWhenItsAuthTokenIsRevoked(t *testing.T) {
 	b := &alteredBackend{Backend: newBackend(t)}
 	_, address := serveStreams(t, b)
 	c, _ := openStreamAs(t, address, 1, "")
@@ -312,7 +312,7 @@ func TestStreamEndsWhenItsTokenIsRevoked(t *testing.T) {
 	}
 	deny(access.Denied{Identity: "app"})
 	c.call(1, waitForA, "forbidden")
-	deny(access.Denied{BadToken: true})
+	deny(access.Denied{BadAuthToken: true})
 	c.send(`{"id":2,` + waitForA + `}`)
 	m := c.expect(`{"status":"unauthenticated"}`)
 	c.check(m["event"] == "error", "the request failed, and the stream continues: %v", m)

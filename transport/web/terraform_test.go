@@ -74,7 +74,7 @@ func TestTerraform(t *testing.T) {
 // OpenTofu 1.11.5 gives up immediately on a holder without an ID, whatever -lock-timeout says.
 func TestManualHoldHasAnID(t *testing.T) {
 	ts := newTestServer(t, newBackend(t))
-	ts.expect(http.StatusOK, "", "POST", "/v1/locks/prod/hold", `{"as":"anna","key":"k","why":"incident"}`)
+	ts.expect(http.StatusOK, "", "POST", "/v1/locks/prod/hold", `{"who":"anna","key":"k","why":"incident"}`)
 	got := askForState(ts.Server, "LOCK", "prod", `{"ID":"1"}`).Body.String()
 	for _, want := range []string{`"ID":"lockd-`, `"Who":"anna"`, `"Info":"incident"`} {
 		require.Contains(t, got, want)
@@ -133,8 +133,8 @@ func TestStateOfAnotherIdentity(t *testing.T) {
 	b := newBackend(t)
 	text := "identities:\n"
 	for name, rights := range map[string]string{"anna": "acquire", "ben": "acquire", "root": "acquire, release"} {
-		text += fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: \"\", rights: [%s]}]}\n",
-			name, access.HashToken(name), rights)
+		text += fmt.Sprintf("- {name: %s, auth-tokens: [%s], rules: [{prefix: \"\", rights: [%s]}]}\n",
+			name, access.HashAuthToken(name), rights)
 	}
 	svc, err := service.New(b, service.Options{Authorizer: accesstest.Open(t, text)})
 	require.NoError(t, err)
@@ -169,8 +169,8 @@ func TestReleaseWithoutTheRight(t *testing.T) {
 	node := func(prefix string) http.Handler {
 		text := "identities:\n"
 		for _, name := range []string{"anna", "ben"} {
-			text += fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: %s, rights: [acquire]}]}\n",
-				name, access.HashToken(name), prefix)
+			text += fmt.Sprintf("- {name: %s, auth-tokens: [%s], rules: [{prefix: %s, rights: [acquire]}]}\n",
+				name, access.HashAuthToken(name), prefix)
 		}
 		svc, err := service.New(b.Another(), service.Options{Authorizer: accesstest.Open(t, text)})
 		require.NoError(t, err)

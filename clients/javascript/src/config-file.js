@@ -11,9 +11,9 @@ const { InvalidError } = require('./errors.js');
  * @typedef {{ endpoints?: string[] } & Partial<Record<ScalarKey, string>>} FileSettings
  */
 
-/** @typedef {'backend' | 'ca' | 'cert' | 'key' | 'token-file'} ScalarKey */
+/** @typedef {'backend' | 'ca' | 'cert' | 'key' | 'auth-token-file'} ScalarKey */
 
-const FILE_KEYS = ['ca', 'cert', 'key', 'token-file'];
+const FILE_KEYS = ['ca', 'cert', 'key', 'auth-token-file'];
 
 const NODE_KEY = /^([^#\n]*[{,])? *["']?(node-id|data-dir|listen)["']? *:/m;
 const CLIENT_KEY = /^([^#\n]*[{,])? *["']?(endpoints|backend)["']? *:/m;

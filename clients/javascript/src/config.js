@@ -16,7 +16,7 @@ const { describeReadError, fs, isDenied, net, path } = require('./runtime.js');
  * @property {string} [ca]
  * @property {string} [cert]
  * @property {string} [key]
- * @property {string} [tokenFile]
+ * @property {string} [authTokenFile]
  */
 
 /** @typedef {Credentials & { endpoints: Endpoint[], usesTls: boolean }} Config */
@@ -42,7 +42,7 @@ function resolveConfig(givenEndpoints, options) {
     ca: resolveFile('ca', options.ca || env.LOCKD_CA),
     cert: resolveFile('cert', options.cert || env.LOCKD_CERT),
     key: resolveFile('key', options.key || env.LOCKD_KEY),
-    tokenFile: resolveFile('tokenFile', options.tokenFile || env.LOCKD_TOKEN_FILE),
+    authTokenFile: resolveFile('authTokenFile', options.authTokenFile || env.LOCKD_AUTH_TOKEN_FILE),
   };
 
   const isComplete = addresses && given.ca && hasIdentity(given);
@@ -51,24 +51,24 @@ function resolveConfig(givenEndpoints, options) {
     throw new InvalidError(`${file.name}: backend is not supported: use endpoints`);
   }
 
-  // Identities are never mixed: the file's token would override a given certificate.
+  // Identities are never mixed: the file's auth token would override a given certificate.
   const fromFile = credentialsIn(file);
-  const { cert, key, tokenFile } = hasIdentity(given) ? given : fromFile;
+  const { cert, key, authTokenFile } = hasIdentity(given) ? given : fromFile;
   const ca = given.ca ?? fromFile.ca;
   const endpoints = parseEndpoints(addresses ?? file.settings.endpoints ?? DEFAULT_ENDPOINT);
   const usesTls = Boolean(ca || cert);
   if (Boolean(cert) !== Boolean(key)) {
     throw new InvalidError('cert and key must be given together');
   }
-  if (tokenFile && !usesTls && !endpoints.every(isLoopback)) {
-    throw new InvalidError('a token for another host needs TLS: set ca');
+  if (authTokenFile && !usesTls && !endpoints.every(isLoopback)) {
+    throw new InvalidError('an auth token for another host needs TLS: set ca');
   }
-  return { endpoints, usesTls, ca, cert, key, tokenFile };
+  return { endpoints, usesTls, ca, cert, key, authTokenFile };
 }
 
 /** @param {Credentials} credentials */
-function hasIdentity({ cert, key, tokenFile }) {
-  return Boolean(cert || key || tokenFile);
+function hasIdentity({ cert, key, authTokenFile }) {
+  return Boolean(cert || key || authTokenFile);
 }
 
 /** @param {Endpoint} endpoint */
@@ -112,7 +112,7 @@ function credentialsIn({ name, settings }) {
     ca: resolveFile('ca', settings.ca, directory),
     cert: resolveFile('cert', settings.cert, directory),
     key: resolveFile('key', settings.key, directory),
-    tokenFile: resolveFile('token-file', settings['token-file'], directory),
+    authTokenFile: resolveFile('auth-token-file', settings['auth-token-file'], directory),
   };
 }
 

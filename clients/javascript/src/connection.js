@@ -107,10 +107,10 @@ class SocketConnection {
     this.#socket = socket;
     this.#hasStaleSecrets = Boolean(secrets.isStale);
     socket.unref(); // only a pending call keeps the process alive
-    // The request has the token, so it waits until the node's certificate is verified.
+    // The request has the auth token, so it waits until the node's certificate is verified.
     socket.once(secrets.tls ? 'secureConnect' : 'connect', () => {
       socket.setNoDelay(true);
-      socket.write(upgradeRequest(address.endpoint.address, this.#key, secrets.token));
+      socket.write(upgradeRequest(address.endpoint.address, this.#key, secrets.authToken));
     });
     socket.on('data', chunk => this.#read(chunk));
     socket.on('error', error => this.#fail(failureOf(socket, error)));

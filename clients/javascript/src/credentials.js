@@ -1,4 +1,4 @@
-// The token and the PEM files. They are read again for each round of dials, so they can be rotated.
+// The auth token and the PEM files. Each round of dials rereads them, so they can be rotated.
 'use strict';
 
 const { describeReadError, fs, messageOf, timers, tls, warn } = require('./runtime.js');
@@ -9,7 +9,7 @@ const { describeReadError, fs, messageOf, timers, tls, warn } = require('./runti
 /**
  * The contents of the files.
  * @typedef {object} Secrets
- * @property {string} [token]
+ * @property {string} [authToken]
  * @property {import('node:tls').SecureContext} [tls] Absent without TLS.
  * @property {boolean} [isStale] Whether a read that is still pending might find newer ones.
  */
@@ -92,11 +92,11 @@ class CredentialReader {
 
   /** @returns {Promise<Result | undefined>} */
   async #readAll() {
-    const { usesTls, ca, cert, key, tokenFile } = this.#config;
+    const { usesTls, ca, cert, key, authTokenFile } = this.#config;
     try {
-      const token = (await this.#readFile(tokenFile))?.trim();
-      if (token !== undefined && !/^[!-~]+$/.test(token)) {
-        throw new Error(`${tokenFile} must contain one token`);
+      const authToken = (await this.#readFile(authTokenFile))?.trim();
+      if (authToken !== undefined && !/^[!-~]+$/.test(authToken)) {
+        throw new Error(`${authTokenFile} must contain one auth token`);
       }
       const pem = {
         ca: await this.#readFile(ca),
@@ -109,7 +109,7 @@ class CredentialReader {
         context = tls.createSecureContext(pem); // during a rotation, the key might not match yet
         this.#pem = content;
       }
-      this.#latest = { token, tls: context };
+      this.#latest = { authToken, tls: context };
       return undefined;
     } catch (cause) {
       return { status: 'invalid', error: messageOf(cause), cause };

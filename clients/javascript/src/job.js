@@ -33,7 +33,7 @@ const { Zone } = require('./zone.js');
  *   process's.
  * @property {'either' | 'both'} [days] Which must match if the schedule restricts both the day of
  *   the month and the weekday. Schedulers differ, so such a schedule is rejected without it.
- * @property {number} [within] How long after its time a slot can start, in milliseconds, but never
+ * @property {number} [window] How long after its time a slot can start, in milliseconds, but never
  *   beyond the next slot. The default is half the time until then, from 2 minutes to 3 hours, or
  *   all of an interval.
  * @property {number} [attempts] How often a slot's function can be started, from 1 to 255. 1 means
@@ -77,7 +77,7 @@ const { Zone } = require('./zone.js');
  * @property {number} [time] The Unix time in milliseconds for which a scheduler has just fired.
  */
 
-const SCHEDULE_OPTIONS = /** @type {const} */ (['tz', 'days', 'within', 'attempts']);
+const SCHEDULE_OPTIONS = /** @type {const} */ (['tz', 'days', 'window', 'attempts']);
 /** All options but `signal`. */
 const TERMS = ['schedule', ...SCHEDULE_OPTIONS, 'lock', 'maxRun'];
 
@@ -264,10 +264,10 @@ class Job {
 
 /** @param {JobOptions} options */
 function scheduleOf(options) {
-  const { schedule, days, within, attempts } = options;
+  const { schedule, days, window, attempts } = options;
   if (schedule === undefined) {
     if (SCHEDULE_OPTIONS.some(option => options[option] !== undefined)) {
-      throw new InvalidError('tz, days, within and attempts need a schedule');
+      throw new InvalidError('tz, days, window and attempts need a schedule');
     }
     return {};
   }
@@ -277,7 +277,7 @@ function scheduleOf(options) {
   return {
     schedule: validateText('schedule', schedule, LIMITS.scheduleSize),
     days,
-    within_ms: optionalInterval('within', within),
+    window_ms: optionalInterval('window', window),
     attempts:
       attempts === undefined ? undefined : validateNumber('attempts', attempts, 1, LIMITS.attempts),
   };

@@ -33,7 +33,7 @@
  * @property {number} [max_run_ms]
  * @property {string} [schedule]
  * @property {string} [tz]
- * @property {number} [within_ms]
+ * @property {number} [window_ms]
  * @property {'either' | 'both'} [days]
  * @property {number} [attempts]
  * @property {boolean} [force]

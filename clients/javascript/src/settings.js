@@ -17,7 +17,7 @@ const { validateDuration, validateOptions, validateText } = require('./validate.
  * @property {string} [ca] A PEM file with the cluster's CA certificate. It enables TLS.
  * @property {string} [cert] A PEM file with the client's certificate. It enables TLS.
  * @property {string} [key] A PEM file with the key for `cert`.
- * @property {string} [tokenFile] A file with an access token. It needs TLS, except on loopback.
+ * @property {string} [authTokenFile] A file with an auth token. It needs TLS, except on loopback.
  * @property {string} [config] The client configuration file, or its directory.
  * @property {(report: Report) => unknown} [onReport] Called after each acquire has settled,
  *   in a later turn of the event loop. Nothing waits for a promise that it returns, and its
@@ -58,7 +58,7 @@ const OPTIONS = [
   'ca',
   'cert',
   'key',
-  'tokenFile',
+  'authTokenFile',
   'config',
   'onReport',
   'backgroundRelease',

@@ -32,9 +32,9 @@ function newKey() {
 /**
  * @param {string} host The endpoint as it was configured.
  * @param {string} key
- * @param {string | undefined} token
+ * @param {string | undefined} authToken
  */
-function upgradeRequest(host, key, token) {
+function upgradeRequest(host, key, authToken) {
   const lines = [
     'GET /v1/stream HTTP/1.1',
     `Host: ${host}`,
@@ -43,8 +43,8 @@ function upgradeRequest(host, key, token) {
     'Sec-WebSocket-Version: 13',
     `Sec-WebSocket-Key: ${key}`,
   ];
-  if (token !== undefined) {
-    lines.push(`Authorization: Bearer ${token}`);
+  if (authToken !== undefined) {
+    lines.push(`Authorization: Bearer ${authToken}`);
   }
   return lines.join('\r\n') + END_OF_HEAD;
 }

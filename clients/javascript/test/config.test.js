@@ -60,10 +60,10 @@ test('an IPv6 endpoint is dialed without its brackets', () => {
 });
 
 test('file names are relative to the file', () => {
-  const text = '{"ca": "a", "cert": "b/c", "key": "../d", "token-file": "/t"}';
-  const { ca, cert, key, tokenFile } = fromFile(text);
+  const text = '{"ca": "a", "cert": "b/c", "key": "../d", "auth-token-file": "/t"}';
+  const { ca, cert, key, authTokenFile } = fromFile(text);
   assert.deepEqual([ca, cert, key], [join(dir, 'a'), join(dir, 'b/c'), join(dir, '../d')]);
-  assert.equal(tokenFile, '/t');
+  assert.equal(authTokenFile, '/t');
 });
 
 test('unusable settings are rejected without quoting them', () => {
@@ -73,12 +73,12 @@ test('unusable settings are rejected without quoting them', () => {
     assert.throws(() => fromFile(text), isDiscreet, text);
   }
   assert.throws(() => resolveConfig(secret, {}), isDiscreet);
-  assert.throws(() => resolveConfig('a:1', { tokenFile: secret }), isDiscreet);
+  assert.throws(() => resolveConfig('a:1', { authTokenFile: secret }), isDiscreet);
   assert.throws(() => resolveConfig('a:1', { ca: '-----BEGIN CERTIFICATE-----' }), /ca must be/);
 });
 
 test('options override variables, which override the file', () => {
-  const text = '{"endpoints": ["file:1"], "ca": "/file-ca", "token-file": "/file-token"}';
+  const text = '{"endpoints": ["file:1"], "ca": "/file-ca", "auth-token-file": "/file-token"}';
   const variables = {
     LOCKD_ENDPOINTS: 'env:1,env:2',
     LOCKD_CERT: '/env-cert',
@@ -89,7 +89,7 @@ test('options override variables, which override the file', () => {
     const given = fromFile(text, ['given:1'], { cert: '/cert' });
     assert.deepEqual(addresses(given), ['given:1']);
     assert.deepEqual([given.ca, given.cert, given.key], ['/file-ca', '/cert', '/env-key']);
-    assert.equal(given.tokenFile, undefined); // it would override the certificate's identity
+    assert.equal(given.authTokenFile, undefined); // it would override the certificate's identity
     fromFile('not read', undefined, { ca: '/ca' });
   });
 });

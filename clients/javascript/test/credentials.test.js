@@ -4,18 +4,18 @@ import { fs, tls } from '../src/runtime.js';
 import { VirtualTime, track } from './script.js';
 import test from './timed.js';
 
-/** Returns a reader of one token, whose reads of the file the test completes. */
+/** Returns a reader of one auth token, whose reads of the file the test completes. */
 function start(t) {
   const time = new VirtualTime(t);
   const reads = [];
   const readFile = () => new Promise((resolve, reject) => reads.push({ resolve, reject }));
   time.replace(fs.promises, 'readFile', readFile);
-  const reader = new CredentialReader({ tokenFile: '/token' });
+  const reader = new CredentialReader({ authTokenFile: '/token' });
   const read = async complete => {
     const outcome = track(reader.read());
     complete?.(reads.at(-1));
     await time.pass(110);
-    return outcome.value.token ?? outcome.value.status;
+    return outcome.value.authToken ?? outcome.value.status;
   };
   return { time, read, reads, warnings: t.mock.method(process, 'emitWarning', () => {}).mock };
 }

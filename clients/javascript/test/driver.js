@@ -115,10 +115,10 @@ const sharedWork = grant => requestWork.getStore()(grant);
 
 /** Calls a job whose function blocks until `release`. */
 function tick(request, client) {
-  const { name, schedule, tz, within_ms: within, days, attempts, argument, force } = request.job;
+  const { name, schedule, tz, window_ms: window, days, attempts, argument, force } = request.job;
   const stopper = new AbortController();
   const lock = request.locks[0].name;
-  const options = { schedule, tz, within, days, attempts, lock, signal: stopper.signal };
+  const options = { schedule, tz, window, days, attempts, lock, signal: stopper.signal };
   return new Promise((respond, reject) => {
     const job = client.job(name, options, sharedWork);
     const work = async grant => {

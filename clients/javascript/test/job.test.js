@@ -331,7 +331,7 @@ test('wrong arguments throw when the job is defined', () => {
   for (const options of [
     { every: 5 },
     { tz: 'UTC' },
-    { ...DAILY, within: 0 },
+    { ...DAILY, window: 0 },
     { schedule: '' },
     { attempts: 1 },
     { ...DAILY, attempts: 0 },
@@ -370,9 +370,9 @@ test('the output fits, and leaves out properties', () => {
 
 test('a tick after the window rejects, unless the slot is older than the job', async t => {
   const client = clientFor(t, address);
-  assert.equal(await client.job('new', { ...DAILY, within: 1 }, assert.fail)(), undefined);
+  assert.equal(await client.job('new', { ...DAILY, window: 1 }, assert.fail)(), undefined);
   await assert.rejects(client.job('closed', DAILY, () => assert.fail('no disk'))(), /no disk/);
-  const late = client.job('closed', { ...DAILY, within: 1 }, assert.fail);
+  const late = client.job('closed', { ...DAILY, window: 1 }, assert.fail);
   await assert.rejects(late(), { name: 'NotAcquiredError', message: /force\(\)/ });
 });
 

@@ -24,13 +24,13 @@ await issue('ca', 'ca');
 await issue('ca', 'other');
 await issue('node', 'n0', '--ca', file('ca'), '--id', 'n0', '--host', host, '--host', 'lockd.test');
 await issue('client', 'app', '--ca', file('ca'), '--name', 'app', '--endpoints', address);
-const [hash] = /[0-9a-f]{64}/.exec(await lockd('token', file('token')));
+const [hash] = /[0-9a-f]{64}/.exec(await lockd('auth-token', file('token')));
 const token = readFileSync(file('token'), 'utf8').trim();
 const ca = file('ca/ca.pem');
 writeFileSync(
   file('policy.yaml'),
   `identities:
-  - {name: app, certificates: [app], tokens: ["${hash}"], rules: [{prefix: app/, rights: [acquire]}]}
+  - {name: app, certificates: [app], auth-tokens: ["${hash}"], rules: [{prefix: app/, rights: [acquire]}]}
 `,
 );
 await startNodes(
@@ -52,16 +52,16 @@ test('the configuration from lockd cert works, within the policy', async t => {
   await grant.release();
 });
 
-test('the token is read for each round of dials, and never shown', async t => {
-  const tokenFile = file('rotated');
-  const client = clientFor(t, address, { ca, tokenFile });
+test('the auth token is read for each round of dials, and never shown', async t => {
+  const authTokenFile = file('rotated');
+  const client = clientFor(t, address, { ca, authTokenFile });
   const lock = client.lock('app/b');
   await assert.rejects(lock.acquire(), InvalidError);
   for (const wrong of [`${token.slice(0, -4)}2222`, `${token}\n${token}`]) {
-    writeFileSync(tokenFile, wrong);
+    writeFileSync(authTokenFile, wrong);
     await assert.rejects(lock.acquire(), error => !inspect(error).includes(token.slice(6, 20)));
   }
-  writeFileSync(tokenFile, `${token}\n`);
+  writeFileSync(authTokenFile, `${token}\n`);
   const shown = inspect([client, lock, await lock.acquire()], {
     depth: Infinity,
     showHidden: true,
@@ -71,11 +71,11 @@ test('the token is read for each round of dials, and never shown', async t => {
 });
 
 test('a refusal of old credentials is not final while the new ones are being read', async t => {
-  const tokenFile = file('slow');
-  writeFileSync(tokenFile, `${token.slice(0, -4)}2222`);
-  const lock = clientFor(t, address, { ca, tokenFile }).lock('app/h');
+  const authTokenFile = file('slow');
+  writeFileSync(authTokenFile, `${token.slice(0, -4)}2222`);
+  const lock = clientFor(t, address, { ca, authTokenFile }).lock('app/h');
   await assert.rejects(lock.acquire(), ForbiddenError);
-  writeFileSync(tokenFile, token);
+  writeFileSync(authTokenFile, token);
   const { readFile } = fs.promises;
   t.mock.method(fs.promises, 'readFile', (...args) => sleep(500).then(() => readFile(...args)));
   await lock.acquire();
@@ -83,7 +83,10 @@ test('a refusal of old credentials is not final while the new ones are being rea
 
 test('a client that every node rejects fails without waiting', async t => {
   await assert.rejects(clientFor(t, address, { ca }).lock('app/c').acquire(), ForbiddenError);
-  const distrustful = clientFor(t, address, { ca: file('other/ca.pem'), tokenFile: file('token') });
+  const distrustful = clientFor(t, address, {
+    ca: file('other/ca.pem'),
+    authTokenFile: file('token'),
+  });
   await assert.rejects(distrustful.lock('app/c').acquire(), {
     name: 'ForbiddenError',
     code: 'tls',
@@ -93,12 +96,12 @@ test('a client that every node rejects fails without waiting', async t => {
 test('the certificate must have the name of the endpoint, not only its address', async t => {
   t.mock.method(dns, 'lookup', (_name, _options, done) => done(null, [{ address: host }]));
   const lockAt = name =>
-    clientFor(t, address.replace(host, name), { ca, tokenFile: file('token') }).lock('app/g');
+    clientFor(t, address.replace(host, name), { ca, authTokenFile: file('token') }).lock('app/g');
   await assert.rejects(lockAt('other.test').acquire(), { code: 'tls' });
   await lockAt('lockd.test').acquire();
 });
 
-test('a token is not sent to another host without TLS', () => {
+test('an auth token is not sent to another host without TLS', () => {
   for (const host of [
     '10.0.0.1',
     '127.example.com',
@@ -107,11 +110,11 @@ test('a token is not sent to another host without TLS', () => {
     '[::2]',
   ]) {
     assert.throws(
-      () => new Client(['127.0.0.1:1', `${host}:1`], { tokenFile: file('token') }),
+      () => new Client(['127.0.0.1:1', `${host}:1`], { authTokenFile: file('token') }),
       InvalidError,
     );
   }
-  new Client(['localhost:1', '127.1.2.3:1', '[::1]:1'], { tokenFile: file('token') });
+  new Client(['localhost:1', '127.1.2.3:1', '[::1]:1'], { authTokenFile: file('token') });
 });
 
 const DAY = 86_400_000;
@@ -126,7 +129,7 @@ test('a running client warns about its certificate, and presents its renewal', a
   const warnings = t.mock.method(process, 'emitWarning', () => {}).mock;
   const intervals = t.mock.method(timers, 'setInterval').mock;
   const [cert, key] = [file('ending/cert.pem'), file('ending/key.pem')];
-  await clientFor(t, address, { ca, cert, key, tokenFile: file('token') })
+  await clientFor(t, address, { ca, cert, key, authTokenFile: file('token') })
     .lock('app/d')
     .acquire();
   await until(() => warnings.callCount() > 0);
@@ -148,7 +151,7 @@ test('a running client warns about its certificate, and presents its renewal', a
   await until(async () => (await earliestExpiry()) > start + 300 * DAY);
 
   age = 3640;
-  await clientFor(t, address, { ca, tokenFile: file('token') })
+  await clientFor(t, address, { ca, authTokenFile: file('token') })
     .lock('app/e')
     .acquire();
   const isAboutCa = call => /^the CA certificate .* expires/.test(call.arguments[0]);

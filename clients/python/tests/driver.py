@@ -295,7 +295,7 @@ class Driver:
             schedule=terms.get("schedule"),
             tz=terms.get("tz"),
             days=terms.get("days"),
-            within=seconds(terms.get("within_ms")),
+            window=seconds(terms.get("window_ms")),
             attempts=terms.get("attempts"),
             lock=self.lock(request),
         )

@@ -1,4 +1,4 @@
-"""Configuration, TLS and tokens."""
+"""Configuration, TLS and auth tokens."""
 
 import json
 import os
@@ -61,8 +61,8 @@ class PrecedenceTest(unittest.TestCase):
         return {"endpoints": dialer.endpoints, **dialer.files}
 
     def test_arguments_override_variables_override_the_file(self):
-        text = '{"endpoints": ["a:1"], "ca": "ca.pem", "token-file": "my token"}'
-        expected = {"endpoints": ["a:1"], "ca": self.ca, "token-file": self.token}
+        text = '{"endpoints": ["a:1"], "ca": "ca.pem", "auth-token-file": "my token"}'
+        expected = {"endpoints": ["a:1"], "ca": self.ca, "auth-token-file": self.token}
         self.assertEqual(self.configure(text), expected)
 
         # The identity is replaced as a whole.
@@ -72,7 +72,7 @@ class PrecedenceTest(unittest.TestCase):
         self.assertEqual(self.configure(text, variables, endpoints="d:1")["endpoints"], ["d:1"])
 
     def test_file_that_could_add_nothing_is_not_read(self):
-        self.configure("nonsense", endpoints="a:1", ca=self.ca, token_file=self.token)
+        self.configure("nonsense", endpoints="a:1", ca=self.ca, auth_token_file=self.token)
         self.assertRaises(lockd.Invalid, self.configure, "nonsense", endpoints="a:1", ca=self.ca)
 
     def test_another_backend_is_not_ignored(self):
@@ -89,7 +89,7 @@ class PrecedenceTest(unittest.TestCase):
 
     def test_missing_file_is_not_quoted(self):
         with self.assertRaises(lockd.Invalid) as raised:
-            self.configure('{"token-file": "SECRET"}')
+            self.configure('{"auth-token-file": "SECRET"}')
         self.assertNotIn("SECRET", str(raised.exception))
 
 
@@ -110,7 +110,7 @@ class SecurityTest(Case):
         identity = {
             "name": "app",
             "certificates": ["app"],
-            "tokens": re.findall("[0-9a-f]{64}", command("token", cls.dir / "token"))[:1],
+            "auth-tokens": re.findall("[0-9a-f]{64}", command("auth-token", cls.dir / "token"))[:1],
             "rules": [{"prefix": "app/", "rights": ["acquire"]}],
         }
         (cls.dir / "policy.yaml").write_text(json.dumps({"identities": [identity]}) + "\n")
@@ -161,7 +161,7 @@ class SecurityTest(Case):
             mock.patch.object(expiry, "time", return_value=start + 41 * DAY) as clock,
             self.assertLogs("lockd") as logs,
         ):
-            client = self.client([self.node], token_file=self.dir / "token", **files)
+            client = self.client([self.node], auth_token_file=self.dir / "token", **files)
             with client.lock("app/c"), mock.patch.object(expiry, "CHECK_INTERVAL", 0.1):
                 self.assertIn("the certificate of this client expires", logs.output[0])
                 clock.return_value = start + 61 * DAY
@@ -188,11 +188,11 @@ class SecurityTest(Case):
             metrics = connection.getresponse().read().decode()
         return float(re.findall(r"\nlockd_client_certificate_expiry\S+ (.+)", metrics)[0])
 
-    def test_token_is_read_for_each_connection(self):
+    def test_auth_token_is_read_for_each_connection(self):
         file = self.dir / "rotated"
         token = (self.dir / "token").read_text()
         file.write_text(token + "\n" + token)
-        lock = self.client([self.node], ca=self.ca, token_file=file).lock("app/b")
+        lock = self.client([self.node], ca=self.ca, auth_token_file=file).lock("app/b")
         with self.assertRaises(lockd.Invalid) as raised:
             lock.acquire()
         self.assertNotIn(token.strip(), str(raised.exception))
@@ -207,12 +207,12 @@ class SecurityTest(Case):
             lockd.Forbidden, "token", self.client([self.node], ca=self.ca).lock("app/c").acquire
         )
         distrustful = self.client(
-            [self.node], ca=self.dir / "other/ca.pem", token_file=self.dir / "token"
+            [self.node], ca=self.dir / "other/ca.pem", auth_token_file=self.dir / "token"
         )
         self.assertRaisesRegex(lockd.Forbidden, "not trusted", distrustful.lock("app/c").acquire)
 
-    def test_token_needs_tls_off_loopback(self):
-        lock = self.client(["192.0.2.1:7600"], token_file=self.dir / "token").lock(self.name)
+    def test_auth_token_needs_tls_off_loopback(self):
+        lock = self.client(["192.0.2.1:7600"], auth_token_file=self.dir / "token").lock(self.name)
         with mock.patch("lockd._protocol.dialer.Socket", side_effect=AssertionError):
             self.assertRaisesRegex(lockd.Invalid, "unencrypted", lock.acquire)
 

@@ -334,7 +334,7 @@ class DialingTest(unittest.TestCase):
         self.assert_at("a")
 
     def test_earlier_credentials_serve_if_reading_fails_or_stalls(self):
-        self.network.files = {"token-file": "token"}
+        self.network.files = {"auth-token-file": "token"}
         read = self.patch("lockd._protocol.expiry.read_credentials")
         read.side_effect = [Credentials("first"), lockd.Invalid("gone")]
         self.start(a=Role.LEADER)
@@ -342,7 +342,7 @@ class DialingTest(unittest.TestCase):
             self.threads.side_effect = start_thread
             self.break_connection()
             self.wait(0.2)
-            self.assertEqual(self.connection.credentials.token, "first")
+            self.assertEqual(self.connection.credentials.auth_token, "first")
         self.assertEqual([n.level for n in self.engine.notices], [logging.WARNING])
 
     def test_idle_leaders_client_sleeps(self):

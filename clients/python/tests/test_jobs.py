@@ -274,7 +274,7 @@ class Contract:
 
     def test_schedule_changes_forward_and_back(self):
         for schedule in DAILY, "@every 24h", DAILY:
-            self.assertRaises(KeyError, self.job(schedule=schedule, within=86400)(throw), KeyError)
+            self.assertRaises(KeyError, self.job(schedule=schedule, window=86400)(throw), KeyError)
 
     def test_hidden_coroutine_is_no_success(self):
         self.assertRaises(TypeError, self.job()(lambda: asyncio.sleep(0)))
@@ -323,9 +323,9 @@ class NodeTest(Contract, Case):
         return next((job for job in map(json.loads, lines) if job["name"] == self.name), None)
 
     def test_closed_window_is_an_error_unless_it_predates_the_job(self):
-        job = self.job(within=60)(lockd.current_run)
+        job = self.job(window=60)(lockd.current_run)
         self.assertIsNone(job())
-        self.assertRaises(KeyError, self.job(within=60)(throw).force, KeyError)
+        self.assertRaises(KeyError, self.job(window=60)(throw).force, KeyError)
         self.assertRaisesRegex(lockd.NotAcquired, "window", job)
         self.assertEqual(job.force().slot, SLOT)
 
@@ -498,7 +498,7 @@ class NodeTest(Contract, Case):
         self.assert_rejected(schedule="at three")
         self.assert_rejected(schedule="0," * 200 + DAILY)
 
-    def test_bad_zone(self):
+    def test_bad_tz(self):
         self.assert_rejected(tz="Europe/Atlantis")
         with mock.patch("lockd._core.job.local_zone", return_value=""):
             self.assert_rejected(tz=None)
@@ -599,7 +599,7 @@ class DecoratorTest(unittest.TestCase):
         self.assertRaises(TypeError, lockd.asyncio.Client().job("a"), work)
         self.assertRaises(TypeError, UNUSED.job, "a", lock=UNUSED.rwlock("a"))
         self.assertRaises(lockd.Invalid, UNUSED.job, "a", lock=lockd.Client().lock("a"))
-        for options in {"tz": "UTC"}, {"within": 5}, {"days": "both"}, {"attempts": 1}:
+        for options in {"tz": "UTC"}, {"window": 5}, {"days": "both"}, {"attempts": 1}:
             self.assertRaises(lockd.Invalid, UNUSED.job, "a", **options)
         for options in {"days": "or"}, {"attempts": 0}, {"attempts": 256}:
             self.assertRaises(lockd.Invalid, UNUSED.job, "a", schedule=DAILY, **options)

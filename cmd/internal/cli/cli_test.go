@@ -101,7 +101,7 @@ func TestOverloadedNode(t *testing.T) {
 func TestAdviceForUnknownClient(t *testing.T) {
 	for _, d := range []*access.Denied{{}, {Identity: "app"}} {
 		err := WithExitCode(fmt.Errorf("inspect: %w", d))
-		if ExitCode(err) != exitForbidden || strings.Contains(err.Error(), "--token-file FILE") != d.Unknown() {
+		if ExitCode(err) != exitForbidden || strings.Contains(err.Error(), "--auth-token-file FILE") != d.Unknown() {
 			t.Errorf("got %v; want exitForbidden, with a hint only for an unknown client", err)
 		}
 	}

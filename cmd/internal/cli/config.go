@@ -41,13 +41,14 @@ func configFileOf(flags *pflag.FlagSet) *configFile {
 // These do not count as changed flags.
 func Configure(flags *pflag.FlagSet) (err error) {
 	file := configFileOf(flags)
-	typedToken := flags.Changed("token-file") // a variable also serves other commands, and yields
+	typedAuthToken := flags.Changed("auth-token-file") // a variable also serves other commands, and yields
 	if err := setFromVariables(flags); err != nil || file == nil {
 		return err
 	}
 	s := file.service
 	given := clientconfig.Settings{
-		Backend: s.backend, CA: s.tls.CA, Cert: s.tls.Cert, Key: s.tls.Key, TokenFile: s.tokenFile, Fleet: s.fleet,
+		Backend: s.backend, CA: s.tls.CA, Cert: s.tls.Cert, Key: s.tls.Key, AuthTokenFile: s.authTokenFile,
+		Fleet: s.fleet,
 	}
 	if flags.Changed("endpoints") {
 		given.Endpoints = s.endpoints
@@ -61,10 +62,11 @@ func Configure(flags *pflag.FlagSet) (err error) {
 	c := &file.resolved
 	s.endpoints = c.Endpoints
 	s.backend = c.Backend
-	s.tokenFile = c.TokenFile
+	s.authTokenFile = c.AuthTokenFile
 	s.tls = certs.Files{CA: c.CA, Cert: c.Cert, Key: c.Key}
-	if typedToken && c.TokenFile != "" && c.Backend != "" && c.URL() == c.Backend {
-		return Usagef("--token-file has no effect: it needs --endpoints, or a %s:// URL without token-file=", remote.Scheme)
+	if typedAuthToken && c.AuthTokenFile != "" && c.Backend != "" && c.URL() == c.Backend {
+		return Usagef("--auth-token-file has no effect: it needs --endpoints, or a %s:// URL without auth-token-file=",
+			remote.Scheme)
 	}
 	if c.Backend == "" {
 		// The key is read only once, because its file can be a pipe.

@@ -77,8 +77,8 @@ func WithExitCode(err error) error {
 		return unreachedError(unreached)
 	case errors.Is(err, lockapi.ErrForbidden):
 		if strings.Contains(err.Error(), access.WhoAreYou) {
-			err = fmt.Errorf("%w: --token-file FILE or LOCKD_TOKEN_FILE=FILE (create one with lockd token), "+
-				"or --ca, --cert and --key", err)
+			err = fmt.Errorf("%w: --auth-token-file FILE or LOCKD_AUTH_TOKEN_FILE=FILE "+
+				"(create one with lockd auth-token), or --ca, --cert and --key", err)
 		}
 		return Error(exitForbidden, err)
 	case errors.Is(err, lockapi.ErrInvalid), errors.Is(err, lockapi.ErrUnsupported):

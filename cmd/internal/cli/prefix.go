@@ -3,6 +3,8 @@ package cli
 import (
 	"time"
 
+	"github.com/spf13/pflag"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -44,10 +46,17 @@ func withoutOwnHolds(lock api.LockView, want api.LockSpec, key string) *api.Lock
 	return &lock
 }
 
-// CheckPrefix returns a usage error unless name can be used with --recursive.
+// AddPrefixFlag adds the --prefix that makes NAME a prefix lock. It has no variable: LOCKD_PREFIX
+// filters listings, and the environment must never widen what a command locks.
+func AddPrefixFlag(flags *pflag.FlagSet, prefix *bool, usage string) {
+	flags.BoolVar(prefix, "prefix", false, usage)
+	flags.Lookup("prefix").Annotations = map[string][]string{TypedOnly: {}}
+}
+
+// CheckPrefix returns a usage error unless name can be used with --prefix.
 func CheckPrefix(name string) error {
 	if err := backend.CheckPrefix(name); err != nil {
-		return Usagef("--recursive: %w", err)
+		return Usagef("--prefix: %w", err)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ import (
 // A Requester has the flags that say who runs a command. The name and the reason only describe the
 // holder. The hold key is a credential: see docs/guide/holders.md.
 type Requester struct {
-	as, why string
+	who, why string
 	// Key is the value of --hold-key.
 	Key string
 	// Mine is the value of --mine, which selects the key that "lockd hold" has saved. Saved keys
@@ -29,10 +29,11 @@ type Requester struct {
 	Mine bool
 }
 
-// AddFlags adds --as and --hold-key.
+// AddFlags adds --who and --hold-key.
 func (r *Requester) AddFlags(command *cobra.Command) {
 	flags := command.Flags()
-	flags.StringVar(&r.as, "as", "", "the holder's `name`, shown to other clients (default: the CI system's user, or you)")
+	flags.StringVar(&r.who, "who", "",
+		"the holder's `name`, shown to other clients (default: the CI system's user, or you)")
 	flags.StringVar(&r.Key, "hold-key", "", "the `key` that proves a manual hold to be yours, instead of a saved one")
 }
 
@@ -47,16 +48,16 @@ func (r *Requester) AddAcquireFlags(command *cobra.Command, mine string) {
 // Check validates the flags.
 func (r *Requester) Check() error {
 	switch {
-	case !utf8.ValidString(r.why + r.as):
-		return Usagef("--why and --as must be UTF-8")
+	case !utf8.ValidString(r.why + r.who):
+		return Usagef("--why and --who must be UTF-8")
 	case !api.ValidText(r.Key, api.HoldKeySizeMax):
 		return Usagef("--hold-key must be at most %d bytes of UTF-8", api.HoldKeySizeMax)
 	}
 	return nil
 }
 
-// Who returns the name from --as, the CI system or the operating system.
-func (r *Requester) Who() string { return cmp.Or(r.as, currentPipeline(os.Getenv).actor, userName()) }
+// Who returns the name from --who, the CI system or the operating system.
+func (r *Requester) Who() string { return cmp.Or(r.who, currentPipeline(os.Getenv).actor, userName()) }
 
 // Why returns the reason from --why or the CI system, or "".
 func (r *Requester) Why() string { return cmp.Or(r.why, currentPipeline(os.Getenv).url) }
@@ -70,7 +71,7 @@ func (r *Requester) Person(key string) admin.Person {
 	if err != nil {
 		host = "unknown"
 	}
-	return admin.Person{As: cmp.Or(r.as, currentPipeline(os.Getenv).actor), User: userName() + "@" + host, Key: key}
+	return admin.Person{Who: cmp.Or(r.who, currentPipeline(os.Getenv).actor), User: userName() + "@" + host, Key: key}
 }
 
 func userName() string {
@@ -82,11 +83,11 @@ func userName() string {
 }
 
 func (r *Requester) keyring() keyring {
-	return keyring{scope: currentPipeline(os.Getenv).url + "\x00" + r.as}
+	return keyring{scope: currentPipeline(os.Getenv).url + "\x00" + r.who}
 }
 
 // SaveKey saves the key of a lock's hold for later commands with the same account, pipeline and
-// --as.
+// --who.
 func (r *Requester) SaveKey(name, key string) error { return r.keyring().save(name, key) }
 
 // RemoveKey removes the saved key of a lock's hold, if there is one.

@@ -49,13 +49,13 @@ type Service struct {
 	// ReportsExpiry is set by a command that calls Expiring itself, and wants no other warning.
 	ReportsExpiry bool
 
-	endpoints []string
-	tls       certs.Files // for the endpoints
-	backend   string      // a URL; "" means the cluster at the endpoints
-	tokenFile string      // for a cluster
-	file      configFile
-	flags     *pflag.FlagSet // the command's
-	warn      func(string)   // prints each warning once, however many backends the command opens
+	endpoints     []string
+	tls           certs.Files // for the endpoints
+	backend       string      // a URL; "" means the cluster at the endpoints
+	authTokenFile string      // for a cluster
+	file          configFile
+	flags         *pflag.FlagSet // the command's
+	warn          func(string)   // prints each warning once, however many backends the command opens
 
 	fleet       clientconfig.Fleet // instead of tls
 	fleetClient *certs.Credentials // issued by Configure; nil without a fleet
@@ -78,7 +78,8 @@ func (s *Service) AddFlags(command *cobra.Command) {
 	s.flags.StringVar(&s.tls.Cert, "cert", "", "use TLS, with the client certificate in `FILE`")
 	s.flags.StringVar(&s.tls.Key, "key", "", "read the private key for --cert from `FILE`")
 	AddFleetFlags(s.flags, &s.fleet)
-	s.flags.StringVar(&s.tokenFile, "token-file", "", "authenticate with the token in `FILE` (see lockd token)")
+	s.flags.StringVar(&s.authTokenFile, "auth-token-file", "",
+		"authenticate with the auth token in `FILE` (see lockd auth-token)")
 	s.flags.Var(&s.file, configFlag, "read these settings from `FILE` "+
 		"(default: ~/.config/lockd/client.json, then /etc/lockd/client.json)")
 	s.flags.Lookup(configFlag).Annotations = map[string][]string{TypedOnly: {}} // clientconfig reads the variable
@@ -119,7 +120,7 @@ func (s *Service) Check() error {
 }
 
 func (s *Service) options() remote.Options {
-	return remote.Options{TLS: s.tls, Credentials: s.fleetClient, TokenFile: s.tokenFile}
+	return remote.Options{TLS: s.tls, Credentials: s.fleetClient, AuthTokenFile: s.authTokenFile}
 }
 
 // Open opens the lock service without waiting for a response. Each call returns a new backend,
@@ -145,9 +146,9 @@ func (s *Service) Open(ctx context.Context, at ...string) (backend.Backend, erro
 	return b, nil
 }
 
-// url returns --backend, with the token file added for a cluster.
+// url returns --backend, with the auth token file added for a cluster.
 func (s *Service) url() string {
-	return (&clientconfig.Settings{Backend: s.backend, TokenFile: s.tokenFile}).URL()
+	return (&clientconfig.Settings{Backend: s.backend, AuthTokenFile: s.authTokenFile}).URL()
 }
 
 // dial opens a cluster, at the given nodes or else at the endpoints. It connects in the background.
@@ -277,8 +278,8 @@ func (s *Service) Endpoints() []string {
 	return s.endpoints
 }
 
-// TokenFile returns the value of --token-file.
-func (s *Service) TokenFile() string { return s.tokenFile }
+// AuthTokenFile returns the value of --auth-token-file.
+func (s *Service) AuthTokenFile() string { return s.authTokenFile }
 
 // UsesTLS reports whether connections to the endpoints use TLS.
 func (s *Service) UsesTLS() bool { return s.tls.Given() || s.fleetClient != nil }

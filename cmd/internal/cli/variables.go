@@ -82,7 +82,7 @@ func (s *Service) Inherit(environment []string) []string {
 		without("backend")
 		set("endpoints", strings.Join(s.endpoints, ","))
 	}
-	for _, flag := range slices.Concat(tlsFlags, fleetFlags, []string{"token-file", configFlag}) {
+	for _, flag := range slices.Concat(tlsFlags, fleetFlags, []string{"auth-token-file", configFlag}) {
 		f := s.flags.Lookup(flag)
 		switch value := f.Value.String(); {
 		case !f.Changed:

@@ -30,8 +30,8 @@ func TestInherit(t *testing.T) {
 		{"--backend n", "", "LOCKD_BACKEND=b LOCKD_ENDPOINTS=e X=1", "X=1 LOCKD_BACKEND=n"},
 		{"--endpoints a:1,b:1", "", "LOCKD_BACKEND=b LOCKD_ENDPOINTS=e", "LOCKD_ENDPOINTS=a:1,b:1"},
 		{"--ca a --cert c --key k", "", "LOCKD_CAT=1", "LOCKD_CAT=1 LOCKD_CA=/a LOCKD_CERT=/c LOCKD_KEY=/k"},
-		{"--token-file t", "", "", "LOCKD_TOKEN_FILE=/t"},
-		{"--token-file=", "", "LOCKD_TOKEN_FILE=t", ""},
+		{"--auth-token-file t", "", "", "LOCKD_AUTH_TOKEN_FILE=/t"},
+		{"--auth-token-file=", "", "LOCKD_AUTH_TOKEN_FILE=t", ""},
 		{"", "f", "LOCKD_CONFIG=f", "LOCKD_CONFIG=/f"},
 		{"--config g", "f", "LOCKD_CONFIG=f", "LOCKD_CONFIG=/g"},
 	} {
@@ -52,13 +52,13 @@ func TestVariablesThatDoNotApply(t *testing.T) {
 	require.NoError(t, configured(t, "--backend local:///a").Check())
 	t.Setenv("LOCKD_MINE", "true")
 	t.Setenv("LOCKD_HOLD_KEY", "k")
-	t.Setenv("LOCKD_AS", "ben")
+	t.Setenv("LOCKD_WHO", "ben")
 	r, command := new(Requester), new(cobra.Command)
 	r.AddFlags(command)
 	r.AddAcquireFlags(command, "")
-	require.NoError(t, command.ParseFlags([]string{"--as=anna"}))
+	require.NoError(t, command.ParseFlags([]string{"--who=anna"}))
 	require.NoError(t, Configure(command.Flags()))
-	if *r != (Requester{as: "anna", Key: "k"}) {
+	if *r != (Requester{who: "anna", Key: "k"}) {
 		t.Errorf("got %+v; want anna with her key", r)
 	}
 }
@@ -72,7 +72,7 @@ func TestRequesterInPipeline(t *testing.T) {
 	}
 	var r Requester
 	p := r.Person("k")
-	if r.Who() != "anna" || p.As != "anna" || !strings.HasPrefix(p.User, "carl@") ||
+	if r.Who() != "anna" || p.Who != "anna" || !strings.HasPrefix(p.User, "carl@") ||
 		!strings.HasSuffix(r.Why(), "/runs/7") || r.GivenWhy() != "" {
 		t.Errorf("got %q, %q, %+v; want anna as carl, with the pipeline's URL", r.Who(), r.Why(), p)
 	}

@@ -29,7 +29,7 @@ type Settings struct {
 
 	// File names:
 	CA, Cert, Key string
-	TokenFile     string
+	AuthTokenFile string
 
 	Fleet Fleet // instead of CA, Cert and Key
 }
@@ -38,7 +38,7 @@ type Settings struct {
 func FromEnvironment() Settings {
 	s := Settings{
 		Backend: os.Getenv("LOCKD_BACKEND"), CA: os.Getenv("LOCKD_CA"), Cert: os.Getenv("LOCKD_CERT"),
-		Key: os.Getenv("LOCKD_KEY"), TokenFile: os.Getenv("LOCKD_TOKEN_FILE"),
+		Key: os.Getenv("LOCKD_KEY"), AuthTokenFile: os.Getenv("LOCKD_AUTH_TOKEN_FILE"),
 		Fleet: Fleet{
 			Name: os.Getenv("LOCKD_FLEET_NAME"), KeyFile: os.Getenv("LOCKD_FLEET_KEY_FILE"),
 			OtherKeyFile: os.Getenv("LOCKD_FLEET_OTHER_KEY_FILE"),
@@ -51,18 +51,19 @@ func FromEnvironment() Settings {
 }
 
 // hasIdentity reports whether the settings say who the client is.
-func (s *Settings) hasIdentity() bool { return s.Cert != "" || s.Key != "" || s.TokenFile != "" }
+func (s *Settings) hasIdentity() bool { return s.Cert != "" || s.Key != "" || s.AuthTokenFile != "" }
 
-// URL returns Backend. If that is a cluster without a token, it adds TokenFile.
+// URL returns Backend. If that is a cluster without an auth token, it adds AuthTokenFile.
 func (s *Settings) URL() string {
-	if s.TokenFile == "" || !strings.HasPrefix(s.Backend, "lockd://") || strings.Contains(s.Backend, "token-file=") {
+	if s.AuthTokenFile == "" || !strings.HasPrefix(s.Backend, "lockd://") ||
+		strings.Contains(s.Backend, "auth-token-file=") {
 		return s.Backend
 	}
 	separator := "?"
 	if strings.Contains(s.Backend, "?") {
 		separator = "&"
 	}
-	return s.Backend + separator + "token-file=" + url.QueryEscape(s.TokenFile)
+	return s.Backend + separator + "auth-token-file=" + url.QueryEscape(s.AuthTokenFile)
 }
 
 // A Config holds the settings in effect. Exactly one of Endpoints and Backend is set.
@@ -102,12 +103,12 @@ func Resolve(given Settings, path string) (Config, error) {
 	if c.Endpoints == nil {
 		c.Endpoints, c.Backend = file.Endpoints, file.Backend
 	}
-	// An identity is replaced as a whole. Otherwise the file's token would override a given
+	// An identity is replaced as a whole. Otherwise the file's auth token would override a given
 	// certificate, and the client would act under another name.
 	if !c.hasIdentity() {
 		c.Cert = file.Cert
 		c.Key = file.Key
-		c.TokenFile = file.TokenFile
+		c.AuthTokenFile = file.AuthTokenFile
 	}
 	c.isDefault = c.Endpoints == nil && c.Backend == ""
 	if c.isDefault {

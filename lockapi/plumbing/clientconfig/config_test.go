@@ -23,7 +23,7 @@ func TestPrecedence(t *testing.T) {
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
 	cluster := fmt.Sprintf(
-		`{"endpoints": ["a:1", "b:1"], "ca": "ca.pem", "cert": "my/cert.pem", "key": %q, "token-file": "token"}`,
+		`{"endpoints": ["a:1", "b:1"], "ca": "ca.pem", "cert": "my/cert.pem", "key": %q, "auth-token-file": "token"}`,
 		in("key.pem"))
 	file, given := []string{"a:1", "b:1"}, []string{"c:1"}
 	for _, c := range []struct {
@@ -35,10 +35,10 @@ func TestPrecedence(t *testing.T) {
 			Settings{file, "", in("ca.pem"), in("my/cert.pem"), in("key.pem"), in("token"), Fleet{}}},
 		{"one node, with the file's credentials", cluster, Settings{Endpoints: given},
 			Settings{given, "", in("ca.pem"), in("my/cert.pem"), in("key.pem"), in("token"), Fleet{}}},
-		{"another certificate, without the file's token", cluster, Settings{Cert: "c", Key: "k"},
+		{"another certificate, without the file's auth token", cluster, Settings{Cert: "c", Key: "k"},
 			Settings{Endpoints: file, CA: in("ca.pem"), Cert: "c", Key: "k"}},
-		{"another token, without the file's certificate", cluster, Settings{TokenFile: "t", CA: "ca"},
-			Settings{Endpoints: file, CA: "ca", TokenFile: "t"}},
+		{"another auth token, without the file's certificate", cluster, Settings{AuthTokenFile: "t", CA: "ca"},
+			Settings{Endpoints: file, CA: "ca", AuthTokenFile: "t"}},
 		{"another backend gets no credentials", cluster, Settings{Backend: "lockd://c:1"}, Settings{Backend: "lockd://c:1"}},
 		{"only the CA is missing", cluster, Settings{Endpoints: given, Cert: "c"},
 			Settings{Endpoints: given, CA: in("ca.pem"), Cert: "c"}},
@@ -48,8 +48,8 @@ func TestPrecedence(t *testing.T) {
 			Settings{given, "", "ca", in("my/cert.pem"), in("key.pem"), in("token"), Fleet{}}},
 		{"the file's backend", `{"backend": "local:///a"}`, Settings{}, Settings{Backend: "local:///a"}},
 		{"endpoints replace it", `{"backend": "local:///a"}`, Settings{Endpoints: given}, Settings{Endpoints: given}},
-		{"the file is not needed", "invalid", Settings{Endpoints: given, CA: "ca", TokenFile: "t"},
-			Settings{Endpoints: given, CA: "ca", TokenFile: "t"}},
+		{"the file is not needed", "invalid", Settings{Endpoints: given, CA: "ca", AuthTokenFile: "t"},
+			Settings{Endpoints: given, CA: "ca", AuthTokenFile: "t"}},
 	} {
 		got, err := Resolve(c.given, write(t, dir, FileName, c.text))
 		if err != nil || !reflect.DeepEqual(got.Settings, c.want) {
@@ -93,22 +93,22 @@ func TestLocations(t *testing.T) {
 }
 
 func TestEveryVariableReachesItsField(t *testing.T) {
-	for _, name := range []string{"BACKEND", "CA", "CERT", "KEY", "TOKEN_FILE"} {
+	for _, name := range []string{"BACKEND", "CA", "CERT", "KEY", "AUTH_TOKEN_FILE"} {
 		t.Setenv("LOCKD_"+name, name)
 	}
 	t.Setenv("LOCKD_ENDPOINTS", "a:1,b:1")
-	want := Settings{[]string{"a:1", "b:1"}, "BACKEND", "CA", "CERT", "KEY", "TOKEN_FILE", Fleet{}}
+	want := Settings{[]string{"a:1", "b:1"}, "BACKEND", "CA", "CERT", "KEY", "AUTH_TOKEN_FILE", Fleet{}}
 	if got := FromEnvironment(); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v; want %+v", got, want)
 	}
 }
 
-func TestURLAddsTokenFile(t *testing.T) {
+func TestURLAddsAuthTokenFile(t *testing.T) {
 	for given, added := range map[string]string{
-		"lockd://a:1": "?token-file=a%26b", "lockd://a:1?ca=c": "&token-file=a%26b",
-		"lockd://a:1?token-file=own": "", "local:///a": "",
+		"lockd://a:1": "?auth-token-file=a%26b", "lockd://a:1?ca=c": "&auth-token-file=a%26b",
+		"lockd://a:1?auth-token-file=own": "", "local:///a": "",
 	} {
-		if got := (&Settings{Backend: given, TokenFile: "a&b"}).URL(); got != given+added {
+		if got := (&Settings{Backend: given, AuthTokenFile: "a&b"}).URL(); got != given+added {
 			t.Errorf("%s became %s", given, got)
 		}
 	}

@@ -72,7 +72,7 @@ func read(path string) (s Settings, name string, err error) {
 	if s, err = parse(text); err != nil {
 		return s, "", fmt.Errorf("%s: %w", name, err)
 	}
-	for _, file := range []*string{&s.CA, &s.Cert, &s.Key, &s.TokenFile} {
+	for _, file := range []*string{&s.CA, &s.Cert, &s.Key, &s.AuthTokenFile} {
 		if *file != "" && !filepath.IsAbs(*file) {
 			*file = filepath.Join(filepath.Dir(name), *file)
 		}

@@ -43,7 +43,7 @@ func TestFleetFromVariables(t *testing.T) {
 // A fleet's client takes its endpoints from the file, but must not act under the file's identity.
 func TestFleetReplacesCredentials(t *testing.T) {
 	t.Chdir(t.TempDir())
-	const text = `{"endpoints": ["a:1"], "ca": "a", "cert": "c", "key": "k", "token-file": "t"}`
+	const text = `{"endpoints": ["a:1"], "ca": "a", "cert": "c", "key": "k", "auth-token-file": "t"}`
 	require.NoError(t, os.WriteFile("f", []byte(text), 0o600))
 	fleet := Fleet{KeyFile: "key"}
 	c, err := Resolve(Settings{Fleet: fleet}, "f")

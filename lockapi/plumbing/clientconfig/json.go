@@ -25,7 +25,7 @@ var (
 	errEndpoints = errors.New(`endpoints must be a list of HOST:PORT, such as ["10.0.0.1:7600", "[::1]:7600"]`)
 )
 
-const keyList = "the keys are endpoints, ca, cert, key, token-file and backend"
+const keyList = "the keys are endpoints, ca, cert, key, auth-token-file and backend"
 
 var (
 	nodeKey    = pattern(`(?m)^([^#\n]*[{,])? *["']?(node-id|data-dir|listen)["']? *:`)
@@ -33,8 +33,8 @@ var (
 
 	endpoint = pattern(`^(?:[\w.-]+|\[[\w.:%-]+\]):(\d{1,5})$`)
 
-	// secretValue matches a token or a PEM block that was pasted where a file name belongs. The
-	// error for opening such a file would reveal the secret.
+	// secretValue matches an auth token or a PEM block that was pasted where a file name belongs.
+	// The error for opening such a file would reveal the secret.
 	secretValue = pattern(`^lockd_[A-Z2-7]{26,}$|-----BEGIN|\n`)
 	// quotableKey matches a key that is too short to be a pasted secret.
 	quotableKey = pattern(`^[\w-]{1,20}$`)
@@ -76,7 +76,7 @@ func parse(text []byte) (s Settings, err error) {
 
 // set sets the field for a key.
 func (s *Settings) set(key string, value any) error {
-	files := map[string]*string{"ca": &s.CA, "cert": &s.Cert, "key": &s.Key, "token-file": &s.TokenFile}
+	files := map[string]*string{"ca": &s.CA, "cert": &s.Cert, "key": &s.Key, "auth-token-file": &s.AuthTokenFile}
 	text, _ := value.(string)
 	switch file := files[key]; {
 	case key == "endpoints":
@@ -120,12 +120,12 @@ func (s *Settings) setEndpoints(value any) error {
 // if a client would reject that file, for example because an endpoint is invalid.
 func (s *Settings) Format() ([]byte, error) {
 	text, err := json.MarshalIndent(struct {
-		Endpoints []string `json:"endpoints"`
-		CA        string   `json:"ca,omitempty"`
-		Cert      string   `json:"cert,omitempty"`
-		Key       string   `json:"key,omitempty"`
-		TokenFile string   `json:"token-file,omitempty"`
-	}{s.Endpoints, s.CA, s.Cert, s.Key, s.TokenFile}, "", "  ")
+		Endpoints     []string `json:"endpoints"`
+		CA            string   `json:"ca,omitempty"`
+		Cert          string   `json:"cert,omitempty"`
+		Key           string   `json:"key,omitempty"`
+		AuthTokenFile string   `json:"auth-token-file,omitempty"`
+	}{s.Endpoints, s.CA, s.Cert, s.Key, s.AuthTokenFile}, "", "  ")
 	if err != nil {
 		return nil, err
 	}

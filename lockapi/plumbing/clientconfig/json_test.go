@@ -19,7 +19,7 @@ func TestSharedCases(t *testing.T) {
 		Settings    struct {
 			Endpoints              []string
 			Backend, CA, Cert, Key string
-			TokenFile              string `json:"token-file"`
+			AuthTokenFile          string `json:"auth-token-file"`
 		}
 	}
 	text, err := os.ReadFile("../../../clients/testdata/config.json")
@@ -28,7 +28,7 @@ func TestSharedCases(t *testing.T) {
 	for _, c := range cases {
 		got, err := parse([]byte(c.File))
 		s := c.Settings
-		switch want := (Settings{s.Endpoints, s.Backend, s.CA, s.Cert, s.Key, s.TokenFile, Fleet{}}); {
+		switch want := (Settings{s.Endpoints, s.Backend, s.CA, s.Cert, s.Key, s.AuthTokenFile, Fleet{}}); {
 		case c.Node:
 			if !errors.Is(err, errNodeFile) {
 				t.Errorf("%q: got %v, want a node's file", c.File, err)
@@ -57,7 +57,8 @@ func TestSyntaxErrorNamesFileAndLine(t *testing.T) {
 }
 
 func TestFormat(t *testing.T) {
-	want := Settings{Endpoints: []string{"[::1]:7600", "a:1"}, CA: `C:\it's "é"`, Cert: "c", Key: "k", TokenFile: "t"}
+	want := Settings{Endpoints: []string{"[::1]:7600", "a:1"}, CA: `C:\it's "é"`, Cert: "c", Key: "k",
+		AuthTokenFile: "t"}
 	text, err := want.Format()
 	require.NoError(t, err)
 	if got, err := parse(text); err != nil || !reflect.DeepEqual(got, want) {

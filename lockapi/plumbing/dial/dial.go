@@ -17,15 +17,16 @@ import (
 )
 
 const (
-	// tokenSizeMax is below the node's limit on request headers.
-	tokenSizeMax = 4096
+	// authTokenSizeMax is below the node's limit on request headers.
+	authTokenSizeMax = 4096
 	// resolvedMax limits the addresses tried for one host name.
 	resolvedMax = 32
 )
 
 var (
-	// ErrClear prevents an eavesdropper from stealing the token.
-	ErrClear = errors.New("refusing to send the token over an unencrypted connection: use TLS, or a node on this host")
+	// ErrClear prevents an eavesdropper from stealing the auth token.
+	ErrClear = errors.New("refusing to send the auth token over an unencrypted connection: " +
+		"use TLS, or a node on this host")
 	// ErrSilent means that a node did not respond in time.
 	ErrSilent = errors.New("no response")
 )
@@ -39,8 +40,8 @@ func TCP(ctx context.Context, address string) (net.Conn, error) {
 	return d.DialContext(ctx, "tcp", address)
 }
 
-// Loopback connects to an address that will get a token without TLS. The error is ErrClear if the
-// address leads to another host.
+// Loopback connects to an address that will get an auth token without TLS. The error is ErrClear if
+// the address leads to another host.
 func Loopback(ctx context.Context, connect Func, address string) (net.Conn, error) {
 	c, err := connect(ctx, address)
 	if err != nil {
@@ -53,9 +54,9 @@ func Loopback(ctx context.Context, connect Func, address string) (net.Conn, erro
 	return c, nil
 }
 
-// ReadToken returns the token in a file, or "" if file is "". Call it for each connection, so that
-// the token can be rotated.
-func ReadToken(file string) (string, error) {
+// ReadAuthToken returns the auth token in a file, or "" if file is "". Call it for each connection,
+// so that the auth token can be rotated.
+func ReadAuthToken(file string) (string, error) {
 	if file == "" {
 		return "", nil
 	}
@@ -63,13 +64,13 @@ func ReadToken(file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	token := bytes.TrimSpace(text)
-	if len(token) == 0 || len(token) > tokenSizeMax ||
-		bytes.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return "", fmt.Errorf("%s contains no token: expected one word of at most %d letters and digits",
-			file, tokenSizeMax)
+	authToken := bytes.TrimSpace(text)
+	if len(authToken) == 0 || len(authToken) > authTokenSizeMax ||
+		bytes.ContainsFunc(authToken, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return "", fmt.Errorf("%s contains no auth token: expected one word of at most %d letters and digits",
+			file, authTokenSizeMax)
 	}
-	return string(token), nil
+	return string(authToken), nil
 }
 
 // Resolve returns an endpoint's addresses. Several nodes may share a name, and each must be dialed

@@ -53,8 +53,8 @@ type Client struct {
 	chosen atomic.Pointer[node] // the node for actions; nil before the first, and after a failure
 }
 
-// Open returns a client, which must be closed. It uses the same TLS settings, certificate, token
-// and cluster ID as a remote.Backend with these options. It does not connect. The error is
+// Open returns a client, which must be closed. It uses the same TLS settings, certificate, auth
+// token and cluster ID as a remote.Backend with these options. It does not connect. The error is
 // ErrInvalid.
 func Open(endpoints []string, o remote.Options) (*Client, error) {
 	if err := remote.Check(endpoints, o); err != nil {
@@ -104,7 +104,7 @@ func (c *Client) Get(ctx context.Context, endpoint, path string, header http.Hea
 }
 
 // send makes one request, on a connection of its own so that it uses the current certificate and
-// token. If sent is false, the node has received nothing.
+// auth token. If sent is false, the node has received nothing.
 func (c *Client) send(ctx context.Context, to target, q request) (_ *http.Response, sent bool, err error) {
 	r, err := c.newRequest(ctx, to.endpoint, q)
 	if err != nil {
@@ -135,7 +135,7 @@ func (c *Client) send(ctx context.Context, to target, q request) (_ *http.Respon
 }
 
 func (c *Client) newRequest(ctx context.Context, endpoint string, q request) (*http.Request, error) {
-	token, err := dial.ReadToken(c.options.TokenFile)
+	authToken, err := dial.ReadAuthToken(c.options.AuthTokenFile)
 	if err != nil {
 		return nil, err
 	}
@@ -157,8 +157,8 @@ func (c *Client) newRequest(ctx context.Context, endpoint string, q request) (*h
 	if q.cluster != "" {
 		r.Header.Set("Lockd-Cluster", q.cluster)
 	}
-	if token != "" {
-		r.Header.Set("Authorization", "Bearer "+token)
+	if authToken != "" {
+		r.Header.Set("Authorization", "Bearer "+authToken)
 	}
 	return r, nil
 }
@@ -166,7 +166,7 @@ func (c *Client) newRequest(ctx context.Context, endpoint string, q request) (*h
 func (c *Client) connect(ctx context.Context, to target) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
-	if c.options.Credentials == nil && c.options.TokenFile != "" {
+	if c.options.Credentials == nil && c.options.AuthTokenFile != "" {
 		return dial.Loopback(ctx, c.options.Dial, to.address)
 	}
 	conn, err := c.options.Dial(ctx, to.address)

@@ -23,7 +23,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
-// HTTP requests carry the client's certificate and token, and never follow a redirect elsewhere.
+// HTTP requests carry the client's certificate and auth token, and never follow a redirect
+// elsewhere.
 func TestRequestsUseClientCredentials(t *testing.T) {
 	authority, err := pki.NewCA(pki.Days(2))
 	require.NoError(t, err)
@@ -54,7 +55,7 @@ func TestRequestsUseClientCredentials(t *testing.T) {
 	token := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(token, []byte("secret\n"), 0o600))
 	endpoint := server.Listener.Addr().String()
-	c, err := Open([]string{endpoint}, remote.Options{TLS: client, TokenFile: token})
+	c, err := Open([]string{endpoint}, remote.Options{TLS: client, AuthTokenFile: token})
 	require.NoError(t, err)
 	defer c.Close()
 	answer, err := c.Get(t.Context(), endpoint, "/v1/x?a=b", http.Header{"Accept": {"text/plain"}})
@@ -71,14 +72,14 @@ type distantConn struct{ net.Conn }
 func (distantConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)} }
 
 // Where a host name leads is known only after dialing it.
-func TestTokenIsNotSentToDistantName(t *testing.T) {
+func TestAuthTokenIsNotSentToDistantName(t *testing.T) {
 	token := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(token, []byte("secret"), 0o600))
 	distant := func(context.Context, string) (net.Conn, error) {
 		near, far := net.Pipe()
 		return distantConn{near}, far.Close()
 	}
-	c, err := Open([]string{"a:1"}, remote.Options{TokenFile: token, Dial: distant})
+	c, err := Open([]string{"a:1"}, remote.Options{AuthTokenFile: token, Dial: distant})
 	require.NoError(t, err)
 	defer c.Close()
 	_, err = c.StatusAt(t.Context(), "a:1")

@@ -51,7 +51,7 @@ func (c *Client) Hold(ctx context.Context, h admin.Hold) (held bool, lock jsondo
 	if h.Request == 0 {
 		h.Request = backend.NewNonce().Lo
 	}
-	body := jsondoc.Hold{Person: jsondoc.Person(h.By), Why: h.Why, Recursive: h.Recursive}
+	body := jsondoc.Hold{Person: jsondoc.Person(h.By), Why: h.Why, Prefix: h.Prefix}
 	if h.Life != api.KeepTTL {
 		body.MaxHoldMS = new(millis(time.Duration(h.Life)))
 	}

@@ -31,14 +31,14 @@ func jobMessage(j *api.JobView, withOutput bool) *lockdv1.Job {
 	m := &lockdv1.Job{
 		Name: j.Name, Lock: j.Lock, ExpectNanos: int64(j.Expect), Since: stampMessage(j.Since),
 		Failures: j.Failures, LockNow: LockMessage(&j.LockNow),
-		Calendar: j.Encode(), ZoneProblem: j.ZoneProblem,
+		Calendar: j.Encode(), TzProblem: j.ZoneProblem,
 	}
 	for _, slot := range j.Slots {
 		m.Slots = append(m.Slots, slotMessage(slot))
 	}
 	for _, r := range j.Runs {
 		run := &lockdv1.Run{
-			Token: uint64(r.Token), Host: r.Host, User: r.User, Why: r.Why, Manual: r.Manual,
+			Token: uint64(r.Token), Host: r.Host, Who: r.User, Why: r.Why, Manual: r.Manual,
 			Result: lockdv1.RunResult(r.Result), Code: uint32(r.Code), TookNanos: int64(r.Took), Slot: slotMessage(r.Slot),
 			MaxRunNanos: int64(r.MaxRun), Started: stampMessage(r.Started), Ended: stampMessage(r.Ended),
 			GraceNanos: int64(r.Grace), HistoryOnly: r.HistoryOnly, Force: r.Force,
@@ -59,7 +59,7 @@ func jobOf(m *lockdv1.Job) api.JobView {
 	for _, r := range m.GetRuns() {
 		j.Runs = append(j.Runs, &api.Run{
 			Token:  api.Token(r.GetToken()),
-			Origin: api.Origin{Host: r.GetHost(), User: r.GetUser(), Why: r.GetWhy(), Manual: r.GetManual()},
+			Origin: api.Origin{Host: r.GetHost(), User: r.GetWho(), Why: r.GetWhy(), Manual: r.GetManual()},
 			RunEnd: api.RunEnd{
 				Result: api.RunResult(r.GetResult()), Code: uint8(r.GetCode()), Took: api.Duration(r.GetTookNanos()),
 				Output: string(r.GetOutput()),
@@ -70,7 +70,7 @@ func jobOf(m *lockdv1.Job) api.JobView {
 			Slot: slotOf(r.GetSlot()), Force: r.GetForce(), Started: stampOf(r.GetStarted()), Ended: stampOf(r.GetEnded()),
 		})
 	}
-	view := api.JobView{Job: j, LockNow: LockOf(m.GetLockNow()), ZoneProblem: m.GetZoneProblem()}
+	view := api.JobView{Job: j, LockNow: LockOf(m.GetLockNow()), ZoneProblem: m.GetTzProblem()}
 	for _, slot := range m.GetSlots() {
 		view.Slots = append(view.Slots, slotOf(slot))
 	}
@@ -83,7 +83,7 @@ func slotMessage(s api.Slot) *lockdv1.Slot {
 	}
 	return &lockdv1.Slot{
 		AtUnixNanos: int64(s.At), DeadlineUnixNanos: int64(s.Deadline), NextUnixNanos: int64(s.Next),
-		Optional: s.Optional, Expression: s.Series.Expression, Zone: s.Series.Zone, Rules: s.Series.Rules,
+		Optional: s.Optional, Expression: s.Series.Expression, Tz: s.Series.Zone, Rules: s.Series.Rules,
 	}
 }
 
@@ -91,7 +91,7 @@ func slotOf(m *lockdv1.Slot) api.Slot {
 	return api.Slot{
 		At: api.WallTime(m.GetAtUnixNanos()), Deadline: api.WallTime(m.GetDeadlineUnixNanos()),
 		Next: api.WallTime(m.GetNextUnixNanos()), Optional: m.GetOptional(),
-		Series: api.Series{Expression: m.GetExpression(), Zone: m.GetZone(), Rules: m.GetRules()},
+		Series: api.Series{Expression: m.GetExpression(), Zone: m.GetTz(), Rules: m.GetRules()},
 	}
 }
 

@@ -20,7 +20,7 @@ applications:
     secretAnnotations: {example.com/mirror: billing}
   reports:
     rules: [{prefix: "", rights: [read]}]
-    tokens: [4cc320d1455733d150a084b29a485ad0c261e06e5df7439559a9175b095efb85]
+    authTokens: [4cc320d1455733d150a084b29a485ad0c261e06e5df7439559a9175b095efb85]
 service: {type: LoadBalancer, annotations: {example.com/internal: "true"}}
 networkPolicy: {clients: [{ipBlock: {cidr: 192.0.2.0/24}}]}
 podMonitor: {enabled: true, labels: {release: prometheus}, interval: 1m, prometheusNamespace: metrics}

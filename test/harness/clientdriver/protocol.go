@@ -66,7 +66,7 @@ type Job struct {
 	Name         string `json:"name"`
 	Schedule     string `json:"schedule,omitempty"`
 	Zone         string `json:"tz,omitempty"`
-	WithinMillis int64  `json:"within_ms,omitempty"`
+	WithinMillis int64  `json:"window_ms,omitempty"`
 	Days         string `json:"days,omitempty"` // "either" or "both"
 	Attempts     uint8  `json:"attempts,omitempty"`
 	Argument     string `json:"argument,omitempty"` // of the call

@@ -15,23 +15,24 @@ import (
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
-// Under a policy, the page asks for a token, keeps it in this tab, and shows what the token can
-// read.
+// Under a policy, the page asks for an auth token, keeps it in this tab, and shows what the auth
+// token can read.
 func TestLogin(t *testing.T) {
 	dir, program := t.TempDir(), servers.Program(t)
 	token := filepath.Join(dir, "token")
-	out, err := exec.Command(program, "token", token).Output()
+	out, err := exec.Command(program, "auth-token", token).Output()
 	if err != nil {
 		t.Fatal(err)
 	}
 	policy := filepath.Join(dir, "policy.yaml")
-	text := fmt.Sprintf("identities:\n  - name: app\n    tokens: [%s]\n    rules: [{prefix: app/, rights: [acquire]}]\n",
+	text := fmt.Sprintf("identities:\n  - name: app\n    auth-tokens: [%s]\n    "+
+		"rules: [{prefix: app/, rights: [acquire]}]\n",
 		strings.Fields(string(out))[1])
 	if err := os.WriteFile(policy, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	c := start(t, 1, "--policy", policy)
-	c.parameters = "?token-file=" + token
+	c.parameters = "?auth-token-file=" + token
 	c.hold(c.client("worker"), "app/1")
 	file, err := os.ReadFile(token)
 	if err != nil {
@@ -41,19 +42,20 @@ func TestLogin(t *testing.T) {
 	b := open(t)
 	b.visit(c.url() + "/ui")
 	for _, try := range []string{"wrong", secret} {
-		b.until("the question for a token", `document.querySelector('#login').open`)
-		b.do(chromedp.SendKeys(chromedp.CSS("#token"), try+"\r"))
+		b.until("the question for an auth token", `document.querySelector('#login').open`)
+		b.do(chromedp.SendKeys(chromedp.CSS("#auth-token"), try+"\r"))
 		if try == "wrong" {
-			b.until("the refusal", `document.querySelector('#login .error').textContent.includes('token is not in the node')`)
+			b.until("the refusal",
+				`document.querySelector('#login .error').textContent.includes('auth token is not in the node')`)
 		}
 	}
 	b.until("the lock", `document.querySelector('#locks tbody').innerText.includes('app/1')`)
 	if ask[bool](b, `[...document.querySelectorAll('#nodes button')].some((button) => !button.hidden)`) {
-		t.Error("the page offers what the token does not allow")
+		t.Error("the page offers what the auth token does not allow")
 	}
 	if ask[bool](b, fmt.Sprintf(`location.href.includes(%q) || document.cookie !== '' || localStorage.length > 0`,
 		secret)) {
-		t.Error("the token is where it should not be")
+		t.Error("the auth token is where it should not be")
 	}
 	b.said() // discard the earlier rejections
 	b.click(`#logout`)

@@ -29,7 +29,7 @@ func fields(path string, t reflect.Type, ancestors []reflect.Type) (lines []stri
 	}
 	ancestors = append(ancestors, t)
 	for f := range t.Fields() {
-		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
+		name, options, _ := strings.Cut(cmp.Or(f.Tag.Get("json"), f.Tag.Get("yaml")), ",")
 		switch {
 		case name == "-", !f.Anonymous && !f.IsExported():
 		case name == "" && f.Anonymous:

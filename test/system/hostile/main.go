@@ -47,18 +47,18 @@ var protocols = []protocol{
 // A client is one connection (for "native" and "commands", one session) with its own random source.
 type client struct {
 	*rand.Rand
-	endpoint string
-	all      []string // endpoints
-	token    string
-	file     string // the token file
-	prefix   string
-	sent     *atomic.Int64 // requests
-	received *atomic.Int64 // bytes
+	endpoint  string
+	all       []string // endpoints
+	authToken string
+	file      string // the auth token file
+	prefix    string
+	sent      *atomic.Int64 // requests
+	received  *atomic.Int64 // bytes
 }
 
 func main() {
 	endpoints := flag.String("endpoints", "127.0.0.1:7600", "the nodes, separated by commas")
-	file := flag.String("token-file", "", "file with the client's bearer token")
+	file := flag.String("auth-token-file", "", "file with the client's auth token")
 	prefix := flag.String("prefix", "m/", "what the names begin with that the client may lock")
 	lasts := flag.Duration("time", time.Minute, "how long to send requests")
 	each := flag.Int("connections", 8, "connections of each protocol")
@@ -76,13 +76,13 @@ func run(endpoints, file, prefix string, lasts time.Duration, each int, only str
 	if err != nil {
 		return err
 	}
-	token := ""
+	authToken := ""
 	if file != "" {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			return err
 		}
-		token = strings.TrimSpace(string(text))
+		authToken = strings.TrimSpace(string(text))
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
@@ -100,7 +100,7 @@ func run(endpoints, file, prefix string, lasts time.Duration, each int, only str
 		for n := range each {
 			c := &client{
 				Rand: rand.New(rand.NewPCG(seed, uint64(i*each+n))), endpoint: all[n%len(all)], all: all,
-				token: token, file: file, prefix: prefix, sent: &count[0], received: &count[1],
+				authToken: authToken, file: file, prefix: prefix, sent: &count[0], received: &count[1],
 			}
 			work.Go(func() {
 				for ctx.Err() == nil {

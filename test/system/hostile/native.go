@@ -54,11 +54,11 @@ func native(ctx context.Context, c *client) error {
 	return nil
 }
 
-// address returns a URL with all nodes and the client's token.
+// address returns a URL with all nodes and the client's auth token.
 func (c *client) address() string {
 	address := "lockd://" + strings.Join(c.all, ",")
 	if c.file != "" {
-		address += "?token-file=" + url.QueryEscape(c.file)
+		address += "?auth-token-file=" + url.QueryEscape(c.file)
 	}
 	return address
 }

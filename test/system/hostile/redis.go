@@ -16,10 +16,10 @@ func encode(words ...string) []byte {
 }
 
 func (c *client) redisLogin() []byte {
-	if c.token == "" {
+	if c.authToken == "" {
 		return nil
 	}
-	return encode("AUTH", c.token)
+	return encode("AUTH", c.authToken)
 }
 
 // redisCommands are command templates. K is a key, V a value, N a number and P a pattern. A final

@@ -18,12 +18,12 @@ func (c *client) post(method, path string, body any) []byte {
 	}
 	head := fmt.Sprintf("%s %s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n",
 		method, path, c.endpoint, len(text))
-	if c.token != "" {
+	if c.authToken != "" {
 		bearer := "Bearer "
 		if len(path) > 3 && path[:4] == "/v3/" { // etcd's gateway
 			bearer = ""
 		}
-		head += "Authorization: " + bearer + c.token + "\r\n"
+		head += "Authorization: " + bearer + c.authToken + "\r\n"
 	}
 	if c.IntN(3) == 0 {
 		head += "Idempotency-Key: " + strconv.Itoa(c.IntN(1000)) + "\r\n"

@@ -82,5 +82,5 @@ func (a *Authorizer) Rank(action string) usage.Rank {
 	return usage.Ordinary
 }
 
-// HasPolicy reports whether there is a policy. Tokens are meaningless without one.
+// HasPolicy reports whether there is a policy. Auth tokens are meaningless without one.
 func (a *Authorizer) HasPolicy() bool { return a.policy != nil }

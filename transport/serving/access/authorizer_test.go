@@ -168,7 +168,7 @@ func BenchmarkCheckCommand(b *testing.B) {
 	for i := range 20 {
 		fmt.Fprintf(&rules, "      - {prefix: service-%d/, rights: [acquire, read]}\n", i)
 	}
-	who := openAuthorizer(b, "identities:\n  - name: a\n    tokens: ["+HashToken("t")+"]\n    rules:\n"+
+	who := openAuthorizer(b, "identities:\n  - name: a\n    auth-tokens: ["+HashAuthToken("t")+"]\n    rules:\n"+
 		rules.String()).Caller("", nil, nil).With("t")
 	c := api.Command{Op: api.OpAcquire, Specs: []api.LockSpec{{Name: "service-19/x"}}}
 	b.ReportAllocs()

@@ -31,16 +31,16 @@ type client struct {
 	address    string             // see IdentityOrAddress
 	secure     bool               // its connection is encrypted
 	names      []string           // the names in its certificate
-	token      *[sha256.Size]byte // nil if it sent none
+	authToken  *[sha256.Size]byte // nil if it sent none
 	proven     bool               // see Proven
 	usage      *usage.Conn        // nil if its connection is not metered
 }
 
 // A decision is a caller's identity under a policy.
 type decision struct {
-	policy   *Policy // nil if there is none
-	identity *Identity
-	badToken bool
+	policy       *Policy // nil if there is none
+	identity     *Identity
+	badAuthToken bool
 }
 
 // A secureConn is a connection that might be encrypted, such as one from a transport.Port.
@@ -77,14 +77,14 @@ func (c *Caller) Usage() *usage.Conn { return c.usage }
 // Secure reports whether the client's connection is encrypted.
 func (c *Caller) Secure() bool { return c.secure }
 
-// With returns the caller for a request with a bearer token, which takes precedence over a
-// certificate. An empty token is ignored, as is any token when there is no policy.
-func (c *Caller) With(token string) *Caller {
-	if token == "" || !c.authorizer.HasPolicy() {
+// With returns the caller for a request with an auth token, which takes precedence over a
+// certificate. An empty auth token is ignored, as is any other when there is no policy.
+func (c *Caller) With(authToken string) *Caller {
+	if authToken == "" || !c.authorizer.HasPolicy() {
 		return c
 	}
-	now, sum := c.client, sha256.Sum256([]byte(token))
-	now.token = &sum
+	now, sum := c.client, sha256.Sum256([]byte(authToken))
+	now.authToken = &sum
 	return &Caller{client: now}
 }
 
@@ -112,10 +112,10 @@ func (c *Caller) decide() *decision {
 		if !c.secure || len(c.names) > 0 || c.proven {
 			d.identity.rules = everything()
 		}
-	case c.token != nil:
-		d.identity = policy.tokens[*c.token]
+	case c.authToken != nil:
+		d.identity = policy.authTokens[*c.authToken]
 		if d.identity == nil {
-			d.identity, d.badToken = &Identity{}, true
+			d.identity, d.badAuthToken = &Identity{}, true
 		}
 	default:
 		d.identity = policy.anyone
@@ -130,7 +130,7 @@ func (c *Caller) decide() *decision {
 	return d
 }
 
-// HasPolicy reports whether the node has a policy. Tokens are meaningless without one.
+// HasPolicy reports whether the node has a policy. Auth tokens are meaningless without one.
 func (c *Caller) HasPolicy() bool { return c.authorizer.HasPolicy() }
 
 // Identity returns the name of the client's identity, or "" if the client is anonymous.
@@ -272,7 +272,7 @@ func (i *Identity) allows(need *Need, names []string) (missing string, ok bool) 
 }
 
 func (c *Caller) deny(d *decision, need *Need, missing string, names []string) error {
-	denied := &Denied{Identity: d.identity.Name, BadToken: d.badToken, Need: *need, Names: missing}
+	denied := &Denied{Identity: d.identity.Name, BadAuthToken: d.badAuthToken, Need: *need, Names: missing}
 	c.record(need.Action, names, "", denied)
 	return denied
 }
@@ -304,20 +304,20 @@ func (c *Caller) Secret(secret api.Secret) api.Secret {
 // A Denied is the error for a request that the client lacks the rights for. The request had no
 // effect. It matches backend.ErrForbidden.
 type Denied struct {
-	Identity string // "" for an anonymous client
-	BadToken bool   // the client sent a token that is not in the policy
-	Need     Need
-	Names    string // human-readable names on which rights are missing
+	Identity     string // "" for an anonymous client
+	BadAuthToken bool   // the client sent an auth token that is not in the policy
+	Need         Need
+	Names        string // human-readable names on which rights are missing
 }
 
 // WhoAreYou ends the error message for an anonymous client. How to follow the advice depends on the
 // client.
-const WhoAreYou = "give a token or a certificate"
+const WhoAreYou = "give an auth token or a certificate"
 
 // Error describes the missing rights, with advice for an anonymous client.
 func (d *Denied) Error() string {
-	if d.BadToken {
-		return "this token is not in the node's policy"
+	if d.BadAuthToken {
+		return "this auth token is not in the node's policy"
 	}
 	what := "needs some right"
 	if d.Need.Rights != 0 {

@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// sampleCallers returns clients of the sample policy. The stranger's token is invalid.
+// sampleCallers returns clients of the sample policy. The stranger's auth token is invalid.
 func sampleCallers(t *testing.T) (app, ops, anyone, stranger *Caller) {
 	anyone = openAuthorizer(t, sample).Anonymous("test")
 	return anyone.With("new"), anyone.With("ops"), anyone, anyone.With("wrong")
@@ -33,7 +33,7 @@ func TestChecks(t *testing.T) {
 	}{
 		{stranger.Check("release"), ""},
 		{anyone.Check("renew"), ""},
-		{stranger.Check("renew"), "this token is not in the node's policy"},
+		{stranger.Check("renew"), "this auth token is not in the node's policy"},
 		{app.Check("open"), ""},
 		{ops.Check("open"), "ops needs the right to acquire names"},
 		{ops.Check("acquire"), "ops needs the right to acquire names"},

@@ -1,8 +1,8 @@
 // Package access authorizes client requests and keeps the audit log.
 //
 //   - A [Policy] is a file that defines identities and their rights on lock names.
-//   - An [Identity] authenticates with a certificate or a bearer token. The policy stores only the
-//     token's SHA-256.
+//   - An [Identity] authenticates with a certificate or an auth token. The policy stores only the
+//     auth token's SHA-256.
 //   - A [Caller] is the client behind a connection. It consults an [Authorizer] for each command.
 //   - A [Need] is the right that an action requires. [Needs] lists them all, and an unlisted action
 //     is rejected.
@@ -12,7 +12,7 @@
 //
 //	authorizer, err := access.Open(access.Options{Policy: "/etc/lockd/policy.yaml"})
 //	...
-//	who := authorizer.Caller("HTTP", conn.RemoteAddr(), conn).With(token)
+//	who := authorizer.Caller("HTTP", conn.RemoteAddr(), conn).With(authToken)
 //	if err := who.Check("POST /v1/locks/{name}/acquire", name); err != nil {
 //		// err is a *Denied, and is already in the audit log. Respond with it.
 //	}

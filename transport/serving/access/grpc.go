@@ -23,8 +23,8 @@ func From(ctx context.Context) *Caller {
 	return c
 }
 
-// CallerOf returns the client of a gRPC call. It reads a token from the "authorization" metadata,
-// or from "token", which etcd clients use.
+// CallerOf returns the client of a gRPC call. It reads an auth token from the "authorization"
+// metadata, or from "token", which etcd clients use.
 func (a *Authorizer) CallerOf(ctx context.Context) *Caller {
 	if c := From(ctx); c != nil {
 		return c
@@ -41,7 +41,7 @@ func (a *Authorizer) CallerOf(ctx context.Context) *Caller {
 	return c
 }
 
-// peerOf returns the client of a gRPC call's connection, without the call's token.
+// peerOf returns the client of a gRPC call's connection, without the call's auth token.
 func (a *Authorizer) peerOf(ctx context.Context) *Caller {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
@@ -53,8 +53,8 @@ func (a *Authorizer) peerOf(ctx context.Context) *Caller {
 	return a.Caller("gRPC", p.Addr, p.AuthInfo)
 }
 
-// BearerToken extracts the token from an Authorization header. As in etcd, the "Bearer" prefix is
-// optional.
+// BearerToken extracts the auth token from an Authorization header. As in etcd, the "Bearer" prefix
+// is optional.
 func BearerToken(header string) string {
 	const scheme = "bearer "
 	if len(header) >= len(scheme) && strings.EqualFold(header[:len(scheme)], scheme) {

@@ -22,7 +22,7 @@ func TestCallerOf(t *testing.T) {
 	}{
 		{nil, ""},
 		{[]string{"authorization", "Bearer ops"}, "ops"},
-		{[]string{"authorization", "bearer "}, ""}, // no token, rather than an invalid one
+		{[]string{"authorization", "bearer "}, ""}, // no auth token, rather than an invalid one
 		{[]string{"token", "ops"}, "ops"},
 		{[]string{"token", "ops", "authorization", "new"}, "app"},
 	} {

@@ -156,7 +156,7 @@ func table() []row { //nolint:funlen // it is only data
 		}},
 		{"etcd", 0, Public, []string{"/etcdserverpb.Auth/Authenticate", "/etcdserverpb.Auth/AuthStatus"}},
 
-		// A token sent as a password.
+		// An auth token sent as a password.
 		{"Redis, etcd", 0, Known, []string{"login"}},
 
 		// For Redis, a command needs the same rights inside a script as outside.

@@ -56,7 +56,7 @@ func Parse(text []byte) (*Policy, error) {
 	}
 	sum := sha256.Sum256(text)
 	c := checker{policy: &Policy{
-		hash: hex.EncodeToString(sum[:8]), tokens: make(map[[sha256.Size]byte]*Identity),
+		hash: hex.EncodeToString(sum[:8]), authTokens: make(map[[sha256.Size]byte]*Identity),
 		certificates: make(map[string]*Identity),
 	}}
 	c.check(&f)
@@ -73,9 +73,10 @@ type policyFile struct {
 }
 
 type identityText struct {
-	Name                 text
-	Certificates, Tokens []text
-	Rules                []ruleText
+	Name         text
+	Certificates []text
+	AuthTokens   []text `yaml:"auth-tokens"`
+	Rules        []ruleText
 }
 
 type ruleText struct {
@@ -104,7 +105,7 @@ var (
 	wrongType    = regexp.MustCompile(`cannot unmarshal (?s:.*)`)
 )
 
-// withoutContent strips quoted values, which might be tokens, from a decoder error. Key names
+// withoutContent strips quoted values, which might be auth tokens, from a decoder error. Key names
 // remain.
 func withoutContent(err error) error {
 	var all *yaml.TypeError
@@ -141,10 +142,10 @@ func (c *checker) check(f *policyFile) {
 	names := make(map[string]bool)
 	for _, t := range f.Identities {
 		i := &Identity{Name: t.Name.value, rules: c.rules(t.Rules, p.anyone.rules)}
-		known := append(t.Tokens, t.Certificates...)
+		known := append(t.AuthTokens, t.Certificates...)
 		switch {
 		case len(known) == 0:
-			c.fail(t.Name, "%q has neither certificates nor tokens, so no client can authenticate as it", i.Name)
+			c.fail(t.Name, "%q has neither certificates nor auth tokens, so no client can authenticate as it", i.Name)
 		case i.Name == "":
 			c.fail(known[0], "an identity needs a name")
 		case len(i.Name) > api.IdentitySizeMax:
@@ -163,22 +164,23 @@ func (c *checker) check(f *policyFile) {
 			}
 			p.certificates[name.value] = i
 		}
-		for _, sum := range t.Tokens {
-			c.token(sum, i)
+		for _, sum := range t.AuthTokens {
+			c.authToken(sum, i)
 		}
 	}
 }
 
-func (c *checker) token(t text, of *Identity) {
+func (c *checker) authToken(t text, of *Identity) {
 	sum, err := hex.DecodeString(t.value)
-	if err != nil || len(sum) != sha256.Size { // do not echo the value, which might be a token
-		c.fail(t, "a token must be given as its SHA-256, %d hexadecimal digits: lockd token prints it", 2*sha256.Size)
+	if err != nil || len(sum) != sha256.Size { // do not echo the value, which might be an auth token
+		c.fail(t, "an auth token must be given as its SHA-256, %d hexadecimal digits: lockd auth-token prints it",
+			2*sha256.Size)
 		return
 	}
-	if other := c.policy.tokens[[sha256.Size]byte(sum)]; other != nil {
-		c.fail(t, "this token already belongs to %q", other.Name)
+	if other := c.policy.authTokens[[sha256.Size]byte(sum)]; other != nil {
+		c.fail(t, "this auth token already belongs to %q", other.Name)
 	}
-	c.policy.tokens[[sha256.Size]byte(sum)] = of
+	c.policy.authTokens[[sha256.Size]byte(sum)] = of
 }
 
 // rules validates an identity's rules and appends the rules for anyone.

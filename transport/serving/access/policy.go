@@ -10,7 +10,7 @@ import (
 
 // A Policy maps identities to their rights. It is immutable.
 type Policy struct {
-	tokens       map[[sha256.Size]byte]*Identity
+	authTokens   map[[sha256.Size]byte]*Identity
 	certificates map[string]*Identity // by any name in the certificate
 	anyone       *Identity            // for anonymous clients
 	hash         string               // hash of the file
@@ -169,14 +169,14 @@ func parseRight(name string) Rights {
 	}
 }
 
-// tokenPrefix lets secret scanners recognize tokens.
-const tokenPrefix = "lockd_"
+// authTokenPrefix lets secret scanners recognize auth tokens.
+const authTokenPrefix = "lockd_"
 
-// NewToken returns a random bearer token with at least 128 bits of entropy.
-func NewToken() string { return tokenPrefix + rand.Text() }
+// NewAuthToken returns a random auth token with at least 128 bits of entropy.
+func NewAuthToken() string { return authTokenPrefix + rand.Text() }
 
-// HashToken returns a token's hash as it appears in a policy.
-func HashToken(token string) string {
-	sum := sha256.Sum256([]byte(token))
+// HashAuthToken returns an auth token's hash as it appears in a policy.
+func HashAuthToken(authToken string) string {
+	sum := sha256.Sum256([]byte(authToken))
 	return hex.EncodeToString(sum[:])
 }

@@ -16,13 +16,13 @@ import (
 var sample = `identities:
   - name: app
     certificates: [app.example]
-    tokens: [` + HashToken("old") + `, ` + HashToken("new") + `]
+    auth-tokens: [` + HashAuthToken("old") + `, ` + HashAuthToken("new") + `]
     rules:
       - {prefix: app/, rights: [acquire]}
       - {prefix: app/, rights: [release]}
       - {prefix: logs, rights: [read]}
   - name: ops
-    tokens: [` + HashToken("ops") + `]
+    auth-tokens: [` + HashAuthToken("ops") + `]
     rules: [{prefix: "", rights: [read, admin]}]
 anyone:
   - {prefix: public/, rights: [read]}
@@ -33,7 +33,7 @@ anyone:
 func TestPolicy(t *testing.T) {
 	p, err := Parse([]byte(sample))
 	require.NoError(t, err)
-	app, ops := p.certificates["app.example"], p.tokens[sha256.Sum256([]byte("ops"))]
+	app, ops := p.certificates["app.example"], p.authTokens[sha256.Sum256([]byte("ops"))]
 	for _, c := range []struct {
 		who    *Identity
 		rights Rights
@@ -75,11 +75,11 @@ func TestPolicy(t *testing.T) {
 	}
 }
 
-// Each problem is reported with its line number, and tokens are never echoed.
+// Each problem is reported with its line number, and auth tokens are never echoed.
 func TestParseErrors(t *testing.T) {
-	hash := HashToken("t")
+	hash := HashAuthToken("t")
 	one := func(text string) string {
-		return "identities:\n  - name: a\n    tokens: [" + hash + "]\n    " + text + "\n"
+		return "identities:\n  - name: a\n    auth-tokens: [" + hash + "]\n    " + text + "\n"
 	}
 	for _, c := range []struct{ text, want string }{
 		{"", "missing final newline"},
@@ -92,13 +92,13 @@ func TestParseErrors(t *testing.T) {
 		{"identities: []\n---\nidentities: []\n", "a single YAML document"},
 		{"identities: []\nidentities: []\n", `line 2: mapping key "identities" already defined at line 1`},
 		{"identities: [x]\n", "line 1: expected a list, or fields"},
-		{"identities:\n  - tokens: [" + hash + "]\n", "line 2: an identity needs a name"},
-		{"identities:\n  - name: a\n", `line 2: "a" has neither certificates nor tokens`},
+		{"identities:\n  - auth-tokens: [" + hash + "]\n", "line 2: an identity needs a name"},
+		{"identities:\n  - name: a\n", `line 2: "a" has neither certificates nor auth tokens`},
 		{one("") + "  - name: a\n    certificates: [a]\n", `line 5: duplicate identity name "a"`},
-		{one("") + "  - name: b\n    tokens: [" + hash + "]\n", `line 6: this token already belongs to "a"`},
+		{one("") + "  - name: b\n    auth-tokens: [" + hash + "]\n", `line 6: this auth token already belongs to "a"`},
 		{one("certificates: [c, c]"), `line 4: the certificate "c" already belongs to "a"`},
-		{"identities:\n  - name: a\n    tokens: [lockd_SECRET]\n",
-			"line 3: a token must be given as its SHA-256, 64 hexadecimal digits"},
+		{"identities:\n  - name: a\n    auth-tokens: [lockd_SECRET]\n",
+			"line 3: an auth token must be given as its SHA-256, 64 hexadecimal digits"},
 		{one("rules: [{rights: [read]}]"), "line 4: a rule needs a prefix"},
 		{one("rules: [{prefix: , rights: [read]}]"), "line 4: a rule needs a prefix"},
 		{one(`rules: [{prefix: ""}]`), "line 4: a rule needs rights"},
@@ -106,9 +106,9 @@ func TestParseErrors(t *testing.T) {
 		{one(`rules: [{prefix: x, rights: [admin]}]`), "line 4: admin does not apply to names"},
 		{one(`rules: [{prefix: x, rights: [backup]}]`), "line 4: a backup contains all names"},
 		{one("rules: &r [*r]"), "line 4: expected a list"},
-		{"identities:\n  - name: a\n    tokens: lockd_SECRET\n", "line 3: expected a list"},
-		{"identities:\n  - name: a\n    tokens: {lockd_SECRET: 1}\n", "line 3: expected a list"},
-		{"identities:\n  - name: a\n    tokens: [[lockd_SECRET]]\n", "line 3: expected a string"},
+		{"identities:\n  - name: a\n    auth-tokens: lockd_SECRET\n", "line 3: expected a list"},
+		{"identities:\n  - name: a\n    auth-tokens: {lockd_SECRET: 1}\n", "line 3: expected a list"},
+		{"identities:\n  - name: a\n    auth-tokens: [[lockd_SECRET]]\n", "line 3: expected a string"},
 		{"identities: [\n", "yaml"},
 	} {
 		_, err := Parse([]byte(c.text))
@@ -161,7 +161,7 @@ type fakeConn struct{ certificate *x509.Certificate }
 func (fakeConn) Secure() bool                         { return true }
 func (c fakeConn) PeerCertificate() *x509.Certificate { return c.certificate }
 
-// The connection and token determine a client's identity, with and without a policy.
+// The connection and auth token determine a client's identity, with and without a policy.
 func TestCallers(t *testing.T) {
 	app := fakeConn{&x509.Certificate{Subject: pkix.Name{CommonName: "some"}, DNSNames: []string{"app.example"}}}
 	none, some := openAuthorizer(t, ""), openAuthorizer(t, sample)
@@ -172,18 +172,18 @@ func TestCallers(t *testing.T) {
 		acquires string // the result for app/x
 	}{
 		{"no policy, in clear", none.Caller("", nil, nil), "", ""},
-		{"no policy, a token", none.Caller("", nil, nil).With("x"), "", ""},
+		{"no policy, an auth token", none.Caller("", nil, nil).With("x"), "", ""},
 		{"no policy, TLS without certificate", none.Caller("", nil, fakeConn{}), "", "does not know this client"},
 		{"no policy, TLS with a password", none.Caller("", nil, fakeConn{}).Proven(), "", ""},
 		{"no policy, TLS with a certificate", none.Caller("", nil, app), "some", ""},
 		{"anonymous", some.Caller("", nil, nil), "", "does not know this client"},
 		{"a certificate", some.Caller("", nil, app), "app", ""},
 		{"an unknown certificate", some.Caller("", nil, fakeConn{&x509.Certificate{}}), "", "does not know this client"},
-		{"a token", some.Caller("", nil, nil).With("old"), "app", ""},
-		{"the next token", some.Caller("", nil, nil).With("new"), "app", ""},
-		{"a token counts more than a certificate", some.Caller("", nil, app).With("ops"), "ops",
+		{"an auth token", some.Caller("", nil, nil).With("old"), "app", ""},
+		{"the next auth token", some.Caller("", nil, nil).With("new"), "app", ""},
+		{"an auth token counts more than a certificate", some.Caller("", nil, app).With("ops"), "ops",
 			`ops needs the right to acquire "app/x"`},
-		{"so does a wrong one", some.Caller("", nil, app).With("x"), "", "token is not in the node"},
+		{"so does a wrong one", some.Caller("", nil, app).With("x"), "", "auth token is not in the node"},
 	} {
 		command := api.Command{Op: api.OpAcquire, Specs: []api.LockSpec{{Name: "app/y"}, {Name: "app/x"}}}
 		for _, err := range []error{c.who.Check("POST /v1/locks/{name}/acquire", "app/x"), c.who.CheckCommand(&command)} {

@@ -227,7 +227,7 @@ func TestOrdersOfAConvertedGrant(t *testing.T) {
 // locks. Old cycles expire.
 func TestLongCycle(t *testing.T) {
 	all := unrestricted(t)
-	some := accesstest.Open(t, "identities: [{name: me, tokens: ["+access.HashToken("me")+
+	some := accesstest.Open(t, "identities: [{name: me, auth-tokens: ["+access.HashAuthToken("me")+
 		"], rules: [{prefix: a, rights: [read]}, {prefix: b, rights: [read]}]}]\n").
 		Caller("test", nil, nil).With("me")
 	inBubble(t, func(m *machine, a *Advisor) {

@@ -30,8 +30,8 @@ func TestVisible(t *testing.T) {
 		"":  {"disk[]", "order[a1 a2]", "order[a1 b]", "wait[a1]", "wait[b]", "renewal[]", "recall[]"},
 		"a": {"disk[]", "order[a1 a2]", "wait[a1]"},
 	} {
-		const policy = "identities: [{name: me, tokens: [%s], rules: [{prefix: %q, rights: [read]}]}]\n"
-		authorizer := accesstest.Open(t, fmt.Sprintf(policy, access.HashToken("me"), prefix))
+		const policy = "identities: [{name: me, auth-tokens: [%s], rules: [{prefix: %q, rights: [read]}]}]\n"
+		authorizer := accesstest.Open(t, fmt.Sprintf(policy, access.HashAuthToken("me"), prefix))
 		var got []string
 		for _, f := range s.Report(authorizer.Caller("test", nil, nil).With("me")).Findings {
 			got = append(got, f.Check+fmt.Sprint(f.Locks))

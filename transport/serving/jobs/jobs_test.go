@@ -80,7 +80,8 @@ func TestRejectedJobIsReported(t *testing.T) {
 
 func TestJobMetrics(t *testing.T) {
 	app := accesstest.Open(t, fmt.Sprintf(
-		"identities: [{name: app, tokens: [%s], rules: [{prefix: app/, rights: [read]}]}]\n", access.HashToken("app"),
+		"identities: [{name: app, auth-tokens: [%s], rules: [{prefix: app/, rights: [read]}]}]\n",
+		access.HashAuthToken("app"),
 	)).Anonymous("test").With("app")
 	withJobs(t, func(r *Reader, _ *countedQueries, run func(job.Spec, job.Result)) {
 		const every, late = 8 * time.Hour, 16 * time.Hour

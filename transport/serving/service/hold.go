@@ -104,9 +104,9 @@ func (s *Service) sendHold(ctx context.Context, q agent.Request) (api.Status, er
 	return r.Status, backend.Refusal(q.Specs, r)
 }
 
-// checkScope rejects a recursive request for the caller's hold of only the name itself.
+// checkScope rejects a prefix request for the caller's hold of only the name itself.
 func checkScope(h *admin.Hold, held *api.LockView) error {
-	if h.Recursive && held.Kind != api.KindPrefix {
+	if h.Prefix && held.Kind != api.KindPrefix {
 		return &backend.ConflictError{Spec: backend.Prefix(h.Name), Kind: held.Kind}
 	}
 	return nil
@@ -126,7 +126,7 @@ func checkHold(who *access.Caller, h *admin.Hold) error {
 		return fmt.Errorf("%w: a name has 1 to %d bytes, and a reason at most %d",
 			backend.ErrInvalid, api.NameSizeMax, noteTextMax)
 	}
-	if !h.Recursive {
+	if !h.Prefix {
 		return nil
 	}
 	if err := backend.CheckPrefix(h.Name); err != nil {
@@ -161,7 +161,7 @@ func holdRequest(who *access.Caller, h *admin.Hold, by admin.Note, lock *api.Loc
 		HoldKey: h.By.Key,
 		Manual:  &api.ManualHold{Value: note.String(), TTL: h.Life, Replaces: token},
 	}
-	if h.Recursive {
+	if h.Prefix {
 		q.Specs[0] = backend.Prefix(h.Name)
 	}
 	return q
@@ -229,7 +229,7 @@ func noteOf(who *access.Caller, p admin.Person) (admin.Note, error) {
 	if who.HasPolicy() {
 		n.Identity = who.Identity()
 	}
-	n.Who = cmp.Or(p.As, n.Identity, p.User)
+	n.Who = cmp.Or(p.Who, n.Identity, p.User)
 	if n.Who == "" || !api.ValidText(n.Who, personSizeMax) {
 		return n, fmt.Errorf("%w: the holder needs a name of at most %d bytes", backend.ErrInvalid, personSizeMax)
 	}

@@ -250,19 +250,19 @@ func TestHoldOfAFreedLock(t *testing.T) {
 // self-declared name is not an identity.
 func TestRightsToHold(t *testing.T) {
 	identity := func(name, right string) string {
-		return fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: x, rights: [%s]}]}\n",
-			name, access.HashToken(name), right)
+		return fmt.Sprintf("- {name: %s, auth-tokens: [%s], rules: [{prefix: x, rights: [%s]}]}\n",
+			name, access.HashAuthToken(name), right)
 	}
 	p := newPeople(t, accesstest.Open(t, "identities:\n"+identity("anna", "acquire")+identity("ben", "acquire")+
 		identity("root", "acquire, release")))
 	p.want(p.hold("anna", "", 0, 0), "anna: ")
 	p.want(p.free("ben", true), "needs the right to")
-	by := admin.Free{Name: "x", By: admin.Person{As: "anna"}}
+	by := admin.Free{Name: "x", By: admin.Person{Who: "anna"}}
 	if freed, _, err := p.Free(t.Context(), p.as("ben"), by); freed || err != nil {
 		t.Errorf("ben calls himself anna, and frees the lock: %t, %v", freed, err)
 	}
 	p.want(p.free("root", true), "true anna")
-	_, lock, err := p.Hold(t.Context(), p.as("ben"), admin.Hold{Name: "x", By: admin.Person{As: "anna"}})
+	_, lock, err := p.Hold(t.Context(), p.as("ben"), admin.Hold{Name: "x", By: admin.Person{Who: "anna"}})
 	p.want(p.say(&lock, err), "anna (ben)")
 	p.want(p.free("anna", false), "false anna (ben)")
 	p.want(p.free("ben", false), "false anna (ben)") // under ben's current name
@@ -273,7 +273,7 @@ func TestRightsToHold(t *testing.T) {
 	p.want(p.hold("anna", "", 0, 0), "anna: ")
 	p.backend.interrupt(func() {
 		p.want(p.free("anna", false), "true anna: ")
-		_, lock, err := p.Hold(t.Context(), p.as("ben"), admin.Hold{Name: "x", By: admin.Person{As: "anna"}})
+		_, lock, err := p.Hold(t.Context(), p.as("ben"), admin.Hold{Name: "x", By: admin.Person{Who: "anna"}})
 		p.want(p.say(&lock, err), "anna (ben)")
 	})
 	p.want(p.free("root", true), "false anna (ben)")
@@ -307,7 +307,7 @@ func TestHoldOfAGuardedName(t *testing.T) {
 // A person who may hold a lock does not learn the other names that its holder is waiting for.
 func TestHoldShowsNoOtherNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		authorizer := accesstest.Open(t, "identities:\n  - {name: ben, tokens: ["+access.HashToken("ben")+
+		authorizer := accesstest.Open(t, "identities:\n  - {name: ben, auth-tokens: ["+access.HashAuthToken("ben")+
 			"], rules: [{prefix: x, rights: [acquire]}]}\n")
 		p := newPeople(t, authorizer)
 		job := func() *lockapi.Client {

@@ -22,8 +22,8 @@ import (
 func TestSessionBelongsToAnIdentity(t *testing.T) {
 	text := "identities:\n"
 	for _, name := range []string{"owner", "thief"} {
-		text += fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: \"\", rights: [acquire]}]}\n",
-			name, access.HashToken(name))
+		text += fmt.Sprintf("- {name: %s, auth-tokens: [%s], rules: [{prefix: \"\", rights: [acquire]}]}\n",
+			name, access.HashAuthToken(name))
 	}
 	authorizer := accesstest.Open(t, text)
 	b := &delayingBackend{Backend: mem.New()}

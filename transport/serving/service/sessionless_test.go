@@ -99,21 +99,21 @@ func TestForwardedRequestKeepsItsArrival(t *testing.T) {
 	})
 }
 
-func TestRecursiveHoldNeedsTheWholePrefix(t *testing.T) {
+func TestPrefixHoldNeedsTheWholePrefix(t *testing.T) {
 	authorizer := accesstest.Open(t, "identities: []\nanyone: [{prefix: a//, rights: [acquire]}]\n")
 	withLog(t, func(p *people, _ *loggingBackend) {
-		h := admin.Hold{Name: "a/", By: admin.Person{User: "anna", Key: "k"}, Recursive: true}
+		h := admin.Hold{Name: "a/", By: admin.Person{User: "anna", Key: "k"}, Prefix: true}
 		_, _, err := p.Hold(p.Context(), authorizer.Anonymous("test"), h)
 		require.ErrorIs(p, err, backend.ErrForbidden)
 		_, lock, err := p.Hold(p.Context(), p.as(""), h)
 		require.NoError(p, err)
 		require.Equal(p, api.KindPrefix, lock.Kind)
 
-		h.Name, h.Recursive = "a/b/", false
+		h.Name, h.Prefix = "a/b/", false
 		held, _, err := p.Hold(p.Context(), p.as(""), h)
 		require.True(p, held, "the key does not pass its own prefix")
 		require.NoError(p, err)
-		h.Recursive = true
+		h.Prefix = true
 		_, _, err = p.Hold(p.Context(), p.as(""), h)
 		require.ErrorIs(p, err, backend.ErrConflict)
 	})

@@ -66,7 +66,7 @@ func TestWatchEndsWithTheRight(t *testing.T) {
 	b := mem.New()
 	defer b.Close()
 	may := func(prefix string) string {
-		return "identities: [{name: me, tokens: [" + access.HashToken("me") + "], rules: [{prefix: " + prefix +
+		return "identities: [{name: me, auth-tokens: [" + access.HashAuthToken("me") + "], rules: [{prefix: " + prefix +
 			", rights: [read]}]}]\n"
 	}
 	policy := filepath.Join(t.TempDir(), "policy.yaml")

@@ -15,7 +15,7 @@ FileName = Union[str, "os.PathLike[str]"]
 _DEFAULT_ENDPOINT = "127.0.0.1:7600"
 _FILE_NAME = "client.json"
 _SYSTEM_DIRECTORY = "/etc/lockd"
-_IDENTITY_KEYS = {"cert", "key", "token-file"}
+_IDENTITY_KEYS = {"cert", "key", "auth-token-file"}
 
 
 def resolve(
@@ -75,7 +75,7 @@ def _complete(settings: Settings, file: Settings) -> None:
     if not settings.endpoints:
         settings.endpoints = file.endpoints
         settings.backend = file.backend
-    # An identity is taken as a whole, or the file's token would override the given certificate.
+    # Identities are never mixed: the file's auth token would override the given certificate.
     has_identity = bool(settings.files.keys() & _IDENTITY_KEYS)
     for key, name in file.files.items():
         if key == "ca" or not has_identity:

@@ -9,7 +9,7 @@ from typing import Any
 
 from .errors import Invalid
 
-FILE_KEYS = ("ca", "cert", "key", "token-file")
+FILE_KEYS = ("ca", "cert", "key", "auth-token-file")
 KEYS = ("endpoints", *FILE_KEYS, "backend")
 
 _NODE_KEY = re.compile(r"""(?m)^([^#\n]*[{,])? *["']?(node-id|data-dir|listen)["']? *:""")

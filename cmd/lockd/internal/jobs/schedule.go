@@ -30,10 +30,10 @@ func (s *Schedule) AddFlags(command *cobra.Command) {
 	flags := command.Flags()
 	flags.StringVar(&s.Zone, "tz", "",
 		"the schedule's time `zone`, such as Europe/Berlin (default: this host's; required if TZ names another)")
-	flags.Var((*cli.Duration)(&s.Within), "within",
+	flags.Var((*cli.Duration)(&s.Within), "window",
 		"how long after its time a slot can start (default: half the time to the next, from 2m to 3h)")
 	flags.Lookup("tz").Annotations = map[string][]string{cli.TypedOnly: {}}
-	flags.Lookup("within").Annotations = map[string][]string{cli.TypedOnly: {}} // see WithinVariable
+	flags.Lookup("window").Annotations = map[string][]string{cli.TypedOnly: {}}
 }
 
 // Spec returns the schedule as a job's, in the dialect of Debian's cron.
@@ -58,7 +58,7 @@ func (s *Schedule) Check() error {
 	case s.Zone == "":
 		return cli.Usagef("cannot tell the name of this host's time zone: add --tz, such as --tz Europe/Berlin")
 	case !tick.Valid():
-		return cli.Usagef("invalid schedule, --tz or --within (%s)", api.LimitSchedule)
+		return cli.Usagef("invalid schedule, --tz or --window (%s)", api.LimitSchedule)
 	}
 	switch err := schedule.Check(tick.Schedule); {
 	case errors.Is(err, schedule.ErrZone):

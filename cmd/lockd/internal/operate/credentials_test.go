@@ -40,18 +40,18 @@ func TestIssuedCertificatesWork(t *testing.T) {
 	}
 }
 
-func TestTokenFileIsPrivateAndKept(t *testing.T) {
+func TestAuthTokenFileIsPrivateAndKept(t *testing.T) {
 	t.Chdir(t.TempDir())
 	term := &terminal{t: t}
-	term.run("token file", 0, `^sha256  \w+\n$`)
+	term.run("auth-token file", 0, `^sha256  \w+\n$`)
 	text, err := os.ReadFile("file")
 	require.NoError(t, err)
-	term.run("token file", 0, fmt.Sprint(access.HashToken(strings.TrimSpace(string(text)))))
+	term.run("auth-token file", 0, fmt.Sprint(access.HashAuthToken(strings.TrimSpace(string(text)))))
 	info, err := os.Stat("file")
 	require.NoError(t, err)
-	require.EqualValues(t, 0o600, info.Mode().Perm(), "other users can read the token")
+	require.EqualValues(t, 0o600, info.Mode().Perm(), "other users can read the auth token")
 	require.NoError(t, os.Truncate("file", 0))
-	term.run("token file", cli.ExitUsage, "is empty")
+	term.run("auth-token file", cli.ExitUsage, "is empty")
 }
 
 // These variables are meant for other commands, such as LOCKD_TOKEN inside lockd run.
@@ -59,6 +59,7 @@ func TestFlagsThatIgnoreVariables(t *testing.T) {
 	t.Setenv("LOCKD_CONFIG", os.DevNull)
 	for flag, command := range map[string]*cobra.Command{
 		"token": newRevoke(), "why": newShow(), "set": newValue(), "from": newValue(), "data-dir": newSnapshotSave(),
+		"prefix": newHold(),
 	} {
 		t.Setenv(cli.Variable(flag), "1")
 		require.NoError(t, cli.Configure(command.Flags()))

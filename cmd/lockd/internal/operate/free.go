@@ -44,7 +44,7 @@ In both cases nothing changes.`,
 	}
 	f.add(command)
 	command.Flags().BoolVar(&force, "force", false, "free it without its key")
-	command.Flags().Bool("recursive", false, "has no effect: the name identifies a recursive hold too")
+	cli.AddPrefixFlag(command.Flags(), new(bool), "has no effect: the name identifies a prefix hold too")
 	return command
 }
 

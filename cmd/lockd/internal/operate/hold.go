@@ -63,7 +63,7 @@ func (f *holdFlags) use(
 func (f *holdFlags) needsCluster(b backend.Backend) error {
 	instead := "lockd run NAME -- sleep 2h holds a lock while it runs"
 	if b.Capabilities().MinHold {
-		instead += ", and lockd run --at-least 2h NAME -- true holds it for exactly two hours"
+		instead += ", and lockd run --min-hold 2h NAME -- true holds it for exactly two hours"
 	}
 	return cli.Usagef("%s: locks there end with their process; manual holds need a cluster (--endpoints). Instead, %s",
 		f, instead)
@@ -80,13 +80,13 @@ wait, and see who holds it, until when, and why.
 If the lock is held, even by the same user, hold names the holder and exits with
 75. With --wait, it joins the queue instead, behind those already waiting.
 
-With --recursive, NAME is a prefix that ends with / or :, and the hold excludes
+With --prefix, NAME is a prefix that ends with / or :, and the hold excludes
 every lock that begins with it. With --wait, their current holders finish, and
 no new ones start. Requests that were already queued wait too, and keep their
 order. For the exceptions, see docs/reference/prefix-locks.md.
 
 A hold is identified by its key. hold generates the key and saves it for
-your account, separately for each CI pipeline and each --as. "lockd free" uses
+your account, separately for each CI pipeline and each --who. "lockd free" uses
 the saved key. So do "lockd hold --mine", which changes the reason or the expiry,
 and "lockd run --mine", which runs a command under the hold.
 
@@ -113,11 +113,11 @@ func newHold() *cobra.Command {
   lockd run --mine deploy -- ./hotfix.sh    # everyone else stays out
   lockd free deploy
   lockd hold deploy --wait 30m              # after running and queued ones
-  lockd hold deploy/ --recursive --wait 1h  # deploy/web, deploy/api, ...`,
+  lockd hold --prefix deploy/ --wait 1h  # deploy/web, deploy/api, ...`,
 		ValidArgsFunction: h.CompleteNames,
 		RunE: func(command *cobra.Command, args []string) error {
 			h.Name = args[0]
-			if h.Recursive {
+			if h.Prefix {
 				if err := cli.CheckPrefix(h.Name); err != nil {
 					return err
 				}
@@ -135,7 +135,7 @@ func newHold() *cobra.Command {
 	flags := command.Flags()
 	flags.Var((*cli.Duration)(&h.life), "for", "free the lock after this time, such as 90m or 2d; 0 removes the expiry")
 	flags.StringVar(&h.until, "until", "", `free the lock at this local `+"`time`"+`, such as 16:00 or "2031-12-24 16:00"`)
-	flags.BoolVar(&h.Recursive, "recursive", false, "hold every lock whose name begins with NAME")
+	cli.AddPrefixFlag(flags, &h.Prefix, "hold every lock whose name begins with NAME")
 	flags.Var((*cli.Duration)(&h.Wait), "wait", "how long to wait if another client holds the lock")
 	return command
 }
@@ -199,7 +199,7 @@ func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stder
 	}
 	if lock.Kind == api.KindLock && api.ValidPrefix(h.Name) {
 		fmt.Fprintf(stderr,
-			"lockd: warning: this holds only %q itself: for the names below it, free it and use --recursive\n", h.Name)
+			"lockd: warning: this holds only %q itself: for the names below it, free it and use --prefix\n", h.Name)
 	}
 	if h.asJSON {
 		return cli.PrintJSON(out, document)
@@ -233,7 +233,7 @@ func (h *holdCommand) chooseKey(ctx context.Context, cluster manualHolder) (save
 }
 
 func (h *holdCommand) spec() api.LockSpec {
-	if h.Recursive {
+	if h.Prefix {
 		return backend.Prefix(h.Name)
 	}
 	return backend.Exclusive(h.Name)

@@ -21,24 +21,24 @@ import (
 
 func TestHoldBelongsToItsKey(t *testing.T) {
 	term := serveBackend(t, mem.New())
-	term.run("hold x --as anna --mine", cli.ExitNotHeld, "not held")
-	term.run("hold x --as anna --why freeze --for 2h", 0, `^x is held by anna since .* until .*: freeze\n$`)
-	term.run("hold x --as anna", cli.ExitNotAcquired, "use --mine to change it")
-	term.run("hold x --as ben --wait 1ms", cli.ExitNotAcquired, `held by anna.*--wait 1ms`)
-	term.run("hold x --as ben --mine", cli.ExitNotAcquired, "do not have its key")
-	term.run("hold x --as anna --mine --why thaw", 0, `until .*: thaw\n$`)
-	term.run("hold x --as anna --mine --for 0", 0, `: thaw\nIt does not expire`)
-	term.run("free x --as ben", cli.ExitNotAcquired, "use --force")
-	term.run("free x --as anna --hold-key wrong", cli.ExitNotAcquired, "use --force")
-	term.run("free x --as anna", 0, "^freed x, which was held by anna")
-	term.run("free x --as anna", cli.ExitNotHeld, "not held")
+	term.run("hold x --who anna --mine", cli.ExitNotHeld, "not held")
+	term.run("hold x --who anna --why freeze --for 2h", 0, `^x is held by anna since .* until .*: freeze\n$`)
+	term.run("hold x --who anna", cli.ExitNotAcquired, "use --mine to change it")
+	term.run("hold x --who ben --wait 1ms", cli.ExitNotAcquired, `held by anna.*--wait 1ms`)
+	term.run("hold x --who ben --mine", cli.ExitNotAcquired, "do not have its key")
+	term.run("hold x --who anna --mine --why thaw", 0, `until .*: thaw\n$`)
+	term.run("hold x --who anna --mine --for 0", 0, `: thaw\nIt does not expire`)
+	term.run("free x --who ben", cli.ExitNotAcquired, "use --force")
+	term.run("free x --who anna --hold-key wrong", cli.ExitNotAcquired, "use --force")
+	term.run("free x --who anna", 0, "^freed x, which was held by anna")
+	term.run("free x --who anna", cli.ExitNotHeld, "not held")
 	keys, err := os.ReadDir(filepath.Join(os.Getenv("XDG_STATE_HOME"), "lockd", "holds"))
 	require.NoError(t, err)
 	require.Empty(t, keys, "a key remains without its hold")
 
-	term.run("hold x --as anna --hold-key k", 0, "")
-	term.run("hold x --as anna --hold-key k2", cli.ExitNotAcquired, "")
-	term.run("hold x --as ben --hold-key k --for 1h", 0, "until")
+	term.run("hold x --who anna --hold-key k", 0, "")
+	term.run("hold x --who anna --hold-key k2", cli.ExitNotAcquired, "")
+	term.run("hold x --who ben --hold-key k --for 1h", 0, "until")
 	term.acquire(term.client.Mutex("x").WithHoldKey("k"))
 	term.run("free x --force", 0, "It is still held by worker")
 	term.run("free x --force", cli.ExitNotAcquired, "use lockd revoke --force")
@@ -49,7 +49,7 @@ func TestHoldWaitsInTheQueue(t *testing.T) {
 	grant := term.acquire(term.client.Mutex("x"))
 	var holding sync.WaitGroup
 	t.Cleanup(holding.Wait)
-	holding.Go(func() { term.run("hold x --as anna --wait 1h", 0, "held by anna") })
+	holding.Go(func() { term.run("hold x --who anna --wait 1h", 0, "held by anna") })
 	waitfor.Condition(t, "the hold waits", func() bool {
 		lock, _ := term.client.Inspect(t.Context(), "x")
 		return lock.WaiterCount == 1 || t.Failed()
@@ -58,12 +58,12 @@ func TestHoldWaitsInTheQueue(t *testing.T) {
 	holding.Wait()
 }
 
-func TestRecursiveHold(t *testing.T) {
+func TestPrefixHold(t *testing.T) {
 	term := serveBackend(t, mem.New())
 	term.run("hold a/", 0, `warning: this holds only "a/" itself`)
-	term.run("hold a/ --mine --recursive", cli.ExitFailure, "requested as a prefix")
+	term.run("hold a/ --mine --prefix", cli.ExitFailure, "requested as a prefix")
 	term.run("hold a/x", 0, "")
-	term.run("hold b/ --recursive", 0, "^b/ is held")
+	term.run("hold --prefix b/", 0, "^b/ is held")
 	term.run("hold b", 0, "")
 	term.run("hold b/x", cli.ExitNotAcquired, "use --mine$")
 	term.run("free b/x", cli.ExitNotHeld, "It is .*b/")
@@ -75,7 +75,7 @@ func TestRecursiveHold(t *testing.T) {
 func TestFlagNearMisses(t *testing.T) {
 	term := serveBackend(t, mem.New())
 	for _, line := range []string{
-		"hold x --for 999ms", "hold x --wait -1s", "hold x --for 0 --until 16:00", "hold x --recursive",
+		"hold x --for 999ms", "hold x --wait -1s", "hold x --for 0 --until 16:00", "hold --prefix x",
 		"revoke x", "revoke x --force --session 0", "revoke x --force --token 0",
 		"value x --set v --from -", "value x --set v --json", "jobs x --prefix x", "jobs expect x 401d",
 		"sessions end", "sessions end 7 --client x", "sessions end --client= --identity x --yes",
@@ -129,9 +129,9 @@ func TestJobsCommand(t *testing.T) {
 	term.run("jobs --check", 0, "")
 	term.run("jobs expect c 26h", 0, "late after 26h")
 	term.run("jobs c", 0, "never ran, expected within 26h\nLate without a success by")
-	term.run("hold a --as anna --why freeze --for 1h", 0, "")
+	term.run("hold a --who anna --why freeze --for 1h", 0, "")
 	term.run("jobs a", 0, "^a: paused by anna until .*: freeze\n")
-	term.run("hold a --as anna --mine --for 0", 0, "")
+	term.run("hold a --who anna --mine --for 0", 0, "")
 	term.run("jobs a", 0, "^a: paused by anna: freeze\n")
 }
 

@@ -101,7 +101,7 @@ func printLock(w io.Writer, lock api.LockView) {
 		held = formatDuration(cli.HeldFor(&h))
 	}
 	if lock.Kind == api.KindPrefix {
-		holder = "(recursive) " + holder
+		holder = "(prefix) " + holder
 	}
 	if lock.Holds > 1 {
 		holder += fmt.Sprintf(" and %d more", lock.Holds-1)

@@ -20,7 +20,7 @@ func Commands() []*cobra.Command {
 		newList(), newShow(), newStatus(), newMembers(), // read-only
 		newValue(),
 		newHold(), newFree(), newAsk(), newRevoke(), newSessions(), newSnapshot(), newUpgrade(), newFleet(),
-		newCert(), newToken(),
+		newCert(), newAuthToken(),
 	}
 }
 

@@ -85,7 +85,7 @@ func TestRestoreWarnsOfHighTokens(t *testing.T) {
 
 // Invalid UTF-8 is a usage error, not a cluster failure that a script would retry.
 func TestHoldNeedsUTF8(t *testing.T) {
-	for _, flag := range []string{"--why", "--as"} {
+	for _, flag := range []string{"--why", "--who"} {
 		command := newHold()
 		command.SetArgs([]string{"x", "--endpoints", "127.0.0.1:1", flag, "f\xfcr"})
 		if err := command.Execute(); cli.ExitCode(err) != cli.ExitUsage {

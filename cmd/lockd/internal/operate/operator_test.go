@@ -153,8 +153,8 @@ func TestBackupRoundTrip(t *testing.T) {
 func TestRestoreShowsItsPlan(t *testing.T) {
 	lost, successor := serveNode(t), serveNode(t)
 	file := filepath.Join(t.TempDir(), "backup")
-	lost.run("hold deploy --for 2h --as anna --why freeze --hold-key k", 0, "")
-	lost.run("hold cron/ --recursive --as anna --hold-key k", 0, "")
+	lost.run("hold deploy --for 2h --who anna --why freeze --hold-key k", 0, "")
+	lost.run("hold --prefix cron/ --who anna --hold-key k", 0, "")
 	lost.run("snapshot save "+file, 0, "")
 	const plan = `(?s)2 holds without a session\nnothing is granted for \d+s,.*` +
 		`\ncron/ \(and all below\) +no expiry .*\ndeploy +2h0m0s +\d+ +anna +freeze\n.*revoke --force`

@@ -49,7 +49,7 @@ func TestLockOutput(t *testing.T) {
 	wantPrinted(t, out, printHeld(out, &lock), "a?/ is held by h?")
 	printLock(out, lock)
 	out.WriteString(describeAsked(new(jsondoc.NewAsked(lock)), time.Now()))
-	wantPrinted(t, out, nil, "a?/ (recursive) h? (wanted) and 1 more 7 1s 1", "already asked: h?", "1 more, which")
+	wantPrinted(t, out, nil, "a?/ (prefix) h? (wanted) and 1 more 7 1s 1", "already asked: h?", "1 more, which")
 }
 
 func TestClusterOutput(t *testing.T) {
@@ -72,8 +72,8 @@ func TestListingsOfService(t *testing.T) {
 	term := serveBackend(t, b)
 	grant := term.acquire(term.client.Mutex("x"))
 	require.NoError(t, grant.Store(t.Context(), "v"))
-	term.run("hold a/ --recursive --as anna --why freeze --json", 0, `"name": "a/"`)
-	wantPrinted(t, out, list(t.Context(), b, backend.Query{Limit: 1}, false, out), "a/ (recursive) anna", "x worker")
+	term.run("hold --prefix a/ --who anna --why freeze --json", 0, `"name": "a/"`)
+	wantPrinted(t, out, list(t.Context(), b, backend.Query{Limit: 1}, false, out), "a/ (prefix) anna", "x worker")
 	term.run("ls a/b", 0, `\na/ .*anna`)
 	term.run("ls --json", 0, `^{.*\n{.*\n$`)
 	term.run("show a/", 0, "\na/ is held by anna.*freeze")
@@ -84,5 +84,5 @@ func TestListingsOfService(t *testing.T) {
 	term.run("show", cli.ExitUsage, "NAME is missing")
 	term.run("show x y", cli.ExitUsage, `unexpected argument "y"`)
 	term.run("value x --json", 0, fmt.Sprintf(`"token": "%v"`, grant.Token))
-	term.run("free a/ --as anna --json", 0, `"name": "a/"`)
+	term.run("free a/ --who anna --json", 0, `"name": "a/"`)
 }

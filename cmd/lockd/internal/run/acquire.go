@@ -161,7 +161,7 @@ func (f *runFlags) acquireError(err error, within time.Duration) error {
 	case errors.Is(err, context.DeadlineExceeded):
 		return cli.Error(cli.ExitUnavailable,
 			fmt.Errorf("%s: not acquired: no response within %v, so the holder is unknown%s", f.request, within, f.statusHint()))
-	case errors.Is(err, lockapi.ErrUnknown): // with --at-least
+	case errors.Is(err, lockapi.ErrUnknown): // with --min-hold
 		return cli.Error(cli.ExitUnavailable, fmt.Errorf("%s: %w", f.request, err))
 	}
 	return err

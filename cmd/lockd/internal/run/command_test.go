@@ -96,9 +96,9 @@ func TestCommandLines(t *testing.T) {
 		{"--dry-run --ttl 8s --grace 2s a", "", 0, `free`},
 		{"--dry-run --ttl 8s --grace 2001ms a", "", usage, `quarter of --ttl, which is 2s$`},
 		{"--dry-run --ttl 8s --grace 1m --max-run 1h a", "", 0, `free`},
-		{"--dry-run --at-least -1ns a", "", usage, `^--at-least -1ns: must be`},
-		{"--dry-run --at-least " + longest.String() + " a", "", 0, `free`},
-		{"--dry-run --at-least " + (longest + 1).String() + " a", "", usage, `^--at-least .*: must be`},
+		{"--dry-run --min-hold -1ns a", "", usage, `^--min-hold -1ns: must be`},
+		{"--dry-run --min-hold " + longest.String() + " a", "", 0, `free`},
+		{"--dry-run --min-hold " + (longest + 1).String() + " a", "", usage, `^--min-hold .*: must be`},
 	} {
 		t.Run(c.line, func(t *testing.T) {
 			output, err := execute(t, newFakeService(t, fault{}), "--ttl 1h "+c.line, c.script)
@@ -111,7 +111,7 @@ func TestCommandLines(t *testing.T) {
 func TestCommandsSent(t *testing.T) {
 	sent := make(chan api.Command, 100)
 	b := newFakeService(t, fault{before: func(c api.Command) error { sent <- c; return nil }})
-	output, err := execute(t, b, "--ttl 1h --at-least 5m a", "exit 1")
+	output, err := execute(t, b, "--ttl 1h --min-hold 5m a", "exit 1")
 	wantExit(t, err, output, 1, `^exit code 1$`)
 	byOp := map[api.Op]api.Command{}
 	for len(sent) > 0 {

@@ -98,14 +98,14 @@ func Command() *cobra.Command {
 	}
 	f.addFlags(command)
 	cli.GroupFlags(command, []cli.FlagGroup{
-		{Title: "What to acquire", Flags: "shared permits limit recursive need"},
+		{Title: "What to acquire", Flags: "shared permits limit prefix need"},
 		{Title: "Waiting", Flags: "wait max-waiters on-deadlock busy-exit quiet dry-run"},
-		{Title: "Holding", Flags: "ttl at-least max-run grace on-wanted"},
-		{Title: "Who holds it", Flags: "as why mine hold-key"},
+		{Title: "Holding", Flags: "ttl min-hold max-run grace on-wanted"},
+		{Title: "Who holds it", Flags: "who why mine hold-key"},
 		{Title: "Jobs", Flags: "job ok-exit keep-output"},
-		{Title: "Schedules", Flags: "schedule every tz within attempts force"},
+		{Title: "Schedules", Flags: "schedule every tz window attempts force"},
 		{Title: "Connection", Flags: "endpoints backend config connect-timeout"},
-		{Title: "Credentials", Flags: "ca cert key token-file fleet-key-file fleet-other-key-file fleet-name"},
+		{Title: "Credentials", Flags: "ca cert key auth-token-file fleet-key-file fleet-other-key-file fleet-name"},
 	}...)
 	return command
 }
@@ -113,7 +113,7 @@ func Command() *cobra.Command {
 func (f *runFlags) addFlags(command *cobra.Command) {
 	flags := command.Flags()
 	flags.Var(&f.wait, "wait", "how long to wait for the lock; 0 does not wait (default: no limit)")
-	flags.DurationVar(&f.minHold, "at-least", 0,
+	flags.DurationVar(&f.minHold, "min-hold", 0,
 		"hold the lock at least this long, even if COMMAND exits or this host dies")
 	flags.Uint32Var(&f.maxWaiters, "max-waiters", 0, "give up if the queue would be longer than this (default: no limit)")
 	flags.Uint32Var(&f.request.need, "need", 0,
@@ -130,7 +130,7 @@ func (f *runFlags) addFlags(command *cobra.Command) {
 	_ = command.RegisterFlagCompletionFunc("on-wanted", // fails only for an unknown flag
 		cobra.FixedCompletions([]string{"HUP", "INT", "TERM", "USR1", "USR2"}, cobra.ShellCompDirectiveNoFileComp))
 	flags.BoolVar(&f.request.shared, "shared", false, "acquire in shared mode, as a reader")
-	flags.BoolVar(&f.request.recursive, "recursive", false, "acquire every lock whose name begins with NAME")
+	cli.AddPrefixFlag(flags, &f.request.prefix, "acquire every lock whose name begins with NAME")
 	flags.Uint32Var(&f.request.permits, "permits", 0, "number of semaphore permits to acquire; needs --limit")
 	flags.Uint32Var(&f.request.limit, "limit", 0, "total number of permits of the semaphore")
 	flags.DurationVar(&f.ttl, "ttl", lockapi.DefaultTTL, "how long the lock outlives a crash of this host, 500ms to "+
@@ -172,7 +172,7 @@ func (f *runFlags) validate(given func(flag string) bool) error {
 		return err
 	}
 	if f.minHold < 0 || api.Duration(f.minHold) > api.MaxHoldMax {
-		return cli.Usagef("--at-least %v: must be 0 to %v", f.minHold, time.Duration(api.MaxHoldMax))
+		return cli.Usagef("--min-hold %v: must be 0 to %v", f.minHold, time.Duration(api.MaxHoldMax))
 	}
 	if err := f.job.check(); err != nil {
 		return err

@@ -30,7 +30,7 @@ func parsed(t *testing.T, line string) *runFlags {
 }
 
 func TestFlagsReachTheAcquire(t *testing.T) {
-	f := parsed(t, "--ttl 1m --as anna --why fix --hold-key k --job j --grace 2h --max-run 1h a")
+	f := parsed(t, "--ttl 1m --who anna --why fix --hold-key k --job j --grace 2h --max-run 1h a")
 	f.job.manual = true
 	want := job.Spec{Name: "j", Grace: 2 * time.Hour, MaxRun: time.Hour, User: "anna", Why: "fix", Manual: true}
 	if f.jobSpec() != want {
@@ -59,10 +59,10 @@ func TestFlagsAgainstReader(t *testing.T) {
 	require.NoError(t, err)
 	s.run("--wait 0 --shared a/x", "echo $LOCKD_BACKEND", 0, "^fake://\n$")
 	for _, flags := range []string{"--wait 0", "--wait 0 --quiet", "--dry-run"} {
-		s.run(flags+" --busy-exit 9 --recursive a/", "true", 9, "")
+		s.run(flags+" --busy-exit 9 --prefix a/", "true", 9, "")
 	}
 	for _, flags := range []string{
-		"--recursive b", "--recursive --shared b/", "--ttl 1ms b", "--connect-timeout 0 b", "--why \xff b", "--job \xff b",
+		"--prefix b", "--prefix --shared b/", "--ttl 1ms b", "--connect-timeout 0 b", "--why \xff b", "--job \xff b",
 	} {
 		s.run(flags, "true", cli.ExitUsage, "^"+strings.Fields(flags)[0])
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// describeHolder puts --as, --why and --hold-key into the request.
+// describeHolder puts --who, --why and --hold-key into the request.
 func (f *runFlags) describeHolder() error {
 	f.request.owner = admin.RunOwner(f.by.Who(), f.by.Why())
 	// LOCKD_HOLD_KEY reaches all of a pipeline's runs, even on backends without manual holds.

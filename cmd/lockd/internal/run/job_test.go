@@ -27,10 +27,10 @@ import (
 
 // dryRunFlags has a use of every flag of run, other than those that select the service.
 var dryRunFlags = []string{
-	"--wait 1s", "--at-least 1m", "--max-waiters 1", "--need 1", "--quiet", "--busy-exit 3", "--connect-timeout 1m",
-	"--on-deadlock wait", "--on-wanted TERM", "--shared", "--recursive", "--permits 1 --limit 2", "--ttl 1m",
-	"--grace 1s", "--as anna", "--why test", "--hold-key k", "--mine", "--job j", "--every 1d", "--max-run 1h",
-	"--keep-output", "--dry-run", "--ok-exit 24", "--schedule @daily --tz UTC --within 1h --attempts 1 --force",
+	"--wait 1s", "--min-hold 1m", "--max-waiters 1", "--need 1", "--quiet", "--busy-exit 3", "--connect-timeout 1m",
+	"--on-deadlock wait", "--on-wanted TERM", "--shared", "--prefix", "--permits 1 --limit 2", "--ttl 1m",
+	"--grace 1s", "--who anna", "--why test", "--hold-key k", "--mine", "--job j", "--every 1d", "--max-run 1h",
+	"--keep-output", "--dry-run", "--ok-exit 24", "--schedule @daily --tz UTC --window 1h --attempts 1 --force",
 }
 
 // A dry run sends no command and starts none, with any flag, even if its command cannot start.
@@ -103,10 +103,10 @@ func TestEveryEndIsRecorded(t *testing.T) {
 		{"--ok-exit 137 j", "kill -KILL $$", 137, "killed by signal 9"},
 		{"--job j a -- /", "", cli.ExitNoExecute, "could not start"},
 		{"j -- /no/such", "", cli.ExitNoCommand, ""},
-		{"--every 1m --at-least 1m j", "true", 0, "ok"},
+		{"--every 1m --min-hold 1m j", "true", 0, "ok"},
 		{"--every 1m --wait 0 j", "true", cli.ExitUsage, "could not start"},
 		{"--every 1m --attempts 0 j", "true", cli.ExitUsage, "could not start"},
-		{"--every 1m --within 401d j", "true", cli.ExitUsage, "could not start"},
+		{"--every 1m --window 401d j", "true", cli.ExitUsage, "could not start"},
 		{"--every 401d j", "true", cli.ExitUsage, ""},
 		{"--max-run 401d j", "true", cli.ExitUsage, ""},
 	} {
@@ -144,7 +144,7 @@ func TestEndAfterALoss(t *testing.T) {
 
 // Two lines of a crontab that share a lock are not one job, unless they say so.
 func TestOtherCommandIsAnError(t *testing.T) {
-	const yearly = "--schedule @yearly --within 400d --tz UTC "
+	const yearly = "--schedule @yearly --window 400d --tz UTC "
 	s := newJobService(t)
 	s.run(yearly+"db -- true", "", 0, "")
 	s.run(yearly+"db -- true", "", 0, "^exit code 0$")
@@ -169,16 +169,16 @@ func TestInvalidScheduleLeavesATrace(t *testing.T) {
 		require.NotNil(t, j, line+": want a misconfigured job")
 		require.Equal(t, job.StateMisconfigured, j.State, line+": want a misconfigured job")
 	}
-	newJobService(t).run("--schedule @yearly --within 400d --tz UTC j", "echo ran", 0, "^ran\n$")
+	newJobService(t).run("--schedule @yearly --window 400d --tz UTC j", "echo ran", 0, "^ran\n$")
 }
 
 // A job is due until it succeeds. After that a tick is silent, because cron would mail any output.
 func TestTickRunsOnlyWhenDue(t *testing.T) {
 	s := newJobService(t)
-	s.run("--schedule @yearly --within 400d --job j j", "exit 1", 1, "")
-	s.run("--schedule @yearly --within 400d --job j j", "echo ran", 0, "^ran\n$")
-	s.run("--schedule @yearly --within 400d --job j j", "echo ran", 0, "^exit code 0$")
-	s.run("--as anna --why again j", "echo ran", 0, "^ran\n$")
+	s.run("--schedule @yearly --window 400d --job j j", "exit 1", 1, "")
+	s.run("--schedule @yearly --window 400d --job j j", "echo ran", 0, "^ran\n$")
+	s.run("--schedule @yearly --window 400d --job j j", "echo ran", 0, "^exit code 0$")
+	s.run("--who anna --why again j", "echo ran", 0, "^ran\n$")
 	if runs := s.runs("j"); len(runs) != 3 || runs[0].User != "anna" || runs[0].Why != "again" {
 		t.Errorf("runs %+v, want three, the last by anna", runs)
 	}

@@ -16,11 +16,11 @@ import (
 
 // A lockRequest is what run acquires: all names in the same mode.
 type lockRequest struct {
-	names             []string
-	need              uint32 // how many of the names to acquire; 0 means all
-	shared, recursive bool
-	permits, limit    uint32
-	owner, holdKey    string
+	names          []string
+	need           uint32 // how many of the names to acquire; 0 means all
+	shared, prefix bool
+	permits, limit uint32
+	owner, holdKey string
 }
 
 // check rejects contradictory flags. permits and limit report which of the two were set: --permits
@@ -29,8 +29,8 @@ func (r *lockRequest) check(permits, limit bool) error {
 	switch {
 	case r.shared && (permits || limit):
 		return cli.Usagef("--shared is for locks, --permits and --limit are for semaphores: use one or the other")
-	case r.recursive && (r.shared || permits || limit):
-		return cli.Usagef("--recursive is always exclusive: omit --shared, --permits and --limit")
+	case r.prefix && (r.shared || permits || limit):
+		return cli.Usagef("--prefix is always exclusive: omit --shared, --permits and --limit")
 	case permits && !limit:
 		return cli.Usagef("--permits %d needs --limit, the semaphore's total number of permits", r.permits)
 	case limit && !permits:
@@ -50,7 +50,7 @@ func (r *lockRequest) check(permits, limit bool) error {
 			return cli.Usagef("%q is not a valid name (%s)", name, api.LimitName)
 		case slices.Contains(r.names[:i], name):
 			return cli.Usagef("%q is given twice", name)
-		case r.recursive && !api.ValidPrefix(name):
+		case r.prefix && !api.ValidPrefix(name):
 			return cli.CheckPrefix(name)
 		}
 	}
@@ -64,7 +64,7 @@ func (r *lockRequest) specs() []lockapi.LockSpec {
 		switch {
 		case r.permits > 0:
 			specs = append(specs, lockapi.Permits(name, int(r.permits), int(r.limit)))
-		case r.recursive:
+		case r.prefix:
 			specs = append(specs, lockapi.Prefix(name))
 		case r.shared:
 			specs = append(specs, lockapi.Shared(name))
@@ -92,7 +92,7 @@ func (r *lockRequest) blocker(lock *api.LockView) string {
 		want = api.LockSpec{Mode: api.Counted, Permits: api.Permits(r.permits), Limit: api.Permits(r.limit)}
 	case r.shared:
 		want.Mode = api.Shared
-	case r.recursive:
+	case r.prefix:
 		want.Kind = api.KindPrefix
 	}
 	return cli.Blocker(lock, want, r.holdKey, time.Now())

@@ -50,7 +50,7 @@ func (s *scheduleFlags) check(given func(flag string) bool) error {
 	case given("every"):
 		s.Expression = job.Every(s.every)
 	case !given("schedule"):
-		for _, flag := range []string{"tz", "within", "attempts", "force"} {
+		for _, flag := range []string{"tz", "window", "attempts", "force"} {
 			if given(flag) {
 				return cli.Usagef("--%s needs --schedule or --every", flag)
 			}
@@ -65,7 +65,7 @@ func (s *scheduleFlags) check(given func(flag string) bool) error {
 		return cli.Usagef("--attempts must be 1 to 255; omit it for no limit")
 	case given("wait") && !s.force:
 		return cli.Usagef("omit --wait: a scheduled job exits immediately if another host runs it, " +
-			"and otherwise waits for its lock until its window ends (--within)")
+			"and otherwise waits for its lock until its window ends (--window)")
 	}
 	return nil
 }

@@ -199,8 +199,8 @@ func (f *serveFlags) check() error {
 	}
 	f.config.Guard = f.mirror.options.Guard
 	if f.access.policy != "" && f.passwordFile != "" {
-		return cli.Usagef("--redis-password-file cannot be used with --policy; add the password to the policy as a token: "+
-			"lockd token %s prints its hash", f.passwordFile)
+		return cli.Usagef("--redis-password-file cannot be used with --policy; add the password to the policy "+
+			"as an auth token: lockd auth-token %s prints its hash", f.passwordFile)
 	}
 	for _, text := range f.externalURLs {
 		if _, err := web.ParseExternalURL(text); err != nil {

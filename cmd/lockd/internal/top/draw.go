@@ -166,7 +166,7 @@ func (m *model) drawList(at time.Time, limit int) []line {
 			r.cells[1] = cli.Printable(l.Blocker.Text)
 		}
 		if l.Kind == "prefix" {
-			r.cells[1] = "(recursive) " + r.cells[1]
+			r.cells[1] = "(prefix) " + r.cells[1]
 		}
 		if l.HolderCount > 1 {
 			r.cells[1] += fmt.Sprintf(" and %s more", number(l.HolderCount-1))

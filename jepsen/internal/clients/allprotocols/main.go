@@ -130,8 +130,9 @@ func run() error {
 	seed := flag.Uint64("seed", 1, "random seed")
 	only := flag.String("only", "",
 		"`regexp` that selects clients by name; also matches \"operator\" and \"intruder PATH\"")
-	token := flag.String("intruder", "", "token file of an identity without rights on the locks")
-	guestToken := flag.String("guest", "", "token file of an identity whose right is granted and revoked through -policy")
+	authToken := flag.String("intruder", "", "auth token file of an identity without rights on the locks")
+	guestAuthToken := flag.String("guest", "",
+		"auth token file of an identity whose right is granted and revoked through -policy")
 	var files certs.Files
 	flag.StringVar(&files.CA, "ca", os.Getenv("LOCKD_CA"), "CA of the nodes; empty without TLS")
 	flag.StringVar(&files.Cert, "cert", os.Getenv("LOCKD_CERT"), "client certificate")
@@ -167,13 +168,14 @@ func run() error {
 		w.nodes.idle[w.server] = make(chan net.Conn, 1)
 		w.nodes.plain = w.server
 	}
-	if w.guest.token, err = tokenIn(*guestToken); err != nil {
+	if w.guest.authToken, err = authTokenIn(*guestAuthToken); err != nil {
 		return err
 	}
-	return w.save(w.runAll(ctx, *token, *seed))
+	return w.save(w.runAll(ctx, *authToken, *seed))
 }
 
-// runAll runs the clients, the operators and, given its token file, the intruder until ctx ends.
+// runAll runs the clients, the operators and, given its auth token file, the intruder until ctx
+// ends.
 func (w *world) runAll(ctx context.Context, intruder string, seed uint64) error {
 	var working sync.WaitGroup
 	var failed []error
@@ -186,7 +188,7 @@ func (w *world) runAll(ctx context.Context, intruder string, seed uint64) error 
 		failed = append(failed, err)
 		working.Go(func() { w.intrude(ctx, strings.TrimSpace(string(text)), rand.New(rand.NewPCG(seed, 1001))) })
 	}
-	if w.guest.token != "" {
+	if w.guest.authToken != "" {
 		working.Go(func() {
 			if err := w.changeRights(ctx); err != nil {
 				fmt.Fprintln(os.Stderr, "together: the policy:", err)
@@ -226,8 +228,8 @@ func (w *world) save(failed error) error {
 	return errors.Join(failed, history.SaveTrace(os.Stdout, &w.trace))
 }
 
-// tokenIn reads a token file. It returns "" if path is empty.
-func tokenIn(path string) (string, error) {
+// authTokenIn reads an auth token file. It returns "" if path is empty.
+func authTokenIn(path string) (string, error) {
 	if path == "" {
 		return "", nil
 	}
@@ -262,7 +264,7 @@ func (w *world) addFlags() {
 // namesFor returns the locks that a way can use in this run.
 func (w *world) namesFor(of way) (all []string) {
 	switch missing := of.name == "lockapi, in a node" && w.embedding.address == "" || of.name == "HTTP, as a guest" &&
-		w.guest.token == ""; {
+		w.guest.authToken == ""; {
 	case missing, of.name == "lockapi, partitioned" && !w.partitionGo:
 		return nil
 	case of.on == languagesOnly && w.sources == "":

@@ -29,18 +29,18 @@ const (
 func manually(life time.Duration) locker {
 	return func(ctx context.Context, c *client, name string) (*hold, error) {
 		request := admin.Hold{
-			Name: name, Recursive: isPrefix(name), Life: api.Duration(life), Request: c.rng.Uint64(),
-			By:   admin.Person{As: fmt.Sprintf("person-%x", c.rng.Uint64()), Key: rand.Text()},
+			Name: name, Prefix: isPrefix(name), Life: api.Duration(life), Request: c.rng.Uint64(),
+			By:   admin.Person{Who: fmt.Sprintf("person-%x", c.rng.Uint64()), Key: rand.Text()},
 			Wait: time.Duration(c.rng.Int64N(int64(manualWaitMax))),
 		}
-		c.current.Person, c.current.TTL = request.By.As, int64(life)
+		c.current.Person, c.current.TTL = request.By.Who, int64(life)
 		h := &hold{until: never}
 		if life > 0 {
 			h.until = c.current.Requested + int64(life)
 		}
 		held, err := c.settle(ctx, func(ctx context.Context, b *operator.Client) (bool, error) {
 			held, lock, err := b.Hold(ctx, request)
-			h.token = tokenOf(new(lock.View()), request.By.As)
+			h.token = tokenOf(new(lock.View()), request.By.Who)
 			return held, err
 		})
 		if err != nil {

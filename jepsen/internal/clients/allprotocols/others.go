@@ -139,7 +139,7 @@ func attempts(name string, s seen) (all []attempt) {
 }
 
 // intrude plays a client that has no rights on the locks, but knows their holders' IDs and keys.
-func (w *world) intrude(ctx context.Context, token string, rng *rand.Rand) {
+func (w *world) intrude(ctx context.Context, authToken string, rng *rand.Rand) {
 	for ; ctx.Err() == nil; wait.For(ctx, nil, time.Duration(rng.IntN(60))*time.Millisecond) {
 		name := w.names[rng.IntN(len(w.names))]
 		w.mu.Lock()
@@ -149,17 +149,17 @@ func (w *world) intrude(ctx context.Context, token string, rng *rand.Rand) {
 		if len(all) == 0 {
 			continue
 		}
-		go w.try(ctx, token, w.nodes.addresses[rng.IntN(len(w.nodes.addresses))], name, all[rng.IntN(len(all))])
+		go w.try(ctx, authToken, w.nodes.addresses[rng.IntN(len(w.nodes.addresses))], name, all[rng.IntN(len(all))])
 	}
 }
 
 // try sends an attempt and waits up to lateFor for the response.
-func (w *world) try(ctx context.Context, token, address, name string, what attempt) {
+func (w *world) try(ctx context.Context, authToken, address, name string, what attempt) {
 	a := history.Event{What: "an intruder is allowed " + what.path, Name: name, From: history.HostClock()}
 	ctx, done := context.WithTimeout(ctx, lateFor)
 	defer done()
 	if _, err := w.nodes.request(ctx, what.method, address, what.path, what.body, "Authorization",
-		"Bearer "+token); err != nil {
+		"Bearer "+authToken); err != nil {
 		return
 	}
 	a.To = history.HostClock()

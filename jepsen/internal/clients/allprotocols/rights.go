@@ -13,8 +13,8 @@ import (
 
 // A guest is an identity whose right on the locks is alternately granted and revoked.
 type guest struct {
-	token  string // "" if there is no guest
-	policy string // the nodes' policy file; its variants with and without the right are next to it
+	authToken string // "" if there is no guest
+	policy    string // the nodes' policy file; its variants with and without the right are next to it
 
 	mu      sync.Mutex // guards revoked
 	revoked int64      // when the right was revoked; 0 while it is granted
@@ -73,12 +73,12 @@ func (w *world) changeRights(ctx context.Context) error {
 	return nil
 }
 
-// asGuest locks over HTTP with the guest's token. A node checks its policy file every second,
+// asGuest locks over HTTP with the guest's auth token. A node checks its policy file every second,
 // unless it is paused.
 func asGuest(ctx context.Context, c *client, name string) (*hold, error) {
 	sent := history.HostClock()
 	since := c.guest.revokedAt()
-	header := []string{"Authorization", "Bearer " + c.guest.token}
+	header := []string{"Authorization", "Bearer " + c.guest.authToken}
 	ctx, done := context.WithTimeout(ctx, 2*webWait)
 	defer done()
 	got, err := c.nodes.request(ctx, "POST", c.anyNode(), pathOf(name, "acquire"),

@@ -63,7 +63,7 @@ type Run struct {
 	Ended   time.Time `json:"ended,omitzero"`
 	TookMS  int64     `json:"took_ms"`
 	Host    string    `json:"host"`
-	User    string    `json:"user"`
+	User    string    `json:"who"`
 	Why     string    `json:"why,omitempty"`
 	Manual  bool      `json:"manual"`
 	Slot    time.Time `json:"slot,omitzero"`

@@ -33,7 +33,7 @@ type Revoke struct {
 
 // Person is an admin.Person in a request, and converts to and from one.
 type Person struct {
-	As   string `json:"as,omitempty"`
+	Who  string `json:"as,omitempty"`
 	User string `json:"user,omitempty"`
 	Key  string `json:"key,omitempty"`
 }
@@ -44,7 +44,7 @@ type Hold struct {
 	Why       string `json:"why,omitempty"`
 	MaxHoldMS *int64 `json:"max_hold_ms,omitempty"` // 0 means no expiry; nil keeps the current one
 	WaitMS    int64  `json:"wait_ms,omitempty"`
-	Recursive bool   `json:"recursive,omitempty"`
+	Prefix    bool   `json:"prefix,omitempty"`
 }
 
 // Free is the request of POST /v1/locks/{name}/free.

@@ -1533,7 +1533,7 @@ type Job struct {
 	LockNow       *Lock                  `protobuf:"bytes,8,opt,name=lock_now,json=lockNow,proto3" json:"lock_now,omitempty"`              // with at most one holder and one waiter
 	Calendar      []byte                 `protobuf:"bytes,9,opt,name=calendar,proto3" json:"calendar,omitempty"`                           // its schedule, and what became of its slots and ticks: see api.Calendar
 	Slots         []*Slot                `protobuf:"bytes,10,rep,name=slots,proto3" json:"slots,omitempty"`                                // the recent slots and the next one; none if the node cannot tell
-	ZoneProblem   string                 `protobuf:"bytes,3,opt,name=zone_problem,json=zoneProblem,proto3" json:"zone_problem,omitempty"`  // how the node's zone database disagrees with the last tick
+	TzProblem     string                 `protobuf:"bytes,3,opt,name=tz_problem,json=tzProblem,proto3" json:"tz_problem,omitempty"`        // how the node's time zone database disagrees with the last tick
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1631,9 +1631,9 @@ func (x *Job) GetSlots() []*Slot {
 	return nil
 }
 
-func (x *Job) GetZoneProblem() string {
+func (x *Job) GetTzProblem() string {
 	if x != nil {
-		return x.ZoneProblem
+		return x.TzProblem
 	}
 	return ""
 }
@@ -1647,7 +1647,7 @@ type Slot struct {
 	Optional          bool                   `protobuf:"varint,4,opt,name=optional,proto3" json:"optional,omitempty"` // it is not missed if no tick arrives
 	// These identify its schedule: see api.Series.
 	Expression    uint64 `protobuf:"fixed64,5,opt,name=expression,proto3" json:"expression,omitempty"`
-	Zone          uint64 `protobuf:"fixed64,6,opt,name=zone,proto3" json:"zone,omitempty"`
+	Tz            uint64 `protobuf:"fixed64,6,opt,name=tz,proto3" json:"tz,omitempty"`
 	Rules         uint64 `protobuf:"fixed64,7,opt,name=rules,proto3" json:"rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1718,9 +1718,9 @@ func (x *Slot) GetExpression() uint64 {
 	return 0
 }
 
-func (x *Slot) GetZone() uint64 {
+func (x *Slot) GetTz() uint64 {
 	if x != nil {
-		return x.Zone
+		return x.Tz
 	}
 	return 0
 }
@@ -1737,7 +1737,7 @@ type Run struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Token         uint64                 `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"` // of its first lock; 0 if it never had one
 	Host          string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
-	User          string                 `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
+	Who           string                 `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
 	Why           string                 `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`
 	Manual        bool                   `protobuf:"varint,5,opt,name=manual,proto3" json:"manual,omitempty"` // a person started it
 	Result        RunResult              `protobuf:"varint,6,opt,name=result,proto3,enum=lockd.v1.RunResult" json:"result,omitempty"`
@@ -1799,9 +1799,9 @@ func (x *Run) GetHost() string {
 	return ""
 }
 
-func (x *Run) GetUser() string {
+func (x *Run) GetWho() string {
 	if x != nil {
-		return x.User
+		return x.Who
 	}
 	return ""
 }
@@ -2988,7 +2988,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x04jobs\x18\x05 \x01(\v2\x11.lockd.v1.JobPageR\x04jobs\"V\n" +
 	"\aJobPage\x12!\n" +
 	"\x04jobs\x18\x01 \x03(\v2\r.lockd.v1.JobR\x04jobs\x12(\n" +
-	"\x10clock_unix_nanos\x18\x02 \x01(\x03R\x0eclockUnixNanos\"\xc6\x02\n" +
+	"\x10clock_unix_nanos\x18\x02 \x01(\x03R\x0eclockUnixNanos\"\xc2\x02\n" +
 	"\x03Job\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12!\n" +
@@ -2999,8 +2999,9 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\block_now\x18\b \x01(\v2\x0e.lockd.v1.LockR\alockNow\x12\x1a\n" +
 	"\bcalendar\x18\t \x01(\fR\bcalendar\x12$\n" +
 	"\x05slots\x18\n" +
-	" \x03(\v2\x0e.lockd.v1.SlotR\x05slots\x12!\n" +
-	"\fzone_problem\x18\x03 \x01(\tR\vzoneProblem\"\xe8\x01\n" +
+	" \x03(\v2\x0e.lockd.v1.SlotR\x05slots\x12\x1d\n" +
+	"\n" +
+	"tz_problem\x18\x03 \x01(\tR\ttzProblem\"\xe4\x01\n" +
 	"\x04Slot\x12\"\n" +
 	"\rat_unix_nanos\x18\x01 \x01(\x03R\vatUnixNanos\x12.\n" +
 	"\x13deadline_unix_nanos\x18\x02 \x01(\x03R\x11deadlineUnixNanos\x12&\n" +
@@ -3008,13 +3009,13 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\boptional\x18\x04 \x01(\bR\boptional\x12\x1e\n" +
 	"\n" +
 	"expression\x18\x05 \x01(\x06R\n" +
-	"expression\x12\x12\n" +
-	"\x04zone\x18\x06 \x01(\x06R\x04zone\x12\x14\n" +
-	"\x05rules\x18\a \x01(\x06R\x05rules\"\xd9\x03\n" +
+	"expression\x12\x0e\n" +
+	"\x02tz\x18\x06 \x01(\x06R\x02tz\x12\x14\n" +
+	"\x05rules\x18\a \x01(\x06R\x05rules\"\xd7\x03\n" +
 	"\x03Run\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x04R\x05token\x12\x12\n" +
-	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
-	"\x04user\x18\x03 \x01(\tR\x04user\x12\x10\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\x12\x10\n" +
+	"\x03who\x18\x03 \x01(\tR\x03who\x12\x10\n" +
 	"\x03why\x18\x04 \x01(\tR\x03why\x12\x16\n" +
 	"\x06manual\x18\x05 \x01(\bR\x06manual\x12+\n" +
 	"\x06result\x18\x06 \x01(\x0e2\x13.lockd.v1.RunResultR\x06result\x12\x12\n" +

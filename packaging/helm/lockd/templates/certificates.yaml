@@ -33,7 +33,7 @@ spec:
   {{- include "lockd.certificate" $ | nindent 2 }}
 {{- end }}
 {{- range $client, $identity := include "lockd.identities" . | fromYaml }}
-{{- if not $identity.tokens }}
+{{- if not $identity.authTokens }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate

@@ -35,21 +35,21 @@
     {{- fail (print "applications." $client " is the name of a built-in identity: choose another") }}
   {{- end }}
 {{- end }}
-{{- $tokens := list }}
+{{- $authTokens := list }}
 {{- range $client, $identity := include "lockd.identities" . | fromYaml }}
   {{- $subject := print $client "@" (include "lockd.host" $) }}
   {{- if gt (len $subject) 64 }}
     {{- fail (print "the certificate name " $subject " exceeds 64 characters: shorten the application's name, "
       "fullnameOverride or the namespace") }}
   {{- end }}
-  {{- if and $identity.secretAnnotations (or $identity.tokens $.Values.tls.secretName) }}
+  {{- if and $identity.secretAnnotations (or $identity.authTokens $.Values.tls.secretName) }}
     {{- fail (print "applications." $client " gets no Secret from this chart: remove its secretAnnotations") }}
   {{- end }}
-  {{- range $identity.tokens }}
-    {{- if has . $tokens }}
-      {{- fail (print "applications." $client " repeats a token: create another with lockd token") }}
+  {{- range $identity.authTokens }}
+    {{- if has . $authTokens }}
+      {{- fail (print "applications." $client " repeats an auth token: create another with lockd auth-token") }}
     {{- end }}
-    {{- $tokens = append $tokens . }}
+    {{- $authTokens = append $authTokens . }}
   {{- end }}
   {{- range $identity.rules }}
     {{- if and .prefix (or (has "admin" .rights) (has "backup" .rights)) }}

@@ -9,8 +9,8 @@ data:
     identities:
       {{- range $name, $identity := include "lockd.identities" . | fromYaml }}
       - name: {{ quote $name }}
-        {{- with $identity.tokens }}
-        tokens: {{ toJson . }}
+        {{- with $identity.authTokens }}
+        auth-tokens: {{ toJson . }}
         {{- else }}
         certificates: [{{ $name }}@{{ include "lockd.host" $ }}]
         {{- end }}

@@ -61,7 +61,7 @@ data:
   {{- end }}
 
   {{- range $client, $identity := include "lockd.identities" . | fromYaml }}
-    {{- if not $identity.tokens }}
+    {{- if not $identity.authTokens }}
       {{- include "lockd.certificateSecret" (list $ (print "-client-" $client) $identity.secretAnnotations $ca
         (print $client "@" $host) list list) }}
     {{- end }}

@@ -8,7 +8,7 @@ import lockd
 client = lockd.Client()
 
 
-@client.job("python", schedule=os.environ["SCHEDULE"], tz="UTC", within=int(os.environ["WINDOW_SECONDS"]))
+@client.job("python", schedule=os.environ["SCHEDULE"], tz="UTC", window=int(os.environ["WINDOW_SECONDS"]))
 def work():
     token = str(lockd.current_run().grant.token)
     subprocess.run(["./job.sh", "python"], env={**os.environ, "LOCKD_TOKEN": token}, check=True)

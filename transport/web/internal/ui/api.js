@@ -1,8 +1,8 @@
-// Requests to this node. The token is stored per tab, and is sent only in a header.
+// Requests to this node. The auth token is stored per tab, and is sent only in a header.
 
-const KEY = 'lockd token';
+const KEY = 'lockd auth-token';
 
-export const token = {
+export const authToken = {
   given: () => sessionStorage.getItem(KEY) !== null,
   set: (value) => sessionStorage.setItem(KEY, value),
   forget: () => sessionStorage.removeItem(KEY),

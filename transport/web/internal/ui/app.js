@@ -2,10 +2,10 @@
 import { setTime } from './clock.js';
 import { attribute, find, text } from './dom.js';
 import { FindingList } from './findings.js';
-import { token } from './api.js';
+import { authToken } from './api.js';
 import { JobsPage } from './jobs.js';
 import { LockView } from './lock.js';
-import { askToken } from './login.js';
+import { askAuthToken } from './login.js';
 import { LockList } from './locks.js';
 import { NodeList } from './nodes.js';
 import { SessionList } from './sessions.js';
@@ -25,7 +25,7 @@ const stream = new Stream({
     const problem = page.problem || page.findings.find((f) => f.severity === 'critical')?.problem || '';
     text(find('#problem'), problem);
     find('#problem').hidden = problem === '';
-    find('#logout').hidden = !token.given();
+    find('#logout').hidden = !authToken.given();
     for (const section of sections) section.show({ ...page, wanted: chosen('lock') });
   },
   state(name, reason = '') {
@@ -33,7 +33,7 @@ const stream = new Stream({
     text(find('#connection'), words[name]);
     attribute(document.body, 'data-state', name);
     jobs.setLive(name === 'live');
-    if (name === 'refused') askToken(reason, connect);
+    if (name === 'refused') askAuthToken(reason, connect);
   },
 });
 
@@ -81,7 +81,7 @@ find('#find').addEventListener('submit', (event) => {
   location.hash = `lock=${encodeURIComponent(find('#name').value)}`;
 });
 find('#logout').addEventListener('click', () => {
-  token.forget();
+  authToken.forget();
   location.reload();
 });
 navigate();

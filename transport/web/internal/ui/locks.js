@@ -17,7 +17,7 @@ const columns = [
 /** heldBy names a lock's holders or, if it has none, what else has taken it. */
 function heldBy({ name, kind, holders, holder_count: count, blocker }) {
   if (count === 0 && blocker && blocker.lock !== name) return `blocked by ${who(blocker)}`;
-  return `${kind === 'prefix' ? '(recursive) ' : ''}${firstOf(holders.map(holder), count)}`;
+  return `${kind === 'prefix' ? '(prefix) ' : ''}${firstOf(holders.map(holder), count)}`;
 }
 
 const orders = {

@@ -1,16 +1,16 @@
-// The login dialog, shown when the node requires a token.
-import { token } from './api.js';
+// The login dialog, shown when the node requires an auth token.
+import { authToken } from './api.js';
 import { find, text } from './dom.js';
 
-/** askToken shows the reason, and calls then once the user has entered a token. */
-export function askToken(why, then) {
+/** askAuthToken shows the reason, and calls then once the user has entered an auth token. */
+export function askAuthToken(why, then) {
   const dialog = find('#login');
-  const field = find('#token');
+  const field = find('#auth-token');
   text(find('.error', dialog), why);
   dialog.addEventListener('cancel', (event) => event.preventDefault(), { once: true });
   find('form', dialog).onsubmit = (event) => {
     event.preventDefault();
-    token.set(field.value.trim());
+    authToken.set(field.value.trim());
     field.value = '';
     dialog.close();
     then();

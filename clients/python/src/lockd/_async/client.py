@@ -103,7 +103,7 @@ class Client(BaseClient):
         schedule: str | None = None,
         tz: str | None = None,
         days: Days | None = None,
-        within: float | None = None,
+        window: float | None = None,
         attempts: int | None = None,
         lock: str | Lock | None = None,
         max_run: float | None = None,
@@ -122,7 +122,7 @@ class Client(BaseClient):
             tz: The schedule's IANA time zone. The default is this process's.
             days: Whether "either" or "both" of the day of the month and the weekday must match.
                 It is required if the schedule restricts both.
-            within: The seconds after a scheduled time in which its run can start. The default is
+            window: The seconds after a scheduled time in which its run can start. The default is
                 half the time to the next one, from 2 minutes to 3 hours.
             attempts: How often a slot's function can start, from 1 to 255. The default is no limit.
             lock: What a run holds: a name, or one of this client's locks. The default is `name`.
@@ -131,7 +131,7 @@ class Client(BaseClient):
         Raises:
             Invalid: An argument is out of range.
         """
-        terms = job_terms(name, schedule, tz, days, within, attempts, max_run)
+        terms = job_terms(name, schedule, tz, days, window, attempts, max_run)
         return Job(self, terms, lock, self.lock)
 
     async def close(self) -> None:

@@ -43,7 +43,7 @@ class BaseClient:
         ca: FileName | None = None,
         cert: FileName | None = None,
         key: FileName | None = None,
-        token_file: FileName | None = None,
+        auth_token_file: FileName | None = None,
         config: FileName | None = None,
         on_report: Hook | None = None,
         background_release: bool = False,
@@ -62,7 +62,7 @@ class BaseClient:
             ca: The PEM file with the cluster's CA. It enables TLS.
             cert: The PEM file with the client's certificate.
             key: The PEM file with the certificate's key.
-            token_file: The file with the client's token. It needs TLS, except on loopback.
+            auth_token_file: The file with the auth token. It needs TLS, except on loopback.
             config: The configuration file, or its directory.
             on_report: A function that each acquire's caller runs just before it returns or
                 raises. Its exceptions are logged, and do not affect the acquire.
@@ -76,7 +76,7 @@ class BaseClient:
             Invalid: An argument or the configuration is wrong.
             Unsupported: The configuration names a backend instead of a cluster.
         """
-        files = {"ca": ca, "cert": cert, "key": key, "token-file": token_file}
+        files = {"ca": ca, "cert": cert, "key": key, "auth-token-file": auth_token_file}
         dialer = NetworkDialer(resolve(endpoints, files, config))
         self._configure(dialer, ttl, timeout, label, cluster, on_report, background_release)
 

@@ -64,7 +64,7 @@ def job_terms(
     schedule: str | None,
     tz: str | None,
     days: Days | None,
-    within: float | None,
+    window: float | None,
     attempts: int | None,
     max_run: float | None,
 ) -> JobTerms:
@@ -74,8 +74,8 @@ def job_terms(
     check_text("a job's name", name, NAME_SIZE_MAX)
     max_run_ms = 0 if max_run is None else to_milliseconds("max_run", max_run)
     if schedule is None:
-        if (tz, days, within, attempts) != (None, None, None, None):
-            raise Invalid("tz, days, within and attempts need a schedule")
+        if (tz, days, window, attempts) != (None, None, None, None):
+            raise Invalid("tz, days, window and attempts need a schedule")
         return JobTerms(name, max_run_ms)
     check_text("schedule", schedule, NAME_SIZE_MAX)
     if (
@@ -97,7 +97,7 @@ def job_terms(
         tz=tz,
         zone=load_zone(tz),
         days=days or "",
-        within_ms=0 if within is None else to_milliseconds("within", within),
+        window_ms=0 if window is None else to_milliseconds("window", window),
         attempts=index(attempts or 0),
     )
 

@@ -120,7 +120,7 @@ class Attempt:
             return (
                 f"the window of its slot {slot} ended at {slot_time(tick['deadline_ms'])} without "
                 "a success. Check that the scheduler has the same schedule and time zone, increase "
-                "`within`, or call the function's force()"
+                "`window`, or call the function's force()"
             )
         if tick["verdict"] == "exhausted":
             return (

@@ -1,4 +1,4 @@
-"""Reads the client's token and certificates for each round, so that they can be rotated."""
+"""Reads the client's auth token and certificates for each round, so that they can be rotated."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _STALL = 0.1  # seconds, after which a read is not awaited if an earlier one has
 
 
 class Credentials(NamedTuple):
-    token: str = ""
+    auth_token: str = ""
     tls: ssl.SSLContext | None = None
     digest: int | None = None  # of the files that `tls` was made from, if known
 
@@ -63,14 +63,14 @@ def uses_tls(files: Mapping[str, str]) -> bool:
 
 def read_credentials(files: Mapping[str, str], previous: Credentials) -> Credentials:
     """Blocks. Raises Invalid if a file cannot be used."""
-    token = _read_token(files["token-file"]) if "token-file" in files else ""
+    auth_token = _read_auth_token(files["auth-token-file"]) if "auth-token-file" in files else ""
     if not uses_tls(files):
-        return Credentials(token)
+        return Credentials(auth_token)
     digest = _digest(files)
     if digest is not None and digest == previous.digest:
-        return previous._replace(token=token)  # a CA bundle is slow to parse
+        return previous._replace(auth_token=auth_token)  # a CA bundle is slow to parse
     context = _read_certificates(files)
-    return Credentials(token, context, digest if digest == _digest(files) else None)
+    return Credentials(auth_token, context, digest if digest == _digest(files) else None)
 
 
 def _digest(files: Mapping[str, str]) -> int | None:
@@ -82,13 +82,13 @@ def _digest(files: Mapping[str, str]) -> int | None:
     return None
 
 
-def _read_token(file: str) -> str:
+def _read_auth_token(file: str) -> str:
     try:
         words = Path(file).read_bytes().split()
     except OSError as error:
-        raise Invalid(f"cannot read the token: {error}") from None
+        raise Invalid(f"cannot read the auth token: {error}") from None
     if len(words) != 1 or not words[0].isascii():
-        raise Invalid("the token file must contain exactly one token")
+        raise Invalid("the auth token file must contain exactly one auth token")
     return words[0].decode()
 
 

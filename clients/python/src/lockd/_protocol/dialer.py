@@ -129,8 +129,8 @@ class NetworkDialer:
 
     def connect(self, address: Address, credentials: Credentials) -> Connection:
         is_loopback = address.ip.startswith(("127.", "::ffff:127.")) or address.ip in _THIS_HOST
-        if credentials.token and credentials.tls is None and not is_loopback:
-            raise Invalid("refusing to send the token over an unencrypted connection: use TLS")
+        if credentials.auth_token and credentials.tls is None and not is_loopback:
+            raise Invalid("refusing to send the auth token over an unencrypted connection: use TLS")
         socket = Socket(address.family, _socket.SOCK_STREAM)
         try:
             socket.setblocking(False)
@@ -155,8 +155,8 @@ class NetworkDialer:
             "Sec-WebSocket-Version: 13",
             f"Sec-WebSocket-Key: {key}",
         ]
-        if credentials.token:
-            lines.append(f"Authorization: Bearer {credentials.token}")
+        if credentials.auth_token:
+            lines.append(f"Authorization: Bearer {credentials.auth_token}")
         connection.write("\r\n".join([*lines, "", ""]).encode())
 
         response = yield from _read_response(connection)

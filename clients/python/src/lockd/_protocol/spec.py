@@ -46,7 +46,7 @@ class JobTerms(NamedTuple):
     tz: str = ""
     zone: tzinfo | None = None  # this host's rules for `tz`, of which only the offset is sent
     days: str = ""
-    within_ms: int = 0
+    window_ms: int = 0
     attempts: int = 0
     force: bool = False
     catch_up: bool = False

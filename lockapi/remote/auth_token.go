@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
 )
 
-// A bearer sends a token with each call.
+// A bearer sends an auth token with each call.
 type bearer string
 
 // GetRequestMetadata implements credentials.PerRPCCredentials.
@@ -26,16 +26,16 @@ func (bearer) RequireTransportSecurity() bool { return false }
 
 var _ credentials.PerRPCCredentials = bearer("")
 
-// readToken returns the token in TokenFile, or "" if there is no file. It is read for each
-// connection, so that it can be rotated.
-func (o *Options) readToken() (bearer, error) {
-	token, err := dial.ReadToken(o.TokenFile)
-	return bearer(token), err
+// readAuthToken returns the auth token in AuthTokenFile, or "" if there is no file. It is read for
+// each connection, so that it can be rotated.
+func (o *Options) readAuthToken() (bearer, error) {
+	authToken, err := dial.ReadAuthToken(o.AuthTokenFile)
+	return bearer(authToken), err
 }
 
-// checkClear fails if the token would be sent unencrypted to another host.
+// checkClear fails if the auth token would be sent unencrypted to another host.
 func (o *Options) checkClear(to net.IP) error {
-	if o.TokenFile == "" || o.encrypted() || to == nil || to.IsLoopback() {
+	if o.AuthTokenFile == "" || o.encrypted() || to == nil || to.IsLoopback() {
 		return nil
 	}
 	return dial.ErrClear
@@ -44,10 +44,10 @@ func (o *Options) checkClear(to net.IP) error {
 // encrypted reports whether connections use TLS.
 func (o *Options) encrypted() bool { return o.TLS.Given() || o.Credentials != nil }
 
-// checkToken fails if the token cannot be read or could not be sent to an endpoint. Host names are
-// checked later, once they are resolved.
-func (o *Options) checkToken(endpoints []string) error {
-	_, err := o.readToken()
+// checkAuthToken fails if the auth token cannot be read or could not be sent to an endpoint. Host
+// names are checked later, once they are resolved.
+func (o *Options) checkAuthToken(endpoints []string) error {
+	_, err := o.readAuthToken()
 	for _, e := range endpoints {
 		host, _, _ := net.SplitHostPort(e)
 		if why := o.checkClear(net.ParseIP(host)); why != nil {
