@@ -158,7 +158,7 @@ func TestAttachToAStoppedNode(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	node := w.leader()
 	p := w.open(node, time.Minute)
-	require.NoError(t, node.Close())
+	require.NoError(t, node.Abort())
 	_, err := node.Attach(t.Context(), p.attachment(1))
 	later := make(chan error, 1)
 	node.internal().Subscribe(p.attachment(2), nil, func(err error) { later <- err })

@@ -96,8 +96,8 @@ func TestIntactSnapshotIsNotDamaged(t *testing.T) {
 	log := filepath.Join(cfg.DataDir, datadir.LogDir)
 	require.NoError(t, os.Rename(log, log+"-away")) // it would make up for the snapshot
 	var saved bytes.Buffer
-	damage, err := SaveDataDir(cfg.DataDir, &saved)
-	assert.ErrorIs(t, damage, ErrBug)
+	salvaged, err := backup.SaveDataDir(cfg.DataDir, &saved)
+	assert.ErrorIs(t, salvaged.Damage, ErrBug)
 	require.NoError(t, errors.Join(err, os.Rename(log+"-away", log)))
 	_, state, err := backup.Read(&saved)
 	require.NoError(t, err)

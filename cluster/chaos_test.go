@@ -185,7 +185,7 @@ func (w *testCluster) injectFault(random *rand.Rand) {
 		w.partition(victim)
 		w.until("a leader among the others", func() bool {
 			for _, c := range w.all() {
-				if c.leadership.Current().Proposer != nil && c.id != victim.id && c.Ready() == nil {
+				if c.leadership.Current().Proposer != nil && c.id != victim.id && c.Health() == nil {
 					return true
 				}
 			}

@@ -93,7 +93,7 @@ type Config struct {
 
 	// Voters, if not 0, makes the nodes manage their own membership, and is how many of them vote:
 	// 1, 3, 5 or 7. All nodes must have the same. They form a cluster, add every node that they
-	// find, replace dead members, and hand over their votes in Node.Stop. Package cluster/fleet
+	// find, replace dead members, and hand over their votes in Node.Close. Package cluster/fleet
 	// builds on this, and docs/reference/fleet.md says what it guarantees.
 	//
 	// Join or Discover must then list every running node, unless BootstrapAlone is set.
@@ -113,9 +113,13 @@ type Config struct {
 	// is called about once a second, and must return when ctx ends.
 	Discover func(ctx context.Context) ([]string, error)
 
-	// LeaveOnStop makes Node.Stop leave the cluster for good, as it always does with a default
+	// LeaveOnClose makes Node.Close leave the cluster for good, as it always does with a default
 	// DataDir. A node that is opened on the directory afterwards starts empty.
-	LeaveOnStop bool
+	//
+	// The node waits for one that is staying to take its vote, and settles for fewer voters after
+	// half of its time. The last node ends the cluster, with its stored values. If leaving fails,
+	// as it does without a quorum, the node keeps its directory, and Close says why.
+	LeaveOnClose bool
 
 	// ClusterKey is the shared secret with which nodes authenticate each other on every connection:
 	// at least 16 random bytes. Required unless the node listens on and advertises only loopback
@@ -126,7 +130,7 @@ type Config struct {
 	// ownership. Either all nodes of a cluster have credentials or none does.
 	Credentials *certs.Credentials
 
-	// Logger receives state changes, not routine activity. If it is nil, only WaitReady and the
+	// Logger receives state changes, not routine activity. If it is nil, only WaitHealthy and the
 	// node's clients log, and only why they have to wait. Its handler is called in order on a
 	// separate goroutine. If it blocks, lines are dropped and counted (lockd_log_dropped_total).
 	// Close waits up to a second for the last lines. Without a Logger, warnings about fields that
@@ -200,16 +204,27 @@ type FieldError struct {
 	Problem string
 }
 
-func (e FieldError) Error() string {
+// Error names the field and its problem.
+func (e *FieldError) Error() string {
 	return strings.TrimSuffix(e.Field+" "+e.Value, " ") + ": " + e.Problem
 }
 
+// Error has a line for each field.
 func (e *ConfigError) Error() string {
 	wrong := make([]string, len(e.Fields))
 	for i, f := range e.Fields {
 		wrong[i] = f.Error()
 	}
 	return "cluster: bad configuration: " + strings.Join(wrong, "\n")
+}
+
+// Unwrap returns a *FieldError for each field, so that errors.As finds the first.
+func (e *ConfigError) Unwrap() []error {
+	wrong := make([]error, len(e.Fields))
+	for i := range e.Fields {
+		wrong[i] = &e.Fields[i]
+	}
+	return wrong
 }
 
 // Validate returns a *ConfigError that lists all invalid fields, or nil. Open calls it too.
@@ -270,7 +285,7 @@ func (c Config) withDefaults() Config {
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, snapshotBytesDefault)
 	c.TrailingLogs = cmp.Or(c.TrailingLogs, trailingLogsDefault)
 	c.NoGossip = c.NoGossip || c.Voters > 0
-	c.LeaveOnStop = c.LeaveOnStop || c.hasDefaultDir()
+	c.LeaveOnClose = c.LeaveOnClose || c.hasDefaultDir()
 	c.Moved = c.Moved || c.hasDefaultDir() // the node confirms that itself
 	return c
 }

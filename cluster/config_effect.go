@@ -25,7 +25,7 @@ func (c *Config) conflicts() (wrong []FieldError) {
 	refuse(c.Voters > 0 && c.AwaitBackup, "AwaitBackup", "cannot be used with Voters")
 	refuse(c.Voters > 0 && len(c.Guard) > 0, "Guard", "cannot be used with Voters")
 	refuse(c.Voters == 0 && c.StandbysMax != 0, "StandbysMax", "requires Voters")
-	refuse(c.Voters == 0 && c.LeaveOnStop, "LeaveOnStop", "requires Voters")
+	refuse(c.Voters == 0 && c.LeaveOnClose, "LeaveOnClose", "requires Voters")
 	refuse(c.Voters == 0 && c.Zone != "", "Zone", "requires Voters")
 	refuse(c.Voters == 0 && c.Discover != nil, "Discover", "requires Voters")
 	refuse(c.Discover != nil && len(c.Join) > 0, "Discover", "cannot be used with Join")

@@ -62,7 +62,7 @@ func usedDefaultDir(t *testing.T) (c Config, reset func()) {
 func openOnce(c Config) (aside bool, err error) {
 	n, err := openNode(c, testHooks{})
 	if err == nil {
-		err = n.Close()
+		err = n.Abort()
 	}
 	_, missing := os.Stat(filepath.Join(c.DataDir, datadir.AsideDir))
 	return missing == nil, err

@@ -42,12 +42,11 @@ const (
 // The node manages a default DataDir itself. At a new address, it resumes only once every address
 // that discovery lists has responded, and none has a leader or the same directory. If one has, or
 // if the directory is known to be damaged, the node logs an error, moves the contents to
-// "set-aside" in it, and stops with ErrRetired. Stop deletes the directory, except for a record of
+// "set-aside" in it, and stops with ErrRetired. Close deletes the directory, except for a record of
 // the clusters that have ended.
 //
 // After ErrRetired, call SetDefaults again, which chooses another default ID if the node needs one.
-// The Supervisor of package cluster/server does so. The error is a *ConfigError. Nothing is
-// created.
+// Package cluster/plumbing/supervisor does so. The error is a *ConfigError. Nothing is created.
 func (c *Config) SetDefaults(ctx context.Context, fleetName string) error {
 	if c.Listen == "" && c.Wiring.Port == nil {
 		port := portDefault

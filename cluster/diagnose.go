@@ -11,10 +11,10 @@ import (
 
 var _ backend.Diagnoser = internalNode{}
 
-// Diagnose implements backend.Diagnoser. It describes the error of Ready, with the addresses at
+// Diagnose implements backend.Diagnoser. It describes the error of Health, with the addresses at
 // which a node without a leader looks for the other members.
 func (n internalNode) Diagnose() error {
-	err := n.Ready()
+	err := n.Health()
 	if err == nil || errors.Is(err, backend.ErrClosed) {
 		return nil
 	}

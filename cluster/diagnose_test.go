@@ -25,7 +25,7 @@ func TestEmbeddedClientExplainsWait(t *testing.T) {
 		NoGossip: true,
 	})
 	require.NoError(t, err)
-	defer n.Close()
+	defer n.Abort()
 	log := new(logtest.Buffer)
 	client, err := lockapi.New(n.Backend(), lockapi.Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
 	require.NoError(t, err)
@@ -52,7 +52,7 @@ func TestNextStartIsReported(t *testing.T) {
 		},
 	})
 	require.NoError(t, err)
-	defer n.Close()
+	defer n.Abort()
 	if text := n.condition().Files; !strings.HasPrefix(text, "line; line") || len(text) > problemSizeMax+len("...") {
 		t.Errorf("got %v; want one line of limited size", text)
 	}

@@ -109,7 +109,7 @@ func TestMismatchWithoutQuorum(t *testing.T) {
 	})
 	asked := []*submission{w.submit(right, p.acquire("x", 0)), w.submit(wrong, p.acquire("y", 0))}
 	for _, c := range []*testNode{wrong, right} {
-		if err := c.Ready(); !errors.Is(err, lockapi.ErrUnavailable) {
+		if err := c.Health(); !errors.Is(err, lockapi.ErrUnavailable) {
 			t.Errorf("%s: ready: %v", c.id, err)
 		}
 		if s, err := c.Status(context.Background()); err != nil || s.Waiting == "" {

@@ -13,7 +13,7 @@ import (
 
 func TestClientsCannotSendInternalCommands(t *testing.T) {
 	n := openEmpty(t, Config{})
-	require.NoError(t, n.Close()) // so that no command waits for a leader
+	require.NoError(t, n.Abort()) // so that no command waits for a leader
 	for _, op := range []api.Op{api.OpTakeover, api.OpRecover, api.OpSupersede, api.OpLevel, api.OpDisconnect} {
 		_, err := n.internal().Do(t.Context(), api.Command{Op: op, Nonce: backend.NewNonce()})
 		assert.ErrorIs(t, err, errInternalCommand, op.String())
@@ -22,7 +22,7 @@ func TestClientsCannotSendInternalCommands(t *testing.T) {
 
 func TestSubmitToAStoppedNodeResponds(t *testing.T) {
 	n := openEmpty(t, Config{})
-	require.NoError(t, n.Close())
+	require.NoError(t, n.Abort())
 	var got error
 	n.internal().Submit(*clustertest.Release(1, 1), func(_ api.Key, _ api.Result, err error) { got = err })
 	assert.ErrorIs(t, got, backend.ErrClosed)

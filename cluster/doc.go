@@ -6,7 +6,7 @@
 //		Join: []string{"10.0.0.2:7600", "10.0.0.3:7600"}, BootstrapExpect: 3, ClusterKey: key,
 //	})
 //	...
-//	defer node.Close()
+//	defer node.Close(ctx)
 //	client, err := lockapi.New(node.Backend(), lockapi.Options{})
 //
 // Such a node serves only its own process and the other nodes, and links no gRPC. To serve remote
@@ -19,12 +19,12 @@
 // # Running a node
 //
 // [Open] returns before the cluster has formed. Requests wait until it has, and so does
-// [Node.WaitReady]; [Node.Ready] suits a readiness probe. A node whose disk fails or whose state
-// cannot be trusted stops permanently: exit when [Node.Done] is closed, and report [Node.Err].
+// [Node.WaitHealthy]. [Node.Health] says whether locks can be granted, and [Node.Ready] is for a
+// readiness probe. A node whose disk fails or whose state cannot be trusted stops permanently: exit
+// when [Node.Done] is closed, and report [Node.Err].
 //
-// [Node.Stop] transfers leadership and waits for commands in flight, and [Node.Close] does neither.
-// Either way the node remains a member, and rejoins when its data directory is opened again. With
-// [Config.LeaveOnStop] or a default directory, Stop ends its membership.
+// [Node.Close] transfers leadership and waits for commands in flight; [Node.Abort] does neither.
+// Either way the node remains a member, and rejoins when its data directory is opened again.
 //
 // # Operating a node
 //

@@ -23,7 +23,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer node.Close()
+	defer node.Close(ctx)
 
 	client, err := lockapi.New(node.Backend(), lockapi.Options{})
 	if err != nil {

@@ -38,10 +38,10 @@ func (w *testCluster) wantStopped(c *testNode, why error) {
 	if _, err := c.Inspect(context.Background(), backend.Query{Name: "n", Stale: true}); err == nil {
 		w.t.Errorf("node %s, stopped, reads", c.id)
 	}
-	if err := c.Ready(); !errors.Is(err, why) {
+	if err := c.Health(); !errors.Is(err, why) {
 		w.t.Errorf("node %s, stopped: ready %v", c.id, err)
 	}
-	if err := c.WaitReady(context.Background()); !errors.Is(err, why) {
+	if err := c.WaitHealthy(context.Background()); !errors.Is(err, why) {
 		w.t.Errorf("node %s, stopped: wait ready %v", c.id, err)
 	}
 	if _, err := c.Attach(context.Background(), backend.Attachment{Session: 1}); err == nil {

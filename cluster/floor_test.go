@@ -254,13 +254,13 @@ func TestFleetRecoversWithWrongClock(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			all := startFleetIn(t, year, 2031, 2031)
 			waitfor.Condition(t, "three voters", func() bool { return len(all[0].voterIDs()) == 3 })
-			require.NoError(t, errors.Join(all[1].Close(), all[2].Close()))
+			require.NoError(t, errors.Join(all[1].Abort(), all[2].Abort()))
 			waitfor.Condition(t, "the declaration", func() bool {
 				_, err := all[0].internal().DeclareLost()
 				return err == nil
 			})
 			waitfor.Condition(t, "the retirement", func() bool { return errors.Is(all[0].Err(), ErrRetired) })
-			_ = all[0].Close()
+			_ = all[0].Abort()
 			now := startOf(2031) + api.WallTime(time.Minute)
 			for i, old := range all {
 				cfg, hooks := old.cfg, old.hooks
@@ -269,7 +269,7 @@ func TestFleetRecoversWithWrongClock(t *testing.T) {
 				}
 				n, err := openNode(cfg, hooks)
 				require.NoError(t, err)
-				t.Cleanup(func() { _ = n.Close() })
+				t.Cleanup(func() { _ = n.Abort() })
 				all[i] = n
 			}
 			waitfor.Condition(t, "the restore", func() bool { return len(all[0].members.Members()) > 1 })
@@ -287,10 +287,10 @@ func TestFleetRecoversWithWrongClock(t *testing.T) {
 func TestRestartedVoterWaitsForClocks(t *testing.T) {
 	all := startFleetIn(t, 2036, 2031)
 	waitfor.Condition(t, "a standby", func() bool { return len(all[0].members.Members()) == 2 })
-	require.NoError(t, errors.Join(all[0].Close(), all[1].Close()))
+	require.NoError(t, errors.Join(all[0].Abort(), all[1].Abort()))
 	voter, err := openNode(all[0].cfg, all[0].hooks)
 	require.NoError(t, err)
-	defer voter.Close()
+	defer voter.Abort()
 	waitfor.Condition(t, "a takeover", func() bool { return voter.machine.Facts().Term > all[0].machine.Facts().Term })
 	token := voter.machine.View().LastToken()
 	if voter.pilot.Suspended() { // afterwards, one clock is all that there is
@@ -314,11 +314,11 @@ func startFleetIn(t *testing.T, years ...int) (all []*Node) {
 			Discover: func(context.Context) ([]string, error) { return listed, nil }, NoGossip: true,
 		}, testHooks{wallClock: func() api.WallTime { return startOf(year) }})
 		require.NoError(t, err)
-		t.Cleanup(func() { _ = n.Close() })
+		t.Cleanup(func() { _ = n.Abort() })
 		all = append(all, n)
 	}
 	for _, n := range all {
-		waitfor.Condition(t, "a ready replica", func() bool { return n.Ready() == nil })
+		waitfor.Condition(t, "a ready replica", func() bool { return n.Health() == nil })
 	}
 	return all
 }
@@ -344,7 +344,7 @@ func TestEndingCoversIDs(t *testing.T) {
 func TestHealthHasWallClocks(t *testing.T) {
 	w := newClusterIn(t, 2031, 2050, 2033)
 	var years []int
-	for _, h := range w.leader().Health(w.ctx()) {
+	for _, h := range w.leader().MembersHealth(w.ctx()) {
 		years = append(years, time.Unix(0, int64(h.WallClock)).UTC().Year())
 	}
 	if !slices.Equal(years, w.years) {

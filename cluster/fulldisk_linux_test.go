@@ -49,7 +49,7 @@ func TestOpenSaysWhatToDo(t *testing.T) {
 	open := func(id, dir, listen string) error {
 		n, err := Open(Config{ID: id, DataDir: dir, Listen: listen, BootstrapExpect: 1, NoGossip: true})
 		if err == nil {
-			err = n.Close()
+			err = n.Abort()
 		}
 		return err
 	}
@@ -63,7 +63,7 @@ func TestOpenSaysWhatToDo(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
 	n, err := Open(Config{ID: "b", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true})
 	require.NoError(t, err)
-	defer n.Close()
+	defer n.Abort()
 	for _, c := range []struct{ id, dir, listen, says string }{
 		{"a", dir, taken.Addr().String(), "listen on another port"},
 		{"b", dir, "127.0.0.1:0", `belongs to node "a"`},

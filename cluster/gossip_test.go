@@ -39,14 +39,14 @@ func openGossiping(t *testing.T, key []byte, id, listen string, expect int, join
 	n, err := openNode(cfg, testHooks{writeTimeout: testTimeout})
 	require.NoError(t, err)
 	t.Cleanup(func() {
-		if err := n.Close(); err != nil {
+		if err := n.Abort(); err != nil {
 			t.Errorf("closing %s: %v", id, err)
 		}
 	})
 	return n
 }
 
-func isReady(n *Node) func() bool { return func() bool { return n.Ready() == nil } }
+func isReady(n *Node) func() bool { return func() bool { return n.Health() == nil } }
 
 // A node that joins late needs only one address of one member, or of that member's gossip. It needs
 // none if a member has the new node's address. It becomes a member when it is added, never by
@@ -99,7 +99,7 @@ func TestGossipPortsForm(t *testing.T) {
 	first, second := porttest.Address(t), porttest.Address(t)
 	a := openGossiping(t, key, "a", first, 2, above(second))
 	b := openGossiping(t, key, "b", second, 2, above(first))
-	clustertest.Eventually(t, "a cluster", func() bool { return a.Ready() == nil && b.Ready() == nil })
+	clustertest.Eventually(t, "a cluster", func() bool { return a.Health() == nil && b.Health() == nil })
 	clustertest.Eventually(t, "company", func() bool {
 		return len(a.gossip.Members()) == 2 && len(b.gossip.Members()) == 2
 	})
@@ -127,7 +127,7 @@ func TestGossipNeedsThePortAbove(t *testing.T) {
 	open := func(listen string) error {
 		n, err := Open(Config{ID: "a", DataDir: t.TempDir(), Listen: listen, BootstrapExpect: 1})
 		if err == nil {
-			n.Close()
+			n.Abort()
 		}
 		return err
 	}
@@ -166,7 +166,7 @@ func TestJoinByGossipPortWithoutGossip(t *testing.T) {
 	b, err := Open(Config{ID: "b", DataDir: t.TempDir(), Listen: "127.0.0.1:0", Join: []string{above(first)},
 		ClusterKey: key, NoGossip: true})
 	require.NoError(t, err)
-	defer b.Close()
+	defer b.Abort()
 	clustertest.Eventually(t, "b to find the cluster", func() bool {
 		return strings.Contains(b.driver.Status(), "waits to be added to it")
 	})
@@ -177,7 +177,7 @@ func TestNoGossipOpensNoPort(t *testing.T) {
 		ID: "a", DataDir: t.TempDir(), Listen: porttest.Address(t), BootstrapExpect: 1, NoGossip: true,
 	})
 	require.NoError(t, err)
-	defer n.Close()
+	defer n.Abort()
 	l, err := net.Listen("tcp", above(n.address))
 	require.NoError(t, err, "the port above is taken")
 	l.Close()

@@ -57,7 +57,7 @@ func TestReadyAfterGracePeriod(t *testing.T) {
 		admin.Restore{}); err != nil {
 		t.Fatal(err)
 	}
-	assert.ErrorIs(t, a.Ready(), errRecovering, "after the restore")
+	assert.ErrorIs(t, a.Health(), errRecovering, "after the restore")
 	status := func() admin.Status {
 		s, _ := a.Status(t.Context())
 		return s
@@ -67,7 +67,7 @@ func TestReadyAfterGracePeriod(t *testing.T) {
 		t.Errorf("got %v and %q; want the rest of the grace period", first.Grace, first.Waiting)
 	}
 	w.until("the countdown", func() bool { return status().Grace < first.Grace })
-	assert.NoError(t, a.WaitReady(w.ctx()))
+	assert.NoError(t, a.WaitHealthy(w.ctx()))
 	assert.Zero(t, status().Grace, "the rest of the grace period")
 }
 
@@ -101,7 +101,7 @@ func TestInterruptedRestore(t *testing.T) {
 	if err := a.recoverPart(t.Context(), commands[0]); err != nil || len(commands) != 2 || !a.machine.InGracePeriod() {
 		t.Fatalf("%d parts, quiet %v, %v", len(commands), a.machine.InGracePeriod(), err)
 	}
-	assert.ErrorIs(t, a.Ready(), errPartlyRestored)
+	assert.ErrorIs(t, a.Health(), errPartlyRestored)
 	for range 2 { // even when complete, since the response may be lost
 		if done, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()), o); err != nil || done.Keys != 1 {
 			t.Fatalf("got %+v, %v; want one restored key", done, err)

@@ -283,13 +283,13 @@ func (w *testCluster) start(id string) {
 // kill closes a node without transferring leadership.
 func (w *testCluster) kill(c *testNode) {
 	w.t.Helper()
-	err := c.Node.Close()
+	err := c.Node.Abort()
 	c.port.Close()
 	w.mu.Lock()
 	c.Node = nil
 	w.mu.Unlock()
 	if err != nil {
-		stacks := make([]byte, 1<<20) // shows where a slow Close was blocked
+		stacks := make([]byte, 1<<20) // shows where a slow Abort was blocked
 		w.t.Errorf("closing %s: %v\n%s", c.id, err, stacks[:runtime.Stack(stacks, true)])
 	}
 }
@@ -345,7 +345,7 @@ func (w *testCluster) ctx() context.Context {
 
 func (w *testCluster) ready(c *testNode) {
 	w.t.Helper()
-	if err := c.WaitReady(w.ctx()); err != nil {
+	if err := c.WaitHealthy(w.ctx()); err != nil {
 		w.t.Fatalf("node %s: %v", c.id, err)
 	}
 }
@@ -356,7 +356,7 @@ func (w *testCluster) leader() *testNode {
 	var found *testNode
 	w.until("a leader", func() bool {
 		for _, c := range w.all() {
-			if c.leadership.Current().Proposer != nil && c.Ready() == nil {
+			if c.leadership.Current().Proposer != nil && c.Health() == nil {
 				found = c
 			}
 		}

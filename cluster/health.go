@@ -10,9 +10,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
-// Health polls all members, and returns their reports in ID order once each has responded or timed
-// out. Every call connects to every member, so it is for diagnostics, not for decisions.
-func (n internalNode) Health(ctx context.Context) []admin.NodeHealth {
+// MembersHealth polls all members, and returns their reports in ID order once each has responded or
+// timed out. Every call connects to every member, so it is for diagnostics, not for decisions.
+func (n internalNode) MembersHealth(ctx context.Context) []admin.NodeHealth {
 	status, _ := n.Status(ctx) // never fails
 	all := make([]admin.NodeHealth, len(status.Nodes))
 	var polls sync.WaitGroup

@@ -32,7 +32,7 @@ func TestHealth(t *testing.T) {
 	})
 	for _, c := range []*testNode{leader, follower} {
 		answers := 0
-		for _, h := range c.internal().Health(context.Background()) {
+		for _, h := range c.internal().MembersHealth(context.Background()) {
 			if h.Responded {
 				answers++
 				if h.Term == 0 || h.DiskSize == 0 || h.Applied == 0 || h.Condition.Build == "" || h.Behind > 0 {
@@ -77,6 +77,6 @@ func TestHealthHasTheNodesProblem(t *testing.T) {
 	_, err := n.storage.CheckSpace()
 	require.NoError(t, err)
 	w.until("the problem to be reported", func() bool { return n.ownHealth().Waiting == "bad file" })
-	wantAllSet(t, n.internal().Health(w.ctx())[0], "Behind", "DiskLow", "ClientCertificates")
+	wantAllSet(t, n.internal().MembersHealth(w.ctx())[0], "Behind", "DiskLow", "ClientCertificates")
 	require.Positive(t, n.Metrics().DiskFree, "the metrics lack the free space")
 }

@@ -20,7 +20,7 @@ import (
 func TestUntrustedStateIsNotRead(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	n := w.leader()
-	require.NoError(t, n.Close()) // so that the mismatch is not resolved
+	require.NoError(t, n.Abort()) // so that the mismatch is not resolved
 	wantReads := func(want error) {
 		t.Helper()
 		assert.ErrorIs(t, n.internal().Look(func(fsm.BriefView) {}), want, "Look")
@@ -46,8 +46,8 @@ func TestUntrustedStateIsNotRead(t *testing.T) {
 	n.fail(ErrCorrupt)
 	n.fail(ErrStuck) // only the first cause counts
 	wantReads(ErrCorrupt)
-	assert.ErrorIs(t, n.Ready(), ErrCorrupt)
-	assert.ErrorIs(t, n.WaitReady(w.ctx()), ErrCorrupt)
+	assert.ErrorIs(t, n.Health(), ErrCorrupt)
+	assert.ErrorIs(t, n.WaitHealthy(w.ctx()), ErrCorrupt)
 }
 
 // Reads that must be current fail without a leader, instead of using the local state.

@@ -9,16 +9,18 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// leaveTimeout fits in the 30 s that Kubernetes, ECS and systemd allow after SIGTERM.
-const leaveTimeout = 20 * time.Second
+// handOverTimeout fits in the 30 s that Kubernetes, ECS and systemd allow after SIGTERM.
+const handOverTimeout = 20 * time.Second
 
-// HandOver is the first step of Stop, in which a node with Config.Voters gives up its vote.
+// HandOver is the first step of Close, in which a node with Config.Voters gives up its vote.
 // Further calls only wait for the first, and return no error.
 func (n internalNode) HandOver(ctx context.Context) (err error) {
 	n.handOverOnce.Do(func() {
 		ctx, done := wait.Until(ctx, n.done)
 		defer done()
-		if n.cfg.LeaveOnStop {
+		ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
+		defer cancel()
+		if n.cfg.LeaveOnClose {
 			err = n.leave(ctx)
 		} else if n.pilot != nil {
 			n.pilot.Stop(ctx)
@@ -28,8 +30,6 @@ func (n internalNode) HandOver(ctx context.Context) (err error) {
 }
 
 func (n *Node) leave(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
-	defer cancel()
 	n.leaving.Store(true)
 	err := n.pilot.Leave(ctx)
 	switch failure := n.Err(); {

@@ -32,7 +32,7 @@ func TestJoinAtADeadMembersAddress(t *testing.T) {
 		old, known := at.members.Nodes().Find(dead.id)
 		require.True(t, known, "the dead member is unknown or alive")
 		require.False(t, old.Alive, "the dead member is unknown or alive")
-		for _, h := range at.internal().Health(w.ctx()) {
+		for _, h := range at.internal().MembersHealth(w.ctx()) {
 			require.True(t, h.ID != dead.id || !h.Responded, "the dead member has responded")
 		}
 	}

@@ -279,7 +279,7 @@ func TestBackup(t *testing.T) {
 		t.Fatalf("got %+v, %v; want a wait of one default TTL", done, err)
 	}
 	w.until("it to say why it is not ready", func() bool {
-		err := leader.Ready() // nil until it applies the restore, if it is no longer the leader
+		err := leader.Health() // nil until it applies the restore, if it is no longer the leader
 		return err != nil && strings.Contains(err.Error(), "backup")
 	})
 	q := w.open(leader, lockapi.DefaultTTL) // it does not wait until the cluster is ready
@@ -310,7 +310,7 @@ func TestInitialMemberAsNonVoter(t *testing.T) {
 	clustertest.Eventually(t, "a to wait for the operator", func() bool {
 		return strings.Contains(a.driver.Status(), "the operator's change")
 	})
-	require.NoError(t, c.Close())
+	require.NoError(t, c.Abort())
 	joining := member.ServerAddress{Ref: b.members.Self(), Address: b.address}
 	require.NoError(t, a.raft.AddNonvoter(joining.Server(), joining.Raft(), 0, testTimeout).Error())
 	a.members.Lock.Release(false, a.now())

@@ -24,7 +24,7 @@ type counters struct {
 func (n internalNode) Metrics() admin.Metrics {
 	current := n.leadership.Current()
 	m := admin.Metrics{
-		Leader: current.Proposer != nil, Ready: n.Ready() == nil, Term: api.Term(n.raft.CurrentTerm()),
+		Leader: current.Proposer != nil, Ready: n.Health() == nil, Term: api.Term(n.raft.CurrentTerm()),
 		CommitIndex: api.Index(n.commitIndex()), Proposals: n.counters.proposals.read(),
 		LogWrites: n.counters.logWrites.read(), WriteTime: n.writeTime(),
 		InboxRefused: n.counters.inboxRefused.Load(), ProposalsRefused: n.counters.proposalsRetried.Load(),

@@ -126,7 +126,7 @@ func TestMetricsHaveTheMachinesCounts(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.NoError(t, a.Close(w.ctx()))
-	require.NoError(t, n.Close()) // so that the counts do not change
+	require.NoError(t, n.Abort()) // so that the counts do not change
 	metrics, counts := n.Metrics(), n.machine.Counts()
 	for field, want := range reflect.ValueOf(counts).Fields() {
 		if got := reflect.ValueOf(metrics).FieldByName(field.Name); got.IsValid() {

@@ -133,7 +133,7 @@ func TestMoveWithoutConfirmation(t *testing.T) {
 	}
 	// No node is left to refuse the last one, which reports what it is waiting for.
 	for id, c := range w.nodes {
-		w.until(id+" to say why", func() bool { return strings.Contains(c.Ready().Error(), "--moved") })
+		w.until(id+" to say why", func() bool { return strings.Contains(c.Health().Error(), "--moved") })
 	}
 }
 
@@ -172,7 +172,7 @@ func TestCopyOfAClusterOfOne(t *testing.T) {
 			Moved: confirmed,
 		}, testHooks{oldAddressTimeout: testTimeout})
 		if err == nil {
-			n.Close()
+			n.Abort()
 		}
 		clustertest.WantError(t, err, "still runs at "+a.address)
 	}
@@ -234,7 +234,7 @@ func TestMoveIsKnownLater(t *testing.T) {
 	w.until("b's address to be committed", func() bool {
 		// a shows the change once it is proposed; it is committed once b has it too.
 		at, _ := b.members.Member("b")
-		return at.Address == b.address && a.Ready() == nil && b.Ready() == nil
+		return at.Address == b.address && a.Health() == nil && b.Health() == nil
 	})
 	w.kill(a)
 	w.kill(b)

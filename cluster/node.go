@@ -38,7 +38,7 @@ import (
 )
 
 // A Node is one cluster member, running in this process. lockapi.New(node.Backend(), ...) returns
-// an in-process client. All methods are safe for concurrent use.
+// an in-process client. Only Open creates a valid Node. All methods are safe for concurrent use.
 type Node struct {
 	cfg           Config
 	hooks         testHooks
@@ -59,7 +59,7 @@ type Node struct {
 	driver        *bootstrap.Driver
 	gossip        *gossip.Gossip   // nil if gossip is off
 	pilot         *autopilot.Pilot // nil without Config.Voters
-	wasReady      *atomic.Bool     // likewise; see Readiness
+	wasReady      *atomic.Bool     // likewise; see Ready
 	listener      net.Listener
 
 	pending              *forward.PendingCommands
@@ -75,7 +75,7 @@ type Node struct {
 	logReads, stateReads reads                                // through the log; from confirmed local state
 	caughtUp             atomic.Pointer[leader.Leader]        // the leader this node has caught up with
 	firstCaughtUp        chan struct{}                        // closed once caughtUp is set
-	stopping             atomic.Bool                          // see Stop
+	stopping             atomic.Bool                          // see Close
 	leaving              atomic.Bool                          // see HandOver
 	diskLow, diskFull    atomic.Bool                          // readable while the disk hangs
 	boot                 uint64                               // random; see attachNonce
@@ -87,7 +87,7 @@ type Node struct {
 	outages              outage.Reporter
 	restoreFailure       atomic.Pointer[error] // see restoreRetired
 
-	ctx         context.Context // ends with Close, or when the node fails
+	ctx         context.Context // ends when the node stops or fails
 	cancel      context.CancelFunc
 	opened      chan struct{} // closed when Open returns
 	raftStopped chan struct{} // closed when Raft has shut down
@@ -99,15 +99,17 @@ type Node struct {
 	handOverOnce sync.Once
 	shutDownOnce sync.Once
 	closeOnce    sync.Once
-	closeErr     error
+	leaveErr     error // set under closeOnce
+	abortOnce    sync.Once
+	abortErr     error // set under abortOnce
 }
 
 // Open starts a node. In the background, the node rejoins the cluster that its data directory
-// belongs to, or bootstraps or joins one according to cfg. Commands block until the node is ready
-// (see WaitReady). On error, nothing is left open.
+// belongs to, or bootstraps or joins one according to cfg. Commands block until the node is healthy
+// (see WaitHealthy). On error, nothing is left open.
 func Open(cfg Config) (*Node, error) { return openNode(cfg, testHooks{}) }
 
-// Backend returns the node as a backend, for lockapi.New. Closing it closes the node.
+// Backend returns the node as a backend, for lockapi.New. Closing it is [Node.Abort].
 func (n *Node) Backend() backend.Backend { return n.internal() }
 
 // Admin returns the node's status, metrics and operator actions. Package admin is not stable.

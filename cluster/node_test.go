@@ -171,10 +171,10 @@ func TestReadyNeedsALeader(t *testing.T) {
 			w.kill(c)
 		}
 	}
-	w.until("the leader to be missed", func() bool { return errors.Is(alone.Ready(), leader.ErrNoLeader) })
+	w.until("the leader to be missed", func() bool { return errors.Is(alone.Health(), leader.ErrNoLeader) })
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
 	defer cancel()
-	if err := alone.WaitReady(ctx); !errors.Is(err, leader.ErrNoLeader) || !errors.Is(err, context.DeadlineExceeded) {
+	if err := alone.WaitHealthy(ctx); !errors.Is(err, leader.ErrNoLeader) || !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v; want ErrNoLeader and the context's error", err)
 	}
 }
@@ -273,14 +273,14 @@ func TestOpenReportsMistakes(t *testing.T) {
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
-	assert.NoError(t, n.WaitReady(ctx))
+	assert.NoError(t, n.WaitHealthy(ctx))
 	if _, err := Open(Config{ID: "a", DataDir: dir, Listen: porttest.Address(t), BootstrapExpect: 1}); err == nil {
 		t.Error("two nodes in one directory")
 	}
-	assert.NoError(t, n.Close())
-	assert.NoError(t, n.Close())
+	assert.NoError(t, n.Abort())
+	assert.NoError(t, n.Abort())
 	assert.NoError(t, n.Err(), "closed in order")
-	assert.ErrorIs(t, n.WaitReady(ctx), lockapi.ErrClosed)
+	assert.ErrorIs(t, n.WaitHealthy(ctx), lockapi.ErrClosed)
 	_, err = n.internal().Do(ctx, *clustertest.Release(1, 1))
 	assert.ErrorIs(t, err, lockapi.ErrClosed)
 }
@@ -294,7 +294,7 @@ func TestFailedStartCreatesNothing(t *testing.T) {
 	beneath, _ := member.PortBelow(taken.Addr().String())
 	dir := filepath.Join(t.TempDir(), "data")
 	if n, err := Open(Config{ID: "a", DataDir: dir, Listen: beneath, BootstrapExpect: 1}); err == nil {
-		n.Close()
+		n.Abort()
 		t.Fatal("started")
 	}
 	if list, err := os.ReadDir(dir); !errors.Is(err, fs.ErrNotExist) {
@@ -302,7 +302,7 @@ func TestFailedStartCreatesNothing(t *testing.T) {
 	}
 	n, err := Open(Config{ID: "b", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true})
 	require.NoError(t, err)
-	n.Close()
+	n.Abort()
 }
 
 // A start that is refused leaves no files open and creates none.

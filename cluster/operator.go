@@ -7,8 +7,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
-	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
 	"github.com/lockd-io/lockd/cluster/plumbing/backup"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -63,34 +61,6 @@ func (n internalNode) SaveSnapshot(ctx context.Context, to io.Writer) error {
 	return backup.Write(to, backup.Origin{
 		ClusterID: n.identity.ClusterID().String(), Node: n.cfg.ID, SavedAt: time.Now().UTC(),
 	}, state)
-}
-
-// SaveDataDir writes a backup from a stopped node's data directory. Use it on a surviving disk
-// after quorum loss, when no node can take a backup. It does not modify the directory, which
-// may be a read-only copy. The backup lacks entries that were committed without this node; the
-// token floor keeps their tokens from being reissued.
-//
-// If part of the directory is damaged, damage describes it and the backup contains everything
-// before that point. The same goes for an entry that the state machine fails on, and damage then
-// wraps ErrBug. If err is not nil, the output is unusable.
-func SaveDataDir(dir string, to io.Writer) (damage, err error) {
-	identity, lock, err := datadir.OpenToRead(dir)
-	if err != nil {
-		return nil, err
-	}
-	defer lock.Close()
-	if !identity.Cluster.Known() {
-		return nil, fmt.Errorf("cluster: data directory %s: node %s was never in a cluster: nothing to save",
-			dir, identity.ID)
-	}
-	state, damage := storage.Salvage(dir, identity)
-	if state == nil {
-		return nil, fmt.Errorf("cluster: data directory %s: no recoverable state: %w (to recover without a backup: lockd "+
-			"snapshot restore --no-backup)", dir, damage)
-	}
-	return damage, backup.Write(to, backup.Origin{
-		ClusterID: identity.Cluster.String(), Node: identity.ID, SavedAt: time.Now().UTC(),
-	}, state.View())
 }
 
 // RestoreSnapshot implements admin.Operator. It reads the whole backup before changing anything.

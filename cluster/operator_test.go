@@ -38,8 +38,9 @@ func TestBackupsNameTheirOrigin(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	n := w.leader()
 	online, offline := bytes.NewBuffer(w.save(n)), new(bytes.Buffer)
-	require.NoError(t, n.Close())
-	require.NoError(t, errors.Join(SaveDataDir(n.cfg.DataDir, offline)))
+	require.NoError(t, n.Abort())
+	salvaged, err := backup.SaveDataDir(n.cfg.DataDir, offline)
+	require.NoError(t, errors.Join(err, salvaged.Damage))
 	for _, file := range []*bytes.Buffer{online, offline} {
 		origin, _, err := backup.Read(file)
 		require.NoError(t, err)
@@ -51,7 +52,7 @@ func TestBackupsNameTheirOrigin(t *testing.T) {
 
 func TestInvalidRestoresAreNotSent(t *testing.T) {
 	n := openEmpty(t, Config{})
-	require.NoError(t, n.Close())
+	require.NoError(t, n.Abort())
 	for what, o := range map[string]admin.Restore{
 		"not a backup": {},
 		"high token":   {NoBackup: true, MinToken: api.FloorLimit + 1},

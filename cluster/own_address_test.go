@@ -38,8 +38,8 @@ func testGuess(t *testing.T, dir string) {
 		require.NoError(t, c.SetDefaults(t.Context(), ""))
 		n, err := Open(c)
 		require.NoError(t, err)
-		defer n.Close()
-		return n.WaitReady(t.Context())
+		defer n.Abort()
+		return n.WaitHealthy(t.Context())
 	}
 	require.ErrorIs(t, run(), ErrRetired)
 	require.NoError(t, run())
@@ -64,8 +64,8 @@ func TestOnlyVoterCorrectsItsGuess(t *testing.T) {
 	c.defaults.guess = &guess{address: wrong} // unconfirmed, because it is no interface's address
 	n, err := Open(c)
 	require.NoError(t, err)
-	defer n.Close()
-	require.NoError(t, n.WaitReady(t.Context()))
+	defer n.Abort()
+	require.NoError(t, n.WaitHealthy(t.Context()))
 
 	n.correctGuess([]string{listed})
 	require.NoError(t, c.SetDefaults(t.Context(), ""))
@@ -87,8 +87,8 @@ func TestListedGuessIsKept(t *testing.T) {
 	c.defaults.guess = &guess{address: own}
 	n, err := Open(c)
 	require.NoError(t, err)
-	defer n.Close()
-	require.NoError(t, n.WaitReady(t.Context()))
+	defer n.Abort()
+	require.NoError(t, n.WaitHealthy(t.Context()))
 
 	n.correctGuess([]string{net.JoinHostPort("127.0.0.2", port)})
 	require.NoError(t, c.SetDefaults(t.Context(), ""))

@@ -24,7 +24,7 @@ func openEmpty(t *testing.T, c Config) *Node {
 	c.Listen, c.NoGossip = "127.0.0.1:0", true
 	n, err := Open(c)
 	require.NoError(t, err)
-	t.Cleanup(func() { assert.NoError(t, n.Close()) })
+	t.Cleanup(func() { assert.NoError(t, n.Abort()) })
 	return n
 }
 

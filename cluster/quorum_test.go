@@ -24,7 +24,7 @@ func TestQuorumLoss(t *testing.T) {
 	if s, err := nodes[0].Status(t.Context()); err != nil || !strings.Contains(s.Waiting, "no response from b, c") {
 		t.Errorf("got %+v, %v; want a status that names b and c", s, err)
 	}
-	if err := nodes[0].Ready(); err == nil || !strings.Contains(err.Error(), "no response from b, c") {
+	if err := nodes[0].Health(); err == nil || !strings.Contains(err.Error(), "no response from b, c") {
 		t.Errorf("got %v; want an error with %q", err, "no response from b, c")
 	}
 	w.restart(nodes[2])

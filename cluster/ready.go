@@ -23,7 +23,7 @@ const (
 	formingInterval = 50 * time.Millisecond
 	// formingRead is how often it performs a read meanwhile.
 	formingRead = time.Second
-	// readyMin and readyMax bound WaitReady's polling interval.
+	// readyMin and readyMax bound WaitHealthy's polling interval.
 	readyMin, readyMax = 5 * time.Millisecond, 100 * time.Millisecond
 )
 
@@ -41,7 +41,7 @@ var errPartlyRestored = errors.New("a backup is being restored: if that was inte
 // errRecovering means that the grace period after a restore has not ended.
 var errRecovering = errors.New("a backup was restored: nothing is granted until the old cluster's leases have expired")
 
-// catchUp is the leader.Dependent that makes the node ready. It performs one linearizable read,
+// catchUp is the leader.Dependent that makes the node healthy. It performs one linearizable read,
 // after which this node has applied everything that earlier leaders acknowledged. A bootstrap node
 // also waits until a quorum of the initial members are voters.
 func (n *Node) catchUp(ctx context.Context, current *leader.Leader) {
@@ -79,10 +79,10 @@ func (n *Node) awaitFormed(ctx context.Context) bool {
 	return true
 }
 
-// Ready returns nil if this node can serve requests: there is a leader, and this node has applied
-// everything acknowledged before it learned of that leader. A bootstrap node also needs a quorum of
-// the initial members to be voters. Otherwise the error says what is missing.
-func (n *Node) Ready() error {
+// Health returns nil if locks can be granted through this node: there is a leader, and this node
+// has applied everything acknowledged before it learned of that leader. A bootstrap node also needs
+// a quorum of the initial members to be voters. Otherwise the error says what is missing.
+func (n *Node) Health() error {
 	current := n.leadership.Current()
 	mismatch := n.machine.Mismatch()
 	backup := n.lacksBackup()
@@ -111,12 +111,12 @@ func (n *Node) Ready() error {
 	return fmt.Errorf("cluster: %w", leader.ErrNoLeader)
 }
 
-// Readiness is what a readiness probe gets. For a fixed node that is Ready. With Config.Voters it
-// only paces deployments, so that a fleet without a quorum keeps its application in service.
-func (n internalNode) Readiness() error {
+// Ready is for a readiness probe, and is what /readyz reports. For a fixed node, it equals Health.
+// In a fleet it only paces deployments, so that the application stays in service without a quorum.
+func (n *Node) Ready() error {
 	switch {
 	case n.pilot == nil, n.stopping.Load():
-		return n.Ready()
+		return n.Health()
 	case n.wasReady.Load():
 		return nil
 	case n.Err() != nil:
@@ -178,15 +178,15 @@ func (n *Node) waitReason() string {
 	return n.members.NoLeaderReason()
 }
 
-// WaitReady blocks until Ready returns nil. If the node stops first, it returns Err or
+// WaitHealthy blocks until Health returns nil. If the node stops first, it returns Err or
 // backend.ErrClosed. If ctx ends first, the error says what is missing. Without a
 // Config.Logger, a long wait is explained to slog.Default.
-func (n *Node) WaitReady(ctx context.Context) error {
+func (n *Node) WaitHealthy(ctx context.Context) error {
 	if n.cfg.withoutLogger {
 		defer n.internal().ReportOutages(slog.Default())()
 	}
 	for pause := readyMin; ; pause = min(2*pause, readyMax) {
-		err := n.Ready()
+		err := n.Health()
 		if err == nil {
 			return nil
 		}
@@ -198,7 +198,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 			}
 			return backend.ErrClosed
 		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", context.Cause(ctx), cmp.Or(n.Ready(), err))
+			return fmt.Errorf("%w: %w", context.Cause(ctx), cmp.Or(n.Health(), err))
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/plumbing/backup"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -35,10 +36,10 @@ func (n internalNode) DeclareLost() (cluster string, err error) {
 func (n *Node) restoreRetired(ctx context.Context) {
 	dir := datadir.RetiredDir(n.cfg.DataDir, n.identity.Record().Previous.Cluster)
 	var saved bytes.Buffer
-	damage, err := SaveDataDir(dir, &saved)
+	salvaged, err := backup.SaveDataDir(dir, &saved)
 	if err != nil {
 		n.alarm("the lost cluster's stored values and jobs are unreadable", "dir", dir, "error", err)
-	} else if damage != nil {
+	} else if damage := salvaged.Damage; damage != nil {
 		n.alarm("some of the lost cluster's stored values and jobs might be missing", "dir", dir, "error", damage)
 	}
 	restore := admin.Restore{NoBackup: err != nil}

@@ -19,7 +19,7 @@ import (
 // awaits waits until a node reports that its cluster awaits a backup.
 func (w *testCluster) awaits(c *testNode) {
 	w.t.Helper()
-	w.until("node "+c.id+" to wait for a backup", func() bool { return errors.Is(c.Ready(), errAwaitsBackup) })
+	w.until("node "+c.id+" to wait for a backup", func() bool { return errors.Is(c.Health(), errAwaitsBackup) })
 }
 
 // newAwaitingCluster bootstraps a cluster with AwaitBackup set on only one node.

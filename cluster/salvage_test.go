@@ -29,14 +29,14 @@ func salvage(t *testing.T, dir string) (state *fsm.State, damage error) {
 	t.Helper()
 	before := filesIn(t, dir)
 	var file bytes.Buffer
-	damage, err := SaveDataDir(dir, &file)
+	salvaged, err := backup.SaveDataDir(dir, &file)
 	require.NoError(t, err)
 	if filesIn(t, dir) != before {
 		t.Errorf("%s has changed", dir)
 	}
 	_, state, err = backup.Read(&file)
 	require.NoError(t, err)
-	return state, damage
+	return state, salvaged.Damage
 }
 
 // filesIn returns the names and contents of all files.
@@ -93,7 +93,7 @@ func TestSaveDataDir(t *testing.T) {
 // grant.
 func TestSaveDataDirOfARunningNode(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
-	if _, err := SaveDataDir(filepath.Join(w.dir, "a"), new(bytes.Buffer)); err == nil ||
+	if _, err := backup.SaveDataDir(filepath.Join(w.dir, "a"), new(bytes.Buffer)); err == nil ||
 		!strings.Contains(err.Error(), "its node is running") {
 		t.Errorf("got %v; want an error with %q", err, "its node is running")
 	}
@@ -131,9 +131,8 @@ func TestSaveDamagedDataDir(t *testing.T) {
 			}
 		}
 		if c.has == 0 {
-			if _, err := SaveDataDir(dir, new(bytes.Buffer)); err == nil || !strings.Contains(err.Error(), "--no-backup") {
-				t.Errorf("%s: got %v; want an error with %q", c.name, err, "--no-backup")
-			}
+			_, err := backup.SaveDataDir(dir, new(bytes.Buffer))
+			require.ErrorContains(t, err, "--no-backup", c.name)
 			continue
 		}
 		if state, damage := salvage(t, dir); state.LastToken() != c.has || (damage == nil) != c.whole {

@@ -10,12 +10,18 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
 )
 
-// closeTimeout bounds Close. A hung disk blocks Raft until the process exits.
-const closeTimeout = 20 * time.Second
+const (
+	// drainTimeout is how long Close waits for a new leader and for commands in flight. It allows
+	// for a failover.
+	drainTimeout = 5 * time.Second
+	// closeTimeout bounds the closing of storage. A hung disk blocks Raft until the process exits.
+	closeTimeout = 20 * time.Second
+)
 
 // fail stops the node permanently, after which it neither responds to clients nor contacts other
 // nodes. It does not block and is safe to call from any goroutine.
@@ -64,22 +70,36 @@ func (n *Node) Err() error {
 	return nil
 }
 
-// Stop shuts the node down gracefully, so that neither clients nor other nodes wait for a timeout.
-// It transfers leadership, rejects new commands with ErrClosed, leaves gossip, waits for responses
-// to all accepted commands, and closes the node. Ready returns an error meanwhile. The node remains
-// a member, and its sessions last until their TTL expires. With Config.Voters, a voter first hands
-// its vote to a standby, if there is a sound one.
+// Close shuts the node down gracefully, so that neither clients nor other nodes wait for a timeout.
+// It transfers leadership, rejects new commands with ErrClosed, and waits for responses to those
+// that it has accepted. The node remains a member, and its sessions last until their TTL expires,
+// so close its clients first. The data directory may then be reopened.
 //
-// With Config.LeaveOnStop or a default directory, the node instead leaves its cluster. It waits up
-// to 20 s for a node that is staying to take its vote, and settles for fewer voters after half of
-// its time. The last node ends the cluster, with its stored values. If leaving fails, as it does
-// without a quorum, the node is closed too, but keeps its directory, and the error says why.
+// Close waits at most 5 s for other nodes, or until ctx ends. A ctx that has already ended, such as
+// that of SIGTERM, does not count. Unfinished steps are logged and skipped: the other nodes then
+// elect a leader, and the remaining commands that were sent fail with ErrUnknown. With
+// Config.Voters, Close first takes up to 20 s to hand over the node's vote.
 //
-// Other steps that do not finish before ctx ends are logged and skipped: the other nodes then elect
-// a leader, and the remaining commands fail with ErrUnknown. Stop also returns Close's error. A
-// server should redirect its clients before calling Stop.
-func (n *Node) Stop(ctx context.Context) error {
-	leaveErr := n.internal().HandOver(ctx)
+// The node is closed even after an error, which comes from storage or from Config.LeaveOnClose.
+// Further calls return the same result.
+func (n *Node) Close(ctx context.Context) error {
+	n.closeOnce.Do(func() {
+		if aborted := n.ctx.Err() != nil && !n.hasFailed(); aborted {
+			return
+		}
+		ctx := wait.ForShutdown(ctx)
+		n.leaveErr = n.internal().HandOver(ctx)
+		n.drain(ctx)
+	})
+	return errors.Join(n.leaveErr, n.Abort())
+}
+
+// drain ends the node's leadership and completes its commands.
+func (n *Node) drain(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	stop := context.AfterFunc(n.ctx, cancel)
+	defer stop()
 	n.stopping.Store(true)
 	if err := n.Transfer(ctx); err != nil {
 		n.cfg.Logger.Warn("leadership transfer failed; the other nodes must elect a leader", "error", err)
@@ -95,19 +115,21 @@ func (n *Node) Stop(ctx context.Context) error {
 	}
 	// The node may have been reelected meanwhile.
 	_ = n.Transfer(ctx)
-	return errors.Join(leaveErr, n.Close())
 }
 
-// Close stops the node without transferring leadership; see Stop for a graceful shutdown. Pending
-// commands that were sent fail with ErrUnknown. Sessions last until their TTL expires, and the node
-// remains a member. Any error comes from storage. The data directory may then be reopened.
-func (n *Node) Close() error {
-	n.closeOnce.Do(func() {
+// Abort stops the node immediately, even during a Close. To the other nodes, it has crashed: if it
+// leads, they must elect a leader. Pending commands that were sent fail with ErrUnknown. The node
+// remains a member, and its data directory may then be reopened. Any error comes from storage.
+func (n *Node) Abort() error {
+	n.abortOnce.Do(func() {
 		n.shutDown(backend.ErrClosed)
-		n.closeErr = n.release()
+		n.abortErr = n.release()
 	})
-	return n.closeErr
+	return n.abortErr
 }
+
+// Close implements backend.Backend, which has no graceful end.
+func (n internalNode) Close() error { return n.Abort() }
 
 // release closes what open opened, in reverse order. n.ctx must already be canceled.
 func (n *Node) release() error {

@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
 	"github.com/lockd-io/lockd/transport/serving/host"
@@ -99,7 +100,7 @@ func TestTransferWithoutASuccessor(t *testing.T) {
 }
 
 // A stopping node completes its pending commands, rejects new ones, and remains a member.
-func TestStopCompletesPendingCommands(t *testing.T) {
+func TestCloseCompletesPendingCommands(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, stops := w.leaderAndFollower()
 	p := w.open(leader, time.Minute)
@@ -108,10 +109,11 @@ func TestStopCompletesPendingCommands(t *testing.T) {
 	}
 	taken := w.submit(stops, p.acquire("n", 0))
 	w.until("the command to wait", func() bool { return stops.Metrics().Pending > 0 })
-	ctx := w.ctx()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // as after SIGTERM, which must not make Close abrupt
 	stopped := make(chan error, 1)
-	go func() { stopped <- stops.Stop(ctx) }()
-	w.until("it to say that it stops", func() bool { return errors.Is(stops.Ready(), lockapi.ErrClosed) })
+	go func() { stopped <- stops.Node.Close(ctx) }()
+	w.until("it to say that it stops", func() bool { return errors.Is(stops.Health(), lockapi.ErrClosed) })
 	w.until("it to refuse", func() bool { // it may accept a few more first
 		got := w.submit(stops, p.acquire("m", 0)).responses()
 		return len(got) > 0 && errors.Is(got[0].err, lockapi.ErrClosed) && !errors.Is(got[0].err, lockapi.ErrUnknown)
@@ -134,7 +136,7 @@ func TestStopCompletesPendingCommands(t *testing.T) {
 }
 
 // Commands that cannot complete fail with ErrUnknown when the context ends, not before.
-func TestStopEndsWithItsContext(t *testing.T) {
+func TestCloseEndsWithItsContext(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	stops := w.follower()
 	p := w.open(w.leader(), time.Minute)
@@ -147,11 +149,25 @@ func TestStopEndsWithItsContext(t *testing.T) {
 	a := w.submit(stops, p.acquire("n", 0))
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
-	assert.NoError(t, stops.Stop(ctx))
+	assert.NoError(t, stops.Node.Close(ctx))
 	if got := a.response().err; ctx.Err() == nil || !errors.Is(got, lockapi.ErrClosed) ||
 		errors.Is(got, lockapi.ErrUnknown) {
 		t.Errorf("got %+v; want ErrClosed once the context has ended, and not ErrUnknown", a.responses())
 	}
+}
+
+// Without a quorum, a command never completes. A deferred Close must still return.
+func TestCloseIsBounded(t *testing.T) {
+	testsize.Large(t)
+	w := newTestCluster(t, 2, nil)
+	leader, stops := w.leaderAndFollower()
+	p := w.open(leader, time.Minute)
+	w.kill(leader)
+	w.until("the leader to be missed", stops.hasNoRoute)
+	pending := w.submit(stops, p.acquire("n", 0))
+	assert.NoError(t, stops.Node.Close(context.Background()))
+	assert.ErrorIs(t, pending.response().err, lockapi.ErrClosed)
+	assert.NoError(t, stops.Node.Close(context.Background()), "a second Close")
 }
 
 // A servedNode is a node whose port clients use.
@@ -176,7 +192,7 @@ func (s *servedNode) stop(w *testCluster) {
 	if err := s.rpc.Shutdown(ctx); err != nil {
 		w.t.Errorf("%s: got %v; want no error", s.id, err)
 	}
-	if err := errors.Join(s.service.Close(ctx), s.Stop(ctx)); err != nil {
+	if err := errors.Join(s.service.Close(ctx), s.Node.Close(ctx)); err != nil {
 		w.t.Errorf("%s: got %v; want no error", s.id, err)
 	}
 	s.port.Close()
@@ -288,7 +304,7 @@ func TestCloseEndsReadersOfChanges(t *testing.T) {
 	changes, err := n.internal().Follow(0)
 	require.NoError(t, err)
 	defer changes.Close()
-	require.NoError(t, n.Close())
+	require.NoError(t, n.Abort())
 	now, cancel := context.WithCancel(t.Context())
 	cancel() // so that no read blocks
 	_, err = changes.Next(now, nil)

@@ -39,7 +39,7 @@ func TestCopyAtTheOldAddress(t *testing.T) {
 	w.listen("b")
 	w.start("b")
 	w.until("c refuses the copy", func() bool {
-		if twin.Ready() == nil {
+		if twin.Health() == nil {
 			t.Fatal("c accepted the unconfirmed copy")
 		}
 		return strings.Contains(heard.String(), "the member's own log shows that it has since moved away")

@@ -150,7 +150,7 @@ func TestUpgradeAndLaggingFollower(t *testing.T) {
 // A node that has not caught up with a leader cannot know that the cluster lacks a feature.
 func TestUpgradeIsLearnedBeforeARejection(t *testing.T) {
 	n := openEmpty(t, Config{})
-	require.NoError(t, n.Close())
+	require.NoError(t, n.Abort())
 	c := (&testSession{id: 1}).acquireAtLatest()
 	_, err := n.internal().Do(t.Context(), c)
 	assert.ErrorIs(t, err, backend.ErrUnavailable, "Do")
@@ -168,10 +168,10 @@ func TestUpgradeIsLearnedBeforeARejection(t *testing.T) {
 func TestUpgradeWaitsForSpares(t *testing.T) {
 	t.Parallel()
 	old := startReplica(t, "old", testHooks{knows: api.LevelFirst})
-	require.NoError(t, old.WaitReady(t.Context()))
+	require.NoError(t, old.WaitHealthy(t.Context()))
 	next := startReplica(t, "next", testHooks{}, old)
 	waitfor.Condition(t, "a standby", func() bool { return len(next.members.Nodes()) == 2 })
-	require.NoError(t, old.Stop(t.Context()))
+	require.NoError(t, old.Close(t.Context()))
 	standby := startReplica(t, "standby", testHooks{}, next)
 	waitfor.Condition(t, "only new members", func() bool {
 		_, stays := next.members.Member("old")
@@ -182,7 +182,7 @@ func TestUpgradeWaitsForSpares(t *testing.T) {
 		u, _ := next.internal().Finalize(t.Context(), true)
 		return strings.Contains(strings.Join(u.Missing(), " "), "spare")
 	})
-	require.NoError(t, spare.Stop(t.Context()))
+	require.NoError(t, spare.Close(t.Context()))
 	waitfor.Condition(t, "the upgrade to be finalized", func() bool {
 		u, err := next.internal().Finalize(t.Context(), false)
 		return err == nil && u.Level == api.LevelLatest
@@ -195,16 +195,16 @@ func TestUpgradeLeavesOldReplicaUnready(t *testing.T) {
 	t.Parallel()
 	const why = "supports feature level 1"
 	current := startReplica(t, "current", testHooks{})
-	require.NoError(t, current.WaitReady(t.Context()))
+	require.NoError(t, current.WaitHealthy(t.Context()))
 	old := startReplica(t, "old", testHooks{knows: api.LevelFirst}, current)
 	waitfor.Condition(t, "the explanations", func() bool {
-		err := old.internal().Readiness()
+		err := old.internal().Ready()
 		require.Error(t, err, "the replica is ready")
 		return strings.Contains(err.Error(), why) &&
 			strings.Contains(current.log.String(), why) && strings.Contains(old.log.String(), why)
 	})
 	require.Equal(t, current.identity.ClusterID(), old.pilot.Status().Cluster)
-	require.NoError(t, current.Stop(t.Context()))
+	require.NoError(t, current.Close(t.Context()))
 	require.NotContains(t, current.log.String(), "old joins", "the leader tried to add it")
 }
 
@@ -225,11 +225,11 @@ func startReplica(t *testing.T, id string, build testHooks, others ...*testRepli
 	var err error
 	r.Node, err = openNode(Config{
 		ID: id, DataDir: t.TempDir(), Listen: listed[0], ClusterKey: make([]byte, 32), Voters: 1, StandbysMax: 1,
-		LeaveOnStop:      true,
+		LeaveOnClose:     true,
 		Discover:         func(context.Context) ([]string, error) { return listed, nil },
 		HeartbeatTimeout: 300 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&r.log, nil)),
 	}, build)
 	require.NoError(t, err)
-	t.Cleanup(func() { _ = r.Close() })
+	t.Cleanup(func() { _ = r.Abort() })
 	return r
 }

@@ -23,7 +23,7 @@ func TestAnotherNodeDoesNotRespondForAMember(t *testing.T) {
 	u, err := a.Finalize(w.ctx(), false)
 	assert.ErrorIs(t, err, backend.ErrRefused)
 	assert.Equal(t, []admin.NodeLevel{{ID: "a", Latest: api.LevelLatest}, {ID: "absent"}}, u.Nodes, "levels")
-	assert.Equal(t, admin.NodeHealth{ID: "absent"}, a.internal().Health(w.ctx())[1], "health")
+	assert.Equal(t, admin.NodeHealth{ID: "absent"}, a.internal().MembersHealth(w.ctx())[1], "health")
 	assert.Equal(t, 1, a.Metrics().Voters, "voters")
 	assert.Equal(t, []string{"a"}, a.voterIDs(), "who decides a mismatch")
 }

@@ -58,7 +58,7 @@ func (n internalNode) Watch(ctx context.Context, prefix string, after api.Index)
 // starts. A linearizable read distinguishes a node that lags from an index of another log.
 func (n *Node) checkWatchStart(ctx context.Context, after api.Index) error {
 	if after == 0 && n.caughtUp.Load() == nil { // still replaying old entries
-		return fmt.Errorf("%w: %w", backend.ErrUnavailable, n.Ready())
+		return fmt.Errorf("%w: %w", backend.ErrUnavailable, n.Health())
 	}
 	if after <= n.machine.AppliedIndex() {
 		return nil

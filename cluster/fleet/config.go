@@ -155,7 +155,7 @@ func (c *Config) node() cluster.Config {
 		ID: c.ID, DataDir: c.DataDir, Listen: c.Listen, Advertise: c.Advertise, Moved: c.DataDir != "",
 		Join: c.peers(), Discover: c.Discover, Zone: c.Zone, LeaderPriority: c.LeaderPriority,
 		Voters: cmp.Or(c.Voters, votersDefault), StandbysMax: standbys, BootstrapAlone: c.Alone,
-		LeaveOnStop: c.LeaveOnClose, BootstrapExpect: c.MinReplicas,
+		LeaveOnClose: c.LeaveOnClose, BootstrapExpect: c.MinReplicas,
 		HeartbeatTimeout: c.HeartbeatTimeout, Logger: c.Logger,
 	}
 }

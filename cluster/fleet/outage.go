@@ -4,7 +4,7 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/lockd-io/lockd/cluster/server"
+	"github.com/lockd-io/lockd/cluster/plumbing/supervisor"
 	"github.com/lockd-io/lockd/internal/logging/outage"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -16,7 +16,7 @@ import (
 // the replica's own node knows that.
 type connection struct {
 	*remote.Backend
-	node    *server.Supervisor
+	node    *supervisor.Supervisor
 	outages outage.Reporter
 }
 
@@ -46,7 +46,7 @@ func (c *connection) watchOutages() {
 	ctx, done := wait.Until(context.Background(), c.node.Done())
 	defer done()
 	c.outages.Run(ctx, func() error {
-		if c.node.Ready() != nil {
+		if c.node.Server().Node().Ready() != nil {
 			return nil
 		}
 		return c.Diagnose()

@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cluster/plumbing/supervisor"
 	"github.com/lockd-io/lockd/cluster/server"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/remote"
@@ -30,7 +32,7 @@ const (
 type Replica struct {
 	client  *lockapi.Client
 	backend *remote.Backend
-	node    *server.Supervisor
+	node    *supervisor.Supervisor
 
 	stopOnce sync.Once
 	stopErr  error
@@ -67,7 +69,7 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 		return err
 	}
 	served := server.Config{Node: node, ExternalURLs: c.ExternalURLs, PublicHandler: true}
-	if r.node, err = server.Supervise(served); err != nil {
+	if r.node, err = supervisor.Open(served); err != nil {
 		return err
 	}
 	go r.reportFailure(c.Logger)
@@ -112,7 +114,7 @@ func (r *Replica) abandon(c *Config, dir string) error {
 	if r.backend != nil {
 		_ = r.backend.Close() // never fails
 	}
-	err := r.node.Close()
+	err := r.node.Abort()
 	if c.Alone && c.DataDir == "" {
 		return errors.Join(err, os.RemoveAll(dir))
 	}
@@ -142,12 +144,9 @@ func (r *Replica) Client() *lockapi.Client { return r.client }
 // already ended, such as that of SIGTERM, does not count. Further calls return the same result.
 func (r *Replica) Close(ctx context.Context) error {
 	r.stopOnce.Do(func() {
-		if ctx.Err() != nil {
-			ctx = context.WithoutCancel(ctx)
-		}
-		ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+		ctx, cancel := context.WithTimeout(wait.ForShutdown(ctx), leaveTimeout)
 		defer cancel()
-		if err := errors.Join(r.closeClient(ctx), r.node.Stop(ctx)); err != nil {
+		if err := errors.Join(r.closeClient(ctx), r.node.Close(ctx)); err != nil {
 			r.stopErr = fmt.Errorf("fleet: %w", err)
 		}
 	})
@@ -190,12 +189,12 @@ func (r *Replica) ID() string {
 //     A failed lookup restarts that time.
 //
 // Once it is ready, it stays so until it stops.
-func (r *Replica) Ready() error { return r.node.Ready() }
+func (r *Replica) Ready() error { return r.node.Server().Node().Ready() }
 
 // Health returns nil if this replica is in contact with a leader that grants locks, and otherwise
 // says what it is waiting for. Use it for alerts. Do not use it for a probe: restarting a replica,
 // or taking it out of service, only widens an outage.
-func (r *Replica) Health() error { return r.node.Server().Node().Ready() }
+func (r *Replica) Health() error { return r.node.Server().Node().Health() }
 
 // Admin returns the status, metrics and operator actions of the replica's current node. A replica
 // can replace its node, so call Admin for each use. Package admin is not stable.

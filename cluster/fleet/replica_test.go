@@ -243,8 +243,9 @@ func TestCloseWaitsForTheLeaderFunction(t *testing.T) {
 	all := f.start(2)
 	elected, canceled, finish := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	ran := make(chan error, 1)
+	old := election.New(all[0].Client(), "x", "old")
 	go func() {
-		ran <- election.New(all[0].Client(), "x", "old").Run(f.context(), func(ctx context.Context, _ lockapi.Token) error {
+		ran <- old.Run(f.context(), func(ctx context.Context, _ lockapi.Token) error {
 			close(elected)
 			<-ctx.Done()
 			close(canceled)

@@ -111,7 +111,7 @@ func (f *testFleet) open(configs ...Config) (all []*testReplica) {
 		all = append(all, f.launch(c))
 	}
 	for _, r := range all {
-		require.NoError(f.t, r.node.WaitReady(f.context()))
+		require.NoError(f.t, r.node.WaitHealthy(f.context()))
 	}
 	return all
 }
@@ -129,7 +129,7 @@ func (f *testFleet) launch(c Config) *testReplica {
 // kill stops a replica without a word to the others.
 func (r *testReplica) kill() {
 	_ = r.backend.Close()
-	_ = r.node.Close()
+	_ = r.node.Abort()
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()
 	_ = r.Client().Close(ended)

@@ -128,7 +128,7 @@ func startWithPolicy(t *testing.T, policy string, audit io.Writer) *policyServer
 		PolicyFile: writePolicy(t, policy), AuditWriter: audit,
 		Protocols: []Protocol{resp.Protocol{Scripts: true}, etcd.Protocol{}},
 	})
-	require.NoError(t, s.node.WaitReady(t.Context()))
+	require.NoError(t, s.node.WaitHealthy(t.Context()))
 	conn, err := grpc.NewClient("passthrough:///"+s.address(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })

@@ -59,7 +59,7 @@ func TestAuditLines(t *testing.T) {
 		}
 	}
 
-	require.NoError(t, s.Close())
+	require.NoError(t, s.Abort())
 	for _, want := range []string{
 		`"POST /v1/locks/{name}/release","names":["x"],"outcome":"denied"`,
 		`"done","reason":"holds ended: 0, only with token 5"`,

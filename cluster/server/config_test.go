@@ -61,10 +61,22 @@ func TestStatusReportsAPolicyThatFailsToReload(t *testing.T) {
 	})
 	require.NoError(t, s.openNode(&c))
 	t.Cleanup(func() {
-		_ = s.node.Close()
+		_ = s.node.Abort()
 		_ = s.port.Close()
 	})
 	status, err := s.node.Admin().Status(t.Context())
 	require.NoError(t, err)
 	require.Contains(t, status.Condition.Files, "policy", "the status lacks the policy's failure")
+}
+
+func TestZeroConfigNamesAField(t *testing.T) {
+	var field *cluster.FieldError
+	_, err := Open(Config{})
+	require.ErrorAs(t, err, &field)
+	require.Equal(t, "Listen", field.Field)
+
+	_, err = cluster.Open(cluster.Config{})
+	require.ErrorAs(t, err, &field)
+	require.Equal(t, "ID", field.Field)
+	require.NotImplements(t, (*error)(nil), *field, "errors.AsType[FieldError] would compile, and never match")
 }

@@ -9,7 +9,7 @@
 //		Protocols: []server.Protocol{etcd.Protocol{}},
 //	})
 //	...
-//	defer s.Close()
+//	defer s.Close(ctx)
 //	client, err := lockapi.New(s.Node().Backend(), lockapi.Options{})
 //
 // The node's port always serves gRPC and HTTP: lockd's clients, every lockd command including top
@@ -24,8 +24,8 @@
 // [Config.Insecure]. With TLS, a client needs a certificate from the same CA, or the Redis password
 // if there is one. With [Config.PolicyFile], it has the rights that the policy gives it.
 //
-// # Stopping
+// # Closing
 //
-// Call [Server.Stop] on SIGTERM, so that no client waits for a timeout. If the node fails
-// ([cluster.Node.Done]), call [Server.Close] and exit.
+// Call [Server.Close] on SIGTERM, so that no client waits for a timeout. If the node fails
+// ([cluster.Node.Done]), close the server and exit.
 package server

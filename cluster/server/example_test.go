@@ -27,7 +27,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer s.Close()
+	defer s.Close(context.Background())
 
 	ctx := context.Background()
 	connection, err := remote.Open([]string{s.Addr().String()}, remote.Options{})
@@ -63,7 +63,7 @@ func ExampleServer_Handler() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer s.Close()
+	defer s.Close(context.Background())
 
 	mux := http.NewServeMux()
 	mux.Handle("/debug/lockd/", http.StripPrefix("/debug/lockd", s.Handler()))

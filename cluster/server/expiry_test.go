@@ -82,6 +82,6 @@ func TestClientCertificatesAreReported(t *testing.T) {
 		require.Contains(t, findings, want)
 	}
 	require.NotContains(t, page("/v1/findings", limited), "redis", "a client learns other clients' names")
-	require.NoError(t, s.Close())
+	require.NoError(t, s.Abort())
 	require.Equal(t, 1, strings.Count(log.String(), "refused a client"), log.String())
 }

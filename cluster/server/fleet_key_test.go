@@ -47,7 +47,7 @@ func startInFleet(t *testing.T, f certs.Fleet) *Server {
 	node := cluster.Config{ID: "n1"}
 	require.NoError(t, UseFleetKey(&node, f))
 	s := start(t, Config{Node: node})
-	require.NoError(t, s.Node().WaitReady(t.Context()))
+	require.NoError(t, s.Node().WaitHealthy(t.Context()))
 	return s
 }
 
@@ -201,7 +201,7 @@ func TestFleetKeyRotation(t *testing.T) {
 	servers := make([]*Server, len(addresses))
 	restart := func(i int, f certs.Fleet) {
 		if servers[i] != nil {
-			require.NoError(t, servers[i].Close())
+			require.NoError(t, servers[i].Abort())
 		}
 		node := cluster.Config{
 			ID: fmt.Sprint("n", i), DataDir: dirs[i], Listen: addresses[i], Join: addresses, BootstrapExpect: 2,
@@ -209,7 +209,7 @@ func TestFleetKeyRotation(t *testing.T) {
 		require.NoError(t, UseFleetKey(&node, f))
 		s, err := Open(Config{Node: node})
 		require.NoError(t, err)
-		t.Cleanup(func() { assert.NoError(t, s.Close()) })
+		t.Cleanup(func() { assert.NoError(t, s.Abort()) })
 		servers[i] = s
 	}
 	restart(0, steps[0])

@@ -60,7 +60,7 @@ func TestConfigTakesEffect(t *testing.T) {
 	}
 
 	browse(s, "https://localhost/v1/sessions") // only for operators
-	require.NoError(t, s.Close())
+	require.NoError(t, s.Abort())
 	lines, err := os.ReadFile(audit)
 	require.NoError(t, err)
 	require.Contains(t, string(lines), "GET /v1/sessions")
@@ -102,7 +102,7 @@ func TestCallerKeepsItsPort(t *testing.T) {
 	require.NoError(t, err)
 	defer port.Close()
 	s := start(t, Config{Node: cluster.Config{Wiring: wiring.Extras{Port: port}}})
-	require.NoError(t, s.Close())
+	require.NoError(t, s.Abort())
 	conn, err := net.Dial("tcp", s.address())
 	require.NoError(t, err)
 	require.NoError(t, conn.Close())

@@ -24,7 +24,8 @@ import (
 	"github.com/lockd-io/lockd/transport/web"
 )
 
-// A Server is a node and the protocols on its port. All methods are safe for concurrent use.
+// A Server is a node and the protocols on its port. Only Open creates a valid Server. All methods
+// are safe for concurrent use.
 type Server struct {
 	log        *slog.Logger
 	audit      *access.Audit // nil without an audit log
@@ -38,29 +39,30 @@ type Server struct {
 	handler    http.Handler
 	running    sync.WaitGroup // the calls of host.Server.Serve
 
-	closing  context.Context // canceled by Close, which cuts a Stop short
+	aborted  context.Context // canceled by Abort, which cuts a Close short
 	cancel   context.CancelFunc
 	stopOnce sync.Once
 	stopErr  error
 }
 
 // Open starts a node and serves it. It returns once the port accepts clients, whose requests wait
-// until the node is ready (see [cluster.Node.WaitReady]). On error, nothing is left running.
+// until the node is healthy (see [cluster.Node.WaitHealthy]). On error, nothing is left running.
 func Open(c Config) (*Server, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
 	s := &Server{log: logqueue.New(c.Node.Logger), inFleet: c.Node.Voters > 0}
-	s.closing, s.cancel = context.WithCancel(context.Background())
+	s.aborted, s.cancel = context.WithCancel(context.Background())
 	for _, step := range []func(*Config) error{s.openAuthorizer, s.openNode, s.openHost, s.startProtocols} {
 		if err := step(&c); err != nil {
-			return nil, errors.Join(err, s.Close())
+			return nil, errors.Join(err, s.Abort())
 		}
 	}
 	return s, nil
 }
 
-// Node returns the node, for in-process clients. Stop the server, not the node.
+// Node returns the node, for in-process clients and for its Health and Ready. Close the server, not
+// the node.
 func (s *Server) Node() *cluster.Node { return s.node }
 
 // Addr returns the address on which the server listens.
@@ -121,7 +123,7 @@ func (s *Server) openHost(c *Config) error {
 		return err
 	}
 	advisor := advice.New(advice.Node{Follow: node.Follow, Look: node.Look, History: node.History()})
-	polled := diagnose.Node{Status: node.Status, Health: node.Health, Look: node.Look, Jobs: svc.Jobs.Problems}
+	polled := diagnose.Node{Status: node.Status, Health: node.MembersHealth, Look: node.Look, Jobs: svc.Jobs.Problems}
 	s.monitor = diagnose.NewMonitor(polled, advisor, s.port.Panics())
 	s.host = host.Host{
 		Node: node, Service: svc, Logger: s.log, Metrics: metricsHandler(s.counts), Advice: advisor,

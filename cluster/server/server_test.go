@@ -22,6 +22,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
 	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/testsize"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/etcd"
 	"github.com/lockd-io/lockd/transport/resp"
@@ -50,7 +51,7 @@ func start(t *testing.T, c Config) *Server {
 	t.Helper()
 	s, err := Open(alone(t, c))
 	require.NoError(t, err)
-	t.Cleanup(func() { assert.NoError(t, s.Close()) })
+	t.Cleanup(func() { assert.NoError(t, s.Abort()) })
 	return s
 }
 
@@ -102,7 +103,7 @@ func get(path string) string { return "GET " + path + " HTTP/1.0\r\nHost: localh
 func TestServedByDefault(t *testing.T) {
 	t.Parallel()
 	s := start(t, Config{})
-	require.NoError(t, s.Node().WaitReady(t.Context()))
+	require.NoError(t, s.Node().WaitHealthy(t.Context()))
 	for _, path := range []string{"/healthz", "/readyz", "/ui", "/v1/overview", "/v1/findings", "/v1/advice"} {
 		exchange(t, s, get(path), "200 OK")
 	}
@@ -167,7 +168,7 @@ func TestRejectedConfigs(t *testing.T) {
 	}
 	s, err := Open(valid)
 	require.NoError(t, err)
-	require.NoError(t, s.Close())
+	require.NoError(t, s.Abort())
 }
 
 // The program's own HTTP server is no way around the node's TLS or policy, and changes nothing.
@@ -177,7 +178,7 @@ func TestHandlerRights(t *testing.T) {
 	secure := start(t, Config{Node: cluster.Config{Credentials: credentials(t)}})
 	withPolicy := start(t, Config{PolicyFile: readerPolicy(t)})
 	closed := start(t, Config{})
-	require.NoError(t, closed.Close())
+	require.NoError(t, closed.Abort())
 	for i, c := range []struct {
 		s                  *Server
 		method, url, token string
@@ -233,14 +234,27 @@ func (p stubborn) Shutdown(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Stop keeps the node running while clients drain, until Close cuts that short.
-func TestCloseDuringStop(t *testing.T) {
+// A deferred Close gets a context that has ended. It waits for clients, but not forever.
+func TestCloseWithEndedContext(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	p := stubborn{steps: make(chan string, 3), closed: make(chan struct{})}
+	s, err := Open(alone(t, Config{Protocols: []Protocol{p}}))
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	assert.ErrorIs(t, s.Close(ctx), io.ErrClosedPipe)
+	assert.Equal(t, []string{"interrupt", "abort", "drain <nil>"}, []string{<-p.steps, <-p.steps, <-p.steps})
+}
+
+// Close keeps the node running while clients drain, until Abort cuts that short.
+func TestAbortDuringClose(t *testing.T) {
 	t.Parallel()
 	p := stubborn{steps: make(chan string), closed: make(chan struct{})}
 	s, err := Open(alone(t, Config{Protocols: []Protocol{p}}))
 	require.NoError(t, err)
 	stopped := make(chan error)
-	go func() { stopped <- s.Stop(context.Background()) }()
+	go func() { stopped <- s.Close(context.Background()) }()
 	for _, want := range []string{"interrupt", "abort", "drain <nil>"} {
 		if got := <-p.steps; got != want {
 			t.Errorf("got the step %q, want %q", got, want)
@@ -252,7 +266,7 @@ func TestCloseDuringStop(t *testing.T) {
 		t.Error("the node stopped before its clients")
 	default:
 	}
-	assert.ErrorIs(t, s.Close(), io.ErrClosedPipe)
+	assert.ErrorIs(t, s.Abort(), io.ErrClosedPipe)
 	assert.ErrorIs(t, <-stopped, io.ErrClosedPipe)
 	<-s.Node().Done()
 }

@@ -7,46 +7,52 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// Stop shuts the server down gracefully: it transfers leadership, asks clients to move to other
-// nodes, waits for their requests, and closes the server. The node remains a member, unless it
-// first leaves its fleet, which needs up to 20 s more: see [cluster.Node.Stop].
+// How long Close waits for clients to move. Running clients move immediately, but one might be
+// paused or have no other node.
+const (
+	drainTimeout      = 5 * time.Second
+	fleetDrainTimeout = 2 * time.Second // a fleet's node needs its time for leaving
+)
+
+// Close shuts the server down gracefully: it transfers leadership, asks clients to move to other
+// nodes, waits for their requests, and closes the node as [cluster.Node.Close] does.
 //
-// Give ctx a deadline of a few seconds, since a client might have no other node. Steps that have
-// not finished by then are logged and skipped. The server is closed even after an error.
-func (s *Server) Stop(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
+// Close waits at most 5 s for clients and other nodes, or until ctx ends. A ctx that has already
+// ended, such as that of SIGTERM, does not count. Unfinished steps are logged and skipped. The
+// server is closed even after an error. Further calls return the same result.
+func (s *Server) Close(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(wait.ForShutdown(ctx))
 	defer cancel()
-	stop := context.AfterFunc(s.closing, cancel)
+	stop := context.AfterFunc(s.aborted, cancel)
 	defer stop()
 	s.stopOnce.Do(func() {
 		leaveErr := s.node.Serving().HandOver(ctx)
+		timeout := drainTimeout
 		if s.inFleet {
-			ctx, cancel = context.WithTimeout(ctx, drainTimeout)
-			defer cancel()
+			timeout = fleetDrainTimeout
 		}
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
 		if err := s.node.Transfer(ctx); err != nil {
 			s.log.Warn("cannot transfer leadership: the other nodes will elect a leader", "error", err)
 		}
 		err := s.stopProtocols(ctx)
-		_ = s.node.Stop(ctx) // release returns the same error
+		_ = s.node.Close(ctx) // release returns the same error
 		s.stopErr = errors.Join(leaveErr, err, s.release())
 	})
 	return s.stopErr
 }
 
-// drainTimeout is how long a fleet's node waits for clients to move. Its deadline is meant for
-// leaving, and clients that are running move immediately.
-const drainTimeout = 2 * time.Second
-
-// Close disconnects all clients and closes the node immediately, even during a Stop. The outcome of
+// Abort disconnects all clients and stops the node immediately, even during a Close. The outcome of
 // requests in flight is unknown, and if the node leads, the other nodes must elect a leader. The
 // address and the data directory may then be reused. Further calls return the same result.
-func (s *Server) Close() error {
+func (s *Server) Abort() error {
 	s.cancel()
 	s.stopOnce.Do(func() {
-		err := s.stopProtocols(s.closing)
+		err := s.stopProtocols(s.aborted)
 		s.stopErr = errors.Join(err, s.release())
 	})
 	return s.stopErr
@@ -106,7 +112,7 @@ func (s *Server) drain(ctx context.Context) {
 // release closes as much as Open has opened.
 func (s *Server) release() (err error) {
 	if s.node != nil {
-		err = s.node.Close()
+		err = s.node.Abort()
 	}
 	if s.ownsPort {
 		err = errors.Join(err, s.port.Close())

@@ -27,7 +27,7 @@ func TestReplayCountsNoWaitsOrHolds(t *testing.T) {
 		lockThrough(t, s.address(), remote.Options{})
 		waitfor.Condition(t, "the hold is counted", func() bool { return count(s.node.Admin().Metrics().Holds) > 0 })
 		m := s.node.Admin().Metrics()
-		require.NoError(t, s.Close())
+		require.NoError(t, s.Abort())
 		require.Greater(t, m.Commands[api.OpAcquire], earlier, "the log was not replayed")
 		if count(m.Waits) != 1 || count(m.Holds) != 1 {
 			t.Errorf("after %d restarts: waits %v, holds %v", earlier, m.Waits, m.Holds)

@@ -34,8 +34,8 @@ func TestCommandsWarnAboutTheirCertificate(t *testing.T) {
 		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true, Credentials: own,
 	}})
 	require.NoError(t, err)
-	defer s.Close()
-	require.NoError(t, s.Node().WaitReady(t.Context()))
+	defer s.Abort()
+	require.NoError(t, s.Node().WaitHealthy(t.Context()))
 
 	const warning = "the certificate of this client expires"
 	f := save(ca.Client("jobs", pki.Period{From: time.Now().AddDate(-1, 0, 0), Until: time.Now().AddDate(0, 0, 5)}))

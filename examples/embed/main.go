@@ -28,7 +28,7 @@ func main() {
 	join := strings.Split(os.Args[4], ",")
 	node, err := cluster.Open(cluster.Config{ID: id, DataDir: dir, Listen: listen, Join: join, BootstrapExpect: 3})
 	must(err)
-	defer node.Close()
+	defer node.Close(context.Background())
 	client, err := lockapi.New(node.Backend(), lockapi.Options{})
 	must(err)
 	for range 25 {

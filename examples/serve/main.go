@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
-	"time"
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/server"
@@ -33,9 +32,7 @@ func main() {
 	case <-s.Node().Done(): // a failed disk, for example
 		log.Fatal(s.Node().Err())
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	must(s.Stop(ctx)) // clients fail over to other nodes
+	must(s.Close(context.Background())) // clients fail over to other nodes
 }
 
 func must(err error) {

@@ -28,7 +28,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer node.Close()
+	defer node.Abort()
 
 	ctx := context.Background()
 	client, err := lockapi.Open(ctx, "lockd://"+node.Addr().String(), lockapi.Options{})

@@ -64,7 +64,7 @@ func TestStarvedLeaderIsReplaced(t *testing.T) {
 	for i, id := range ids {
 		opened, err := openNode(id, t.TempDir(), addresses[i+1], addresses)
 		require.NoError(t, err)
-		defer opened.Close()
+		defer opened.Abort()
 		node = opened
 	}
 	waitfor.Condition(t, "the application leads", func() bool {

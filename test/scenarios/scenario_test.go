@@ -76,7 +76,7 @@ func (s *scenario) close(n *node) {
 	if n.Node == nil {
 		return
 	}
-	if err := n.Close(); err != nil {
+	if err := n.Abort(); err != nil {
 		s.t.Errorf("node %s: %v", n.cfg.ID, err)
 	}
 	n.Node = nil
@@ -89,7 +89,7 @@ func (s *scenario) ready() {
 		if n.Node == nil {
 			continue
 		}
-		if err := n.WaitReady(s.ctx); err != nil {
+		if err := n.WaitHealthy(s.ctx); err != nil {
 			s.t.Fatalf("node %s: %v", n.cfg.ID, err)
 		}
 	}
@@ -103,7 +103,7 @@ func (s *scenario) leader() (leads *node) {
 			if n.Node == nil {
 				continue
 			}
-			if id, _ := n.Leader(); id == n.cfg.ID && n.Ready() == nil {
+			if id, _ := n.Leader(); id == n.cfg.ID && n.Health() == nil {
 				leads = n
 				return true
 			}

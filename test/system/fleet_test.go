@@ -49,7 +49,7 @@ func (c *cluster) awaitVoters() (s admin.Status) {
 // keeps its lock throughout.
 func TestFleetRollingReplacement(t *testing.T) {
 	t.Parallel()
-	c := startFleet(t, "--leave-on-stop")
+	c := startFleet(t, "--leave-on-close")
 	id := c.awaitVoters().ClusterID
 	client := c.client(t, lockapi.Options{TTL: time.Minute})
 	held, err := client.Mutex("held").Acquire(t.Context())
@@ -57,7 +57,7 @@ func TestFleetRollingReplacement(t *testing.T) {
 	last := held.Token
 	for i := range 3 {
 		address := porttest.Address(t)
-		next := c.replica(fmt.Sprint("n", i+4), address, c.endpoints()+","+address, "--leave-on-stop")
+		next := c.replica(fmt.Sprint("n", i+4), address, c.endpoints()+","+address, "--leave-on-close")
 		next.start()
 		c.nodes[i].terminate()
 		c.nodes[i] = next

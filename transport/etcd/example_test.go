@@ -27,9 +27,9 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer s.Close()
+	defer s.Abort()
 
-	if err := s.Node().WaitReady(context.Background()); err != nil {
+	if err := s.Node().WaitHealthy(context.Background()); err != nil {
 		log.Fatal(err)
 	}
 	client, err := clientv3.New(clientv3.Config{Endpoints: []string{s.Addr().String()}})

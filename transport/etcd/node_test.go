@@ -62,7 +62,7 @@ func startNodes(t testing.TB, n int) []*testNode {
 		nodes[i] = node
 	}
 	for _, node := range nodes {
-		require.NoError(t, node.WaitReady(contextOf(t)))
+		require.NoError(t, node.WaitHealthy(contextOf(t)))
 	}
 	return nodes
 }
@@ -107,7 +107,7 @@ func startNode(t testing.TB, port *transport.Port, c cluster.Config) *testNode {
 		cancel()
 		_ = svc.Close(now) // its session ends with the cluster
 		grpc.Close()
-		return errors.Join(<-served, node.Close(), port.Close())
+		return errors.Join(<-served, node.Abort(), port.Close())
 	}}
 }
 

@@ -140,7 +140,7 @@ func (c *conn) serve() {
 func (c *conn) drain() {
 	defer c.server.service.Panics.Contain(protocolName, c.abort)
 	_, err := io.Copy(io.Discard, c.reader.from)
-	ready := c.server.service.Ready() == nil
+	ready := c.server.service.Health() == nil
 	c.mu.Lock()
 	c.finished = err == nil && c.waiting == 0 && ready
 	finished := c.finished

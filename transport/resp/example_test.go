@@ -28,9 +28,9 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer s.Close()
+	defer s.Abort()
 
-	if err := s.Node().WaitReady(context.Background()); err != nil {
+	if err := s.Node().WaitHealthy(context.Background()); err != nil {
 		log.Fatal(err)
 	}
 	client := redis.NewClient(&redis.Options{Addr: s.Addr().String(), Password: "open sesame"})

@@ -57,7 +57,7 @@ func (x *call) liveMembers() []member {
 	if err != nil {
 		return nil
 	}
-	if silent != nil && s.service.Ready() == nil { // a starting node must not serve before it has caught up
+	if silent != nil && s.service.Health() == nil { // a starting node must not serve before it has caught up
 		status.Leader = ""
 	}
 	return membersOf(&status)

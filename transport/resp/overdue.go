@@ -32,7 +32,7 @@ const errOverdue = data.Error("TRYAGAIN the key has changed while this command w
 
 // disconnected is called when the client's input has ended.
 func (c *conn) disconnected() {
-	if c.server.service.Ready() != nil {
+	if c.server.service.Health() != nil {
 		c.withdrawn.Store(true)
 	}
 	c.cancel()

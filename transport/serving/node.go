@@ -36,9 +36,9 @@ type Node interface {
 	HasCached() bool
 
 	// The node's view of the cluster.
+	Health() error
 	Ready() error
-	Readiness() error
-	WaitReady(context.Context) error
+	WaitHealthy(context.Context) error
 	Done() <-chan struct{}
 	Status(context.Context) (admin.Status, error)
 	Leader() (id, address string)
@@ -51,7 +51,7 @@ type Node interface {
 	History() *history.Recorder
 	Look(func(fsm.BriefView)) error
 	LookAtCopy(func(fsm.BriefView)) error
-	Health(context.Context) []admin.NodeHealth
+	MembersHealth(context.Context) []admin.NodeHealth
 	CheckDataDir() error
 	Guarded() []string
 }

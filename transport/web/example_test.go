@@ -24,7 +24,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer s.Close()
+	defer s.Abort()
 
 	for _, name := range []string{"locks.example.com", "other.example.com"} {
 		request, err := http.NewRequest(http.MethodGet, "http://"+s.Addr().String()+"/ui", nil)

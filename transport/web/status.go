@@ -16,7 +16,7 @@ func (s *Server) healthz(w http.ResponseWriter, _ *http.Request, _ string) error
 }
 
 func (s *Server) readyz(w http.ResponseWriter, _ *http.Request, _ string) error {
-	if err := s.service.Readiness(); err != nil {
+	if err := s.service.Ready(); err != nil {
 		return text(w, http.StatusServiceUnavailable, fmt.Sprintf("not ready: %v\n", err))
 	}
 	return text(w, http.StatusOK, "ready\n")

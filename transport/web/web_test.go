@@ -83,7 +83,7 @@ func (n *fakeNode) Watch(ctx context.Context, prefix string, after api.Index) it
 }
 
 func (n *fakeNode) Status(context.Context) (admin.Status, error) { return n.status, n.err }
-func (n *fakeNode) Ready() error                                 { return n.unready }
+func (n *fakeNode) Health() error                                { return n.unready }
 
 func serverFor(t *testing.T, n *fakeNode, o fixture) *Server {
 	t.Helper()

@@ -44,9 +44,9 @@ func startNode(t *testing.T) Suite {
 		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true,
 	}})
 	require.NoError(t, err)
-	t.Cleanup(func() { assert.NoError(t, s.Stop(context.Background())) })
+	t.Cleanup(func() { assert.NoError(t, s.Close(context.Background())) })
 	node := s.Node()
-	require.NoError(t, node.WaitReady(t.Context()))
+	require.NoError(t, node.WaitHealthy(t.Context()))
 	return Suite{
 		Cluster: node.Serving(), Operator: node.Admin(), Endpoints: []string{s.Addr().String()},
 		Seed: 1, Time: time.Second, Locks: 1500,

@@ -42,8 +42,8 @@ func start(t *testing.T) (address string) {
 		Protocols: []server.Protocol{etcd.Protocol{}},
 	})
 	check(t, err)
-	t.Cleanup(func() { check(t, s.Close()) })
-	check(t, s.Node().WaitReady(t.Context()))
+	t.Cleanup(func() { check(t, s.Abort()) })
+	check(t, s.Node().WaitHealthy(t.Context()))
 	return s.Addr().String()
 }
 

@@ -74,9 +74,9 @@ func newWorldHolding(t *testing.T, hold time.Duration) *world {
 		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", NoGossip: true, BootstrapExpect: 1, Logger: log,
 	})
 	require.NoError(t, err)
-	t.Cleanup(func() { _ = node.Close() })
+	t.Cleanup(func() { _ = node.Abort() })
 	w.node = &recorder{Node: node.Serving()}
-	require.NoError(t, node.WaitReady(ctx))
+	require.NoError(t, node.WaitHealthy(ctx))
 	w.mirror, err = Start(w.node, Options{
 		URL: w.redis.URL(), Publish: []string{"shown/"}, Guard: []string{"lock:"}, Hold: hold, Logger: log,
 		Follow: func() (Changes, error) { return node.Serving().Follow(0) },

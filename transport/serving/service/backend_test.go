@@ -28,7 +28,7 @@ func (nodeBackend) Status(context.Context) (admin.Status, error) {
 	return admin.Status{Node: "n1"}, nil
 }
 func (nodeBackend) LeaderChanges() <-chan struct{} { return make(chan struct{}) }
-func (nodeBackend) Ready() error                   { return backend.ErrUnavailable }
+func (nodeBackend) Health() error                  { return backend.ErrUnavailable }
 func (nodeBackend) Expiry() api.Instant            { return 7 }
 
 // serve returns a service that is closed with its backend when the test ends.
@@ -64,7 +64,7 @@ func TestOptionalMethods(t *testing.T) {
 	} {
 		status, err := s.Status(t.Context())
 		arrived, _ := s.Arrived(t.Context())
-		got := observed{status.Node, errors.Unwrap(err), s.Ready(), s.LeaderChanges() != nil, s.Expiry(arrived)}
+		got := observed{status.Node, errors.Unwrap(err), s.Health(), s.LeaderChanges() != nil, s.Expiry(arrived)}
 		if got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}

@@ -23,7 +23,7 @@ func (s *Service) CheckCluster(ctx context.Context, id string) error {
 	if own := s.clusterID.Load(); own != nil && *own == id { // the status costs more than most requests
 		return nil
 	}
-	notReady := s.Ready() // first, because only a ready node is sure to have applied a restore
+	notReady := s.Health() // first, because only a ready node is sure to have applied a restore
 	now, err := s.Status(ctx)
 	switch {
 	case err != nil && !errors.Is(err, backend.ErrUnsupported):

@@ -66,7 +66,7 @@ type Service struct {
 	subscribe     func(backend.Attachment, func(*api.Outcome) bool, func(error)) (cancel func())
 	status        func(context.Context) (admin.Status, error)
 	leaderChanges func() <-chan struct{}
-	ready         func() error
+	health        func() error
 	expiry        func() api.Instant
 	lastTokenAt   func(time.Time) api.Token
 	clusterID     atomic.Pointer[string] // cached by CheckCluster; a node never changes its cluster
@@ -95,7 +95,7 @@ type (
 	// A leaderWatcher returns a channel that is closed when the leader changes. Get the channel
 	// before the status to avoid missing a change.
 	leaderWatcher interface{ LeaderChanges() <-chan struct{} }
-	readier       interface{ Ready() error }
+	healthChecker interface{ Health() error }
 	// An expirer knows when a request that has just arrived becomes stale; see serving.Node.
 	expirer interface{ Expiry() api.Instant }
 	// A tokenHistory knows which tokens had been issued at a recent time; see serving.Node.
@@ -157,8 +157,8 @@ func New(b backend.Backend, o Options) (*Service, error) {
 	if h, ok := b.(tokenHistory); ok {
 		s.lastTokenAt = h.LastTokenAt
 	}
-	if r, ok := b.(readier); ok {
-		s.ready = r.Ready
+	if h, ok := b.(healthChecker); ok {
+		s.health = h.Health
 	}
 	return s, nil
 }
@@ -207,21 +207,21 @@ func (s *Service) LeaderChanges() <-chan struct{} {
 	return s.leaderChanges()
 }
 
-// Ready returns nil if the node can accept commands, or an error that says what it is waiting for.
-func (s *Service) Ready() error {
-	if s.ready == nil {
+// Health returns nil if the node can accept commands, or an error that says what it is waiting for.
+func (s *Service) Health() error {
+	if s.health == nil {
 		return nil
 	}
-	return s.ready()
+	return s.health()
 }
 
-// Readiness is what a readiness probe gets. It differs from Ready only in a fleet, where it paces
+// Ready is what a readiness probe gets. It differs from Health only in a fleet, where it paces
 // deployments.
-func (s *Service) Readiness() error {
-	if node, is := s.backend.(interface{ Readiness() error }); is {
-		return node.Readiness()
+func (s *Service) Ready() error {
+	if node, is := s.backend.(interface{ Ready() error }); is {
+		return node.Ready()
 	}
-	return s.Ready()
+	return s.Health()
 }
 
 // A request is a short request's context.

@@ -69,8 +69,8 @@ highest token, and then the highest entry.`,
 			}
 			if dir != "" {
 				return cli.WithExitCode(save(func(to io.Writer) error {
-					damage, err := cluster.SaveDataDir(dir, to)
-					warnOfDamage(command.ErrOrStderr(), dir, damage)
+					salvaged, err := backup.SaveDataDir(dir, to)
+					warnOfDamage(command.ErrOrStderr(), dir, salvaged.Damage)
 					return err
 				}))
 			}

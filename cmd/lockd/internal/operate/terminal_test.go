@@ -79,8 +79,8 @@ func serveNode(t *testing.T) *terminal {
 		Logger: slog.New(slog.DiscardHandler),
 	}})
 	require.NoError(t, err)
-	t.Cleanup(func() { _ = s.Close() })
-	require.NoError(t, s.Node().WaitReady(t.Context()))
+	t.Cleanup(func() { _ = s.Abort() })
+	require.NoError(t, s.Node().WaitHealthy(t.Context()))
 	return newTerminal(t, s.Addr().String())
 }
 

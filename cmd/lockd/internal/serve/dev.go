@@ -118,7 +118,7 @@ func dev(ctx context.Context, f *devFlags, stdout, stderr io.Writer) (err error)
 		return err
 	}
 	for _, s := range nodes {
-		if err = s.Node().WaitReady(running); err != nil {
+		if err = s.Node().WaitHealthy(running); err != nil {
 			break
 		}
 	}
@@ -216,7 +216,7 @@ func closeAll(nodes []*server.Server, ports []*transport.Port) error {
 	errs := make([]error, len(nodes))
 	var closing sync.WaitGroup
 	for i, s := range nodes {
-		closing.Go(func() { errs[i] = s.Close() })
+		closing.Go(func() { errs[i] = s.Abort() })
 	}
 	closing.Wait()
 	for _, p := range ports {

@@ -62,7 +62,7 @@ func (f *mirrorFlags) Start(_ *transport.Port, h *host.Host) (host.Extension, er
 func warnOfNoMirror(node serving.Node, logger *slog.Logger) {
 	for {
 		changed := node.LeaderChanges()
-		if node.WaitReady(context.Background()) != nil { // a new leader might not have applied all entries yet
+		if node.WaitHealthy(context.Background()) != nil { // a new leader might not have applied all entries yet
 			return
 		}
 		if guarded := node.Guarded(); len(guarded) > 0 && leads(node) {

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/cluster/server"
+	"github.com/lockd-io/lockd/cluster/plumbing/supervisor"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport/serving/access"
@@ -41,7 +41,7 @@ func (n *nextStart) problem() error {
 
 // watch checks until ctx ends, and logs each new problem. A hung disk can block it for longer, so
 // the caller must not wait for it.
-func (n *nextStart) watch(ctx context.Context, s *server.Supervisor) {
+func (n *nextStart) watch(ctx context.Context, s *supervisor.Supervisor) {
 	f := n.running
 	files := []string{f.given["config"], f.clusterKeyFile, f.passwordFile, f.fleet.KeyFile, f.fleet.OtherKeyFile}
 	if slices.ContainsFunc(files, isPipe) {

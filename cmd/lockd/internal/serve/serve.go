@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockd-io/lockd/cluster/plumbing/supervisor"
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
@@ -21,9 +22,9 @@ import (
 	"github.com/lockd-io/lockd/transport/resp"
 )
 
-// drainTimeout is how long a stopping server waits for its clients to move to other nodes. Running
-// clients move immediately.
-const drainTimeout = 5 * time.Second
+// stopTimeout bounds the shutdown of a node that remains a member, even if it must first hand over
+// its vote.
+const stopTimeout = 5 * time.Second
 
 // protocols returns what the lockd command serves in addition to gRPC and HTTP.
 func protocols(redisPassword string, mirror *mirrorFlags) []server.Protocol {
@@ -82,7 +83,7 @@ func serve(command *cobra.Command, f *serveFlags) error {
 	next := &nextStart{running: f}
 	c.Node = f.config
 	c.Node.Wiring.NextStart = next.problem
-	s, err := server.Supervise(c)
+	s, err := supervisor.Open(c)
 	if errors.Is(err, syscall.EADDRNOTAVAIL) { // not exit code 64: a booting host might get the address soon
 		return fmt.Errorf("%w: this host does not have the --listen address; if it is an external address, use --advertise",
 			err)
@@ -98,17 +99,17 @@ func serve(command *cobra.Command, f *serveFlags) error {
 }
 
 // announce reports that the node has started, and then that it is ready, unless it stops first.
-func announce(ctx context.Context, s *server.Supervisor, id string, out io.Writer, manager *notifier) {
+func announce(ctx context.Context, s *supervisor.Supervisor, id string, out io.Writer, manager *notifier) {
 	// systemd delays the boot until READY=1, so that must not depend on other hosts.
 	manager.notify("READY=1\nSTATUS=waiting for the cluster; lockd status says why")
-	if err := s.WaitReady(ctx); err == nil {
+	if err := s.WaitHealthy(ctx); err == nil {
 		fmt.Fprintf(out, "ready node=%s listen=%s\n", id, s.Server().Addr())
 		manager.notify("STATUS=joined the cluster")
 	}
 }
 
 // stopWhenDone stops the server when ctx ends, or returns the error if the node fails first.
-func (f *serveFlags) stopWhenDone(ctx context.Context, s *server.Supervisor, manager *notifier) error {
+func (f *serveFlags) stopWhenDone(ctx context.Context, s *supervisor.Supervisor, manager *notifier) error {
 	select {
 	case <-ctx.Done():
 		manager.notify("STOPPING=1")
@@ -119,7 +120,7 @@ func (f *serveFlags) stopWhenDone(ctx context.Context, s *server.Supervisor, man
 		return err
 	case <-s.Done():
 		err := s.Err()
-		_ = s.Close()
+		_ = s.Abort()
 		return cli.Error(cli.ExitSoftware, err)
 	}
 }

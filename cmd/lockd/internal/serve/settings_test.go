@@ -82,7 +82,7 @@ func TestInvalidSettings(t *testing.T) {
 		"--guard-hold 1s":                    "need --mirror",
 		"--voters 3":                         "--voters requires --join",
 		"--voters 2 --join a:1":              "--voters 2: must be",
-		"--leave-on-stop":                    "requires --voters",
+		"--leave-on-close":                   "requires --voters",
 		"--zone a":                           "--zone: requires --voters",
 		"--log-format xml":                   "--log-format",
 	} {

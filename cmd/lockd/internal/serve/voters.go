@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/lockd-io/lockd/cluster/server"
+	"github.com/lockd-io/lockd/cluster/plumbing/supervisor"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 )
 
@@ -14,7 +14,7 @@ func (f *serveFlags) addVoters(flags *pflag.FlagSet) {
 	flags.IntVar(&f.config.Voters, "voters", 0, "manage membership automatically, with this many voters: 1, 3, 5 or 7")
 	flags.StringVar(&f.config.Zone, "zone", "",
 		"with --voters: `NAME` of this node's failure domain, to spread the voters")
-	flags.BoolVar(&f.config.LeaveOnStop, "leave-on-stop", false,
+	flags.BoolVar(&f.config.LeaveOnClose, "leave-on-close", false,
 		"with --voters: leave the cluster on SIGTERM (always without --data-dir)")
 }
 
@@ -24,8 +24,8 @@ func (f *serveFlags) setDefaults(ctx context.Context, flags *pflag.FlagSet) erro
 		return err
 	}
 	f.temporary = f.config.DataDir == ""
-	if f.temporary && flags.Changed("leave-on-stop") && !f.config.LeaveOnStop {
-		return cli.Usagef("--leave-on-stop=false requires --data-dir")
+	if f.temporary && flags.Changed("leave-on-close") && !f.config.LeaveOnClose {
+		return cli.Usagef("--leave-on-close=false requires --data-dir")
 	}
 	return inFlags(f.config.SetDefaults(ctx, f.fleet.Name))
 }
@@ -55,13 +55,13 @@ func (f *serveFlags) checkVoters() error {
 }
 
 // stop ends a server after a signal.
-func (f *serveFlags) stop(s *server.Supervisor) error {
-	if !f.config.LeaveOnStop && !f.temporary {
-		ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
+func (f *serveFlags) stop(s *supervisor.Supervisor) error {
+	if !f.config.LeaveOnClose && !f.temporary {
+		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 		defer cancel()
-		return s.Stop(ctx)
+		return s.Close(ctx)
 	}
-	if err := s.Stop(context.Background()); err != nil { // leaving has a limit of its own
+	if err := s.Close(context.Background()); err != nil { // leaving has a limit of its own
 		return cli.Error(cli.ExitUnavailable, err)
 	}
 	return nil

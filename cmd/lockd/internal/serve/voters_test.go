@@ -12,7 +12,7 @@ import (
 // The defaults of a node are not mistaken for an edit of its configuration.
 func TestVotersDefaults(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
-	for _, line := range []string{"", "--leave-on-stop", "--data-dir d", "--data-dir d --leave-on-stop"} {
+	for _, line := range []string{"", "--leave-on-close", "--data-dir d", "--data-dir d --leave-on-close"} {
 		f, flags := new(serveFlags), pflag.NewFlagSet("serve", pflag.ContinueOnError)
 		f.add(flags)
 		require.NoError(t, flags.Parse(strings.Fields("--voters 3 --join 127.0.0.1:1 --listen 127.0.0.1:1 "+line)))
@@ -27,7 +27,7 @@ func TestVotersDefaults(t *testing.T) {
 func TestStayingNeedsADataDir(t *testing.T) {
 	f, flags := new(serveFlags), pflag.NewFlagSet("serve", pflag.ContinueOnError)
 	f.add(flags)
-	require.NoError(t, flags.Parse(strings.Fields("--voters 3 --join 127.0.0.1:1 --leave-on-stop=false")))
+	require.NoError(t, flags.Parse(strings.Fields("--voters 3 --join 127.0.0.1:1 --leave-on-close=false")))
 	if err := f.setDefaults(t.Context(), flags); !strings.Contains(fmt.Sprint(err), "requires --data-dir") {
 		t.Errorf("got %v; want it to ask for --data-dir", err)
 	}

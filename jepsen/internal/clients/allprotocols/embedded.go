@@ -42,7 +42,7 @@ func (w *world) endNode(ctx context.Context) {
 		select {
 		case <-lost:
 			if n := w.embedded.Load(); n != nil {
-				_ = n.Close()
+				_ = n.Abort()
 			}
 		case <-ctx.Done():
 			return
@@ -57,7 +57,7 @@ func beNode(ctx context.Context, c *client) error {
 	if n != nil {
 		ready, done := context.WithTimeout(ctx, lateFor)
 		defer done()
-		if n.node.WaitReady(ready) == nil {
+		if n.node.WaitHealthy(ready) == nil {
 			return nil
 		}
 		n.close()
@@ -114,7 +114,7 @@ func (c *client) embed(ctx context.Context) (_ *embeddedNode, err error) {
 	}
 	ready, done := context.WithTimeout(ctx, lateFor)
 	defer done()
-	if err := n.node.WaitReady(ready); err != nil {
+	if err := n.node.WaitHealthy(ready); err != nil {
 		return nil, err
 	}
 	n.Client, err = lockapi.New(n.node.Backend(), lockapi.Options{TTL: ttl})
@@ -130,7 +130,7 @@ func (n *embeddedNode) close() {
 		failed = n.Client.Close(closing)
 	}
 	if n.node != nil {
-		failed = errors.Join(failed, n.node.Close())
+		failed = errors.Join(failed, n.node.Abort())
 	}
 	if n.credentials != nil {
 		n.credentials.Close()

@@ -1,4 +1,5 @@
-package server
+// Package supervisor keeps a fleet's node running, for package cluster/fleet and "lockd serve".
+package supervisor
 
 import (
 	"context"
@@ -9,29 +10,30 @@ import (
 	"sync/atomic"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cluster/server"
 )
 
 // A Supervisor runs a server, and opens it again whenever its node stops with
 // [cluster.ErrRetired]. A node with [cluster.Config.Voters] needs one. All methods are safe for
 // concurrent use.
 type Supervisor struct {
-	config Config
+	config server.Config
 	done   chan struct{}
 
 	mu       sync.Mutex // guards the fields below; held while a server is opened
-	current  *Server
+	current  *server.Server
 	replaced chan struct{} // closed when current is
 	stopping bool
 	err      error
 }
 
-// Supervise is like Open.
-func Supervise(c Config) (*Supervisor, error) {
+// Open is like [server.Open].
+func Open(c server.Config) (*Supervisor, error) {
 	if c.Node.Wiring.Port != nil {
-		return nil, fieldError("Port", errors.New("cannot be opened again: set Listen instead"))
+		return nil, errors.New("supervisor: Wiring.Port cannot be opened again: set Listen instead")
 	}
 	c.Node.Wiring.WasReady = new(atomic.Bool)
-	first, err := Open(c)
+	first, err := server.Open(c)
 	if errors.Is(err, cluster.ErrRetired) {
 		first, err = openAgain(&c)
 	}
@@ -54,7 +56,7 @@ func Supervise(c Config) (*Supervisor, error) {
 
 // openAgain opens a server whose node has retired. If it ran on a copy of a default directory, it
 // gets an ID of its own.
-func openAgain(c *Config) (_ *Server, err error) {
+func openAgain(c *server.Config) (_ *server.Server, err error) {
 	before := c.Node.ID
 	if err := c.Node.SetDefaults(context.Background(), ""); err != nil { // only the ID and a guess can change
 		return nil, err
@@ -64,7 +66,7 @@ func openAgain(c *Config) (_ *Server, err error) {
 			return nil, err
 		}
 	}
-	return Open(*c)
+	return server.Open(*c)
 }
 
 // reopen replaces a server whose node has stopped, and reports whether it has.
@@ -79,7 +81,7 @@ func (s *Supervisor) reopen() bool {
 	if s.stopping {
 		return false
 	}
-	s.err = s.current.Close()
+	s.err = s.current.Abort()
 	if s.err != nil {
 		return false
 	}
@@ -96,24 +98,20 @@ func (s *Supervisor) reopen() bool {
 	return true
 }
 
-// Server returns the current server. Do not keep it, and stop the Supervisor instead of it.
-func (s *Supervisor) Server() *Server {
+// Server returns the current server. Do not keep it, and close the Supervisor instead of it.
+func (s *Supervisor) Server() *server.Server {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.current
 }
 
-// Ready returns what the server's /readyz reports. With [cluster.Config.Voters], that paces
-// deployments: once it is nil it stays so, even without a leader and across restarts of the node.
-func (s *Supervisor) Ready() error { return s.Server().Node().Serving().Readiness() }
-
-// WaitReady is [cluster.Node.WaitReady], across restarts of the node.
-func (s *Supervisor) WaitReady(ctx context.Context) error {
+// WaitHealthy is [cluster.Node.WaitHealthy], across restarts of the node.
+func (s *Supervisor) WaitHealthy(ctx context.Context) error {
 	for {
 		s.mu.Lock()
 		node, replaced := s.current.Node(), s.replaced
 		s.mu.Unlock()
-		err := node.WaitReady(ctx)
+		err := node.WaitHealthy(ctx)
 		if !errors.Is(err, cluster.ErrRetired) {
 			return err
 		}
@@ -136,14 +134,14 @@ func (s *Supervisor) Err() error {
 	return s.err
 }
 
-// Stop is [Server.Stop].
-func (s *Supervisor) Stop(ctx context.Context) error { return s.last().Stop(ctx) }
+// Close is [server.Server.Close].
+func (s *Supervisor) Close(ctx context.Context) error { return s.last().Close(ctx) }
 
-// Close is [Server.Close].
-func (s *Supervisor) Close() error { return s.last().Close() }
+// Abort is [server.Server.Abort].
+func (s *Supervisor) Abort() error { return s.last().Abort() }
 
 // last returns the current server, which is then never replaced.
-func (s *Supervisor) last() *Server {
+func (s *Supervisor) last() *server.Server {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stopping = true

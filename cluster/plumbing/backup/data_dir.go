@@ -1,0 +1,40 @@
+package backup
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
+)
+
+// Salvaged describes a backup that was written from a data directory.
+type Salvaged struct {
+	// Damage is nil if the whole directory was readable. Otherwise the backup has everything before
+	// the damage. If that is an entry that the state machine fails on, Damage wraps fsmbug.Err.
+	Damage error
+}
+
+// SaveDataDir writes a backup from a stopped node's data directory. Use it on a surviving disk
+// after quorum loss, when no node can take a backup. It does not modify the directory, which
+// may be a read-only copy. The backup lacks entries that were committed without this node; the
+// token floor keeps their tokens from being reissued. On error, the output is unusable.
+func SaveDataDir(dir string, to io.Writer) (Salvaged, error) {
+	identity, lock, err := datadir.OpenToRead(dir)
+	if err != nil {
+		return Salvaged{}, err
+	}
+	defer lock.Close()
+	if !identity.Cluster.Known() {
+		return Salvaged{}, fmt.Errorf("cluster: data directory %s: node %s was never in a cluster: nothing to save",
+			dir, identity.ID)
+	}
+	state, damage := storage.Salvage(dir, identity)
+	if state == nil {
+		return Salvaged{}, fmt.Errorf("cluster: data directory %s: no recoverable state: %w "+
+			"(to recover without a backup: lockd snapshot restore --no-backup)", dir, damage)
+	}
+	origin := Origin{ClusterID: identity.Cluster.String(), Node: identity.ID, SavedAt: time.Now().UTC()}
+	return Salvaged{Damage: damage}, Write(to, origin, state.View())
+}
