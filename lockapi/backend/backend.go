@@ -20,6 +20,10 @@ import (
 
 // A Backend puts commands in order and returns their results. All methods must be safe for
 // concurrent use.
+//
+// Applications only pass one to lockapi.New. Its methods are not stable: they use the commands of
+// package fsm/api, so an implementation runs lockd's state machine or forwards to it, and must pass
+// backendtest.Run. For a fake in tests, use package locktest.
 type Backend interface {
 	// Do returns c's result once c has taken effect. If the state machine rejects c, the result's
 	// Status says so and the error is nil.
