@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log"
-	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/election"
@@ -41,7 +40,7 @@ func ExampleObserve() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	for leader, err := range election.Observe(ctx, client, "scheduler", 10*time.Millisecond) {
+	for leader, err := range election.Observe(ctx, client, "scheduler") {
 		switch {
 		case err != nil:
 			fmt.Println("the end:", err)

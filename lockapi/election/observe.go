@@ -2,17 +2,19 @@ package election
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// DefaultInterval is Observe's default poll interval. Each poll is a read that the cluster's leader
-// serves.
-const DefaultInterval = time.Second
+// pollInterval is how often Observe reads the lock without an event. Storing a value causes none.
+const pollInterval = time.Second
 
 // A Leader describes the current leader, if there is one.
 type Leader struct {
@@ -30,46 +32,42 @@ type Leader struct {
 }
 
 // Observe yields the current leader and then each change of the leader or its value, until ctx is
-// done or the loop exits. It polls at the given interval; 0 means DefaultInterval.
+// done or the loop exits. It notices a change of leader immediately if the backend and the client's
+// rights allow lockapi.Client.Watch, with name as the prefix. Otherwise, and for a new value, that
+// takes up to a second.
 //
-//	for leader, err := range election.Observe(ctx, client, "scheduler", 5*time.Second) {
+//	for leader, err := range election.Observe(ctx, client, "scheduler") {
 //		if err != nil {
 //			return err
 //		}
 //		log.Print("leader: ", leader.Candidate)
 //	}
 //
-// If the leader changes several times between two polls, only the latest is yielded. The reelection
+// If the leader changes several times between two reads, only the latest is yielded. The reelection
 // of the same candidate is detected by its new token. A leadership is missed entirely if there was
 // no leader before and after it.
 //
 // Nothing is yielded while the service is unreachable. The final pair has no leader and the error
 // that ended the observation: ctx's error, lockapi.ErrInvalid, or another error from
 // lockapi.Client.Inspect.
-func Observe(
-	ctx context.Context, client *lockapi.Client, name string, interval time.Duration,
-) iter.Seq2[Leader, error] {
+func Observe(ctx context.Context, client *lockapi.Client, name string) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
-		if err := observe(ctx, client, name, interval, yield); err != nil {
+		if err := observe(ctx, client, name, yield); err != nil {
 			yield(Leader{}, fmt.Errorf("election %q: observe: %w", name, err))
 		}
 	}
 }
 
 // observe returns the error that ended the observation, or nil if the loop exited.
-func observe(
-	ctx context.Context, client *lockapi.Client, name string, interval time.Duration, yield func(Leader, error) bool,
-) error {
-	switch {
-	case !api.ValidName(name): // an empty name would list all locks
+func observe(ctx context.Context, client *lockapi.Client, name string, yield func(Leader, error) bool) error {
+	if !api.ValidName(name) { // an empty name would list all locks
 		return fmt.Errorf("%w (%s)", lockapi.ErrInvalid, api.LimitName)
-	case interval < 0:
-		return fmt.Errorf("%w: the interval is %v; it must be positive, or 0 for %v",
-			lockapi.ErrInvalid, interval, DefaultInterval)
-	case interval == 0:
-		interval = DefaultInterval
 	}
-	ticker := time.NewTicker(interval)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	changed := make(chan struct{}, 1)
+	go watch(ctx, client, name, changed)
+	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	var last Leader
 	for first := true; ; first = false {
@@ -84,9 +82,33 @@ func observe(
 			last = now
 		}
 		select {
+		case <-changed:
 		case <-ticker.C:
 		case <-ctx.Done():
 			return ctx.Err()
+		}
+	}
+}
+
+// watch signals whenever the leader might have changed. It reports no errors, because the poll
+// finds what it misses.
+func watch(ctx context.Context, client *lockapi.Client, name string, changed chan<- struct{}) {
+	changesLeader := func(e lockapi.Event) bool {
+		return e.Name == name && (e.Kind == lockapi.EventGranted || e.Kind == lockapi.EventEnded)
+	}
+	for {
+		first := true // a change can come between the last read and the start of the watch
+		for events, err := range client.Watch(ctx, name, 0) {
+			if errors.Is(err, lockapi.ErrUnsupported) || errors.Is(err, lockapi.ErrForbidden) {
+				return
+			}
+			if err == nil && (first || slices.ContainsFunc(events.All, changesLeader)) {
+				wait.Wake(changed)
+			}
+			first = false
+		}
+		if !wait.For(ctx, nil, pollInterval) {
+			return
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -13,8 +14,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// An observer sees each change, even if the same candidate is reelected between two polls.
-func TestObserve(t *testing.T) {
+// An observer sees each change, even if the same candidate is reelected between two reads.
+func TestObserve(t *testing.T) { synctest.Test(t, observeEachChange) }
+
+func observeEachChange(t *testing.T) {
 	machine := mem.New()
 	defer machine.Close()
 	c := newClient(t, machine)
@@ -34,7 +37,7 @@ func TestObserve(t *testing.T) {
 	steps := []struct {
 		candidate string // who leads
 		value     string
-		next      func() // what happens before the next poll
+		next      func() // what happens before the next read
 	}{
 		{"", "", func() { now = campaign("a") }},
 		{"a", "", func() { resign(); now = campaign("a") }},
@@ -47,7 +50,7 @@ func TestObserve(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // in case it misses a change
 	defer cancel()
 	seen := 0
-	for leader, err := range election.Observe(ctx, newClient(t, machine), "seat", time.Millisecond) {
+	for leader, err := range election.Observe(ctx, newClient(t, machine), "seat") {
 		if seen == len(steps) {
 			seen++
 			if !errors.Is(err, context.Canceled) || leader != (election.Leader{}) {
@@ -76,28 +79,19 @@ func TestObserveInvalid(t *testing.T) {
 	machine := mem.New()
 	defer machine.Close()
 	c := newClient(t, machine)
-	for _, bad := range []struct {
-		name     string
-		interval time.Duration
-	}{{"", 0}, {"seat", -1}} {
-		n := 0
-		for _, err := range election.Observe(t.Context(), c, bad.name, bad.interval) {
-			n++
-			if !errors.Is(err, lockapi.ErrInvalid) {
-				t.Errorf("%+v: got %v; want ErrInvalid", bad, err)
-			}
-		}
-		if n != 1 {
-			t.Errorf("%+v: %d errors", bad, n)
-		}
+	n := 0
+	for _, err := range election.Observe(t.Context(), c, "") {
+		n++
+		require.ErrorIs(t, err, lockapi.ErrInvalid)
 	}
+	require.Equal(t, 1, n)
 }
 
 // The loop may end at any time.
 func TestObserveOnce(t *testing.T) {
 	machine := mem.New()
 	defer machine.Close()
-	for leader, err := range election.Observe(t.Context(), newClient(t, machine), "seat", 0) {
+	for leader, err := range election.Observe(t.Context(), newClient(t, machine), "seat") {
 		if err != nil || leader.Candidate != "" {
 			t.Errorf("got %+v, %v; want no leader", leader, err)
 		}
@@ -112,7 +106,7 @@ func TestReaderIsNoLeader(t *testing.T) {
 	c := newClient(t, machine)
 	_, err := c.RWMutex("seat").WithOwner("reader").RAcquire(t.Context())
 	require.NoError(t, err)
-	for leader, err := range election.Observe(t.Context(), c, "seat", 0) {
+	for leader, err := range election.Observe(t.Context(), c, "seat") {
 		if err != nil || leader.Candidate != "" || leader.Token != 0 {
 			t.Errorf("got %+v, %v; want no leader", leader, err)
 		}
