@@ -105,7 +105,7 @@ func ExampleMutex_WithMaxHold() {
 	client := open()
 	defer client.Close(ctx)
 
-	grant, err := client.Mutex("batch").WithMaxHold(1200 * time.Millisecond).Acquire(ctx)
+	grant, err := client.Mutex("batch").WithMaxHold(400 * time.Millisecond).Acquire(ctx)
 	if err == nil { // otherwise the max hold expired before the response arrived
 		<-grant.Context().Done()
 		err = grant.Release(ctx)

@@ -282,7 +282,7 @@ func TestBadRequests(t *testing.T) {
 			"the name is empty (name":                c.All(lockapi.Exclusive("a"), lockapi.Shared("")).TryAcquire,
 			"2 permits are more than the limit of 1": c.All(lockapi.Permits("s", 2, 1)).Acquire,
 			`an owner must not begin with "~"`:       c.All(lockapi.Exclusive("a")).WithOwner("~1").Acquire,
-			"a max hold must be longer than 1s": sessiontest.PermitsOf(c.Semaphore("s", 1).WithMaxHold(time.Millisecond),
+			"a max hold must be longer than 200ms": sessiontest.PermitsOf(c.Semaphore("s", 1).WithMaxHold(time.Millisecond),
 				1),
 			"invalid request (owner: at most 128":      c.RWMutex("a").WithOwner(strings.Repeat("o", 129)).RAcquire,
 			"invalid request (max hold: 0..8760h":      c.RWMutex("a").WithMaxHold(-1).Acquire,

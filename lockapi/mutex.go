@@ -72,8 +72,9 @@ func (m *Mutex) AcquireAsync(ctx context.Context) *Pending { return m.q.acquireA
 func (m *Mutex) WithOwner(owner string) *Mutex { return &Mutex{m.q.withOwner(owner)} }
 
 // WithMaxHold returns a copy of m whose grants are lost d after they were granted, even if the
-// session is renewed. d must exceed the session's safety margin (see Options.TTL). 0 means no
-// limit.
+// session is renewed. d must exceed 200 ms; 0 means no limit. The holder stops early, by a safety
+// margin of at least 200 ms and otherwise up to d/10, or d/5 after a wait. So a max hold of 1 s is
+// valid for 0.8 s, less the network's delay, with any TTL.
 func (m *Mutex) WithMaxHold(d time.Duration) *Mutex { return &Mutex{m.q.withMaxHold(d)} }
 
 // WithMinHold returns a copy of m whose lock stays unavailable for d after it was granted, even if

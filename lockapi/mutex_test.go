@@ -116,7 +116,7 @@ func TestBadRequestsAreRefusedBeforeTheyAreSent(t *testing.T) {
 			"owner":          m.WithOwner(strings.Repeat("x", 129)),
 			"own owner":      m.WithOwner("~1.1"),
 			"negative hold":  m.WithMaxHold(-1),
-			"hold of margin": m.WithMaxHold(sessiontest.MarginOf(ttl)),
+			"hold of margin": m.WithMaxHold(sessiontest.MarginOf(0)),
 			"hold too long":  m.WithMaxHold(9000 * time.Hour),
 			"negative min":   m.WithMinHold(-1),
 			"min too long":   m.WithMinHold(9000 * time.Hour),

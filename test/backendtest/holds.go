@@ -157,7 +157,7 @@ func maxHoldReachesApplication(t *testing.T, b backend.Backend) {
 	u := newUserWith(t, b, lockapi.Options{TTL: 10 * time.Second})
 	n := name("lost")
 	other := u.take(u.Mutex(name("other")))
-	hold := 1100 * time.Millisecond // 1 s is the margin
+	hold := 300 * time.Millisecond // 200 ms is the margin
 	g, err := u.Mutex(n).WithMaxHold(hold).Acquire(u.ctx)
 	for errors.Is(err, lockapi.ErrLost) { // the response took longer than that
 		hold *= 2

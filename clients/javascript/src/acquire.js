@@ -177,6 +177,9 @@ class Acquisition {
     }
     /** @type {Result | undefined} */
     let failure;
+    if (!hold.ended && session.holds.lease.isStale(hold.until)) {
+      failure = await this.#renewFor(session, hold);
+    }
     while (!failure) {
       // The callers of other responses can block. None must come between this check and its caller.
       await this.#core.ownTurn();
@@ -192,7 +195,7 @@ class Acquisition {
   }
 
   /**
-   * Renews the session for a grant that is not valid on arrival, as after a long pause.
+   * Renews the session for a grant that has little or no time left, as after a wait or a pause.
    * @param {Session} session
    * @param {Hold} hold
    * @returns {Promise<Result | undefined>} Why the grant cannot become valid, if it cannot.

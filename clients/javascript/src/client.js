@@ -24,7 +24,7 @@ const {
 /**
  * @typedef {object} LockOptions
  * @property {number} [maxHold] A grant is lost this many milliseconds after it was granted, unless
- *   you extend it. It must exceed a tenth of the TTL, and 200.
+ *   you extend it. It must exceed 200, the least safety margin.
  * @property {number} [minHold] The lock stays unavailable for this many milliseconds after it was
  *   granted, even if the holder releases it or dies. It must not exceed `maxHold`.
  * @property {string} [who] The person or pipeline for which the lock is held, for listings.
@@ -187,7 +187,7 @@ class Client {
     /** @type {Target} */
     const target = { locks: [spec] };
     if (maxHold !== undefined) {
-      target.maxHold = validateMaxHold(maxHold, this.#core.settings.ttl);
+      target.maxHold = validateMaxHold(maxHold);
     }
     if (minHold !== undefined && minHold !== 0) {
       target.minHold = validateDuration('minHold', minHold, 0, target.maxHold ?? LIMITS.hold);

@@ -122,7 +122,7 @@ class Grant {
    * @throws {UnavailableError} The outcome is unknown. The client keeps the earlier end.
    */
   async extend(maxHold) {
-    const duration = validateMaxHold(maxHold, this.#session.settings.ttl);
+    const duration = validateMaxHold(maxHold);
     this.check();
     const result = await this.#session.call({
       op: 'extend',

@@ -3,12 +3,15 @@
 
 const { now } = require('./clock.js');
 
+/** Enough time to check the clock and then take one action. */
+const MARGIN_MIN = 200;
+
 /**
- * Returns how long before the cluster the client gives up a lock (L3).
- * @param {number} ttl
+ * Returns how much earlier than the cluster the client ends what lasts for a span (L3).
+ * @param {number} span
  */
-function marginOf(ttl) {
-  return Math.max(ttl / 10, 200);
+function marginOf(span) {
+  return Math.max(span / 10, MARGIN_MIN);
 }
 
 /**
@@ -40,7 +43,7 @@ class Lease {
     const sample = { sent, at };
     const lead = sample.sent - this.#newest.sent;
     if (lead > 0 || (lead === 0 && at < this.#newest.at)) {
-      // fault:javascript-lease-keeps-offset sample -> { at, sent: Math.max(sent, this.deadline(at) + marginOf(this.#ttl)) }
+      // fault:javascript-lease-keeps-offset sample -> { at, sent: Math.max(sent, this.#newest.sent + at - this.#newest.at) }
       this.#newest = sample;
     }
   }
@@ -62,14 +65,24 @@ class Lease {
   }
 
   /**
+   * Reports whether most of a max hold's margin would be for time that has passed.
+   * @param {number} until The machine time at which it ends.
+   */
+  isStale(until) {
+    const span = until - this.#newest.at;
+    return marginOf(span) > MARGIN_MIN && now() - this.#newest.sent > span / 2;
+  }
+
+  /**
    * Returns the deadline that follows from one sample.
    * @param {Sample} sample
    * @param {number} until
    */
   bound(sample, until) {
     // L2: a sample counts for at most one TTL, so clock errors cannot accumulate.
-    return sample.sent + Math.min(until - sample.at, this.#ttl) - marginOf(this.#ttl);
+    const span = Math.min(until - sample.at, this.#ttl);
+    return sample.sent + span - marginOf(span);
   }
 }
 
-module.exports = { Lease, marginOf };
+module.exports = { Lease, MARGIN_MIN, marginOf };

@@ -3,7 +3,7 @@
 'use strict';
 
 const { InvalidError } = require('./errors.js');
-const { marginOf } = require('./lease.js');
+const { MARGIN_MIN } = require('./lease.js');
 const { LIMITS } = require('./protocol.js');
 
 const LONE_SURROGATE = /\p{Surrogate}/u;
@@ -63,10 +63,9 @@ function validateOptions(options, known) {
 /**
  * Rejects a max hold within the safety margin, whose grant would never be valid.
  * @param {unknown} maxHold
- * @param {number} ttl
  */
-function validateMaxHold(maxHold, ttl) {
-  return validateDuration('maxHold', maxHold, marginOf(ttl) + 1, LIMITS.hold);
+function validateMaxHold(maxHold) {
+  return validateDuration('maxHold', maxHold, MARGIN_MIN + 1, LIMITS.hold);
 }
 
 /**

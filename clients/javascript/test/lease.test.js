@@ -26,7 +26,7 @@ test('a lease counts from when the request was sent, less the margin', () => {
   assert.equal(lease.covers(), false);
   lease.credit(now() - 0.5 * hour, 5000);
   assert.equal(lease.covers(), true);
-  assert.equal(lease.covers(5000 + 0.6 * hour), false);
+  assert.equal(lease.covers(5000 + 0.55 * hour), false);
 });
 
 const HOURS = 3 * 3_600_000;
@@ -43,7 +43,7 @@ for (const [error, end, lostBy] of [
     }
     const present = end - lostBy(end);
     assert.equal(lease.deadline() - present, 9000);
-    assert.equal(lease.deadline(end + 5000) - present, 4000);
+    assert.equal(lease.deadline(end + 5000) - present, 4500);
     assert.equal(lease.deadline(end + HOURS) - present, 9000);
   });
 }

@@ -24,7 +24,7 @@ scripted(
   'each max hold aborts its signal before it ends, without a check or an event',
   async node => {
     const signals = [];
-    for (const ms of [3000, 2000, 4000]) {
+    for (const ms of [2100, 1100, 3100]) {
       const grant = await node.hold({ until_ms: node.time + ms });
       signals.push(grant.signal);
     }
@@ -76,7 +76,7 @@ scripted('a slow request does not cut a max hold short', async node => {
   await node.pass(2000);
   await node.respond(slow, { status: 'queued' });
   for (const [i, grant] of grants.entries()) {
-    node.time = began + 3999 + 1000 * i;
+    node.time = began + 4499 + 900 * i;
     grant.check();
     node.time++;
     assert.throws(() => grant.check(), LockLostError);
@@ -118,7 +118,7 @@ scripted('a release reports a loss that the client had not noticed', async node 
 
 for (const [maxHold, result] of [
   [60_000, 'value'],
-  [500, 'error'],
+  [100, 'error'],
 ]) {
   scripted(`a stale grant with ${maxHold} ms left needs a renewal`, async node => {
     const [line, outcome] = await node.acquire();
@@ -128,6 +128,27 @@ for (const [maxHold, result] of [
     assert.deepEqual(outcome, {});
     await node.respond(await node.next('renew'));
     assert.deepEqual(Object.keys(outcome), [result]);
+  });
+}
+
+for (const [wait, maxHold, renews, left] of [
+  [1000, 1000, false, 800],
+  [2000, 1000, true, 800],
+  [2000, 3000, false, 2500],
+]) {
+  scripted(`after a wait of ${wait} ms, a max hold of ${maxHold} lasts ${left}`, async node => {
+    const outcome = track(node.client.lock('a', { maxHold }).acquire());
+    const line = await node.next('acquire');
+    await node.respond(line, { status: 'queued' });
+    node.time += wait;
+    await node.handOver(line, { until_ms: node.time + maxHold });
+    if (renews) {
+      await node.respond(await node.next('renew'));
+    }
+    node.time += left - 1;
+    outcome.value.check();
+    node.time++;
+    assert.throws(() => outcome.value.check(), LockLostError);
   });
 }
 
@@ -312,7 +333,7 @@ scripted('the window waits for its oldest request', async node => {
 
 scripted('each max hold ends early without a check', async node => {
   const signals = [];
-  for (const ms of [3000, 2000, 4000]) {
+  for (const ms of [2100, 1100, 3100]) {
     signals.push((await node.hold({ until_ms: node.time + ms })).signal);
   }
   for (const want of [[1], [0, 1], [0, 1, 2]]) {

@@ -20,7 +20,7 @@ class LeaseTest(unittest.TestCase):
             lease.renew(at - lost_by(at), at * 1000, [])
         present = end - lost_by(end)
         self.assertAlmostEqual(lease.deadline() - present, 9)
-        self.assertAlmostEqual(lease.deadline((end + 5) * 1000) - present, 4)
+        self.assertAlmostEqual(lease.deadline((end + 5) * 1000) - present, 4.5)
         self.assertAlmostEqual(lease.deadline((end + HOURS) * 1000) - present, 9)
 
     def test_past_slew(self):

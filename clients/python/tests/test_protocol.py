@@ -147,14 +147,14 @@ class ProtocolTest(unittest.TestCase):
         slow = self.request(Inspect("a"))
         self.time += 2
         self.respond(slow)
-        self.assertEqual(self.session.advance(), self.time + 0.5)  # it does not spin meanwhile
-        self.assertEqual([hold.remaining() for hold in holds], [0.5, 1.5])
+        self.assertGreater(self.session.advance(), self.time + 0.5)  # it does not spin meanwhile
+        self.assertEqual([round(hold.remaining(), 3) for hold in holds], [1.1, 2])
 
     def test_each_max_hold_ends_early_without_a_check(self):
-        holds = [self.grant(self.request(), until_ms=self.ms(seconds)) for seconds in (3, 2, 4)]
-        for hold in holds[1], holds[0], holds[2]:
-            self.assertEqual(self.session.advance(), self.time + 1)
-            self.time += 1
+        holds = [self.grant(self.request(), until_ms=self.ms(seconds)) for seconds in (2, 1, 3)]
+        for hold, ends in (holds[1], 1000.8), (holds[0], 1001.8), (holds[2], 1002.7):
+            self.time = self.session.advance()
+            self.assertAlmostEqual(self.time, ends)
             self.assertEqual([line["grant"] for line in self.sent("release")], [hold.id])
             self.assertTrue(hold.done)
             self.assertRegex(str(hold.error), "max hold")
@@ -163,7 +163,7 @@ class ProtocolTest(unittest.TestCase):
         hold = self.grant(self.request(), until_ms=self.ms(2))
         for seconds in 5, 3:
             self.respond(self.request(Extend(hold, 1)), until_ms=self.ms(seconds))
-            self.assertAlmostEqual(hold.remaining(), 4, places=1)
+            self.assertAlmostEqual(hold.remaining(), 4.5, places=1)
 
     def test_late_renewal_revives_nothing(self):
         hold = self.grant(self.request())
@@ -179,7 +179,7 @@ class ProtocolTest(unittest.TestCase):
         self.assertEqual(len(self.sent("release")), 1)
 
     def test_stale_grant_needs_a_renewal(self):
-        for max_hold, expected in (60, True), (0.5, False):
+        for max_hold, expected in (60, True), (0.1, False):
             request = self.request()
             self.respond(request, "queued")
             self.time += 9.5
@@ -189,6 +189,16 @@ class ProtocolTest(unittest.TestCase):
             self.assertTrue(request.done)
             self.assertEqual(request.hold is not None, expected)
         self.assertIsInstance(request.error, lockd.LockLost)
+
+    def test_margin_of_a_max_hold_after_a_wait(self):
+        for wait, lasts, renews, left in (1, 1, False, 0.8), (2, 1, True, 0.8), (2, 3, False, 2.5):
+            request = self.request()
+            self.respond(request, "queued")
+            self.time += wait
+            self.hand_over(request, until_ms=self.ms(lasts))
+            if renews:
+                self.answer("renew")
+            self.assertAlmostEqual(request.hold.remaining(), left)
 
     def test_event_that_overtakes_the_response(self):
         request = self.request()
@@ -312,7 +322,7 @@ class ProtocolTest(unittest.TestCase):
         expiring = self.grant(self.request(acquire(min_hold_ms=1000)), until_ms=self.ms(2))
         waiting = self.grant(self.request(acquire(min_hold_ms=1000)))
         self.grant(self.request(acquire(min_hold_ms=1000))).is_delivered = True
-        self.time += 1.5
+        self.time += 1.9
         self.assertEqual(
             [(line["grant"], line["void"]) for line in self.sent()], [(expiring.id, True)]
         )

@@ -46,9 +46,9 @@ byte stops;
 short doubt; /* the local time until which a stopped clock can have an effect */
 byte i;      /* scratch */
 
-#define reaches(u) (sent + lead + (keeps(L2) -> min((u) - at, TTL) : (u) - at))
+#define holdSpan (keeps(L2) -> min(until - at, TTL) : until - at)
 #define sessionDeadline (sent + lead + TTL - margin(TTL))
-#define holdDeadline (limited && keeps(L4) -> reaches(until) - margin(TTL) : sessionDeadline)
+#define holdDeadline (limited && keeps(L4) -> sent + lead + holdSpan - margin(min(holdSpan, TTL)) : sessionDeadline)
 
 /* After each step, the application checks its grant. The client releases one that has expired. */
 inline observe() {

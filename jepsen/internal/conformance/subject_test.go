@@ -386,7 +386,7 @@ func (s *subject) deadline(h *hold) time.Time {
 	if s.bug == "keeps its first offset" || s.bug == "keeps an offset for max holds" && h.result.UntilMillis != 0 {
 		from = s.first
 	}
-	margin := max(s.ttl/10, 200*time.Millisecond)
+	margin := max((ends-s.newest.at)/10, 200*time.Millisecond)
 	if s.bug == "has no margin" {
 		margin = 0
 	}

@@ -184,7 +184,7 @@ func (s *Session) handleResponse(a *pendingAcquire, r *api.Result) *Grant {
 		s.renewWhileWaiting(now)
 	}
 	g := a.grant
-	if g != nil && (g.cause != nil || !s.hold(g, now)) {
+	if g != nil && (g.cause != nil || s.needsRenewal(g, now) || !s.hold(g, now)) {
 		g = nil
 	}
 	s.unlock()
@@ -273,7 +273,8 @@ func (s *Session) awaitGrant(ctx context.Context, a *pendingAcquire) (*Grant, er
 		var wait <-chan struct{}
 		if a.settled {
 			now := s.now()
-			if s.hold(a.grant, now) {
+			renewed := asked >= 0 && s.lease.LastSent() >= asked
+			if (renewed || !s.needsRenewal(a.grant, now)) && s.hold(a.grant, now) {
 				s.unlock()
 				return a.grant, nil
 			}

@@ -186,7 +186,7 @@ func (c *chaos) work(ctx context.Context, client *lockapi.Client) {
 	maxHold := time.Duration(0)
 	bounded := c.n(3) == 0
 	if bounded {
-		maxHold = sessiontest.MarginOf(ttl) + 1 + c.some(ttl)
+		maxHold = sessiontest.MarginOf(0) + 1 + c.some(ttl)
 	}
 	acquire := c.handle(client, maxHold)
 	ctx, cancel := context.WithTimeout(ctx, c.some(3*ttl))
@@ -204,7 +204,7 @@ func (c *chaos) work(ctx context.Context, client *lockapi.Client) {
 		c.sleep(g.Context(), c.some(ttl))
 	}
 	if c.n(4) == 0 {
-		_ = g.Extend(ctx, sessiontest.MarginOf(ttl)+1+c.some(ttl))
+		_ = g.Extend(ctx, sessiontest.MarginOf(0)+1+c.some(ttl))
 		c.sleep(g.Context(), c.some(ttl))
 	}
 	if !bounded || c.n(5) > 0 {

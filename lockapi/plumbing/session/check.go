@@ -35,7 +35,7 @@ func (c *Client) Validate(q *Request) error {
 	case q.MaxWaiters < 0 || int64(q.MaxWaiters) > math.MaxUint32:
 		return fmt.Errorf("%w: at most %d waiters", backend.ErrInvalid, q.MaxWaiters)
 	case q.MaxHold != 0:
-		if err := checkMaxHold(q.MaxHold, c.config.TTL); err != nil {
+		if err := checkMaxHold(q.MaxHold); err != nil {
 			return err
 		}
 	}
@@ -172,14 +172,14 @@ func CheckPermits(n, limit int64) error {
 	return nil
 }
 
-// checkMaxHold validates a MaxHold for a session with the given TTL.
-func checkMaxHold(d, ttl time.Duration) error {
-	switch margin := lease.Margin(ttl); {
+// checkMaxHold validates a MaxHold.
+func checkMaxHold(d time.Duration) error {
+	switch {
 	case d < 0 || api.Duration(d) > api.MaxHoldMax:
 		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitMaxHold)
-	case d <= margin:
+	case d <= lease.MarginMin:
 		return fmt.Errorf("%w: a max hold must be longer than %v, the margin by which a holder stops early; it is %v",
-			backend.ErrInvalid, margin, d)
+			backend.ErrInvalid, lease.MarginMin, d)
 	}
 	return nil
 }

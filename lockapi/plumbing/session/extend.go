@@ -11,7 +11,7 @@ import (
 
 // Extend moves the end of the grant's MaxHold to d from now. See lockapi.Grant.Extend.
 func (g *Grant) Extend(ctx context.Context, d time.Duration) error {
-	if err := checkMaxHold(d, g.session.ttl); err != nil {
+	if err := checkMaxHold(d); err != nil {
 		return err
 	}
 	return g.extend(ctx, d)

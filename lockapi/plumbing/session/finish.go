@@ -63,6 +63,11 @@ func (s *Session) hold(g *Grant, now time.Duration) bool {
 	return true
 }
 
+// needsRenewal reports whether a new grant would lose much of its MaxHold to an old sample.
+func (s *Session) needsRenewal(g *Grant, now time.Duration) bool {
+	return g.until != 0 && g.since == 0 && s.lease.IsStale(g.until, now)
+}
+
 func (s *Session) validUntil(g *Grant) time.Duration {
 	until := s.lease.Deadline()
 	if own, ok := s.ownDeadline(g); ok {

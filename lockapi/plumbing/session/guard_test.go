@@ -13,7 +13,6 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
 // keyTTL is how long a mirror's confirmation lasts in these tests.
@@ -155,7 +154,7 @@ func TestClockStopsWhileHeld(t *testing.T) {
 		defer m.stop()
 		c, _ := w.Client(lockapi.Options{TTL: long})
 		// It would end between the acquire of other and the end of the test.
-		plain := w.Take(c.Mutex("plain").WithMaxHold(sessiontest.MarginOf(long) + keyTTL + 3*time.Second).Acquire)
+		plain := w.Take(c.Mutex("plain").WithMaxHold((keyTTL + 3*time.Second) * 10 / 9).Acquire)
 		g := w.Acquire(c.Mutex("x")) // at 3 s, when the mirror first polls
 		m.off.Store(true)
 		w.Stall(keyTTL - 5*time.Second)

@@ -3,22 +3,84 @@ package session_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
 // A max hold within the safety margin is rejected before anything is sent.
 func TestMaxHoldWithinTheMargin(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{TTL: time.Minute})
-		if _, err := c.Mutex("x").WithMaxHold(5 * time.Second).Acquire(w.Ctx); !errors.Is(err, lockapi.ErrInvalid) ||
+		if _, err := c.Mutex("x").WithMaxHold(time.Second / 5).Acquire(w.Ctx); !errors.Is(err, lockapi.ErrInvalid) ||
 			len(l.Sent()) != 0 {
 			t.Errorf("got %v; want ErrInvalid, and nothing sent", err)
 		}
 	})
+}
+
+// acquireAfter returns c's grant of x, for which it has waited in the queue.
+func acquireAfter(w *world, c *lockapi.Client, wait, maxHold time.Duration) *lockapi.Grant {
+	if wait > 0 {
+		other, _ := w.Client(lockapi.Options{})
+		held := w.Acquire(other.Mutex("x"))
+		time.AfterFunc(wait, func() { w.Release(held) })
+	}
+	return w.Acquire(c.Mutex("x").WithMaxHold(maxHold))
+}
+
+// Neither the TTL nor the age of the last renewal shortens a max hold.
+func TestShortMaxHold(t *testing.T) {
+	const usable = 800 * time.Millisecond
+	for _, ttl := range []time.Duration{ttl, time.Hour} {
+		for _, wait := range []time.Duration{0, time.Second, 2 * time.Second, 9 * time.Second, 67 * time.Second} {
+			t.Run(fmt.Sprint(ttl, "/", wait), func(t *testing.T) {
+				inWorld(t, func(t *testing.T, w *world) {
+					c, l := w.Client(lockapi.Options{TTL: ttl})
+					g := acquireAfter(w, c, wait, time.Second)
+					require.Equal(t, usable, time.Until(g.ValidUntil()))
+					if wait <= time.Second {
+						require.Empty(t, l.Sent(api.OpRenew), "a needless round trip")
+					}
+					time.Sleep(usable - 1)
+					require.NoError(t, g.Extend(w.Ctx, time.Second))
+					require.Equal(t, usable, time.Until(g.ValidUntil()))
+					time.Sleep(usable)
+					synctest.Wait()
+					require.Len(t, l.Sent(api.OpRelease), 1, "it must end without a check")
+				})
+			})
+		}
+	}
+}
+
+// On the slowest clock that is tolerated, the margin covers the wait as well as the hold.
+//
+//fault:hold-ignores-drift
+func TestMaxHoldOnTheSlowestClock(t *testing.T) {
+	for _, maxHold := range []time.Duration{time.Second, 2 * time.Second, 8 * time.Second} {
+		for _, wait := range []time.Duration{0, maxHold, 7 * time.Second} {
+			inWorld(t, func(t *testing.T, w *world) {
+				line := &sessiontest.Line{Backend: w.Machine.Another()}
+				slowest := func() time.Duration { return w.Now() - w.Now()/10 }
+				c, err := sessiontest.NewClient(lockapi.Options{TTL: time.Hour}, line, slowest)
+				require.NoError(t, err)
+				w.Clients, w.Lines = append(w.Clients, c), append(w.Lines, line)
+				g := acquireAfter(w, c, wait, maxHold)
+				line.Cut()
+				defer line.Heal()
+				time.Sleep(maxHold)
+				require.False(t, g.Valid(), "a max hold of %v, after a wait of %v", maxHold, wait)
+			})
+		}
+	}
 }
 
 // A grant's context ends before other clients can get the lock, even if its MaxHold expires before

@@ -46,7 +46,7 @@ func TestAcquireReleasesAGrantWithinItsMargin(t *testing.T) {
 		c, l := w.Client(lockapi.Options{})
 		l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			if c.Op == api.OpAcquire {
-				defer time.Sleep(2500 * time.Millisecond)
+				defer time.Sleep(2900 * time.Millisecond)
 			}
 			return pass()
 		}, nil)

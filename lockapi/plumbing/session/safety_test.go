@@ -284,12 +284,12 @@ func TestMaxHoldAfterALongWait(t *testing.T) {
 		}()
 		const maxHold = 8 * time.Second
 		g := w.Acquire(c.Mutex("x").WithMaxHold(maxHold))
-		if got, most := g.ValidUntil().Sub(granted), maxHold-sessiontest.MarginOf(ttl); got > most || got < most-ttl/2 {
+		if got, most := g.ValidUntil().Sub(granted), maxHold-sessiontest.MarginOf(0); got > most || got < most-ttl/2 {
 			t.Errorf("valid until %v after the grant, want just under %v", got, most)
 		}
 		ctx := g.Context()
 		<-ctx.Done()
-		if d := time.Since(granted); d > maxHold-sessiontest.MarginOf(ttl) {
+		if d := time.Since(granted); d > maxHold-sessiontest.MarginOf(0) {
 			t.Errorf("the client stopped believing %v after the grant", d)
 		}
 		if !errors.Is(context.Cause(ctx), lockapi.ErrLost) {
@@ -349,8 +349,8 @@ func TestExtend(t *testing.T) {
 		if !g.Valid() {
 			t.Error("the second extension did not count")
 		}
-		assert.ErrorIs(t, g.Extend(t.Context(), sessiontest.MarginOf(ttl)), lockapi.ErrInvalid, "extend by the margin")
-		if err := g.Extend(t.Context(), 0); !strings.Contains(fmt.Sprint(err), "must be longer than 1s") {
+		assert.ErrorIs(t, g.Extend(t.Context(), sessiontest.MarginOf(0)), lockapi.ErrInvalid, "extend by the margin")
+		if err := g.Extend(t.Context(), 0); !strings.Contains(fmt.Sprint(err), "must be longer than 200ms") {
 			t.Errorf("extend by 0: %v", err)
 		}
 		<-g.Context().Done()

@@ -121,7 +121,7 @@ class LockTable {
    * @param {number} maxHold In milliseconds.
    */
   extend(claim, maxHold) {
-    claim.maxHold.start(maxHold - marginOf(claim.claimant.ttl), () => {
+    claim.maxHold.start(maxHold - marginOf(Math.min(maxHold, claim.claimant.ttl)), () => {
       if (!claim.maxHold.isRunning) {
         this.#notifyLoss(claim, 'max_hold');
         this.release(claim);

@@ -32,7 +32,8 @@ type Cache struct {
 // Deadline returns the local time at which the lease on the cached grants ends, apart from the
 // session's. The caller must end them at that time, before it calls any other method.
 func (c *Cache) Deadline(l *Lease) time.Duration {
-	c.deadline = max(c.deadline, l.reaches(c.basis.Add(api.RecallTimeout), recallTimeout)-Margin(recallTimeout))
+	span := l.spanTo(c.basis.Add(api.RecallTimeout), recallTimeout)
+	c.deadline = max(c.deadline, l.newest.sent+span-Margin(recallTimeout))
 	return c.deadline
 }
 

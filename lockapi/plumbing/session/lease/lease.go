@@ -17,12 +17,12 @@ const (
 	// marginDivisor: over any span, the client's clock may count one part in marginDivisor less
 	// than machine time. chrony slews by up to one part in 12.
 	marginDivisor = 10
-	// marginMin is enough time to check the clock and then take one action.
-	marginMin = 200 * time.Millisecond
+	// MarginMin is enough time to check the clock and then take one action.
+	MarginMin = 200 * time.Millisecond
 )
 
 // Margin returns how much earlier than the service a client ends what lasts for span (L3).
-func Margin(span time.Duration) time.Duration { return max(span/marginDivisor, marginMin) }
+func Margin(span time.Duration) time.Duration { return max(span/marginDivisor, MarginMin) }
 
 // A sample is an acknowledged command. It was not applied before it was first sent, so what is due
 // at machine time u does not happen before the local time sent + (u - at), apart from drift.
@@ -81,17 +81,30 @@ func (l *Lease) Deadline() time.Duration {
 // promised is its previous deadline, or 0. A slow command must not move that backward (L6): the
 // client releases the grant at its deadline, and the application might rely on the earlier promise.
 func (l *Lease) HoldDeadline(until api.Instant, promised time.Duration) time.Duration {
-	deadline := l.reaches(until, l.ttl) - l.margin
+	span := l.spanTo(until, l.ttl)
+	deadline := l.newest.sent + span
+	// The clocks drift from the sample on, which can be long before the grant. l.margin is the
+	// lesser only if both are the same clock: see New.
+	//fault:hold-ignores-drift skip
+	deadline -= min(Margin(span), l.margin)
 	//fault:deadline-moves-back skip
 	deadline = max(deadline, promised)
 	return deadline
 }
 
-// reaches returns the local time at which machine time reaches u at the earliest, looking no
-// further than horizon (L2). Over a longer span, the clocks can drift by more than the margin.
-func (l *Lease) reaches(u api.Instant, horizon time.Duration) time.Duration {
+// IsStale reports whether a new grant, whose max hold ends at machine time until, should wait for a
+// renewal: most of its margin would be for time that has passed by the local time now. Safety does
+// not depend on it. But with a sample from 7 s ago, a hold of 1 s would be valid for only 0.2 s.
+func (l *Lease) IsStale(until api.Instant, now time.Duration) bool {
+	span := time.Duration(until.Sub(l.newest.at))
+	return Margin(span) > MarginMin && now-l.newest.sent > span/2
+}
+
+// spanTo returns the machine time from the newest sample to u, but at most horizon (L2). That
+// limits how long a clock error has an effect.
+func (l *Lease) spanTo(u api.Instant, horizon time.Duration) time.Duration {
 	span := time.Duration(u.Sub(l.newest.at))
 	//fault:old-sample-counts skip
 	span = min(span, horizon)
-	return l.newest.sent + span
+	return span
 }

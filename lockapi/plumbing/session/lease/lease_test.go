@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -21,7 +22,7 @@ func newLease(ttl time.Duration) *Lease {
 }
 
 // A history is a client's clock, machine time, and the real time in which a guarded name's key
-// expires. Unless it is wrong, the client's clock counts at least 11/12 of real time. Machine time
+// expires. Unless it is wrong, the client's clock counts at least 9/10 of real time. Machine time
 // can stop.
 type history struct {
 	*rapid.T
@@ -37,7 +38,7 @@ func (h *history) pass(most time.Duration) {
 		h.machine += d
 	}
 	if !h.wrong {
-		h.local += d - d/12
+		h.local += d - d/10
 	}
 }
 
@@ -54,7 +55,7 @@ func (h *history) command(delay time.Duration) time.Duration {
 // localAt returns the earliest local time at which a clock that now shows from can show due.
 func (h *history) localAt(from, due time.Duration) time.Duration {
 	left := max(due-from, 0)
-	return h.local + left - left/12
+	return h.local + left - left/10
 }
 
 // newHistory begins with commands during which the client's clock can be arbitrarily slow.
@@ -69,8 +70,8 @@ func newHistory(t *rapid.T, ttl time.Duration) *history {
 	return h
 }
 
-// Whatever the client's clock did before a command was sent, and although it has been slewed at
-// chrony's limit since, no deadline comes after the service's.
+// Whatever the client's clock did before a command was sent, and although it has been as slow as
+// is tolerated since, no deadline comes after the service's.
 //
 //fault:old-sample-counts
 func TestDeadlinesComeFirst(t *testing.T) {
@@ -95,6 +96,25 @@ func TestDeadlinesComeFirst(t *testing.T) {
 			}
 			h.pass(ttl / 3)
 			renewed = h.command(ttl / 3)
+		}
+	})
+}
+
+// A grant comes at any time after the last sample. It ends in time, and unless the sample is stale,
+// its margin is at most that of twice the hold.
+//
+//fault:hold-ignores-drift
+func TestMaxHoldAfterAWait(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		h := newHistory(t, time.Hour)
+		h.command(0)
+		wait := time.Duration(rapid.IntRange(0, 600).Draw(t, "wait")) * s / 10
+		hold := time.Duration(rapid.IntRange(3, 600).Draw(t, "max hold")) * s / 10
+		until := h.machine + wait + hold
+		deadline := h.lease.HoldDeadline(api.Instant(until), 0)
+		require.LessOrEqual(t, deadline, h.localAt(h.machine, until))
+		if now := h.local + wait; !h.lease.IsStale(api.Instant(until), now) {
+			require.GreaterOrEqual(t, deadline-now, hold-Margin(2*hold))
 		}
 	})
 }
@@ -163,7 +183,7 @@ func TestDeadlinesDoNotMoveBack(t *testing.T) {
 	credit(l, 101*s, 8*s)
 	credit(l, 96*s, s)
 	hold = l.HoldDeadline(api.Instant(11*s), hold)
-	if hold != 105*s || cache.Deadline(l) != 100*s+CacheTerm || l.Deadline() != 110*s {
+	if hold != 105400*time.Millisecond || cache.Deadline(l) != 100*s+CacheTerm || l.Deadline() != 110*s {
 		t.Errorf("the max hold ends at %v, the cache at %v, the session at %v", hold, cache.Deadline(l), l.Deadline())
 	}
 }

@@ -12,7 +12,7 @@ from typing import Any, NoReturn, TypeVar
 from .._config import FileName, resolve
 from .._protocol.dialer import Dialer, NetworkDialer
 from .._protocol.engine import Engine, EngineOptions
-from .._protocol.lease import safety_margin
+from .._protocol.lease import MARGIN_MIN
 from .._protocol.process import ProcessEngine
 from .._protocol.session import SessionOptions
 from .._protocol.spec import YEAR, Part, Spec, Terms, check_text, to_milliseconds
@@ -118,7 +118,6 @@ class BaseClient:
         session = SessionOptions(float(ttl), lambda: label or _default_label())
         options = EngineOptions(dialer, session, float(timeout), bool(background_release))
         self._process_engine = ProcessEngine(options, str(cluster or ""))
-        self._ttl = ttl
         self._on_report = on_report
         self._functions = Functions()
 
@@ -131,7 +130,7 @@ class BaseClient:
     ) -> Terms:
         max_hold_ms = 0
         if max_hold is not None:
-            max_hold_ms = to_milliseconds("max_hold", max_hold, above=safety_margin(self._ttl))
+            max_hold_ms = to_milliseconds("max_hold", max_hold, above=MARGIN_MIN)
         min_hold_ms = to_milliseconds("min_hold", min_hold) if min_hold else 0
         if 0 < max_hold_ms < min_hold_ms:
             raise Invalid("min_hold must not exceed max_hold")

@@ -17,10 +17,12 @@ from .messages import Message
 from .promise import Promise
 from .spec import Spec
 
+MARGIN_MIN = 0.2  # enough time to check the clock and then take one action
 
-def safety_margin(ttl: float) -> float:
-    """Returns how many seconds before the cluster a client gives up its grants (L3)."""
-    return max(ttl / 10, 0.2)
+
+def _margin(span: float) -> float:
+    """Returns how much earlier than the cluster a client ends what lasts for `span` (L3)."""
+    return max(span / 10, MARGIN_MIN)
 
 
 class _Sample(NamedTuple):
@@ -39,7 +41,6 @@ class Lease:
         self.secret = ""  # the session's, which a late report needs after the session has ended
         self.next_expiry = inf  # the engine must look for expired holds by then
         self.next_max_hold_ms = inf  # no hold's max hold ends earlier
-        self._margin = safety_margin(ttl)
         self._newest = _Sample(-inf, 0)  # replaced as a whole, so readers never see half of one
 
     @property
@@ -52,7 +53,7 @@ class Lease:
         newest = self._newest
         if sent < newest.sent or (sent == newest.sent and at_ms >= newest.at_ms):
             return
-        # fault:python-lease-keeps-offset sent -> max(sent, self.deadline(at_ms) + self._margin)
+        # fault:python-lease-keeps-offset sent -> max(sent, newest[0] + (at_ms - newest[1]) / 1000)
         sample = _Sample(sent, at_ms)
         # L6: a slow request must not take back a deadline. If it spares the first max hold, it
         # spares all. The holds change before the sample does, because other threads read both.
@@ -73,9 +74,15 @@ class Lease:
         """Returns when the lease ends for a new grant with the given max hold (L4)."""
         return self._bound(self._newest, until_ms)
 
+    def is_stale(self, until_ms: float, time: float) -> bool:
+        """Returns whether most of a max hold's margin would be for time that has passed."""
+        span = (until_ms - self._newest.at_ms) / 1000
+        return _margin(span) > MARGIN_MIN and time - self._newest.sent > span / 2
+
     def _bound(self, sample: _Sample, until_ms: float) -> float:
         # L2: a sample counts for at most one TTL, so clock errors cannot accumulate.
-        return sample.sent + min(until_ms - sample.at_ms, self.ttl_ms) / 1000 - self._margin
+        span = min(until_ms - sample.at_ms, self.ttl_ms) / 1000
+        return sample.sent + span - _margin(span)
 
 
 class Hold(Promise):

@@ -371,9 +371,10 @@ class Session:
     def _deliver(self, acquire: Acquire, hold: Hold, *, is_confirmed: bool) -> None:
         """Passes a grant to its caller if it is valid now, and otherwise awaits a later renewal."""
         time = now()
+        needs_renewal = not is_confirmed and self.lease.is_stale(hold.until_ms, time)
         if loss := self._early_losses.get(hold.id):
             self._fail(acquire, loss.error)
-        elif time < self.lease.deadline(hold.until_ms):
+        elif not needs_renewal and time < self.lease.deadline(hold.until_ms):
             self._forget(acquire)
             self.holds[hold.id] = hold
             self.lease.track(hold)

@@ -31,7 +31,7 @@ class Client(BaseClient):
         Args:
             name: 1 to 512 bytes in UTF-8.
             max_hold: The seconds after which a grant is lost unless it is extended, even though the
-                client keeps renewing. It must exceed a tenth of the TTL.
+                client keeps renewing. It must exceed 0.2, the least safety margin.
             min_hold: The seconds after a grant for which the lock stays taken, even if its holder
                 releases it or dies.
             who: The requester that listings show.
