@@ -2,6 +2,7 @@
 
 const { resolveConfig } = require('./config.js');
 const { Core, kNetwork } = require('./core.js');
+const { InvalidError } = require('./errors.js');
 const { Job } = require('./job.js');
 const { Election, Lock, RWLock } = require('./lock.js');
 const { SocketNetwork } = require('./network.js');
@@ -107,6 +108,28 @@ class Client {
   }
 
   /**
+   * Returns a lock that acquires 1 to 64 locks together, and holds none of them while it waits. Its
+   * `isLocked` reports whether any of them is locked. To load a value, use that value's own lock.
+   * @param {readonly (string | Lock)[]} locks Each is the name of an exclusive lock, or one of this
+   *   client's locks or semaphores.
+   * @param {LockOptions} [options] They apply to all the locks, which must have no other options.
+   * @returns {Lock}
+   */
+  all(locks, options = {}) {
+    const terms = this.#terms(validateOptions(options, LOCK_OPTIONS));
+    if (!Array.isArray(locks) || !locks.every(l => typeof l === 'string' || l instanceof Lock)) {
+      throw new InvalidError("all needs an array of names, locks, or an rwlock's read or write");
+    }
+    const specs = locks
+      .map(lock => (lock instanceof Lock ? lock : this.lock(lock)))
+      .flatMap(lock => Lock.specsOf(lock, this.#core, terms));
+    if (specs.length === 0 || specs.length > LIMITS.locks) {
+      throw new InvalidError(`an acquire takes 1 to ${LIMITS.locks} locks`);
+    }
+    return new Lock(this.#core, { locks: specs, ...terms });
+  }
+
+  /**
    * Returns an election, in which candidates lead in the order of their campaigns.
    * @param {string} name
    * @param {string} candidate What `leader` reports while this one leads: at most 128 bytes.
@@ -126,7 +149,7 @@ class Client {
    * It resolves to undefined if the slot is done, claimed by another tick, skipped behind a run
    * within its `maxRun`, or older than the job. The client declares the job in the background.
    *
-   * The function rejects with NotAcquiredError if the slot's window or attempts end without a
+   * The function rejects with NotRunError if the slot's window or attempts end without a
    * success, and with InvalidError if the cluster rejects the schedule or the clock, or the slot
    * was used for other arguments or, in this client, by another function. A rejection that no code
    * awaits becomes a process warning. So does a result that no node confirms in time: the slot
@@ -182,23 +205,28 @@ class Client {
    * @param {LockOptions} options
    * @returns {Target}
    */
-  #target(spec, { maxHold, minHold, who, why }) {
+  #target(spec, options) {
     validateText('a name', spec.name, LIMITS.nameSize);
-    /** @type {Target} */
-    const target = { locks: [spec] };
+    return { locks: [spec], ...this.#terms(options) };
+  }
+
+  /** @param {LockOptions} options */
+  #terms({ maxHold, minHold, who, why }) {
+    /** @type {LockOptions} */
+    const terms = {};
     if (maxHold !== undefined) {
-      target.maxHold = validateMaxHold(maxHold);
+      terms.maxHold = validateMaxHold(maxHold);
     }
     if (minHold !== undefined && minHold !== 0) {
-      target.minHold = validateDuration('minHold', minHold, 0, target.maxHold ?? LIMITS.hold);
+      terms.minHold = validateDuration('minHold', minHold, 0, terms.maxHold ?? LIMITS.hold);
     }
     if (who !== undefined && who !== '') {
-      target.who = validateText('who', who, LIMITS.noteSize);
+      terms.who = validateText('who', who, LIMITS.noteSize);
     }
     if (why !== undefined && why !== '') {
-      target.why = validateText('why', why, LIMITS.noteSize);
+      terms.why = validateText('why', why, LIMITS.noteSize);
     }
-    return target;
+    return terms;
   }
 }
 

@@ -130,6 +130,23 @@ class NotHeldError extends LockdError {
 }
 
 /**
+ * A job's slot has not succeeded, and this call cannot run it. Do not assume that another process
+ * does the work. The message says why.
+ */
+class NotRunError extends LockdError {
+  name = 'NotRunError';
+
+  /**
+   * @param {string} message
+   * @param {string} [code]
+   * @param {{ cause?: unknown }} [options]
+   */
+  constructor(message, code = 'not_run', options) {
+    super(message, code, options);
+  }
+}
+
+/**
  * No node responded in time, so the outcome is unknown: the lock might be free. The message has
  * each node's error.
  */
@@ -169,6 +186,7 @@ module.exports = {
   LockLostError,
   NotAcquiredError,
   NotHeldError,
+  NotRunError,
   UnavailableError,
   UnsupportedError,
 };

@@ -31,8 +31,6 @@ class Grant {
   /** @type {StoreQueue | undefined} */
   #stores;
   #isReleased = false;
-  /** @type {(() => void) | undefined} */
-  #onRelease;
 
   /**
    * Not public: acquire a lock to get a grant.
@@ -223,15 +221,6 @@ class Grant {
     return { session: grant.#session, hold: grant.#hold };
   }
 
-  /**
-   * Not public. Sets the function to call at the first release, even of a lost grant.
-   * @param {Grant} grant
-   * @param {() => void} listener
-   */
-  static onRelease(grant, listener) {
-    grant.#onRelease = listener;
-  }
-
   #ended() {
     return this.#session.holds.check(this.#hold);
   }
@@ -255,7 +244,6 @@ class Grant {
     this.#isReleased = true;
     const ended = this.#ended();
     this.#session.holds.end(this.#hold, RELEASED);
-    this.#onRelease?.();
     if (ended) {
       return ended.status === 'closed' ? undefined : ended;
     }

@@ -2,7 +2,7 @@
 //
 // A call passes through these modules, from the API down to the socket:
 //
-//   client, lock, grant, manager   the public classes, which validate arguments
+//   client, lock, grant            the public classes, which validate arguments
 //   job, run, reports              run a function once per slot, and record its result
 //   declarations, work, zone       tell the cluster a job's schedule, arguments and UTC offset
 //   acquire                        turns one acquire into requests, and delivers only valid grants
@@ -28,13 +28,12 @@ const {
   LockLostError,
   NotAcquiredError,
   NotHeldError,
+  NotRunError,
   UnavailableError,
   UnsupportedError,
 } = require('./errors.js');
-const { LockManager } = require('./manager.js');
 
 /** @typedef {import('./acquire.js').AcquireOptions} AcquireOptions */
-/** @typedef {import('./settings.js').Report} Report */
 /** @typedef {import('./settings.js').ClientOptions} ClientOptions */
 /** @typedef {import('./lock.js').Election} Election */
 /** @typedef {import('./grant.js').Grant} Grant */
@@ -46,7 +45,7 @@ const { LockManager } = require('./manager.js');
 /** @typedef {import('./job.js').JobOptions} JobOptions */
 /** @typedef {import('./lock.js').Lock} Lock */
 /** @typedef {import('./client.js').LockOptions} LockOptions */
-/** @typedef {import('./manager.js').ManagerStats} ManagerStats */
+/** @typedef {import('./settings.js').Report} Report */
 /** @typedef {import('./lock.js').RWLock} RWLock */
 /** @typedef {import('./job.js').ScheduledGrant} ScheduledGrant */
 /**
@@ -63,7 +62,6 @@ const version = '0.1.0';
 module.exports = {
   version,
   Client,
-  LockManager,
   LockdError,
   ClosedError,
   DeadlockError,
@@ -72,6 +70,7 @@ module.exports = {
   LockLostError,
   NotAcquiredError,
   NotHeldError,
+  NotRunError,
   UnavailableError,
   UnsupportedError,
 };

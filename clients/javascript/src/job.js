@@ -2,7 +2,7 @@
 'use strict';
 
 const { Acquisition, TICK_AGE_MAX } = require('./acquire.js');
-const { ClosedError, InvalidError, UnavailableError } = require('./errors.js');
+const { ClosedError, InvalidError, NotRunError, UnavailableError } = require('./errors.js');
 const { Grant } = require('./grant.js');
 const { catchIfIgnored } = require('./ignored.js');
 const { outputOf } = require('./output.js');
@@ -200,7 +200,8 @@ class Job {
       return undefined;
     }
     const advice = (work && ADVICE.get(result.tick?.verdict)) ?? '';
-    throw errorOf({ ...result, error: describe(name, `${result.error}${advice}`) });
+    const error = describe(name, `${result.error}${advice}`);
+    throw result.status === 'bad_tick' ? errorOf({ ...result, error }) : new NotRunError(error);
   }
 
   /**

@@ -3,7 +3,6 @@
 const { Acquisition } = require('./acquire.js');
 const { InvalidError } = require('./errors.js');
 const { Grant } = require('./grant.js');
-const { LIMITS } = require('./protocol.js');
 const { errorOf } = require('./results.js');
 const { validateWorkResult } = require('./validate.js');
 
@@ -20,9 +19,9 @@ const { validateWorkResult } = require('./validate.js');
  */
 
 /**
- * A mutex, one side of a read-write lock, or some permits of a semaphore. It has no state: every
- * acquire is a separate owner with its own grant, so tasks can share a Lock, and exclude each
- * other. It is not reentrant.
+ * A mutex, one side of a read-write lock, some permits of a semaphore, or several of those. It has
+ * no state: every acquire is a separate owner with its own grant, so tasks can share a Lock, and
+ * exclude each other. It is not reentrant.
  */
 class Lock {
   #core;
@@ -102,9 +101,11 @@ class Lock {
    * @throws {UnavailableError} No node responded in time.
    */
   async isLocked() {
-    const { blocker, holders, limit } = await this.#inspect();
-    const used = holders.reduce((sum, { permits }) => sum + (permits || 1), 0);
-    return Boolean(blocker) || used >= (limit || 1);
+    const views = await Promise.all(this.#target.locks.map(({ name }) => this.#core.inspect(name)));
+    return views.some(({ blocker, holders, limit }) => {
+      const used = holders.reduce((sum, { permits }) => sum + (permits || 1), 0);
+      return Boolean(blocker) || used >= (limit || 1);
+    });
   }
 
   /**
@@ -114,7 +115,7 @@ class Lock {
    * @throws {UnavailableError} No node responded in time.
    */
   async load() {
-    const { stored } = await this.#inspect();
+    const stored = await this.#stored();
     if (stored?.value_base64) {
       throw new InvalidError('the stored value is not UTF-8: use loadBytes');
     }
@@ -130,7 +131,7 @@ class Lock {
    * @throws {UnavailableError} No node responded in time.
    */
   async loadBytes() {
-    const { stored } = await this.#inspect();
+    const stored = await this.#stored();
     const bytes = stored?.value_base64
       ? Buffer.from(stored.value_base64, 'base64')
       : Buffer.from(stored?.value ?? '');
@@ -141,35 +142,24 @@ class Lock {
   }
 
   /**
-   * Not public. Returns a Lock for all the locks together, with their shortest max hold and their
-   * longest min hold.
-   * @param {Lock[]} locks
+   * Not public. Returns what the lock adds to `client.all`, unless that would drop its options.
+   * @param {Lock} lock
+   * @param {Core} core
+   * @param {Omit<Target, 'locks'>} common The options of all the locks together.
    */
-  static combine(locks) {
-    const isMixed = locks.some(lock => lock.#core !== locks[0].#core || lock instanceof Election);
-    if (isMixed || locks.length === 0 || locks.length > LIMITS.locks) {
+  static specsOf(lock, core, common) {
+    const name = JSON.stringify(Lock.nameOf(lock));
+    if (lock.#core !== core) {
+      throw new InvalidError(`${name} belongs to another client`);
+    }
+    const { locks, ...own } = lock.#target;
+    if (Object.entries(own).some(([option, value]) => value !== Reflect.get(common, option))) {
       throw new InvalidError(
-        `acquireAll needs 1 to ${LIMITS.locks} locks from one client, and no elections`,
+        `${name} is an election or has its own options, but locks that are acquired together ` +
+          'share one maxHold, minHold, who and why',
       );
     }
-    const targets = locks.map(lock => lock.#target);
-    /** @param {'who' | 'why'} option */
-    const common = option => {
-      const [value, ...others] = new Set(targets.flatMap(target => target[option] ?? []));
-      if (others.length > 0) {
-        throw new InvalidError(`locks that are acquired together must agree on ${option}`);
-      }
-      return value;
-    };
-    const maxHolds = targets.flatMap(({ maxHold }) => maxHold ?? []);
-    const minHolds = targets.flatMap(({ minHold }) => minHold ?? []);
-    return new Lock(locks[0].#core, {
-      locks: targets.flatMap(target => target.locks),
-      maxHold: maxHolds.length > 0 ? Math.min(...maxHolds) : undefined,
-      minHold: minHolds.length > 0 ? Math.max(...minHolds) : undefined,
-      who: common('who'),
-      why: common('why'),
-    });
+    return locks;
   }
 
   /**
@@ -180,8 +170,12 @@ class Lock {
     return lock.#target.locks[0].name;
   }
 
-  #inspect() {
-    return this.#core.inspect(Lock.nameOf(this));
+  async #stored() {
+    if (this.#target.locks.length > 1) {
+      throw new InvalidError('each name has its own value: use client.lock(name).load()');
+    }
+    const { stored } = await this.#core.inspect(Lock.nameOf(this));
+    return stored;
   }
 }
 
@@ -212,24 +206,6 @@ class RWLock {
   }
 
   /**
-   * Shorthand for `read.acquire`. Release the grant to stop reading.
-   * @param {AcquireOptions} [options]
-   * @returns {Promise<Grant>}
-   */
-  acquireRead(options) {
-    return this.read.acquire(options);
-  }
-
-  /**
-   * Shorthand for `write.acquire`. Release the grant to stop writing.
-   * @param {AcquireOptions} [options]
-   * @returns {Promise<Grant>}
-   */
-  acquireWrite(options) {
-    return this.write.acquire(options);
-  }
-
-  /**
    * Reports whether any reader or writer holds the lock: see `Lock.isLocked`.
    * @returns {Promise<boolean>}
    */
@@ -238,7 +214,11 @@ class RWLock {
   }
 }
 
-/** One candidate's view of an election: a lock whose holder is the leader. */
+/**
+ * One candidate's view of an election: a lock whose holder is the leader. Acquire it to campaign,
+ * and release the grant to resign. If the candidate already leads through this client, an acquire
+ * rejects with the code `leading`.
+ */
 class Election extends Lock {
   #core;
 
@@ -250,16 +230,6 @@ class Election extends Lock {
   constructor(core, target) {
     super(core, target);
     this.#core = core;
-  }
-
-  /**
-   * Waits until this candidate leads, like `acquire`. Release the grant to resign.
-   * @param {AcquireOptions} [options]
-   * @returns {Promise<Grant>}
-   * @throws {LockdError} With the code `leading` if it already leads through this client.
-   */
-  campaign(options) {
-    return this.acquire(options);
   }
 
   /**

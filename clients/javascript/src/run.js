@@ -1,7 +1,7 @@
 'use strict';
 
 const { now } = require('./clock.js');
-const { ClosedError, NotAcquiredError } = require('./errors.js');
+const { ClosedError, NotRunError } = require('./errors.js');
 const { Grant } = require('./grant.js');
 const { outputOf } = require('./output.js');
 
@@ -45,7 +45,7 @@ class Run {
    */
   async rejectAsLate() {
     const problem = "the lock arrived after the slot's window had ended";
-    const cause = new NotAcquiredError(describe(this.#spec.name, problem), 'timeout');
+    const cause = new NotRunError(describe(this.#spec.name, problem));
     await this.finish('not_started', { cause });
     throw cause;
   }

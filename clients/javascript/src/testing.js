@@ -81,7 +81,7 @@ class FakeCluster {
 
   /**
    * Makes a job due again. The fake evaluates no schedule, so a job has one slot until this call.
-   * A tick that still waits for its lock rejects with NotAcquiredError.
+   * A tick that still waits for its lock rejects with NotRunError.
    * @param {string} name
    * @returns {void}
    */

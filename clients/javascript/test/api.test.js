@@ -1,13 +1,7 @@
 // What must be the same with a real cluster and with the fake.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import {
-  DeadlockError,
-  InvalidError,
-  LockLostError,
-  LockManager,
-  NotHeldError,
-} from '../src/index.mjs';
+import { DeadlockError, InvalidError, LockLostError, NotHeldError } from '../src/index.mjs';
 import { FakeCluster } from '../src/testing.mjs';
 import test from './timed.js';
 import { clientFor, freeAddress, post, show, startNodes, until } from './world.js';
@@ -51,8 +45,8 @@ both("a loss keeps the work's exception as its cause", async cluster => {
 
 both('a new reader queues behind a waiting writer', async cluster => {
   const lock = cluster.client().rwlock('fair');
-  const reader = await lock.acquireRead();
-  const writing = lock.acquireWrite();
+  const reader = await lock.read.acquire();
+  const writing = lock.write.acquire();
   await untilWaiters(cluster, 'fair', 1);
   assert.equal(await lock.read.tryAcquire(), null);
   await reader.release();
@@ -71,13 +65,13 @@ both('a name has one kind at a time, and the lowest limit of its holders', async
 both('a waiter for several locks keeps its position in each queue', async cluster => {
   const client = cluster.client();
   const holder = await client.lock('several/a').acquire();
-  const waiting = new LockManager(client).acquireAll(['several/a', 'several/b']);
+  const waiting = client.all(['several/a', 'several/b']).acquire();
   await untilWaiters(cluster, 'several/b', 1);
   assert.equal(await client.lock('several/b').tryAcquire(), null);
   assert.equal(await client.lock('several/b').isLocked(), true);
   await holder.release();
   await waiting;
-  await assert.rejects(new LockManager(client).acquireAll(['twice', 'twice']), InvalidError);
+  await assert.rejects(client.all(['twice', 'twice']).acquire(), InvalidError);
 });
 
 both('a nested acquire is a deadlock only if no other holder can free the lock', async cluster => {
@@ -158,7 +152,7 @@ both('values can be bytes, which load does not mangle', async cluster => {
 both('a store needs an exclusive lock, and does not guess which', async cluster => {
   const client = cluster.client();
   const { read } = client.rwlock('which/read');
-  const grant = await new LockManager(client).acquireAll(['which/a', 'which/b', read]);
+  const grant = await client.all(['which/a', 'which/b', read]).acquire();
   await assert.rejects(grant.store('x'), InvalidError);
   await assert.rejects(grant.store('x', 'other'), InvalidError);
   await assert.rejects(grant.store('x', 'which/read'), { code: 'mode_conflict' });
@@ -166,21 +160,32 @@ both('a store needs an exclusive lock, and does not guess which', async cluster 
   assert.equal((await client.lock('which/b').load()).token, grant.tokens['which/b']);
 });
 
-both('a manager acquires registered locks by name', async cluster => {
+both('several locks are locked if any is, and have no common value', async cluster => {
   const client = cluster.client();
-  const manager = new LockManager(client);
-  manager.registerLock('pool', client.semaphore('named/pool', 1));
-  assert.throws(() => manager.registerLock('pool', client.lock('other')), InvalidError);
-  const grant = await manager.acquireAll(['pool', 'named/a']);
-  await manager.acquireAll(['named/b']);
-  assert.equal(await client.semaphore('named/pool', 1).isLocked(), true);
+  const pool = client.semaphore('any/pool', 1);
+  const all = client.all(['any/a', pool]);
+  assert.equal(await all.isLocked(), false);
+  await pool.acquire();
+  assert.equal(await all.isLocked(), true);
+  await assert.rejects(all.load(), InvalidError);
+  await assert.rejects(all.loadBytes(), InvalidError);
+});
 
-  await assert.rejects(manager.releaseAll(['named/b']), InvalidError);
-  assert.equal(manager.stats.held, 2);
-  await grant.release();
-  assert.equal(await client.lock('named/a').isLocked(), false);
-  await manager.releaseAll();
-  assert.deepEqual([manager.stats.held, manager.stats.releases], [0, 2]);
+both('all rejects what cannot be acquired together', async cluster => {
+  const client = cluster.client();
+  const wrong = [
+    'ab',
+    [],
+    [''],
+    Array.from({ length: 65 }, (_, i) => `many/${i}`),
+    [client.rwlock('a')],
+    [client.election('a', 'ann')],
+    [client.lock('a', { maxHold: 600_000 })],
+    [cluster.client().lock('a')],
+  ];
+  for (const locks of wrong) {
+    assert.throws(() => client.all(locks), InvalidError);
+  }
 });
 
 both('work that outlasts its client fails', async cluster => {

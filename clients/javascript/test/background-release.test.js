@@ -49,7 +49,7 @@ for (const [what, op, call] of [
   ['a try', 'acquire', (client, name) => client.lock(name).tryAcquire()],
   ['a read', 'inspect', (client, name) => client.lock(name).isLocked()],
   ['another kind of lock', 'acquire', (client, name) => client.semaphore(name, 2).acquire()],
-  ['a campaign', 'acquire', (client, name) => client.election(name, 'me').campaign()],
+  ['a campaign', 'acquire', (client, name) => client.election(name, 'me').acquire()],
   ['a job', 'acquire', (client, name) => client.job(name, {}, () => {})()],
 ]) {
   background(`${what} waits for a pending release of its name`, async (node, warnings) => {

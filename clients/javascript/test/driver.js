@@ -8,10 +8,10 @@ import {
   ClosedError,
   InvalidError,
   LockLostError,
-  LockManager,
   LockdError,
   NotAcquiredError,
   NotHeldError,
+  NotRunError,
   UnsupportedError,
 } from '../src/index.mjs';
 import { FakeCluster } from '../src/testing.mjs';
@@ -81,12 +81,16 @@ function onAbort(signal, notify) {
   }
 }
 
+function optionsOf({ max_hold_ms: maxHold, min_hold_ms: minHold, who, why }) {
+  return { maxHold: maxHold || undefined, minHold, who, why };
+}
+
 function lockOf(client, { name, mode, permits, limit }, request) {
-  const holds = { maxHold: request.max_hold_ms || undefined, minHold: request.min_hold_ms };
+  const options = optionsOf(request);
   if (request.candidate) {
-    return client.election(name, request.candidate, holds);
+    const { maxHold, minHold } = options;
+    return client.election(name, request.candidate, { maxHold, minHold });
   }
-  const options = { ...holds, who: request.who, why: request.why };
   switch (mode) {
     case 'permits':
       return client.semaphore(name, limit, { ...options, permits });
@@ -133,7 +137,7 @@ function tick(request, client) {
     const outcome = requestWork.run(work, force ? job.force : job, argument);
     outcome.then(
       () => respond({ ok: false, not_due: true }),
-      error => (error instanceof NotAcquiredError ? respond({ ok: false }) : reject(error)),
+      error => (error instanceof NotRunError ? respond({ ok: false }) : reject(error)),
     );
   });
 }
@@ -165,11 +169,8 @@ async function acquire(request, client) {
   };
   cancels.set(id, controller);
   try {
-    const grant =
-      locks.length === 1
-        ? await locks[0].acquire(options)
-        : await new LockManager(client).acquireAll(locks, options);
-    return deliver(request, grant);
+    const lock = locks.length === 1 ? locks[0] : client.all(locks, optionsOf(request));
+    return deliver(request, await lock.acquire(options));
   } catch (error) {
     if (error instanceof NotAcquiredError) {
       return { ok: false };

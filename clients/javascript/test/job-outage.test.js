@@ -39,7 +39,7 @@ scripted('a grant just after the window does not run, and is released', async no
   await node.grant(line, due(node.time - 1));
   const release = await node.next('release');
   await node.respond(release);
-  assert.deepEqual([release.end.result, outcome.error.code], ['not_started', 'timeout']);
+  assert.deepEqual([release.end.result, outcome.error.code], ['not_started', 'not_run']);
 });
 
 scripted('a job can be defined again for each slot, even if its timer is early', async node => {

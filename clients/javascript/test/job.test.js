@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClosedError, InvalidError, LockLostError, NotAcquiredError } from '../src/index.mjs';
+import { ClosedError, InvalidError, LockLostError, NotRunError } from '../src/index.mjs';
 import { outputOf } from '../src/output.js';
 import { timers } from '../src/runtime.js';
 import { FakeCluster } from '../src/testing.mjs';
@@ -183,7 +183,7 @@ both('attempts limit the retries', ['failed', 'failed'], async (cluster, name) =
   const job = cluster.client().job(name, { ...DAILY, attempts: 2 }, () => assert.fail('no disk'));
   await assert.rejects(job(), /no disk/);
   await assert.rejects(job(), /no disk/);
-  await assert.rejects(job(), NotAcquiredError);
+  await assert.rejects(job(), NotRunError);
 });
 
 both('without a schedule, every call runs', ['ok', 'ok', 'ok'], async (cluster, name) => {
@@ -321,7 +321,7 @@ test("the fake's next slot ends a wait, and makes the job due", async () => {
   const blocker = await cluster.client().lock('a').acquire();
   const waiting = job();
   cluster.nextSlot('a');
-  await assert.rejects(waiting, NotAcquiredError);
+  await assert.rejects(waiting, NotRunError);
   await blocker.release();
   assert.ok((await job()) > first);
 });
@@ -373,7 +373,7 @@ test('a tick after the window rejects, unless the slot is older than the job', a
   assert.equal(await client.job('new', { ...DAILY, window: 1 }, assert.fail)(), undefined);
   await assert.rejects(client.job('closed', DAILY, () => assert.fail('no disk'))(), /no disk/);
   const late = client.job('closed', { ...DAILY, window: 1 }, assert.fail);
-  await assert.rejects(late(), { name: 'NotAcquiredError', message: /force\(\)/ });
+  await assert.rejects(late(), { name: 'NotRunError', message: /force\(\)/ });
 });
 
 test('a schedule changes with a deployment, and changes back', async t => {

@@ -5,7 +5,6 @@ import {
   DeadlockError,
   InvalidError,
   LockLostError,
-  LockManager,
   NotAcquiredError,
   NotHeldError,
   UnavailableError,
@@ -134,7 +133,7 @@ test('names are sent unchanged, and invalid arguments are rejected', async t => 
     await assert.rejects(client.lock('s').acquire(options), InvalidError);
     await assert.rejects(client.lock('s').tryAcquire(options), InvalidError);
   }
-  await assert.rejects(client.election('s', '~reserved').campaign(), InvalidError);
+  await assert.rejects(client.election('s', '~reserved').acquire(), InvalidError);
 });
 
 test('within reveals a deadlock', async t => {
@@ -153,42 +152,24 @@ test('an election has one leader, which cannot campaign again', async t => {
   const client = clientFor(t, address);
   const [ann, bob] = ['ann', 'bob'].map(name => client.election('boss', name));
   assert.equal(await ann.leader(), null);
-  const term = await ann.campaign();
-  const next = bob.campaign();
-  await assert.rejects(ann.campaign(), { code: 'leading' });
+  const term = await ann.acquire();
+  const next = bob.acquire();
+  await assert.rejects(ann.acquire(), { code: 'leading' });
   assert.equal(await bob.leader(), 'ann');
   await term.release();
   assert.ok((await next).token > term.token);
   assert.equal(await ann.leader(), 'bob');
 });
 
-test('a manager acquires all or nothing, and counts', async t => {
+test('all acquires every lock or none', async t => {
   const client = clientFor(t, address);
-  const manager = new LockManager(client);
-  const grant = await manager.acquireAll(['m/b', client.rwlock('m/a').read]);
+  const grant = await client.all(['m/b', client.rwlock('m/a').read]).acquire();
   assert.deepEqual(Object.keys(grant.tokens), ['m/b', 'm/a']);
   for (const [name, token] of Object.entries(grant.tokens)) {
     assert.equal((await show(address, name)).holders[0].token, String(token));
   }
-  await assert.rejects(manager.acquireAll(['m/c', 'm/b'], { timeout: 0 }), NotAcquiredError);
+  await assert.rejects(client.all(['m/c', 'm/b']).acquire({ timeout: 0 }), NotAcquiredError);
   assert.equal(await client.lock('m/c').isLocked(), false);
-  await assert.rejects(
-    manager.acquireAll(['m/c', clientFor(t, address).lock('m/d')]),
-    InvalidError,
-  );
-  await manager.acquireAll(['m/c']);
-  await post(address, 'locks/m%2Fc/revoke');
-  await until(() => manager.stats.lost);
-  await assert.rejects(manager.releaseAll(), LockLostError);
-  assert.deepEqual(manager.stats, {
-    held: 0,
-    waiting: 0,
-    acquisitions: 2,
-    timeouts: 1,
-    failures: 0,
-    releases: 1,
-    lost: 1,
-  });
 });
 
 test('listings show a note, and equal notes do not re-enter the lock', async t => {

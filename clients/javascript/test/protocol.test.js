@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { ForbiddenError, LockLostError, LockManager, UnavailableError } from '../src/index.mjs';
+import { ForbiddenError, LockLostError, UnavailableError } from '../src/index.mjs';
 import { LIMITS } from '../src/protocol.js';
 import { scripted, track } from './script.js';
 
@@ -267,11 +267,10 @@ scripted('a name without holders is locked if something else blocks it', async n
   assert.equal(locked.value, true);
 });
 
-scripted('several locks together have their shortest max hold', async node => {
-  const locks = [10_000, undefined, 5000, 7000].map((maxHold, i) =>
-    node.client.lock(`l${i}`, { maxHold }),
-  );
-  track(new LockManager(node.client).acquireAll(locks));
+scripted('several locks together have one max hold', async node => {
+  const options = { maxHold: 5000 };
+  const locks = ['a', node.client.lock('b'), node.client.lock('c', options)];
+  track(node.client.all(locks, options).acquire());
   assert.equal((await node.next('acquire')).max_hold_ms, 5000);
 });
 

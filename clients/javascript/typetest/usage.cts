@@ -3,6 +3,6 @@ import lockd = require('lockd');
 import testing = require('lockd/testing');
 
 const client: lockd.Client = new testing.FakeCluster().client();
-const grant: Promise<lockd.Grant> = client.rwlock('a').acquireRead();
+const grant: Promise<lockd.Grant> = client.rwlock('a').read.acquire();
 
 export = grant;

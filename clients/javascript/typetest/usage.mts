@@ -1,5 +1,5 @@
 // Compiled, not run: an ES module uses the declarations, without the types of Node.js.
-import { Client, LockLostError, LockManager } from 'lockd';
+import { Client, LockLostError } from 'lockd';
 import type { Report, Grant, JobFunction, Lock, Stored } from 'lockd';
 import { FakeCluster } from 'lockd/testing';
 
@@ -11,7 +11,7 @@ const lock: Lock = client.election('a', 'ann', { minHold: 1000 });
 
 export const token: bigint = await lock.run(async (grant: Grant) => grant.token);
 export const stored: Stored | null = await lock.load();
-export const held: number = new LockManager(client).stats.held;
+export const several: Lock = client.all(['a', client.rwlock('b').read], { why: 'a transfer' });
 
 const report = client.job(
   'report',

@@ -53,7 +53,7 @@ exports.tick = function tick() {
 
 /** Records an error, unless a slot's window has ended behind the killed run. */
 exports.tickFailed = function tickFailed(error) {
-  if (error.name !== 'NotAcquiredError') {
+  if (error.name !== 'NotRunError') {
     record('error', JSON.stringify(String(error)));
   }
 };
