@@ -105,7 +105,7 @@ func clients(t *testing.T) []client {
 			name:    "Python",
 			program: clientdriver.Options{Command: []string{"python3", "-B", "../../clients/python/tests/driver.py"}},
 			words: map[string]string{
-				notDue: "`None`", notAcquired: "`NotAcquired`", "bad_tick": "`BadTick`", "lost": "`LockLost`",
+				notDue: "`None`", notAcquired: "`NotRun`", "bad_tick": "`BadTick`", "lost": "`LockLost`",
 				"unavailable": "`Unavailable`",
 			},
 		},
@@ -113,7 +113,7 @@ func clients(t *testing.T) []client {
 			name:    "JavaScript",
 			program: clientdriver.Options{Command: []string{"node", "../../clients/javascript/test/driver.js"}},
 			words: map[string]string{
-				notDue: "`undefined`", notAcquired: "`NotAcquiredError`", "bad_tick": "`InvalidError`",
+				notDue: "`undefined`", notAcquired: "`NotRunError`", "bad_tick": "`InvalidError`",
 				"lost": "`LockLostError`", "unavailable": "`UnavailableError`",
 			},
 		},

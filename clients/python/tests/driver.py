@@ -45,6 +45,7 @@ FEATURES = [
 
 ERROR_CODES = {
     lockd.BadTick: "bad_tick",
+    lockd.Closed: "closed",
     lockd.Deadlock: "deadlock",
     lockd.Forbidden: "forbidden",
     lockd.Invalid: "invalid",
@@ -147,7 +148,7 @@ class JobCall:
             threading.Thread(target=next, args=(call.__await__(), None), daemon=True).start()
 
     async def start(self):
-        """Returns the run, or None if the job is not due."""
+        """Returns the run's grant, or None if the job is not due."""
         try:
             return await self._wait(self._started)
         except asyncio.CancelledError:
@@ -165,19 +166,19 @@ class JobCall:
         try:
             await self._wait(self._returned)
         except OrderedFailure:
-            if self._started.result().grant.lost:
+            if self._started.result().lost:
                 raise lockd.LockLost from None
 
     @staticmethod
     def _work(_argument):
         call = JobCall._current.get()
-        call._started.set_result(lockd.current_run())
+        call._started.set_result(lockd.job_grant())
         call._order.result()
 
     @staticmethod
     async def _work_async(_argument):
         call = JobCall._current.get()
-        call._started.set_result(lockd.asyncio.current_run())
+        call._started.set_result(lockd.asyncio.job_grant())
         await call._wait(call._order)
 
     async def _call(self, function, argument):
@@ -228,8 +229,6 @@ class Driver:
             emit(id=request_id, error="canceled")
         except lockd.Error as error:
             code = next((ERROR_CODES[c] for c in type(error).__mro__ if c in ERROR_CODES), "other")
-            if "client was closed" in str(error):
-                code = "closed"
             emit(id=request_id, error=code, message=str(error))
         finally:
             self.tasks.pop(request_id, None)
@@ -301,15 +300,15 @@ class Driver:
         )
         call = JobCall(job, terms, self.uses_asyncio)
         try:
-            run = await call.start()
-        except lockd.NotAcquired:
+            grant = await call.start()
+        except lockd.NotRun:
             return {"ok": False}
-        if run is None:
+        if grant is None:
             return {"ok": False, "not_due": True}
-        self.grants[request["id"]] = run.grant
+        self.grants[request["id"]] = grant
         self.job_calls[request["id"]] = call
-        slot_ms = round(run.slot.timestamp() * 1000) if run.slot else 0
-        return {"ok": True, "tokens": [str(run.grant.token)], "slot_ms": slot_ms}
+        slot_ms = round(grant.slot.timestamp() * 1000) if grant.slot else 0
+        return {"ok": True, "tokens": [str(grant.token)], "slot_ms": slot_ms}
 
     async def op_acquire(self, request):
         if "job" in request:

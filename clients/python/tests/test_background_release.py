@@ -169,7 +169,7 @@ class TaskTest(unittest.IsolatedAsyncioTestCase):
         await self.cycle(self.lock)
         attempt, _ = await self.start(self.lock.acquire(timeout=0))
         closing = asyncio.ensure_future(self.client.close())
-        with self.assertRaisesRegex(lockd.Unavailable, "closed"):
+        with self.assertRaises(lockd.Closed):
             await asyncio.wait_for(attempt, PATIENCE)
         self.assertNotIn("close", self.node.ops)
         self.node.cluster._dialer.node.table.grants.clear()  # only the response can report that

@@ -85,7 +85,7 @@ class Contract:
         self.assertEqual(self.results(), ["ok", "repeated"])
 
     def test_without_a_schedule_every_call_runs(self):
-        job = self.client().job(self.name, max_run=60)(lockd.current_run)
+        job = self.client().job(self.name, max_run=60)(lockd.job_grant)
         self.assertEqual([job().slot, job().slot, job.force().slot], [None] * 3)
         self.assertEqual(self.results(), ["ok"] * 3)
 
@@ -112,14 +112,14 @@ class Contract:
     def test_function_reaches_its_grant(self):
         @self.job(lock=self.name + "/lock")
         def job():
-            run = lockd.current_run()
-            self.assertEqual((run.job, list(run.grant.tokens)), (self.name, [self.name + "/lock"]))
-            self.assertRaises(lockd.Ambiguous, run.grant.release)
-            run.grant.store("checkpoint")
-            return run
+            grant = lockd.job_grant()
+            self.assertEqual(list(grant.tokens), [self.name + "/lock"])
+            self.assertRaises(lockd.Ambiguous, grant.release)
+            grant.store("checkpoint")
+            return grant
 
-        self.assertRaises(lockd.NotHeld, job().grant.check)
-        self.assertRaises(lockd.NotHeld, lockd.current_run)
+        self.assertRaises(lockd.NotHeld, job().check)
+        self.assertRaises(lockd.NotHeld, lockd.job_grant)
 
     def test_taking_the_jobs_own_lock_is_a_deadlock(self):
         client = self.client()
@@ -130,7 +130,7 @@ class Contract:
 
         @self.job()
         def job():
-            grant = lockd.current_run().grant
+            grant = lockd.job_grant()
             self.revoke()
             grant.lost.wait()
             if checks.pop():
@@ -146,9 +146,9 @@ class Contract:
             @self.job(client)
             def exits():
                 client._engine.close(PATIENCE, is_exit=True)
-                lockd.current_run().grant.lost.wait()
+                lockd.job_grant().lost.wait()
                 if checks:
-                    lockd.current_run().grant.check()
+                    lockd.job_grant().check()
 
             return exits
 
@@ -170,14 +170,14 @@ class Contract:
             inner.acquire()
             in_thread(client.close)()
             client.close()
-            self.assertRaises(lockd.Unavailable, waiting)
+            self.assertRaises(lockd.Closed, waiting)
             self.until_lock_has(1, 0, name=awaited)
-            self.assertRaises(lockd.Unavailable, Context().run, client.lock(awaited).acquire, 0)
-            self.assertRaises(lockd.Unavailable, client.job(self.name + "/new")(self.fail))
+            self.assertRaises(lockd.Closed, Context().run, client.lock(awaited).acquire, 0)
+            self.assertRaises(lockd.Closed, client.job(self.name + "/new")(self.fail))
             with client.lock(self.name + "/later") as later:
                 later.store("value")
             inner.grant.check()
-            return lockd.current_run().grant.check() > 0
+            return lockd.job_grant().check() > 0
 
         self.assertTrue(job())
         self.assertEqual(self.results(), ["ok"])
@@ -186,7 +186,7 @@ class Contract:
 
     def test_function_does_not_start_after_close(self):
         client = self.client(on_report=lambda _: client.close())
-        self.assertRaises(lockd.Unavailable, self.job(client)(self.fail))
+        self.assertRaises(lockd.Closed, self.job(client)(self.fail))
 
     def test_call_that_cannot_be_bound_does_not_tick(self):
         class Service:
@@ -216,7 +216,9 @@ class Contract:
         job = self.job(attempts=2)(lambda: throw(KeyError))
         self.assertRaises(KeyError, job)
         self.assertRaises(KeyError, job)
-        self.assertRaisesRegex(lockd.NotAcquired, "attempts", job)
+        with self.assertRaisesRegex(lockd.NotRun, "attempts") as caught:
+            job()
+        self.assertNotIsInstance(caught.exception, lockd.NotAcquired)
         self.assertRaises(KeyError, job.force)
 
     def test_other_arguments_are_never_skipped_silently(self):
@@ -256,17 +258,16 @@ class Contract:
     def test_name_is_built_from_the_arguments(self):
         @self.client().job(self.name + "/{tenant}", schedule=DAILY, tz="UTC")
         def job(tenant="a"):
-            run = lockd.current_run()
-            return run.job, *run.grant.tokens
+            return list(lockd.job_grant().tokens)
 
-        a, b = (self.name + "/a",) * 2, (self.name + "/b",) * 2
+        a, b = [self.name + "/a"], [self.name + "/b"]
         self.assertEqual([job(), job("b"), job("a"), job.force("b")], [a, b, None, b])
 
     def test_waits_for_its_lock_and_never_skips_silently(self):
         client = self.client()
         with self.client().lock(self.name):
             impatient = self.job(client, lock=client.lock(self.name)(timeout=0))
-            self.assertRaisesRegex(lockd.NotAcquired, "blocked", impatient(work))
+            self.assertRaisesRegex(lockd.NotRun, "blocked", impatient(work))
             waiting = in_thread(self.job()(work))
             self.until_lock_has(1, 1)
             self.assertIsNone(self.job()(work)())
@@ -291,7 +292,7 @@ class Contract:
             sleeps = [PATIENCE, 0, 0]
 
             async def function():
-                await lockd.asyncio.current_run().grant.store("checkpoint")
+                await lockd.asyncio.job_grant().store("checkpoint")
                 started.set()
                 return await asyncio.sleep(sleeps.pop(0), "slept")
 
@@ -323,10 +324,10 @@ class NodeTest(Contract, Case):
         return next((job for job in map(json.loads, lines) if job["name"] == self.name), None)
 
     def test_closed_window_is_an_error_unless_it_predates_the_job(self):
-        job = self.job(window=60)(lockd.current_run)
+        job = self.job(window=60)(lockd.job_grant)
         self.assertIsNone(job())
         self.assertRaises(KeyError, self.job(window=60)(throw).force, KeyError)
-        self.assertRaisesRegex(lockd.NotAcquired, "window", job)
+        self.assertRaisesRegex(lockd.NotRun, "window", job)
         self.assertEqual(job.force().slot, SLOT)
 
     def test_catch_up_runs_no_slot_from_before_the_job(self):
@@ -362,7 +363,7 @@ class NodeTest(Contract, Case):
             """)
             self.until_lock_has(1, 1)
             warning = f"job {self.name!r} did not run: the program is exiting\n"
-            self.finish(program, (warning + "NotAcquired\n") * 2)
+            self.finish(program, (warning + "NotRun\n") * 2)
             self.until_lock_has(1, 0)
 
     def test_both_day_fields_need_days(self):
@@ -454,14 +455,14 @@ class NodeTest(Contract, Case):
 
         client, result = catch_up()
         client.close()
-        self.assertRaisesRegex(lockd.Unavailable, "closed", result)
+        self.assertRaises(lockd.Closed, result)
         _, result = catch_up()
         start_nodes([address])
         self.assertIsNone(result())
 
     def test_catch_up_is_closed_between_two_attempts(self):
         client = self.client([free_address()], timeout=0.1, on_report=lambda _: client.close())
-        self.assertRaisesRegex(lockd.Unavailable, "closed", self.job(client)(work).catch_up)
+        self.assertRaises(lockd.Closed, self.job(client)(work).catch_up)
 
     def test_exit_stops_a_run_on_another_thread(self):
         program = self.program("""
@@ -515,7 +516,7 @@ class NodeTest(Contract, Case):
     def test_late_grant_does_not_run(self):
         with mock.patch("lockd._core.run.time") as clock:
             clock.time.return_value = (SLOT + timedelta(hours=3)).timestamp()  # the deadline
-            self.assertRaises(lockd.NotAcquired, self.job()(self.fail))
+            self.assertRaises(lockd.NotRun, self.job()(self.fail))
         self.assertEqual(self.results(), ["not_started"])
 
     def test_forced_tick_has_no_deadline(self):
@@ -530,7 +531,7 @@ class NodeTest(Contract, Case):
         @self.job(client)
         def job():
             client._engine._post(lambda: client._engine._replace_session(lockd.LockLost()))
-            lockd.current_run().grant.lost.wait()
+            lockd.job_grant().lost.wait()
 
         self.assertRaises(lockd.LockLost, job)
         self.assertEqual(self.results(), ["ok"])
@@ -573,14 +574,14 @@ class FakeTest(Contract, unittest.TestCase):
 
     def test_next_slot(self):
         self.assertRaises(lockd.Invalid, self.cluster.next_slot, self.name)
-        job = self.job()(lockd.current_run)
+        job = self.job()(lockd.job_grant)
         first = job().slot
         self.cluster.next_slot(self.name)
         with self.client().lock(self.name):
             waiting = in_thread(job)
             self.until_lock_has(1, 1)
             self.cluster.next_slot(self.name)
-            self.assertRaises(lockd.NotAcquired, waiting)
+            self.assertRaises(lockd.NotRun, waiting)
         self.assertEqual(job().slot - first, timedelta(minutes=2))
         self.assertEqual(self.cluster.runs(self.name)[0].slot, first)
 

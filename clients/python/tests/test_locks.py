@@ -297,9 +297,11 @@ class LockTests:
             waiter = in_thread(client.lock(self.name).acquire)
             self.until_lock_has(holders=1, waiters=1)
         self.assertFalse(self.client().lock(self.name).is_locked())
-        self.assertRaisesRegex(lockd.Unavailable, "closed", waiter)
+        self.assertRaises(lockd.Closed, waiter)
         self.assertRaisesRegex(lockd.LockLost, "closed", lock.release)
-        self.assertRaisesRegex(lockd.Unavailable, "closed", lock.acquire)
+        with self.assertRaises(lockd.Closed) as caught:
+            lock.acquire()
+        self.assertNotIsInstance(caught.exception, lockd.Unavailable)  # which callers retry
         client.close()
         self.assertFalse(client._engine.is_running)
 
@@ -309,7 +311,7 @@ class LockTests:
         waiter = in_thread(client.lock(self.name, min_hold=3600).acquire)
         self.until_lock_has(holders=1, waiters=1)
         client.close()
-        self.assertRaises(lockd.Unavailable, waiter)
+        self.assertRaises(lockd.Closed, waiter)
         self.assertFalse(self.client().lock(self.name).is_locked())
 
     def test_manager(self):

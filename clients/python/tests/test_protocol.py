@@ -11,7 +11,7 @@ from world import lockd
 from lockd._protocol.addresses import Directory
 from lockd._protocol.connection import Role
 from lockd._protocol.engine import Engine, EngineOptions
-from lockd._protocol.requests import Acquire, Extend, Inspect, Release, Report, Store, Watch
+from lockd._protocol.requests import Acquire, Extend, Inspect, Release, RunReport, Store, Watch
 from lockd._protocol.session import SessionOptions
 from lockd._protocol.spec import JobTerms, Part, Spec, Terms
 from lockd._protocol.window import WINDOW_SIZE
@@ -101,7 +101,7 @@ class ProtocolTest(unittest.TestCase):
 
     def release_run(self):
         hold = self.grant(self.request())
-        return self.request(Release(hold, Report("job", hold, {"result": "ok"})))
+        return self.request(Release(hold, RunReport("job", hold, {"result": "ok"})))
 
     def test_release_reports_its_run(self):
         release = self.release_run()
@@ -270,7 +270,7 @@ class ProtocolTest(unittest.TestCase):
         self.request()
         waiting = self.request(acquire(min_hold_ms=60_000))
         self.session.close()
-        self.assertIsInstance(waiting.error, lockd.Unavailable)
+        self.assertIsInstance(waiting.error, lockd.Closed)
         [abandon] = self.sent()
         self.assertEqual((abandon["op"], abandon["target"]), ("abandon", waiting.id))
         self.assertEqual(self.sent(), [])
@@ -283,7 +283,7 @@ class ProtocolTest(unittest.TestCase):
     def close_with_a_result(self):
         hold = self.grant(self.tick())
         hold.is_delivered = True
-        report = Report("job", hold, {"result": "ok"})
+        report = RunReport("job", hold, {"result": "ok"})
         release = self.request(Release(hold, report))
         self.engine.closed = True
         self.engine._shut_down(10)

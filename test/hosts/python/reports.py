@@ -9,12 +9,12 @@ from celery.signals import before_task_publish, task_failure
 
 
 def build_report():
-    run = lockd.current_run()
-    journal.record("run", round(run.slot.timestamp() * 1000))
+    grant = lockd.job_grant()
+    journal.record("run", round(grant.slot.timestamp() * 1000))
     if journal.claim("hang"):
         journal.record("hang")
         time.sleep(3600)
-    run.grant.check()
+    grant.check()
     journal.record("done")
 
 
@@ -25,7 +25,7 @@ def record_tick(**_):
 
 @task_failure.connect
 def record_failure(exception, **_):
-    if not isinstance(exception, lockd.NotAcquired):  # the killed run holds the lock for its TTL
+    if not isinstance(exception, lockd.NotRun):  # the killed run holds the lock for its TTL
         journal.record("error", repr(exception))
 
 

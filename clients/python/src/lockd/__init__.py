@@ -11,15 +11,15 @@ a cluster in memory for tests.
 """
 
 from ._core.job import Job
-from ._core.run import Run
 from ._records import Report, Stats, Stored
 from ._sync.client import Client
-from ._sync.grant import Grant, Lost, Wanted, current_run
+from ._sync.grant import Grant, Lost, Wanted, job_grant
 from ._sync.lock import Election, Lock, RWLock, Semaphore
 from ._sync.manager import LockManager
 from .errors import (
     Ambiguous,
     BadTick,
+    Closed,
     Deadlock,
     Error,
     Forbidden,
@@ -27,6 +27,7 @@ from .errors import (
     LockLost,
     NotAcquired,
     NotHeld,
+    NotRun,
     Unavailable,
     Unsupported,
 )
@@ -37,6 +38,7 @@ __all__ = [
     "Ambiguous",
     "BadTick",
     "Client",
+    "Closed",
     "Deadlock",
     "Election",
     "Error",
@@ -50,14 +52,14 @@ __all__ = [
     "Lost",
     "NotAcquired",
     "NotHeld",
+    "NotRun",
     "RWLock",
     "Report",
-    "Run",
     "Semaphore",
     "Stats",
     "Stored",
     "Unavailable",
     "Unsupported",
     "Wanted",
-    "current_run",
+    "job_grant",
 ]

@@ -10,7 +10,7 @@ The classes mirror the synchronous ones in `lockd`, which also has the exception
 """
 
 from ._async.client import Client
-from ._async.grant import Grant, Lost, Wanted, current_run
+from ._async.grant import Grant, Lost, Wanted, job_grant
 from ._async.lock import Election, Lock, RWLock, Semaphore
 from ._async.manager import LockManager
 
@@ -24,5 +24,5 @@ __all__ = [
     "RWLock",
     "Semaphore",
     "Wanted",
-    "current_run",
+    "job_grant",
 ]

@@ -6,7 +6,14 @@ class Error(Exception):
 
 
 class NotAcquired(Error, TimeoutError):
-    """A `with` block's lock was held for too long, or a job's slot can no longer start."""
+    """Another holder had the lock for longer than a `with` block or a decorator could wait."""
+
+
+class NotRun(Error):
+    """A job's slot has not succeeded, and this call cannot run it.
+
+    Do not assume that another process does the work. The message says why, and what to do.
+    """
 
 
 class LockLost(Error):
@@ -32,11 +39,15 @@ class Deadlock(Error):
 
 
 class Unavailable(Error, ConnectionError):
-    """No node responded in time, or the client is closed.
+    """No node responded in time.
 
     After an acquire, the caller does not hold the lock, and it is unknown who does. A release, an
     extension or a store continues in the background, and might still take effect.
     """
+
+
+class Closed(Error, RuntimeError):
+    """The client was closed before or during the call, so a retry cannot succeed."""
 
 
 class Forbidden(Error, PermissionError):

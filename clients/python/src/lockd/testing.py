@@ -17,13 +17,13 @@ from datetime import datetime
 from ._async.client import Client as AsyncClient
 from ._core.calls import call, close
 from ._core.client import Hook
-from ._core.run import slot_time
+from ._core.grant import slot_time
 from ._fake.dialer import FakeDialer
 from ._protocol.engine import Engine
 from ._protocol.requests import Inspect
 from ._sync.client import Client
 from ._waiting import run
-from .errors import Invalid, Unavailable
+from .errors import Closed, Invalid
 
 __all__ = ["FakeCluster", "RecordedRun"]
 
@@ -85,7 +85,7 @@ class FakeCluster:
             count = self._dialer.node.revoke(name)
         for engine in [engine for engine in list(self._engines) if engine.is_running]:
             # The response follows the loss on the same connection.
-            with suppress(Unavailable):  # the client has just been closed
+            with suppress(Closed):
                 run(call(engine, Inspect(name), engine.options.timeout))
         return count
 
@@ -100,7 +100,7 @@ class FakeCluster:
             return len(self._dialer.node.table.waiters(name))
 
     def next_slot(self, name: str) -> None:
-        """Makes a job due again. A call that still waits for the job's lock raises NotAcquired.
+        """Makes a job due again. A call that still waits for the job's lock raises NotRun.
 
         The fake neither checks nor evaluates schedules: a slot stays open until this call.
 

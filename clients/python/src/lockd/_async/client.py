@@ -135,7 +135,7 @@ class Client(BaseClient):
         return Job(self, terms, lock, self.lock)
 
     async def close(self) -> None:
-        """Ends all grants, and fails all pending and later calls. A second call is harmless.
+        """Ends all grants, and makes pending and later calls raise Closed. It can be called again.
 
         It waits for up to the client's `timeout`. If no node responds, the locks expire after the
         TTL. Jobs' results are delivered first.

@@ -1,7 +1,7 @@
 from __future__ import annotations
 
 from .._core.grant import BaseGrant, BaseLost, BaseWanted
-from .._core.run import Run, current
+from .._core.run import current
 from .._waiting import run_async
 
 
@@ -102,10 +102,12 @@ class Grant(BaseGrant):
         await run_async(self._release())
 
 
-def current_run() -> Run[Grant]:
-    """Returns the run of the innermost job that the caller's `contextvars` context is inside.
+def job_grant() -> Grant:
+    """Returns the grant of the innermost job that the caller's `contextvars` context is inside.
+
+    The job releases it once its function has returned.
 
     Raises:
-        NotHeld: There is none. To use a run on another thread, pass it there.
+        NotHeld: There is none. To use the grant on another thread, pass it there.
     """
     return current(Grant)

@@ -11,7 +11,7 @@ from .._protocol.engine import SLEEP_MAX, Engine
 from .._protocol.promise import Promise
 from .._protocol.requests import Request
 from .._waiting import Steps
-from ..errors import Unavailable
+from ..errors import Closed, Unavailable
 
 logger = logging.getLogger("lockd")
 
@@ -36,7 +36,7 @@ def call(engine: Engine, request: Request, timeout: float) -> Steps[None]:
     """Submits a request, and returns once it has succeeded."""
     engine.submit(request)
     if engine.is_ending:  # checked second, because the engine can stop at any time
-        raise Unavailable("the client was closed")
+        raise Closed("the client was closed")
     yield from wait_for(engine, request, timeout)
     if not request.done:
         raise Unavailable(engine.failover.describe())

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import datetime, timezone
 from math import inf
 from typing import NoReturn
 
@@ -14,6 +15,10 @@ from ..errors import Ambiguous, Error, Invalid, LockLost, NotHeld, Unavailable
 from .calls import call, refuse_pickling, wait_for
 
 _VALUE_SIZE_MAX = 4096
+
+
+def slot_time(slot_ms: int) -> datetime:
+    return datetime.fromtimestamp(slot_ms / 1000, timezone.utc)
 
 
 class BaseGrant:
@@ -42,6 +47,15 @@ class BaseGrant:
     def tokens(self) -> dict[str, int]:
         """The fencing token of each of the grant's locks, by name."""
         return {part.name: int(token) for part, token in zip(self._spec.parts, self._hold.tokens)}
+
+    @property
+    def slot(self) -> datetime | None:
+        """The scheduled time for which the grant runs a job, in UTC, or None without a schedule.
+
+        A retry has the same slot, so it can serve as an idempotency key.
+        """
+        tick = self._hold.tick
+        return None if tick is None else slot_time(tick["slot_ms"])
 
     def check(self) -> float:
         """Returns the seconds for which the lock is certainly still held.

@@ -145,7 +145,7 @@ class Job:
         confirm the record within the client's `timeout`, they log a warning, and the client keeps
         trying. Besides the errors of `Lock.acquire`, they raise:
 
-        - NotAcquired: The slot has not succeeded, and cannot start: its window has ended, even
+        - NotRun: The slot has not succeeded, and cannot start: its window has ended, even
           while the call waited for the lock, its attempts are used up, the job was forgotten, or
           the program exits while the call waits in a thread pool.
         - BadTick: The cluster rejects the schedule, its zone or this host's clock, or a call with

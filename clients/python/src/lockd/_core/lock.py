@@ -16,7 +16,7 @@ from .._protocol.requests import Acquire, Inspect
 from .._protocol.spec import YEAR, Part, Spec
 from .._records import Outcome, Report, Stored
 from .._waiting import Steps, run, run_async
-from ..errors import Ambiguous, Error, Invalid, LockLost, NotAcquired, NotHeld, Unavailable
+from ..errors import Ambiguous, Closed, Error, Invalid, LockLost, NotAcquired, NotHeld, Unavailable
 from .block import Blocks
 from .calls import call, logger, refuse_pickling
 from .grant import BaseGrant
@@ -156,8 +156,8 @@ class BaseLock(Generic[G]):
         if within and engine.options.background_release:
             for hold in within:
                 hold.enclosed = (*(other for other in hold.enclosed if not other.done), request)
-        if (job := active_run.get()) and self._spec.job is None:
-            request.is_for_run = job.grant._engine is engine
+        if (grant := active_run.get()) and self._spec.job is None:
+            request.is_for_run = grant._engine is engine
         return Claim(owner, engine, request)
 
     def _take(self, claim: Claim[G], register: Callable[[Claim[G]], None]) -> Steps[G | None]:
@@ -341,7 +341,7 @@ def _excludes(lock: LockView, part: Part) -> bool:
 def _await_release(release: Steps[None], error_type: type[BaseException] | None) -> Steps[None]:
     try:
         yield from release
-    except Unavailable as error:
+    except (Closed, Unavailable) as error:
         # The block ran under a valid lease, so its work has not failed.
         logger.warning("%s", error)
     except LockLost as error:

@@ -6,15 +6,12 @@ import sys
 import threading
 import weakref
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any, Generic, Optional, TypeVar
+from typing import Any, Generic, Optional, TypeVar
 
 from .._native import now
 from .._protocol.engine import Engine
 from .._protocol.requests import Acquire
 from .grant import BaseGrant
-
-if TYPE_CHECKING:
-    from .run import Run
 
 G = TypeVar("G", bound=BaseGrant)
 
@@ -23,8 +20,8 @@ _Blocks = dict["Claim[Any]", None]
 
 _probe: ContextVar[None] = ContextVar("lockd.probe")
 
-active_run: ContextVar[Run[BaseGrant] | None] = ContextVar("lockd.run", default=None)
-"""The run of the job whose function the caller is inside."""
+active_run: ContextVar[BaseGrant | None] = ContextVar("lockd.run", default=None)
+"""The grant of the job whose function the caller is inside."""
 
 
 class Owner:

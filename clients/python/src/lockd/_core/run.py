@@ -11,9 +11,7 @@ import time
 import traceback
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
-from dataclasses import dataclass
-from datetime import datetime, timezone
-from typing import Any, Generic, TypeVar
+from typing import Any, TypeVar
 
 from .._native import now
 from .._protocol.engine import Engine
@@ -23,9 +21,9 @@ from .._protocol.process import spare_engine
 from .._protocol.requests import Release, RunReport
 from .._protocol.spec import JobTerms, Spec
 from .._waiting import Steps
-from ..errors import BadTick, LockLost, NotAcquired, NotHeld, Unavailable
+from ..errors import BadTick, Closed, LockLost, NotHeld, NotRun, Unavailable
 from .calls import logger, wait_for
-from .grant import BaseGrant
+from .grant import BaseGrant, slot_time
 from .lock import BaseLock
 from .owner import Claim, active_run, current_owner
 from .work import is_a
@@ -37,34 +35,15 @@ _STALE_TICK = 60  # after this many seconds in flight, a tick's clock can look s
 # A signal handler exits with 0, with a shell's code for the signal, or with Celery's.
 _SHUTDOWN_CODES = (None, 0, 128 + signal.SIGINT, 128 + signal.SIGTERM, signal.SIGTERM - 256)
 
-
-@dataclass(frozen=True)
-class Run(Generic[G]):
-    """One execution of a job's function, from `current_run`."""
-
-    job: str
-    """The job's name."""
-
-    grant: G
-    """The grant of the job's lock. The job releases it once the function has returned."""
-
-    slot: datetime | None
-    """The scheduled time that the run is for, in UTC, or None if the job has no schedule."""
-
-
 _running: set[BaseGrant] = set()  # of all threads
 
 
-def current(new_grant: Callable[[Engine, Hold], G]) -> Run[G]:
-    """Returns the caller's run, with a grant of the caller's API."""
-    run = active_run.get()
-    if run is None:
-        raise NotHeld("not inside a job: call current_run() in the job's function, and pass it on")
-    return Run(run.job, new_grant(run.grant._engine, run.grant._hold), run.slot)
-
-
-def slot_time(slot_ms: int) -> datetime:
-    return datetime.fromtimestamp(slot_ms / 1000, timezone.utc)
+def current(new_grant: Callable[[Engine, Hold], G]) -> G:
+    """Returns the grant of the caller's run, as a grant of the caller's API."""
+    grant = active_run.get()
+    if grant is None:
+        raise NotHeld("not inside a job: call job_grant() in the job's function, and pass it on")
+    return new_grant(grant._engine, grant._hold)
 
 
 class Attempt:
@@ -79,8 +58,8 @@ class Attempt:
         self._end = End(result="stopped")  # if KeyboardInterrupt strikes outside the function
         self._is_closing = False
 
-    def start(self, *, blocks_thread: bool) -> Steps[Run[BaseGrant] | None]:
-        """Returns the run, or None if the job is not due."""
+    def start(self, *, blocks_thread: bool) -> Steps[BaseGrant | None]:
+        """Returns the run's grant, or None if the job is not due."""
         functions = self._lock._client._functions
         try:
             job = functions.begin(self, self._function, self._job)
@@ -96,17 +75,15 @@ class Attempt:
             logger.debug("job %r is not due for %s: %s", name, slot, result["tick"]["verdict"])
             return None
         if claim.grant is None:
-            raise NotAcquired(f"job {name!r} did not run: {self._obstacle(tick)}")
+            raise NotRun(f"job {name!r} did not run: {self._obstacle(tick)}")
         if claim.engine.closed:  # it might have released the grant as undelivered
             self._end = End(result="not_started", output="the client was closed")
-            raise Unavailable("the client was closed")
-        if tick is None:
-            return Run(name, claim.grant, None)
-        if not self._job.force and time.time() * 1000 >= tick["deadline_ms"]:
+            raise Closed("the client was closed")
+        if tick and not self._job.force and time.time() * 1000 >= tick["deadline_ms"]:
             reason = "the grant arrived after the slot's window had ended"
             self._end = End(result="not_started", output=reason)
-            raise NotAcquired(f"job {name!r} did not run: {reason}")
-        return Run(name, claim.grant, slot_time(tick["slot_ms"]))
+            raise NotRun(f"job {name!r} did not run: {reason}")
+        return claim.grant
 
     def _obstacle(self, tick: Tick | None) -> str:
         """Returns why a slot that has not succeeded got no grant."""
@@ -141,7 +118,7 @@ class Attempt:
                 if not wait[0].done and _exit_awaits_this_thread():
                     text = f"job {self._job.name!r} did not run: the program is exiting"
                     logger.warning("%s", text)  # a pool keeps the exception in an unread future
-                    raise NotAcquired(text)
+                    raise NotRun(text)
 
     def _tick(self, job: JobTerms, blocks_thread: bool) -> Steps[Claim[BaseGrant]]:
         spec = self._lock._spec
@@ -152,12 +129,10 @@ class Attempt:
             try:
                 yield from lock._take(claim, self._register)
                 return claim
-            except Unavailable as error:
+            except Unavailable:
                 # Nothing calls a catch-up again, so it waits until a node responds.
                 if not job.catch_up or claim.request.response:
                     raise
-                if claim.engine.closed:
-                    raise Unavailable("the client was closed") from error
             except BadTick as error:
                 verdict = claim.request.response["tick"]["verdict"]
                 if verdict == "other_work":
@@ -174,20 +149,20 @@ class Attempt:
         claim.begin_block()
 
     @contextmanager
-    def running(self, run: Run[BaseGrant]) -> Iterator[None]:
+    def running(self, grant: BaseGrant) -> Iterator[None]:
         """Makes the run current, and notes how the function ends."""
         began = now()
-        previous = active_run.set(run)
+        previous = active_run.set(grant)
         try:
-            _running.add(run.grant)
+            _running.add(grant)
             yield
             self._end = End(result="ok")
         except BaseException as error:
             self._is_closing = isinstance(error, GeneratorExit)
-            self._end = _end_of(error, run.grant)
+            self._end = _end_of(error, grant)
             raise
         finally:
-            _running.discard(run.grant)
+            _running.discard(grant)
             self._end["took_ms"] = int((now() - began) * 1000)
             with suppress(ValueError):  # a coroutine can be closed in any context
                 active_run.reset(previous)

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from .._native import green_library, new_mutex, now, start_thread
 from .._waiting import ThreadWaiter
-from ..errors import Unavailable, Unsupported
+from ..errors import Closed, Unavailable, Unsupported
 from .engine import SLEEP_MAX, Engine
 from .notices import Notice
 from .promise import Promise
@@ -70,7 +70,7 @@ class Declarer:
                 request = Declare(self._pending[0])
                 engine.submit(request)
                 self._wait(engine, request, _ATTEMPT)
-                if not request.done or isinstance(request.error, Unavailable):
+                if not request.done or isinstance(request.error, (Closed, Unavailable)):
                     return False
                 job = self._pending.popleft()
                 if request.error:

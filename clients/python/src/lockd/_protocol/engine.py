@@ -22,7 +22,7 @@ from .._native import (
     this_thread,
     wait_for_io,
 )
-from ..errors import Error, LockLost, Unavailable
+from ..errors import Closed, Error, LockLost, Unavailable
 from .connection import Connection, Role
 from .dialer import Dialer
 from .lease import Hold
@@ -200,9 +200,9 @@ class Engine:
         self._close_wakeup()
         self.stopped.settle()
         self._drain_inbox()
-        self._give_up(Unavailable("the client was closed"))
+        self._give_up(Closed("the client was closed"))
         for request in self._releases.advance(self._refuses):
-            request.fail(Unavailable("the client was closed"))
+            request.fail(Closed("the client was closed"))
         self.relay.run()
 
     def _drain_inbox(self) -> None:
@@ -224,7 +224,7 @@ class Engine:
 
     def _submit(self, request: Request) -> None:
         if self._refuses(request):
-            request.fail(Unavailable("the client was closed"))
+            request.fail(Closed("the client was closed"))
             return
         self._session.submit(request)
         if isinstance(request, Release) and request.is_background:

@@ -101,6 +101,7 @@ class Hold(Promise):
         "released",
         "spec",
         "thread",
+        "tick",
         "tokens",
         "until_ms",
         "wanted",
@@ -112,6 +113,7 @@ class Hold(Promise):
         self.spec = spec
         self.id = result["grant"]
         self.tokens = result["tokens"]
+        self.tick = result.get("tick")
         self.until_ms: float = result.get("until_ms", inf)
         self.promised = -inf  # its deadline by earlier samples; only the engine changes it
         self.is_delivered = False  # its caller has received it

@@ -27,7 +27,7 @@ from math import inf
 from typing import NamedTuple
 
 from .._native import ThreadRef, now
-from ..errors import Error, Invalid, LockLost, Unavailable
+from ..errors import Closed, Error, Invalid, LockLost
 from .lease import Hold, Lease
 from .messages import Message, error_for
 from .requests import (
@@ -122,7 +122,7 @@ class Session:
         elif self.closing is None or (isinstance(request, RunReport) and not self.closing.id):
             self.window.backlog.append(request)
         else:
-            request.fail(Unavailable("the client was closed"))
+            request.fail(Closed("the client was closed"))
 
     def _submit_for_hold(self, request: HoldRequest) -> None:
         hold = request.hold
@@ -187,7 +187,7 @@ class Session:
         """Fails the acquires that no job's function has made."""
         for request in [*self._acquires.values(), *self.window.backlog]:
             if isinstance(request, Acquire) and not request.is_for_run:
-                request.fail(Unavailable("the client was closed"))
+                request.fail(Closed("the client was closed"))
                 self.withdraw(request)
 
     def close(self, exiting: ThreadRef | None = None) -> None:
@@ -203,7 +203,7 @@ class Session:
         # Closing counts every grant as delivered, so first withdraw the others' min holds and runs.
         for acquire in list(self._acquires.values()):
             if closing.follows(Abandon(acquire)):
-                self._fail(acquire, Unavailable("the client was closed"))
+                self._fail(acquire, Closed("the client was closed"))
         for hold in unused:
             if closing.follows(Release(hold)):
                 hold.end(loss)
@@ -215,7 +215,7 @@ class Session:
         window.backlog = deque(r for r in window.backlog if not closing.follows(r))
 
         for request in self.end(loss):
-            request.fail(Unavailable("the client was closed"))
+            request.fail(Closed("the client was closed"))
         window.unanswered.update((request.id, request) for request in sent)
         window.backlog.extend(unsent)
         self._renewal = None

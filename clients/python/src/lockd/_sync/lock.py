@@ -45,6 +45,7 @@ class Lock(BaseLock[Grant]):
             Unavailable: No node responded in time, so it is unknown whether the lock is free.
             Deadlock: The wait would never end, because of the `with` blocks that enclose it.
             LockLost: The grant ended before it arrived.
+            Closed: The client was closed.
             Forbidden: The cluster's policy denies the acquire.
             Invalid: The timeout is wrong, or the name is in use as another kind of lock.
         """
