@@ -63,12 +63,13 @@ func TestReadyAfterGracePeriod(t *testing.T) {
 		return s
 	}
 	first := status()
-	if first.Grace <= 0 || first.Grace > lockapi.DefaultTTL || !strings.HasSuffix(first.Waiting, "s left)") {
-		t.Errorf("got %v and %q; want the rest of the grace period", first.Grace, first.Waiting)
+	if first.GraceMS <= 0 || first.GraceMS > lockapi.DefaultTTL.Milliseconds() ||
+		!strings.HasSuffix(first.Waiting, "s left)") {
+		t.Errorf("got %v and %q; want the rest of the grace period", first.GraceMS, first.Waiting)
 	}
-	w.until("the countdown", func() bool { return status().Grace < first.Grace })
+	w.until("the countdown", func() bool { return status().GraceMS < first.GraceMS })
 	assert.NoError(t, a.WaitHealthy(w.ctx()))
-	assert.Zero(t, status().Grace, "the rest of the grace period")
+	assert.Zero(t, status().GraceMS, "the rest of the grace period")
 }
 
 // keyspaceRequest sends a request to the keyspace.

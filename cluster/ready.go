@@ -227,7 +227,7 @@ func (n internalNode) Status(context.Context) (admin.Status, error) {
 		Node: n.cfg.ID, Leader: current.ID, Term: api.Term(n.raft.CurrentTerm()),
 		AppliedIndex: facts.Applied, Level: facts.Level,
 		Predecessors: n.machine.Predecessors(), AwaitsBackup: facts.AwaitsBackup, Condition: n.condition(),
-		Grace: n.graceLeft(),
+		GraceMS: (n.graceLeft() + time.Millisecond - 1).Milliseconds(),
 	}
 	d := n.machine.Mismatch()
 	why := n.waitReason()

@@ -323,7 +323,7 @@ func (s *policyServer) request(t *testing.T, n *access.Need, token, name string)
 	case strings.HasSuffix(method, "LOCK") && !ofAnother:
 		body = strings.NewReader(`{"ID": "x"}`)
 	case strings.HasSuffix(path, "/free") && ofAnother:
-		s.post(t, "all", strings.TrimSuffix(path, "free")+"hold", "", `{"key":"anna's"}`, http.StatusOK)
+		s.post(t, "all", strings.TrimSuffix(path, "free")+"hold", "", `{"hold_key":"anna's"}`, http.StatusOK)
 		body = strings.NewReader(`{"force":true}`)
 	case path == "/v1/restore":
 		contentType = "application/octet-stream"

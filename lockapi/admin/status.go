@@ -22,9 +22,10 @@ type Status struct {
 	// AwaitsBackup reports that the cluster replaces a lost one, and grants nothing until its
 	// backup is restored.
 	AwaitsBackup bool `json:"awaits_backup,omitempty"`
-	// Grace is how much longer the cluster grants nothing, because the clients of a cluster that it
-	// has replaced might still consider their leases valid. It is 0 if there is no such wait.
-	Grace time.Duration `json:"grace_ns,omitempty"`
+	// GraceMS is how much longer the cluster grants nothing, because the clients of a cluster that
+	// it has replaced might still consider their leases valid. It is rounded up, so 0 means no
+	// wait.
+	GraceMS int64 `json:"grace_ms,omitempty"`
 
 	// Waiting describes the node's most urgent problem, or is empty. For example, the node is not a
 	// member yet, there is no leader to record its new address, its disk is nearly full, or its

@@ -121,7 +121,7 @@ func helloOf(s admin.Status) *lockdv1.Hello {
 	}
 	h := &lockdv1.Hello{
 		ClusterId: s.ClusterID, Node: s.Node, Leader: s.Leader, Predecessors: s.Predecessors, AwaitsBackup: s.AwaitsBackup,
-		InGracePeriod: s.Grace > 0,
+		InGracePeriod: s.GraceMS > 0,
 	}
 	for _, n := range s.Nodes {
 		if n.Address == "" {

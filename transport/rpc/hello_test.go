@@ -29,7 +29,7 @@ func (n *changingNode) Status(context.Context) (admin.Status, error) { return n.
 // A new stream's hello does not wait for the next poll, and always identifies the cluster.
 func TestHelloIsCurrent(t *testing.T) {
 	n := &changingNode{machine: newMachine(), changed: make(chan struct{}), now: admin.Status{
-		ClusterID: "c", Node: "a", Leader: "b", Predecessors: []string{"lost"}, AwaitsBackup: true, Grace: 1,
+		ClusterID: "c", Node: "a", Leader: "b", Predecessors: []string{"lost"}, AwaitsBackup: true, GraceMS: 1,
 	}}
 	s := newServer(t, n, service.Options{})
 	defer s.Close()

@@ -186,7 +186,7 @@ func TestSession(t *testing.T) {
 	renewed := other.expect(200, "", "POST", path+"/renew", ``, secret)
 	lost := renewed["lost"].([]any)
 	if len(lost) != 1 || lost[0].(map[string]any)["grant"] != short["grant"] ||
-		lost[0].(map[string]any)["why"] != "max_hold" {
+		lost[0].(map[string]any)["reason"] != "max_hold" {
 		t.Errorf("lost %v", lost)
 	}
 	again := ts.expect(200, "", "POST", path+"/renew", fmt.Sprintf(`{"seen":%q}`, renewed["seen"]), secret)

@@ -24,7 +24,7 @@ func (s *Server) clientOperator() (admin.ClientOperator, error) {
 
 // clients lists sessions and identities.
 func (s *Server) clients(w http.ResponseWriter, r *http.Request, _ string) error {
-	p, err := parse(r, "after", "after_identity", "identity", "client", "limit")
+	p, err := parse(r, "after", "after_identity", "identity", "label", "limit")
 	if err != nil {
 		return invalid(err.Error())
 	}
@@ -37,7 +37,7 @@ func (s *Server) clients(w http.ResponseWriter, r *http.Request, _ string) error
 		return err
 	}
 	all, err := operator.Clients(r.Context(), admin.ClientQuery{
-		ClientFilter: api.ClientFilter{Identity: p.identity, Label: p.client}, After: api.SessionID(after),
+		ClientFilter: api.ClientFilter{Identity: p.identity, Label: p.label}, After: api.SessionID(after),
 		AfterIdentity: p.afterIdentity, Limit: p.limit,
 	})
 	if err != nil {

@@ -42,7 +42,7 @@ func TestListAndEndClients(t *testing.T) {
 	n := new(nodeWithClients)
 	s, err := newServer(n, fixture{})
 	require.NoError(t, err)
-	w := get(s.Handler(), "/v1/sessions?identity=i&client=c&after=3&after_identity=a&limit=9")
+	w := get(s.Handler(), "/v1/sessions?identity=i&label=c&after=3&after_identity=a&limit=9")
 	assert.Equal(t, admin.ClientQuery{
 		ClientFilter: api.ClientFilter{Identity: "i", Label: "c"}, After: 3, AfterIdentity: "a", Limit: 9,
 	}, n.query)

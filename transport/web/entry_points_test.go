@@ -34,8 +34,8 @@ var routeBodies = map[string]string{
 	"POST /v1/locks/{name}/store":  `{"grant":"GRANT","value":"v"}`,
 	"POST /v1/locks/{name}/revoke": `{}`,
 	"POST /v1/locks/{name}/ask":    `{}`,
-	"POST /v1/locks/{name}/hold":   `{"key":"k"}`,
-	"POST /v1/locks/{name}/free":   `{"key":"k"}`,
+	"POST /v1/locks/{name}/hold":   `{"hold_key":"k"}`,
+	"POST /v1/locks/{name}/free":   `{"hold_key":"k"}`,
 	"LOCK /v1/terraform/{name}":    `{"ID":"x"}`,
 	"UNLOCK /v1/terraform/{name}":  `{"ID":"x"}`,
 }
@@ -166,11 +166,11 @@ func TestFieldNearMisses(t *testing.T) {
 		`revoke {"tokens":"7"}`,
 		`ask {"token":"7"}`,
 		`hold {}`,
-		`hold {"key":""}`,
-		`hold {"key":"k","max_hold_ms":-1}`,
-		`hold {"key":"k","wait_ms":-1}`,
-		`hold {"key":"k","force":true}`,
-		`free {"key":"k","why":"done"}`,
+		`hold {"hold_key":""}`,
+		`hold {"hold_key":"k","max_hold_ms":-1}`,
+		`hold {"hold_key":"k","wait_ms":-1}`,
+		`hold {"hold_key":"k","force":true}`,
+		`free {"hold_key":"k","why":"done"}`,
 	} {
 		verb, body, _ := strings.Cut(fill(request), " ")
 		ts.expect(400, "invalid", "POST", "/v1/locks/a/"+verb, body)

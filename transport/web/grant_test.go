@@ -56,7 +56,7 @@ func TestRequestFieldsReachTheBackend(t *testing.T) {
 		assert.Equal(t, []any{uint32(3), api.Second, identity}, []any{c.MaxWaiters, c.MinHold, c.Identity})
 
 		renewed := <-s.renew(`{"wait_ms":20000}`)
-		assert.Equal(t, []any{map[string]any{"grant": held["grant"], "token": held["token"], "why": "max_hold"}},
+		assert.Equal(t, []any{map[string]any{"grant": held["grant"], "token": held["token"], "reason": "max_hold"}},
 			renewed["lost"])
 		again := <-s.renew(`{"seen":"1"}`)
 		require.Greater(t, again["stamp"].(string), renewed["stamp"].(string))

@@ -44,7 +44,7 @@ func parseHold(r *http.Request, name string) (h admin.Hold, err error) {
 		return h, err
 	}
 	if body.Key == "" {
-		return h, invalid("key is required: a unique string, which is needed again to change or free the hold")
+		return h, invalid("hold_key is required: a unique string, which is needed again to change or free the hold")
 	}
 	h = admin.Hold{Name: name, By: personOf(r, body.Person), Why: body.Why, Life: api.KeepTTL, Prefix: body.Prefix}
 	if body.MaxHoldMS != nil {

@@ -94,8 +94,8 @@ type parameters struct {
 	lock          string // "", or a valid name
 	limit, offset int
 	// For listing sessions.
-	identity, client, afterIdentity string
-	stale                           bool
+	identity, label, afterIdentity string
+	stale                          bool
 }
 
 // parse reads the query parameters of r. An unknown parameter is an error: if ?perfix=a were
@@ -109,7 +109,7 @@ func parse(r *http.Request, known ...string) (p parameters, err error) {
 		"prefix":         func(v string) error { p.prefix = v; return checkNamePart(v) },
 		"after":          func(v string) error { p.after = v; return checkNamePart(v) },
 		"identity":       func(v string) error { p.identity = v; return checkNamePart(v) },
-		"client":         func(v string) error { p.client = v; return checkNamePart(v) },
+		"label":          func(v string) error { p.label = v; return checkNamePart(v) },
 		"after_identity": func(v string) error { p.afterIdentity = v; return checkNamePart(v) },
 		"lock": func(v string) error {
 			p.lock = v

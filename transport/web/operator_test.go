@@ -195,17 +195,17 @@ func TestManualHoldsKeepTheirFields(t *testing.T) {
 		ts := newTestServer(t, newBackend(t))
 		const hold, free = "/v1/locks/a%2Fx/hold", "/v1/locks/a%2Fx/free"
 		lock := fmt.Sprint(ts.expect(200, "", "POST", "/v1/locks/a%2F/hold",
-			`{"key":"k","who":"anna","why":"repairs","prefix":true,"max_hold_ms":60000}`))
+			`{"hold_key":"k","who":"anna","why":"repairs","prefix":true,"max_hold_ms":60000}`))
 		require.Contains(t, lock, "who:anna why:repairs")
-		busy := fmt.Sprint(ts.expect(409, "busy", "POST", hold, `{"key":"ben's"}`)["lock"])
+		busy := fmt.Sprint(ts.expect(409, "busy", "POST", hold, `{"hold_key":"ben's"}`)["lock"])
 		require.Contains(t, busy, "prefix_held")
-		const waits = `{"key":"ben's","user":"ben","wait_ms":3600000}`
+		const waits = `{"hold_key":"ben's","user":"ben","wait_ms":3600000}`
 		ts.expect(200, "", "POST", hold, waits, headerKey+": request")
 		ts.expect(409, "busy", "POST", free, `{"user":"ben"}`)
 		ts.expect(200, "", "POST", free, `{"force":true}`)
-		ts.expect(404, "not_held", "POST", free, `{"key":"ben's"}`)
+		ts.expect(404, "not_held", "POST", free, `{"hold_key":"ben's"}`)
 		ts.expect(409, "busy", "POST", hold, waits, headerKey+": request") // a delayed duplicate
 		ts.expect(200, "", "POST", hold, waits, headerKey+": another request")
-		ts.expect(200, "", "POST", free, `{"key":"ben's"}`)
+		ts.expect(200, "", "POST", free, `{"hold_key":"ben's"}`)
 	})
 }

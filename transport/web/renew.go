@@ -26,9 +26,9 @@ type renewResponse struct {
 
 // A lossResponse is a grant that ended without a release by its holder.
 type lossResponse struct {
-	Grant api.GrantID `json:"grant,string"`
-	Token api.Token   `json:"token,string"`
-	Why   string      `json:"why"`
+	Grant  api.GrantID `json:"grant,string"`
+	Token  api.Token   `json:"token,string"`
+	Reason string      `json:"reason"`
 }
 
 // A wantedResponse is a grant that was acquired with notify, and has been recalled.

@@ -125,7 +125,7 @@ func TestStreamReportsADeadlockThatAFreezeCauses(t *testing.T) {
 	c.call(6, acquire("deploy/api", "ben"), "queued")
 	c.call(7, acquire("db", "ben"), "queued")
 	freeze := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://localhost/v1/locks/deploy%2F/hold",
-		strings.NewReader(`{"who":"operator","key":"k","prefix":true,"wait_ms":600000}`))
+		strings.NewReader(`{"who":"operator","hold_key":"k","prefix":true,"wait_ms":600000}`))
 	freeze.Header.Set("Content-Type", typeJSON)
 	go s.Handler().ServeHTTP(httptest.NewRecorder(), freeze)
 	waitfor.Condition(t, "the freeze waits", func() bool {

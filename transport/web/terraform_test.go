@@ -74,7 +74,7 @@ func TestTerraform(t *testing.T) {
 // OpenTofu 1.11.5 gives up immediately on a holder without an ID, whatever -lock-timeout says.
 func TestManualHoldHasAnID(t *testing.T) {
 	ts := newTestServer(t, newBackend(t))
-	ts.expect(http.StatusOK, "", "POST", "/v1/locks/prod/hold", `{"who":"anna","key":"k","why":"incident"}`)
+	ts.expect(http.StatusOK, "", "POST", "/v1/locks/prod/hold", `{"who":"anna","hold_key":"k","why":"incident"}`)
 	got := askForState(ts.Server, "LOCK", "prod", `{"ID":"1"}`).Body.String()
 	for _, want := range []string{`"ID":"lockd-`, `"Who":"anna"`, `"Info":"incident"`} {
 		require.Contains(t, got, want)

@@ -19,7 +19,7 @@ var alice = admin.Person{Who: "alice", User: "user", Key: "key"}
 
 func TestManualCallsKeepEveryField(t *testing.T) {
 	scripted(t, func(t *testing.T, s *script, c *Client) {
-		const person = `"who":"alice","user":"user","key":"key"`
+		const person = `"who":"alice","user":"user","hold_key":"key"`
 		s.expect(`/v1/locks/a%2Fx/hold {`+person+`,"why":"why","max_hold_ms":1,"wait_ms":2,"prefix":true}`,
 			200, `{"name":"a/x"}`)
 		held, lock, err := c.Hold(t.Context(), admin.Hold{

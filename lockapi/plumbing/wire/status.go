@@ -13,7 +13,7 @@ func StatusResponse(s admin.Status) *lockdv1.StatusResponse {
 	m := &lockdv1.StatusResponse{
 		ClusterId: s.ClusterID, Node: s.Node, Leader: s.Leader, Term: uint64(s.Term),
 		AppliedIndex: uint64(s.AppliedIndex), Level: uint32(s.Level), Waiting: s.Waiting,
-		Predecessors: s.Predecessors, AwaitsBackup: s.AwaitsBackup, GraceNanos: int64(s.Grace),
+		Predecessors: s.Predecessors, AwaitsBackup: s.AwaitsBackup, GraceNanos: s.GraceMS * int64(time.Millisecond),
 		Condition: &lockdv1.Condition{
 			Build: s.Condition.Build, Latest: uint32(s.Condition.Latest), ClockNanos: int64(s.Condition.Clock),
 			Disk: s.Condition.Disk, Certificate: s.Condition.Certificate,
@@ -41,7 +41,8 @@ func StatusOf(m *lockdv1.StatusResponse) admin.Status {
 	s := admin.Status{
 		ClusterID: m.GetClusterId(), Node: m.GetNode(), Leader: m.GetLeader(), Term: api.Term(m.GetTerm()),
 		AppliedIndex: api.Index(m.GetAppliedIndex()), Level: api.Level(m.GetLevel()), Waiting: m.GetWaiting(),
-		Predecessors: m.GetPredecessors(), AwaitsBackup: m.GetAwaitsBackup(), Grace: time.Duration(m.GetGraceNanos()),
+		Predecessors: m.GetPredecessors(), AwaitsBackup: m.GetAwaitsBackup(),
+		GraceMS: time.Duration(m.GetGraceNanos()).Milliseconds(),
 	}
 	c := m.GetCondition()
 	s.Condition = admin.Condition{

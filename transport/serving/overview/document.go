@@ -145,14 +145,14 @@ type Span struct {
 	Held   bool   `json:"held"`
 	From   int64  `json:"from_ms"` // Detail.Since if its start is no longer known
 	To     *int64 `json:"to_ms"`   // null while it lasts
-	Why    string `json:"why"`     // as in Event
+	Reason string `json:"reason"`  // as in Event
 }
 
 // An Event is something that happened to a lock.
 type Event struct {
 	At      int64         `json:"at_ms"`
-	What    string        `json:"what"` // granted, ended, extended, queued, left
-	Why     string        `json:"why"`  // for ended and left: a status, as in errors
+	What    string        `json:"what"`   // granted, ended, extended, queued, left
+	Reason  string        `json:"reason"` // for ended and left: a status, as in errors
 	Client  string        `json:"client"`
 	Session api.SessionID `json:"session,string"`
 	Label   string        `json:"label"`

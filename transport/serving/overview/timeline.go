@@ -62,7 +62,7 @@ func (p *past) add(c *api.Change) {
 		e.of = spanID{turn: c.Turn}
 	}
 	if c.Kind == api.ChangeEnded || c.Kind == api.ChangeLeft {
-		e.Why = c.Reason.String()
+		e.Reason = c.Reason.String()
 	}
 	p.events = append(p.events, e)
 }
@@ -80,11 +80,11 @@ func (p *past) describe(d *Detail) {
 		case api.ChangeEnded, api.ChangeLeft:
 			start := cmp.Or(begun[e.of], Event{At: d.Since, Client: e.Client})
 			e.Client = start.Client // the end of an etcd client's hold lacks its lease
-			d.Timeline = append(d.Timeline, Span{e.Client, e.kind == api.ChangeEnded, start.At, new(e.At), e.Why})
+			d.Timeline = append(d.Timeline, Span{e.Client, e.kind == api.ChangeEnded, start.At, new(e.At), e.Reason})
 		case api.ChangeExtended, api.ChangeLine, api.ChangeMessage:
 			// No span begins or ends.
 		}
-		if e.kind != api.ChangeLeft || e.Why != api.StatusOK.String() { // a successful wait is shown as its grant
+		if e.kind != api.ChangeLeft || e.Reason != api.StatusOK.String() { // a successful wait is shown as its grant
 			d.Recent = append(d.Recent, e.Event)
 		}
 	}

@@ -78,7 +78,7 @@ func TestFlagNearMisses(t *testing.T) {
 		"hold x --for 999ms", "hold x --wait -1s", "hold x --for 0 --until 16:00", "hold --prefix x",
 		"revoke x", "revoke x --force --session 0", "revoke x --force --token 0",
 		"value x --set v --from -", "value x --set v --json", "jobs x --prefix x", "jobs expect x 401d",
-		"sessions end", "sessions end 7 --client x", "sessions end --client= --identity x --yes",
+		"sessions end", "sessions end 7 --label x", "sessions end --label= --identity x --yes",
 		"snapshot restore", "snapshot restore file --no-backup",
 	} {
 		term.run(line, cli.ExitUsage, "--|DURATION|FILE")

@@ -24,14 +24,14 @@ import (
 // sessionFlags select sessions.
 type sessionFlags struct {
 	cli.Service
-	client, identity string
-	asJSON           bool
+	label, identity string
+	asJSON          bool
 }
 
 func (f *sessionFlags) add(command *cobra.Command) {
 	f.AddFlags(command)
 	flags := command.Flags()
-	flags.StringVar(&f.client, "client", "", "only sessions whose label contains this `text`, such as a host name")
+	flags.StringVar(&f.label, "label", "", "only sessions whose label contains this `text`, such as a host name")
 	flags.StringVar(&f.identity, "identity", "",
 		"only what belongs to this `identity`: a name in the policy, or an address")
 	flags.BoolVar(&f.asJSON, "json", false, "print one JSON object")
@@ -39,7 +39,7 @@ func (f *sessionFlags) add(command *cobra.Command) {
 
 // validate rejects an empty filter, such as an unset shell variable: it would select too much.
 func (f *sessionFlags) validate(command *cobra.Command) error {
-	for _, name := range []string{"client", "identity"} {
+	for _, name := range []string{"label", "identity"} {
 		if flag := command.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" {
 			return cli.Usagef("--%s is empty: specify a value or omit the flag", name)
 		}
@@ -62,7 +62,7 @@ count against their identity too. Those clients wait in their node's session
 
 "lockd sessions end" ends sessions. Both commands need the right "admin".` + cli.ReadHelp,
 		Example: `  lockd sessions
-  lockd sessions --client build-17
+  lockd sessions --label build-17
   lockd sessions --identity 10.1.2.3 --json`,
 		RunE: func(command *cobra.Command, _ []string) error {
 			if err := f.validate(command); err != nil {
@@ -95,23 +95,23 @@ func newEndSessions() *cobra.Command {
 Their locks go to the next waiters. The clients are notified, but can still
 write briefly, so this is safe only if the resource checks fencing tokens.
 
---identity without --client also ends the identity's Redis keys, etcd keys and
+--identity without --label also ends the identity's Redis keys, etcd keys and
 leases, HTTP locks and manual holds. A running client can open new sessions, so
 revoke its rights or token first.
 
---client and --identity only list what would end, unless you add --yes. They
+--label and --identity only list what would end, unless you add --yes. They
 never select a node's own session ("node n1"): pass its ID.
 
 Exits with 1 if there was nothing to end. The action is audited.`,
 		Example: `  lockd sessions end 12686403372843
-  lockd sessions end --client build-17
+  lockd sessions end --label build-17
   lockd sessions end --identity 10.1.2.3 --yes`,
 		RunE: func(command *cobra.Command, args []string) error {
 			if err := f.validate(command); err != nil {
 				return err
 			}
-			if (len(args) == 0) == (f.client == "" && f.identity == "") {
-				return cli.Usagef("specify session IDs, --client or --identity (see lockd sessions)")
+			if (len(args) == 0) == (f.label == "" && f.identity == "") {
+				return cli.Usagef("specify session IDs, --label or --identity (see lockd sessions)")
 			}
 			return f.each(func(w *operator.Client) error {
 				ctx := command.Context()
@@ -140,7 +140,7 @@ Exits with 1 if there was nothing to end. The action is audited.`,
 		},
 	}
 	f.add(command)
-	command.Flags().BoolVar(&yes, "yes", false, "end everything that --client or --identity selects")
+	command.Flags().BoolVar(&yes, "yes", false, "end everything that --label or --identity selects")
 	return command
 }
 
@@ -153,7 +153,7 @@ func (f *sessionFlags) listToEnd(ctx context.Context, w *operator.Client) (jsond
 	all.Sessions = slices.DeleteFunc(all.Sessions, func(s jsondoc.ClientSession) bool {
 		return s.Identity == "" && strings.HasPrefix(s.Label, "node ")
 	})
-	if f.client != "" { // only sessions end
+	if f.label != "" { // only sessions end
 		all.Identities = []jsondoc.ClientIdentity{}
 	}
 	return all, err
@@ -213,7 +213,7 @@ func (f *sessionFlags) list(ctx context.Context, w *operator.Client) (all jsondo
 	const limit = 1000
 	for after, afterIdentity := "", ""; ; {
 		query := url.Values{
-			"limit": {fmt.Sprint(limit)}, "after": {after}, "after_identity": {afterIdentity}, "client": {f.client},
+			"limit": {fmt.Sprint(limit)}, "after": {after}, "after_identity": {afterIdentity}, "label": {f.label},
 			"identity": {f.identity},
 		}
 		page, _, err := operator.Fetch[jsondoc.Clients](ctx, w, "/v1/sessions?"+query.Encode(), "sessions")
@@ -240,14 +240,14 @@ func (f *sessionFlags) list(ctx context.Context, w *operator.Client) (all jsondo
 // end ends sessions or, with only --identity, all that the identity has. It returns how many things
 // were ended.
 func (f *sessionFlags) end(ctx context.Context, w *operator.Client, ids []api.SessionID) (ended int, err error) {
-	if f.client == "" && f.identity != "" {
+	if f.label == "" && f.identity != "" {
 		return w.EndIdentity(ctx, f.identity)
 	}
 	for _, id := range ids {
 		switch err := w.EndSession(ctx, id); {
 		case err == nil:
 			ended++
-		case f.client == "" || !errors.Is(err, lockapi.ErrSessionGone): // a listed session can end on its own
+		case f.label == "" || !errors.Is(err, lockapi.ErrSessionGone): // a listed session can end on its own
 			return ended, err
 		}
 	}
@@ -256,7 +256,7 @@ func (f *sessionFlags) end(ctx context.Context, w *operator.Client, ids []api.Se
 
 func printSessions(out io.Writer, all jsondoc.Clients) error {
 	t := cli.Table(out)
-	fmt.Fprintln(t, "SESSION\tCLIENT\tIDENTITY\tAGE\tHOLDS\tWAITS FOR")
+	fmt.Fprintln(t, "SESSION\tLABEL\tIDENTITY\tAGE\tHOLDS\tWAITS FOR")
 	for _, s := range all.Sessions {
 		age := (time.Duration(s.AgeMillis) * time.Millisecond).Round(time.Second)
 		fmt.Fprintf(t, "%s\t%s\t%s\t%v\t%s\t%s\n",

@@ -35,8 +35,8 @@ func TestSessionsAcrossPagesAndNodes(t *testing.T) {
 	defer node.Close()
 	term := &terminal{t: t, endpoint: foreign.Listener.Addr().String() + "," + node.Listener.Addr().String()}
 	term.run("sessions", 0, `(?s)\n1 +node n1 .*\n3 +node x +app +2s +5: a \.\.\. +b\n.*without a session: k`)
-	term.run("sessions end --client n", cli.ExitUsage, `WAITS FOR\n2 `)
-	term.run("sessions end --client n --yes", 0, "^ended 2:")
+	term.run("sessions end --label n", cli.ExitUsage, `WAITS FOR\n2 `)
+	term.run("sessions end --label n --yes", 0, "^ended 2:")
 	term.run("sessions end --identity a/b --yes --json", 0, `"ended": 9`)
 	term.run("sessions end 1 3 4", 0, "^ended 3:")
 	term.run("sessions end 3 2", cli.ExitFailure, "^session 2: ")

@@ -123,7 +123,7 @@ func what(e overview.Event) string {
 	case "granted":
 		return "granted, token " + e.Token.String()
 	case "ended", "left":
-		return reason(e.Why)
+		return reason(e.Reason)
 	}
 	return cli.Printable(e.What)
 }

@@ -91,7 +91,7 @@ keeps its last 65,536 events, or after a restart those since its last snapshot.
 If no node has the next events, for example after a restore, watch warns and
 continues with the oldest event that any node has. So does --after 1.`,
 		Example: `  lockd watch deploy
-  lockd watch --json jobs/ | jq -r 'select(.what == "ended" and .why) | .name + ": " + .why'`,
+  lockd watch --json jobs/ | jq -r 'select(.what == "ended" and .reason) | .name + ": " + .reason'`,
 		RunE: func(command *cobra.Command, args []string) error {
 			f.prefix = strings.Join(args, "")
 			return f.watch(command.Context(), command.OutOrStdout(), command.ErrOrStderr())
@@ -197,13 +197,13 @@ func describe(d *jsondoc.Event) string {
 	case "extended":
 		return fmt.Sprintf("%s: extended by %s", d.Name, who)
 	case "ended":
-		if d.Why != "" {
-			return fmt.Sprintf("%s: lost by %s (%s)", d.Name, who, d.Why)
+		if d.Reason != "" {
+			return fmt.Sprintf("%s: lost by %s (%s)", d.Name, who, d.Reason)
 		}
 		return fmt.Sprintf("%s: released by %s", d.Name, who)
 	case "left":
-		if d.Why != "" {
-			return fmt.Sprintf("%s: %s stopped waiting (%s)", d.Name, who, d.Why)
+		if d.Reason != "" {
+			return fmt.Sprintf("%s: %s stopped waiting (%s)", d.Name, who, d.Reason)
 		}
 		return "" // the grant is reported instead
 	}

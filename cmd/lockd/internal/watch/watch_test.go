@@ -132,7 +132,7 @@ func TestEvents(t *testing.T) {
 		{Data: []byte(`{"index":7,"what":"left","name":"a","session":"3","label":"ci/1/x","mode":"shared"}`)},
 		{Data: []byte(`{"index":7,"what":"granted","name":"a","session":"3","label":"ci/1/x","owner":"o","mode":"permits","permits":2,"token":"9"}`)},
 		{ID: "7"},
-		{Data: []byte(`{"index":8,"what":"ended","why":"max_hold","name":"a","session":"0","mode":"exclusive"}`)},
+		{Data: []byte(`{"index":8,"what":"ended","reason":"max_hold","name":"a","session":"0","mode":"exclusive"}`)},
 	} {
 		require.NoError(t, f.event(&out, e))
 	}

@@ -11,7 +11,7 @@ type Event struct {
 	Index   api.Index     `json:"index"` // log index, the same on all nodes
 	AtMS    int64         `json:"at_ms"` // machine time
 	What    string        `json:"what"`  // granted, extended, ended, queued, left
-	Why     string        `json:"why,omitempty"`
+	Reason  string        `json:"reason,omitempty"`
 	Name    string        `json:"name"`
 	Session api.SessionID `json:"session,string"` // 0 if it has none
 	Label   string        `json:"label,omitempty"`
@@ -22,7 +22,7 @@ type Event struct {
 	Token   api.Token     `json:"token,omitempty,string"`
 }
 
-// NewEvent converts a change to its JSON form. Why is omitted for a normal release or a granted
+// NewEvent converts a change to its JSON form. Reason is omitted for a normal release or a granted
 // wait.
 func NewEvent(e *api.Change) Event {
 	d := Event{
@@ -35,7 +35,7 @@ func NewEvent(e *api.Change) Event {
 		d.Owner = by.Holder()
 	}
 	if e.Reason != 0 && e.Reason != api.StatusOK {
-		d.Why = e.Reason.String()
+		d.Reason = e.Reason.String()
 	}
 	return d
 }

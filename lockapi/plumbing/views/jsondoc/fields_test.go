@@ -33,10 +33,10 @@ func TestEventJSON(t *testing.T) {
 	wantJSON(t, jsondoc.NewEvent(&api.Change{
 		Index: 1, At: api.Instant(api.Second), Kind: api.ChangeLeft, Reason: api.StatusTimeout, Name: "x", Session: 2,
 		Label: "l", Owner: "o", Mode: api.Counted, Permits: 3, Grant: 4, Token: 5,
-	}), `{"index":1,"at_ms":1000,"what":"left","why":"timeout","name":"x","session":"2","label":"l","owner":"o",
+	}), `{"index":1,"at_ms":1000,"what":"left","reason":"timeout","name":"x","session":"2","label":"l","owner":"o",
 		"mode":"permits","permits":3,"grant":"4","token":"5"}`)
 	for owner, want := range map[string]string{"~1.1": "", note.String(): "anna"} {
-		if e := jsondoc.NewEvent(&api.Change{Owner: owner, Reason: api.StatusOK}); e.Owner != want || e.Why != "" {
+		if e := jsondoc.NewEvent(&api.Change{Owner: owner, Reason: api.StatusOK}); e.Owner != want || e.Reason != "" {
 			t.Errorf("got %+v; want the owner %q, and no reason", e, want)
 		}
 	}

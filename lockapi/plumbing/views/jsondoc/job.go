@@ -73,7 +73,7 @@ type Run struct {
 
 // Pause is the manual hold that blocks a job.
 type Pause struct {
-	By    string    `json:"by"`
+	By    string    `json:"who"`
 	Why   string    `json:"why,omitempty"`
 	Until time.Time `json:"until,omitzero"`
 }

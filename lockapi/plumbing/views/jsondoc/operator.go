@@ -33,9 +33,9 @@ type Revoke struct {
 
 // Person is an admin.Person in a request, and converts to and from one.
 type Person struct {
-	Who  string `json:"as,omitempty"`
+	Who  string `json:"who,omitempty"`
 	User string `json:"user,omitempty"`
-	Key  string `json:"key,omitempty"`
+	Key  string `json:"hold_key,omitempty"`
 }
 
 // Hold is the request of POST /v1/locks/{name}/hold.

@@ -70,7 +70,7 @@ function update(node, children) {
 
 /** summary returns the node's summary of a job, with the end of its pause in the reader's zone. */
 export function summary({ summary: line, pause }) {
-  const lead = `paused by ${pause?.by} until `;
+  const lead = `paused by ${pause?.who} until `;
   const at = pause?.until ? line.indexOf(lead) : -1;
   if (at < 0) return line;
   return line.slice(0, at) + lead + line.slice(at + lead.length).replace(/^.*?\d\d:\d\d/, moment(pause.until));

@@ -137,6 +137,6 @@ function askToRevoke({ lock, session, token, ...hold }) {
 }
 
 function describeEvent(e) {
-  const why = reason(e.why);
+  const why = reason(e.reason);
   return { granted: `granted, token ${e.token}`, ended: why || 'released', left: why }[e.what] || e.what;
 }
