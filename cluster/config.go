@@ -89,28 +89,38 @@ type Config struct {
 	// bootstrap a mirrored cluster. Without it, until the first mirror runs, clients could acquire
 	// guarded names that a Redis client holds. Set it on all of them: a node logs a warning if its
 	// cluster does not guard these names.
+	//
+	// Experimental: it can change or be removed in a minor release.
 	Guard []string
 
 	// Voters, if not 0, makes the nodes manage their own membership, and is how many of them vote:
 	// 1, 3, 5 or 7. All nodes must have the same. They form a cluster, add every node that they
-	// find, replace dead members, and hand over their votes in Node.Close. Package cluster/fleet
-	// builds on this, and docs/reference/fleet.md says what it guarantees.
+	// find, replace dead members, and hand over their votes in Node.Close. Applications should use
+	// package cluster/fleet, which builds on this.
 	//
 	// Join or Discover must then list every running node, unless BootstrapAlone is set.
 	// BootstrapExpect is the minimum number of nodes to form a cluster, and defaults to 1. There is
 	// no gossip. A node that is no longer a member stops with ErrRetired.
+	//
+	// Experimental: it can change or be removed in a minor release.
 	Voters int
 
 	// StandbysMax is how many nodes besides the voters keep the log. The rest are spares, which
 	// direct their gRPC clients to the members, relay HTTP reads, and serve nothing else. 0 means
 	// that every node keeps the log, up to 64. It requires Voters, like the next three fields.
+	//
+	// Experimental: it can change or be removed in a minor release.
 	StandbysMax int
 
 	// Zone names the node's failure domain. Voters are spread over as many as possible.
+	//
+	// Experimental: it can change or be removed in a minor release.
 	Zone string
 
 	// Discover returns the HOST:PORT of every running node, including this one, instead of Join. It
 	// is called about once a second, and must return when ctx ends.
+	//
+	// Experimental: it can change or be removed in a minor release.
 	Discover func(ctx context.Context) ([]string, error)
 
 	// LeaveOnClose makes Node.Close leave the cluster for good, as it always does with a default
@@ -119,6 +129,8 @@ type Config struct {
 	// The node waits for one that is staying to take its vote, and settles for fewer voters after
 	// half of its time. The last node ends the cluster, with its stored values. If leaving fails,
 	// as it does without a quorum, the node keeps its directory, and Close says why.
+	//
+	// Experimental: it can change or be removed in a minor release.
 	LeaveOnClose bool
 
 	// ClusterKey is the shared secret with which nodes authenticate each other on every connection:
@@ -152,18 +164,26 @@ type Config struct {
 	// SnapshotBytes is the most bytes of log that are applied between snapshots. The default is
 	// 64 MiB. A node also takes one after 16,384 entries, once they are twice as large as the last
 	// snapshot.
+	//
+	// Experimental: it can change or be removed in a minor release.
 	SnapshotBytes int64
 
 	// SnapshotInterval is the longest time between snapshots while entries are being applied. It
 	// must be at least 100 ms, or 0 to take snapshots only as the log grows.
+	//
+	// Experimental: it can change or be removed in a minor release.
 	SnapshotInterval time.Duration
 
 	// TrailingLogs is how many entries are kept behind a snapshot, so that a briefly disconnected
 	// follower can catch up from the log. The default is 1,024 and the maximum 65,536. A
 	// snapshot that is taken for the number of entries keeps at least 16,384.
+	//
+	// Experimental: it can change or be removed in a minor release.
 	TrailingLogs uint64
 
 	// Wiring connects the node to its server. Package cluster/server sets it.
+	//
+	// Experimental: it can change or be removed in a minor release.
 	Wiring wiring.Extras
 
 	defaults      defaults // what SetDefaults has chosen

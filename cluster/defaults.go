@@ -47,6 +47,8 @@ const (
 //
 // After ErrRetired, call SetDefaults again, which chooses another default ID if the node needs one.
 // Package cluster/plumbing/supervisor does so. The error is a *ConfigError. Nothing is created.
+//
+// Experimental: it can change or be removed in a minor release.
 func (c *Config) SetDefaults(ctx context.Context, fleetName string) error {
 	if c.Listen == "" && c.Wiring.Port == nil {
 		port := portDefault

@@ -115,8 +115,9 @@ func (n *Node) Backend() backend.Backend { return n.internal() }
 // Admin returns the node's status, metrics and operator actions. Package admin is not stable.
 func (n *Node) Admin() admin.Node { return n.internal() }
 
-// Serving returns what package cluster/server needs to serve the node's clients. Package serving is
-// not stable.
+// Serving returns what package cluster/server needs to serve the node's clients.
+//
+// Experimental: it can change or be removed in a minor release.
 func (n *Node) Serving() serving.Node { return n.internal() }
 
 // An internalNode has the methods that are not part of the stable API.

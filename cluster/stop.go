@@ -186,6 +186,8 @@ var (
 	// ErrRetired means that a node with Config.Voters is no longer a member: it was replaced, or
 	// its cluster has ended. Close it and open it again. It then starts as a new, empty node. Its
 	// defaults can also need a new start, even during Open: see Config.SetDefaults.
+	//
+	// Experimental: it can change or be removed in a minor release.
 	ErrRetired = errors.New("the node is no longer a member, and must be opened again")
 	// ErrStuck means that Raft is in a state from which it will not recover on its own.
 	ErrStuck = failure.ErrStuck

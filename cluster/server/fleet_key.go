@@ -19,6 +19,8 @@ const fleetClusterKey = "lockd: authenticated by the fleet's certificates"
 // Unless the node already has a ClusterKey, UseFleetKey also sets a public one and NoGossip,
 // because TLS does not cover gossip. The caller must not change these three fields afterwards. On
 // error, the configuration is unchanged.
+//
+// Experimental: it can change or be removed in a minor release.
 func UseFleetKey(node *cluster.Config, fleet certs.Fleet) error {
 	if node.Credentials != nil {
 		return fieldError("Credentials", errors.New("cannot be used with a fleet's key"))

@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path"
-	"slices"
 	"strings"
 	"testing"
 
@@ -49,29 +48,32 @@ func printAPI(t *testing.T, w io.Writer, moduleDir string, dirs ...string) {
 	for line := range strings.Lines(string(exports)) {
 		name, file, _ := strings.Cut(strings.TrimSpace(line), " ")
 		open := func(string) (io.ReadCloser, error) { return os.Open(file) }
-		pkg, err := importer.ForCompiler(token.NewFileSet(), "gc", open).Import(name)
+		fset := token.NewFileSet()
+		pkg, err := importer.ForCompiler(fset, "gc", open).Import(name)
 		require.NoError(t, err)
 		for _, name := range pkg.Scope().Names() {
 			if token.IsExported(name) {
-				apiPrinter{w, pkg}.object(pkg.Scope().Lookup(name))
+				apiPrinter{t, w, fset, pkg}.object(pkg.Scope().Lookup(name))
 			}
 		}
 	}
 }
 
 type apiPrinter struct {
-	w   io.Writer
-	pkg *types.Package
+	t    *testing.T
+	w    io.Writer
+	fset *token.FileSet
+	pkg  *types.Package
 }
 
 func (p apiPrinter) print(name string, feature ...any) {
-	if isExperimental(p.pkg.Name() + "." + name) {
-		return
-	}
 	fmt.Fprintln(p.w, append([]any{strings.TrimPrefix(p.pkg.Path(), module+"/") + "." + name}, feature...)...)
 }
 
 func (p apiPrinter) object(object types.Object) {
+	if p.isExperimental(object) {
+		return
+	}
 	switch object := object.(type) {
 	case *types.Const:
 		p.print(object.Name(), "const", p.text(object.Type()), "=", object.Val().ExactString())
@@ -106,7 +108,7 @@ func (p apiPrinter) namedType(name string, typ types.Type) {
 	for prefix, receiver := range map[string]types.Type{"method": typ, "pointer method": types.NewPointer(typ)} {
 		for method := range types.NewMethodSet(receiver).Methods() {
 			onValue := types.NewMethodSet(typ).Lookup(method.Obj().Pkg(), method.Obj().Name()) != nil
-			if method.Obj().Exported() && (receiver == typ || !onValue) {
+			if method.Obj().Exported() && (receiver == typ || !onValue) && !p.isExperimental(method.Obj()) {
 				p.print(name+"."+method.Obj().Name(), prefix, strings.TrimPrefix(p.text(method.Type()), "func"))
 			}
 		}
@@ -116,6 +118,9 @@ func (p apiPrinter) namedType(name string, typ types.Type) {
 // fields includes those of embedded structs.
 func (p apiPrinter) fields(name string, s *types.Struct) {
 	for field := range s.Fields() {
+		if p.isExperimental(field) {
+			continue
+		}
 		if field.Exported() {
 			p.print(name+"."+field.Name(), "field", p.text(field.Type()))
 		}
@@ -127,16 +132,6 @@ func (p apiPrinter) fields(name string, s *types.Struct) {
 			p.fields(name, inner)
 		}
 	}
-}
-
-var experimental = []string{
-	"cluster.Config.SnapshotBytes", "cluster.Config.SnapshotInterval", "cluster.Config.TrailingLogs",
-	"fleet.Replica.OneShot", "lockapi.Client.OneShot", "lockapi.DryRunResult", "lockapi.OneShot",
-}
-
-// isExperimental reports whether name is experimental, or a member of an experimental type.
-func isExperimental(name string) bool {
-	return slices.ContainsFunc(experimental, func(e string) bool { return strings.HasPrefix(name+".", e+".") })
 }
 
 // methodsToImplement puts an interface's methods on one line, because a new one breaks its

@@ -54,10 +54,7 @@ func TestPackagesAreListed(t *testing.T) {
 
 // passedAlong lists the unstable types that stable declarations may name. An application hands them
 // from one lockd package to another, or else uses an API that is documented as unstable.
-var passedAlong = []string{
-	"admin.Node", "backend.Backend", "host.Extension", "host.Host", "serving.Node", "transport.Port",
-	"wiring.Extras",
-}
+var passedAlong = []string{"admin.Node", "backend.Backend", "host.Extension", "host.Host", "transport.Port"}
 
 // If a stable declaration mentioned another type of lockd's, a permitted change to that type could
 // break applications.
@@ -71,7 +68,7 @@ func TestStableAPIMentionsOnlyStableTypes(t *testing.T) {
 		var files []*ast.File
 		for _, p := range paths {
 			if !strings.HasSuffix(p, "_test.go") {
-				file, err := parser.ParseFile(api.fset, p, nil, parser.SkipObjectResolution)
+				file, err := parser.ParseFile(api.fset, p, nil, parser.ParseComments|parser.SkipObjectResolution)
 				require.NoError(t, err)
 				files = append(files, file)
 			}
@@ -122,6 +119,9 @@ func (w *apiWalker) file(file *ast.File) {
 		w.unstable = append(w.unstable, name)
 	}
 	ast.Inspect(file, func(n ast.Node) bool {
+		if isMarked(n) {
+			return false
+		}
 		switch n := n.(type) {
 		case *ast.FuncDecl:
 			if n.Name.IsExported() && (n.Recv == nil || w.isVisible(receiverType(n))) {
@@ -155,13 +155,14 @@ func (w *apiWalker) value(v *ast.ValueSpec) {
 	}
 }
 
-// mention visits a type, without its unexported fields.
+// mention visits a type, without its unexported and experimental fields.
 func (w *apiWalker) mention(typ ast.Expr) {
 	ast.Inspect(typ, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.StructType:
 			for _, field := range n.Fields.List {
-				if len(field.Names) == 0 || slices.ContainsFunc(field.Names, (*ast.Ident).IsExported) {
+				visible := len(field.Names) == 0 || slices.ContainsFunc(field.Names, (*ast.Ident).IsExported)
+				if visible && !isMarked(field) {
 					w.mention(field.Type)
 				}
 			}
