@@ -111,6 +111,7 @@ func TestEmbedding(t *testing.T) {
 			t.Errorf("%s does not have this list:%s", packagesPage, want)
 		}
 	}
+	checkMinimumVersions(t, string(text))
 	for example, listed := range map[string][]string{
 		"embed": embedded,
 		"fleet": slices.Concat(embedded, inFleet),
@@ -126,6 +127,20 @@ func TestEmbedding(t *testing.T) {
 			t.Errorf("the requirements of examples/%s (-want +got):\n%s", example, diff)
 		}
 	}
+}
+
+// checkMinimumVersions compares the versions on a page with go.mod.
+func checkMinimumVersions(t *testing.T, page string) {
+	t.Helper()
+	mod, err := os.ReadFile("go.mod")
+	require.NoError(t, err)
+	listed := regexp.MustCompile(`(?m)^    (\S+ v\d\S+)$`).FindAllStringSubmatch(page, -1)
+	require.NotEmpty(t, listed, "want minimum versions in "+packagesPage)
+	for _, m := range listed {
+		require.Regexp(t, `\t`+regexp.QuoteMeta(m[1])+`\s`, string(mod), "update "+packagesPage)
+	}
+	language := regexp.MustCompile(`(?m)^go (\d+\.\d+)`).FindStringSubmatch(string(mod))
+	require.Contains(t, page, "needs Go "+language[1], "update "+packagesPage)
 }
 
 // A program links only the protocols that it imports.
