@@ -56,7 +56,7 @@ func TestJobs(t *testing.T) {
 		t.Errorf("%q lacks the time in the reader's zone,%s", got, clock)
 	}
 	if got := ask[string](b, `import('./ui/job.js').then(({summary}) => summary({
-		summary: 'paused by anna until 2 Jan 2001 03:00: at 04:00', pause: {by: 'anna', until: '2001-01-02T03:00:00Z'}}))`,
+		summary: 'paused by anna until 2 Jan 2001 03:00: at 04:00', pause: {who: 'anna', until: '2001-01-02T03:00:00Z'}}))`,
 	); !strings.HasSuffix(got, "2001 12:00: at 04:00") {
 		t.Errorf("the end of a pause is not in the reader's zone: %q", got)
 	}
