@@ -130,7 +130,7 @@ func TestAttachNeedsTheSecret(t *testing.T) {
 	stranger := p.attachment(1)
 	stranger.Secret[0]++
 	_, err := at.Attach(ctx, stranger)
-	assert.ErrorIs(t, err, lockapi.ErrDenied, "without the secret")
+	assert.ErrorIs(t, err, backend.ErrBadSecret, "without the secret")
 	w.do(at, p.next(api.Command{Op: api.OpClose}))
 	if o := w.next(events); o.Kind != api.OutcomeEnded {
 		t.Errorf("got %+v; want the session's end", o)

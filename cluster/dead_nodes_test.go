@@ -38,7 +38,7 @@ func TestDeadNodesRunClaimsNothing(t *testing.T) {
 	tick := func(p *testSession) api.Command {
 		c := p.acquire("n", 0)
 		c.Job = &api.JobReport{Name: "n", Tick: &api.Tick{
-			Schedule: api.Schedule{Expression: "@yearly", Zone: "UTC", Within: api.JobIntervalMax},
+			Schedule: api.Schedule{Expression: "@yearly", TZ: "UTC", Window: api.JobIntervalMax},
 			At:       api.WallTime(time.Now().UnixNano()),
 		}}
 		return c

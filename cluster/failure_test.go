@@ -151,7 +151,7 @@ func TestEmbeddedClientOfAFailedNode(t *testing.T) {
 	if _, err := waits.Result(); !errors.Is(err, lockapi.ErrClosed) || errors.Is(err, lockapi.ErrUnavailable) {
 		t.Errorf("got %v; want ErrClosed, and not ErrUnavailable", err)
 	}
-	<-held.Context().Done()
+	<-held.Done()
 	assert.NoError(t, client.Close(t.Context()))
 }
 

@@ -103,9 +103,9 @@ func TestWatchOfAnotherLog(t *testing.T) {
 			_, err = first(n, 1<<40)
 			return !errors.Is(err, backend.ErrUnavailable)
 		})
-		late, is := errors.AsType[*backend.TooLateError](err)
+		late, is := errors.AsType[*backend.CompactedError](err)
 		if !is {
-			t.Fatalf("%s: got %v; want a TooLateError", n.id, err)
+			t.Fatalf("%s: got %v; want a CompactedError", n.id, err)
 		}
 		status, _ := n.Status(w.ctx())
 		if events, err := first(n, late.Oldest); err != nil || events.Index != 1 || events.Cluster != status.ClusterID {

@@ -280,7 +280,7 @@ func work(ctx context.Context, client *lockapi.Client, i int, rounds *atomic.Int
 		}
 	}
 	if !kept.Valid() {
-		return fmt.Errorf("lost what it kept: %w", context.Cause(kept.Context()))
+		return fmt.Errorf("lost what it kept: %w", kept.Err())
 	}
 	last, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()

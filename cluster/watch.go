@@ -18,7 +18,7 @@ const watchStartHeartbeats = 4
 var _ backend.Watcher = internalNode{}
 
 // Follow returns a reader of changes: grants, releases and queued acquires. It starts after the
-// given entry, or now if after is 0. It returns backend.ErrTooLate if that entry is too old. A node
+// given entry, or now if after is 0. It returns backend.ErrCompacted if that entry is too old. A node
 // retains the last 65,536 changes, even without readers; after a restart, only those since its last
 // snapshot.
 //
@@ -37,7 +37,7 @@ func (n internalNode) Past(name string, limit int) feed.Past {
 func (n internalNode) History() *history.Recorder { return &n.machine.History }
 
 // Watch implements backend.Watcher. Like Follow, it reports local changes. An index beyond the end
-// of the cluster's log, such as one from before a restore, is a backend.TooLateError.
+// of the cluster's log, such as one from before a restore, is a backend.CompactedError.
 func (n internalNode) Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
 		if err := n.checkWatchStart(ctx, after); err != nil {
@@ -70,7 +70,7 @@ func (n *Node) checkWatchStart(ctx context.Context, after api.Index) error {
 	case err != nil:
 		return fmt.Errorf("%w: this node has not reached entry %d: %w", backend.ErrUnavailable, after, err)
 	case after > view.Applied():
-		return &backend.TooLateError{Oldest: n.machine.Changes.Oldest()}
+		return &backend.CompactedError{Oldest: n.machine.Changes.Oldest()}
 	}
 	return nil
 }

@@ -115,6 +115,6 @@ func (s *State) setSchedule(c *api.Command, by *identity) api.Result {
 
 // cloneSchedule copies the strings, which might alias an entry.
 func cloneSchedule(s api.Schedule) api.Schedule {
-	s.Expression, s.Zone = strings.Clone(s.Expression), strings.Clone(s.Zone)
+	s.Expression, s.TZ = strings.Clone(s.Expression), strings.Clone(s.TZ)
 	return s
 }

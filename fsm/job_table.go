@@ -65,7 +65,7 @@ func sizeOfRuns(runs []*runRecord) (size int) {
 	return size
 }
 
-func sizeOfSchedule(s api.Schedule) int { return len(s.Expression) + len(s.Zone) }
+func sizeOfSchedule(s api.Schedule) int { return len(s.Expression) + len(s.TZ) }
 
 func (j *jobRecord) size() int {
 	calendar := sizeOfSchedule(j.Schedule) + slotOverhead*len(j.Results) + callerOverhead*len(j.callers) +

@@ -61,7 +61,7 @@ func tickOf(every api.Duration, now api.Instant) *api.Tick {
 	at := api.WallTime(now - now%api.Instant(every) + 1)
 	next := at + api.WallTime(every)
 	return &api.Tick{
-		Schedule: api.Schedule{Expression: "interval", Zone: "UTC"}, At: api.WallTime(now),
+		Schedule: api.Schedule{Expression: "interval", TZ: "UTC"}, At: api.WallTime(now),
 		Slot: api.Slot{At: at, Deadline: next, Next: next},
 	}
 }

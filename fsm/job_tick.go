@@ -67,8 +67,8 @@ func tickFault(c *api.Command) api.Verdict {
 	switch skew := api.Duration(t.At - c.Clock); {
 	case skew > api.TickSkewMax || skew < -api.TickSkewMax:
 		return api.TickSkewed
-	case t.Invalid == api.TickBadZone:
-		return api.TickBadZone
+	case t.Invalid == api.TickBadTZ:
+		return api.TickBadTZ
 	case t.Invalid != 0 || t.Slot.At <= 0:
 		return api.TickBadExpression
 	}

@@ -130,7 +130,7 @@ func (g *generator) tick() *api.Tick {
 		now += api.WallTime(anyOf(g, -10*api.Second, 100*api.Second, -2*api.TickSkewMax))
 	}
 	t := tickOf(every, api.Instant(now))
-	t.Expression, t.Zone, t.Rules = fmt.Sprint(every), anyOf(g, "UTC", "Etc/UTC"), 1
+	t.Expression, t.TZ, t.Rules = fmt.Sprint(every), anyOf(g, "UTC", "Etc/UTC"), 1
 	t.Attempts, t.Caller, t.Work = uint8(g.intN(3)), uint64(g.intN(3)), anyOf[uint64](g, 0, 1, 1, 1, 2)
 	switch g.intN(20) {
 	case 1:
@@ -138,15 +138,15 @@ func (g *generator) tick() *api.Tick {
 	case 2, 3:
 		t.CatchUp = true
 	case 4:
-		t.Within = 2 * api.Second
-		t.Slot.Deadline = t.Slot.At + api.WallTime(t.Within)
+		t.Window = 2 * api.Second
+		t.Slot.Deadline = t.Slot.At + api.WallTime(t.Window)
 	case 5:
 		t.Days, t.Slot.Optional = api.DaysBoth, true
 	case 6:
 		t.Offset = api.Offset{Seconds: 3600, Known: true}
 	case 7:
 		t.Slot = api.Slot{}
-		t.Invalid, t.Cause = anyOf(g, api.TickBadExpression, api.TickBadZone), "unknown"
+		t.Invalid, t.Cause = anyOf(g, api.TickBadExpression, api.TickBadTZ), "unknown"
 		return t
 	}
 	t.Slot.Series = t.Series()

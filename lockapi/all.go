@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"time"
-
-	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // An All is a set of locks that are acquired atomically. Like a Mutex, it is a stateless handle
@@ -22,24 +20,19 @@ type All struct{ q request }
 // All returns the set of the given locks, which must have 1 to 64 distinct names. They are
 // validated, and the service contacted, only when the set is used.
 func (c *Client) All(specs ...LockSpec) *All {
-	a := &All{request{engine: c.engine}}
-	a.q.Specs = make([]api.LockSpec, len(specs)) // never nil, which would mean a single lock
-	for i, s := range specs {
-		a.q.Specs[i] = s.internal()
-	}
-	return a
+	return &All{request{engine: c.engine}.withSpecs(specs)}
 }
 
-// Some returns an All that needs only n of the given locks: one of three printers, say. It waits
-// in every queue and takes the first n locks that become available, preferring those listed first.
-// Grant.Held reports which it got.
+// WithNeed returns a copy of a that needs only n of its locks, and at least 1: one of three
+// printers, say. It waits in every queue and takes the first n locks that become available,
+// preferring those listed first. Grant.Held reports which it got.
 //
-// While it waits for more than one lock, it blocks later acquires of free locks, as All does.
+// While it waits for more than one lock, it blocks later acquires of free locks.
 // Without capability.Set.Choice, acquires return ErrUnsupported.
-func (c *Client) Some(n int, specs ...LockSpec) *All {
-	a := c.All(specs...)
-	a.q.Need = cmp.Or(n, -1) // 0 would mean all; -1 is rejected
-	return a
+func (a *All) WithNeed(n int) *All {
+	with := *a
+	with.q.Need = cmp.Or(n, -1) // 0 would mean all; -1 is rejected
+	return &with
 }
 
 // Acquire acquires the locks: see Mutex.Acquire. It returns a single grant, with a token for each
@@ -55,11 +48,16 @@ func (a *All) AcquireAsync(ctx context.Context) *Pending { return a.q.acquireAsy
 
 // Validate returns the ErrInvalid or ErrUnsupported with which Acquire would reject the request
 // before sending it, or nil.
+//
+// Experimental: it can change or be removed in a minor release.
 func (a *All) Validate() error { return a.q.wrapError(a.q.engine.Validate(&a.q.Request)) }
 
-// WithOwner returns a copy of a that acquires for the given owner: see Mutex.WithOwner. It does
+// WithReentrantOwner returns a copy of a that acquires for the given owner: see Mutex.WithReentrantOwner. It does
 // not wait for locks that the owner already holds.
-func (a *All) WithOwner(owner string) *All { return &All{a.q.withOwner(owner)} }
+func (a *All) WithReentrantOwner(owner string) *All { return &All{a.q.withOwner(owner)} }
+
+// WithNote returns a copy of a whose acquires say for whom they are, and why: see Mutex.WithNote.
+func (a *All) WithNote(who, why string) *All { return &All{a.q.withNote(who, why)} }
 
 // WithMaxHold returns a copy of a whose grants are lost after d: see Mutex.WithMaxHold.
 func (a *All) WithMaxHold(d time.Duration) *All { return &All{a.q.withMaxHold(d)} }

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -19,7 +18,7 @@ func TestCacheCombinations(t *testing.T) {
 		m := client.Mutex("x").WithCache(time.Hour)
 		w.Release(w.Acquire(m))
 		for what, invalid := range map[string]*lockapi.Mutex{
-			"owner": m.WithOwner("o"), "hold key": m.WithHoldKey("k"), "job": m.WithJob(job.Spec{}),
+			"owner": m.WithReentrantOwner("o"), "hold key": m.WithHoldKey("k"),
 			"min hold": m.WithMinHold(time.Second), "max hold": m.WithMaxHold(time.Hour),
 			"negative time": m.WithCache(-1), "short time": m.WithCache(time.Millisecond),
 			"prefix": client.Prefix("x/").WithCache(time.Hour),

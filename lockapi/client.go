@@ -76,14 +76,20 @@ func (c *Client) Connect(ctx context.Context) error {
 // when a session is lost.
 func (c *Client) Session() uint64 { return uint64(c.engine.SessionID()) }
 
-// Close closes the session, which releases its locks and withdraws its waiting acquires. All grants
-// end before the command is sent, and waiting acquires return ErrClosed. Close does not wait for
-// functions that run under Do: call Drain first. Before all that, it waits for the results of
-// finished jobs to be recorded: until ctx's deadline, or without one for a TTL. It also waits for
-// pending background releases, for at most a TTL.
+// Close releases the client's locks, and ends its session. It is safe to defer with the context of
+// the work, even if that has ended by then.
 //
-// If ctx ends first, or the service does not respond for a TTL, the error matches ErrUnknown and a
-// context error. The client is closed regardless, and the session expires with its TTL. Close
-// waits for another 100 ms after ctx has ended, so it is safe to defer with the context of the
-// work. A second call waits for the first and returns the same error.
+// Close first cancels the functions that run under Do, a Job or an election's Run, with the cause
+// ErrClosed. From then on, only they can acquire locks. It waits for them until ctx's deadline, or
+// for 10 s if ctx has none or had already ended. If one is still running, or ctx is its own, Close
+// returns an error. The client then keeps all its locks, and closes itself when the last function
+// has returned. Close cannot wait for work under a grant from Acquire: end that first.
+//
+// Next, Close waits for the results of jobs to be recorded, in the same way but by default for a
+// TTL, and for pending background releases. It then ends all grants, and closes the session.
+// Waiting acquires return ErrClosed. If the service has not responded 100 ms after ctx has ended,
+// or within a TTL, the error matches ErrUnknown and a context error. The client is closed
+// regardless, and the session expires with its TTL.
+//
+// A further call waits in the same way, and returns the result of closing the session.
 func (c *Client) Close(ctx context.Context) error { return wrapError("close", "", c.engine.Close(ctx)) }

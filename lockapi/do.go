@@ -15,14 +15,13 @@ var errNoReturn = errors.New("the function panicked or ended its goroutine")
 // Do acquires the lock, calls f with the fencing token, and releases the lock, even if f panics or
 // ctx has ended. If the acquire fails, f is not called, and the error is Acquire's.
 //
-// f's context derives from ctx, and is canceled when the lock is lost; its cause is then ErrLost,
+// f's context derives from ctx, and is canceled when the lock is lost or the client is closed. Its cause is then ErrLost or ErrClosed,
 // and f must return promptly. An acquire under that context is nested in the grant: see Within.
 //
 // Do returns f's result unchanged if the release confirms that the lock was held throughout.
 // Otherwise the error is never nil, and matches both f's error and one of these:
 //
 //   - ErrLost: another holder might have worked concurrently. Check the token at the resource.
-//   - ErrClosed: the client was closed, with the same consequence.
 //   - ErrUnknown: the service did not confirm the release within a TTL, or 100 ms after ctx ended.
 //     The lease was valid throughout, but an operator might have forced a release. The client
 //     continues to release in the background.
@@ -30,9 +29,8 @@ var errNoReturn = errors.New("the function panicked or ended its goroutine")
 // With Options.BackgroundRelease, Do does not wait for that confirmation: it returns f's result if
 // the grant was still valid when f returned.
 //
-// With WithJob, f's result is recorded as the run's: see Grant.Finish and job.EndOf. If f returns
-// an error after ctx was canceled, or after Drain, the run was stopped, and has not failed. SlotOf
-// returns its slot. To skip the work if the lock is held, call TryAcquire and then Grant.Do.
+// To tell f's errors from the acquire's, or to skip the work if the lock is held, call Acquire or
+// TryAcquire, and then Grant.Do.
 func (m *Mutex) Do(ctx context.Context, f func(ctx context.Context, token Token) error) error {
 	return m.q.do(ctx, f)
 }
@@ -79,24 +77,30 @@ func (q *request) do(ctx context.Context, f func(context.Context, Token) error) 
 // f must not release, upgrade or downgrade g. Do does not count that as a loss, and does not
 // release the grant that replaces g.
 func (g *Grant) Do(ctx context.Context, f func(ctx context.Context, token Token) error) (err error) {
-	work, err := g.state.ContextUnder(ctx)
+	work, end, err := g.state.Begin(ctx)
 	if err != nil {
-		return g.wrapError("use", err)
+		return g.abandon(ctx, g.wrapError("use", err))
 	}
-	work, end, draining := g.state.Begin(work)
 	defer end()
-	unused := job.End{Result: job.Stopped}
 	if slot := g.Slot(); !slot.IsZero() {
 		work = context.WithValue(work, slotKey{}, slot)
-		unused = job.End{Result: job.NotStarted, Output: "the program was shutting down"} // uses up no attempt
-	}
-	if draining != nil {
-		return g.conclude(ctx, g.wrapError("use", draining), unused)
 	}
 	result := errNoReturn
 	defer func() { err = g.conclude(ctx, result, endUnder(work, result)) }()
 	result = f(work, g.Token)
 	return result
+}
+
+// abandon releases a grant whose function cannot be called, and returns the result of Do.
+func (g *Grant) abandon(ctx context.Context, cause error) error {
+	switch {
+	case !g.Valid():
+		return cause
+	case g.Slot().IsZero():
+		return g.conclude(ctx, cause, job.End{Result: job.Stopped})
+	}
+	unused := job.End{Result: job.NotStarted, Output: "the program was shutting down"} // uses up no attempt
+	return g.conclude(ctx, cause, unused)
 }
 
 // endUnder returns the end of a run whose function had the given context and result.
@@ -108,21 +112,14 @@ func endUnder(work context.Context, result error) job.End {
 	switch cause := context.Cause(work); {
 	case errors.Is(cause, ErrLost):
 		end.Result = job.Interrupted
+	case errors.Is(cause, errMaxRun):
+		end.Result = job.TimedOut
 	case errors.Is(work.Err(), context.Canceled) && !errors.Is(cause, context.DeadlineExceeded) &&
 		!errors.Is(result, errNoReturn):
 		end.Result = job.Stopped // whatever the error: os/exec and gRPC do not return the context's
 	}
 	return end
 }
-
-// Drain prepares for Close. It cancels the context of every function that runs under Do, or under
-// an election's Run, with the cause ErrClosed. It then waits until they have returned and their
-// locks are released. From now on, Do calls no function and returns ErrClosed. Grants that are used
-// without Do are not affected, but Drain also waits for their pending background releases.
-//
-// If ctx ends first, the error matches its cause, and a function is still running: Close would
-// release its lock. A function that runs under Do must not call Drain, which would wait for it.
-func (c *Client) Drain(ctx context.Context) error { return wrapError("drain", "", c.engine.Drain(ctx)) }
 
 // conclude releases the grant after work that had the given result, and returns the result of Do.
 func (g *Grant) conclude(ctx context.Context, result error, end job.End) error {

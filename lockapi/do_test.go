@@ -90,7 +90,7 @@ func TestDoReleasesAndReportsTheRunHoweverItEnds(t *testing.T) {
 							got = p
 						}
 					}()
-					got = client.Mutex("a").WithJob(job.Spec{}).Do(ctx, func(ctx context.Context, _ lockapi.Token) error {
+					_, got = client.Job("a", job.Spec{}).Tick(ctx, func(ctx context.Context, _ lockapi.Token) error {
 						work = ctx
 						return c.work(cancel)
 					})
@@ -100,7 +100,7 @@ func TestDoReleasesAndReportsTheRunHoweverItEnds(t *testing.T) {
 					t.Fatalf("got %#v, want %#v itself", got, c.want)
 				}
 				require.Error(t, work.Err(), "the context outlives the grant")
-				recorded, err := client.Job(w.Ctx, "a")
+				recorded, err := client.InspectJob(w.Ctx, "a")
 				require.NoError(t, err)
 				require.Equal(t, c.recorded, recorded.Runs[0].Result, "recorded as "+string(recorded.Runs[0].Result))
 			})
@@ -178,7 +178,8 @@ func TestDoReportsAClosedClient(t *testing.T) {
 	})
 }
 
-func TestDrainWaitsForTheFunction(t *testing.T) {
+//fault:close-releases-under-work
+func TestCloseWaitsForTheFunction(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
 		rival, _ := w.Client(lockapi.Options{})
@@ -194,13 +195,13 @@ func TestDrainWaitsForTheFunction(t *testing.T) {
 		<-began
 		short, cancel := context.WithTimeout(w.Ctx, time.Minute)
 		defer cancel()
-		assert.ErrorIs(t, c.Drain(short), context.DeadlineExceeded)
+		assert.ErrorIs(t, c.Close(short), context.DeadlineExceeded)
 		_, err := rival.Mutex("a").TryAcquire(w.Ctx)
 		assert.ErrorIs(t, err, lockapi.ErrNotAcquired)
 		assert.ErrorIs(t, c.Mutex("b").Do(w.Ctx, uncalled(t)), lockapi.ErrClosed)
 
 		close(finish)
-		require.NoError(t, c.Drain(w.Ctx))
+		require.NoError(t, c.Close(w.Ctx))
 		for _, name := range []string{"a", "b"} {
 			_, err = rival.Mutex(name).TryAcquire(w.Ctx)
 			assert.NoError(t, err)

@@ -20,7 +20,8 @@
 // A [Client] has a session: a lease with a TTL, renewed in the background. When the session ends,
 // the service releases its locks. A [Mutex], [RWMutex] or [Semaphore] names a lock; an [All] names
 // several, to be acquired atomically. Each successful acquire returns a [Grant] with a fencing
-// [Token]. Every acquire is a separate owner, so goroutines exclude each other too.
+// [Token]. Every acquire is a separate owner, so goroutines exclude each other too. A [Job] runs
+// a function once for each time in a schedule, in one of many processes.
 //
 // # Guarantees
 //

@@ -27,7 +27,9 @@ type DryRunResult struct {
 // can be stale by the time it arrives: to take the locks if they are free, use TryAcquire. A
 // guarded name counts as free if no lockd client holds it, and so does a cached lock. The errors
 // are ErrConflict and those of Client.Inspect.
-func (OneShot) DryRun(ctx context.Context, a *All) (DryRunResult, error) {
+//
+// Experimental: it can change or be removed in a minor release.
+func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 	q := &a.q
 	if err := a.Validate(); err != nil {
 		return DryRunResult{}, err

@@ -42,20 +42,20 @@ func TestDryRunPassesOnlyItsOwnHolds(t *testing.T) {
 		note := admin.Note{KeyHash: api.HashHoldKey("key"), Who: "anna"}
 		_, err := operator.Write(w.Ctx, "", []api.Write{{Name: "manual", Kind: api.WritePut, Value: note.String()}}, 0)
 		require.NoError(t, err)
-		w.Acquire(c.Prefix("p/").WithOwner("me"))
-		permit := c.All(lockapi.Permits("s", 1, 1)).WithOwner("me")
+		w.Acquire(c.Prefix("p/").WithReentrantOwner("me"))
+		permit := c.All(lockapi.Permits("s", 1, 1)).WithReentrantOwner("me")
 		w.Take(permit.Acquire)
-		w.Take(c.RWMutex("read").WithOwner("me").RAcquire)
+		w.Take(c.RWMutex("read").WithReentrantOwner("me").RAcquire)
 		for name, test := range map[string]struct {
 			locks *lockapi.All
 			free  bool
 		}{
-			"its own prefix":   {c.All(lockapi.Exclusive("p/a")).WithOwner("me"), true},
-			"another's prefix": {c.All(lockapi.Exclusive("p/a")).WithOwner("you"), false},
+			"its own prefix":   {c.All(lockapi.Exclusive("p/a")).WithReentrantOwner("me"), true},
+			"another's prefix": {c.All(lockapi.Exclusive("p/a")).WithReentrantOwner("you"), false},
 			"the hold's key":   {c.All(lockapi.Exclusive("manual")).WithHoldKey("key"), true},
 			"another key":      {c.All(lockapi.Exclusive("manual")).WithHoldKey("other"), false},
 			"a shared guest":   {c.All(lockapi.Shared("manual")).WithHoldKey("key"), false},
-			"another mode":     {c.All(lockapi.Exclusive("read")).WithOwner("me"), false},
+			"another mode":     {c.All(lockapi.Exclusive("read")).WithReentrantOwner("me"), false},
 			"another permit":   {permit, false},
 		} {
 			if got, err := test.locks.DryRun(w.Ctx); err != nil || got.Free != test.free {

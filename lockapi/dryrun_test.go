@@ -62,12 +62,12 @@ func TestDryRun(t *testing.T) {
 		dry(c.All(lockapi.Permits("s", 1, 2)))
 		dry(c.All(lockapi.Permits("s", 1, 4)))
 		dry(c.All(lockapi.Permits("s", 2, 4)))
-		dry(c.Some(1, lockapi.Exclusive("x"), lockapi.Exclusive("r"), lockapi.Exclusive("free")))
-		dry(c.Some(2, lockapi.Exclusive("x"), lockapi.Exclusive("r"), lockapi.Exclusive("free")))
-		mine := w.Acquire(c.Mutex("mine").WithOwner("me"))
-		dry(c.All(lockapi.Exclusive("mine")).WithOwner("me"))
-		dry(c.All(lockapi.Exclusive("mine")).WithOwner("you"))
-		dry(other.All(lockapi.Exclusive("mine")).WithOwner("me"))
+		dry(c.All(lockapi.Exclusive("x"), lockapi.Exclusive("r"), lockapi.Exclusive("free")).WithNeed(1))
+		dry(c.All(lockapi.Exclusive("x"), lockapi.Exclusive("r"), lockapi.Exclusive("free")).WithNeed(2))
+		mine := w.Acquire(c.Mutex("mine").WithReentrantOwner("me"))
+		dry(c.All(lockapi.Exclusive("mine")).WithReentrantOwner("me"))
+		dry(c.All(lockapi.Exclusive("mine")).WithReentrantOwner("you"))
+		dry(other.All(lockapi.Exclusive("mine")).WithReentrantOwner("me"))
 		w.Release(mine)
 		w.Release(x)
 		w.Release(<-next)
@@ -111,8 +111,8 @@ func TestDryRunCountsCachedLocksAsFree(t *testing.T) {
 			"cached":                {c.All(x("idle/a")), true, true},
 			"cached and unused":     {c.All(x("idle/a"), x("unused")), true, true},
 			"cached and held":       {c.All(x("idle/a"), x("busy/b")), false, false},
-			"cached or unused":      {c.Some(1, x("idle/a"), x("unused")), true, false},
-			"cached or held":        {c.Some(1, x("idle/a"), x("busy/b")), true, true},
+			"cached or unused":      {c.All(x("idle/a"), x("unused")).WithNeed(1), true, false},
+			"cached or held":        {c.All(x("idle/a"), x("busy/b")).WithNeed(1), true, true},
 			"with a cached reader":  {c.All(lockapi.Shared("read")), true, false},
 			"after a cached reader": {c.All(x("read")), true, true},
 			"after a real reader":   {c.All(x("mixed")), false, false},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,7 +14,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -52,14 +52,15 @@ var optionEffects = map[string]struct {
 	argument any
 	shows    func(*api.Command) bool
 }{
-	"WithOwner":      {"me", func(c *api.Command) bool { return c.Owner == "me" }},
-	"WithMaxHold":    {time.Hour, func(c *api.Command) bool { return c.MaxHold == api.Hour }},
-	"WithMinHold":    {time.Hour, func(c *api.Command) bool { return c.MinHold == api.Hour }},
-	"WithMaxWaiters": {3, func(c *api.Command) bool { return c.MaxWaiters == 3 || c.Wait == 0 }},
-	"WithHoldKey":    {"key", func(c *api.Command) bool { return c.HoldKey != "" }},
-	"WithJob":        {job.Spec{Name: "j"}, func(c *api.Command) bool { return c.Job != nil && c.Job.Name == "j" }},
-	"WithCache":      {time.Minute, func(c *api.Command) bool { return c.Cache > 0 }},
-	"WithReport":     {func(context.Context, lockapi.Report) {}, func(*api.Command) bool { return true }}, // sends nothing
+	"WithReentrantOwner": {"me", func(c *api.Command) bool { return c.Owner == "me" }},
+	"WithMaxHold":        {time.Hour, func(c *api.Command) bool { return c.MaxHold == api.Hour }},
+	"WithMinHold":        {time.Hour, func(c *api.Command) bool { return c.MinHold == api.Hour }},
+	"WithMaxWaiters":     {3, func(c *api.Command) bool { return c.MaxWaiters == 3 || c.Wait == 0 }},
+	"WithHoldKey":        {"key", func(c *api.Command) bool { return c.HoldKey != "" }},
+	"WithNote":           {"me", func(c *api.Command) bool { return strings.HasSuffix(c.Owner, " for me: me") }},
+	"WithNeed":           {1, func(c *api.Command) bool { return c.Need == 1 }},
+	"WithCache":          {time.Minute, func(c *api.Command) bool { return c.Cache > 0 }},
+	"WithReport":         {func(context.Context, lockapi.Report) {}, func(*api.Command) bool { return true }}, // sends nothing
 }
 
 func TestEveryOptionReachesEveryAcquire(t *testing.T) {
@@ -72,7 +73,8 @@ func TestEveryOptionReachesEveryAcquire(t *testing.T) {
 				for _, method := range methodsOf(sample, "Acquire") {
 					name := fmt.Sprintf("%T.%s.%s", sample, option, method)
 					with := reflect.ValueOf(handlesOf(client, name)[i]).MethodByName(option)
-					handle := with.Call([]reflect.Value{reflect.ValueOf(effect.argument)})[0].Interface()
+					arguments := slices.Repeat([]reflect.Value{reflect.ValueOf(effect.argument)}, with.Type().NumIn())
+					handle := with.Call(arguments)[0].Interface()
 					line.Forget()
 					grant, err := acquireBy(w.Ctx, handle, method)
 					require.NoError(t, err, name)
@@ -103,7 +105,7 @@ func TestEveryAcquireValidatesItsName(t *testing.T) {
 			assert.ErrorIs(t, err, lockapi.ErrInvalid, "DryRun")
 			_, err = client.Load(w.Ctx, name)
 			assert.ErrorIs(t, err, lockapi.ErrInvalid, "Load")
-			assert.ErrorIs(t, client.Store(w.Ctx, name, "v"), lockapi.ErrInvalid, "Store")
+			assert.ErrorIs(t, client.StoreWithin(w.Ctx, name, "v"), lockapi.ErrInvalid, "Store")
 			assert.ErrorIs(t, client.ExpectJob(w.Ctx, name, time.Hour), lockapi.ErrInvalid, "ExpectJob")
 			assert.ErrorIs(t, client.ForgetJob(w.Ctx, name), lockapi.ErrInvalid, "ForgetJob")
 		}

@@ -2,20 +2,16 @@ package lockapi
 
 import (
 	"errors"
-	"fmt"
 	"strconv"
-	"time"
 
-	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/job"
 )
 
 // Test for these errors with errors.Is.
 var (
 	// ErrNotAcquired means the service responded that another owner holds the lock or is ahead in
 	// the queue. The queue is as it was before the call. A missing response is never reported this
-	// way, so you can rely on the holder to do the work.
+	// way.
 	ErrNotAcquired = backend.ErrNotAcquired
 
 	// ErrLost means the grant ended before Release: its session or max hold expired, or an operator
@@ -37,7 +33,8 @@ var (
 
 	// ErrDeadlock means the acquire would wait forever, because others wait for what its owner
 	// holds. Nothing changed. Release your locks and start over; better, acquire locks in the same
-	// order everywhere. See DeadlockError.
+	// order everywhere. See DeadlockError and, for a goroutine that outlives its parent's lock,
+	// Within.
 	ErrDeadlock = backend.ErrDeadlock
 
 	// ErrConflict means the name is in use as another kind of lock, with another semaphore limit,
@@ -54,16 +51,20 @@ var (
 	// session for the next acquire.
 	ErrSessionGone = backend.ErrSessionGone
 
-	// ErrDenied means the session's secret is wrong.
-	ErrDenied = backend.ErrDenied
+	// ErrNotRun means a scheduled job's slot has not succeeded, and this tick cannot run it. Do not
+	// assume that another process will. See TickError.
+	ErrNotRun = backend.ErrNotRun
+
+	// ErrNoJob means the service has no job of that name. Nothing changed.
+	ErrNoJob = errors.New("no such job")
 
 	// ErrForbidden means the cluster's access policy denies the request or does not know the
 	// client. Nothing changed. If the policy denies renewals until the session expires, the session
 	// and its waiting acquires end with this error.
 	ErrForbidden = backend.ErrForbidden
 
-	// ErrTooLate means the service has discarded the events that Client.Watch needs.
-	ErrTooLate = backend.ErrTooLate
+	// ErrCompacted means the service has discarded the events that Client.Watch needs.
+	ErrCompacted = backend.ErrCompacted
 
 	// ErrInvalid means the request is malformed. Nothing changed.
 	ErrInvalid = backend.ErrInvalid
@@ -74,54 +75,6 @@ var (
 	// ErrClosed means the client or its backend was closed.
 	ErrClosed = backend.ErrClosed
 )
-
-// An OverloadError is the detail of ErrOverloaded: which queue is full, and when to retry.
-type OverloadError struct {
-	What string // names the full queue and its limit
-	// RetryAfter is how long the node asked to wait, or 0 if unknown. The client has done that for
-	// as long as the call's context allowed.
-	RetryAfter time.Duration
-	detail
-}
-
-// A ConflictError is the detail of ErrConflict. Extract it with errors.As.
-type ConflictError struct {
-	Spec      LockSpec // what was requested; zero if unknown
-	Semaphore bool     // whether the name is currently a semaphore
-	Mode      Mode     // the mode in which the owner holds the name, if that is the conflict
-	Limit     int      // the semaphore's current limit, if that is the conflict
-	detail
-}
-
-// A LimitError is the detail of ErrLimit. Extract it with errors.As.
-type LimitError struct {
-	Limit    string // describes the limit
-	Value    uint64 // the total that the request would have reached
-	Identity string // whose quota is exhausted; empty if the limit is not per client
-	Allowed  uint64 // the identity's current quota
-	detail
-}
-
-// A DeadlockError is the detail of ErrDeadlock. Extract it with errors.As.
-type DeadlockError struct {
-	// Cycle starts with the rejected acquire and ends with a lock that its owner holds. It is empty
-	// if the service did not report it.
-	Cycle []Dependency
-	detail
-}
-
-// A Dependency is an edge in the wait-for graph: Waiter waits for a lock because of Blocker.
-type Dependency struct {
-	Name            string // empty if the client has no right to read the lock
-	Waiter, Blocker Party
-	Queued          bool // Blocker is ahead in the queue rather than a holder
-}
-
-// detail gives an error the message and the kind of the backend's error that it describes.
-type detail struct{ err error }
-
-func (d detail) Error() string { return fmt.Sprint(d.err) }
-func (d detail) Unwrap() error { return d.err }
 
 // An opError is the error of every call in this package: the operation and its cause.
 type opError struct {
@@ -153,41 +106,3 @@ func (g *Grant) wrapError(op string, err error) error {
 
 func (e opError) Error() string { return "lockapi: " + e.op + ": " + e.err.Error() }
 func (e opError) Unwrap() error { return e.err }
-
-// As translates the backend's error details into this package's types.
-func (e opError) As(target any) bool {
-	switch target := target.(type) {
-	case **ConflictError:
-		c, ok := errors.AsType[*backend.ConflictError](e.err)
-		if ok {
-			semaphore := c.Kind == api.KindSemaphore
-			*target = &ConflictError{publicSpec(c.Spec), semaphore, publicMode(c.Mode), int(c.Limit), detail{c}}
-		}
-		return ok
-	case **LimitError:
-		l, ok := errors.AsType[*backend.LimitError](e.err)
-		if ok {
-			*target = &LimitError{l.Limit.String(), l.Value, l.Identity, l.Allowed, detail{l}}
-		}
-		return ok
-	case **OverloadError:
-		o, ok := errors.AsType[*backend.OverloadError](e.err)
-		if ok {
-			*target = &OverloadError{o.What, o.RetryAfter, detail{o}}
-		}
-		return ok
-	case **TickError:
-		t, ok := errors.AsType[*backend.TickError](e.err)
-		if ok {
-			*target = &TickError{job.Verdict(t.Verdict.String()), t.Slot, t.Deadline, t.Next, detail{t}}
-		}
-		return ok
-	case **DeadlockError:
-		d, ok := errors.AsType[*backend.DeadlockError](e.err)
-		if ok {
-			*target = &DeadlockError{convertAll(d.Cycle, publicDependency), detail{d}}
-		}
-		return ok
-	}
-	return false
-}

@@ -16,6 +16,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/lockapi/job/jobview"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -62,7 +64,7 @@ func TestErrorsNameTheCallAndTheDiagnosis(t *testing.T) {
 			`list "z"`:               firstError(c.List(brief(), "z")),
 			`extend "x"`:             x.Extend(brief(), time.Hour),
 			`store the value of "x"`: x.Store(brief(), "v"),
-			`store the value of "z"`: c.Store(brief(), "z", "v"),
+			`store the value of "z"`: c.StoreWithin(brief(), "z", "v"),
 			`upgrade "y"`:            errorOf(y.Upgrade(brief())),
 			`downgrade "x"`:          errorOf(x.Downgrade(brief())),
 			`release "y"`:            y.Release(brief()),
@@ -74,8 +76,8 @@ func TestErrorsNameTheCallAndTheDiagnosis(t *testing.T) {
 			}
 		}
 		assert.ErrorIs(t, c.Close(w.Ctx), lockapi.ErrUnknown, "the second Close")
-		assert.ErrorIs(t, errorOf(c.Jobs(brief(), "")), lockapi.ErrUnavailable)
-		assert.ErrorIs(t, errorOf(c.Job(brief(), "j")), lockapi.ErrUnavailable)
+		assert.ErrorIs(t, errorOf(jobview.ByAttention(c.ListJobs(brief(), ""))), lockapi.ErrUnavailable)
+		assert.ErrorIs(t, errorOf(c.InspectJob(brief(), "j")), lockapi.ErrUnavailable)
 	})
 }
 
@@ -98,8 +100,8 @@ func TestMissingCapabilitiesAreErrors(t *testing.T) {
 		g, all := w.Acquire(c.Mutex("x")), c.All(lockapi.Exclusive("y"))
 		for what, err := range map[string]error{
 			"min hold":  all.WithMinHold(time.Second).Validate(),
-			"job":       all.WithJob(job.Spec{}).Validate(),
-			"choice":    c.Some(1, lockapi.Shared("y"), lockapi.Shared("z")).Validate(),
+			"job":       errorOf(c.Job("x", job.Spec{}).Tick(w.Ctx, nil)),
+			"choice":    c.All(lockapi.Shared("y"), lockapi.Shared("z")).WithNeed(1).Validate(),
 			"prefix":    c.All(lockapi.Shared("y"), lockapi.Prefix("z/")).Validate(),
 			"expect":    c.ExpectJob(w.Ctx, "j", time.Hour),
 			"store":     g.Store(w.Ctx, "v"),
@@ -117,7 +119,7 @@ func TestMissingCapabilitiesAreErrors(t *testing.T) {
 func TestErrorsCarryTheirDetails(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
-		_, err := c.Mutex("x").TryAcquire(w.Acquire(c.Mutex("x")).Context())
+		_, err := c.Mutex("x").TryAcquire(granttest.Context(w.Acquire(c.Mutex("x"))))
 		deadlock, ok := errors.AsType[*lockapi.DeadlockError](err)
 		if !ok || len(deadlock.Cycle) != 1 || deadlock.Cycle[0].Name != "x" ||
 			!errors.Is(deadlock, lockapi.ErrDeadlock) {

@@ -46,8 +46,8 @@ func ExampleGrant_Wanted() {
 	case <-reindex.Wanted():
 		fmt.Println("saving a checkpoint")
 		_ = reindex.Release(ctx)
-	case <-reindex.Context().Done():
-		log.Fatal(context.Cause(reindex.Context()))
+	case <-reindex.Done():
+		log.Fatal(reindex.Err())
 	}
 	_, err = deploy.Result()
 	fmt.Println("deploying:", err == nil)

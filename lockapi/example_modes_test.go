@@ -69,7 +69,7 @@ func ExampleClient_Some() {
 	client := open()
 	defer client.Close(ctx)
 
-	printers := client.Some(1, lockapi.Exclusive("printer/1"), lockapi.Exclusive("printer/2"))
+	printers := client.All(lockapi.Exclusive("printer/1"), lockapi.Exclusive("printer/2")).WithNeed(1)
 	one, _ := printers.Acquire(ctx)
 	other, _ := printers.Acquire(ctx)
 	fmt.Println(one.Name, other.Name)

@@ -40,7 +40,9 @@ func Example() {
 		fmt.Println("writing with a token:", grant.Token > 0)
 		return ctx.Err()
 	}
-	if err := write(grant.Context()); err != nil {
+	held, stop := grant.Context(ctx)
+	defer stop()
+	if err := write(held); err != nil {
 		log.Fatal(err)
 	}
 	// Output:
@@ -88,7 +90,7 @@ func ExampleMutex_WithOwner() {
 	client := open()
 	defer client.Close(ctx)
 
-	m := client.Mutex("account/7").WithOwner("request 1234")
+	m := client.Mutex("account/7").WithReentrantOwner("request 1234")
 	outer, _ := m.Acquire(ctx)
 	inner, _ := m.Acquire(ctx) // reenters instead of waiting for itself
 	fmt.Println(inner.Count(), inner.Token == outer.Token)
@@ -107,7 +109,7 @@ func ExampleMutex_WithMaxHold() {
 
 	grant, err := client.Mutex("batch").WithMaxHold(400 * time.Millisecond).Acquire(ctx)
 	if err == nil { // otherwise the max hold expired before the response arrived
-		<-grant.Context().Done()
+		<-grant.Done()
 		err = grant.Release(ctx)
 	}
 	fmt.Println(errors.Is(err, lockapi.ErrLost))
@@ -143,7 +145,7 @@ func ExampleClient_List() {
 	client := open()
 	defer client.Close(ctx)
 
-	grant, _ := client.Mutex("shelf/a").WithOwner("ann").Acquire(ctx)
+	grant, _ := client.Mutex("shelf/a").WithReentrantOwner("ann").Acquire(ctx)
 	defer grant.Release(ctx)
 	for l, err := range client.List(ctx, "shelf/") {
 		if err != nil {

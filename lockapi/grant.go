@@ -2,21 +2,20 @@ package lockapi
 
 import (
 	"context"
-	"strconv"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
+	"github.com/lockd-io/lockd/lockapi/token"
 )
 
 // A Token is a fencing token: a number that increases with every new hold of any lock, except that
 // it does so only per name for Mutex.WithCache. It fits in a signed 64-bit integer. It can exceed
 // 2^53, so pass it to JavaScript as a string.
-type Token uint64
-
-// String returns the token in decimal.
-func (t Token) String() string { return strconv.FormatUint(uint64(t), 10) }
+//
+// Its underlying type is uint64, and its String method returns it in decimal.
+type Token = token.Token
 
 // A Grant is the result of one successful acquire. It is safe for concurrent use.
 //
@@ -76,11 +75,21 @@ func (g *Grant) Release(ctx context.Context) error {
 	return g.wrapError("release", g.state.Release(ctx))
 }
 
-// Context returns a context that is canceled when the grant ends. Do the protected work under it.
-// Its cause is context.Canceled after Release, ErrClosed after Client.Close, and otherwise ErrLost.
-// It does not derive from your context: combine the two. An acquire under it is nested in the
-// grant: see Within.
-func (g *Grant) Context() context.Context { return g.state.Context() }
+// Context returns a context that derives from parent, and is also canceled when the grant ends. Do
+// the protected work under it. Its cause is then context.Canceled after Release, ErrClosed after
+// Client.Close, and otherwise ErrLost. An acquire under it is nested in the grant: see Within.
+//
+// Call cancel when the work is done, as for context.WithCancel. That does not release the grant.
+func (g *Grant) Context(parent context.Context) (ctx context.Context, cancel context.CancelFunc) {
+	return g.state.Context(parent)
+}
+
+// Done returns a channel that is closed when the grant ends, after its contexts are canceled.
+func (g *Grant) Done() <-chan struct{} { return g.state.Done() }
+
+// Err checks the clock, and returns nil if the lock is certainly still held. Otherwise Done is
+// closed, and the error is ErrNotHeld after Release, ErrClosed after Client.Close, or ErrLost.
+func (g *Grant) Err() error { return g.state.Err() }
 
 // Valid checks the clock and reports whether the lock is certainly still held. Once false, it stays
 // false.
@@ -93,7 +102,7 @@ func (g *Grant) ValidUntil() time.Time { return g.state.ValidUntil() }
 // Wanted returns a channel that is closed once another request waits for one of the grant's locks,
 // or an operator asks for it ("lockd ask"). A holder can then release at a convenient point, but
 // need not. A failed TryAcquire does not count, unless the lock is cached. The channel is not
-// closed when the grant ends: select on Context too. A semaphore asks only as many holders as its
+// closed when the grant ends: select on Done too. A semaphore asks only as many holders as its
 // waiters need.
 //
 // The first call subscribes in the background, and also reports a request that is already waiting.
@@ -117,7 +126,7 @@ func (g *Grant) Held() []HeldLock { return convertAll(g.state.Held(), publicHeld
 // TokenOf returns the fencing token for one of the grant's locks, or 0 for any other name.
 func (g *Grant) TokenOf(name string) Token { return Token(g.state.TokenOf(name)) }
 
-// Owner returns the owner that was set by WithOwner, if any.
+// Owner returns the owner that was set by WithReentrantOwner, if any.
 func (g *Grant) Owner() string { return g.state.Owner() }
 
 // Count returns how many grants the owner had for Name when this one was acquired, including this
@@ -159,7 +168,7 @@ func (g *Grant) TryUpgrade(ctx context.Context) (*Grant, error) {
 
 // Chain returns a string that identifies the grant, preceded by the grants in which it is nested,
 // separated by spaces. Pass it to Within in another process. It lets that process claim to work
-// under these grants and store their values (Client.Store), and nothing else.
+// under these grants and store their values (Client.StoreWithin), and nothing else.
 func (g *Grant) Chain() string { return backend.FormatChain(g.state.Chain()) }
 
 // Within returns a context for work that is nested in the grants of a chain (Grant.Chain): they are
@@ -167,6 +176,11 @@ func (g *Grant) Chain() string { return backend.FormatChain(g.state.Chain()) }
 // wait forever because of them. Within ignores malformed parts of the chain.
 //
 // Use Within for grants of another process. Grant.Context is already nested in its grant.
+//
+// The chain replaces ctx's own nesting, so the empty chain leaves it. A goroutine needs that if it
+// takes locks, and the holder that started it does not wait for it:
+//
+//	go followUp(lockapi.Within(context.WithoutCancel(ctx), ""))
 func Within(ctx context.Context, chain string) context.Context {
 	return session.Within(ctx, backend.ParseChain(chain))
 }

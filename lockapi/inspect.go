@@ -31,10 +31,11 @@ type LockInfo struct {
 
 // A Party is a client that holds a lock or waits for one.
 type Party struct {
-	Session uint64 // 0 if it has no session
-	Label   string // its Options.Label
-	Owner   string // its explicit owner, if any
-	Mode    Mode
+	Session  uint64 // 0 if it has no session
+	Label    string // its Options.Label
+	Owner    string // its reentrant owner or its candidate, if any; for a Redis key, the value
+	Who, Why string // its note, if any: see Mutex.WithNote
+	Mode     Mode
 }
 
 // A Holder describes one hold of a lock.
@@ -48,6 +49,8 @@ type Holder struct {
 	Expires  time.Duration // time left without a renewal; math.MaxInt64 if it never expires
 	// Cached means that its client reacquires the lock without the service, and might not be using
 	// it: see Mutex.WithCache. Token is then the first of its block.
+	//
+	// Experimental: it can change or be removed in a minor release.
 	Cached bool
 	Wanted bool // its client has been notified that the lock is wanted: see Grant.Wanted
 }

@@ -100,7 +100,7 @@ func TestEvents(t *testing.T) {
 		var g *lockapi.Grant
 		for batch := range c.Watch(w.Timeout(time.Minute), "s", 0) {
 			if g == nil {
-				s := other.Semaphore("s", 3).WithOwner("me")
+				s := other.Semaphore("s", 3).WithNote("me", "test")
 				g = w.Take(sessiontest.PermitsOf(s, 2))
 				w.Release(g)
 				w.Take(sessiontest.PermitsOf(s, 3))
@@ -112,7 +112,7 @@ func TestEvents(t *testing.T) {
 			}
 		}
 		want := []string{"granted 2 true false", "ended 2 true false", "granted 3 false false", "ended 3 false true"}
-		if !slices.EqualFunc(got, want, func(got, want string) bool { return got == want+" {1 other me permits}" }) {
+		if !slices.EqualFunc(got, want, func(got, want string) bool { return got == want+" {1 other  me test permits}" }) {
 			t.Errorf("got %q; want %q, each with its party", got, want)
 		}
 	})

@@ -1,129 +1,122 @@
 package lockapi
 
 import (
-	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/job/jobclient"
-	"github.com/lockd-io/lockd/lockapi/job/jobview"
-	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
-// ErrNotDue means that a scheduled job leaves nothing to do: its slot has succeeded, is in the
-// hands of a connected client, or needs no run. The lock was not acquired. See job.Spec.Schedule.
-var ErrNotDue = backend.ErrNotDue
+// errMaxRun is the cause of a run's context after job.Spec.MaxRun.
+var errMaxRun = fmt.Errorf("the run has outlasted its MaxRun: %w", context.DeadlineExceeded)
 
-// A TickError says why an acquire did not start a scheduled job, and names its slot. It matches
-// ErrNotDue, ErrNotAcquired if the slot has not succeeded but cannot start, or ErrInvalid if the
-// schedule, the job's name or a clock is wrong. Report all but the first.
-type TickError struct {
-	Verdict job.Verdict
-	// Slot is the tick's slot, Deadline the end of its window, and Next the following slot. They
-	// are zero if the schedule is invalid.
-	Slot, Deadline, Next time.Time
-	detail
+// A Job is work that succeeds once for each time in its schedule, or slot, however many processes
+// try to run it. The service records its runs: see package job. Like a Mutex, it is a stateless
+// handle that is safe for concurrent use.
+//
+// Call Run in every process. If the program already has a scheduler, call Tick from that instead,
+// and CatchUp at startup.
+type Job struct {
+	name  string
+	spec  job.Spec
+	locks request
 }
 
-// WithJob returns a copy of m whose grants are recorded as runs of a job: see package job. End them
-// with Grant.Finish; they cannot be upgraded or downgraded. Without capability.Set.Jobs, acquires
-// return ErrUnsupported.
+// Job returns the job with the given name, whose runs hold the mutex of that name. The name alone
+// says what the work is: give each tenant its own, or only the first one's work is done. Without
+// capability.Set.Jobs, the job's methods return ErrUnsupported.
 //
 // A job with a schedule is registered in the background, once for each client, so that it is late
-// even if it never ticks. Call WithJob when the program starts. A rejected schedule goes to
-// Options.Logger, and makes the job misconfigured. Spec.Manual and Spec.Force register nothing.
-func (m *Mutex) WithJob(s job.Spec) *Mutex { return &Mutex{m.q.withJob(s)} }
-
-// WithJob returns a copy of a whose grants are runs of a job: see Mutex.WithJob.
-func (a *All) WithJob(s job.Spec) *All { return &All{a.q.withJob(s)} }
-
-func (q request) withJob(s job.Spec) request {
-	q.Job = jobclient.StartOf(jobclient.WithZone(s), q.firstName())
-	q.engine.Declare(q.Job)
-	return q
-}
-
-func (q *request) firstName() string {
-	if len(q.Specs) > 0 {
-		return q.Specs[0].Name
+// even if it never ticks. Call Job when the program starts. A rejected schedule is logged, and
+// makes the job misconfigured.
+func (c *Client) Job(name string, s job.Spec) *Job {
+	j := &Job{name, jobclient.WithTZ(s), c.request(Exclusive(name))}
+	if report, err := j.report(StartOptions{}); err == nil && s.Process == nil {
+		c.engine.Declare(report)
 	}
-	return q.Spec.Name
+	return j
 }
 
-// Slot returns the scheduled time, in UTC, for which the grant runs its job, or the zero time
-// without a schedule. A retry has the same slot, so it can serve as an idempotency key.
-func (g *Grant) Slot() time.Time { return g.state.Slot() }
+// WithLocks returns a copy of j whose runs hold these locks instead of the job's mutex: see
+// Client.All. Their function gets the first lock's token. The runs of a scheduled job do not
+// overlap, even if their locks would allow it.
+func (j *Job) WithLocks(specs ...LockSpec) *Job {
+	return &Job{j.name, j.spec, j.locks.withSpecs(specs)}
+}
+
+// WithNote returns a copy of j whose runs say for whom they work, and why: see Mutex.WithNote.
+func (j *Job) WithNote(who, why string) *Job { return &Job{j.name, j.spec, j.locks.withNote(who, why)} }
+
+// Tick runs f if the current slot is due, and reports whether it has called f. The current slot is
+// the latest scheduled time by this host's clock, allowing for a timer that is up to 2 s early.
+// Without a schedule, every tick is due.
+//
+// If the slot has succeeded, is running elsewhere or needs no run, Tick returns false and nil.
+// Otherwise it waits for the job's locks, calls f as Mutex.Do does, and returns true and Do's
+// result. SlotOf returns the slot from f's context.
+//
+// f's result is recorded. nil means that the slot is done, even if the lock was lost or the context
+// canceled: a function that gives up must return an error. The slot then stays due, and the run
+// has failed or, after a cancellation, was stopped. A run that dies before its success is recorded
+// can be repeated, so make f idempotent, or set job.Spec.Attempts to 1.
+//
+// If f was not called, the error is a *TickError, or one of those of Mutex.Acquire.
+func (j *Job) Tick(ctx context.Context, f func(ctx context.Context, token Token) error) (ran bool, err error) {
+	t := j.tick(ctx, StartOptions{}, f)
+	return t.Ran, t.Err
+}
+
+// CatchUp is Tick for the program's start, to make up for a run that a deployment has stopped. If
+// the slot is running elsewhere, it waits, and takes over unless that run succeeds. It runs no slot
+// from before the job had its schedule, because a release without lockd might have run that.
+// Without a schedule, the error is ErrInvalid.
+func (j *Job) CatchUp(ctx context.Context, f func(ctx context.Context, token Token) error) (ran bool, err error) {
+	t := j.tick(ctx, StartOptions{CatchUp: true}, f)
+	return t.Ran, t.Err
+}
+
+// Force is Tick, but runs the current slot even if it has succeeded, or its window has ended.
+// Without a schedule, the error is ErrInvalid.
+func (j *Job) Force(ctx context.Context, f func(ctx context.Context, token Token) error) (ran bool, err error) {
+	t := j.tick(ctx, StartOptions{Force: true}, f)
+	return t.Ran, t.Err
+}
+
+func (j *Job) tick(ctx context.Context, o StartOptions, f func(context.Context, Token) error) (t jobclient.Outcome) {
+	g, err := j.Start(ctx, o)
+	if err != nil {
+		if refusal, is := errors.AsType[*backend.TickError](err); is {
+			t.TickResult = refusal.Result()
+		}
+		if !errors.Is(err, backend.ErrNotDue) {
+			t.Err = err
+		}
+		return t
+	}
+	if j.spec.MaxRun > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, j.spec.MaxRun, errMaxRun)
+		defer cancel()
+	}
+	t.Slot = g.state.Slot()
+	t.Err = g.Do(ctx, func(ctx context.Context, token Token) error {
+		t.Ran = true
+		err := f(ctx, token)
+		t.Succeeded = err == nil
+		return err
+	})
+	return t
+}
 
 type slotKey struct{}
 
-// SlotOf returns Grant.Slot for the context of a function that runs under Do, or the zero time if
-// that is not part of a scheduled job's run.
+// SlotOf returns the scheduled time, in UTC, for which a job's function was given ctx, or the zero
+// time if there is none. A retry has the same slot, so it can serve as an idempotency key.
 func SlotOf(ctx context.Context) time.Time {
 	slot, _ := ctx.Value(slotKey{}).(time.Time)
 	return slot
-}
-
-// Finish is Release with the result of the job's run, in the same command. A run whose grant ends
-// in any other way is recorded as job.Lost. A result that clients cannot report counts as
-// job.Failed. If the grant is not for a job, Finish only releases it.
-//
-// The errors are those of Release. After ErrLost, Finish has still reported the result, in a new
-// session if necessary, unless the error also matches ErrUnknown. The client then keeps trying,
-// and Close waits for that. Until a success is reported, another tick can run its slot again.
-func (g *Grant) Finish(ctx context.Context, end job.End) error {
-	return wrapError("release", g.Name, g.state.Finish(ctx, jobclient.EndOf(end)))
-}
-
-// Jobs returns the jobs whose names start with prefix: those that need attention first, and
-// otherwise sorted by name. It reads them page by page, so a long list is not an atomic snapshot.
-// The errors are ErrUnsupported and those of Inspect.
-func (c *Client) Jobs(ctx context.Context, prefix string) ([]job.Job, error) {
-	all, err := jobview.List(ctx, c.engine.Inspect, backend.Query{Prefix: prefix})
-	return all, wrapError("list jobs", prefix, err)
-}
-
-// Job returns one job, with the output of its failed runs, or nil if there is no such job. The
-// errors are those of Jobs.
-func (c *Client) Job(ctx context.Context, name string) (*job.Job, error) {
-	if err := session.CheckName(name); err != nil { // an empty name would query all jobs
-		return nil, wrapError("read job", name, err)
-	}
-	all, err := jobview.List(ctx, c.engine.Inspect, backend.Query{Name: name})
-	if len(all) == 0 {
-		return nil, wrapError("read job", name, err)
-	}
-	return &all[0], nil
-}
-
-// ScheduleJob sets the schedule of the job s.Name, from s.Schedule, s.Zone, s.Days and s.Within,
-// and clears its alarms about ticks. The job is created if necessary, and is late if it misses its
-// next slot, even if it never ticks. If ticks keep coming with another schedule, it adopts that.
-//
-// The error is a TickError for an invalid schedule, or one of those of ExpectJob.
-func (c *Client) ScheduleJob(ctx context.Context, s job.Spec) error {
-	tick := cmp.Or(jobclient.TickOf(jobclient.WithZone(s)), new(api.Tick))
-	report := &api.JobReport{Name: s.Name, Action: api.JobSchedule, Tick: tick}
-	return wrapError("schedule job", s.Name, c.engine.ChangeJob(ctx, report))
-}
-
-// ExpectJob makes a job late whenever its last success is older than d, which is at most 400 days.
-// It is for jobs without a schedule. A job that does not exist is created, and is late after d. A d
-// of 0 removes the expectation.
-//
-// It needs the right to acquire the name. The error is ErrLimit if too many jobs have a deadline,
-// ErrNotHeld if d is 0 and there is no such job, or ErrUnsupported. If ctx ends first, the change
-// might still take effect; repeating it is harmless.
-func (c *Client) ExpectJob(ctx context.Context, name string, d time.Duration) error {
-	report := &api.JobReport{Name: name, Action: api.JobExpect, Expect: api.Duration(d)}
-	return wrapError("expect job", name, c.engine.ChangeJob(ctx, report))
-}
-
-// ForgetJob deletes a job with its history and its schedule, so that its current slot is due again.
-// It ends the ticks that wait, but releases no lock. The error is ErrNotHeld if there is no such
-// job; otherwise it is like ExpectJob.
-func (c *Client) ForgetJob(ctx context.Context, name string) error {
-	return wrapError("forget job", name, c.engine.ChangeJob(ctx, &api.JobReport{Name: name, Action: api.JobForget}))
 }

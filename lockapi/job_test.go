@@ -1,6 +1,7 @@
 package lockapi_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"testing"
@@ -9,7 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/lockapi/job/jobview"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
@@ -24,7 +27,7 @@ func jobClients(t *testing.T) (a, b *lockapi.Client, history func() string) {
 		t.Cleanup(func() { _ = (*c).Close(t.Context()) })
 	}
 	return a, b, func() (text string) {
-		all, err := b.Jobs(t.Context(), "")
+		all, err := jobview.ByAttention(b.ListJobs(t.Context(), ""))
 		require.NoError(t, err)
 		for _, j := range all {
 			text += fmt.Sprintf("%s (%s):", j.Name, j.Lock)
@@ -37,23 +40,27 @@ func jobClients(t *testing.T) (a, b *lockapi.Client, history func() string) {
 	}
 }
 
-// A job is named after its first lock by default. Only Finish reports a result, and only the first.
+// Only Finish reports a result, and only the first.
 func TestJobRuns(t *testing.T) {
 	a, _, history := jobClients(t)
 	ctx := t.Context()
-	start := func(locks *lockapi.All) *lockapi.Grant {
-		g, err := locks.TryAcquire(ctx)
+	start := func(name string) *lockapi.Grant {
+		both := a.Job(name, job.Spec{}).WithLocks(lockapi.Exclusive("y"), lockapi.Exclusive("x"))
+		g, err := both.Start(ctx, lockapi.StartOptions{Try: true})
 		require.NoError(t, err)
 		return g
 	}
-	both := a.All(lockapi.Exclusive("y"), lockapi.Exclusive("x"))
-	require.NoError(t, start(both).Finish(ctx, job.EndOf(nil)))
-	require.NoError(t, start(both.WithJob(job.Spec{})).Release(ctx))
-	twice := start(both.WithJob(job.Spec{}))
+	plain, err := a.Mutex("x").Acquire(ctx)
+	require.NoError(t, err)
+	require.NoError(t, plain.Finish(ctx, job.EndOf(nil)))
+	require.NoError(t, start("y").Release(ctx))
+	twice := start("y")
+	require.ErrorIs(t, twice.Finish(ctx, job.End{}), lockapi.ErrInvalid)
+	require.ErrorIs(t, twice.FinishAndClose(ctx, job.End{}), lockapi.ErrInvalid)
 	require.NoError(t, twice.Finish(ctx, job.EndOf(errors.New("no disk"))))
 	require.NoError(t, twice.Finish(ctx, job.EndOf(nil)))
-	last := start(both.WithJob(job.Spec{Name: "named"}))
-	require.NoError(t, a.OneShot().FinishAndClose(ctx, last, job.EndOf(nil)))
+	last := start("named")
+	require.NoError(t, last.FinishAndClose(ctx, job.EndOf(nil)))
 	if got := history(); got != "y (y): failed lost; named (y): ok; " || last.Valid() {
 		t.Errorf("got %v; want the runs of both jobs, and an ended grant", got)
 	}
@@ -62,15 +69,15 @@ func TestJobRuns(t *testing.T) {
 // A host that cannot start the job says so, but does not spoil another host's run.
 func TestReportNotStarted(t *testing.T) {
 	a, b, history := jobClients(t)
-	yearly := job.Spec{Name: "x", Schedule: "@yearly", Zone: "UTC", Within: 400 * 24 * time.Hour}
+	yearly := job.Spec{Schedule: "@yearly", TZ: "UTC", Window: 400 * 24 * time.Hour}
 	ctx, missing := t.Context(), errors.New("not found")
-	require.NoError(t, a.OneShot().ReportNotStarted(ctx, yearly, missing))
-	g, err := b.Mutex("x").WithJob(yearly).TryAcquire(ctx)
+	require.NoError(t, a.Job("x", yearly).ReportNotStarted(ctx, lockapi.StartOptions{}, missing))
+	g, err := b.Job("x", yearly).Start(ctx, lockapi.StartOptions{})
 	require.NoError(t, err)
-	require.ErrorIs(t, a.OneShot().ReportNotStarted(ctx, yearly, missing), lockapi.ErrNotDue)
+	require.ErrorIs(t, a.Job("x", yearly).ReportNotStarted(ctx, lockapi.StartOptions{}, missing), backend.ErrNotDue)
 	require.NoError(t, g.Finish(ctx, job.EndOf(nil)))
-	require.ErrorIs(t, a.OneShot().ReportNotStarted(ctx, yearly, missing), lockapi.ErrNotDue)
-	j, err := a.Job(ctx, "x")
+	require.ErrorIs(t, a.Job("x", yearly).ReportNotStarted(ctx, lockapi.StartOptions{}, missing), backend.ErrNotDue)
+	j, err := a.InspectJob(ctx, "x")
 	require.NoError(t, err)
 	if got := history(); got != "x (x): ok not_started; " || j.Runs[1].Output != "not found" {
 		t.Errorf("got %s%+v; want a success, and a run that did not start, with its cause", got, j)
@@ -80,22 +87,27 @@ func TestReportNotStarted(t *testing.T) {
 func TestJobErrors(t *testing.T) {
 	a, _, history := jobClients(t)
 	ctx := t.Context()
-	_, err := a.Job(ctx, "")
+	_, err := a.InspectJob(ctx, "")
 	require.ErrorIs(t, err, lockapi.ErrInvalid)
 	for _, spec := range []job.Spec{
-		{MaxRun: -1}, {Force: true}, {Schedule: "daily"}, {Schedule: "@daily", Zone: "Europe/Atlantis"},
-		{Schedule: "@daily", Within: -1}, {Schedule: "@daily", HistoryOnly: true}, {Attempts: 1},
+		{MaxRun: -1}, {Schedule: "daily"}, {Schedule: "@daily", TZ: "Europe/Atlantis"},
+		{Schedule: "@daily", Window: -1}, {Schedule: "@daily", Process: &job.Process{HistoryOnly: true}}, {Attempts: 1},
 		{Schedule: "@daily", Days: job.CronDays + 1}, {Schedule: "0 0 1 * MON"},
+		{Schedule: "@daily", Attempts: 256}, {Schedule: "@daily", Attempts: -1},
 	} {
-		spec.Manual = true // so that no rejection registers the job
-		_, err = a.Mutex("x").WithJob(spec).TryAcquire(ctx)
+		if spec.Schedule != "" {
+			spec.TZ = cmp.Or(spec.TZ, "UTC")
+		}
+		spec.Process = cmp.Or(spec.Process, new(job.Process))
+		spec.Process.Manual = true // so that no rejection registers the job
+		_, err = a.Job("x", spec).Tick(ctx, nil)
 		require.ErrorIs(t, err, lockapi.ErrInvalid)
 	}
-	require.ErrorIs(t, a.ScheduleJob(ctx, job.Spec{Name: "x"}), lockapi.ErrInvalid)
+	require.ErrorIs(t, a.ScheduleJob(ctx, "x", job.Spec{}), lockapi.ErrInvalid)
 	require.ErrorIs(t, a.ExpectJob(ctx, "x", 401*24*time.Hour), lockapi.ErrInvalid)
-	require.ErrorIs(t, a.ExpectJob(ctx, "x", 0), lockapi.ErrNotHeld)
-	require.ErrorIs(t, a.ForgetJob(ctx, "x"), lockapi.ErrNotHeld)
-	require.ErrorIs(t, a.OneShot().ReportNotStarted(ctx, job.Spec{}, err), lockapi.ErrInvalid)
+	require.ErrorIs(t, a.ExpectJob(ctx, "x", 0), lockapi.ErrNoJob)
+	require.ErrorIs(t, a.ForgetJob(ctx, "x"), lockapi.ErrNoJob)
+	require.ErrorIs(t, a.Job("", job.Spec{}).ReportNotStarted(ctx, lockapi.StartOptions{}, err), lockapi.ErrInvalid)
 	if got := history(); got != "" {
 		t.Errorf("got %v; want none", got)
 	}

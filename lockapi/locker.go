@@ -69,7 +69,7 @@ func (l *locker) Lock() {
 		panic(err)
 	}
 	h := &lockerHold{grant: g}
-	ctx := g.Context()
+	ctx, _ := g.Context(context.Background()) // it ends with the grant
 	h.unwatch = context.AfterFunc(ctx, func() { l.notify(h, context.Cause(ctx)) })
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -86,8 +86,8 @@ func (l *locker) Unlock() {
 	ctx, cancel := context.WithTimeout(context.Background(), unlockTimeout)
 	defer cancel()
 	err := h.grant.Release(ctx)
-	switch cause := context.Cause(h.grant.Context()); {
-	case !errors.Is(cause, context.Canceled): // ended before Release
+	switch cause := h.grant.Err(); {
+	case !errors.Is(cause, ErrNotHeld): // ended before Release
 		l.notify(h, cause)
 	case errors.Is(err, ErrLost) && !errors.Is(err, ErrClosed): // only the service knew
 		l.notify(h, err)

@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -74,7 +75,7 @@ func TestReadersAndWriters(t *testing.T) {
 func TestReaderReentry(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
-		mine := c.RWMutex("x").WithOwner("me")
+		mine := c.RWMutex("x").WithReentrantOwner("me")
 		outer := w.Take(mine.RAcquire)
 		writer := w.Taking(c.RWMutex("x").Acquire)
 		inner := w.Take(mine.RAcquire)
@@ -104,7 +105,7 @@ func TestSemaphore(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		one, _ := w.Client(lockapi.Options{})
 		two, _ := w.Client(lockapi.Options{})
-		mine, other := one.Semaphore("pool", 5).WithOwner("me"), two.Semaphore("pool", 5)
+		mine, other := one.Semaphore("pool", 5), two.Semaphore("pool", 5)
 		a, b := w.Take(sessiontest.PermitsOf(mine, 2)), w.Take(sessiontest.PermitsOf(mine, 2))
 		if a.Token == b.Token || a.Count() != 1 || b.Count() != 1 {
 			t.Errorf("permits were entered again: %+v, %+v", a, b)
@@ -127,7 +128,7 @@ func TestSemaphore(t *testing.T) {
 		w.WantIdle("pool")
 		short := w.Take(sessiontest.PermitsOf(other.WithMaxHold(2*time.Second), 5))
 		next := w.Taking(sessiontest.PermitsOf(mine, 5))
-		<-short.Context().Done()
+		<-short.Done()
 		w.Release(<-next)
 	})
 }
@@ -221,15 +222,15 @@ func TestAllLeavesNothing(t *testing.T) {
 		w.WantIdle("a")
 		w.Release(held)
 		g := w.Take(forth.WithMaxHold(2 * time.Second).Acquire)
-		ended := g.Context()
+		ended := granttest.Context(g)
 		<-ended.Done()
 		if cause := context.Cause(ended); !errors.Is(cause, lockapi.ErrLost) {
 			t.Errorf("cause %v", cause)
 		}
 		w.WantIdle("a")
 		w.WantIdle("b")
-		mine := c.All(lockapi.Exclusive("a"), lockapi.Exclusive("b")).WithOwner("me")
-		outer := w.Take(c.Mutex("b").WithOwner("me").Acquire)
+		mine := c.All(lockapi.Exclusive("a"), lockapi.Exclusive("b")).WithReentrantOwner("me")
+		outer := w.Take(c.Mutex("b").WithReentrantOwner("me").Acquire)
 		both := w.Take(mine.Acquire) // reenters b
 		if both.TokenOf("b") != outer.Token || both.TokenOf("a") == outer.Token {
 			t.Errorf("%+v after token %d", both.Held(), outer.Token)
@@ -281,14 +282,14 @@ func TestBadRequests(t *testing.T) {
 				lockapi.Permits("a", 1, 1)).Acquire,
 			"the name is empty (name":                c.All(lockapi.Exclusive("a"), lockapi.Shared("")).TryAcquire,
 			"2 permits are more than the limit of 1": c.All(lockapi.Permits("s", 2, 1)).Acquire,
-			`an owner must not begin with "~"`:       c.All(lockapi.Exclusive("a")).WithOwner("~1").Acquire,
+			`an owner must not begin with "~"`:       c.All(lockapi.Exclusive("a")).WithReentrantOwner("~1").Acquire,
 			"a max hold must be longer than 200ms": sessiontest.PermitsOf(c.Semaphore("s", 1).WithMaxHold(time.Millisecond),
 				1),
-			"invalid request (owner: at most 128":      c.RWMutex("a").WithOwner(strings.Repeat("o", 129)).RAcquire,
+			"invalid request (owner: at most 128":      c.RWMutex("a").WithReentrantOwner(strings.Repeat("o", 129)).RAcquire,
 			"invalid request (max hold: 0..8760h":      c.RWMutex("a").WithMaxHold(-1).Acquire,
 			`lockapi: acquire "0", "1", "2", and 62 m`: c.All(many...).TryAcquire,
-			`"0", "1", "2": invalid request: -1 of 3`:  c.Some(0, many[:3]...).Acquire,
-			"4 of 3 names": c.Some(4, many[:3]...).Acquire,
+			`"0", "1", "2": invalid request: -1 of 3`:  c.All(many[:3]...).WithNeed(0).Acquire,
+			"4 of 3 names": c.All(many[:3]...).WithNeed(4).Acquire,
 			`lock "a" has no valid mode: name 2 of 2`: c.All(many[0], lockapi.LockSpec{Name: "a"}).Acquire,
 			"at most -1 waiters":                      c.Mutex("a").WithMaxWaiters(-1).Acquire,
 			"at most 4294967296 waiters":              c.All(many[0]).WithMaxWaiters(math.MaxUint32 + 1).Acquire,
@@ -303,7 +304,7 @@ func TestBadRequests(t *testing.T) {
 		}
 		const year = time.Duration(api.MaxHoldMax)
 		many[0] = lockapi.Permits(strings.Repeat("n", 512), math.MaxUint32, math.MaxUint32)
-		most := c.Some(api.SpecsMax, many[:api.SpecsMax]...).WithMaxWaiters(math.MaxUint32)
+		most := c.All(many[:api.SpecsMax]...).WithNeed(api.SpecsMax).WithMaxWaiters(math.MaxUint32)
 		w.Take(most.WithMinHold(year).WithMaxHold(year).Acquire) // every limit is inclusive
 	})
 }
@@ -334,7 +335,7 @@ func TestCloseEndsEveryMode(t *testing.T) {
 			assert.ErrorIs(t, <-failed, lockapi.ErrClosed, "a wait")
 		}
 		for _, g := range grants {
-			if cause := context.Cause(g.Context()); g.Valid() || !errors.Is(cause, lockapi.ErrClosed) {
+			if cause := g.Err(); g.Valid() || !errors.Is(cause, lockapi.ErrClosed) {
 				t.Errorf("%q: cause %v", g.Name, cause)
 			}
 		}
@@ -361,7 +362,7 @@ func TestRefusalKinds(t *testing.T) {
 		{api.Result{Status: api.StatusKindConflict}, lockapi.ErrConflict, ""},
 		{api.Result{Status: api.StatusLimitConflict, Position: 2, Value: 7}, lockapi.ErrConflict, "a limit of 7"},
 		{api.Result{Status: api.StatusLimitConflict, Position: 9, Value: 7}, lockapi.ErrConflict, "a limit of 7"},
-		{api.Result{Status: api.StatusBadBeneficiary}, lockapi.ErrDenied, ""},
+		{api.Result{Status: api.StatusBadBeneficiary}, backend.ErrBadSecret, ""},
 		{api.Result{Status: api.StatusTimeout}, lockapi.ErrNotAcquired, ""},
 	} {
 		if err := backend.Refusal(wants, c.r); !errors.Is(err, c.kind) || !strings.Contains(err.Error(), c.text) {

@@ -9,7 +9,7 @@ import (
 // to copy, and safe for concurrent use.
 //
 // Every acquire is a separate owner, so goroutines that share a Mutex exclude each other. As with
-// sync.Mutex, acquiring it again while holding it deadlocks; WithOwner makes it reentrant. A Mutex,
+// sync.Mutex, acquiring it again while holding it deadlocks; WithReentrantOwner makes it reentrant. A Mutex,
 // an RWMutex and `lockd run` exclude each other if they use the same name.
 type Mutex struct{ q request }
 
@@ -63,13 +63,21 @@ func (m *Mutex) TryAcquire(ctx context.Context) (*Grant, error) { return m.q.acq
 // grant or the error, even for a malformed request.
 func (m *Mutex) AcquireAsync(ctx context.Context) *Pending { return m.q.acquireAsync(ctx) }
 
-// WithOwner returns a copy of m that acquires for the given owner, such as a request ID: at most
+// WithReentrantOwner returns a copy of m that acquires for the given owner, such as a request ID: at most
 // 128 bytes of UTF-8, not starting with "~". If the owner already holds the lock through this
 // Client, an acquire succeeds immediately, with a new grant and the token of the existing hold.
-// The empty string restores the default.
+// The empty string restores the default. To describe a holder, use WithNote instead.
 //
 // Deadlock detection assumes that an owner keeps its locks while it waits for another.
-func (m *Mutex) WithOwner(owner string) *Mutex { return &Mutex{m.q.withOwner(owner)} }
+func (m *Mutex) WithReentrantOwner(owner string) *Mutex { return &Mutex{m.q.withOwner(owner)} }
+
+// WithNote returns a copy of m whose acquires say for whom they are, such as a person or a host,
+// and why. Listings show that: see Party. A note never changes who is granted. Either part can be
+// empty. who is truncated to 48 bytes, and both together to about 110. With redis://, only this
+// process sees them.
+//
+// Listings have room for a note or for a reentrant owner. With both, acquires return ErrInvalid.
+func (m *Mutex) WithNote(who, why string) *Mutex { return &Mutex{m.q.withNote(who, why)} }
 
 // WithMaxHold returns a copy of m whose grants are lost d after they were granted, even if the
 // session is renewed. d must exceed 200 ms; 0 means no limit. The holder stops early, by a safety

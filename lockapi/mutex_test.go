@@ -8,8 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -26,14 +30,14 @@ func TestHoldAndRelease(t *testing.T) {
 			t.Errorf("holders %+v", v.Holders)
 		}
 		time.Sleep(10 * time.Minute) // renewed all the time
-		if !g.Valid() || g.Context().Err() != nil {
+		if !g.Valid() || granttest.Context(g).Err() != nil {
 			t.Error("a grant that is renewed ended")
 		}
 		w.Release(g)
 		if g.Valid() || !g.ValidUntil().IsZero() {
 			t.Error("valid after Release")
 		}
-		if err := context.Cause(g.Context()); !errors.Is(err, context.Canceled) || errors.Is(err, lockapi.ErrLost) {
+		if err := context.Cause(granttest.Context(g)); !errors.Is(err, context.Canceled) || errors.Is(err, lockapi.ErrLost) {
 			t.Errorf("cause after Release: %v", err)
 		}
 		w.Release(g) // a second release is a no-op
@@ -61,7 +65,7 @@ func TestReentry(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
 		other, _ := w.Client(lockapi.Options{})
-		m := c.Mutex("deep").WithOwner("request 7")
+		m := c.Mutex("deep").WithReentrantOwner("request 7")
 		outer, inner := w.Acquire(m), w.Acquire(m)
 		if inner.Token != outer.Token || outer.Count() != 1 || inner.Count() != 2 {
 			t.Errorf("outer %d count %d, inner %d count %d", outer.Token, outer.Count(), inner.Token, inner.Count())
@@ -113,8 +117,8 @@ func TestBadRequestsAreRefusedBeforeTheyAreSent(t *testing.T) {
 			"long name":      c.Mutex(strings.Repeat("x", 513)),
 			"NUL":            c.Mutex("a\x00b"),
 			"no UTF-8":       c.Mutex("\xff"),
-			"owner":          m.WithOwner(strings.Repeat("x", 129)),
-			"own owner":      m.WithOwner("~1.1"),
+			"owner":          m.WithReentrantOwner(strings.Repeat("x", 129)),
+			"own owner":      m.WithReentrantOwner("~1.1"),
 			"negative hold":  m.WithMaxHold(-1),
 			"hold of margin": m.WithMaxHold(sessiontest.MarginOf(0)),
 			"hold too long":  m.WithMaxHold(9000 * time.Hour),
@@ -130,5 +134,19 @@ func TestBadRequestsAreRefusedBeforeTheyAreSent(t *testing.T) {
 		if len(l.Sent()) != 0 || c.Session() != 0 {
 			t.Error("something was sent")
 		}
+	})
+}
+
+func TestNoteIsOnlyALabel(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{Label: "app"})
+		noted := c.Mutex("x").WithNote("web-1", "release: 4.2")
+		assert.Empty(t, w.Acquire(noted).Owner())
+		assert.ErrorIs(t, errorOf(noted.TryAcquire(w.Ctx)), lockapi.ErrNotAcquired)
+		holders, err := noted.Holders(w.Ctx)
+		require.NoError(t, err)
+		want := lockapi.Party{Session: 1, Label: "app", Who: "web-1", Why: "release: 4.2", Mode: lockapi.ModeExclusive}
+		assert.Equal(t, want, holders[0].Party)
+		assert.ErrorIs(t, errorOf(noted.WithReentrantOwner("me").TryAcquire(w.Ctx)), lockapi.ErrInvalid)
 	})
 }

@@ -98,7 +98,7 @@ func TestLog(t *testing.T) {
 		c, l := w.Client(lockapi.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		g := w.Acquire(c.Mutex("x"))
 		l.Cut()
-		<-g.Context().Done()
+		<-g.Done()
 		time.Sleep(ttl)
 		l.Heal()
 		time.Sleep(ttl)

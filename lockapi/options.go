@@ -48,10 +48,10 @@ type Options struct {
 	//
 	// This client never sees its own pending release: Acquire queues behind it, and TryAcquire,
 	// upgrades and reads of that lock wait for it. If their context ends first, the error matches
-	// ErrUnavailable. Drain and Close wait for pending releases, for at most a TTL.
+	// ErrUnavailable. Close waits for pending releases, for at most a TTL.
 	//
 	// A release still waits for its response if 256 are pending, or if its grant is a job's run, is
-	// cached, has an explicit owner (as in an election), or has an unfinished acquire nested in it.
+	// cached, has a reentrant owner (as in an election), or has an unfinished acquire nested in it.
 	// On local://, where a release takes microseconds, the option has no effect.
 	BackgroundRelease bool
 
@@ -63,11 +63,15 @@ type Options struct {
 	// Calls are made in order, one at a time, on another goroutine. The function may use this
 	// package and may block, which delays only later warnings. A call might still be running when
 	// Close returns.
+	//
+	// Experimental: it can change or be removed in a minor release.
 	OnWarning func(Warning)
 
 	// WarnBefore is how long before the loss OnWarning is called. It must be less than about half
 	// the TTL, so that a renewal that is merely late causes no warning. The default is a third of
 	// the TTL less the safety margin: 3 s for a TTL of 10 s.
+	//
+	// Experimental: it can change or be removed in a minor release.
 	WarnBefore time.Duration
 
 	// OnReport, if set, is called once for each acquire, with its wait and its outcome, and once
@@ -84,7 +88,7 @@ type Options struct {
 	// Logger receives the start and end of sessions, lost grants, and a cluster's outages: within
 	// two seconds, a warning says that no node responds, at which address, and the likely cause.
 	// Others warn before the client's certificate expires, and of a backend's Caveat. If Logger is
-	// nil, only these three and failed background releases are logged, to slog.Default. To log
+	// nil, these three go to slog.Default, as do the errors of jobs, of background releases and of an unfinished Close. To log
 	// nothing, use slog.New(slog.DiscardHandler).
 	//
 	// Except for Enabled, its handler is called on another goroutine and may block: up to 1,024
@@ -110,6 +114,8 @@ func (o *Options) config() session.Config {
 
 // A Warning notifies an application that it might soon lose its locks, so that it can finish its
 // work, stop accepting more, or hand it off. See Options.OnWarning.
+//
+// Experimental: it can change or be removed in a minor release.
 type Warning struct {
 	Kind   WarningKind
 	Grants []*Grant  // the grants that are held; for WarnLost, those that were lost
@@ -118,9 +124,13 @@ type Warning struct {
 }
 
 // WarningKind is the kind of a Warning.
+//
+// Experimental: it can change or be removed in a minor release.
 type WarningKind string
 
 // Every WarnEndangered is followed by WarnAverted or WarnLost, unless the client is closed first.
+//
+// Experimental: it can change or be removed in a minor release.
 const (
 	WarnEndangered WarningKind = session.WarnEndangered // all grants end within Options.WarnBefore
 	WarnAverted    WarningKind = session.WarnAverted    // the service responded, or nothing is held

@@ -146,6 +146,8 @@ func (p *Pending) Cancel() {
 // Each call costs the service one command, and waits until the acquire is queued. If ctx ends
 // first, the error matches ErrUnavailable and ctx's error. It is ErrForbidden if the access policy
 // no longer allows the lock. Errors do not affect the acquire.
+//
+// Experimental: it can change or be removed in a minor release.
 func (p *Pending) Position(ctx context.Context) (int, error) {
 	select {
 	case p.querying <- struct{}{}:

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -28,7 +29,7 @@ func TestPrefix(t *testing.T) {
 		synctest.Wait()
 		later := w.Begin(ci.Mutex("deploy/api"))
 		synctest.Wait()
-		step, err := ci.Mutex("deploy/db").TryAcquire(running.Context())
+		step, err := ci.Mutex("deploy/db").TryAcquire(granttest.Context(running))
 		require.NoError(t, err)
 		w.Release(step)
 		w.Release(running)
@@ -45,12 +46,12 @@ func TestPrefix(t *testing.T) {
 			t.Errorf("another owner in the same session: %v", err)
 		}
 		api := release.All(lockapi.Exclusive("deploy/api"))
-		for ctx, free := range map[context.Context]bool{w.Ctx: false, freeze.Context(): true} {
+		for ctx, free := range map[context.Context]bool{w.Ctx: false, granttest.Context(freeze): true} {
 			if p, err := api.DryRun(ctx); err != nil || p.Free != free {
 				t.Errorf("a dry run: %+v, %v, want free: %v", p, err, free)
 			}
 		}
-		hotfix, err := release.Mutex("deploy/api").TryAcquire(freeze.Context())
+		hotfix, err := release.Mutex("deploy/api").TryAcquire(granttest.Context(freeze))
 		require.NoError(t, err)
 		w.Release(hotfix)
 		if _, err := freeze.Downgrade(w.Ctx); !errors.Is(err, lockapi.ErrInvalid) {

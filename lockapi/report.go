@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
@@ -30,7 +31,7 @@ type Outcome string
 // An acquire has one of the first three outcomes. OutcomeLost can follow OutcomeAcquired, once.
 const (
 	OutcomeAcquired    Outcome = "acquired"
-	OutcomeNotAcquired Outcome = "not_acquired" // ErrNotAcquired, or ErrNotDue for a job
+	OutcomeNotAcquired Outcome = "not_acquired" // ErrNotAcquired, ErrNotRun, or a job is not due
 	OutcomeFailed      Outcome = "failed"       // any other error
 	OutcomeLost        Outcome = "lost"         // ErrLost, even if only Release revealed it
 )
@@ -58,7 +59,7 @@ func publicReport(r session.Report) Report {
 		outcome, op = OutcomeLost, "hold "
 	case r.Err == nil:
 		outcome = OutcomeAcquired
-	case errors.Is(r.Err, ErrNotAcquired), errors.Is(r.Err, ErrNotDue):
+	case errors.Is(r.Err, ErrNotAcquired), errors.Is(r.Err, ErrNotRun), errors.Is(r.Err, backend.ErrNotDue):
 		outcome = OutcomeNotAcquired
 	}
 	public := Report{

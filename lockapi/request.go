@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
@@ -22,6 +23,20 @@ func (q request) withMaxHold(d time.Duration) request { q.MaxHold = d; return q 
 func (q request) withMinHold(d time.Duration) request { q.MinHold = d; return q }
 func (q request) withMaxWaiters(n int) request        { q.MaxWaiters = n; return q }
 func (q request) withHoldKey(key string) request      { q.HoldKey = key; return q }
+
+func (q request) withNote(who, why string) request {
+	q.Who, q.Why = who, why
+	return q
+}
+
+func (q request) withSpecs(specs []LockSpec) request {
+	q.Spec = api.LockSpec{}
+	q.Specs = make([]api.LockSpec, len(specs)) // never nil, which would mean a single lock
+	for i, s := range specs {
+		q.Specs[i] = s.internal()
+	}
+	return q
+}
 
 func (q *request) acquire(ctx context.Context, wait bool) (*Grant, error) {
 	g, err := q.engine.Acquire(ctx, &q.Request, wait)

@@ -12,7 +12,7 @@ import (
 //
 // A reader that arrives while a writer waits queues behind it, so readers cannot starve writers.
 // Adjacent readers in the queue are granted together. As with sync.RWMutex, a reader must not take
-// the read lock again unless it has an explicit owner: a writer queued in between would deadlock
+// the read lock again unless it has a reentrant owner: a writer queued in between would deadlock
 // it.
 type RWMutex struct{ q request }
 
@@ -46,10 +46,13 @@ func (m *RWMutex) shared() *request {
 	return &q
 }
 
-// WithOwner returns a copy of m that acquires for the given owner: see Mutex.WithOwner. An owner
+// WithReentrantOwner returns a copy of m that acquires for the given owner: see Mutex.WithReentrantOwner. An owner
 // that reads can take the read lock again, ahead of waiting writers. Acquiring in the other mode
 // fails with ErrConflict: use Grant.Upgrade or Grant.Downgrade.
-func (m *RWMutex) WithOwner(owner string) *RWMutex { return &RWMutex{m.q.withOwner(owner)} }
+func (m *RWMutex) WithReentrantOwner(owner string) *RWMutex { return &RWMutex{m.q.withOwner(owner)} }
+
+// WithNote returns a copy of m whose acquires say for whom they are, and why: see Mutex.WithNote.
+func (m *RWMutex) WithNote(who, why string) *RWMutex { return &RWMutex{m.q.withNote(who, why)} }
 
 // WithMaxHold returns a copy of m whose grants are lost after d: see Mutex.WithMaxHold.
 func (m *RWMutex) WithMaxHold(d time.Duration) *RWMutex { return &RWMutex{m.q.withMaxHold(d)} }

@@ -12,7 +12,7 @@ import (
 // that is safe for concurrent use.
 //
 // Permits are granted in FIFO order, so small requests never overtake a large one. Each acquire
-// gets its own permits and token, even with an explicit owner: a Semaphore is not reentrant.
+// gets its own permits and token: a Semaphore is not reentrant.
 //
 // Every acquire states the limit. Up to eight different limits can be in use at once, for example
 // during a rolling upgrade, and the lowest limit among the holders applies. A waiter whose limit is
@@ -63,10 +63,9 @@ func (s *Semaphore) request(n int) (*request, error) {
 	return &q, session.CheckPermits(int64(n), int64(s.limit))
 }
 
-// WithOwner returns a copy of s that acquires for the given owner, whom listings then show: see
-// Mutex.WithOwner.
-func (s *Semaphore) WithOwner(owner string) *Semaphore {
-	return &Semaphore{s.q.withOwner(owner), s.limit}
+// WithNote returns a copy of s whose acquires say for whom they are, and why: see Mutex.WithNote.
+func (s *Semaphore) WithNote(who, why string) *Semaphore {
+	return &Semaphore{s.q.withNote(who, why), s.limit}
 }
 
 // WithMaxHold returns a copy of s whose grants are lost after d: see Mutex.WithMaxHold.

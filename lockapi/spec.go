@@ -16,7 +16,7 @@ const (
 	ModePrefix    Mode = "prefix"  // only in a LockSpec: the holder of a prefix has ModeExclusive
 )
 
-// A LockSpec names a lock and the mode in which to acquire it, for Client.All and Client.Some.
+// A LockSpec names a lock and the mode in which to acquire it, for Client.All and Job.WithLocks.
 type LockSpec struct {
 	Name    string
 	Mode    Mode

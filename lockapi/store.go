@@ -15,7 +15,7 @@ type Stored struct {
 // Store replaces the lock's value, such as a job's last checkpoint or a leader's address. The value
 // outlives the grant, so the next holder can read it with Client.Load. It is at most 4 KiB of
 // arbitrary bytes, and the empty string deletes it. Any client that can read the lock can read the
-// value: do not store secrets. For the grant's other locks, use Client.Store.
+// value: do not store secrets. For the grant's other locks, use Client.StoreWithin.
 //
 // Only the exclusive holder can store, so a delayed Store never overwrites a later holder's value.
 //
@@ -27,9 +27,9 @@ func (g *Grant) Store(ctx context.Context, value string) error {
 	return g.wrapError("store the value of", g.state.Store(ctx, value))
 }
 
-// Store is like Grant.Store for a lock that is held by a grant in which ctx is nested (see
-// Grant.Context and Within). The error is ErrNotHeld if there is no such grant, or it has ended.
-func (c *Client) Store(ctx context.Context, name, value string) error {
+// StoreWithin is Grant.Store for code that has no Grant, such as a function under Do. A grant in
+// which ctx is nested must hold the lock: see Within. The error is ErrNotHeld if there is no such grant, or it has ended.
+func (c *Client) StoreWithin(ctx context.Context, name, value string) error {
 	return c.wrapError("store the value of", name, c.engine.Store(ctx, name, value))
 }
 

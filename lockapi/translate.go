@@ -33,7 +33,13 @@ func publicSpec(s api.LockSpec) LockSpec {
 func publicHeld(h api.HeldView) HeldLock { return HeldLock{publicSpec(h.LockSpec), Token(h.Token)} }
 
 func publicParty(id api.SessionID, label, owner string, m api.Mode) Party {
-	return Party{uint64(id), label, admin.ShownOwner(owner), publicMode(m)}
+	p := Party{Session: uint64(id), Label: label, Mode: publicMode(m)}
+	if n, ok := admin.NoteOf(&api.HolderView{Session: id, Label: label, Owner: owner}); ok {
+		p.Who, p.Why = n.Who, n.Why()
+	} else {
+		p.Owner = admin.ShownOwner(owner)
+	}
+	return p
 }
 
 func publicDependency(l api.Link) Dependency {

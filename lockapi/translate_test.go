@@ -95,7 +95,7 @@ func TestWatchTranslatesEventsOfOneCluster(t *testing.T) {
 		var got []lockapi.Events
 		for batch, err := range w.clientOf(b, lockapi.Options{}).Watch(w.Ctx, "", 5) {
 			if len(got) == 2 {
-				require.ErrorIs(t, err, lockapi.ErrTooLate)
+				require.ErrorIs(t, err, lockapi.ErrCompacted)
 			}
 			got = append(got, batch)
 		}

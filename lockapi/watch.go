@@ -57,7 +57,7 @@ type Events struct {
 // The first batch is empty and signals that the watch has started: a List or Inspect from then on
 // misses nothing. If a node fails, the watch continues on another without gaps or duplicates.
 //
-// The last pair carries the error that ended the watch. ErrTooLate means that the service has
+// The last pair carries the error that ended the watch. ErrCompacted means that the service has
 // discarded the next events, or was restored from a backup: read the locks again and watch from now
 // on. ErrUnsupported means that the backend lacks capability.Set.Events, and ErrForbidden that the
 // client has no right to read the whole prefix. Other errors are ErrClosed, ErrInvalid and ctx's.

@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
@@ -135,10 +136,12 @@ func (r *Replica) Client() *lockapi.Client { return r.client }
 // Otherwise the replica remains a member, and keeps its vote unless a standby can take it. Unless
 // it restarts within about 7 s, the fleet can replace it, and it then joins as a new member.
 //
-// Close first cancels the functions that run under Do or an election's Run, and waits up to 5 s for
-// them: see [lockapi.Client.Drain]. If one is still running then, no lock is released before its
-// TTL expires. Work under a grant from Acquire must have ended before the call. Without a
-// leader, such grants are left to expire too, which is not an error.
+// Close first closes the client, which cancels the functions that run under Do, a Job or an
+// election's Run, and waits up to 5 s for them: see [lockapi.Client.Close]. If one is still running
+// then, Close stops the node and returns an error, but the client keeps its locks, through the
+// other replicas, until that function returns. To allow more time, close the client first. Work
+// under a grant from Acquire must have ended before the call. Without a leader, such grants are
+// left to expire, which is not an error.
 //
 // Close usually takes less than a second, and at most 20 s or until ctx ends. A ctx that has
 // already ended, such as that of SIGTERM, does not count. Further calls return the same result.
@@ -158,18 +161,24 @@ func (r *Replica) closeClient(ctx context.Context) error {
 	// Without a leader, the client would use up the time that the node needs to wait for one.
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
-	//fault:leave-releases-under-work false
-	if err := r.client.Drain(ctx); err != nil {
-		_ = r.backend.Close()   // first, so that the session is not closed
-		_ = r.client.Close(ctx) // fails without a backend
-		return fmt.Errorf("a function under Do has not returned, or its release is unconfirmed, "+
-			"so this replica's locks are left to expire: %w", err)
-	}
 	err := r.client.Close(ctx)
+	//fault:leave-ends-renewals false
+	if errors.Is(err, session.ErrStillRunning) {
+		go r.closeBackendLater()
+		return err
+	}
 	if errors.Is(err, lockapi.ErrUnknown) && r.Health() != nil {
 		err = nil // when all members stop, the last has no quorum to close its session, which expires
 	}
 	return errors.Join(err, r.backend.Close())
+}
+
+// closeBackendLater closes the backend once the client has closed itself.
+func (r *Replica) closeBackendLater() {
+	defer r.backend.Close()
+	for err := session.ErrStillRunning; errors.Is(err, session.ErrStillRunning); {
+		err = r.client.Close(context.Background())
+	}
 }
 
 // ID returns Config.ID, or its default. It suits an election's candidate. The default changes if

@@ -236,7 +236,7 @@ func holdWithoutSession(ctx context.Context, r *testReplica) error {
 
 // A leader that needs time to wind down keeps its leadership meanwhile.
 //
-//fault:leave-releases-under-work
+//fault:leave-ends-renewals
 func TestCloseWaitsForTheLeaderFunction(t *testing.T) {
 	testsize.Large(t)
 	f := newTestFleet(t, nil)
@@ -260,9 +260,11 @@ func TestCloseWaitsForTheLeaderFunction(t *testing.T) {
 	f.requireTaken(all[1], "x")
 
 	require.ErrorIs(t, <-left, context.DeadlineExceeded)
-	f.requireTaken(all[1], "x") // the function has outlasted Close, so the lock is left to expire
+	f.requireTaken(all[1], "x") // the function has outlasted Close
 	close(finish)
-	require.ErrorIs(t, <-ran, lockapi.ErrClosed)
+	require.NoError(t, <-ran)
+	_, err := all[1].Client().Mutex("x").TryAcquire(f.context())
+	require.NoError(t, err, "the replica that has left did not release its lock")
 }
 
 // An Open that fails must not end the cluster whose only copy is in its directory.

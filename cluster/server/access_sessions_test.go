@@ -38,7 +38,7 @@ func TestSessionsBelongToIdentities(t *testing.T) {
 	}
 	attachment := backend.Attachment{Session: r.Session, Renewal: 1, Secret: secret}
 	_, err = thief.Attach(t.Context(), attachment)
-	assert.ErrorIs(t, err, lockapi.ErrDenied, "attach")
+	assert.ErrorIs(t, err, backend.ErrBadSecret, "attach")
 	_, err = owner.Attach(t.Context(), attachment)
 	assert.NoError(t, err, "the owner attaches")
 
@@ -185,7 +185,7 @@ func TestReferencesOfIdentities(t *testing.T) {
 	if _, err := clients[1].Mutex("mine/x").Acquire(ctx); !errors.Is(err, lockapi.ErrDeadlock) {
 		t.Errorf("got %v; want ErrDeadlock", err)
 	}
-	assert.NoError(t, clients[1].Store(ctx, "mine/x", "v"), "store")
+	assert.NoError(t, clients[1].StoreWithin(ctx, "mine/x", "v"), "store")
 	if v, err := clients[0].Load(ctx, "mine/x"); err != nil || v.Value != "v" {
 		t.Errorf("got %+v, %v; want the stored value", v, err)
 	}

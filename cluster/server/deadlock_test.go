@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 )
 
 // A nester holds mine/outer. The function that it returns waits for mine/inner, nested, and returns
@@ -43,9 +44,9 @@ func TestLateDeadlockReachesEveryClient(t *testing.T) {
 			}
 			inner := take("mine/inner")
 			take("spare")
-			others.Mutex("mine/outer").AcquireAsync(take("hidden").Context())
-			others.Mutex("hidden").WithOwner("o").AcquireAsync(ctx)
-			others.Some(1, lockapi.Exclusive("mine/inner"), lockapi.Exclusive("spare")).WithOwner("o").AcquireAsync(ctx)
+			others.Mutex("mine/outer").AcquireAsync(granttest.Context(take("hidden")))
+			others.Mutex("hidden").WithReentrantOwner("o").AcquireAsync(ctx)
+			others.All(lockapi.Exclusive("mine/inner"), lockapi.Exclusive("spare")).WithNeed(1).WithReentrantOwner("o").AcquireAsync(ctx)
 			for _, name := range []string{"mine/outer", "hidden", "mine/inner"} {
 				awaitWaiters(name, 1)
 			}
@@ -68,7 +69,7 @@ func nestInGo(t *testing.T, s *policyServer) func() string {
 	require.NoError(t, err)
 	return func() string {
 		defer client.Close(t.Context())
-		_, err := client.Mutex("mine/inner").Acquire(outer.Context())
+		_, err := client.Mutex("mine/inner").Acquire(granttest.Context(outer))
 		assert.ErrorIs(t, err, lockapi.ErrDeadlock)
 		return fmt.Sprint(err)
 	}

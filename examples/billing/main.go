@@ -23,7 +23,7 @@ func main() {
 	log.SetFlags(0)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	locks, err := fleet.Open(ctx, fleet.Config{
+	replica, err := fleet.Open(ctx, fleet.Config{
 		Peers:  os.Getenv("LOCKD_PEERS"),
 		Key:    []byte(os.Getenv("LOCKD_FLEET_KEY")),
 		Listen: os.Getenv("LOCKD_LISTEN"),
@@ -33,13 +33,13 @@ func main() {
 		log.Fatal(err)
 	}
 
-	go scheduleReports(ctx, locks.Client)
-	err = election.New(locks.Client, "invoicer", locks.ID()).Run(ctx, lead)
+	go replica.Client().Job("report", reportSpec).Run(ctx, sendReport)
+	err = election.New(replica.Client(), "invoicer", replica.ID()).Run(ctx, lead)
 	if ctx.Err() != nil {
 		err = nil // a signal has ended the campaign
 	}
 
-	if err := errors.Join(err, locks.Close(context.Background())); err != nil {
+	if err := errors.Join(err, replica.Close(context.Background())); err != nil {
 		log.Fatal(err)
 	}
 	log.Println("left the fleet")

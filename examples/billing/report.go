@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"log"
 	"time"
 
@@ -10,19 +9,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
-// scheduleReports runs on every replica.
-func scheduleReports(ctx context.Context, client *lockapi.Client) {
-	report := client.Mutex("report").WithJob(job.Spec{Schedule: job.Every(10 * time.Second)})
-	for range time.Tick(time.Second) {
-		err := report.Do(ctx, sendReport)
-		if ctx.Err() != nil {
-			return
-		}
-		if err != nil && !errors.Is(err, lockapi.ErrNotDue) {
-			log.Println("no report:", err)
-		}
-	}
-}
+var reportSpec = job.Spec{Schedule: job.Every(10 * time.Second)}
 
 // sendReport runs on one replica for each slot.
 func sendReport(ctx context.Context, _ lockapi.Token) error {

@@ -54,7 +54,7 @@ func consume(ctx context.Context, client *lockapi.Client, partition string) erro
 		return err
 	}
 	fmt.Println("consuming partition", partition)
-	wanted, lost := owned.Wanted(), owned.Context()
+	wanted, lost := owned.Wanted(), owned.Done()
 	events, report := time.Tick(time.Millisecond), time.Tick(time.Second)
 	for applied := 0; ; {
 		select {
@@ -69,8 +69,8 @@ func consume(ctx context.Context, client *lockapi.Client, partition string) erro
 		case <-wanted:
 			fmt.Println("handing over partition", partition)
 			return nil
-		case <-lost.Done():
-			return context.Cause(lost)
+		case <-lost:
+			return owned.Err()
 		}
 	}
 }

@@ -36,7 +36,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	if err := write(grant, os.Args[2]); err != nil {
+	if err := write(ctx, grant, os.Args[2]); err != nil {
 		log.Fatal(err) // the lock is released within 10 s of the process exiting
 	}
 	if err := errors.Join(grant.Release(ctx), client.Close(ctx)); err != nil {
@@ -45,13 +45,15 @@ func main() {
 }
 
 // write writes the report to the file, unless another process already has.
-func write(grant *lockapi.Grant, file string) error {
+func write(ctx context.Context, grant *lockapi.Grant, file string) error {
 	if _, err := os.Stat(file); err == nil {
 		fmt.Println("another process has written", file)
 		return nil
 	}
 	fmt.Println("working on", file)
-	text, err := report(grant.Context())
+	held, cancel := grant.Context(ctx)
+	defer cancel()
+	text, err := report(held)
 	if err != nil {
 		return err
 	}

@@ -73,8 +73,8 @@ func printOn(ctx context.Context, granted *lockapi.Pending, pages int) error {
 		select {
 		case <-time.After(time.Second / 2):
 			fmt.Printf("%s: page %d of %d\n", grant.Name, page+1, pages)
-		case <-grant.Context().Done(): // lock lost: another process might be printing
-			return context.Cause(grant.Context())
+		case <-grant.Done(): // lock lost: another process might be printing
+			return grant.Err()
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

@@ -46,7 +46,7 @@ func main() {
 	release(ctx, second)
 
 	fmt.Println("A mutex is reentrant for its owner:")
-	mine := anna.Mutex("tour/mutex").WithOwner("anna")
+	mine := anna.Mutex("tour/mutex").WithReentrantOwner("anna")
 	outer := report("anna acquires")(mine.Acquire(ctx))
 	inner := report("anna acquires again")(mine.Acquire(ctx))
 	release(ctx, outer)

@@ -66,7 +66,7 @@ func backup(ctx context.Context, machine, cluster *lockapi.Client, archive strin
 	fmt.Println("writing backup", number)
 	select {
 	case <-time.After(time.Second): // simulates slow work
-	case <-hold.Context().Done():
+	case <-hold.Done():
 	}
 	if !hold.Valid() { // one of the locks was lost
 		return lockapi.ErrLost

@@ -156,6 +156,6 @@ type JobView struct {
 	// Slots are the latest SlotsKept slots from FirstSlot on that have begun, and then the next
 	// one. The node adds them. There are none if it cannot evaluate the schedule.
 	Slots []Slot
-	// ZoneProblem says how the node's zone database disagrees with Offset, or is "".
-	ZoneProblem string
+	// TZProblem says how the node's zone database disagrees with Offset, or is "".
+	TZProblem string
 }

@@ -9,9 +9,9 @@ import (
 // A Schedule says when a job runs. The state machine only compares it: nodes evaluate it.
 type Schedule struct {
 	Expression string // cron's; "" if there is no schedule
-	Zone       string // an IANA time zone; "" if the client cannot tell which
+	TZ         string // an IANA time zone; "" if the client cannot tell which
 	Days       Days
-	Within     Duration // the length of a slot's window; 0 means the default
+	Window     Duration // the length of a slot's window; 0 means the default
 	// Rules is a hash of the zone's offsets, which its aliases share, or 0. The node that receives
 	// the command sets it, so it is not part of Command.Hash.
 	Rules uint64
@@ -33,19 +33,19 @@ const (
 // A Series identifies a schedule's slots, whatever a zone database makes of them. Compare it with
 // Equal.
 type Series struct {
-	Expression, Zone uint64 // hashes of the expression with its Days, and of the zone's name
-	Rules            uint64 // see Schedule
+	Expression, TZ uint64 // hashes of the expression with its Days, and of the zone's name
+	Rules          uint64 // see Schedule
 }
 
 // Series returns the schedule's series.
 func (s Schedule) Series() Series {
-	return Series{codec.MixString(uint64(s.Days), s.Expression), codec.MixString(0, s.Zone), s.Rules}
+	return Series{codec.MixString(uint64(s.Days), s.Expression), codec.MixString(0, s.TZ), s.Rules}
 }
 
 // Equal reports whether two series have the same expression and zone. A zone has several names, and
 // different rules on a node with an older database, so either suffices.
 func (s Series) Equal(o Series) bool {
-	return s.Expression == o.Expression && (s.Zone == o.Zone || s.Rules != 0 && s.Rules == o.Rules)
+	return s.Expression == o.Expression && (s.TZ == o.TZ || s.Rules != 0 && s.Rules == o.Rules)
 }
 
 // SameSlots reports whether two schedules differ at most in their windows and their zones' names.
@@ -61,7 +61,7 @@ func (s Schedule) String() string {
 		text += " (both day fields)"
 	default:
 	}
-	return text + " in " + s.Zone
+	return text + " in " + s.TZ
 }
 
 // An Offset is a zone's distance from UTC at one moment, by a client's zone database.
@@ -103,9 +103,9 @@ func CodeSchedule[T string | []byte](x *codec.Coder[T], s *Schedule) {
 // codeGivenSchedule codes what does not depend on the node.
 func codeGivenSchedule[T string | []byte](x *codec.Coder[T], s *Schedule) {
 	x.Text(&s.Expression, ExpressionSizeMax)
-	x.Text(&s.Zone, ZoneSizeMax)
+	x.Text(&s.TZ, ZoneSizeMax)
 	codec.Number(x, &s.Days)
-	codec.Number(x, &s.Within)
+	codec.Number(x, &s.Window)
 }
 
 func codeOffset[T string | []byte](x *codec.Coder[T], o *Offset) {
@@ -124,7 +124,7 @@ func CodeSlot[T string | []byte](x *codec.Coder[T], s *Slot) {
 	codec.Fixed(x, &s.Deadline)
 	codec.Fixed(x, &s.Next)
 	codec.Fixed(x, &s.Series.Expression)
-	codec.Fixed(x, &s.Series.Zone)
+	codec.Fixed(x, &s.Series.TZ)
 	codec.Fixed(x, &s.Series.Rules)
 	x.Flag(&s.Optional)
 }

@@ -53,7 +53,7 @@ const (
 	TickSkewed        // its time is more than TickSkewMax from the node's
 	TickFuture        // the job's last successful slot is in the node's future
 	TickBadExpression // the node cannot evaluate the expression
-	TickBadZone       // neither the node nor the client knows the zone
+	TickBadTZ         // neither the node nor the client knows the zone
 	verdictEnd
 )
 
@@ -65,7 +65,7 @@ func (v Verdict) String() string {
 	return [...]string{
 		TickDue: "due", TickDone: "done", TickClaimed: "claimed", TickSkipped: "skipped", TickPredates: "predates",
 		TickClosed: "closed", TickExhausted: "exhausted", TickForgotten: "forgotten", TickOtherWork: "other_work",
-		TickSkewed: "skewed", TickFuture: "future", TickBadExpression: "bad_expression", TickBadZone: "bad_tz",
+		TickSkewed: "skewed", TickFuture: "future", TickBadExpression: "bad_expression", TickBadTZ: "bad_tz",
 	}[v]
 }
 
@@ -82,6 +82,19 @@ func (v Verdict) Status() Status {
 	}
 	return StatusBadTick
 }
+
+// VerdictNamed returns the verdict whose String is name, or 0.
+func VerdictNamed(name string) Verdict {
+	for v := Verdict(1); v < verdictEnd; v++ {
+		if v.String() == name {
+			return v
+		}
+	}
+	return 0
+}
+
+// TickLead returns how early a timer can fire for a slot that is gap after the previous one.
+func TickLead(gap Duration) Duration { return min(2*Second, gap/4) }
 
 // IsFuture reports whether a slot is too far ahead of a node's clock for a correct node to have
 // accepted a tick for it.
@@ -154,7 +167,7 @@ func (t *Tick) code(x *codec.Coder[string]) {
 // Valid reports whether the tick is within LimitSchedule.
 func (t *Tick) Valid() bool {
 	offset := Duration(t.Offset.Seconds) * Second
-	return t.Expression != "" && t.At >= 0 && t.Within >= 0 && t.Within <= JobIntervalMax && t.Days <= DaysCron &&
+	return t.Expression != "" && t.At >= 0 && t.Window >= 0 && t.Window <= JobIntervalMax && t.Days <= DaysCron &&
 		offset > -24*Hour && offset < 24*Hour && (!t.Force || !t.CatchUp) &&
-		ValidText(t.Expression, ExpressionSizeMax) && ValidText(t.Zone, ZoneSizeMax) && len(t.Cause) <= CauseSizeMax
+		ValidText(t.Expression, ExpressionSizeMax) && ValidText(t.TZ, ZoneSizeMax) && len(t.Cause) <= CauseSizeMax
 }

@@ -74,7 +74,7 @@ func TestValidCommandsCanBeRead(t *testing.T) {
 				End:      api.RunEnd{Result: api.RunResult(r.IntN(2)), Took: span(), Output: texts[r.IntN(len(texts))]},
 			}
 			if r.IntN(4) == 0 {
-				c.Job.Tick = &api.Tick{Schedule: api.Schedule{Expression: c.Job.Name, Zone: c.Job.Host, Within: span()}}
+				c.Job.Tick = &api.Tick{Schedule: api.Schedule{Expression: c.Job.Name, TZ: c.Job.Host, Window: span()}}
 			}
 		}
 		if r.IntN(4) == 0 {

@@ -75,13 +75,13 @@ func withoutGenerated(owner string) string {
 	return ""
 }
 
-// truncate returns at most size bytes of valid UTF-8.
+// truncate returns at most size bytes of valid UTF-8, without NUL.
 func truncate(text string, size int) string {
 	const mark = "…"
 	if len(text) > size {
 		text = text[:size-len(mark)] + mark
 	}
-	return strings.ToValidUTF8(text, "")
+	return strings.ToValidUTF8(strings.ReplaceAll(text, "\x00", ""), "")
 }
 
 // NoteOf returns the note of a hold, if it has one.

@@ -8,8 +8,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// The errors of backends. lockapi exports the same values, and documents what an application should
-// do about each.
+// The errors of backends. lockapi exports those that an application can get, and documents what it
+// should do about each.
 var (
 	// ErrUnknown: the command might or might not have taken effect. Retry it unchanged to find out.
 	ErrUnknown = errors.New("outcome unknown: the command might or might not have taken effect")
@@ -22,13 +22,15 @@ var (
 	ErrDeadlock = errors.New("deadlock: this acquire would wait forever; release your locks and start over")
 	// ErrNotDue: a scheduled job's tick has nothing to do. See TickError.
 	ErrNotDue = errors.New("not due: the job has nothing to do now")
+	// ErrNotRun: a slot has not succeeded, and the tick cannot run it. See TickError.
+	ErrNotRun = errors.New("not run: the slot has not succeeded, and cannot start now")
 	// ErrNotHeld: there is no such grant.
 	ErrNotHeld = errors.New("not held: no such grant; nothing was changed")
 	// ErrSessionGone: the session has ended, and its grants with it.
 	ErrSessionGone = errors.New("session gone: it expired, was closed, or was ended by an operator")
-	// ErrDenied: the session's secret is wrong. For a command on behalf of another session, it can
+	// ErrBadSecret: the session's secret is wrong. For a command on behalf of another session, it can
 	// also mean that the session does not exist.
-	ErrDenied = errors.New("denied: wrong secret for the session")
+	ErrBadSecret = errors.New("denied: wrong secret for the session")
 	// ErrForbidden: the access policy denies the request or does not know the client.
 	ErrForbidden = errors.New("forbidden by the cluster's access policy")
 	// ErrLimit: a limit or a quota would be exceeded. See LimitError.
@@ -44,8 +46,8 @@ var (
 	// ErrRefused: the cluster rejects an operator's change for now. The message says why, and what
 	// to do. Nothing changed.
 	ErrRefused = errors.New("refused")
-	// ErrTooLate: the events that a watch needs have been discarded.
-	ErrTooLate = errors.New("too late: these events were discarded; read the locks again and watch from now on")
+	// ErrCompacted: the events that a watch needs have been discarded.
+	ErrCompacted = errors.New("compacted: these events were discarded; read the locks again and watch from now on")
 	// ErrClosed: the client or backend was closed.
 	ErrClosed = errors.New("closed")
 )
@@ -124,7 +126,7 @@ func ErrorOf(r api.Result) error {
 	case api.StatusSessionGone, api.StatusSeqReused:
 		return ErrSessionGone
 	case api.StatusBadSecret, api.StatusBadBeneficiary:
-		return ErrDenied
+		return ErrBadSecret
 	case api.StatusLimit:
 		return &LimitError{Limit: r.Limit, Value: r.Requested(), Identity: r.Body, Allowed: uint64(r.Count)}
 	case api.StatusInvalid:

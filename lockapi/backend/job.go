@@ -9,7 +9,7 @@ import (
 )
 
 // A TickError says why a tick did not start its job. It matches ErrNotDue if there was nothing to
-// do, ErrNotAcquired if the slot has not succeeded but could not start, and otherwise ErrInvalid.
+// do, ErrNotRun if the slot has not succeeded but could not start, and otherwise ErrInvalid.
 type TickError struct {
 	Verdict api.Verdict
 	// Slot is the tick's slot, Deadline the end of its window, and Next the following slot. They
@@ -24,6 +24,9 @@ func NewTickError(t api.TickResult) *TickError {
 	return &TickError{t.Verdict, TimeOf(t.Slot.At), TimeOf(t.Slot.Deadline), TimeOf(t.Slot.Next), t}
 }
 
+// Result returns the result that e describes.
+func (e *TickError) Result() api.TickResult { return e.details }
+
 // TimeOf converts a wall-clock time to UTC, and 0 to the zero time.
 func TimeOf(t api.WallTime) time.Time {
 	if t == 0 {
@@ -36,21 +39,21 @@ func (e *TickError) Error() string {
 	slot, t := "the slot of "+e.Slot.Format(time.RFC3339), &e.details
 	switch e.Verdict {
 	case api.TickDue:
-		return "not acquired: " + slot + " is due, but did not get its lock in time"
+		return "not run: " + slot + " is due, but did not get its lock in time"
 	case api.TickDone:
 		return "not due: " + slot + " has succeeded"
 	case api.TickClaimed:
 		return "not due: another tick has claimed " + slot
 	case api.TickClosed:
-		return "not acquired: " + slot + " has not succeeded, and could start only until " + e.Deadline.Format(time.RFC3339)
+		return "not run: " + slot + " has not succeeded, and could start only until " + e.Deadline.Format(time.RFC3339)
 	case api.TickSkipped:
 		return "not due: " + slot + " began during an earlier run, within its time limit"
 	case api.TickPredates:
 		return "not due: " + slot + " is older than the job's schedule"
 	case api.TickExhausted:
-		return "not acquired: " + slot + " has not succeeded, and has no attempts left"
+		return "not run: " + slot + " has not succeeded, and has no attempts left"
 	case api.TickForgotten:
-		return "not acquired: the job was forgotten while this tick waited for " + slot
+		return "not run: the job was forgotten while this tick waited for " + slot
 	case api.TickOtherWork:
 		return "different work under one name: another command, or a call with other arguments, has ticked for " + slot +
 			"; give each its own job name (lockd run --job)"
@@ -60,8 +63,8 @@ func (e *TickError) Error() string {
 	case api.TickFuture:
 		return "clock skew: the job's last successful slot is in the node's future; " +
 			"synchronize the clocks, and then run lockd jobs schedule if this persists"
-	case api.TickBadZone:
-		return cmp.Or(t.Cause, fmt.Sprintf("unknown time zone %q", t.Given.Zone))
+	case api.TickBadTZ:
+		return cmp.Or(t.Cause, fmt.Sprintf("unknown time zone %q", t.Given.TZ))
 	default:
 		return fmt.Sprintf("invalid schedule %q: %s", t.Given.Expression, cmp.Or(t.Cause, "the node cannot evaluate it"))
 	}
@@ -71,7 +74,7 @@ func (e *TickError) Error() string {
 func (e *TickError) Is(target error) bool {
 	switch {
 	case e.Verdict == api.TickDue, e.Verdict.Status() == api.StatusBusy:
-		return target == ErrNotAcquired
+		return target == ErrNotRun
 	case e.Verdict.Status() == api.StatusNotDue:
 		return target == ErrNotDue
 	}

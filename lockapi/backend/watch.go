@@ -18,24 +18,24 @@ type Events struct {
 	Cluster string
 }
 
-// A TooLateError is ErrTooLate from a node that says which events it does have.
-type TooLateError struct {
+// A CompactedError is ErrCompacted from a node that says which events it does have.
+type CompactedError struct {
 	// Oldest is the lowest index after which a watch can start on that node, or 0 if unknown.
 	Oldest api.Index
 }
 
 // Error implements error.
-func (*TooLateError) Error() string { return ErrTooLate.Error() }
+func (*CompactedError) Error() string { return ErrCompacted.Error() }
 
-// Unwrap returns ErrTooLate.
-func (*TooLateError) Unwrap() error { return ErrTooLate }
+// Unwrap returns ErrCompacted.
+func (*CompactedError) Unwrap() error { return ErrCompacted }
 
 // A Watcher is a Backend with capability.Set.Events.
 type Watcher interface {
 	// Watch yields the changes to names with the prefix after the given entry, or from now on if
 	// that is 0. The first batch is empty and arrives as soon as the watch has started; later ones
 	// arrive at least every 10 seconds. The last pair carries an error: ErrUnavailable if a new
-	// watch can continue after the last Index, ErrTooLate, ErrClosed, or ctx's cause. The prefix
+	// watch can continue after the last Index, ErrCompacted, ErrClosed, or ctx's cause. The prefix
 	// locks above those names are included.
 	Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[Events, error]
 }

@@ -24,7 +24,7 @@ type Set struct {
 	Deadlocks bool
 	// Conversions: Grant.Upgrade and Grant.Downgrade are supported.
 	Conversions bool
-	// Choice: Client.Some is supported.
+	// Choice: All.WithNeed is supported.
 	Choice bool
 	// Resizing: a semaphore's users can state different limits at the same time.
 	Resizing bool

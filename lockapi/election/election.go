@@ -36,7 +36,7 @@ func (e *Election) Campaign(ctx context.Context) (*Leadership, error) {
 	if e.candidate == "" {
 		return nil, e.wrapError(fmt.Errorf("%w: the candidate has no name", lockapi.ErrInvalid))
 	}
-	grant, err := e.client.Mutex(e.name).WithOwner(e.candidate).Acquire(session.AsCampaign(ctx))
+	grant, err := e.client.Mutex(e.name).WithReentrantOwner(e.candidate).Acquire(session.AsCampaign(ctx))
 	if err != nil {
 		return nil, e.wrapError(err)
 	}
@@ -61,10 +61,18 @@ type Leadership struct {
 	grant *lockapi.Grant
 }
 
-// Context returns a context that is canceled when the leadership ends. Run the leader's work under
-// it. Its cause is lockapi.ErrLost, unless the candidate resigned (context.Canceled) or the client
-// was closed (lockapi.ErrClosed).
-func (l *Leadership) Context() context.Context { return l.grant.Context() }
+// Context returns a context that derives from parent, and is also canceled when the leadership
+// ends. Run the leader's work under it, and call cancel afterwards: see lockapi.Grant.Context.
+func (l *Leadership) Context(parent context.Context) (ctx context.Context, cancel context.CancelFunc) {
+	return l.grant.Context(parent)
+}
+
+// Done returns a channel that is closed when the leadership ends.
+func (l *Leadership) Done() <-chan struct{} { return l.grant.Done() }
+
+// Err checks the clock, and returns nil if the candidate certainly still leads. Otherwise the error
+// is lockapi.ErrNotHeld after Resign, lockapi.ErrClosed after Client.Close, or lockapi.ErrLost.
+func (l *Leadership) Err() error { return l.grant.Err() }
 
 // Valid checks the clock and reports whether the candidate certainly still leads. Check it before
 // an irreversible action. Once false, it stays false.

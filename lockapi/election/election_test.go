@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/election"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
 )
 
@@ -94,7 +95,7 @@ func TestLoss(t *testing.T) {
 	one, two := newClient(t, machine), newClient(t, machine)
 	first, err := election.New(one, "seat", "one").Campaign(t.Context())
 	require.NoError(t, err)
-	if !first.Valid() || first.Context().Err() != nil {
+	if !first.Valid() || granttest.Context(first).Err() != nil {
 		t.Fatal("it does not lead")
 	}
 	next := make(chan *election.Leadership)
@@ -105,8 +106,9 @@ func TestLoss(t *testing.T) {
 	}()
 	waitFor(t, machine, func(l api.LockView) bool { return l.Waits == 1 && l.Waiters[0].Owner == "two" })
 	endSession(t, machine, one)
-	<-first.Context().Done()
-	if cause := context.Cause(first.Context()); !errors.Is(cause, lockapi.ErrLost) || first.Valid() {
+	<-first.Done()
+	<-first.Done()
+	if cause := first.Err(); !errors.Is(cause, lockapi.ErrLost) || first.Valid() {
 		t.Errorf("the first leader: %v, valid: %v", cause, first.Valid())
 	}
 	assert.ErrorIs(t, first.Resign(t.Context()), lockapi.ErrLost, "resign")

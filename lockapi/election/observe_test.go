@@ -104,7 +104,7 @@ func TestReaderIsNoLeader(t *testing.T) {
 	machine := mem.New()
 	defer machine.Close()
 	c := newClient(t, machine)
-	_, err := c.RWMutex("seat").WithOwner("reader").RAcquire(t.Context())
+	_, err := c.RWMutex("seat").WithReentrantOwner("reader").RAcquire(t.Context())
 	require.NoError(t, err)
 	for leader, err := range election.Observe(t.Context(), c, "seat") {
 		if err != nil || leader.Candidate != "" || leader.Token != 0 {

@@ -8,7 +8,7 @@ import (
 )
 
 // Run campaigns and calls lead once this candidate is elected. lead's context is canceled when ctx
-// is done or the leadership is lost; lead must then return promptly. When it returns, Run resigns
+// is done, the leadership is lost or the client is closed; lead must then return promptly. When it returns, Run resigns
 // and returns its result. As with lockapi.Mutex.Do, lead's acquires are nested in the leadership.
 //
 // If the leadership was lost before lead returned, another candidate may have led in the meantime,
@@ -27,10 +27,6 @@ func (e *Election) Run(ctx context.Context, lead func(ctx context.Context, token
 		})
 		if err == nil || errors.Is(err, lockapi.ErrUnknown) { // an unconfirmed resignation is no loss
 			return result
-		}
-		//fault:drained-candidate-campaigns false
-		if errors.Is(err, lockapi.ErrClosed) {
-			return err
 		}
 	}
 }

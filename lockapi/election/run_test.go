@@ -115,10 +115,8 @@ func TestRunWithUnconfirmedResign(t *testing.T) {
 	assert.ErrorIs(t, err, done)
 }
 
-// A candidate whose client has been drained must not win and resign in a loop.
-//
-//fault:drained-candidate-campaigns
-func TestRunAfterDrain(t *testing.T) {
+// A candidate whose client has been closed must not win and resign in a loop.
+func TestRunAfterClose(t *testing.T) {
 	machine := mem.New()
 	defer machine.Close()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -132,7 +130,7 @@ func TestRunAfterDrain(t *testing.T) {
 	}})
 	require.NoError(t, err)
 	defer c.Close(t.Context())
-	require.NoError(t, c.Drain(ctx))
+	require.NoError(t, c.Close(ctx))
 	err = election.New(c, "seat", "a").Run(ctx, func(context.Context, lockapi.Token) error {
 		t.Error("it leads")
 		return nil

@@ -34,7 +34,7 @@ func (b *failingWatcher) Watch(ctx context.Context, prefix string, after api.Ind
 func TestObservePollsForWhatEventsMiss(t *testing.T) {
 	for failure, want := range map[error][]float64{
 		nil:                    {0, 2.5, 5, 6.5},
-		lockapi.ErrTooLate:     {0, 2.5, 5, 6.5},
+		lockapi.ErrCompacted:   {0, 2.5, 5, 6.5},
 		lockapi.ErrForbidden:   {0, 3, 5, 7},
 		lockapi.ErrUnsupported: {0, 3, 5, 7},
 	} {

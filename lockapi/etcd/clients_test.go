@@ -131,7 +131,7 @@ func TestEtcdMutex(t *testing.T) {
 		locked := make(chan error, 1)
 		go func() { locked <- m.Lock(ctx) }()
 		s.queued("x", 2)
-		if _, err := u.All(want).WithOwner("another").TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
+		if _, err := u.All(want).WithReentrantOwner("another").TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("%+v passes who waits: %v", want, err)
 		}
 		assert.NoError(t, g.Release(ctx))
@@ -180,7 +180,7 @@ func TestLeaseIsRevoked(t *testing.T) {
 	_, err = s.client.Revoke(ctx, clientv3.LeaseID(r.Kvs[0].Lease))
 	require.NoError(t, err)
 	select {
-	case <-held.Context().Done():
+	case <-held.Done():
 	case <-ctx.Done():
 		t.Fatal("the holder does not learn that")
 	}

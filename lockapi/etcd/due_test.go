@@ -16,7 +16,7 @@ import (
 func TestAcquireWhileHoldIsDue(t *testing.T) {
 	s := newStore()
 	b := s.open(t)
-	mutex := join(t, b, lockapi.Options{TTL: time.Hour}).Mutex("x").WithOwner("worker")
+	mutex := join(t, b, lockapi.Options{TTL: time.Hour}).Mutex("x").WithReentrantOwner("worker")
 	first := storetest.Hold(t, mutex)
 	b.mu.Lock()
 	for grant, a := range b.grants {

@@ -104,9 +104,9 @@ func TestWaiterBetweenAnOwnersKeys(t *testing.T) {
 	far, near, _ := farAndNear(t)
 	ctx := storetest.Context(t)
 	storetest.Hold(t, near.Mutex("y"))
-	held := storetest.Hold(t, near.Mutex("x").WithOwner("worker"))
+	held := storetest.Hold(t, near.Mutex("x").WithReentrantOwner("worker"))
 	waiting := storetest.Queue(t, far.Mutex("x"))
-	storetest.Queue(t, xAndY(near).WithOwner("worker"))
+	storetest.Queue(t, xAndY(near).WithReentrantOwner("worker"))
 	_, err := far.Mutex("x").TryAcquire(ctx) // reads the whole queue
 	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a try")
 	require.NoError(t, held.Release(ctx))

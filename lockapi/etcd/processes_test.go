@@ -130,7 +130,7 @@ func TestAllOrNothing(t *testing.T) {
 func TestOwnersOfOneSession(t *testing.T) {
 	s, ctx := startServers(t, 1), storetest.Context(t)
 	u, other := storetest.User(t, s.url(), lockapi.Options{}), storetest.User(t, s.url(), lockapi.Options{})
-	one, two := u.Mutex("x").WithOwner("one"), u.Mutex("x").WithOwner("two")
+	one, two := u.Mutex("x").WithReentrantOwner("one"), u.Mutex("x").WithReentrantOwner("two")
 	outer, err := one.Acquire(ctx)
 	require.NoError(t, err)
 	next := storetest.Queue(t, two)

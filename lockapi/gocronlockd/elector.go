@@ -63,7 +63,7 @@ func (e *Elector) campaign(mutex *lockapi.Mutex, skew time.Duration) {
 
 // lead returns when the grant has ended.
 func (e *Elector) lead(grant *lockapi.Grant, skew time.Duration) {
-	ended := grant.Context().Done()
+	ended := grant.Done()
 	select {
 	case <-time.After(skew):
 		e.grant.Store(grant)

@@ -23,7 +23,7 @@ import (
 // These tests run real schedulers in virtual time, which starts at a full minute.
 const skew = 10 * time.Second
 
-func everyMinute() job.Spec { return job.Spec{Name: "report", Schedule: "* * * * *", Zone: "UTC"} }
+func everyMinute() job.Spec { return job.Spec{Schedule: "* * * * *", TZ: "UTC"} }
 
 // tickAt runs a task at the given second of every minute.
 func tickAt(t *testing.T, second int, task gocron.Task, options ...gocron.SchedulerOption) {
@@ -37,9 +37,8 @@ func tickAt(t *testing.T, second int, task gocron.Task, options ...gocron.Schedu
 
 // history returns the job's runs, oldest first.
 func history(t *testing.T, client *lockapi.Client) []job.Run {
-	report, err := client.Job(t.Context(), "report")
+	report, err := client.InspectJob(t.Context(), "report")
 	require.NoError(t, err)
-	require.NotNil(t, report, "no job was recorded")
 	slices.SortFunc(report.Runs, func(a, b job.Run) int { return cmp.Compare(a.Token, b.Token) })
 	return report.Runs
 }
@@ -47,7 +46,7 @@ func history(t *testing.T, client *lockapi.Client) []job.Run {
 func TestFastJobRunsOnce(t *testing.T) {
 	for adapter, start := range map[string]func(t *testing.T, c *lockapi.Client, second int, run func()){
 		"task": func(t *testing.T, c *lockapi.Client, second int, run func()) {
-			tickAt(t, second, gocronlockd.NewTask(c, everyMinute(), func(context.Context, lockapi.Token) error {
+			tickAt(t, second, gocronlockd.NewTask(c, "report", everyMinute(), func(context.Context, lockapi.Token) error {
 				run()
 				return nil
 			}))
@@ -99,7 +98,7 @@ func TestFailuresAreNoSuccess(t *testing.T) {
 			gocron.AfterJobRunsWithPanic(func(uuid.UUID, string, any) {}),
 			gocron.AfterJobRunsWithError(func(uuid.UUID, string, error) { failures.Add(1) })))
 		for i, f := range []func(context.Context, lockapi.Token) error{
-			func(context.Context, lockapi.Token) error { return fmt.Errorf("another job: %w", lockapi.ErrNotDue) },
+			func(context.Context, lockapi.Token) error { return fmt.Errorf("another job: %w", lockapi.ErrNotRun) },
 			func(context.Context, lockapi.Token) error { panic("out of paper") },
 			func(ctx context.Context, _ lockapi.Token) error {
 				locks.Lose("report")
@@ -108,11 +107,11 @@ func TestFailuresAreNoSuccess(t *testing.T) {
 			func(context.Context, lockapi.Token) error { return nil },
 			func(context.Context, lockapi.Token) error { panic("the slot has succeeded") },
 		} {
-			tickAt(t, 1+i, gocronlockd.NewTask(locks.Client(), everyMinute(), f), listeners)
+			tickAt(t, 1+i, gocronlockd.NewTask(locks.Client(), "report", everyMinute(), f), listeners)
 		}
 		invalid := everyMinute()
 		invalid.Schedule = "@reboot"
-		tickAt(t, 10, gocronlockd.NewTask(locks.Client(), invalid, nil), listeners)
+		tickAt(t, 10, gocronlockd.NewTask(locks.Client(), "report", invalid, nil), listeners)
 		time.Sleep(30 * time.Second)
 
 		var succeeded []bool

@@ -47,7 +47,7 @@ func replica(args []string) error {
 		fmt.Println("run succeeds")
 		return nil
 	}
-	task := gocronlockd.NewTask(client, job.Spec{Name: "report", Schedule: schedule}, report)
+	task := gocronlockd.NewTask(client, "report", job.Spec{Schedule: schedule}, report)
 	options := []gocron.SchedulerOption{gocron.WithMonitor(tickPrinter{})}
 	switch args[0] {
 	case "locker":

@@ -29,11 +29,11 @@ func deploy(
 ) (stop func()) {
 	scheduler, failure := gocron.NewScheduler()
 	require.NoError(t, failure)
-	spec := job.Spec{Name: "report", Schedule: schedule}
-	_, err := scheduler.NewJob(gocron.CronJob(schedule, false), gocronlockd.NewTask(client, spec, report))
-	spec.CatchUp = true
+	spec := job.Spec{Schedule: schedule}
+	_, err := scheduler.NewJob(gocron.CronJob(schedule, false), gocronlockd.NewTask(client, "report", spec, report))
 	atStartup := gocron.OneTimeJob(gocron.OneTimeJobStartImmediately())
-	_, catchUpErr := scheduler.NewJob(atStartup, gocronlockd.NewTask(client, spec, report))
+	spec.Days = job.EitherDay
+	_, catchUpErr := scheduler.NewJob(atStartup, gocron.NewTask(client.Job("report", spec).CatchUp, report))
 	require.NoError(t, errors.Join(err, catchUpErr))
 	scheduler.Start()
 	return func() { require.NoError(t, scheduler.Shutdown()) }
@@ -41,9 +41,8 @@ func deploy(
 
 func requireState(t *testing.T, client *lockapi.Client, want job.State) {
 	t.Helper()
-	report, err := client.Job(t.Context(), "report")
+	report, err := client.InspectJob(t.Context(), "report")
 	require.NoError(t, err)
-	require.NotNil(t, report)
 	require.Equal(t, want, report.State)
 }
 
@@ -109,11 +108,10 @@ func TestStartupMakesUpForAnInterruptedRun(t *testing.T) {
 func TestTaskThatNeverTicksIsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := locktest.New(t).ClientWith(lockapi.Options{TTL: day})
-		gocronlockd.NewTask(client, job.Spec{Name: "report", Schedule: nightly}, nil)
+		gocronlockd.NewTask(client, "report", job.Spec{Schedule: nightly}, nil)
 		time.Sleep(day)
-		report, err := client.Job(t.Context(), "report")
+		report, err := client.InspectJob(t.Context(), "report")
 		require.NoError(t, err)
-		require.NotNil(t, report)
 		require.True(t, report.Late(), "got %+v; want a late job", report)
 	})
 }

@@ -14,14 +14,15 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
-func (h *host) job() *job.Job {
+func (h *host) job() *job.Info {
 	h.t.Helper()
-	j, err := h.Job(h.t.Context(), "x")
+	j, err := h.InspectJob(h.t.Context(), "x")
 	require.NoError(h.t, err)
-	return j
+	return &j
 }
 
 func (h *host) wantVerdict(s job.Spec, want job.Verdict, kind error) {
@@ -34,13 +35,12 @@ func (h *host) wantVerdict(s job.Spec, want job.Verdict, kind error) {
 
 func TestDeclaredJobIsLateWithoutATick(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
-		a.Mutex("x").WithJob(job.Spec{Schedule: "@daily", Manual: true})
-		a.Mutex("x").WithJob(job.Spec{Schedule: "@daily", Force: true})
-		a.Mutex("x").WithJob(job.Spec{})
+		a.Job("x", job.Spec{Schedule: "@daily", Process: new(job.Process)})
+		a.Job("x", job.Spec{})
 		synctest.Wait()
 		require.Zero(t, a.commands.Load(), "only a scheduler's job may be declared")
 		for range 3 {
-			a.Mutex("x").WithJob(nightly)
+			a.Job("x", nightly)
 			synctest.Wait()
 		}
 		require.EqualValues(t, 2, a.commands.Load(), "want a session, and one declaration")
@@ -52,13 +52,13 @@ func TestDeclaredJobIsLateWithoutATick(t *testing.T) {
 func TestEveryJobAndScheduleIsDeclared(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
 		a.down.Store(true) // so that the second declaration finds the first unsent
-		a.Mutex("y").WithJob(nightly)
-		a.Mutex("x").WithJob(nightly)
+		a.Job("y", nightly)
+		a.Job("x", nightly)
 		synctest.Wait()
 		a.down.Store(false)
 		time.Sleep(time.Minute)
 		require.NotNil(t, b.job(), "the second job is not declared")
-		a.Mutex("x").WithJob(job.Spec{Schedule: "0 * * * *"})
+		a.Job("x", job.Spec{Schedule: "0 * * * *"})
 		synctest.Wait()
 		require.Equal(t, "0 * * * *", b.job().Schedule, "a later schedule is not declared")
 	})
@@ -69,8 +69,8 @@ func TestDeclarationOutlastsAnOutageButNotClose(t *testing.T) {
 		require.NoError(t, a.Connect(t.Context()))
 		a.down.Store(true)
 		b.down.Store(true)
-		a.Mutex("x").WithJob(nightly)
-		b.Mutex("y").WithJob(nightly)
+		a.Job("x", nightly)
+		b.Job("y", nightly)
 		time.Sleep(5 * time.Minute)
 		began := time.Now()
 		require.NoError(t, b.Client.Close(t.Context()))
@@ -83,13 +83,13 @@ func TestDeclarationOutlastsAnOutageButNotClose(t *testing.T) {
 
 func TestRejectedScheduleLeavesATrace(t *testing.T) {
 	for _, spec := range []job.Spec{
-		{Schedule: "daily"}, {Schedule: "0 0 1 * MON"}, {Schedule: "@daily", Zone: "Europe/Atlantis"},
+		{Schedule: "daily"}, {Schedule: "0 0 1 * MON"}, {Schedule: "@daily", TZ: "Europe/Atlantis"},
 		{Schedule: "0 0 * * " + strings.Repeat("01,", 40) + "2"}, {Schedule: "0 0 * * 1" + strings.Repeat(",1", 80)},
 	} {
 		withHosts(t, func(t *testing.T, a, b *host) {
-			a.Mutex("x").WithJob(spec)
+			a.Job("x", spec)
 			synctest.Wait()
-			if j := b.job(); j == nil || j.State != job.StateMisconfigured {
+			if j := b.job(); j.State != job.StateMisconfigured {
 				t.Errorf("%+v: got %+v; want a misconfigured job", spec, j)
 			}
 		})
@@ -99,11 +99,11 @@ func TestRejectedScheduleLeavesATrace(t *testing.T) {
 func TestTickCarriesItsOffset(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
 		for spec, hours := range map[job.Spec]int32{
-			{Schedule: "@daily", Zone: "America/Vancouver"}:         -8,
-			{Schedule: "CRON_TZ=Europe/Berlin @daily", Zone: "UTC"}: 1,
-			{Schedule: "TZ=Asia/Tokyo @daily"}:                      9,
+			{Schedule: "@daily", TZ: "America/Vancouver"}:         -8,
+			{Schedule: "CRON_TZ=Europe/Berlin @daily", TZ: "UTC"}: 1,
+			{Schedule: "TZ=Asia/Tokyo @daily"}:                    9,
 		} {
-			spec.Force = true
+			a.forces = true
 			a.run(spec, 0, ok)
 			if got, want := a.ticks.Load().Offset, (api.Offset{Seconds: hours * 3600, Known: true}); got != want {
 				t.Errorf("%+v: got %v; want %v", spec, got, want)
@@ -126,9 +126,9 @@ func TestAttempts(t *testing.T) {
 		twice.Attempts = 2
 		a.run(twice, 0, failed)
 		b.run(twice, 0, job.End{Result: job.Stopped})
-		a.wantVerdict(twice, job.TickExhausted, lockapi.ErrNotAcquired)
+		a.wantVerdict(twice, job.TickExhausted, lockapi.ErrNotRun)
 		time.Sleep(3 * time.Hour)
-		a.wantVerdict(nightly, job.TickClosed, lockapi.ErrNotAcquired)
+		a.wantVerdict(nightly, job.TickClosed, lockapi.ErrNotRun)
 	})
 }
 
@@ -144,7 +144,7 @@ func TestCloseWaitsForAResult(t *testing.T) {
 			require.ErrorIs(t, g.Finish(ended, ok), lockapi.ErrUnknown)
 			time.AfterFunc(time.Minute, func() { a.down.Store(false) })
 			require.NoError(t, a.Client.Close(t.Context()))
-			b.wantVerdict(nightly, job.TickDone, lockapi.ErrNotDue)
+			b.wantVerdict(nightly, job.TickDone, backend.ErrNotDue)
 		})
 	}
 }
@@ -154,7 +154,7 @@ func TestCloseWaitsForAResult(t *testing.T) {
 func TestCloseOverlapsFinish(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
 		a.run(nightly, 0, failed)
-		other, err := a.Mutex("y").WithJob(job.Spec{}).Acquire(t.Context())
+		other, err := a.Job("y", job.Spec{}).Start(t.Context(), lockapi.StartOptions{})
 		require.NoError(t, err)
 		var finishing sync.WaitGroup
 		defer finishing.Wait()
@@ -164,11 +164,11 @@ func TestCloseOverlapsFinish(t *testing.T) {
 			synctest.Wait()
 		}
 		require.NoError(t, a.Client.Close(t.Context()))
-		b.wantVerdict(nightly, job.TickDone, lockapi.ErrNotDue)
+		b.wantVerdict(nightly, job.TickDone, backend.ErrNotDue)
 	})
 }
 
-func TestDrainStopsTheRun(t *testing.T) {
+func TestCloseStopsTheRun(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
 		began := time.Now()
 		time.Sleep(time.Minute)
@@ -182,15 +182,24 @@ func TestDrainStopsTheRun(t *testing.T) {
 			})
 		}()
 		synctest.Wait()
-		require.NoError(t, a.Drain(t.Context()))
+		require.NoError(t, a.Client.Close(t.Context()))
 		require.WithinDuration(t, began, slot, 0, "the context must have the slot")
 		j := b.job()
 		require.Equal(t, job.StateStopped, j.State, "want a stopped job that needs attention")
 		require.True(t, j.NeedsAttention, "want a stopped job that needs attention")
+	})
+}
 
-		twice := nightly
-		twice.Attempts = 2
-		require.ErrorIs(t, a.start(twice).Do(t.Context(), nil), lockapi.ErrClosed)
-		b.run(twice, 0, ok) // work that was never started is no attempt
+func TestWorkThatCloseKeepsFromStartingIsNoAttempt(t *testing.T) {
+	withHosts(t, func(t *testing.T, a, b *host) {
+		once := nightly
+		once.Attempts = 1
+		g := a.start(once)
+		require.NoError(t, a.Mutex("y").Do(t.Context(), func(ctx context.Context, _ lockapi.Token) error {
+			require.Error(t, a.Client.Close(ctx))
+			require.ErrorIs(t, g.Do(t.Context(), nil), lockapi.ErrClosed)
+			return nil
+		}))
+		b.run(once, 0, ok)
 	})
 }

@@ -1,71 +1,68 @@
 // Package job describes scheduled jobs: their runs, and whether they need attention.
 //
-// lockd starts nothing. Cron, or a timer in every instance of a program, ticks, and the lock
-// service lets each scheduled time, or slot, succeed once:
+// Every instance of a program runs the job, and the lock service lets each scheduled time, or slot,
+// succeed once:
 //
-//	nightly := client.Mutex("report").WithJob(job.Spec{Schedule: "0 3 * * *"})
-//	err := nightly.Do(ctx, report)
-//	if errors.Is(err, lockapi.ErrNotDue) {
-//		return nil // it has succeeded tonight, or is running elsewhere
-//	}
-//	return err
+//	nightly := client.Job("report", job.Spec{Schedule: "0 3 * * *"})
+//	go nightly.Run(ctx, report)
 //
-// WithJob registers the job in the background, so call it when the program starts. Tick once then
-// too, with Spec.CatchUp: that makes up for a run that a deployment stops.
-//
-// `lockd run` does the same for a command. Client.Jobs and `lockd jobs` read the history.
+// See lockapi.Job. `lockd run` does the same for a command that cron starts. Client.InspectJob and
+// `lockd jobs` read the history.
 package job
 
 import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/token"
 )
 
-// A Spec makes each grant of an acquire a run of a job. Texts that are too long are truncated.
+// A Spec says when a job runs. With the zero value, every tick runs, and is recorded.
 type Spec struct {
-	// Name is the job's name. The default is the first lock's. It alone says what the work is: give
-	// each tenant its own, or all but the first get ErrNotDue.
-	Name string
-
 	// Schedule is a cron expression, optionally with a leading field for seconds, or the result of
-	// Every. It makes the acquire a tick for a slot: the latest scheduled time by this host's
-	// clock. The acquire returns ErrNotDue if that slot has succeeded, is in the hands of a
-	// connected client, or needs no run. Otherwise it waits for the locks, and returns
-	// ErrNotAcquired once the slot's window has ended. A slot that fails stays due, and one without
-	// a success makes the job late. The job adopts a new Schedule when it is deployed. See
+	// Every. Each of its times is a slot. A slot that fails stays due, and one without a success
+	// makes the job late. The job adopts a new Schedule when it is deployed. See
 	// docs/guide/cron.md.
 	Schedule string
-	// Zone is the schedule's IANA time zone. The default is this process's. A prefix of Schedule,
+	// TZ is the schedule's IANA time zone. The default is this process's. A prefix of Schedule,
 	// such as "CRON_TZ=Europe/Berlin ", overrides it.
-	Zone string
+	TZ string
 	// Days is required if Schedule restricts both the day of the month and the weekday.
 	Days Days
-	// Within is how long after its time a slot can start, at most until the next one. The default
+	// Window is how long after its time a slot can start, at most until the next one. The default
 	// is half of that, but two minutes to three hours. With Every, it is the whole interval.
-	Within time.Duration
+	Window time.Duration
 	// Attempts limits how often a slot's work is started, so 1 means at most once, even if that run
-	// is lost or stopped. 0 means no limit.
-	Attempts uint8
-	// Force runs the slot even if it has succeeded, or its window has ended.
-	Force bool
-	// CatchUp is for a tick at the program's start. It runs no slot from before the job had its
-	// schedule. If the slot is running elsewhere, it waits, and takes over unless that run
-	// succeeds.
-	CatchUp bool
+	// is lost or stopped. It is at most 255, and 0 means no limit.
+	Attempts int
+	// MaxRun, if not 0, is the timeout of a run's context. The locks are held until its function
+	// returns, and a run that takes a minute longer is hung. Slots that begin during a run, within
+	// its MaxRun, need no run: they are skipped, and not missed.
+	MaxRun time.Duration
 
-	// MaxRun is the time limit that the caller enforces, if any, and Grace how long the run can
-	// then take to stop. A run that outlasts both by a minute is hung. Slots that begin within a
-	// run's MaxRun are skipped, and not missed.
-	MaxRun, Grace time.Duration
+	// Work, if set, identifies what the job does. A client's ticks for one slot must agree on it,
+	// so that two tasks cannot share a name by mistake: see TickOtherWork.
+	//
+	// Experimental: it can change or be removed in a minor release.
+	Work string
+	// Process is set if a scheduler starts a process for each tick, as with `lockd run`. The job is
+	// then registered only by its ticks, TZ has no default, and all ticks of a host must agree on
+	// Work.
+	//
+	// Experimental: it can change or be removed in a minor release.
+	Process *Process
+}
+
+// A Process describes a process that ticks once, and exits.
+//
+// Experimental: it can change or be removed in a minor release.
+type Process struct {
+	Host   string        // the default is the host's name
+	Manual bool          // a person started it, and sees its errors
+	Grace  time.Duration // how long its run can take to stop after Spec.MaxRun
 	// HistoryOnly records a run that is not a job, such as a service or a deployment. It raises and
 	// clears no alarm, unless Client.ExpectJob has made the name a job.
 	HistoryOnly bool
-
-	Host   string // the default is the host's name
-	User   string // for whom it runs
-	Why    string // a reason, or the URL of a pipeline
-	Manual bool   // a person started it, and sees its errors
 }
 
 // Days says on which days an expression such as "0 3 1-7 * MON" matches. Schedulers disagree.
@@ -79,22 +76,28 @@ const (
 	CronDays       // as in Debian's cron: BothDays if a field begins with *, and otherwise EitherDay
 )
 
-// Every returns the Schedule with a slot at midnight and after each interval, which must be whole
-// seconds and divide a day.
-func Every(interval time.Duration) string { return "@every " + interval.String() }
+// Every returns the Schedule with a slot at midnight and after each interval, such as "@every 5m0s".
+// It panics unless the interval is whole seconds, and divides a day. For a configured interval,
+// write that string instead, and the job's methods return ErrInvalid.
+func Every(interval time.Duration) string {
+	if interval <= 0 || interval%time.Second != 0 || 24*time.Hour%interval != 0 {
+		panic("job: Every needs whole seconds that divide a day, not " + interval.String())
+	}
+	return "@every " + interval.String()
+}
 
 // A Verdict says why a tick did not start its job: see lockapi.TickError.
 type Verdict string
 
-// The verdicts that match ErrNotDue.
+// The verdicts of a tick that has nothing to do. They are not errors.
 const (
 	TickDone     Verdict = "done"     // the slot has succeeded
 	TickClaimed  Verdict = "claimed"  // a connected client runs it, or waits for its lock
 	TickSkipped  Verdict = "skipped"  // it began during an earlier run, within its Spec.MaxRun
-	TickPredates Verdict = "predates" // it is older than the job's schedule: see also Spec.CatchUp
+	TickPredates Verdict = "predates" // it is older than the job's schedule: see also Job.CatchUp
 )
 
-// The verdicts that match ErrNotAcquired.
+// The verdicts that match ErrNotRun.
 const (
 	TickDue       Verdict = "due"       // the slot is due, but did not get its lock in time
 	TickClosed    Verdict = "closed"    // its window has ended without a success
@@ -108,7 +111,7 @@ const (
 	TickSkewed        Verdict = "skewed"         // this host's clock is over two minutes from the node's
 	TickFuture        Verdict = "future"         // the last successful slot is in the node's future
 	TickBadExpression Verdict = "bad_expression" // the node cannot evaluate Spec.Schedule
-	TickBadZone       Verdict = "bad_tz"         // neither this host nor the node knows Spec.Zone
+	TickBadTZ       Verdict = "bad_tz"         // neither this host nor the node knows Spec.TZ
 )
 
 // A Result is the state of a run, by its name in JSON.
@@ -142,6 +145,8 @@ type End struct {
 }
 
 // EndOf returns the End of a function that returned err.
+//
+// Experimental: it can change or be removed in a minor release.
 func EndOf(err error) End {
 	if err != nil {
 		return End{Result: Failed, Code: 1, Output: err.Error()}
@@ -151,17 +156,17 @@ func EndOf(err error) End {
 
 // A Run is one execution of a job.
 type Run struct {
-	Token uint64 // the fencing token of its first lock; 0 if it never had one
+	Token token.Token // the fencing token of its first lock; 0 if it never had one
 	End
 	Started time.Time // by the clock of the node that received the acquire
 	Ended   time.Time // zero while it is running
 	// Took is how long it ran or has been running. For a lost run, it includes the session's TTL.
-	Took            time.Duration
-	Host, User, Why string
-	Manual          bool
-	Slot            time.Time     // zero without a schedule
-	MaxRun          time.Duration // see Spec
-	HistoryOnly     bool          // see Spec
+	Took           time.Duration
+	Host, Who, Why string
+	Manual         bool
+	Slot           time.Time     // zero without a schedule
+	MaxRun         time.Duration // see Spec
+	HistoryOnly    bool // it raises and clears no alarm, like `lockd run` without a job
 	// Hung is set if it is still running beyond its time limit or, without one, at its next slot.
 	Hung bool
 }
@@ -172,7 +177,7 @@ type State string
 // The states.
 const (
 	StateHung          State = "hung"          // see Run.Hung
-	StateMisconfigured State = "misconfigured" // see Job.Problem
+	StateMisconfigured State = "misconfigured" // see Info.Problem
 	// StateFailed: a run has failed since the last success. A job without a deadline leaves this
 	// state as soon as it runs again, like a service that was restarted.
 	StateFailed   State = "failed"
@@ -184,12 +189,12 @@ const (
 	StateOK       State = "ok"
 )
 
-// A Job is a job's state and history at one moment.
-type Job struct {
+// Info is a job's state and history at one moment.
+type Info struct {
 	Name  string
 	Lock  string // the first lock of its latest run; "" if there was none, or it is not readable
 	State State
-	// Judged is false if the name only has a history: see Spec.HistoryOnly.
+	// Judged is false if the name only has a history: see Run.HistoryOnly.
 	Judged bool
 	// NeedsAttention is set if a judged job is hung, misconfigured or late, has failed, or was
 	// stopped before its slot had succeeded. A failure that a person saw at a terminal counts only
@@ -197,14 +202,14 @@ type Job struct {
 	NeedsAttention bool
 	Now            time.Time // when it was read, by the clock of the node that responded
 
-	Schedule, Zone string    // see Spec; "" without a schedule
-	Slots          []Slot    // the last 20 that have begun since the schedule was set, in order
-	Next           time.Time // the next slot
+	Schedule, TZ string    // see Spec; "" without a schedule
+	Slots        []Slot    // the last 20 that have begun since the schedule was set, in order
+	Next         time.Time // the next slot
 	// Problem says why ticks are rejected or slots cannot be judged, or is "".
 	Problem string
-	// ZoneProblem says how the node's zone database differs from the last tick's, which wins, or is
+	// TZProblem says how the node's zone database differs from the last tick's, which wins, or is
 	// "". It raises no alarm.
-	ZoneProblem string
+	TZProblem string
 	// Refusals are the latest tick that was rejected, and the latest that was turned away since the
 	// last success, if there are any.
 	Refusals []Refusal
@@ -225,9 +230,9 @@ type Job struct {
 
 // A Pause is a manual hold that blocks a job.
 type Pause struct {
-	By, Why string
+	Who, Why string
 	Until   time.Time // zero if it does not end
 }
 
 // Late reports whether the deadline has passed.
-func (j *Job) Late() bool { return !j.Deadline.IsZero() && !j.Now.Before(j.Deadline) }
+func (j *Info) Late() bool { return !j.Deadline.IsZero() && !j.Now.Before(j.Deadline) }

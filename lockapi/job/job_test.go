@@ -1,6 +1,7 @@
 package job_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,27 +28,23 @@ func Example() {
 	ctx := context.Background()
 	client, _ := lockapi.Open(ctx, "mem://", lockapi.Options{})
 	defer client.Close(ctx)
-	yearly := client.Mutex("report").WithJob(job.Spec{Schedule: "0 3 1 1 *", Within: 366 * 24 * time.Hour, Host: "web1"})
-	for _, result := range []error{errors.New("the database is down"), nil, nil} { // three ticks
-		grant, err := yearly.Acquire(ctx)
-		if errors.Is(err, lockapi.ErrNotDue) {
-			fmt.Println("not due")
-			continue
-		}
-		_ = grant.Finish(ctx, job.EndOf(result))
-		j, _ := client.Job(ctx, "report")
-		fmt.Println(jobview.Summary(j, time.UTC))
+	yearly := client.Job("report", job.Spec{Schedule: "0 3 1 1 *", Window: 366 * 24 * time.Hour})
+	for _, result := range []error{errors.New("the database is down"), nil, nil} {
+		ran, err := yearly.Tick(ctx, func(context.Context, lockapi.Token) error { return result })
+		info, _ := client.InspectJob(ctx, "report")
+		fmt.Printf("ran: %v, error: %v, state: %s\n", ran, err, info.State)
 	}
 	// Output:
-	// failed on web1: exit 1
-	// ok
-	// not due
+	// ran: true, error: the database is down, state: failed
+	// ran: true, error: <nil>, state: ok
+	// ran: false, error: <nil>, state: ok
 }
 
 // A host is a client whose commands can be lost, and are counted.
 type host struct {
 	*lockapi.Client
-	t *testing.T
+	t      *testing.T
+	forces bool // all its ticks
 	line
 }
 
@@ -96,11 +93,13 @@ func withHosts(t *testing.T, test func(t *testing.T, a, b *host)) {
 	})
 }
 
+// try declares the job x, and ticks it on the host "web".
 func (h *host) try(s job.Spec) (*lockapi.Grant, error) {
-	s.Host = "web"
-	m := h.Mutex("x").WithJob(s)
-	synctest.Wait() // for its declaration
-	return m.TryAcquire(h.t.Context())
+	h.Job("x", s)
+	synctest.Wait()
+	s.Process = cmp.Or(s.Process, new(job.Process))
+	s.Process.Host = "web"
+	return h.Job("x", s).Start(h.t.Context(), lockapi.StartOptions{Try: true, Force: h.forces})
 }
 
 func (h *host) start(s job.Spec) *lockapi.Grant {
@@ -120,9 +119,9 @@ func (h *host) run(s job.Spec, took time.Duration, end job.End) {
 // want checks the job's state and summary. A leading ! means that it needs attention.
 func (h *host) want(want string) {
 	h.t.Helper()
-	j, err := h.Job(h.t.Context(), "x")
+	j, err := h.InspectJob(h.t.Context(), "x")
 	require.NoError(h.t, err)
-	got := fmt.Sprintf("%s (%s)", j.State, jobview.Summary(j, time.UTC))
+	got := fmt.Sprintf("%s (%s)", j.State, jobview.Summary(&j, time.UTC))
 	if j.NeedsAttention {
 		got = "!" + got
 	}
@@ -133,7 +132,9 @@ func (h *host) want(want string) {
 
 var ok, failed = job.EndOf(nil), job.End{Result: job.Failed, Code: 2}
 
-var nightly = job.Spec{Schedule: "0 0 * * *", Zone: "UTC"} // virtual time begins at midnight
+func succeed(context.Context, lockapi.Token) error { return nil }
+
+var nightly = job.Spec{Schedule: "0 0 * * *", TZ: "UTC"} // virtual time begins at midnight
 
 //fault:slot-succeeds-twice
 func TestNightlyJob(t *testing.T) {
@@ -142,19 +143,18 @@ func TestNightlyJob(t *testing.T) {
 		time.Sleep(26*time.Hour - time.Second)
 		b.want("ok (ok)")
 		time.Sleep(time.Second)
-		a.run(job.Spec{HistoryOnly: true}, 0, ok) // another use of the lock
+		a.run(job.Spec{Process: &job.Process{HistoryOnly: true}}, 0, ok) // another use of the lock
 		b.want("!late (late: missed a slot 3h ago)")
-		forced := nightly
-		forced.Force = true
-		a.run(forced, 0, failed)
-		b.run(forced, time.Second, job.End{Result: job.Signaled, Code: 9})
-		retry := a.start(forced)
+		a.forces, b.forces = true, true
+		a.run(nightly, 0, failed)
+		b.run(nightly, time.Second, job.End{Result: job.Signaled, Code: 9})
+		retry := a.start(nightly)
 		time.Sleep(time.Hour)
 		b.want("!failed (failed 2 times in a row, last on web: killed by signal 9; running for 1h on web)")
 		require.NoError(t, retry.Finish(t.Context(), ok))
-		a.run(forced, time.Minute, ok)
+		a.run(nightly, time.Minute, ok)
 		b.want("ok (ok, but unusually short)")
-		j, err := b.Job(t.Context(), "x")
+		j, err := b.InspectJob(t.Context(), "x")
 		require.NoError(t, err)
 		require.Equal(t, job.Repeated, j.Runs[0].Result, "the slot has two successes")
 		require.Equal(t, job.OK, j.Runs[1].Result, "the slot has two successes")
@@ -166,7 +166,7 @@ func TestDaytimeTickLeavesTheNightAlone(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
 		time.Sleep(10 * time.Hour)
 		_, err := a.try(nightly)
-		require.ErrorIs(t, err, lockapi.ErrNotDue)
+		require.ErrorIs(t, err, backend.ErrNotDue)
 		b.want("never_ran (has not run yet)")
 		time.Sleep(14 * time.Hour)
 		a.run(nightly, 0, ok)
@@ -176,7 +176,7 @@ func TestDaytimeTickLeavesTheNightAlone(t *testing.T) {
 // An interval's window ends when the next slot runs, which must not hide that it was missed.
 func TestMissedIntervalRaisesTheAlarm(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
-		hourly := job.Spec{Schedule: job.Every(time.Hour), Zone: "UTC"}
+		hourly := job.Spec{Schedule: job.Every(time.Hour), TZ: "UTC"}
 		a.run(hourly, 0, ok)
 		time.Sleep(2 * time.Hour)
 		a.run(hourly, 0, ok)
@@ -188,7 +188,7 @@ func TestMissedIntervalRaisesTheAlarm(t *testing.T) {
 
 func TestSecondScheduleRaisesTheAlarm(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
-		noon := job.Spec{Name: "x", Schedule: "0 12 * * *", Zone: "UTC"}
+		noon := job.Spec{Schedule: "0 12 * * *", TZ: "UTC"}
 		for range 2 {
 			a.run(nightly, 0, ok)
 			time.Sleep(day / 2)
@@ -206,10 +206,10 @@ func TestSecondScheduleRaisesTheAlarm(t *testing.T) {
 func TestDelayedTick(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
 		brief := nightly
-		brief.Within = 10 * time.Minute
+		brief.Window = 10 * time.Minute
 		a.delay.Store(int64(10 * time.Minute))
 		_, err := a.try(brief)
-		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
+		require.ErrorIs(t, err, lockapi.ErrNotRun)
 		synctest.Wait()
 		b.want("!failed (failed on web: could not start; late: missed a slot 10m ago)")
 
@@ -222,7 +222,7 @@ func TestDelayedTick(t *testing.T) {
 
 func TestHungJob(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
-		a.start(job.Spec{MaxRun: 50 * time.Minute, Grace: 10 * time.Minute})
+		a.start(job.Spec{MaxRun: 50 * time.Minute, Process: &job.Process{Grace: 10 * time.Minute}})
 		time.Sleep(61 * time.Minute)
 		b.want("running (running for 1h1m on web)")
 		time.Sleep(time.Second)
@@ -233,7 +233,8 @@ func TestHungJob(t *testing.T) {
 func TestForcedRunIsNotHungAtTheNextSlot(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
 		time.Sleep(23 * time.Hour)
-		a.start(job.Spec{Schedule: "@daily", Zone: "UTC", Force: true})
+		a.forces = true
+		a.start(nightly)
 		time.Sleep(2 * time.Hour)
 		b.want("running (running for 2h on web)")
 	})
@@ -263,7 +264,7 @@ func TestReportOutlastsItsCaller(t *testing.T) {
 
 func TestOnlyJobsAreJudged(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
-		a.run(job.Spec{HistoryOnly: true}, 0, failed)
+		a.run(job.Spec{Process: &job.Process{HistoryOnly: true}}, 0, failed)
 		b.want("failed (failed on web: exit 2)")
 		ctx, stop := context.WithCancel(t.Context())
 		err := a.start(job.Spec{}).Do(ctx, func(ctx context.Context, _ lockapi.Token) error {
@@ -281,9 +282,9 @@ func TestListHasEverySchedule(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
 		const many = 100 // more than a node evaluates for one page
 		for i := range many {
-			require.NoError(t, a.ScheduleJob(t.Context(), job.Spec{Name: fmt.Sprint(i), Schedule: "@daily"}))
+			require.NoError(t, a.ScheduleJob(t.Context(), fmt.Sprint(i), job.Spec{Schedule: "@daily"}))
 		}
-		all, err := b.Jobs(t.Context(), "")
+		all, err := jobview.ByAttention(b.ListJobs(t.Context(), ""))
 		require.NoError(t, err)
 		require.Len(t, all, many, "a job or its slots are missing")
 		require.False(t, all[0].NeedsAttention, "a job or its slots are missing")
@@ -293,11 +294,11 @@ func TestListHasEverySchedule(t *testing.T) {
 // A job without a deadline is fine again once it runs, and its user has seen it fail at a terminal.
 func TestJobWithoutDeadline(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
-		a.run(job.Spec{Manual: true}, time.Second, failed)
+		a.run(job.Spec{Process: &job.Process{Manual: true}}, time.Second, failed)
 		b.want("failed (failed on web: exit 2)")
 		a.run(job.Spec{}, time.Second, failed)
-		a.run(job.Spec{Manual: true}, time.Second, job.End{}) // not a result that clients report
-		b.want("!failed (failed 3 times in a row, last on web: exit 0)")
+		a.run(job.Spec{Process: &job.Process{Manual: true}}, time.Second, failed)
+		b.want("!failed (failed 3 times in a row, last on web: exit 2)")
 		a.start(job.Spec{})
 		time.Sleep(40 * day)
 		b.want("running (running for 40d on web)")
@@ -313,9 +314,8 @@ func TestExpectation(t *testing.T) {
 		time.Sleep(time.Second)
 		b.want("!never_ran (late: never ran, expected within 26h)")
 		require.NoError(t, a.ForgetJob(t.Context(), "x"))
-		if j, err := b.Job(t.Context(), "x"); j != nil || err != nil {
-			t.Errorf("forgotten: %v, %v", j, err)
-		}
+		_, err := b.InspectJob(t.Context(), "x")
+		require.ErrorIs(t, err, lockapi.ErrNoJob)
 	})
 }
 
@@ -324,7 +324,7 @@ func TestLateReport(t *testing.T) {
 	for name, finish := range map[string]func(*host, *lockapi.Grant) bool{
 		"release": func(h *host, g *lockapi.Grant) bool { return errors.Is(g.Finish(h.t.Context(), ok), lockapi.ErrLost) },
 		"close": func(h *host, g *lockapi.Grant) bool {
-			return h.OneShot().FinishAndClose(h.t.Context(), g, ok) == nil
+			return g.FinishAndClose(h.t.Context(), ok) == nil
 		},
 	} {
 		withHosts(t, func(t *testing.T, a, b *host) {
@@ -337,7 +337,7 @@ func TestLateReport(t *testing.T) {
 				t.Errorf("%s: wrong error", name)
 			}
 			b.want("ok (ok)")
-			if _, err := b.try(nightly); !errors.Is(err, lockapi.ErrNotDue) {
+			if _, err := b.try(nightly); !errors.Is(err, backend.ErrNotDue) {
 				t.Errorf("%s: got %v; want ErrNotDue", name, err)
 			}
 		})
@@ -349,10 +349,11 @@ func TestLateReport(t *testing.T) {
 func TestRunTakesNoExtraCommands(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
 		long := strings.Repeat("é\x00", 5000)
-		g := a.start(job.Spec{User: long, Why: long})
+		g, err := a.Job("x", job.Spec{}).WithNote(long, long).Start(t.Context(), lockapi.StartOptions{})
+		require.NoError(t, err)
 		end := job.End{Result: job.Failed, Code: 2, Output: long + "end"}
-		require.NoError(t, a.OneShot().FinishAndClose(t.Context(), g, end))
-		j, err := b.Job(t.Context(), "x")
+		require.NoError(t, g.FinishAndClose(t.Context(), end))
+		j, err := b.InspectJob(t.Context(), "x")
 		require.NoError(t, err)
 		if out := j.Runs[0].Output; a.commands.Load() != 3 || len(out) != 4096 || !strings.HasSuffix(out, "end") {
 			t.Errorf("%d commands, %d bytes of output", a.commands.Load(), len(out))
@@ -363,12 +364,13 @@ func TestRunTakesNoExtraCommands(t *testing.T) {
 func TestListPutsTroubleFirst(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
 		for i := range backend.PageMax + 1 {
-			a.run(job.Spec{Name: fmt.Sprintf("a%04d", i)}, 0, ok)
+			_, err := a.Job(fmt.Sprintf("a%04d", i), job.Spec{}).Tick(t.Context(), succeed)
+			require.NoError(t, err)
 		}
-		a.run(job.Spec{Name: "b"}, 0, job.EndOf(errors.New("only shown by name")))
-		all, err := b.Jobs(t.Context(), "")
+		a.run(job.Spec{}, 0, job.EndOf(errors.New("only shown by name")))
+		all, err := jobview.ByAttention(b.ListJobs(t.Context(), ""))
 		require.NoError(t, err)
-		if len(all) != backend.PageMax+2 || all[0].Name != "b" || all[0].Runs[0].Output != "" || all[1].Name != "a0000" {
+		if len(all) != backend.PageMax+2 || all[0].Name != "x" || all[0].Runs[0].Output != "" || all[1].Name != "a0000" {
 			t.Errorf("%d jobs, first %+v", len(all), all[0])
 		}
 	})

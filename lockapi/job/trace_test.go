@@ -8,13 +8,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
 // wantSlots checks the states of the job's recent slots.
 func (h *host) wantSlots(want ...job.SlotState) {
 	h.t.Helper()
-	j, err := h.Job(h.t.Context(), "x")
+	j, err := h.InspectJob(h.t.Context(), "x")
 	require.NoError(h.t, err)
 	var got []job.SlotState
 	for _, s := range j.Slots {
@@ -27,11 +28,11 @@ func TestEarlyTicksExplainALateJob(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
 		time.Sleep(day - time.Hour)
 		_, err := a.try(nightly)
-		require.ErrorIs(t, err, lockapi.ErrNotDue)
+		require.ErrorIs(t, err, backend.ErrNotDue)
 		b.want("never_ran (has not run yet)")
 		time.Sleep(day)
 		_, err = a.try(nightly)
-		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
+		require.ErrorIs(t, err, lockapi.ErrNotRun)
 		b.want("!never_ran (late: missed a slot 23h ago; the last tick was turned away: " +
 			"it arrived 1h before the next slot)")
 		time.Sleep(time.Hour)
@@ -42,9 +43,9 @@ func TestEarlyTicksExplainALateJob(t *testing.T) {
 
 func TestRejectedTickCreatesItsJob(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
-		_, err := a.try(job.Spec{Schedule: "at dawn", Zone: "UTC"})
+		_, err := a.try(job.Spec{Schedule: "at dawn", TZ: "UTC"})
 		require.ErrorIs(t, err, lockapi.ErrInvalid)
-		j, err := b.Job(t.Context(), "x")
+		j, err := b.InspectJob(t.Context(), "x")
 		require.NoError(t, err)
 		require.True(t, j.NeedsAttention, "got %+v, want the rejection as an alarm", j)
 		require.Equal(t, job.StateMisconfigured, j.State)
@@ -57,11 +58,11 @@ func TestRejectedTickCreatesItsJob(t *testing.T) {
 
 func TestLongRunSkipsSlotsWithinItsLimit(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
-		often := job.Spec{Schedule: "*/10 * * * *", Zone: "UTC", MaxRun: time.Hour}
+		often := job.Spec{Schedule: "*/10 * * * *", TZ: "UTC", MaxRun: time.Hour}
 		g := a.start(often)
 		time.Sleep(28 * time.Minute)
 		_, err := b.try(often)
-		require.ErrorIs(t, err, lockapi.ErrNotDue)
+		require.ErrorIs(t, err, backend.ErrNotDue)
 		b.want("running (running for 28m on web)")
 		require.NoError(t, g.Finish(t.Context(), ok))
 		b.want("ok (ok)")
@@ -84,9 +85,9 @@ func TestNewScheduleDoesNotHideAMissedSlot(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
 		a.run(nightly, 0, ok)
 		time.Sleep(day + 10*time.Hour)
-		noon := job.Spec{Schedule: "0 12 * * *", Zone: "UTC"}
+		noon := job.Spec{Schedule: "0 12 * * *", TZ: "UTC"}
 		_, err := b.try(noon)
-		require.ErrorIs(t, err, lockapi.ErrNotDue)
+		require.ErrorIs(t, err, backend.ErrNotDue)
 		b.want("!late (late: missed a slot of its previous schedule 10h ago; " +
 			"the last tick was turned away: it arrived 2h before the next slot)")
 		time.Sleep(2 * time.Hour)

@@ -167,7 +167,7 @@ func (y *year) tick(host api.SessionID, j *yearJob, clock time.Time) {
 		Op: api.OpAcquire, Session: host, Wait: api.Forever, Owner: fmt.Sprint(y.seq),
 		Specs: []api.LockSpec{{Name: j.lock, Kind: api.KindLock, Mode: api.Exclusive}},
 		Job: &api.JobReport{Name: j.name, Tick: &api.Tick{
-			Schedule: api.Schedule{Expression: j.expression, Zone: y.zone.String(), Within: api.Duration(j.window())},
+			Schedule: api.Schedule{Expression: j.expression, TZ: y.zone.String(), Window: api.Duration(j.window())},
 			At:       api.WallTime(clock.UnixNano()),
 		}},
 	})
@@ -231,7 +231,7 @@ func (y *year) check(jobs []*yearJob, settled bool) {
 		if older := len(j.slots) - 3; older >= 0 { // the whole row of marks would take most of the time
 			v.FirstSlot = max(v.FirstSlot, api.WallTime(j.slots[older].UnixNano()))
 		}
-		v.Slots, v.ZoneProblem = schedule.Slots(v.Job, now.Wall)
+		v.Slots, v.TZProblem = schedule.Slots(v.Job, now.Wall)
 		if shown := jobview.FromView(v, now, false); shown.NeedsAttention != late {
 			y.t.Fatalf("%v: %s is %s", y.now, j.name, jobview.Summary(&shown, y.zone))
 		}

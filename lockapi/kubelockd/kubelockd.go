@@ -119,7 +119,7 @@ func (l *Lock) hold(ctx context.Context, term time.Duration) error {
 	if l.grant != nil && l.grant.Valid() {
 		return l.grant.Extend(ctx, term)
 	}
-	grant, err := l.client.Mutex(l.name).WithOwner(l.identity).WithMaxHold(term).TryAcquire(ctx)
+	grant, err := l.client.Mutex(l.name).WithReentrantOwner(l.identity).WithMaxHold(term).TryAcquire(ctx)
 	if err != nil {
 		return err
 	}

@@ -115,7 +115,7 @@ func TestPartOfUsedDirectory(t *testing.T) {
 				opened <- next
 			}()
 			select {
-			case <-held.Context().Done():
+			case <-held.Done():
 			case <-soon(t).Done():
 				t.Error("the holder is not told")
 			}

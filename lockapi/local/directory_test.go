@@ -46,7 +46,7 @@ func TestDeletedDirectory(t *testing.T) {
 		t.Errorf("token %d after %d", recreated.Token, holder.Token)
 	}
 	select {
-	case <-holder.Context().Done():
+	case <-holder.Done():
 	case <-soon.Done():
 		t.Error("the holder was not told")
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // startChild starts a process with a role, and returns its output. It is killed at the end of the
@@ -91,12 +92,12 @@ func TestTickAfterADeath(t *testing.T) {
 	client, err := lockapi.New(open(t, dir), lockapi.Options{TTL: time.Hour})
 	require.NoError(t, err)
 	defer client.Close(t.Context())
-	x := client.Mutex("x").WithJob(yearly())
-	_, err = x.Acquire(t.Context())
-	require.ErrorIs(t, err, lockapi.ErrNotDue)
+	x := client.Job("x", yearly())
+	_, err = x.Start(t.Context(), lockapi.StartOptions{})
+	require.ErrorIs(t, err, backend.ErrNotDue)
 	_ = runner.Process.Kill()
 	_ = runner.Wait()
-	_, err = x.Acquire(t.Context())
+	_, err = x.Start(t.Context(), lockapi.StartOptions{})
 	assert.NoError(t, err)
 }
 

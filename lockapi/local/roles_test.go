@@ -44,11 +44,13 @@ func childMain(role string) error {
 	case "steps":
 		return errors.Join(workInSteps(client), b.Close())
 	case "hold", "run":
-		x := client.Mutex("x")
+		var err error
 		if arguments[0] == "run" {
-			x = x.WithJob(yearly())
+			_, err = client.Job("x", yearly()).Start(context.Background(), lockapi.StartOptions{})
+		} else {
+			_, err = client.Mutex("x").Acquire(context.Background())
 		}
-		if _, err := x.Acquire(context.Background()); err != nil {
+		if err != nil {
 			return err
 		}
 		fmt.Println("held")
@@ -65,7 +67,7 @@ func childMain(role string) error {
 
 // yearly is a job whose slot is due all year.
 func yearly() job.Spec {
-	return job.Spec{Schedule: "@yearly", Zone: "UTC", Within: 366 * 24 * time.Hour}
+	return job.Spec{Schedule: "@yearly", TZ: "UTC", Window: 366 * 24 * time.Hour}
 }
 
 // try is a process that prints whether x is free or held.

@@ -41,7 +41,7 @@ func TestSleepsWhileOthersWork(t *testing.T) {
 	}
 	require.NoError(t, os.RemoveAll(dir))
 	select {
-	case <-held.Context().Done():
+	case <-held.Done():
 	case <-time.After(waitfor.Timeout):
 		t.Error("it holds a lock in a directory that was deleted")
 	}
@@ -70,7 +70,7 @@ func TestDeletionWhileAnotherProcessAppends(t *testing.T) {
 	_, err = holder.Do(ctx, api.Command{Op: api.OpRead})
 	assert.ErrorIs(t, err, errDeleted)
 	select {
-	case <-held.Context().Done():
+	case <-held.Done():
 	case <-ctx.Done():
 		t.Error("it holds a lock in a directory that was deleted")
 	}

@@ -59,7 +59,7 @@ func TestLoseEndsEveryHoldOfOneLock(t *testing.T) {
 		locks := locktest.New(t)
 		one, two := locks.Client(), locks.Client()
 		other := acquire(t, one.Mutex("other").Acquire)
-		reentrant := one.RWMutex("a").WithOwner("me")
+		reentrant := one.RWMutex("a").WithReentrantOwner("me")
 		readers := []*lockapi.Grant{
 			acquire(t, reentrant.RAcquire), acquire(t, reentrant.RAcquire), acquire(t, two.RWMutex("a").RAcquire),
 			acquire(t, two.All(lockapi.Exclusive("b"), lockapi.Shared("a")).Acquire),
@@ -99,7 +99,7 @@ func TestAPartitionedHolderLosesItsLockBeforeTheNextGetsIt(t *testing.T) {
 		require.True(t, first.Valid(), "the lease ended early")
 
 		second := acquire(t, locks.Client().Mutex("a").Acquire)
-		assert.ErrorIs(t, context.Cause(first.Context()), lockapi.ErrLost)
+		assert.ErrorIs(t, first.Err(), lockapi.ErrLost)
 		require.NoError(t, second.Release(t.Context()))
 
 		locks.Heal(holder)

@@ -74,7 +74,7 @@ func (m *Manager) acquire(ctx context.Context, names []string, wait bool) (*Hold
 	for _, s := range steps {
 		err := m.take(within, h, s, wait)
 		if lost := h.lost(); lost != nil {
-			cause := context.Cause(lost.Context())
+			cause := lost.Err()
 			if errors.Is(err, lockapi.ErrUnknown) { // the locks of this step may still be granted
 				cause = errors.Join(cause, lockapi.ErrUnknown)
 			}
@@ -84,7 +84,9 @@ func (m *Manager) acquire(ctx context.Context, names []string, wait bool) (*Hold
 			return nil, h.rollBack(ctx, namesOf(s.locks), err)
 		}
 		// If this grant is lost, stop waiting for the next service.
-		defer context.AfterFunc(h.grants[len(h.grants)-1].Context(), giveUp)()
+		held, cancel := h.grants[len(h.grants)-1].Context(context.Background())
+		defer cancel()
+		defer context.AfterFunc(held, giveUp)()
 	}
 	return h, nil
 }
@@ -164,7 +166,7 @@ func (m *Manager) take(ctx context.Context, h *Hold, s *step, wait bool) error {
 		record(ctx, lockapi.Report{Outcome: lockapi.OutcomeFailed, Err: err})
 		return err
 	}
-	all := s.service.Client.All(s.wants...).WithOwner(h.owner).WithReport(record)
+	all := s.service.Client.All(s.wants...).WithReentrantOwner(h.owner).WithReport(record)
 	acquire := all.TryAcquire
 	if wait {
 		acquire = all.Acquire

@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/manager"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving/agent"
 )
@@ -33,7 +34,7 @@ func TestAcquireAll(t *testing.T) {
 	}
 	release(t, h)
 	h = acquire(t, m, "both", "reader", "writer")
-	if h.Atomic() || !h.Valid() || h.Grant("reader") == h.Grant("both") || h.Context().Err() != nil {
+	if h.Atomic() || !h.Valid() || h.Grant("reader") == h.Grant("both") || granttest.Context(h).Err() != nil {
 		t.Errorf("got %+v; want a valid hold of several grants", h)
 	}
 	for _, c := range []struct {
@@ -51,7 +52,7 @@ func TestAcquireAll(t *testing.T) {
 	if len(west.show("e").Holders) != 1 || h.Grant("other") != nil || h.Token("other") != 0 {
 		t.Errorf("got %+v; want e held, and nothing for another name", h)
 	}
-	ctx := h.Context()
+	ctx := granttest.Context(h)
 	release(t, h)
 	<-ctx.Done()
 	if h.Valid() || !errors.Is(context.Cause(ctx), context.Canceled) {

@@ -15,8 +15,8 @@ type Hold struct {
 	grants []*grant // one per service, in acquisition order
 	owner  string   // set if there are several services
 
-	mu  sync.Mutex      // guards ctx
-	ctx context.Context // nil until Context is called
+	watched sync.Once // initializes done
+	done    <-chan struct{}
 }
 
 // Atomic reports whether all locks belong to one service, so that they are acquired, lost and
@@ -68,25 +68,32 @@ func (h *Hold) lost() *grant {
 	return nil
 }
 
-// Context returns a context that is canceled when any of the locks is lost or released: see
-// lockapi.Grant.Context.
-func (h *Hold) Context() context.Context {
-	if h.Atomic() {
-		return h.grants[0].Context()
+// Context returns a context that derives from parent, and is also canceled when any of the locks is
+// lost or released. Call cancel when the work is done: see lockapi.Grant.Context.
+func (h *Hold) Context(parent context.Context) (ctx context.Context, cancel context.CancelFunc) {
+	ctx, cancel = h.grants[0].Context(parent)
+	for _, g := range h.grants[1:] {
+		ctx, _ = g.Context(ctx) // it ends with the first
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.ctx == nil {
-		ctx, cancel := context.WithCancelCause(context.Background())
-		endWith := func(of context.Context) {
-			context.AfterFunc(of, func() { cancel(context.Cause(of)) })
-		}
-		for _, g := range h.grants {
-			endWith(g.Context())
-		}
-		h.ctx = ctx
+	return ctx, cancel
+}
+
+// Done returns a channel that is closed when any of the locks is lost or released.
+func (h *Hold) Done() <-chan struct{} {
+	h.watched.Do(func() {
+		ctx, _ := h.Context(context.Background()) // it ends with the hold
+		h.done = ctx.Done()
+	})
+	return h.done
+}
+
+// Err checks the clock, and returns nil if all locks are certainly still held. Otherwise it returns
+// lockapi.Grant.Err for one that is not.
+func (h *Hold) Err() error {
+	if g := h.lost(); g != nil {
+		return g.Err()
 	}
-	return h.ctx
+	return nil
 }
 
 // Release releases all locks. None is valid afterwards, regardless of the result. It joins the
@@ -121,7 +128,7 @@ type grant struct {
 // goroutine.
 func (m *Manager) watch(of *lockapi.Grant, locks []*lock) *grant {
 	g := &grant{Grant: of, manager: m, locks: locks, since: time.Now()}
-	ctx := of.Context()
+	ctx, _ := of.Context(context.Background()) // it ends with the grant
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.grants[g] = struct{}{}

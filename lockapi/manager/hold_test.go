@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/manager"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 )
 
 func TestTotalOfOneLockHasEveryCounter(t *testing.T) {
@@ -23,7 +24,7 @@ func TestTotalOfOneLockHasEveryCounter(t *testing.T) {
 		first := acquire(t, m, "a")
 		_, err := m.TryAcquire(t.Context(), "a")
 		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
-		_, err = m.Acquire(first.Context(), "a")
+		_, err = m.Acquire(granttest.Context(first), "a")
 		require.ErrorIs(t, err, lockapi.ErrDeadlock)
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -69,7 +70,7 @@ func TestHoldContextHasTheCauseOfALoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		h := acquire(t, p.Manager, "a", "b")
-		ctx := h.Context()
+		ctx := granttest.Context(h)
 		p.two.endSession(p.second.Client)
 		synctest.Wait()
 		require.ErrorIs(t, context.Cause(ctx), lockapi.ErrLost)

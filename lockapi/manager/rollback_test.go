@@ -176,7 +176,7 @@ func TestLossAtEitherService(t *testing.T) {
 		}
 		waitfor.Condition(t, "the hold is not valid", func() bool { return !h.Valid() })
 		select {
-		case <-h.Context().Done():
+		case <-h.Done():
 		case <-timed(t).Done():
 			t.Errorf("the loss at service %d does not end the context", lost+1)
 		}

@@ -3,7 +3,6 @@
 package redis_test
 
 import (
-	"context"
 	"strings"
 	"testing"
 	"time"
@@ -78,7 +77,7 @@ func TestRedlockWaitsForDecidingServer(t *testing.T) {
 	g := storetest.Hold(t, u.Mutex("x"))
 	lag.Set(100 * time.Millisecond)
 	renewed(t, ttl, g)
-	assert.NoError(t, context.Cause(g.Context()))
+	assert.NoError(t, g.Err())
 }
 
 // An owner's second waiter reenters its hold, although another owner waits in between.
@@ -86,9 +85,9 @@ func TestWaiterReenters(t *testing.T) {
 	s := startServer(t)
 	held := storetest.Hold(t, storetest.User(t, s.url(), longTTL).Mutex("x"))
 	u := storetest.User(t, s.url(), longTTL)
-	first := storetest.Queue(t, u.Mutex("x").WithOwner("worker"))
+	first := storetest.Queue(t, u.Mutex("x").WithReentrantOwner("worker"))
 	storetest.Queue(t, u.Mutex("x"))
-	second := storetest.Queue(t, u.Mutex("x").WithOwner("worker"))
+	second := storetest.Queue(t, u.Mutex("x").WithReentrantOwner("worker"))
 	require.NoError(t, held.Release(t.Context()))
 	storetest.Granted(t, first)
 	storetest.Granted(t, second)
@@ -172,7 +171,7 @@ func TestRedlockReadersGetDistinctTokens(t *testing.T) {
 // A reentry with a short MinHold restores a lost key, which must last as long as the others.
 func TestRedlockRestoresDuringMinHold(t *testing.T) {
 	all, ctx := startServers(t, 3), storetest.Context(t)
-	m := storetest.User(t, urlOf(all), lockapi.Options{TTL: time.Hour}).Mutex("x").WithOwner("worker")
+	m := storetest.User(t, urlOf(all), lockapi.Options{TTL: time.Hour}).Mutex("x").WithReentrantOwner("worker")
 	storetest.Hold(t, m)
 	all[0].client.Del(ctx, "x")
 	waitfor.Condition(t, "the key is restored", func() bool {

@@ -4,7 +4,6 @@ package redis_test
 
 import (
 	"bytes"
-	"context"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -73,7 +72,7 @@ func renewed(t *testing.T, ttl time.Duration, grants ...*lockapi.Grant) {
 	for _, g := range grants {
 		waitfor.Condition(t, "the lock is renewed", func() bool { return !g.Valid() || g.ValidUntil().After(later) })
 		if !g.Valid() {
-			t.Errorf("%s is lost: %v", g.Name, context.Cause(g.Context()))
+			t.Errorf("%s is lost: %v", g.Name, g.Err())
 		}
 	}
 }

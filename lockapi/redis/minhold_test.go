@@ -24,7 +24,7 @@ func TestMinHoldInRedis(t *testing.T) {
 		storetest.User(t, s.url(), lockapi.Options{TTL: 5 * time.Second})
 	before, err := other.Mutex("x").TryAcquire(ctx)
 	require.NoError(t, err)
-	if _, err := u.Mutex("again").WithOwner("its").TryAcquire(ctx); err != nil {
+	if _, err := u.Mutex("again").WithReentrantOwner("its").TryAcquire(ctx); err != nil {
 		t.Fatal(err)
 	}
 	handed := u.Mutex("x").WithMinHold(least).AcquireAsync(ctx)
@@ -35,7 +35,7 @@ func TestMinHoldInRedis(t *testing.T) {
 		"x":   handed.Result,
 		"new": func() (*lockapi.Grant, error) { return u.Mutex("new").WithMinHold(least).TryAcquire(ctx) },
 		"again": func() (*lockapi.Grant, error) {
-			return u.Mutex("again").WithOwner("its").WithMinHold(least).TryAcquire(ctx)
+			return u.Mutex("again").WithReentrantOwner("its").WithMinHold(least).TryAcquire(ctx)
 		},
 		"readers": func() (*lockapi.Grant, error) { return u.RWMutex("readers").WithMinHold(least).TryRAcquire(ctx) },
 		"permits": func() (*lockapi.Grant, error) { return u.Semaphore("permits", 2).WithMinHold(least).TryAcquire(ctx, 1) },

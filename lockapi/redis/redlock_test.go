@@ -3,7 +3,6 @@
 package redis_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -96,7 +95,7 @@ func TestRedlockRestores(t *testing.T) {
 		waitfor.Condition(t, "the lock is back on "+s.address, func() bool { return s.client.Exists(ctx, "x").Val() == 1 })
 	}
 	if !g.Valid() {
-		t.Fatalf("the lock is lost: %v", context.Cause(g.Context()))
+		t.Fatalf("the lock is lost: %v", g.Err())
 	}
 	for _, s := range all[1:] {
 		s.client.FlushAll(ctx)

@@ -205,10 +205,10 @@ func TestKeysOutlastALoss(t *testing.T) {
 			c, err := lockapi.New(b, lockapi.Options{TTL: 2 * time.Second})
 			require.NoError(t, err)
 			defer c.Close(t.Context())
-			both := storetest.Hold(t, c.All(lockapi.Exclusive("x"), lockapi.Exclusive("lost")).WithOwner("o"))
+			both := storetest.Hold(t, c.All(lockapi.Exclusive("x"), lockapi.Exclusive("lost")).WithReentrantOwner("o"))
 			var again *lockapi.Grant
 			if reentered {
-				again = storetest.Hold(t, c.Mutex("x").WithOwner("o"))
+				again = storetest.Hold(t, c.Mutex("x").WithReentrantOwner("o"))
 			}
 			promised := storetest.LastPromise(t, both)
 			if reentered {

@@ -47,7 +47,7 @@ func TestReentryOfWithdrawnWaiter(t *testing.T) {
 	client, err := lockapi.New(b, lockapi.Options{TTL: time.Minute})
 	require.NoError(t, err)
 	defer client.Close(ctx)
-	mutex := client.Mutex("x").WithOwner("worker")
+	mutex := client.Mutex("x").WithReentrantOwner("worker")
 
 	s.client.Set(ctx, "x", "theirs", 0)
 	impatient, cancel := context.WithCancel(ctx)

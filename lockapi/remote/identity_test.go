@@ -274,7 +274,7 @@ func TestFirstPolicyForbidsAClient(t *testing.T) {
 	if _, err := waits.Result(); !is(err, lockapi.ErrForbidden) {
 		t.Errorf("the acquire that waits: %v", err)
 	}
-	<-held.Context().Done()
+	<-held.Done()
 	if _, err := client.Mutex("y").Acquire(t.Context()); !is(err, lockapi.ErrForbidden) {
 		t.Errorf("another acquire: %v", err)
 	}

@@ -375,7 +375,7 @@ func TestSessionOfAnotherClient(t *testing.T) {
 			t.Errorf("session %v: %+v, %v", id, r, err)
 		}
 	}
-	for secret, kind := range map[api.Secret]error{{1}: lockapi.ErrDenied, u.secret: nil} {
+	for secret, kind := range map[api.Secret]error{{1}: backend.ErrBadSecret, u.secret: nil} {
 		_, err := others.Attach(context.Background(), backend.Attachment{Session: u.id, Secret: secret})
 		assert.ErrorIs(t, err, kind, "attach")
 	}

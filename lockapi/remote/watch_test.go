@@ -106,7 +106,7 @@ func TestWatchIsRefused(t *testing.T) {
 			t.Fatalf("got %+v; want StatusOK", r)
 		}
 	}
-	assert.ErrorIs(t, first("mine/", 1), lockapi.ErrTooLate, "too late")
+	assert.ErrorIs(t, first("mine/", 1), lockapi.ErrCompacted, "too late")
 }
 
 // A watch ends when a restored cluster replaces its own, even if the new log is long enough to
@@ -119,7 +119,7 @@ func TestWatchEndsWithItsCluster(t *testing.T) {
 	replaced := false
 	for _, err := range client.Watch(t.Context(), "", 0) {
 		if replaced {
-			require.ErrorIs(t, err, lockapi.ErrTooLate)
+			require.ErrorIs(t, err, lockapi.ErrCompacted)
 			return
 		}
 		require.NoError(t, err)

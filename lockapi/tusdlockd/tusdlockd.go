@@ -68,12 +68,11 @@ func (l *lock) Lock(ctx context.Context, requestUnlock func()) error {
 
 // watch calls requestUnlock once the grant is wanted, or ends other than by Unlock.
 func watch(grant *lockapi.Grant, requestUnlock func()) {
-	held := grant.Context()
 	select {
 	case <-grant.Wanted():
-	case <-held.Done():
+	case <-grant.Done():
 	}
-	if !errors.Is(context.Cause(held), context.Canceled) {
+	if !errors.Is(grant.Err(), lockapi.ErrNotHeld) {
 		requestUnlock()
 	}
 }

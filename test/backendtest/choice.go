@@ -19,7 +19,7 @@ func choiceClauses() []clause {
 func anyOf(t *testing.T, b backend.Backend) {
 	u, other := newUser(t, b), newUser(t, b)
 	x, y := name("x"), name("y")
-	one := func(u *user) lock { return u.Some(1, lockapi.Exclusive(x), lockapi.Exclusive(y)) }
+	one := func(u *user) lock { return u.All(lockapi.Exclusive(x), lockapi.Exclusive(y)).WithNeed(1) }
 	first, second := u.take(one(u)), other.take(one(other))
 	if first.Name != x || second.Name != y || len(second.Held()) != 1 || second.TokenOf(y) != second.Token {
 		t.Errorf("got %+v, %+v; want the first name and then the second, one each", first, second)
@@ -41,7 +41,7 @@ func twoOf(t *testing.T, b backend.Backend) {
 	y := name("y")
 	z := name("z")
 	held := other.take(other.Mutex(y))
-	two := u.Some(2, lockapi.Exclusive(x), lockapi.Shared(y), lockapi.Shared(z))
+	two := u.All(lockapi.Exclusive(x), lockapi.Shared(y), lockapi.Shared(z)).WithNeed(2)
 	g := u.take(two)
 	if all := g.Held(); len(all) != 2 || all[0].Name != x || all[1].Name != z || g.TokenOf(z) <= g.Token ||
 		g.TokenOf(y) != 0 {
@@ -58,9 +58,9 @@ func badChoice(t *testing.T, b backend.Backend) {
 	u := newUser(t, b)
 	x, y := lockapi.Exclusive(name("x")), lockapi.Exclusive(name("y"))
 	for _, n := range []int{-1, 0, 3} {
-		u.refused(u.Some(n, x, y), lockapi.ErrInvalid)
+		u.refused(u.All(x, y).WithNeed(n), lockapi.ErrInvalid)
 	}
-	if _, err := u.Some(1, x, x).Acquire(u.ctx); !errors.Is(err, lockapi.ErrInvalid) {
+	if _, err := u.All(x, x).WithNeed(1).Acquire(u.ctx); !errors.Is(err, lockapi.ErrInvalid) {
 		t.Errorf("the same name twice: %v", err)
 	}
 }

@@ -97,7 +97,7 @@ func refuses(t *testing.T, b backend.Backend, needs need) {
 		}
 	}
 	if needs&chooses != 0 {
-		u.refused(u.Some(1, lockapi.Exclusive(n)), lockapi.ErrUnsupported)
+		u.refused(u.All(lockapi.Exclusive(n)).WithNeed(1), lockapi.ErrUnsupported)
 	}
 	g := u.take(u.Mutex(n)) // the rejected acquires left nothing held
 	if _, err := g.TryUpgrade(u.ctx); needs&converts != 0 && !errors.Is(err, lockapi.ErrUnsupported) {

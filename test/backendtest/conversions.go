@@ -124,7 +124,7 @@ func upgradeGivenUp(t *testing.T, b backend.Backend) {
 
 func convertedTwice(t *testing.T, b backend.Backend) {
 	u := newUser(t, b)
-	m := reading{u.RWMutex(name("twice")).WithOwner("o")}
+	m := reading{u.RWMutex(name("twice")).WithReentrantOwner("o")}
 	one, two := u.take(m), u.take(m)
 	if _, err := one.Upgrade(u.ctx); !errors.Is(err, lockapi.ErrConflict) || !one.Valid() {
 		t.Errorf("got %v; want ErrConflict, and a valid grant", err)

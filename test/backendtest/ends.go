@@ -106,7 +106,7 @@ func closedHoldsNothing(t *testing.T, b backend.Backend) {
 		}
 	}
 	for _, g := range grants {
-		if cause := context.Cause(g.Context()); g.Valid() || !errors.Is(cause, lockapi.ErrClosed) {
+		if cause := g.Err(); g.Valid() || !errors.Is(cause, lockapi.ErrClosed) {
 			t.Errorf("valid %v, cause %v", g.Valid(), cause)
 		}
 		other.take(other.Mutex(g.Name))

@@ -62,7 +62,7 @@ func attachSecret(t *testing.T, b backend.Backend) {
 	events := s.attach(s.ctx)
 	a := s.attachment()
 	a.Secret[31]++
-	if _, err := s.b.Attach(s.ctx, a); !errors.Is(err, lockapi.ErrDenied) {
+	if _, err := s.b.Attach(s.ctx, a); !errors.Is(err, backend.ErrBadSecret) {
 		t.Errorf("attach with a wrong secret: %v", err)
 	}
 	a = s.attachment()

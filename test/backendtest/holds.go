@@ -1,7 +1,6 @@
 package backendtest
 
 import (
-	"context"
 	"errors"
 	"testing"
 	"time"
@@ -40,7 +39,7 @@ func releasesInBackground(t *testing.T, b backend.Backend) {
 		}
 		u.release(g)
 	}
-	if err := u.Drain(u.ctx); err != nil {
+	if _, err := u.Inspect(u.ctx, n); err != nil { // waits for the release
 		t.Fatal(err)
 	}
 	other := newUser(t, b)
@@ -166,8 +165,8 @@ func maxHoldReachesApplication(t *testing.T, b backend.Backend) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	<-g.Context().Done()
-	if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrLost) || g.Valid() {
+	<-g.Done()
+	if cause := g.Err(); !errors.Is(cause, lockapi.ErrLost) || g.Valid() {
 		t.Errorf("valid %v, cause %v", g.Valid(), cause)
 	}
 	if err := g.Release(u.ctx); !errors.Is(err, lockapi.ErrLost) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 )
 
 func mutexClauses() []clause {
@@ -58,7 +59,7 @@ func sameClientExcluded(t *testing.T, b backend.Backend) {
 
 func ownerReenters(t *testing.T, b backend.Backend) {
 	u := newUser(t, b)
-	m := u.Mutex(name("reentry")).WithOwner("o")
+	m := u.Mutex(name("reentry")).WithReentrantOwner("o")
 	for i := range 3 {
 		if g := u.take(m); g.Count() != i+1 || g.Owner() != "o" {
 			t.Errorf("grant %d of %q", g.Count(), g.Owner())
@@ -69,9 +70,9 @@ func ownerReenters(t *testing.T, b backend.Backend) {
 func ownerHoldsUntilLastRelease(t *testing.T, b backend.Backend) {
 	u := newUser(t, b)
 	m := u.Mutex(name("last"))
-	first := u.take(m.WithOwner("o"))
-	second := u.take(m.WithOwner("o"))
-	third := u.take(m.WithOwner("o"))
+	first := u.take(m.WithReentrantOwner("o"))
+	second := u.take(m.WithReentrantOwner("o"))
+	third := u.take(m.WithReentrantOwner("o"))
 	for _, g := range []*lockapi.Grant{first, third, second} {
 		u.busy(m)
 		u.release(g)
@@ -82,7 +83,7 @@ func ownerHoldsUntilLastRelease(t *testing.T, b backend.Backend) {
 func ownerPassesQueue(t *testing.T, b backend.Backend) {
 	u, other := newUser(t, b), newUser(t, b)
 	n := name("passes")
-	m := u.Mutex(n).WithOwner("o")
+	m := u.Mutex(n).WithReentrantOwner("o")
 	first := u.take(m)
 	waiting := other.queue(other.Mutex(n), 1)
 	second := u.take(m)
@@ -95,17 +96,17 @@ func ownerPassesQueue(t *testing.T, b backend.Backend) {
 func ownersExclude(t *testing.T, b backend.Backend) {
 	u := newUser(t, b)
 	m := u.Mutex(name("owners"))
-	u.take(m.WithOwner("o"))
-	u.busy(m.WithOwner("p"))
-	u.busy(m.WithOwner("O"))
+	u.take(m.WithReentrantOwner("o"))
+	u.busy(m.WithReentrantOwner("p"))
+	u.busy(m.WithReentrantOwner("O"))
 	u.busy(m)
 }
 
 func equalOwnersExclude(t *testing.T, b backend.Backend) {
 	u, other := newUser(t, b), newUser(t, b)
 	n := name("owners")
-	u.take(u.Mutex(n).WithOwner("o"))
-	other.busy(other.Mutex(n).WithOwner("o"))
+	u.take(u.Mutex(n).WithReentrantOwner("o"))
+	other.busy(other.Mutex(n).WithReentrantOwner("o"))
 }
 
 func releaseTwice(t *testing.T, b backend.Backend) {
@@ -124,11 +125,11 @@ func releaseTwice(t *testing.T, b backend.Backend) {
 func contextEndsWithRelease(t *testing.T, b backend.Backend) {
 	u := newUser(t, b)
 	g := u.take(u.Mutex(name("context")))
-	if g.Context().Err() != nil {
+	if granttest.Context(g).Err() != nil {
 		t.Error("the context ended before the release")
 	}
 	u.release(g)
-	if cause := context.Cause(g.Context()); !errors.Is(cause, context.Canceled) || g.Valid() {
+	if cause := context.Cause(granttest.Context(g)); !errors.Is(cause, context.Canceled) || g.Valid() {
 		t.Errorf("after the release: valid %v, cause %v", g.Valid(), cause)
 	}
 }
@@ -165,7 +166,7 @@ func isLocked(t *testing.T, b backend.Backend) {
 		}
 	}
 	want(false)
-	g := u.take(u.Mutex(n).WithOwner("o"))
+	g := u.take(u.Mutex(n).WithReentrantOwner("o"))
 	want(true)
 	if h, err := other.Mutex(n).Holders(other.ctx); err != nil || len(h) != 1 || h[0].Session != u.Session() ||
 		h[0].Owner != "o" {

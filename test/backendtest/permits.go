@@ -101,14 +101,14 @@ func oneReleaseGrantsSeveral(t *testing.T, b backend.Backend) {
 
 func permitsAreNotReentrant(t *testing.T, b backend.Backend) {
 	u := newUser(t, b)
-	pool := u.Semaphore(name("owner"), 2).WithOwner("o")
-	first := u.take(some{1, pool})
-	if second := u.take(some{1, pool}); second.Count() != 1 {
+	pool := u.All(lockapi.Permits(name("owner"), 1, 2)).WithReentrantOwner("o")
+	first := u.take(pool)
+	if second := u.take(pool); second.Count() != 1 {
 		t.Errorf("count %d", second.Count())
 	}
-	u.busy(some{1, pool})
+	u.busy(pool)
 	u.release(first)
-	u.take(some{1, pool})
+	u.take(pool)
 }
 
 func limitsDisagree(t *testing.T, b backend.Backend) {

@@ -104,7 +104,7 @@ func withdrawnWriterLetsReadersIn(t *testing.T, b backend.Backend) {
 func readerPassesWriter(t *testing.T, b backend.Backend) {
 	u, other := newUser(t, b), newUser(t, b)
 	n := name("again")
-	r := reading{u.RWMutex(n).WithOwner("o")}
+	r := reading{u.RWMutex(n).WithReentrantOwner("o")}
 	first := u.take(r)
 	writer := other.queue(other.RWMutex(n), 1)
 	if second := u.take(r); second.Count() != 2 {
@@ -118,7 +118,7 @@ func readerPassesWriter(t *testing.T, b backend.Backend) {
 func modesConflict(t *testing.T, b backend.Backend) {
 	u := newUser(t, b)
 	for _, held := range []lockapi.Mode{lockapi.ModeShared, lockapi.ModeExclusive} {
-		m := u.RWMutex(name("upgrade")).WithOwner("o")
+		m := u.RWMutex(name("upgrade")).WithReentrantOwner("o")
 		locks := map[lockapi.Mode]lock{lockapi.ModeShared: reading{m}, lockapi.ModeExclusive: m}
 		g := u.take(locks[held])
 		delete(locks, held)

@@ -139,9 +139,9 @@ func blocksFreeNames(t *testing.T, b backend.Backend) {
 func ownerHoldsOneName(t *testing.T, b backend.Backend) {
 	u, other := newUser(t, b), newUser(t, b)
 	x, y := name("x"), name("y")
-	first := u.take(u.Mutex(x).WithOwner("o"))
+	first := u.take(u.Mutex(x).WithReentrantOwner("o"))
 	waiting := other.queue(other.Mutex(x), 1)
-	both := u.take(u.All(lockapi.Exclusive(y), lockapi.Exclusive(x)).WithOwner("o"))
+	both := u.take(u.All(lockapi.Exclusive(y), lockapi.Exclusive(x)).WithReentrantOwner("o"))
 	u.release(first)
 	other.waits(waiting, 1)
 	u.release(both)

@@ -87,7 +87,7 @@ func tokenOfWaiter(t *testing.T, b backend.Backend) {
 
 func tokenOfReentry(t *testing.T, b backend.Backend) {
 	u := newUser(t, b)
-	m := u.Mutex(name("reentry")).WithOwner("o")
+	m := u.Mutex(name("reentry")).WithReentrantOwner("o")
 	first := u.take(m)
 	u.take(u.Mutex(name("between")))
 	second := u.take(m)

@@ -73,7 +73,7 @@ func (u *user) take(l lock) *lockapi.Grant {
 		u.t.Fatalf("not free: %v", err)
 	}
 	if !g.Valid() {
-		u.t.Fatalf("the grant of %q has ended: %v", g.Name, context.Cause(g.Context()))
+		u.t.Fatalf("the grant of %q has ended: %v", g.Name, g.Err())
 	}
 	return g
 }

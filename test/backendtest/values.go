@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 )
 
 func valueClauses() []clause {
@@ -64,11 +65,11 @@ func valueOfHolder(t *testing.T, b backend.Backend) {
 	edited := backend.ParseChain(u.take(u.Mutex(name("given"))).Chain())
 	edited[0].Grant = backend.ParseChain(g.Chain())[0].Grant
 	for _, refused := range []error{
-		other.Store(lockapi.Within(other.ctx, backend.FormatChain(edited)), g.Name, "with another grant's proof"),
-		other.Store(other.ctx, g.Name, "v"), // not nested in the grant
-		other.Store(lockapi.Within(other.ctx, fmt.Sprintf("%d:%d:0", u.Session(), backend.ParseChain(g.Chain())[0].Grant)),
+		other.StoreWithin(lockapi.Within(other.ctx, backend.FormatChain(edited)), g.Name, "with another grant's proof"),
+		other.StoreWithin(other.ctx, g.Name, "v"), // not nested in the grant
+		other.StoreWithin(lockapi.Within(other.ctx, fmt.Sprintf("%d:%d:0", u.Session(), backend.ParseChain(g.Chain())[0].Grant)),
 			g.Name, "forged"),
-		u.Store(g.Context(), n, "v"), // another lock
+		u.StoreWithin(granttest.Context(g), n, "v"), // another lock
 	} {
 		if !errors.Is(refused, lockapi.ErrNotHeld) {
 			t.Errorf("got %v; want ErrNotHeld", refused)
@@ -84,13 +85,13 @@ func valueWithin(t *testing.T, b backend.Backend) {
 	n, m := name("a"), name("b")
 	g := u.take(u.All(lockapi.Exclusive(n), lockapi.Exclusive(m)))
 	within := lockapi.Within(child.ctx, g.Chain())
-	if err := errors.Join(child.Store(within, m, "of the child"), u.Store(g.Context(), n, "own")); err != nil {
+	if err := errors.Join(child.StoreWithin(within, m, "of the child"), u.StoreWithin(granttest.Context(g), n, "own")); err != nil {
 		t.Fatal(err)
 	}
 	u.load(m, "of the child", g.TokenOf(m))
 	u.load(n, "own", g.Token)
 	u.release(g)
-	if err := child.Store(within, m, "late"); !errors.Is(err, lockapi.ErrNotHeld) {
+	if err := child.StoreWithin(within, m, "late"); !errors.Is(err, lockapi.ErrNotHeld) {
 		t.Errorf("after the release: %v", err)
 	}
 	u.load(m, "of the child", g.TokenOf(m))

@@ -51,7 +51,7 @@ type year struct {
 }
 
 func newYear(t *testing.T, s api.Schedule, host *time.Location) *year {
-	node, err := time.LoadLocation(s.Zone)
+	node, err := time.LoadLocation(s.TZ)
 	require.NoError(t, err)
 	fields := strings.Fields(s.Expression)
 	return &year{
@@ -208,7 +208,7 @@ func (y *year) checkAlarm(at time.Time) {
 		v.Job = &trimmed
 	}
 	now := api.Stamp{Wall: api.WallTime(at.UnixNano()), At: view.Now()}
-	v.Slots, v.ZoneProblem = schedule.Slots(v.Job, now.Wall)
+	v.Slots, v.TZProblem = schedule.Slots(v.Job, now.Wall)
 	shown := jobview.FromView(v, now, false)
 	if y.hostIsWrong && y.nearChange(at, day/2) {
 		y.unreported, y.behind = false, y.behind || shown.NeedsAttention

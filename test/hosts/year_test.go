@@ -71,7 +71,7 @@ func (s scheduler) checkYear(t *testing.T, zone string, meant, fired map[string]
 	for _, database := range []string{"zones-old", "zones-new"} {
 		runs, lost := 0, 0
 		for expression := range meant {
-			y := newYear(t, api.Schedule{Expression: expression, Zone: database + "/" + zone, Days: s.days}, host)
+			y := newYear(t, api.Schedule{Expression: expression, TZ: database + "/" + zone, Days: s.days}, host)
 			y.hostIsWrong = outdated && database == "zones-new"
 			y.run(meant[expression], fired[expression])
 			runs, lost = runs+y.runs, lost+y.lost

@@ -15,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
@@ -163,7 +164,7 @@ func (s *scenario) delayedRenewalResponse() bool {
 	s.checkExclusion(s.observe(1, g, waitTimeout), <-theirs)
 	mu.Lock()
 	defer mu.Unlock()
-	if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrLost) {
+	if cause := g.Err(); !errors.Is(cause, lockapi.ErrLost) {
 		t.Errorf("the grant ended with %v", cause)
 	}
 	backend.route(s.nodes[0].Serving(), nil)
@@ -190,7 +191,7 @@ func TestOutageLongerThanLocalLease(t *testing.T) {
 		s.close(n)
 	}
 	mine := <-observed
-	if g.Context().Err() == nil {
+	if granttest.Context(g).Err() == nil {
 		t.Error("the context is not canceled")
 	}
 	time.Sleep(ttl) // make the outage outlast the TTL

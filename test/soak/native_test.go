@@ -71,7 +71,7 @@ func (c *clients) handoff(ctx context.Context, name string) (err error) {
 
 // job runs a job that is never forgotten. Its output fills the history sooner.
 func (c *clients) job(ctx context.Context, name string) error {
-	grant, err := c.lockd.Mutex(name).WithJob(job.Spec{Name: name}).Acquire(ctx)
+	grant, err := c.lockd.Job(name, job.Spec{}).Start(ctx, lockapi.StartOptions{})
 	if err != nil {
 		return err
 	}
@@ -83,8 +83,8 @@ func (c *clients) durable(ctx context.Context, name string) error {
 	return c.lockd.Mutex(name).Do(ctx, func(ctx context.Context, _ lockapi.Token) error {
 		return errors.Join(
 			c.lockd.ExpectJob(ctx, name, time.Hour),
-			c.lockd.Store(ctx, name, "checkpoint"),
-			c.lockd.Store(ctx, name, ""),
+			c.lockd.StoreWithin(ctx, name, "checkpoint"),
+			c.lockd.StoreWithin(ctx, name, ""),
 			c.lockd.ForgetJob(ctx, name))
 	})
 }

@@ -64,7 +64,7 @@ func parseJobOption(t testing.TB, c *api.Command, key, value string) {
 func parseTickOption(t testing.TB, c *api.Command, key, value string) {
 	const hour, day = api.WallTime(api.Hour), api.WallTime(24 * api.Hour)
 	if c.Job.Tick == nil {
-		c.Job.Tick = &api.Tick{Schedule: api.Schedule{Expression: "nightly", Zone: "UTC"}}
+		c.Job.Tick = &api.Tick{Schedule: api.Schedule{Expression: "nightly", TZ: "UTC"}}
 	}
 	switch tick := c.Job.Tick; key {
 	case "tick":
@@ -75,7 +75,7 @@ func parseTickOption(t testing.TB, c *api.Command, key, value string) {
 	case "schedule":
 		tick.Expression = value
 	case "tz":
-		tick.Zone = value
+		tick.TZ = value
 	case "shift": // its zone database puts the slot that much later
 		by := api.WallTime(parseDuration(t, value))
 		tick.Slot.At, tick.Slot.Deadline, tick.Slot.Next = tick.Slot.At+by, tick.Slot.Deadline+by, tick.Slot.Next+by
@@ -90,7 +90,7 @@ func parseTickOption(t testing.TB, c *api.Command, key, value string) {
 	case "forced":
 		tick.Force = true
 	case "badzone":
-		tick.Invalid = api.TickBadZone
+		tick.Invalid = api.TickBadTZ
 	default:
 		t.Fatalf("no option %q", key)
 	}

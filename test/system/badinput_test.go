@@ -236,7 +236,7 @@ func (c *cluster) ended(t *testing.T) *lockapi.Grant {
 		}
 		return err == nil
 	})
-	<-g.Context().Done()
+	<-g.Done()
 	return g
 }
 

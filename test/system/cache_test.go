@@ -172,7 +172,7 @@ func TestCachedLockInEveryProtocol(t *testing.T) {
 		require.NoError(t, err)
 		all.Go(func() {
 			if acquired := try(used.Name); !used.Valid() {
-				t.Errorf("after a try of %s, the holder has lost its lock: %v", name, context.Cause(used.Context()))
+				t.Errorf("after a try of %s, the holder has lost its lock: %v", name, used.Err())
 			} else if acquired {
 				t.Errorf("two holders: %s acquires a lock that is in use", name)
 			}

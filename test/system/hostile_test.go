@@ -119,7 +119,7 @@ func countUnderLocks(
 		time.Sleep(time.Millisecond)
 		*count = n + 1
 		cycles.Add(1)
-		if err := context.Cause(grant.Context()); err != nil {
+		if err := grant.Err(); err != nil {
 			t.Errorf("a worker lost its lock: %v", err)
 			return
 		}

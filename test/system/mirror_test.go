@@ -175,10 +175,10 @@ func TestGuardedLockOutlivesItsLeader(t *testing.T) {
 	for began := time.Now(); time.Since(began) < 2*hold; time.Sleep(50 * time.Millisecond) {
 		if now := server.Client.Get(ctx, "lock:a").Val(); now != key {
 			t.Fatalf("after %v: the key was %q and is %q; the grant ended because of: %v",
-				time.Since(began), key, now, context.Cause(grant.Context()))
+				time.Since(began), key, now, grant.Err())
 		}
 		if !grant.Valid() {
-			t.Fatalf("after %v: the grant ended because of: %v", time.Since(began), context.Cause(grant.Context()))
+			t.Fatalf("after %v: the grant ended because of: %v", time.Since(began), grant.Err())
 		}
 	}
 	assert.NoError(t, grant.Release(ctx))

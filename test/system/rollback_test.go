@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
@@ -37,7 +38,7 @@ func TestRolledBackSessionEnds(t *testing.T) {
 	}
 	c.start()
 	forgotten := acquire("second")
-	require.NoError(t, first.Context().Err())
+	require.NoError(t, granttest.Context(first).Err())
 	_, renewed := c.postSession(renew, "{}")
 	stamped := `{"stamp":"` + renewed.Stamp + `"}`
 	if status, _ := c.postSession(renew, stamped); status != http.StatusOK {
@@ -50,7 +51,7 @@ func TestRolledBackSessionEnds(t *testing.T) {
 		require.NoError(t, os.CopyFS(n.DataDir(), os.DirFS(filepath.Join(old, n.ID))))
 	}
 	c.start()
-	waitfor.Condition(t, "the client gives up its lock", func() bool { return forgotten.Context().Err() != nil })
+	waitfor.Condition(t, "the client gives up its lock", func() bool { return granttest.Context(forgotten).Err() != nil })
 	if next := acquire("second"); next.Token <= forgotten.Token {
 		t.Errorf("token %v after %v", next.Token, forgotten.Token)
 	}

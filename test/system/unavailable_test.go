@@ -35,7 +35,7 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 	c.awaitWaiters("held", 1)
 
 	require.NoError(t, c.all().Pause())
-	<-held.Context().Done()
+	<-held.Done()
 	for _, name := range []string{"job", "held"} {
 		for call, acquire := range map[string]func(context.Context) (*lockapi.Grant, error){
 			"try": client.Mutex(name).TryAcquire, "acquire": client.Mutex(name).Acquire,

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/test/harness/clientdriver"
@@ -37,7 +38,6 @@ func (d *goDriver) serve(r clientdriver.Request) (clientdriver.Response, work) {
 		d.names.hosts.Store(&r)
 		return clientdriver.Response{OK: true}, nil
 	case r.Op == "close":
-		_ = d.client.Drain(context.Background()) // it fails only with its context
 		_ = d.client.Close(context.Background()) // it is closed even if no node has confirmed that
 		return clientdriver.Response{OK: true}, nil
 	case r.Op == "acquire" && r.Job != nil:
@@ -63,9 +63,8 @@ func (h goHold) finish(clientdriver.Request) clientdriver.Response {
 
 func specOf(j clientdriver.Job) job.Spec {
 	return job.Spec{
-		Name: j.Name, Schedule: j.Schedule, Zone: j.Zone, Within: time.Duration(j.WithinMillis) * time.Millisecond,
-		Days: map[string]job.Days{"either": job.EitherDay, "both": job.BothDays}[j.Days], Attempts: j.Attempts,
-		Force: j.Force,
+		Schedule: j.Schedule, TZ: j.TZ, Window: time.Duration(j.WithinMillis) * time.Millisecond,
+		Days: map[string]job.Days{"either": job.EitherDay, "both": job.BothDays}[j.Days], Attempts: int(j.Attempts),
 	}
 }
 
@@ -74,7 +73,8 @@ func (d *goDriver) tick(r clientdriver.Request) (clientdriver.Response, work) {
 	if r.WaitMillis > 0 {
 		time.AfterFunc(time.Duration(r.WaitMillis)*time.Millisecond, stop)
 	}
-	grant, err := d.client.Mutex(r.Locks[0].Name).WithJob(specOf(*r.Job)).Acquire(ctx)
+	handle := d.client.Job(r.Job.Name, specOf(*r.Job)).WithLocks(lockapi.Exclusive(r.Locks[0].Name))
+	grant, err := handle.Start(ctx, lockapi.StartOptions{Force: r.Job.Force})
 	if err != nil {
 		stop()
 		return responseOf(err), nil
@@ -102,11 +102,11 @@ func responseOf(err error) (r clientdriver.Response) {
 		r.Message = string(e.Verdict)
 	}
 	switch {
-	case errors.Is(err, lockapi.ErrNotDue):
+	case errors.Is(err, backend.ErrNotDue):
 		r.NotDue = true
 	case errors.Is(err, lockapi.ErrClosed):
 		r.Error = "closed"
-	case errors.Is(err, lockapi.ErrNotAcquired):
+	case errors.Is(err, lockapi.ErrNotRun):
 	case errors.Is(err, lockapi.ErrInvalid):
 		r.Error = "bad_tick"
 	case errors.Is(err, lockapi.ErrUnavailable):

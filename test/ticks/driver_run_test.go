@@ -50,7 +50,7 @@ func (d *runDriver) connect(r clientdriver.Request) clientdriver.Response {
 func (d *runDriver) arguments(r clientdriver.Request) []string {
 	j := r.Job
 	args := append(strings.Split(d.command, "\n"), d.flags...)
-	args = append(args, "--keep-output", "--schedule", j.Schedule, "--tz", j.Zone,
+	args = append(args, "--keep-output", "--schedule", j.Schedule, "--tz", j.TZ,
 		fmt.Sprintf("--window=%dms", j.WithinMillis), fmt.Sprint("--force=", j.Force))
 	if j.Attempts > 0 {
 		args = append(args, fmt.Sprint("--attempts=", j.Attempts))

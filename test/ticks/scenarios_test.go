@@ -91,7 +91,7 @@ var scenarios = map[string]func(*scene) ending{
 		return s.refused(s.tick())
 	},
 	"bad_tz": func(s *scene) ending {
-		s.job.Zone = "Europe/Atlantis"
+		s.job.TZ = "Europe/Atlantis"
 		return s.refused(s.tick())
 	},
 	"two zones":  func(s *scene) ending { return s.run([]string{"TZ=Pacific/Marquesas"}, nil, "true") },

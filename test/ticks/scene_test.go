@@ -49,7 +49,7 @@ func newScene(t *testing.T, c client, n *node, p *clientdriver.Process) *scene {
 	slot := time.Now().UTC().Add(-time.Hour).Truncate(time.Minute)
 	return &scene{
 		t: t, client: c, process: p, node: n, slot: slot, waitMillis: clientdriver.Forever,
-		job: clientdriver.Job{Name: t.Name(), Schedule: fmt.Sprintf("%d %d * * *", slot.Minute(), slot.Hour()), Zone: "UTC"},
+		job: clientdriver.Job{Name: t.Name(), Schedule: fmt.Sprintf("%d %d * * *", slot.Minute(), slot.Hour()), TZ: "UTC"},
 	}
 }
 
@@ -130,8 +130,9 @@ func (s *scene) awaitLoss(work clientdriver.ID) {
 // rivalTicks ticks the job from another host, without declaring it.
 func (s *scene) rivalTicks(maxRun time.Duration) (*lockapi.Grant, error) {
 	spec, rival := specOf(s.job), s.node.rival
-	spec.Host, spec.MaxRun = rivalHost, maxRun
-	return rival.OneShot().WithJob(rival.All(lockapi.Exclusive(s.lock())), spec, "").Acquire(s.t.Context())
+	spec.Process, spec.MaxRun = &job.Process{Host: rivalHost}, maxRun
+	handle := rival.Job(s.job.Name, spec).WithLocks(lockapi.Exclusive(s.lock()))
+	return handle.Start(s.t.Context(), lockapi.StartOptions{Force: s.job.Force})
 }
 
 func (s *scene) rivalRuns(result error) {

@@ -98,7 +98,7 @@ func clients(t *testing.T) []client {
 		{name: "run", program: self(run...), command: run, output: "output"},
 		{name: "quiet", program: self(quiet...), command: quiet, output: "with `--quiet`"},
 		{name: "Go", program: self("go"), words: map[string]string{
-			notDue: "`ErrNotDue`", notAcquired: "`ErrNotAcquired`", "bad_tick": "`ErrInvalid`", "lost": "`ErrLost`",
+			notDue: "`false, nil`", notAcquired: "`ErrNotRun`", "bad_tick": "`ErrInvalid`", "lost": "`ErrLost`",
 			"unavailable": "`ErrUnavailable`",
 		}},
 		{

@@ -370,7 +370,7 @@ func TestRefusals(t *testing.T) {
 			{lockapi.ErrUnavailable, lockdv1.Refusal_REFUSAL_UNAVAILABLE, api.Result{}},
 			{lockapi.ErrClosed, lockdv1.Refusal_REFUSAL_UNAVAILABLE, api.Result{}},
 			{lockapi.ErrSessionGone, 0, api.Result{Status: api.StatusSessionGone}},
-			{lockapi.ErrDenied, 0, api.Result{Status: api.StatusBadSecret}},
+			{backend.ErrBadSecret, 0, api.Result{Status: api.StatusBadSecret}},
 			{lockapi.ErrInvalid, 0, api.Result{Status: api.StatusInvalid}},
 			{lockapi.ErrUnsupported, 0, api.Result{Status: api.StatusLevel}},
 			{&backend.LimitError{Limit: api.LimitGrants, Value: 9}, 0,

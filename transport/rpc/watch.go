@@ -9,7 +9,7 @@ import (
 )
 
 // Watch implements lockdv1.LockdServer. A client that stops reading blocks only this call, and
-// eventually gets ErrTooLate.
+// eventually gets ErrCompacted.
 func (s *lockdServer) Watch(r *lockdv1.WatchRequest, to grpc.ServerStreamingServer[lockdv1.Events]) error {
 	ctx := to.Context()
 	who := s.service.Authorizer.CallerOf(ctx)

@@ -35,8 +35,8 @@ func (s *Server) followEvents(w http.ResponseWriter, r *http.Request) error {
 		message := []byte(": still here\n\n")
 		switch {
 		case err != nil && !began:
-			if late, is := errors.AsType[*backend.TooLateError](err); is {
-				w.Header().Set("Lockd-Oldest-Index", strconv.FormatUint(uint64(late.Oldest), 10))
+			if compacted, is := errors.AsType[*backend.CompactedError](err); is {
+				w.Header().Set("Lockd-Oldest-Index", strconv.FormatUint(uint64(compacted.Oldest), 10))
 			}
 			return err
 		case err != nil:

@@ -61,7 +61,7 @@ func TestEvents(t *testing.T) {
 	if got := lines("?after=20", ""); len(got) != 10 || got[9] != "id: 29" {
 		t.Errorf("got %q; want ten lines, up to index 29", got)
 	}
-	for query, code := range map[string]string{"?after=1": "too_late", "?after=x": "invalid", "?prefx=a": "invalid"} {
+	for query, code := range map[string]string{"?after=1": "compacted", "?after=x": "invalid", "?prefx=a": "invalid"} {
 		if got := strings.Join(lines(query, ""), ""); !strings.Contains(got, `"code":"`+code+`"`) {
 			t.Errorf("%s: got %s; want a text with %q", query, got, `"code":"`+code+`"`)
 		}

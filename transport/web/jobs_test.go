@@ -32,8 +32,8 @@ func serverWithJobs(t *testing.T) *testServer {
 	t.Cleanup(func() { _ = client.Close(context.Background()) })
 	failure := errors.New("disk full\xff")
 	for name, result := range map[string]error{"app/a": nil, "app/z": failure, "other/a": nil, "other/z": failure} {
-		spec := job.Spec{Name: name, Schedule: "@yearly", Within: 400 * 24 * time.Hour}
-		grant, err := client.Mutex("secret").WithJob(spec).TryAcquire(t.Context())
+		spec := job.Spec{Schedule: "@yearly", Window: 400 * 24 * time.Hour}
+		grant, err := client.Job(name, spec).WithLocks(lockapi.Exclusive("secret")).Start(t.Context(), lockapi.StartOptions{})
 		require.NoError(t, err)
 		require.NoError(t, grant.Finish(t.Context(), job.EndOf(result)))
 	}

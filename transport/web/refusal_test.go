@@ -232,7 +232,7 @@ func TestSlashInAName(t *testing.T) {
 func TestSecretsAreNotRevealed(t *testing.T) {
 	const key = "key-of-a-request"
 	whole, half := strings.Repeat("5ec7e7", 10)+"5ec7", "5ec7e7half"
-	for _, failure := range []error{errors.New("disk on fire"), lockapi.ErrDenied, lockapi.ErrSessionGone,
+	for _, failure := range []error{errors.New("disk on fire"), backend.ErrBadSecret, lockapi.ErrSessionGone,
 		lockapi.ErrClosed, lockapi.ErrLimit} {
 		ts, log := newFailingServer(t, failure)
 		for _, secret := range []string{whole, half} {

@@ -60,7 +60,7 @@ func defaultCode(status int) string {
 	case http.StatusMethodNotAllowed:
 		return "method"
 	case http.StatusGone:
-		return "too_late"
+		return "compacted"
 	case http.StatusRequestEntityTooLarge:
 		return "too_large"
 	case http.StatusUnsupportedMediaType:
@@ -129,7 +129,7 @@ func (s *Server) toHTTPError(h http.Header, path string, err error) *httpError {
 		return &httpError{http.StatusMisdirectedRequest, codeWrongCluster, err.Error()}
 	case errors.Is(err, backend.ErrInvalid), errors.Is(err, backend.ErrLimit):
 		status = http.StatusBadRequest
-	case errors.Is(err, backend.ErrTooLate):
+	case errors.Is(err, backend.ErrCompacted):
 		status = http.StatusGone
 	case errors.Is(err, backend.ErrUnsupported):
 		status = http.StatusNotImplemented

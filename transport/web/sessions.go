@@ -104,7 +104,7 @@ func (s *Server) attach(ctx context.Context, b agent.Beneficiary, q renewRequest
 		Session: b.Session, Renewal: randomSeq(), Secret: b.Secret, Identity: b.Identity,
 		Seen: api.EventID(q.Seen), Observed: api.Instant(q.Stamp),
 	})
-	if errors.Is(err, backend.ErrSessionGone) || errors.Is(err, backend.ErrDenied) {
+	if errors.Is(err, backend.ErrSessionGone) || errors.Is(err, backend.ErrBadSecret) {
 		return nil, errNoSession
 	}
 	return events, outcome(nil, api.Result{Status: api.StatusOK}, err)

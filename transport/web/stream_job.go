@@ -17,7 +17,7 @@ type streamJob struct {
 	Host          string `json:"host"`
 	MaxRunMillis  int64  `json:"max_run_ms"`
 	Schedule      string `json:"schedule"`
-	Zone          string `json:"tz"`
+	TZ          string `json:"tz"`
 	WithinMillis  int64  `json:"window_ms"`
 	Days          string `json:"days"`
 	Attempts      int    `json:"attempts"`
@@ -81,7 +81,7 @@ func (q *streamRequest) addJob(c *api.Command) error {
 func (j *streamJob) tick() (*api.Tick, error) {
 	isSpecial := j.Force || j.CatchUp
 	switch {
-	case j.Schedule == "" && (j.Zone != "" || j.WithinMillis != 0 || j.Days != "" || j.Attempts != 0 || isSpecial):
+	case j.Schedule == "" && (j.TZ != "" || j.WithinMillis != 0 || j.Days != "" || j.Attempts != 0 || isSpecial):
 		return nil, invalid("tz, window_ms, days, attempts, force and catch_up need a schedule")
 	case j.Schedule == "":
 		return nil, nil
@@ -103,7 +103,7 @@ func (j *streamJob) tick() (*api.Tick, error) {
 	within, err := milliseconds(j.WithinMillis, time.Duration(api.JobIntervalMax), api.LimitSchedule.String())
 	clock, clockErr := milliseconds(j.ClockMillis, math.MaxInt64, "clock_ms must be milliseconds since 1970")
 	return &api.Tick{
-		Schedule: api.Schedule{Expression: j.Schedule, Zone: j.Zone, Days: days, Within: api.Duration(within)},
+		Schedule: api.Schedule{Expression: j.Schedule, TZ: j.TZ, Days: days, Window: api.Duration(within)},
 		At:       api.WallTime(clock), Offset: offset, Force: j.Force, CatchUp: j.CatchUp, Attempts: uint8(j.Attempts),
 		Caller: api.HashText(j.Caller), Work: api.HashText(j.Work),
 	}, cmp.Or(err, clockErr)

@@ -120,7 +120,7 @@ func (st *sessionStream) Respond(k api.Key, r api.Result, err error) {
 	case r.Status == api.StatusSeqReused:
 		st.send(streamMessage{Event: "ended", Status: r.Status.String(),
 			Error: "two requests had the same id: a copy of this process uses the same session"})
-	case errors.Is(why, backend.ErrSessionGone), errors.Is(why, backend.ErrDenied):
+	case errors.Is(why, backend.ErrSessionGone), errors.Is(why, backend.ErrBadSecret):
 		// The response does not reveal whether the session exists.
 		st.send(streamMessage{Event: "ended", Status: codeNoSession, Error: backend.ErrSessionGone.Error()})
 	case opening && err != nil:

@@ -37,11 +37,11 @@ func jobArguments(t *trial) {
 func jobRejected(t *trial) {
 	c := t.client()
 	expression, zone := t.job("expression"), t.job("zone")
-	expression.Schedule, zone.Zone = "at night", "Europe/Atlantis"
+	expression.Schedule, zone.TZ = "at night", "Europe/Atlantis"
 	for _, j := range []clientdriver.Job{expression, zone} {
 		_, code := c.result(c.tick(j), "bad_tick")
-		t.require(code != "", "%q in %s is not an error", j.Schedule, j.Zone)
-		t.require(t.recorded(j).State == job.StateMisconfigured, "%q in %s has left no trace", j.Schedule, j.Zone)
+		t.require(code != "", "%q in %s is not an error", j.Schedule, j.TZ)
+		t.require(t.recorded(j).State == job.StateMisconfigured, "%q in %s has left no trace", j.Schedule, j.TZ)
 	}
 }
 

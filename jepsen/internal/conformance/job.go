@@ -29,7 +29,7 @@ func dailyAt(slot time.Time) string {
 // job returns a job whose slot is due.
 func (t *trial) job(name string) clientdriver.Job {
 	t.jobs = append(t.jobs, t.prefix+name)
-	return clientdriver.Job{Name: t.prefix + name, Schedule: dailyAt(t.slot()), Zone: jobZone}
+	return clientdriver.Job{Name: t.prefix + name, Schedule: dailyAt(t.slot()), TZ: jobZone}
 }
 
 func (c *client) tick(j clientdriver.Job) *clientdriver.Call {
@@ -64,13 +64,12 @@ func (c *client) finish(g *clientdriver.Grant, failure string) bool {
 }
 
 // recorded reads a job from the cluster.
-func (t *trial) recorded(j clientdriver.Job) *job.Job {
+func (t *trial) recorded(j clientdriver.Job) *job.Info {
 	ctx, cancel := t.step()
 	defer cancel()
-	recorded, err := t.real.client.Job(ctx, j.Name)
+	recorded, err := t.real.client.InspectJob(ctx, j.Name)
 	t.must(err)
-	t.require(recorded != nil, "the cluster has no job %q", j.Name)
-	return recorded
+	return &recorded
 }
 
 // requireRuns checks the results of a job's runs, and returns the runs, oldest first. It does

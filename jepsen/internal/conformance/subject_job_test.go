@@ -13,11 +13,11 @@ import (
 // addJob makes an acquire a tick.
 func (s *subject) addJob(request fields, j *clientdriver.Job) {
 	job := fields{
-		"name": j.Name, "schedule": j.Schedule, "tz": j.Zone, "window_ms": j.WithinMillis, "days": j.Days,
+		"name": j.Name, "schedule": j.Schedule, "tz": j.TZ, "window_ms": j.WithinMillis, "days": j.Days,
 		"attempts": j.Attempts, "force": j.Force, "clock_ms": time.Now().UnixMilli(), "caller": "any",
 		"work": "(" + j.Argument + ")",
 	}
-	if j.Zone == jobZone {
+	if j.TZ == jobZone {
 		job["offset_s"] = jobZoneOffset.Seconds()
 	}
 	if field, drops := strings.CutPrefix(s.bug, "drops a job's "); drops {

@@ -3,6 +3,7 @@ package jobclient
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"os"
 	"strings"
 
@@ -11,27 +12,36 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
-// StartOf returns the report that starts a run. A job without a name is named after its lock.
-func StartOf(s job.Spec, lock string) *api.JobReport {
-	if s.Host == "" {
-		s.Host, _ = os.Hostname()
+// StartOf returns the report that starts a run. The error matches backend.ErrInvalid.
+func StartOf(name string, s job.Spec, who, why string) (*api.JobReport, error) {
+	if s.Attempts < 0 || s.Attempts > math.MaxUint8 {
+		return nil, fmt.Errorf("%w: Attempts must be 0 to %d, not %d", backend.ErrInvalid, math.MaxUint8, s.Attempts)
+	}
+	p := *cmp.Or(s.Process, new(job.Process))
+	if p.Host == "" {
+		p.Host, _ = os.Hostname()
 	}
 	return &api.JobReport{
-		Name: cmp.Or(s.Name, lock), Tick: TickOf(s),
-		RunTerms: api.RunTerms{MaxRun: api.Duration(s.MaxRun), Grace: api.Duration(s.Grace), HistoryOnly: s.HistoryOnly},
+		Name: name, Tick: TickOf(s),
+		RunTerms: api.RunTerms{MaxRun: api.Duration(s.MaxRun), Grace: api.Duration(p.Grace), HistoryOnly: p.HistoryOnly},
 		Origin: api.Origin{
-			Host: fit(s.Host, api.LabelSizeMax), User: fit(s.User, api.LabelSizeMax), Why: fit(s.Why, api.RunWhySizeMax),
-			Manual: s.Manual,
+			Host: fit(p.Host, api.LabelSizeMax), User: fit(who, api.LabelSizeMax), Why: fit(why, api.RunWhySizeMax),
+			Manual: p.Manual,
 		},
-	}
+	}, nil
 }
 
-// EndOf returns the end of a run. It is always valid, or the release would be rejected.
+// CheckEnd validates the end of a run. The error matches backend.ErrInvalid.
+func CheckEnd(e job.End) error {
+	if !api.RunResultNamed(string(e.Result)).Reportable() {
+		return fmt.Errorf("%w: a client cannot report the result %q", backend.ErrInvalid, e.Result)
+	}
+	return nil
+}
+
+// EndOf returns the end of a run, which must pass CheckEnd.
 func EndOf(e job.End) api.RunEnd {
 	result := api.RunResultNamed(string(e.Result))
-	if !result.Reportable() {
-		result = api.RunFailed
-	}
 	if !result.IsFailure() {
 		e.Output = ""
 	}
@@ -45,8 +55,7 @@ func Check(j *api.JobReport) error {
 		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitJobInterval)
 	case j.Tick == nil:
 	case j.Tick.Expression == "":
-		return fmt.Errorf("%w: the job has no Schedule, which Zone, Days, Within, Attempts, Force and CatchUp need",
-			backend.ErrInvalid)
+		return fmt.Errorf("%w: the job has no Schedule, which TZ, Days, Window and Attempts need", backend.ErrInvalid)
 	case j.HistoryOnly:
 		return fmt.Errorf("%w: a job with a Schedule cannot be HistoryOnly", backend.ErrInvalid)
 	case j.Tick.Force && j.Tick.CatchUp:

@@ -10,10 +10,11 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
-// WithZone gives a schedule without a zone this process's.
-func WithZone(s job.Spec) job.Spec {
-	if s.Schedule != "" && s.Zone == "" {
-		s.Zone = LocalZone()
+// WithTZ gives a schedule without a time zone this process's, unless its scheduler is another
+// process.
+func WithTZ(s job.Spec) job.Spec {
+	if s.Schedule != "" && s.TZ == "" && s.Process == nil {
+		s.TZ = LocalZone()
 	}
 	return s
 }
@@ -21,13 +22,13 @@ func WithZone(s job.Spec) job.Spec {
 // TickOf returns a job's tick, still without a time, or nil if s says nothing about a schedule.
 func TickOf(s job.Spec) *api.Tick {
 	t := api.Tick{
-		Schedule: api.Schedule{Expression: s.Schedule, Zone: s.Zone, Days: api.Days(s.Days), Within: api.Duration(s.Within)},
-		Force:    s.Force, CatchUp: s.CatchUp, Attempts: s.Attempts,
+		Schedule: api.Schedule{Expression: s.Schedule, TZ: s.TZ, Days: api.Days(s.Days), Window: api.Duration(s.Window)},
+		Attempts: uint8(s.Attempts),
 	}
 	if t == (api.Tick{}) {
 		return nil
 	}
-	t.Zone = fitOrSpoil(ZoneOf(s.Schedule, s.Zone), api.ZoneSizeMax)
+	t.TZ = fitOrSpoil(ZoneOf(s.Schedule, s.TZ), api.ZoneSizeMax)
 	t.Expression = fitOrSpoil(t.Expression, api.ExpressionSizeMax)
 	return &t
 }
@@ -43,7 +44,7 @@ func (c *Clock) Stamp(j *api.JobReport) *api.JobReport {
 		return j
 	}
 	report, tick := *j, *j.Tick
-	zone := c.zone(tick.Zone)
+	zone := c.zone(tick.TZ)
 	now := time.Now()
 	tick.At = api.WallTime(now.UnixNano())
 	if zone != nil {

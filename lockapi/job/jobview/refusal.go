@@ -12,7 +12,7 @@ import (
 
 // addRefusals adds the ticks that did not run. A rejected one is a problem in itself. The others
 // only explain why the job is late.
-func addRefusals(j *job.Job, c *api.Calendar) {
+func addRefusals(j *job.Info, c *api.Calendar) {
 	for _, r := range []*api.Refusal{&c.Rejected, &c.TurnedAway} {
 		if r.Verdict != 0 {
 			j.Refusals = append(j.Refusals, job.Refusal{
@@ -54,12 +54,12 @@ func roundGap(d time.Duration) time.Duration {
 
 // IsRefused reports whether a job needs attention although its ticks arrive. A pause is meant to
 // turn them away.
-func IsRefused(j *job.Job) bool {
+func IsRefused(j *job.Info) bool {
 	return j.Problem != "" || j.NeedsAttention && j.Pause == nil && turnedAway(j) != nil
 }
 
 // turnedAway returns the refusal that is not a rejection, or nil.
-func turnedAway(j *job.Job) *job.Refusal {
+func turnedAway(j *job.Info) *job.Refusal {
 	for i, r := range j.Refusals {
 		switch r.Verdict {
 		case job.TickDue, job.TickExhausted, job.TickClosed, job.TickPredates:

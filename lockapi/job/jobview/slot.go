@@ -15,7 +15,7 @@ import (
 const lingerMax = time.Hour
 
 // addSlots sets the fields that follow from the schedule.
-func addSlots(j *job.Job, v *api.JobView, now api.WallTime) {
+func addSlots(j *job.Info, v *api.JobView, now api.WallTime) {
 	if len(v.Slots) == 0 {
 		j.Problem = fmt.Sprintf("this node cannot evaluate the schedule %v", v.Schedule)
 		j.Deadline = j.Now
@@ -71,7 +71,7 @@ func needsRun(s job.Slot) bool {
 }
 
 // missedSlots returns the consecutive slots because of which the job is late.
-func missedSlots(j *job.Job) []job.Slot {
+func missedSlots(j *job.Info) []job.Slot {
 	slots := slices.DeleteFunc(slices.Clone(j.Slots), func(s job.Slot) bool { return s.State == job.SlotSkipped })
 	end := len(slots)
 	if end > 0 && j.Now.Before(slots[end-1].Deadline) {

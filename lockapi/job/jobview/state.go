@@ -6,6 +6,7 @@ package jobview
 import (
 	"cmp"
 	"context"
+	"iter"
 	"slices"
 	"time"
 
@@ -13,29 +14,51 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/lockapi/token"
 )
 
 // overrunMax is how long a client gets to report a run that it has ended at its time limit.
 const overrunMax = time.Minute
 
-// List returns the jobs that a query selects, those that need attention first, and otherwise sorted
-// by name. It calls inspect for each page, and returns its first error.
-func List(
-	ctx context.Context, inspect func(context.Context, backend.Query) (backend.View, error), q backend.Query,
-) (all []job.Job, err error) {
+// An Inspector reads a page of the state.
+type Inspector = func(context.Context, backend.Query) (backend.View, error)
+
+// All yields the jobs that q selects, sorted by name. If a read fails, the last pair has the error.
+func All(ctx context.Context, inspect Inspector, q backend.Query) iter.Seq2[job.Info, error] {
 	q.Jobs, q.Limit = true, backend.PageMax
-	for more := true; more; {
-		page, err := inspect(ctx, q)
+	return func(yield func(job.Info, error) bool) {
+		for q, more := q, true; more; {
+			page, err := inspect(ctx, q)
+			if err != nil {
+				yield(job.Info{}, err)
+				return
+			}
+			for _, v := range page.Jobs {
+				if !yield(FromView(v, api.Stamp{Wall: page.Clock, At: page.At}, q.Name != ""), nil) {
+					return
+				}
+				q.After = v.Name
+			}
+			more = page.More && len(page.Jobs) > 0
+		}
+	}
+}
+
+// List returns the jobs that q selects, in the order of ByAttention.
+func List(ctx context.Context, inspect Inspector, q backend.Query) ([]job.Info, error) {
+	return ByAttention(All(ctx, inspect, q))
+}
+
+// ByAttention collects jobs, and moves those that need attention to the front.
+func ByAttention(jobs iter.Seq2[job.Info, error]) (all []job.Info, _ error) {
+	for j, err := range jobs {
 		if err != nil {
 			return nil, err
 		}
-		for _, v := range page.Jobs {
-			all, q.After = append(all, FromView(v, api.Stamp{Wall: page.Clock, At: page.At}, q.Name != "")), v.Name
-		}
-		more = page.More && len(page.Jobs) > 0
+		all = append(all, j)
 	}
 	rank := map[bool]int{false: 1}
-	slices.SortStableFunc(all, func(a, b job.Job) int {
+	slices.SortStableFunc(all, func(a, b job.Info) int {
 		return cmp.Compare(rank[a.NeedsAttention], rank[b.NeedsAttention])
 	})
 	return all, nil
@@ -44,10 +67,10 @@ func List(
 func wallTime(t api.Stamp) time.Time { return time.Unix(0, int64(t.Wall)).UTC() }
 
 // FromView returns a job's state at the moment when it was read.
-func FromView(v api.JobView, now api.Stamp, withOutput bool) job.Job {
-	j := &job.Job{
-		Name: v.Name, Lock: v.Lock, Now: wallTime(now), Schedule: v.Schedule.Expression, Zone: v.Schedule.Zone,
-		Expect: time.Duration(v.Expect), Failures: int(v.Failures), ZoneProblem: v.ZoneProblem,
+func FromView(v api.JobView, now api.Stamp, withOutput bool) job.Info {
+	j := &job.Info{
+		Name: v.Name, Lock: v.Lock, Now: wallTime(now), Schedule: v.Schedule.Expression, TZ: v.Schedule.TZ,
+		Expect: time.Duration(v.Expect), Failures: int(v.Failures), TZProblem: v.TZProblem,
 	}
 	j.Judged = j.Schedule != "" || j.Expect > 0 || v.Rejected.Verdict != 0 ||
 		v.Last(func(r *api.Run) bool { return !r.HistoryOnly }) != nil
@@ -67,7 +90,7 @@ func FromView(v api.JobView, now api.Stamp, withOutput bool) job.Job {
 	for i := range v.LockNow.Holders {
 		h := &v.LockNow.Holders[i]
 		if n, ok := admin.NoteOf(h); ok && h.Session == api.ReservedSession {
-			j.Pause = &job.Pause{By: n.Holder(), Why: n.Why()}
+			j.Pause = &job.Pause{Who: n.Holder(), Why: n.Why()}
 			if h.Ends() {
 				j.Pause.Until = j.Now.Add(time.Duration(h.Expires))
 			}
@@ -79,7 +102,7 @@ func FromView(v api.JobView, now api.Stamp, withOutput bool) job.Job {
 	return *j
 }
 
-func addRuns(j *job.Job, runs []*api.Run, now api.Stamp, withOutput bool) {
+func addRuns(j *job.Info, runs []*api.Run, now api.Stamp, withOutput bool) {
 	j.Runs = make([]job.Run, len(runs))
 	var took []time.Duration
 	failures := 0
@@ -109,9 +132,9 @@ func addRuns(j *job.Job, runs []*api.Run, now api.Stamp, withOutput bool) {
 
 func runOf(r *api.Run, now api.Stamp) job.Run {
 	run := job.Run{
-		Token: uint64(r.Token), End: job.End{Result: job.Result(r.Result.String()), Code: int(r.Code), Output: r.Output},
+		Token: token.Token(r.Token), End: job.End{Result: job.Result(r.Result.String()), Code: int(r.Code), Output: r.Output},
 		Started: wallTime(r.Started),
-		Ended:   wallTime(r.Ended), Took: time.Duration(r.Took), Host: r.Host, User: r.User, Why: r.Why, Manual: r.Manual,
+		Ended:   wallTime(r.Ended), Took: time.Duration(r.Took), Host: r.Host, Who: r.User, Why: r.Why, Manual: r.Manual,
 		Slot: backend.TimeOf(r.Slot.At), MaxRun: time.Duration(r.MaxRun), HistoryOnly: r.HistoryOnly,
 	}
 	if r.Running() {
@@ -138,7 +161,7 @@ func isHung(r *api.Run, now api.Stamp) bool {
 }
 
 // latest returns the latest run that decides the state, or nil.
-func latest(j *job.Job) *job.Run {
+func latest(j *job.Info) *job.Run {
 	for i := range j.Runs {
 		if counts(j, &j.Runs[i]) {
 			return &j.Runs[i]
@@ -147,7 +170,7 @@ func latest(j *job.Job) *job.Run {
 	return nil
 }
 
-func stateOf(j *job.Job) job.State {
+func stateOf(j *job.Info) job.State {
 	running := Running(j) != nil
 	switch {
 	case hungRun(j) != nil:
@@ -172,7 +195,7 @@ func stateOf(j *job.Job) job.State {
 
 // isInterrupted reports whether a scheduler's latest run was stopped, as by a deployment, and has
 // left its slot undone. A scheduler that ticks once for each slot will not try again.
-func isInterrupted(j *job.Job) bool {
+func isInterrupted(j *job.Info) bool {
 	r := latest(j)
 	if r == nil || r.Result != job.Stopped || r.Slot.IsZero() || r.Manual {
 		return false
@@ -181,7 +204,7 @@ func isInterrupted(j *job.Job) bool {
 }
 
 // hungRun returns a run that is hung, or nil.
-func hungRun(j *job.Job) *job.Run {
+func hungRun(j *job.Info) *job.Run {
 	for i := range j.Runs {
 		if r := &j.Runs[i]; r.Hung {
 			return r
@@ -191,7 +214,7 @@ func hungRun(j *job.Job) *job.Run {
 }
 
 // failedByHand reports whether the job has no deadline, and people saw all of its recent failures.
-func failedByHand(j *job.Job) bool {
+func failedByHand(j *job.Info) bool {
 	return j.Deadline.IsZero() && !slices.ContainsFunc(j.Runs, func(r job.Run) bool {
 		return !r.Manual && !r.HistoryOnly && r.Result.IsFailure() &&
 			(j.LastSuccess == nil || r.Ended.After(j.LastSuccess.Ended))
@@ -199,7 +222,7 @@ func failedByHand(j *job.Job) bool {
 }
 
 // Running returns the run that has been running longest, or nil.
-func Running(j *job.Job) (oldest *job.Run) {
+func Running(j *job.Info) (oldest *job.Run) {
 	for i := range j.Runs {
 		if r := &j.Runs[i]; counts(j, r) && r.Result == job.Running {
 			oldest = r
@@ -209,7 +232,7 @@ func Running(j *job.Job) (oldest *job.Run) {
 }
 
 // LastFailure returns the run that most recently failed, or nil.
-func LastFailure(j *job.Job) (last *job.Run) {
+func LastFailure(j *job.Info) (last *job.Run) {
 	for i := range j.Runs {
 		if r := &j.Runs[i]; counts(j, r) && r.Result.IsFailure() && (last == nil || r.Ended.After(last.Ended)) {
 			last = r
@@ -219,4 +242,4 @@ func LastFailure(j *job.Job) (last *job.Run) {
 }
 
 // counts reports whether a run decides the state. A job's lock can have other uses, which do not.
-func counts(j *job.Job, r *job.Run) bool { return !r.HistoryOnly || !j.Judged || j.Expect > 0 }
+func counts(j *job.Info, r *job.Run) bool { return !r.HistoryOnly || !j.Judged || j.Expect > 0 }

@@ -18,30 +18,30 @@ func TestStateNearMisses(t *testing.T) {
 		return runOf(r, api.Stamp{Wall: api.WallTime(took)})
 	}
 	failed := job.Run{End: job.End{Result: job.TimedOut}, Host: "h", MaxRun: time.Hour}
-	pause := &job.Pause{By: "anna", Why: "freeze", Until: now.Add(time.Hour)}
+	pause := &job.Pause{Who: "anna", Why: "freeze", Until: now.Add(time.Hour)}
 	for _, c := range []struct {
-		job     job.Job
+		job     job.Info
 		state   job.State
 		summary string
 	}{
-		{job.Job{Runs: []job.Run{running(time.Hour, 0, 0)}}, job.StateRunning, "running for 1h on h"},
-		{job.Job{Runs: []job.Run{running(time.Hour, 0, 2)}}, job.StateHung, "hung: running for 1h on h"},
-		{job.Job{Runs: []job.Run{running(time.Hour+overrunMax, time.Hour, 2)}}, job.StateRunning, "running for 1h1m on h"},
-		{job.Job{Runs: []job.Run{running(time.Hour+overrunMax+1, time.Hour, 0)}}, job.StateHung,
+		{job.Info{Runs: []job.Run{running(time.Hour, 0, 0)}}, job.StateRunning, "running for 1h on h"},
+		{job.Info{Runs: []job.Run{running(time.Hour, 0, 2)}}, job.StateHung, "hung: running for 1h on h"},
+		{job.Info{Runs: []job.Run{running(time.Hour+overrunMax, time.Hour, 2)}}, job.StateRunning, "running for 1h1m on h"},
+		{job.Info{Runs: []job.Run{running(time.Hour+overrunMax+1, time.Hour, 0)}}, job.StateHung,
 			"hung: running for 1h1m on h"},
-		{job.Job{Runs: []job.Run{{End: job.End{Result: job.Stopped}}}}, job.StateStopped, "stopped on request"},
-		{job.Job{Runs: []job.Run{{End: job.End{Result: job.OK}}}, Pause: pause}, job.StatePaused,
+		{job.Info{Runs: []job.Run{{End: job.End{Result: job.Stopped}}}}, job.StateStopped, "stopped on request"},
+		{job.Info{Runs: []job.Run{{End: job.End{Result: job.OK}}}, Pause: pause}, job.StatePaused,
 			"paused by anna until 13:00: freeze"},
-		{job.Job{Runs: []job.Run{running(0, 0, 0)}, Pause: &job.Pause{By: "ben"}}, job.StateRunning,
+		{job.Info{Runs: []job.Run{running(0, 0, 0)}, Pause: &job.Pause{Who: "ben"}}, job.StateRunning,
 			"paused by ben; running for 0s on h"},
-		{job.Job{Runs: []job.Run{failed}, Failures: 1}, job.StateFailed, "failed on h: time limit of 1h"},
-		{job.Job{Runs: []job.Run{running(0, 0, 0), failed}, Failures: 1}, job.StateRunning, "running for 0s on h"},
+		{job.Info{Runs: []job.Run{failed}, Failures: 1}, job.StateFailed, "failed on h: time limit of 1h"},
+		{job.Info{Runs: []job.Run{running(0, 0, 0), failed}, Failures: 1}, job.StateRunning, "running for 0s on h"},
 		{
-			job.Job{Runs: []job.Run{running(0, 0, 0), failed}, Failures: 1, Deadline: now.Add(time.Hour)},
+			job.Info{Runs: []job.Run{running(0, 0, 0), failed}, Failures: 1, Deadline: now.Add(time.Hour)},
 			job.StateFailed, "failed on h: time limit of 1h; running for 0s on h",
 		},
 		{
-			job.Job{Runs: []job.Run{running(0, 0, 0)}, Expect: time.Hour, Deadline: now.Add(-1)},
+			job.Info{Runs: []job.Run{running(0, 0, 0)}, Expect: time.Hour, Deadline: now.Add(-1)},
 			job.StateLate, "late: no success yet, expected within 1h; running for 0s on h",
 		},
 	} {

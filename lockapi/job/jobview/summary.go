@@ -17,7 +17,7 @@ const shortParts, usuallyMin = 4, 4 * time.Second
 // Summary describes the job's state in one line, such as "failed 3 times in a row, last with exit 1
 // on web2". Times are in the given zone. It contains texts from other clients, which can have
 // control characters.
-func Summary(j *job.Job, zone *time.Location) string {
+func Summary(j *job.Info, zone *time.Location) string {
 	var parts []string
 	running := cmp.Or(hungRun(j), Running(j))
 	if j.State == job.StateHung {
@@ -47,14 +47,14 @@ func Summary(j *job.Job, zone *time.Location) string {
 	if len(parts) == 0 {
 		parts = append(parts, quietState(j))
 	}
-	if j.ZoneProblem != "" {
+	if j.TZProblem != "" {
 		parts = append(parts, "zone databases differ")
 	}
 	return strings.Join(parts, "; ")
 }
 
 // quietState describes a job that is neither running nor in trouble.
-func quietState(j *job.Job) string {
+func quietState(j *job.Info) string {
 	switch {
 	case j.State == job.StateStopped:
 		return "stopped on request"
@@ -101,7 +101,7 @@ func Outcome(r *job.Run) string {
 	}
 }
 
-func lateness(j *job.Job) string {
+func lateness(j *job.Info) string {
 	expected := "expected within " + FormatDuration(j.Expect)
 	switch missed := missedSlots(j); {
 	case len(j.Slots) == api.SlotsKept && len(missed) > 0 && missed[0] == j.Slots[0]:
@@ -125,7 +125,7 @@ func lateness(j *job.Job) string {
 }
 
 func describePause(p *job.Pause, now time.Time) string {
-	text := "paused by " + p.By
+	text := "paused by " + p.Who
 	if !p.Until.IsZero() {
 		text += " until " + strings.TrimPrefix(FormatTime(p.Until, now), "today ")
 	}

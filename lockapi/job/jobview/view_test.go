@@ -34,14 +34,14 @@ func TestViewIsTranslated(t *testing.T) {
 			{Session: 1, Label: "a run is no pause", Owner: admin.RunOwner("ben", "")},
 		}},
 	}
-	assert.Equal(t, job.Job{
+	assert.Equal(t, job.Info{
 		Name: "j", Lock: "x", State: job.StateFailed, NeedsAttention: true, Now: timeAt(100),
 		Judged: true, Expect: 200 * time.Second, Deadline: timeAt(205), Failures: 1,
 		Runs: []job.Run{{Token: 6, End: job.End{Result: job.Running}, Started: timeAt(40), Took: time.Minute}, {
-			Token: 1, Host: "h", User: "u", Why: "w", Manual: true, MaxRun: 4,
+			Token: 1, Host: "h", Who: "u", Why: "w", Manual: true, MaxRun: 4,
 			End: job.End{Result: job.Failed, Code: 2, Output: "o"}, Took: 3, Started: timeAt(10), Ended: timeAt(20),
 		}},
-		Pause: &job.Pause{By: "anna (ops)", Why: "freeze", Until: timeAt(150)},
+		Pause: &job.Pause{Who: "anna (ops)", Why: "freeze", Until: timeAt(150)},
 	}, FromView(view, stampAt(100), true))
 	view.LockNow.Holders[0].Expires = api.KeyTTLMax
 	assert.Equal(t, time.Time{}, FromView(view, stampAt(100), true).Pause.Until)
@@ -66,7 +66,7 @@ func TestViewSummarizesTheHistory(t *testing.T) {
 }
 
 func TestSummaryPicksItsRunAndZone(t *testing.T) {
-	j := job.Job{Now: timeAt(0), Pause: &job.Pause{By: "anna", Until: timeAt(60)}, Runs: []job.Run{
+	j := job.Info{Now: timeAt(0), Pause: &job.Pause{Who: "anna", Until: timeAt(60)}, Runs: []job.Run{
 		{End: job.End{Result: job.Running}, Host: "new"}, {End: job.End{Result: job.Running}, Host: "old"},
 	}}
 	assert.Equal(t, "paused by anna until 01:01; running for 0s on old", Summary(&j, time.FixedZone("", 3600)))

@@ -17,19 +17,19 @@ var word = regexp.MustCompile(`[0-9A-Za-z]+`)
 // program are one schedule. It accepts any text, and its result is a fixed point. That result is
 // part of a command's hash, so it must never change, or depend on the host.
 func canonical(given api.Schedule) api.Schedule {
-	s := api.Schedule{Zone: given.Zone, Within: given.Within}
+	s := api.Schedule{TZ: given.TZ, Window: given.Window}
 	texts := strings.Fields(given.Expression)
 	for len(texts) > 0 && (strings.HasPrefix(texts[0], "CRON_TZ=") || strings.HasPrefix(texts[0], "TZ=")) {
-		_, s.Zone, _ = strings.Cut(texts[0], "=")
+		_, s.TZ, _ = strings.Cut(texts[0], "=")
 		texts = texts[1:]
 	}
-	s.Zone = canonicalZone(s.Zone)
+	s.TZ = canonicalZone(s.TZ)
 	s.Expression = canonicalName(texts)
 	if f, ok := fieldsOf(strings.Fields(s.Expression)); ok && !strings.Contains(s.Expression, "=") {
 		f, s.Days = f.canonical(given.Days)
 		s.Expression = f.String()
 	}
-	if s.Expression == "" || len(s.Expression) > api.ExpressionSizeMax || len(s.Zone) > api.ZoneSizeMax {
+	if s.Expression == "" || len(s.Expression) > api.ExpressionSizeMax || len(s.TZ) > api.ZoneSizeMax {
 		return given // the command must stay valid
 	}
 	return s

@@ -66,11 +66,11 @@ func (i interval) Prev(t time.Time) time.Time { return t.Add(-time.Second).Trunc
 
 // parse parses a canonical schedule for a client that had the given offset at a time.
 func parse(given api.Schedule, at api.WallTime, offset api.Offset) (*Schedule, error) {
-	zone, err := chooseZone(given.Zone, at, offset)
+	zone, err := chooseZone(given.TZ, at, offset)
 	if err != nil {
 		return nil, err
 	}
-	s := &Schedule{zone: zone, series: given.Series(), within: time.Duration(given.Within)}
+	s := &Schedule{zone: zone, series: given.Series(), within: time.Duration(given.Window)}
 	switch fields := strings.Fields(given.Expression); {
 	case given.Expression == "@reboot":
 		return nil, errors.New("@reboot has no scheduled times: run it without a schedule")

@@ -18,7 +18,7 @@ func resolveTick(tick api.Tick) *api.Tick {
 }
 
 func resolve(expression, zone string, at time.Time) *api.Tick {
-	given := api.Schedule{Expression: expression, Zone: zone, Days: api.DaysCron}
+	given := api.Schedule{Expression: expression, TZ: zone, Days: api.DaysCron}
 	return resolveTick(api.Tick{Schedule: given, At: wall(at)})
 }
 
@@ -80,7 +80,7 @@ func TestDays(t *testing.T) {
 	for days, want := range map[api.Days]string{
 		api.DaysEither: "01-08 03:00", api.DaysBoth: "01-01 03:00", api.DaysCron: "01-01 03:00", 0: "either",
 	} {
-		given := api.Schedule{Expression: "0 3 */2 * fri", Zone: "UTC", Days: days}
+		given := api.Schedule{Expression: "0 3 */2 * fri", TZ: "UTC", Days: days}
 		tick := resolveTick(api.Tick{Schedule: given, At: friday})
 		if got := describe(tick.Slot); !strings.HasPrefix(got, want) && !strings.Contains(tick.Cause, want) {
 			t.Errorf("days %v: got %s %s; want %s", days, got, tick.Cause, want)
@@ -113,7 +113,7 @@ func TestInvalidSchedules(t *testing.T) {
 		}
 	}
 	for _, zone := range []string{"", "Local", "localtime", "Europe/Atlantis", "Europe//Berlin"} {
-		require.Equal(t, api.TickBadZone, resolve("@daily", zone, time.Now()).Invalid, "want a bad zone for "+zone)
+		require.Equal(t, api.TickBadTZ, resolve("@daily", zone, time.Now()).Invalid, "want a bad zone for "+zone)
 	}
 }
 
@@ -150,7 +150,7 @@ func FuzzResolve(f *testing.F) {
 			t.Errorf("got %+v from a second node; want %+v", again, tick)
 		}
 		if s := tick.Slot; tick.Invalid == 0 &&
-			(s.At > tick.At+api.WallTime(earlyMax) || s.Next <= tick.At || s.Deadline <= s.At || s.Deadline > s.Next) {
+			(s.At > tick.At+api.WallTime(time.Duration(api.TickLead(api.Hour))) || s.Next <= tick.At || s.Deadline <= s.At || s.Deadline > s.Next) {
 			t.Errorf("got %+v; want a slot that contains the tick", tick)
 		}
 	})

@@ -9,10 +9,6 @@ import (
 )
 
 const (
-	// A timer can fire early by earlyMax, or by one of earlyParts of the time between two slots.
-	earlyMax   = 2 * time.Second
-	earlyParts = 4
-
 	// By default, a window is half of the time until the next slot, so that a missed slot raises
 	// its alarm well before that. It allows for clock skew, and keeps a nightly job out of the
 	// morning.
@@ -26,7 +22,7 @@ var errRare = errors.New("it must match at least once a year")
 func (s *Schedule) slotOf(tick time.Time) (api.Slot, error) {
 	second := tick.Truncate(time.Second)
 	at, next := s.latest(second), s.next(second)
-	if !next.IsZero() && next.Sub(tick) <= min(earlyMax, next.Sub(at)/earlyParts) {
+	if !next.IsZero() && api.Duration(next.Sub(tick)) <= api.TickLead(api.Duration(next.Sub(at))) {
 		at, next = next, s.next(next)
 	}
 	if at.IsZero() || next.IsZero() {

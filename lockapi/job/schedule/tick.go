@@ -14,17 +14,17 @@ import (
 // It leaves even an invalid schedule for the state machine to reject and record. The command might
 // also be a retry of one that another node, which knows the zone, has had granted.
 func Evaluate(t api.Tick) api.Tick {
-	givenZone := t.Zone
+	givenZone := t.TZ
 	t.Schedule = canonical(t.Schedule)
-	if t.Zone != canonicalZone(givenZone) {
+	if t.TZ != canonicalZone(givenZone) {
 		t.Offset = api.Offset{} // it belongs to the zone that the expression's prefix has replaced
 	}
-	t.Rules = findZone(t.Zone).rules
+	t.Rules = findZone(t.TZ).rules
 	slot, err := findSlot(t)
 	t.Slot, t.Invalid, t.Cause = slot, 0, ""
 	switch {
 	case errors.Is(err, ErrZone):
-		t.Invalid, t.Cause = api.TickBadZone, err.Error()
+		t.Invalid, t.Cause = api.TickBadTZ, err.Error()
 	case err != nil:
 		t.Invalid, t.Cause = api.TickBadExpression, err.Error()
 	}

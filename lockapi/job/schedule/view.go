@@ -20,7 +20,7 @@ func AddSlots(page *backend.View) {
 			return
 		}
 		if j := &page.Jobs[i]; j.Schedule.Expression != "" {
-			j.Slots, j.ZoneProblem = Slots(j.Job, page.Clock)
+			j.Slots, j.TZProblem = Slots(j.Job, page.Clock)
 			evaluated++
 		}
 	}
@@ -28,7 +28,7 @@ func AddSlots(page *backend.View) {
 
 // Slots returns api.JobView.Slots and ZoneProblem for a job with a schedule.
 func Slots(j *api.Job, clock api.WallTime) (slots []api.Slot, zoneProblem string) {
-	zoneProblem = describeDifference(j.Schedule.Zone, j.Ticked, j.Offset)
+	zoneProblem = describeDifference(j.Schedule.TZ, j.Ticked, j.Offset)
 	s, err := parse(j.Schedule, j.Ticked, j.Offset)
 	if err != nil {
 		return nil, zoneProblem

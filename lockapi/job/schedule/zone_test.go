@@ -15,7 +15,7 @@ const stale = "America/Los_Angeles"
 
 func summerTick(t *testing.T, expression, zone, at string) *api.Tick {
 	return resolveTick(api.Tick{
-		Schedule: api.Schedule{Expression: expression, Zone: zone}, At: wall(utc(t, at)),
+		Schedule: api.Schedule{Expression: expression, TZ: zone}, At: wall(utc(t, at)),
 		Offset: api.Offset{Seconds: -7 * 3600, Known: true},
 	})
 }
@@ -39,10 +39,10 @@ func TestTheTicksOffsetWins(t *testing.T) {
 
 func TestAnOffsetBelongsToItsZone(t *testing.T) {
 	tick := summerTick(t, "CRON_TZ=UTC 0 3 * * *", stale, "2027-01-05 03:00:00")
-	require.Equal(t, "UTC", tick.Zone, "want 03:00 UTC; got "+describe(tick.Slot))
+	require.Equal(t, "UTC", tick.TZ, "want 03:00 UTC; got "+describe(tick.Slot))
 	require.Equal(t, tick.At, tick.Slot.At, "want 03:00 UTC; got "+describe(tick.Slot))
 	for _, zone := range []string{"", "Local"} {
-		require.Equal(t, api.TickBadZone, summerTick(t, "@daily", zone, "2027-01-05 03:00:00").Invalid,
+		require.Equal(t, api.TickBadTZ, summerTick(t, "@daily", zone, "2027-01-05 03:00:00").Invalid,
 			"want a bad zone")
 	}
 }

@@ -66,7 +66,7 @@ func bodyOf(response *http.Response, mediaType string) (io.ReadCloser, error) {
 		return nil, ErrNotLockd
 	case response.StatusCode == http.StatusGone:
 		oldest, _ := strconv.ParseUint(response.Header.Get("Lockd-Oldest-Index"), 10, 64) // 0 if absent
-		return nil, &backend.TooLateError{Oldest: api.Index(oldest)}
+		return nil, &backend.CompactedError{Oldest: api.Index(oldest)}
 	case response.StatusCode == http.StatusBadRequest && strings.HasPrefix(e.Text, "lockd: this port needs TLS"):
 		return nil, &certs.Problem{Err: errors.New(e.Text)}
 	}

@@ -23,6 +23,8 @@ type pendingAcquire struct {
 	observer Observer
 	// keepFor is Request.Cache.
 	keepFor time.Duration
+	// who and why are the request's note.
+	who, why string
 
 	keyed   bool // carries its client's idempotency key: see AcquireFor
 	queued  bool // has joined the queue
@@ -59,6 +61,7 @@ func newPendingAcquire(ctx context.Context, c *Client, q *Request, wait bool) *p
 	a.cmd.Op = api.OpAcquire
 	a.cmd.Specs = q.Specs
 	a.cmd.Owner = q.Owner
+	a.who, a.why = q.Who, q.Why
 	a.cmd.Wait = waitLimit(ctx, wait)
 	a.cmd.MaxHold, a.cmd.MinHold = api.Duration(q.MaxHold), api.Duration(q.MinHold)
 	a.observer = q.Observer

@@ -50,7 +50,7 @@ func TestAttachContinuesTheStream(t *testing.T) {
 
 func TestAttachThatCannotSucceedEndsTheSession(t *testing.T) {
 	for _, want := range []error{
-		backend.ErrSessionGone, backend.ErrDenied, backend.ErrClosed,
+		backend.ErrSessionGone, backend.ErrBadSecret, backend.ErrClosed,
 		backend.ErrInvalid, backend.ErrLimit, backend.ErrUnsupported,
 	} {
 		synctest.Test(t, func(t *testing.T) {

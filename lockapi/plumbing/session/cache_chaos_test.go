@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 	"github.com/lockd-io/lockd/test/kit/testsize"
 )
@@ -77,7 +78,7 @@ func (c cacheChaos) run(d time.Duration) {
 
 func (c cacheChaos) warned(w lockapi.Warning) {
 	for _, g := range w.Grants {
-		g.Context()
+		g.Done()
 	}
 }
 
@@ -127,14 +128,14 @@ func (c cacheChaos) use(ctx context.Context, client *lockapi.Client, g *lockapi.
 		calls.Go(func() { _ = first.Release(ctx) })
 		calls.Go(func() { first.Wanted(); first.ValidUntil() })
 	case 3, 4:
-		calls.Go(func() { <-first.Context().Done() })
+		calls.Go(func() { <-first.Done() })
 	case 5:
 		inner := client.Mutex(fmt.Sprintf("inner %d", c.n(2))).WithCache(ttl)
-		if nested := c.take(g.Context(), inner.Acquire); nested != nil {
+		if nested := c.take(granttest.Context(g), inner.Acquire); nested != nil {
 			_ = nested.Release(ctx)
 		}
 	case 6:
-		c.sleep(g.Context(), c.some(2*ttl))
+		c.sleep(granttest.Context(g), c.some(2*ttl))
 	case 7, 8, 9, 10:
 		c.sleep(ctx, c.some(time.Second))
 	}
@@ -142,7 +143,7 @@ func (c cacheChaos) use(ctx context.Context, client *lockapi.Client, g *lockapi.
 		c.allowed(ctx, err)
 	}
 	calls.Wait()
-	if g.Valid() || g.Context().Err() == nil {
+	if g.Valid() || granttest.Context(g).Err() == nil {
 		c.t.Errorf("token %d is valid after its release", g.Token)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -21,7 +22,7 @@ func noRecalls(o api.Outcome) bool { return o.Kind != api.OutcomeRecall && o.Kin
 // takes until the recall's deadline.
 func (w cacheWorld) wantHandoffAfterLoss(g *lockapi.Grant, acquire sessiontest.Acquiring) {
 	w.T.Helper()
-	began, ctx := time.Now(), g.Context()
+	began, ctx := time.Now(), granttest.Context(g)
 	w.Take(acquire)
 	if waited := time.Since(began); waited != recallTimeout {
 		w.T.Errorf("waited %v", waited)
@@ -223,7 +224,7 @@ func TestSessionEndsDuringALocalHold(t *testing.T) {
 		if got := (<-warnings).Grants; len(got) != 1 || got[0] != g {
 			t.Errorf("endangered: %v", got)
 		}
-		<-g.Context().Done()
+		<-g.Done()
 		require.Len(t, w.Show("x").Holders, 1, "the service ended the hold first")
 		time.Sleep(time.Second)
 		line.Heal()
@@ -260,7 +261,7 @@ func TestCachingClientsExcludeEachOther(t *testing.T) {
 					}
 					g := w.Take(acquire)
 					if i%3 == 0 {
-						g.Context()
+						g.Done()
 					}
 					if inside := readers.Add(1); g.Token <= last || writes && inside > 1 {
 						t.Errorf("token %d after %d, with %d inside", g.Token, last, inside)

@@ -90,7 +90,7 @@ func (h Hold) releaseLocally() bool {
 	if c.observed { // the context ends before the next hold begins
 		c.observed = false
 		c.slot.mu.Unlock()
-		g.cancelContext()
+		g.cancelContexts()
 		c.slot.mu.Lock()
 		if c.pinned {
 			return false
@@ -103,17 +103,16 @@ func (h Hold) releaseLocally() bool {
 	return true
 }
 
-// cancelContext cancels the context of a cached grant's hold, unless the grant has ended.
-func (g *Grant) cancelContext() {
+// cancelContexts cancels the contexts of a cached grant's hold, which must have some.
+func (g *Grant) cancelContexts() {
 	g.session.mu.Lock()
-	cancel := g.cancel
+	contexts := g.contexts
 	if g.cause == nil {
-		g.ctx, g.cancel = nil, nil
-	} else {
-		cancel = func(error) {}
+		contexts.cause = context.Canceled
+		g.contexts = nil
 	}
 	g.session.unlock()
-	cancel(context.Canceled)
+	contexts.cancel()
 }
 
 // pin keeps a cached grant from being reused, and reports whether it is idle.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -179,7 +180,7 @@ func TestReadersEachCacheAGrant(t *testing.T) {
 func TestEarlierHoldCannotAffectTheNext(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		old := w.Acquire(w.cached)
-		ctx, token := old.Context(), old.Token
+		ctx, token := granttest.Context(old), old.Token
 		w.Release(old)
 		require.ErrorIs(t, context.Cause(ctx), context.Canceled)
 		g := w.Acquire(w.cached)
@@ -192,12 +193,12 @@ func TestEarlierHoldCannotAffectTheNext(t *testing.T) {
 		require.ErrorIs(t, err, lockapi.ErrNotHeld)
 		require.False(t, old.Valid(), "the earlier hold has changed")
 		require.True(t, old.ValidUntil().IsZero(), "the earlier hold has changed")
-		require.Error(t, old.Context().Err(), "the earlier hold has changed")
+		require.Error(t, granttest.Context(old).Err(), "the earlier hold has changed")
 		require.Empty(t, old.Chain(), "the earlier hold has changed")
 		require.Equal(t, token, old.TokenOf("x"), "the earlier hold has changed")
 		require.Equal(t, token, old.Held()[0].Token, "the earlier hold has changed")
 		require.True(t, g.Valid(), "the current hold has ended")
-		require.NoError(t, g.Context().Err())
+		require.NoError(t, granttest.Context(g).Err())
 		w.wantSent(api.OpAcquire, 1)
 	})
 }
@@ -206,16 +207,16 @@ func TestEarlierHoldCannotAffectTheNext(t *testing.T) {
 func TestOnlyTheCurrentHoldEncloses(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		old := w.Acquire(w.cached)
-		stale := context.WithoutCancel(old.Context())
+		stale := context.WithoutCancel(granttest.Context(old))
 		w.Release(old)
 		g := w.Acquire(w.cached)
-		require.ErrorIs(t, w.client.Store(stale, "x", "late"), lockapi.ErrNotHeld)
-		_, err := w.other.Mutex("x").Acquire(g.Context())
+		require.ErrorIs(t, w.client.StoreWithin(stale, "x", "late"), lockapi.ErrNotHeld)
+		_, err := w.other.Mutex("x").Acquire(granttest.Context(g))
 		require.ErrorIs(t, err, lockapi.ErrDeadlock)
 		chain := lockapi.Within(w.Ctx, g.Chain())
 		w.Release(g)
 		w.Acquire(w.cached)
-		require.ErrorIs(t, w.other.Store(chain, "x", "late"), lockapi.ErrNotHeld)
+		require.ErrorIs(t, w.other.StoreWithin(chain, "x", "late"), lockapi.ErrNotHeld)
 	})
 }
 
@@ -336,7 +337,7 @@ func TestCachedLockDoesNotOutlastItsRightToPassAGate(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		freeze := w.Acquire(w.client.Prefix("deploy/"))
 		web := w.client.Mutex("deploy/web").WithCache(time.Hour)
-		g, err := web.Acquire(freeze.Context())
+		g, err := web.Acquire(granttest.Context(freeze))
 		require.NoError(t, err)
 		w.Release(g)
 		if _, err := web.TryAcquire(w.Ctx); !errors.Is(err, lockapi.ErrNotAcquired) {

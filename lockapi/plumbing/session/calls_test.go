@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -39,8 +40,8 @@ var holderCalls = map[string]func(context.Context, holder) error{
 	"Downgrade":  func(ctx context.Context, h holder) error { return errorOf(h.grant.Downgrade(ctx)) },
 	"ExpectJob":  func(ctx context.Context, h holder) error { return h.client.ExpectJob(ctx, "j", time.Hour) },
 	"Close":      func(ctx context.Context, h holder) error { return h.client.Close(ctx) },
-	"Client.Store": func(ctx context.Context, h holder) error {
-		return h.client.Store(lockapi.Within(ctx, h.grant.Chain()), "x", "v")
+	"Client.StoreWithin": func(ctx context.Context, h holder) error {
+		return h.client.StoreWithin(lockapi.Within(ctx, h.grant.Chain()), "x", "v")
 	},
 }
 
@@ -53,7 +54,7 @@ func forCalls(t *testing.T, names string, test func(t *testing.T, h holder, call
 				acquire := c.Mutex("x").Acquire
 				switch name {
 				case "Finish":
-					acquire = c.Mutex("x").WithJob(job.Spec{}).Acquire
+					acquire = sessiontest.RunOf(c.Job("x", job.Spec{}))
 				case "Upgrade":
 					acquire = c.RWMutex("x").RAcquire
 				}
@@ -75,7 +76,7 @@ func respondOnce(l *sessiontest.Line, status api.Status, err error) {
 }
 
 func TestEveryCallIsRetriedUnchanged(t *testing.T) {
-	const all = "Acquire TryAcquire Release Finish Extend Store Client.Store Upgrade Downgrade ExpectJob Close"
+	const all = "Acquire TryAcquire Release Finish Extend Store Client.StoreWithin Upgrade Downgrade ExpectJob Close"
 	for _, failure := range []error{&backend.OverloadError{}, lockapi.ErrUnavailable, lockapi.ErrUnknown} {
 		forCalls(t, all, func(t *testing.T, h holder, call func() error) {
 			respondOnce(h.line, 0, failure)
@@ -93,7 +94,7 @@ func TestOnlyReleasesOutlastARejection(t *testing.T) {
 		require.NoError(t, call())
 		h.WantIdle("x")
 	})
-	forCalls(t, "Acquire Extend Store Client.Store Upgrade ExpectJob", func(t *testing.T, h holder, call func() error) {
+	forCalls(t, "Acquire Extend Store Client.StoreWithin Upgrade ExpectJob", func(t *testing.T, h holder, call func() error) {
 		respondOnce(h.line, 0, lockapi.ErrUnsupported)
 		require.ErrorIs(t, call(), lockapi.ErrUnsupported)
 		require.NoError(t, call(), "the second call")
@@ -141,14 +142,14 @@ func TestEveryResponseCanEndTheSession(t *testing.T) {
 		err, want error
 	}{
 		{api.StatusSessionGone, nil, lockapi.ErrSessionGone},
-		{api.StatusBadSecret, nil, lockapi.ErrDenied},
+		{api.StatusBadSecret, nil, backend.ErrBadSecret},
 		{api.StatusSeqReused, nil, lockapi.ErrLost},
 		{0, lockapi.ErrSessionGone, lockapi.ErrSessionGone},
-		{0, lockapi.ErrDenied, lockapi.ErrDenied},
+		{0, backend.ErrBadSecret, backend.ErrBadSecret},
 		{0, lockapi.ErrClosed, lockapi.ErrClosed},
 	} {
 		forCalls(t, "Acquire Release Extend Store", func(t *testing.T, h holder, call func() error) {
-			unrelated := h.Acquire(h.client.Mutex("z")).Context()
+			unrelated := granttest.Context(h.Acquire(h.client.Mutex("z")))
 			respondOnce(h.line, c.status, c.err)
 			_ = call() // an acquire can succeed in the next session
 			require.ErrorIs(t, context.Cause(unrelated), c.want)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 	"github.com/lockd-io/lockd/test/kit/testsize"
 )
@@ -198,14 +199,14 @@ func (c *chaos) work(ctx context.Context, client *lockapi.Client) {
 		return
 	}
 	c.enter(g, nil)
-	c.sleep(g.Context(), c.some(ttl))
+	c.sleep(granttest.Context(g), c.some(ttl))
 	for c.n(3) == 0 {
 		g = c.convert(ctx, g)
-		c.sleep(g.Context(), c.some(ttl))
+		c.sleep(granttest.Context(g), c.some(ttl))
 	}
 	if c.n(4) == 0 {
 		_ = g.Extend(ctx, sessiontest.MarginOf(0)+1+c.some(ttl))
-		c.sleep(g.Context(), c.some(ttl))
+		c.sleep(granttest.Context(g), c.some(ttl))
 	}
 	if !bounded || c.n(5) > 0 {
 		err := g.Release(ctx)
@@ -213,7 +214,7 @@ func (c *chaos) work(ctx context.Context, client *lockapi.Client) {
 			c.allowed(ctx, err)
 		}
 	} else {
-		<-g.Context().Done() // forgotten: only a loss can end it
+		<-g.Done() // forgotten: only a loss can end it
 	}
 }
 

@@ -28,6 +28,8 @@ func (c *Client) Validate(q *Request) error {
 		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitOwner)
 	case strings.HasPrefix(q.Owner, admin.OwnerPrefix):
 		return fmt.Errorf("%w: an owner must not begin with %q", backend.ErrInvalid, admin.OwnerPrefix)
+	case q.Owner != "" && (q.Who != "" || q.Why != ""):
+		return fmt.Errorf("%w: a lock has either a reentrant owner or a note, not both", backend.ErrInvalid)
 	case len(q.HoldKey) > api.HoldKeySizeMax:
 		return fmt.Errorf("%w: a hold key has at most %d bytes", backend.ErrInvalid, api.HoldKeySizeMax)
 	case q.Need < 0 || q.Need > len(q.Specs):

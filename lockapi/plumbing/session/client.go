@@ -30,9 +30,11 @@ type Client struct {
 	warnings     warningQueue
 	diagnoser    backend.Diagnoser // nil if the backend is none, or without Config.OutageLogger
 	stopReports  func()            // ends the logging of outages
+	alertLog     *slog.Logger      // see AlertLog
 	releaseLog   *slog.Logger      // gets the failures of pending releases
 
-	running      running // see Drain
+	running      *running
+	closeLater   sync.Once // starts the goroutine that closes a drained client
 	unreported   unreported
 	declarations declarations
 	jobClock     jobclient.Clock
@@ -67,6 +69,7 @@ func NewClient(b backend.Backend, o Config) (*Client, error) {
 	} else {
 		c.now = bootclock.System()
 	}
+	c.running = newRunning()
 	c.async = async.Of(c.backend)
 	c.config, c.warnings.call = o.withDefaults(), o.OnWarning
 	c.releaseLog = c.config.Logger
@@ -76,18 +79,22 @@ func NewClient(b backend.Backend, o Config) (*Client, error) {
 	if d, ok := c.backend.(backend.Diagnoser); ok && o.OutageLogger != nil {
 		c.diagnoser, c.stopReports = d, d.ReportOutages(o.OutageLogger)
 	}
+	c.alertLog = c.config.Logger
+	if o.Logger == nil {
+		c.alertLog = cmp.Or(o.OutageLogger, c.alertLog)
+	}
 	if caveat := c.capabilities.Caveat; caveat != "" {
-		log := c.config.Logger
-		if o.Logger == nil {
-			log = cmp.Or(o.OutageLogger, log)
-		}
-		log.Warn("mutual exclusion might be weaker than expected", "cause", caveat)
+		c.alertLog.Warn("mutual exclusion might be weaker than expected", "cause", caveat)
 	}
 	return c, nil
 }
 
 // Capabilities returns the backend's capabilities.
 func (c *Client) Capabilities() capability.Set { return c.capabilities }
+
+// AlertLog returns the logger for what a program must see even if it has configured none. It can
+// block.
+func (c *Client) AlertLog() *slog.Logger { return c.alertLog }
 
 // Now reads the monotonic clock by which the client measures leases.
 func (c *Client) Now() time.Duration { return c.now() }
@@ -107,8 +114,25 @@ func (c *Client) SessionID() api.SessionID {
 	return s.currentID()
 }
 
-// Close ends all grants and closes the session. See lockapi.Client.Close.
+// Close drains the client, and closes its session. See lockapi.Client.Close.
 func (c *Client) Close(ctx context.Context) error {
+	err := c.running.cancelAndWait(ctx)
+	//fault:close-releases-under-work true
+	if err == nil {
+		return c.closeDrained(ctx)
+	}
+	c.closeLater.Do(func() {
+		go func() {
+			<-c.running.drained
+			_ = c.closeDrained(context.Background()) // a later Close returns the error
+		}()
+		c.alertLog.Warn("lockd: the client is not closed yet", "cause", err) // Close is often deferred
+	})
+	return err
+}
+
+// closeDrained ends all grants and closes the session.
+func (c *Client) closeDrained(ctx context.Context) error {
 	unreported := c.unreported.await(ctx, c.config.TTL)
 	//fault:close-ignores-pending-release skip
 	_ = c.awaitAllReleases(ctx) // closing the session releases the rest, but would hide their failures

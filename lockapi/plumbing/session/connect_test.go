@@ -62,7 +62,7 @@ func TestConnectRenewsUntilTheAttachFails(t *testing.T) {
 		g := w.Acquire(c.Mutex("x"))
 		time.Sleep(2 * ttl)
 		require.True(t, g.Valid(), "renewals have waited for the attach")
-		attach <- backend.ErrDenied
+		attach <- backend.ErrBadSecret
 		synctest.Wait()
 		require.False(t, g.Valid(), "the grant is valid, but would never be notified of a loss")
 	})

@@ -2,80 +2,164 @@ package session
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Closing a session releases its locks, whatever runs under them. Suppose that a leader's function
-// needs 300 ms to finish a batch after SIGTERM. If the process closed its client meanwhile, the
-// next leader would start next to it. So a client knows which functions run, and can wait for them.
+// Closing a session releases its locks, whatever runs under them. Suppose that a job needs 300 ms
+// to finish a batch after SIGTERM. If the process closed its session meanwhile, another replica
+// would run the same slot next to it. So a client drains first: it cancels the functions that run
+// under its grants, and keeps the session until they have returned.
+
+// drainTimeout is how long Close waits for functions if its caller has set no limit.
+const drainTimeout = 10 * time.Second
+
+// ErrStillRunning means that Close has left the session open.
+var ErrStillRunning = errors.New("a function still runs under a lock, so the client keeps its locks until it returns")
 
 // running is the set of functions that run under a client's grants.
 type running struct {
-	mu      sync.Mutex // guards the fields below
-	cancels map[*context.CancelCauseFunc]struct{}
-	drained chan struct{} // nil until Drain is called; closed once cancels is empty
+	draining context.Context // ends when Close is called; canceled with mu held
+	drain    context.CancelFunc
+	drained  chan struct{} // closed once the client is draining, and holds is empty
+
+	mu    sync.Mutex // guards holds
+	holds map[*context.CancelCauseFunc]Hold
 }
 
-// Begin registers a function that is about to run under the hold. It returns a context that Drain
-// cancels, and end, which must be called once the hold has been released. After Drain, the context
-// is already canceled, and the error is ErrClosed.
-func (h Hold) Begin(parent context.Context) (ctx context.Context, end func(), err error) {
-	r := &h.grant.session.client.running
-	ctx, cancel := context.WithCancelCause(parent)
+func newRunning() *running {
+	r := &running{drained: make(chan struct{}), holds: make(map[*context.CancelCauseFunc]Hold)}
+	r.draining, r.drain = context.WithCancel(context.Background())
+	return r
+}
+
+// Draining returns a context that ends when Close is called.
+func (c *Client) Draining() context.Context { return c.running.draining }
+
+// Begin registers a function that is about to run under the hold. It returns the function's
+// context, which is like that of Context, but which Close cancels. The caller must call end once
+// the hold has been released. The error is that of Err, or ErrClosed.
+func (h Hold) Begin(parent context.Context) (_ context.Context, end func(), _ error) {
+	ctx, cancel, err := h.derive(parent)
+	if err != nil {
+		return nil, nil, err
+	}
+	r := h.grant.session.client.running
+	if !r.add(&cancel, h, chainOf(parent)) {
+		cancel(nil)
+		return nil, nil, backend.ErrClosed
+	}
+	return ctx, func() { r.end(&cancel) }, nil
+}
+
+func (r *running) add(cancel *context.CancelCauseFunc, h Hold, within chain) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.drained != nil {
-		cancel(backend.ErrClosed)
-		return ctx, func() {}, backend.ErrClosed
+	if r.draining.Err() != nil && !r.enclosesLocked(within) {
+		return false
 	}
-	if r.cancels == nil {
-		r.cancels = make(map[*context.CancelCauseFunc]struct{})
-	}
-	r.cancels[&cancel] = struct{}{}
-	return ctx, func() { r.end(&cancel) }, nil
+	r.holds[cancel] = h
+	return true
 }
 
 func (r *running) end(cancel *context.CancelCauseFunc) {
 	(*cancel)(nil)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.cancels, cancel)
-	if r.drained != nil && len(r.cancels) == 0 {
+	delete(r.holds, cancel)
+	if r.draining.Err() != nil && len(r.holds) == 0 {
 		close(r.drained)
 	}
 }
 
-// Drain cancels the functions that have begun, lets no other begin, and waits until all have ended
-// and, for at most a TTL, until no release is pending. The error is the cause of ctx.
-func (c *Client) Drain(ctx context.Context) error {
-	drained := c.running.cancel()
-	select {
-	case <-drained:
-	case <-ctx.Done():
-	}
-	select {
-	case <-drained: // even if ctx has ended too
-	default:
-		return context.Cause(ctx)
-	}
-	//fault:drain-ignores-pending-release return
-	return c.awaitAllReleases(ctx)
-}
+// admits reports whether an acquire can proceed. A function that Close waits for might need
+// further locks to finish.
+func (r *running) admits(ctx context.Context) bool { return r.draining.Err() == nil || r.encloses(ctx) }
 
-func (r *running) cancel() (drained <-chan struct{}) {
+// encloses reports whether ctx is nested in a running function's hold.
+func (r *running) encloses(ctx context.Context) bool {
+	within := chainOf(ctx)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.drained != nil {
-		return r.drained
+	return r.enclosesLocked(within)
+}
+
+func (r *running) enclosesLocked(within chain) bool {
+	for _, h := range r.holds {
+		if slices.ContainsFunc(within, func(l link) bool { return l.hold == h }) {
+			return true
+		}
 	}
-	r.drained = make(chan struct{})
-	for cancel := range r.cancels {
-		(*cancel)(backend.ErrClosed)
+	return false
+}
+
+// cancelAndWait cancels the functions, and waits until all have ended. The error matches
+// ErrStillRunning.
+func (r *running) cancelAndWait(ctx context.Context) error {
+	if r.cancel() {
+		return nil
 	}
-	if len(r.cancels) == 0 {
+	if r.encloses(ctx) { // the caller would wait for itself
+		return ErrStillRunning
+	}
+	if err := awaitOnClose(ctx, r.drained, drainTimeout); err != nil {
+		return fmt.Errorf("%w: %w", ErrStillRunning, err)
+	}
+	return nil
+}
+
+// cancel cancels the functions, and reports whether none is running.
+func (r *running) cancel() (drained bool) {
+	for _, cancel := range r.beginDraining() {
+		cancel(backend.ErrClosed)
+	}
+	select {
+	case <-r.drained:
+		return true
+	default:
+		return false
+	}
+}
+
+// beginDraining returns the functions to cancel, or nil if it has been called before.
+func (r *running) beginDraining() (cancels []context.CancelCauseFunc) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.draining.Err() != nil {
+		return nil
+	}
+	r.drain()
+	if len(r.holds) == 0 {
 		close(r.drained)
 	}
-	return r.drained
+	for cancel := range r.holds {
+		cancels = append(cancels, *cancel)
+	}
+	return cancels
+}
+
+// awaitOnClose waits until done is closed or ctx ends. If ctx has no deadline, limit applies. So
+// it does if ctx has already ended: a deferred Close often gets the context that SIGTERM canceled.
+func awaitOnClose(ctx context.Context, done <-chan struct{}, limit time.Duration) error {
+	if ctx.Err() != nil {
+		ctx = context.WithoutCancel(ctx)
+	}
+	if _, has := ctx.Deadline(); !has {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, limit)
+		defer cancel()
+	}
+	ctx, cancel := withGracePeriod(ctx)
+	defer cancel()
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }

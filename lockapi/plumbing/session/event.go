@@ -66,7 +66,7 @@ func (s *Session) attachOnce() (subscription, error) {
 
 // isPermanent reports whether retrying after err is pointless.
 func isPermanent(err error) bool {
-	for _, kind := range [...]error{backend.ErrSessionGone, backend.ErrDenied, backend.ErrClosed,
+	for _, kind := range [...]error{backend.ErrSessionGone, backend.ErrBadSecret, backend.ErrClosed,
 		backend.ErrInvalid, backend.ErrLimit, backend.ErrUnsupported} {
 		if errors.Is(err, kind) {
 			return true

@@ -35,8 +35,11 @@ func (s *Session) finish(g *Grant, cause error) {
 	if lost {
 		g.lost(cause)
 	}
-	if g.cancel != nil || lost {
-		s.ended = append(s.ended, ending{g, g.cancel})
+	if g.contexts != nil {
+		g.contexts.cause = cause
+	}
+	if g.contexts != nil || lost {
+		s.ended = append(s.ended, ending{g, g.contexts})
 	}
 }
 

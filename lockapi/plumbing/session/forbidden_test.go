@@ -43,7 +43,7 @@ func TestForbiddenForLong(t *testing.T) {
 		synctest.Wait()
 		forbid(l)
 		assert.ErrorIs(t, <-failed, lockapi.ErrForbidden, "the acquire that waits")
-		if cause := context.Cause(held.Context()); !errors.Is(cause, lockapi.ErrLost) {
+		if cause := held.Err(); !errors.Is(cause, lockapi.ErrLost) {
 			t.Errorf("cause %v", cause)
 		}
 		for range 2 {
@@ -73,7 +73,7 @@ func TestForbiddenForAWhile(t *testing.T) {
 		l.Heal()
 		time.Sleep(3 * ttl)
 		if !held.Valid() {
-			t.Errorf("lost: %v", context.Cause(held.Context()))
+			t.Errorf("lost: %v", held.Err())
 		}
 		w.Release(first)
 		w.Release(<-granted)

@@ -1,13 +1,10 @@
 package session
 
 import (
-	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A Grant is the state of one successful acquire. See lockapi.Grant.
@@ -39,9 +36,8 @@ type Grant struct {
 	over      chan struct{} // guarded names only: closed when it has ended
 	heapIndex int           // index in Session.maxHolds or Session.guards, or -1
 	cause     error         // why it ended; context.Canceled after Release
-	ctx       context.Context
-	cancel    context.CancelCauseFunc // nil until Context is called
-	watch     *lossWatch              // nil without a hook
+	contexts  *holdContexts // of the current hold; nil until they are needed
+	watch     *lossWatch    // nil without a hook
 	release   releaseState
 	upgrades  upgradeState
 }
@@ -117,10 +113,7 @@ func (g *Grant) endedError() error {
 	s.mu.Lock()
 	defer s.unlock()
 	s.expire(s.now())
-	if errors.Is(g.cause, context.Canceled) {
-		return backend.ErrNotHeld
-	}
-	return g.cause
+	return useError(g.cause)
 }
 
 // specs returns the grant's locks.

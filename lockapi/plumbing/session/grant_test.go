@@ -12,17 +12,18 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 )
 
 func TestGrantKeepsItsEnclosingGrants(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		outer := w.Acquire(w.client.Mutex("outer"))
 		w.cycle(w.cached, 2)
-		g, err := w.cached.Acquire(outer.Context())
+		g, err := w.cached.Acquire(granttest.Context(outer))
 		require.NoError(t, err)
 		wantNested := func(what string) {
-			assert.NoError(t, w.client.Store(g.Context(), "outer", "v"), "the context after "+what)
-			assert.NoError(t, w.other.Store(lockapi.Within(w.Ctx, g.Chain()), "outer", "v"), "the chain after "+what)
+			assert.NoError(t, w.client.StoreWithin(granttest.Context(g), "outer", "v"), "the context after "+what)
+			assert.NoError(t, w.other.StoreWithin(lockapi.Within(w.Ctx, g.Chain()), "outer", "v"), "the chain after "+what)
 		}
 		wantNested("a local acquire")
 		g = w.Take(g.Downgrade)
@@ -38,15 +39,15 @@ func TestDeepNestingKeepsTheInnermostGrants(t *testing.T) {
 		for i := range api.WithinMax + 2 {
 			g, err := w.client.Mutex(fmt.Sprint(i)).Acquire(ctx)
 			require.NoError(t, err)
-			ctx = g.Context()
-			require.NoError(t, w.client.Store(ctx, g.Name, "v"))
+			ctx = granttest.Context(g)
+			require.NoError(t, w.client.StoreWithin(ctx, g.Name, "v"))
 		}
 	})
 }
 
 func TestConversionReplacesTheWholeGrant(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
-		reader := w.Take(w.client.All(lockapi.Shared("x"), lockapi.Shared("y")).WithOwner("me").Acquire)
+		reader := w.Take(w.client.All(lockapi.Shared("x"), lockapi.Shared("y")).WithReentrantOwner("me").Acquire)
 		other := w.Take(w.other.RWMutex("y").RAcquire)
 		began := w.Now()
 		require.ErrorIs(t, errorOf(reader.TryUpgrade(w.Timeout(time.Second))), lockapi.ErrNotAcquired)

@@ -98,9 +98,9 @@ func TestGuardedGrantIsKept(t *testing.T) {
 		}
 		m.off.Store(true)
 		stopped := time.Now()
-		<-g.Context().Done()
-		if held := time.Since(stopped); held >= keyTTL || !errors.Is(context.Cause(g.Context()), lockapi.ErrLost) {
-			t.Errorf("ended after %v: %v", held, context.Cause(g.Context()))
+		<-g.Done()
+		if held := time.Since(stopped); held >= keyTTL || !errors.Is(g.Err(), lockapi.ErrLost) {
+			t.Errorf("ended after %v: %v", held, g.Err())
 		}
 		assert.ErrorIs(t, g.Release(w.Ctx), lockapi.ErrLost)
 		w.WantIdle("x")
@@ -233,8 +233,8 @@ func TestNoLongerGuarded(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		m := w.guard("x")
 		c, _ := w.Client(lockapi.Options{})
-		g := w.Acquire(c.Mutex("x").WithOwner("o"))
-		limited := w.Take(c.Mutex("x").WithOwner("o").WithMaxHold(time.Minute).TryAcquire)
+		g := w.Acquire(c.Mutex("x").WithReentrantOwner("o"))
+		limited := w.Take(c.Mutex("x").WithReentrantOwner("o").WithMaxHold(time.Minute).TryAcquire)
 		m.stop()
 		m.do(api.Command{Op: api.OpGuard, Nonce: backend.NewNonce()})
 		time.Sleep(55 * time.Second)

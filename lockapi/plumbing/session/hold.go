@@ -2,7 +2,7 @@ package session
 
 import (
 	"context"
-	"errors"
+	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -80,64 +80,6 @@ func (h Hold) Finish(ctx context.Context, end api.RunEnd) error {
 		return h.Release(ctx)
 	}
 	return h.grant.Finish(ctx, end)
-}
-
-// Context returns a context that is nested in the hold and is canceled when it ends.
-func (h Hold) Context() context.Context {
-	g := h.grant
-	g.session.mu.Lock()
-	defer g.session.unlock()
-	var within chain
-	if !h.ifCurrent(func(c *cachedGrant) { c.observed, within = true, g.within }) {
-		ctx, cancel := context.WithCancel(context.Background())
-		cancel()
-		return ctx
-	}
-	if g.cached == nil {
-		within = g.within
-	}
-	if g.ctx == nil {
-		g.ctx, g.cancel = context.WithCancelCause(within.and(h).in(context.Background()))
-		if g.cause != nil {
-			g.cancel(g.cause)
-		}
-	}
-	return g.ctx
-}
-
-// ContextUnder is Context for a context that also derives from parent. If the hold has ended, it
-// returns the cause, or ErrNotHeld after a release.
-//
-// Both contexts are canceled in the same step. With context.AfterFunc, the work could still see a
-// live context after another goroutine has seen the loss.
-func (h Hold) ContextUnder(parent context.Context) (context.Context, error) {
-	own := h.Context()
-	ctx, cancel := context.WithCancelCause(chainOf(own).in(parent))
-	err := h.grant.cancelWith(own, cancel)
-	if err != nil {
-		cancel(err)
-	}
-	return ctx, err
-}
-
-// cancelWith has cancel called along with own, a hold's context, unless that hold has ended.
-func (g *Grant) cancelWith(own context.Context, cancel context.CancelCauseFunc) error {
-	s := g.session
-	s.mu.Lock()
-	defer s.unlock()
-	s.expire(s.now())
-	switch {
-	case g.ctx != own, errors.Is(g.cause, context.Canceled): // a cached grant's next hold has another context
-		return backend.ErrNotHeld
-	case g.cause != nil:
-		return g.cause
-	}
-	cancelOwn := g.cancel
-	g.cancel = func(cause error) {
-		cancel(cause)
-		cancelOwn(cause)
-	}
-	return nil
 }
 
 // TTL returns the TTL of the hold's session.
@@ -225,7 +167,12 @@ func (h Hold) TokenOf(name string) api.Token {
 }
 
 // Owner returns the explicit owner, if any.
-func (h Hold) Owner() string { return admin.ShownOwner(h.grant.owner) }
+func (h Hold) Owner() string {
+	if strings.HasPrefix(h.grant.owner, admin.OwnerPrefix) {
+		return ""
+	}
+	return h.grant.owner
+}
 
 // Count returns how many grants the owner had for the first lock when this one was acquired.
 func (h Hold) Count() int { return int(h.grant.count) }

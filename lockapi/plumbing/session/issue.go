@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -59,6 +60,9 @@ func (s *Session) issue(ctx context.Context, c *api.Command, a *pendingAcquire, 
 		a.sent = now
 		if c.Owner == "" {
 			c.Owner = s.generatedOwner(c)
+		}
+		if a.who != "" || a.why != "" {
+			c.Owner = admin.NotedOwner(c.Owner, a.who, a.why)
 		}
 		if a.awaitsResponse {
 			c.Salt = max(uint32(now), 1) // see Client.saltsAcquires

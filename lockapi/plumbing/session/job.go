@@ -34,7 +34,14 @@ func (c *Client) checkJob(j *api.JobReport) error {
 // tick is Session.acquire for a scheduled job. It releases a grant that has arrived too late.
 func (s *Session) tick(ctx context.Context, q *Request, wait bool, queued *bool) (*Grant, error) {
 	sent := s.now()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	draining := s.client.Draining()
+	defer context.AfterFunc(draining, cancel)() // a run that cannot start would count as a failure
 	g, err := s.acquire(ctx, q, wait, queued)
+	if err != nil && draining.Err() != nil {
+		return nil, backend.ErrClosed
+	}
 	if jobclient.IsStale(err, s.now()-sent) {
 		return nil, nil
 	}
@@ -52,12 +59,12 @@ func (s *Session) tick(ctx context.Context, q *Request, wait bool, queued *bool)
 	return nil, late
 }
 
-// Slot returns the slot of the hold's run, or the zero time.
-func (h Hold) Slot() time.Time {
+// Slot returns the slot of the hold's run, or the zero value.
+func (h Hold) Slot() api.Slot {
 	if h.grant.run == nil {
-		return time.Time{}
+		return api.Slot{}
 	}
-	return backend.TimeOf(h.grant.run.slot.At)
+	return h.grant.run.slot
 }
 
 // ChangeJob sends an OpJob, opening sessions as needed. Executing one twice is harmless.

@@ -28,10 +28,10 @@ type jobTerms struct {
 	schedule api.Schedule
 }
 
-// Declare registers the job of an acquire in the background, unless that is not a scheduler's tick
-// or the client has done so before. It logs a rejection.
+// Declare registers the job of an acquire in the background, unless it has no schedule or
+// the client has done so before. It logs a rejection.
 func (c *Client) Declare(j *api.JobReport) {
-	if j.Tick == nil || j.Tick.Force || j.Manual || c.checkJob(j) != nil {
+	if j.Tick == nil || c.checkJob(j) != nil {
 		return
 	}
 	d, terms := &c.declarations, jobTerms{j.Name, j.Tick.Schedule}
@@ -56,7 +56,7 @@ func (c *Client) Declare(j *api.JobReport) {
 func (c *Client) sendDeclarations(first *api.JobReport) {
 	for j := first; j != nil; j = c.declarations.next() {
 		if err := c.ChangeJob(context.Background(), j); err != nil && !errors.Is(err, backend.ErrClosed) {
-			c.config.Logger.Error("cannot register a job", "job", j.Name, "error", err)
+			c.alertLog.Error("lockd: cannot register a job", "job", j.Name, "error", err)
 		}
 	}
 }

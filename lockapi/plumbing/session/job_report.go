@@ -40,7 +40,7 @@ func (u *unreported) done() {
 	}
 }
 
-// await waits until every result is confirmed or ctx ends. Without a deadline, limit applies.
+// await waits until every result is confirmed: see awaitOnClose.
 func (u *unreported) await(ctx context.Context, limit time.Duration) error {
 	u.mu.Lock()
 	count, none := u.count, u.none
@@ -49,19 +49,10 @@ func (u *unreported) await(ctx context.Context, limit time.Duration) error {
 	if count == 0 {
 		return nil
 	}
-	if _, has := ctx.Deadline(); !has {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, limit)
-		defer cancel()
+	if err := awaitOnClose(ctx, none, limit); err != nil {
+		return fmt.Errorf("report a job's result: %w: %w", backend.ErrUnknown, err)
 	}
-	ctx, cancel := withGracePeriod(ctx)
-	defer cancel()
-	select {
-	case <-none:
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("report a job's result: %w: %w", backend.ErrUnknown, context.Cause(ctx))
-	}
+	return nil
 }
 
 // endRun sets the result of the grant's run, unless it has one, and returns its report.
@@ -114,9 +105,13 @@ func (g *Grant) releaseAndReport(ctx context.Context, report *api.JobReport) err
 	return err
 }
 
-// FinishAndClose is Close with the result of a grant's run. See lockapi.OneShot.
-func (c *Client) FinishAndClose(ctx context.Context, h Hold, end api.RunEnd) error {
-	g := h.grant
+// FinishAndClose is Client.Close with the result of the hold's run. See
+// lockapi.Grant.FinishAndClose.
+func (h Hold) FinishAndClose(ctx context.Context, end api.RunEnd) error {
+	g, c := h.grant, h.grant.session.client
+	if !c.running.cancel() {
+		return errors.Join(h.Finish(ctx, end), c.Close(ctx))
+	}
 	if g.run == nil {
 		return c.Close(ctx)
 	}

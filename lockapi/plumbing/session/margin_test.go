@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -91,7 +92,7 @@ func TestContextOfShortMaxHold(t *testing.T) {
 		w.Release(w.Acquire(c.Mutex("warm")))
 		time.Sleep(100 * time.Millisecond)
 		g := w.Take(c.Mutex("x").WithMaxHold(3500 * time.Millisecond).Acquire)
-		held := g.Context()
+		held := granttest.Context(g)
 		l.Cut() // the loss is not reported
 		other, _ := w.Client(lockapi.Options{})
 		w.Acquire(other.Mutex("x"))
@@ -128,7 +129,7 @@ func TestExtendThatIsNeverSent(t *testing.T) {
 		g := w.Acquire(c.Mutex("x").WithMaxHold(time.Minute))
 		short := w.Acquire(c.Mutex("y").WithMaxHold(2 * time.Second))
 		l.Cut()
-		<-short.Context().Done()
+		<-short.Done()
 		if err := g.Extend(w.Timeout(time.Second), time.Hour); !errors.Is(err, context.DeadlineExceeded) || !g.Valid() {
 			t.Errorf("%v, valid: %t", err, g.Valid())
 		}

@@ -32,7 +32,7 @@ type link struct {
 	hold Hold
 }
 
-// Within returns a context whose acquires are nested in these grants.
+// Within returns a context whose acquires are nested in these grants, and in no others.
 func Within(ctx context.Context, refs []api.GrantRef) context.Context {
 	all := make(chain, len(refs))
 	for i, ref := range refs {
@@ -43,14 +43,22 @@ func Within(ctx context.Context, refs []api.GrantRef) context.Context {
 
 // in returns a context whose acquires are nested in the chain.
 func (c chain) in(ctx context.Context) context.Context {
-	if len(c) == 0 {
-		return ctx
-	}
 	return context.WithValue(ctx, withinKey{}, c[max(0, len(c)-api.WithinMax):])
 }
 
-// and returns the chain followed by a hold.
-func (c chain) and(h Hold) chain { return append(slices.Clip(c), link{h.grant.ref(), h}) }
+// and returns the chain followed by a hold, unless it has that hold.
+func (c chain) and(h Hold) chain { return c.union(chain{{h.grant.ref(), h}}) }
+
+// union returns the chain followed by the other's links that it lacks.
+func (c chain) union(other chain) chain {
+	c = slices.Clip(c)
+	for _, l := range other {
+		if !slices.Contains(c, l) {
+			c = append(c, l)
+		}
+	}
+	return c
+}
 
 // refs returns the chain for a client's service or, if that is nil, for another process. To them, a
 // cached grant's next hold would look like the one in the chain. So refs omits holds that have

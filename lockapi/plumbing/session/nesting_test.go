@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -30,9 +31,9 @@ func TestDeadlockThroughAnotherService(t *testing.T) {
 	here, there := client(capability.Set{Deadlocks: true}), client(capability.Set{})
 	outer, err := here.Mutex("a").Acquire(t.Context())
 	require.NoError(t, err)
-	between, err := there.Mutex("b").Acquire(outer.Context())
+	between, err := there.Mutex("b").Acquire(granttest.Context(outer))
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(between.Context(), time.Second)
+	ctx, cancel := context.WithTimeout(granttest.Context(between), time.Second)
 	defer cancel()
 	if _, err := here.Mutex("a").Acquire(ctx); !errors.Is(err, lockapi.ErrDeadlock) {
 		t.Errorf("got %v, want ErrDeadlock", err)
@@ -45,10 +46,10 @@ func TestDeadlockDetectionIsRequested(t *testing.T) {
 		c, l := w.Client(lockapi.Options{})
 		waits, other := w.Client(lockapi.Options{WaitInDeadlocks: true})
 		g := w.Acquire(c.Mutex("plain"))
-		w.Acquire(c.Mutex("owner").WithOwner("me"))
-		w.Take(c.Mutex("try").WithOwner("me").TryAcquire)
-		_, _ = c.Mutex("nested").Acquire(g.Context())
-		w.Acquire(waits.Mutex("disabled").WithOwner("me"))
+		w.Acquire(c.Mutex("owner").WithReentrantOwner("me"))
+		w.Take(c.Mutex("try").WithReentrantOwner("me").TryAcquire)
+		_, _ = c.Mutex("nested").Acquire(granttest.Context(g))
+		w.Acquire(waits.Mutex("disabled").WithReentrantOwner("me"))
 		var got []string
 		for _, s := range append(l.Sent(api.OpAcquire), other.Sent(api.OpAcquire)...) {
 			if s.Detect {

@@ -67,7 +67,7 @@ func endedBefore(w *world, c *lockapi.Client, _ *sessiontest.Line) (context.Cont
 func lapsedAndCut(w *world, c *lockapi.Client, l *sessiontest.Line) (context.Context, string) {
 	g := w.Acquire(c.Mutex("held"))
 	l.Cut()
-	<-g.Context().Done()
+	<-g.Done()
 	return w.Timeout(2 * time.Second), "x"
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -56,7 +57,7 @@ func TestBackgroundReleaseReturnsAtOnce(t *testing.T) {
 		})
 		require.Zero(t, took, "two releases and a try of another name have waited; want none to")
 		require.False(t, g.Valid(), "the grant has not ended")
-		require.Error(t, g.Context().Err(), "the grant has not ended")
+		require.Error(t, granttest.Context(g).Err(), "the grant has not ended")
 		next := w.Begin(c.Mutex("x"))
 		synctest.Wait()
 		require.Len(t, w.Show("x").Waiters, 1, "want the next acquire in the queue, behind the release")
@@ -157,7 +158,7 @@ func TestPendingReleaseEnclosesNothing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.slowReleaser(lockapi.Options{})
 		g := w.Acquire(c.Mutex("x"))
-		nested := context.WithoutCancel(g.Context())
+		nested := context.WithoutCancel(granttest.Context(g))
 		w.Release(g)
 		assert.NoError(t, errorOf(c.Mutex("x").Acquire(nested)))
 	})
@@ -167,13 +168,15 @@ func TestPendingReleaseEnclosesNothing(t *testing.T) {
 func TestReleasesThatStillWait(t *testing.T) {
 	for name, acquire := range map[string]func(*world, *lockapi.Client) *lockapi.Grant{
 		"a job": func(w *world, c *lockapi.Client) *lockapi.Grant {
-			return w.Acquire(c.Mutex("x").WithJob(job.Spec{Name: "j"}))
+			return w.Take(sessiontest.RunOf(c.Job("x", job.Spec{})))
 		},
-		"an owner": func(w *world, c *lockapi.Client) *lockapi.Grant { return w.Acquire(c.Mutex("x").WithOwner("o")) },
+		"an owner": func(w *world, c *lockapi.Client) *lockapi.Grant {
+			return w.Acquire(c.Mutex("x").WithReentrantOwner("o"))
+		},
 		"a nested wait": func(w *world, c *lockapi.Client) *lockapi.Grant {
 			g := w.Acquire(c.Mutex("x"))
 			w.Acquire(c.Mutex("y"))
-			c.Mutex("y").AcquireAsync(context.WithoutCancel(g.Context()))
+			c.Mutex("y").AcquireAsync(context.WithoutCancel(granttest.Context(g)))
 			synctest.Wait()
 			return g
 		},
@@ -199,20 +202,15 @@ func TestPendingReleasesAreBounded(t *testing.T) {
 	})
 }
 
-//fault:drain-ignores-pending-release
 //fault:close-ignores-pending-release
-func TestDrainAndCloseWaitForPendingReleases(t *testing.T) {
-	for name, end := range map[string]func(*lockapi.Client, context.Context) error{
-		"Drain": (*lockapi.Client).Drain, "Close": (*lockapi.Client).Close,
-	} {
-		inWorld(t, func(t *testing.T, w *world) {
-			c, l := w.slowReleaser(lockapi.Options{})
-			require.NoError(t, c.Mutex("x").Do(w.Ctx, func(context.Context, lockapi.Token) error { return nil }))
-			releaseTwoReaders(w, c)
-			require.NoError(t, end(c, w.Ctx))
-			require.Len(t, l.Executed(api.OpRelease), 3, name+" returned before every release took effect")
-		})
-	}
+func TestCloseWaitsForPendingReleases(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.slowReleaser(lockapi.Options{})
+		require.NoError(t, c.Mutex("x").Do(w.Ctx, func(context.Context, lockapi.Token) error { return nil }))
+		releaseTwoReaders(w, c)
+		require.NoError(t, c.Close(w.Ctx))
+		require.Len(t, l.Executed(api.OpRelease), 3, "Close returned before every release took effect")
+	})
 }
 
 //fault:failed-release-not-logged

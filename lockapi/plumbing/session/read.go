@@ -52,7 +52,7 @@ func (c *Client) Watch(ctx context.Context, prefix string, after api.Index, yiel
 				break
 			}
 			if cluster != "" && events.Cluster != cluster { // after is an index of the lost cluster's log
-				return backend.ErrTooLate
+				return backend.ErrCompacted
 			}
 			n = 0
 			after = events.Index

@@ -18,6 +18,7 @@ type Request struct {
 	Specs      []api.LockSpec // several locks
 	Need       int            // how many of Specs suffice; 0 means all
 	Owner      string
+	Who, Why   string // the note, which becomes part of a generated owner
 	MaxHold    time.Duration
 	MinHold    time.Duration
 	MaxWaiters int // 0 means no limit
@@ -45,6 +46,9 @@ func (c *Client) Acquire(ctx context.Context, q *Request, wait bool) (*Grant, er
 
 // acquire sets *queued, unless that is nil, if the request joins a queue.
 func (c *Client) acquire(ctx context.Context, q *Request, wait bool, queued *bool) (*Grant, error) {
+	if !c.running.admits(ctx) {
+		return nil, backend.ErrClosed
+	}
 	if q.Cache > 0 {
 		if g := c.acquireLocally(ctx, q); g != nil {
 			return g, nil
@@ -67,6 +71,10 @@ func (c *Client) acquire(ctx context.Context, q *Request, wait bool, queued *boo
 				g, err = s.tick(ctx, q, wait, queued)
 			} else {
 				g, err = s.acquire(ctx, q, wait, queued)
+			}
+			if g != nil && g.run == nil && !c.running.admits(ctx) { // the session is about to close
+				c.Go(g.Discard)
+				return nil, backend.ErrClosed
 			}
 			if g != nil {
 				return g, nil

@@ -174,7 +174,7 @@ func TestManyGrantsExpire(t *testing.T) {
 			}
 			l.Cut()
 			l.Forget()
-			<-last.Context().Done()
+			<-last.Done()
 			time.Sleep(time.Millisecond)
 			if n := len(l.Sent(api.OpRelease)); n != concurrent {
 				t.Errorf("round %d: %d releases are in flight", round, n)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -113,7 +114,7 @@ func TestContextOfALateGrant(t *testing.T) {
 		}, nil)
 		sent := time.Now()
 		g := w.Acquire(c.Mutex("x"))
-		<-g.Context().Done()
+		<-g.Done()
 		if d := time.Since(sent); !near(d, leaseDuration) {
 			t.Errorf("the context ended after %v, not after %v", d, leaseDuration)
 		}
@@ -128,7 +129,7 @@ func TestExpiredGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
 		g := w.Acquire(c.Mutex("x"))
 		kept := w.Acquire(c.Mutex("kept"))
 		w.Release(kept)
-		ctx, session := g.Context(), c.Session()
+		ctx, session := granttest.Context(g), c.Session()
 		l.Cut()
 		cut := time.Now()
 		<-ctx.Done()
@@ -192,7 +193,7 @@ func TestValidChecksTheClock(t *testing.T) {
 		if g.Valid() {
 			t.Error("valid after a sleep of nearly a TTL")
 		}
-		if g.Context().Err() == nil {
+		if granttest.Context(g).Err() == nil {
 			t.Error("the context did not hear of it")
 		}
 	})
@@ -217,7 +218,7 @@ func TestLateResponseDoesNotReviveGrant(t *testing.T) {
 			return pass()
 		}, nil)
 		time.Sleep(ttl / 2)
-		if g.Valid() || g.Context().Err() == nil {
+		if g.Valid() || granttest.Context(g).Err() == nil {
 			t.Error("an answer revived the grant")
 		}
 		w.WantIdle("x")
@@ -287,7 +288,7 @@ func TestMaxHoldAfterALongWait(t *testing.T) {
 		if got, most := g.ValidUntil().Sub(granted), maxHold-sessiontest.MarginOf(0); got > most || got < most-ttl/2 {
 			t.Errorf("valid until %v after the grant, want just under %v", got, most)
 		}
-		ctx := g.Context()
+		ctx := granttest.Context(g)
 		<-ctx.Done()
 		if d := time.Since(granted); d > maxHold-sessiontest.MarginOf(0) {
 			t.Errorf("the client stopped believing %v after the grant", d)
@@ -353,7 +354,7 @@ func TestExtend(t *testing.T) {
 		if err := g.Extend(t.Context(), 0); !strings.Contains(fmt.Sprint(err), "must be longer than 200ms") {
 			t.Errorf("extend by 0: %v", err)
 		}
-		<-g.Context().Done()
+		<-g.Done()
 		assert.ErrorIs(t, g.Extend(t.Context(), time.Minute), lockapi.ErrLost, "extend after the end")
 		forever := w.Acquire(c.Mutex("x"))
 		require.NoError(t, forever.Extend(t.Context(), 2*time.Second))
@@ -405,7 +406,7 @@ func TestRenewalLoopChecksTheClock(t *testing.T) {
 		})
 		require.NoError(t, err)
 		w.Clients, w.Lines = append(w.Clients, c), append(w.Lines, l)
-		ended := w.Acquire(c.Mutex("x")).Context()
+		ended := granttest.Context(w.Acquire(c.Mutex("x")))
 		for n := len(l.Executed(api.OpRenew)); len(l.Executed(api.OpRenew)) == n; { // so that the next renewal is far off
 			time.Sleep(10 * time.Millisecond)
 		}

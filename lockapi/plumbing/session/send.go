@@ -73,7 +73,7 @@ func (s *Session) do(ctx context.Context, c *api.Command, retry retryPolicy) (ap
 // the session.
 func endsSessionError(err error) bool {
 	return errors.Is(err, backend.ErrClosed) || errors.Is(err, backend.ErrSessionGone) ||
-		errors.Is(err, backend.ErrDenied)
+		errors.Is(err, backend.ErrBadSecret)
 }
 
 // deniedByPolicy reports whether the access policy denies the session and its local lease has

@@ -205,8 +205,8 @@ func (s *Session) cause() error {
 
 // An ending is an ended grant whose context must still be canceled.
 type ending struct {
-	grant  *Grant
-	cancel context.CancelCauseFunc // nil if there is no context
+	grant    *Grant
+	contexts *holdContexts // can be nil
 }
 
 // unlock releases mu and then cancels the contexts of ended grants, which can run application code.
@@ -224,8 +224,8 @@ func (s *Session) unlock() {
 		stop()
 	}
 	for _, e := range ended { // cancel every context before logging
-		if e.cancel != nil {
-			e.cancel(e.grant.cause)
+		if e.contexts != nil {
+			e.contexts.cancel()
 		}
 	}
 	for _, e := range ended {

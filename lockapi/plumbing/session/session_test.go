@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 	"github.com/lockd-io/lockd/test/kit/testsize"
 )
@@ -106,7 +107,7 @@ func TestSessionEnds(t *testing.T) {
 			v.Waiters[0].Session != api.SessionID(c.Session()) {
 			t.Errorf("waiters %+v", v.Waiters)
 		}
-		if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrLost) {
+		if cause := g.Err(); !errors.Is(cause, lockapi.ErrLost) {
 			t.Errorf("cause %v", cause)
 		}
 		assert.ErrorIs(t, g.Release(t.Context()), lockapi.ErrLost, "release")
@@ -152,10 +153,10 @@ func TestLossIsHandledOnce(t *testing.T) {
 			Result: api.Result{Status: api.StatusForced, Grant: grantOf(l, g), Token: api.Token(g.Token)},
 		}
 		var heard atomic.Int32
-		context.AfterFunc(g.Context(), func() { heard.Add(1) })
+		context.AfterFunc(granttest.Context(g), func() { heard.Add(1) })
 		l.Inject(loss)
 		synctest.Wait()
-		if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrLost) || heard.Load() != 1 {
+		if cause := g.Err(); !errors.Is(cause, lockapi.ErrLost) || heard.Load() != 1 {
 			t.Errorf("cause %v, heard %d times", cause, heard.Load())
 		}
 		if g.Valid() || !other.Valid() {
@@ -366,7 +367,7 @@ func TestCloseEndsEverything(t *testing.T) {
 		}, nil)
 		require.NoError(t, c.Close(t.Context()))
 		assert.ErrorIs(t, <-failed, lockapi.ErrClosed, "waiting acquire")
-		if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrClosed) {
+		if cause := g.Err(); !errors.Is(cause, lockapi.ErrClosed) {
 			t.Errorf("cause %v", cause)
 		}
 		assert.ErrorIs(t, g.Release(t.Context()), lockapi.ErrClosed, "release after close")
@@ -491,7 +492,7 @@ func TestNoLockIsHeldOutside(t *testing.T) {
 			return true
 		})
 		done := make(chan struct{})
-		context.AfterFunc(g.Context(), func() { back(); close(done) })
+		context.AfterFunc(granttest.Context(g), func() { back(); close(done) })
 		time.Sleep(time.Minute)
 		l.Cut()
 		<-done

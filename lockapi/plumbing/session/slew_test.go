@@ -64,7 +64,7 @@ func TestSlowCommandKeepsThePromise(t *testing.T) {
 		}, nil)
 		time.Sleep(time.Until(promised) - time.Millisecond)
 		require.GreaterOrEqual(t, later.ValidUntil(), promised, "a longer max hold ends first")
-		<-g.Context().Done()
+		<-g.Done()
 		if early := time.Until(promised); early > 0 {
 			t.Errorf("the grant ended %v early", early)
 		}

@@ -92,8 +92,8 @@ func TestWarning(t *testing.T) {
 		l.Cut()
 		w.awaitWarning(heard, lockapi.WarnEndangered, 2, 2)
 		lost := w.awaitWarning(heard, lockapi.WarnLost, 2, 0)
-		if !errors.Is(lost.Cause, lockapi.ErrLost) || context.Cause(g.Context()) != lost.Cause {
-			t.Errorf("cause %v, of the grant %v", lost.Cause, context.Cause(g.Context()))
+		if !errors.Is(lost.Cause, lockapi.ErrLost) || g.Err() != lost.Cause {
+			t.Errorf("cause %v, of the grant %v", lost.Cause, g.Err())
 		}
 		l.Heal()
 		time.Sleep(time.Minute)

@@ -31,7 +31,7 @@ func jobMessage(j *api.JobView, withOutput bool) *lockdv1.Job {
 	m := &lockdv1.Job{
 		Name: j.Name, Lock: j.Lock, ExpectNanos: int64(j.Expect), Since: stampMessage(j.Since),
 		Failures: j.Failures, LockNow: LockMessage(&j.LockNow),
-		Calendar: j.Encode(), TzProblem: j.ZoneProblem,
+		Calendar: j.Encode(), TzProblem: j.TZProblem,
 	}
 	for _, slot := range j.Slots {
 		m.Slots = append(m.Slots, slotMessage(slot))
@@ -70,7 +70,7 @@ func jobOf(m *lockdv1.Job) api.JobView {
 			Slot: slotOf(r.GetSlot()), Force: r.GetForce(), Started: stampOf(r.GetStarted()), Ended: stampOf(r.GetEnded()),
 		})
 	}
-	view := api.JobView{Job: j, LockNow: LockOf(m.GetLockNow()), ZoneProblem: m.GetTzProblem()}
+	view := api.JobView{Job: j, LockNow: LockOf(m.GetLockNow()), TZProblem: m.GetTzProblem()}
 	for _, slot := range m.GetSlots() {
 		view.Slots = append(view.Slots, slotOf(slot))
 	}
@@ -83,7 +83,7 @@ func slotMessage(s api.Slot) *lockdv1.Slot {
 	}
 	return &lockdv1.Slot{
 		AtUnixNanos: int64(s.At), DeadlineUnixNanos: int64(s.Deadline), NextUnixNanos: int64(s.Next),
-		Optional: s.Optional, Expression: s.Series.Expression, Tz: s.Series.Zone, Rules: s.Series.Rules,
+		Optional: s.Optional, Expression: s.Series.Expression, Tz: s.Series.TZ, Rules: s.Series.Rules,
 	}
 }
 
@@ -91,7 +91,7 @@ func slotOf(m *lockdv1.Slot) api.Slot {
 	return api.Slot{
 		At: api.WallTime(m.GetAtUnixNanos()), Deadline: api.WallTime(m.GetDeadlineUnixNanos()),
 		Next: api.WallTime(m.GetNextUnixNanos()), Optional: m.GetOptional(),
-		Series: api.Series{Expression: m.GetExpression(), Zone: m.GetTz(), Rules: m.GetRules()},
+		Series: api.Series{Expression: m.GetExpression(), TZ: m.GetTz(), Rules: m.GetRules()},
 	}
 }
 

@@ -27,7 +27,7 @@ func convertError(err error) (api.Result, *lockdv1.Refused) {
 		m.Refusal, m.Overload = lockdv1.Refusal_REFUSAL_OVERLOADED, overloadMessage(overload)
 	case errors.Is(err, backend.ErrForbidden):
 		m.Refusal, m.Reason = lockdv1.Refusal_REFUSAL_FORBIDDEN, strings.ToValidUTF8(err.Error(), "?")
-	case errors.Is(err, backend.ErrDenied):
+	case errors.Is(err, backend.ErrBadSecret):
 		return api.Result{Status: api.StatusBadSecret}, nil
 	case errors.Is(err, backend.ErrSessionGone):
 		return api.Result{Status: api.StatusSessionGone}, nil
@@ -73,13 +73,13 @@ func StatusError(err error) error {
 		code = codes.InvalidArgument
 	case errors.Is(err, backend.ErrUnsupported):
 		code = codes.Unimplemented
-	case errors.Is(err, backend.ErrTooLate):
+	case errors.Is(err, backend.ErrCompacted):
 		code = codes.OutOfRange
 	case errors.Is(err, backend.ErrSessionGone):
 		code = codes.NotFound
 	case errors.Is(err, backend.ErrForbidden):
 		code = codes.PermissionDenied
-	case errors.Is(err, backend.ErrDenied):
+	case errors.Is(err, backend.ErrBadSecret):
 		code = codes.Unauthenticated
 	case errors.Is(err, backend.ErrRefused):
 		code = codes.FailedPrecondition
@@ -101,7 +101,7 @@ func ErrorOf(err error) error {
 	case codes.InvalidArgument:
 		return kindError{backend.ErrInvalid, err}
 	case codes.OutOfRange:
-		return kindError{backend.ErrTooLate, err}
+		return kindError{backend.ErrCompacted, err}
 	case codes.Unimplemented:
 		return kindError{backend.ErrUnsupported, err}
 	case codes.NotFound:
@@ -109,7 +109,7 @@ func ErrorOf(err error) error {
 	case codes.PermissionDenied:
 		return kindError{backend.ErrForbidden, err}
 	case codes.Unauthenticated:
-		return kindError{backend.ErrDenied, err}
+		return kindError{backend.ErrBadSecret, err}
 	case codes.FailedPrecondition:
 		return kindError{backend.ErrRefused, err}
 	case codes.Aborted:

@@ -19,8 +19,8 @@ import (
 
 func TestCallErrorsRoundTrip(t *testing.T) {
 	for _, kind := range []error{
-		backend.ErrInvalid, backend.ErrUnsupported, backend.ErrTooLate, backend.ErrSessionGone, backend.ErrForbidden,
-		backend.ErrDenied, backend.ErrRefused, backend.ErrUnavailable,
+		backend.ErrInvalid, backend.ErrUnsupported, backend.ErrCompacted, backend.ErrSessionGone, backend.ErrForbidden,
+		backend.ErrBadSecret, backend.ErrRefused, backend.ErrUnavailable,
 	} {
 		sent := fmt.Errorf("detail: %w", kind)
 		if got := ErrorOf(StatusError(sent)); !errors.Is(got, kind) || got.Error() != sent.Error() {
@@ -45,7 +45,7 @@ func TestCommandErrorsRoundTrip(t *testing.T) {
 	p.Hello(&lockdv1.Hello{})
 	require.Len(t, p.Take(nil), 1, "an empty hello was not sent")
 	for sent, want := range map[error]Outcome{
-		backend.ErrDenied:      result(api.StatusBadSecret),
+		backend.ErrBadSecret:   result(api.StatusBadSecret),
 		backend.ErrSessionGone: result(api.StatusSessionGone),
 		backend.ErrInvalid:     result(api.StatusInvalid),
 		backend.ErrUnsupported: result(api.StatusLevel),

@@ -65,7 +65,7 @@ type Lock struct {
 type Job struct {
 	Name         string `json:"name"`
 	Schedule     string `json:"schedule,omitempty"`
-	Zone         string `json:"tz,omitempty"`
+	TZ         string `json:"tz,omitempty"`
 	WithinMillis int64  `json:"window_ms,omitempty"`
 	Days         string `json:"days,omitempty"` // "either" or "both"
 	Attempts     uint8  `json:"attempts,omitempty"`

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
@@ -69,7 +70,7 @@ func (c *testCluster) collide(one, two *lockapi.Client, first, second string) {
 	c.t.Helper()
 	results := make(chan error)
 	nest := func(client *lockapi.Client, outer *lockapi.Grant, name string) {
-		inner, err := client.Mutex(name).Acquire(outer.Context())
+		inner, err := client.Mutex(name).Acquire(granttest.Context(outer))
 		if err == nil {
 			err = inner.Release(c.t.Context())
 		}

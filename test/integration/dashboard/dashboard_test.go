@@ -23,6 +23,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/test/kit/installed"
 )
 
@@ -138,7 +139,7 @@ func TestDashboard(t *testing.T) {
 	t.Run("advice", func(t *testing.T) {
 		for _, names := range [][2]string{{"one", "two"}, {"two", "one"}} { // no contention
 			outer := c.hold(first, names[0])
-			inner, err := first.Mutex(names[1]).Acquire(outer.Context())
+			inner, err := first.Mutex(names[1]).Acquire(granttest.Context(outer))
 			if err != nil {
 				t.Fatal(err)
 			}

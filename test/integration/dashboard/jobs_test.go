@@ -15,6 +15,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
@@ -23,8 +24,8 @@ func TestJobs(t *testing.T) {
 	c := start(t, 3)
 	client, failing := c.client("cron"), "reports/"+markup
 	runOnce := func(name string, result error) {
-		spec := job.Spec{Schedule: "@yearly", Within: 400 * 24 * time.Hour, Host: "web1"}
-		grant, err := client.Mutex(name).WithJob(spec).TryAcquire(t.Context())
+		spec := job.Spec{Schedule: "@yearly", TZ: "UTC", Window: 400 * 24 * time.Hour, Process: &job.Process{Host: "web1"}}
+		grant, err := client.Job(name, spec).Start(t.Context(), lockapi.StartOptions{})
 		require.NoError(t, err)
 		require.NoError(t, grant.Finish(t.Context(), job.EndOf(result)))
 	}
@@ -49,7 +50,7 @@ func TestJobs(t *testing.T) {
 	b.until("the slots",
 		`[...document.querySelectorAll('#jobs .slots')].map((row) => row.textContent).join() === '✕,✓'`)
 
-	backup, err := client.Job(t.Context(), "backup")
+	backup, err := client.InspectJob(t.Context(), "backup")
 	require.NoError(t, err)
 	clock := backup.LastSuccess.Started.In(time.FixedZone("JST", 9*3600)).Format(" 15:04")
 	if got := ask[string](b, `document.querySelector('#jobs tbody').rows[1].innerText`); !strings.Contains(got, clock) {

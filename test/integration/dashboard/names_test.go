@@ -68,7 +68,7 @@ func TestOneName(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, response.Body.Close())
 	}
-	_, err := c.client("web").Mutex("go").WithOwner("for ben: release").Acquire(t.Context())
+	_, err := c.client("web").Mutex("go").WithReentrantOwner("for ben: release").Acquire(t.Context())
 	require.NoError(t, err)
 	post("/v3/lease/grant", `{"ID": 255, "TTL": 3600}`)
 	post("/v3/lock/lock", fmt.Sprintf(`{"lease": 255, "name": %q}`, base64.StdEncoding.EncodeToString([]byte("etcd"))))

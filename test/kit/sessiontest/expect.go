@@ -121,3 +121,8 @@ func (w *World) Taking(acquire Acquiring) <-chan *lockapi.Grant {
 func PermitsOf(s *lockapi.Semaphore, n int) Acquiring {
 	return func(ctx context.Context) (*lockapi.Grant, error) { return s.Acquire(ctx, n) }
 }
+
+// RunOf returns the function that starts a run of j.
+func RunOf(j *lockapi.Job) Acquiring {
+	return func(ctx context.Context) (*lockapi.Grant, error) { return j.Start(ctx, lockapi.StartOptions{}) }
+}

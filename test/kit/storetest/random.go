@@ -69,7 +69,7 @@ func (l *ledger) use(c *lockapi.Client, owner string) {
 	for _, name := range names {
 		specs = append(specs, spec(name))
 	}
-	lock := c.All(specs...).WithOwner(owner)
+	lock := c.All(specs...).WithReentrantOwner(owner)
 	acquire := lock.Acquire
 	if rand.N(4) == 0 {
 		acquire = lock.TryAcquire

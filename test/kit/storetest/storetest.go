@@ -60,11 +60,11 @@ func User(t *testing.T, url string, o lockapi.Options) *lockapi.Client {
 func AwaitLost(t *testing.T, g *lockapi.Grant) {
 	t.Helper()
 	select {
-	case <-g.Context().Done():
+	case <-g.Done():
 	case <-Context(t).Done():
 		t.Fatal("the grant is still valid")
 	}
-	if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrLost) {
+	if cause := g.Err(); !errors.Is(cause, lockapi.ErrLost) {
 		t.Errorf("the grant ended because of %v", cause)
 	}
 }

@@ -37,7 +37,7 @@ func native(ctx context.Context, c *client) error {
 			all = append(all, lockapi.Exclusive(name))
 		}
 		limited, cancel := context.WithTimeout(ctx, pick(c, time.Millisecond, 10*time.Millisecond, 200*time.Millisecond))
-		grant, err := session.All(all...).WithOwner(owner).Acquire(limited)
+		grant, err := session.All(all...).WithReentrantOwner(owner).Acquire(limited)
 		cancel()
 		c.sent.Add(1)
 		if err == nil {

@@ -39,7 +39,7 @@ func unrestricted(t *testing.T) *access.Caller {
 }
 
 // withJobs runs a test in virtual time. run starts a job, and finishes it unless result is Running.
-func withJobs(t *testing.T, test func(r *Reader, b *countedQueries, run func(job.Spec, job.Result))) {
+func withJobs(t *testing.T, test func(r *Reader, b *countedQueries, run func(string, job.Spec, job.Result))) {
 	synctest.Test(t, func(t *testing.T) {
 		machine := mem.New()
 		defer machine.Close()
@@ -47,8 +47,8 @@ func withJobs(t *testing.T, test func(r *Reader, b *countedQueries, run func(job
 		require.NoError(t, err)
 		defer client.Close(t.Context())
 		b := &countedQueries{Backend: machine}
-		test(NewReader(b), b, func(spec job.Spec, result job.Result) {
-			grant, err := client.Mutex(spec.Name).WithJob(spec).TryAcquire(t.Context())
+		test(NewReader(b), b, func(name string, spec job.Spec, result job.Result) {
+			grant, err := client.Job(name, spec).Start(t.Context(), lockapi.StartOptions{})
 			require.NoError(t, err)
 			if result != job.Running {
 				require.NoError(t, grant.Finish(t.Context(), job.End{Result: result}))
@@ -60,13 +60,13 @@ func withJobs(t *testing.T, test func(r *Reader, b *countedQueries, run func(job
 // A job whose only schedule was rejected has no deadline, and must still reach the alerts.
 func TestRejectedJobIsReported(t *testing.T) {
 	anyone := accesstest.Open(t, "identities: []\nanyone: [{prefix: '', rights: [read]}]\n").Anonymous("test")
-	withJobs(t, func(r *Reader, b *countedQueries, run func(job.Spec, job.Result)) {
+	withJobs(t, func(r *Reader, b *countedQueries, run func(string, job.Spec, job.Result)) {
 		ctx := context.Background()
-		run(job.Spec{Name: "fine", Schedule: "@daily", Zone: "UTC"}, job.OK)
+		run("fine", job.Spec{Schedule: "@daily", TZ: "UTC"}, job.OK)
 		client, err := lockapi.New(b.Backend.(*mem.Backend).Another(), lockapi.Options{})
 		require.NoError(t, err)
 		defer client.Close(ctx)
-		_, err = client.Mutex("typo").WithJob(job.Spec{Schedule: "at dawn", Zone: "UTC"}).TryAcquire(ctx)
+		_, err = client.Job("typo", job.Spec{Schedule: "at dawn", TZ: "UTC"}).Tick(ctx, nil)
 		require.ErrorIs(t, err, lockapi.ErrInvalid)
 
 		diagnosed := r.Problems(ctx).Refused
@@ -83,14 +83,14 @@ func TestJobMetrics(t *testing.T) {
 		"identities: [{name: app, auth-tokens: [%s], rules: [{prefix: app/, rights: [read]}]}]\n",
 		access.HashAuthToken("app"),
 	)).Anonymous("test").With("app")
-	withJobs(t, func(r *Reader, _ *countedQueries, run func(job.Spec, job.Result)) {
+	withJobs(t, func(r *Reader, _ *countedQueries, run func(string, job.Spec, job.Result)) {
 		const every, late = 8 * time.Hour, 16 * time.Hour
 		start := time.Now().UTC()
-		run(job.Spec{Name: "app/ok", Schedule: job.Every(every), Zone: "UTC"}, job.OK)
-		run(job.Spec{Name: "app/failed", Schedule: job.Every(every), Zone: "UTC"}, job.Failed)
-		run(job.Spec{Name: "app/hung", Schedule: job.Every(every), Zone: "UTC", MaxRun: time.Minute}, job.Running)
-		run(job.Spec{Name: "app/no deadline"}, job.Failed)
-		run(job.Spec{Name: "secret", Schedule: job.Every(every), Zone: "UTC"}, job.OK)
+		run("app/ok", job.Spec{Schedule: job.Every(every), TZ: "UTC"}, job.OK)
+		run("app/failed", job.Spec{Schedule: job.Every(every), TZ: "UTC"}, job.Failed)
+		run("app/hung", job.Spec{Schedule: job.Every(every), TZ: "UTC", MaxRun: time.Minute}, job.Running)
+		run("app/no deadline", job.Spec{}, job.Failed)
+		run("secret", job.Spec{Schedule: job.Every(every), TZ: "UTC"}, job.OK)
 		time.Sleep(time.Hour / 2) // within the TTL: in virtual time, the client does not renew
 		m, deadline := r.Metrics(t.Context(), app), start.Add(late)
 		if m.Total != 5 || m.NeedAttention != 3 || m.Hidden != 1 || !maps.Equal(m.ByName, map[string]Gauges{
@@ -109,7 +109,7 @@ func TestJobMetrics(t *testing.T) {
 
 // A small list is always current. A large one is scanned once for all readers, and not for long.
 func TestJobScanIsShared(t *testing.T) {
-	withJobs(t, func(r *Reader, b *countedQueries, run func(job.Spec, job.Result)) {
+	withJobs(t, func(r *Reader, b *countedQueries, run func(string, job.Spec, job.Result)) {
 		who := unrestricted(t)
 		first := func() (name string, total int) {
 			page, err := r.List(t.Context(), who, "", 0, 1)
@@ -118,7 +118,7 @@ func TestJobScanIsShared(t *testing.T) {
 		}
 		const many = backend.PageMax + 1
 		for i := range many {
-			run(job.Spec{Name: fmt.Sprint(i)}, job.OK)
+			run(fmt.Sprint(i), job.Spec{}, job.OK)
 			if i < 2 {
 				if _, total := first(); total != i+1 {
 					t.Errorf("%d of %d jobs are listed", total, i+1)
@@ -134,7 +134,7 @@ func TestJobScanIsShared(t *testing.T) {
 		if b.queries != 2 {
 			t.Errorf("%d queries for two pages", b.queries)
 		}
-		run(job.Spec{Name: "last"}, job.Failed)
+		run("last", job.Spec{}, job.Failed)
 		time.Sleep(time.Second)
 		if name, _ := first(); name != "last" {
 			t.Errorf("%q precedes the job that failed", name)
@@ -181,7 +181,7 @@ func TestRedactJobs(t *testing.T) {
 
 func TestProblemOmitsTheHolderOfTheLock(t *testing.T) {
 	var p Problems
-	p.add(job.Job{Name: "j", Problem: "rejected", Pause: &job.Pause{By: "a secret holder"}})
-	p.add(job.Job{Name: "j", ZoneProblem: "old"})
+	p.add(job.Info{Name: "j", Problem: "rejected", Pause: &job.Pause{Who: "a secret holder"}})
+	p.add(job.Info{Name: "j", TZProblem: "old"})
 	require.Equal(t, Problems{Refused: []Problem{{"j", "rejected"}}, StaleZones: []Problem{{"j", "old"}}}, p)
 }

@@ -13,7 +13,7 @@ import (
 
 // A Page is a part of a list of jobs.
 type Page struct {
-	Jobs iter.Seq[job.Job] // without the output of their runs
+	Jobs iter.Seq[job.Info] // without the output of their runs
 	// Total and NeedAttention count the whole list.
 	Total, NeedAttention int
 }
@@ -42,7 +42,7 @@ func (r *Reader) List(ctx context.Context, who *access.Caller, prefix string, of
 	choose(scan.trouble)
 	page.NeedAttention = page.Total
 	choose(scan.others)
-	page.Jobs = func(yield func(job.Job) bool) {
+	page.Jobs = func(yield func(job.Info) bool) {
 		for _, j := range chosen {
 			own := []api.JobView{j.JobView} // a copy, because other clients share the scan
 			Redact(who, own)

@@ -20,13 +20,13 @@ type Problem struct{ Job, Text string }
 
 func (p Problem) String() string { return fmt.Sprintf("job %q: %s", p.Job, p.Text) }
 
-func (p *Problems) add(j job.Job) {
+func (p *Problems) add(j job.Info) {
 	if jobview.IsRefused(&j) {
 		j.Pause = nil // the client might lack the right to read the job's lock
 		p.Refused = append(p.Refused, Problem{j.Name, jobview.Summary(&j, time.UTC)})
 	}
-	if j.ZoneProblem != "" {
-		p.StaleZones = append(p.StaleZones, Problem{j.Name, j.ZoneProblem})
+	if j.TZProblem != "" {
+		p.StaleZones = append(p.StaleZones, Problem{j.Name, j.TZProblem})
 	}
 }
 

@@ -89,8 +89,8 @@ func TestHeldForLong(t *testing.T) {
 		})
 	}
 	select {
-	case <-grant.Context().Done():
-		t.Fatalf("lost: %v", context.Cause(grant.Context()))
+	case <-grant.Done():
+		t.Fatalf("lost: %v", grant.Err())
 	case <-time.After(2 * keyLife(hold)):
 	}
 	w.release(grant)
@@ -120,8 +120,8 @@ func TestLostKey(t *testing.T) {
 		t.Errorf("%d keys lost, the grant is valid: %v", m.Lost, grant.Valid())
 	}
 	require.NoError(t, w.redis.Client.Set(w.ctx, "lock:a", "theirs", time.Hour).Err())
-	<-grant.Context().Done()
-	if err := context.Cause(grant.Context()); !errors.Is(err, lockapi.ErrLost) {
+	<-grant.Done()
+	if err := grant.Err(); !errors.Is(err, lockapi.ErrLost) {
 		t.Errorf("the grant ended with %v", err)
 	}
 	if value := w.value("lock:a"); value != "theirs" {
@@ -173,7 +173,7 @@ func TestRedisStops(t *testing.T) {
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
-	<-guarded.Context().Done()
+	<-guarded.Done()
 	if !other.Valid() {
 		t.Error("a lock that is not guarded was lost, too")
 	}

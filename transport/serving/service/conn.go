@@ -177,7 +177,7 @@ func (conn *Conn) check(c *api.Command) (api.Result, error) {
 		return api.Result{}, backend.Overloaded("attaches of one session in flight on one stream", attachesMax)
 	case known:
 	case !showsSecret(c.Op):
-		return api.Result{}, fmt.Errorf("%w: %w", backend.ErrDenied, ErrNotAttached)
+		return api.Result{}, fmt.Errorf("%w: %w", backend.ErrBadSecret, ErrNotAttached)
 	case len(conn.sessions)+conn.sessionsPending >= conn.sessionsMax:
 		return api.Result{}, backend.Overloaded("sessions of one stream", conn.sessionsMax)
 	}

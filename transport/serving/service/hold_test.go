@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
+	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
@@ -323,7 +324,7 @@ func TestHoldShowsNoOtherNames(t *testing.T) {
 			_, err = second.Mutex("secret").Acquire(t.Context())
 		}
 		require.NoError(t, err)
-		first.Mutex("secret").AcquireAsync(has.Context())
+		first.Mutex("secret").AcquireAsync(granttest.Context(has))
 		synctest.Wait()
 		_, lock, err := p.Hold(t.Context(), p.as("ben"),
 			admin.Hold{Name: "x", By: admin.Person{User: "ben"}, Life: api.KeepTTL})

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
@@ -54,7 +53,7 @@ func TestSessionBelongsToAnIdentity(t *testing.T) {
 	}
 	attach := attachCommand(opened.Session, 1)
 	_, err = send("thief", attach)
-	assert.ErrorIs(t, err, lockapi.ErrDenied, "an attach by another identity")
+	assert.ErrorIs(t, err, backend.ErrBadSecret, "an attach by another identity")
 	_, err = send("owner", attach)
 	assert.NoError(t, err, "an attach by its own identity")
 }

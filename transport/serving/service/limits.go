@@ -46,7 +46,7 @@ func sizeOf(c *api.Command) int {
 	if job := c.Job; job != nil {
 		size += len(job.Name) + len(job.Host) + len(job.User) + len(job.Why) + len(job.End.Output)
 		if t := job.Tick; t != nil {
-			size += len(t.Expression) + len(t.Zone) + len(t.Cause)
+			size += len(t.Expression) + len(t.TZ) + len(t.Cause)
 		}
 	}
 	return size

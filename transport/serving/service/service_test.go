@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
@@ -218,8 +217,8 @@ func TestCommandsNeedTheSecret(t *testing.T) {
 	for i, c := range []*api.Command{acquireCommand(id, 1), wrong, acquireCommand(id, 1)} {
 		sp.Submit(c)
 		if len(l.errs) != i+1 || errors.Is(l.errs[i], ErrNotAttached) != (i != 1) ||
-			!errors.Is(l.errs[i], lockapi.ErrDenied) {
-			t.Fatalf("%d: got %v; want one more ErrDenied", i, l.errs)
+			!errors.Is(l.errs[i], backend.ErrBadSecret) {
+			t.Fatalf("%d: got %v; want one more ErrBadSecret", i, l.errs)
 		}
 	}
 	for _, c := range []*api.Command{{Op: api.OpTakeover}, {Op: api.OpLevel}, {Op: api.OpRead},

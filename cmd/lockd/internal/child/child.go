@@ -1,7 +1,6 @@
 package child
 
 import (
-	"context"
 	"os"
 	"syscall"
 	"time"
@@ -12,8 +11,9 @@ type Grant interface {
 	// ValidUntil returns the end of the local lease: no other client can hold the lock before then.
 	// Renewals extend it.
 	ValidUntil() time.Time
-	// Context is canceled when the grant is lost.
-	Context() context.Context
+	// Done is closed when the grant is lost, and Err is then not nil.
+	Done() <-chan struct{}
+	Err() error
 }
 
 // A Command describes what to run and how to terminate it.

@@ -99,9 +99,10 @@ func newGrant(d time.Duration) *grant {
 	return g
 }
 
-func (g *grant) renew(d time.Duration)    { g.until.Store(time.Now().Add(d).UnixNano()) }
-func (g *grant) ValidUntil() time.Time    { return time.Unix(0, g.until.Load()) }
-func (g *grant) Context() context.Context { return g.ctx }
+func (g *grant) renew(d time.Duration) { g.until.Store(time.Now().Add(d).UnixNano()) }
+func (g *grant) ValidUntil() time.Time { return time.Unix(0, g.until.Load()) }
+func (g *grant) Done() <-chan struct{} { return g.ctx.Done() }
+func (g *grant) Err() error            { return g.ctx.Err() }
 
 func shell(script string) Command {
 	return Command{

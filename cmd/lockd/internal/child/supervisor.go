@@ -86,7 +86,7 @@ type supervisor struct {
 
 func (s *supervisor) supervise() Result {
 	s.forwarded = map[unix.Signal]bool{}
-	lost := s.grant.Context().Done()
+	lost := s.grant.Done()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var limit <-chan time.Time
@@ -234,7 +234,7 @@ func (s *supervisor) killed() bool { return s.terminating && s.killAt.IsZero() }
 func (s *supervisor) lost() bool { return s.terminating || expired(s.grant) }
 
 // expired reports whether a grant was lost or its local lease has ended.
-func expired(g Grant) bool { return g.Context().Err() != nil || time.Until(g.ValidUntil()) <= 0 }
+func expired(g Grant) bool { return g.Err() != nil || time.Until(g.ValidUntil()) <= 0 }
 
 // result describes the ended command. If the lease has expired by now, the grant counts as lost,
 // because the command might have outlived it.

@@ -94,9 +94,9 @@ lockd does not start the job.`,
 			if err := s.Check(); err != nil {
 				return err
 			}
-			done := fmt.Sprintf("has the schedule %q in %s", s.Expression, s.Zone)
+			done := fmt.Sprintf("has the schedule %q in %s", s.Expression, s.TZ)
 			return f.change(command, args[0], done, func(ctx context.Context, client *lockapi.Client) error {
-				return client.ScheduleJob(ctx, s.Spec(args[0]))
+				return client.ScheduleJob(ctx, args[0], s.Spec())
 			})
 		},
 	}
@@ -181,7 +181,7 @@ func (f *jobsFlags) change(
 	defer cancel()
 	return f.withClient(ctx, f.Use, func(ctx context.Context, client *lockapi.Client) error {
 		err := do(ctx, client)
-		if errors.Is(err, lockapi.ErrNotHeld) {
+		if errors.Is(err, lockapi.ErrNoJob) {
 			return noSuchJob(name)
 		}
 		if err == nil {
@@ -196,9 +196,9 @@ func noSuchJob(name string) error {
 }
 
 func (f *jobsFlags) list(ctx context.Context, client *lockapi.Client, out io.Writer) error {
-	all, err := client.Jobs(ctx, f.prefix)
+	all, err := jobview.ByAttention(client.ListJobs(ctx, f.prefix))
 	if !f.all {
-		all = slices.DeleteFunc(all, func(j job.Job) bool { return !j.Judged })
+		all = slices.DeleteFunc(all, func(j job.Info) bool { return !j.Judged })
 	}
 	if err == nil && (len(all) > 0 || !f.check) {
 		err = printJobs(out, all, f.asJSON, time.Local)
@@ -210,21 +210,21 @@ func (f *jobsFlags) list(ctx context.Context, client *lockapi.Client, out io.Wri
 }
 
 func (f *jobsFlags) show(ctx context.Context, client *lockapi.Client, name string, out io.Writer) error {
-	j, err := client.Job(ctx, name)
+	j, err := client.InspectJob(ctx, name)
 	switch {
+	case errors.Is(err, lockapi.ErrNoJob):
+		return noSuchJob(name)
 	case err != nil:
 		return err
-	case j == nil:
-		return noSuchJob(name)
 	}
-	if err := printJob(out, j, f.asJSON, time.Local); err != nil {
+	if err := printJob(out, &j, f.asJSON, time.Local); err != nil {
 		return err
 	}
-	return f.verdict(*j)
+	return f.verdict(j)
 }
 
 // verdict returns the result of --check. A mistyped prefix must not pass as "all is well".
-func (f *jobsFlags) verdict(worstFirst ...job.Job) error {
+func (f *jobsFlags) verdict(worstFirst ...job.Info) error {
 	switch {
 	case !f.check:
 		return nil

@@ -19,7 +19,7 @@ import (
 const noJobs = "No jobs yet. Start one with lockd run --schedule, or list other runs with lockd jobs --all."
 
 // printJobs prints a list in which the jobs that need attention come first.
-func printJobs(out io.Writer, all []job.Job, asJSON bool, zone *time.Location) error {
+func printJobs(out io.Writer, all []job.Info, asJSON bool, zone *time.Location) error {
 	if asJSON {
 		for i := range all {
 			if err := json.NewEncoder(out).Encode(jsondoc.NewJob(&all[i])); err != nil {
@@ -55,13 +55,13 @@ func printJobs(out io.Writer, all []job.Job, asJSON bool, zone *time.Location) e
 		fmt.Fprintf(w, "%s %s\t%s\t%s\t%s\t%s\n", mark, cli.Printable(j.Name), cli.Printable(jobview.Summary(j, zone)),
 			cmp.Or(recent, "-"), next, success)
 	}
-	if slices.ContainsFunc(all, func(j job.Job) bool { return len(j.Slots) > 0 }) {
+	if slices.ContainsFunc(all, func(j job.Info) bool { return len(j.Slots) > 0 }) {
 		fmt.Fprintln(w, "Slots, "+legend)
 	}
 	if all[0].NeedsAttention {
 		fmt.Fprintf(w, "See the runs and their output: lockd jobs %s\n", shellWord(all[0].Name))
 	}
-	if at := slices.IndexFunc(all, func(j job.Job) bool { return j.State == job.StateHung }); at >= 0 {
+	if at := slices.IndexFunc(all, func(j job.Info) bool { return j.State == job.StateHung }); at >= 0 {
 		fmt.Fprint(w, hungHint(&all[at]))
 	}
 	return w.Flush()
@@ -85,8 +85,8 @@ func marks(slots []job.Slot) string {
 	return string(row)
 }
 
-func headline(all []job.Job) string {
-	switch bad := slices.IndexFunc(all, func(j job.Job) bool { return !j.NeedsAttention }); {
+func headline(all []job.Info) string {
+	switch bad := slices.IndexFunc(all, func(j job.Info) bool { return !j.NeedsAttention }); {
 	case bad == 0:
 		return "No job needs attention"
 	case len(all) == 1:
@@ -100,7 +100,7 @@ func headline(all []job.Job) string {
 	}
 }
 
-func hungHint(j *job.Job) string {
+func hungHint(j *job.Info) string {
 	return fmt.Sprintf("End a hung run: lockd revoke --force %s\n", shellWord(cmp.Or(j.Lock, j.Name)))
 }
 
@@ -117,7 +117,7 @@ func shellWord(name string) string {
 }
 
 // printJob prints a job's runs, and then the output of its failures.
-func printJob(out io.Writer, j *job.Job, asJSON bool, zone *time.Location) error {
+func printJob(out io.Writer, j *job.Info, asJSON bool, zone *time.Location) error {
 	if asJSON {
 		return cli.PrintJSON(out, jsondoc.NewJobWithRuns(j))
 	}
@@ -154,12 +154,12 @@ func printJob(out io.Writer, j *job.Job, asJSON bool, zone *time.Location) error
 	return nil
 }
 
-func printSchedule(w io.Writer, j *job.Job, now time.Time) {
+func printSchedule(w io.Writer, j *job.Info, now time.Time) {
 	if !j.Judged {
 		fmt.Fprintln(w, "Its runs raise no alarm, because they have neither --schedule nor --job.")
 	}
 	if !j.Next.IsZero() {
-		fmt.Fprintf(w, "Schedule: %q in %s. Next: %s %s.\n", j.Schedule, cli.Printable(j.Zone),
+		fmt.Fprintf(w, "Schedule: %q in %s. Next: %s %s.\n", j.Schedule, cli.Printable(j.TZ),
 			jobview.FormatSlot(j.Next, now), j.Next.In(now.Location()).Format("MST"))
 	}
 	if len(j.Slots) > 0 {
@@ -173,8 +173,8 @@ func printSchedule(w io.Writer, j *job.Job, now time.Time) {
 		fmt.Fprintf(w, "%s %s on %s: %s.\n", ticks, jobview.FormatSlot(r.At, now), cli.Printable(r.Host),
 			cli.Printable(r.Cause))
 	}
-	if j.ZoneProblem != "" {
-		fmt.Fprintf(w, "Zone databases differ: %s.\n", cli.Printable(j.ZoneProblem))
+	if j.TZProblem != "" {
+		fmt.Fprintf(w, "Zone databases differ: %s.\n", cli.Printable(j.TZProblem))
 	}
 	if j.Problem != "" {
 		fmt.Fprintf(w, "Correct the hosts. The alarm then ends by itself, or with: lockd jobs schedule %s EXPRESSION\n",
@@ -185,7 +185,7 @@ func printSchedule(w io.Writer, j *job.Job, now time.Time) {
 func printRun(w io.Writer, r *job.Run, now time.Time) {
 	slot := "-"
 	token := "-"
-	by := r.User
+	by := r.Who
 	if !r.Slot.IsZero() {
 		slot = jobview.FormatSlot(r.Slot, now)
 	}

@@ -21,41 +21,41 @@ import (
 // A Schedule is a job's schedule on the command line.
 type Schedule struct {
 	Expression string
-	Zone       string
-	Within     time.Duration
+	TZ         string
+	Window     time.Duration
 }
 
 // AddFlags adds the flags other than the expression.
 func (s *Schedule) AddFlags(command *cobra.Command) {
 	flags := command.Flags()
-	flags.StringVar(&s.Zone, "tz", "",
+	flags.StringVar(&s.TZ, "tz", "",
 		"the schedule's time `zone`, such as Europe/Berlin (default: this host's; required if TZ names another)")
-	flags.Var((*cli.Duration)(&s.Within), "window",
+	flags.Var((*cli.Duration)(&s.Window), "window",
 		"how long after its time a slot can start (default: half the time to the next, from 2m to 3h)")
 	flags.Lookup("tz").Annotations = map[string][]string{cli.TypedOnly: {}}
 	flags.Lookup("window").Annotations = map[string][]string{cli.TypedOnly: {}}
 }
 
 // Spec returns the schedule as a job's, in the dialect of Debian's cron.
-func (s *Schedule) Spec(name string) job.Spec {
-	return job.Spec{Name: name, Schedule: s.Expression, Zone: s.Zone, Days: job.CronDays, Within: s.Within}
+func (s *Schedule) Spec() job.Spec {
+	return job.Spec{Schedule: s.Expression, TZ: s.TZ, Days: job.CronDays, Window: s.Window}
 }
 
 // Check sets the zone, unless it would have to guess, and returns a usage error that says more than
 // a node's would.
 func (s *Schedule) Check() error {
-	if s.Zone = jobclient.ZoneOf(s.Expression, s.Zone); s.Zone == "" {
+	if s.TZ = jobclient.ZoneOf(s.Expression, s.TZ); s.TZ == "" {
 		if variable := otherZone(loadZone("/etc/localtime"), os.LookupEnv); variable != "" {
 			return cli.Usagef("%s is not this host's time zone, and schedulers differ on which of them counts: "+
 				"add --tz with the zone in which yours ticks; Debian's cron uses the host's", variable)
 		}
-		s.Zone = jobclient.LocalZone()
+		s.TZ = jobclient.LocalZone()
 	}
 	tick := api.Tick{Schedule: api.Schedule{
-		Expression: s.Expression, Zone: s.Zone, Days: api.DaysCron, Within: api.Duration(s.Within),
+		Expression: s.Expression, TZ: s.TZ, Days: api.DaysCron, Window: api.Duration(s.Window),
 	}}
 	switch {
-	case s.Zone == "":
+	case s.TZ == "":
 		return cli.Usagef("cannot tell the name of this host's time zone: add --tz, such as --tz Europe/Berlin")
 	case !tick.Valid():
 		return cli.Usagef("invalid schedule, --tz or --window (%s)", api.LimitSchedule)
@@ -102,7 +102,7 @@ func loadZone(name string) *time.Location {
 
 // Format formats a time in the zone of a schedule that has passed Check.
 func (s *Schedule) Format(t time.Time) string {
-	if zone, err := time.LoadLocation(s.Zone); err == nil {
+	if zone, err := time.LoadLocation(s.TZ); err == nil {
 		t = t.In(zone)
 	}
 	return jobview.FormatSlot(t, time.Now().In(t.Location())) + t.Format(" MST")

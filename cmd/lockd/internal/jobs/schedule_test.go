@@ -36,7 +36,7 @@ func TestOtherZone(t *testing.T) {
 func TestPrefixNamesTheZone(t *testing.T) {
 	t.Setenv("CRON_TZ", "Pacific/Marquesas")
 	s := Schedule{Expression: "CRON_TZ=Asia/Tokyo 0 3 1-7 * mon"}
-	if err := s.Check(); err != nil || s.Zone != "Asia/Tokyo" {
-		t.Errorf("got the zone %q, and %v; want Asia/Tokyo", s.Zone, err)
+	if err := s.Check(); err != nil || s.TZ != "Asia/Tokyo" {
+		t.Errorf("got the zone %q, and %v; want Asia/Tokyo", s.TZ, err)
 	}
 }

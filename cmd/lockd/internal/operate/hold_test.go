@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -115,7 +116,8 @@ func TestJobsCommand(t *testing.T) {
 	for name, end := range map[string]job.End{
 		"a": {Result: job.OK}, "b;": {Result: job.Failed, Code: 3, Output: "\x1bfull"},
 	} {
-		grant := term.acquire(term.client.Mutex(name).WithJob(job.Spec{Name: name}))
+		grant, err := term.client.Job(name, job.Spec{}).Start(t.Context(), lockapi.StartOptions{})
+		require.NoError(t, err)
 		require.NoError(t, grant.Finish(t.Context(), end))
 	}
 	term.run("jobs", 0, `(?s)^1 of 2 jobs needs attention.*\n! b; .*\n  a .*lockd jobs 'b;'\n$`)

@@ -90,21 +90,6 @@ func (f *runFlags) acquireLocks(
 	return grant, f.acquireError(err, cmp.Or(f.wait.value, f.contactLimit()))
 }
 
-// acquireInTime waits for at most --wait.
-func (f *runFlags) acquireInTime(ctx context.Context, locks *lockapi.All) (*lockapi.Grant, error) {
-	if !f.wait.set {
-		return locks.Acquire(ctx)
-	}
-	if f.wait.value > 0 {
-		waiting, cancel := context.WithTimeout(ctx, f.wait.value)
-		defer cancel()
-		return locks.Acquire(waiting)
-	}
-	ctx, cancel := context.WithTimeout(ctx, f.contactLimit())
-	defer cancel()
-	return locks.TryAcquire(ctx)
-}
-
 // contactLimit returns how long to look for a node with a leader.
 func (f *runFlags) contactLimit() time.Duration { return cmp.Or(f.connectTimeout, contactTimeout) }
 

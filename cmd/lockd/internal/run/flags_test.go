@@ -32,10 +32,8 @@ func parsed(t *testing.T, line string) *runFlags {
 func TestFlagsReachTheAcquire(t *testing.T) {
 	f := parsed(t, "--ttl 1m --who anna --why fix --hold-key k --job j --grace 2h --max-run 1h a")
 	f.job.manual = true
-	want := job.Spec{Name: "j", Grace: 2 * time.Hour, MaxRun: time.Hour, User: "anna", Why: "fix", Manual: true}
-	if f.jobSpec() != want {
-		t.Errorf("got %+v; want %+v", f.jobSpec(), want)
-	}
+	want := job.Spec{MaxRun: time.Hour, Process: &job.Process{Grace: 2 * time.Hour, Manual: true}}
+	require.Equal(t, want, f.jobSpec())
 	f.quiet = true // a person gets the reason anyway
 	wantExit(t, cli.Error(0, f.notDue(&lockapi.TickError{Verdict: job.TickDone})), "", 0, `"j" is not due`)
 	sent := make(chan api.Command, 10)
@@ -134,7 +132,7 @@ func TestFinishGivesUp(t *testing.T) {
 			grant, err := f.acquireLocks(t.Context(), b, client, io.Discard)
 			require.NoError(t, err)
 			start := time.Now()
-			err = f.finish(client, grant, c.end, c.end.Result == job.Interrupted, nil)
+			err = f.finish(grant, c.end, c.end.Result == job.Interrupted, nil)
 			if took := time.Since(start); err == nil || took.Round(time.Second) != c.took {
 				t.Errorf("%+v: %v after %v", c, err, took)
 			}

@@ -5,13 +5,12 @@ import (
 	"fmt"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // describeHolder puts --who, --why and --hold-key into the request.
 func (f *runFlags) describeHolder() error {
-	f.request.owner = admin.RunOwner(f.by.Who(), f.by.Why())
+	f.request.who, f.request.why = f.by.Who(), f.by.Why()
 	// LOCKD_HOLD_KEY reaches all of a pipeline's runs, even on backends without manual holds.
 	if f.usesCluster() {
 		f.request.holdKey = f.by.Key

@@ -51,18 +51,24 @@ func (j *jobFlags) check() error {
 	return nil
 }
 
+func (f *runFlags) jobName() string { return cmp.Or(f.job.name, f.request.names[0]) }
+
 func (f *runFlags) jobSpec() job.Spec {
 	var spec job.Spec
 	if s := &f.schedule; s.isSet() {
-		spec = s.Spec("")
-		spec.Attempts, spec.Force = s.attempts, s.force
+		spec = s.Spec()
+		spec.Attempts = int(s.attempts)
 	}
-	spec.Name, spec.HistoryOnly, spec.MaxRun = cmp.Or(f.job.name, f.request.names[0]), !f.isJob(), f.job.maxRun
-	spec.User, spec.Why, spec.Manual = f.by.Who(), f.by.Why(), f.job.manual
+	spec.MaxRun, spec.Work = f.job.maxRun, f.work()
+	spec.Process = &job.Process{Manual: f.job.manual, HistoryOnly: !f.isJob()}
 	if spec.MaxRun > 0 {
-		_, spec.Grace = f.gracePeriods()
+		_, spec.Process.Grace = f.gracePeriods()
 	}
 	return spec
+}
+
+func (f *runFlags) jobHandle(client *lockapi.Client, spec job.Spec) *lockapi.Job {
+	return client.Job(f.jobName(), spec).WithNote(f.by.Who(), f.by.Why())
 }
 
 // work describes what a tick would do, so that two lines of a crontab that share a lock do not pass
@@ -79,12 +85,18 @@ func (f *runFlags) work() string {
 // are recorded but not judged.
 func (f *runFlags) isJob() bool { return f.schedule.isSet() || f.job.name != "" }
 
-// acquireAsJob acquires the locks for a run. A service that has no jobs still provides the locks,
-// unless the job depends on its history.
+// acquireAsJob acquires the locks for a run, within --wait. A service that has no jobs still
+// provides the locks, unless the job depends on its history.
 func (f *runFlags) acquireAsJob(
 	ctx context.Context, client *lockapi.Client, locks *lockapi.All, stderr io.Writer,
 ) (*lockapi.Grant, error) {
-	grant, err := f.acquireInTime(ctx, client.OneShot().WithJob(locks, f.jobSpec(), f.work()))
+	if f.wait.set {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, cmp.Or(f.wait.value, f.contactLimit()))
+		defer cancel()
+	}
+	options := lockapi.StartOptions{Locks: locks, Force: f.schedule.force, Try: f.wait.set && f.wait.value == 0}
+	grant, err := f.jobHandle(client, f.jobSpec()).Start(ctx, options)
 	switch {
 	case !errors.Is(err, lockapi.ErrUnsupported):
 		return grant, err
@@ -93,7 +105,10 @@ func (f *runFlags) acquireAsJob(
 	case f.job.name != "" || f.job.keepOutput:
 		fmt.Fprintf(stderr, "lockd: warning: this run is not recorded: %v\n", err)
 	}
-	return f.acquireInTime(ctx, locks)
+	if options.Try {
+		return locks.TryAcquire(ctx)
+	}
+	return locks.Acquire(ctx)
 }
 
 // reportNotStarted leaves a trace of a job whose schedule is invalid, or whose command cannot be
@@ -106,8 +121,9 @@ func (f *runFlags) reportNotStarted(ctx context.Context, cause error) {
 		return
 	}
 	spec := f.jobSpec()
-	if spec.Within < 0 || api.Duration(spec.Within) > api.JobIntervalMax {
-		spec.Within = 0 // or the report would be invalid too
+	spec.Work = "" // it has done none
+	if spec.Window < 0 || api.Duration(spec.Window) > api.JobIntervalMax {
+		spec.Window = 0 // or the report would be invalid too
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.contactLimit())
 	defer cancel()
@@ -117,7 +133,8 @@ func (f *runFlags) reportNotStarted(ctx context.Context, cause error) {
 	}
 	defer b.Close()
 	if client, err := f.newClient(b); err == nil {
-		_ = client.OneShot().ReportNotStarted(ctx, spec, cause) // the cause is printed either way
+		options := lockapi.StartOptions{Force: f.schedule.force}
+		_ = f.jobHandle(client, spec).ReportNotStarted(ctx, options, cause) // the cause is printed either way
 		_ = closeClient(client, closeTimeoutLost, nil)
 	}
 }
@@ -145,9 +162,7 @@ func (j *jobFlags) endOf(result child.Result, output string) job.End {
 }
 
 // finish reports the run's end and closes the client, which releases the lock.
-func (f *runFlags) finish(
-	client *lockapi.Client, grant *lockapi.Grant, end job.End, isLost bool, signals <-chan os.Signal,
-) error {
+func (f *runFlags) finish(grant *lockapi.Grant, end job.End, isLost bool, signals <-chan os.Signal) error {
 	timeout := f.ttl
 	switch {
 	case f.schedule.isSet() && (!isLost || end.Result == job.OK): // without the report, the job would run again
@@ -156,6 +171,6 @@ func (f *runFlags) finish(
 		timeout = closeTimeoutLost
 	}
 	return withTimeout(timeout, signals, func(ctx context.Context) error {
-		return client.OneShot().FinishAndClose(ctx, grant, end)
+		return grant.FinishAndClose(ctx, end)
 	})
 }

@@ -2,6 +2,7 @@ package run
 
 import (
 	"context"
+	"errors"
 	"io"
 	"os"
 	"os/exec"
@@ -19,6 +20,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/jobs"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -79,11 +81,11 @@ func (s jobService) run(line, script string, code int, pattern string) {
 // runs returns a job's runs, latest first.
 func (s jobService) runs(name string) []job.Run {
 	s.t.Helper()
-	j, err := newClient(s.t, s.Backend).Job(s.t.Context(), name)
-	require.NoError(s.t, err)
-	if j == nil {
+	j, err := newClient(s.t, s.Backend).InspectJob(s.t.Context(), name)
+	if errors.Is(err, lockapi.ErrNoJob) {
 		return nil
 	}
+	require.NoError(s.t, err)
 	return j.Runs
 }
 
@@ -164,7 +166,7 @@ func TestInvalidScheduleLeavesATrace(t *testing.T) {
 	} {
 		s := newJobService(t)
 		s.run(line, "echo ran", cli.ExitUsage, message)
-		j, err := newClient(t, s.Backend).Job(t.Context(), "j")
+		j, err := newClient(t, s.Backend).InspectJob(t.Context(), "j")
 		require.NoError(t, err)
 		require.NotNil(t, j, line+": want a misconfigured job")
 		require.Equal(t, job.StateMisconfigured, j.State, line+": want a misconfigured job")
@@ -179,7 +181,7 @@ func TestTickRunsOnlyWhenDue(t *testing.T) {
 	s.run("--schedule @yearly --window 400d --job j j", "echo ran", 0, "^ran\n$")
 	s.run("--schedule @yearly --window 400d --job j j", "echo ran", 0, "^exit code 0$")
 	s.run("--who anna --why again j", "echo ran", 0, "^ran\n$")
-	if runs := s.runs("j"); len(runs) != 3 || runs[0].User != "anna" || runs[0].Why != "again" {
+	if runs := s.runs("j"); len(runs) != 3 || runs[0].Who != "anna" || runs[0].Why != "again" {
 		t.Errorf("runs %+v, want three, the last by anna", runs)
 	}
 }
@@ -189,9 +191,9 @@ func TestOverlappingTick(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newJobService(t).Backend
 		f := runFlags{quiet: true, busyExit: 9}
-		f.schedule.Schedule = jobs.Schedule{Expression: "* * * * *", Zone: "UTC"}
+		f.schedule.Schedule = jobs.Schedule{Expression: "* * * * *", TZ: "UTC"}
 		f.request.names = []string{"j"}
-		_, err := newClient(t, b).Mutex("j").WithJob(f.jobSpec()).Acquire(t.Context())
+		_, err := f.jobHandle(newClient(t, b), f.jobSpec()).Start(t.Context(), lockapi.StartOptions{})
 		require.NoError(t, err)
 		time.Sleep(2 * time.Minute)
 		_, err = f.acquireLocks(t.Context(), b, newClient(t, b), io.Discard)

@@ -16,11 +16,11 @@ import (
 
 // A lockRequest is what run acquires: all names in the same mode.
 type lockRequest struct {
-	names          []string
-	need           uint32 // how many of the names to acquire; 0 means all
-	shared, prefix bool
-	permits, limit uint32
-	owner, holdKey string
+	names             []string
+	need              uint32 // how many of the names to acquire; 0 means all
+	shared, prefix    bool
+	permits, limit    uint32
+	who, why, holdKey string
 }
 
 // check rejects contradictory flags. permits and limit report which of the two were set: --permits
@@ -79,9 +79,9 @@ func (r *lockRequest) specs() []lockapi.LockSpec {
 func (r *lockRequest) lock(client *lockapi.Client) *lockapi.All {
 	all := client.All(r.specs()...)
 	if r.need > 0 {
-		all = client.Some(int(r.need), r.specs()...)
+		all = all.WithNeed(int(r.need))
 	}
-	return all.WithOwner(r.owner).WithHoldKey(r.holdKey)
+	return all.WithNote(r.who, r.why).WithHoldKey(r.holdKey)
 }
 
 // blocker says what keeps the request from one of its locks, or returns "".

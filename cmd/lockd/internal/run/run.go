@@ -58,7 +58,7 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 		_ = closeClient(client, timeout, signals) // the acquire's error is the one to report
 		return err
 	}
-	return f.execute(client, grant, signals, stderr)
+	return f.execute(grant, signals, stderr)
 }
 
 // openAndNotify opens the lock service and subscribes to signals, which takes a millisecond. A
@@ -80,9 +80,7 @@ func (f *runFlags) newClient(b backend.Backend) (*lockapi.Client, error) {
 }
 
 // execute runs the command under the grant, and then closes the client.
-func (f *runFlags) execute(
-	client *lockapi.Client, grant *lockapi.Grant, signals chan os.Signal, stderr io.Writer,
-) error {
+func (f *runFlags) execute(grant *lockapi.Grant, signals chan os.Signal, stderr io.Writer) error {
 	result, output, err := f.supervise(grant, signals, stderr)
 	for len(signals) > 0 {
 		<-signals // meant for the command; they must not interrupt the release
@@ -104,7 +102,7 @@ func (f *runFlags) execute(
 	case end.Result != job.OK:
 		err = cli.Error(result.Code, nil)
 	}
-	failed := f.finish(client, grant, end, result.Lost, signals)
+	failed := f.finish(grant, end, result.Lost, signals)
 	if failed != nil && !result.Lost {
 		fmt.Fprintf(stderr, "lockd: %s: cannot release: the lock will expire after its TTL: %v\n", f.request, failed)
 	}
@@ -152,7 +150,7 @@ func (f *runFlags) commandOutcome(result child.Result, end job.End) string {
 
 // lossReason explains why a grant was lost, or was about to be.
 func lossReason(grant *lockapi.Grant) string {
-	if cause := context.Cause(grant.Context()); cause != nil {
+	if cause := grant.Err(); cause != nil {
 		return strings.TrimPrefix(cause.Error(), lockapi.ErrLost.Error()+": ")
 	}
 	return "it could not be renewed in time"

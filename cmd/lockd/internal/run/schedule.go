@@ -48,7 +48,7 @@ func (s *scheduleFlags) check(given func(flag string) bool) error {
 	case given("every") && given("schedule"):
 		return cli.Usagef("use either --schedule or --every, not both")
 	case given("every"):
-		s.Expression = job.Every(s.every)
+		s.Expression = "@every " + s.every.String()
 	case !given("schedule"):
 		for _, flag := range []string{"tz", "window", "attempts", "force"} {
 			if given(flag) {
@@ -79,11 +79,11 @@ func (e scheduleError) Unwrap() error { return e.error }
 func (f *runFlags) tickError(
 	ctx context.Context, b backend.Backend, client *lockapi.Client, e *lockapi.TickError,
 ) error {
-	name := f.jobSpec().Name
+	name := f.jobName()
 	switch {
-	case errors.Is(e, lockapi.ErrNotDue):
+	case errors.Is(e, backend.ErrNotDue):
 		return cli.Error(0, f.notDue(e))
-	case !errors.Is(e, lockapi.ErrNotAcquired):
+	case !errors.Is(e, lockapi.ErrNotRun):
 		return cli.Error(cli.ExitUsage, fmt.Errorf("%q: %w", name, e))
 	}
 	mayBeQuiet := !f.job.manual                            // a person always gets the reason, even from a crontab's line
@@ -92,16 +92,16 @@ func (f *runFlags) tickError(
 	}
 	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
 	defer cancel()
-	j, _ := client.Job(ctx, name)
-	if mayBeQuiet && j != nil && j.Pause != nil && (f.quiet || e.Verdict != job.TickDue) { // an operator wants this
+	j, _ := client.InspectJob(ctx, name)
+	if mayBeQuiet && j.Pause != nil && (f.quiet || e.Verdict != job.TickDue) { // an operator wants this
 		return cli.Error(int(f.busyExit), nil)
 	}
 	return cli.Error(int(f.busyExit), fmt.Errorf("%q: did not run the slot of %s: %s",
-		name, f.schedule.Format(e.Slot), f.whyNotRun(ctx, b, j, e)))
+		name, f.schedule.Format(e.Slot), f.whyNotRun(ctx, b, &j, e)))
 }
 
-// whyNotRun explains a tick that leaves its slot without a success. j can be nil.
-func (f *runFlags) whyNotRun(ctx context.Context, b backend.Backend, j *job.Job, e *lockapi.TickError) string {
+// whyNotRun explains a tick that leaves its slot without a success. j can be empty.
+func (f *runFlags) whyNotRun(ctx context.Context, b backend.Backend, j *job.Info, e *lockapi.TickError) string {
 	const force = "; to run it now, use lockd run --force"
 	switch {
 	case e.Verdict == job.TickClosed:
@@ -110,7 +110,7 @@ func (f *runFlags) whyNotRun(ctx context.Context, b backend.Backend, j *job.Job,
 		return fmt.Sprintf("it has used up --attempts %d without a success%s", f.schedule.attempts, force)
 	case e.Verdict == job.TickForgotten:
 		return "the job was forgotten while this tick waited"
-	case j != nil && jobview.Running(j) != nil:
+	case jobview.Running(j) != nil:
 		r := jobview.Running(j)
 		return fmt.Sprintf("an earlier run has been running for %s on %s; see lockd jobs",
 			jobview.FormatDuration(r.Took), cli.Printable(r.Host))
@@ -138,5 +138,5 @@ func (f *runFlags) notDue(e *lockapi.TickError) error {
 	default:
 	}
 	return fmt.Errorf("%q is not due: the slot of %s %s, and the next is %s; to run it now, use lockd run --force",
-		f.jobSpec().Name, f.schedule.Format(e.Slot), why, f.schedule.Format(e.Next))
+		f.jobName(), f.schedule.Format(e.Slot), why, f.schedule.Format(e.Next))
 }

@@ -46,8 +46,8 @@ func (p *position) record(streamed bool, err error) {
 		return
 	}
 	p.failures++
-	if late, is := errors.AsType[*backend.TooLateError](err); is {
-		p.offers = append(p.offers, uint64(late.Oldest))
+	if compacted, is := errors.AsType[*backend.CompactedError](err); is {
+		p.offers = append(p.offers, uint64(compacted.Oldest))
 	}
 }
 

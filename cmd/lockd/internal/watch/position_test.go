@@ -17,7 +17,7 @@ func TestStreamForgetsEarlierGaps(t *testing.T) {
 	p := position{after: 1}
 	lacks := func(oldest api.Index, want uint64) {
 		t.Helper()
-		p.record(false, &backend.TooLateError{Oldest: oldest})
+		p.record(false, &backend.CompactedError{Oldest: oldest})
 		if gap := p.skipGap(2, &said); !gap || p.after != want {
 			t.Fatalf("offered %d: gap %t, resumes after %d, want %d", oldest, gap, p.after, want)
 		}

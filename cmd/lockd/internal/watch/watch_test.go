@@ -35,7 +35,7 @@ func (n fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Lockd-Oldest-Index", fmt.Sprint(n.oldest))
 		}
 		w.WriteHeader(http.StatusGone)
-		fmt.Fprint(w, `{"error":"not kept","code":"too_late"}`)
+		fmt.Fprint(w, `{"error":"not kept","code":"compacted"}`)
 		return
 	}
 	w.Header().Set("Content-Type", "text/event-stream")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
@@ -26,14 +27,10 @@ func scheduled(ctx context.Context, c *client, name string) (*hold, error) {
 		return nil, err
 	}
 	c.backOff = jobEvery / 10
-	lock := client.Mutex(name).WithJob(job.Spec{Name: jobName, Schedule: job.Every(jobEvery), Zone: "UTC"})
-	acquire := lock.TryAcquire
+	report := client.Job(jobName, job.Spec{Schedule: job.Every(jobEvery), TZ: "UTC"}).WithLocks(lockapi.Exclusive(name))
 	waits := c.rng.IntN(3) == 0
-	if waits {
-		acquire = lock.Acquire
-	}
-	grant, err := acquire(ctx)
-	if errors.Is(err, lockapi.ErrNotDue) || !waits && errors.As(err, new(*lockapi.TickError)) {
+	grant, err := report.Start(ctx, lockapi.StartOptions{Try: !waits})
+	if errors.Is(err, backend.ErrNotDue) || !waits && errors.As(err, new(*lockapi.TickError)) {
 		return nil, errNoRequest
 	}
 	if err != nil {

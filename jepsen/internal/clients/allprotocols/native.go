@@ -107,7 +107,8 @@ func nativeBlocked(ctx context.Context, c *client, name string) (*hold, error) {
 		over(ctx)
 		return nil, err
 	}
-	working := grant.Context() // only once, as real programs do: each call checks the grant
+	// Only once, as real programs do: each call checks the grant.
+	working, _ := grant.Context(context.Background())
 	return &hold{
 		token: uint64(grant.Token), valid: func() bool { return working.Err() == nil }, reaction: int64(reaction),
 		lasts: 3 * ttl, release: over,

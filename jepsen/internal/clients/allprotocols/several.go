@@ -87,7 +87,7 @@ func anyOf(ctx context.Context, c *client, name string) (*hold, error) {
 	if other == name {
 		return c.acquire(ctx, client, name)
 	}
-	grant, err := client.Some(1, lockapi.Exclusive(name), lockapi.Exclusive(other)).Acquire(ctx)
+	grant, err := client.All(lockapi.Exclusive(name), lockapi.Exclusive(other)).WithNeed(1).Acquire(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +113,7 @@ func nested(ctx context.Context, c *client, name string) (*hold, error) {
 		return nil, err
 	}
 	outer.from = history.HostClock()
-	waiting, done := context.WithCancel(outer.grant.Context())
+	waiting, done := outer.grant.Context(context.Background())
 	defer done()
 	defer context.AfterFunc(ctx, done)()
 	c.request(name)

@@ -187,7 +187,7 @@ func (r *replica) keep(ctx context.Context) {
 	r.do(ctx, fmt.Sprint("kept/", r.client), period, func(grant *lockapi.Grant) {
 		select {
 		case <-ctx.Done():
-		case <-grant.Context().Done():
+		case <-grant.Done():
 			s := r.state(ctx)
 			s.Lost = ctx.Err() == nil
 			r.report(s)

@@ -5,6 +5,6 @@
 //	...
 //	for events, err := range changes.Watch(ctx, "jobs/", after) {
 //
-// A feed never waits for a follower: one that falls behind gets backend.ErrTooLate. Its memory is
+// A feed never waits for a follower: one that falls behind gets backend.ErrCompacted. Its memory is
 // bounded (limits.go) for any changes.
 package feed

@@ -44,7 +44,7 @@ func (f *Feed) Add(at api.Index, changes []api.Change) {
 	f.wake()
 }
 
-// Reset records that the state was replaced as of an entry. Every follower gets ErrTooLate.
+// Reset records that the state was replaced as of an entry. Every follower gets ErrCompacted.
 func (f *Feed) Reset(applied api.Index) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

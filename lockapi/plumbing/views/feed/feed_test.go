@@ -95,17 +95,17 @@ func TestTooLate(t *testing.T) {
 	read(t, follow(t, &f, 1), 2, 2) // nothing is lost yet
 	grow(&f, chunkSize/2+1)
 	_, err := slow.Next(now, nil)
-	assert.ErrorIs(t, err, lockapi.ErrTooLate)
+	assert.ErrorIs(t, err, lockapi.ErrCompacted)
 	const lost = chunkSize / 2
 	_, err = f.Follow(lost - 1)
-	assert.ErrorIs(t, err, lockapi.ErrTooLate)
+	assert.ErrorIs(t, err, lockapi.ErrCompacted)
 	read(t, follow(t, &f, lost), lost+1, lost+2)
 	r := follow(t, &f, 0)
 	f.Reset(100_000)
 	_, err = r.Next(now, nil)
-	assert.ErrorIs(t, err, lockapi.ErrTooLate, "after the state was replaced")
+	assert.ErrorIs(t, err, lockapi.ErrCompacted, "after the state was replaced")
 	_, err = f.Follow(99_999)
-	assert.ErrorIs(t, err, lockapi.ErrTooLate)
+	assert.ErrorIs(t, err, lockapi.ErrCompacted)
 	r = follow(t, &f, 100_000)
 	grow(&f, 2)
 	read(t, r, 100_001, 100_002)
@@ -176,8 +176,8 @@ func TestWatchOfAnotherLog(t *testing.T) {
 		for _, err := range f.Watch(t.Context(), "", 1000) {
 			last = err
 		}
-		if !errors.Is(last, lockapi.ErrTooLate) {
-			t.Errorf("got %v; want ErrTooLate", last)
+		if !errors.Is(last, lockapi.ErrCompacted) {
+			t.Errorf("got %v; want ErrCompacted", last)
 		}
 	})
 }

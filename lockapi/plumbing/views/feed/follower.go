@@ -15,7 +15,7 @@ type Follower struct {
 }
 
 // Follow returns a Follower for the changes after the given entry, or from now on if that is 0. The
-// error is backend.ErrTooLate if some of them have been discarded, or backend.ErrClosed.
+// error is backend.ErrCompacted if some of them have been discarded, or backend.ErrClosed.
 func (f *Feed) Follow(after api.Index) (*Follower, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -25,7 +25,7 @@ func (f *Feed) Follow(after api.Index) (*Follower, error) {
 	case after == 0:
 		after = f.applied
 	case after < f.after:
-		return nil, &backend.TooLateError{Oldest: f.after}
+		return nil, &backend.CompactedError{Oldest: f.after}
 	}
 	return &Follower{feed: f, at: f.since(after), after: after}, nil
 }
@@ -39,7 +39,7 @@ func (f *Feed) Oldest() api.Index {
 
 // Next waits for changes and appends them to dst. It appends only whole entries, so that a reader
 // can continue after the last Index: at least one, and more as far as they fit into dst. The error
-// is backend.ErrTooLate if unread changes were discarded because the follower fell behind or the
+// is backend.ErrCompacted if unread changes were discarded because the follower fell behind or the
 // state was replaced, backend.ErrClosed if the feed is closed, or ctx's cause.
 func (r *Follower) Next(ctx context.Context, dst []api.Change) ([]api.Change, error) {
 	for {
@@ -62,7 +62,7 @@ func (r *Follower) read(dst []api.Change) ([]api.Change, <-chan struct{}, error)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if r.at < f.first {
-		return dst, nil, backend.ErrTooLate
+		return dst, nil, backend.ErrCompacted
 	}
 	end := f.next()
 	// The reader might come from a node that was ahead of this one.

@@ -14,7 +14,7 @@ import (
 
 func TestResetAndCloseWakeFollowers(t *testing.T) {
 	for want, end := range map[error]func(*Feed){
-		backend.ErrTooLate: func(f *Feed) { f.Reset(9) }, backend.ErrClosed: (*Feed).Close,
+		backend.ErrCompacted: func(f *Feed) { f.Reset(9) }, backend.ErrClosed: (*Feed).Close,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var f Feed
@@ -34,7 +34,7 @@ func TestResetForgetsTheOldState(t *testing.T) {
 	require.Zero(t, f.text, "the old changes still count")
 	require.EqualValues(t, 9, f.Oldest(), "the old changes still count")
 	_, err := f.Follow(1)
-	late, ok := errors.AsType[*backend.TooLateError](err)
+	late, ok := errors.AsType[*backend.CompactedError](err)
 	require.True(t, ok, "the error does not say where to resume")
 	require.EqualValues(t, 9, late.Oldest, "the error does not say where to resume")
 	f.Add(10, nil)

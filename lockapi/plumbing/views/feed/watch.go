@@ -36,7 +36,7 @@ func (f *Feed) watch(
 		case err != nil && !silent:
 			return err
 		case err != nil && f.isBefore(changes.after): // no node lags this long: the index is from another log
-			return backend.ErrTooLate
+			return backend.ErrCompacted
 		}
 		told.All = nil // the reader can keep the last batch
 		for i := range all {

@@ -70,13 +70,13 @@ func TestBlockedLockJSON(t *testing.T) {
 
 func TestJobKeepsEveryField(t *testing.T) {
 	start, end := time.Unix(1, 0), time.Unix(2, 0)
-	j := &job.Job{
+	j := &job.Info{
 		Name: "j", Lock: "l", State: job.StateHung, NeedsAttention: true, Now: end, Deadline: start, Failures: 4,
-		Judged: true, Schedule: "s", Zone: "z", Next: end, Slots: []job.Slot{{At: start, State: job.SlotOK}},
-		Expect: 2 * time.Second, Usually: 3 * time.Second, Pause: &job.Pause{By: "anna"},
+		Judged: true, Schedule: "s", TZ: "z", Next: end, Slots: []job.Slot{{At: start, State: job.SlotOK}},
+		Expect: 2 * time.Second, Usually: 3 * time.Second, Pause: &job.Pause{Who: "anna"},
 		Runs: []job.Run{{End: job.End{Result: job.Running}}, {End: job.End{Result: job.OK}}, {
 			Token: 5, End: job.End{Result: job.Failed, Code: 6, Output: "a\xff"}, Started: start, Ended: end, Took: time.Second,
-			Host: "h", User: "u", Why: "w", Manual: true, Slot: start, HistoryOnly: true,
+			Host: "h", Who: "u", Why: "w", Manual: true, Slot: start, HistoryOnly: true,
 		}},
 	}
 	j.LastSuccess = &j.Runs[1]
@@ -90,8 +90,8 @@ func TestJobKeepsEveryField(t *testing.T) {
 	want := jsondoc.Job{
 		Name: "j", Lock: "l", State: job.StateHung, NeedsAttention: true, Summary: jobview.Summary(j, time.UTC),
 		Deadline: start,
-		Judged:   true, Schedule: "s", Zone: "z", Next: end, Slots: []jsondoc.Slot{{At: start, State: job.SlotOK}},
-		Late: true, Failures: 4, ExpectMS: 2000, UsuallyMS: 3000, Pause: &jsondoc.Pause{By: "anna"},
+		Judged:   true, Schedule: "s", TZ: "z", Next: end, Slots: []jsondoc.Slot{{At: start, State: job.SlotOK}},
+		Late: true, Failures: 4, ExpectMS: 2000, UsuallyMS: 3000, Pause: &jsondoc.Pause{Who: "anna"},
 		Running: &runs[0], LastSuccess: &runs[1], LastFailure: &runs[2], Runs: runs,
 	}
 	if diff := cmp.Diff(want, jsondoc.NewJobWithRuns(j)); diff != "" {

@@ -18,10 +18,10 @@ type Job struct {
 	NeedsAttention bool      `json:"needs_attention"`
 	Summary        string    `json:"summary"`
 	Schedule       string    `json:"schedule,omitempty"`
-	Zone           string    `json:"tz,omitempty"`
+	TZ             string    `json:"tz,omitempty"`
 	Slots          []Slot    `json:"slots,omitempty"` // latest last
 	Next           time.Time `json:"next_slot,omitzero"`
-	ZoneProblem    string    `json:"tz_problem,omitempty"`
+	TZProblem      string    `json:"tz_problem,omitempty"`
 	Refusals       []Refusal `json:"refusals,omitempty"`
 	ExpectMS       int64     `json:"expect_ms,omitempty"`
 	Deadline       time.Time `json:"deadline,omitzero"`
@@ -73,13 +73,13 @@ type Run struct {
 
 // Pause is the manual hold that blocks a job.
 type Pause struct {
-	By    string    `json:"who"`
+	Who   string    `json:"who"`
 	Why   string    `json:"why,omitempty"`
 	Until time.Time `json:"until,omitzero"`
 }
 
 // NewJob converts a job to its JSON form in a list.
-func NewJob(j *job.Job) Job {
+func NewJob(j *job.Info) Job {
 	var slots []Slot
 	for _, slot := range j.Slots {
 		slots = append(slots, Slot(slot))
@@ -90,8 +90,8 @@ func NewJob(j *job.Job) Job {
 	}
 	return Job{
 		Name: j.Name, Lock: j.Lock, State: j.State, NeedsAttention: j.NeedsAttention, Summary: jobview.Summary(j, time.UTC),
-		Judged: j.Judged, Schedule: j.Schedule, Zone: j.Zone, Slots: slots, Next: j.Next,
-		ZoneProblem: j.ZoneProblem, Refusals: refusals,
+		Judged: j.Judged, Schedule: j.Schedule, TZ: j.TZ, Slots: slots, Next: j.Next,
+		TZProblem: j.TZProblem, Refusals: refusals,
 		ExpectMS: j.Expect.Milliseconds(), Deadline: j.Deadline, Late: j.Late(),
 		Failures: j.Failures, UsuallyMS: j.Usually.Milliseconds(), LastSuccess: newRun(j.LastSuccess),
 		LastFailure: newRun(jobview.LastFailure(j)), Running: newRun(jobview.Running(j)), Pause: (*Pause)(j.Pause),
@@ -99,7 +99,7 @@ func NewJob(j *job.Job) Job {
 }
 
 // NewJobWithRuns is NewJob with the job's history.
-func NewJobWithRuns(j *job.Job) Job {
+func NewJobWithRuns(j *job.Info) Job {
 	d := NewJob(j)
 	for i := range j.Runs {
 		d.Runs = append(d.Runs, *newRun(&j.Runs[i]))
@@ -112,9 +112,9 @@ func newRun(r *job.Run) *Run {
 		return nil
 	}
 	return &Run{
-		Token: r.Token, Result: string(r.Result), Outcome: jobview.Outcome(r), Code: r.Code,
+		Token: uint64(r.Token), Result: string(r.Result), Outcome: jobview.Outcome(r), Code: r.Code,
 		Started: r.Started, Ended: r.Ended,
-		TookMS: r.Took.Milliseconds(), Host: r.Host, User: r.User, Why: r.Why, Manual: r.Manual, Slot: r.Slot,
+		TookMS: r.Took.Milliseconds(), Host: r.Host, User: r.Who, Why: r.Why, Manual: r.Manual, Slot: r.Slot,
 		Judged: !r.HistoryOnly, Output: strings.ToValidUTF8(r.Output, "\uFFFD"),
 	}
 }

@@ -3,7 +3,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -16,7 +15,7 @@ import (
 )
 
 func main() {
-	if err := tick(context.Background()); err != nil && !errors.Is(err, lockapi.ErrNotDue) {
+	if err := tick(context.Background()); err != nil {
 		log.Fatal(err)
 	}
 }
@@ -31,8 +30,9 @@ func tick(ctx context.Context) error {
 		return err
 	}
 	defer client.Close(ctx)
-	spec := job.Spec{Schedule: os.Getenv("SCHEDULE"), Zone: "UTC", Within: window}
-	return client.Mutex("go").WithJob(spec).Do(ctx, work)
+	spec := job.Spec{Schedule: os.Getenv("SCHEDULE"), TZ: "UTC", Window: window}
+	_, err = client.Job("go", spec).Tick(ctx, work)
+	return err
 }
 
 func work(ctx context.Context, token lockapi.Token) error {

@@ -1,0 +1,121 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// holdContexts are the contexts that end with a hold. The goroutine that ends the hold cancels
+// them. With context.AfterFunc, work could still see a live context after another goroutine has
+// seen the loss.
+type holdContexts struct {
+	done      chan struct{} // closed after the contexts are canceled
+	closeDone sync.Once
+
+	// Session.mu guards the fields below until cause is set. They are immutable afterwards.
+	cause   error // why the hold ended; context.Canceled after a release
+	cancels map[*context.CancelCauseFunc]struct{}
+}
+
+// cancel cancels the contexts of a hold that has ended. That can run application code, so no mutex
+// must be held. It is idempotent.
+func (c *holdContexts) cancel() {
+	for cancel := range c.cancels {
+		(*cancel)(c.cause)
+	}
+	c.closeDone.Do(func() { close(c.done) })
+}
+
+// contextsLocked checks the clock, and returns the hold's contexts and the grants in which it is
+// nested. Session.mu must be held.
+func (h Hold) contextsLocked() (_ *holdContexts, within chain) {
+	g := h.grant
+	g.session.expire(g.session.now())
+	if !h.ifCurrent(func(c *cachedGrant) { c.observed, within = true, g.within }) {
+		return &holdContexts{done: make(chan struct{}), cause: context.Canceled}, nil
+	}
+	if g.cached == nil {
+		within = g.within
+	}
+	if g.contexts == nil {
+		g.contexts = &holdContexts{done: make(chan struct{}), cause: g.cause}
+	}
+	return g.contexts, within
+}
+
+// observe returns the hold's channel, and why it has ended, or nil. If it has ended, its contexts
+// are canceled by the time that observe returns.
+func (h Hold) observe() (done <-chan struct{}, cause error) {
+	s := h.grant.session
+	s.mu.Lock()
+	c, _ := h.contextsLocked()
+	cause = c.cause
+	s.unlock()
+	if cause != nil {
+		c.cancel()
+	}
+	return c.done, cause
+}
+
+// Done returns a channel that is closed when the hold ends.
+func (h Hold) Done() <-chan struct{} {
+	done, _ := h.observe()
+	return done
+}
+
+// Err returns the error for using a hold that has ended, or nil if it is valid.
+func (h Hold) Err() error {
+	_, cause := h.observe()
+	return useError(cause)
+}
+
+// useError returns the error for using a grant that has ended with cause, or nil if that is nil.
+func useError(cause error) error {
+	if errors.Is(cause, context.Canceled) {
+		return backend.ErrNotHeld
+	}
+	return cause
+}
+
+// Context returns a context that is nested in the hold, and ends with it or with parent. The hold
+// forgets the context once it has ended.
+func (h Hold) Context(parent context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel, _ := h.derive(parent)
+	stop := context.AfterFunc(ctx, func() { cancel(nil) })
+	return ctx, func() {
+		stop()
+		cancel(nil)
+	}
+}
+
+// derive is Context for a caller that always calls cancel. The error is that of Err.
+func (h Hold) derive(parent context.Context) (context.Context, context.CancelCauseFunc, error) {
+	ctx, cancel := context.WithCancelCause(parent)
+	s := h.grant.session
+	s.mu.Lock()
+	c, within := h.contextsLocked()
+	ended := c.cause
+	if ended == nil {
+		if c.cancels == nil {
+			c.cancels = make(map[*context.CancelCauseFunc]struct{})
+		}
+		c.cancels[&cancel] = struct{}{}
+	}
+	s.unlock()
+	if ended != nil {
+		cancel(ended)
+	}
+	cancelAndForget := func(cause error) {
+		cancel(cause)
+		s.mu.Lock()
+		defer s.unlock()
+		if c.cause == nil {
+			//fault:canceled-context-is-kept skip
+			delete(c.cancels, &cancel)
+		}
+	}
+	return within.union(chainOf(parent)).and(h).in(ctx), cancelAndForget, useError(ended)
+}
