@@ -18,9 +18,9 @@ const watchStartHeartbeats = 4
 var _ backend.Watcher = internalNode{}
 
 // Follow returns a reader of changes: grants, releases and queued acquires. It starts after the
-// given entry, or now if after is 0. It returns backend.ErrCompacted if that entry is too old. A node
-// retains the last 65,536 changes, even without readers; after a restart, only those since its last
-// snapshot.
+// given entry, or now if after is 0. It returns backend.ErrCompacted if that entry is too old. A
+// node retains the last 65,536 changes, even without readers; after a restart, only those since its
+// last snapshot.
 //
 // To track all held locks, call Follow(0), then Inspect, and skip changes whose Index is at most
 // View.Index. The changes are local; other nodes may be ahead or behind.

@@ -52,8 +52,8 @@ func (a *All) AcquireAsync(ctx context.Context) *Pending { return a.q.acquireAsy
 // Experimental: it can change or be removed in a minor release.
 func (a *All) Validate() error { return a.q.wrapError(a.q.engine.Validate(&a.q.Request)) }
 
-// WithReentrantOwner returns a copy of a that acquires for the given owner: see Mutex.WithReentrantOwner. It does
-// not wait for locks that the owner already holds.
+// WithReentrantOwner returns a copy of a that acquires for the given owner: see
+// Mutex.WithReentrantOwner. It does not wait for locks that the owner already holds.
 func (a *All) WithReentrantOwner(owner string) *All { return &All{a.q.withOwner(owner)} }
 
 // WithNote returns a copy of a whose acquires say for whom they are, and why: see Mutex.WithNote.

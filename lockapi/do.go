@@ -15,8 +15,9 @@ var errNoReturn = errors.New("the function panicked or ended its goroutine")
 // Do acquires the lock, calls f with the fencing token, and releases the lock, even if f panics or
 // ctx has ended. If the acquire fails, f is not called, and the error is Acquire's.
 //
-// f's context derives from ctx, and is canceled when the lock is lost or the client is closed. Its cause is then ErrLost or ErrClosed,
-// and f must return promptly. An acquire under that context is nested in the grant: see Within.
+// f's context derives from ctx, and is canceled when the lock is lost or the client is closed. Its
+// cause is then ErrLost or ErrClosed, and f must return promptly. An acquire under that context is
+// nested in the grant: see Within.
 //
 // Do returns f's result unchanged if the release confirms that the lock was held throughout.
 // Otherwise the error is never nil, and matches both f's error and one of these:

@@ -166,15 +166,17 @@ func hangReleases(ctx context.Context, c api.Command, pass sessiontest.Pass) (ap
 	return pass()
 }
 
-func TestDoReportsAClosedClient(t *testing.T) {
+func TestCloseUnderDoTakesEffectAfterwards(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
-		err := c.Mutex("a").Do(w.Ctx, func(ctx context.Context, _ lockapi.Token) error {
-			require.NoError(t, c.Close(w.Ctx))
+		kept, began := w.Acquire(c.Mutex("kept")), time.Now()
+		require.NoError(t, c.Mutex("a").Do(w.Ctx, func(ctx context.Context, _ lockapi.Token) error {
+			assert.ErrorContains(t, c.Close(ctx), "still runs")
 			assert.ErrorIs(t, context.Cause(ctx), lockapi.ErrClosed)
-			return nil
-		})
-		assert.ErrorIs(t, err, lockapi.ErrClosed)
+			return kept.Err()
+		}))
+		<-kept.Done()
+		assert.Zero(t, time.Since(began), "Close has waited for its own caller")
 	})
 }
 

@@ -26,9 +26,9 @@ const wallClockInterval = 5 * time.Second
 // never made up for.
 //
 // Run logs f's errors and the service's (see Options.Logger), and continues. A panic is recorded,
-// and propagates. Run returns only after f has, and never returns nil. The error is ctx's, ErrClosed
-// if the client is closed, or ErrInvalid or ErrUnsupported if the job can never run, as without a
-// schedule. It logs the last two as well, so a go statement loses nothing.
+// and propagates. Run returns only after f has, and never returns nil. The error is ctx's,
+// ErrClosed if the client is closed, or ErrInvalid or ErrUnsupported if the job can never run, as
+// without a schedule. It logs the last two as well, so a go statement loses nothing.
 func (j *Job) Run(ctx context.Context, f func(ctx context.Context, token Token) error) error {
 	engine := j.locks.engine
 	log := engine.AlertLog().With("job", j.name)

@@ -219,7 +219,7 @@ func TestRunOutlivesClose(t *testing.T) {
 		time.Sleep(61 * time.Second)
 		kept := w.Acquire(old.client.Mutex("kept"))
 		next := w.runner().run(w.Ctx, minutely, succeeds)
-		assert.Error(t, old.client.Close(w.Ctx))
+		assert.Error(t, old.client.Close(context.Background()))
 		assert.NoError(t, kept.Err())
 		assert.ErrorIs(t, <-old.result, lockapi.ErrClosed)
 		assert.Empty(t, next.started())

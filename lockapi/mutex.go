@@ -9,8 +9,8 @@ import (
 // to copy, and safe for concurrent use.
 //
 // Every acquire is a separate owner, so goroutines that share a Mutex exclude each other. As with
-// sync.Mutex, acquiring it again while holding it deadlocks; WithReentrantOwner makes it reentrant. A Mutex,
-// an RWMutex and `lockd run` exclude each other if they use the same name.
+// sync.Mutex, acquiring it again while holding it deadlocks; WithReentrantOwner makes it reentrant.
+// A Mutex, an RWMutex and `lockd run` exclude each other if they use the same name.
 type Mutex struct{ q request }
 
 // Mutex returns the exclusive lock with the given name. The name is validated, and the service
@@ -63,10 +63,10 @@ func (m *Mutex) TryAcquire(ctx context.Context) (*Grant, error) { return m.q.acq
 // grant or the error, even for a malformed request.
 func (m *Mutex) AcquireAsync(ctx context.Context) *Pending { return m.q.acquireAsync(ctx) }
 
-// WithReentrantOwner returns a copy of m that acquires for the given owner, such as a request ID: at most
-// 128 bytes of UTF-8, not starting with "~". If the owner already holds the lock through this
-// Client, an acquire succeeds immediately, with a new grant and the token of the existing hold.
-// The empty string restores the default. To describe a holder, use WithNote instead.
+// WithReentrantOwner returns a copy of m that acquires for the given owner, such as a request ID:
+// at most 128 bytes of UTF-8, not starting with "~". If the owner already holds the lock through
+// this Client, an acquire succeeds immediately, with a new grant and the token of the existing
+// hold. The empty string restores the default. To describe a holder, use WithNote instead.
 //
 // Deadlock detection assumes that an owner keeps its locks while it waits for another.
 func (m *Mutex) WithReentrantOwner(owner string) *Mutex { return &Mutex{m.q.withOwner(owner)} }

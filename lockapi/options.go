@@ -88,8 +88,8 @@ type Options struct {
 	// Logger receives the start and end of sessions, lost grants, and a cluster's outages: within
 	// two seconds, a warning says that no node responds, at which address, and the likely cause.
 	// Others warn before the client's certificate expires, and of a backend's Caveat. If Logger is
-	// nil, these three go to slog.Default, as do the errors of jobs, of background releases and of an unfinished Close. To log
-	// nothing, use slog.New(slog.DiscardHandler).
+	// nil, these three go to slog.Default, as do the errors of jobs, of background releases and of
+	// an unfinished Close. To log nothing, use slog.New(slog.DiscardHandler).
 	//
 	// Except for Enabled, its handler is called on another goroutine and may block: up to 1,024
 	// records wait for it, and further ones are dropped and counted. Close waits at most a second

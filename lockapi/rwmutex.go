@@ -46,9 +46,10 @@ func (m *RWMutex) shared() *request {
 	return &q
 }
 
-// WithReentrantOwner returns a copy of m that acquires for the given owner: see Mutex.WithReentrantOwner. An owner
-// that reads can take the read lock again, ahead of waiting writers. Acquiring in the other mode
-// fails with ErrConflict: use Grant.Upgrade or Grant.Downgrade.
+// WithReentrantOwner returns a copy of m that acquires for the given owner: see
+// Mutex.WithReentrantOwner. An owner that reads can take the read lock again, ahead of waiting
+// writers. Acquiring in the other mode fails with ErrConflict: use Grant.Upgrade or
+// Grant.Downgrade.
 func (m *RWMutex) WithReentrantOwner(owner string) *RWMutex { return &RWMutex{m.q.withOwner(owner)} }
 
 // WithNote returns a copy of m whose acquires say for whom they are, and why: see Mutex.WithNote.

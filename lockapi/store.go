@@ -28,7 +28,8 @@ func (g *Grant) Store(ctx context.Context, value string) error {
 }
 
 // StoreWithin is Grant.Store for code that has no Grant, such as a function under Do. A grant in
-// which ctx is nested must hold the lock: see Within. The error is ErrNotHeld if there is no such grant, or it has ended.
+// which ctx is nested must hold the lock: see Within. The error is ErrNotHeld if there is no such
+// grant, or it has ended.
 func (c *Client) StoreWithin(ctx context.Context, name, value string) error {
 	return c.wrapError("store the value of", name, c.engine.Store(ctx, name, value))
 }

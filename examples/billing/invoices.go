@@ -24,7 +24,7 @@ func lead(ctx context.Context, token lockapi.Token) error {
 			return err
 		}
 	}
-	return nil
+	return ctx.Err()
 }
 
 // issueInvoice adds the next invoice to the ledger, unless a later leader has used the ledger.

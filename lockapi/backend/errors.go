@@ -28,8 +28,8 @@ var (
 	ErrNotHeld = errors.New("not held: no such grant; nothing was changed")
 	// ErrSessionGone: the session has ended, and its grants with it.
 	ErrSessionGone = errors.New("session gone: it expired, was closed, or was ended by an operator")
-	// ErrBadSecret: the session's secret is wrong. For a command on behalf of another session, it can
-	// also mean that the session does not exist.
+	// ErrBadSecret: the session's secret is wrong. For a command on behalf of another session, it
+	// can also mean that the session does not exist.
 	ErrBadSecret = errors.New("denied: wrong secret for the session")
 	// ErrForbidden: the access policy denies the request or does not know the client.
 	ErrForbidden = errors.New("forbidden by the cluster's access policy")

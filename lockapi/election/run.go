@@ -8,8 +8,9 @@ import (
 )
 
 // Run campaigns and calls lead once this candidate is elected. lead's context is canceled when ctx
-// is done, the leadership is lost or the client is closed; lead must then return promptly. When it returns, Run resigns
-// and returns its result. As with lockapi.Mutex.Do, lead's acquires are nested in the leadership.
+// is done, the leadership is lost or the client is closed; lead must then return promptly. When it
+// returns, Run resigns and returns its result. As with lockapi.Mutex.Do, lead's acquires are nested
+// in the leadership.
 //
 // If the leadership was lost before lead returned, another candidate may have led in the meantime,
 // so Run discards the result and campaigns again. Calls to lead never overlap. If a campaign fails,

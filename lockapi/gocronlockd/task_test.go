@@ -29,10 +29,9 @@ func deploy(
 ) (stop func()) {
 	scheduler, failure := gocron.NewScheduler()
 	require.NoError(t, failure)
-	spec := job.Spec{Schedule: schedule}
+	spec := job.Spec{Schedule: schedule, Days: job.EitherDay}
 	_, err := scheduler.NewJob(gocron.CronJob(schedule, false), gocronlockd.NewTask(client, "report", spec, report))
 	atStartup := gocron.OneTimeJob(gocron.OneTimeJobStartImmediately())
-	spec.Days = job.EitherDay
 	_, catchUpErr := scheduler.NewJob(atStartup, gocron.NewTask(client.Job("report", spec).CatchUp, report))
 	require.NoError(t, errors.Join(err, catchUpErr))
 	scheduler.Start()

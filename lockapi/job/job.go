@@ -76,9 +76,9 @@ const (
 	CronDays       // as in Debian's cron: BothDays if a field begins with *, and otherwise EitherDay
 )
 
-// Every returns the Schedule with a slot at midnight and after each interval, such as "@every 5m0s".
-// It panics unless the interval is whole seconds, and divides a day. For a configured interval,
-// write that string instead, and the job's methods return ErrInvalid.
+// Every returns the Schedule with a slot at midnight and after each interval, such as "@every
+// 5m0s". It panics unless the interval is whole seconds, and divides a day. For a configured
+// interval, write that string instead, and the job's methods return ErrInvalid.
 func Every(interval time.Duration) string {
 	if interval <= 0 || interval%time.Second != 0 || 24*time.Hour%interval != 0 {
 		panic("job: Every needs whole seconds that divide a day, not " + interval.String())
@@ -111,7 +111,7 @@ const (
 	TickSkewed        Verdict = "skewed"         // this host's clock is over two minutes from the node's
 	TickFuture        Verdict = "future"         // the last successful slot is in the node's future
 	TickBadExpression Verdict = "bad_expression" // the node cannot evaluate Spec.Schedule
-	TickBadTZ       Verdict = "bad_tz"         // neither this host nor the node knows Spec.TZ
+	TickBadTZ         Verdict = "bad_tz"         // neither this host nor the node knows Spec.TZ
 )
 
 // A Result is the state of a run, by its name in JSON.
@@ -166,7 +166,7 @@ type Run struct {
 	Manual         bool
 	Slot           time.Time     // zero without a schedule
 	MaxRun         time.Duration // see Spec
-	HistoryOnly    bool // it raises and clears no alarm, like `lockd run` without a job
+	HistoryOnly    bool          // it raises and clears no alarm, like `lockd run` without a job
 	// Hung is set if it is still running beyond its time limit or, without one, at its next slot.
 	Hung bool
 }
@@ -231,7 +231,7 @@ type Info struct {
 // A Pause is a manual hold that blocks a job.
 type Pause struct {
 	Who, Why string
-	Until   time.Time // zero if it does not end
+	Until    time.Time // zero if it does not end
 }
 
 // Late reports whether the deadline has passed.

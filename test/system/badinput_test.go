@@ -258,7 +258,8 @@ func (c *cluster) releaseTwice(t *testing.T) (string, string) {
 	return "nil", "it was done before, so nothing is left to be done"
 }
 
-// resource is a script that remembers the highest token it has seen, as in docs/reference/guarantees.md.
+// resource is a script that remembers the highest token it has seen, as in
+// docs/reference/guarantees.md.
 const resource = `seen=$(cat "$SEEN" 2>/dev/null || echo 0)
 if [ "$LOCKD_TOKEN" -lt "$seen" ]; then echo "resource: token $LOCKD_TOKEN is older than $seen: not written" >&2; exit 1; fi
 echo "$LOCKD_TOKEN" > "$SEEN"`

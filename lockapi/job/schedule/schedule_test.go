@@ -150,7 +150,7 @@ func FuzzResolve(f *testing.F) {
 			t.Errorf("got %+v from a second node; want %+v", again, tick)
 		}
 		if s := tick.Slot; tick.Invalid == 0 &&
-			(s.At > tick.At+api.WallTime(time.Duration(api.TickLead(api.Hour))) || s.Next <= tick.At || s.Deadline <= s.At || s.Deadline > s.Next) {
+			(s.At > tick.At+api.WallTime(2*api.Second) || s.Next <= tick.At || s.Deadline <= s.At || s.Deadline > s.Next) {
 			t.Errorf("got %+v; want a slot that contains the tick", tick)
 		}
 	})

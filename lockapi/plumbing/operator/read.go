@@ -39,7 +39,8 @@ type Event struct {
 }
 
 // Read streams events from one node to handle, until ctx ends, the stream ends or handle fails. It
-// always returns an error, which is a *backend.CompactedError if the node lacks the requested events.
+// always returns an error, which is a *backend.CompactedError if the node lacks the requested
+// events.
 func (c *Client) Read(ctx context.Context, endpoint, path string, handle func(Event) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

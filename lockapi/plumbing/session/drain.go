@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -146,9 +147,7 @@ func (r *running) beginDraining() (cancels []context.CancelCauseFunc) {
 // awaitOnClose waits until done is closed or ctx ends. If ctx has no deadline, limit applies. So
 // it does if ctx has already ended: a deferred Close often gets the context that SIGTERM canceled.
 func awaitOnClose(ctx context.Context, done <-chan struct{}, limit time.Duration) error {
-	if ctx.Err() != nil {
-		ctx = context.WithoutCancel(ctx)
-	}
+	ctx = wait.ForShutdown(ctx)
 	if _, has := ctx.Deadline(); !has {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, limit)
