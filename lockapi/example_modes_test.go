@@ -64,7 +64,7 @@ func ExampleGrant_Upgrade() {
 }
 
 // Any of the printers will do.
-func ExampleClient_Some() {
+func ExampleAll_WithNeed() {
 	ctx := context.Background()
 	client := open()
 	defer client.Close(ctx)

@@ -85,7 +85,7 @@ func ExampleMutex_TryAcquire() {
 	// lockapi: acquire "nightly": not acquired: held by another client
 }
 
-func ExampleMutex_WithOwner() {
+func ExampleMutex_WithReentrantOwner() {
 	ctx := context.Background()
 	client := open()
 	defer client.Close(ctx)

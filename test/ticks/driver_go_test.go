@@ -63,7 +63,7 @@ func (h goHold) finish(clientdriver.Request) clientdriver.Response {
 
 func specOf(j clientdriver.Job) job.Spec {
 	return job.Spec{
-		Schedule: j.Schedule, TZ: j.TZ, Window: time.Duration(j.WithinMillis) * time.Millisecond,
+		Schedule: j.Schedule, TZ: j.TZ, Window: time.Duration(j.WindowMillis) * time.Millisecond,
 		Days: map[string]job.Days{"either": job.EitherDay, "both": job.BothDays}[j.Days], Attempts: int(j.Attempts),
 	}
 }

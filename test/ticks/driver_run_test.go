@@ -51,7 +51,7 @@ func (d *runDriver) arguments(r clientdriver.Request) []string {
 	j := r.Job
 	args := append(strings.Split(d.command, "\n"), d.flags...)
 	args = append(args, "--keep-output", "--schedule", j.Schedule, "--tz", j.TZ,
-		fmt.Sprintf("--window=%dms", j.WithinMillis), fmt.Sprint("--force=", j.Force))
+		fmt.Sprintf("--window=%dms", j.WindowMillis), fmt.Sprint("--force=", j.Force))
 	if j.Attempts > 0 {
 		args = append(args, fmt.Sprint("--attempts=", j.Attempts))
 	}

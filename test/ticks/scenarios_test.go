@@ -49,7 +49,7 @@ var scenarios = map[string]func(*scene) ending{
 	},
 	"skipped": skipped,
 	"predates": func(s *scene) ending {
-		s.job.WithinMillis = time.Minute.Milliseconds()
+		s.job.WindowMillis = time.Minute.Milliseconds()
 		return s.refused(s.tick())
 	},
 
@@ -61,7 +61,7 @@ var scenarios = map[string]func(*scene) ending{
 	"late grant": lateGrant,
 	"closed": func(s *scene) ending {
 		s.rivalRuns(errors.New(failure))
-		s.job.WithinMillis = time.Minute.Milliseconds()
+		s.job.WindowMillis = time.Minute.Milliseconds()
 		return s.refused(s.tick())
 	},
 	"exhausted": func(s *scene) ending {
@@ -153,7 +153,7 @@ func lateGrant(s *scene) ending {
 	for left := time.Second; ; left *= 2 {
 		s.job.Name += "+"
 		g, deadline := s.rivalHolds(), time.Now().Add(left)
-		s.job.WithinMillis = deadline.Sub(s.slot).Milliseconds()
+		s.job.WindowMillis = deadline.Sub(s.slot).Milliseconds()
 		call := s.tick()
 		if !s.waits(call) {
 			continue

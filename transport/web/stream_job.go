@@ -17,8 +17,8 @@ type streamJob struct {
 	Host          string `json:"host"`
 	MaxRunMillis  int64  `json:"max_run_ms"`
 	Schedule      string `json:"schedule"`
-	TZ          string `json:"tz"`
-	WithinMillis  int64  `json:"window_ms"`
+	TZ            string `json:"tz"`
+	WindowMillis  int64  `json:"window_ms"`
 	Days          string `json:"days"`
 	Attempts      int    `json:"attempts"`
 	OffsetSeconds *int32 `json:"offset_s"`
@@ -81,7 +81,7 @@ func (q *streamRequest) addJob(c *api.Command) error {
 func (j *streamJob) tick() (*api.Tick, error) {
 	isSpecial := j.Force || j.CatchUp
 	switch {
-	case j.Schedule == "" && (j.TZ != "" || j.WithinMillis != 0 || j.Days != "" || j.Attempts != 0 || isSpecial):
+	case j.Schedule == "" && (j.TZ != "" || j.WindowMillis != 0 || j.Days != "" || j.Attempts != 0 || isSpecial):
 		return nil, invalid("tz, window_ms, days, attempts, force and catch_up need a schedule")
 	case j.Schedule == "":
 		return nil, nil
@@ -100,7 +100,7 @@ func (j *streamJob) tick() (*api.Tick, error) {
 	if j.OffsetSeconds != nil {
 		offset = api.Offset{Seconds: *j.OffsetSeconds, Known: true}
 	}
-	within, err := milliseconds(j.WithinMillis, time.Duration(api.JobIntervalMax), api.LimitSchedule.String())
+	within, err := milliseconds(j.WindowMillis, time.Duration(api.JobIntervalMax), api.LimitSchedule.String())
 	clock, clockErr := milliseconds(j.ClockMillis, math.MaxInt64, "clock_ms must be milliseconds since 1970")
 	return &api.Tick{
 		Schedule: api.Schedule{Expression: j.Schedule, TZ: j.TZ, Days: days, Window: api.Duration(within)},

@@ -81,7 +81,7 @@ func jobDeclared(t *trial) {
 // briefJob returns a job whose window is about to end, and when it does.
 func (t *trial) briefJob() (j clientdriver.Job, deadline time.Time) {
 	j, deadline = t.job("report"), time.Now().Add(time.Second<<(t.attempt-1)).Truncate(time.Millisecond)
-	j.WithinMillis = deadline.Sub(t.slot()).Milliseconds()
+	j.WindowMillis = deadline.Sub(t.slot()).Milliseconds()
 	return j, deadline
 }
 

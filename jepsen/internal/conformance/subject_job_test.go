@@ -13,7 +13,7 @@ import (
 // addJob makes an acquire a tick.
 func (s *subject) addJob(request fields, j *clientdriver.Job) {
 	job := fields{
-		"name": j.Name, "schedule": j.Schedule, "tz": j.TZ, "window_ms": j.WithinMillis, "days": j.Days,
+		"name": j.Name, "schedule": j.Schedule, "tz": j.TZ, "window_ms": j.WindowMillis, "days": j.Days,
 		"attempts": j.Attempts, "force": j.Force, "clock_ms": time.Now().UnixMilli(), "caller": "any",
 		"work": "(" + j.Argument + ")",
 	}

@@ -65,8 +65,8 @@ type Lock struct {
 type Job struct {
 	Name         string `json:"name"`
 	Schedule     string `json:"schedule,omitempty"`
-	TZ         string `json:"tz,omitempty"`
-	WithinMillis int64  `json:"window_ms,omitempty"`
+	TZ           string `json:"tz,omitempty"`
+	WindowMillis int64  `json:"window_ms,omitempty"`
 	Days         string `json:"days,omitempty"` // "either" or "both"
 	Attempts     uint8  `json:"attempts,omitempty"`
 	Argument     string `json:"argument,omitempty"` // of the call
