@@ -145,6 +145,6 @@ func (r *runRecord) withoutOutput() *runRecord {
 // cloneOrigin copies the strings, which might alias an entry.
 func cloneOrigin(o api.Origin) api.Origin {
 	return api.Origin{
-		Host: strings.Clone(o.Host), User: strings.Clone(o.User), Why: strings.Clone(o.Why), Manual: o.Manual,
+		Host: strings.Clone(o.Host), Who: strings.Clone(o.Who), Why: strings.Clone(o.Why), Manual: o.Manual,
 	}
 }

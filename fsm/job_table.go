@@ -60,7 +60,7 @@ func newJobIndex() jobIndex {
 
 func sizeOfRuns(runs []*runRecord) (size int) {
 	for _, r := range runs {
-		size += runOverhead + len(r.Host) + len(r.User) + len(r.Why) + len(r.Output)
+		size += runOverhead + len(r.Host) + len(r.Who) + len(r.Why) + len(r.Output)
 	}
 	return size
 }

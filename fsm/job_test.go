@@ -255,7 +255,7 @@ func TestJobReportValidation(t *testing.T) {
 	for name, set := range map[string]func(*api.Command, *api.JobReport){
 		"no name":           func(_ *api.Command, j *api.JobReport) { j.Name = "" },
 		"host":              func(_ *api.Command, j *api.JobReport) { j.Host = long(api.LabelSizeMax) },
-		"user":              func(_ *api.Command, j *api.JobReport) { j.User = long(api.LabelSizeMax) },
+		"user":              func(_ *api.Command, j *api.JobReport) { j.Who = long(api.LabelSizeMax) },
 		"why":               func(_ *api.Command, j *api.JobReport) { j.Why = long(api.RunWhySizeMax) },
 		"output":            func(_ *api.Command, j *api.JobReport) { j.End.Output = long(api.RunOutputSizeMax) },
 		"empty schedule":    func(_ *api.Command, j *api.JobReport) { j.Tick = new(api.Tick) },

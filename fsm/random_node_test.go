@@ -156,7 +156,7 @@ func (g *generator) tick() *api.Tick {
 // run returns the start of a run, which is mostly the tick's.
 func (g *generator) run(tick *api.Tick) *api.JobReport {
 	j := &api.JobReport{Name: g.jobName(), Tick: tick}
-	j.Origin = api.Origin{Host: anyOf(g, "one", "two"), User: "user", Why: anyOf(g, "", "why"), Manual: g.oneIn(6)}
+	j.Origin = api.Origin{Host: anyOf(g, "one", "two"), Who: "user", Why: anyOf(g, "", "why"), Manual: g.oneIn(6)}
 	j.MaxRun, j.Grace = anyOf(g, 0, 3*api.Second), anyOf(g, 0, api.Second)
 	if g.oneIn(4) {
 		j.Tick, j.HistoryOnly = nil, g.oneIn(3)

@@ -80,14 +80,17 @@ func (c *Client) Session() uint64 { return uint64(c.engine.SessionID()) }
 // the work, even if that has ended by then.
 //
 // Close first cancels the functions that run under Do, a Job or an election's Run, with the cause
-// ErrClosed. From then on, only they can acquire locks. It waits for them until ctx's deadline, or
-// for 10 s if ctx has none or had already ended. If one is still running, or ctx is its own, Close
-// returns an error. The client then keeps all its locks, and closes itself when the last function
-// has returned. Close cannot wait for work under a grant from Acquire: end that first.
+// ErrClosed. Waiting and later acquires return ErrClosed, unless they are nested in such a
+// function: it can use context.WithoutCancel of its context to finish. Close cannot wait for work
+// under a grant from Acquire: end that first.
+//
+// Close waits for the functions until ctx's deadline, or for 10 s if ctx has none or had already
+// ended. If one is still running, or ctx is its own, the error is ErrStillRunning. The client then
+// keeps all its locks, and closes itself when the last function has returned.
 //
 // Next, Close waits for the results of jobs to be recorded, in the same way but by default for a
 // TTL, and for pending background releases. It then ends all grants, and closes the session.
-// Waiting acquires return ErrClosed. If the service has not responded 100 ms after ctx has ended,
+// If the service has not responded 100 ms after ctx has ended,
 // or within a TTL, the error matches ErrUnknown and a context error. The client is closed
 // regardless, and the session expires with its TTL.
 //

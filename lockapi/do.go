@@ -23,6 +23,7 @@ var errNoReturn = errors.New("the function panicked or ended its goroutine")
 // Otherwise the error is never nil, and matches both f's error and one of these:
 //
 //   - ErrLost: another holder might have worked concurrently. Check the token at the resource.
+//     If f's error is a cancellation, it is only quoted, so that a loss never passes for a shutdown.
 //   - ErrUnknown: the service did not confirm the release within a TTL, or 100 ms after ctx ended.
 //     The lease was valid throughout, but an operator might have forced a release. The client
 //     continues to release in the background.
@@ -134,6 +135,8 @@ func (g *Grant) conclude(ctx context.Context, result error, end job.End) error {
 		return result
 	case result == nil, errors.Is(err, result): // the function has returned its context's cause
 		return err
+	case errors.Is(err, ErrLost) && errors.Is(result, context.Canceled):
+		return fmt.Errorf("%w; the function returned: %s", err, result.Error()) // callers ignore cancellations
 	}
 	return fmt.Errorf("%w; the function returned: %w", err, result)
 }

@@ -255,3 +255,30 @@ func TestDoRejectsAnEndedGrant(t *testing.T) {
 		assert.ErrorIs(t, expired.Do(w.Ctx, uncalled(t)), lockapi.ErrLost)
 	})
 }
+
+func TestLossDoesNotPassForAShutdown(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.Client(lockapi.Options{})
+		err := c.Mutex("a").Do(w.Ctx, func(ctx context.Context, _ lockapi.Token) error {
+			l.Cut()
+			defer l.Heal()
+			return hangs(ctx)
+		})
+		assert.ErrorIs(t, err, lockapi.ErrLost)
+		assert.NotErrorIs(t, err, context.Canceled)
+	})
+}
+
+func TestCloseEndsAWaitThatBlocksItsFunction(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{})
+		rival, _ := w.Client(lockapi.Options{})
+		w.Acquire(rival.Mutex("b"))
+		go c.Mutex("a").Do(w.Ctx, func(context.Context, lockapi.Token) error {
+			assert.ErrorIs(t, errorOf(c.Mutex("b").Acquire(w.Ctx)), lockapi.ErrClosed)
+			return nil
+		})
+		synctest.Wait()
+		assert.NoError(t, c.Close(context.Background()))
+	})
+}

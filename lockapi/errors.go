@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // Test for these errors with errors.Is.
@@ -71,6 +72,10 @@ var (
 
 	// ErrUnsupported means the backend, or the cluster's feature level, lacks the feature.
 	ErrUnsupported = backend.ErrUnsupported
+
+	// ErrStillRunning means Close has not released any lock yet, because a function still runs
+	// under one. See Client.Close.
+	ErrStillRunning = session.ErrStillRunning
 
 	// ErrClosed means the client or its backend was closed.
 	ErrClosed = backend.ErrClosed

@@ -177,7 +177,7 @@ func (g *Grant) Chain() string { return backend.FormatChain(g.state.Chain()) }
 //
 // Use Within for grants of another process. Grant.Context is already nested in its grant.
 //
-// The chain replaces ctx's own nesting, so the empty chain leaves it. A goroutine needs that if it
+// The chain replaces ctx's own nesting, so the empty chain removes it. A goroutine needs that if it
 // takes locks, and the holder that started it does not wait for it:
 //
 //	go followUp(lockapi.Within(context.WithoutCancel(ctx), ""))

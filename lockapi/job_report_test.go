@@ -25,7 +25,7 @@ func TestJobReportsCarryEveryField(t *testing.T) {
 		j := c.Job("j", spec).WithNote("an\x00na", "fix\xff")
 		want := api.JobReport{
 			Name: "j", RunTerms: api.RunTerms{Grace: 2 * api.Hour, MaxRun: api.Hour},
-			Origin: api.Origin{Host: host, User: "anna", Why: "fix", Manual: true},
+			Origin: api.Origin{Host: host, Who: "anna", Why: "fix", Manual: true},
 		}
 		time.Sleep(time.Second)
 		g := w.Take(sessiontest.RunOf(j))

@@ -16,14 +16,15 @@ const wallClockInterval = 5 * time.Second
 // Run calls f for each slot that no other process runs, as Tick does, and sleeps in between. Call
 // it in every process. It needs no scheduler:
 //
-//   - It starts with CatchUp. So a new job first runs at its next slot.
-//   - If another process's run fails or is stopped, it takes over within 5 s. If that process
-//     dies, its TTL must expire first.
+//   - It starts with CatchUp. So a new job, or a new schedule, first runs at its next slot.
+//   - If another process's run of the slot fails or is stopped, it takes over within 5 s. If that
+//     process dies, its TTL must expire first.
 //   - If f fails, it retries after a second, and doubles that delay up to five minutes, or a
 //     quarter of the window. Each process backs off separately.
 //
 // A slot starts only within its window, and at most job.Spec.Attempts times. Earlier slots are
-// never made up for.
+// never made up for. If Run starts, or a long run ends, up to 2 s before a slot, that slot starts
+// early: take the date from SlotOf, and not from the clock.
 //
 // Run logs f's errors and the service's (see Options.Logger), and continues. A panic is recorded,
 // and propagates. Run returns only after f has, and never returns nil. The error is ctx's,

@@ -13,8 +13,8 @@ import (
 // A Mutex, an RWMutex and `lockd run` exclude each other if they use the same name.
 type Mutex struct{ q request }
 
-// Mutex returns the exclusive lock with the given name. The name is validated, and the service
-// contacted, only when the lock is used.
+// Mutex returns the exclusive lock with the given name: 1 to 512 bytes of UTF-8, without NUL. It is
+// validated, and the service contacted, only when the lock is used.
 func (c *Client) Mutex(name string) *Mutex { return &Mutex{c.request(Exclusive(name))} }
 
 // Prefix returns the lock on all names that begin with prefix, such as "deploy/". The prefix must

@@ -148,5 +148,11 @@ func TestNoteIsOnlyALabel(t *testing.T) {
 		want := lockapi.Party{Session: 1, Label: "app", Who: "web-1", Why: "release: 4.2", Mode: lockapi.ModeExclusive}
 		assert.Equal(t, want, holders[0].Party)
 		assert.ErrorIs(t, errorOf(noted.WithReentrantOwner("me").TryAcquire(w.Ctx)), lockapi.ErrInvalid)
+
+		owned := c.Mutex("y").WithReentrantOwner("for ever") // spelled like a note
+		w.Acquire(owned)
+		holders, err = owned.Holders(w.Ctx)
+		require.NoError(t, err)
+		assert.Equal(t, "for ever", holders[0].Owner)
 	})
 }

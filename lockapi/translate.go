@@ -3,6 +3,7 @@ package lockapi
 import (
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -34,7 +35,8 @@ func publicHeld(h api.HeldView) HeldLock { return HeldLock{publicSpec(h.LockSpec
 
 func publicParty(id api.SessionID, label, owner string, m api.Mode) Party {
 	p := Party{Session: uint64(id), Label: label, Mode: publicMode(m)}
-	if n, ok := admin.NoteOf(&api.HolderView{Session: id, Label: label, Owner: owner}); ok {
+	isExplicit := id != api.ReservedSession && !strings.HasPrefix(owner, admin.OwnerPrefix)
+	if n, ok := admin.NoteOf(&api.HolderView{Session: id, Label: label, Owner: owner}); ok && !isExplicit {
 		p.Who, p.Why = n.Who, n.Why()
 	} else {
 		p.Owner = admin.ShownOwner(owner)

@@ -58,7 +58,8 @@ type Config struct {
 
 	// MinReplicas is how many replicas must find each other to form a cluster. The default is 1. If
 	// it is more than half of all replicas that can run at once, even during a deployment, no two
-	// groups can each form one. A running cluster can shrink below it.
+	// groups can each form one. A running cluster can shrink below it. Forming also waits for every
+	// listed address to respond, because a silent one might have a cluster.
 	MinReplicas int
 
 	// Listen is the HOST:PORT to listen on. The default is all addresses, at the port in Peers or

@@ -17,14 +17,14 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
+// Together, these fit in the 30 s that Kubernetes, ECS and systemd allow after SIGTERM.
 const (
-	// leaveTimeout fits in the 30 s that Kubernetes, ECS and systemd allow after SIGTERM.
-	leaveTimeout = 20 * time.Second
-	// closeTimeout is the part of that in which the application's functions must return.
+	// leaveTimeout is what Close reserves for the node.
+	leaveTimeout = 15 * time.Second
+	// closeTimeout is the least time in which the application's functions must return.
 	closeTimeout = 5 * time.Second
 )
 
@@ -137,19 +137,25 @@ func (r *Replica) Client() *lockapi.Client { return r.client }
 // it restarts within about 7 s, the fleet can replace it, and it then joins as a new member.
 //
 // Close first closes the client, which cancels the functions that run under Do, a Job or an
-// election's Run, and waits up to 5 s for them: see [lockapi.Client.Close]. If one is still running
-// then, Close stops the node and returns an error, but the client keeps its locks, through the
-// other replicas, until that function returns. To allow more time, close the client first. Work
-// under a grant from Acquire must have ended before the call. Without a leader, such grants are
-// left to expire, which is not an error.
+// election's Run, and waits for them: see [lockapi.Client.Close]. If one is still running then,
+// Close stops the node all the same, and returns lockapi.ErrStillRunning. If other replicas have a
+// quorum, the client keeps its locks through them until that function returns. Otherwise a job's
+// result is lost. Work under a grant from Acquire must have ended before the call. Without a
+// leader, such grants are left to expire, which is not an error.
 //
-// Close usually takes less than a second, and at most 20 s or until ctx ends. A ctx that has
-// already ended, such as that of SIGTERM, does not count. Further calls return the same result.
+// Close usually takes less than a second. It has until ctx's deadline, or 20 s if ctx has none or
+// had already ended, as after SIGTERM. The client gets all but the last 15 s of that, and at least
+// 5 s. Further calls return the same result.
 func (r *Replica) Close(ctx context.Context) error {
 	r.stopOnce.Do(func() {
-		ctx, cancel := context.WithTimeout(wait.ForShutdown(ctx), leaveTimeout)
+		ctx, limit := wait.ForShutdown(ctx), closeTimeout+leaveTimeout
+		if deadline, has := ctx.Deadline(); has {
+			limit = time.Until(deadline)
+		}
+		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		if err := errors.Join(r.closeClient(ctx), r.node.Close(ctx)); err != nil {
+		closed := r.closeClient(ctx, max(closeTimeout, limit-leaveTimeout))
+		if err := errors.Join(closed, r.node.Close(ctx)); err != nil {
 			r.stopErr = fmt.Errorf("fleet: %w", err)
 		}
 	})
@@ -157,13 +163,13 @@ func (r *Replica) Close(ctx context.Context) error {
 }
 
 // closeClient releases the locks, unless a function still runs under one of them.
-func (r *Replica) closeClient(ctx context.Context) error {
+func (r *Replica) closeClient(ctx context.Context, limit time.Duration) error {
 	// Without a leader, the client would use up the time that the node needs to wait for one.
-	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	err := r.client.Close(ctx)
 	//fault:leave-ends-renewals false
-	if errors.Is(err, session.ErrStillRunning) {
+	if errors.Is(err, lockapi.ErrStillRunning) {
 		go r.closeBackendLater()
 		return err
 	}
@@ -176,7 +182,7 @@ func (r *Replica) closeClient(ctx context.Context) error {
 // closeBackendLater closes the backend once the client has closed itself.
 func (r *Replica) closeBackendLater() {
 	defer r.backend.Close()
-	for err := session.ErrStillRunning; errors.Is(err, session.ErrStillRunning); {
+	for err := lockapi.ErrStillRunning; errors.Is(err, lockapi.ErrStillRunning); {
 		err = r.client.Close(context.Background())
 	}
 }

@@ -255,16 +255,32 @@ func TestCloseWaitsForTheLeaderFunction(t *testing.T) {
 	}()
 	<-elected
 	left := make(chan error, 1)
-	go func() { left <- all[0].Close(f.context()) }()
+	go func() { left <- all[0].Close(context.Background()) }()
 	<-canceled
 	f.requireTaken(all[1], "x")
 
-	require.ErrorIs(t, <-left, context.DeadlineExceeded)
+	require.ErrorIs(t, <-left, lockapi.ErrStillRunning)
 	f.requireTaken(all[1], "x") // the function has outlasted Close
 	close(finish)
 	require.NoError(t, <-ran)
 	_, err := all[1].Client().Mutex("x").TryAcquire(f.context())
 	require.NoError(t, err, "the replica that has left did not release its lock")
+}
+
+func TestCloseHonorsALongerDeadline(t *testing.T) {
+	testsize.Large(t)
+	f := newTestFleet(t, nil)
+	replica, began := f.start(1)[0], make(chan struct{})
+	go replica.Client().Mutex("x").Do(f.context(), func(ctx context.Context, _ lockapi.Token) error {
+		close(began)
+		<-ctx.Done()
+		time.Sleep(closeTimeout + time.Second)
+		return nil
+	})
+	<-began
+	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+	defer cancel()
+	require.NoError(t, replica.Close(ctx))
 }
 
 // An Open that fails must not end the cluster whose only copy is in its directory.

@@ -47,7 +47,7 @@ func CodeNonce[T string | []byte](x *codec.Coder[T], n *Nonce) {
 // CodeOrigin codes a run's origin. It is for package fsm.
 func CodeOrigin[T string | []byte](x *codec.Coder[T], o *Origin) {
 	x.Text(&o.Host, LabelSizeMax)
-	x.Text(&o.User, LabelSizeMax)
+	x.Text(&o.Who, LabelSizeMax)
 	x.Text(&o.Why, RunWhySizeMax)
 	x.Flag(&o.Manual)
 }

@@ -40,8 +40,8 @@ type RunTerms struct {
 
 // An Origin says who started a run, and where. It is the client's own claim.
 type Origin struct {
-	Host, User, Why string
-	Manual          bool // a person started it, not a scheduler
+	Host, Who, Why string
+	Manual         bool // a person started it, not a scheduler
 }
 
 // A RunEnd says how a run ended.

@@ -70,7 +70,7 @@ func (c *Command) validateJob() flaw {
 		return invalid(LimitJobInterval)
 	case j.Tick != nil && !j.Tick.Valid():
 		return invalid(LimitSchedule)
-	case !ValidText(j.Host, LabelSizeMax), !ValidText(j.User, LabelSizeMax), !ValidText(j.Why, RunWhySizeMax),
+	case !ValidText(j.Host, LabelSizeMax), !ValidText(j.Who, LabelSizeMax), !ValidText(j.Why, RunWhySizeMax),
 		len(j.End.Output) > RunOutputSizeMax:
 		return invalid(LimitRun)
 	}

@@ -6,7 +6,7 @@ import "github.com/lockd-io/lockd/fsm/internal/codec"
 type Tick struct {
 	Schedule
 	At       WallTime // by the caller's clock
-	Offset   Offset   // Zone's at At. If it is known, it wins over the node's zone database.
+	Offset   Offset   // TZ's at At. If it is known, it wins over the node's zone database.
 	Force    bool     // run even if the slot has succeeded, or its window has ended
 	Attempts uint8    // how often the slot's work may be started; 0 means no limit
 	// CatchUp marks a program's tick at its start, for which no scheduler has fired. It runs only a

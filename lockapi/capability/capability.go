@@ -32,7 +32,7 @@ type Set struct {
 	Prefixes bool
 	// Values: Grant.Store and Client.Load are supported.
 	Values bool
-	// Jobs: Mutex.WithJob and Client.Jobs are supported.
+	// Jobs: Client.Job and Client.ListJobs are supported.
 	Jobs bool
 	// Recalls: Grant.Wanted is supported.
 	Recalls bool

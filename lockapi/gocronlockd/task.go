@@ -3,11 +3,10 @@ package gocronlockd
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"log/slog"
 
 	"github.com/go-co-op/gocron/v2"
-
-	"crypto/rand"
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"

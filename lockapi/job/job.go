@@ -21,8 +21,7 @@ import (
 type Spec struct {
 	// Schedule is a cron expression, optionally with a leading field for seconds, or the result of
 	// Every. Each of its times is a slot. A slot that fails stays due, and one without a success
-	// makes the job late. The job adopts a new Schedule when it is deployed. See
-	// docs/guide/cron.md.
+	// makes the job late. The job adopts a new Schedule when it is deployed.
 	Schedule string
 	// TZ is the schedule's IANA time zone. The default is this process's. A prefix of Schedule,
 	// such as "CRON_TZ=Europe/Berlin ", overrides it.
@@ -33,11 +32,12 @@ type Spec struct {
 	// is half of that, but two minutes to three hours. With Every, it is the whole interval.
 	Window time.Duration
 	// Attempts limits how often a slot's work is started, so 1 means at most once, even if that run
-	// is lost or stopped. It is at most 255, and 0 means no limit.
+	// is lost or stopped. It is at most 255, and 0 means no limit. The count ends with the
+	// job's history, as when all replicas of a fleet leave.
 	Attempts int
 	// MaxRun, if not 0, is the timeout of a run's context. The locks are held until its function
 	// returns, and a run that takes a minute longer is hung. Slots that begin during a run, within
-	// its MaxRun, need no run: they are skipped, and not missed.
+	// its MaxRun, raise no alarm. The latest can still start afterwards, within its window.
 	MaxRun time.Duration
 
 	// Work, if set, identifies what the job does. A client's ticks for one slot must agree on it,

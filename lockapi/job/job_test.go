@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -20,6 +21,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
+	"github.com/lockd-io/lockd/test/kit/logtest"
 )
 
 const day = 24 * time.Hour
@@ -44,6 +46,7 @@ func Example() {
 type host struct {
 	*lockapi.Client
 	t      *testing.T
+	log    logtest.Buffer
 	forces bool // all its ticks
 	line
 }
@@ -83,8 +86,9 @@ func withHosts(t *testing.T, test func(t *testing.T, a, b *host)) {
 		now := func() time.Duration { return time.Since(began) }
 		for i := range hosts {
 			h := &host{t: t, line: line{Backend: service}}
+			options := lockapi.Options{TTL: time.Hour, Logger: slog.New(slog.NewTextHandler(&h.log, nil))}
 			var err error
-			h.Client, err = lockapi.New(session.Clocked{Backend: &h.line, Now: now}, lockapi.Options{TTL: time.Hour})
+			h.Client, err = lockapi.New(session.Clocked{Backend: &h.line, Now: now}, options)
 			require.NoError(t, err)
 			defer h.Client.Close(t.Context())
 			hosts[i] = h
@@ -258,6 +262,7 @@ func TestReportOutlastsItsCaller(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			_ = a.Client.Close(ctx)
+			require.Equal(t, !heals, strings.Contains(a.log.String(), "might run again"), a.log.String())
 		})
 	}
 }

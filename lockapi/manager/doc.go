@@ -16,7 +16,9 @@
 //	if err != nil { ... } // nothing is held
 //	defer hold.Release(context.Background())
 //
-//	work(hold.Context(), hold.Token("shelf"))
+//	held, cancel := hold.Context(ctx)
+//	defer cancel()
+//	work(held, hold.Token("shelf"))
 //
 // # Several locks
 //

@@ -35,8 +35,8 @@ func TestConformance(t *testing.T) {
 		// has no client to close.
 		{"lockd run", servers.Program(t) + "\nrun",
 			[]string{"job-days", "job-revoked", "job-close-ends-waits", "job-outlasts-close"}, nil},
-		// Its waits end with their contexts or with Close, which follows Drain.
-		{"Go", "go", []string{"job-arguments", "job-close-ends-waits"},
+		// Its functions have no arguments.
+		{"Go", "go", []string{"job-arguments"},
 			append(dialing, "background-lost", ".*-slew.*")},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -52,8 +52,8 @@ func TestEvents(t *testing.T) {
 		}
 		return got
 	}
-	want := `: events|id: 20||data: {"index":27,"at_ms":0,"what":"granted","name":"a/x","session":"3","label":"ci","mode":"exclusive","grant":"4","token":"5"}||` +
-		`data: {"index":29,"at_ms":0,"what":"ended","reason":"forced",` +
+	want := `: events|id: 20||data: {"index":27,"at_ms":0,"kind":"granted","name":"a/x","session":"3","label":"ci","mode":"exclusive","grant":"4","token":"5"}||` +
+		`data: {"index":29,"at_ms":0,"kind":"ended","reason":"forced",` +
 		`"name":"a/y","session":"0","mode":"shared"}||id: 29`
 	if got := strings.Join(lines("?prefix=a%2F", "20"), "|"); got != want {
 		t.Errorf("%s\nnot %s", got, want)

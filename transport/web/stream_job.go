@@ -72,7 +72,7 @@ func (q *streamRequest) addJob(c *api.Command) error {
 	fit := func(text string, size int) string { return strings.ToValidUTF8(text[:min(len(text), size)], "") }
 	c.Job = &api.JobReport{Name: j.Name, Tick: tick, RunTerms: api.RunTerms{MaxRun: api.Duration(maxRun)}}
 	c.Job.Origin = api.Origin{
-		Host: fit(j.Host, api.LabelSizeMax), User: fit(q.Who, api.LabelSizeMax), Why: fit(q.Why, api.RunWhySizeMax),
+		Host: fit(j.Host, api.LabelSizeMax), Who: fit(q.Who, api.LabelSizeMax), Why: fit(q.Why, api.RunWhySizeMax),
 	}
 	return cmp.Or(err, tickErr)
 }

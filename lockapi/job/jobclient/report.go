@@ -25,7 +25,7 @@ func StartOf(name string, s job.Spec, who, why string) (*api.JobReport, error) {
 		Name: name, Tick: TickOf(s),
 		RunTerms: api.RunTerms{MaxRun: api.Duration(s.MaxRun), Grace: api.Duration(p.Grace), HistoryOnly: p.HistoryOnly},
 		Origin: api.Origin{
-			Host: fit(p.Host, api.LabelSizeMax), User: fit(who, api.LabelSizeMax), Why: fit(why, api.RunWhySizeMax),
+			Host: fit(p.Host, api.LabelSizeMax), Who: fit(who, api.LabelSizeMax), Why: fit(why, api.RunWhySizeMax),
 			Manual: p.Manual,
 		},
 	}, nil

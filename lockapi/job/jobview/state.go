@@ -134,7 +134,7 @@ func runOf(r *api.Run, now api.Stamp) job.Run {
 	run := job.Run{
 		Token: token.Token(r.Token), End: job.End{Result: job.Result(r.Result.String()), Code: int(r.Code), Output: r.Output},
 		Started: wallTime(r.Started),
-		Ended:   wallTime(r.Ended), Took: time.Duration(r.Took), Host: r.Host, Who: r.User, Why: r.Why, Manual: r.Manual,
+		Ended:   wallTime(r.Ended), Took: time.Duration(r.Took), Host: r.Host, Who: r.Who, Why: r.Why, Manual: r.Manual,
 		Slot: backend.TimeOf(r.Slot.At), MaxRun: time.Duration(r.MaxRun), HistoryOnly: r.HistoryOnly,
 	}
 	if r.Running() {

@@ -24,7 +24,7 @@ func TestViewIsTranslated(t *testing.T) {
 		Job: &api.Job{
 			Name: "j", Lock: "x", Expect: 200 * api.Second, Failures: 1, Since: stampAt(5),
 			Runs: []*api.Run{{
-				Token: 1, Origin: api.Origin{Host: "h", User: "u", Why: "w", Manual: true}, RunTerms: api.RunTerms{MaxRun: 4},
+				Token: 1, Origin: api.Origin{Host: "h", Who: "u", Why: "w", Manual: true}, RunTerms: api.RunTerms{MaxRun: 4},
 				RunEnd:  api.RunEnd{Result: api.RunFailed, Code: 2, Took: 3, Output: "o"},
 				Started: stampAt(10), Ended: stampAt(20),
 			}, {Token: 6, RunEnd: api.RunEnd{Result: api.RunRunning}, Started: stampAt(40)}},

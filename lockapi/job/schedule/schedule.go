@@ -41,7 +41,7 @@ type Schedule struct {
 	zone     *time.Location
 	series   api.Series
 	periodic bool          // it keeps its pace when the clocks change, instead of its times of day
-	within   time.Duration // 0 means the default
+	window   time.Duration // 0 means the default
 }
 
 // A pattern is a set of clock readings, as times in UTC. Its methods return the nearest one after
@@ -70,7 +70,7 @@ func parse(given api.Schedule, at api.WallTime, offset api.Offset) (*Schedule, e
 	if err != nil {
 		return nil, err
 	}
-	s := &Schedule{zone: zone, series: given.Series(), within: time.Duration(given.Window)}
+	s := &Schedule{zone: zone, series: given.Series(), window: time.Duration(given.Window)}
 	switch fields := strings.Fields(given.Expression); {
 	case given.Expression == "@reboot":
 		return nil, errors.New("@reboot has no scheduled times: run it without a schedule")
@@ -89,8 +89,8 @@ func (s *Schedule) parseInterval(text string) error {
 		return errors.New("an interval must be whole seconds and divide a day, such as 15m or 24h")
 	}
 	s.pattern, s.periodic = interval(every), every <= time.Hour
-	if s.within == 0 {
-		s.within = 2 * day // an interval does not say when its ticks come, so the next slot ends the window
+	if s.window == 0 {
+		s.window = 2 * day // an interval does not say when its ticks come, so the next slot ends the window
 	}
 	return nil
 }

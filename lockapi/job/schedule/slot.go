@@ -33,7 +33,7 @@ func (s *Schedule) slotOf(tick time.Time) (api.Slot, error) {
 
 func (s *Schedule) slot(at, next time.Time) api.Slot {
 	gap := next.Sub(at)
-	window := min(cmp.Or(s.within, min(max(gap/2, windowMin), windowMax)), gap) + s.delay(at)
+	window := min(cmp.Or(s.window, min(max(gap/2, windowMin), windowMax)), gap) + s.delay(at)
 	slot := api.Slot{
 		At: wall(at), Deadline: wall(at.Add(min(window, gap))), Next: wall(next),
 		Series: s.series, Optional: s.isOptional(at),

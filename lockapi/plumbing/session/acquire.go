@@ -260,6 +260,7 @@ func (s *Session) granted(a *pendingAcquire, r *api.Result) {
 // awaitGrant waits until the acquire has failed or its grant is valid.
 func (s *Session) awaitGrant(ctx context.Context, a *pendingAcquire) (*Grant, error) {
 	asked := time.Duration(-1) // when a renewal was first requested
+	lingers := s.client.running.lingers
 	for {
 		s.mu.Lock()
 		switch {
@@ -308,6 +309,12 @@ func (s *Session) awaitGrant(ctx context.Context, a *pendingAcquire) (*Grant, er
 		select {
 		case <-wait:
 		case <-s.ctx.Done():
+		case <-lingers:
+			if a.cmd.Converts == 0 && !s.client.running.encloses(ctx) {
+				_ = s.withdraw(ctx, a, backend.ErrClosed) // at worst, it ends with the session
+				return nil, backend.ErrClosed
+			}
+			lingers = nil
 		case <-ctx.Done():
 			return nil, s.withdraw(ctx, a, backend.ErrUnknown)
 		}

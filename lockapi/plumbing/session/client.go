@@ -134,6 +134,9 @@ func (c *Client) Close(ctx context.Context) error {
 // closeDrained ends all grants and closes the session.
 func (c *Client) closeDrained(ctx context.Context) error {
 	unreported := c.unreported.await(ctx, c.config.TTL)
+	if unreported != nil { // Close is often deferred
+		c.alertLog.Warn("lockd: a job's result is not recorded, so its slot might run again", "cause", unreported)
+	}
 	//fault:close-ignores-pending-release skip
 	_ = c.awaitAllReleases(ctx) // closing the session releases the rest, but would hide their failures
 	c.mu.Lock()

@@ -27,6 +27,7 @@ var ErrStillRunning = errors.New("a function still runs under a lock, so the cli
 type running struct {
 	draining context.Context // ends when Close is called; canceled with mu held
 	drain    context.CancelFunc
+	lingers  chan struct{} // closed if Close finds a function, so that the session does not end yet
 	drained  chan struct{} // closed once the client is draining, and holds is empty
 
 	mu    sync.Mutex // guards holds
@@ -34,7 +35,9 @@ type running struct {
 }
 
 func newRunning() *running {
-	r := &running{drained: make(chan struct{}), holds: make(map[*context.CancelCauseFunc]Hold)}
+	r := &running{
+		lingers: make(chan struct{}), drained: make(chan struct{}), holds: make(map[*context.CancelCauseFunc]Hold),
+	}
 	r.draining, r.drain = context.WithCancel(context.Background())
 	return r
 }
@@ -137,7 +140,9 @@ func (r *running) beginDraining() (cancels []context.CancelCauseFunc) {
 	r.drain()
 	if len(r.holds) == 0 {
 		close(r.drained)
+		return nil
 	}
+	close(r.lingers)
 	for cancel := range r.holds {
 		cancels = append(cancels, *cancel)
 	}

@@ -34,14 +34,7 @@ func (c *Client) checkJob(j *api.JobReport) error {
 // tick is Session.acquire for a scheduled job. It releases a grant that has arrived too late.
 func (s *Session) tick(ctx context.Context, q *Request, wait bool, queued *bool) (*Grant, error) {
 	sent := s.now()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	draining := s.client.Draining()
-	defer context.AfterFunc(draining, cancel)() // a run that cannot start would count as a failure
 	g, err := s.acquire(ctx, q, wait, queued)
-	if err != nil && draining.Err() != nil {
-		return nil, backend.ErrClosed
-	}
 	if jobclient.IsStale(err, s.now()-sent) {
 		return nil, nil
 	}

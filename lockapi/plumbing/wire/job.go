@@ -38,7 +38,7 @@ func jobMessage(j *api.JobView, withOutput bool) *lockdv1.Job {
 	}
 	for _, r := range j.Runs {
 		run := &lockdv1.Run{
-			Token: uint64(r.Token), Host: r.Host, Who: r.User, Why: r.Why, Manual: r.Manual,
+			Token: uint64(r.Token), Host: r.Host, Who: r.Who, Why: r.Why, Manual: r.Manual,
 			Result: lockdv1.RunResult(r.Result), Code: uint32(r.Code), TookNanos: int64(r.Took), Slot: slotMessage(r.Slot),
 			MaxRunNanos: int64(r.MaxRun), Started: stampMessage(r.Started), Ended: stampMessage(r.Ended),
 			GraceNanos: int64(r.Grace), HistoryOnly: r.HistoryOnly, Force: r.Force,
@@ -59,7 +59,7 @@ func jobOf(m *lockdv1.Job) api.JobView {
 	for _, r := range m.GetRuns() {
 		j.Runs = append(j.Runs, &api.Run{
 			Token:  api.Token(r.GetToken()),
-			Origin: api.Origin{Host: r.GetHost(), User: r.GetWho(), Why: r.GetWhy(), Manual: r.GetManual()},
+			Origin: api.Origin{Host: r.GetHost(), Who: r.GetWho(), Why: r.GetWhy(), Manual: r.GetManual()},
 			RunEnd: api.RunEnd{
 				Result: api.RunResult(r.GetResult()), Code: uint8(r.GetCode()), Took: api.Duration(r.GetTookNanos()),
 				Output: string(r.GetOutput()),

@@ -95,7 +95,7 @@ func TestPageFollowsChanges(t *testing.T) {
 		}
 		var happened []string
 		for _, e := range p.Chosen.Recent {
-			happened = append(happened, e.Label+" "+e.What+" "+e.Reason)
+			happened = append(happened, e.Label+" "+e.Kind+" "+e.Reason)
 		}
 		if diff := cmp.Diff([]string{"two granted ", "one ended ok", "two queued ", "one granted "}, happened); diff != "" {
 			t.Errorf("want no difference, got:\n%s", diff)

@@ -151,7 +151,7 @@ type Span struct {
 // An Event is something that happened to a lock.
 type Event struct {
 	At      int64         `json:"at_ms"`
-	What    string        `json:"what"`   // granted, ended, extended, queued, left
+	Kind    string        `json:"kind"`   // granted, ended, extended, queued, left
 	Reason  string        `json:"reason"` // for ended and left: a status, as in errors
 	Client  string        `json:"client"`
 	Session api.SessionID `json:"session,string"`

@@ -55,7 +55,7 @@ func (p *past) add(c *api.Change) {
 	}
 	who := whoIs(display.OfChange(c))
 	e := event{kind: c.Kind, of: spanID{grant: api.GrantRef{Session: c.Session, Grant: c.Grant}}, Event: Event{
-		At: millis(c.At), What: c.Kind.String(), Token: c.Token,
+		At: millis(c.At), Kind: c.Kind.String(), Token: c.Token,
 		Client: who.Client, Session: c.Session, Label: who.Label, Owner: who.Owner,
 	}}
 	if c.Kind == api.ChangeQueued || c.Kind == api.ChangeLeft {

@@ -44,7 +44,7 @@ func sizeOf(c *api.Command) int {
 		size += specSize + len(c.Specs[i].Name)
 	}
 	if job := c.Job; job != nil {
-		size += len(job.Name) + len(job.Host) + len(job.User) + len(job.Why) + len(job.End.Output)
+		size += len(job.Name) + len(job.Host) + len(job.Who) + len(job.Why) + len(job.End.Output)
 		if t := job.Tick; t != nil {
 			size += len(t.Expression) + len(t.TZ) + len(t.Cause)
 		}

@@ -119,13 +119,13 @@ func mode(w overview.Who) string {
 
 // what describes an event.
 func what(e overview.Event) string {
-	switch e.What {
+	switch e.Kind {
 	case "granted":
 		return "granted, token " + e.Token.String()
 	case "ended", "left":
 		return reason(e.Reason)
 	}
-	return cli.Printable(e.What)
+	return cli.Printable(e.Kind)
 }
 
 // reason describes why a hold or a wait ended.

@@ -91,7 +91,7 @@ keeps its last 65,536 events, or after a restart those since its last snapshot.
 If no node has the next events, for example after a restore, watch warns and
 continues with the oldest event that any node has. So does --after 1.`,
 		Example: `  lockd watch deploy
-  lockd watch --json jobs/ | jq -r 'select(.what == "ended" and .reason) | .name + ": " + .reason'`,
+  lockd watch --json jobs/ | jq -r 'select(.kind == "ended" and .reason) | .name + ": " + .reason'`,
 		RunE: func(command *cobra.Command, args []string) error {
 			f.prefix = strings.Join(args, "")
 			return f.watch(command.Context(), command.OutOrStdout(), command.ErrOrStderr())
@@ -189,7 +189,7 @@ func formatTime(at time.Time) string {
 func describe(d *jsondoc.Event) string {
 	who := (api.Party{Session: d.Session, Label: d.Label, Owner: d.Owner}).String()
 	how := map[string]string{"shared": " (shared)", "permits": fmt.Sprintf(" (%d permits)", d.Permits)}[d.Mode]
-	switch d.What {
+	switch d.Kind {
 	case "granted":
 		return fmt.Sprintf("%s%s: granted to %s, token %s", d.Name, how, who, d.Token)
 	case "queued":
@@ -207,5 +207,5 @@ func describe(d *jsondoc.Event) string {
 		}
 		return "" // the grant is reported instead
 	}
-	return d.Name + ": " + d.What
+	return d.Name + ": " + d.Kind
 }

@@ -128,11 +128,11 @@ func TestEvents(t *testing.T) {
 	var f flags
 	var out strings.Builder
 	for _, e := range []operator.Event{
-		{Data: []byte(`{"index":7,"what":"queued","name":"a\u001b[2J","session":"3","label":"ci/1/x","mode":"shared"}`)},
-		{Data: []byte(`{"index":7,"what":"left","name":"a","session":"3","label":"ci/1/x","mode":"shared"}`)},
-		{Data: []byte(`{"index":7,"what":"granted","name":"a","session":"3","label":"ci/1/x","owner":"o","mode":"permits","permits":2,"token":"9"}`)},
+		{Data: []byte(`{"index":7,"kind":"queued","name":"a\u001b[2J","session":"3","label":"ci/1/x","mode":"shared"}`)},
+		{Data: []byte(`{"index":7,"kind":"left","name":"a","session":"3","label":"ci/1/x","mode":"shared"}`)},
+		{Data: []byte(`{"index":7,"kind":"granted","name":"a","session":"3","label":"ci/1/x","owner":"o","mode":"permits","permits":2,"token":"9"}`)},
 		{ID: "7"},
-		{Data: []byte(`{"index":8,"what":"ended","reason":"max_hold","name":"a","session":"0","mode":"exclusive"}`)},
+		{Data: []byte(`{"index":8,"kind":"ended","reason":"max_hold","name":"a","session":"0","mode":"exclusive"}`)},
 	} {
 		require.NoError(t, f.event(&out, e))
 	}

@@ -10,7 +10,7 @@ import (
 type Event struct {
 	Index   api.Index     `json:"index"` // log index, the same on all nodes
 	AtMS    int64         `json:"at_ms"` // machine time
-	What    string        `json:"what"`  // granted, extended, ended, queued, left
+	Kind    string        `json:"kind"`  // granted, extended, ended, queued, left
 	Reason  string        `json:"reason,omitempty"`
 	Name    string        `json:"name"`
 	Session api.SessionID `json:"session,string"` // 0 if it has none
@@ -26,7 +26,7 @@ type Event struct {
 // wait.
 func NewEvent(e *api.Change) Event {
 	d := Event{
-		Index: e.Index, AtMS: int64(e.At) / int64(api.Millisecond), What: e.Kind.String(), Name: e.Name, Session: e.Session,
+		Index: e.Index, AtMS: int64(e.At) / int64(api.Millisecond), Kind: e.Kind.String(), Name: e.Name, Session: e.Session,
 		Label: e.Label,
 		Owner: admin.ShownOwner(e.Owner), Mode: backend.ModeName(e.Mode), Permits: e.Permits, Grant: e.Grant,
 		Token: e.Token,

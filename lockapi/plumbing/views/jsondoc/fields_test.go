@@ -33,7 +33,7 @@ func TestEventJSON(t *testing.T) {
 	wantJSON(t, jsondoc.NewEvent(&api.Change{
 		Index: 1, At: api.Instant(api.Second), Kind: api.ChangeLeft, Reason: api.StatusTimeout, Name: "x", Session: 2,
 		Label: "l", Owner: "o", Mode: api.Counted, Permits: 3, Grant: 4, Token: 5,
-	}), `{"index":1,"at_ms":1000,"what":"left","reason":"timeout","name":"x","session":"2","label":"l","owner":"o",
+	}), `{"index":1,"at_ms":1000,"kind":"left","reason":"timeout","name":"x","session":"2","label":"l","owner":"o",
 		"mode":"permits","permits":3,"grant":"4","token":"5"}`)
 	for owner, want := range map[string]string{"~1.1": "", note.String(): "anna"} {
 		if e := jsondoc.NewEvent(&api.Change{Owner: owner, Reason: api.StatusOK}); e.Owner != want || e.Reason != "" {
@@ -82,7 +82,7 @@ func TestJobKeepsEveryField(t *testing.T) {
 	j.LastSuccess = &j.Runs[1]
 	runs := []jsondoc.Run{{Result: "running", Judged: true}, {Result: "ok", Judged: true}, {
 		Token: 5, Result: "failed", Code: 6, Output: "a\uFFFD", Started: start, Ended: end, TookMS: 1000,
-		Host: "h", User: "u", Why: "w", Manual: true, Slot: start,
+		Host: "h", Who: "u", Why: "w", Manual: true, Slot: start,
 	}}
 	for i := range runs {
 		runs[i].Outcome = jobview.Outcome(&j.Runs[i])

@@ -8,7 +8,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
 )
 
-// Job is the JSON of a job, as in `lockd jobs --json` and GET /v1/jobs: see job.Job. Times are in
+// Job is the JSON of a job, as in `lockd jobs --json` and GET /v1/jobs: see job.Info. Times are in
 // UTC, even in the summary.
 type Job struct {
 	Name           string    `json:"name"`
@@ -63,7 +63,7 @@ type Run struct {
 	Ended   time.Time `json:"ended,omitzero"`
 	TookMS  int64     `json:"took_ms"`
 	Host    string    `json:"host"`
-	User    string    `json:"who"`
+	Who     string    `json:"who"`
 	Why     string    `json:"why,omitempty"`
 	Manual  bool      `json:"manual"`
 	Slot    time.Time `json:"slot,omitzero"`
@@ -114,7 +114,7 @@ func newRun(r *job.Run) *Run {
 	return &Run{
 		Token: uint64(r.Token), Result: string(r.Result), Outcome: jobview.Outcome(r), Code: r.Code,
 		Started: r.Started, Ended: r.Ended,
-		TookMS: r.Took.Milliseconds(), Host: r.Host, User: r.Who, Why: r.Why, Manual: r.Manual, Slot: r.Slot,
+		TookMS: r.Took.Milliseconds(), Host: r.Host, Who: r.Who, Why: r.Why, Manual: r.Manual, Slot: r.Slot,
 		Judged: !r.HistoryOnly, Output: strings.ToValidUTF8(r.Output, "\uFFFD"),
 	}
 }

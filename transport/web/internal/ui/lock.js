@@ -94,7 +94,7 @@ export class LockView {
     const now = performance.now();
     if (this.#name === name && (this.recent.held || now - this.#recentShown < REORDER_DELAY / 2)) return;
     this.#recentShown = now;
-    this.recent.show(recent.map((e) => ({ key: `${e.at_ms} ${e.what} ${e.session} ${e.owner} ${e.token}`, ...e })));
+    this.recent.show(recent.map((e) => ({ key: `${e.at_ms} ${e.kind} ${e.session} ${e.owner} ${e.token}`, ...e })));
   }
 }
 
@@ -138,5 +138,5 @@ function askToRevoke({ lock, session, token, ...hold }) {
 
 function describeEvent(e) {
   const why = reason(e.reason);
-  return { granted: `granted, token ${e.token}`, ended: why || 'released', left: why }[e.what] || e.what;
+  return { granted: `granted, token ${e.token}`, ended: why || 'released', left: why }[e.kind] || e.kind;
 }
