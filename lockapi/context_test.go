@@ -95,3 +95,23 @@ func TestGoroutineLeavesItsParentsNesting(t *testing.T) {
 		assert.NoError(t, errorOf(followUp.Result()))
 	})
 }
+
+// These calls end the grant, and so cancel its contexts before their commands have a response.
+func TestGrantEndsUnderItsOwnContext(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.Client(lockapi.Options{})
+		writer := w.Acquire(c.Mutex("x"))
+		l.Cut()
+		time.AfterFunc(time.Second, l.Heal)
+		writing, cancel := writer.Context(w.Ctx)
+		defer cancel()
+		reader, err := writer.Downgrade(writing)
+		require.NoError(t, err)
+
+		l.Cut()
+		time.AfterFunc(time.Second, l.Heal)
+		reading, cancel := reader.Context(w.Ctx)
+		defer cancel()
+		assert.NoError(t, reader.Release(reading))
+	})
+}

@@ -80,6 +80,8 @@ func (g *Grant) Release(ctx context.Context) error {
 // Client.Close, and otherwise ErrLost. An acquire under it is nested in the grant: see Within.
 //
 // Call cancel when the work is done, as for context.WithCancel. That does not release the grant.
+// Release and Downgrade accept the context although they cancel it, and then wait for at most a
+// TTL.
 func (g *Grant) Context(parent context.Context) (ctx context.Context, cancel context.CancelFunc) {
 	return g.state.Context(parent)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/job/jobclient"
 )
@@ -16,7 +17,8 @@ const wallClockInterval = 5 * time.Second
 // Run calls f for each slot that no other process runs, as Tick does, and sleeps in between. Call
 // it in every process. It needs no scheduler:
 //
-//   - It starts with CatchUp. So a new job, or a new schedule, first runs at its next slot.
+//   - It starts with CatchUp. So a new job, or a new schedule, first runs at its next slot. A
+//     job is also new after all replicas of a fleet have left.
 //   - If another process's run of the slot fails or is stopped, it takes over within 5 s. If that
 //     process dies, its TTL must expire first.
 //   - If f fails, it retries after a second, and doubles that delay up to five minutes, or a
@@ -45,6 +47,8 @@ func (j *Job) Run(ctx context.Context, f func(ctx context.Context, token Token) 
 		case t.IsPermanent():
 			log.Error("lockd: a job cannot run", "error", t.Err)
 			return t.Err
+		case t.Verdict == api.TickPredates: // also if the service has lost its history
+			log.Info("lockd: a new job or schedule does not make up for earlier slots")
 		case t.Err == nil:
 		case t.Succeeded:
 			log.Warn("lockd: a job has succeeded, but might run again", "error", t.Err)

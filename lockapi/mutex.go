@@ -73,8 +73,8 @@ func (m *Mutex) WithReentrantOwner(owner string) *Mutex { return &Mutex{m.q.with
 
 // WithNote returns a copy of m whose acquires say for whom they are, such as a person or a host,
 // and why. Listings show that: see Party. A note never changes who is granted. Either part can be
-// empty. who is truncated to 48 bytes, and both together to about 110. With redis://, only this
-// process sees them.
+// empty. who loses a colon before a space, and is truncated to 48 bytes; both together to about
+// 110. With redis://, only this process sees them.
 //
 // Listings have room for a note or for a reentrant owner. With both, acquires return ErrInvalid.
 func (m *Mutex) WithNote(who, why string) *Mutex { return &Mutex{m.q.withNote(who, why)} }
@@ -83,6 +83,9 @@ func (m *Mutex) WithNote(who, why string) *Mutex { return &Mutex{m.q.withNote(wh
 // session is renewed. d must exceed 200 ms; 0 means no limit. The holder stops early, by a safety
 // margin of at least 200 ms and otherwise up to d/10, or d/5 after a wait. So a max hold of 1 s is
 // valid for 0.8 s, less the network's delay, with any TTL.
+//
+// The margin is no grace period: the client releases the lock as soon as the grant is lost. Finish
+// before Grant.ValidUntil, or fence the resource.
 func (m *Mutex) WithMaxHold(d time.Duration) *Mutex { return &Mutex{m.q.withMaxHold(d)} }
 
 // WithMinHold returns a copy of m whose lock stays unavailable for d after it was granted, even if

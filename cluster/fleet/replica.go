@@ -144,8 +144,8 @@ func (r *Replica) Client() *lockapi.Client { return r.client }
 // leader, such grants are left to expire, which is not an error.
 //
 // Close usually takes less than a second. It has until ctx's deadline, or 20 s if ctx has none or
-// had already ended, as after SIGTERM. The client gets all but the last 15 s of that, and at least
-// 5 s. Further calls return the same result.
+// had already ended, as after SIGTERM. The client gets all but the last 15 s of that, or the first
+// 5 s if that is more. Further calls return the same result.
 func (r *Replica) Close(ctx context.Context) error {
 	r.stopOnce.Do(func() {
 		ctx, limit := wait.ForShutdown(ctx), closeTimeout+leaveTimeout

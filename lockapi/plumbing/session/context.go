@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -118,4 +119,18 @@ func (h Hold) derive(parent context.Context) (context.Context, context.CancelCau
 		}
 	}
 	return within.union(chainOf(parent)).and(h).in(ctx), cancelAndForget, useError(ended)
+}
+
+// outlast returns the context for a call that ends the hold, and would thereby cancel a context
+// that is nested in it. Such a call keeps ctx's deadline, but gets a TTL instead of its
+// cancellation.
+func (h Hold) outlast(ctx context.Context) (context.Context, context.CancelFunc) {
+	if !chainOf(ctx).has(h) || ctx.Err() != nil {
+		return ctx, func() {}
+	}
+	limit := h.TTL()
+	if deadline, has := ctx.Deadline(); has {
+		limit = min(limit, time.Until(deadline))
+	}
+	return context.WithTimeout(context.WithoutCancel(ctx), limit)
 }

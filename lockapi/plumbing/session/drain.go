@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -95,7 +94,7 @@ func (r *running) encloses(ctx context.Context) bool {
 
 func (r *running) enclosesLocked(within chain) bool {
 	for _, h := range r.holds {
-		if slices.ContainsFunc(within, func(l link) bool { return l.hold == h }) {
+		if within.has(h) {
 			return true
 		}
 	}

@@ -64,6 +64,8 @@ func (h Hold) Release(ctx context.Context) error {
 	if h.grant.cached != nil && h.releaseLocally() {
 		return nil
 	}
+	ctx, cancel := h.outlast(ctx)
+	defer cancel()
 	return h.grant.Release(ctx)
 }
 
@@ -79,6 +81,8 @@ func (h Hold) Finish(ctx context.Context, end api.RunEnd) error {
 	if h.grant.run == nil {
 		return h.Release(ctx)
 	}
+	ctx, cancel := h.outlast(ctx)
+	defer cancel()
 	return h.grant.Finish(ctx, end)
 }
 
@@ -125,6 +129,8 @@ func (h Hold) Upgrade(ctx context.Context, wait bool) (*Grant, error) {
 
 // Downgrade is Grant.Downgrade.
 func (h Hold) Downgrade(ctx context.Context) (*Grant, error) {
+	ctx, cancel := h.outlast(ctx)
+	defer cancel()
 	err := h.reveal(ctx)
 	if err == nil {
 		return h.grant.Downgrade(ctx)

@@ -49,6 +49,10 @@ func (c chain) in(ctx context.Context) context.Context {
 // and returns the chain followed by a hold, unless it has that hold.
 func (c chain) and(h Hold) chain { return c.union(chain{{h.grant.ref(), h}}) }
 
+func (c chain) has(h Hold) bool {
+	return slices.ContainsFunc(c, func(l link) bool { return l.hold == h })
+}
+
 // union returns the chain followed by the other's links that it lacks.
 func (c chain) union(other chain) chain {
 	c = slices.Clip(c)
