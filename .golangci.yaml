@@ -106,6 +106,9 @@ linters:
       - linters: [errcheck]
         path: _test\.go$
         source: '^\s*(defer|go) [\w.]+\(.*[),]( //.*)?$'
+      # Job.Run logs every error that is not a shutdown.
+      - linters: [errcheck]
+        text: 'lockapi\.Job\)\.Run'
       # Code, and the examples and directives in comments, may exceed 100 columns.
       - linters: [revive]
         text: line-length-limit

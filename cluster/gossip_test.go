@@ -127,7 +127,7 @@ func TestGossipNeedsThePortAbove(t *testing.T) {
 	open := func(listen string) error {
 		n, err := Open(Config{ID: "a", DataDir: t.TempDir(), Listen: listen, BootstrapExpect: 1})
 		if err == nil {
-			n.Abort()
+			_ = n.Abort()
 		}
 		return err
 	}

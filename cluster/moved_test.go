@@ -172,7 +172,7 @@ func TestCopyOfAClusterOfOne(t *testing.T) {
 			Moved: confirmed,
 		}, testHooks{oldAddressTimeout: testTimeout})
 		if err == nil {
-			n.Abort()
+			_ = n.Abort()
 		}
 		clustertest.WantError(t, err, "still runs at "+a.address)
 	}

@@ -294,7 +294,7 @@ func TestFailedStartCreatesNothing(t *testing.T) {
 	beneath, _ := member.PortBelow(taken.Addr().String())
 	dir := filepath.Join(t.TempDir(), "data")
 	if n, err := Open(Config{ID: "a", DataDir: dir, Listen: beneath, BootstrapExpect: 1}); err == nil {
-		n.Abort()
+		_ = n.Abort()
 		t.Fatal("started")
 	}
 	if list, err := os.ReadDir(dir); !errors.Is(err, fs.ErrNotExist) {
@@ -302,7 +302,7 @@ func TestFailedStartCreatesNothing(t *testing.T) {
 	}
 	n, err := Open(Config{ID: "b", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true})
 	require.NoError(t, err)
-	n.Abort()
+	_ = n.Abort()
 }
 
 // A start that is refused leaves no files open and creates none.

@@ -23,7 +23,7 @@ var errNoReturn = errors.New("the function panicked or ended its goroutine")
 // Otherwise the error is never nil, and matches both f's error and one of these:
 //
 //   - ErrLost: another holder might have worked concurrently. Check the token at the resource.
-//     If f's error is a cancellation, it is only quoted, so that a loss never passes for a shutdown.
+//     If f's error is a cancellation, it is only quoted: a loss must not pass for a shutdown.
 //   - ErrUnknown: the service did not confirm the release within a TTL, or 100 ms after ctx ended.
 //     The lease was valid throughout, but an operator might have forced a release. The client
 //     continues to release in the background.

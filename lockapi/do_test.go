@@ -274,10 +274,12 @@ func TestCloseEndsAWaitThatBlocksItsFunction(t *testing.T) {
 		c, _ := w.Client(lockapi.Options{})
 		rival, _ := w.Client(lockapi.Options{})
 		w.Acquire(rival.Mutex("b"))
-		go c.Mutex("a").Do(w.Ctx, func(context.Context, lockapi.Token) error {
-			assert.ErrorIs(t, errorOf(c.Mutex("b").Acquire(w.Ctx)), lockapi.ErrClosed)
-			return nil
-		})
+		go func() {
+			_ = c.Mutex("a").Do(w.Ctx, func(context.Context, lockapi.Token) error {
+				assert.ErrorIs(t, errorOf(c.Mutex("b").Acquire(w.Ctx)), lockapi.ErrClosed)
+				return nil
+			})
+		}()
 		synctest.Wait()
 		assert.NoError(t, c.Close(context.Background()))
 	})

@@ -60,7 +60,8 @@ var optionEffects = map[string]struct {
 	"WithNote":           {"me", func(c *api.Command) bool { return strings.HasSuffix(c.Owner, " for me: me") }},
 	"WithNeed":           {1, func(c *api.Command) bool { return c.Need == 1 }},
 	"WithCache":          {time.Minute, func(c *api.Command) bool { return c.Cache > 0 }},
-	"WithReport":         {func(context.Context, lockapi.Report) {}, func(*api.Command) bool { return true }}, // sends nothing
+	// It sends nothing.
+	"WithReport": {func(context.Context, lockapi.Report) {}, func(*api.Command) bool { return true }},
 }
 
 func TestEveryOptionReachesEveryAcquire(t *testing.T) {

@@ -47,7 +47,7 @@ func (j *Job) Run(ctx context.Context, f func(ctx context.Context, token Token) 
 		case t.IsPermanent():
 			log.Error("lockd: a job cannot run", "error", t.Err)
 			return t.Err
-		case t.Verdict == api.TickPredates: // also if the service has lost its history
+		case t.Verdict == api.TickPredates: // the service might have lost its history
 			log.Info("lockd: a new job or schedule does not make up for earlier slots")
 		case t.Err == nil:
 		case t.Succeeded:

@@ -236,10 +236,12 @@ func TestCloseEndsWaitsDuringItsDrain(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a := w.runner()
 		for name, windDown := range map[string]time.Duration{"j": time.Second, "other": 2 * time.Second} {
-			go a.client.Mutex(name).Do(w.Ctx, func(ctx context.Context, _ lockapi.Token) error {
-				defer time.Sleep(windDown)
-				return hangs(ctx)
-			})
+			go func() {
+				_ = a.client.Mutex(name).Do(w.Ctx, func(ctx context.Context, _ lockapi.Token) error {
+					defer time.Sleep(windDown)
+					return hangs(ctx)
+				})
+			}()
 		}
 		a.run(w.Ctx, minutely, nil)
 		time.Sleep(61 * time.Second)

@@ -149,10 +149,10 @@ func TestNoteIsOnlyALabel(t *testing.T) {
 		assert.Equal(t, want, holders[0].Party)
 		assert.ErrorIs(t, errorOf(noted.WithReentrantOwner("me").TryAcquire(w.Ctx)), lockapi.ErrInvalid)
 
-		owned := c.Mutex("y").WithReentrantOwner("for ever") // spelled like a note
+		owned := c.Mutex("y").WithReentrantOwner("for sale") // spelled like a note
 		w.Acquire(owned)
 		holders, err = owned.Holders(w.Ctx)
 		require.NoError(t, err)
-		assert.Equal(t, "for ever", holders[0].Owner)
+		assert.Equal(t, "for sale", holders[0].Owner)
 	})
 }

@@ -271,12 +271,14 @@ func TestCloseHonorsALongerDeadline(t *testing.T) {
 	testsize.Large(t)
 	f := newTestFleet(t, nil)
 	replica, began := f.start(1)[0], make(chan struct{})
-	go replica.Client().Mutex("x").Do(f.context(), func(ctx context.Context, _ lockapi.Token) error {
-		close(began)
-		<-ctx.Done()
-		time.Sleep(closeTimeout + time.Second)
-		return nil
-	})
+	go func() {
+		_ = replica.Client().Mutex("x").Do(f.context(), func(ctx context.Context, _ lockapi.Token) error {
+			close(began)
+			<-ctx.Done()
+			time.Sleep(closeTimeout + time.Second)
+			return nil
+		})
+	}()
 	<-began
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()

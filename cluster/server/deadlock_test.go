@@ -46,7 +46,8 @@ func TestLateDeadlockReachesEveryClient(t *testing.T) {
 			take("spare")
 			others.Mutex("mine/outer").AcquireAsync(granttest.Context(take("hidden")))
 			others.Mutex("hidden").WithReentrantOwner("o").AcquireAsync(ctx)
-			others.All(lockapi.Exclusive("mine/inner"), lockapi.Exclusive("spare")).WithNeed(1).WithReentrantOwner("o").AcquireAsync(ctx)
+			either := others.All(lockapi.Exclusive("mine/inner"), lockapi.Exclusive("spare")).WithNeed(1)
+			either.WithReentrantOwner("o").AcquireAsync(ctx)
 			for _, name := range []string{"mine/outer", "hidden", "mine/inner"} {
 				awaitWaiters(name, 1)
 			}

@@ -131,7 +131,7 @@ func TestCluster(t *testing.T) {
 			ClusterKey: key,
 		})
 		require.NoError(t, err)
-		t.Cleanup(func() { node.Abort() })
+		t.Cleanup(func() { _ = node.Abort() })
 		nodes = append(nodes, node.Serving())
 	}
 	client, err := lockapi.New(nodes[0], lockapi.Options{})

@@ -1,6 +1,7 @@
 package election
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,7 +20,7 @@ const pollInterval = time.Second
 // A Leader describes the current leader, if there is one.
 type Leader struct {
 	// Candidate is the leader's name. It is "" if there is no leader, or if a program holds the
-	// mutex without an owner.
+	// mutex without an owner or a note.
 	Candidate string
 	// Token is the leadership's token, or 0 if there is no leader. It changes when the same
 	// candidate is reelected.
@@ -122,7 +123,7 @@ func currentLeader(ctx context.Context, client *lockapi.Client, name string) (Le
 	leader := Leader{Since: time.Now()}
 	for _, h := range lock.Holders {
 		if h.Mode == lockapi.ModeExclusive { // a reader of an RWMutex is not a leader
-			leader.Candidate, leader.Token = h.Owner, h.Token
+			leader.Candidate, leader.Token = cmp.Or(h.Owner, h.Who), h.Token
 			leader.Since = leader.Since.Add(-h.Held)
 		}
 	}

@@ -67,7 +67,8 @@ func valueOfHolder(t *testing.T, b backend.Backend) {
 	for _, refused := range []error{
 		other.StoreWithin(lockapi.Within(other.ctx, backend.FormatChain(edited)), g.Name, "with another grant's proof"),
 		other.StoreWithin(other.ctx, g.Name, "v"), // not nested in the grant
-		other.StoreWithin(lockapi.Within(other.ctx, fmt.Sprintf("%d:%d:0", u.Session(), backend.ParseChain(g.Chain())[0].Grant)),
+		other.StoreWithin(
+			lockapi.Within(other.ctx, fmt.Sprintf("%d:%d:0", u.Session(), backend.ParseChain(g.Chain())[0].Grant)),
 			g.Name, "forged"),
 		u.StoreWithin(granttest.Context(g), n, "v"), // another lock
 	} {
@@ -85,7 +86,8 @@ func valueWithin(t *testing.T, b backend.Backend) {
 	n, m := name("a"), name("b")
 	g := u.take(u.All(lockapi.Exclusive(n), lockapi.Exclusive(m)))
 	within := lockapi.Within(child.ctx, g.Chain())
-	if err := errors.Join(child.StoreWithin(within, m, "of the child"), u.StoreWithin(granttest.Context(g), n, "own")); err != nil {
+	own := granttest.Context(g)
+	if err := errors.Join(child.StoreWithin(within, m, "of the child"), u.StoreWithin(own, n, "own")); err != nil {
 		t.Fatal(err)
 	}
 	u.load(m, "of the child", g.TokenOf(m))

@@ -117,10 +117,10 @@ func minHoldStale(t *trial) {
 
 func note(t *trial) {
 	c := t.client()
-	for i, n := range []struct{ who, why, shown string }{
-		{"anna", `release 4.2: "café"`, `for anna: release 4.2: "café"`},
-		{"anna", "", "for anna"},
-		{"", "backup", "backup"},
+	for i, n := range []struct{ who, why string }{
+		{"anna", `release 4.2: "café"`},
+		{"anna", ""},
+		{"", "backup"},
 	} {
 		name := fmt.Sprint(i)
 		r := request(0, name)
@@ -129,8 +129,8 @@ func note(t *trial) {
 		c.refused(c.begin(r))
 		if t.fake == nil {
 			holders := t.inspect(name).Holders
-			t.require(len(holders) == 1 && holders[0].Owner == n.shown,
-				"the holders %+v do not show %q", holders, n.shown)
+			t.require(len(holders) == 1 && holders[0].Who == n.who && holders[0].Why == n.why,
+				"the holders %+v do not show %+v", holders, n)
 		}
 	}
 }

@@ -40,7 +40,7 @@ var holderCalls = map[string]func(context.Context, holder) error{
 	"Downgrade":  func(ctx context.Context, h holder) error { return errorOf(h.grant.Downgrade(ctx)) },
 	"ExpectJob":  func(ctx context.Context, h holder) error { return h.client.ExpectJob(ctx, "j", time.Hour) },
 	"Close":      func(ctx context.Context, h holder) error { return h.client.Close(ctx) },
-	"Client.StoreWithin": func(ctx context.Context, h holder) error {
+	"StoreWithin": func(ctx context.Context, h holder) error {
 		return h.client.StoreWithin(lockapi.Within(ctx, h.grant.Chain()), "x", "v")
 	},
 }
@@ -76,7 +76,7 @@ func respondOnce(l *sessiontest.Line, status api.Status, err error) {
 }
 
 func TestEveryCallIsRetriedUnchanged(t *testing.T) {
-	const all = "Acquire TryAcquire Release Finish Extend Store Client.StoreWithin Upgrade Downgrade ExpectJob Close"
+	const all = "Acquire TryAcquire Release Finish Extend Store StoreWithin Upgrade Downgrade ExpectJob Close"
 	for _, failure := range []error{&backend.OverloadError{}, lockapi.ErrUnavailable, lockapi.ErrUnknown} {
 		forCalls(t, all, func(t *testing.T, h holder, call func() error) {
 			respondOnce(h.line, 0, failure)
@@ -94,7 +94,7 @@ func TestOnlyReleasesOutlastARejection(t *testing.T) {
 		require.NoError(t, call())
 		h.WantIdle("x")
 	})
-	forCalls(t, "Acquire Extend Store Client.StoreWithin Upgrade ExpectJob", func(t *testing.T, h holder, call func() error) {
+	forCalls(t, "Acquire Extend Store StoreWithin Upgrade ExpectJob", func(t *testing.T, h holder, call func() error) {
 		respondOnce(h.line, 0, lockapi.ErrUnsupported)
 		require.ErrorIs(t, call(), lockapi.ErrUnsupported)
 		require.NoError(t, call(), "the second call")

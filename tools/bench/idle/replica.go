@@ -54,7 +54,7 @@ func replica(ctx context.Context, e *bench.Env) (err error) {
 	if err != nil {
 		return err
 	}
-	defer s.Abort()
+	defer func() { _ = s.Abort() }()
 	connection, err := remote.Open(endpoints, remote.Options{TLS: files})
 	if err != nil {
 		return err
