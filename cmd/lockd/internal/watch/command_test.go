@@ -23,7 +23,7 @@ func TestCommand(t *testing.T) {
 		case "foreign":
 			http.NotFound(w, r)
 		default:
-			fmt.Fprintf(w, "data: {\"what\":\"ended\",\"label\":\"w\",\"name\":%q}\n\n", prefix)
+			fmt.Fprintf(w, "data: {\"kind\":\"ended\",\"label\":\"w\",\"name\":%q}\n\n", prefix)
 		}
 	}))
 	defer node.Close()
