@@ -1,9 +1,11 @@
 package lockapi_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -78,5 +80,23 @@ func TestLateReportCanBeRepeated(t *testing.T) {
 		j, err := c.InspectJob(w.Ctx, "x")
 		require.NoError(t, err)
 		assert.Equal(t, job.OK, j.Runs[0].Result) // the first result counts
+	})
+}
+
+//fault:finish-closes-under-work
+func TestFinishAndCloseWaitsForOtherWork(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{})
+		run := w.Take(sessiontest.RunOf(c.Job("j", job.Spec{})))
+		result := make(chan error, 1)
+		go func() {
+			result <- c.Mutex("x").Do(w.Ctx, func(context.Context, lockapi.Token) error {
+				time.Sleep(time.Second)
+				return nil
+			})
+		}()
+		synctest.Wait()
+		assert.NoError(t, run.FinishAndClose(w.Ctx, job.EndOf(nil)))
+		assert.NoError(t, <-result, "the lock was released under its function")
 	})
 }

@@ -3,6 +3,7 @@ package election_test
 import (
 	"context"
 	"errors"
+	"iter"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/election"
+	"github.com/lockd-io/lockd/lockapi/locktest"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
@@ -112,4 +114,16 @@ func TestReaderIsNoLeader(t *testing.T) {
 		}
 		break
 	}
+}
+
+// A leader that `lockd run --who` has started has a note, and no owner.
+func TestObserveNamesALeaderByItsNote(t *testing.T) {
+	client := locktest.New(t).Client()
+	_, err := client.Mutex("seat").WithNote("web-1", "").Acquire(t.Context())
+	require.NoError(t, err)
+	next, stop := iter.Pull2(election.Observe(t.Context(), client, "seat"))
+	defer stop()
+	leader, err, _ := next()
+	require.NoError(t, err)
+	require.Equal(t, "web-1", leader.Candidate)
 }

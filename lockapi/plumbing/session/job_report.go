@@ -109,6 +109,7 @@ func (g *Grant) releaseAndReport(ctx context.Context, report *api.JobReport) err
 // lockapi.Grant.FinishAndClose.
 func (h Hold) FinishAndClose(ctx context.Context, end api.RunEnd) error {
 	g, c := h.grant, h.grant.session.client
+	//fault:finish-closes-under-work false
 	if !c.running.cancel() {
 		return errors.Join(h.Finish(ctx, end), c.Close(ctx))
 	}
