@@ -26,12 +26,13 @@ type Command struct {
 	Mark  string
 	Files [3]*os.File // its standard input, output and error
 
-	// Grace is the time between SIGTERM and SIGKILL, when the lease expires or when a signal kills
-	// the command and leaves descendants behind.
+	// Grace is how long processes have to exit while the lease is being renewed: after Limit, or
+	// after the command has left them behind.
 	Grace time.Duration
-	// Limit, if not 0, is how long the command may run. Its processes then get SIGTERM, and SIGKILL
-	// after LimitGrace. That can far exceed Grace, because the lease is still being renewed.
-	Limit, LimitGrace time.Duration
+	// LeaseGrace is how long before the end of the lease the command gets SIGTERM.
+	LeaseGrace time.Duration
+	// Limit, if not 0, is how long the command may run before it gets SIGTERM.
+	Limit time.Duration
 	// Signals are forwarded to the command's group. See Notify.
 	Signals <-chan os.Signal
 	// OnWanted is sent to the command, but not its group, once Wanted, which can be nil, is closed.
@@ -53,6 +54,9 @@ type Result struct {
 	Stopped bool
 	// TimedOut reports that it was terminated because of Command.Limit.
 	TimedOut bool
+	// Forced reports that its work was cut short, whatever Code says: it got SIGTERM because the
+	// lease was expiring, or one of its processes was killed at the end of Command.Grace.
+	Forced bool
 	// Lost reports that the lease expired, or was about to, before the command ended.
 	Lost bool
 	// NotStarted reports that the grant was lost before the command could start.

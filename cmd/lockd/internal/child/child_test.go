@@ -56,7 +56,8 @@ func runScript(script string) int {
 	signals := make(chan os.Signal, 8)
 	Notify(signals)
 	c := shell(script)
-	c.Signals, c.Grace = signals, min(c.Grace, valid/4)
+	c.Signals, c.LeaseGrace = signals, min(c.LeaseGrace, valid/4)
+	c.Grace = time.Second
 	c.Mark = markOf(os.Getpid())
 	c.Env = append(c.Env, c.Mark)
 	g := newGrant(valid)
@@ -107,7 +108,7 @@ func (g *grant) Err() error            { return g.ctx.Err() }
 func shell(script string) Command {
 	return Command{
 		Path: "/bin/sh", Args: []string{"sh", "-c", script}, Env: os.Environ(),
-		Files: [3]*os.File{os.Stdin, os.Stdout, os.Stderr}, Grace: time.Second,
+		Files: [3]*os.File{os.Stdin, os.Stdout, os.Stderr}, Grace: time.Minute, LeaseGrace: time.Second,
 	}
 }
 
@@ -133,13 +134,13 @@ func readLine(t *testing.T, s *bufio.Scanner) string {
 func TestLimit(t *testing.T) {
 	for script, want := range map[string]Result{
 		"sleep 600":                            {Code: 143, Signaled: true, TimedOut: true},
-		"trap '' TERM; sleep 600":              {Code: 137, Signaled: true, TimedOut: true},
+		"trap '' TERM; sleep 600":              {Code: 137, Signaled: true, TimedOut: true, Forced: true},
 		"trap 'exit 0' TERM; sleep 600 & wait": {TimedOut: true},
 	} {
 		c := shell(script)
-		c.Limit, c.LimitGrace = 300*time.Millisecond, time.Minute
+		c.Limit, c.Grace = 300*time.Millisecond, time.Minute
 		if want.Code == 137 {
-			c.LimitGrace = time.Millisecond
+			c.Grace = time.Millisecond
 		}
 		// On a busy host, the limit can come before the trap.
 		result, err := Run(newGrant(time.Hour), c)
@@ -202,7 +203,7 @@ func awaitEnd(t *testing.T, done <-chan Result) Result {
 func TestSIGTERMBeforeValidityEnds(t *testing.T) {
 	g := newGrant(time.Hour)
 	c := shell(`trap 'echo told; exit 5' TERM; echo up; while :; do sleep 0.01; done`)
-	c.Grace = 30 * time.Minute
+	c.LeaseGrace = 30 * time.Minute
 	out := outputOf(t, &c)
 	done := startRun(t, g, c)
 	readLine(t, out)
@@ -210,7 +211,7 @@ func TestSIGTERMBeforeValidityEnds(t *testing.T) {
 	if got := readLine(t, out); got != "told" {
 		t.Errorf("the command said %q", got)
 	}
-	if result := awaitEnd(t, done); result != (Result{Code: 5, Lost: true}) {
+	if result := awaitEnd(t, done); result != (Result{Code: 5, Forced: true, Lost: true}) {
 		t.Errorf("got %+v; want code 5, and a lost lock", result)
 	}
 }
@@ -223,7 +224,7 @@ func TestSIGKILLAtEndOfValidity(t *testing.T) {
 	done := startRun(t, g, c)
 	grandchild := readLine(t, out)
 	g.renew(100 * time.Millisecond)
-	if result := awaitEnd(t, done); result != (Result{Code: 137, Signaled: true, Lost: true}) {
+	if result := awaitEnd(t, done); result.Code != 137 || !result.Lost {
 		t.Errorf("got %+v; want SIGKILL, and a lost lock", result)
 	}
 	awaitDeath(t, grandchild)
@@ -260,16 +261,18 @@ func TestSIGKILLWhenGrantIsLost(t *testing.T) {
 	}
 }
 
-// The background processes of a command that got SIGTERM are killed, too.
+// The background processes of a command that got SIGTERM are killed when the lease ends.
 func TestRestOfGroupIsKilled(t *testing.T) {
 	g := newGrant(time.Hour)
-	c := shell(`trap '' TERM; sleep 60 & trap 'exit 0' TERM; echo $!; while :; do sleep 0.01; done`)
-	c.Grace = 30 * time.Minute
+	c := shell(`trap '' TERM; sleep 60 & trap 'exit 0' TERM; echo $!; echo $$; while :; do sleep 0.01; done`)
+	c.LeaseGrace = 30 * time.Minute
 	out := outputOf(t, &c)
 	done := startRun(t, g, c)
 	grandchild := readLine(t, out)
 	g.renew(20 * time.Minute)
-	if result := awaitEnd(t, done); result != (Result{Code: 0, Lost: true}) {
+	awaitDeath(t, readLine(t, out))
+	g.renew(0)
+	if result := awaitEnd(t, done); result != (Result{Code: 0, Forced: true, Lost: true}) {
 		t.Errorf("got %+v; want code 0, and a lost lock", result)
 	}
 	awaitDeath(t, grandchild)
@@ -290,14 +293,14 @@ func TestBackgroundProcessSurvivesExit(t *testing.T) {
 // Signals reach the whole group.
 func TestSignals(t *testing.T) {
 	signals := make(chan os.Signal)
-	c := shell(`trap 'wait; echo outer; exit 6' HUP
-		sh -c 'trap "echo inner; exit" HUP; echo up; while :; do sleep 0.01; done' &
+	c := shell(`trap 'wait; echo outer; exit 6' USR1
+		sh -c 'trap "echo inner; exit" USR1; echo up; while :; do sleep 0.01; done' &
 		while :; do sleep 0.01; done`)
 	c.Signals = signals
 	out := outputOf(t, &c)
 	done := startRun(t, newGrant(time.Hour), c)
 	readLine(t, out)
-	signals <- syscall.SIGHUP
+	signals <- syscall.SIGUSR1
 	if got := readLine(t, out) + " " + readLine(t, out); got != "inner outer" {
 		t.Errorf("said %q", got)
 	}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"cmp"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -84,20 +86,37 @@ func (p *process) killAll() (left, refused int) {
 	return left + p.newZombies(zombies), refused
 }
 
-// countAlive returns how many of the command's processes might be alive.
-func (p *process) countAlive() int {
-	live, zombies := p.search()
-	return len(live) + p.newZombies(zombies)
-}
+func (p *process) anyAlive() bool { return len(p.descendants()) > 0 }
 
-// terminateAll sends SIGTERM to all processes of the command, and returns their number.
-func (p *process) terminateAll() (left int) {
-	all := p.descendants()
-	for _, r := range all {
+// terminateOrphans sends SIGTERM to the orphans that have not been asked to exit, and returns how
+// many of the command's processes might be alive. A process that still has a parent is left to it.
+func (p *process) terminateOrphans() int {
+	live, zombies := p.search()
+	for _, r := range live {
+		if r.parent != os.Getpid() || p.wasTold(r) {
+			continue
+		}
+		p.told[r.pid] = unix.SIGTERM
+		if r.pid == r.group && r.caught.has(unix.SIGTERM) {
+			p.told[-r.group] = unix.SIGTERM // it passes the signal on, as timeout(1) does
+		}
 		_ = p.send(r.pid, unix.SIGTERM)
 		_ = p.send(r.pid, unix.SIGCONT) // a stopped process cannot exit
 	}
-	return len(all)
+	return len(live) + p.newZombies(zombies)
+}
+
+// wasTold reports whether a request to exit has reached a process. One that it ignores has not.
+func (p *process) wasTold(r processInfo) bool {
+	switch sig := cmp.Or(p.told[r.pid], p.told[-r.group]); sig {
+	case unix.SIGINT, unix.SIGQUIT:
+		// A script's background commands ignore both. A program that is cleaning up might ignore one.
+		return !r.ignored.has(unix.SIGINT) || !r.ignored.has(unix.SIGQUIT)
+	case unix.SIGHUP:
+		return !r.ignored.has(sig)
+	default:
+		return sig == unix.SIGTERM
+	}
 }
 
 // refusedTimeout is the wait for processes that this user cannot stop but the terminal might.

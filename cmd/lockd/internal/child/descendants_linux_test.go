@@ -42,7 +42,7 @@ func wantNoWritesAfterLoss(t *testing.T, program string) {
 	t.Helper()
 	written := filepath.Join(t.TempDir(), "written")
 	c := shell(program + " " + written + " & sleep 60")
-	c.Grace = 50 * time.Millisecond
+	c.LeaseGrace = 50 * time.Millisecond
 	g := newGrant(time.Hour)
 	done := startRun(t, g, c)
 	eventually(t, "it writes", func() bool { return size(written) > 0 })
@@ -113,7 +113,7 @@ func TestZombieLeadsToItsGroup(t *testing.T) {
 	if left, _ := p.killAll(); left != 1 || !slices.Contains(signaled, -pid) {
 		t.Errorf("%d may be alive, and %v were signaled; want 1, and group %d", left, signaled, pid)
 	}
-	if left := p.countAlive(); left != 0 {
+	if left := p.terminateOrphans(); left != 0 {
 		t.Errorf("%d may be alive, though no other has ended", left)
 	}
 }
@@ -151,7 +151,7 @@ func TestEarlierChildrenSurvive(t *testing.T) {
 	require.NoError(t, job.Start())
 	defer func() { _ = job.Process.Kill(); _ = job.Wait() }()
 	c := shell("sleep 60")
-	c.Grace = 10 * time.Millisecond
+	c.LeaseGrace = 10 * time.Millisecond
 	if result, err := Run(newGrant(100*time.Millisecond), c); err != nil || !result.Lost {
 		t.Fatalf("got %v, %v; want a lost lock", result, err)
 	}

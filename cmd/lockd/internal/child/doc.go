@@ -5,7 +5,7 @@
 //
 // By the runner's own clock:
 //
-//	        grace
+//	     LeaseGrace
 //	... ──┬────────┬─────────────┬──
 //	  SIGTERM   SIGKILL       the service may expire the session
 //	            ValidUntil    (the grant keeps a margin)
@@ -56,10 +56,17 @@
 // except SIGPIPE, SIGURG, SIGPROF and SIGCHLD, which it causes itself, and 32 to 34, which belong
 // to the C library.
 //
-// If the command exits on or after such a signal, its remaining processes get SIGTERM, and SIGKILL
-// after the grace period, before Run returns. The same applies if the command had the terminal and
-// failed, because the runner cannot know what was typed. A command that exits normally can leave
-// processes running without the lock.
+// # Shutdown
+//
+// A stop is not a lost lease: the lease is being renewed, so there is no hurry. Many programs
+// abandon their cleanup on a second signal, so the runner adds none to a process that has had one.
+// The command has no deadline, unless it has a limit.
+//
+// If it exits on or after a signal, Run waits for its remaining processes, such as the tool that a
+// shell script was running. Each gets SIGTERM when it becomes an orphan, unless it has been asked to
+// exit, and all get SIGKILL after Command.Grace or on a further interrupt. The same applies if the
+// command had the terminal and failed, because the runner cannot know what was typed. A command that
+// exits normally can leave processes running without the lock.
 //
 // # The command's processes
 //

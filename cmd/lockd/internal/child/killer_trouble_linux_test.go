@@ -23,7 +23,7 @@ import (
 func runWithKiller(t *testing.T, valid time.Duration, c Command) (killer int, done <-chan Result) {
 	t.Helper()
 	g := newGrant(valid)
-	c.Grace, c.Mark = 0, markOf(os.Getpid())
+	c.LeaseGrace, c.Mark = 0, markOf(os.Getpid())
 	stop := make(chan struct{})
 	t.Cleanup(func() { close(stop) })
 	go func() {
@@ -45,7 +45,7 @@ func runWithKiller(t *testing.T, valid time.Duration, c Command) (killer int, do
 func TestKillerLearnsOfRenewalInTime(t *testing.T) {
 	grant := newGrant(time.Hour)
 	s, _, _ := newTestSupervisor(t, grant, "sleep 60")
-	s.grace = 0
+	s.leaseGrace = 0
 	grant.renew(200 * time.Millisecond) // only now, since the command can be slow to start
 	if next := s.checkGrant(); next > 50*time.Millisecond {
 		t.Errorf("the next check is after %v", next)

@@ -9,8 +9,8 @@ import (
 )
 
 func TestLimitGivesGracePeriod(t *testing.T) {
-	simulate(t, time.Hour, "stubborn, job", func(t *testing.T, h *host, s *supervisor) {
-		s.limitGrace = 30 * time.Second
+	simulate(t, time.Hour, "stubborn, plain", func(t *testing.T, h *host, s *supervisor) {
+		s.grace = 30 * time.Second
 		time.Sleep(s.enforceLimit())
 		s.enforceLimit()
 		h.want(t, 30*time.Second, "0 CONT@0s, 0 KILL@30s, 0 TERM@0s, 1 TERM@0s")
@@ -28,10 +28,11 @@ func TestLimitDoesNotResumeCommandWithoutLock(t *testing.T) {
 // those processes get the rest of the grace period.
 func TestLimitEndsRemainingProcesses(t *testing.T) {
 	simulate(t, time.Hour, "zombie, stubborn", func(t *testing.T, h *host, s *supervisor) {
-		s.limitGrace = 30 * time.Second
+		s.grace = 30 * time.Second
 		s.enforceLimit()
-		require.Equal(t, Result{TimedOut: true}, s.result(), "the limit is not reported")
-		h.want(t, 30111*ms, "1 CONT@0s, 1 KILL@30.011s, 1 TERM@0s")
+		time.Sleep(29 * time.Second)
+		require.Equal(t, Result{TimedOut: true, Forced: true}, s.result(), "the limit is not reported")
+		h.want(t, time.Since(h.start), "1 CONT@0s, 1 KILL@30.011s, 1 TERM@0s")
 	})
 }
 
@@ -44,7 +45,7 @@ func TestKillerLearnsOfRenewalsDuringCleanup(t *testing.T) {
 		require.NoError(t, err)
 		defer read.Close()
 		defer write.Close()
-		s.killer, s.limitGrace = &killer{pipe: write}, time.Second
+		s.killer, s.grace = &killer{pipe: write}, time.Second
 		s.enforceLimit()
 		s.result()
 		require.Positive(t, s.killer.last.Until, "the killer got no deadline")

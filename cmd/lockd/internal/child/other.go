@@ -80,17 +80,18 @@ func (p *process) killAll() (left, refused int) {
 	return 0, 0
 }
 
-func (p *process) countAlive() int {
-	if p.signalGroup(0) != nil {
+func (p *process) anyAlive() bool { return p.signalGroup(0) == nil }
+
+func (p *process) terminateOrphans() int {
+	if !p.anyAlive() {
 		return 0
 	}
+	if p.told[-p.pid] == 0 {
+		p.told[-p.pid] = unix.SIGTERM
+		_ = p.signalGroup(unix.SIGTERM)
+		_ = p.signalGroup(unix.SIGCONT)
+	}
 	return 1
-}
-
-func (p *process) terminateAll() (left int) {
-	_ = p.signalGroup(unix.SIGTERM)
-	_ = p.signalGroup(unix.SIGCONT)
-	return p.countAlive()
 }
 
 // killerClock is wall-clock time, the only clock that all processes share on every system.

@@ -19,6 +19,8 @@ type process struct {
 	stoppedPIDs   []int            // see stopAll
 	zombies       int              // see newZombies
 	otherChildren map[int]bool     // children of the runner that are not the command's
+	// told has the latest request to exit that a process (pid) or a group (-pid) has had.
+	told map[int]unix.Signal
 
 	send func(pid int, sig unix.Signal) error // kill(2); tests replace it
 	scan func() map[int]processInfo           // in tests, replaces reading /proc
@@ -29,11 +31,18 @@ type processInfo struct {
 	pid, parent, group, session int
 	state                       byte
 	zombie                      bool // it has ended, and its parent has not reaped it yet
+	ignored, caught             signalMask
 }
+
+// A signalMask has bit n-1 set for signal n.
+type signalMask uint64
+
+func (m signalMask) has(sig unix.Signal) bool { return m>>(sig-1)&1 == 1 }
 
 func start(c Command, t *terminal, otherChildren map[int]bool) (*process, error) {
 	p := &process{
 		stopped: make(chan unix.Signal, 1), ended: make(chan struct{}), send: unix.Kill, otherChildren: otherChildren,
+		told: map[int]unix.Signal{},
 	}
 	started := make(chan error)
 	go func() {

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// threadsField is the number of threads in /proc/PID/stat, counted after the name.
-const threadsField = 17
+// These are fields of /proc/PID/stat, counted after the name.
+const threadsField, ignoredField, caughtField = 17, 30, 31
 
 // processTable returns all live processes by pid. It is empty without /proc.
 func processTable() map[int]processInfo {
@@ -41,10 +41,10 @@ func processesAndZombies() map[int]processInfo {
 		}
 		// The name in parentheses may contain any byte.
 		f := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
-		if len(f) <= threadsField || f[0][0] == 'X' {
+		if len(f) <= caughtField || f[0][0] == 'X' {
 			continue
 		}
-		r := processInfo{pid: pid, state: f[0][0]}
+		r := processInfo{pid: pid, state: f[0][0], ignored: parseMask(f[ignoredField]), caught: parseMask(f[caughtField])}
 		// A zombie with several threads has lost only its main thread, and is still running.
 		r.zombie = f[0][0] == 'Z' && string(f[threadsField]) == "1"
 		for i, field := range []*int{&r.parent, &r.group, &r.session} {
@@ -53,6 +53,11 @@ func processesAndZombies() map[int]processInfo {
 		all[pid] = r
 	}
 	return all
+}
+
+func parseMask(field []byte) signalMask {
+	mask, _ := strconv.ParseUint(string(field), 10, 64)
+	return signalMask(mask)
 }
 
 // youngestFirst returns the pids among names, newest first, because short-lived processes can exit

@@ -16,14 +16,15 @@ import (
 
 const signalMax = 64
 
-// stopSignals stop a program by default, and can be caught.
-var stopSignals = [...]syscall.Signal{unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU}
+// suspendSignals suspend a program by default, and can be caught.
+var suspendSignals = [...]syscall.Signal{unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU}
 
 // Notify subscribes to the signals that terminate a program by default, so that they can be
 // forwarded. Signals that were ignored at startup, as under nohup, stay ignored. SIGQUIT is ignored
 // if SIGINT is: a shell without job control ignores both in background commands, and Go reports
 // only SIGINT.
 func Notify(signals chan<- os.Signal) {
+	hasTerminal()
 	if signal.Ignored(unix.SIGINT) {
 		signal.Ignore(unix.SIGQUIT)
 	}
@@ -33,6 +34,19 @@ func Notify(signals chan<- os.Signal) {
 		}
 	}
 }
+
+// IsInterrupt reports whether sig is a deliberate request to exit, so that repeating it means
+// "now". SIGHUP is not: one hangup sends it twice, from the shell and from the kernel.
+func IsInterrupt(sig os.Signal) bool {
+	return sig == unix.SIGTERM || sig == unix.SIGINT || sig == unix.SIGQUIT
+}
+
+// isStop reports whether sig asks the run to end. Without a terminal, SIGHUP means "reload".
+func isStop(sig os.Signal) bool { return IsInterrupt(sig) || sig == unix.SIGHUP && hasTerminal() }
+
+// EndsWait reports whether a command must not be started after sig. A service manager sends SIGABRT
+// to a service that it has given up on.
+func EndsWait(sig os.Signal) bool { return isStop(sig) || sig == unix.SIGABRT }
 
 func isForwarded(sig syscall.Signal) bool {
 	switch sig {
@@ -45,7 +59,7 @@ func isForwarded(sig syscall.Signal) bool {
 	case 32, 33, 34: // the C library's
 		return false
 	default:
-		return !slices.Contains(stopSignals[:], sig)
+		return !slices.Contains(suspendSignals[:], sig)
 	}
 }
 
@@ -58,7 +72,7 @@ func ParseSignal(text string) (syscall.Signal, error) {
 	switch {
 	case sig == 0:
 		return 0, errors.New("not a signal: use a name such as TERM or USR1 (see kill -l)")
-	case sig == unix.SIGSTOP || slices.Contains(stopSignals[:], sig):
+	case sig == unix.SIGSTOP || slices.Contains(suspendSignals[:], sig):
 		return 0, errors.New("a stopped command would keep its lock: use a signal such as TERM or USR1")
 	}
 	return sig, nil
@@ -78,7 +92,7 @@ func needsContinue(sig unix.Signal) bool {
 func jobSignals() (signals <-chan os.Signal, stop func()) {
 	c := make(chan os.Signal, 16)
 	signal.Notify(c, unix.SIGCONT, unix.SIGWINCH)
-	for _, sig := range stopSignals {
+	for _, sig := range suspendSignals {
 		if !ignored(sig) {
 			signal.Notify(c, sig)
 		}

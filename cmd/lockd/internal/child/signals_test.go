@@ -129,7 +129,7 @@ func TestSignalsAreForwarded(t *testing.T) {
 
 // Each stop signal stops all of the command's processes, then the runner. They resume together.
 func TestStopSignals(t *testing.T) {
-	for _, sig := range stopSignals {
+	for _, sig := range suspendSignals {
 		runner, out := startRunner(t, `timeout 60 sleep 60 >&- 2>&- & echo $$ $!; exec sleep 60`)
 		pids := strings.Fields(readLine(t, out))
 		_ = runner.Process.Signal(sig)

@@ -21,7 +21,9 @@ const commandPID = 1 << 30
 //
 //	job       it has its own process group
 //	stopped   it is stopped already
-//	stubborn  it ignores SIGTERM
+//	stubborn  it handles SIGTERM, and keeps running
+//	async     it ignores SIGINT and SIGQUIT
+//	child     it is a child of the previous process, and in its group
 //	blocked   it is in a system call, and does not stop
 //	denied    it belongs to another user
 //	hidden    /proc does not show it
@@ -30,7 +32,7 @@ type host struct {
 	start     time.Time
 	processes map[int]processInfo
 	words     map[int]string
-	received  []string // "index signal@time", for the first time that a process gets a signal
+	received  []string // "index signal@time", for each SIGTERM and the first of any other signal
 	warnings  int
 }
 
@@ -43,6 +45,15 @@ func simulate(t *testing.T, valid time.Duration, processes string, test func(*te
 				r := processInfo{pid: commandPID + i, parent: os.Getpid(), group: commandPID, state: 'S'}
 				h.words[r.pid] = words
 				r.zombie = h.is(r.pid, "zombie")
+				if h.is(r.pid, "child") {
+					r.parent, r.group = r.pid-1, h.processes[r.pid-1].group
+				}
+				if h.is(r.pid, "stubborn") {
+					r.caught = 1 << (unix.SIGTERM - 1)
+				}
+				if h.is(r.pid, "async") {
+					r.ignored = 1<<(unix.SIGINT-1) | 1<<(unix.SIGQUIT-1)
+				}
 				if h.is(r.pid, "job") {
 					r.group = r.pid
 				}
@@ -52,9 +63,9 @@ func simulate(t *testing.T, valid time.Duration, processes string, test func(*te
 				h.processes[r.pid] = r
 			}
 			test(t, h, &supervisor{
-				grant: newGrant(valid), grace: time.Second, terminal: &terminal{fd: -1},
-				process:   &process{pid: commandPID, send: h.send, scan: h.scan},
-				forwarded: map[unix.Signal]bool{}, warn: func(string) { h.warnings++ },
+				grant: newGrant(valid), grace: time.Second, leaseGrace: time.Second, terminal: &terminal{fd: -1},
+				process: &process{pid: commandPID, send: h.send, scan: h.scan, told: map[int]unix.Signal{}, ended: make(chan struct{})},
+				warn:    func(string) { h.warnings++ },
 			})
 		})
 	})
@@ -65,6 +76,12 @@ func (h *host) is(pid int, word string) bool { return strings.Contains(h.words[p
 func (h *host) scan() map[int]processInfo {
 	visible := maps.Clone(h.processes)
 	maps.DeleteFunc(visible, func(pid int, _ processInfo) bool { return h.is(pid, "hidden") })
+	for pid, r := range visible {
+		if _, exists := h.processes[r.parent]; !exists {
+			r.parent = os.Getpid()
+			visible[pid] = r
+		}
+	}
 	return visible
 }
 
@@ -88,7 +105,7 @@ func (h *host) deliver(r processInfo, sig unix.Signal) {
 		return
 	}
 	event := fmt.Sprintf("%d %s@", r.pid-commandPID, unix.SignalName(sig)[len("SIG"):])
-	if !strings.Contains(strings.Join(h.received, ""), event) {
+	if sig == unix.SIGTERM || !strings.Contains(strings.Join(h.received, ""), event) {
 		h.received = append(h.received, event+time.Since(h.start).String())
 	}
 	switch {

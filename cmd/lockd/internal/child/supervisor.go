@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/signal"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -28,13 +29,16 @@ const startupTime = time.Second
 // ended. An error means that it was not started.
 //
 // Run must not be called concurrently. It treats every new child of this process as the command's,
-// makes this process a subreaper, and handles SIGWINCH, SIGCONT and the stop signals.
+// makes this process a subreaper, and handles SIGPIPE, SIGWINCH and the job-control signals.
 func Run(grant Grant, c Command) (Result, error) {
 	t := openTerminal()
 	defer t.close()
 	becomeSubreaper()
 	own := unix.Getpgrp()
 	t.forCommand = t.foreground() != noGroup && aloneInGroup(own)
+	// Whoever reads the warnings can be stopped along with the command, and must not take the runner
+	// with it.
+	signal.Notify(make(chan os.Signal, 1), unix.SIGPIPE)
 	job, stop := jobSignals()
 	defer stop()
 	others := ownChildren() // not the killer, which its session sets apart
@@ -50,8 +54,8 @@ func Run(grant Grant, c Command) (Result, error) {
 		return Result{}, err
 	}
 	s := &supervisor{
-		grant: grant, grace: c.Grace, warn: c.Warn, process: p, terminal: t, runnerGroup: own, jobSignals: job,
-		signals: c.Signals, killer: k, limit: c.Limit, limitGrace: c.LimitGrace,
+		grant: grant, leaseGrace: c.LeaseGrace, warn: c.Warn, process: p, terminal: t, runnerGroup: own, jobSignals: job,
+		signals: c.Signals, killer: k, limit: c.Limit, grace: c.Grace,
 		wanted: c.Wanted, onWanted: c.OnWanted,
 	}
 	defer s.restoreTerminal()
@@ -61,9 +65,9 @@ func Run(grant Grant, c Command) (Result, error) {
 // A supervisor terminates a process when its lease expires. Only one goroutine uses it.
 type supervisor struct {
 	grant       Grant
-	grace       time.Duration
+	leaseGrace  time.Duration
 	limit       time.Duration
-	limitGrace  time.Duration
+	grace       time.Duration
 	warn        func(text string)
 	process     *process
 	terminal    *terminal
@@ -74,18 +78,19 @@ type supervisor struct {
 	wanted      <-chan struct{}
 	onWanted    unix.Signal
 
-	terminating bool                 // SIGTERM was sent because the lease is expiring
-	killAt      time.Time            // once terminating
-	timedOut    bool                 // SIGTERM was sent because of the limit
-	limitKillAt time.Time            // once timedOut
-	asked       bool                 // onWanted was sent
-	refused     bool                 // this user cannot kill one of the command's processes
-	forwarded   map[unix.Signal]bool // the terminating signals that were received
-	warned      bool                 // see warnOnce
+	terminating bool      // SIGTERM was sent because the lease is expiring
+	killAt      time.Time // once terminating
+	timedOut    bool      // the limit was reached
+	graceEnd    time.Time // once timedOut, or once the command has exited
+	asked       bool      // onWanted was sent
+	signaled    bool      // the runner has received a terminating signal
+	stopped     bool      // a stop was requested; see isStop
+	forced      bool      // see Result.Forced
+	refused     bool      // this user cannot kill one of the command's processes
+	warned      bool      // see warnOnce
 }
 
 func (s *supervisor) supervise() Result {
-	s.forwarded = map[unix.Signal]bool{}
 	lost := s.grant.Done()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -110,7 +115,7 @@ func (s *supervisor) supervise() Result {
 		case <-s.process.ended:
 			return s.result()
 		case sig := <-s.signals:
-			s.forward(sig.(unix.Signal))
+			s.receive(sig.(unix.Signal))
 		case sig := <-s.process.stopped:
 			s.commandStopped(sig)
 		case sig := <-s.jobSignals:
@@ -127,26 +132,17 @@ func (s *supervisor) supervise() Result {
 	return Result{Lost: true, StillRunning: true}
 }
 
-// enforceLimit terminates a command that has run for too long, and returns when to try harder. The
-// lock stays held until the command has ended.
-func (s *supervisor) enforceLimit() time.Duration {
-	switch {
-	case s.process.hasEnded(), s.lost(): // a command whose lock is lost must not get SIGCONT
-	case !s.timedOut:
-		s.timedOut, s.limitKillAt = true, time.Now().Add(s.limitGrace)
-		s.process.terminateAll()
-		return s.limitGrace
-	default:
-		if _, refused := s.process.killAll(); refused > 0 {
-			s.warnOnce("the command has reached its time limit, and this user is not allowed to kill it")
-		}
+// receive notes a signal for the runner, and forwards it to the group of a command that still runs.
+func (s *supervisor) receive(sig unix.Signal) {
+	s.signaled = true
+	s.stopped = s.stopped || isStop(sig)
+	if s.process.hasEnded() {
+		return
 	}
-	return checkIntervalMax
-}
-
-// forward sends a received signal to the command's group.
-func (s *supervisor) forward(sig unix.Signal) {
-	s.forwarded[sig] = true
+	if isStop(sig) {
+		//fault:stop-signals-twice skip
+		s.process.told[-s.process.pid] = sig
+	}
 	s.signal(sig)
 	if needsContinue(sig) {
 		s.signal(unix.SIGCONT)
@@ -159,19 +155,6 @@ func (s *supervisor) ask() {
 	if !s.process.hasEnded() {
 		s.asked = true
 		s.warnIfDenied(s.onWanted, s.process.send(s.process.pid, s.onWanted))
-	}
-}
-
-// forwardRest forwards the signals that are still queued. A service manager signals every process
-// of a service, so the command can exit before the runner sees its own signal.
-func (s *supervisor) forwardRest() {
-	for {
-		select {
-		case sig := <-s.signals:
-			s.forward(sig.(unix.Signal))
-		default:
-			return
-		}
 	}
 }
 
@@ -193,27 +176,33 @@ func (s *supervisor) warnOnce(text string) {
 	}
 }
 
-// checkGrant terminates the command if the lease is expiring, and returns when to check again.
-func (s *supervisor) checkGrant() time.Duration {
+// leaseLeft returns how long the command's processes may still run, and tells the killer.
+func (s *supervisor) leaseLeft() time.Duration {
 	until := s.grant.ValidUntil()
 	if s.terminating && s.killAt.Before(until) {
 		until = s.killAt
 	}
+	//fault:killer-misses-renewals skip
 	s.killer.update(until, s.process.pid)
-	left := time.Until(until)
+	return time.Until(until)
+}
+
+// checkGrant terminates the command if the lease is expiring, and returns when to check again. A
+// command that is already shutting down gets no SIGTERM, so a late renewal can still save it.
+func (s *supervisor) checkGrant() time.Duration {
+	left := s.leaseLeft()
+	next := min(max(left/4, checkIntervalMin), checkIntervalMax)
 	switch {
 	case left <= 0:
 		//fault:command-outlives-lease skip
 		s.kill()
 		return checkIntervalMax
-	case left > s.grace:
-		return min(left-s.grace, max(left/4, checkIntervalMin), checkIntervalMax)
-	case !s.terminating:
-		s.terminating, s.killAt = true, until
-		s.signal(unix.SIGTERM)
-		s.signal(unix.SIGCONT) // a stopped command cannot exit
+	case left > s.leaseGrace:
+		return min(left-s.leaseGrace, next)
+	case !s.terminating && s.terminate():
+		s.terminating, s.killAt, s.forced = true, s.grant.ValidUntil(), true
 	}
-	return min(left, checkIntervalMax)
+	return min(left, next)
 }
 
 // kill kills every process of the command that this user can kill. more reports that some might
@@ -239,82 +228,33 @@ func expired(g Grant) bool { return g.Err() != nil || time.Until(g.ValidUntil())
 // result describes the ended command. If the lease has expired by now, the grant counts as lost,
 // because the command might have outlived it.
 func (s *supervisor) result() Result {
-	s.forwardRest()
-	status := s.process.status
-	had := s.terminal.foreground() == s.process.pid
-	byUser := len(s.forwarded) > 0 || status.Signaled() || had && status != 0
-	if !s.lost() && (byUser || s.timedOut || s.asked) {
-		s.terminateRemaining()
+	// A service manager can signal every process of a service, so the command can exit before the
+	// runner sees its own signal.
+	for len(s.signals) > 0 {
+		s.receive((<-s.signals).(unix.Signal))
 	}
-	result := Result{Code: exitCode(status), Signaled: status.Signaled(), TimedOut: s.timedOut, Lost: s.lost()}
-	if result.Lost {
+	status := s.process.status
+	result := Result{Code: exitCode(status), Signaled: status.Signaled(), TimedOut: s.timedOut}
+	hadTerminal := s.terminal.foreground() == s.process.pid
+	sig := unix.Signal(result.Code - 128) // also if the command has handled it, and exits as shells do
+	fromTerminal := !s.stopped && isStop(sig) && (sig == unix.SIGHUP || hadTerminal && sig != unix.SIGTERM)
+	if fromTerminal {
+		s.stopped, s.process.told[-s.process.pid] = true, sig
+	}
+	if s.stopped && result.Signaled && IsInterrupt(sig) {
+		result.Signal, result.FromTerminal = sig, fromTerminal
+	}
+	result.Stopped = s.stopped || s.asked
+	isDisturbed := result.Stopped || s.signaled || s.timedOut || s.terminating
+	if isDisturbed || result.Signaled || hadTerminal && status != 0 {
+		//fault:release-precedes-shutdown skip
+		s.awaitRemaining()
+	}
+	if result.Lost = s.lost(); result.Lost {
 		s.killAll()
 		result.StillRunning = s.refused
 	}
-	switch sig := status.Signal(); {
-	case !status.Signaled():
-	case s.forwarded[sig] && (sig == unix.SIGINT || sig == unix.SIGQUIT || sig == unix.SIGTERM):
-		result.Signal = sig
-	case had && (sig == unix.SIGINT || sig == unix.SIGQUIT):
-		result.Signal, result.FromTerminal = sig, true
-	}
-	// Services survive SIGHUP and SIGUSR1, so a later crash is not a stop.
-	result.Stopped = s.asked || s.forwarded[unix.SIGTERM] || s.forwarded[unix.SIGINT] || result.FromTerminal ||
-		status.Signaled() && s.forwarded[status.Signal()]
+	result.Forced = s.forced
 	s.process.reap()
 	return result
-}
-
-// pollMin and pollMax bound the interval between scans for remaining processes.
-const pollMin, pollMax = time.Millisecond, 20 * time.Millisecond
-
-// emptyScans is how many consecutive scans must find no process. One scan can miss a process whose
-// parent forks it and exits meanwhile.
-const emptyScans = 6
-
-// terminateRemaining terminates the processes left by a command that died of a signal, so that they
-// do not run alongside the next holder. While the lease lasts, it waits for those that this user
-// cannot kill.
-func (s *supervisor) terminateRemaining() {
-	killAt, terminate := time.Now().Add(s.grace), s.process.terminateAll
-	if s.timedOut { // a second SIGTERM would interrupt their cleanup
-		killAt, terminate = s.limitKillAt, s.process.countAlive
-	}
-	left, refused := terminate(), 0
-	for pause, none := pollMin, 0; !s.lost(); pause = min(2*pause, pollMax) {
-		none++
-		if left > 0 {
-			none = 0
-		}
-		if none == emptyScans {
-			return
-		}
-		//fault:killer-misses-renewals skip
-		s.killer.update(s.grant.ValidUntil(), s.process.pid) // this can outlast the current lease
-		select {
-		case <-s.signals: // a second signal: kill immediately
-			killAt = time.Now()
-		case <-time.After(pause):
-		}
-		if time.Now().Before(killAt) {
-			left = s.process.countAlive()
-			continue
-		}
-		left, refused = s.process.killAll()
-		if refused > 0 {
-			s.warnOnce("a process of the command is still running, and this user is not allowed to kill it: the lock " +
-				"is held until it ends")
-		}
-	}
-}
-
-// killAll repeats kill until no killable process is left.
-func (s *supervisor) killAll() {
-	for pause, none := pollMin, 0; none < emptyScans; pause = min(2*pause, pollMax) {
-		none++
-		if s.kill() {
-			none = 0
-		}
-		time.Sleep(pause)
-	}
 }

@@ -31,7 +31,7 @@ func newTestSupervisor(t *testing.T, g *grant, script string) (*supervisor, *buf
 		end.Close()
 	})
 	return &supervisor{
-		grant: g, grace: time.Minute, process: p, terminal: none, forwarded: map[unix.Signal]bool{},
+		grant: g, leaseGrace: time.Minute, process: p, terminal: none, grace: time.Minute,
 	}, out, end
 }
 
@@ -96,7 +96,7 @@ func TestLossKillsImmediately(t *testing.T) {
 		g.cancel()
 		done := make(chan Result, 1)
 		go func() { done <- s.supervise() }()
-		if result := awaitEnd(t, done); result != (Result{Code: 137, Signaled: true, Lost: true}) {
+		if result := awaitEnd(t, done); result != (Result{Code: 137, Signaled: true, Forced: told, Lost: true}) {
 			t.Errorf("told %v: %+v", told, result)
 		}
 	}
@@ -199,7 +199,6 @@ func TestRunnerKillsPastValidity(t *testing.T) {
 // reads its own signal. The command's descendants are still terminated before the lock is released.
 func TestSignalAtTheEnd(t *testing.T) {
 	s, out, _ := newTestSupervisor(t, newGrant(time.Hour), `sleep 60 >&- 2>&- <&- & echo $!`)
-	s.grace = 0
 	left := readLine(t, out)
 	<-s.process.ended
 	signals := make(chan os.Signal, 1)

@@ -4,6 +4,7 @@ package child
 
 import (
 	"errors"
+	"sync"
 
 	"golang.org/x/sys/unix"
 )
@@ -31,6 +32,14 @@ func openTerminal() *terminal {
 		}
 	}
 }
+
+// hasTerminal reports whether this process had a controlling terminal when it first asked. After
+// a hangup, the terminal can no longer be opened.
+var hasTerminal = sync.OnceValue(func() bool {
+	t := openTerminal()
+	defer t.close()
+	return t.fd >= 0
+})
 
 func (t *terminal) close() { _ = unix.Close(t.fd) }
 

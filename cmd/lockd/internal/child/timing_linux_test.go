@@ -1,7 +1,6 @@
 package child
 
 import (
-	"os"
 	"testing"
 	"time"
 
@@ -25,11 +24,11 @@ func TestCheckSchedule(t *testing.T) {
 		{200 * ms, 0, 50 * ms, ""},
 		{20 * ms, 0, 10 * ms, ""},
 		{time.Minute, time.Minute, 250 * ms, "0 CONT@0s, 0 TERM@0s"},
-		{30 * ms, time.Minute, 30 * ms, "0 CONT@0s, 0 TERM@0s"},
+		{30 * ms, time.Minute, 10 * ms, "0 CONT@0s, 0 TERM@0s"},
 		{0, time.Minute, 250 * ms, "0 KILL@0s"},
 	} {
 		simulate(t, c.left, "stubborn", func(t *testing.T, h *host, s *supervisor) {
-			s.grace = c.grace
+			s.leaseGrace = c.grace
 			if s.lost() != (c.left == 0) {
 				t.Errorf("%v left: lost is %t", c.left, s.lost())
 			}
@@ -41,44 +40,13 @@ func TestCheckSchedule(t *testing.T) {
 	}
 }
 
-// After a signal has ended the command, its remaining processes get the grace period, but not
-// beyond the lease. The lock is held while one that cannot be killed is running.
-func TestRemainingProcesses(t *testing.T) {
-	for _, c := range []struct {
-		processes   string
-		signalAt    time.Duration // of a second signal, or 0
-		valid, took time.Duration
-		received    string
-		warnings    int
-		result      Result
-	}{
-		{"zombie, job", 0, time.Hour, emptyScansTime + 20*ms, "1 TERM@0s", 0, Result{}},
-		{"zombie, stubborn", 0, time.Hour, 1111 * ms, "1 CONT@0s, 1 KILL@1.011s, 1 TERM@0s", 0, Result{}},
-		{"zombie, stubborn", 100 * ms, time.Hour, 200 * ms, "1 CONT@0s, 1 KILL@100ms, 1 TERM@0s", 0, Result{}},
-		{"zombie, stubborn", 0, 31 * ms, 31*ms + emptyScansTime, "1 CONT@0s, 1 KILL@31ms, 1 TERM@0s", 0, Result{Lost: true}},
-		{"zombie, denied", 0, 5011 * ms, 5011*ms + emptyScansTime, "", 1, Result{Lost: true, StillRunning: true}},
-	} {
-		simulate(t, c.valid, c.processes, func(t *testing.T, h *host, s *supervisor) {
-			signals := make(chan os.Signal, 1)
-			s.signals, s.forwarded[unix.SIGHUP] = signals, true
-			if c.signalAt > 0 {
-				time.AfterFunc(c.signalAt, func() { signals <- unix.SIGHUP })
-			}
-			if result := s.result(); result != c.result || h.warnings != c.warnings {
-				t.Errorf("%+v with %d warnings, want %+v with %d", result, h.warnings, c.result, c.warnings)
-			}
-			h.want(t, c.took, c.received)
-		})
-	}
-}
-
 // Only the signals that a shell passes on from a command to its script terminate the runner too.
 func TestResultSignal(t *testing.T) {
 	for sig, want := range map[unix.Signal]unix.Signal{
 		unix.SIGINT: unix.SIGINT, unix.SIGQUIT: unix.SIGQUIT, unix.SIGTERM: unix.SIGTERM, unix.SIGHUP: 0,
 	} {
 		simulate(t, time.Hour, "zombie", func(t *testing.T, _ *host, s *supervisor) {
-			s.forwarded[sig], s.process.status = true, unix.WaitStatus(sig)
+			s.stopped, s.process.status = true, unix.WaitStatus(sig)
 			if result := s.result(); result != (Result{Code: 128 + int(sig), Signaled: true, Stopped: true, Signal: want}) {
 				t.Errorf("%v: got %+v; want a stop by that signal", sig, result)
 			}
@@ -89,13 +57,13 @@ func TestResultSignal(t *testing.T) {
 // A new zombie counts as a live process once, because the scan might have missed its child.
 func TestKillAllCounts(t *testing.T) {
 	for processes, want := range map[string][3]int{ // alive; then left and refused
-		"plain, job, job": {3, 2, 0},
-		"zombie, denied":  {2, 1, 1},
-		"denied, denied":  {2, 2, 2},
-		"denied hidden":   {0, 1, 1},
+		"stubborn, stubborn job, stubborn job": {3, 2, 0},
+		"zombie, denied":                       {2, 1, 1},
+		"denied, denied":                       {2, 2, 2},
+		"denied hidden":                        {0, 1, 1},
 	} {
 		simulate(t, time.Hour, processes, func(t *testing.T, _ *host, s *supervisor) {
-			alive := s.process.countAlive()
+			alive := s.process.terminateOrphans()
 			if left, refused := s.process.killAll(); [3]int{alive, left, refused} != want {
 				t.Errorf("%d alive, then %d left and %d refused; want %v", alive, left, refused, want)
 			}

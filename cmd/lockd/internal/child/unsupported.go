@@ -28,5 +28,7 @@ func Notify(signals chan<- os.Signal)    { signal.Notify(signals, os.Interrupt) 
 func Privileged(string) string           { return "" }
 func ExitBySignal(syscall.Signal, bool)  {}
 func PassOn(_, _ *os.File) error         { return errors.ErrUnsupported }
+func IsInterrupt(os.Signal) bool         { return true }
+func EndsWait(os.Signal) bool            { return true }
 func IsHelper() bool                     { return false }
 func RunHelper()                         {}

@@ -14,7 +14,6 @@ func TestWantedSignal(t *testing.T) {
 		wanted, asked := make(chan struct{}), 0
 		close(wanted)
 		s.wanted, s.onWanted = wanted, unix.SIGUSR1
-		s.process.ended = make(chan struct{})
 		s.process.send = func(pid int, sig unix.Signal) error {
 			if sig == unix.SIGUSR1 {
 				asked++

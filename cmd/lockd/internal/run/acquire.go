@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
@@ -35,7 +36,7 @@ const withdrawalTimeout = 5 * time.Second
 func (f *runFlags) openInTime(ctx context.Context, signals <-chan os.Signal) (backend.Backend, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.contactLimit())
 	defer cancel()
-	ctx, done := cancelOnSignal(ctx, signals)
+	ctx, done := cancelOnSignal(ctx, signals, child.EndsWait)
 	b, err := f.Open(ctx)
 	if sig := done(); sig != nil {
 		if err == nil {
@@ -46,11 +47,11 @@ func (f *runFlags) openInTime(ctx context.Context, signals <-chan os.Signal) (ba
 	return b, err
 }
 
-// acquire waits for the lock until --wait elapses or a signal arrives.
+// acquire waits for the lock until --wait elapses or a signal ends the wait.
 func (f *runFlags) acquire(
 	ctx context.Context, b backend.Backend, client *lockapi.Client, signals <-chan os.Signal, stderr io.Writer,
 ) (*lockapi.Grant, error) {
-	ctx, done := cancelOnSignal(ctx, signals)
+	ctx, done := cancelOnSignal(ctx, signals, child.EndsWait)
 	ctx = session.WithWithdrawalWait(ctx, min(withdrawalTimeout, f.contactLimit()))
 	reporting, stop := context.WithCancel(ctx)
 	var reporter sync.WaitGroup
@@ -171,22 +172,33 @@ func (f *runFlags) statusHint() string {
 	return ""
 }
 
-// cancelOnSignal returns a context that is canceled by a signal. The caller must call the returned
-// function, which reports the signal, if any.
-func cancelOnSignal(ctx context.Context, signals <-chan os.Signal) (context.Context, func() os.Signal) {
+// cancelOnSignal returns a context that is canceled by a signal for which ends is true. Others are
+// dropped. The caller must call the returned function, which reports the signal, if any.
+func cancelOnSignal(
+	ctx context.Context, signals <-chan os.Signal, ends func(os.Signal) bool,
+) (context.Context, func() os.Signal) {
 	ctx, cancel := context.WithCancel(ctx)
 	came := make(chan os.Signal, 1)
 	go func() {
-		defer close(came)
-		select {
-		case sig := <-signals:
-			came <- sig
-			cancel()
-		case <-ctx.Done():
-		}
+		came <- awaitSignal(ctx.Done(), signals, ends)
+		cancel()
 	}()
 	return ctx, func() os.Signal {
 		cancel()
 		return <-came
+	}
+}
+
+// awaitSignal returns the first signal for which ends is true, or nil once done is closed.
+func awaitSignal(done <-chan struct{}, signals <-chan os.Signal, ends func(os.Signal) bool) os.Signal {
+	for {
+		select {
+		case sig := <-signals:
+			if ends(sig) {
+				return sig
+			}
+		case <-done:
+			return nil
+		}
 	}
 }

@@ -20,8 +20,8 @@ import (
 // A longer one would terminate commands during an ordinary election.
 const graceParts, gracePartsDefault = 4, 10
 
-// limitGraceDefault is the grace period after --max-run, and the same as in Kubernetes.
-const limitGraceDefault = 30 * time.Second
+// graceDefault is the grace period while the lease is being renewed, and the same as in Kubernetes.
+const graceDefault = 30 * time.Second
 
 type runFlags struct {
 	cli.Service
@@ -97,6 +97,7 @@ func Command() *cobra.Command {
 		},
 	}
 	f.addFlags(command)
+	command.SetFlagErrorFunc(flagError)
 	cli.GroupFlags(command, []cli.FlagGroup{
 		{Title: "What to acquire", Flags: "shared permits limit prefix need"},
 		{Title: "Waiting", Flags: "wait max-waiters on-deadlock busy-exit quiet dry-run"},
@@ -136,8 +137,8 @@ func (f *runFlags) addFlags(command *cobra.Command) {
 	flags.DurationVar(&f.ttl, "ttl", lockapi.DefaultTTL, "how long the lock outlives a crash of this host, 500ms to "+
 		"24h; below 4s, an election can cost the lock (ignored by local://)")
 	flags.Var(&f.grace, "grace",
-		"time between SIGTERM and SIGKILL: after --max-run (default 30s), and otherwise at most a quarter of --ttl "+
-			"(default: a tenth)")
+		"time until SIGKILL after --max-run, or for what a stopped COMMAND leaves behind (default 30s); "+
+			"if the lock is being lost, at most a quarter of --ttl (default: a tenth)")
 	f.by.AddFlags(command)
 	f.by.AddAcquireFlags(command, "run under your own lockd hold, with its saved key")
 	f.job.add(command)
@@ -180,10 +181,6 @@ func (f *runFlags) validate(given func(flag string) bool) error {
 	if f.connectTimeout <= 0 {
 		return cli.Usagef("--connect-timeout %v: must be positive", f.connectTimeout)
 	}
-	if longest := f.ttl / graceParts; f.grace.value > longest && f.job.maxRun == 0 {
-		return cli.Usagef("--grace %v: without --max-run, must be at most a quarter of --ttl, which is %v",
-			f.grace.value, longest)
-	}
 	if err := f.Check(); err != nil {
 		return err
 	}
@@ -209,11 +206,11 @@ func (f *runFlags) validate(given func(flag string) bool) error {
 	return nil
 }
 
-// gracePeriods returns the time between SIGTERM and SIGKILL when the lease expires, and when the
-// command has reached its time limit.
-func (f *runFlags) gracePeriods() (lease, limit time.Duration) {
+// gracePeriods returns the time between SIGTERM and SIGKILL when the lease expires, and while it is
+// being renewed.
+func (f *runFlags) gracePeriods() (expiring, renewed time.Duration) {
 	if !f.grace.set {
-		return f.ttl / gracePartsDefault, limitGraceDefault
+		return f.ttl / gracePartsDefault, graceDefault
 	}
 	return min(f.grace.value, f.ttl/graceParts), f.grace.value
 }

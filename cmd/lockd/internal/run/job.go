@@ -9,6 +9,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -139,20 +140,23 @@ func (f *runFlags) reportNotStarted(ctx context.Context, cause error) {
 	}
 }
 
-// endOf returns what the job's history says about a command that was supervised. Its success counts
-// even if the lock was lost meanwhile, or the work would be done again.
+// endOf returns what the job's history says about a command that was supervised. A command that
+// was told to exit has not succeeded, whatever its code. One that finished undisturbed has, even if
+// the lock was lost meanwhile, or the work would be done again.
 func (j *jobFlags) endOf(result child.Result, output string) job.End {
 	end := job.End{Result: job.Failed, Code: result.Code, Output: output}
-	isOK := result.Code == 0 || !result.Stopped && !result.Signaled && slices.Contains(j.okExits, result.Code)
+	isOK := result.Code == 0 || !result.Signaled && slices.Contains(j.okExits, result.Code)
 	switch {
 	case result.NotStarted:
 		end = job.End{Result: job.NotStarted, Output: "the lock was lost before the command could start"}
-	case isOK && !result.TimedOut && !result.StillRunning:
+	case isOK && !result.Stopped && !result.Forced && !result.TimedOut && !result.StillRunning:
 		end.Result = job.OK
 	case result.Lost:
 		end.Result = job.Interrupted
 	case result.TimedOut:
 		end.Result = job.TimedOut
+	case result.Forced:
+		end.Result, end.Code = job.Signaled, int(syscall.SIGKILL)
 	case result.Stopped:
 		end.Result = job.Stopped
 	case result.Signaled:

@@ -132,6 +132,8 @@ func TestEndAfterALoss(t *testing.T) {
 	for result, want := range map[child.Result]job.Result{
 		{Lost: true}:                            job.OK,
 		{Lost: true, Code: 24}:                  job.OK,
+		{Lost: true, Forced: true}:              job.Interrupted,
+		{Lost: true, Stopped: true}:             job.Interrupted,
 		{Lost: true, Code: 1}:                   job.Interrupted,
 		{Lost: true, Code: 143, Signaled: true}: job.Interrupted,
 		{Lost: true, TimedOut: true}:            job.Interrupted,

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -40,7 +39,6 @@ type tee struct {
 // newTee starts copying. If stdout and stderr are the same file, as under cron, they share a pipe,
 // which keeps their order.
 func newTee(stdout, stderr *os.File) (*tee, error) {
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // it would otherwise kill this process
 	t := &tee{drained: make(chan struct{})}
 	var copies sync.WaitGroup
 	for i, to := range []*os.File{stdout, stderr} {
@@ -129,12 +127,9 @@ func (t *tee) end() string {
 	return string(t.tail)
 }
 
-// flush waits, after end, until all output has been passed on or a signal arrives.
+// flush waits, after end, until all output has been passed on or an interrupt arrives.
 func (t *tee) flush(signals <-chan os.Signal) {
 	if t != nil {
-		select {
-		case <-t.drained:
-		case <-signals:
-		}
+		awaitSignal(t.drained, signals, child.IsInterrupt)
 	}
 }

@@ -97,9 +97,16 @@ func (f *runFlags) execute(grant *lockapi.Grant, signals chan os.Signal, stderr 
 	case result.TimedOut:
 		err = cli.Error(cli.ExitTimedOut, fmt.Errorf("%s: %s was terminated after --max-run %v",
 			f.request, f.args[0], f.job.maxRun))
+	case result.Forced:
+		fmt.Fprintf(stderr, "lockd: %s: processes that %s left behind were killed; --grace sets how long they get\n",
+			f.request, f.args[0])
+		err = cli.Error(128+int(syscall.SIGKILL), nil)
+		if result.Signal == syscall.SIGINT && f.job.manual { // Ctrl-C must still end an enclosing script
+			err = cli.SignalError(result.Signal, result.FromTerminal)
+		}
 	case result.Signal != 0:
 		err = cli.SignalError(result.Signal, result.FromTerminal)
-	case end.Result != job.OK:
+	case end.Result != job.OK && result.Code != 0:
 		err = cli.Error(result.Code, nil)
 	}
 	failed := f.finish(grant, end, result.Lost, signals)
@@ -124,11 +131,11 @@ func (f *runFlags) supervise(
 		copy(files[1:], output.files[:])
 	}
 	chain := grant.Chain()
-	grace, limitGrace := f.gracePeriods()
+	leaseGrace, grace := f.gracePeriods()
 	result, err := child.Run(grant, child.Command{
 		Path: f.path, Args: f.args, Env: f.Inherit(environment(f.request.held(grant.TokenOf), chain, grant.Slot())),
 		Mark:  chain[strings.LastIndexByte(chain, ' ')+1:],
-		Files: files, Grace: grace, Limit: f.job.maxRun, LimitGrace: limitGrace, Signals: signals,
+		Files: files, Grace: grace, Limit: f.job.maxRun, LeaseGrace: leaseGrace, Signals: signals,
 		Wanted: f.wanted(grant), OnWanted: f.onWanted.signal,
 		Warn: func(text string) { fmt.Fprintf(stderr, "lockd: %s: %s\n", f.request, text) },
 	})
@@ -162,11 +169,11 @@ func closeClient(client *lockapi.Client, timeout time.Duration, signals <-chan o
 	return withTimeout(timeout, signals, client.Close)
 }
 
-// withTimeout calls do with a context that ends on a timeout or a signal.
+// withTimeout calls do with a context that ends on a timeout or an interrupt.
 func withTimeout(timeout time.Duration, signals <-chan os.Signal, do func(context.Context) error) error {
 	ctx, stop := context.WithTimeout(context.Background(), timeout)
 	defer stop()
-	ctx, done := cancelOnSignal(ctx, signals)
+	ctx, done := cancelOnSignal(ctx, signals, child.IsInterrupt)
 	defer done()
 	return do(ctx)
 }

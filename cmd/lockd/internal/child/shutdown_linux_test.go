@@ -1,0 +1,106 @@
+package child
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"golang.org/x/sys/unix"
+)
+
+// Each process that the command leaves behind is asked to exit once, and gets the grace period.
+//
+//fault:stop-signals-twice
+//fault:release-precedes-shutdown
+func TestRemainingProcessesGetOneSignal(t *testing.T) {
+	for _, c := range []struct {
+		processes string
+		sig       unix.Signal
+		received  string
+	}{
+		{"zombie, stubborn", unix.SIGTERM, "1 CONT@0s, 1 KILL@1.011s, 1 TERM@0s"},
+		{"zombie, plain", unix.SIGINT, "1 CONT@0s, 1 INT@0s, 1 KILL@1.011s"},
+		{"zombie, async", unix.SIGINT, "1 CONT@0s, 1 INT@0s, 1 TERM@0s"},
+		{"zombie, plain", unix.SIGUSR1, "1 TERM@0s, 1 USR1@0s"},
+		{"zombie, job, child", unix.SIGTERM, "1 TERM@0s, 2 TERM@1ms"},
+		{"zombie, stubborn, child job", unix.SIGTERM, "1 CONT@0s, 1 KILL@1.011s, 1 TERM@0s, 2 KILL@1.011s"},
+	} {
+		simulate(t, time.Hour, c.processes, func(t *testing.T, h *host, s *supervisor) {
+			s.receive(c.sig)
+			s.result()
+			h.want(t, time.Since(h.start), c.received)
+		})
+	}
+}
+
+// timeout(1) signals its own group, and can exit before the rest of it.
+func TestWrapperSignalsItsOwnGroup(t *testing.T) {
+	simulate(t, time.Hour, "zombie, stubborn job, child", func(t *testing.T, h *host, s *supervisor) {
+		s.process.terminateOrphans()
+		delete(h.processes, commandPID+1)
+		s.process.terminateOrphans()
+		h.want(t, 0, "1 CONT@0s, 1 TERM@0s")
+	})
+}
+
+func TestOnlyAFurtherInterruptEndsTheGrace(t *testing.T) {
+	for _, c := range []struct {
+		stopped bool
+		sig     unix.Signal
+		killed  string
+	}{
+		{true, unix.SIGTERM, "100ms"},
+		{true, unix.SIGINT, "100ms"},
+		{true, unix.SIGHUP, "1s"},
+		{true, unix.SIGUSR1, "1s"},
+		{false, unix.SIGTERM, "1s"},
+	} {
+		simulate(t, time.Hour, "zombie, stubborn", func(t *testing.T, h *host, s *supervisor) {
+			signals := make(chan os.Signal, 1)
+			s.signals, s.stopped, s.asked = signals, c.stopped, true
+			close(s.process.ended)
+			time.AfterFunc(100*ms, func() { signals <- c.sig })
+			assert.Equal(t, Result{Stopped: true, Forced: true}, s.result())
+			h.want(t, time.Since(h.start), "1 CONT@0s, 1 KILL@"+c.killed+", 1 TERM@0s")
+		})
+	}
+}
+
+func TestGraceEndsWithTheLease(t *testing.T) {
+	simulate(t, 5*time.Second, "zombie, stubborn", func(t *testing.T, h *host, s *supervisor) {
+		s.grace = time.Hour
+		s.receive(unix.SIGTERM)
+		assert.Equal(t, Result{Stopped: true, Lost: true}, s.result())
+		assert.Equal(t, 1, h.warnings, "a long wait is reported")
+		h.want(t, time.Since(h.start), "1 CONT@0s, 1 KILL@5s, 1 TERM@0s")
+	})
+}
+
+// A script dies of the expiring lease's SIGTERM. Its tool still gets the rest of that lease.
+func TestRemainingProcessesGetRestOfLease(t *testing.T) {
+	simulate(t, 500*ms, "zombie, stubborn", func(t *testing.T, h *host, s *supervisor) {
+		s.checkGrant()
+		assert.Equal(t, Result{Forced: true, Lost: true}, s.result())
+		h.want(t, time.Since(h.start), "1 CONT@0s, 1 KILL@500ms, 1 TERM@0s")
+	})
+}
+
+func TestDeadlinesDoNotRepeatAStop(t *testing.T) {
+	simulate(t, 500*ms, "stubborn", func(t *testing.T, h *host, s *supervisor) {
+		s.receive(unix.SIGINT)
+		s.enforceLimit()
+		s.checkGrant()
+		h.want(t, 0, "0 CONT@0s, 0 INT@0s")
+		assert.False(t, s.lost(), "a renewal can still come")
+	})
+}
+
+func TestLockIsHeldForProcessThatCannotBeKilled(t *testing.T) {
+	simulate(t, time.Minute, "zombie, denied", func(t *testing.T, h *host, s *supervisor) {
+		s.signaled = true
+		assert.Equal(t, Result{Forced: true, Lost: true, StillRunning: true}, s.result())
+		assert.Equal(t, 1, h.warnings)
+		h.want(t, time.Minute+emptyScansTime, "")
+	})
+}
