@@ -56,6 +56,9 @@ func (f *runFlags) acquire(
 	reporting, stop := context.WithCancel(ctx)
 	var reporter sync.WaitGroup
 	reporter.Go(func() { f.reportWait(reporting, b, stderr) })
+	if f.unit != nil {
+		reporter.Go(func() { f.standBy(reporting, b) })
+	}
 	grant, err := f.acquireLocks(ctx, b, client, stderr)
 	stop()
 	reporter.Wait()

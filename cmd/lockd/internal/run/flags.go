@@ -45,6 +45,7 @@ type runFlags struct {
 	request lockRequest
 	path    string   // the command
 	args    []string // including the command's name
+	unit    *unit    // nil unless run is a systemd service
 }
 
 const runHelp = `Acquire the named locks, run COMMAND, and release them when it exits.

@@ -2,7 +2,7 @@
 //
 // It acquires the locks (acquire.go), describes them in the command's environment (request.go), and
 // releases them afterwards, with the result for the job's history (job.go). Package child
-// supervises the command.
+// supervises the command. Under systemd, unit.go reports the service's state.
 package run
 
 import (
@@ -40,6 +40,8 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 			"lockd: warning: %s is %s: it might keep running after the lock is lost; use sudo lockd run ... instead\n",
 			f.args[0], how)
 	}
+	f.unit = openUnit(stderr)
+	defer f.unit.close()
 	b, err := f.openAndNotify(ctx, signals)
 	if err != nil {
 		return err
@@ -130,10 +132,10 @@ func (f *runFlags) supervise(
 		}
 		copy(files[1:], output.files[:])
 	}
-	chain := grant.Chain()
+	held, chain := f.request.held(grant.TokenOf), grant.Chain()
 	leaseGrace, grace := f.gracePeriods()
 	result, err := child.Run(grant, child.Command{
-		Path: f.path, Args: f.args, Env: f.Inherit(environment(f.request.held(grant.TokenOf), chain, grant.Slot())),
+		Path: f.path, Args: f.args, Env: f.unit.handOver(held, f.Inherit(environment(held, chain, grant.Slot()))),
 		Mark:  chain[strings.LastIndexByte(chain, ' ')+1:],
 		Files: files, Grace: grace, Limit: f.job.maxRun, LeaseGrace: leaseGrace, Signals: signals,
 		Wanted: f.wanted(grant), OnWanted: f.onWanted.signal,

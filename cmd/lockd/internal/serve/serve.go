@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"syscall"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/plumbing/supervisor"
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/sdnotify"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/transport/etcd"
 	"github.com/lockd-io/lockd/transport/resp"
@@ -74,11 +76,14 @@ func serve(command *cobra.Command, f *serveFlags) error {
 		return err
 	}
 	defer closeJournal()
-	manager, err := newNotifier()
+	// A node does not feed the watchdog. It exits by itself if its disk hangs or its state is
+	// corrupt, and killing one that is merely slow would cause an election.
+	manager, err := sdnotify.Dial()
 	if err != nil {
 		return err
 	}
-	defer manager.close()
+	defer manager.Close()
+	_ = os.Unsetenv("NOTIFY_SOCKET") // child processes must not use it
 	ctx, _ := cli.Interruptible(command.Context())
 	next := &nextStart{running: f}
 	c.Node = f.config
@@ -99,20 +104,20 @@ func serve(command *cobra.Command, f *serveFlags) error {
 }
 
 // announce reports that the node has started, and then that it is ready, unless it stops first.
-func announce(ctx context.Context, s *supervisor.Supervisor, id string, out io.Writer, manager *notifier) {
+func announce(ctx context.Context, s *supervisor.Supervisor, id string, out io.Writer, manager *sdnotify.Conn) {
 	// systemd delays the boot until READY=1, so that must not depend on other hosts.
-	manager.notify("READY=1\nSTATUS=waiting for the cluster; lockd status says why")
+	manager.Notify("READY=1\nSTATUS=waiting for the cluster; lockd status says why")
 	if err := s.WaitHealthy(ctx); err == nil {
 		fmt.Fprintf(out, "ready node=%s listen=%s\n", id, s.Server().Addr())
-		manager.notify("STATUS=joined the cluster")
+		manager.Notify("STATUS=joined the cluster")
 	}
 }
 
 // stopWhenDone stops the server when ctx ends, or returns the error if the node fails first.
-func (f *serveFlags) stopWhenDone(ctx context.Context, s *supervisor.Supervisor, manager *notifier) error {
+func (f *serveFlags) stopWhenDone(ctx context.Context, s *supervisor.Supervisor, manager *sdnotify.Conn) error {
 	select {
 	case <-ctx.Done():
-		manager.notify("STOPPING=1")
+		manager.Notify("STOPPING=1")
 		err := f.stop(s)
 		if err == nil {
 			f.config.Logger.Info("stopped")
