@@ -39,6 +39,10 @@ archives:
         dst: completion
         strip_parent: true
         info: *text
+      - src: packaging/systemd/*
+        dst: examples
+        strip_parent: true
+        info: *text
 
 nfpms:
   - formats: [deb, rpm]
@@ -62,6 +66,9 @@ nfpms:
       - {src: packaging/sysusers.conf, dst: /usr/lib/sysusers.d/lockd.conf}
       - {src: packaging/lockd.yaml, dst: /etc/lockd/lockd.yaml, type: config|noreplace}
       - {src: packaging/copyright, dst: /usr/share/doc/lockd/copyright}
+      - {src: packaging/systemd/myapp.service, dst: /usr/share/doc/lockd/examples/myapp.service}
+      - {src: packaging/systemd/nightly.service, dst: /usr/share/doc/lockd/examples/nightly.service}
+      - {src: packaging/systemd/nightly.timer, dst: /usr/share/doc/lockd/examples/nightly.timer}
       - {src: bin/texts/CHANGELOG.md.gz, dst: /usr/share/doc/lockd/CHANGELOG.md.gz}
       - {src: bin/texts/LICENSES.gz, dst: /usr/share/doc/lockd/LICENSES.gz}
       - {src: bin/texts/lockd.1.gz, dst: /usr/share/man/man1/lockd.1.gz}

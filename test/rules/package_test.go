@@ -40,7 +40,7 @@ func TestPackage(t *testing.T) {
 	}{
 		"tar": {"tar tzf lockd_1.2.3~rc.1_linux_amd64.tar.gz",
 			[]string{"/lockd", "/lockd.service", "/lockd.yaml", "/LICENSES", "/lockd.1", "/completion/lockd.zsh",
-				"/lockd-jepsen", "/lockd-jepsen.1", "/completion/lockd-jepsen.zsh"}},
+				"/lockd-jepsen", "/lockd-jepsen.1", "/completion/lockd-jepsen.zsh", "/examples/myapp.service"}},
 		"dpkg-deb": {"dpkg-deb -c lockd_1.2.3~rc.1_amd64.deb", installed("deb")},
 		"rpmbuild": {"rpm -qlp lockd-1.2.3~rc.1-1.*.rpm", installed("rpm")},
 	} {
