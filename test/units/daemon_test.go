@@ -152,6 +152,15 @@ func TestDaemonWithoutNotifications(t *testing.T) {
 	standby.Await(t, "StatusText", "holding")
 }
 
+func TestSandboxWithoutWritableDirectories(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	h := s.install(t, systemd.Daemon, "a", `echo "$NOTIFY_SOCKET"; systemd-notify --ready; exec sleep infinity`)
+	h.DropIn(t, "[Service]", "ReadOnlyPaths=/run /tmp")
+	h.Do(t, "start")
+	require.Regexp(t, "^@", h.Output())
+}
+
 func TestOtherUsersCannotNotify(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)

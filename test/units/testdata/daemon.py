@@ -1,4 +1,4 @@
-"""A daemon that notifies systemd as Apache and HAProxy do. Files in its directory delay its steps."""
+"""A daemon that gives up root, and sends MAINPID= and STATUS=. Files delay its steps."""
 
 import os
 import signal
@@ -8,7 +8,7 @@ import time
 
 def notify(state):
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
-        systemd.sendto(state.encode(), os.environ["NOTIFY_SOCKET"].replace("@", "\0"))
+        systemd.sendto(state.encode(), os.environ["NOTIFY_SOCKET"])
 
 
 def pause_while(name):

@@ -162,7 +162,9 @@ func TestUnitRelaysNotifications(t *testing.T) {
 	}
 	_, _, err = command.WriteMsgUnix([]byte("FDSTORE=1"), unix.UnixRights(unix.Stdin), relay)
 	require.NoError(t, err)
+	require.FileExists(t, u.relay)
 	u.close()
+	require.NoFileExists(t, u.relay)
 	const holding = `STATUS=holding "a"`
 	require.Equal(t, []string{holding, "READY=1\n" + holding + ": serving", holding, "FDSTORE=1", "STATUS="},
 		systemd.received())

@@ -2,10 +2,12 @@ package sdnotify
 
 import (
 	"bytes"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 
 	"golang.org/x/sys/unix"
 )
@@ -17,13 +19,12 @@ const messageSizeMax, filesMax = 4096, 253
 // this service's processes through edit, and then on to systemd with its file descriptors. stop
 // closes the socket once all that it has received is passed on.
 func (c *Conn) Relay(edit func(state string) string) (address string, stop func(), err error) {
-	// The kernel picks an abstract name, which needs neither a writable directory nor a cleanup.
-	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Net: "unixgram"})
+	socket, err := listen("/run", os.TempDir())
 	if err != nil {
 		return "", nil, err
 	}
 	if err := requestCredentials(socket); err != nil {
-		_ = socket.Close()
+		remove(socket)
 		return "", nil, err
 	}
 	done := make(chan struct{})
@@ -35,8 +36,28 @@ func (c *Conn) Relay(edit func(state string) string) (address string, stop func(
 		if _, err := socket.WriteTo(nil, socket.LocalAddr()); err == nil {
 			<-done
 		}
-		_ = socket.Close()
+		remove(socket)
 	}, nil
+}
+
+// listen creates a socket in the first directory that allows it. An abstract socket is the last
+// resort, because a daemon that implements the protocol by hand might expect a path.
+func listen(dirs ...string) (*net.UnixConn, error) {
+	for _, dir := range dirs {
+		path := filepath.Join(dir, "lockd-notify-"+rand.Text())
+		if socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path}); err == nil {
+			_ = os.Chmod(path, 0o666) // matters only to a daemon that switches to another user
+			return socket, nil
+		}
+	}
+	return net.ListenUnixgram("unixgram", &net.UnixAddr{})
+}
+
+func remove(socket *net.UnixConn) {
+	if path := socket.LocalAddr().String(); filepath.IsAbs(path) {
+		_ = os.Remove(path)
+	}
+	_ = socket.Close()
 }
 
 // relay passes notifications on until it receives an empty one from this process.
@@ -85,8 +106,8 @@ func parseControl(control []byte) (sender *unix.Ucred, files []int) {
 	return sender, files
 }
 
-// isTrusted reports whether a sender may speak for the service, because any process can write to an
-// abstract socket. The same user could also kill the service. A daemon that has switched to another
+// isTrusted reports whether a sender may speak for the service, because any process can write to
+// the socket. The same user could also kill the service. A daemon that has switched to another
 // user is still in the service's cgroup.
 func isTrusted(sender *unix.Ucred) bool {
 	if int(sender.Uid) == os.Getuid() {
