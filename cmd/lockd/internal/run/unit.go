@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// standbyDelay is how long run waits for a held lock before it becomes a standby. If it finds no
-	// other client in its way, it waits for electionDelay more.
+	// standbyDelay is how long run waits for a held lock before it becomes a standby. If it finds
+	// no other client in its way, it waits for electionDelay more.
 	standbyDelay, electionDelay = time.Second, 4 * time.Second
 	// statusInterval is how often a standby updates the reason for its wait.
 	statusInterval = 10 * time.Second
