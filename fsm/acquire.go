@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/lockd-io/lockd/fsm/api"
+import (
+	"cmp"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
 
 // A request holds the parameters of a new or waiting acquire, apart from its names.
 type request struct {
@@ -93,9 +97,13 @@ func (s *State) acquire(ss *session, c *api.Command, hash uint64) api.Result {
 func (s *State) admit(ss, to *session, r *request, c *api.Command, hash uint64) api.Result {
 	s.steps += 2*len(c.Specs) + len(c.Within)
 	blocked, free := 0, uint32(0)
+	spare := len(c.Specs) - r.needed(len(c.Specs))
 	for i := range c.Specs {
 		admitted, refusal := s.checkSpec(r, &c.Specs[i])
 		switch {
+		case refusal.Status == api.StatusKindConflict && spare > 0: // not plain
+			spare--
+			blocked = cmp.Or(blocked, i+1)
 		case refusal.Status != 0:
 			refusal.Position = uint32(i + 1)
 			return refusal
@@ -107,6 +115,10 @@ func (s *State) admit(ss, to *session, r *request, c *api.Command, hash uint64) 
 	}
 	if c.Need > 0 && free >= c.Need { // not plain
 		blocked = 0
+	} else if c.Need > 0 { // not plain
+		if refusal := s.checkQueues(c.Specs); refusal.Status != 0 {
+			return refusal
+		}
 	}
 	switch {
 	case blocked == 0 && !s.needsKey(r, &c.Specs[0]): // veto
@@ -148,8 +160,8 @@ func (s *State) checkWait(ss *session, r *request, c *api.Command, blocked int) 
 	return api.Result{}
 }
 
-// checkSpec reports whether one name can be granted to a request now. A nonzero refusal says why it
-// never can.
+// checkSpec reports whether one name can be granted to a request now. A nonzero refusal says why a
+// new request should not wait for it.
 func (s *State) checkSpec(r *request, spec *api.LockSpec) (admitted bool, refusal api.Result) {
 	l := s.lock(spec.Name)
 	if l == nil {
@@ -157,6 +169,9 @@ func (s *State) checkSpec(r *request, spec *api.LockSpec) (admitted bool, refusa
 	}
 	if refusal := l.conflict(spec, s.externalStore); refusal.Status != 0 {
 		return false, refusal
+	}
+	if r.manual == nil && l.isHeldAsOtherKind(spec) { // not plain
+		return false, api.Result{Status: api.StatusKindConflict}
 	}
 	if g := s.ownHold(l, &r.holder); g != nil {
 		return s.checkReentry(l, g, r, spec)

@@ -151,7 +151,8 @@ func (g *waitGraph) isBlocked(w *waiter, spec *api.LockSpec) bool {
 		return g.isHeld(l, spec, w.converts)
 	case w.mayBeGuest(spec) && w.presents(l.value()):
 		first := g.s.firstGuest(l)
-		return g.isHeld(l, spec, 0) || first.before(&w.request) && g.blame(first, obstacle{entry: first.entry(l.name)})
+		return g.isHeld(l, spec, 0) || first.before(&w.request) && !g.s.yields(l, first.entry(l.name)) &&
+			g.blame(first, obstacle{entry: first.entry(l.name)})
 	case g.s.firstFreeze(l.name) == w:
 		return g.isHeld(l, spec, 0) || g.isUsedBelow(spec)
 	case l.kind == api.KindSemaphore: // only the first waiter needs to count the permits
@@ -197,7 +198,7 @@ func (g *waitGraph) isHeld(l *lock, spec *api.LockSpec, except api.GrantID) (hel
 	if g.released[l.name] || l.fits(spec.Mode, spec.Permits, spec.Limit) {
 		return false
 	}
-	kept, ending := lock{kind: l.kind}, 0
+	kept, ending := lock{}, 0
 	l.holders.each(nil, func(hold *grant) bool {
 		if hold.id != except && g.isKept(hold) {
 			kept.take(hold.mode, hold.permits, hold.limit)

@@ -145,9 +145,10 @@ func (k *keptHolds) add(mode api.Mode, permits, limit api.Permits) {
 
 func (k *keptHolds) admits(spec *api.LockSpec) bool {
 	if spec.Kind == api.KindSemaphore {
-		return k.permits == 0 || k.permits+uint64(spec.Permits) <= uint64(min(k.limit, spec.Limit))
+		hasRoom := k.permits == 0 || k.permits+uint64(spec.Permits) <= uint64(min(k.limit, spec.Limit))
+		return hasRoom && !k.exclusive && !k.shared
 	}
-	return !k.exclusive && (!k.shared || spec.Mode == api.Shared)
+	return k.permits == 0 && !k.exclusive && (!k.shared || spec.Mode == api.Shared)
 }
 
 // A queueScan is one walk along a name's queue.

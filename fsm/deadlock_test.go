@@ -62,7 +62,7 @@ func (p *lockers) acquire() api.Command {
 	names := p.r.Perm(3 + p.r.IntN(4))[:1+p.r.IntN(8)/3]
 	for _, n := range names {
 		w := api.LockSpec{Name: string(rune('a' + n)), Kind: api.KindLock, Mode: api.Exclusive + api.Mode(p.r.IntN(2))}
-		if n == 3 || n == 5 {
+		if n == 3 || n == 5 || n == 2 && p.r.IntN(3) == 0 { // one name is used as both kinds
 			w.Kind = api.KindSemaphore
 			w.Mode = api.Counted
 			w.Limit = api.Permits(n - p.r.IntN(2))

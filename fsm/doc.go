@@ -131,7 +131,7 @@
 //	entry      the encoding of a log entry
 //	state      the tables, and the free lists of their rows
 //	session    open, attach, renew, fence, close; responses; copied and rolled-back sessions
-//	lock       a name in use, its holders, and its stored value
+//	lock       a name in use, its kind, its holders, and its stored value
 //	acquire    grant or queue a request, also on behalf of another; withdraw it
 //	grant      re-enter, release, extend, upgrade and downgrade; MinHold; forced release
 //	queue      waiters, handing a lock over, and the waiters that are skipped
@@ -160,9 +160,9 @@
 //
 // [State.Check] tests them. Code, tests and docs/internals/testing.md cite them.
 //
-//	I1  A lock has one exclusive hold or any number of shared holds, never both. A
+//	I1  A name has one exclusive hold, shared holds or permits, never two of these. A
 //	    semaphore's held permits never exceed the lowest limit among its holds. A
-//	    manual hold can have one exclusive guest alongside it.
+//	    manual hold can have one guest alongside it, which is exclusive or has permits.
 //	I2  No waiter is grantable: each is disconnected, or needs a name that is held in a
 //	    conflicting mode, that an earlier waiter needs, that a prefix lock excludes, or that
 //	    is guarded. This holds once no handover is postponed and no session is ending.

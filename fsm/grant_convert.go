@@ -47,7 +47,7 @@ func (s *State) convertible(r *request, c *api.Command) api.Result {
 		switch {
 		case at < 0:
 			return api.Result{Status: api.StatusInvalid, Position: uint32(i + 1)}
-		case s.lock(spec.Name).kind != api.KindLock:
+		case s.lock(spec.Name).kindOf(rows[at].mode) != api.KindLock:
 			return api.Result{Status: api.StatusKindConflict, Position: uint32(i + 1)}
 		case rows[at].mode != spec.Mode && rows[at].depth() > 1: // the hold's other grants would change mode too
 			return api.Result{Status: api.StatusModeConflict, Position: uint32(i + 1)}

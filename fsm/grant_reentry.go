@@ -10,7 +10,7 @@ import (
 
 // ownHold returns the first grant of the holder's hold on a lock, or nil.
 func (s *State) ownHold(l *lock, h *holder) *grant {
-	if l.holds == 0 || l.kind == api.KindSemaphore {
+	if l.mode == 0 {
 		return nil
 	}
 	p := &s.probe.hold
@@ -19,7 +19,7 @@ func (s *State) ownHold(l *lock, h *holder) *grant {
 	p.owner = h.owner
 	var first *grant
 	l.holders.each(p, func(g *grant) bool {
-		if sameHold(g, p) {
+		if sameHold(g, p) && g.mode != api.Counted {
 			first = g
 		}
 		return false
@@ -83,7 +83,7 @@ func (s *State) reenters(l *lock, h *holder, mode api.Mode) bool {
 // updateReentries records which of a holder's waiters re-enter the lock, after its hold has
 // changed. It reports whether any does.
 func (s *State) updateReentries(l *lock, h holder) (any bool) {
-	if l.waiting == 0 || l.kind == api.KindSemaphore {
+	if l.waiting == 0 {
 		return false
 	}
 	s.ownersQueue(h, l.name, 0, func(e *queueEntry) bool {
@@ -137,7 +137,7 @@ func (s *State) ownersWaiter(m *wakeup, after api.WaiterID) (found *queueEntry) 
 }
 
 // ownersQueue visits a holder's entries in a name's queue after a given turn, until visit returns
-// false.
+// false. It omits requests for permits, which never re-enter, and have no OwnerWaitersMax.
 func (s *State) ownersQueue(h holder, name string, after api.WaiterID, visit func(*queueEntry) bool) {
 	p := &s.probe.outer
 	p.spec.Name = name
@@ -145,17 +145,19 @@ func (s *State) ownersQueue(h holder, name string, after api.WaiterID, visit fun
 	p.waiter.turn = after + 1
 	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
 	ordered.AscendFrom(s.ownerQueues, &p.entry, func(e *queueEntry) bool {
-		return e.spec.Name == name && e.waiter.holder == h && visit(e)
+		return e.spec.Name == name && e.waiter.holder == h && e.spec.Mode != api.Counted && visit(e)
 	})
 }
 
-// ownerQueueLess orders by holder, name and turn.
+// ownerQueueLess orders by holder, name and turn, with requests for permits last in each name.
 func ownerQueueLess(a, b *queueEntry) bool {
 	switch v, w := a.waiter, b.waiter; {
 	case v.holder != w.holder:
 		return v.holder.less(&w.holder)
 	case a.spec.Name != b.spec.Name:
 		return a.spec.Name < b.spec.Name
+	case (a.spec.Mode == api.Counted) != (b.spec.Mode == api.Counted):
+		return b.spec.Mode == api.Counted
 	default:
 		return v.turn < w.turn
 	}

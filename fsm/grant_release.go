@@ -106,6 +106,7 @@ func (s *State) endRow(row *grant, why api.Status) (left uint32) {
 func (s *State) endHold(l *lock, last *grant) {
 	s.timings.Holds = append(s.timings.Holds, s.now.Sub(last.since))
 	l.leave(last.permits, last.limit)
+	s.updateKind(l) // hook
 	s.updateReentries(l, last.holder())
 	//fault:lost-wakeup skip
 	s.wakeQueue(l.name)

@@ -90,11 +90,15 @@ func (c *checker) lock(l *lock) bool {
 	if l.isIdle() && !c.s.postponed[wakeup{name: l.name}] {
 		return c.broken("I2: %q is idle and not forgotten", l.name)
 	}
+	semaphore := l.kind == api.KindSemaphore
+	if !l.isIdle() && semaphore != c.s.usesPermits(l) || semaphore && l.shown {
+		return c.broken("I1: the kind of %q does not match its use", l.name)
+	}
 	counted := lock{name: l.name, kind: l.kind, limit: l.limit, tally: tally{waiting: l.waiting}}
 	ok, depth := true, uint32(0)
 	var last *grant
 	l.holders.each(nil, func(g *grant) bool {
-		if last != nil && (l.kind == api.KindSemaphore || !sameHold(last, g)) {
+		if last != nil && (g.mode == api.Counted || !sameHold(last, g)) {
 			ok, depth = c.depth(last, depth), 0
 		}
 		depth++
@@ -121,9 +125,9 @@ func (c *checker) depth(g *grant, counted uint32) bool {
 // held adds a grant to its lock's counts. last is the previous grant.
 func (c *checker) held(counted *lock, g, last *grant) bool {
 	l := counted
-	again := last != nil && l.kind != api.KindSemaphore && sameHold(last, g)
-	guest := last.keyHash() != "" && g.kind != holderValue && g.mode == api.Exclusive
-	spec := api.LockSpec{Name: g.name, Kind: l.kind, Mode: g.mode, Permits: g.permits, Limit: g.limit}
+	again := last != nil && g.mode != api.Counted && sameHold(last, g)
+	guest := last.keyHash() != "" && g.kind != holderValue && g.mode != api.Shared
+	spec := api.LockSpec{Name: g.name, Kind: l.kindOf(g.mode), Mode: g.mode, Permits: g.permits, Limit: g.limit}
 	switch {
 	case spec.Validate(nil).Status != 0 || g.name != l.name:
 		return c.broken("I1: grant %d of %q in mode %d", g.id, l.name, g.mode)

@@ -48,7 +48,7 @@ func (c *checker) block(n *listener, rows []*grant) {
 	g := rows[0]
 	last := g.token + api.Token(n.tokens) - 1
 	switch {
-	case len(rows) > 1 || c.s.lock(g.name).kind != api.KindLock || n.tokens > api.BlockMax:
+	case len(rows) > 1 || c.s.lock(g.name).kindOf(g.mode) != api.KindLock || n.tokens > api.BlockMax:
 		c.broken("I17: grant %d is cached, but is not for one lock", g.id)
 	case last > c.s.LastToken():
 		c.broken("I3: the block of grant %d ends at the unreserved token %d", g.id, last)
@@ -70,6 +70,9 @@ func (c *checker) unrecalled(n *listener, g *grant) {
 // demands checks the sums on which I16 relies for semaphores.
 func (c *checker) demands() {
 	counted := make(demands)
+	for e := range c.s.queues.Ascend {
+		counted.add(e.spec.Name, demand{queued: int64(e.spec.Permits)})
+	}
 	for e := range c.s.lines.Ascend {
 		counted.add(e.spec.Name, demand{awaited: int64(e.spec.Permits)})
 	}

@@ -14,9 +14,9 @@ type lock struct {
 	era   uint64
 	name  string
 	limit api.Permits // of a semaphore: the lowest limit of its holds; otherwise 0
-	kind  api.Kind
-	shown bool // its holders and waiters have etcd keys under NAME/: see placeholder
-	named bool // its name exists as an etcd key, created by ShowHeld
+	kind  api.Kind    // see lock_kind.go
+	shown bool        // its holders and waiters have etcd keys under NAME/: see placeholder
+	named bool        // its name exists as an etcd key, created by ShowHeld
 	// dormant says in which tree of the lockTable it is.
 	dormant bool
 
@@ -30,7 +30,7 @@ type lock struct {
 
 // A tally counts a lock's holders and waiters.
 type tally struct {
-	mode    api.Mode    // of a lock's holds; 0 if there are none
+	mode    api.Mode    // of the holds that are not permits; 0 if there are none
 	holds   uint32      // one per owner; for a semaphore, one per grant
 	grants  uint32      // more than holds after a re-entry
 	cached  uint32      // holds whose grant is cached
@@ -59,9 +59,11 @@ func (l *lock) limitUses() []limitUse {
 // for as long as its holder has permits.
 func (l *lock) fits(mode api.Mode, permits, limit api.Permits) bool {
 	switch {
-	case l.kind == api.KindSemaphore && l.holds == 0:
+	case mode == api.Counted && l.holds == 0:
 		return permits <= limit
-	case l.kind == api.KindSemaphore:
+	case mode == api.Counted && l.mode != 0, mode != api.Counted && l.taken > 0:
+		return false
+	case mode == api.Counted:
 		uses := l.limitUses()
 		same := func(u limitUse) bool { return u.limit == limit }
 		if len(uses) == LimitsMax && !slices.ContainsFunc(uses, same) {
@@ -81,9 +83,9 @@ func (l *lock) fits(mode api.Mode, permits, limit api.Permits) bool {
 
 // take counts a new hold, and leave an ended one.
 func (l *lock) take(mode api.Mode, permits, limit api.Permits) {
-	if l.kind != api.KindSemaphore {
+	if mode != api.Counted {
 		l.mode = mode
-	} else if l.holds == 0 {
+	} else if l.taken == 0 {
 		l.limit = limit
 	} else if l.limits != nil || l.limit != limit {
 		l.countLimit(limit, 1)
@@ -98,7 +100,7 @@ func (l *lock) leave(permits, limit api.Permits) {
 	}
 	l.holds--
 	l.taken -= permits
-	if l.holds == 0 {
+	if l.holds == 0 || permits == 0 && l.taken > 0 { // a host can leave a guest's permits behind
 		l.mode = 0
 	}
 }
@@ -124,20 +126,6 @@ func (l *lock) countLimit(limit api.Permits, more int) {
 	}
 }
 
-// conflict returns a rejection if a spec does not match the name's kind or, in an external store,
-// its limit.
-func (l *lock) conflict(spec *api.LockSpec, externalStore bool) api.Result {
-	switch {
-	case l.isIdle():
-		return api.Result{}
-	case l.kind != spec.Kind:
-		return api.Result{Status: api.StatusKindConflict}
-	case l.limit != spec.Limit && externalStore:
-		return api.Result{Status: api.StatusLimitConflict, Value: uint64(l.limit)}
-	}
-	return api.Result{}
-}
-
 // isIdle reports whether a name has no holders or waiters. It is then deleted at the end of the
 // command, or by a later entry if the budget is spent.
 func (l *lock) isIdle() bool { return l.holds == 0 && l.waiting == 0 }
@@ -153,6 +141,7 @@ func (s *State) useLock(spec *api.LockSpec) *lock {
 			l.shown = false
 			s.countPrefix(l, 1) // hook
 		}
+		l.adoptKind(spec) // hook
 		if l.dormant {
 			s.setDormant(l, false) // hook
 		}

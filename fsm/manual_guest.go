@@ -10,8 +10,8 @@ import (
 
 // A manual hold has no session, so its credential is a hold key: a string that its holder chose.
 // The hold is a value (see redis_write.go) that begins with the hash of that key. It keeps everyone
-// out without using the resource itself, so its holder can work under it: an exclusive acquire that
-// presents the key is a guest of the hold, which is its host.
+// out without using the resource itself, so its holder can work under it: an acquire of the lock or
+// of permits that presents the key is a guest of the hold, which is its host.
 //
 // A guest is an ordinary hold alongside its host, with its own session and token. Guests exclude
 // each other, and are served in arrival order. They overtake the other waiters, which are waiting
@@ -57,10 +57,10 @@ func presentedKeyHash(c *api.Command) string {
 func (r *request) presents(g *grant) bool { return r.keyHash != "" && r.keyHash == g.keyHash() }
 
 // mayBeGuest reports whether a request has a hold key, and is a session's own for an exclusive
-// lock. A shared guest would turn the host's lock into a shared one, and the guest of a prefix
-// would close its gate to the key. For other requests, a key only opens gates.
+// lock or for permits. A shared guest would turn the host's lock into a shared one, and the guest
+// of a prefix would close its gate to the key. For other requests, a key only opens gates.
 func (r *request) mayBeGuest(spec *api.LockSpec) bool {
-	return r.keyHash != "" && spec.Kind == api.KindLock && spec.Mode == api.Exclusive && r.sender == r.session
+	return r.keyHash != "" && spec.Kind != api.KindPrefix && spec.Mode != api.Shared && r.sender == r.session
 }
 
 // value returns the lock's hold by value, or nil. It sorts before its guest.

@@ -60,15 +60,20 @@ func (w *modelWaiter) want(name string) *api.LockSpec {
 	return nil
 }
 
-// declaration returns the spec with which a name is in use, or nil if the name is idle.
+// declaration returns a spec with which a name is in use, preferably one for permits, or nil if the
+// name is idle.
 func (m *model) declaration(name string) *api.LockSpec {
+	var all []*api.LockSpec
 	for _, g := range m.holders(name) {
-		return &g.named(name).LockSpec
+		all = append(all, &g.named(name).LockSpec)
 	}
 	for _, w := range m.queue(name) {
-		return w.want(name)
+		all = append(all, w.want(name))
 	}
-	return nil
+	if len(all) == 0 {
+		return nil
+	}
+	return all[max(0, slices.IndexFunc(all, func(w *api.LockSpec) bool { return w.Mode == api.Counted }))]
 }
 
 // compatible reports whether w can be held together with what is held: shared with shared,
@@ -81,7 +86,7 @@ func compatibleWith(w *api.LockSpec, holders []*modelGrant) bool {
 	limits := map[api.Permits]bool{w.Limit: true}
 	for _, g := range holders {
 		n := g.named(w.Name)
-		if w.Kind != api.KindSemaphore && (w.Mode == api.Exclusive || n.Mode == api.Exclusive) {
+		if w.Mode == api.Exclusive || w.Mode != n.Mode {
 			return false
 		}
 		taken = taken + n.Permits
@@ -120,6 +125,9 @@ func (m *model) canGrantEnough(w *modelWaiter) bool {
 // available returns the indexes of a waiter's names that can be granted.
 func (m *model) available(w *modelWaiter) (places []int) {
 	for i := range w.wants {
+		if !m.mayQueue(&w.wants[i]) {
+			continue
+		}
 		if w.converts != 0 && m.canConvert(w, &w.wants[i]) ||
 			w.converts == 0 && m.canGrant(w.session, w.owner, &w.wants[i], w.turn) && m.clearsPrefixes(w, &w.wants[i]) {
 			places = append(places, i)
@@ -184,36 +192,6 @@ func (m *model) acquire(ss *modelSession, to api.SessionID, c *api.Command, cont
 		m.settle(want.Name)
 	}
 	return api.Result{Status: api.StatusQueued, Position: m.place(w)}
-}
-
-// never is why an acquire can never be granted, if so.
-func (m *model) never(w *modelWaiter) api.Result {
-	if w.converts != 0 {
-		return m.convertible(w)
-	}
-	for i := range w.wants {
-		if r := m.conflict(w.session, w.owner, &w.wants[i]); r.Status != 0 {
-			r.Position = uint32(i + 1)
-			return r
-		}
-	}
-	return api.Result{}
-}
-
-// conflict rejects a want whose kind or mode contradicts how the name is used.
-func (m *model) conflict(to api.SessionID, owner string, w *api.LockSpec) api.Result {
-	is, own := m.declaration(w.Name), m.hold(w.Name, to, owner)
-	switch {
-	case is == nil:
-		return api.Result{}
-	case is.Kind != w.Kind:
-		return api.Result{Status: api.StatusKindConflict}
-	case m.external && is.Limit != w.Limit:
-		return api.Result{Status: api.StatusLimitConflict, Value: uint64(is.Limit)}
-	case len(own) > 0 && own[0].named(w.Name).Mode != w.Mode:
-		return api.Result{Status: api.StatusModeConflict}
-	}
-	return api.Result{}
 }
 
 // grantedBefore finds the grant of an earlier acquire with this key.

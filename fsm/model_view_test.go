@@ -40,7 +40,7 @@ func (m *model) printName(b *strings.Builder, name string) {
 	})
 	for i := 0; i < len(grants); {
 		g, count := grants[i], 1
-		if declared.Kind != api.KindSemaphore {
+		if g.named(name).Kind != api.KindSemaphore {
 			count = len(m.hold(name, g.session, g.owner))
 		}
 		n := g.named(name)
@@ -67,7 +67,7 @@ func locksOf(v *View) string {
 	var b strings.Builder
 	page, _ := v.Locks("", "", 1<<30)
 	for _, l := range page {
-		if l.Holds == 0 {
+		if l.Holds == 0 || l.Holders[0].Mode != api.Counted {
 			l.Limit = 0
 		}
 		fmt.Fprintf(&b, "%s %d of %d, %d+%d:", l.Name, l.Kind, l.Limit, l.Holds, l.Waits)
@@ -118,7 +118,8 @@ func sessionOf(s *State, id api.SessionID) string {
 		var names []grantedName
 		for _, row := range s.namesOf(id, g.id) {
 			spec := api.LockSpec{
-				Name: row.name, Kind: s.lock(row.name).kind, Mode: row.mode, Permits: row.permits, Limit: row.limit,
+				Name: row.name, Kind: s.lock(row.name).kindOf(row.mode), Mode: row.mode,
+				Permits: row.permits, Limit: row.limit,
 			}
 			names = append(names, grantedName{LockSpec: spec, token: row.token})
 		}

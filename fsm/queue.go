@@ -118,6 +118,7 @@ func (s *State) enqueue(w *waiter) (position uint32) {
 			s.joinLine(&w.entries[i])
 		}
 		l.waiting++
+		s.countPermits(l, &w.specs[i]) // hook
 		position = max(position, l.waiting)
 	}
 	s.indexWaiter(w)      // hook
@@ -163,6 +164,7 @@ func (s *State) dequeue(w *waiter) {
 		s.leaveLine(&w.entries[i])
 		l := s.ownLock(s.lock(w.specs[i].Name))
 		l.waiting--
+		s.uncountPermits(l, &w.specs[i]) // hook
 	}
 }
 

@@ -17,7 +17,7 @@ import "github.com/lockd-io/lockd/fsm/api"
 
 // yields reports whether a waiter lets later requests for a semaphore go first.
 func (c *content) yields(l *lock, e *queueEntry) bool {
-	if l.taken == 0 || e.spec.Limit > l.limit/2 {
+	if l.taken == 0 || e.spec.Mode != api.Counted || e.spec.Limit > l.limit/2 {
 		return false
 	}
 	w, patience := e.waiter, YieldMax

@@ -73,7 +73,7 @@ func (s *State) checkWaitLimits(ss *session, r *request, c *api.Command) api.Res
 				Status: api.StatusLimit, Limit: api.LimitNameWaiters, Value: uint64(l.waiting + 1), Position: uint32(i + 1),
 			}
 		}
-		if l.kind == api.KindSemaphore {
+		if c.Specs[i].Kind == api.KindSemaphore {
 			continue
 		}
 		own := 0

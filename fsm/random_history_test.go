@@ -31,6 +31,7 @@ func TestHistories(t *testing.T) {
 		0, withCrowds | withDetection | withPrefixes, 0, withPrefixes | withManualHolds | withDetection,
 		0, withConversions | withDetection, 0, withRecalls | withPrefixes,
 		0, withJobs, 0, withEtcdClients | withEtcdKeys,
+		0, withSemaphores | withManualHolds | withAnyOf,
 	}
 	for seed := range *historySeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -49,6 +49,9 @@ func (g *generator) spec() api.LockSpec {
 		w.Kind, w.Mode = api.KindSemaphore, api.Counted
 		w.Permits, w.Limit = 2, anyOf[api.Permits](g, 2, 3, 1)
 	}
+	if g.has(withSemaphores) && g.uses(withAnyOf|withManualHolds, 5) { // both mix the kinds in a queue
+		w.Name = g.name()
+	}
 	if api.ValidPrefix(w.Name) && !g.errs(20) {
 		return prefixSpec(w.Name)[0]
 	}
@@ -344,7 +347,7 @@ func (g *generator) holdKey() string { return api.HashHoldKey(anyOf(g, "k", "k",
 
 // holdManually takes or changes a manual hold, as one of a few requests of its holder.
 func (g *generator) holdManually(*sender) api.Command {
-	name, key := g.name("a", "b", "ab", "q"), g.holdKey()
+	name, key := g.name("a", "b", "ab", "p", "q"), g.holdKey()
 	c := api.Command{
 		Op: api.OpAcquire, Behalf: api.BehalfNobody, Owner: fmt.Sprint(g.nonce().Lo), HoldKey: key,
 		Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},

@@ -114,7 +114,7 @@ func (s *State) isWanted(l *lock) (wanted bool, converts api.GrantID) {
 			}
 		}
 	}
-	if l.kind == api.KindSemaphore {
+	if l.kind == api.KindSemaphore && l.mode == 0 {
 		return s.lacksPermits(l), 0
 	}
 	if l.waiting == 1 {

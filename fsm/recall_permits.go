@@ -7,8 +7,9 @@ import "github.com/lockd-io/lockd/fsm/api"
 // matched with a waiter: every wakeup compares the sums, so more are recalled whenever the need
 // grows.
 
-// A demand sums up the permits of a semaphore's waiters in line, and of its recalled holders.
-type demand struct{ awaited, recalled int64 }
+// A demand sums up the permits of a semaphore's waiters, of those in line, and of its recalled
+// holders.
+type demand struct{ queued, awaited, recalled int64 }
 
 // demands has the nonzero demands, by name.
 type demands map[string]demand
@@ -18,6 +19,7 @@ func (all demands) add(name string, change demand) {
 		return
 	}
 	d := all[name]
+	d.queued += change.queued
 	d.awaited += change.awaited
 	d.recalled += change.recalled
 	if d == (demand{}) {
@@ -34,6 +36,9 @@ func (s *State) lacksPermits(l *lock) bool {
 	first, found := firstFrom(s.lines, firstOf(l.name))
 	if !found || first.spec.Name != l.name {
 		return false
+	}
+	if first.spec.Mode != api.Counted { // it needs them all
+		return true
 	}
 	d := s.demands[l.name]
 	s.steps += 1 + len(first.waiter.within)

@@ -131,7 +131,7 @@ func (s *State) checkWrite(w *api.Write) api.Result {
 		return api.Result{Status: api.StatusBusy}
 	case w.Kind == api.WriteNothing:
 		return api.Result{}
-	case l != nil && l.waiting > 0 && l.kind != api.KindLock: // skipped waiters still determine the kind
+	case l != nil && l.waiting > 0 && l.kind == api.KindPrefix: // even if its waiters are skipped
 		return api.Result{Status: api.StatusBusy}
 	case s.isGated(w.Name) && !s.passesGates(w, l):
 		return api.Result{Status: api.StatusBusy}
@@ -195,7 +195,7 @@ func (s *State) writeKey(w *api.Write) api.Token {
 	case w.Kind == api.WritePut:
 		next, kind := holder{api.ReservedSession, holderValue, w.Value}, api.KindLock
 		if g != nil {
-			kind = s.lock(w.Name).kind // a key that replaces a prefix lock is one too
+			kind = s.lock(w.Name).kindOf(api.Exclusive) // a key that replaces a prefix lock is one too
 			s.endValue(g, next)
 		}
 		return s.grantAll([]api.LockSpec{{Name: w.Name, Kind: kind, Mode: api.Exclusive}},

@@ -38,7 +38,9 @@ func (s *State) carriedHolds(visit func(*carriedHold) bool) {
 			return // ReservedSession sorts first
 		}
 		h := &carriedHold{
-			spec: api.LockSpec{Name: g.name, Kind: s.lock(g.name).kind, Mode: g.mode, Permits: g.permits, Limit: g.limit},
+			spec: api.LockSpec{
+				Name: g.name, Kind: s.lock(g.name).kindOf(g.mode), Mode: g.mode, Permits: g.permits, Limit: g.limit,
+			},
 			kind: g.kind, owner: g.owner, identity: g.identity.Title(), id: g.id, token: g.token, key: g.key, proof: g.proof,
 		}
 		if g.until > 0 {

@@ -268,7 +268,7 @@ func (s *State) loadGrant(g *grant) bool {
 func (s *State) loadWaiter(w *waiter) bool {
 	for i := range w.specs {
 		spec := &w.specs[i]
-		if l := s.lock(spec.Name); l == nil || l.conflict(spec, false).Status != 0 || spec.Validate(w.specs).Status != 0 {
+		if l := s.lock(spec.Name); l == nil || l.kindOf(spec.Mode) != spec.Kind || spec.Validate(w.specs).Status != 0 {
 			return false
 		}
 	}

@@ -122,7 +122,7 @@ func printHolders(b *strings.Builder, s *State, l *lock) {
 	var last *grant
 	var grants, waiters []string
 	l.holders.each(nil, func(g *grant) bool {
-		if last == nil || l.kind == api.KindSemaphore || !sameHold(last, g) {
+		if last == nil || g.mode == api.Counted || !sameHold(last, g) {
 			printList(b, " by ", ", ", grants)
 			grants = nil
 			if last != nil {

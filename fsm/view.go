@@ -148,7 +148,7 @@ func (v *View) holders(l *lock, listed, counted int) []api.HolderView {
 	var label string
 	var clientEnds api.Instant
 	visit := func(g *grant) bool {
-		again := last != nil && l.kind != api.KindSemaphore && sameHold(last, g) // another grant of the same hold
+		again := last != nil && g.mode != api.Counted && sameHold(last, g) // another grant of the same hold
 		if !again && len(all) == listed {
 			return false
 		}

@@ -74,7 +74,7 @@ func (v *View) reason(w *waiter) (link api.Link, next *waiter) {
 			if seen > waitChainHoldersMax {
 				return false
 			}
-			if g.holder() == w.holder && l.kind != api.KindSemaphore {
+			if g.holder() == w.holder && g.mode != api.Counted && spec.Mode != api.Counted {
 				return true
 			}
 			link = api.Link{

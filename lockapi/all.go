@@ -25,7 +25,8 @@ func (c *Client) All(specs ...LockSpec) *All {
 
 // WithNeed returns a copy of a that needs only n of its locks, and at least 1: one of three
 // printers, say. It waits in every queue and takes the first n locks that become available,
-// preferring those listed first. Grant.Held reports which it got.
+// preferring those listed first. Grant.Held reports which it got. A name that is held as another
+// kind counts as taken, and causes ErrConflict only if too few others remain.
 //
 // While it waits for more than one lock, it blocks later acquires of free locks.
 // Without capability.Set.Choice, acquires return ErrUnsupported.

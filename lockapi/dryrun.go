@@ -36,13 +36,24 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 	}
 	result, free := DryRunResult{Free: true}, 0
 	cached := 0 // the names that are free once cached locks are returned
+	need := cmp.Or(q.Need, len(q.Specs))
+	usable := len(q.Specs)
+	var cannotQueue error
 	for _, s := range q.Specs {
 		v, err := inspect(ctx, q.engine, s.Name)
-		switch {
+		switch other := otherKind(&v, s.Kind); {
 		case err != nil:
 			return DryRunResult{}, err
-		case v.Kind != 0 && v.Kind != s.Kind:
-			return DryRunResult{}, q.wrapError(&backend.ConflictError{Spec: s, Kind: v.Kind})
+		case other != 0:
+			conflict := q.wrapError(&backend.ConflictError{Spec: s, Kind: other})
+			usable--
+			if usable < need {
+				return DryRunResult{}, conflict
+			}
+			if other == api.KindPrefix || s.Kind == api.KindPrefix {
+				cannotQueue = conflict
+				continue
+			}
 		case v.Kind == api.KindSemaphore && v.Limit != s.Limit && !q.engine.Capabilities().Resizing:
 			return DryRunResult{}, q.wrapError(&backend.ConflictError{Spec: s, Kind: v.Kind, Limit: v.Limit})
 		}
@@ -50,7 +61,8 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 		if q.passOwnPrefixes(ctx, &v) {
 			v.Waiters = nil // they are stopped by that prefix
 		}
-		if !v.AvailabilityFor(s).Taken() || q.reenters(&l, spec) || spec.Mode == ModeExclusive && q.isOnlyGuest(&v) {
+		mayBeGuest := s.Kind != api.KindPrefix && s.Mode != api.Shared
+		if !v.AvailabilityFor(s).Taken() || q.reenters(&l, spec) || mayBeGuest && q.isOnlyGuest(&v) {
 			free++
 			continue
 		}
@@ -65,10 +77,34 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 		}
 		result.Position = max(result.Position, l.WaiterCount+1)
 	}
-	if need := cmp.Or(q.Need, len(q.Specs)); free+cached >= need {
+	if free+cached >= need {
 		return DryRunResult{Free: true, Cached: free < need}, nil
 	}
+	if cannotQueue != nil {
+		return DryRunResult{}, cannotQueue
+	}
 	return result, nil
+}
+
+// otherKind returns the kind that a name is in use as if that conflicts with the wanted one, or 0.
+// See fsm/lock_kind.go.
+func otherKind(l *api.LockView, wanted api.Kind) api.Kind {
+	if (l.Kind == api.KindPrefix) != (wanted == api.KindPrefix) {
+		return l.Kind
+	}
+	if len(l.Holders) == 0 {
+		return 0
+	}
+	first := &l.Holders[0]
+	note, noted := admin.NoteOf(first) // a remote view lacks ByValue
+	switch permits := first.Mode == api.Counted; {
+	case first.ByValue, noted && note.Operation != admin.NoteRun, permits == (wanted == api.KindSemaphore):
+		return 0
+	case permits:
+		return api.KindSemaphore
+	default:
+		return api.KindLock
+	}
 }
 
 // isOnlyCached reports whether nothing but cached grants holds l or, for a prefix lock, the names

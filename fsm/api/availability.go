@@ -81,15 +81,15 @@ func (l *LockView) Availability() Availability {
 // ignores want.Name. A cached grant counts as a hold. In a listing, which has no Overlaps, only the
 // lock's own holders and waiters count.
 func (l *LockView) AvailabilityFor(want LockSpec) Availability {
-	otherKind := l.Kind != 0 && l.Kind != want.Kind
-	if len(l.Holders) > 0 && (otherKind || !l.hasRoom(&want)) {
+	otherScope := l.Kind != 0 && (l.Kind == KindPrefix) != (want.Kind == KindPrefix)
+	if len(l.Holders) > 0 && (otherScope || !l.hasRoom(&want)) {
 		return Availability{Reason: ReasonHeld, Name: l.Name, Holder: &l.Holders[0]}
 	}
 	if a := l.Obstacle(want.Kind); a.Taken() { // its waiters are usually blocked for the same reason
 		return a
 	}
 	w := l.FirstInLine()
-	if w == nil && otherKind && len(l.Waiters) > 0 { // skipped waiters still determine the kind
+	if w == nil && otherScope && len(l.Waiters) > 0 { // skipped waiters still determine the scope
 		w = &l.Waiters[0]
 	}
 	if w == nil {
@@ -128,7 +128,7 @@ func (l *LockView) Excludes(name string) (a Availability) {
 
 // hasRoom is lock.fits for a view with holders. It counts one permit for each that is not listed.
 func (l *LockView) hasRoom(want *LockSpec) bool {
-	if want.Mode != Counted {
+	if want.Mode != Counted || l.Holders[0].Mode != Counted {
 		return want.Mode == Shared && l.Holders[0].Mode == Shared
 	}
 	permits := uint64(want.Permits) + uint64(max(int(l.Holds)-len(l.Holders), 0))

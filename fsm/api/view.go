@@ -5,7 +5,7 @@ import "github.com/lockd-io/lockd/fsm/internal/codec"
 // LockView is the state of one name.
 type LockView struct {
 	Name    string
-	Kind    Kind    // 0 if the name is idle
+	Kind    Kind    // 0 if the name is idle; KindSemaphore while any permit is held or awaited
 	Limit   Permits // of a semaphore: the lowest that its holders stated; otherwise 0
 	Holds   uint32  // total; Holders lists the first ListedMax
 	Cached  uint32  // how many of Holds are cached

@@ -40,7 +40,7 @@ func withoutOwnHolds(lock api.LockView, want api.LockSpec, key string) *api.Lock
 			lock.Overlaps = all[i+1:] // the key opens this gate, and the outer ones
 		}
 	}
-	if want.Kind != api.KindPrefix && want.Mode == api.Exclusive && isOwn(&lock) {
+	if want.Kind != api.KindPrefix && want.Mode != api.Shared && isOwn(&lock) {
 		lock.Holders, lock.Waiters = lock.Holders[1:], nil // the others wait for that hold
 	}
 	return &lock

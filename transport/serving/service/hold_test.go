@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -280,18 +279,18 @@ func TestRightsToHold(t *testing.T) {
 	p.want(p.free("root", true), "false anna (ben)")
 }
 
-// A name that others use as a semaphore cannot be held by hand.
-func TestHoldIsRefused(t *testing.T) {
+// A permit keeps a manual hold out like any other holder.
+func TestHoldOfASemaphore(t *testing.T) {
 	p := newPeople(t, nil)
 	client, err := lockapi.New(p.backend.Another(), lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(t.Context())
 	_, err = client.Semaphore("x", 3).Acquire(t.Context(), 1)
 	require.NoError(t, err)
-	if _, _, err := p.Hold(t.Context(), p.as(""), admin.Hold{Name: "x", By: admin.Person{User: "anna"}}); !errors.Is(err,
-		lockapi.ErrConflict) {
-		t.Errorf("got %v; want ErrConflict", err)
-	}
+	held, lock, err := p.Hold(t.Context(), p.as(""), admin.Hold{Name: "x", By: admin.Person{User: "anna"}})
+	require.NoError(t, err)
+	require.False(t, held)
+	require.Len(t, lock.Holders, 1)
 }
 
 // A name that is also locked in Redis needs a process to renew the key there.

@@ -197,7 +197,7 @@ func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stder
 		fmt.Fprintf(stderr, "lockd: warning: cannot save the hold's key (%v): pass --hold-key %s to hold, run and free\n",
 			unsaved, h.By.Key)
 	}
-	if lock.Kind == api.KindLock && api.ValidPrefix(h.Name) {
+	if lock.Kind != api.KindPrefix && len(lock.Holders) > 0 && api.ValidPrefix(h.Name) {
 		fmt.Fprintf(stderr,
 			"lockd: warning: this holds only %q itself: for the names below it, free it and use --prefix\n", h.Name)
 	}

@@ -85,6 +85,9 @@ func (f *runFlags) acquireLocks(
 	if tick, is := errors.AsType[*lockapi.TickError](err); is {
 		return nil, f.tickError(ctx, b, client, tick)
 	}
+	if conflict, is := errors.AsType[*lockapi.ConflictError](err); is {
+		return nil, f.conflictError(ctx, b, conflict)
+	}
 	if errors.Is(err, lockapi.ErrNotAcquired) && f.wait.set && !f.quiet {
 		if name, by, _, _ := f.heldBy(ctx, b); by != "" { // it may be free by now
 			return nil, cli.Error(int(f.busyExit), fmt.Errorf("%q: not acquired: held by another client (--wait %v): %s",

@@ -89,7 +89,8 @@ func (r *lockRequest) blocker(lock *api.LockView) string {
 	want := api.LockSpec{Kind: api.KindLock, Mode: api.Exclusive}
 	switch {
 	case r.permits > 0:
-		want = api.LockSpec{Mode: api.Counted, Permits: api.Permits(r.permits), Limit: api.Permits(r.limit)}
+		want = api.LockSpec{Kind: api.KindSemaphore, Mode: api.Counted}
+		want.Permits, want.Limit = api.Permits(r.permits), api.Permits(r.limit)
 	case r.shared:
 		want.Mode = api.Shared
 	case r.prefix:

@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
@@ -18,6 +20,8 @@ const (
 	quietMax, quietInLogMax = 2 * time.Second, 5 * time.Second
 	// reportInterval is how often it repeats that.
 	reportInterval = time.Minute
+	// explainedMax is how many names of a pool it explains.
+	explainedMax = 3
 	// explainTimeout bounds the reads for such an explanation.
 	explainTimeout = time.Second
 )
@@ -55,21 +59,44 @@ func (f *runFlags) waitReason(ctx context.Context, b backend.Backend) string {
 }
 
 // heldBy returns the first requested lock that is held and what blocks the request there, formatted
-// by cli.Blocker. If there is none, by is "" and queued reports whether any has waiters.
+// by cli.Blocker. With --need, one name is not the whole reason, so by continues with the next few.
+// If there is none, by is "" and queued reports whether any has waiters.
 func (f *runFlags) heldBy(ctx context.Context, b backend.Backend) (name, by string, queued bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
 	defer cancel()
-	for _, name := range f.request.names {
-		view, err := session.Inspect(ctx, b, backend.Query{Name: name})
+	var reasons []string
+	for _, next := range f.request.names {
+		view, err := session.Inspect(ctx, b, backend.Query{Name: next})
 		if err != nil {
-			return "", "", false, err
+			return name, by, queued, err
 		}
 		for _, lock := range view.Locks {
-			if by := f.request.blocker(&lock); by != "" && len(lock.Holders)+len(lock.Overlaps) > 0 {
-				return name, by, queued, nil
+			switch reason := f.request.blocker(&lock); {
+			case reason == "" || len(lock.Holders)+len(lock.Overlaps) == 0:
+				queued = queued || len(lock.Waiters) > 0
+			case name == "":
+				name, reasons = next, []string{reason}
+			default:
+				reasons = append(reasons, fmt.Sprintf("%q: %s", next, reason))
 			}
-			queued = queued || len(lock.Waiters) > 0
+		}
+		by = strings.Join(reasons, "; ")
+		if by != "" && f.request.need == 0 || len(reasons) == explainedMax {
+			break
 		}
 	}
-	return "", "", queued, nil
+	return name, by, queued, nil
+}
+
+// conflictError adds to a conflict who is using the name, if that can be read.
+func (f *runFlags) conflictError(ctx context.Context, b backend.Backend, conflict *lockapi.ConflictError) error {
+	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
+	defer cancel()
+	view, _ := session.Inspect(ctx, b, backend.Query{Name: conflict.Spec.Name})
+	for _, lock := range view.Locks {
+		if lock.Name == conflict.Spec.Name && len(lock.Holders) > 0 {
+			return cli.Usagef("%w. It is held by %s", conflict, cli.Holding(&lock.Holders[0], time.Now()))
+		}
+	}
+	return cli.Error(cli.ExitUsage, conflict)
 }
