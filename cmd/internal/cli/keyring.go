@@ -16,7 +16,7 @@ const savedKeysMax = 1000
 // end separately. A key is found by the lock's name and by its own hash, which the hold shows, so a
 // saved key never applies to another hold or another cluster.
 type keyring struct {
-	// scope separates those that share an account, such as two pipelines on one CI host.
+	// scope separates those that share an account, such as two jobs on one CI host.
 	scope string
 }
 

@@ -3,10 +3,12 @@ package cli
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"os/user"
 	"slices"
 	"strconv"
+	"time"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -83,10 +85,25 @@ func userName() string {
 }
 
 func (r *Requester) keyring() keyring {
-	return keyring{scope: currentPipeline(os.Getenv).url + "\x00" + r.who}
+	p := currentPipeline(os.Getenv)
+	return keyring{scope: p.url + "\x00" + p.job + "\x00" + r.who}
 }
 
-// SaveKey saves the key of a lock's hold for later commands with the same account, pipeline and
+// usesJobKeys reports whether the requester has only the keys that its CI job has saved.
+func (r *Requester) usesJobKeys() bool {
+	return r.Key == "" && currentPipeline(os.Getenv) != pipeline{}
+}
+
+// MissingKey explains that a manual hold is not the requester's. Outside CI, it ends with advice.
+func (r *Requester) MissingKey(advice string) string {
+	if r.usesJobKeys() {
+		advice = ": a saved key belongs to one attempt of one CI job. " +
+			"To share a hold, pass the same --hold-key or LOCKD_HOLD_KEY to hold, run and free"
+	}
+	return "you do not have its key" + advice
+}
+
+// SaveKey saves the key of a lock's hold for later commands with the same account, CI job and
 // --who.
 func (r *Requester) SaveKey(name, key string) error { return r.keyring().save(name, key) }
 
@@ -113,18 +130,42 @@ func (r *Requester) KeyOf(lock *api.LockView) string {
 	return ""
 }
 
-// FindKey returns the key of the first name that the requester holds manually, or "".
-func (r *Requester) FindKey(ctx context.Context, b backend.Backend, names ...string) (string, error) {
+// FindKey returns the key of the first name that the requester holds manually, or "". need is how
+// many of the names it requires, or 0 for all.
+//
+// In a CI job that has no key, it fails with ExitNotAcquired if manual holds leave too few names.
+// They might be an earlier job's, and the pipeline would then wait for itself.
+func (r *Requester) FindKey(ctx context.Context, b backend.Backend, need int, names ...string) (string, error) {
+	var held []string
 	for _, name := range names {
 		view, err := session.Inspect(ctx, b, backend.Query{Name: name})
 		if err != nil {
 			return "", err
 		}
-		for i := range view.Locks {
-			if key := r.KeyOf(&view.Locks[i]); key != "" {
+		for _, lock := range view.Locks {
+			if key := r.KeyOf(&lock); key != "" {
 				return key, nil
+			}
+			if a := manualHoldOf(&lock); a.Taken() {
+				held = append(held, fmt.Sprintf("%q is %s", name, Taken(a, time.Now())))
 			}
 		}
 	}
+	if r.usesJobKeys() && len(held) > 0 && len(names)-len(held) < cmp.Or(need, len(names)) {
+		return "", Error(ExitNotAcquired, fmt.Errorf("--mine: %s; %s", held[0], r.MissingKey("")))
+	}
 	return "", nil
+}
+
+// manualHoldOf returns the manual hold of a lock or of a prefix above it, or zero.
+func manualHoldOf(lock *api.LockView) api.Availability {
+	for _, a := range []api.Availability{lock.Availability(), lock.Obstacle(api.KindLock)} {
+		if a.Holder == nil {
+			continue
+		}
+		if n, _ := admin.NoteOf(a.Holder); n.KeyHash != "" {
+			return a
+		}
+	}
+	return api.Availability{}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 func TestCurrentPipeline(t *testing.T) {
-	for variables, want := range map[string]pipeline{
+	for variables, want := range map[string][2]string{
 		"CI=true": {},
 		"GITHUB_RUN_ID=7 GITHUB_SERVER_URL=https://g GITHUB_REPOSITORY=o/r GITHUB_ACTOR=anna": {
 			"anna", "https://g/o/r/actions/runs/7",
@@ -29,8 +29,37 @@ func TestCurrentPipeline(t *testing.T) {
 			name, value, _ := strings.Cut(variable, "=")
 			env[name] = value
 		}
-		if got := currentPipeline(func(name string) string { return env[name] }); got != want {
+		got := currentPipeline(func(name string) string { return env[name] })
+		if want != [2]string{got.actor, got.url} {
 			t.Errorf("%s: got %+v, want %+v", variables, got, want)
+		}
+	}
+}
+
+// Each of these variables can be all that distinguishes two jobs of one run.
+func TestSavedKeyBelongsToOneJob(t *testing.T) {
+	systems := map[string]string{
+		"GITHUB_RUN_ID": "GITHUB_JOB RUNNER_NAME GITHUB_RUN_ATTEMPT",
+		"GITLAB_CI":     "CI_JOB_ID",
+		"BUILDKITE":     "BUILDKITE_JOB_ID",
+		"CIRCLECI":      "CIRCLE_BUILD_URL CIRCLE_NODE_INDEX",
+		"BUILD_TAG":     "NODE_NAME EXECUTOR_NUMBER STAGE_NAME",
+	}
+	for system := range systems {
+		t.Setenv(system, "")
+	}
+	for system, variables := range systems {
+		for variable := range strings.FieldsSeq(variables) {
+			t.Run(variable, func(t *testing.T) {
+				var r Requester
+				t.Setenv("XDG_STATE_HOME", t.TempDir())
+				t.Setenv(system, "7")
+				t.Setenv(variable, "1")
+				require.NoError(t, r.SaveKey("x", "k"))
+				require.Equal(t, "k", r.keyring().find("x", api.HashHoldKey("k")))
+				t.Setenv(variable, "2")
+				require.Empty(t, r.keyring().find("x", api.HashHoldKey("k")))
+			})
 		}
 	}
 }

@@ -69,7 +69,7 @@ func (f *holdFlags) free(ctx context.Context, cluster *operator.Client, q admin.
 	case !freed && len(lock.Holders) == 0:
 		return notHeld(&lock)
 	case !freed:
-		return notMine(&lock, backend.Exclusive(lock.Name), instead(&lock))
+		return notMine(&lock, backend.Exclusive(lock.Name), f.instead(&lock))
 	}
 	f.by.RemoveKey(q.Name, key)
 	if f.asJSON {
@@ -93,9 +93,9 @@ func notHeld(lock *api.LockView) error {
 }
 
 // instead suggests how to free another holder's lock.
-func instead(lock *api.LockView) string {
+func (f *holdFlags) instead(lock *api.LockView) string {
 	if n, ok := admin.NoteOf(&lock.Holders[0]); ok && n.Operation == admin.NoteByHand {
-		return "; you do not have its key: use --force to free it anyway"
+		return "; " + f.by.MissingKey(": use --force to free it anyway")
 	}
 	return "; to revoke it, use lockd revoke --force"
 }

@@ -86,12 +86,12 @@ no new ones start. Requests that were already queued wait too, and keep their
 order. For the exceptions, see docs/reference/prefix-locks.md.
 
 A hold is identified by its key. hold generates the key and saves it for
-your account, separately for each CI pipeline and each --who. "lockd free" uses
+your account, separately for each CI job and each --who. "lockd free" uses
 the saved key. So do "lockd hold --mine", which changes the reason or the expiry,
 and "lockd run --mine", which runs a command under the hold.
 
-To use a hold from several hosts, choose its key: set LOCKD_HOLD_KEY to the same
-unique value on each. All three commands then treat the hold as yours.`
+To use a hold from several hosts or CI jobs, choose its key: set LOCKD_HOLD_KEY
+to the same unique value in each. All three commands then treat it as yours.`
 
 // A holdCommand is an invocation of hold.
 type holdCommand struct {
@@ -227,7 +227,7 @@ func (h *holdCommand) chooseKey(ctx context.Context, cluster manualHolder) (save
 	case len(lock.Holders) == 0: // holding it again would hide that others could get in
 		return false, notHeld(lock)
 	default:
-		return false, notMine(lock, h.spec(), "; you do not have its key")
+		return false, notMine(lock, h.spec(), "; "+h.by.MissingKey(""))
 	}
 	return false, nil
 }

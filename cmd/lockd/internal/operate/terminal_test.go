@@ -37,6 +37,7 @@ type terminal struct {
 func newTerminal(t *testing.T, endpoint string) *terminal {
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	t.Setenv("LOCKD_CONFIG", os.DevNull)
+	t.Setenv("GITHUB_RUN_ID", "") // a CI job gets other advice
 	b, err := remote.Open([]string{endpoint}, remote.Options{})
 	require.NoError(t, err)
 	client, err := lockapi.New(b, lockapi.Options{Label: "worker", TTL: time.Hour})

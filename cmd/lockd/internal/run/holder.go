@@ -19,14 +19,15 @@ func (f *runFlags) describeHolder() error {
 }
 
 // findHoldKey puts the saved key into the request, if --mine asks for it. Without a hold of its
-// own, run acquires the locks like any other client.
+// own, run acquires the locks like any other client, unless FindKey refuses that.
 func (f *runFlags) findHoldKey(ctx context.Context, b backend.Backend) (err error) {
 	if !f.by.Mine || f.by.Key != "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.contactLimit())
 	defer cancel()
-	if f.request.holdKey, err = f.by.FindKey(ctx, b, f.request.names...); err != nil && ctx.Err() != nil {
+	f.request.holdKey, err = f.by.FindKey(ctx, b, int(f.request.need), f.request.names...)
+	if err != nil && ctx.Err() != nil {
 		return cli.Error(cli.ExitUnavailable, fmt.Errorf("%s: cannot find your hold: %w%s", f.request, err, f.statusHint()))
 	}
 	return err
