@@ -57,6 +57,8 @@ type Service struct {
 	flags         *pflag.FlagSet // the command's
 	warn          func(string)   // prints each warning once, however many backends the command opens
 
+	connectTimeout time.Duration // see AddConnectTimeout
+
 	fleet       clientconfig.Fleet // instead of tls
 	fleetClient *certs.Credentials // issued by Configure; nil without a fleet
 }

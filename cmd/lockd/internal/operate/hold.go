@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
+	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
 // holdFlags are the flags of hold and free.
@@ -29,6 +30,7 @@ type holdFlags struct {
 
 func (f *holdFlags) add(command *cobra.Command) {
 	f.AddFlags(command)
+	f.AddConnectTimeout(command)
 	f.by.AddFlags(command)
 	command.Flags().BoolVar(&f.asJSON, "json", false, "print one JSON object, as from lockd show")
 }
@@ -39,11 +41,11 @@ type manualHolder interface {
 	Hold(context.Context, admin.Hold) (held bool, lock jsondoc.Lock, err error)
 }
 
-// use calls do with a client of the cluster, and a timeout that outlasts an election.
+// use waits for the cluster, and calls do with a client and a timeout that outlasts an election.
 func (f *holdFlags) use(
-	ctx context.Context, wait time.Duration, do func(context.Context, *operator.Client) error,
+	ctx context.Context, name string, wait time.Duration, do func(context.Context, *operator.Client) error,
 ) error {
-	if err := f.by.Check(); err != nil {
+	if err := cmp.Or(f.by.Check(), f.CheckConnectTimeout()); err != nil {
 		return err
 	}
 	if !f.IsCluster() {
@@ -54,9 +56,25 @@ func (f *holdFlags) use(
 		return err
 	}
 	defer cluster.Close()
+	if err := f.Contact(ctx, func(ctx context.Context) error { return probeLeader(ctx, cluster, name) }); err != nil {
+		return cli.WithExitCode(err)
+	}
 	ctx, cancel := context.WithTimeoutCause(ctx, wait+revokeTimeout, errors.New("the cluster did not respond in time"))
 	defer cancel()
 	return cli.WithExitCode(do(ctx, cluster))
+}
+
+// probeLeader is the probe for Service.Contact. The client needs a node's status anyway, so it
+// reads the lock only if that shows no leader.
+func probeLeader(ctx context.Context, cluster *operator.Client, name string) error {
+	status, err := cluster.Status(ctx)
+	if status.Leader != "" || errors.As(err, new(*remote.UnreachedError)) {
+		return err
+	}
+	if _, err := cluster.Lock(ctx, name); !errors.Is(err, lockapi.ErrOverloaded) {
+		return err
+	}
+	return nil // free works beyond the quotas
 }
 
 // needsCluster returns the error for a backend without manual holds, with what it offers instead.
@@ -125,7 +143,10 @@ func newHold() *cobra.Command {
 			if err := h.setExpiry(command.Flags().Changed("for")); err != nil {
 				return err
 			}
-			return h.use(command.Context(), h.Wait, func(ctx context.Context, cluster *operator.Client) error {
+			return h.use(command.Context(), h.Name, h.Wait, func(ctx context.Context, cluster *operator.Client) error {
+				if err := h.shortenToEnd(); err != nil {
+					return err
+				}
 				return h.hold(ctx, cluster, command.OutOrStdout(), command.ErrOrStderr())
 			})
 		},
@@ -159,6 +180,19 @@ func (h *holdCommand) setExpiry(hasLife bool) (err error) {
 		}
 		h.Life, h.Wait = h.lifeLeft(), min(h.Wait, time.Until(h.end))
 	}
+	return nil
+}
+
+// shortenToEnd takes the wait for the cluster off the time that --until leaves.
+func (h *holdCommand) shortenToEnd() error {
+	if h.end.IsZero() {
+		return nil
+	}
+	left := time.Until(h.end)
+	if left <= 0 {
+		return cli.Error(cli.ExitUnavailable, fmt.Errorf("--until %s passed before the cluster was available", h.until))
+	}
+	h.Life, h.Wait = h.lifeLeft(), min(h.Wait, left)
 	return nil
 }
 

@@ -171,7 +171,8 @@ func (b *failingReads) Do(ctx context.Context, c api.Command) (api.Result, error
 // too, the user learns that the outcome is unknown, and still has the key.
 func TestHoldAfterUnknownOutcome(t *testing.T) {
 	for _, retryFailure := range []error{nil, backend.ErrUnsupported} {
-		b := &failingReads{mem.New(), make(chan error, 3), make(chan api.Nonce, 10)}
+		b := &failingReads{mem.New(), make(chan error, 4), make(chan api.Nonce, 10)}
+		b.failures <- nil // the command looks for a leader
 		b.failures <- nil // a node reads before and after each attempt
 		b.failures <- backend.ErrUnsupported
 		b.failures <- retryFailure

@@ -19,11 +19,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
-// contactTimeout is how long run looks for a node with a leader by default. That is not waiting for
-// the lock, and does not count against --wait: a tick during an election would otherwise be lost
-// on every host.
-const contactTimeout = 30 * time.Second
-
 // promptTimeout is how long run waits for its session before it reads to find out what is wrong.
 const promptTimeout = 100 * time.Millisecond
 
@@ -34,7 +29,7 @@ const withdrawalTimeout = 5 * time.Second
 // openInTime opens the lock service with a timeout. The local backend blocks while another process,
 // which might be paused, opens or cleans its directory.
 func (f *runFlags) openInTime(ctx context.Context, signals <-chan os.Signal) (backend.Backend, error) {
-	ctx, cancel := context.WithTimeout(ctx, f.contactLimit())
+	ctx, cancel := context.WithTimeout(ctx, f.ConnectTimeout())
 	defer cancel()
 	ctx, done := cancelOnSignal(ctx, signals, child.EndsWait)
 	b, err := f.Open(ctx)
@@ -52,7 +47,7 @@ func (f *runFlags) acquire(
 	ctx context.Context, b backend.Backend, client *lockapi.Client, signals <-chan os.Signal, stderr io.Writer,
 ) (*lockapi.Grant, error) {
 	ctx, done := cancelOnSignal(ctx, signals, child.EndsWait)
-	ctx = session.WithWithdrawalWait(ctx, min(withdrawalTimeout, f.contactLimit()))
+	ctx = session.WithWithdrawalWait(ctx, min(withdrawalTimeout, f.ConnectTimeout()))
 	reporting, stop := context.WithCancel(ctx)
 	var reporter sync.WaitGroup
 	reporter.Go(func() { f.reportWait(reporting, b, stderr) })
@@ -94,31 +89,20 @@ func (f *runFlags) acquireLocks(
 				name, f.wait.value, strings.TrimPrefix(by, "held by ")))
 		}
 	}
-	return grant, f.acquireError(err, cmp.Or(f.wait.value, f.contactLimit()))
+	return grant, f.acquireError(err, cmp.Or(f.wait.value, f.ConnectTimeout()))
 }
-
-// contactLimit returns how long to look for a node with a leader.
-func (f *runFlags) contactLimit() time.Duration { return cmp.Or(f.connectTimeout, contactTimeout) }
 
 // contact checks that a node with a leader is reachable. After that, run retries indefinitely.
 func (f *runFlags) contact(ctx context.Context, b backend.Backend, client *lockapi.Client) error {
-	limit := f.contactLimit()
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	// checkRecalls needs the read.
-	if b.Capabilities().Backend == remote.Scheme && f.onWanted.signal == 0 && connectsPromptly(ctx, client, limit) {
-		return nil
-	}
-	_, err := client.Inspect(ctx, f.request.names[0])
-	if _, unreached := errors.AsType[*remote.UnreachedError](err); errors.Is(err, context.DeadlineExceeded) &&
-		!unreached && f.Endpoints() != nil {
-		return cli.Error(cli.ExitUnavailable, fmt.Errorf("%w within %v at %s%s",
-			lockapi.ErrUnavailable, limit, f, f.statusHint()))
-	}
-	if errors.Is(err, lockapi.ErrForbidden) {
-		return nil // the node has a leader; the acquire says which right is missing
-	}
-	return err
+	return f.Contact(ctx, func(ctx context.Context) error {
+		// checkRecalls needs the read.
+		if b.Capabilities().Backend == remote.Scheme && f.onWanted.signal == 0 &&
+			connectsPromptly(ctx, client, f.ConnectTimeout()) {
+			return nil
+		}
+		_, err := client.Inspect(ctx, f.request.names[0])
+		return err
+	})
 }
 
 // connectsPromptly reports whether the session opens within a fraction of limit. The acquire needs

@@ -29,13 +29,12 @@ type runFlags struct {
 	job      jobFlags
 	schedule scheduleFlags
 
-	wait           optionalDuration
-	minHold        time.Duration
-	quiet          bool
-	maxWaiters     uint32
-	dry            bool
-	busyExit       uint8
-	connectTimeout time.Duration
+	wait       optionalDuration
+	minHold    time.Duration
+	quiet      bool
+	maxWaiters uint32
+	dry        bool
+	busyExit   uint8
 
 	onDeadlock deadlockChoice
 	onWanted   signalFlag
@@ -124,8 +123,7 @@ func (f *runFlags) addFlags(command *cobra.Command) {
 	flags.BoolVar(&f.quiet, "quiet", false,
 		"print nothing if another client holds the lock, unless that makes a job miss a slot; nor for later ticks")
 	flags.Uint8Var(&f.busyExit, "busy-exit", cli.ExitNotAcquired, "the exit `code` instead of 75")
-	flags.DurationVar(&f.connectTimeout, "connect-timeout", contactTimeout,
-		"how long to look for a node with a leader, in addition to --wait")
+	f.AddConnectTimeout(command)
 	flags.Var(&f.onDeadlock, "on-deadlock", "what to do if waiting would deadlock: refuse or wait")
 	flags.Var(&f.onWanted, "on-wanted",
 		"send this signal, such as TERM or USR1, to COMMAND when another client waits for the lock, or on lockd ask")
@@ -179,8 +177,8 @@ func (f *runFlags) validate(given func(flag string) bool) error {
 	if err := f.job.check(); err != nil {
 		return err
 	}
-	if f.connectTimeout <= 0 {
-		return cli.Usagef("--connect-timeout %v: must be positive", f.connectTimeout)
+	if err := f.CheckConnectTimeout(); err != nil {
+		return err
 	}
 	if err := f.Check(); err != nil {
 		return err

@@ -24,7 +24,7 @@ func (f *runFlags) findHoldKey(ctx context.Context, b backend.Backend) (err erro
 	if !f.by.Mine || f.by.Key != "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, f.contactLimit())
+	ctx, cancel := context.WithTimeout(ctx, f.ConnectTimeout())
 	defer cancel()
 	f.request.holdKey, err = f.by.FindKey(ctx, b, int(f.request.need), f.request.names...)
 	if err != nil && ctx.Err() != nil {

@@ -93,7 +93,7 @@ func (f *runFlags) acquireAsJob(
 ) (*lockapi.Grant, error) {
 	if f.wait.set {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, cmp.Or(f.wait.value, f.contactLimit()))
+		ctx, cancel = context.WithTimeout(ctx, cmp.Or(f.wait.value, f.ConnectTimeout()))
 		defer cancel()
 	}
 	options := lockapi.StartOptions{Locks: locks, Force: f.schedule.force, Try: f.wait.set && f.wait.value == 0}
@@ -126,7 +126,7 @@ func (f *runFlags) reportNotStarted(ctx context.Context, cause error) {
 	if spec.Window < 0 || api.Duration(spec.Window) > api.JobIntervalMax {
 		spec.Window = 0 // or the report would be invalid too
 	}
-	ctx, cancel := context.WithTimeout(ctx, f.contactLimit())
+	ctx, cancel := context.WithTimeout(ctx, f.ConnectTimeout())
 	defer cancel()
 	b, err := f.Open(ctx)
 	if err != nil {
@@ -170,7 +170,7 @@ func (f *runFlags) finish(grant *lockapi.Grant, end job.End, isLost bool, signal
 	timeout := f.ttl
 	switch {
 	case f.schedule.isSet() && (!isLost || end.Result == job.OK): // without the report, the job would run again
-		timeout += f.contactLimit()
+		timeout += f.ConnectTimeout()
 	case isLost:
 		timeout = closeTimeoutLost
 	}
