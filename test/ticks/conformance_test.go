@@ -31,10 +31,10 @@ func TestConformance(t *testing.T) {
 		name, driver string
 		omits, adds  []string
 	}{
-		// It reads the day fields as cron does, and kills its command when the lock is revoked. It
-		// has no client to close.
+		// It reads the day fields as cron does, and terminates its command when the lock is lost,
+		// which is never a success. It has no client to close.
 		{"lockd run", servers.Program(t) + "\nrun",
-			[]string{"job-days", "job-revoked", "job-close-ends-waits", "job-outlasts-close"}, nil},
+			[]string{"job-days", "job-revoked", "job-expired", "job-close-ends-waits", "job-outlasts-close"}, nil},
 		// Its functions have no arguments.
 		{"Go", "go", []string{"job-arguments"},
 			append(dialing, "background-lost", ".*-slew.*")},

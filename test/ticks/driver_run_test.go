@@ -22,19 +22,14 @@ type runDriver struct {
 	flags   []string
 }
 
-// givesUp is the argument for a command that fails on SIGTERM. Others finish their work then.
-const givesUp = "gives up"
-
 const script = `
-code=0
-[ "$1" != "` + givesUp + `" ] || code=1
-trap 'exit $code' TERM
+trap 'exit 1' TERM
 echo $$ $LOCKD_TOKEN $LOCKD_SLOT
 while read -r order text; do
 	case $order in
 	succeed) exit 0 ;;
 	fail) echo "$text"; exit 1 ;;
-	stop) code=1; kill $PPID ;;
+	stop) kill $PPID ;;
 	esac
 done
 exit 2`

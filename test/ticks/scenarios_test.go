@@ -4,8 +4,7 @@ package ticks
 
 import (
 	"errors"
-	"strings"
-	"syscall"
+	"fmt"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -30,7 +29,6 @@ var scenarios = map[string]func(*scene) ending{
 		return s.run(nil, []string{"--tz=UTC", "--max-run=1ms"}, "sleep", "600")
 	},
 	"lock lost": func(s *scene) ending {
-		s.job.Argument = givesUp
 		work := s.start()
 		s.revoke(work)
 		return s.finish(clientdriver.Request{Grant: work, Fail: failure})
@@ -108,31 +106,21 @@ const shortTTL = 4 * time.Second
 
 func crash(s *scene) ending {
 	s.moveTo(s.node, shortTTL)
-	s.job.Argument = givesUp
 	s.start()
 	s.process.Kill()
 	return ending{noEnding, noEnding}
 }
 
-// successAfterLoss needs an outage for lockd run, which kills its command immediately if the lock
-// is revoked. It starts over, with a longer grace period, if the command was too slow for that.
+// successAfterLoss pauses lockd run for longer than its lease, while its command finishes. A command
+// that it terminates has not succeeded.
 func successAfterLoss(s *scene) ending {
 	if s.client.command == nil {
 		work := s.start()
 		s.revoke(work)
 		return s.finish(clientdriver.Request{Grant: work})
 	}
-	for ttl := shortTTL; ; ttl *= 2 {
-		n := startNode(s.t)
-		s.moveTo(n, ttl)
-		work := s.start()
-		require.NoError(s.t, n.process.Pause())
-		s.awaitLoss(work)
-		n.process.Signal(syscall.SIGCONT)
-		if e := s.finish(clientdriver.Request{Grant: work}); ttl > 2*shortTTL || !strings.Contains(e.message, "was ended") {
-			return e
-		}
-	}
+	script := fmt.Sprintf(`kill -STOP $PPID; setsid -f sh -c "sleep %v; kill -CONT $PPID"`, shortTTL.Seconds())
+	return s.run(nil, []string{"--tz=UTC", "--ttl", shortTTL.String()}, "sh", "-c", script)
 }
 
 func skipped(s *scene) ending {

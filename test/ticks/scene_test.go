@@ -169,8 +169,8 @@ func (s *scene) inspect() lockapi.LockInfo {
 
 // run ticks with lockd run itself, for what no library has.
 func (s *scene) run(env []string, flags []string, command ...string) ending {
-	cmd := s.lockd(slices.Concat(s.client.command[1:], flags,
-		[]string{"--schedule", s.job.Schedule, "--ttl", ttl.String(), s.job.Name, "--"}, command)...)
+	cmd := s.lockd(slices.Concat(s.client.command[1:], []string{"--ttl", ttl.String()}, flags,
+		[]string{"--schedule", s.job.Schedule, s.job.Name, "--"}, command)...)
 	cmd.Env = append(cmd.Env, env...)
 	out, _ := cmd.CombinedOutput() // the exit code says it all
 	return ending{message: fmt.Sprint(cmd.ProcessState.ExitCode(), " ", string(out))}

@@ -77,7 +77,7 @@ func New(t testing.TB, shell string, environment ...string) *Console {
 	t.Cleanup(func() {
 		_ = c.shell.Process.Kill()
 		_ = c.shell.Wait()
-		hangUp(c.shell.Process.Pid)
+		killSession(c.shell.Process.Pid)
 		<-read // ends when the terminal's last process exits
 		keys.Close()
 	})
@@ -94,11 +94,12 @@ func open(t testing.TB) (keys, tty *os.File) {
 	require.NoError(t, err)
 	tty, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", n), os.O_RDWR|unix.O_NOCTTY, 0)
 	require.NoError(t, err)
+	require.NoError(t, unix.SetNonblock(int(keys.Fd()), true)) // so that Close interrupts a read
 	return keys, tty
 }
 
-// hangUp kills a session's remaining processes.
-func hangUp(session int) {
+// killSession kills a session's remaining processes.
+func killSession(session int) {
 	dir, err := os.ReadDir("/proc")
 	if err != nil {
 		return
@@ -119,6 +120,12 @@ func (c *Console) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.screen.Write(p)
+}
+
+// HangUp closes the terminal, as sshd does when its connection drops.
+func (c *Console) HangUp() {
+	c.t.Helper()
+	require.NoError(c.t, c.keys.Close())
 }
 
 // Type types keys.

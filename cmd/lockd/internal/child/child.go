@@ -33,6 +33,8 @@ type Command struct {
 	LeaseGrace time.Duration
 	// Limit, if not 0, is how long the command may run before it gets SIGTERM.
 	Limit time.Duration
+	// AwaitAll makes Run end the command's remaining processes even after a normal exit.
+	AwaitAll bool
 	// Signals are forwarded to the command's group. See Notify.
 	Signals <-chan os.Signal
 	// OnWanted is sent to the command, but not its group, once Wanted, which can be nil, is closed.

@@ -56,7 +56,7 @@ func Run(grant Grant, c Command) (Result, error) {
 	s := &supervisor{
 		grant: grant, leaseGrace: c.LeaseGrace, warn: c.Warn, process: p, terminal: t, runnerGroup: own, jobSignals: job,
 		signals: c.Signals, killer: k, limit: c.Limit, grace: c.Grace,
-		wanted: c.Wanted, onWanted: c.OnWanted,
+		wanted: c.Wanted, onWanted: c.OnWanted, awaitAll: c.AwaitAll,
 	}
 	defer s.restoreTerminal()
 	return s.supervise(), nil
@@ -68,6 +68,7 @@ type supervisor struct {
 	leaseGrace  time.Duration
 	limit       time.Duration
 	grace       time.Duration
+	awaitAll    bool
 	warn        func(text string)
 	process     *process
 	terminal    *terminal
@@ -199,7 +200,7 @@ func (s *supervisor) checkGrant() time.Duration {
 		return checkIntervalMax
 	case left > s.leaseGrace:
 		return min(left-s.leaseGrace, next)
-	case !s.terminating && s.terminate():
+	case !s.terminating && !s.process.hasEnded() && s.terminate():
 		s.terminating, s.killAt, s.forced = true, s.grant.ValidUntil(), true
 	}
 	return min(left, next)
@@ -246,7 +247,7 @@ func (s *supervisor) result() Result {
 	}
 	result.Stopped = s.stopped || s.asked
 	isDisturbed := result.Stopped || s.signaled || s.timedOut || s.terminating
-	if isDisturbed || result.Signaled || hadTerminal && status != 0 {
+	if s.awaitAll || isDisturbed || result.Signaled || hadTerminal && status != 0 {
 		//fault:release-precedes-shutdown skip
 		s.awaitRemaining()
 	}

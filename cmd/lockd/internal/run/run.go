@@ -139,7 +139,8 @@ func (f *runFlags) supervise(
 		Mark:  chain[strings.LastIndexByte(chain, ' ')+1:],
 		Files: files, Grace: grace, Limit: f.job.maxRun, LeaseGrace: leaseGrace, Signals: signals,
 		Wanted: f.wanted(grant), OnWanted: f.onWanted.signal,
-		Warn: func(text string) { fmt.Fprintf(stderr, "lockd: %s: %s\n", f.request, text) },
+		AwaitAll: f.unit != nil, // systemd would kill them too, but only after a standby has the lock
+		Warn:     func(text string) { fmt.Fprintf(stderr, "lockd: %s: %s\n", f.request, text) },
 	})
 	return result, output, err
 }
