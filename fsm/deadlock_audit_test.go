@@ -211,6 +211,19 @@ func TestUncheckedCycleIsBroken(t *testing.T) {
 	}
 }
 
+// A waiter for permits makes x a semaphore, but any one of its readers still keeps s1 out.
+func TestAuditOfReadersWhilePermitsAreAwaited(t *testing.T) {
+	s := newScript(t)
+	s.run("s4# acquire x mode=shared", "s1# acquire mine", "s2# acquire y permits=1 limit=1")
+	for i := range deadlockVisitsMax {
+		s.run(fmt.Sprintf("s3# acquire x owner=%d mode=shared", i))
+	}
+	s.run("s4# acquire mine within=s4/g1/d"+declared,
+		"s5# acquire x,y permits=1,1 limit=1,1 need=1 wait=forever", "s1# acquire x"+declared)
+	s.run(make([]string, 60)...)
+	wantPrinted(t, "[x>mine]", s.cycles)
+}
+
 // s3 has passed the gate of a/, and is behind the prefix's waiter s2 in another queue.
 func TestWaitersThatHoldNothingAreServed(t *testing.T) {
 	for name, row := range map[string]struct {

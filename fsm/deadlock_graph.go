@@ -208,7 +208,7 @@ func (g *waitGraph) isHeld(l *lock, spec *api.LockSpec, except api.GrantID) (hel
 		}
 		return !held && ending < auditScanMax && !g.isSpent()
 	})
-	if ending == auditScanMax && l.kind == api.KindLock {
+	if ending == auditScanMax && l.mode == api.Shared {
 		held = g.isKeptByRecent(spec, except)
 	}
 	g.released[l.name] = !held && kept.holds == 0 && except == 0
