@@ -42,6 +42,7 @@ func withoutOwnHolds(lock api.LockView, want api.LockSpec, key string) *api.Lock
 	}
 	if want.Kind != api.KindPrefix && want.Mode != api.Shared && isOwn(&lock) {
 		lock.Holders, lock.Waiters = lock.Holders[1:], nil // the others wait for that hold
+		lock.Limit = 1                                     // guests exclude each other, even with permits
 	}
 	return &lock
 }

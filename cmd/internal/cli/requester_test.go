@@ -135,6 +135,7 @@ func TestBlocker(t *testing.T) {
 		{[]api.HolderView{freeze, guest}, exclusive, "other", "held by anna since 14:02"},
 		{[]api.HolderView{freeze, guest}, exclusive, "k", "held by h/1/deploy for anna since 14:02: fix"},
 		{[]api.HolderView{freeze}, exclusive, "k", ""},
+		{[]api.HolderView{freeze, permit}, permits(1), "k", "held by worker since 14:02"},
 		{noted("anna"), exclusive, "", "held by app for anna since 14:02: fix"},
 		{noted(""), exclusive, "", "held by app since 14:02: fix"},
 	} {
