@@ -97,7 +97,7 @@ func (r *Requester) usesJobKeys() bool {
 // MissingKey explains that a manual hold is not the requester's. Outside CI, it ends with advice.
 func (r *Requester) MissingKey(advice string) string {
 	if r.usesJobKeys() {
-		advice = ": a saved key belongs to one attempt of one CI job. " +
+		advice = ": a saved key belongs to one attempt of one CI job, or in Jenkins to one stage. " +
 			"To share a hold, pass the same --hold-key or LOCKD_HOLD_KEY to hold, run and free"
 	}
 	return "you do not have its key" + advice
