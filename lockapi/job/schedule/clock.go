@@ -5,9 +5,9 @@ import "time"
 // A time of day has a slot when the clock first shows it or jumps past it, as in cron(8). If 02:30
 // is skipped, that is 03:00. If it is repeated, that is the first 02:30.
 //
-// A periodic schedule, whose minute or hour begins with *, also has slots when the clock repeats a
-// time. Schedulers differ on what a change means for such a schedule, so its slot is optional
-// unless the clock shows a matching time, and for the first time.
+// A periodic schedule (see fields.isPeriodic) also has slots when the clock repeats a time.
+// Schedulers differ on what a change means for such a schedule, so its slot is optional unless the
+// clock shows a matching time, and for the first time.
 //
 // All times in this file are whole seconds.
 

@@ -40,6 +40,20 @@ func (f fields) String() string { return strings.TrimPrefix(strings.Join(f[:], "
 
 func (f fields) restrictsBothDays() bool { return f[monthDays] != "*" && f[weekdays] != "*" }
 
+// isPeriodic reports whether the fields, parsed as spec, set a pace instead of times of day.
+// Debian's cron only looks for a leading *, but other schedulers treat all spellings alike.
+func (f fields) isPeriodic(spec *cron.SpecSchedule) bool {
+	return spansField(f[minutes], spec.Minute, 59) || spansField(f[hours], spec.Hour, 23)
+}
+
+// spansField reports whether a field has every value from 0 to last, or steps through that range.
+// values has a bit for each.
+func spansField(text string, values uint64, last int) bool {
+	all := uint64(1)<<(last+1) - 1
+	span, _, hasStep := strings.Cut(text, "/")
+	return values&all == all || hasStep && (span == "*" || span == "0" || span == fmt.Sprint("0-", last))
+}
+
 // parse returns the readings that match all fields. Its error is not fit for users: see explain.
 func (f fields) parse(options cron.ParseOption) (*cron.SpecSchedule, error) {
 	for text := range strings.SplitSeq(strings.Join(f[:], ","), ",") {

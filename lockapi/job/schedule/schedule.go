@@ -110,7 +110,7 @@ func (s *Schedule) parseFields(texts []string, days api.Days) error {
 		return errDays
 	}
 	spec.DowOrDom = days == api.DaysEither
-	s.pattern, s.periodic = spec, f[minutes][0] == '*' || f[hours][0] == '*'
+	s.pattern, s.periodic = spec, f.isPeriodic(spec)
 
 	// The weekdays 1/2 end on Friday for gocron, and on Sunday for NestJS.
 	if strings.Contains(f[weekdays], "/") {

@@ -75,6 +75,32 @@ func TestSlots(t *testing.T) {
 	}
 }
 
+func TestRepeatedHourIgnoresSpelling(t *testing.T) {
+	again := utc(t, "2027-10-31 01:00:00") // the second 02:00
+	for expression, runsAgain := range map[string]bool{
+		"@hourly":               true,
+		"@every 60m":            true,
+		"0 0-23/1 * * *":        true, // NestJS's EVERY_HOUR
+		"0 0 0-23 * * *":        true,
+		"0 0/1 * * *":           true,
+		"0 0-11,12-23 * * *":    true,
+		"0 0-22/2,1-23/2 * * *": true,
+		"0 0-23/2 * * *":        true, // its EVERY_2_HOURS
+		"0 0/2 * * *":           true,
+		"0-59 2 * * *":          true,
+		"0-59/20 2 * * *":       true,
+		"0 0-22 * * *":          false,
+		"0 2,14 * * *":          false,
+		"0 0-6/2 * * *":         false,
+		"0,30 2 * * *":          false,
+	} {
+		tick := resolve(expression, berlin, again)
+		require.Empty(t, tick.Cause, expression)
+		require.Equal(t, runsAgain, tick.Slot.At == wall(again), expression)
+		require.Equal(t, runsAgain, tick.Slot.Optional, expression)
+	}
+}
+
 func TestDays(t *testing.T) {
 	friday := wall(utc(t, "2027-01-08 03:00:00"))
 	for days, want := range map[api.Days]string{
