@@ -58,7 +58,7 @@ type Spec struct {
 // Experimental: it can change or be removed in a minor release.
 type Process struct {
 	Host   string        // the default is the host's name
-	Manual bool          // a person started it, and sees its errors
+	Manual bool          // it has a terminal, so its ticks replace no existing schedule
 	Grace  time.Duration // how long its run can take to stop after Spec.MaxRun
 	// HistoryOnly records a run that is not a job, such as a service or a deployment. It raises and
 	// clears no alarm, unless Client.ExpectJob has made the name a job.
@@ -197,8 +197,7 @@ type Info struct {
 	// Judged is false if the name only has a history: see Run.HistoryOnly.
 	Judged bool
 	// NeedsAttention is set if a judged job is hung, misconfigured or late, has failed, or was
-	// stopped before its slot had succeeded. A failure that a person saw at a terminal counts only
-	// for a job with a deadline.
+	// stopped before its slot had succeeded.
 	NeedsAttention bool
 	Now            time.Time // when it was read, by the clock of the node that responded
 

@@ -215,7 +215,7 @@ func TestDelayedTick(t *testing.T) {
 		_, err := a.try(brief)
 		require.ErrorIs(t, err, lockapi.ErrNotRun)
 		synctest.Wait()
-		b.want("!failed (failed on web: could not start; late: missed a slot 10m ago)")
+		b.want("!failed (failed on web: could not start; late: a slot failed 10m ago)")
 
 		a.delay.Store(0)
 		a.down.Store(true)
@@ -296,11 +296,11 @@ func TestListHasEverySchedule(t *testing.T) {
 	})
 }
 
-// A job without a deadline is fine again once it runs, and its user has seen it fail at a terminal.
+// A job without a deadline is fine again once it runs. A terminal excuses no failure.
 func TestJobWithoutDeadline(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
 		a.run(job.Spec{Process: &job.Process{Manual: true}}, time.Second, failed)
-		b.want("failed (failed on web: exit 2)")
+		b.want("!failed (failed on web: exit 2)")
 		a.run(job.Spec{}, time.Second, failed)
 		a.run(job.Spec{Process: &job.Process{Manual: true}}, time.Second, failed)
 		b.want("!failed (failed 3 times in a row, last on web: exit 2)")

@@ -28,7 +28,7 @@ type SlotState string
 const (
 	SlotOK      SlotState = "ok"
 	SlotRunning SlotState = "running"
-	SlotFailed  SlotState = "failed" // its last run has failed; until its deadline, a tick retries it
+	SlotFailed  SlotState = "failed" // a run has failed; until its deadline, a tick retries it
 	SlotMissed  SlotState = "missed" // its window has ended, and no run has succeeded or failed
 	SlotDue     SlotState = "due"    // the same, but its window is open
 	// SlotSkipped has no run, and needs none: it began within an earlier run's Spec.MaxRun, or only

@@ -28,8 +28,8 @@ func addSlots(j *job.Info, v *api.JobView, now api.WallTime) {
 		})
 	}
 	j.Next, j.Deadline = backend.TimeOf(next.At), backend.TimeOf(next.Deadline)
-	if missed := missedSlots(j); len(missed) > 0 {
-		j.Deadline = missed[0].Deadline
+	if overdue := overdueSlots(j); len(overdue) > 0 {
+		j.Deadline = overdue[0].Deadline
 	} else if last := len(j.Slots) - 1; last >= 0 && needsRun(j.Slots[last]) {
 		j.Deadline = j.Slots[last].Deadline
 	}
@@ -58,6 +58,8 @@ func slotState(j *api.Job, s api.Slot, now api.WallTime) job.SlotState {
 		return job.SlotRunning
 	case result.IsFailure():
 		return job.SlotFailed
+	case result == api.RunStopped && j.Last(func(r *api.Run) bool { return r.Failed() && r.Slot.Matches(s) }) != nil:
+		return job.SlotFailed // only its retry was stopped
 	case result == 0 && (s.Optional || j.Last(func(r *api.Run) bool { return r.Skips(s) }) != nil):
 		return job.SlotSkipped
 	case now >= s.Deadline:
@@ -70,8 +72,8 @@ func needsRun(s job.Slot) bool {
 	return s.State == job.SlotDue || s.State == job.SlotFailed || s.State == job.SlotMissed
 }
 
-// missedSlots returns the consecutive slots because of which the job is late.
-func missedSlots(j *job.Info) []job.Slot {
+// overdueSlots returns the consecutive slots because of which the job is late.
+func overdueSlots(j *job.Info) []job.Slot {
 	slots := slices.DeleteFunc(slices.Clone(j.Slots), func(s job.Slot) bool { return s.State == job.SlotSkipped })
 	end := len(slots)
 	if end > 0 && j.Now.Before(slots[end-1].Deadline) {

@@ -98,7 +98,7 @@ func FromView(v api.JobView, now api.Stamp, withOutput bool) job.Info {
 	}
 	j.State = stateOf(j)
 	j.NeedsAttention = j.State == job.StateHung || j.Problem != "" || j.Late() || isInterrupted(j) ||
-		j.Judged && j.State == job.StateFailed && !failedByHand(j)
+		j.Judged && j.State == job.StateFailed
 	return *j
 }
 
@@ -197,7 +197,11 @@ func stateOf(j *job.Info) job.State {
 // left its slot undone. A scheduler that ticks once for each slot will not try again.
 func isInterrupted(j *job.Info) bool {
 	r := latest(j)
-	if r == nil || r.Result != job.Stopped || r.Slot.IsZero() || r.Manual {
+	if r == nil || r.Result != job.Stopped || r.Slot.IsZero() {
+		return false
+	}
+	// A tick at a terminal can have another schedule than its job.
+	if r.Manual && !slices.ContainsFunc(j.Slots, func(s job.Slot) bool { return s.At.Equal(r.Slot) }) {
 		return false
 	}
 	return j.LastSuccess == nil || j.LastSuccess.Slot.Before(r.Slot)
@@ -211,14 +215,6 @@ func hungRun(j *job.Info) *job.Run {
 		}
 	}
 	return nil
-}
-
-// failedByHand reports whether the job has no deadline, and people saw all of its recent failures.
-func failedByHand(j *job.Info) bool {
-	return j.Deadline.IsZero() && !slices.ContainsFunc(j.Runs, func(r job.Run) bool {
-		return !r.Manual && !r.HistoryOnly && r.Result.IsFailure() &&
-			(j.LastSuccess == nil || r.Ended.After(j.LastSuccess.Ended))
-	})
 }
 
 // Running returns the run that has been running longest, or nil.

@@ -3,6 +3,7 @@ package jobview
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -103,15 +104,12 @@ func Outcome(r *job.Run) string {
 
 func lateness(j *job.Info) string {
 	expected := "expected within " + FormatDuration(j.Expect)
-	switch missed := missedSlots(j); {
-	case len(j.Slots) == api.SlotsKept && len(missed) > 0 && missed[0] == j.Slots[0]:
-		return "late: missed all recent slots"
-	case len(missed) > 1:
-		return fmt.Sprintf("late: missed %d slots", len(missed))
-	case len(missed) == 1:
-		return fmt.Sprintf("late: missed a slot %s ago", FormatDuration(j.Now.Sub(missed[0].At)))
+	switch overdue := overdueSlots(j); {
+	case len(overdue) > 0:
+		return "late: " + describeOverdue(j, overdue)
 	case j.Expect == 0 && j.Late():
-		return fmt.Sprintf("late: missed a slot of its previous schedule %s ago", FormatDuration(j.Now.Sub(j.Deadline)))
+		ago := FormatDuration(j.Now.Sub(j.Deadline))
+		return fmt.Sprintf("late: no success in a slot of its previous schedule %s ago", ago)
 	case j.Expect == 0:
 		return "has not run yet"
 	case len(j.Runs) == 0 && j.Late():
@@ -122,6 +120,24 @@ func lateness(j *job.Info) string {
 		return "late: no success yet, " + expected
 	}
 	return fmt.Sprintf("late: no success for %s, %s", FormatDuration(j.Now.Sub(j.LastSuccess.Ended)), expected)
+}
+
+// describeOverdue calls slots missed only if none has failed: that word points at the scheduler.
+func describeOverdue(j *job.Info, slots []job.Slot) string {
+	which, when := fmt.Sprintf("%d slots", len(slots)), ""
+	switch {
+	case len(j.Slots) == api.SlotsKept && slots[0] == j.Slots[0]:
+		which = "all recent slots"
+	case len(slots) == 1:
+		which, when = "a slot", fmt.Sprintf(" %s ago", FormatDuration(j.Now.Sub(slots[0].At)))
+	}
+	switch {
+	case slices.ContainsFunc(slots, func(s job.Slot) bool { return s.State != slots[0].State }):
+		return "no success in " + which
+	case slots[0].State == job.SlotFailed:
+		return which + " failed" + when
+	}
+	return "missed " + which + when
 }
 
 func describePause(p *job.Pause, now time.Time) string {

@@ -55,14 +55,11 @@ func TestViewSummarizesTheHistory(t *testing.T) {
 	} {
 		view.Runs = append(view.Runs, &api.Run{RunEnd: end, Ended: stampAt(int64(i))})
 	}
-	view.Runs[4].Manual = true
 	j := FromView(view, stampAt(100), false)
 	assert.EqualValues(t, 5, j.Usually)
 	assert.Equal(t, timeAt(3), j.LastSuccess.Ended)
 	assert.Equal(t, timeAt(4), LastFailure(&j).Ended)
-	assert.False(t, j.NeedsAttention) // only a manual run has failed since the last success
-	view.Expect = api.Hour
-	assert.True(t, FromView(view, stampAt(100), false).NeedsAttention)
+	assert.True(t, j.NeedsAttention)
 }
 
 func TestSummaryPicksItsRunAndZone(t *testing.T) {

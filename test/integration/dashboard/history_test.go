@@ -32,3 +32,17 @@ func TestHistory(t *testing.T) {
 		t.Errorf("the console says: %s", complaint)
 	}
 }
+
+func TestRunsShareALane(t *testing.T) {
+	c := start(t, 1)
+	for _, label := range []string{"web1/11/backup", "web1/12/backup", "web2/13/backup", "web1/14/restore"} {
+		require.NoError(t, c.hold(c.client(label), "db").Release(t.Context()))
+	}
+	b := open(t)
+	b.look(1280, "light")
+	b.visit(c.url() + "/ui#lock=db")
+	b.until("the timeline", `document.querySelectorAll('.lanes .hold').length === 4`)
+	require.Equal(t, []string{"web1/backup", "web1/restore", "web2/backup"},
+		ask[[]string](b, `[...document.querySelectorAll('.lanes .client')].map((lane) => lane.textContent)`))
+	require.Contains(t, ask[string](b, `document.querySelector('.lanes svg').textContent`), "web1/12/backup held for")
+}

@@ -32,10 +32,13 @@ func TestJobs(t *testing.T) {
 	runOnce("backup", nil)
 	runOnce(failing, errors.New("\x1b[31mdisk full\x1b[0m\r\n\u202e"+markup))
 	require.NoError(t, client.ExpectJob(t.Context(), "cleanup", time.Hour))
+	deployment := client.Job("deploy", job.Spec{Process: &job.Process{HistoryOnly: true}})
+	_, err := deployment.Start(t.Context(), lockapi.StartOptions{})
+	require.NoError(t, err)
 
 	b := open(t)
 	b.look(1300, "light")
-	_, err := chromedp.Call(b.ctx, emulation.SetTimezoneOverride,
+	_, err = chromedp.Call(b.ctx, emulation.SetTimezoneOverride,
 		emulation.SetTimezoneOverrideParams{TimezoneID: "Asia/Tokyo"})
 	require.NoError(t, err)
 	b.visit(c.url() + "/ui")
@@ -46,6 +49,8 @@ func TestJobs(t *testing.T) {
 	if got := ask[[]string](b, rows); !slices.Equal(got, []string{failing, "backup", "cleanup"}) {
 		t.Errorf("the list has %q", got)
 	}
+
+	require.Contains(t, ask[string](b, `document.querySelector('#jobs .facts').innerText`), "1 of 3 jobs")
 
 	b.until("the slots",
 		`[...document.querySelectorAll('#jobs .slots')].map((row) => row.textContent).join() === '✕,✓'`)
@@ -85,4 +90,21 @@ func TestJobs(t *testing.T) {
 
 	b.visit(c.url() + "/ui#job=" + url.PathEscape("no/such"))
 	b.until("the error", `document.querySelector('#job .error').innerText.startsWith('no such job')`)
+}
+
+func TestFailedSlotIsNotMissed(t *testing.T) {
+	c := start(t, 1)
+	// The latest slot's window is about to end, and the next slot is a day away.
+	now := time.Now().UTC()
+	spec := job.Spec{Schedule: now.Format("5 4 15 * * *"), TZ: "UTC", Window: 15 * time.Second, Process: &job.Process{}}
+	grant, err := c.client("cron").Job("report", spec).Start(t.Context(), lockapi.StartOptions{})
+	require.NoError(t, err)
+	require.NoError(t, grant.Finish(t.Context(), job.EndOf(errors.New("disk full"))))
+
+	b := open(t)
+	b.look(1300, "light")
+	b.visit(c.url() + "/ui#jobs")
+	const row = `document.querySelector('#jobs tbody').innerText`
+	b.until("the end of the window", row+`.includes('late: ')`)
+	require.Contains(t, ask[string](b, row), "late: a slot failed")
 }

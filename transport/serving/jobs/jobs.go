@@ -28,7 +28,7 @@ const (
 	scanReuseMin = 100 * time.Millisecond
 )
 
-// A jobScan is every job in this node's own state. It is immutable.
+// A jobScan is every judged job in this node's own state. It is immutable.
 type jobScan struct {
 	trouble, others []scannedJob      // by name
 	gauges          map[string]Gauges // of the jobs that have a deadline or a problem
@@ -83,6 +83,9 @@ func (r *Reader) scan(ctx context.Context) (*jobScan, error) {
 
 func (scan *jobScan) add(v scannedJob) {
 	j := jobview.FromView(v.JobView, v.at, false)
+	if !j.Judged { // a service or a deployment, which lockd jobs does not count either
+		return
+	}
 	if j.NeedsAttention {
 		scan.trouble = append(scan.trouble, v)
 	} else {

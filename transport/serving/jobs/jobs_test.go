@@ -150,7 +150,7 @@ func (jobBackend) Inspect(_ context.Context, q backend.Query) (v backend.View, _
 		return v, backend.ErrUnavailable // there is no leader
 	}
 	for _, name := range []string{"a0", "a1", "a2", "a3", "b"} {
-		v.Jobs = append(v.Jobs, api.JobView{Job: &api.Job{Name: name, Lock: "secret"}})
+		v.Jobs = append(v.Jobs, api.JobView{Job: &api.Job{Name: name, Lock: "secret", Expect: api.Hour}})
 	}
 	return v, nil
 }
@@ -184,4 +184,16 @@ func TestProblemOmitsTheHolderOfTheLock(t *testing.T) {
 	p.add(job.Info{Name: "j", Problem: "rejected", Pause: &job.Pause{Who: "a secret holder"}})
 	p.add(job.Info{Name: "j", TZProblem: "old"})
 	require.Equal(t, Problems{Refused: []Problem{{"j", "rejected"}}, StaleZones: []Problem{{"j", "old"}}}, p)
+}
+
+func TestOnlyJudgedJobsCount(t *testing.T) {
+	who := unrestricted(t)
+	withJobs(t, func(r *Reader, _ *countedQueries, run func(string, job.Spec, job.Result)) {
+		run("import", job.Spec{}, job.OK)
+		run("deploy", job.Spec{Process: &job.Process{HistoryOnly: true}}, job.OK)
+		page, err := r.List(context.Background(), who, "", 0, 10)
+		require.NoError(t, err)
+		require.Equal(t, 1, page.Total)
+		require.Equal(t, 1, r.Metrics(context.Background(), who).Total)
+	})
 }

@@ -9,7 +9,7 @@ import (
 
 // Metrics are the metrics of all jobs. The field tags are as in admin.Metrics.
 type Metrics struct {
-	Total         int `gauge:"lockd_jobs" help:"Jobs that the cluster remembers."`
+	Total         int `gauge:"lockd_jobs" help:"Jobs that lockd jobs lists."`
 	NeedAttention int `gauge:"lockd_jobs_needing_attention" help:"Jobs that are hung, late, misconfigured or stopped, or have failed."`
 	Hidden        int `gauge:"lockd_jobs_hidden" help:"Jobs with a deadline whose metrics this client lacks the right to read."`
 

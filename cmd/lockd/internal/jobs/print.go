@@ -85,9 +85,11 @@ func marks(slots []job.Slot) string {
 	return string(row)
 }
 
-func headline(all []job.Info) string {
+// headline counts only the judged jobs, even with --all.
+func headline(listed []job.Info) string {
+	all := slices.DeleteFunc(slices.Clone(listed), func(j job.Info) bool { return !j.Judged })
 	switch bad := slices.IndexFunc(all, func(j job.Info) bool { return !j.NeedsAttention }); {
-	case bad == 0:
+	case bad == 0, len(all) == 0:
 		return "No job needs attention"
 	case len(all) == 1:
 		return "1 job needs attention"
@@ -193,7 +195,7 @@ func printRun(w io.Writer, r *job.Run, now time.Time) {
 		token = fmt.Sprint(r.Token)
 	}
 	if r.Manual {
-		by += " (by hand)"
+		by += " (at a terminal)"
 	}
 	if r.Why != "" {
 		by += ": " + r.Why

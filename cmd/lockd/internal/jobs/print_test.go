@@ -19,14 +19,14 @@ func TestJobOutput(t *testing.T) {
 	j := job.Info{
 		Name: "j\x1b", Lock: "-it's", State: job.StateHung, NeedsAttention: true, Now: r.Started, Usually: time.Hour,
 		Runs:        []job.Run{{End: job.End{Result: job.Running}, Took: time.Hour, Hung: true}, r},
-		LastSuccess: &r,
+		LastSuccess: &r, Judged: true,
 	}
 	const hint = `revoke --force -- '-it'\''s'`
 	var one, list strings.Builder
 	require.NoError(t, printJob(&one, &j, false, zone))
-	require.NoError(t, printJobs(&list, []job.Info{j, j}, false, zone))
+	require.NoError(t, printJobs(&list, []job.Info{j, j, {Name: "deploy"}}, false, zone))
 	for out, parts := range map[string][]string{
-		one.String():  {hint, "01:00:00 today 01:00:05 ok 1m h? 7 u? (by hand): fix", "01:00:00 on h? (ok): a b"},
+		one.String():  {hint, "01:00:00 today 01:00:05 ok 1m h? 7 u? (at a terminal): fix", "01:00:00 on h? (ok): a b"},
 		list.String(): {hint, "All 2 jobs", "01:00 Z", "1m 1h h?"},
 	} {
 		require.NotContains(t, out, "\x1b")

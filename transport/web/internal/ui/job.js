@@ -14,7 +14,7 @@ const columns = [
   },
   { title: 'Took', class: 'number', value: (r) => took(r.took_ms) },
   { title: 'Host', value: (r) => r.host },
-  { title: 'By', class: 'wide', value: (r) => (r.who || '–') + (r.manual ? ' (by hand)' : ''), note: (r) => r.why ?? '' },
+  { title: 'By', class: 'wide', value: (r) => (r.who || '–') + (r.manual ? ' (at a terminal)' : ''), note: (r) => r.why ?? '' },
   { title: 'Token', class: 'wide', value: (r) => (r.token === '0' ? '–' : r.token), tooltip: 'LOCKD_TOKEN in the run' },
 ];
 

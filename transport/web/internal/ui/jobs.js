@@ -29,7 +29,7 @@ const mark = (j) => (j.needs_attention ? [el('b', { role: 'img', 'aria-label': '
 
 export class JobsPage {
   #section = find('#jobs');
-  #rows = new Rows(find('table', this.#section), columns, 'No jobs. Every lockd run is recorded here.');
+  #rows = new Rows(find('table', this.#section), columns, 'No jobs. Start one with lockd run --schedule or --job.');
   #view = new JobView();
   #live = false;
   #shown = false;

@@ -33,7 +33,7 @@ export class Timeline {
     const to = now();
     const range = Number(find(':checked', this.#root).value);
     const from = Math.min(to - 1, Math.max(since, timeline[0]?.from_ms ?? to, to - range));
-    const lanes = [...Map.groupBy(timeline.filter((span) => (span.to_ms ?? to) >= from), (span) => span.client)];
+    const lanes = [...Map.groupBy(timeline.filter((span) => (span.to_ms ?? to) >= from), laneOf)];
     const shown = lanes
       .sort(([, a], [, b]) => lastHeld(b, to) - lastHeld(a, to))
       .slice(0, LANES)
@@ -47,6 +47,9 @@ export class Timeline {
     text(find('.omitted', this.#root), lanes.length > LANES ? `${plural(lanes.length - LANES, 'client')} not shown` : '');
   }
 }
+
+/** laneOf drops the process ID from a default label, host/pid/program, since each run has a new one. */
+const laneOf = (span) => span.client.replace(/^([^/]+)\/\d+\//, '$1/');
 
 /** lastHeld ranks the lanes if there are too many: recent holders first, and then the earliest waiters. */
 const lastHeld = (spans, to) => Math.max(0, ...spans.filter((span) => span.held).map((span) => span.to_ms ?? to));
@@ -70,7 +73,7 @@ function drawSpan(span, { from, to, since }) {
   const cut = !ORDINARY.includes(span.reason);
   const length = (span.from_ms === since ? 'at least ' : '') + took(Math.max(0, Math.round(end - span.from_ms)));
   return svg('g', {},
-    svg('title', {}, `${span.held ? 'held' : 'waited'} for ${length}${cut ? `, ${reason(span.reason)}` : ''}`),
+    svg('title', {}, `${span.client} ${span.held ? 'held' : 'waited'} for ${length}${cut ? `, ${reason(span.reason)}` : ''}`),
     svg('rect', { ...shape, x: `${x}%`, width: `${width}%`, rx: 2 }),
     cut ? svg('circle', { class: 'cut', cx: `${x + width}%`, cy: 11, r: 4.5 }) : '');
 }
