@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 // Any node can report the health of all. A node that is down is reported as such, and the rest
@@ -77,6 +78,7 @@ func TestHealthHasTheNodesProblem(t *testing.T) {
 	_, err := n.storage.CheckSpace()
 	require.NoError(t, err)
 	w.until("the problem to be reported", func() bool { return n.ownHealth().Waiting == "bad file" })
+	n.port.Usage().Of("greedy").Add(usage.Followers, usage.FollowersMax)
 	wantAllSet(t, n.internal().MembersHealth(w.ctx())[0], "Behind", "DiskLow", "ClientCertificates")
 	require.Positive(t, n.Metrics().DiskFree, "the metrics lack the free space")
 }

@@ -12,6 +12,9 @@ func (s *State) Fullest() (percent int, limit string) { return s.quotas.Fullest(
 // limit that all share. Nodes apply the same rule to their own resources.
 func QuotaShare(others, limit int) int { return quota.Share(others, limit) }
 
+// IsNearQuota reports whether used is at least 80% of allowed, and not 0.
+func IsNearQuota(used, allowed int) bool { return quota.IsNear(used, allowed) }
+
 // limitOf maps a resource to its LimitID. Keyspace resources have none: their responses carry a
 // message.
 var limitOf = [...]api.LimitID{

@@ -60,6 +60,26 @@ func (v *View) Identities(after string, limit int) (page []api.IdentityView) {
 	return page
 }
 
+// NearQuotas examines up to limit identities whose names sort above after, and calls visit for each
+// quota that one has nearly used up. last is where to continue, or "" if there are no more.
+func (b BriefView) NearQuotas(after string, limit int, visit func(identity string, q api.Quota)) (last string) {
+	v := b.of
+	// An identity can be near its quota only if it would also be with everyone's usage as its own.
+	if all := (quota.Account{Use: v.total}); all.Near(&v.total) == nil {
+		return ""
+	}
+	for a := range from(v.accounts, &quota.Account{Identity: &identity{Name: after + "\x00"}}) {
+		for _, q := range a.Near(&v.total) {
+			visit(a.Identity.Name, api.Quota(q))
+		}
+		limit--
+		if limit == 0 {
+			return a.Identity.Name
+		}
+	}
+	return ""
+}
+
 // A SessionlessHold is a hold of a client without a session.
 type SessionlessHold struct {
 	Name  string

@@ -115,6 +115,16 @@ type NodeHealth struct {
 	Commits []int64 `json:"commits,omitempty"`
 	// ClientCertificates lists the certificates that the node's clients have used recently.
 	ClientCertificates []ClientCertificate `json:"client_certificates,omitempty"`
+	// Quotas lists the per-node quotas that are nearly used up, at most one for each resource.
+	Quotas []QuotaUse `json:"quotas,omitempty"`
+}
+
+// A QuotaUse is one identity's usage of a resource.
+type QuotaUse struct {
+	Identity string `json:"identity"`
+	Resource string `json:"resource"` // a description, which names the unit
+	Used     int    `json:"used"`
+	Allowed  int    `json:"allowed"` // the current quota, which shrinks as other identities use more
 }
 
 // A ClientCertificate describes how one host has used one certificate.

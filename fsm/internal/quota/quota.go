@@ -221,6 +221,20 @@ func (a *Account) Quotas(total *Use) (all []Quota) {
 	return all
 }
 
+// IsNear reports whether usage has reached four fifths of an allowance, and deserves a warning.
+func IsNear(used, allowed int) bool { return used > 0 && 5*used >= 4*allowed }
+
+// Near returns the quotas that the account has nearly used up, given the total usage. It omits
+// Cached, whose exhaustion loses nothing.
+func (a *Account) Near(total *Use) (near []Quota) {
+	for r, used := range a.Use {
+		if allowed := Share(total[r]-used, limits[r].max); IsNear(used, allowed) && Resource(r) != Cached {
+			near = append(near, Quota{limits[r].name, used, allowed})
+		}
+	}
+	return near
+}
+
 // Total returns the usage of one resource by all identities, including the reserved one.
 func (t *Table) Total(r Resource) int { return t.total[r] }
 

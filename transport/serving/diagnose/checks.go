@@ -39,6 +39,7 @@ func Checks() []Check {
 		{"fleet", Warning, "a replica cannot vote, or discovery does not match the replicas", fleetProblems, nil},
 		{"address", Warning, "a running node is unreachable from this machine", nil, unreachable},
 		{"size", Warning, "sessions, locks, waiters or keys are near their limit", ofCluster(nearLimit), nil},
+		{quotaCheck, Warning, "a client has nearly used up one of its quotas", nearQuotas, nil},
 		{"policy", Warning, "nodes have different access policies", ofCluster(policiesDiffer), accessDenied},
 		{"lag", Warning, "a node lags behind the leader", ofNodes(lagging), nil},
 		{"clock", Warning, "a node's clock drifts from this machine's", nil, clockDrift},

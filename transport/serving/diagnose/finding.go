@@ -59,7 +59,7 @@ type Report struct {
 func Visible(all []Finding, caller *access.Caller) []Finding {
 	denied := func(name string) bool { return !caller.May(access.Read, name) }
 	visible := slices.DeleteFunc(append([]Finding{}, all...), func(f Finding) bool {
-		if f.Severity == Advice && len(f.Locks) == 0 || f.Check == ClientCertificate {
+		if f.Severity == Advice && len(f.Locks) == 0 || f.Check == ClientCertificate || f.Check == quotaCheck {
 			return denied("")
 		}
 		return slices.ContainsFunc(f.Locks, denied)

@@ -93,6 +93,7 @@ func (m *Monitor) poll(s Survey) {
 	health := m.node.Health(ctx)
 	status, _ := m.node.Status(context.Background()) // without a status, there are no members
 	s = Survey{status: status, earlierApplied: earlier, restored: findRestoredHolds(m.node.Look)}
+	s.quotas = findNearQuotas(m.node.Look)
 	if m.node.Jobs != nil {
 		s.jobs = m.node.Jobs(context.Background()) // it reads only this node's state
 	}
@@ -118,6 +119,7 @@ type Survey struct {
 	earlierApplied api.Index // the leader's applied index at the previous poll
 	advice         advice.Advice
 	restored       restoredHolds
+	quotas         []admin.QuotaUse // cluster-wide
 	jobs           jobs.Problems
 	certificates   []admin.ClientCertificate // earliest expiry first
 }

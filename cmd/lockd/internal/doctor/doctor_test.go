@@ -30,6 +30,7 @@ type fakeCluster struct {
 	began   time.Time
 	links   map[string]admin.Link          // of n1
 	clients []admin.ClientCertificate      // of n2
+	quotas  []admin.QuotaUse               // of n2
 	delay   time.Duration                  // of each response
 	silent  map[string]bool                // unreachable for the doctor
 	refuses string                         // denies the doctor access
@@ -122,7 +123,7 @@ func (a fakeBackend) Health(context.Context) (all []admin.NodeHealth) {
 			h.Links = a.links
 		}
 		if n.ID == "n2" {
-			h.ClientCertificates = a.clients
+			h.ClientCertificates, h.Quotas = a.clients, a.quotas
 		}
 		all = append(all, h)
 	}
@@ -146,6 +147,18 @@ func (w *fakeCluster) restoreKeys(keys int, ttl api.Duration) {
 	w.state.Apply(1, 1, &fsm.Entry{Term: 1, Commands: []api.Command{
 		{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Floor: old.FloorAfter(0), Body: old.Inheritance()[0]},
 	}})
+}
+
+func (w *fakeCluster) expectJobs(n api.Seq) {
+	apply := func(c api.Command) {
+		c.Identity = "web"
+		w.state.Apply(w.state.Applied()+1, 1, &fsm.Entry{Term: 1, Commands: []api.Command{c}})
+	}
+	apply(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Hour})
+	for i := range n {
+		expect := &api.JobReport{Name: fmt.Sprint(i), Action: api.JobExpect, Expect: api.Hour}
+		apply(api.Command{Op: api.OpJob, Session: 1, Seq: i + 1, Job: expect})
+	}
 }
 
 // examine runs the doctor against a real monitor on n1.
@@ -241,6 +254,11 @@ func TestChecks(t *testing.T) {
 				w.says[id] = of(func(c *admin.Condition) { c.Size = "90 % of a limit are used: look" })
 			}
 		}, "size : 90 % of a limit"},
+		{"many jobs", func(w *fakeCluster) { w.expectJobs(806) }, ""},
+		{"too many jobs", func(w *fakeCluster) { w.expectJobs(807) }, `quota : "web" uses 807 of its quota of 1008 jobs`},
+		{"too many watches", func(w *fakeCluster) {
+			w.quotas = []admin.QuotaUse{{Identity: "web", Resource: "watches", Used: 9, Allowed: 10}}
+		}, `quota n2: "web" uses 9 of its quota of 10 watches`},
 		{"another policy", func(w *fakeCluster) {
 			w.says["n2"] = of(func(c *admin.Condition) { c.Policy = "abc" })
 		}, "policy : n1, n3 with none; n2 with abc"},
