@@ -149,6 +149,7 @@ func TestGoldenLimits(t *testing.T) {
 		fmt.Fprintln(w, "jobs:", JobBytesMax, JobRunsKept, JobOutputsKept, JobRunningMax, quota.JobsMax,
 			jobOverhead, runOverhead, slotOverhead, api.RunOutputSizeMax, api.RunWhySizeMax,
 			api.ExpressionSizeMax, api.ZoneSizeMax, api.SlotsKept)
+		fmt.Fprintln(w, "runs:", quota.RunsMax, evictedMin)
 		fmt.Fprintln(w, "tokens:", api.BlockMin, api.BlockMax, quota.CachedMax, gapsMax,
 			uint64(blockTokensMax), uint64(floorMax), uint64(tokensPerSession), uint64(tokensPerGrant))
 		fmt.Fprintln(w, "work:", api.PrefixDepthMax, auditSteps, auditSearchSteps, auditScanMax, cyclesKept,

@@ -16,7 +16,7 @@ import (
 //	job_schedule.go  which schedule a job has
 //	job_refusal.go   the trace of ticks that do not run
 //	job_run.go       starting and ending runs, and OpJob
-//	job_table.go     the table, and eviction
+//	job_table.go     the table; job_eviction.go: its bound
 //	job_view.go      reading jobs; job_codec.go: encoding them
 //
 // # Safety
@@ -85,6 +85,17 @@ func (j *jobRecord) isMonitored() bool {
 	return j.Schedule.Expression != "" || j.Expect > 0 || j.Rejected.Verdict != 0
 }
 
+// running returns how many of the job's runs have not ended.
+func (j *jobRecord) running() (n int) {
+	for _, r := range j.Runs {
+		if r.Running() {
+			n++
+		}
+	}
+	return n
+}
+
+func (r *runRecord) isJudged() bool        { return !r.HistoryOnly }
 func (r *runRecord) isScheduled() bool     { return r.Slot.At != 0 }
 func (r *runRecord) runsOnSchedule() bool  { return r.isScheduled() && r.Running() }
 func (r *runRecord) isJudgedSuccess() bool { return !r.HistoryOnly && r.Succeeded() }
@@ -94,7 +105,7 @@ func (r *runRecord) isJudgedFailure() bool { return !r.HistoryOnly && r.Failed()
 func (j *jobRecord) decisive() []*runRecord {
 	return []*runRecord{
 		j.last((*runRecord).Succeeded), j.last((*runRecord).isJudgedSuccess), j.last((*runRecord).isJudgedFailure),
-		j.last((*runRecord).runsOnSchedule),
+		j.last((*runRecord).isJudged),
 	}
 }
 
@@ -122,11 +133,11 @@ func (j *jobRecord) retain() (kept []*runRecord) {
 	return kept
 }
 
-// essential returns what eviction leaves of a monitored job's runs.
+// essential returns what eviction leaves of a needed job's runs.
 func (j *jobRecord) essential() (kept []*runRecord) {
 	needed := j.decisive()
 	for _, r := range j.Runs {
-		if slices.Contains(needed, r) {
+		if r.Running() || slices.Contains(needed, r) {
 			kept = append(kept, r.withoutOutput())
 		}
 	}

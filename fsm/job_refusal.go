@@ -9,7 +9,7 @@ import (
 )
 
 // Cron can discard a tick's error, so a tick that leaves work undone also leaves a trace in its
-// job. That moves no deadline. A person who ticks by hand sees the error, and leaves none.
+// job. That moves no deadline. For ticks that a person might have sent, see State.registers.
 
 // badTick describes a rejected tick.
 func badTick(c *api.Command, fault api.Verdict) api.TickResult {
@@ -24,7 +24,7 @@ func badTick(c *api.Command, fault api.Verdict) api.TickResult {
 func (s *State) reject(c *api.Command, by *identity, fault api.Verdict) api.Result {
 	result := badTick(c, fault)
 	//fault:rejection-leaves-no-trace false
-	if !c.Job.Manual && !c.Job.Tick.Force {
+	if s.registers(c.Job) {
 		s.monitor(strings.Clone(c.Job.Name), by, api.Stamp{Wall: c.Clock, At: s.now}, func(j *jobRecord) {
 			j.Rejected = nextRefusal(j.Rejected, result, c.Clock, strings.Clone(c.Job.Host))
 		})

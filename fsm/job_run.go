@@ -23,7 +23,7 @@ type runRequest struct {
 // isScheduled reports whether the request is a tick. q can be nil.
 func (q *runRequest) isScheduled() bool { return q != nil && q.slot.At != 0 }
 
-// isRoutine reports whether a tick is a scheduler's. Others change no schedule or deadline.
+// isRoutine reports whether a tick is certainly a scheduler's. Others replace no schedule.
 func (q *runRequest) isRoutine() bool { return !q.Manual && !q.force && !q.catchUp }
 
 // requestRun returns the run that a command asks for.
@@ -65,13 +65,7 @@ func (j *jobRecord) newRun(q *runRequest, now api.Instant) *runRecord {
 // startRun records the run of a request that was just granted.
 func (s *State) startRun(r *request, lock string, given *api.Result) {
 	j := s.editJob(r.run.name, r.identity.Title())
-	running := 0
-	for _, other := range j.Runs {
-		if other.Running() {
-			running++
-		}
-	}
-	if running >= JobRunningMax && !r.run.isScheduled() {
+	if !s.hasRoomForRun(j, r) {
 		return
 	}
 	run := j.newRun(r.run, s.now)
@@ -79,6 +73,16 @@ func (s *State) startRun(r *request, lock string, given *api.Result) {
 	run.proof.value = s.session(r.session).secret.Proof()
 	j.Lock, j.Runs = strings.Clone(lock), append(j.Runs, run)
 	s.putJob(j)
+}
+
+// hasRoomForRun reports whether a job can record a request's run. A monitored job always has room
+// for the one that its deadline depends on.
+func (s *State) hasRoomForRun(j *jobRecord, r *request) bool {
+	if j.isMonitored() && (r.run.isScheduled() || j.running() == 0) {
+		return true
+	}
+	_, fits := s.quotas.Check(r.identity, quota.Runs, 1)
+	return fits && (r.run.isScheduled() || j.running() < JobRunningMax)
 }
 
 // runOf returns a copy of the job that a grant runs, for editing, and the run's index. The job is

@@ -12,7 +12,15 @@ import (
 // is judged by its own schedule, and the job's only says when it is late. The job adopts the
 // schedule that was last declared or has last ticked.
 
-// noteTick records a scheduler's valid tick.
+// registers reports whether a tick may give its job a schedule or, if it is rejected, an alarm. One
+// at a terminal might be a person's experiment, which must not disturb a monitored schedule. But a
+// scheduler in a container or in tmux has a terminal too, and its job must be monitored.
+func (s *State) registers(report *api.JobReport) bool {
+	j := s.job(report.Name)
+	return !report.Tick.Force && (!report.Manual || j == nil || j.Schedule.Expression == "")
+}
+
+// noteTick records a valid tick that registers its job.
 func (j *jobRecord) noteTick(c *api.Command, isDue bool) {
 	t := c.Job.Tick
 	first := t.Slot.Next
@@ -30,7 +38,9 @@ func (j *jobRecord) noteTick(c *api.Command, isDue bool) {
 		j.adopt(c, first)
 	}
 	j.extendStreak(t)
-	j.noteWork(t)
+	if !c.Job.Manual { // a person who tries out a crontab's line has another directory or user
+		j.noteWork(t)
+	}
 	if j.Rejected.Host == c.Job.Host {
 		j.clearRejected()
 	}

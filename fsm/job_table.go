@@ -1,18 +1,12 @@
 package fsm
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/ordered"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
-
-// A run is never rejected for lack of space. Instead, history beyond JobBytesMax is evicted from
-// the identity that has the most, so that a client that invents names loses only its own. Its jobs
-// that are not monitored go first, least recently used first. Then its monitored jobs are cut down
-// to their essential runs, which quota.JobsMax bounds instead.
 
 // These are the memory use of a job and its parts, apart from their strings.
 const (
@@ -25,42 +19,30 @@ const (
 
 // jobIndex is derived from the tables of jobs and of waiters.
 type jobIndex struct {
-	jobBytes    int                      // evictable bytes of all owners
-	jobBytesMax int                      // JobBytesMax, except in tests
-	running     map[api.GrantID]string   // the job of each running run
-	evictable   ordered.Tree[*jobRecord] // in the order of eviction, for each owner
-	spareOf     map[string]int           // evictable bytes by owner
-	bySpare     ordered.Tree[ownerSpare]
+	jobBytes        int                    // evictable bytes of all owners
+	jobBytesMax     int                    // JobBytesMax, except in tests
+	running         map[api.GrantID]string // the job of each running run
+	history, alarms evictionPool           // see job_eviction.go
 
 	waitingTicks ordered.Tree[*waiter] // by job
-}
-
-type ownerSpare struct {
-	bytes int
-	owner string
 }
 
 func jobLess(a, b *jobRecord) bool { return a.Name < b.Name }
 
 func newJobIndex() jobIndex {
 	return jobIndex{
-		jobBytesMax: JobBytesMax, running: make(map[api.GrantID]string), spareOf: make(map[string]int),
+		jobBytesMax: JobBytesMax, running: make(map[api.GrantID]string),
 		waitingTicks: ordered.New(waitingTickLess),
-		evictable: ordered.New(func(a, b *jobRecord) bool {
-			if a.owner == b.owner && a.isMonitored() != b.isMonitored() {
-				return b.isMonitored()
-			}
-			return cmp.Or(cmp.Compare(a.owner, b.owner), cmp.Compare(a.used, b.used), cmp.Compare(a.Name, b.Name)) < 0
-		}),
-		bySpare: ordered.New(func(a, b ownerSpare) bool {
-			return cmp.Or(cmp.Compare(a.bytes, b.bytes), cmp.Compare(a.owner, b.owner)) < 0
-		}),
+		history:      newEvictionPool(), alarms: newEvictionPool(),
 	}
 }
 
 func sizeOfRuns(runs []*runRecord) (size int) {
 	for _, r := range runs {
-		size += runOverhead + len(r.Host) + len(r.Who) + len(r.Why) + len(r.Output)
+		size += runOverhead + len(r.Host) + len(r.Who) + len(r.Why)
+		if r.Output != "" {
+			size += max(len(r.Output), evictedMin)
+		}
 	}
 	return size
 }
@@ -74,14 +56,6 @@ func (j *jobRecord) size() int {
 		calendar += streakOverhead + sizeOfSchedule(streak.Schedule)
 	}
 	return jobOverhead + calendar + len(j.Name) + len(j.Lock) + len(j.owner) + sizeOfRuns(j.Runs)
-}
-
-// spare returns how many bytes evicting the job would free.
-func (j *jobRecord) spare() int {
-	if j.isMonitored() {
-		return sizeOfRuns(j.Runs) - sizeOfRuns(j.essential())
-	}
-	return j.size()
 }
 
 // job returns a job, or nil.
@@ -110,30 +84,12 @@ func (s *State) putJob(j *jobRecord) {
 	}
 	j.used = s.applied
 	s.insertJob(j)
-	for s.jobBytes > s.jobBytesMax {
-		most, _ := s.bySpare.Max()
-		s.evict(most.owner)
-	}
-}
-
-func (s *State) evict(owner string) {
-	var first jobRecord
-	for j := range from(s.evictable, &jobRecord{owner: owner}) {
-		first = *j
-		break
-	}
-	s.deleteJob(&first)
-	if first.isMonitored() {
-		first.Runs = first.essential()
-		s.insertJob(&first)
-	}
+	s.evictJobs()
 }
 
 func (s *State) insertJob(j *jobRecord) {
 	s.jobs.ReplaceOrInsert(j)
-	if s.countJob(j, 1) > 0 {
-		s.evictable.ReplaceOrInsert(j)
-	}
+	s.countJob(j, 1)
 	for _, r := range j.Runs {
 		if r.Running() {
 			s.running[r.grant.Grant] = j.Name
@@ -143,30 +99,25 @@ func (s *State) insertJob(j *jobRecord) {
 
 func (s *State) deleteJob(j *jobRecord) {
 	s.jobs.Delete(j)
-	s.evictable.Delete(j)
 	s.countJob(j, -1)
 	for _, r := range j.Runs {
 		delete(s.running, r.grant.Grant)
 	}
 }
 
-// countJob charges (1) or refunds (-1) a job, and returns its spare bytes.
-func (s *State) countJob(j *jobRecord, sign int) (spare int) {
+// countJob charges (1) or refunds (-1) a job.
+func (s *State) countJob(j *jobRecord, sign int) {
 	s.steps += changeSteps + len(j.Runs)
 	if j.isMonitored() {
 		s.quotas.Add(s.quotas.Identify(j.owner), quota.Jobs, sign)
 	}
-	spare = j.spare()
-	s.jobBytes += sign * spare
-	all := ownerSpare{s.spareOf[j.owner], j.owner}
-	s.bySpare.Delete(all)
-	delete(s.spareOf, j.owner)
-	all.bytes += sign * spare
-	if all.bytes > 0 {
-		s.spareOf[j.owner] = all.bytes
-		s.bySpare.ReplaceOrInsert(all)
+	if n := j.running(); n > 0 {
+		s.quotas.Add(s.quotas.Identify(j.owner), quota.Runs, sign*n)
 	}
-	return spare
+	history, alarm := j.spare()
+	s.history.count(j, sign*history)
+	s.alarms.count(j, sign*alarm)
+	s.jobBytes += sign * (history + alarm)
 }
 
 // jobs checks I14, and the index.
@@ -174,7 +125,8 @@ func (c *checker) jobs() {
 	bytes := 0
 	running := 0
 	for j := range c.s.jobs.Ascend {
-		bytes += j.spare()
+		history, alarm := j.spare()
+		bytes += history + alarm
 		scheduled := 0
 		for _, r := range j.Runs {
 			if r.runsOnSchedule() {
@@ -194,10 +146,7 @@ func (c *checker) jobs() {
 		}
 	}
 	c.waitingTicks()
-	owned := 0
-	for o := range c.s.bySpare.Ascend {
-		owned += o.bytes
-	}
+	owned := c.s.history.owned() + c.s.alarms.owned()
 	if bytes != c.s.jobBytes || bytes != owned || bytes > c.s.jobBytesMax || running != len(c.s.running) {
 		c.broken("I14: jobs take %d bytes, counted as %d; %d of %d runs are indexed", bytes, c.s.jobBytes,
 			len(c.s.running), running)

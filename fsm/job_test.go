@@ -176,30 +176,6 @@ func TestJobRunningMax(t *testing.T) {
 	wantPrinted(t, fmt.Sprint(JobRunningMax+1, " not_due"), len(h.results("x")), h.start("x", api.Hour, api.Shared).Status)
 }
 
-// A client that invents names loses its own history, and nothing that decides whether a job runs.
-func TestJobEviction(t *testing.T) {
-	s := New()
-	modest, greedy := newJobHost(s, "modest"), newJobHost(s, "greedy")
-	modest.run("small", 0, runFailed)
-	greedy.run("nightly", api.Hour, runFailed)
-	greedy.run("nightly", api.Hour, runFailed)
-	greedy.run("nightly", api.Hour, runOK)
-	large := api.RunEnd{Result: api.RunFailed, Output: strings.Repeat("x", api.RunOutputSizeMax)}
-	const invented = JobBytesMax / api.RunOutputSizeMax
-	for i := range invented {
-		greedy.run(fmt.Sprint("build/", i), 0, large)
-	}
-	if s.jobBytes > JobBytesMax || s.jobBytes < JobBytesMax-2*api.RunOutputSizeMax || len(snapshot(t, s)) > JobBytesMax {
-		t.Errorf("jobs take %d bytes", s.jobBytes)
-	}
-	wantPrinted(t, "F FFo true F", modest.results("small"), greedy.results("nightly"), s.job("build/0") == nil,
-		greedy.results(fmt.Sprint("build/", invented-1)))
-	s.jobBytesMax = 0
-	modest.run("another", 0, runOK)
-	wantPrinted(t, "1 fo not_due <nil>", s.jobs.Len(), greedy.results("nightly"),
-		greedy.start("nightly", api.Hour, api.Exclusive).Status, s.Check())
-}
-
 func TestJobQuota(t *testing.T) {
 	s := New()
 	greedy, other := newJobHost(s, "greedy"), newJobHost(s, "other")

@@ -40,7 +40,7 @@ func (s *State) checkTick(q *runRequest, c *api.Command, by *identity) api.Resul
 	if verdict.Status() == api.StatusBadTick {
 		return s.reject(c, by, verdict)
 	}
-	if q.isRoutine() {
+	if !t.CatchUp && s.registers(c.Job) {
 		refusal := s.monitor(q.name, by, q.asked, func(j *jobRecord) { j.noteTick(c, verdict == api.TickDue) })
 		if refusal.Status != 0 {
 			return refusal

@@ -100,6 +100,9 @@ func (c *checker) accounts() {
 		if j.isMonitored() {
 			count(c.s.quotas.Identify(j.owner), quota.Jobs, 1)
 		}
+		if n := j.running(); n > 0 {
+			count(c.s.quotas.Identify(j.owner), quota.Runs, n)
+		}
 	}
 	c.s.space.Count(count)
 	if name, wrong := c.s.quotas.Wrong(used); wrong {

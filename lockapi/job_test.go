@@ -99,8 +99,7 @@ func TestJobErrors(t *testing.T) {
 			spec.TZ = cmp.Or(spec.TZ, "UTC")
 		}
 		spec.Process = cmp.Or(spec.Process, new(job.Process))
-		spec.Process.Manual = true // so that no rejection registers the job
-		_, err = a.Job("x", spec).Tick(ctx, nil)
+		_, err = a.Job("x", spec).Start(ctx, lockapi.StartOptions{Force: true}) // or a rejection registers the job
 		require.ErrorIs(t, err, lockapi.ErrInvalid)
 	}
 	require.ErrorIs(t, a.ScheduleJob(ctx, "x", job.Spec{}), lockapi.ErrInvalid)

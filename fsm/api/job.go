@@ -41,7 +41,7 @@ type RunTerms struct {
 // An Origin says who started a run, and where. It is the client's own claim.
 type Origin struct {
 	Host, Who, Why string
-	Manual         bool // a person started it, not a scheduler
+	Manual         bool // it has a terminal, so a person might have started it
 }
 
 // A RunEnd says how a run ended.

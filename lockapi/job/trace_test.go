@@ -88,10 +88,41 @@ func TestNewScheduleDoesNotHideAMissedSlot(t *testing.T) {
 		noon := job.Spec{Schedule: "0 12 * * *", TZ: "UTC"}
 		_, err := b.try(noon)
 		require.ErrorIs(t, err, backend.ErrNotDue)
-		b.want("!late (late: missed a slot of its previous schedule 10h ago; " +
+		b.want("!late (late: no success in a slot of its previous schedule 10h ago; " +
 			"the last tick was turned away: it arrived 2h before the next slot)")
 		time.Sleep(2 * time.Hour)
 		b.run(noon, 0, ok)
 		b.want("ok (ok)")
+	})
+}
+
+func TestFailedSlotIsNotMissed(t *testing.T) {
+	withHosts(t, func(t *testing.T, a, b *host) {
+		a.run(nightly, 0, failed)
+		a.run(nightly, 0, job.End{Result: job.Stopped})
+		time.Sleep(day)
+		a.run(nightly, 0, failed)
+		const failures = "!failed (failed 2 times in a row, last on web: exit 2; "
+		b.want(failures + "late: a slot failed 24h ago)")
+		time.Sleep(day)
+		b.want(failures + "late: 2 slots failed)")
+		time.Sleep(day)
+		b.want(failures + "late: no success in 3 slots)")
+	})
+}
+
+func TestStopAtATerminal(t *testing.T) {
+	withHosts(t, func(t *testing.T, a, b *host) {
+		spec := nightly
+		spec.Process = &job.Process{Manual: true}
+		a.run(spec, 0, job.End{Result: job.Stopped})
+		b.want("!stopped (stopped on web before it had finished)")
+		a.run(spec, 0, ok)
+		b.want("ok (ok)")
+
+		time.Sleep(time.Hour)
+		spec.Schedule = "@hourly" // the job does not expect this slot
+		a.run(spec, 0, job.End{Result: job.Stopped})
+		b.want("stopped (stopped on request)")
 	})
 }

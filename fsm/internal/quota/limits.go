@@ -28,6 +28,9 @@ const (
 	// JobsMax bounds the jobs that can be late. They are never evicted, take up to 5 KiB each
 	// without their history, and have their own metrics.
 	JobsMax = 1 << 11
+	// RunsMax bounds the recorded runs in progress, which are never evicted either, and take about
+	// 1 KiB each with their job. Further runs get their locks, but no record.
+	RunsMax = 1 << 14
 	// CachedMax bounds cached grants. They also count as grants, and unused ones must leave room
 	// for those in use.
 	CachedMax = GrantsMax / 4
@@ -51,6 +54,7 @@ var limits = [resources]struct {
 	Leases:      {"etcd clients' leases", LeasesMax},
 	Responses:   {"responses kept for clients", ResponsesMax},
 	Jobs:        {"jobs with a schedule or an expectation", JobsMax},
+	Runs:        {"recorded runs in progress", RunsMax},
 	Cached:      {"cached grants", CachedMax},
 }
 

@@ -40,6 +40,7 @@ const (
 	Leases
 	Responses
 	Jobs
+	Runs
 	Cached
 	resources
 )

@@ -255,7 +255,8 @@ func TestChecks(t *testing.T) {
 			}
 		}, "size : 90 % of a limit"},
 		{"many jobs", func(w *fakeCluster) { w.expectJobs(806) }, ""},
-		{"too many jobs", func(w *fakeCluster) { w.expectJobs(807) }, `quota : "web" uses 807 of its quota of 1008 jobs`},
+		{"too many jobs", func(w *fakeCluster) { w.expectJobs(807) },
+			`quota : "web" uses 807 of its quota of 1008 jobs`},
 		{"too many watches", func(w *fakeCluster) {
 			w.quotas = []admin.QuotaUse{{Identity: "web", Resource: "watches", Used: 9, Allowed: 10}}
 		}, `quota n2: "web" uses 9 of its quota of 10 watches`},

@@ -27,7 +27,7 @@ type jobFlags struct {
 	maxRun     time.Duration
 	okExits    []int
 	keepOutput bool
-	manual     bool // a person is at the terminal
+	manual     bool // there is a terminal, and perhaps a person
 }
 
 func (j *jobFlags) add(command *cobra.Command) {
@@ -118,7 +118,7 @@ func (f *runFlags) acquireAsJob(
 func (f *runFlags) reportNotStarted(ctx context.Context, cause error) {
 	_, isSchedule := errors.AsType[scheduleError](cause)
 	code := cli.ExitCode(cause)
-	if !isSchedule && code != cli.ExitNoCommand && code != cli.ExitNoExecute || f.dry || f.job.manual || !f.isJob() {
+	if !isSchedule && code != cli.ExitNoCommand && code != cli.ExitNoExecute || f.dry || !f.isJob() {
 		return
 	}
 	spec := f.jobSpec()
@@ -126,7 +126,11 @@ func (f *runFlags) reportNotStarted(ctx context.Context, cause error) {
 	if spec.Window < 0 || api.Duration(spec.Window) > api.JobIntervalMax {
 		spec.Window = 0 // or the report would be invalid too
 	}
-	ctx, cancel := context.WithTimeout(ctx, f.ConnectTimeout())
+	limit := f.ConnectTimeout()
+	if f.job.manual { // a person might be waiting for the error
+		limit = min(limit, quietMax)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	b, err := f.Open(ctx)
 	if err != nil {

@@ -225,3 +225,12 @@ func TestKeepOutputSurvivesItsReader(t *testing.T) {
 	out, err := cmd.Output()
 	require.NoError(t, err, string(out))
 }
+
+func TestMissingCommandAtATerminalIsRecorded(t *testing.T) {
+	s := newJobService(t)
+	f := parsed(t, "--backend fake:// --every 1d j")
+	f.job.manual = true
+	ctx := context.WithValue(t.Context(), serviceKey{}, s.Another())
+	f.reportNotStarted(ctx, cli.Error(cli.ExitNoCommand, exec.ErrNotFound))
+	require.Len(t, s.runs("j"), 1)
+}

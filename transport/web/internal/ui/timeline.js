@@ -71,9 +71,10 @@ function drawSpan(span, { from, to, since }) {
   const width = Math.max(percent(end) - x, WIDTH_MIN);
   const shape = span.held ? { class: 'hold', y: 3, height: 16 } : { class: 'wait', y: 9, height: 4 };
   const cut = !ORDINARY.includes(span.reason);
+  const verb = span.held ? 'held' : 'waited';
   const length = (span.from_ms === since ? 'at least ' : '') + took(Math.max(0, Math.round(end - span.from_ms)));
   return svg('g', {},
-    svg('title', {}, `${span.client} ${span.held ? 'held' : 'waited'} for ${length}${cut ? `, ${reason(span.reason)}` : ''}`),
+    svg('title', {}, `${span.client} ${verb} for ${length}${cut ? `, ${reason(span.reason)}` : ''}`),
     svg('rect', { ...shape, x: `${x}%`, width: `${width}%`, rx: 2 }),
     cut ? svg('circle', { class: 'cut', cx: `${x + width}%`, cy: 11, r: 4.5 }) : '');
 }
