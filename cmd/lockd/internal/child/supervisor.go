@@ -36,7 +36,7 @@ func Run(grant Grant, c Command) (Result, error) {
 	becomeSubreaper()
 	own := unix.Getpgrp()
 	t.forCommand = t.foreground() != noGroup && aloneInGroup(own)
-	// Whoever reads the warnings can be stopped along with the command, and must not take the runner
+	// A reader of the warnings can be stopped along with the command, and must not take the runner
 	// with it.
 	signal.Notify(make(chan os.Signal, 1), unix.SIGPIPE)
 	job, stop := jobSignals()
@@ -237,7 +237,7 @@ func (s *supervisor) result() Result {
 	status := s.process.status
 	result := Result{Code: exitCode(status), Signaled: status.Signaled(), TimedOut: s.timedOut}
 	hadTerminal := s.terminal.foreground() == s.process.pid
-	sig := unix.Signal(result.Code - 128) // also if the command has handled it, and exits as shells do
+	sig := unix.Signal(result.Code - 128) // even if the command has handled it, and exits as shells do
 	fromTerminal := !s.stopped && isStop(sig) && (sig == unix.SIGHUP || hadTerminal && sig != unix.SIGTERM)
 	if fromTerminal {
 		s.stopped, s.process.told[-s.process.pid] = true, sig

@@ -27,7 +27,7 @@ const (
 )
 
 // A unit is the systemd service whose main process is run. While run waits, it speaks for the
-// service. Once the command has started, only the command can tell whether it is ready and alive.
+// service. Once the command has started, only the command knows whether it is ready and alive.
 type unit struct {
 	systemd *sdnotify.Conn
 	// The command's notifications go through a relay. If its MAINPID= reached systemd, a stop would
