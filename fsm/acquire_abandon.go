@@ -4,8 +4,8 @@ import "github.com/lockd-io/lockd/fsm/api"
 
 // # Safety
 //
-// Invariant: an abandoned acquire neither waits nor keeps a grant, except a hold by value, which
-// belongs to no session (manual_hold.go).
+// Invariant: an abandoned acquire neither waits nor keeps a grant, except a manual hold that
+// another attempt has found (manual_withdraw.go).
 //
 // Assumptions:
 //
@@ -26,7 +26,9 @@ func (s *State) abandon(ss *session, target api.Seq) api.Result {
 		//fault:abandoned-waiter-stays skip
 		s.withdraw(w, api.StatusAbandoned)
 		s.wakeQueues(w)
-	} else if g := s.acquired(ss, target); g != nil && g.kind != holderValue { // see manual_hold.go
+	} else if g := s.acquired(ss, target); g != nil && g.kind == holderValue {
+		s.withdrawManualHold(g)
+	} else if g != nil {
 		s.undo(g)
 	}
 	if e := s.endOfWait(ss, target); e != nil {

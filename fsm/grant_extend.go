@@ -43,7 +43,7 @@ func (s *State) moveEnd(g *grant, until api.Instant, key *guard) api.Instant {
 	for _, row := range s.namesOf(g.session, g.id) {
 		later, changed := *row, *row.terms // row might be in a View
 		changed.span, changed.guard = s.spanTo(until), key
-		changed.carried = false
+		changed.doubt = doubtNone
 		later.era = s.era
 		later.until = until
 		later.timer = t

@@ -9,6 +9,9 @@ import (
 func (s *State) release(ss *session, c *api.Command) api.Result {
 	g, refusal := s.grantOfCommand(ss, c)
 	if refusal != 0 {
+		if s.voidManualHold(c) { // hook
+			return api.Result{Status: api.StatusOK, Grant: c.Grant}
+		}
 		s.releaseConverted(ss, c) // hook
 		return api.Result{Status: refusal}
 	}

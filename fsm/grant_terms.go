@@ -15,9 +15,18 @@ type terms struct {
 	former *former
 	// identity is charged for the grant. Its plain grants share their terms.
 	identity *identity
-	// carried means that it is from a backup, and that its holder has not set its deadline since.
-	carried bool
+	doubt    doubt
 }
+
+// A doubt is a reason why a grant without a session might have no holder that knows of it. It ends
+// when the holder sets the grant's deadline.
+type doubt uint8
+
+const (
+	doubtNone       doubt = iota
+	doubtCarried          // it is from a backup
+	doubtOneAttempt       // it is a manual hold that only the attempt that took it can have reported
+)
 
 var noTerms = &terms{}
 
@@ -27,6 +36,9 @@ func (s *State) newTerms(specs []api.LockSpec, r *request, key *guard, result *a
 	guard := s.joinGuard(specs, r, key, result)
 	t := terms{key: r.key, span: s.spanTo(result.Until), guard: guard, identity: r.identity}
 	t.proof.value = r.proof
+	if r.manual != nil {
+		t.doubt = doubtOneAttempt
+	}
 	if r.minHold > 0 {
 		t.minUntil = s.now.Add(r.minHold)
 	}

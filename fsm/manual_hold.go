@@ -17,7 +17,7 @@ import (
 //   - A request takes effect once, like any with a Remembered key. If one attempt is refused, the
 //     others leave the queue. A delayed one neither takes a freed lock nor undoes a later change.
 //     A request that polls (api.ManualHold.Polls) survives its refusals.
-//   - Abandoning an attempt does not end its hold, which another attempt might have reported.
+//   - A node withdraws a hold that it has not reported: see manual_withdraw.go.
 
 // holdManually executes an acquire with a ManualHold. A successful result has the key's token.
 func (s *State) holdManually(ss *session, c *api.Command, hash uint64) api.Result {
@@ -29,7 +29,7 @@ func (s *State) holdManually(ss *session, c *api.Command, hash uint64) api.Resul
 	own := g != nil && g.key.Hi == c.Nonce.Hi
 	switch {
 	case executed && own:
-		return api.Result{Status: api.StatusOK, Token: g.token}
+		return api.Result{Status: api.StatusOK, Token: s.confirmManualHold(g).token}
 	case executed:
 		return api.Result{Status: api.StatusNotHeld}
 	case c.Manual.Replaces != 0:
@@ -81,6 +81,7 @@ func (s *State) changeManualHold(c *api.Command) api.Result {
 // joinManualHold completes a request for a hold that its holder already has. Both requests' callers
 // rely on their TTLs, so the hold lasts for the longer one.
 func (s *State) joinManualHold(g *grant, key api.Nonce, ttl api.Duration) api.Result {
+	g = s.confirmManualHold(g)
 	result := api.Result{Status: api.StatusOK, Token: g.token}
 	if key != g.key && key.IsRemembered() {
 		s.remember(idempotencyKey{api.ReservedSession, key})

@@ -82,7 +82,7 @@ func (s *State) carry(holds []*carriedHold) {
 		s.lastGrant = max(s.lastGrant, h.id)
 		s.useLock(&h.spec)
 		s.own(s.session(api.ReservedSession)) // loadGrant counts in it
-		t := terms{key: h.key, proof: h.proof, span: h.span, identity: s.quotas.Identify(h.identity), carried: true}
+		t := terms{key: h.key, proof: h.proof, span: h.span, identity: s.quotas.Identify(h.identity), doubt: doubtCarried}
 		g := &grant{
 			era: s.era, id: h.id, kind: h.kind, owner: h.owner, token: h.token, since: s.now, terms: s.terms.keep(t),
 			name: h.spec.Name, mode: h.spec.Mode, permits: h.spec.Permits, limit: h.spec.Limit,
@@ -145,7 +145,7 @@ func (b BriefView) Unconfirmed(after api.GrantID, limit int, visit func(Carried)
 			return 0
 		case limit <= 0 && g.id != last:
 			return last
-		case g.carried && g.span == 0:
+		case g.doubt == doubtCarried && g.span == 0:
 			shown := api.HolderView{Identity: g.identity.Title(), Owner: g.holder().shown(), Token: g.token}
 			visit(Carried{Name: g.name, Prefix: v.locks.get(g.name).kind == api.KindPrefix, Holder: shown})
 		}

@@ -259,7 +259,8 @@ func (ids *identityTable) codeGrant(x *codec.Coder[[]byte], g *grant) {
 	api.CodeNonce(x, &t.key)
 	if g.session == api.ReservedSession {
 		codeCredential(x, &t.proof)
-		x.Flag(&t.carried)
+		codec.Number(x, &t.doubt)
+		x.Check(t.doubt <= doubtOneAttempt)
 	}
 	codec.Number(x, &t.minUntil)
 	codec.Number(x, &t.inheritedMin)

@@ -71,6 +71,7 @@ func ParseWith(
 //fault:semaphore-recalls-too-few
 //fault:restore-drops-holds
 //fault:carried-hold-never-ends
+//fault:reported-hold-is-withdrawn
 func TestStories(t *testing.T) { runStories(t, false) }
 
 // TestStoriesAcrossRestore runs each storybook again. It encodes and decodes every entry, and

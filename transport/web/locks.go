@@ -95,7 +95,16 @@ type parameters struct {
 	limit, offset int
 	// For listing sessions.
 	identity, label, afterIdentity string
-	stale                          bool
+	stale, force                   bool
+}
+
+func readBool(to *bool) func(string) error {
+	return func(v string) (err error) {
+		if *to, err = strconv.ParseBool(v); err != nil {
+			return errors.New("true or false")
+		}
+		return nil
+	}
 }
 
 // parse reads the query parameters of r. An unknown parameter is an error: if ?perfix=a were
@@ -130,12 +139,8 @@ func parse(r *http.Request, known ...string) (p parameters, err error) {
 			}
 			return nil
 		},
-		"stale": func(v string) (err error) {
-			if p.stale, err = strconv.ParseBool(v); err != nil {
-				return errors.New("true or false")
-			}
-			return nil
-		},
+		"stale": readBool(&p.stale),
+		"force": readBool(&p.force),
 	}
 	p.limit = pageDefault
 	for _, name := range known {

@@ -37,6 +37,7 @@ func (s *Server) check(w http.ResponseWriter, r *http.Request, action string) er
 	case action == restoreBackup:
 	case (method == http.MethodPost || r.ContentLength != 0) && kind != typeJSON:
 		return newHTTPError(http.StatusUnsupportedMediaType, "the body must be JSON, with Content-Type: "+typeJSON)
+	case action == actionUnlockState: // Terraform's user can configure only the URL
 	case r.URL.RawQuery != "": // ignoring it would mislead, and secrets in URLs end up in logs
 		return invalid("query parameters are not allowed here: use the JSON body")
 	}

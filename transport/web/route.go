@@ -108,7 +108,7 @@ func routes() []route {
 			(*Server).recoverFleet},
 		{"LOCK /v1/terraform/{name}", "state locking for the http backend of Terraform and OpenTofu", changeTimeout,
 			(*Server).lockState},
-		{"UNLOCK /v1/terraform/{name}", "", changeTimeout, (*Server).unlockState},
+		{"UNLOCK /v1/terraform/{name}", "without a lock ID, it needs ?force=true", changeTimeout, (*Server).unlockState},
 	}
 }
 

@@ -19,9 +19,10 @@ import (
 // after its UNLOCK.
 
 const (
-	actionLockState = "LOCK /v1/terraform/{name}"
-	// actionForceUnlock is an UNLOCK without an ID, as "tofu force-unlock" sends, or with another
-	// identity's ID.
+	actionLockState   = "LOCK /v1/terraform/{name}"
+	actionUnlockState = "UNLOCK /v1/terraform/{name}"
+	// actionForceUnlock is an UNLOCK without an ID, as "terraform force-unlock" sends, or with
+	// another identity's ID.
 	actionForceUnlock = "UNLOCK /v1/terraform/{name} (other holder)"
 )
 
@@ -31,6 +32,15 @@ const lockRetryDelay = 20 * time.Millisecond
 // errStateLockEnded is not a 409 or 423, after which Terraform would retry.
 var errStateLockEnded = &httpError{http.StatusGone, "ended",
 	"this request's lock has already been released: lock again with a new ID"}
+
+// Terraform's force-unlock drops the ID that its user typed, so it might mean an earlier holder.
+var (
+	errUnlockWithoutID = &httpError{http.StatusConflict, codeRefused,
+		"this UNLOCK has no lock ID, so it might free another run's lock: " +
+			"check the holder with lockd show, and free it with lockd revoke --force"}
+	errNotAStateLock = &httpError{http.StatusConflict, codeRefused,
+		"force=true frees only a lock that LOCK took: check the holder with lockd show"}
+)
 
 // A stateLock is the part of the lock info that lockd reads.
 type stateLock struct{ ID string }
@@ -45,6 +55,7 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 	if err := json.Unmarshal(body, &by); err != nil || by.ID == "" {
 		return invalid("the body must be a JSON object with the ID of the lock, as Terraform sends it")
 	}
+	var seen api.Token
 	for expires := s.service.Expiry(r.Context()); ; {
 		result, err := s.service.LockState(r.Context(), access.From(r.Context()), name, by.ID, string(body), expires)
 		ended := result.Status == api.StatusNotHeld
@@ -54,8 +65,9 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 		switch k, err := s.stateKey(r, name); {
 		case err != nil:
 			return err
-		case k.isOwn(r, by.ID):
-			return nil
+		case k.isOwn(r, by.ID) && k.token != seen:
+			// Another attempt has just taken it, and can withdraw it until this one has succeeded.
+			seen = k.token
 		case k.held:
 			return respondLocked(w, k.info)
 		case k.blocker.Taken():
@@ -69,18 +81,11 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 }
 
 // unlockState responds with 200 once the lock is free, or with 423 and another holder's lock info.
+// A request without an ID gets 409, unless it has force=true and the holder came through LOCK.
 func (s *Server) unlockState(w http.ResponseWriter, r *http.Request, name string) error {
-	body, err := readBody(r)
+	id, err := s.readUnlock(r, name)
 	if err != nil {
 		return err
-	}
-	var by stateLock
-	if len(body) == 0 {
-		if err := access.From(r.Context()).Check(actionForceUnlock, name); err != nil {
-			return err
-		}
-	} else if err := json.Unmarshal(body, &by); err != nil || by.ID == "" { // a Redis value can be JSON without an ID
-		return invalid("the body must be a JSON object with the ID of the lock, or empty")
 	}
 	var first api.Token
 	for expires := s.service.Expiry(r.Context()); ; {
@@ -88,16 +93,18 @@ func (s *Server) unlockState(w http.ResponseWriter, r *http.Request, name string
 		if first == 0 {
 			first = k.token
 		}
-		own := len(body) > 0 && k.isOwn(r, by.ID)
+		own := id != "" && k.isOwn(r, id)
 		if err == nil && !own {
 			err = access.From(r.Context()).Check(actionLockState, name) // needed to learn about the holder
 		}
 		switch {
 		case err != nil:
 			return err
-		case !k.held, len(body) == 0 && k.token != first: // a force-unlock must not release the next holder
+		case !k.held, id == "" && k.token != first: // a force-unlock must not release the next holder
 			return nil
-		case len(body) > 0 && k.shownID != by.ID, k.token == 0:
+		case id == "" && k.by.ID == "":
+			return s.refuseUnlock(r, name, errNotAStateLock)
+		case id != "" && k.shownID != id, k.token == 0:
 			return respondLocked(w, k.info)
 		case !own:
 			if err := access.From(r.Context()).Check(actionForceUnlock, name); err != nil {
@@ -110,6 +117,37 @@ func (s *Server) unlockState(w http.ResponseWriter, r *http.Request, name string
 			return outcome([]api.LockSpec{backend.Exclusive(name)}, result, err)
 		}
 	}
+}
+
+// readUnlock returns the ID in an UNLOCK, or "" if the request may free any run's lock.
+func (s *Server) readUnlock(r *http.Request, name string) (id string, err error) {
+	p, err := parse(r, "force")
+	if err != nil {
+		return "", invalid(err.Error())
+	}
+	body, err := readBody(r)
+	if err != nil {
+		return "", err
+	}
+	if len(body) == 0 {
+		err := access.From(r.Context()).Check(actionForceUnlock, name)
+		if err == nil && !p.force {
+			err = s.refuseUnlock(r, name, errUnlockWithoutID)
+		}
+		return "", err
+	}
+	var by stateLock
+	if err := json.Unmarshal(body, &by); err != nil || by.ID == "" { // a Redis value can be JSON without an ID
+		return "", invalid("the body must be a JSON object with the ID of the lock")
+	}
+	return by.ID, nil
+}
+
+// refuseUnlock logs why and returns it. Terraform shows its user only the status.
+func (s *Server) refuseUnlock(r *http.Request, name string, why error) error {
+	s.logger.Warn("refused to unlock a Terraform state", "lock", name,
+		"client", access.From(r.Context()).IdentityOrAddress(), "error", why)
+	return why
 }
 
 // A stateKey is the current status of a state's lock.

@@ -53,13 +53,19 @@ func TestTerraform(t *testing.T) {
 		{"UNLOCK", "prod", one, http.StatusOK, ""},
 		{"LOCK", "prod", one, http.StatusGone, "already been released"}, // delayed in a paused node
 		{"LOCK", "prod", two, http.StatusOK, ""},                        // -lock-timeout repeats the refused request
-		{"UNLOCK", "prod", "", http.StatusOK, ""},                       // tofu force-unlock
+		{"UNLOCK", "prod", "", http.StatusConflict, "no lock ID"},       // terraform force-unlock
+		{"UNLOCK", "prod?force=false", "", http.StatusConflict, "no lock ID"},
+		{"UNLOCK", "prod?force=maybe", "", http.StatusBadRequest, "true or false"},
+		{"UNLOCK", "prod?force=true", one, http.StatusLocked, two},
+		{"UNLOCK", "prod?force=true", "", http.StatusOK, ""},
 		{"LOCK", "prod", two, http.StatusGone, "already been released"},
 		{"LOCK", "prod", `{"ID":"3"}`, http.StatusOK, ""},
 		{"UNLOCK", "json", "{}", http.StatusBadRequest, "the ID of the lock"},
 		{"UNLOCK", "json", one, http.StatusLocked, `"ID":"lockd-`},
 		{"LOCK", "other", one, http.StatusLocked, `"ID":"lockd-`},
-		{"UNLOCK", "own", "", http.StatusLocked, `"Who":"me`},
+		{"UNLOCK", "own", one, http.StatusLocked, `"Who":"me`},
+		{"UNLOCK", "own?force=true", "", http.StatusConflict, "that LOCK took"},
+		{"UNLOCK", "json?force=true", "", http.StatusConflict, "that LOCK took"},
 		{"LOCK", "x", "{}", http.StatusBadRequest, "the ID of the lock"},
 		{"LOCK", "x", "", http.StatusBadRequest, "the ID of the lock"},
 		{"GET", "x", "", http.StatusMethodNotAllowed, "LOCK"},
@@ -79,6 +85,7 @@ func TestManualHoldHasAnID(t *testing.T) {
 	for _, want := range []string{`"ID":"lockd-`, `"Who":"anna"`, `"Info":"incident"`} {
 		require.Contains(t, got, want)
 	}
+	assert.Equal(t, http.StatusConflict, askForState(ts.Server, "UNLOCK", "prod?force=true", "").Code)
 	assert.Equal(t, http.StatusLocked, askForState(ts.Server, "LOCK", "prod", got).Code)
 	assert.Equal(t, http.StatusOK, askForState(ts.Server, "UNLOCK", "prod", got).Code) // tofu force-unlock
 	assert.Equal(t, http.StatusOK, askForState(ts.Server, "LOCK", "prod", `{"ID":"1"}`).Code)
@@ -118,7 +125,7 @@ func TestForceUnlockOfAnOldLock(t *testing.T) {
 		askForState(s, "UNLOCK", "prod", `{"ID":"1"}`)
 		askForState(s, "LOCK", "prod", `{"ID":"2"}`)
 	}
-	if w := askForState(s, "UNLOCK", "prod", ""); w.Code != http.StatusOK {
+	if w := askForState(s, "UNLOCK", "prod?force=true", ""); w.Code != http.StatusOK {
 		t.Errorf("got %v, %v; want %v", w.Code, w.Body, http.StatusOK)
 	}
 	if w := askForState(s, "LOCK", "prod", `{"ID":"3"}`); w.Code != http.StatusLocked ||

@@ -71,7 +71,7 @@ type Request struct {
 	// HoldKey lets the request through a prefix that is held manually with this key.
 	HoldKey string
 	// Manual makes the grant a key, and requires a ManualKey. Unlike other keyed requests, it
-	// leaves the queue when ctx ends. The error is then ErrUnknown.
+	// is withdrawn when ctx ends. The error is then ErrUnknown.
 	Manual *api.ManualHold
 	// Notify makes the grant accept recalls, which go to the beneficiary's session. It requires
 	// one. Converts must be 0.

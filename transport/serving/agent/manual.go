@@ -22,8 +22,8 @@ func ManualKey(name string, request uint64, holder ...string) api.Nonce {
 	return api.Nonce{Hi: binary.LittleEndian.Uint64(sum[:]), Lo: request}.Remembered()
 }
 
-// holdManually is Acquire for a manual hold. If ctx ends, the request leaves the queue, but a hold
-// that it got just before remains.
+// holdManually is Acquire for a manual hold. If ctx ends, the request is withdrawn in the
+// background. The outcome is unknown, because a hold that another attempt has found remains.
 func (a *Agent) holdManually(ctx context.Context, q Request) (api.Result, error) {
 	r, err := a.acquire(ctx, &q, false)
 	if err != nil && ctx.Err() != nil && !errors.Is(err, backend.ErrUnavailable) {

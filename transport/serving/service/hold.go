@@ -78,7 +78,8 @@ func (s *Service) Hold(
 // cached lock is recalled first.
 //
 // The status is StatusOK if the holder has the lock, StatusBusy if the name is taken, and
-// StatusNotHeld if this request's hold has already ended.
+// StatusNotHeld if this request's hold has already ended. If ctx ends first, the attempt is
+// withdrawn, along with a hold that no other attempt has found.
 func (s *Service) LockState(
 	ctx context.Context, who *access.Caller, name, id, info string, expires api.Instant,
 ) (api.Result, error) {

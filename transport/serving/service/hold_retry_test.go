@@ -79,7 +79,7 @@ func TestDelayedHoldDoesNotTakeAFreedLock(t *testing.T) {
 	})
 }
 
-// The lock can be granted just before the withdrawal, so the caller must keep its key.
+// Another attempt can get the lock before the withdrawal, so the caller must keep its key.
 func TestCanceledHoldHasAnUnknownOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPeople(t, nil)
