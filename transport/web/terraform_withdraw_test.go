@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
@@ -45,13 +46,15 @@ func delayingNode(t *testing.T, b *mem.Backend, meanwhile func()) *Server {
 func takeUnreported(t *testing.T, b *mem.Backend, method, path, body string) (leave func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	s := delayingNode(t, b, func() { <-ctx.Done() })
+	left := make(chan struct{})
+	s := delayingNode(t, b, func() { <-left })
 	r := httptest.NewRequestWithContext(ctx, method, "http://localhost/v1/"+path, strings.NewReader(body))
 	r.Header.Set("Content-Type", typeJSON)
 	go s.Handler().ServeHTTP(httptest.NewRecorder(), r)
 	synctest.Wait()
 	return func() {
 		cancel()
+		close(left)
 		synctest.Wait()
 	}
 }
@@ -70,6 +73,33 @@ func TestUnreportedHoldIsWithdrawn(t *testing.T) {
 			require.Equal(t, http.StatusOK, askForState(other, "LOCK", "prod", nextRun).Code, request.path)
 		})
 	}
+}
+
+// A blinded backend cannot read a lock that is held.
+type blinded struct{ *mem.Backend }
+
+func (b blinded) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
+	view, err := b.Backend.Inspect(ctx, q)
+	if len(view.Locks) > 0 && view.Locks[0].Holds > 0 {
+		return backend.View{}, backend.ErrUnavailable
+	}
+	return view, err
+}
+
+func TestHoldThatCannotBeReadIsWithdrawn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := newServer(blinded{newBackend(t)}, fixture{})
+		require.NoError(t, err)
+		defer closeServer(t.Context(), s)
+		r := httptest.NewRequest(http.MethodPost, "http://localhost/v1/locks/prod/hold",
+			strings.NewReader(`{"who":"anna","hold_key":"k"}`))
+		r.Header.Set("Content-Type", typeJSON)
+		w := httptest.NewRecorder()
+		s.Handler().ServeHTTP(w, r)
+		require.Equal(t, http.StatusGatewayTimeout, w.Code)
+		synctest.Wait()
+		require.Equal(t, http.StatusOK, askForState(s, "LOCK", "prod", nextRun).Code)
+	})
 }
 
 // The retry is refused, and then reads that a delayed attempt has taken the lock with its ID.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // ManualKey returns the Key of a Request with a ManualHold. holder lists everything that tells the
@@ -30,4 +31,12 @@ func (a *Agent) holdManually(ctx context.Context, q Request) (api.Result, error)
 		return r, wrapAcquireError(q.Specs, fmt.Errorf("%w: %w", backend.ErrUnknown, ctx.Err()))
 	}
 	return r, err
+}
+
+// Withdraw ends a manual hold that Acquire returned as grant g, but that the node could not report.
+// The hold remains if another attempt has found it, or if the command cannot be sent.
+func (a *Agent) Withdraw(ctx context.Context, to Beneficiary, name string, g api.GrantID) {
+	c := api.Command{Op: api.OpRelease, Grant: g, Specs: []api.LockSpec{{Name: name}}, Void: true}
+	to.apply(&c)
+	_, _ = a.do(ctx, c, session.Urgent) // the client has been told that the outcome is unknown
 }

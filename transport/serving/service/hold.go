@@ -53,15 +53,18 @@ func (s *Service) Hold(
 			return false, lock, err
 		}
 		q.Expires = expires
-		status, err := s.sendHold(ctx, q)
+		r, err := s.sendHold(ctx, q)
 		if err != nil {
 			return false, lock, err
 		}
 		if lock, err = s.lock(ctx, who, h.Name); err != nil {
+			if r.Status == api.StatusOK && r.Grant != 0 { // this attempt took it
+				s.work.Go(func() { s.Agent.Withdraw(s.ctx, q.For, h.Name, r.Grant) })
+			}
 			return false, lock, fmt.Errorf("%w: %s", backend.ErrUnknown, err.Error()) // it might be held
 		}
 		_, token := ownHold(who, &by, &lock)
-		switch {
+		switch status := r.Status; {
 		case status == api.StatusOK && token != 0:
 			err = checkScope(&h, &lock) // another request with this key might have taken it
 			return err == nil, lock, err
@@ -97,12 +100,12 @@ func (s *Service) LockState(
 }
 
 // sendHold returns StatusOK, a status that means that the lock was not acquired, or an error.
-func (s *Service) sendHold(ctx context.Context, q agent.Request) (api.Status, error) {
+func (s *Service) sendHold(ctx context.Context, q agent.Request) (api.Result, error) {
 	r, err := s.Agent.Acquire(ctx, q)
 	if err != nil || r.Status == api.StatusBusy || r.Status == api.StatusTimeout || r.Status == api.StatusNotHeld {
-		return r.Status, err
+		return r, err
 	}
-	return r.Status, backend.Refusal(q.Specs, r)
+	return r, backend.Refusal(q.Specs, r)
 }
 
 // checkScope rejects a prefix request for the caller's hold of only the name itself.
