@@ -111,8 +111,8 @@ func crash(s *scene) ending {
 	return ending{noEnding, noEnding}
 }
 
-// successAfterLoss pauses lockd run for longer than its lease, while its command finishes. A command
-// that it terminates has not succeeded.
+// successAfterLoss pauses lockd run for longer than its lease, while its command finishes. A
+// command that it terminates has not succeeded.
 func successAfterLoss(s *scene) ending {
 	if s.client.command == nil {
 		work := s.start()

@@ -110,7 +110,8 @@ func (p *process) terminateOrphans() int {
 func (p *process) wasTold(r processInfo) bool {
 	switch sig := cmp.Or(p.told[r.pid], p.told[-r.group]); sig {
 	case unix.SIGINT, unix.SIGQUIT:
-		// A script's background commands ignore both. A program that is cleaning up might ignore one.
+		// A script's background commands ignore both. A program that is cleaning up might ignore
+		// one.
 		return !r.ignored.has(unix.SIGINT) || !r.ignored.has(unix.SIGQUIT)
 	case unix.SIGHUP:
 		return !r.ignored.has(sig)

@@ -63,10 +63,10 @@
 // The command has no deadline, unless it has a limit.
 //
 // If it exits on or after a signal, Run waits for its remaining processes, such as the tool that a
-// shell script was running. Each gets SIGTERM when it becomes an orphan, unless it has been asked to
-// exit, and all get SIGKILL after Command.Grace or on a further interrupt. The same applies if the
-// command had the terminal and failed, because the runner cannot know what was typed. A command that
-// exits normally can leave processes running without the lock.
+// shell script was running. Each gets SIGTERM when it becomes an orphan, unless it has been asked
+// to exit, and all get SIGKILL after Command.Grace or on a further interrupt. The same applies if
+// the command had the terminal and failed, because the runner cannot know what was typed. A command
+// that exits normally can leave processes running without the lock.
 //
 // # The command's processes
 //

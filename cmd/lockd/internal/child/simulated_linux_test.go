@@ -64,8 +64,10 @@ func simulate(t *testing.T, valid time.Duration, processes string, test func(*te
 			}
 			test(t, h, &supervisor{
 				grant: newGrant(valid), grace: time.Second, leaseGrace: time.Second, terminal: &terminal{fd: -1},
-				process: &process{pid: commandPID, send: h.send, scan: h.scan, told: map[int]unix.Signal{}, ended: make(chan struct{})},
-				warn:    func(string) { h.warnings++ },
+				process: &process{
+					pid: commandPID, send: h.send, scan: h.scan, told: map[int]unix.Signal{}, ended: make(chan struct{}),
+				},
+				warn: func(string) { h.warnings++ },
 			})
 		})
 	})
