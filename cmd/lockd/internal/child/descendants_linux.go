@@ -11,8 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// descendants returns the command's live processes: this process's descendants that are still in
-// its session.
+// descendants returns the command's live processes: this process's descendants, except daemons.
 func (p *process) descendants() []processInfo {
 	live, _ := p.search()
 	return live
@@ -28,8 +27,12 @@ func (p *process) search() (live, zombies []processInfo) {
 		scan = processesAndZombies
 	}
 	all, self := scan(), os.Getpid()
+	if p.sessions == nil {
+		p.session = all[self].session
+		p.sessions = map[int]bool{p.session: true}
+	}
 	for _, r := range all {
-		if r.session != all[self].session || r.pid == self {
+		if r.pid == self {
 			continue
 		}
 		// If a parent exited during the scan, its children are found only if they are in the
@@ -41,15 +44,23 @@ func (p *process) search() (live, zombies []processInfo) {
 			}
 			up = all[up.parent]
 		}
-		belongs := up.parent == self && !p.otherChildren[up.pid] || r.group == p.pid
-		if belongs && r.zombie {
+		belongs := up.parent == self && !p.otherChildren[up.pid] && p.sessions[up.session] || r.group == p.pid
+		if !belongs {
+			continue
+		}
+		p.sessions[r.session] = true
+		if r.zombie {
 			zombies = append(zombies, r)
-		} else if belongs {
+		} else {
 			live = append(live, r)
 		}
 	}
 	return live, zombies
 }
+
+// noteSessions must precede a signal that can kill. A process in another session, such as the
+// command of su -c, looks like a daemon once its parent has died.
+func (p *process) noteSessions() { p.search() }
 
 // newZombies returns how many zombies have appeared since its last call. Each might have left a
 // child that the scan missed.
@@ -63,8 +74,9 @@ func (p *process) newZombies(zombies []processInfo) int {
 // and refused is how many this user lacks permission to kill. Call it until none is left, because
 // orphans might be found only by the next call.
 func (p *process) killAll() (left, refused int) {
-	err := p.signalGroup(unix.SIGKILL) // atomically, so that none can fork
+	_ = p.signalGroup(unix.SIGSTOP) // none may work or fork, but the scan needs them as parents
 	live, zombies := p.search()
+	err := p.signalGroup(unix.SIGKILL)
 	for _, r := range live {
 		left++
 		if errors.Is(p.send(r.pid, unix.SIGKILL), unix.EPERM) {
@@ -127,12 +139,13 @@ const refusedTimeout, stoppingTimeout = 250 * time.Millisecond, 2 * time.Second
 
 // stopAll stops all of the command's processes and reports whether it succeeded. Processes in their
 // own groups that were already stopped, such as a shell's jobs, stay stopped after continueAll.
+// Other sessions are not under job control: a nested runner's killer must keep running.
 func (p *process) stopAll() bool {
 	for start := time.Now(); ; time.Sleep(time.Millisecond) {
 		_ = p.signalGroup(unix.SIGSTOP)
 		running, refused := false, false
 		for _, r := range p.descendants() {
-			if r.state == 'T' || r.state == 't' {
+			if r.state == 'T' || r.state == 't' || r.session != p.session {
 				continue
 			}
 			running = true

@@ -70,10 +70,10 @@
 //
 // # The command's processes
 //
-// On Linux, these are all its descendants in its session, including those in their own process
-// groups, such as timeout(1) and shell jobs. The runner is a subreaper, so it finds orphans too. A
-// process that calls setsid, as daemons do, no longer counts. On other systems, they are the
-// members of the command's process group.
+// On Linux, these are all its descendants, including those in their own process groups or sessions,
+// as under timeout(1) or su -c. The runner is a subreaper, so it finds orphans too. Only a daemon
+// does not count: it has left both its session and its parent before the runner's first signal. On
+// other systems, they are the members of the command's process group.
 //
 // # Limits
 //

@@ -138,7 +138,8 @@ func runKiller() {
 	if err != nil {
 		return
 	}
-	find := func(group int) []int { return commandProcesses(group, session, os.Args[2]) }
+	sessions := map[int]bool{session: true}
+	find := func(group int) []int { return commandProcesses(group, sessions, os.Args[2]) }
 	var last killerUpdate
 	for {
 		// Drain the updates before reading the clock, because this process might have been stopped.

@@ -20,25 +20,22 @@ func killerClock() int64 {
 	return t.Nano()
 }
 
-// commandProcesses finds a command's processes without its runner: its group, processes with the
-// mark in their environment, and the descendants of both.
-func commandProcesses(group, session int, mark string) (pids []int) {
+// commandProcesses finds a command's processes without its runner: in sessions, its group and
+// processes with the mark in their environment; and the descendants of both, whose sessions it
+// adds.
+func commandProcesses(group int, sessions map[int]bool, mark string) (pids []int) {
 	all := processTable()
 	delete(all, os.Getpid())
-	for pid, r := range all {
-		if r.session != session {
-			delete(all, pid)
-		}
-	}
 	ours := map[int]bool{}
 	for pid, r := range all {
-		ours[pid] = group > 1 && r.group == group || hasMark(pid, mark)
+		ours[pid] = sessions[r.session] && (group > 1 && r.group == group || hasMark(pid, mark))
 	}
 	for more := true; more; {
 		more = false
 		for pid, r := range all {
 			if !ours[pid] && ours[r.parent] {
 				ours[pid], more = true, true
+				sessions[r.session] = true
 			}
 		}
 	}

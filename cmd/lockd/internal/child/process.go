@@ -18,6 +18,8 @@ type process struct {
 	status        unix.WaitStatus  // once ended
 	stoppedPIDs   []int            // see stopAll
 	zombies       int              // see newZombies
+	session       int              // the runner's, from the first scan on
+	sessions      map[int]bool     // all in which scans have found the command's processes
 	otherChildren map[int]bool     // children of the runner that are not the command's
 	// told has the latest request to exit that a process (pid) or a group (-pid) has had.
 	told map[int]unix.Signal

@@ -27,6 +27,7 @@ func (s *supervisor) terminate() bool {
 		return false
 	}
 	s.process.told[-s.process.pid] = unix.SIGTERM
+	s.process.noteSessions()
 	s.signal(unix.SIGTERM)
 	s.signal(unix.SIGCONT) // a stopped command cannot exit
 	return true

@@ -110,6 +110,10 @@ func (h *host) deliver(r processInfo, sig unix.Signal) {
 	if sig == unix.SIGTERM || !strings.Contains(strings.Join(h.received, ""), event) {
 		h.received = append(h.received, event+time.Since(h.start).String())
 	}
+	if sig == unix.SIGKILL { // a stop at the same instant is part of the kill
+		stop := strings.Replace(event, "KILL", "STOP", 1) + time.Since(h.start).String()
+		h.received = slices.DeleteFunc(h.received, func(e string) bool { return e == stop })
+	}
 	switch {
 	case sig == unix.SIGKILL, sig == unix.SIGTERM && !h.is(r.pid, "stubborn"):
 		delete(h.processes, r.pid)

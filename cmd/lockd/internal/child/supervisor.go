@@ -144,6 +144,7 @@ func (s *supervisor) receive(sig unix.Signal) {
 		//fault:stop-signals-twice skip
 		s.process.told[-s.process.pid] = sig
 	}
+	s.process.noteSessions()
 	s.signal(sig)
 	if needsContinue(sig) {
 		s.signal(unix.SIGCONT)
@@ -155,6 +156,7 @@ func (s *supervisor) receive(sig unix.Signal) {
 func (s *supervisor) ask() {
 	if !s.process.hasEnded() {
 		s.asked = true
+		s.process.noteSessions()
 		s.warnIfDenied(s.onWanted, s.process.send(s.process.pid, s.onWanted))
 	}
 }

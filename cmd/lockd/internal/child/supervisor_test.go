@@ -173,7 +173,7 @@ func TestGrantIsCheckedBeforeResume(t *testing.T) {
 	s.resume()
 	awaitExit(t, s.process)
 	for _, sig := range sent {
-		if sig != unix.SIGKILL {
+		if sig != unix.SIGKILL && sig != unix.SIGSTOP {
 			t.Errorf("sent %v", sent)
 			break
 		}

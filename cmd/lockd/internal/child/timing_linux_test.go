@@ -57,7 +57,7 @@ func TestResultSignal(t *testing.T) {
 // A new zombie counts as a live process once, because the scan might have missed its child.
 func TestKillAllCounts(t *testing.T) {
 	for processes, want := range map[string][3]int{ // alive; then left and refused
-		"stubborn, stubborn job, stubborn job": {3, 2, 0},
+		"stubborn, stubborn job, stubborn job": {3, 3, 0},
 		"zombie, denied":                       {2, 1, 1},
 		"denied, denied":                       {2, 2, 2},
 		"denied hidden":                        {0, 1, 1},
