@@ -84,7 +84,10 @@ func (f *runFlags) acquireLocks(
 		return nil, f.conflictError(ctx, b, conflict)
 	}
 	if errors.Is(err, lockapi.ErrNotAcquired) && f.wait.set && !f.quiet {
-		if name, by, _, _ := f.heldBy(ctx, b); by != "" { // it may be free by now
+		if name, by, queued, _ := f.heldBy(ctx, b); by != "" { // it may be free by now
+			if queued {
+				by += "; other clients are ahead in the queue for the free names"
+			}
 			return nil, cli.Error(int(f.busyExit), fmt.Errorf("%q: not acquired: held by another client (--wait %v): %s",
 				name, f.wait.value, strings.TrimPrefix(by, "held by ")))
 		}
