@@ -98,3 +98,20 @@ func TestRunningRunsAreBounded(t *testing.T) {
 	modest.start("small", 0, api.Exclusive)
 	wantPrinted(t, "r r <nil>", greedy.results("nightly"), modest.results("small"), s.Check())
 }
+
+// A deadline makes room for a run beyond the quota, but only while the job has it.
+func TestBriefDeadlinesDoNotEvadeTheQuota(t *testing.T) {
+	s := New()
+	greedy, modest := newJobHost(s, "greedy"), newJobHost(s, "modest")
+	for i := range quota.RunsMax {
+		name := fmt.Sprint(i)
+		greedy.do(api.Command{Op: api.OpJob, Job: &api.JobReport{Name: name, Action: api.JobExpect, Expect: api.Hour}})
+		require.Equal(t, api.StatusOK, greedy.start(name, 0, api.Exclusive).Status)
+		greedy.do(api.Command{Op: api.OpJob, Job: &api.JobReport{Name: name, Action: api.JobExpect}})
+	}
+	modest.run("import", 0, runFailed)
+	require.NotNil(t, s.job("import"), "another client's failure is recorded")
+	require.Equal(t, quota.Share(0, quota.RunsMax), s.quotas.Total(quota.Runs))
+	require.NoError(t, s.Check())
+	require.NoError(t, restored(t, s).Check())
+}

@@ -85,6 +85,14 @@ func (s *State) hasRoomForRun(j *jobRecord, r *request) bool {
 	return fits && (r.run.isScheduled() || j.running() < JobRunningMax)
 }
 
+// dropExcessRuns applies the quota to the runs of a job that is no longer monitored, and is not in
+// the table. Otherwise a client could move one deadline from job to job, and use up everyone's room.
+func (s *State) dropExcessRuns(j *jobRecord) {
+	if _, fits := s.quotas.Check(s.quotas.Identify(j.owner), quota.Runs, j.running()); !fits {
+		j.Runs = slices.DeleteFunc(j.Runs, (*runRecord).Running)
+	}
+}
+
 // runOf returns a copy of the job that a grant runs, for editing, and the run's index. The job is
 // nil if there is none.
 func (s *State) runOf(id api.GrantID) (j *jobRecord, at int) {

@@ -78,6 +78,9 @@ func (s *State) editJob(name, owner string) *jobRecord {
 func (s *State) putJob(j *jobRecord) {
 	if old := s.job(j.Name); old != nil {
 		s.deleteJob(old)
+		if old.isMonitored() && !j.isMonitored() {
+			s.dropExcessRuns(j)
+		}
 	}
 	if !j.isMonitored() && len(j.Runs) == 0 {
 		return
