@@ -1,12 +1,11 @@
 package child
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"slices"
 	"time"
-
-	"cmp"
 
 	"golang.org/x/sys/unix"
 )

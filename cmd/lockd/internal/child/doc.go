@@ -60,13 +60,14 @@
 //
 // A stop is not a lost lease: the lease is being renewed, so there is no hurry. Many programs
 // abandon their cleanup on a second signal, so the runner adds none to a process that has had one.
-// The command has no deadline, unless it has a limit.
+// Command.OnWanted does not count as one, because it spares the group. The command has no deadline,
+// unless it has a limit.
 //
 // If it exits on or after a signal, Run waits for its remaining processes, such as the tool that a
 // shell script was running. Each gets SIGTERM when it becomes an orphan, unless it has been asked
 // to exit, and all get SIGKILL after Command.Grace or on a further interrupt. The same applies if
 // the command had the terminal and failed, because the runner cannot know what was typed. A command
-// that exits normally can leave processes running without the lock.
+// that exits normally can leave processes running without the lock, except with AwaitAll.
 //
 // # The command's processes
 //

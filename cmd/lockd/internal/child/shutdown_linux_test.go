@@ -104,3 +104,22 @@ func TestLockIsHeldForProcessThatCannotBeKilled(t *testing.T) {
 		h.want(t, time.Minute+emptyScansTime, "")
 	})
 }
+
+// A pipeline is canceled, and the next one asks for the lock during the shutdown.
+func TestWaiterDoesNotRepeatAStop(t *testing.T) {
+	simulate(t, time.Hour, "stubborn", func(t *testing.T, h *host, s *supervisor) {
+		s.onWanted = unix.SIGTERM
+		s.receive(unix.SIGTERM)
+		s.ask()
+		h.want(t, 0, "0 CONT@0s, 0 TERM@0s")
+	})
+}
+
+func TestIgnoredSignalDoesNotUndoAStop(t *testing.T) {
+	simulate(t, time.Hour, "zombie, stubborn async", func(t *testing.T, h *host, s *supervisor) {
+		s.receive(unix.SIGTERM)
+		s.receive(unix.SIGINT)
+		s.process.terminateOrphans()
+		h.want(t, 0, "1 CONT@0s, 1 INT@0s, 1 TERM@0s")
+	})
+}

@@ -140,7 +140,7 @@ func (s *supervisor) receive(sig unix.Signal) {
 	if s.process.hasEnded() {
 		return
 	}
-	if isStop(sig) {
+	if isStop(sig) && s.process.told[-s.process.pid] != unix.SIGTERM {
 		//fault:stop-signals-twice skip
 		s.process.told[-s.process.pid] = sig
 	}
@@ -152,9 +152,10 @@ func (s *supervisor) receive(sig unix.Signal) {
 }
 
 // ask tells the command that its lock is wanted. The rest of its group is not signaled, so that the
-// step that it has started can finish.
+// step that it has started can finish. A command that is shutting down gets no second interrupt.
 func (s *supervisor) ask() {
-	if !s.process.hasEnded() {
+	repeats := IsInterrupt(s.onWanted) && IsInterrupt(s.process.told[-s.process.pid])
+	if !s.process.hasEnded() && !repeats {
 		s.asked = true
 		s.process.noteSessions()
 		s.warnIfDenied(s.onWanted, s.process.send(s.process.pid, s.onWanted))
