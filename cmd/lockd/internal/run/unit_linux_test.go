@@ -164,10 +164,22 @@ func TestUnitRelaysNotifications(t *testing.T) {
 	require.NoError(t, err)
 	require.FileExists(t, u.relay)
 	u.close()
-	require.NoFileExists(t, u.relay)
+	require.NoDirExists(t, filepath.Dir(u.relay))
 	const holding = `STATUS=holding "a"`
 	require.Equal(t, []string{holding, "READY=1\n" + holding + ": serving", holding, "FDSTORE=1", "STATUS="},
 		systemd.received())
 	require.Len(t, systemd.files, 1)
 	require.NoError(t, unix.Close(systemd.files[0]))
+}
+
+func TestUnitHidesItsRelay(t *testing.T) {
+	newFakeSystemd(t)
+	u := openUnit(io.Discard)
+	defer u.close()
+	listed, err := os.ReadFile("/proc/net/unix")
+	require.NoError(t, err)
+	require.NotContains(t, string(listed), filepath.Base(u.relay))
+	dir, err := os.Stat(filepath.Dir(u.relay))
+	require.NoError(t, err)
+	require.Equal(t, os.FileMode(0o711), dir.Mode().Perm())
 }

@@ -19,12 +19,12 @@ const messageSizeMax, filesMax = 4096, 253
 // this service's processes through edit, and then on to systemd with its file descriptors. stop
 // closes the socket once all that it has received is passed on.
 func (c *Conn) Relay(edit func(state string) string) (address string, stop func(), err error) {
-	socket, err := listen("/run", os.TempDir())
+	socket, address, err := listen("/run", os.TempDir())
 	if err != nil {
 		return "", nil, err
 	}
 	if err := requestCredentials(socket); err != nil {
-		remove(socket)
+		remove(socket, address)
 		return "", nil, err
 	}
 	done := make(chan struct{})
@@ -32,30 +32,51 @@ func (c *Conn) Relay(edit func(state string) string) (address string, stop func(
 		defer close(done)
 		c.relay(socket, edit)
 	}()
-	return socket.LocalAddr().String(), func() {
-		if _, err := socket.WriteTo(nil, socket.LocalAddr()); err == nil {
+	return address, func() {
+		if _, err := socket.WriteTo(nil, &net.UnixAddr{Name: address, Net: "unixgram"}); err == nil {
 			<-done
 		}
-		remove(socket)
+		remove(socket, address)
 	}, nil
 }
 
 // listen creates a socket in the first directory that allows it. An abstract socket is the last
 // resort, because a daemon that implements the protocol by hand might expect a path.
-func listen(dirs ...string) (*net.UnixConn, error) {
+func listen(dirs ...string) (socket *net.UnixConn, address string, err error) {
 	for _, dir := range dirs {
-		path := filepath.Join(dir, "lockd-notify-"+rand.Text())
-		if socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path}); err == nil {
-			_ = os.Chmod(path, 0o666) // matters only to a daemon that switches to another user
-			return socket, nil
+		if socket, path, err := listenInSecret(dir); err == nil {
+			return socket, path, nil
 		}
 	}
-	return net.ListenUnixgram("unixgram", &net.UnixAddr{})
+	if socket, err = net.ListenUnixgram("unixgram", &net.UnixAddr{}); err != nil {
+		return nil, "", err
+	}
+	return socket, socket.LocalAddr().String(), nil
 }
 
-func remove(socket *net.UnixConn) {
-	if path := socket.LocalAddr().String(); filepath.IsAbs(path) {
-		_ = os.Remove(path)
+// listenInSecret creates a socket that any user can write to, as a daemon might switch users, but
+// that no stranger can find. A stranger could stall the relay with a file whose close blocks.
+func listenInSecret(parent string) (socket *net.UnixConn, path string, err error) {
+	dir, err := os.MkdirTemp(parent, "lockd-notify-")
+	if err != nil {
+		return nil, "", err
+	}
+	// /proc/net/unix shows the name that a socket was bound to.
+	public, path := filepath.Join(dir, rand.Text()), filepath.Join(dir, rand.Text())
+	if socket, err = net.ListenUnixgram("unixgram", &net.UnixAddr{Name: public}); err != nil {
+		return nil, "", errors.Join(err, os.Remove(dir))
+	}
+	if err := errors.Join(os.Rename(public, path), os.Chmod(path, 0o666), os.Chmod(dir, 0o711)); err != nil {
+		remove(socket, path)
+		return nil, "", err
+	}
+	return socket, path, nil
+}
+
+func remove(socket *net.UnixConn, address string) {
+	if filepath.IsAbs(address) {
+		_ = os.Remove(address)
+		_ = os.Remove(filepath.Dir(address))
 	}
 	_ = socket.Close()
 }
@@ -107,8 +128,8 @@ func parseControl(control []byte) (sender *unix.Ucred, files []int) {
 }
 
 // isTrusted reports whether a sender may speak for the service, because any process can write to
-// the socket. The same user could also kill the service. A daemon that has switched to another
-// user is still in the service's cgroup.
+// an abstract socket. The same user could also kill the service. A daemon that has switched to
+// another user is still in the service's cgroup.
 func isTrusted(sender *unix.Ucred) bool {
 	if int(sender.Uid) == os.Getuid() {
 		return true
