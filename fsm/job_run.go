@@ -86,7 +86,8 @@ func (s *State) hasRoomForRun(j *jobRecord, r *request) bool {
 }
 
 // dropExcessRuns applies the quota to the runs of a job that is no longer monitored, and is not in
-// the table. Otherwise a client could move one deadline from job to job, and use up everyone's room.
+// the table. Otherwise a client could move one deadline from job to job, and use up everyone's
+// room.
 func (s *State) dropExcessRuns(j *jobRecord) {
 	if _, fits := s.quotas.Check(s.quotas.Identify(j.owner), quota.Runs, j.running()); !fits {
 		j.Runs = slices.DeleteFunc(j.Runs, (*runRecord).Running)

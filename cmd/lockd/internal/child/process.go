@@ -22,7 +22,8 @@ type process struct {
 	sessions      map[int]bool     // all in which scans have found the command's processes
 	otherChildren map[int]bool     // children of the runner that are not the command's
 	// told has the latest request to exit that a process (pid) or a group (-pid) has had. No
-	// forwarded signal replaces SIGTERM, which a process that ignores the later one would get again.
+	// forwarded signal replaces SIGTERM, which a process that ignores the later one would get
+	// again.
 	told map[int]unix.Signal
 
 	send func(pid int, sig unix.Signal) error // kill(2); tests replace it
