@@ -17,6 +17,16 @@ import (
 
 const firstRun, nextRun = `{"ID":"1"}`, `{"ID":"2"}`
 
+const annaWithKey = `{"who":"anna","hold_key":"k"}`
+
+func postAsAnna(s *Server, action string) *httptest.ResponseRecorder {
+	r := httptest.NewRequest(http.MethodPost, "http://localhost/v1/locks/prod/"+action, strings.NewReader(annaWithKey))
+	r.Header.Set("Content-Type", typeJSON)
+	w := httptest.NewRecorder()
+	s.Handler().ServeHTTP(w, r)
+	return w
+}
+
 // A delaying backend runs a hook between its first acquire and the response.
 type delaying struct {
 	*mem.Backend
@@ -62,7 +72,7 @@ func takeUnreported(t *testing.T, b *mem.Backend, method, path, body string) (le
 func TestUnreportedHoldIsWithdrawn(t *testing.T) {
 	for _, request := range []struct{ method, path, body string }{
 		{"LOCK", "terraform/prod", firstRun},
-		{"POST", "locks/prod/hold", `{"who":"anna","hold_key":"k"}`},
+		{"POST", "locks/prod/hold", annaWithKey},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBackend(t)
@@ -91,12 +101,7 @@ func TestHoldThatCannotBeReadIsWithdrawn(t *testing.T) {
 		s, err := newServer(blinded{newBackend(t)}, fixture{})
 		require.NoError(t, err)
 		defer closeServer(t.Context(), s)
-		r := httptest.NewRequest(http.MethodPost, "http://localhost/v1/locks/prod/hold",
-			strings.NewReader(`{"who":"anna","hold_key":"k"}`))
-		r.Header.Set("Content-Type", typeJSON)
-		w := httptest.NewRecorder()
-		s.Handler().ServeHTTP(w, r)
-		require.Equal(t, http.StatusGatewayTimeout, w.Code)
+		require.Equal(t, http.StatusGatewayTimeout, postAsAnna(s, "hold").Code)
 		synctest.Wait()
 		require.Equal(t, http.StatusOK, askForState(s, "LOCK", "prod", nextRun).Code)
 	})
@@ -115,6 +120,25 @@ func TestWithdrawalSparesAHoldThatARetryHasRead(t *testing.T) {
 			leave = takeUnreported(t, b, "LOCK", "terraform/prod", firstRun)
 		})
 		require.Equal(t, http.StatusOK, askForState(retried, "LOCK", "prod", firstRun).Code)
+		leave()
+		require.Equal(t, http.StatusLocked, askForState(other, "LOCK", "prod", nextRun).Code)
+	})
+}
+
+// A request's hold is freed before its node reads it, and another request of its holder takes a
+// new one.
+func TestWithdrawalSparesAHoldThatAnotherRequestHasRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBackend(t)
+		other := delayingNode(t, b, nil)
+		var leave func()
+		slow := delayingNode(t, b, func() {
+			require.Equal(t, http.StatusOK, postAsAnna(other, "free").Code)
+			leave = takeUnreported(t, b, "POST", "locks/prod/hold", annaWithKey)
+		})
+		w := postAsAnna(slow, "hold")
+		require.Equal(t, http.StatusOK, w.Code)
+		require.Contains(t, w.Body.String(), "anna")
 		leave()
 		require.Equal(t, http.StatusLocked, askForState(other, "LOCK", "prod", nextRun).Code)
 	})

@@ -65,6 +65,9 @@ func (s *Service) Hold(
 		}
 		_, token := ownHold(who, &by, &lock)
 		switch status := r.Status; {
+		case status == api.StatusOK && token != 0 && token != r.Token:
+			// This is another request's hold, which can be withdrawn until a retry has found it.
+			h.Request = q.Key.Lo
 		case status == api.StatusOK && token != 0:
 			err = checkScope(&h, &lock) // another request with this key might have taken it
 			return err == nil, lock, err
