@@ -9,7 +9,7 @@ import (
 func (s *State) release(ss *session, c *api.Command) api.Result {
 	g, refusal := s.grantOfCommand(ss, c)
 	if refusal != 0 {
-		if s.voidManualHold(c) { // hook
+		if s.voidManualHold(c) { // not plain
 			return api.Result{Status: api.StatusOK, Grant: c.Grant}
 		}
 		s.releaseConverted(ss, c) // hook

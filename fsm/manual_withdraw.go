@@ -17,6 +17,7 @@ import "github.com/lockd-io/lockd/fsm/api"
 //     [State.confirmManualHold] and [State.moveEnd].
 //   - A node reports a hold only if its own attempt has succeeded, never because of a read, and
 //     does not withdraw that attempt. Enforced by the packages service and web.
+//   - Only a node sends a void OpRelease for a hold. Package service refuses a client's Behalf.
 
 // confirmManualHold protects a hold from withdrawal, and returns its current grant.
 func (s *State) confirmManualHold(g *grant) *grant {

@@ -161,14 +161,17 @@ func (b *failingReads) Inspect(ctx context.Context, q backend.Query) (backend.Vi
 }
 
 func (b *failingReads) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Void {
+		return api.Result{Status: api.StatusNotHeld}, nil
+	}
 	if c.Manual != nil {
 		b.requests <- c.Nonce
 	}
 	return b.Backend.Do(ctx, c)
 }
 
-// A hold succeeds, but the node cannot confirm that. The retry is the same request. If it fails
-// too, the user learns that the outcome is unknown, and still has the key.
+// A hold succeeds, but the node can neither confirm nor withdraw it. The retry is the same request.
+// If it fails too, the user learns that the outcome is unknown, and still has the key.
 func TestHoldAfterUnknownOutcome(t *testing.T) {
 	for _, retryFailure := range []error{nil, backend.ErrUnsupported} {
 		b := &failingReads{mem.New(), make(chan error, 4), make(chan api.Nonce, 10)}
