@@ -26,28 +26,15 @@ func (p *process) search() (live, zombies []processInfo) {
 		scan = processesAndZombies
 	}
 	all, self := scan(), os.Getpid()
-	if p.sessions == nil {
-		p.session = all[self].session
-		p.sessions = map[int]bool{p.session: true}
-	}
 	for _, r := range all {
-		if r.pid == self {
-			continue
-		}
 		// If a parent exited during the scan, its children are found only if they are in the
 		// command's group.
-		up := r
-		for range len(all) {
-			if up.parent == self || up.parent == 0 {
-				break
-			}
-			up = all[up.parent]
-		}
-		belongs := up.parent == self && !p.otherChildren[up.pid] && p.sessions[up.session] || r.group == p.pid
-		if !belongs {
+		if r.group != p.pid && !p.descends(r, all) {
 			continue
 		}
-		p.sessions[r.session] = true
+		if r.session != all[self].session {
+			p.noteSession(r)
+		}
 		if r.zombie {
 			zombies = append(zombies, r)
 		} else {
@@ -57,9 +44,19 @@ func (p *process) search() (live, zombies []processInfo) {
 	return live, zombies
 }
 
-// noteSessions must precede a signal that can kill. A process in another session, such as the
-// command of su -c, looks like a daemon once its parent has died.
-func (p *process) noteSessions() { p.search() }
+// descends reports whether a process descends from the command, and not through a daemon.
+func (p *process) descends(r processInfo, all map[int]processInfo) bool {
+	for range len(all) {
+		switch {
+		case r.parent == 0, isDaemon(r, all[r.parent]) && !p.sessions[r.session]:
+			return false
+		case r.parent == os.Getpid():
+			return !p.otherChildren[r.pid]
+		}
+		r = all[r.parent]
+	}
+	return false
+}
 
 // newZombies returns how many zombies have appeared since its last call. Each might have left a
 // child that the scan missed.
@@ -108,8 +105,8 @@ func (p *process) terminateOrphans() int {
 			continue
 		}
 		p.told[r.pid] = unix.SIGTERM
-		if r.pid == r.group && r.caught.has(unix.SIGTERM) {
-			p.told[-r.group] = unix.SIGTERM // it passes the signal on, as timeout(1) does
+		if r.pid == r.group && r.name == "timeout" {
+			p.told[-r.group] = unix.SIGTERM // it signals its group, and can exit first
 		}
 		_ = p.send(r.pid, unix.SIGTERM)
 		_ = p.send(r.pid, unix.SIGCONT) // a stopped process cannot exit
@@ -138,13 +135,12 @@ const refusedTimeout, stoppingTimeout = 250 * time.Millisecond, 2 * time.Second
 
 // stopAll stops all of the command's processes and reports whether it succeeded. Processes in their
 // own groups that were already stopped, such as a shell's jobs, stay stopped after continueAll.
-// Other sessions are not under job control: a nested runner's killer must keep running.
 func (p *process) stopAll() bool {
 	for start := time.Now(); ; time.Sleep(time.Millisecond) {
 		_ = p.signalGroup(unix.SIGSTOP)
 		running, refused := false, false
 		for _, r := range p.descendants() {
-			if r.state == 'T' || r.state == 't' || r.session != p.session {
+			if r.state == 'T' || r.state == 't' {
 				continue
 			}
 			running = true

@@ -21,14 +21,19 @@ type killer struct {
 	process *os.Process
 	pipe    *os.File
 	last    killerUpdate
+	known   map[processID]bool // those that add has sent
 	warn    func(text string)
 }
 
 // A killerUpdate is what the runner sends to its killer.
 type killerUpdate struct {
-	Until int64 // the end of the lease, by killerClock
-	Group int64 // the command's process group, once it has one
+	Until int64     // the end of the lease, by killerClock
+	Group int64     // the command's process group, once it has one
+	Other processID // unless zero, a process of the command in another session
 }
+
+// A processID is a pid and the time at which its process started.
+type processID struct{ PID, Started int64 }
 
 // killerUpdateMin is the smallest change of the deadline that is sent to the killer.
 const killerUpdateMin = 10 * time.Millisecond
@@ -55,7 +60,7 @@ func (u killerUpdate) pollTimeout(now int64) int {
 // startKiller starts a killer for the processes that have the mark in their environment,
 // and for the command's group.
 func startKiller(mark string, warn func(text string)) *killer {
-	k := &killer{warn: warn}
+	k := &killer{warn: warn, known: map[processID]bool{}}
 	if err := k.start(mark); err != nil {
 		k.fail(err)
 	}
@@ -92,9 +97,21 @@ func (k *killer) update(until time.Time, group int) {
 		return
 	}
 	u := killerUpdate{Until: max(1, killerClock()+int64(time.Until(until))), Group: int64(group)}
-	if !u.differs(k.last) {
+	if u.differs(k.last) {
+		k.send(u)
+	}
+}
+
+// add tells the killer of a process that it could take for a daemon.
+func (k *killer) add(id processID) {
+	if k == nil || k.pipe == nil || k.known[id] {
 		return
 	}
+	k.known[id] = true
+	k.send(killerUpdate{Until: k.last.Until, Group: k.last.Group, Other: id})
+}
+
+func (k *killer) send(u killerUpdate) {
 	k.last = u
 	if err := k.write(u); err != nil {
 		k.stop() // a killer that resumes later would act on a stale deadline
@@ -138,8 +155,8 @@ func runKiller() {
 	if err != nil {
 		return
 	}
-	sessions := map[int]bool{session: true}
-	find := func(group int) []int { return commandProcesses(group, sessions, os.Args[2]) }
+	others := map[processID]bool{}
+	find := func(group int) []int { return commandProcesses(group, session, os.Args[2], others) }
 	var last killerUpdate
 	for {
 		// Drain the updates before reading the clock, because this process might have been stopped.
@@ -148,6 +165,7 @@ func runKiller() {
 				killCommand(int(last.Group), find, unix.Kill)
 				return
 			}
+			others[last.Other] = true
 		}
 		if last.due(killerClock()) {
 			killCommand(int(last.Group), find, unix.Kill)

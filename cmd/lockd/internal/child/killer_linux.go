@@ -20,28 +20,30 @@ func killerClock() int64 {
 	return t.Nano()
 }
 
-// commandProcesses finds a command's processes without its runner: in sessions, its group and
-// processes with the mark in their environment; and the descendants of both, whose sessions it
-// adds.
-func commandProcesses(group int, sessions map[int]bool, mark string) (pids []int) {
+// commandProcesses finds a command's processes without its runner: its group, processes of its
+// session with the mark in their environment, others, and their descendants except daemons. One in
+// another session stands for that whole session, and is added to others.
+func commandProcesses(group, session int, mark string, others map[processID]bool) (pids []int) {
 	all := processTable()
 	delete(all, os.Getpid())
-	ours := map[int]bool{}
-	for pid, r := range all {
-		ours[pid] = sessions[r.session] && (group > 1 && r.group == group || hasMark(pid, mark))
-	}
-	for more := true; more; {
-		more = false
-		for pid, r := range all {
-			if !ours[pid] && ours[r.parent] {
-				ours[pid], more = true, true
-				sessions[r.session] = true
-			}
+	ours, sessions := map[int]bool{}, map[int]bool{}
+	add := func(r processInfo) {
+		pids, ours[r.pid] = append(pids, r.pid), true
+		if r.session != session {
+			sessions[r.session], others[r.id()] = true, true
 		}
 	}
-	for pid, is := range ours {
-		if is {
-			pids = append(pids, pid)
+	for pid, r := range all {
+		if others[r.id()] || r.session == session && (group > 1 && r.group == group || hasMark(pid, mark)) {
+			add(r)
+		}
+	}
+	for found := 0; found < len(pids); {
+		found = len(pids)
+		for pid, r := range all {
+			if !ours[pid] && (sessions[r.session] || ours[r.parent] && !isDaemon(r, all[r.parent])) {
+				add(r)
+			}
 		}
 	}
 	return pids

@@ -15,19 +15,19 @@ import (
 // These systems have no /proc, subreapers or parent-death signal, so only the command's process
 // group is known to belong to it.
 
-func dieWithParent() *syscall.SysProcAttr              { return &syscall.SysProcAttr{} }
-func becomeSubreaper()                                 {}
-func ownChildren() map[int]bool                        { return nil }
-func signalOthers(int, unix.Signal)                    {}
-func commandProcesses(int, map[int]bool, string) []int { return nil }
-func ownPath() (string, error)                         { return os.Executable() }
-func ignored(unix.Signal) bool                         { return false }
-func disableCoreDump()                                 {}
-func (p *process) noteSessions()                       {}
-func (p *process) reapOrphans()                        {}
-func (p *process) reap()                               {} // awaitChange has reaped it
-func (p *process) stopAll() bool                       { return p.signalGroup(unix.SIGSTOP) == nil }
-func (p *process) continueAll()                        { _ = p.signalGroup(unix.SIGCONT) }
+func dieWithParent() *syscall.SysProcAttr                         { return &syscall.SysProcAttr{} }
+func becomeSubreaper()                                            {}
+func ownChildren() map[int]bool                                   { return nil }
+func signalOthers(int, unix.Signal)                               {}
+func commandProcesses(int, int, string, map[processID]bool) []int { return nil }
+func ownPath() (string, error)                                    { return os.Executable() }
+func ignored(unix.Signal) bool                                    { return false }
+func disableCoreDump()                                            {}
+func (p *process) noteSessions()                                  {}
+func (p *process) reapOrphans()                                   {}
+func (p *process) reap()                                          {} // awaitChange has reaped it
+func (p *process) stopAll() bool                                  { return p.signalGroup(unix.SIGSTOP) == nil }
+func (p *process) continueAll()                                   { _ = p.signalGroup(unix.SIGCONT) }
 
 // Check returns nil: the limits are unknown here.
 func Check(string, []string, []string) error { return nil }

@@ -18,8 +18,8 @@ type process struct {
 	status        unix.WaitStatus  // once ended
 	stoppedPIDs   []int            // see stopAll
 	zombies       int              // see newZombies
-	session       int              // the runner's, from the first scan on
-	sessions      map[int]bool     // all in which scans have found the command's processes
+	sessions      map[int]bool     // see noteSession
+	killer        *killer          // learns of the processes in those sessions
 	otherChildren map[int]bool     // children of the runner that are not the command's
 	// told has the latest request to exit that a process (pid) or a group (-pid) has had. No
 	// forwarded signal replaces SIGTERM, which a process that ignores the later one would get
@@ -35,7 +35,9 @@ type processInfo struct {
 	pid, parent, group, session int
 	state                       byte
 	zombie                      bool // it has ended, and its parent has not reaped it yet
-	ignored, caught             signalMask
+	name                        string
+	started                     int64 // in clock ticks since boot
+	ignored                     signalMask
 }
 
 // A signalMask has bit n-1 set for signal n.

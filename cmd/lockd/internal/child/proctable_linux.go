@@ -14,7 +14,7 @@ import (
 )
 
 // These are fields of /proc/PID/stat, counted after the name.
-const threadsField, ignoredField, caughtField = 17, 30, 31
+const threadsField, startedField, ignoredField = 17, 19, 30
 
 // processTable returns all live processes by pid. It is empty without /proc.
 func processTable() map[int]processInfo {
@@ -40,11 +40,14 @@ func processesAndZombies() map[int]processInfo {
 			continue // it has ended
 		}
 		// The name in parentheses may contain any byte.
-		f := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
-		if len(f) <= caughtField || f[0][0] == 'X' {
+		nameEnd := bytes.LastIndexByte(stat, ')')
+		f := bytes.Fields(stat[nameEnd+1:])
+		if len(f) <= ignoredField || f[0][0] == 'X' {
 			continue
 		}
-		r := processInfo{pid: pid, state: f[0][0], ignored: parseMask(f[ignoredField]), caught: parseMask(f[caughtField])}
+		r := processInfo{pid: pid, state: f[0][0], ignored: parseMask(f[ignoredField])}
+		r.name = string(stat[bytes.IndexByte(stat, '(')+1 : nameEnd])
+		r.started, _ = strconv.ParseInt(string(f[startedField]), 10, 64)
 		// A zombie with several threads has lost only its main thread, and is still running.
 		r.zombie = f[0][0] == 'Z' && string(f[threadsField]) == "1"
 		for i, field := range []*int{&r.parent, &r.group, &r.session} {

@@ -34,14 +34,17 @@ func TestRemainingProcessesGetOneSignal(t *testing.T) {
 	}
 }
 
-// timeout(1) signals its own group, and can exit before the rest of it.
+// timeout(1) signals its own group, and can exit before the rest of it. A script with an EXIT trap
+// handles SIGTERM too, but passes nothing on.
 func TestWrapperSignalsItsOwnGroup(t *testing.T) {
-	simulate(t, time.Hour, "zombie, stubborn job, child", func(t *testing.T, h *host, s *supervisor) {
-		s.process.terminateOrphans()
-		delete(h.processes, commandPID+1)
-		s.process.terminateOrphans()
-		h.want(t, 0, "1 CONT@0s, 1 TERM@0s")
-	})
+	for wrapper, received := range map[string]string{"timeout": "", "bash": ", 2 TERM@0s"} {
+		simulate(t, time.Hour, "zombie, "+wrapper+" stubborn job, child", func(t *testing.T, h *host, s *supervisor) {
+			s.process.terminateOrphans()
+			delete(h.processes, commandPID+1)
+			s.process.terminateOrphans()
+			h.want(t, 0, "1 CONT@0s, 1 TERM@0s"+received)
+		})
+	}
 }
 
 func TestOnlyAFurtherInterruptEndsTheGrace(t *testing.T) {

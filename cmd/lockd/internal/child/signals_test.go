@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
@@ -216,48 +215,4 @@ func awaitRunner(t *testing.T, runner *exec.Cmd) unix.WaitStatus {
 		t.Fatal("the runner goes on")
 	}
 	return unix.WaitStatus(runner.ProcessState.Sys().(syscall.WaitStatus))
-}
-
-// A daemon, which has left both its session and its parent, no longer belongs to the command.
-func TestDaemonSurvives(t *testing.T) {
-	runner, out := startRunner(t, `echo $(setsid sleep 60 >&- 2>&- & echo $!); exec sleep 60`)
-	daemon := readLine(t, out)
-	for { // setsid might have forked, or not have run yet
-		of, err := unix.Getsid(pidOf(t, daemon))
-		require.NoError(t, err)
-		if of == pidOf(t, daemon) {
-			break
-		}
-		time.Sleep(time.Millisecond)
-	}
-	_ = runner.Process.Signal(unix.SIGTERM)
-	awaitRunner(t, runner)
-	assert.NoError(t, unix.Kill(pidOf(t, daemon), unix.SIGKILL), "the daemon")
-}
-
-// su -c and runuser -c (util-linux 2.38) run their command in a new session, and wait for it.
-const inOtherSession = `setsid sh -c 'sleep 600 >&- 2>&- & echo $!; wait' 2>&-; true`
-
-func TestOtherSessionEndsWithItsParent(t *testing.T) {
-	for name, end := range map[string]func(*grant, chan<- os.Signal){
-		"stop":     func(_ *grant, signals chan<- os.Signal) { signals <- unix.SIGTERM },
-		"expiring": func(g *grant, _ chan<- os.Signal) { g.renew(time.Second) },
-		"revoked":  func(g *grant, _ chan<- os.Signal) { g.cancel() },
-	} {
-		g, c, signals := newGrant(time.Hour), shell(inOtherSession), make(chan os.Signal)
-		c.Signals = signals
-		out := outputOf(t, &c)
-		done := startRun(t, g, c)
-		work := readLine(t, out)
-		end(g, signals)
-		awaitEnd(t, done)
-		assert.False(t, alive(t, work), name)
-	}
-}
-
-func TestKillerFindsOtherSession(t *testing.T) {
-	runner, out := startRunner(t, "("+inOtherSession+"); true")
-	work := readLine(t, out)
-	require.NoError(t, runner.Process.Kill())
-	awaitDeath(t, work)
 }

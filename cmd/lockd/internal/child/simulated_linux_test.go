@@ -17,9 +17,10 @@ import (
 const commandPID = 1 << 30
 
 // A host simulates /proc and kill(2), so that tests can check on virtual time which signals are
-// sent when. Each of the command's processes is described by words:
+// sent when. Each of the command's processes is described by words, the first of which is its name:
 //
 //	job       it has its own process group
+//	setsid    it has its own session
 //	stopped   it is stopped already
 //	stubborn  it handles SIGTERM, and keeps running
 //	async     it ignores SIGINT and SIGQUIT
@@ -48,8 +49,9 @@ func simulate(t *testing.T, valid time.Duration, processes string, test func(*te
 				if h.is(r.pid, "child") {
 					r.parent, r.group = r.pid-1, h.processes[r.pid-1].group
 				}
-				if h.is(r.pid, "stubborn") {
-					r.caught = 1 << (unix.SIGTERM - 1)
+				r.name = strings.Fields(words)[0]
+				if h.is(r.pid, "setsid") {
+					r.session = r.pid
 				}
 				if h.is(r.pid, "async") {
 					r.ignored = 1<<(unix.SIGINT-1) | 1<<(unix.SIGQUIT-1)

@@ -53,6 +53,7 @@ func Run(grant Grant, c Command) (Result, error) {
 		t.reclaim(own, noGroup) // the command's group may have had it for a moment
 		return Result{}, err
 	}
+	p.killer = k
 	s := &supervisor{
 		grant: grant, leaseGrace: c.LeaseGrace, warn: c.Warn, process: p, terminal: t, runnerGroup: own, jobSignals: job,
 		signals: c.Signals, killer: k, limit: c.Limit, grace: c.Grace,

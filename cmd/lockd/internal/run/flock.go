@@ -13,7 +13,7 @@ import (
 
 // flockFlags says what to write instead of the flags of flock(1).
 var flockFlags = []struct{ names, hint string }{
-	{"n nb nonblock", "to fail instead of waiting, use --wait 0"},
+	{"n nb nonblock nonblocking", "to fail instead of waiting, use --wait 0"},
 	{"w timeout", "to limit the wait, use --wait with a unit, such as --wait 30s"},
 	{"c command", "to run a shell command line, use lockd run NAME -- sh -c '...'"},
 	{"s", "for a shared lock, use --shared"},
