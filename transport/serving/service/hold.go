@@ -59,7 +59,10 @@ func (s *Service) Hold(
 		}
 		if lock, err = s.lock(ctx, who, h.Name); err != nil {
 			if r.Status == api.StatusOK && r.Grant != 0 { // this attempt took it
-				s.work.Go(func() { s.Agent.Withdraw(s.ctx, q.For, h.Name, r.Grant) })
+				s.work.Go(func() {
+					defer s.Panics.Contain(protocol, nil)
+					s.Agent.Withdraw(s.ctx, q.For, h.Name, r.Grant)
+				})
 			}
 			return false, lock, fmt.Errorf("%w: %s", backend.ErrUnknown, err.Error()) // it might be held
 		}
