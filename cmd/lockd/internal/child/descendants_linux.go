@@ -139,7 +139,7 @@ func (p *process) stopAll() bool {
 	for start := time.Now(); ; time.Sleep(time.Millisecond) {
 		_ = p.signalGroup(unix.SIGSTOP)
 		running, refused := false, false
-		for _, r := range p.descendants() {
+		for _, r := range parentsFirst(p.descendants()) {
 			if r.state == 'T' || r.state == 't' {
 				continue
 			}
@@ -147,7 +147,7 @@ func (p *process) stopAll() bool {
 			if err := p.send(r.pid, unix.SIGSTOP); errors.Is(err, unix.EPERM) {
 				refused = true
 			} else if r.group != p.pid {
-				p.stoppedPIDs = append(p.stoppedPIDs, r.pid)
+				p.suspended = append(p.suspended, r)
 			}
 		}
 		took := time.Since(start)
@@ -162,10 +162,19 @@ func (p *process) stopAll() bool {
 	}
 }
 
+// continueAll resumes children before their parents. su stops itself if it sees a stopped child.
 func (p *process) continueAll() {
-	_ = p.signalGroup(unix.SIGCONT)
-	for _, pid := range p.stoppedPIDs {
-		_ = p.send(pid, unix.SIGCONT)
+	for _, r := range slices.Backward(parentsFirst(p.suspended)) {
+		_ = p.send(r.pid, unix.SIGCONT)
 	}
-	p.stoppedPIDs = nil
+	p.suspended = nil
+	_ = p.signalGroup(unix.SIGCONT)
+}
+
+// parentsFirst sorts processes by age, and returns them.
+func parentsFirst(all []processInfo) []processInfo {
+	slices.SortFunc(all, func(a, b processInfo) int {
+		return cmp.Or(cmp.Compare(a.started, b.started), cmp.Compare(a.pid, b.pid))
+	})
+	return all
 }

@@ -16,7 +16,7 @@ type process struct {
 	stopped       chan unix.Signal // the latest signal that stopped it
 	ended         chan struct{}    // closed when it has ended
 	status        unix.WaitStatus  // once ended
-	stoppedPIDs   []int            // see stopAll
+	suspended     []processInfo    // see stopAll
 	zombies       int              // see newZombies
 	sessions      map[int]bool     // see noteSession
 	killer        *killer          // learns of the processes in those sessions

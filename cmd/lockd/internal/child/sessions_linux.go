@@ -2,7 +2,6 @@ package child
 
 import (
 	"os"
-	"strings"
 )
 
 // A new session does not make a daemon: su -c starts its command in one, and waits for it. A daemon
@@ -12,7 +11,7 @@ import (
 // isDaemon reports whether a process is an orphan in another session than its reaper. /proc does
 // not show which processes are subreapers, so the usual ones are recognized by name.
 func isDaemon(r, parent processInfo) bool {
-	isReaper := r.parent == os.Getpid() || strings.HasPrefix(parent.name, "lockd") || parent.name == "tini"
+	isReaper := r.parent == os.Getpid() || parent.name == "lockd" || parent.name == "tini"
 	return isReaper && r.session != parent.session
 }
 

@@ -2,6 +2,7 @@ package child
 
 import (
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -70,9 +71,19 @@ func TestKillerFindsOtherSessionDuringGrace(t *testing.T) {
 
 // A daemon stays one if another subreaper adopts it. The command of su is none.
 func TestDaemonOfAnotherReaper(t *testing.T) {
-	for parent, want := range map[string]int{"tini": 1, "lockd": 1, "su": 2} {
+	for parent, want := range map[string]int{"tini": 1, "lockd": 1, "su": 2, "lockdown.sh": 2} {
 		simulate(t, time.Hour, parent+", child job setsid", func(t *testing.T, _ *host, s *supervisor) {
 			assert.Len(t, s.process.descendants(), want)
 		})
 	}
+}
+
+// su stops itself if it sees that its child is stopped, and nothing would resume it again.
+func TestChildrenResumeBeforeParents(t *testing.T) {
+	simulate(t, time.Hour, "su, child job setsid, child", func(t *testing.T, h *host, s *supervisor) {
+		s.process.stopAll()
+		s.process.continueAll()
+		assert.Equal(t, "0 STOP@0s, 1 STOP@0s, 2 STOP@0s, 2 CONT@1ms, 1 CONT@1ms, 0 CONT@1ms",
+			strings.Join(h.received, ", "))
+	})
 }
