@@ -26,8 +26,8 @@ func elapsed(span string) func() bool {
 	return func() bool { return time.Now().After(at) }
 }
 
-// A fatal signal ends a waiting `lockd run`, stopped or not, without a core dump, and removes it
-// from the queue. Non-fatal signals do not.
+// A request to exit ends a waiting `lockd run`, stopped or not, without a core dump, and removes it
+// from the queue. Other signals do not. SIGHUP depends on the terminal: see package endings.
 func TestSignalsWhileWaiting(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
@@ -41,8 +41,7 @@ func TestSignalsWhileWaiting(t *testing.T) {
 		c.awaitWaiters("waited-for", 1)
 		return p
 	}
-	for _, sig := range []syscall.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGABRT, unix.SIGTERM, unix.SIGUSR1,
-		unix.SIGUSR2, unix.SIGALRM} {
+	for _, sig := range []syscall.Signal{unix.SIGINT, unix.SIGQUIT, unix.SIGABRT, unix.SIGTERM} {
 		for _, stopped := range []bool{false, true} {
 			p := waiting()
 			if stopped {
@@ -67,8 +66,10 @@ func TestSignalsWhileWaiting(t *testing.T) {
 		}
 	}
 	p := waiting()
-	p.Signal(unix.SIGWINCH)
-	p.Signal(unix.SIGCONT)
+	for _, sig := range []syscall.Signal{unix.SIGUSR1, unix.SIGUSR2, unix.SIGALRM, unix.SIGWINCH, unix.SIGCONT} {
+		p.Signal(sig)
+	}
+	c.awaitWaiters("waited-for", 1)
 	release()
 	p.assertExit(t, 1)
 	holder.wait(t)
