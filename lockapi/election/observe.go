@@ -74,7 +74,7 @@ func observe(ctx context.Context, client *lockapi.Client, name string, yield fun
 	for first := true; ; first = false {
 		now, err := currentLeader(ctx, client, name)
 		if err != nil {
-			return err
+			return cmp.Or(ctx.Err(), err) // a canceled read is no outage
 		}
 		if first || now.Token != last.Token || now.Value != last.Value {
 			if !yield(now, nil) {

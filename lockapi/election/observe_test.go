@@ -127,3 +127,17 @@ func TestObserveNamesALeaderByItsNote(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "web-1", leader.Candidate)
 }
+
+// A cancellation can come just before a read. It must not pass for an outage.
+func TestCanceledObserveReturnsOnlyThat(t *testing.T) {
+	client, err := lockapi.Open(t.Context(), "mem://canceled", lockapi.Options{})
+	require.NoError(t, err)
+	defer client.Close(t.Context())
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	var last error
+	for _, err := range election.Observe(ctx, client, "x") {
+		last = err
+	}
+	require.EqualError(t, last, `election "x": observe: context canceled`)
+}
