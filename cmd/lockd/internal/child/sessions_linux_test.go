@@ -87,3 +87,13 @@ func TestChildrenResumeBeforeParents(t *testing.T) {
 			strings.Join(h.received, ", "))
 	})
 }
+
+// The killer can learn of a process weeks before it acts, when the pid might be a stranger's.
+func TestKillerSparesAReusedPID(t *testing.T) {
+	pid := startInGroup(t, 0, nil, "sleep", "60")
+	r := processTable()[pid]
+	assert.Equal(t, []int{pid}, commandProcesses(0, r.session, "", map[processID]bool{r.id(): true}))
+	require.Positive(t, r.started)
+	r.started--
+	assert.Empty(t, commandProcesses(0, r.session, "", map[processID]bool{r.id(): true}))
+}

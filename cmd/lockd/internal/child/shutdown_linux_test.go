@@ -126,3 +126,12 @@ func TestIgnoredSignalDoesNotUndoAStop(t *testing.T) {
 		h.want(t, 0, "1 CONT@0s, 1 INT@0s, 1 TERM@0s")
 	})
 }
+
+// A hangup does not reach a process under nohup, which must not be killed without a warning.
+func TestIgnoredHangupIsNoRequestToExit(t *testing.T) {
+	p := &process{told: map[int]unix.Signal{-commandPID: unix.SIGHUP}}
+	pid := startInGroup(t, 0, nil, "sh", "-c", "trap '' HUP; exec sleep 60")
+	eventually(t, "it ignores SIGHUP", func() bool { return processTable()[pid].name == "sleep" })
+	assert.False(t, p.wasTold(processInfo{group: commandPID, ignored: processTable()[pid].ignored}))
+	assert.True(t, p.wasTold(processInfo{group: commandPID}))
+}
