@@ -219,7 +219,7 @@ func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stder
 	lock := document.View()
 	switch {
 	case errors.Is(err, lockapi.ErrUnknown):
-		return fmt.Errorf("%w. You might hold the lock: repeat this command, or run lockd free %s", err, h.Name)
+		return fmt.Errorf("%w. You might hold the lock: to start over, run lockd free %s", err, h.Name)
 	case err != nil:
 		return err
 	case !held:
