@@ -103,7 +103,7 @@ func unpackPatroni(t *testing.T) *patroniServers {
 	return p
 }
 
-// configuration matches docs/guide/etcd.md, with a shorter TTL and more frequent polling.
+// configuration has the etcd3 section of docs/guide/etcd.md, a short TTL and frequent polling.
 const configuration = `
 scope: demo
 name: pg%[1]d
