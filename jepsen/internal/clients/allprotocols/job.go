@@ -30,7 +30,7 @@ func scheduled(ctx context.Context, c *client, name string) (*hold, error) {
 	report := client.Job(jobName, job.Spec{Schedule: job.Every(jobEvery), TZ: "UTC"}).WithLocks(lockapi.Exclusive(name))
 	waits := c.rng.IntN(3) == 0
 	grant, err := report.Start(ctx, lockapi.StartOptions{Try: !waits})
-	if errors.Is(err, backend.ErrNotDue) || !waits && errors.As(err, new(*lockapi.TickError)) {
+	if isTurnedAway(err, waits) {
 		return nil, errNoRequest
 	}
 	if err != nil {
@@ -48,4 +48,17 @@ func scheduled(ctx context.Context, c *client, name string) (*hold, error) {
 	return &hold{token: uint64(grant.Token), valid: grant.Valid, lasts: lasts, release: func(ctx context.Context) {
 		c.current.Succeeded = grant.Finish(ctx, end) == nil && end.Result == job.OK
 	}}, nil
+}
+
+// isTurnedAway reports whether a tick can have failed because of its job, instead of its lock.
+//
+// s1 runs slot 1 under lock a, and outlasts it. s2 ticks for slot 2 under lock b, which is free.
+// The service refuses s2 immediately, even if it is willing to wait. The verdict is the same as
+// after a wait in b's queue, but that wait would have lasted until the end of the window.
+func isTurnedAway(err error, waits bool) bool {
+	refusal, is := errors.AsType[*lockapi.TickError](err)
+	if !is {
+		return false
+	}
+	return !waits || errors.Is(err, backend.ErrNotDue) || time.Now().Before(refusal.Deadline)
 }
