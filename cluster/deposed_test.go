@@ -48,8 +48,22 @@ func TestRaftAcceptsNoEntry(t *testing.T) {
 // new holder or fail.
 //
 //fault:stale-read
-//fault:read-without-quorum
 func TestDeposedLeaderServesNoStaleRead(t *testing.T) {
+	readAtDeposedLeader(t, func(old *testNode) bool { return old.stateReads.inFlight() })
+}
+
+// The same leader resumes only after it has given up on a quorum's confirmation. If it resumed
+// earlier, it could step down or catch up in time to hide that it serves unconfirmed reads. The
+// read that gives up can be one of the node's own: if it served those unconfirmed, none would.
+//
+//fault:read-without-quorum
+func TestUnconfirmedLeaderServesNoStaleRead(t *testing.T) {
+	readAtDeposedLeader(t, func(old *testNode) bool { return old.logReads.inFlight() })
+}
+
+// readAtDeposedLeader checks that a stalled and deposed leader shows a lock's new holder. That node
+// stays stalled and partitioned until it has responded, or resumes reports true.
+func readAtDeposedLeader(t *testing.T, resumes func(old *testNode) bool) {
 	w := newTestCluster(t, 3, nil)
 	p, q := w.open(w.leader(), time.Minute), w.open(w.leader(), time.Minute)
 	before := w.do(w.leader(), p.acquire("n", 0))
@@ -74,7 +88,7 @@ func TestDeposedLeaderServesNoStaleRead(t *testing.T) {
 		assert.NoError(t, err)
 		views <- v
 	}()
-	w.until("the question to be there", func() bool { return old.stateReads.inFlight() || len(views) > 0 })
+	w.until("the read to wait", func() bool { return resumes(old) || len(views) > 0 })
 	w.partition()
 	wake()
 	v := <-views
