@@ -38,6 +38,7 @@ type plantedFault struct {
 	language string        // plant it in this language's package, which then contends with Go clients
 	only     string        // regexp of the clients of "together"; "" for the caching ones
 	paused   bool          // run two client processes and occasionally pause one
+	rare     bool          // it shows only by coincidence, and has escaped the usual number of runs
 
 	change overlay.Change // the fault, if no marker can express it
 	mutant overlay.Mutant
@@ -65,7 +66,7 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "snapshot-drops-grants", workload: "mixed", faults: restarts},
 		{name: "ack-before-fsync", workload: "mixed", faults: "power-failure"},
 		{name: "stale-read", workload: "mutex", faults: "leader-partition|server-partition"},
-		{name: "non-voter-leads", workload: "mutex", faults: "member-race"},
+		{name: "non-voter-leads", workload: "mutex", faults: "member-race", rare: true},
 		{name: "unknown-reported-as-failure", workload: "mutex", clients: true, timeout: 5 * time.Millisecond},
 		{name: "local-lease-never-expires", workload: "engine", clients: true, paused: true},
 		{name: "recall-ignored", workload: together, clients: true},
@@ -83,7 +84,7 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "floor-ignored", workload: loss, faults: "all-disks-old"},
 		{name: "floor-spares-sessions", workload: loss, faults: "all-disks-lost"},
 		{name: "floor-spares-grants", workload: loss, faults: "all-disks-lost"},
-		{name: "rolled-back-session-renewed", workload: loss, faults: "all-disks-old"},
+		{name: "rolled-back-session-renewed", workload: loss, faults: "all-disks-old", rare: true},
 		{name: "floor-ignored", workload: fleet, faults: "scale-to-zero"},
 		{name: "unlisted-replica-forms", workload: fleet, faults: "dns-empty"},
 		{name: "python-lease-from-response", workload: together, language: "Python"},

@@ -83,6 +83,18 @@ func (p *plantedFault) durations() []time.Duration {
 	return all
 }
 
+// rareRepeats is how often the runs for a rare fault are repeated. If it escapes one series in
+// three, it escapes all of them less than once in 700 tries.
+const rareRepeats = 6
+
+// rounds returns the lengths of all runs after which the fault counts as undetected.
+func (p *plantedFault) rounds() []time.Duration {
+	if p.rare {
+		return slices.Repeat(p.durations(), rareRepeats)
+	}
+	return p.durations()
+}
+
 // TestPlanted is a mutation test of the suite. It plants faults in lockd one at a time, and checks
 // that real clients detect each one and find nothing in an unmodified build. It prints a table.
 // Each fault has its own cluster, and -parallel says how many run at a time.
@@ -222,7 +234,7 @@ func (p *plantedFault) catch(t *testing.T, start func(seed int) (run func(time.D
 	for seed := 1; seed <= *tries; seed++ {
 		run, stop := start(seed)
 		shows := ""
-		for _, round := range p.durations() {
+		for _, round := range p.rounds() {
 			sum += round
 			shows = run(round)
 			if shows != "" {
