@@ -57,7 +57,7 @@ const (
 	letIn         = "in"
 	onlyHint      = "hint"
 	doesNotApply  = "–"
-	matrixPage    = "../../docs/reference/intruders.md"
+	matrixPage    = "testdata/intruders.md"
 	matrixHeading = "| who comes"
 )
 
@@ -83,7 +83,7 @@ var refusals = []struct{ told, word string }{
 
 // Every protocol rejects an intruder that lacks one of a member's or client's credentials, for that
 // reason. A member with all of them gets in, which shows that no rejection is a test bug.
-// docs/reference/intruders.md has the result.
+// testdata/intruders.md has the result.
 func TestIntruders(t *testing.T) {
 	t.Parallel()
 	c := startSecureCluster(t)
