@@ -4,5 +4,4 @@
 //
 // The suite in package jepsen hits such histories by chance; a scenario forces one every time.
 // Histories that need only one state machine are tested in its own package.
-// docs/internals/testing.md lists where each is covered.
 package scenarios
