@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"time"
@@ -63,12 +64,18 @@ func (a *acquire) refuse(want int, why api.Result) {
 
 // gateOf returns the state machine lock that stands in for the specs of a command.
 func gateOf(c *api.Command) []api.LockSpec {
-	content := binary.LittleEndian.AppendUint64(nil, uint64(c.Session))
-	content = binary.LittleEndian.AppendUint64(content, uint64(c.Seq))
+	content := make([]byte, 0, 128) // usually enough, and on the stack
+	content = binary.AppendUvarint(content, uint64(c.Session))
+	content = binary.AppendUvarint(content, uint64(c.Seq))
 	for _, w := range c.Specs {
-		content = fmt.Appendf(content, "%q %d %d %d %d,", w.Name, w.Kind, w.Mode, w.Permits, w.Limit)
+		content = append(content, byte(w.Kind), byte(w.Mode))
+		content = binary.AppendUvarint(content, uint64(w.Permits))
+		content = binary.AppendUvarint(content, uint64(w.Limit))
+		content = binary.AppendUvarint(content, uint64(len(w.Name)))
+		content = append(content, w.Name...)
 	}
-	return []api.LockSpec{{Name: fmt.Sprintf("%x", sha256.Sum256(content)), Kind: api.KindLock, Mode: api.Exclusive}}
+	sum := sha256.Sum256(content)
+	return []api.LockSpec{{Name: hex.EncodeToString(sum[:]), Kind: api.KindLock, Mode: api.Exclusive}}
 }
 
 // acquire executes a valid OpAcquire. The Redis request continues even if ctx is done.

@@ -61,6 +61,7 @@ func newBackend(m masters) *Backend {
 		b.apply()
 		b.flush()
 	})
+	b.machine.Idle = pipelineMax // each call in a pipeline occupies a goroutine
 	b.machine.State.Watch(true)
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -178,7 +179,7 @@ func (b *Backend) Close() error {
 	var err error
 	if first {
 		for i, s := range b.masters {
-			err = errors.Join(err, b.subscriptions[i].pubsub.Close(), s.client.Close())
+			err = errors.Join(err, b.subscriptions[i].pubsub.Close(), s.close())
 		}
 	}
 	b.machine.Wait()

@@ -23,8 +23,17 @@ import (
 // startCluster starts a Redis Cluster of three masters, and returns its URL.
 func startCluster(t *testing.T) string {
 	t.Helper()
+	return clusterURL(startMasters(t))
+}
+
+func clusterURL(all []*server) string {
+	return "redis://" + all[0].address + "," + all[1].address + "?mode=cluster"
+}
+
+// startMasters starts the masters of a cluster, each with a third of the slots.
+func startMasters(t *testing.T) (all []*server) {
+	t.Helper()
 	ctx := storetest.Context(t)
-	var all []*server
 	for i := range 3 {
 		bus := freePort(t)
 		s := startServer(t, "--cluster-enabled", "yes", "--cluster-port", bus, "--cluster-node-timeout", "2000")
@@ -41,7 +50,43 @@ func startCluster(t *testing.T) string {
 			return strings.Contains(info, "cluster_state:ok") && strings.Contains(info, "cluster_known_nodes:3")
 		})
 	}
-	return "redis://" + all[0].address + "," + all[1].address + "?mode=cluster"
+	return all
+}
+
+// One master responds to no script, and has a backlog. The locks on another master still work.
+func TestSlowShard(t *testing.T) {
+	all, ctx := startMasters(t), storetest.Context(t)
+	u := storetest.User(t, clusterURL(all), longTTL)
+	const fast, slow = "{b}", "{a}" // in the first and the last third of the slots
+	require.NoError(t, storetest.Hold(t, u.Mutex(slow)).Release(ctx))
+	require.NoError(t, all[2].client.Do(ctx, "CLIENT", "PAUSE", time.Hour.Milliseconds(), "WRITE").Err())
+	var backlog []*lockapi.Pending
+	for i := range 100 {
+		backlog = append(backlog, u.Mutex(fmt.Sprint(slow, i)).AcquireAsync(ctx))
+		// Each cycle behind the backlog would take a timeout, and together they would exceed ctx.
+		g, err := u.Mutex(fmt.Sprint(fast, i)).Acquire(ctx)
+		require.NoError(t, err)
+		require.NoError(t, g.Release(ctx))
+	}
+	require.NoError(t, all[2].client.ClientUnpause(ctx).Err())
+	for _, waiting := range backlog {
+		storetest.Granted(t, waiting)
+	}
+}
+
+// A slot moves to another master after the client has loaded the slots.
+func TestMovedSlot(t *testing.T) {
+	all, ctx := startMasters(t), storetest.Context(t)
+	u := storetest.User(t, clusterURL(all), longTTL)
+	storetest.Hold(t, u.Mutex("a"))
+	slot, target := all[0].client.ClusterKeySlot(ctx, "b").Val(), all[1].client.ClusterMyID(ctx).Val()
+	require.NoError(t, all[1].client.Do(ctx, "CLUSTER", "SETSLOT", slot, "IMPORTING",
+		all[0].client.ClusterMyID(ctx).Val()).Err())
+	for _, s := range []*server{all[1], all[0], all[2]} {
+		require.NoError(t, s.client.Do(ctx, "CLUSTER", "SETSLOT", slot, "NODE", target).Err())
+	}
+	storetest.Hold(t, u.Mutex("b"))
+	require.EqualValues(t, 1, all[1].client.Exists(ctx, "b").Val())
 }
 
 // In a cluster, names are on different servers. Only those with the same tag can be acquired

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -47,13 +46,14 @@ func (m masters) acquire(
 	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, who string,
 ) (t acquireReply, err error) {
 	if len(m) == 1 {
-		return m.take(ctx, id, wants, life, 0, who)
+		t, err = m[0].acquire(ctx, id, wants, life, 0, who)
+		return t, m[0].labeled(err)
 	}
-	t, err = m.take(ctx, id, wants, life, 0, "")
+	t, err = m.take(ctx, id, wants, life, 0)
 	if err == nil && t.refusal.Status == 0 {
 		// Each server chose its own tokens. Write the highest to a quorum, so that the next holder,
 		// whose quorum overlaps this one, gets higher tokens.
-		t, err = m.take(ctx, id, wants, life, slices.Max(t.tokens), "")
+		t, err = m.take(ctx, id, wants, life, slices.Max(t.tokens))
 	}
 	if t.refusal.Status == 0 && !denied(err) {
 		return t, err
@@ -74,10 +74,10 @@ func denied(err error) bool { return redis.HasErrorPrefix(err, "NOPERM") }
 
 // take sends one request to every server and returns the highest tokens.
 func (m masters) take(
-	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, first api.Token, who string,
+	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, first api.Token,
 ) (result acquireReply, err error) {
 	responses, err := broadcast(ctx, m, func(ctx context.Context, s *server) (acquireReply, error) {
-		return s.acquire(ctx, id, wants, life, first, who)
+		return s.acquire(ctx, id, wants, life, first, "")
 	})
 	if err != nil {
 		return result, err
@@ -140,22 +140,20 @@ func (m masters) renewWithin(
 // between.
 func (m masters) restore(ctx context.Context, responses map[*server][]*hold, holds map[*hold]int, life time.Duration) {
 	_, _ = broadcast(ctx, m, func(ctx context.Context, s *server) (any, error) {
+		var missing []*hold
 		for _, h := range responses[s] {
 			if holds[h] > 0 {
-				if _, err := s.acquire(ctx, h.id, []api.LockSpec{h.want}, life, h.token, ""); err != nil {
-					return nil, err
-				}
+				missing = append(missing, h)
 			}
 		}
-		return nil, nil
+		return nil, s.restore(ctx, missing, life)
 	})
 }
 
 // release ends the holds.
 func (m masters) release(ctx context.Context, holds []*hold) error {
 	_, err := broadcast(ctx, m, func(ctx context.Context, s *server) (struct{}, error) {
-		return struct{}{},
-			s.release(ctx, holds)
+		return struct{}{}, s.release(ctx, holds)
 	})
 	return err
 }
@@ -175,7 +173,7 @@ func broadcastWithin[T any](
 	if len(m) == 1 { // the common case: avoid a goroutine and its stack growth
 		value, err := question(ctx, m[0])
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", m[0].label, err)
+			return nil, m[0].labeled(err)
 		}
 		return map[*server]T{m[0]: value}, nil
 	}
@@ -200,7 +198,7 @@ func broadcastWithin[T any](
 		select {
 		case a := <-all:
 			if a.err != nil {
-				failures = append(failures, fmt.Errorf("%s: %w", a.of.label, a.err))
+				failures = append(failures, a.of.labeled(a.err))
 				continue
 			}
 			responses[a.of] = a.value

@@ -11,6 +11,12 @@ import (
 // newHooked returns a server whose commands are handled by h, without a network.
 func newHooked(t *testing.T, h hook) *server {
 	t.Helper()
+	return newPipelined(t, h.each)
+}
+
+// newPipelined returns a server whose pipelines are handled by h, without a network.
+func newPipelined(t *testing.T, h pipelineHook) *server {
+	t.Helper()
 	client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1"})
 	t.Cleanup(func() { _ = client.Close() })
 	client.AddHook(h)
@@ -38,22 +44,27 @@ func newScripted(t *testing.T, run func(script *redis.Script, keys, arguments []
 // A hook handles commands.
 type hook func(redis.Cmder) any
 
-func (hook) DialHook(next redis.DialHook) redis.DialHook          { return next }
-func (hook) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
-
-func (h hook) ProcessPipelineHook(redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return func(_ context.Context, commands []redis.Cmder) (first error) {
-		for _, c := range commands {
-			switch answer := h(c).(type) {
-			case error:
-				c.SetErr(answer)
-				first = cmp.Or(first, answer)
-			default:
-				if c, ok := c.(*redis.Cmd); ok {
-					c.SetVal(answer)
-				}
+func (h hook) each(_ context.Context, commands []redis.Cmder) (first error) {
+	for _, c := range commands {
+		switch answer := h(c).(type) {
+		case error:
+			c.SetErr(answer)
+			first = cmp.Or(first, answer)
+		default:
+			if c, ok := c.(*redis.Cmd); ok {
+				c.SetVal(answer)
 			}
 		}
-		return first
 	}
+	return first
+}
+
+// A pipelineHook handles pipelines.
+type pipelineHook redis.ProcessPipelineHook
+
+func (pipelineHook) DialHook(next redis.DialHook) redis.DialHook          { return next }
+func (pipelineHook) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
+
+func (h pipelineHook) ProcessPipelineHook(redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return redis.ProcessPipelineHook(h)
 }

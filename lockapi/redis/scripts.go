@@ -19,8 +19,8 @@ package redis
 // writes the counter before a token, a successor before it deletes a holder, and publishes last.
 //
 // acquireScript and releaseScript take the lock keys, their queues in the same order, and then the
-// counter. redis.call dominates the cost: an uncontended lock takes seven calls to acquire and four
-// to release.
+// counter. Each begins with a short path for the common case, which has the same effect as the rest
+// of the script would: TestShortPaths compares them.
 const (
 	// times defines helpers that extend a key's TTL and read the server's clock.
 	times = `
@@ -78,12 +78,32 @@ local function pass(key, queue, caller)
   end
 end
 `
+	// acquireFree is acquireScript for one exclusive lock without a key, a queue or a given token.
+	acquireFree = `
+if #KEYS == 3 and ARGV[7] == '-1' and ARGV[3] == '0' and redis.call('EXISTS', KEYS[1], KEYS[2]) == 0 then
+  local clock, last = redis.call('TIME'), redis.call('GET', KEYS[3]) or 0
+  local token = string.format('%.0f', math.max(last + 1, clock[1] * 1000000 + clock[2]))
+  redis.call('SET', KEYS[3], token)
+  redis.call('SET', KEYS[1], ARGV[1] .. token, 'PX', ARGV[2])
+  return {0, token}
+end`
+	// releaseUnwanted is releaseScript for one exclusive hold without a queue or a MinHold. It still
+	// publishes, because Redlock's waiters are in no queue.
+	releaseUnwanted = `
+if #KEYS == 3 and ARGV[2] == '0' and redis.call('EXISTS', KEYS[2]) == 0 then
+  local value = redis.pcall('GET', KEYS[1])
+  if type(value) == 'string' and string.sub(value, 1, #ARGV[1]) == ARGV[1] then
+    redis.call('DEL', KEYS[1])
+    redis.call('PUBLISH', ARGV[3] .. KEYS[1], '')
+    return 0
+  end
+end`
 	// acquireScript sets all locks or none. ARGV: the id; the TTL in ms; the first token or 0; what
 	// to enqueue for a busy lock (the id, 'others' or ''), and for how many ms; for how many ms a
 	// reader claims a given token, or 0; each lock's limit (limitOf) and permits; then handoff's.
 	// It returns 0 and the tokens, or the index of the first conflicting lock, the reason, that
 	// lock's limit and the last token.
-	acquireScript = times + handoff + `
+	acquireScript = acquireFree + times + handoff + `
 look()
 local id, life, who, keys = ARGV[1], ARGV[2], ARGV[4], (#KEYS - 1) / 2
 local tokens = {}
@@ -196,7 +216,7 @@ return lost`
 	// releaseScript removes the ids from their locks and queues. ARGV: the ids; each id's remaining
 	// MinHold in ms; then handoff's. During a MinHold, a placeholder (see minHoldOwner) holds the
 	// name with its own token.
-	releaseScript = times + handoff + `
+	releaseScript = releaseUnwanted + times + handoff + `
 local keys = (#KEYS - 1) / 2
 local function keep(key, id, permits, left)
   local token = draw()

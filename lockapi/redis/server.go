@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -29,8 +30,6 @@ const (
 	queueKey = mark + "queue"
 	// channelPrefix is the prefix of the channels on which releases are published.
 	channelPrefix = mark + "released:"
-	// callTimeout bounds a request, including retries.
-	callTimeout = 5 * time.Second
 	// batchMax bounds the keys per script, because a script blocks the server.
 	batchMax = 1000
 )
@@ -48,14 +47,36 @@ type server struct {
 	spread bool   // keys are in different slots, and a script can use only one slot
 
 	acquiring, renewing, releasing *redis.Script
+
+	ctx    context.Context // of the shared pipelines; canceled by close
+	cancel func()
+
+	mu         sync.Mutex            // guards pipeliners
+	pipeliners map[string]*pipeliner // by the address of a Redis process
 }
 
 func newServer(client redis.UniversalClient, prefix, label string, spread bool) *server {
+	ctx, cancel := context.WithCancel(context.Background())
 	return &server{
 		client: client, prefix: prefix, label: label, spread: spread,
 		acquiring: redis.NewScript(acquireScript), renewing: redis.NewScript(renewScript),
 		releasing: redis.NewScript(releaseScript),
+		ctx:       ctx, cancel: cancel, pipeliners: make(map[string]*pipeliner),
 	}
+}
+
+// close ends all requests and connections.
+func (s *server) close() error {
+	s.cancel()
+	return s.client.Close()
+}
+
+// labeled adds the server's address to an error. It returns nil for nil.
+func (s *server) labeled(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", s.label, err)
 }
 
 // limitOf encodes a spec's mode for the scripts: -1 for exclusive, 0 for shared, or a semaphore's
@@ -88,28 +109,14 @@ var refusals = map[any]api.Status{
 func (s *server) acquire(
 	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, first api.Token, who string,
 ) (acquireReply, error) {
-	claim := time.Duration(0)
-	if first != 0 {
-		//fault:redlock-readers-share-token skip
-		claim = claimTTL
+	if i := slices.IndexFunc(wants, s.isReserved); i >= 0 {
+		return acquireReply{refusal: api.Result{Status: api.StatusBusy, Position: uint32(i + 1)}}, nil
 	}
-	c := call{arguments: []any{
-		id, life.Milliseconds(), uint64(first), who, positionTTL.Milliseconds(), claim.Milliseconds(),
-	}}
-	for i := range wants {
-		w := &wants[i]
-		if w.Name == counterKey || s.spread && strings.HasPrefix(w.Name, counterKey+"{") ||
-			strings.HasPrefix(w.Name, counterKey+":") || strings.HasPrefix(w.Name, queueKey) {
-			return acquireReply{refusal: api.Result{Status: api.StatusBusy, Position: uint32(i + 1)}}, nil
-		}
-		c.keys, c.arguments = append(c.keys, s.prefix+w.Name), append(c.arguments, limitOf(w), uint32(max(1, w.Permits)))
-	}
-	s.addOwn(&c)
-	replies, err := s.run(ctx, s.acquiring, c)
+	command, err := s.runShared(ctx, s.acquiring, s.acquireCall(id, wants, life, first, who))
 	if err != nil {
 		return acquireReply{}, err
 	}
-	reply, err := replies[0].Slice()
+	reply, err := command.Slice()
 	if err != nil {
 		return acquireReply{}, err
 	}
@@ -129,6 +136,37 @@ func (s *server) acquire(
 	return t, nil
 }
 
+// isReserved reports whether a lock's key could be one of this package's own.
+func (s *server) isReserved(w api.LockSpec) bool {
+	return w.Name == counterKey || s.spread && strings.HasPrefix(w.Name, counterKey+"{") ||
+		strings.HasPrefix(w.Name, counterKey+":") || strings.HasPrefix(w.Name, queueKey)
+}
+
+// acquireCall returns the keys and arguments of acquireScript.
+func (s *server) acquireCall(id string, wants []api.LockSpec, life time.Duration, first api.Token, who string) call {
+	claim := time.Duration(0)
+	if first != 0 {
+		//fault:redlock-readers-share-token skip
+		claim = claimTTL
+	}
+	c := newCall(len(wants))
+	c.arguments = append(c.arguments,
+		id, life.Milliseconds(), uint64(first), who, positionTTL.Milliseconds(), claim.Milliseconds())
+	for i := range wants {
+		w := &wants[i]
+		c.keys = append(c.keys, s.prefix+w.Name)
+		c.arguments = append(c.arguments, limitOf(w), uint32(max(1, w.Permits)))
+	}
+	s.addOwn(&c)
+	return c
+}
+
+// newCall returns an empty call with room for any script's keys and arguments for n locks.
+func newCall(n int) call {
+	const fixed = 9 // acquireScript has the most
+	return call{keys: make([]string, 0, 2*n+1), arguments: make([]any, 0, 2*n+fixed)}
+}
+
 // addOwn appends the queue keys, the token counter and the arguments for a handoff to a call whose
 // keys share a slot.
 func (s *server) addOwn(c *call) {
@@ -144,7 +182,19 @@ func (s *server) addOwn(c *call) {
 	c.keys = append(c.keys, s.prefix+counterKey+tag)
 }
 
-// renew extends the holds and returns those that are lost.
+// restore sets the keys of holds again, with their tokens, where they are free. It is part of a
+// renewal.
+func (s *server) restore(ctx context.Context, holds []*hold, life time.Duration) error {
+	var calls []call
+	for _, h := range holds {
+		calls = append(calls, s.acquireCall(h.id, []api.LockSpec{h.want}, life, h.token, ""))
+	}
+	_, err := s.run(ctx, s.acquiring, calls...)
+	return err
+}
+
+// renew extends the holds and returns those that are lost. It shares no pipeline, so that a backlog
+// of acquires cannot cost the session.
 func (s *server) renew(ctx context.Context, holds []*hold, life time.Duration) (lost []*hold, err error) {
 	batches := s.batches(holds)
 	calls := batchCalls(s.prefix, batches, life.Milliseconds())
@@ -180,24 +230,22 @@ func (s *server) release(ctx context.Context, holds []*hold) error {
 		}
 		s.addOwn(&calls[i])
 	}
+	if len(calls) == 1 {
+		_, err := s.runShared(ctx, s.releasing, calls[0])
+		return err
+	}
 	_, err := s.run(ctx, s.releasing, calls...)
 	return err
 }
 
-// A call is a script's keys and arguments.
-type call struct {
-	keys      []string
-	arguments []any
-}
-
 // batches splits holds into groups that one script can handle.
 func (s *server) batches(holds []*hold) (all [][]*hold) {
+	if !s.spread {
+		return slices.Collect(slices.Chunk(holds, batchMax))
+	}
 	slots := make(map[int][]*hold)
 	for _, h := range holds {
-		slot := 0
-		if s.spread {
-			slot = slotOf(s.prefix + h.want.Name)
-		}
+		slot := slotOf(s.prefix + h.want.Name)
 		slots[slot] = append(slots[slot], h)
 	}
 	for _, some := range slots {
@@ -210,34 +258,14 @@ func (s *server) batches(holds []*hold) (all [][]*hold) {
 // arguments.
 func batchCalls(prefix string, batches [][]*hold, first ...any) []call {
 	calls := make([]call, len(batches))
-	for i, batch := range batches {
-		c := &calls[i]
+	for i, holds := range batches {
+		c := newCall(len(holds))
 		c.arguments = append(c.arguments, first...)
-		for _, h := range batch {
-			c.keys, c.arguments = append(c.keys, prefix+h.want.Name), append(c.arguments, h.id)
+		for _, h := range holds {
+			c.keys = append(c.keys, prefix+h.want.Name)
+			c.arguments = append(c.arguments, h.id)
 		}
+		calls[i] = c
 	}
 	return calls
-}
-
-// run runs a script once per call, in one pipeline. It sends the source only if the server has not
-// cached it.
-func (s *server) run(ctx context.Context, script *redis.Script, calls ...call) ([]*redis.Cmd, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	replies := make([]*redis.Cmd, len(calls))
-	send := func(how func(context.Context, redis.Scripter, []string, ...any) *redis.Cmd) error {
-		_, err := s.client.Pipelined(ctx, func(p redis.Pipeliner) error {
-			for i, c := range calls {
-				replies[i] = how(ctx, p, c.keys, c.arguments...)
-			}
-			return nil
-		})
-		return err
-	}
-	err := send(script.EvalSha)
-	if slices.ContainsFunc(replies, func(r *redis.Cmd) bool { return redis.HasErrorPrefix(r.Err(), "NOSCRIPT") }) {
-		err = send(script.Eval)
-	}
-	return replies, err
 }

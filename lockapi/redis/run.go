@@ -1,0 +1,101 @@
+package redis
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// callTimeout bounds a request, including retries.
+const callTimeout = 5 * time.Second
+
+// A call is a script's keys and arguments.
+type call struct {
+	keys      []string
+	arguments []any
+}
+
+// run runs a script once per call, in a pipeline of its own, so it waits for no other caller. It
+// sends the source only if the server has not cached it.
+func (s *server) run(ctx context.Context, script *redis.Script, calls ...call) ([]*redis.Cmd, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	replies := make([]*redis.Cmd, len(calls))
+	send := func(how func(context.Context, redis.Scripter, []string, ...any) *redis.Cmd) error {
+		_, err := s.client.Pipelined(ctx, func(p redis.Pipeliner) error {
+			for i, c := range calls {
+				replies[i] = how(ctx, p, c.keys, c.arguments...)
+			}
+			return nil
+		})
+		return err
+	}
+	err := send(script.EvalSha)
+	if slices.ContainsFunc(replies, func(r *redis.Cmd) bool { return redis.HasErrorPrefix(r.Err(), "NOSCRIPT") }) {
+		err = send(script.Eval)
+	}
+	return replies, err
+}
+
+// runShared is like run for one call, but shares a pipeline with concurrent calls to the same Redis
+// process. If the call fails there, it is retried alone. So its redirect, refusal or missing script
+// delays no other call, and another call's earlier deadline does not fail it.
+func (s *server) runShared(ctx context.Context, script *redis.Script, c call) (*redis.Cmd, error) {
+	deadline := time.Now().Add(callTimeout)
+	if reply := s.share(&sharedCall{ctx: ctx, script: script, call: c}, deadline); reply != nil && reply.Err() == nil {
+		return reply, nil
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	replies, err := s.run(ctx, script, c)
+	return replies[0], err
+}
+
+// share runs c in a shared pipeline. It returns nil if c was not sent, or its caller has given up.
+func (s *server) share(c *sharedCall, deadline time.Time) *redis.Cmd {
+	process, err := s.processOf(c.ctx, c.keys[0])
+	if err != nil {
+		return nil
+	}
+	q := s.pipelinerOf(process)
+	p, first := q.join(c)
+	if first {
+		ctx, cancel := context.WithDeadline(s.ctx, deadline)
+		defer cancel()
+		q.send(ctx, process, p)
+	}
+	select {
+	case <-p.done:
+		return c.reply
+	case <-c.ctx.Done():
+		return nil
+	}
+}
+
+// processOf returns the client for the Redis process that has a key. In a Cluster, that client
+// follows no redirects, so a slow shard delays only its own calls.
+func (s *server) processOf(ctx context.Context, key string) (*redis.Client, error) {
+	cluster, is := s.client.(*redis.ClusterClient)
+	if !is {
+		return s.client.(*redis.Client), nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout) // the first call loads the slots
+	defer cancel()
+	return cluster.MasterForKey(ctx, key)
+}
+
+// pipelinerOf returns a Redis process's pipeliner, creating it if needed.
+func (s *server) pipelinerOf(process *redis.Client) *pipeliner {
+	address := process.Options().Addr
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.pipeliners[address] == nil {
+		s.pipeliners[address] = newPipeliner()
+	}
+	return s.pipeliners[address]
+}

@@ -1,0 +1,125 @@
+//go:build external
+
+package redis
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/redistest"
+)
+
+const (
+	ownID    = "lockd:OWN:1::"
+	waiterID = "lockd:WAITER:1::"
+	future   = "9000000000000" // in ms
+)
+
+// In every state of a lock and its queue, a script has the same reply, keys and messages with its
+// short path as without.
+func TestShortPaths(t *testing.T) {
+	client := redistest.Start(t, false).Client
+	keys := [][]any{
+		{"ping"}, {"set", "x", "theirs"}, {"set", "x", ownID + "7"}, {"set", "x", "lockd:OWN:12::7"}, {"lpush", "x", "a"},
+		{"hset", "x", limitField, 0, ownID, future + " 1 7"}, {"hset", "x", limitField, 0, waiterID, "1 1 7"},
+	}
+	queues := [][]any{
+		{"ping"}, {"set", "lockd:queue:x", "not a queue"}, {"hset", "lockd:queue:x", waiterID, "1 1 60000"},
+		{"hset", "lockd:queue:x", waiterID, "1 " + future + " 60000"},
+		{"hset", "lockd:queue:x", ownID, "1 " + future + " 60000"},
+	}
+	for _, key := range keys {
+		for _, queue := range queues {
+			for short, calls := range shortPathCalls() {
+				whole := map[string]string{acquireFree: acquireScript, releaseUnwanted: releaseScript}[short]
+				for _, c := range calls {
+					want := effectOf(t, client, strings.TrimPrefix(whole, short), c, key, queue)
+					require.Equal(t, want, effectOf(t, client, whole, c, key, queue), "%v, %v, %v", key, queue, c)
+				}
+			}
+		}
+	}
+}
+
+// Without a counter, or with one that is behind, the short path takes its token from the clock.
+func TestShortPathFollowsTheClock(t *testing.T) {
+	client, ctx := redistest.Start(t, false).Client, t.Context()
+	s := newServer(client, "", "", false)
+	for _, name := range []string{"x", "y"} {
+		before := client.Time(ctx).Val().UnixMicro()
+		reply, err := s.acquire(ctx, ownID, []api.LockSpec{backend.Exclusive(name)}, time.Minute, 0, "")
+		require.NoError(t, err)
+		require.GreaterOrEqual(t, int64(reply.tokens[0]), before)
+		require.Equal(t, fmt.Sprint(uint64(reply.tokens[0])), client.Get(ctx, counterKey).Val())
+		require.NoError(t, client.Set(ctx, counterKey, 5, 0).Err())
+	}
+}
+
+// shortPathCalls returns calls that each short path takes, and some that it must leave alone.
+func shortPathCalls() map[string][]call {
+	s, x := new(server), backend.Exclusive("x")
+	release := func(left int, names ...string) call {
+		c := call{keys: names}
+		for _, argument := range []any{ownID, left} {
+			for range names {
+				c.arguments = append(c.arguments, argument)
+			}
+		}
+		s.addOwn(&c)
+		return c
+	}
+	return map[string][]call{
+		acquireFree: {
+			s.acquireCall(ownID, []api.LockSpec{x}, time.Hour, 0, ""),
+			s.acquireCall(ownID, []api.LockSpec{x}, time.Hour, 0, ownID),
+			s.acquireCall(ownID, []api.LockSpec{x}, time.Hour, 77, ""),
+			s.acquireCall(ownID, []api.LockSpec{x, backend.Exclusive("y")}, time.Hour, 0, ""),
+			s.acquireCall(ownID, []api.LockSpec{backend.Shared("x")}, time.Hour, 0, ""),
+		},
+		releaseUnwanted: {release(0, "x"), release(3600000, "x"), release(0, "x", "y")},
+	}
+}
+
+// effectOf runs a script after the setup commands, and describes all that it did, except for times.
+func effectOf(t *testing.T, client *redis.Client, script string, c call, setup ...[]any) (effect []string) {
+	t.Helper()
+	ctx := t.Context()
+	ahead := strconv.Itoa(9e15) // of the clock, so that tokens are repeatable
+	for _, command := range append([][]any{{"flushall"}, {"set", counterKey, ahead}}, setup...) {
+		require.NoError(t, client.Do(ctx, command...).Err())
+	}
+	messages := client.Subscribe(ctx, channelPrefix+"x", channelPrefix+"lockd:WAITER")
+	defer messages.Close()
+	for range 2 {
+		_, err := messages.Receive(ctx)
+		require.NoError(t, err)
+	}
+	reply, err := client.Eval(ctx, script, c.keys, c.arguments...).Result()
+	require.NoError(t, err)
+	effect = append(effect, fmt.Sprint(reply))
+	for _, key := range c.keys {
+		fields := client.HGetAll(ctx, key).Val()
+		for field := range fields {
+			fields[field] = ""
+		}
+		life := client.PTTL(ctx, key).Val()
+		effect = append(effect, fmt.Sprint(key, client.Get(ctx, key).Val(), fields, life > 0, life > time.Minute))
+	}
+	require.NoError(t, client.Publish(ctx, channelPrefix+"x", "end").Err())
+	for {
+		m, err := messages.ReceiveMessage(ctx)
+		require.NoError(t, err)
+		if m.Payload == "end" {
+			return effect
+		}
+		effect = append(effect, m.String())
+	}
+}
