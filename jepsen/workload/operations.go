@@ -25,7 +25,7 @@ func (s *session) run(ctx context.Context) {
 			alive = s.acquire(ctx)
 		case n < 70:
 			alive = s.release(ctx)
-		case n < 85:
+		case n < 85 && !c.separate:
 			alive = s.inspect(ctx)
 		case n < 90 && len(s.held) > 0 && c.stores:
 			alive = s.store(ctx)
@@ -85,7 +85,7 @@ func (s *session) acquire(ctx context.Context) (alive bool) {
 	c := s.client
 	wants := s.randomWants()
 	cmd := s.numbered(api.Command{Op: api.OpAcquire, Specs: wants, Owner: fmt.Sprintf("o%d", c.rng.IntN(2))})
-	op := history.Op{Kind: history.Acquire, Session: uint64(s.id), Owner: cmd.Owner, Wants: LockSpecs(wants)}
+	op := history.Op{Kind: history.Acquire, Session: s.recorded, Owner: cmd.Owner, Wants: LockSpecs(wants)}
 	if c.rng.IntN(2) == 0 {
 		cmd.Wait = api.Duration(c.load.Wait)
 		op.Wait = int64(c.load.Wait)
@@ -99,7 +99,7 @@ func (s *session) acquire(ctx context.Context) (alive bool) {
 	r, err := c.sendWithRetry(waitCtx, s, cmd)
 	if err == nil && r.Status == api.StatusQueued {
 		if r.Order > 0 { // a response to a duplicate has no queue position
-			recorded.Queued = Position(r)
+			recorded.Queued = c.position(r)
 		}
 		r, err = s.awaitGrant(waitCtx, cmd.Seq)
 	}
@@ -139,7 +139,7 @@ func (s *session) release(ctx context.Context) (alive bool) {
 	if c.rng.IntN(6) > 0 { // otherwise release the grant again later
 		s.held = slices.Delete(s.held, at, at+1)
 	}
-	op := c.call(history.Op{Kind: history.Release, Session: uint64(s.id), Grant: uint64(h.grant), Wants: h.wants})
+	op := c.call(history.Op{Kind: history.Release, Session: s.recorded, Grant: uint64(h.grant), Wants: h.wants})
 	r, err := c.sendWithRetry(ctx, s, s.numbered(api.Command{Op: api.OpRelease, Grant: h.grant}))
 	return c.record(op, r, err) && r.Status != api.StatusSessionGone
 }
@@ -162,7 +162,7 @@ func (s *session) store(ctx context.Context) (alive bool) {
 		value = fmt.Sprintf("%d#%d", s.id, s.seq)
 	}
 	op := c.call(history.Op{
-		Kind: history.Store, Session: uint64(s.id), Grant: uint64(h.grant), Wants: h.wants[at : at+1],
+		Kind: history.Store, Session: s.recorded, Grant: uint64(h.grant), Wants: h.wants[at : at+1],
 		Tokens: h.tokens[at : at+1], Value: value,
 	})
 	r, err := c.sendWithRetry(ctx, s, s.numbered(api.Command{
@@ -179,14 +179,14 @@ func (s *session) releaseForeign(ctx context.Context) (alive bool) {
 	if grant == 0 || slices.ContainsFunc(s.held, func(h held) bool { return h.grant == grant }) {
 		return true
 	}
-	op := s.client.call(history.Op{Kind: history.Release, Session: uint64(s.id), Grant: uint64(grant)})
+	op := s.client.call(history.Op{Kind: history.Release, Session: s.recorded, Grant: uint64(grant)})
 	r, err := s.client.sendWithRetry(ctx, s, s.numbered(api.Command{Op: api.OpRelease, Grant: grant}))
 	return s.client.record(op, r, err) && r.Status != api.StatusSessionGone
 }
 
 func (s *session) renew(ctx context.Context) (alive bool) {
 	s.renewal++
-	op := s.client.call(history.Op{Kind: history.Renew, Session: uint64(s.id)})
+	op := s.client.call(history.Op{Kind: history.Renew, Session: s.recorded})
 	r, err := s.client.sendWithRetry(ctx, s, api.Command{
 		Op: api.OpRenew, Session: s.id, Seq: s.renewal, Seen: s.seen,
 	})
@@ -195,7 +195,7 @@ func (s *session) renew(ctx context.Context) (alive bool) {
 
 func (s *session) close(ctx context.Context) {
 	s.closed = true
-	op := s.client.call(history.Op{Kind: history.Close, Session: uint64(s.id)})
+	op := s.client.call(history.Op{Kind: history.Close, Session: s.recorded})
 	r, err := s.client.sendWithRetry(ctx, s, s.numbered(api.Command{Op: api.OpClose}))
 	s.client.record(op, r, err)
 }

@@ -18,20 +18,21 @@ const retryAfter = 20 * time.Millisecond
 
 // A session uses a backend.Backend directly, bypassing lockapi.Client, which could mask bugs.
 type session struct {
-	client  *client
-	id      api.SessionID
-	secret  api.Secret
-	ttl     api.Duration
-	seq     api.Seq
-	renewal api.Seq
-	seen    api.EventID
-	held    []held
-	closed  bool // a close was attempted
-	events  chan api.Outcome
-	ctx     context.Context
-	stop    context.CancelFunc
-	attempt api.Seq // sequence number of the last attach
-	detach  func()  // ends the current attachment
+	client   *client
+	id       api.SessionID
+	recorded uint64 // its ID in the history
+	secret   api.Secret
+	ttl      api.Duration
+	seq      api.Seq
+	renewal  api.Seq
+	seen     api.EventID
+	held     []held
+	closed   bool // a close was attempted
+	events   chan api.Outcome
+	ctx      context.Context
+	stop     context.CancelFunc
+	attempt  api.Seq // sequence number of the last attach
+	detach   func()  // ends the current attachment
 }
 
 type held struct {
@@ -130,7 +131,11 @@ func (c *client) open(ctx context.Context) *session {
 		return nil
 	}
 	s.id = r.Session
-	op.Session = uint64(s.id)
+	s.recorded = uint64(s.id)
+	if c.separate {
+		s.recorded = uint64(c.number) // another backend can use the same ID
+	}
+	op.Session = s.recorded
 	c.record(op, r, err)
 	s.ctx, s.stop = context.WithCancel(ctx)
 	attached, done := context.WithTimeout(ctx, c.load.Timeout)

@@ -39,7 +39,7 @@ type Load struct {
 	Rest time.Duration
 	// Backends are the connections to the service. Each client starts on one of them.
 	Backends []backend.Backend
-	// Pinned is the number of clients that never switch backends.
+	// Pinned is the number of clients that never switch backends. On Redis and etcd, none does.
 	Pinned int
 
 	record    *history.Recorder
@@ -95,10 +95,13 @@ func (l *Load) Run(ctx context.Context, record *history.Recorder) error {
 	l.record = record
 	ctx, cancel := context.WithTimeout(ctx, l.Time)
 	defer cancel()
+	has := l.Backends[0].Capabilities()
+	separate := has.Backend == "redis" || has.Backend == "etcd"
 	for i := range l.Clients {
 		c := &client{
 			load: l, number: i + 1, rng: rand.New(rand.NewPCG(l.Seed, uint64(i))),
-			backends: l.Backends, index: i % len(l.Backends), pinned: i < l.Pinned, stores: l.Backends[0].Capabilities().Values,
+			backends: l.Backends, index: i % len(l.Backends), pinned: i < l.Pinned || separate,
+			stores: has.Values, separate: separate,
 		}
 		l.running.Go(func() { c.run(ctx) })
 	}
@@ -115,6 +118,17 @@ type client struct {
 	index    int
 	pinned   bool
 	stores   bool // the service supports lock values
+	// separate means that the backends share only the locks. Each runs its own state machine, so it
+	// knows no other's sessions, and its log positions say nothing about the order of all calls.
+	separate bool
+}
+
+// position returns the log position of a response, or nil if the backends have no common log.
+func (c *client) position(r api.Result) *history.Position {
+	if c.separate {
+		return nil
+	}
+	return Position(r)
 }
 
 func (c *client) backend() backend.Backend { return c.backends[c.index] }
@@ -152,7 +166,7 @@ func (c *client) record(o *history.Op, r api.Result, err error) (known bool) {
 	case err != nil:
 		c.load.record.Return(o, history.Fail, history.Unavailable)
 	default:
-		o.At, o.Disconnected = Position(r), o.Kind == history.Acquire && r.Interrupted
+		o.At, o.Disconnected = c.position(r), o.Kind == history.Acquire && r.Interrupted
 		status, code := Outcome(r.Status)
 		c.load.record.Return(o, status, code)
 	}
