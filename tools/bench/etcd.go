@@ -62,9 +62,11 @@ func etcd(ctx context.Context, e *bench.Env) error {
 	}
 	onEtcd := func(ctx context.Context) ([]bench.Case, error) {
 		members, err := e.Start(ctx, etcd)
-		return speedCases(e, []int{1, 64},
-			library{"lockapi/etcd", loadgen.URL("etcd://" + members.Endpoints()), etcdStreams},
-			library{"concurrency.Mutex", etcdMutex(members), etcdStreams}), err
+		return speedCases(e, []int{1, 16, 64},
+			library{"lockapi/etcd", loadgen.URL("etcd://" + members.Endpoints()), 1},
+			library{"concurrency.Mutex", etcdMutex(members), 1},
+			library{"lockapi/etcd, 8 connections", loadgen.URL("etcd://" + members.Endpoints()), etcdStreams},
+			library{"concurrency.Mutex, 8 connections", etcdMutex(members), etcdStreams}), err
 	}
 	bytesColumn := []bench.Column{{Name: "bytes", Ratio: true}}
 	return e.Print(ctx,

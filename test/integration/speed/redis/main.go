@@ -88,21 +88,23 @@ func (t tables) idleMemory(ctx context.Context) ([]bench.Case, error) {
 	}}}, nil
 }
 
-// libraries compares lock libraries on one redis-server. Every client has its own connections.
+// libraries compares lock libraries on one redis-server. Goroutines share one client, as in a
+// service, and have a name each. Contenders for one name stand for processes, with a client each.
 func (t tables) libraries(ctx context.Context) (cases []bench.Case, err error) {
 	server, err := t.Start(ctx, bench.Redis(1))
 	address := server.Endpoints()
 	add := func(name string, plan loadgen.Plan) {
-		plan.Streams, plan.Counter = plan.Clients, func() float64 { return socketReads(ctx, address) }
+		plan.Counter = func() float64 { return socketReads(ctx, address) }
 		cases = append(cases, bench.Case{Name: name, Contenders: []bench.Contender{
 			t.Cycles("lockapi/redis", plan, loadgen.URL("redis://"+address)),
 			t.Cycles("redsync", plan, goRedis(address, redsyncMutex)),
 			t.Cycles("redislock", plan, goRedis(address, redislockMutex)),
 		}})
 	}
-	add("1 client", loadgen.Plan{Clients: 1})
-	add("16 clients", loadgen.Plan{Clients: 16})
-	add("16 clients, one name", loadgen.Plan{Clients: 16, Contended: true, Hold: time.Millisecond})
+	for _, n := range []int{1, 16, 64} {
+		add(fmt.Sprint(n, " goroutines"), loadgen.Plan{Clients: n, Streams: 1})
+	}
+	add("16 clients, one name", loadgen.Plan{Clients: 16, Streams: 16, Contended: true, Hold: time.Millisecond})
 	return cases, err
 }
 
