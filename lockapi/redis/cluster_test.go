@@ -3,6 +3,7 @@
 package redis_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -16,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/pause"
 	"github.com/lockd-io/lockd/test/kit/storetest"
 	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
@@ -74,10 +76,16 @@ func TestSlowShard(t *testing.T) {
 	}
 }
 
-// A slot moves to another master after the client has loaded the slots.
+// A slot moves to another master after the client has loaded the slots. The old one redirects the
+// client or, as in a failover, does not respond.
 func TestMovedSlot(t *testing.T) {
+	t.Run("redirect", func(t *testing.T) { testMovedSlot(t, false) })
+	t.Run("silence", func(t *testing.T) { testMovedSlot(t, true) })
+}
+
+func testMovedSlot(t *testing.T, silent bool) {
 	all, ctx := startMasters(t), storetest.Context(t)
-	u := storetest.User(t, clusterURL(all), longTTL)
+	u := storetest.User(t, clusterURL(all)+"&read_timeout=500ms", longTTL)
 	storetest.Hold(t, u.Mutex("a"))
 	slot, target := all[0].client.ClusterKeySlot(ctx, "b").Val(), all[1].client.ClusterMyID(ctx).Val()
 	require.NoError(t, all[1].client.Do(ctx, "CLUSTER", "SETSLOT", slot, "IMPORTING",
@@ -85,7 +93,13 @@ func TestMovedSlot(t *testing.T) {
 	for _, s := range []*server{all[1], all[0], all[2]} {
 		require.NoError(t, s.client.Do(ctx, "CLUSTER", "SETSLOT", slot, "NODE", target).Err())
 	}
-	storetest.Hold(t, u.Mutex("b"))
+	if silent {
+		require.NoError(t, pause.Processes(all[0].process.Process))
+	}
+	soon, cancel := context.WithTimeout(ctx, 30*time.Second) // go-redis reloads the slots after a minute
+	defer cancel()
+	_, err := u.Mutex("b").Acquire(soon)
+	require.NoError(t, err)
 	require.EqualValues(t, 1, all[1].client.Exists(ctx, "b").Val())
 }
 

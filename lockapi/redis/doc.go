@@ -21,6 +21,8 @@
 //
 //	~PREFIX* &lockd:released:PREFIX* +@read +@write +@scripting +@pubsub +@connection +time
 //
+// Share one client between all goroutines: their acquires and releases then share round trips.
+//
 // # Guarantees
 //
 // As long as Redis keeps its keys:
@@ -62,6 +64,8 @@
 //   - Redlock does not support semaphores.
 //   - In a Redis Cluster, names that are acquired together must share a {TAG}. A tag in the prefix
 //     puts all names on one server.
+//   - If the network silently drops a client's connections, its acquires and releases can stall for
+//     5 s.
 //   - Inspect shows all holders, but only this process's waiters.
 //   - go-redis logs connection failures to stderr. Disable in its logging package turns that off
 //     for the whole program.

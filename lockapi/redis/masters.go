@@ -152,8 +152,8 @@ func (m masters) restore(ctx context.Context, responses map[*server][]*hold, hol
 
 // release ends the holds.
 func (m masters) release(ctx context.Context, holds []*hold) error {
-	_, err := broadcast(ctx, m, func(ctx context.Context, s *server) (struct{}, error) {
-		return struct{}{}, s.release(ctx, holds)
+	_, err := broadcast(ctx, m, func(_ context.Context, s *server) (struct{}, error) {
+		return struct{}{}, s.release(holds)
 	})
 	return err
 }

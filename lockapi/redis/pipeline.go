@@ -11,7 +11,7 @@ import (
 const (
 	// flightsMax bounds the shared pipelines in flight to one Redis process. With two, callers wait
 	// for each other's round trips, which costs a third of their speed if the server is 2 ms away.
-	// go-redis keeps ten connections for pipelines, so some remain for renewals.
+	// With more, they would leave none of go-redis's ten pipeline connections to renewals.
 	flightsMax = 8
 	// pipelineMax bounds the calls in a shared pipeline, all of which are resent if it fails.
 	pipelineMax = 256
@@ -38,7 +38,7 @@ type pipeline struct {
 // A sharedCall is a call in a pipeline.
 type sharedCall struct {
 	call
-	ctx    context.Context // its caller's; once that has ended, the call is not sent
+	ctx    context.Context // its caller's; if that ends before the pipeline is sent, it is omitted
 	script *redis.Script
 	reply  *redis.Cmd // nil if it was not sent
 }
@@ -57,8 +57,9 @@ func (q *pipeliner) join(c *sharedCall) (p *pipeline, first bool) {
 }
 
 // send sends p once fewer than flightsMax pipelines are in flight, and reads its replies. Callers
-// can join it until then. ctx is for all of them, so it must not be one caller's.
-func (q *pipeliner) send(ctx context.Context, process *redis.Client, p *pipeline) {
+// can join it until then. ctx is for all of them, so it must not be one caller's. The error is
+// the pipeline's first; each reply has its own.
+func (q *pipeliner) send(ctx context.Context, process *redis.Client, p *pipeline) error {
 	defer close(p.done)
 	q.flights <- struct{}{} // no longer than ctx: those in flight began earlier
 	defer func() { <-q.flights }()
@@ -71,7 +72,8 @@ func (q *pipeliner) send(ctx context.Context, process *redis.Client, p *pipeline
 			c.reply = c.script.EvalSha(ctx, commands, c.keys, c.arguments...)
 		}
 	}
-	_, _ = commands.Exec(ctx) // each reply has its own error
+	_, err := commands.Exec(ctx)
+	return err
 }
 
 // seal returns p's calls. No caller joins p afterwards.

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -17,8 +18,8 @@ type call struct {
 	arguments []any
 }
 
-// run runs a script once per call, in a pipeline of its own, so it waits for no other caller. It
-// sends the source only if the server has not cached it.
+// run runs a script once per call, in a pipeline of its own. It sends the source only if the server
+// has not cached it.
 func (s *server) run(ctx context.Context, script *redis.Script, calls ...call) ([]*redis.Cmd, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -40,15 +41,16 @@ func (s *server) run(ctx context.Context, script *redis.Script, calls ...call) (
 }
 
 // runShared is like run for one call, but shares a pipeline with concurrent calls to the same Redis
-// process. If the call fails there, it is retried alone. So its redirect, refusal or missing script
-// delays no other call, and another call's earlier deadline does not fail it.
+// process. If the call fails there, it is retried alone. So its redirect or missing script delays
+// no other call, and another call's earlier deadline does not fail it.
 func (s *server) runShared(ctx context.Context, script *redis.Script, c call) (*redis.Cmd, error) {
 	deadline := time.Now().Add(callTimeout)
-	if reply := s.share(&sharedCall{ctx: ctx, script: script, call: c}, deadline); reply != nil && reply.Err() == nil {
-		return reply, nil
-	}
-	if err := ctx.Err(); err != nil {
-		return nil, err
+	reply := s.share(&sharedCall{ctx: ctx, script: script, call: c}, deadline)
+	switch {
+	case reply != nil && (reply.Err() == nil || !time.Now().Before(deadline)):
+		return reply, reply.Err()
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
 	}
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
@@ -56,7 +58,8 @@ func (s *server) runShared(ctx context.Context, script *redis.Script, c call) (*
 	return replies[0], err
 }
 
-// share runs c in a shared pipeline. It returns nil if c was not sent, or its caller has given up.
+// share runs c in a shared pipeline, and returns its reply. It returns nil if c was not sent, or
+// its context ends while another caller sends the pipeline.
 func (s *server) share(c *sharedCall, deadline time.Time) *redis.Cmd {
 	process, err := s.processOf(c.ctx, c.keys[0])
 	if err != nil {
@@ -67,7 +70,9 @@ func (s *server) share(c *sharedCall, deadline time.Time) *redis.Cmd {
 	if first {
 		ctx, cancel := context.WithDeadline(s.ctx, deadline)
 		defer cancel()
-		q.send(ctx, process, p)
+		if err := q.send(ctx, process, p); err != nil && !errors.As(err, new(redis.Error)) {
+			s.suspectFailover()
+		}
 	}
 	select {
 	case <-p.done:
@@ -87,6 +92,14 @@ func (s *server) processOf(ctx context.Context, key string) (*redis.Client, erro
 	ctx, cancel := context.WithTimeout(ctx, callTimeout) // the first call loads the slots
 	defer cancel()
 	return cluster.MasterForKey(ctx, key)
+}
+
+// suspectFailover reloads a Cluster's slots in the background. Its client does not see the failures
+// of shared pipelines, and would keep an unreachable master for up to a minute.
+func (s *server) suspectFailover() {
+	if cluster, is := s.client.(*redis.ClusterClient); is {
+		cluster.ReloadState(s.ctx)
+	}
 }
 
 // pipelinerOf returns a Redis process's pipeliner, creating it if needed.

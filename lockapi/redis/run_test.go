@@ -151,6 +151,21 @@ func TestRenewalPassesBacklog(t *testing.T) {
 	})
 }
 
+// Redlock does not wait for a slow server, but that server still gets the release.
+func TestStragglerGetsRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCongested(t)
+		m := masters{c.server}
+		for range 2 {
+			m = append(m, newHooked(t, func(redis.Cmder) any { return int64(0) }))
+		}
+		require.NoError(t, m.release(t.Context(), []*hold{{want: backend.Exclusive("x")}}))
+		close(c.resume)
+		synctest.Wait()
+		require.Equal(t, [][]string{{"x"}}, c.pipelines)
+	})
+}
+
 func TestCloseEndsSharedPipelines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, began := newCongested(t), time.Now()

@@ -87,8 +87,8 @@ if #KEYS == 3 and ARGV[7] == '-1' and ARGV[3] == '0' and redis.call('EXISTS', KE
   redis.call('SET', KEYS[1], ARGV[1] .. token, 'PX', ARGV[2])
   return {0, token}
 end`
-	// releaseUnwanted is releaseScript for one exclusive hold without a queue or a MinHold. It still
-	// publishes, because Redlock's waiters are in no queue.
+	// releaseUnwanted is releaseScript for one exclusive hold without a queue or a MinHold. It
+	// still publishes, because Redlock's waiters are in no queue.
 	releaseUnwanted = `
 if #KEYS == 3 and ARGV[2] == '0' and redis.call('EXISTS', KEYS[2]) == 0 then
   local value = redis.pcall('GET', KEYS[1])

@@ -48,7 +48,7 @@ type server struct {
 
 	acquiring, renewing, releasing *redis.Script
 
-	ctx    context.Context // of the shared pipelines; canceled by close
+	ctx    context.Context // of shared pipelines and releases; canceled by close
 	cancel func()
 
 	mu         sync.Mutex            // guards pipeliners
@@ -220,8 +220,8 @@ func (s *server) renew(ctx context.Context, holds []*hold, life time.Duration) (
 }
 
 // release ends the holds and their queue positions. Each name goes to its waiters, or stays locked
-// for its remaining MinHold.
-func (s *server) release(ctx context.Context, holds []*hold) error {
+// for its remaining MinHold. Only close cancels it: a slow Redlock server would keep the keys.
+func (s *server) release(holds []*hold) error {
 	batches := s.batches(holds)
 	calls := batchCalls(s.prefix, batches)
 	for i := range calls {
@@ -231,10 +231,10 @@ func (s *server) release(ctx context.Context, holds []*hold) error {
 		s.addOwn(&calls[i])
 	}
 	if len(calls) == 1 {
-		_, err := s.runShared(ctx, s.releasing, calls[0])
+		_, err := s.runShared(s.ctx, s.releasing, calls[0])
 		return err
 	}
-	_, err := s.run(ctx, s.releasing, calls...)
+	_, err := s.run(s.ctx, s.releasing, calls...)
 	return err
 }
 
