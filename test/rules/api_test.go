@@ -23,6 +23,7 @@ var adapters = flag.Bool("adapters", false, "let TestStableGoAPI check the adapt
 // TestStableGoAPI lists the stable packages as the Go project lists its own, one feature to a line.
 // An incompatible change removes a line, and a compatible one only adds some.
 func TestStableGoAPI(t *testing.T) {
+	t.Chdir(treeRoot)
 	sources(t) // so that go test's cache notices a change
 	stable, _ := listedPackages(t)
 	var own []string

@@ -22,6 +22,7 @@ type schema struct {
 }
 
 func TestStableChartValues(t *testing.T) {
+	t.Chdir(treeRoot)
 	text, err := os.ReadFile("packaging/helm/lockd/values.schema.json")
 	require.NoError(t, err)
 	var root schema

@@ -37,6 +37,7 @@ var uncontained = map[string]string{
 // TestGoroutinesContainPanics finds protocol goroutines in which one connection's panic would crash
 // the process.
 func TestGoroutinesContainPanics(t *testing.T) {
+	t.Chdir(treeRoot)
 	contains := map[string]bool{} // functions that defer Contain, by directory and bare name
 	var all []*source
 	for _, f := range sources(t) {

@@ -2,15 +2,6 @@
 // and what each program links. The rules of style and of imports are in .golangci.yaml.
 package rules
 
-import (
-	"log"
-	"os"
-	"testing"
-)
-
-func TestMain(m *testing.M) {
-	if err := os.Chdir("../.."); err != nil { // all paths are relative to the root
-		log.Fatal(err)
-	}
-	m.Run()
-}
+// treeRoot is the directory to which all paths are relative. Each test enters it: go test does not
+// notice a change of directory in TestMain, and would then cache a pass whatever the files contain.
+const treeRoot = "../.."

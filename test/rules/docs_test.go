@@ -34,6 +34,7 @@ func eachFile(t *testing.T, visit func(path string, text []byte), suffixes ...st
 
 // Every test name in a document is an existing test, or a prefix of one.
 func TestDocumentsNameTests(t *testing.T) {
+	t.Chdir(treeRoot)
 	var there []string
 	declared := regexp.MustCompile(`\nfunc (Test\w+|Fuzz\w+|Benchmark\w+)\(`)
 	eachFile(t, func(_ string, source []byte) {
@@ -70,6 +71,7 @@ func TestDocumentsNameTests(t *testing.T) {
 
 // Every source file or directory that a document names exists. A file's directory may be omitted.
 func TestDocumentsNameFiles(t *testing.T) {
+	t.Chdir(treeRoot)
 	var there []string
 	err := filepath.WalkDir(".", func(path string, entry os.DirEntry, err error) error {
 		if err == nil && entry.IsDir() && (entry.Name() == ".git" || entry.Name() == "node_modules") {
@@ -96,6 +98,7 @@ func TestDocumentsNameFiles(t *testing.T) {
 
 // Every link to a file or heading in the repository resolves.
 func TestLinks(t *testing.T) {
+	t.Chdir(treeRoot)
 	link := regexp.MustCompile(`\]\(([^()\s]+)\)`)
 	anchors := make(map[string][]string) // by path
 	eachFile(t, func(from string, text []byte) {
@@ -137,6 +140,7 @@ func anchorsOf(t *testing.T, path string) (anchors []string) {
 
 // Every `make` target in a document or comment exists, and the Makefile uses the variable after it.
 func TestMakeTargets(t *testing.T) {
+	t.Chdir(treeRoot)
 	data, err := os.ReadFile("Makefile")
 	require.NoError(t, err)
 	makefile := string(data)
@@ -160,6 +164,7 @@ func TestMakeTargets(t *testing.T) {
 // Every `"quoted text" in docs/...` in a comment occurs in that document. A safety argument hands
 // an assumption to the user with such a quote, so the sentence must not vanish.
 func TestCommentsQuoteDocuments(t *testing.T) {
+	t.Chdir(treeRoot)
 	markup := strings.NewReplacer("//", "", "#", "", "*", "", "`", "", `\`, "") // of comments, Markdown and strings
 	plain := func(text []byte) string { return strings.Join(strings.Fields(markup.Replace(string(text))), " ") }
 	quoted := regexp.MustCompile(`"((?:[^"]+" and ")*[^"]+)" in (docs/[\w/-]+\.md)`)

@@ -70,6 +70,7 @@ const packagesPage = "docs/reference/go-packages.md"
 
 // The README's Go sample compiles.
 func TestReadme(t *testing.T) {
+	t.Chdir(treeRoot)
 	testsize.Large(t)
 	const program = `package sample
 import ("context"; "github.com/lockd-io/lockd/cluster/fleet"; "github.com/lockd-io/lockd/lockapi")
@@ -83,6 +84,7 @@ func sample(ctx context.Context, key []byte, bill func(context.Context, lockapi.
 
 // Each line of Go in these pages is in a program that a test runs.
 func TestEmbeddingSnippets(t *testing.T) {
+	t.Chdir(treeRoot)
 	for page, path := range map[string]string{
 		"docs/guide/embedding.md":          "examples/fleet/main.go",
 		"docs/reference/embedded-nodes.md": "examples/embed/main.go",
@@ -103,6 +105,7 @@ func TestEmbeddingSnippets(t *testing.T) {
 
 // An example in a module of its own requires exactly the modules that the documents list.
 func TestEmbedding(t *testing.T) {
+	t.Chdir(treeRoot)
 	testsize.Large(t)
 	text, err := os.ReadFile(packagesPage)
 	require.NoError(t, err)
@@ -145,6 +148,7 @@ func checkMinimumVersions(t *testing.T, page string) {
 
 // A program links only the protocols that it imports.
 func TestProtocolsAreOptional(t *testing.T) {
+	t.Chdir(treeRoot)
 	redis := []string{module + "/transport/resp", "github.com/redis"}
 	etcd := []string{module + "/transport/etcd", "go.etcd.io/etcd", "github.com/grpc-ecosystem"}
 	always := []string{module + "/cmd", "github.com/spf13", "github.com/yuin/gopher-lua"}
@@ -168,6 +172,7 @@ func TestProtocolsAreOptional(t *testing.T) {
 
 // lockd links none of the checkers, harnesses and test helpers.
 func TestLaboratoryIsNotInTheProduct(t *testing.T) {
+	t.Chdir(treeRoot)
 	laboratory := []string{module + "/jepsen", module + "/test", "github.com/stretchr/testify",
 		"github.com/anishathalye/porcupine"}
 	for _, linked := range dependencies(t, "cmd/lockd") {
@@ -183,6 +188,7 @@ const droppedPackage = "github.com/hashicorp/go-metrics/compat"
 // go-packages.md pins go-metrics to the version that lockd is tested with, and only as
 // long as a dependency imports the package that later versions lack.
 func TestReplaceIsNeeded(t *testing.T) {
+	t.Chdir(treeRoot)
 	want := run(t, ".", "list", "-deps", `-f={{if eq .ImportPath "`+droppedPackage+
 		`"}}{{.Module.Path}}={{.Module.Path}}@{{.Module.Version}}{{end}}`, "./cluster")
 	want = strings.TrimSpace(want)

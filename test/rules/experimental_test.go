@@ -68,6 +68,7 @@ func isMarkedAt(t *testing.T, text string, line int) bool {
 }
 
 func TestWhatAMarkCovers(t *testing.T) {
+	t.Chdir(treeRoot)
 	const mark = "// Some text.\n//\n// " + experimentalMark + "\n"
 	for _, code := range []string{
 		mark + "func Yes() {}\nfunc No() {}",
@@ -87,6 +88,7 @@ func TestWhatAMarkCovers(t *testing.T) {
 
 // A mark in other words would tell users one thing, and the list of stable names another.
 func TestExperimentalMarksAreExact(t *testing.T) {
+	t.Chdir(treeRoot)
 	for _, f := range sources(t) {
 		for _, comment := range f.ast.Comments {
 			if strings.Contains(comment.Text(), "Experimental:") {

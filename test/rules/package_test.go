@@ -17,6 +17,7 @@ import (
 // make package wraps the given programs in every format that this host can build, with the same
 // files as a release.
 func TestPackage(t *testing.T) {
+	t.Chdir(treeRoot)
 	testsize.Large(t)
 	const program = "#!/bin/sh\necho 'lockd version v1.2.3-rc-1 (go1.26.0 linux/amd64)'\n"
 	from := writeFiles(t, map[string]string{"lockd": program, "lockd-jepsen": program})
@@ -61,6 +62,7 @@ func TestPackage(t *testing.T) {
 
 // make release prints its estimate before the slow work starts, which fails here at the first step.
 func TestReleaseAnnouncesDuration(t *testing.T) {
+	t.Chdir(treeRoot)
 	dir := writeFiles(t, map[string]string{"git": "#!/bin/sh\nexit 1\n"})
 	require.NoError(t, os.Chmod(filepath.Join(dir, "git"), 0o700))
 	cmd := exec.Command("packaging/release")

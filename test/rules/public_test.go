@@ -11,6 +11,7 @@ import (
 // TestPublicPackages checks that each package that the reference lists by name has a package
 // comment, and an example that go test runs.
 func TestPublicPackages(t *testing.T) {
+	t.Chdir(treeRoot)
 	named := slices.Concat(listedPackages(t))
 	public := map[string]bool{}
 	hasComment := map[string]bool{}

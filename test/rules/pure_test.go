@@ -29,6 +29,7 @@ var mapRanges = map[string]string{
 
 // TestMachineIsPure checks that fsm has no side effects or concurrency.
 func TestMachineIsPure(t *testing.T) {
+	t.Chdir(treeRoot)
 	files := machine(t)
 	for _, f := range files {
 		for _, spec := range f.ast.Imports {
@@ -52,6 +53,7 @@ func TestMachineIsPure(t *testing.T) {
 
 // TestMachineHasNoMapOrder finds every map iteration in fsm, including those through package maps.
 func TestMachineHasNoMapOrder(t *testing.T) {
+	t.Chdir(treeRoot)
 	// With the build tag nextlevel, these files replace others.
 	files := slices.DeleteFunc(machine(t), func(f *source) bool { return strings.HasSuffix(f.path, "/level_next.go") })
 	if len(files) == 0 {

@@ -11,6 +11,7 @@ import (
 // Each line of code in these sections of the frameworks guide and its reference page is run by a
 // nightly test.
 func TestAdapterSnippets(t *testing.T) {
+	t.Chdir(treeRoot)
 	guide, err := os.ReadFile("docs/guide/frameworks.md")
 	require.NoError(t, err)
 	reference, err := os.ReadFile("docs/reference/integrations.md")

@@ -35,6 +35,7 @@ func listedPackages(t *testing.T) (stable, unstable []string) {
 
 // Every package that other modules can import is either promised or not.
 func TestPackagesAreListed(t *testing.T) {
+	t.Chdir(treeRoot)
 	stable, unstable := listedPackages(t)
 	listed := slices.Concat(stable, unstable)
 	var trees []string
@@ -59,6 +60,7 @@ var passedAlong = []string{"admin.Node", "backend.Backend", "host.Extension", "h
 // If a stable declaration mentioned another type of lockd's, a permitted change to that type could
 // break applications.
 func TestStableAPIMentionsOnlyStableTypes(t *testing.T) {
+	t.Chdir(treeRoot)
 	stable, _ := listedPackages(t)
 	for _, dir := range stable {
 		paths, err := filepath.Glob(dir + "/*.go") // sources omits the adapters, which are modules

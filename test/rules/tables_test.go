@@ -11,6 +11,7 @@ const cellWordsMax = 25
 
 // No table cell holds a paragraph. For a generated table, shorten the text in its source.
 func TestTableCellsAreShort(t *testing.T) {
+	t.Chdir(treeRoot)
 	linkTarget := regexp.MustCompile(`\]\([^()\s]+\)`)
 	eachFile(t, func(document string, text []byte) {
 		inCode := false

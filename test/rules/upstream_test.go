@@ -14,6 +14,7 @@ import (
 // The replace directive in go-packages.md is still needed with the newest raft-boltdb, and
 // still helps. This test needs the module proxy.
 func TestUpstreamNeedsReplace(t *testing.T) {
+	t.Chdir(treeRoot)
 	example, err := os.ReadFile("examples/embed/main.go")
 	require.NoError(t, err)
 	dir := newModule(t, string(example))

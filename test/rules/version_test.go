@@ -13,6 +13,7 @@ import (
 
 // Each package manager needs the version in its own file.
 func TestVersionsAgree(t *testing.T) {
+	t.Chdir(treeRoot)
 	const requirement = module + " v%s\n" // a user's build ignores an adapter's replace directive
 	for _, c := range []struct{ file, format string }{
 		{"CHANGELOG.md", "## [%s]"},

@@ -9,6 +9,7 @@ import (
 
 // A client needs the state machine's vocabulary, package fsm/api, but must not link its state.
 func TestClientsDoNotDependOnTheState(t *testing.T) {
+	t.Chdir(treeRoot)
 	forbidden := map[string]bool{
 		module + "/fsm":                true,
 		module + "/fsm/keyspace":       true,
@@ -31,6 +32,7 @@ func TestClientsDoNotDependOnTheState(t *testing.T) {
 
 // Only a backend with jobs evaluates schedules, and only a program decides to embed the time zones.
 func TestClientsLinkNoCronParser(t *testing.T) {
+	t.Chdir(treeRoot)
 	for _, dir := range []string{"lockapi", "lockapi/remote", "lockapi/redis", "lockapi/etcd"} {
 		linked := dependencies(t, dir)
 		assert.NotContains(t, linked, "github.com/netresearch/go-cron", dir)
