@@ -20,8 +20,8 @@ func main() {
 	}
 	go compete()
 	go compete()
-	<-held.Context().Done()
-	log.Fatal(context.Cause(held.Context()))
+	<-held.Done()
+	log.Fatal(held.Err())
 }
 
 func open() *lockapi.Client {
