@@ -347,6 +347,10 @@ func (c *etcdClient) read(i keyspace.Interval, r keyspace.Range, then func([]key
 		c.do(&keyspace.Request{
 			Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{get(i, r)}},
 		}, func(a *keyspace.Response) {
+			if a.Code == keyspace.Full { // the queue is too long to be shown
+				c.restart()
+				return
+			}
 			then(a.Results[0].Pairs, a.Revision)
 		})
 		return

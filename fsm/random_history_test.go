@@ -339,8 +339,14 @@ func (h *history) drain() {
 			h.apply(0, api.Command{Op: api.OpRenew, Session: ss.id, Seq: 1})
 		}
 	}
-	for g, held := h.s.grants.Min(); held; g, held = h.s.grants.Min() {
-		force(0, api.LockSpec{Name: g.name})
+	for pauses := 0; ; pauses++ {
+		for g, held := h.s.grants.Min(); held; g, held = h.s.grants.Min() {
+			force(0, api.LockSpec{Name: g.name})
+		}
+		if h.s.parked.Len() == 0 || h.s.audit.next == 0 || pauses == 10 {
+			break
+		}
+		h.apply(h.s.spanTo(h.s.audit.periodEnd)) // the audit has paused, and has yet to break a cycle
 	}
 	if h.s.parked.Len() > 0 {
 		h.fail("waiters are stuck")
