@@ -4,6 +4,7 @@ package hosts
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -23,13 +24,17 @@ const (
 	linger = time.Hour       // how long an alarm can outlast the next success
 )
 
+// wholeRange matches a minute or hour that makes a schedule periodic. docs/reference/jobs.md
+// promises that a periodic job runs again in a repeated hour, if its scheduler fires.
+var wholeRange = regexp.MustCompile(`^(\*|0-23)(/\d+)?$`)
+
 // A year is one job under one scheduler, on two replicas.
 type year struct {
 	t          *testing.T
 	schedule   api.Schedule
 	host, node *time.Location
 	changes    []time.Time // of either clock
-	periodic   bool        // as cron(8) defines it
+	periodic   bool        // see wholeRange
 	// hostIsWrong means that the host changes its clock when the zone, as the node knows, does not.
 	// On those days it is an hour off, and the node rightly judges its runs by the real time.
 	hostIsWrong bool
@@ -57,7 +62,7 @@ func newYear(t *testing.T, s api.Schedule, host *time.Location) *year {
 	return &year{
 		t: t, schedule: s, host: host, node: node, state: fsm.New(),
 		changes:  slices.Concat(changesOf(host), changesOf(node)),
-		periodic: len(fields) == 5 && (fields[0][0] == '*' || fields[1][0] == '*'),
+		periodic: len(fields) == 5 && slices.ContainsFunc(fields[:2], wholeRange.MatchString),
 	}
 }
 
