@@ -76,7 +76,7 @@ func TestElectionsEveryHalfTTL(t *testing.T) {
 		time.Sleep(time.Until(next))
 	}
 	k.check()
-	t.Logf("%d elections; %d sessions, none lost", elections, 2*len(k.names))
+	t.Logf("%d elections; %d sessions", elections, 2*len(k.names))
 }
 
 // No session is lost when the leader is paused for one and a half TTLs: clients use the other
@@ -99,7 +99,7 @@ func TestStoppedLeaderCostsNoSession(t *testing.T) {
 		return query(&s, "status", "--endpoints", leader.Address) == nil && s.Leader != "" && s.Leader != leader.ID
 	})
 	k.check()
-	t.Logf("%d runs meanwhile; %d sessions, none lost", worked, 2*len(k.names))
+	t.Logf("%d runs meanwhile; %d sessions", worked, 2*len(k.names))
 }
 
 // An election neither shortens nor restarts a running TTL.

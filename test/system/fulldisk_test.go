@@ -33,6 +33,10 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 	}
 	// A node is ready within milliseconds, and might still be creating files that it will delete.
 	waitfor.Condition(t, "the first snapshot", func() bool { return len(snapshots("[0-9]")) > 0 })
+	// The node would delete its reserve to make room. With a second link, that frees nothing.
+	waitfor.Condition(t, "the reserve", func() bool {
+		return os.Link(filepath.Join(data, "reserve"), filepath.Join(disk, "reserve")) == nil
+	})
 	fillDisk(t, disk, 48<<10)
 
 	client, err := lockapi.Open(t.Context(), fmt.Sprintf("lockd://127.0.0.1:%d", port), lockapi.Options{})
