@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -31,6 +32,7 @@ type cluster struct {
 	oldest *launcher.Node // never restarted
 	issuer *issuer
 	http   *http.Client
+	load   sync.RWMutex // operations share it, so locking it pauses the workloads
 }
 
 func startCluster(t *testing.T) *cluster {

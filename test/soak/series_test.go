@@ -3,6 +3,7 @@
 package soak
 
 import (
+	"fmt"
 	"io/fs"
 	"path/filepath"
 	"runtime"
@@ -12,6 +13,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/launcher"
 )
 
 const (
@@ -25,13 +28,16 @@ type metrics func(name string) float64
 func (c *cluster) scrape(t *testing.T) metrics {
 	page, err := c.oldest.Get(t.Context(), "/metrics")
 	require.NoError(t, err)
-	return func(name string) float64 {
-		_, rest, _ := strings.Cut(string(page), "\n"+name+" ")
-		text, _, _ := strings.Cut(rest, "\n")
-		value, err := strconv.ParseFloat(text, 64)
-		require.NoError(t, err, name)
-		return value
-	}
+	return func(name string) float64 { return valueAfter(t, page, name) }
+}
+
+// valueAfter returns the number on the line that starts with label.
+func valueAfter(t *testing.T, page []byte, label string) float64 {
+	_, rest, _ := strings.Cut(string(page), "\n"+label+" ")
+	text, _, _ := strings.Cut(rest, "\n")
+	value, err := strconv.ParseFloat(text, 64)
+	require.NoError(t, err, label)
+	return value
 }
 
 // A series is a measurement that must level off.
@@ -41,12 +47,12 @@ type series struct {
 	measure   func(metrics) float64
 }
 
-func (c *cluster) series(workloads []*workload) []series {
+func (c *cluster) series(t *testing.T, workloads []*workload) []series {
 	gauge := func(name string, unit float64) func(metrics) float64 {
 		return func(m metrics) float64 { return m(name) / unit }
 	}
 	all := []series{
-		{"heap_mb", tolerance{share: 0.02}, liveHeap},
+		{"heap_mb", tolerance{share: 0.02}, func(metrics) float64 { return c.liveHeap(t) }},
 		{"resident_mb", tolerance{share: 0.10}, gauge("process_resident_memory_bytes", megabyte)},
 		{"goroutines", tolerance{constant: 8}, gauge("go_goroutines", 1)},
 		{"descriptors", tolerance{constant: 4}, gauge("process_open_fds", 1)},
@@ -65,10 +71,20 @@ func (c *cluster) series(workloads []*workload) []series {
 	return all
 }
 
-// liveHeap derives what the last collection retained from the goal for the next. Forcing a
-// collection would lower the resident memory.
-func liveHeap(m metrics) float64 {
-	return m("go_memstats_next_gc_bytes") / (1 + m("go_gc_gogc_percent")/100) / megabyte
+// heapProfile pauses the workloads, and profiles the oldest node after a collection. Under load, a
+// collection also retains requests in progress and whatever is allocated meanwhile. Both grow when
+// the host slows down.
+func (c *cluster) heapProfile(t *testing.T, debug int) []byte {
+	c.load.Lock()
+	defer c.load.Unlock()
+	url := fmt.Sprintf("http://%s/debug/pprof/heap?gc=1&debug=%d", c.oldest.Flag("--pprof"), debug)
+	profile, err := launcher.Get(t.Context(), url)
+	require.NoError(t, err)
+	return profile
+}
+
+func (c *cluster) liveHeap(t *testing.T) float64 {
+	return valueAfter(t, c.heapProfile(t, 1), "# HeapAlloc =") / megabyte
 }
 
 func ownHeap(metrics) float64 {

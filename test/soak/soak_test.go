@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/lockd-io/lockd/test/kit/launcher"
 )
 
 var (
@@ -37,9 +35,9 @@ func TestSoak(t *testing.T) {
 	defer workers.Wait()
 	defer stop()
 	for _, w := range workloads {
-		workers.Go(func() { w.run(running, t) })
+		workers.Go(func() { w.run(running, t, c.load.RLocker()) })
 	}
-	all := c.series(workloads)
+	all := c.series(t, workloads)
 	samples := c.age(t, all)
 	stop()
 	workers.Wait()
@@ -105,8 +103,6 @@ func (c *cluster) age(t *testing.T, all []series) map[string][]float64 {
 }
 
 func (c *cluster) saveHeapProfile(t *testing.T, name string) {
-	profile, err := launcher.Get(t.Context(), "http://"+c.oldest.Flag("--pprof")+"/debug/pprof/heap")
-	require.NoError(t, err)
-	_, err = createOutput(t, name).Write(profile)
+	_, err := createOutput(t, name).Write(c.heapProfile(t, 0))
 	require.NoError(t, err)
 }

@@ -89,16 +89,19 @@ func (c *clients) workloads() []*workload {
 	}
 }
 
-// run returns when running ends, after it has completed the current operation.
-func (w *workload) run(running context.Context, t *testing.T) {
+// run returns when running ends, after it has completed the current operation. It holds load
+// during each one.
+func (w *workload) run(running context.Context, t *testing.T, load sync.Locker) {
 	interval := time.Duration(float64(time.Second) / w.perSecond / *pace)
 	time.Sleep(rand.N(interval)) // so that the workloads do not all queue behind each other
 	ticks := time.Tick(interval)
 	for i := 0; running.Err() == nil; i++ {
+		load.Lock()
 		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		began := time.Now()
 		err := w.operation(ctx, fmt.Sprintf("%s-%09d", w.name, i))
 		cancel()
+		load.Unlock()
 
 		w.mu.Lock()
 		w.done++
