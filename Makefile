@@ -8,7 +8,7 @@ TESTFLAGS := -vet=off -p=4 -parallel=8
 ADAPTERS := lockapi/otellockd lockapi/manager/prometheus
 CORE := ./cluster ./lockapi/plumbing/session ./lockapi
 CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/... \
-	./test/backendtest ./test/harness/... ./test/kit/... ./test/scenarios ./jepsen/workload
+	./test/backendtest ./test/kit/... ./test/scenarios ./jepsen/workload
 # Each history of the simulation runs on one goroutine.
 RACED = $$(go list $(CONCURRENT) | grep -v /internal/sim$$)
 
@@ -60,7 +60,7 @@ test-system: build ## upgrades, and real processes under kills, pauses and parti
 		./fsm ./cluster ./cluster/internal/disk/datadir ./cluster/internal/membership/bootstrap \
 		./cluster/internal/replication/forward ./lockapi/local
 	go test -tags=root -vet=off -count=1 -parallel=8 -timeout=40m \
-		./test/system ./test/harness/netns ./jepsen/internal/volume ./jepsen/internal/blackbox $(ARGS)
+		./test/system ./test/kit/netns ./jepsen/internal/volume ./jepsen/internal/blackbox $(ARGS)
 	go test -tags=root -vet=off -count=1 -run=Container ./lockapi/local
 
 jepsen: build ## check histories under real faults (root; make deps): WORKLOAD=mixed ARGS=-duration=1m

@@ -18,8 +18,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/servers"
-	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // fileTimeout ends a file that hangs. It is below go test's timeout, which would lose the output.
@@ -92,7 +92,7 @@ func runFiles(t *testing.T, pattern, program string, args ...string) {
 	require.NoError(t, err)
 	require.NotEmpty(t, files, "no file matches "+pattern)
 	binary := servers.Program(t)
-	env := append(os.Environ(), "LOCKD="+binary, "TMPDIR="+t.TempDir(), "TEST_SHORT="+testsize.Pick("", "1"))
+	env := append(os.Environ(), "LOCKD="+binary, "TMPDIR="+t.TempDir(), "TEST_SHORT="+kit.Size("", "1"))
 	var running sync.WaitGroup
 	for _, file := range files {
 		running.Go(func() {

@@ -13,8 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/logtest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A client of an embedded node that cannot find its peers logs why it waits, and its errors say so.
@@ -26,13 +25,13 @@ func TestEmbeddedClientExplainsWait(t *testing.T) {
 	})
 	require.NoError(t, err)
 	defer n.Abort()
-	log := new(logtest.Buffer)
+	log := new(kit.LogBuffer)
 	client, err := lockapi.New(n.Backend(), lockapi.Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
 	require.NoError(t, err)
 	defer client.Close(t.Context())
 	const want = "found 1 of 3 empty nodes to form a cluster (no response from 127.0.0.1:2"
-	waitfor.Condition(t, "a diagnosis", func() bool { return strings.Contains(n.internal().Diagnose().Error(), want) })
-	waitfor.Condition(t, "a warning", func() bool { return strings.Contains(log.String(), "found 1 of 3") })
+	kit.WaitFor(t, "a diagnosis", func() bool { return strings.Contains(n.internal().Diagnose().Error(), want) })
+	kit.WaitFor(t, "a warning", func() bool { return strings.Contains(log.String(), "found 1 of 3") })
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
 	_, err = client.Inspect(ctx, "x")

@@ -8,13 +8,12 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
-	"github.com/lockd-io/lockd/test/kit/logtest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A node keeps fewer log entries only while its disk is nearly full, and logs each change.
 func TestDiskSpaceChanges(t *testing.T) {
-	log := new(logtest.Buffer)
+	log := new(kit.LogBuffer)
 	n := openEmpty(t, Config{TrailingLogs: 500, Logger: slog.New(slog.NewTextHandler(log, nil))})
 	var before storage.Space
 	for _, c := range []struct {
@@ -30,6 +29,6 @@ func TestDiskSpaceChanges(t *testing.T) {
 		n.adaptToSpace(before, c.space)
 		before = c.space
 		assert.Equal(t, c.trailing, n.raft.ReloadableConfig().TrailingLogs, c.logged)
-		waitfor.Condition(t, c.logged, func() bool { return strings.Contains(log.String(), c.logged) })
+		kit.WaitFor(t, c.logged, func() bool { return strings.Contains(log.String(), c.logged) })
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // lead makes a node the leader. It retries, because on a busy host another node may be elected.
@@ -56,7 +56,7 @@ func (w *testCluster) replacedTwice(a, b, c *testNode) (taken string) {
 // member. They must not form a quorum: a lock that the other nodes have granted since would be
 // granted again, with the same token.
 func TestRemovedDiskHasNoVote(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	w := newTestCluster(t, 3, shortHeartbeat)
 	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]
 	taken := w.replacedTwice(a, b, c)

@@ -19,9 +19,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -227,7 +226,7 @@ func TestTokensPassStrayCluster(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	w.grant("x")
 	seen, attempt := newTestCluster(t, 1, nil).grant("x"), 0
-	waitfor.Condition(t, "a higher token", func() bool {
+	kit.WaitFor(t, "a higher token", func() bool {
 		attempt++
 		return w.grant(strconv.Itoa(attempt)).Token > seen.Token+1_000_000 // more than grants can add
 	})
@@ -249,17 +248,17 @@ func TestFleetFormsWithWrongClock(t *testing.T) {
 // The survivor of a quorum loss saves the old state, forms the new cluster and restores it, all
 // with a wrong clock. Tokens that jumped ahead would fall once all replicas are replaced.
 func TestFleetRecoversWithWrongClock(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	for name, year := range map[string]int{"ahead": 2036, "behind": 2027} {
 		t.Run(name, func(t *testing.T) {
 			all := startFleetIn(t, year, 2031, 2031)
-			waitfor.Condition(t, "three voters", func() bool { return len(all[0].voterIDs()) == 3 })
+			kit.WaitFor(t, "three voters", func() bool { return len(all[0].voterIDs()) == 3 })
 			require.NoError(t, errors.Join(all[1].Abort(), all[2].Abort()))
-			waitfor.Condition(t, "the declaration", func() bool {
+			kit.WaitFor(t, "the declaration", func() bool {
 				_, err := all[0].internal().DeclareLost()
 				return err == nil
 			})
-			waitfor.Condition(t, "the retirement", func() bool { return errors.Is(all[0].Err(), ErrRetired) })
+			kit.WaitFor(t, "the retirement", func() bool { return errors.Is(all[0].Err(), ErrRetired) })
 			_ = all[0].Abort()
 			now := startOf(2031) + api.WallTime(time.Minute)
 			for i, old := range all {
@@ -272,7 +271,7 @@ func TestFleetRecoversWithWrongClock(t *testing.T) {
 				t.Cleanup(func() { _ = n.Abort() })
 				all[i] = n
 			}
-			waitfor.Condition(t, "the restore", func() bool { return len(all[0].members.Members()) > 1 })
+			kit.WaitFor(t, "the restore", func() bool { return len(all[0].members.Members()) > 1 })
 			require.Len(t, all[0].machine.Predecessors(), 1, "nothing was restored")
 			if last := all[0].machine.View().LastToken(); last < fsm.FloorAt(now) || tokenLead(last, now) > leadTolerated {
 				t.Errorf("the counter is at %v, want about %v", last, fsm.FloorAt(now))
@@ -286,12 +285,12 @@ func TestFleetRecoversWithWrongClock(t *testing.T) {
 //fault:restarted-voter-sets-floor
 func TestRestartedVoterWaitsForClocks(t *testing.T) {
 	all := startFleetIn(t, 2036, 2031)
-	waitfor.Condition(t, "a standby", func() bool { return len(all[0].members.Members()) == 2 })
+	kit.WaitFor(t, "a standby", func() bool { return len(all[0].members.Members()) == 2 })
 	require.NoError(t, errors.Join(all[0].Abort(), all[1].Abort()))
 	voter, err := openNode(all[0].cfg, all[0].hooks)
 	require.NoError(t, err)
 	defer voter.Abort()
-	waitfor.Condition(t, "a takeover", func() bool { return voter.machine.Facts().Term > all[0].machine.Facts().Term })
+	kit.WaitFor(t, "a takeover", func() bool { return voter.machine.Facts().Term > all[0].machine.Facts().Term })
 	token := voter.machine.View().LastToken()
 	if voter.pilot.Suspended() { // afterwards, one clock is all that there is
 		wantOf2031(t, token)
@@ -318,7 +317,7 @@ func startFleetIn(t *testing.T, years ...int) (all []*Node) {
 		all = append(all, n)
 	}
 	for _, n := range all {
-		waitfor.Condition(t, "a ready replica", func() bool { return n.Health() == nil })
+		kit.WaitFor(t, "a ready replica", func() bool { return n.Health() == nil })
 	}
 	return all
 }

@@ -8,13 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // One voter is down, and another takes longer than a lease to install a snapshot. The leader must
 // stay the leader.
 func TestLeaderStaysWhileAFollowerInstallsASnapshot(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	w, leader, behind, p := newLaggingCluster(t)
 	require.NoError(t, leader.raft.Snapshot().Error())
 	installs, over := make(chan struct{}, 10), make(chan struct{})

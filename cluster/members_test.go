@@ -24,9 +24,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // add starts a node that finds the cluster and waits to be added.
@@ -70,7 +69,7 @@ func (w *testCluster) mustChange(at *testNode, c admin.MemberChange) {
 // All three nodes are replaced in turn, each through a different node, while locks are being
 // acquired.
 func TestReplaceAllMembers(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	w := newTestCluster(t, 3, nil)
 	for _, c := range []struct{ old, id string }{{"a", "d"}, {"b", "e"}, {"c", "f"}} {
 		added := w.add(c.id)
@@ -118,7 +117,7 @@ func TestReplaceWipedMember(t *testing.T) {
 			w.restart(c)
 			w.until("it to say what to do", func() bool { return strings.Contains(c.driver.Status(), "lockd members replace") })
 		}
-		var said logtest.Buffer
+		var said kit.LogBuffer
 		at, done := w.leader(), make(chan error, 1)
 		ctx := w.ctx()
 		go func() {

@@ -16,13 +16,13 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // X7, with real Raft and all kinds of commands: every duplicate gets the same or an equivalent
 // response.
 func TestInstalledSnapshotCompletesAllCommands(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	w := newTestCluster(t, 3, func(c *Config) { c.TrailingLogs = 1 })
 	leader, follower := w.leaderAndFollower()
 	holder, p := w.open(leader, time.Minute), w.open(leader, time.Minute)

@@ -8,12 +8,12 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A snapshot after many small entries leaves them in the log, for followers that lag.
 func TestSnapshotByCountKeepsItsEntries(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	w := newTestCluster(t, 1, nil)
 	c := w.leader()
 	kept := make(chan uint64, 1)

@@ -19,7 +19,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
 	"github.com/lockd-io/lockd/transport/serving/host"
@@ -158,7 +158,7 @@ func TestCloseEndsWithItsContext(t *testing.T) {
 
 // Without a quorum, a command never completes. A deferred Close must still return.
 func TestCloseIsBounded(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	w := newTestCluster(t, 2, nil)
 	leader, stops := w.leaderAndFollower()
 	p := w.open(leader, time.Minute)

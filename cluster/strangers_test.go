@@ -5,12 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // If nodes that were meant to form one cluster have formed two, both of them log that.
 func TestOtherClustersAreReported(t *testing.T) {
-	var logs [2]logtest.Buffer
+	var logs [2]kit.LogBuffer
 	heard := func(i int) func(*Config) {
 		return func(cfg *Config) {
 			cfg.Logger = slog.New(slog.NewTextHandler(&logs[i], &slog.HandlerOptions{Level: slog.LevelError}))

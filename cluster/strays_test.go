@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
-	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // While c was down, b moved with a valid confirmation. Then a copy of b's data directory is started
@@ -29,7 +29,7 @@ func TestCopyAtTheOldAddress(t *testing.T) {
 	dir := w.copyOf(b)
 	w.kill(a)
 
-	var heard logtest.Buffer
+	var heard kit.LogBuffer
 	w.tune = func(cfg *Config) { cfg.Join, cfg.Logger = nil, slog.New(slog.NewTextHandler(&heard, nil)) }
 	w.restart(c)
 	twin := &testNode{id: "b", address: old}

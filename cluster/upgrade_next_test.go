@@ -18,10 +18,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // acquireAtLatest returns a command that requires LevelLatest: see fsm/api/level_next.go.
@@ -121,7 +119,7 @@ func TestUpgradeIsFinalizedAutomatically(t *testing.T) {
 // A follower that has not yet applied the new level does not reject a command that needs it,
 // because its client would treat that as final.
 func TestUpgradeAndLaggingFollower(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	w := newOlderCluster(t, 3, nil)
 	w.upgradeNodes(w.all()...)
 	leader, behind := w.leaderAndFollower()
@@ -170,20 +168,20 @@ func TestUpgradeWaitsForSpares(t *testing.T) {
 	old := startReplica(t, "old", testHooks{knows: api.LevelFirst})
 	require.NoError(t, old.WaitHealthy(t.Context()))
 	next := startReplica(t, "next", testHooks{}, old)
-	waitfor.Condition(t, "a standby", func() bool { return len(next.members.Nodes()) == 2 })
+	kit.WaitFor(t, "a standby", func() bool { return len(next.members.Nodes()) == 2 })
 	require.NoError(t, old.Close(t.Context()))
 	standby := startReplica(t, "standby", testHooks{}, next)
-	waitfor.Condition(t, "only new members", func() bool {
+	kit.WaitFor(t, "only new members", func() bool {
 		_, stays := next.members.Member("old")
 		return !stays && !standby.isSpare()
 	})
 	spare := startReplica(t, "spare", testHooks{knows: api.LevelFirst}, next)
-	waitfor.Condition(t, "the spare to be in the way", func() bool {
+	kit.WaitFor(t, "the spare to be in the way", func() bool {
 		u, _ := next.internal().Finalize(t.Context(), true)
 		return strings.Contains(strings.Join(u.Missing(), " "), "spare")
 	})
 	require.NoError(t, spare.Close(t.Context()))
-	waitfor.Condition(t, "the upgrade to be finalized", func() bool {
+	kit.WaitFor(t, "the upgrade to be finalized", func() bool {
 		u, err := next.internal().Finalize(t.Context(), false)
 		return err == nil && u.Level == api.LevelLatest
 	})
@@ -197,7 +195,7 @@ func TestUpgradeLeavesOldReplicaUnready(t *testing.T) {
 	current := startReplica(t, "current", testHooks{})
 	require.NoError(t, current.WaitHealthy(t.Context()))
 	old := startReplica(t, "old", testHooks{knows: api.LevelFirst}, current)
-	waitfor.Condition(t, "the explanations", func() bool {
+	kit.WaitFor(t, "the explanations", func() bool {
 		err := old.internal().Ready()
 		require.Error(t, err, "the replica is ready")
 		return strings.Contains(err.Error(), why) &&
@@ -211,7 +209,7 @@ func TestUpgradeLeavesOldReplicaUnready(t *testing.T) {
 // A testReplica is a node with an autopilot, which poses as some build.
 type testReplica struct {
 	*Node
-	log logtest.Buffer
+	log kit.LogBuffer
 }
 
 // startReplica starts a replica whose discovery lists itself and the others.

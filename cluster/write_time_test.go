@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/orders"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // The write time is the median of the latest writes, and becomes unknown soon after them.
@@ -24,7 +24,7 @@ func TestWriteTimes(t *testing.T) {
 }
 
 func TestWriteTimeInAnyOrder(t *testing.T) {
-	for _, order := range orders.Of[time.Duration](10, 20, 1000) {
+	for _, order := range kit.Permutations[time.Duration](10, 20, 1000) {
 		var w writeTimes
 		for _, took := range order {
 			w.add(took, 0)

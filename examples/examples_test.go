@@ -24,7 +24,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/local"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // waitTimeout bounds every wait for an expected event.
@@ -199,7 +199,7 @@ func wantFile(t *testing.T, path, want string) {
 
 // README.md lists every example, with a command that also appears in the program's comment.
 func TestReadme(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	readme, err := os.ReadFile("README.md")
 	require.NoError(t, err)
 	programs, err := filepath.Glob("*/main.go")
@@ -228,7 +228,7 @@ func TestReadme(t *testing.T) {
 
 // Three processes start together. One writes the report, and the other two find it.
 func TestNightly(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	everywhere(t, func(t *testing.T, url string) {
 		file, client := filepath.Join(t.TempDir(), "report"), open(t, url)
 		held := hold(t, client, "nightly-report")
@@ -251,7 +251,7 @@ func TestNightly(t *testing.T) {
 // Another client can lock a worker's cached customers, and a second worker takes over its
 // partition.
 func TestCaching(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	everywhere(t, func(t *testing.T, url string) {
 		first := start(t, "caching", url, "3")
 		for strings.Contains(first.await("events: "), "locally: 0,") {
@@ -268,7 +268,7 @@ func TestCaching(t *testing.T) {
 
 // The same program works alone, in memory.
 func TestNightlyAlone(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "report")
 	start(t, "nightly", "mem://demo", file).success()
@@ -277,7 +277,7 @@ func TestNightlyAlone(t *testing.T) {
 
 // A process waits for both printers, takes the one that becomes free, and leaves the other's queue.
 func TestPrinter(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	everywhere(t, func(t *testing.T, url string) {
 		client := open(t, url)
 		hold(t, client, "printer/left")
@@ -297,7 +297,7 @@ func TestPrinter(t *testing.T) {
 
 // A process that loses its lock stops.
 func TestPrinterLost(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	node, url := serve(t)
 	p := start(t, "printer", url, "1000")
@@ -310,7 +310,7 @@ func TestPrinterLost(t *testing.T) {
 
 // Two hosts back up concurrently, one of them twice. Each backup gets its own number.
 func TestTwoBackends(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	_, cluster := serve(t)
 	here, there := "local://"+t.TempDir(), "local://"+t.TempDir()
@@ -332,7 +332,7 @@ func TestTwoBackends(t *testing.T) {
 
 // A node that serves clients exits on a signal.
 func TestServe(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	node, _ := serve(t)
 	node.signal(syscall.SIGINT)

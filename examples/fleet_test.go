@@ -11,14 +11,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // The service runs alone, serves only its own routes, and exits cleanly on SIGTERM.
 func TestFleet(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	address := porttest.Address(t)
 	service := start(t, "fleet", "-alone", address)
@@ -35,9 +34,9 @@ func TestFleet(t *testing.T) {
 			return strings.HasPrefix(string(body), want)
 		}
 	}
-	waitfor.Condition(t, "readiness", responds(http.MethodGet, "/debug/lockd/readyz", "ready"))
-	waitfor.Condition(t, "an invoice", responds(http.MethodPost, "/invoices/17", "billed"))
-	waitfor.Condition(t, "the prices", responds(http.MethodGet, "/prices", "10 EUR"))
+	kit.WaitFor(t, "readiness", responds(http.MethodGet, "/debug/lockd/readyz", "ready"))
+	kit.WaitFor(t, "an invoice", responds(http.MethodPost, "/invoices/17", "billed"))
+	kit.WaitFor(t, "the prices", responds(http.MethodGet, "/prices", "10 EUR"))
 	require.True(t, responds(http.MethodGet, "/debug/vars", "404")(), "the service shows its command line")
 	service.signal(syscall.SIGTERM)
 	service.success()

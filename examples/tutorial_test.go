@@ -15,11 +15,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/test/kit/servers"
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 const tutorialPage = "../docs/tutorial.md"
@@ -35,7 +33,7 @@ func TestTutorialIsShort(t *testing.T) {
 // TestTutorial follows the page from top to bottom, in an empty directory. It uses each fenced
 // block once: it saves the files, runs the commands, and waits for the output that the page shows.
 func TestTutorial(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	r := newReader(t)
 	r.run(r.next("sh")) // creates the module
@@ -105,8 +103,8 @@ func newReader(t *testing.T) *reader {
 	clone, err := filepath.Abs("..")
 	require.NoError(t, err)
 	// The reader's module is built from the module cache. Its workspace needs two older ones too.
-	exectest.Run(t, "go", "mod", "download")
-	exectest.Run(t, "go", "mod", "download", "github.com/hashicorp/go-msgpack", "github.com/hashicorp/raft-boltdb")
+	kit.Run(t, "go", "mod", "download")
+	kit.Run(t, "go", "mod", "download", "github.com/hashicorp/go-msgpack", "github.com/hashicorp/raft-boltdb")
 	changes := []string{
 		"/path/to/lockd/bin/lockd", servers.Program(t),
 		"/path/to/lockd", clone,
@@ -210,7 +208,7 @@ func (r *reader) await(shown string, replicas ...*servers.Process) (found *serve
 			}
 		}
 	}()
-	waitfor.Condition(r.t, "a replica prints "+shown, func() bool {
+	kit.WaitFor(r.t, "a replica prints "+shown, func() bool {
 		for _, replica := range replicas {
 			if matches(replica.Output(), shown) {
 				found = replica
@@ -226,7 +224,7 @@ func (r *reader) inspect(script, shown string) {
 	r.t.Helper()
 	var output string
 	defer func() { r.t.Log(output) }()
-	waitfor.Condition(r.t, "the commands print\n"+shown, func() bool {
+	kit.WaitFor(r.t, "the commands print\n"+shown, func() bool {
 		output = r.run(script)
 		// The next step needs this number, which matches ignores.
 		return matches(output, shown) && strings.Contains(output, "tolerates the failure of 1 voter")
@@ -238,7 +236,7 @@ func (r *reader) inspect(script, shown string) {
 func (r *reader) freeze(leader *servers.Process) {
 	r.t.Helper()
 	ledger := filepath.Join(r.dir, "invoices.txt")
-	waitfor.Condition(r.t, "the leader is frozen during an invoice", func() bool {
+	kit.WaitFor(r.t, "the leader is frozen during an invoice", func() bool {
 		fence, err := os.Open(ledger + ".fence")
 		require.NoError(r.t, err)
 		defer fence.Close()
@@ -257,7 +255,7 @@ func (r *reader) freeze(leader *servers.Process) {
 func (r *reader) interrupt(replica *servers.Process, shown string) {
 	r.t.Helper()
 	replica.Signal(os.Interrupt)
-	waitfor.Condition(r.t, "the replica exits", func() bool { return !replica.Running() })
+	kit.WaitFor(r.t, "the replica exits", func() bool { return !replica.Running() })
 	r.expect(replica.Output(), shown)
 	require.True(r.t, replica.Cmd.ProcessState.Success(), "want exit code 0 after\n"+replica.Output())
 }

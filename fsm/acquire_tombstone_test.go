@@ -4,13 +4,13 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A busy client uses a thousand idempotency keys per second. Each is remembered for the full TTL,
 // and they are removed incrementally, so that no command waits for the cleanup.
 func TestManyTombstones(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	s := New()
 	of := func(i uint64) idempotencyKey {

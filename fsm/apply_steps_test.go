@@ -11,7 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // nodeSteps are the limits of nodes: TestMain sets others for most tests.
@@ -461,7 +461,7 @@ func (c *costs) large(n int) {
 // the end, everything expires immediately. No entry may cost much more than StepsMax: what its last
 // command does itself comes on top.
 func TestEntriesAreBounded(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	tested := map[api.Op]bool{}
 	for _, row := range costly {
@@ -575,7 +575,7 @@ func TestReadsDoNotCount(t *testing.T) {
 // TestOldAcquiresCount: three sessions each retry an acquire whose response is gone, which scans
 // all their grants and events.
 func TestOldAcquiresCount(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	c := newCosts()
 	var all []api.Command
@@ -594,7 +594,7 @@ func TestOldAcquiresCount(t *testing.T) {
 // TestLeasesExpireInPieces: a client has left many leases with as many keys as possible, which are
 // all due at the same time.
 func TestLeasesExpireInPieces(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	c := newCosts()
 	const leases = 12

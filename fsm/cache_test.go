@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/ordered"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // cache makes sessions 1 and 2 cache n grants.
@@ -24,9 +24,9 @@ func (c *costs) cache(n int, specs func(i int) []api.LockSpec) {
 
 // Recalling many grants, and ending them, takes bounded entries and linear work.
 func TestRecallsScale(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
-	holders := testsize.Pick(100_000, 10_000)
+	holders := kit.Size(100_000, 10_000)
 	reader := func(int) []api.LockSpec { return names(1, api.Shared) }
 	for name, row := range map[string]struct {
 		held   func(i int) []api.LockSpec

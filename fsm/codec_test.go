@@ -19,7 +19,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A corpus has everything that running the storybooks encodes.
@@ -212,7 +212,7 @@ func TestEntriesRoundTrip(t *testing.T) {
 		if again := encodeEntry(&e); !bytes.Equal(again, b) {
 			t.Fatalf("%+v\nis %x, was %x", e, again, b)
 		}
-		for i := 0; i < len(b); i += 1 + len(b)/testsize.Pick(1<<30, 256) {
+		for i := 0; i < len(b); i += 1 + len(b)/kit.Size(1<<30, 256) {
 			if err := DecodeEntry(b[:i], &e); !errors.Is(err, api.ErrCorrupt) {
 				t.Fatalf("%d of %d bytes: %v", i, len(b), err)
 			}
@@ -278,7 +278,7 @@ func TestSnapshotsRoundTrip(t *testing.T) {
 		if _, err := Restore(bytes.NewReader(append(slices.Clone(b), 0))); !errors.Is(err, api.ErrCorrupt) {
 			t.Fatalf("one byte more: %v", err)
 		}
-		for i := n % 7; i < len(b); i += 1 + len(b)/testsize.Pick(20, 4) {
+		for i := n % 7; i < len(b); i += 1 + len(b)/kit.Size(20, 4) {
 			if _, err := Restore(bytes.NewReader(b[:i])); !errors.Is(err, api.ErrCorrupt) {
 				t.Fatalf("%d of %d bytes: %v", i, len(b), err)
 			}

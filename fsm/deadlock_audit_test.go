@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // In random programs that declare every wait, with prefixes, any-of requests and disconnects, no
@@ -18,7 +18,7 @@ import (
 //
 //fault:late-cycle-ignored
 func TestDeclaredDeadlocksEnd(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	late := 0
 	for i := range uint64(*programsOfLocks) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // Every client waits for an entry, so all of its requests share one deadlock search budget. The
@@ -91,7 +91,7 @@ func TestSearchBudgetCountsEnclosingNames(t *testing.T) {
 // A wait can have many enclosing grants. Those references must not take more memory than queue
 // entries can.
 func TestNestedWaitsHaveALimit(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	p := newLockers(t, 0)
 	owners := 0

@@ -12,7 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/ordered"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 var programsOfLocks = flag.Int("programs-of-locks", 200, "how many random programs TestDeadlocksAreFound runs")
@@ -258,7 +258,7 @@ func TestDeadlocksAreFound(t *testing.T) {
 func TestNoFalseDeadlocksWithNeed(t *testing.T) {
 	t.Parallel()
 	found := 0
-	programs := testsize.Pick(*programsOfLocks, *programsOfLocks/4)
+	programs := kit.Size(*programsOfLocks, *programsOfLocks/4)
 	for seed := range uint64(programs) {
 		p := newLockers(t, seed)
 		p.choosy = true

@@ -9,7 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // keyspaceCommand is a request of session 4 of the example state.
@@ -53,7 +53,7 @@ func TestManyDeletesRestore(t *testing.T) {
 
 // TestLargeResponsesRestore fills the window of a session with the largest responses.
 func TestLargeResponsesRestore(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	s := keyspaceState(t)
 	ops := []keyspace.Op{}

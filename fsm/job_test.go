@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit/orders"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 func printJob(b *strings.Builder, j *jobRecord) {
@@ -358,7 +358,7 @@ func TestSlotsEndInAnyOrder(t *testing.T) {
 		{Slot: api.Slot{At: 1}, Result: api.RunOK}, {Slot: api.Slot{At: 2}, Result: api.RunFailed},
 		{Slot: api.Slot{At: 3}, Result: api.RunOK}, {Slot: api.Slot{At: 4}, Result: api.RunFailed},
 	}
-	for _, order := range orders.Of(want...) {
+	for _, order := range kit.Permutations(want...) {
 		var j jobRecord
 		for _, r := range order {
 			j.recordSlot(&api.Run{Slot: r.Slot, RunEnd: api.RunEnd{Result: r.Result}}, false)

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 func prefixSpec(prefix string) []api.LockSpec {
@@ -39,7 +39,7 @@ func (c *costs) holdBelow(n int) (releases []api.Command) {
 //
 //fault:prefix-ignores-holders
 func TestPrefixIsGrantedWithTheLastRelease(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	const held, cheap = 100_000, 10 * CommandSteps
 	c := newCosts()
@@ -110,7 +110,7 @@ func TestDeadlocksThroughPrefixes(t *testing.T) {
 	t.Parallel()
 	found := 0
 	missed := 0
-	programs := testsize.Pick(*programsOfLocks, *programsOfLocks/2)
+	programs := kit.Size(*programsOfLocks, *programsOfLocks/2)
 	for seed := range uint64(programs) {
 		p := newLockers(t, seed)
 		p.nesting, p.choosy = true, seed%4 == 0

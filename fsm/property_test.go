@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // TestProperties applies random histories of the features that the reference model knows. Besides
@@ -160,8 +160,8 @@ func TestMain(m *testing.M) {
 	standardSteps.commands = math.MaxInt32 // most tests are about something else: each entry runs all of its commands
 	flag.Parse()                           // for -short; the second call restores the command line's values
 	for name, value := range map[string]string{
-		"histories":        testsize.Pick("96", "12"),
-		"rapid.checks":     testsize.Pick("300", "100"), // under -short, rapid runs a fifth of these
+		"histories":        kit.Size("96", "12"),
+		"rapid.checks":     kit.Size("300", "100"), // under -short, rapid runs a fifth of these
 		"rapid.shrinktime": cmp.Or(os.Getenv("SHRINK"), "10s"), "rapid.nofailfile": "true",
 	} {
 		if err := flag.Set(name, value); err != nil {

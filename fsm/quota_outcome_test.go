@@ -11,7 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // TestKeptEventsCount: a client lets waits time out, and acknowledges none of these events. They
@@ -103,7 +103,7 @@ func TestKeptDeadlocksAreSmall(t *testing.T) {
 // the quota is fenced, but keeps its locks until its TTL expires, since its client still relies on
 // them.
 func TestKeptResponsesCount(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	s := New()
 	apply := func(c api.Command) api.Status {

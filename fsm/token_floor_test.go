@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit/orders"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 func startOf(year int) api.WallTime {
@@ -134,7 +134,7 @@ func TestFloorOfClocks(t *testing.T) {
 		"one is no quorum of three": {[]int{2050}, 3, 1970},
 		"two are no quorum of four": {[]int{2050, 2050}, 4, 1970},
 	} {
-		for _, years := range orders.Of(c.years...) {
+		for _, years := range kit.Permutations(c.years...) {
 			var clocks []api.WallTime
 			for _, year := range years {
 				clocks = append(clocks, startOf(year))

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
-	"github.com/lockd-io/lockd/test/harness/clientdriver"
-	"github.com/lockd-io/lockd/test/harness/netns"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
+	"github.com/lockd-io/lockd/test/kit/netns"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -119,7 +119,7 @@ func TestMissingCapabilitiesAreErrors(t *testing.T) {
 func TestErrorsCarryTheirDetails(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
-		_, err := c.Mutex("x").TryAcquire(granttest.Context(w.Acquire(c.Mutex("x"))))
+		_, err := c.Mutex("x").TryAcquire(kit.GrantContext(w.Acquire(c.Mutex("x"))))
 		deadlock, ok := errors.AsType[*lockapi.DeadlockError](err)
 		if !ok || len(deadlock.Cycle) != 1 || deadlock.Cycle[0].Name != "x" ||
 			!errors.Is(deadlock, lockapi.ErrDeadlock) {

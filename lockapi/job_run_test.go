@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
-	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -25,7 +25,7 @@ var minutely = job.Spec{Schedule: job.Every(time.Minute), TZ: "UTC"} // virtual 
 type runner struct {
 	client *lockapi.Client
 	line   *sessiontest.Line
-	log    logtest.Buffer
+	log    kit.LogBuffer
 	result chan error
 
 	mu     sync.Mutex

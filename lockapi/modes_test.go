@@ -16,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -222,7 +222,7 @@ func TestAllLeavesNothing(t *testing.T) {
 		w.WantIdle("a")
 		w.Release(held)
 		g := w.Take(forth.WithMaxHold(2 * time.Second).Acquire)
-		ended := granttest.Context(g)
+		ended := kit.GrantContext(g)
 		<-ended.Done()
 		if cause := context.Cause(ended); !errors.Is(cause, lockapi.ErrLost) {
 			t.Errorf("cause %v", cause)

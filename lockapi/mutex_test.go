@@ -13,7 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -30,14 +30,14 @@ func TestHoldAndRelease(t *testing.T) {
 			t.Errorf("holders %+v", v.Holders)
 		}
 		time.Sleep(10 * time.Minute) // renewed all the time
-		if !g.Valid() || granttest.Context(g).Err() != nil {
+		if !g.Valid() || kit.GrantContext(g).Err() != nil {
 			t.Error("a grant that is renewed ended")
 		}
 		w.Release(g)
 		if g.Valid() || !g.ValidUntil().IsZero() {
 			t.Error("valid after Release")
 		}
-		if err := context.Cause(granttest.Context(g)); !errors.Is(err, context.Canceled) || errors.Is(err, lockapi.ErrLost) {
+		if err := context.Cause(kit.GrantContext(g)); !errors.Is(err, context.Canceled) || errors.Is(err, lockapi.ErrLost) {
 			t.Errorf("cause after Release: %v", err)
 		}
 		w.Release(g) // a second release is a no-op

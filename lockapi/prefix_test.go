@@ -12,7 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -29,7 +29,7 @@ func TestPrefix(t *testing.T) {
 		synctest.Wait()
 		later := w.Begin(ci.Mutex("deploy/api"))
 		synctest.Wait()
-		step, err := ci.Mutex("deploy/db").TryAcquire(granttest.Context(running))
+		step, err := ci.Mutex("deploy/db").TryAcquire(kit.GrantContext(running))
 		require.NoError(t, err)
 		w.Release(step)
 		w.Release(running)
@@ -46,12 +46,12 @@ func TestPrefix(t *testing.T) {
 			t.Errorf("another owner in the same session: %v", err)
 		}
 		api := release.All(lockapi.Exclusive("deploy/api"))
-		for ctx, free := range map[context.Context]bool{w.Ctx: false, granttest.Context(freeze): true} {
+		for ctx, free := range map[context.Context]bool{w.Ctx: false, kit.GrantContext(freeze): true} {
 			if p, err := api.DryRun(ctx); err != nil || p.Free != free {
 				t.Errorf("a dry run: %+v, %v, want free: %v", p, err, free)
 			}
 		}
-		hotfix, err := release.Mutex("deploy/api").TryAcquire(granttest.Context(freeze))
+		hotfix, err := release.Mutex("deploy/api").TryAcquire(kit.GrantContext(freeze))
 		require.NoError(t, err)
 		w.Release(hotfix)
 		if _, err := freeze.Downgrade(w.Ctx); !errors.Is(err, lockapi.ErrInvalid) {

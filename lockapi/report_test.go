@@ -15,7 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -174,7 +174,7 @@ func TestABlockedHookDelaysNeitherRenewalsNorLosses(t *testing.T) {
 			}
 		}})
 		w.Acquire(c.Mutex("forced"))
-		kept := granttest.Context(w.Acquire(c.Mutex("kept")))
+		kept := kit.GrantContext(w.Acquire(c.Mutex("kept")))
 		go func() { _, _ = c.Mutex("slow").Acquire(w.Ctx) }()
 		w.forceRelease("forced")
 		time.Sleep(3 * ttl)

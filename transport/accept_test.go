@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A connection that has ended leaves nothing behind that could evict another.
@@ -32,7 +32,7 @@ func TestEndedConnectionsAreNotPending(t *testing.T) {
 
 // Each outage is logged, and its pauses grow from the shortest one.
 func TestAcceptBacksOffPerOutage(t *testing.T) {
-	var log logtest.Buffer
+	var log kit.LogBuffer
 	logger := slog.New(slog.NewTextHandler(&log, nil))
 	withPipePort(t, Options{Logger: logger}, func(t *testing.T, _ *Port, l *pipeListener) {
 		for range 2 {
@@ -65,7 +65,7 @@ func TestPanicClosesOnlyItsConnection(t *testing.T) {
 
 // A peer that has sent its TLS hello outlives a silent newer connection, but not the timeout.
 func TestStalledTLSHandshakes(t *testing.T) {
-	var log logtest.Buffer
+	var log kit.LogBuffer
 	own := nodeCredentials(t, newCA(t), "a")
 	o := Options{Credentials: own, pendingMax: 2, Logger: slog.New(slog.NewTextHandler(&log, nil))}
 	withPipePort(t, o, func(t *testing.T, p *Port, l *pipeListener) {
@@ -88,7 +88,7 @@ func TestStalledTLSHandshakes(t *testing.T) {
 
 // A node that stops closes its connections at any moment, which says nothing about its key.
 func TestAbandonedTLSHandshakeIsNoWarning(t *testing.T) {
-	var log logtest.Buffer
+	var log kit.LogBuffer
 	own := nodeCredentials(t, newCA(t), "a")
 	o := Options{Credentials: own, Logger: slog.New(slog.NewTextHandler(&log, nil))}
 	withPipePort(t, o, func(t *testing.T, _ *Port, l *pipeListener) {

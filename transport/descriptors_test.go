@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // limitDescriptors lets this process open only as many further descriptors until the test ends. It
@@ -153,7 +153,7 @@ func TestDescriptorsReservedForFiles(t *testing.T) {
 		t.Cleanup(func() { _ = file.Close() })
 	}
 	nc := dialAndSend(t, p, "")
-	require.NoError(t, nc.SetDeadline(time.Now().Add(waitfor.Timeout)))
+	require.NoError(t, nc.SetDeadline(time.Now().Add(kit.WaitTimeout)))
 	_, err := io.ReadAll(nc)
 	assert.NoError(t, err)
 	if s := p.Stats(); s.Refused != 1 {

@@ -21,7 +21,7 @@ import (
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
-	"github.com/lockd-io/lockd/test/kit/orders"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // issueChain returns a client's certificate, its intermediate CA and its root, which expire in the
@@ -71,7 +71,7 @@ func nodeTrusting(t *testing.T, root *x509.Certificate) *certs.Credentials {
 //
 //fault:expired-ca-goes-unreported
 func TestExpiryAnywhereInTheChainIsReported(t *testing.T) {
-	for _, days := range slices.Concat(orders.Of(-1, 200, 300), orders.Of(1, 200, 300)) {
+	for _, days := range slices.Concat(kit.Permutations(-1, 200, 300), kit.Permutations(1, 200, 300)) {
 		synctest.Test(t, func(t *testing.T) {
 			presented, chain := issueChain(t, days)
 			own := nodeTrusting(t, chain[2])
@@ -99,7 +99,7 @@ func TestExpiryAnywhereInTheChainIsReported(t *testing.T) {
 func TestLongestChainCountsInAnyOrder(t *testing.T) {
 	_, short := issueChain(t, []int{300, 1, 300})
 	_, long := issueChain(t, []int{200, 100, 200})
-	for _, chains := range orders.Of(short, long) {
+	for _, chains := range kit.Permutations(short, long) {
 		if _, until := expiry.Longest(chains); !until.Equal(long[1].NotAfter) {
 			t.Errorf("the chains last until %v, want %v", until, long[1].NotAfter)
 		}

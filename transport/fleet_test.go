@@ -8,8 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi/certs"
-	"github.com/lockd-io/lockd/test/kit/logtest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // Both nodes learn why they cannot connect, whichever of them rejects the other.
@@ -25,11 +24,11 @@ func TestAnotherFleetIsExplained(t *testing.T) {
 			require.NoError(t, err)
 			other, err := dialer.Node("n2")
 			require.NoError(t, err)
-			var log logtest.Buffer
+			var log kit.LogBuffer
 			p := openPort(t, Options{Credentials: own, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 			_, err = Dial(t.Context(), p.Addr().String(), KindControl, Identity{ID: "n2"}, Key{}, other, nil)
 			require.ErrorIs(t, err, certs.ErrFleetKey)
-			waitfor.Condition(t, "the acceptor logs the reason", func() bool {
+			kit.WaitFor(t, "the acceptor logs the reason", func() bool {
 				return strings.Contains(log.String(), "the fleet's key or name differs")
 			})
 		})

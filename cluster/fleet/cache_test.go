@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // The voter is replaced. It returns its cached lock when it leaves, and the next leader recalls the
@@ -39,7 +39,7 @@ func TestCachedLocksInDeployment(t *testing.T) {
 
 	grant, err := next.Client().Mutex("used").TryAcquire(f.context())
 	if err == nil {
-		require.Error(t, granttest.Context(used).Err(), "two holders")
+		require.Error(t, kit.GrantContext(used).Err(), "two holders")
 	} else {
 		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
 		_ = used.Release(f.context())

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // startDefault starts three voters with default directories, and returns those too.
@@ -39,7 +39,7 @@ func TestCloseDeletesTheDefaultDirectory(t *testing.T) {
 }
 
 func TestAllCloseTogether(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	f := newTestFleet(t, withoutLeaveOnClose)
 	all, dirs := f.startDefault()
 	for _, r := range all {
@@ -55,7 +55,7 @@ func TestAllCloseTogether(t *testing.T) {
 // All hosts are shut down, and the cluster resumes when they are back. The last one has no quorum
 // with which to close its session.
 func TestCloseWithDataDirKeepsMembership(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	f := newTestFleet(t, withoutLeaveOnClose)
 	all := f.start(3)
 	f.awaitShape(all, 3, 0)
@@ -83,7 +83,7 @@ func TestLeaveOnCloseScalesIn(t *testing.T) {
 
 // A voter cannot leave without a quorum, and its directory can restore one.
 func TestFailedLeavingKeepsTheDirectory(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	f := newTestFleet(t, withoutLeaveOnClose)
 	all, _ := f.startDefault()
 	f.store(all[2])

@@ -18,8 +18,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // listDefault is list for a replica with the default directory and ID. It also returns the
@@ -51,7 +50,7 @@ func (f *testFleet) requireStored(r *testReplica) {
 
 func (f *testFleet) awaitWaiting(r *testReplica, text string) {
 	f.t.Helper()
-	waitfor.Condition(f.t, "the status: "+text, func() bool { return strings.Contains(r.status().Waiting, text) })
+	kit.WaitFor(f.t, "the status: "+text, func() bool { return strings.Contains(r.status().Waiting, text) })
 }
 
 // The only voter restarts at a new address. It takes no part in Raft while a listed address is
@@ -69,7 +68,7 @@ func TestDefaultDirectoryMoves(t *testing.T) {
 	require.NoError(t, os.Rename(dir, moved))
 	silent := f.list()
 	second := f.launch(c)
-	waitfor.Condition(t, "the wait for the silent address", func() bool {
+	kit.WaitFor(t, "the wait for the silent address", func() bool {
 		require.Empty(t, second.status().Leader, "it leads before every address has responded")
 		return strings.Contains(second.status().Waiting, "not a copy: no response from "+silent.Listen)
 	})
@@ -81,7 +80,7 @@ func TestDefaultDirectoryMoves(t *testing.T) {
 
 // Replicas that have all moved do not wait for each other.
 func TestEveryDefaultDirectoryMoves(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	f := newTestFleet(t, nil)
 	configs, dirs := make([]Config, 3), make([]string, 3)
 	for i := range configs {
@@ -109,7 +108,7 @@ func TestCopiedDefaultDirectory(t *testing.T) {
 			c, dir := f.listDefault()
 			original := f.open(c)[0]
 			f.hold(original, "x")
-			waitfor.Condition(t, "the founder's last write", func() bool {
+			kit.WaitFor(t, "the founder's last write", func() bool {
 				record, err := datadir.ReadIdentity(dir)
 				return err == nil && len(record.InitialMembers) == 0
 			})
@@ -195,7 +194,7 @@ func TestEndLeavesARecord(t *testing.T) {
 	crashed := f.start(1)[0]
 	f.awaitShape([]*testReplica{last, crashed}, 1, 1)
 	f.crash(crashed)
-	waitfor.Condition(t, "the leader notices the crash", func() bool { // or it would promote the standby
+	kit.WaitFor(t, "the leader notices the crash", func() bool { // or it would promote the standby
 		return !slices.ContainsFunc(last.status().Nodes, func(n admin.NodeStatus) bool { return !n.Voter && n.Alive })
 	})
 	f.leave(last)

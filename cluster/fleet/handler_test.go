@@ -21,8 +21,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
@@ -66,7 +65,7 @@ func (f *testFleet) awaitPage(r *testReplica, accept func(*overview.Page) bool) 
 
 // Every replica shows the fleet and its locks, even one without a log.
 func TestHandlerInEveryRole(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	f := newTestFleet(t, func(c *Config) { c.Zone = "east" })
 	all := f.start(6)
 	voter := f.awaitShape(all, 3, 2)[0]
@@ -77,7 +76,7 @@ func TestHandlerInEveryRole(t *testing.T) {
 			"readyz": "ready", "metrics": "lockd_findings", "ui": "<html", "ui/nodes.js": "Standby",
 			"v1/locks?prefix=inv": "invoice", "v1/jobs": `"jobs"`, "v1/findings": `"findings"`,
 		} {
-			waitfor.Condition(t, r.ID()+" to serve "+path, func() bool {
+			kit.WaitFor(t, r.ID()+" to serve "+path, func() bool {
 				got := send(t, r, http.MethodGet, path)
 				return got.Code == http.StatusOK && strings.Contains(got.Body.String(), want)
 			})
@@ -94,7 +93,7 @@ func TestHandlerInEveryRole(t *testing.T) {
 	f.requireManaged(spare)
 
 	f.crash(without(all, spare)...)
-	waitfor.Condition(t, "the spare to report the quorum loss", func() bool {
+	kit.WaitFor(t, "the spare to report the quorum loss", func() bool {
 		return strings.Contains(send(t, spare, http.MethodGet, "v1/findings").Body.String(), "lockd fleet recover")
 	})
 	require.Equal(t, http.StatusServiceUnavailable, send(t, spare, http.MethodGet, "v1/locks").Code,

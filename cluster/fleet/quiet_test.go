@@ -5,13 +5,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // Warnings and errors alert an operator, so a fleet in which nothing fails must log none: not when
 // it starts, nor when replicas join and leave it as voters, standbys and spares.
 func TestHealthyFleetLogsNoWarning(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	// With a short timeout, a busy host would cause an election, which is worth a warning.
 	f := newTestFleet(t, func(c *Config) { c.HeartbeatTimeout = 2 * time.Second })
 	all := f.start(3)

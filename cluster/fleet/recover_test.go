@@ -8,8 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // declareLost is lockd fleet recover. It returns the lost cluster's ID.
@@ -32,14 +31,14 @@ func TestSecondLossKeepsTheRestoredLog(t *testing.T) {
 	survivors := without(all, voter)
 	f.hold(voter, "x")
 	held := voter.status().AppliedIndex
-	waitfor.Condition(t, "the survivors' logs to have the session", func() bool {
+	kit.WaitFor(t, "the survivors' logs to have the session", func() bool {
 		return min(survivors[0].status().AppliedIndex, survivors[1].status().AppliedIndex) >= held
 	})
 	f.crash(voter)
 	first := f.declareLost(survivors[0])
 
 	for _, r := range survivors {
-		waitfor.Condition(t, "a survivor to give up its old log for the restored one", func() bool {
+		kit.WaitFor(t, "a survivor to give up its old log for the restored one", func() bool {
 			record, err := datadir.ReadIdentity(r.config.DataDir)
 			return err == nil && record.Previous.Cluster.String() == first && record.Previous.LastIndex == 0
 		})
@@ -50,7 +49,7 @@ func TestSecondLossKeepsTheRestoredLog(t *testing.T) {
 	}
 	f.crash(founder)
 	second := f.declareLost(without(survivors, founder)[0])
-	waitfor.Condition(t, "a restore of the successor's log", func() bool {
+	kit.WaitFor(t, "a restore of the successor's log", func() bool {
 		return strings.Contains(f.log.String(), "from_cluster="+second)
 	})
 }
@@ -64,7 +63,7 @@ func (f *testFleet) loseTheVoter() (voter, survivor *testReplica) {
 	survivor = f.open(c)[0]
 	f.store(voter)
 	stored := voter.status().AppliedIndex
-	waitfor.Condition(f.t, "the survivor's log to have the value", func() bool {
+	kit.WaitFor(f.t, "the survivor's log to have the value", func() bool {
 		return survivor.status().AppliedIndex >= stored
 	})
 	voter.kill()
@@ -75,7 +74,7 @@ func (f *testFleet) loseTheVoter() (voter, survivor *testReplica) {
 //
 //fault:survivor-deletes-its-log
 func TestSurvivorKeepsItsDirectory(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	f := newTestFleet(t, func(c *Config) { c.Client.TTL = 3 * time.Second })
 	voter, survivor := f.loseTheVoter()
 	f.declareLost(survivor)
@@ -87,7 +86,7 @@ func TestSurvivorKeepsItsDirectory(t *testing.T) {
 
 // The first replacement remembers the lost cluster, but cannot pass that on.
 func TestReplacingEveryReplicaTwice(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	f := newTestFleet(t, nil)
 	voter, survivor := f.loseTheVoter()
 	f.unlist(voter)
@@ -96,7 +95,7 @@ func TestReplacingEveryReplicaTwice(t *testing.T) {
 	f.crash(survivor)
 	second := f.launch(f.list())
 	f.awaitWaiting(second, "no cluster yet")
-	waitfor.Condition(t, "readiness", func() bool { return second.Ready() == nil })
+	kit.WaitFor(t, "readiness", func() bool { return second.Ready() == nil })
 	require.Error(t, second.Health(), "a cluster has formed next to a replica that knows of the old one")
 	f.leave(first)
 	f.token(second)
@@ -104,11 +103,11 @@ func TestReplacingEveryReplicaTwice(t *testing.T) {
 
 // The longest lease shrinks with every entry of a grace period, which must not hold up the end.
 func TestLastReplicaClosesInTheGracePeriod(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	f := newTestFleet(t, func(c *Config) { c.Client.TTL = time.Hour })
 	voter, survivor := f.loseTheVoter()
 	f.unlist(voter)
 	f.declareLost(survivor)
-	waitfor.Condition(t, "the restore", func() bool { return strings.Contains(f.log.String(), "restored a backup") })
+	kit.WaitFor(t, "the restore", func() bool { return strings.Contains(f.log.String(), "restored a backup") })
 	require.NoError(t, survivor.Close(t.Context()))
 }

@@ -20,8 +20,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/election"
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/serving/agent"
 )
 
@@ -59,7 +58,7 @@ func TestRollingDeployment(t *testing.T) {
 
 // A leader that tried to add a replica that has exited would take no other step for seconds.
 func TestLeaderKnowsThatSpareHasLeft(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	f := newTestFleet(t, func(c *Config) { c.HeartbeatTimeout = 2 * heartbeat })
 	members := f.start(5)
 	voters := f.awaitShape(members, 3, 2)
@@ -74,7 +73,7 @@ func TestLeaderKnowsThatSpareHasLeft(t *testing.T) {
 
 // All voters leave together, right after their only successor has started.
 func TestVotersLeaveTogether(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	f := newTestFleet(t, longHeartbeat)
 	old := f.start(3)
 	f.awaitShape(old, 3, 0)
@@ -98,7 +97,7 @@ func TestScaleToZeroAndBack(t *testing.T) {
 
 // A dead voter is replaced, even by a replica at its address.
 func TestCrashedVotersAreReplaced(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	f := newTestFleet(t, nil)
 	all := f.start(3)
 	for range 2 {
@@ -114,7 +113,7 @@ func TestCrashedVotersAreReplaced(t *testing.T) {
 
 // A replica that keeps its disk resumes its role, or starts over if it has been replaced.
 func TestRestartOnItsDirectory(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	f := newTestFleet(t, withoutLeaveOnClose)
 	first := f.start(1)[0]
 	require.NoError(t, f.hold(first, "x").Store(t.Context(), "kept"))
@@ -135,7 +134,7 @@ func TestRestartOnItsDirectory(t *testing.T) {
 }
 
 func TestVotersSpreadOverZones(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	zone := "a"
 	f := newTestFleet(t, func(c *Config) { c.Zone = zone })
 	all := f.start(5)
@@ -143,7 +142,7 @@ func TestVotersSpreadOverZones(t *testing.T) {
 	for _, zone = range []string{"b", "c"} {
 		all = append(all, f.start(1)...)
 	}
-	waitfor.Condition(t, "one voter in each zone", func() bool {
+	kit.WaitFor(t, "one voter in each zone", func() bool {
 		zones := map[string]bool{}
 		for _, r := range f.awaitShape(all, 3, 2) {
 			zones[r.config.Zone] = true
@@ -180,7 +179,7 @@ func TestTwoClustersMeet(t *testing.T) {
 	f.mu.Lock()
 	f.listed = []string{older.config.Listen, younger.config.Listen}
 	f.mu.Unlock()
-	waitfor.Condition(t, "the younger cluster to end", func() bool { return younger.status().ClusterID == id })
+	kit.WaitFor(t, "the younger cluster to end", func() bool { return younger.status().ClusterID == id })
 	next := f.hold(older, "x")
 	require.False(t, held.Valid(), "two holders")
 	require.Greater(t, time.Now(), lease, "two holders")
@@ -194,7 +193,7 @@ func TestTwoClustersMeet(t *testing.T) {
 
 // After quorum loss nothing is granted, until an operator replaces the cluster.
 func TestQuorumLoss(t *testing.T) {
-	testsize.Large(t) // it waits for the lost cluster's leases
+	kit.Large(t) // it waits for the lost cluster's leases
 	f := newTestFleet(t, func(c *Config) { c.Client.TTL = 3 * time.Second })
 	all := f.start(3)
 	f.awaitShape(all, 3, 0)
@@ -203,7 +202,7 @@ func TestQuorumLoss(t *testing.T) {
 	require.NoError(t, held.Store(t.Context(), "kept"))
 	err := holdWithoutSession(f.context(), survivor)
 	require.NoError(t, err)
-	waitfor.Condition(t, "the survivor's log to have the value", func() bool {
+	kit.WaitFor(t, "the survivor's log to have the value", func() bool {
 		return survivor.status().AppliedIndex >= max(all[1].status().AppliedIndex, all[2].status().AppliedIndex)
 	})
 	_, err = survivor.node.Server().Node().Admin().DeclareLost()
@@ -238,7 +237,7 @@ func holdWithoutSession(ctx context.Context, r *testReplica) error {
 //
 //fault:leave-ends-renewals
 func TestCloseWaitsForTheLeaderFunction(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	f := newTestFleet(t, nil)
 	all := f.start(2)
 	elected, canceled, finish := make(chan struct{}), make(chan struct{}), make(chan struct{})
@@ -268,7 +267,7 @@ func TestCloseWaitsForTheLeaderFunction(t *testing.T) {
 }
 
 func TestCloseHonorsALongerDeadline(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	f := newTestFleet(t, nil)
 	replica, began := f.start(1)[0], make(chan struct{})
 	go func() {
@@ -316,7 +315,7 @@ func TestWaitIsExplained(t *testing.T) {
 			c := f.list()
 			change(f, &c)
 			r := f.launch(c)
-			waitfor.Condition(t, "the reason in an error, in Health and in the log", func() bool {
+			kit.WaitFor(t, "the reason in an error, in Health and in the log", func() bool {
 				ctx, cancel := context.WithTimeout(t.Context(), heartbeat)
 				defer cancel()
 				_, err := r.Client().Mutex("x").Acquire(ctx)
@@ -330,15 +329,15 @@ func TestWaitIsExplained(t *testing.T) {
 
 // A replica stays ready without a quorum, and while its node starts over.
 func TestReadinessOutlastsTheCluster(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	f := newTestFleet(t, func(c *Config) { c.HeartbeatTimeout = heartbeat / 2 })
 	all := f.start(2)
 	voter := f.awaitShape(all, 1, 1)[0]
 	survivor := without(all, voter)[0]
-	waitfor.Condition(t, "readiness", func() bool { return survivor.Ready() == nil })
+	kit.WaitFor(t, "readiness", func() bool { return survivor.Ready() == nil })
 	first := survivor.node.Server()
 	f.crash(voter)
-	waitfor.Condition(t, "a new node", func() bool {
+	kit.WaitFor(t, "a new node", func() bool {
 		require.NoError(t, survivor.Ready())
 		_, _ = survivor.Admin().DeclareLost() // refused until the replica notices the outage
 		return survivor.node.Server() != first
@@ -348,12 +347,12 @@ func TestReadinessOutlastsTheCluster(t *testing.T) {
 
 // The only voter hands its vote to a standby even if it means to come back.
 func TestCloseHandsOverTheVote(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	f := newTestFleet(t, func(c *Config) { c.HeartbeatTimeout, c.LeaveOnClose = 3*heartbeat, false })
 	all := f.start(2)
 	voter := f.awaitShape(all, 1, 1)[0]
 	standby := without(all, voter)[0]
-	waitfor.Condition(t, "readiness", func() bool { return standby.Ready() == nil })
+	kit.WaitFor(t, "readiness", func() bool { return standby.Ready() == nil })
 	require.NoError(t, voter.Close(t.Context()))
 	f.token(standby)
 }
@@ -380,7 +379,7 @@ func TestAlone(t *testing.T) {
 	t.Setenv("TMPDIR", temporary)
 	r, err := Open(t.Context(), Config{Alone: true})
 	require.NoError(t, err)
-	waitfor.Condition(t, "readiness", func() bool { return r.Ready() == nil })
+	kit.WaitFor(t, "readiness", func() bool { return r.Ready() == nil })
 	mux := http.NewServeMux()
 	mux.Handle("/debug/lockd/", r.Handler())
 	mux.Handle("GET /stripped/", http.StripPrefix("/stripped", r.Handler()))

@@ -5,12 +5,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // Pods with persistent volumes all get new addresses when they restart together.
 func TestEveryReplicaMoves(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	f := newTestFleet(t, nil)
 	all := f.start(3)
 	f.awaitShape(all, 3, 0)

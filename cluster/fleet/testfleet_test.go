@@ -14,9 +14,8 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 const (
@@ -32,7 +31,7 @@ var running = make(chan struct{}, fleetsMax)
 type testFleet struct {
 	t      *testing.T
 	config func(*Config)
-	log    logtest.Buffer
+	log    kit.LogBuffer
 
 	mu      sync.Mutex // guards the fields below
 	listed  []string
@@ -172,7 +171,7 @@ func (r *testReplica) status() admin.Status {
 // them alive, and returns the voters.
 func (f *testFleet) awaitShape(all []*testReplica, voters, standbys int) (voting []*testReplica) {
 	f.t.Helper()
-	waitfor.Condition(f.t, fmt.Sprintf("%d voters and %d standbys", voters, standbys), func() bool {
+	kit.WaitFor(f.t, fmt.Sprintf("%d voters and %d standbys", voters, standbys), func() bool {
 		first := all[0].status()
 		leader := slices.IndexFunc(all, func(r *testReplica) bool { return r.ID() == first.Leader })
 		if leader < 0 {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A nester holds mine/outer. The function that it returns waits for mine/inner, nested, and returns
@@ -44,7 +44,7 @@ func TestLateDeadlockReachesEveryClient(t *testing.T) {
 			}
 			inner := take("mine/inner")
 			take("spare")
-			others.Mutex("mine/outer").AcquireAsync(granttest.Context(take("hidden")))
+			others.Mutex("mine/outer").AcquireAsync(kit.GrantContext(take("hidden")))
 			others.Mutex("hidden").WithReentrantOwner("o").AcquireAsync(ctx)
 			either := others.All(lockapi.Exclusive("mine/inner"), lockapi.Exclusive("spare")).WithNeed(1)
 			either.WithReentrantOwner("o").AcquireAsync(ctx)
@@ -70,7 +70,7 @@ func nestInGo(t *testing.T, s *policyServer) func() string {
 	require.NoError(t, err)
 	return func() string {
 		defer client.Close(t.Context())
-		_, err := client.Mutex("mine/inner").Acquire(granttest.Context(outer))
+		_, err := client.Mutex("mine/inner").Acquire(kit.GrantContext(outer))
 		assert.ErrorIs(t, err, lockapi.ErrDeadlock)
 		return fmt.Sprint(err)
 	}

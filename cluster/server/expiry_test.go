@@ -16,8 +16,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/logtest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/resp"
 )
 
@@ -40,7 +39,7 @@ func TestClientCertificatesAreReported(t *testing.T) {
 	own, err := certs.OpenNode(nil, save(ca.Node("n1", []string{"127.0.0.1"}, ending(99))), "n1", "")
 	require.NoError(t, err)
 	defer own.Close()
-	var log logtest.Buffer
+	var log kit.LogBuffer
 	s := start(t, Config{
 		Node:      cluster.Config{Credentials: own, Logger: slog.New(slog.NewTextHandler(&log, nil))},
 		Protocols: []Protocol{resp.Protocol{}},
@@ -72,7 +71,7 @@ func TestClientCertificatesAreReported(t *testing.T) {
 		require.NoError(t, err)
 		return body
 	}
-	waitfor.Condition(t, "the metrics have four clients", func() bool {
+	kit.WaitFor(t, "the metrics have four clients", func() bool {
 		return strings.Contains(page("/metrics", operator), `{check="client-certificate",severity="warning"} 4`)
 	})
 	earliest := fmt.Sprintln("lockd_client_certificate_expiry_timestamp_seconds", float64(ending(-1).Until.Unix()))

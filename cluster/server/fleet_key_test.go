@@ -20,8 +20,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -120,7 +120,7 @@ func TestFleetClientIsToldTheRemedy(t *testing.T) {
 	} {
 		b, err := remote.Open([]string{s.address()}, o)
 		require.NoError(t, err)
-		waitfor.Condition(t, want, func() bool {
+		kit.WaitFor(t, want, func() bool {
 			unreached, is := errors.AsType[*remote.UnreachedError](b.Diagnose())
 			return is && strings.Contains(unreached.Diagnosis(), want) &&
 				strings.Contains(unreached.Diagnosis(), "LOCKD_FLEET_KEY")
@@ -142,7 +142,7 @@ func TestLeftoverFleetKeyIsNamed(t *testing.T) {
 	b, err := remote.Open([]string{at}, o)
 	require.NoError(t, err)
 	defer b.Close()
-	waitfor.Condition(t, "gRPC's error to name the key", func() bool { return named(b.Diagnose()) })
+	kit.WaitFor(t, "gRPC's error to name the key", func() bool { return named(b.Diagnose()) })
 	web, err := operator.Open([]string{at}, o)
 	require.NoError(t, err)
 	defer web.Close()

@@ -15,8 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
-	"github.com/lockd-io/lockd/test/kit/logtest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/serving/host"
 )
@@ -32,7 +31,7 @@ func browse(s *Server, url string) *httptest.ResponseRecorder {
 
 func TestConfigTakesEffect(t *testing.T) {
 	t.Parallel()
-	var log logtest.Buffer
+	var log kit.LogBuffer
 	own, audit := credentials(t), filepath.Join(t.TempDir(), "audit")
 	s := start(t, Config{
 		Node:  cluster.Config{Credentials: own, Logger: slog.New(slog.NewTextHandler(&log, nil))},
@@ -65,7 +64,7 @@ func TestConfigTakesEffect(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(lines), "GET /v1/sessions")
 	for _, want := range []string{"a protocol's bug", "cannot serve", "cannot drain"} {
-		waitfor.Condition(t, "the log has "+want, func() bool { return strings.Contains(log.String(), want) })
+		kit.WaitFor(t, "the log has "+want, func() bool { return strings.Contains(log.String(), want) })
 	}
 }
 

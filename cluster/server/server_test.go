@@ -20,9 +20,9 @@ import (
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/etcd"
 	"github.com/lockd-io/lockd/transport/resp"
@@ -236,7 +236,7 @@ func (p stubborn) Shutdown(ctx context.Context) error {
 
 // A deferred Close gets a context that has ended. It waits for clients, but not forever.
 func TestCloseWithEndedContext(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	p := stubborn{steps: make(chan string, 3), closed: make(chan struct{})}
 	s, err := Open(alone(t, Config{Protocols: []Protocol{p}}))

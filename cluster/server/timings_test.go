@@ -8,7 +8,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 func TestReplayCountsNoWaitsOrHolds(t *testing.T) {
@@ -25,7 +25,7 @@ func TestReplayCountsNoWaitsOrHolds(t *testing.T) {
 		require.NoError(t, err)
 		c.Node.Listen = s.address()
 		lockThrough(t, s.address(), remote.Options{})
-		waitfor.Condition(t, "the hold is counted", func() bool { return count(s.node.Admin().Metrics().Holds) > 0 })
+		kit.WaitFor(t, "the hold is counted", func() bool { return count(s.node.Admin().Metrics().Holds) > 0 })
 		m := s.node.Admin().Metrics()
 		require.NoError(t, s.Abort())
 		require.Greater(t, m.Commands[api.OpAcquire], earlier, "the log was not replayed")

@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
-	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 func TestCommandsWarnAboutTheirCertificate(t *testing.T) {
@@ -40,7 +40,7 @@ func TestCommandsWarnAboutTheirCertificate(t *testing.T) {
 	const warning = "the certificate of this client expires"
 	f := save(ca.Client("jobs", pki.Period{From: time.Now().AddDate(-1, 0, 0), Until: time.Now().AddDate(0, 0, 5)}))
 	url := "--backend=lockd://" + s.Addr().String() + "?ca=" + f.CA + "&cert=" + f.Cert + "&key=" + f.Key
-	var output logtest.Buffer
+	var output kit.LogBuffer
 	code := execute([]string{"run", "--dry-run", url, "a", "--", "true"}, io.Discard, &output)
 	require.Zero(t, code)
 	require.Equal(t, 1, strings.Count(output.String(), warning))

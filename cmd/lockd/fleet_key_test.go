@@ -11,14 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // A node and the client commands need nothing but the key, and never print it.
 func TestFleetKeyAlone(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	const key = "0123456789abcdef-k3yk3y-0123456789abcdef"
 	dir, address := t.TempDir(), porttest.Address(t)
@@ -31,7 +30,7 @@ func TestFleetKeyAlone(t *testing.T) {
 	}
 	const variables, flags = "LOCKD_FLEET_NAME=prod LOCKD_FLEET_KEY=" + key, " --fleet-key-file key --fleet-name prod"
 	serve := "serve --node-id a --data-dir data --bootstrap-expect 1 --log-level debug --listen " + address
-	var log logtest.Buffer
+	var log kit.LogBuffer
 	node := command("", serve+flags)
 	node.Stderr = &log
 	_, lines := program(t, node)

@@ -8,14 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/console"
-	"github.com/lockd-io/lockd/test/kit/exectest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // Without a terminal, SIGHUP comes from logrotate or a reload, and does not stop a node.
 func TestHangupWithoutTerminal(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	for began, args := range map[string][]string{
 		"ready node=a listen=": {"serve", "--node-id", "a", "--data-dir", t.TempDir(), "--bootstrap-expect", "1"},
@@ -26,14 +25,14 @@ func TestHangupWithoutTerminal(t *testing.T) {
 		node, lines := program(t, cmd)
 		address := awaitLine(t, lines, began)
 		require.NoError(t, node.Process.Signal(syscall.SIGHUP))
-		exectest.Run(t, "lockd", "run", "--wait", "1m", "--endpoints", address, "x", "--", "true")
+		kit.Run(t, "lockd", "run", "--wait", "1m", "--endpoints", address, "x", "--", "true")
 		stopProgram(t, node, syscall.SIGTERM)
 	}
 }
 
 // A node that was started from a terminal stops gracefully when that terminal hangs up.
 func TestHangupOfTerminal(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	c := console.New(t, "dash")
 	c.Type("lockd serve --node-id a --data-dir " + t.TempDir() + " --listen 127.0.0.1:0 --bootstrap-expect 1 &\n")

@@ -23,8 +23,8 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	_ "github.com/lockd-io/lockd/lockapi/mem" // for --backend mem://
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/servers"
-	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // TestMain makes the test binary behave as lockd if it is called by that name.
@@ -99,7 +99,7 @@ func stopProgram(t *testing.T, cmd *exec.Cmd, sig syscall.Signal) {
 
 // TestScripts runs testdata/*.txtar against one shared cluster. They cover lockd-jepsen too.
 func TestScripts(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	jepsenDir := filepath.Dir(servers.Jepsen(t))
 	t.Setenv("TMPDIR", t.TempDir())
 	dev, lines := lockd(t, "dev", "--listen", "127.0.0.1:0", "--log-level", "error")

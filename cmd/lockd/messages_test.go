@@ -19,7 +19,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/redis"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // An empty variable does not set a flag.
@@ -79,7 +79,7 @@ func TestRedisBackendRejectsNode(t *testing.T) {
 // Locks that the etcd:// backend builds from keys would not exclude a node's other clients. The
 // backend therefore fails against a node, and the error names the right URL.
 func TestEtcdBackendRejectsNode(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	node, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
 		"--bootstrap-expect", "1")

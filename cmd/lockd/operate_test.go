@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // When an operator command fails, the error says what to do next.
 func TestOperatorErrorHints(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	data := t.TempDir()
 	_, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", data, "--listen", "127.0.0.1:0",
 		"--bootstrap-expect", "1")

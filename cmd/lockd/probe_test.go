@@ -11,13 +11,13 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // Given a node's settings, --probe reports whether the node is ready, with or without TLS. It dials
 // the listen address, not the advertised one, and touches no data.
 func TestProbe(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	dir := t.TempDir()
 	ca, own := filepath.Join(dir, "ca"), filepath.Join(dir, "own")

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A node serves, stops on a signal, and keeps its state across a restart.
@@ -43,7 +43,7 @@ func TestServe(t *testing.T) {
 // A healthy node logs no warnings between startup and shutdown by either signal. Every line names
 // the node, and browsers can use its advertised host name and its external URL.
 func TestServeLog(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	key := filepath.Join(t.TempDir(), "key")
 	require.NoError(t, os.WriteFile(key, []byte("0123456789abcdef"), 0o600))
@@ -97,7 +97,7 @@ func TestServeRefusesAnotherID(t *testing.T) {
 // The nodes of a persisted cluster identify each other by address. dev rejects different addresses,
 // because it would wait forever for a leader.
 func TestDevRefusesOtherAddresses(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	args := []string{"dev", "--listen", "127.0.0.1:0", "--dir", t.TempDir(), "--log-level", "error"}
 	dev, lines := lockd(t, args...)

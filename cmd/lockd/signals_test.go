@@ -10,13 +10,13 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // Signals that were ignored at the start, as under nohup, do not stop long-running
 // commands.
 func TestIgnoredSignalsStayIgnored(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	for name, c := range map[string]struct {
 		began string
 		args  []string

@@ -6,14 +6,14 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/console"
-	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // On a terminal, lockd top shows a newly acquired lock, opens its details, and restores the
 // terminal on exit.
 func TestTopOnATerminal(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Setenv("TMPDIR", t.TempDir())
 	dev, lines := lockd(t, "dev", "--listen", "127.0.0.1:0", "--log-level", "error")
 	endpoints := awaitLine(t, lines, "ready endpoints=")

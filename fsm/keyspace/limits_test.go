@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/internal/quota"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 func put(key, value string, lease LeaseID) Op {
@@ -116,7 +116,7 @@ func TestLongestLease(t *testing.T) {
 
 // TestNumbers fills the keyspace with the highest number of keys and leases.
 func TestNumbers(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	s, c := New(), new(counter)
 	*c = 1
 	key := func(i int) string { return strconv.Itoa(10_000_000 + i) } // in order, which loads fastest

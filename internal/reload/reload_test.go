@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A valid new file replaces the value. An invalid or missing one keeps the old value and is logged
@@ -24,7 +24,7 @@ func TestValue(t *testing.T) {
 			t.Helper()
 			require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 		}
-		var log logtest.Buffer
+		var log kit.LogBuffer
 		load := func() (string, error) {
 			text, err := os.ReadFile(file)
 			if err == nil && strings.HasPrefix(string(text), "bad") {

@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // dnsName is the workload in which the Python and JavaScript clients know the cluster only by one
@@ -59,7 +59,7 @@ func withHosts(r *testbed.Rig, dir string, args ...string) *exec.Cmd {
 // startByName is startClients for this workload.
 func (run *trial) startByName() func(context.Context) clientResult {
 	_, port, _ := net.SplitHostPort(run.rig.Nodes[0].Address)
-	return run.startTraced(withHosts(run.rig, run.dir, exectest.Build(run.t, "../internal/clients/allprotocols"),
+	return run.startTraced(withHosts(run.rig, run.dir, kit.Build(run.t, "../internal/clients/allprotocols"),
 		"-dns-name", net.JoinHostPort(clusterName, port), "-clients", "../../clients", "-only", *clients,
 		"-time", duration.String(), "-seed", fmt.Sprint(*seed)))
 }

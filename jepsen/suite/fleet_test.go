@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/jepsen/internal/fleetbed"
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 var everyEvent = flag.Bool("every-event", false, "run each event of the workload fleet, even if that exceeds -duration")
@@ -52,7 +52,7 @@ func TestFleet(t *testing.T) {
 func buildReplica(t testing.TB) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "fleetreplica")
-	exectest.Run(t, "go", "build", "-o", program, "../internal/clients/fleetreplica")
+	kit.Run(t, "go", "build", "-o", program, "../internal/clients/fleetreplica")
 	return program
 }
 

@@ -20,8 +20,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 func load(ways ...backend.Backend) *workload.Load {
@@ -86,7 +86,7 @@ func keep(t *testing.T, h history.History, l *checker.Linear) {
 }
 
 func TestMemory(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	b := mem.New()
 	defer b.Close()
 	other := b.Another()
@@ -96,7 +96,7 @@ func TestMemory(t *testing.T) {
 
 // Applications rely on the local leases of the Go client.
 func TestEngine(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	machine := mem.New()
 	defer machine.Close()
 	resource := new(workload.Resource)
@@ -122,7 +122,7 @@ func TestEngine(t *testing.T) {
 
 // Three nodes run in this process, on loopback.
 func TestCluster(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	addresses, key := porttest.Addresses(t, 3), porttest.ClusterKey()
 	var nodes []backend.Backend
 	for i, address := range addresses {

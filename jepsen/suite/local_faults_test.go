@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/jepsen/internal/report"
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // Faults of a localTrial.
@@ -160,12 +160,12 @@ func mountLocks(t *testing.T, ext4 bool) (dir string) {
 	dir = t.TempDir()
 	if ext4 {
 		image := filepath.Join(t.TempDir(), "image")
-		exectest.Run(t, "truncate", "-s", "12M", image)
-		exectest.Run(t, "mkfs.ext4", "-q", image)
-		exectest.Run(t, "mount", "-o", "loop", image, dir)
+		kit.Run(t, "truncate", "-s", "12M", image)
+		kit.Run(t, "mkfs.ext4", "-q", image)
+		kit.Run(t, "mount", "-o", "loop", image, dir)
 	} else {
-		exectest.Run(t, "mount", "-t", "tmpfs", "-o", "size=4M,mode=700", "locks", dir)
+		kit.Run(t, "mount", "-t", "tmpfs", "-o", "size=4M,mode=700", "locks", dir)
 	}
-	t.Cleanup(func() { exectest.Run(t, "umount", dir) })
+	t.Cleanup(func() { kit.Run(t, "umount", dir) })
 	return dir
 }

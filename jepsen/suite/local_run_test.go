@@ -21,7 +21,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/overlay"
 )
 
@@ -47,7 +47,7 @@ func buildLocalClients(t *testing.T, binary string, fault ...overlay.Edit) {
 	t.Helper()
 	description, err := overlay.Mutant(fault).Write("../..", t.TempDir(), smallLogs...)
 	require.NoError(t, err)
-	exectest.Run(t, "go", "build", "-overlay", description, "-o", binary, "../internal/clients/hostlocal")
+	kit.Run(t, "go", "build", "-overlay", description, "-o", binary, "../internal/clients/hostlocal")
 }
 
 // A localTrial runs client processes that share a lock directory, without a server, under injected

@@ -20,7 +20,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // localWorkloads are the workloads that need only a backend.
@@ -63,7 +63,7 @@ const localCachingMin = 12 * time.Second
 
 // checkLocalCaching runs the caching clients of the workload "together" on a lock directory.
 func checkLocalCaching(ctx context.Context, t *testing.T, lasts time.Duration) {
-	cmd := exec.CommandContext(ctx, exectest.Build(t, "../internal/clients/allprotocols"),
+	cmd := exec.CommandContext(ctx, kit.Build(t, "../internal/clients/allprotocols"),
 		"-dir", filepath.Join(t.TempDir(), "locks"),
 		"-quiet", quietNames, "-time", lasts.String(), "-seed", fmt.Sprint(*seed))
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A protocol is a workload whose clients talk to the nodes in another service's protocol.
@@ -41,7 +41,7 @@ func protocolOf(workload string) *protocol {
 // command builds the client program, and returns its command line.
 func (p *protocol) command(t *testing.T, endpoints string, seed uint64, lasts time.Duration) []string {
 	t.Helper()
-	binary := exectest.Build(t, "../internal/clients/thirdparty")
+	binary := kit.Build(t, "../internal/clients/thirdparty")
 	return append([]string{binary, "-protocol", p.workload, "-addresses", endpoints, "-seed", fmt.Sprint(seed),
 		"-time", lasts.String(), "-clients", fmt.Sprint(protocolClients)}, p.arguments...)
 }

@@ -17,9 +17,9 @@ import (
 	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/workload"
 	_ "github.com/lockd-io/lockd/lockapi/redis"
-	"github.com/lockd-io/lockd/test/harness/tcpproxy"
 	"github.com/lockd-io/lockd/test/kit/redistest"
 	"github.com/lockd-io/lockd/test/kit/storetest"
+	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 )
 
 var redisTime = flag.Duration("redis-time", 0, "how long TestRedisBackend runs; it checks at least one history")

@@ -21,7 +21,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/launcher"
 )
 
@@ -145,7 +145,7 @@ func (run *trial) startLoss() func(context.Context) clientResult {
 
 // togetherCommand returns the command that runs clients of all protocols.
 func (run *trial) togetherCommand(flags ...string) *exec.Cmd {
-	return run.clientsCommand(exectest.Build(run.t, "../internal/clients/allprotocols"), flags...)
+	return run.clientsCommand(kit.Build(run.t, "../internal/clients/allprotocols"), flags...)
 }
 
 // clientsCommand is togetherCommand for a given build of the clients.

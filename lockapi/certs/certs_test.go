@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
-	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 func newCA(t *testing.T) *pki.CA {
@@ -123,7 +123,7 @@ func TestReload(t *testing.T) {
 	a := newCA(t)
 	p, err := a.Node("n1", []string{"localhost"}, pki.Days(1))
 	f := saved(t, a, p, err)
-	log := new(logtest.Buffer)
+	log := new(kit.LogBuffer)
 	c, err := certs.OpenNode(slog.New(slog.NewTextHandler(log, nil)), f, "n1", "localhost")
 	require.NoError(t, err)
 	defer c.Close()

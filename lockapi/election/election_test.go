@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/election"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
 )
 
@@ -95,7 +95,7 @@ func TestLoss(t *testing.T) {
 	one, two := newClient(t, machine), newClient(t, machine)
 	first, err := election.New(one, "seat", "one").Campaign(t.Context())
 	require.NoError(t, err)
-	if !first.Valid() || granttest.Context(first).Err() != nil {
+	if !first.Valid() || kit.GrantContext(first).Err() != nil {
 		t.Fatal("it does not lead")
 	}
 	next := make(chan *election.Leadership)

@@ -10,8 +10,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/storetest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // delayDraws delays the requests for revisions until arrive is called. The first one closes sent.
@@ -73,7 +73,7 @@ func assertFenced(t *testing.T, s *store, stale *lockapi.Pending, arrive func())
 	t.Helper()
 	next := storetest.Hold(t, s.client(t).Mutex("x"))
 	arrive()
-	waitfor.Condition(t, "the acquire ends, or queues again in a new session", func() bool {
+	kit.WaitFor(t, "the acquire ends, or queues again in a new session", func() bool {
 		select {
 		case <-stale.Done():
 			return true

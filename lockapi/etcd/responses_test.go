@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/harness/tcpproxy"
 	"github.com/lockd-io/lockd/test/kit/servers"
 	"github.com/lockd-io/lockd/test/kit/storetest"
+	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 )
 
 // A lossy proxy can drop the connection instead of forwarding a response.

@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/fence"
 )
 
-// A database is a scripted SQL driver that records its statements. test/integration/sqlite
+// A database is a scripted SQL driver that records its statements. test/external/linked/sqlite
 // runs them against a real one.
 type database struct {
 	driver.Conn

@@ -20,8 +20,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/gocronlockd"
 	"github.com/lockd-io/lockd/lockapi/job"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/servers"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 func TestMain(m *testing.M) { servers.MainOrReplica(m, replica) }
@@ -91,7 +91,7 @@ func TestThreeSchedulers(t *testing.T) {
 					return strings.Contains(p.Stdout.String(), text)
 				})
 			}
-			waitfor.Condition(t, "a run", func() bool { return printed("run hangs") >= 0 })
+			kit.WaitFor(t, "a run", func() bool { return printed("run hangs") >= 0 })
 			i := printed("run hangs")
 			runner := replicas[i]
 			replicas = slices.Delete(replicas, i, i+1)
@@ -101,7 +101,7 @@ func TestThreeSchedulers(t *testing.T) {
 			}
 			require.Negative(t, printed("run"), "two replicas ran the job at the same time")
 			runner.Kill()
-			waitfor.Condition(t, "a success", func() bool { return printed("run succeeds") >= 0 })
+			kit.WaitFor(t, "a success", func() bool { return printed("run succeeds") >= 0 })
 			if adapter == "task" {
 				checkHistory(t, cluster)
 			}
@@ -115,7 +115,7 @@ func checkHistory(t *testing.T, cluster *servers.Lockd) {
 	defer client.Close(t.Context())
 	want := []job.Result{job.Lost, job.Failed, job.OK, job.OK}
 	var runs []job.Run
-	waitfor.Condition(t, "four results", func() bool {
+	kit.WaitFor(t, "four results", func() bool {
 		runs = history(t, client)
 		return len(runs) >= len(want) && runs[len(want)-1].Result != job.Running
 	})

@@ -21,7 +21,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
-	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 const day = 24 * time.Hour
@@ -46,7 +46,7 @@ func Example() {
 type host struct {
 	*lockapi.Client
 	t      *testing.T
-	log    logtest.Buffer
+	log    kit.LogBuffer
 	forces bool // all its ticks
 	line
 }

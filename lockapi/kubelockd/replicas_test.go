@@ -22,8 +22,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/kubelockd"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/servers"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 func TestMain(m *testing.M) { servers.MainOrReplica(m, operator) }
@@ -80,7 +80,7 @@ func TestThreeManagers(t *testing.T) {
 	}
 	nextLeader := func(event string) (leader *servers.Process) {
 		began := time.Now()
-		waitfor.Condition(t, "a leader after "+event, func() bool {
+		kit.WaitFor(t, "a leader after "+event, func() bool {
 			for _, m := range managers {
 				require.True(t, m.Running(), m.Output())
 				if m.Stdout.String() != "" {

@@ -10,14 +10,13 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A holder does not follow the log. Its cache must nevertheless outlast the recall timeout, and a
 // recall must wake it after other processes have replaced the log.
 func TestIdleProcessReturnsCachedLock(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel() // it mostly waits
 	dir := t.TempDir()
 	idle, err := lockapi.New(open(t, dir), lockapi.Options{})
@@ -29,7 +28,7 @@ func TestIdleProcessReturnsCachedLock(t *testing.T) {
 	defer other.Close(t.Context())
 
 	x := idle.Mutex("x").WithCache(time.Hour)
-	waitfor.Condition(t, "a local acquire after a long idle time", func() bool { // a busy host can lose the lease
+	kit.WaitFor(t, "a local acquire after a long idle time", func() bool { // a busy host can lose the lease
 		before := idle.CacheStats().LocalAcquires
 		g, err := x.Acquire(t.Context())
 		require.NoError(t, err)

@@ -23,7 +23,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 const (
@@ -93,7 +93,7 @@ func readIncrements(t *testing.T, path string) (all []increment) {
 // Processes increment a counter file under one lock and are killed at random. No number is missing
 // or duplicated. The test logs how long each kill delayed the others.
 func TestProcessesExcludeEachOther(t *testing.T) {
-	dir, path, to := t.TempDir(), filepath.Join(t.TempDir(), "numbers"), testsize.Pick(1500, 600)
+	dir, path, to := t.TempDir(), filepath.Join(t.TempDir(), "numbers"), kit.Size(1500, 600)
 	if *thorough {
 		to = 100_000
 	}

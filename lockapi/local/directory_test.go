@@ -16,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/local"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // The directory is deleted under its users and recreated by other processes. Both the holder and
@@ -28,7 +28,7 @@ func TestDeletedDirectory(t *testing.T) {
 	client, err := lockapi.New(waits, lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(t.Context())
-	soon, cancel := context.WithTimeout(t.Context(), waitfor.Timeout)
+	soon, cancel := context.WithTimeout(t.Context(), kit.WaitTimeout)
 	defer cancel()
 	waited := make(chan error)
 	go func() {

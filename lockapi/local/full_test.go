@@ -8,12 +8,12 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // TestNoRoomForTheNextLog: see fillLog.
 func TestNoRoomForTheNextLog(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	c, out := startChild(t, "full", t.TempDir())
 	if line, _ := out.ReadString('\n'); !strings.Contains(line, "MiB of free space") {
 		t.Errorf("a full disk: %s", line)

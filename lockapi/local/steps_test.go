@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A stepTrial runs a process that sends itself a signal at one of its passes of a step.
@@ -74,9 +74,9 @@ const cldStopped = 5
 // other locks are not, and tokens keep increasing. While it is paused, other processes' calls still
 // return. Without -thorough, the test tries one step in 32, or in 64 with -short.
 func TestKilledAtEachStep(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	binary, steps := buildSteps(t)
-	stride := testsize.Pick(32, 64)
+	stride := kit.Size(32, 64)
 	if *thorough {
 		stride = 1
 	}

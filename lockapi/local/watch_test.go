@@ -16,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // An idle holder does not follow the log, because a hundred of them would starve the active
@@ -29,7 +29,7 @@ func TestSleepsWhileOthersWork(t *testing.T) {
 	held, err := client.Mutex("x").Acquire(t.Context())
 	require.NoError(t, err)
 	for began, asleep := time.Now(), false; !asleep; time.Sleep(time.Millisecond) {
-		if time.Since(began) > waitfor.Timeout {
+		if time.Since(began) > kit.WaitTimeout {
 			t.Fatal("it still follows the log")
 		}
 		if _, err := working.Do(t.Context(), api.Command{Op: api.OpRead}); err != nil {
@@ -42,7 +42,7 @@ func TestSleepsWhileOthersWork(t *testing.T) {
 	require.NoError(t, os.RemoveAll(dir))
 	select {
 	case <-held.Done():
-	case <-time.After(waitfor.Timeout):
+	case <-time.After(kit.WaitTimeout):
 		t.Error("it holds a lock in a directory that was deleted")
 	}
 	assert.NoError(t, client.Close(t.Context()))
@@ -65,7 +65,7 @@ func TestDeletionWhileAnotherProcessAppends(t *testing.T) {
 	defer paused.control.unlock()
 	paused.control.wake(holder.control.slot)
 	require.NoError(t, os.RemoveAll(dir))
-	ctx, cancel := context.WithTimeout(t.Context(), waitfor.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), kit.WaitTimeout)
 	defer cancel()
 	_, err = holder.Do(ctx, api.Command{Op: api.OpRead})
 	assert.ErrorIs(t, err, errDeleted)
@@ -93,7 +93,7 @@ func TestManyMissedEvents(t *testing.T) {
 		select {
 		case o := <-events:
 			last = max(last, o.Event)
-		case <-time.After(waitfor.Timeout):
+		case <-time.After(kit.WaitTimeout):
 			t.Fatalf("only %d of %d events", last, waits)
 		}
 	}
@@ -135,7 +135,7 @@ func TestGrantThatWasSkipped(t *testing.T) {
 		if o.Kind != api.OutcomeGranted {
 			t.Errorf("got %+v; want a grant", o)
 		}
-	case <-time.After(waitfor.Timeout):
+	case <-time.After(kit.WaitTimeout):
 		t.Error("the waiter never learns of its grant")
 	}
 }

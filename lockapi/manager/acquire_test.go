@@ -14,8 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/manager"
-	"github.com/lockd-io/lockd/test/kit/granttest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/serving/agent"
 )
 
@@ -34,7 +33,7 @@ func TestAcquireAll(t *testing.T) {
 	}
 	release(t, h)
 	h = acquire(t, m, "both", "reader", "writer")
-	if h.Atomic() || !h.Valid() || h.Grant("reader") == h.Grant("both") || granttest.Context(h).Err() != nil {
+	if h.Atomic() || !h.Valid() || h.Grant("reader") == h.Grant("both") || kit.GrantContext(h).Err() != nil {
 		t.Errorf("got %+v; want a valid hold of several grants", h)
 	}
 	for _, c := range []struct {
@@ -52,7 +51,7 @@ func TestAcquireAll(t *testing.T) {
 	if len(west.show("e").Holders) != 1 || h.Grant("other") != nil || h.Token("other") != 0 {
 		t.Errorf("got %+v; want e held, and nothing for another name", h)
 	}
-	ctx := granttest.Context(h)
+	ctx := kit.GrantContext(h)
 	release(t, h)
 	<-ctx.Done()
 	if h.Valid() || !errors.Is(context.Cause(ctx), context.Canceled) {
@@ -108,7 +107,7 @@ func TestGlobalOrder(t *testing.T) {
 			done <- err
 		}()
 	}
-	waitfor.Condition(t, "both hold the lock of the first service and wait at the second", func() bool {
+	kit.WaitFor(t, "both hold the lock of the first service and wait at the second", func() bool {
 		return len(one.show("a").Holders) == 2 && len(two.show("b").Waiters) == 2
 	})
 	assert.NoError(t, holder.Release(timed(t)))

@@ -12,7 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/manager"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 func TestTotalOfOneLockHasEveryCounter(t *testing.T) {
@@ -24,7 +24,7 @@ func TestTotalOfOneLockHasEveryCounter(t *testing.T) {
 		first := acquire(t, m, "a")
 		_, err := m.TryAcquire(t.Context(), "a")
 		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
-		_, err = m.Acquire(granttest.Context(first), "a")
+		_, err = m.Acquire(kit.GrantContext(first), "a")
 		require.ErrorIs(t, err, lockapi.ErrDeadlock)
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -70,7 +70,7 @@ func TestHoldContextHasTheCauseOfALoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		h := acquire(t, p.Manager, "a", "b")
-		ctx := granttest.Context(h)
+		ctx := kit.GrantContext(h)
 		require.NoError(t, h.Err())
 		p.two.endSession(p.second.Client)
 		synctest.Wait()

@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/manager"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A pair is a manager with the locks a and b of two services, and c of the second.
@@ -48,7 +48,7 @@ func (p *pair) fail(t *testing.T, meanwhile func(cancel func())) *manager.Acquir
 		_, err := p.AcquireAll(ctx, "c", "b", "a")
 		done <- err
 	}()
-	waitfor.Condition(t, "it waits for b and holds a", func() bool {
+	kit.WaitFor(t, "it waits for b and holds a", func() bool {
 		return len(p.two.show("b").Waiters) == 1 && len(p.one.show("a").Holders) == 1
 	})
 	meanwhile(cancel)
@@ -129,7 +129,7 @@ func TestRollBackIsNotConfirmed(t *testing.T) {
 	}
 	p.two.wantIdle()
 	p.deaf.silent.Store(false)
-	waitfor.Condition(t, "the client has released it", func() bool { return len(p.one.show("a").Holders) == 0 })
+	kit.WaitFor(t, "the client has released it", func() bool { return len(p.one.show("a").Holders) == 0 })
 }
 
 // A slow backend calls a function between an acquire and its response.
@@ -152,7 +152,7 @@ func TestLostBeforeLastResponse(t *testing.T) {
 	first, m := one.service("1"), manager.New()
 	second := two.serviceOver(&slow{two.Backend, func() {
 		one.endSession(first.Client)
-		waitfor.Condition(t, "the loss is counted", func() bool { return m.Stats().Total.Lost == 1 })
+		kit.WaitFor(t, "the loss is counted", func() bool { return m.Stats().Total.Lost == 1 })
 	}}, "2")
 	register(t, m, "a", first, lockapi.Exclusive("a"))
 	register(t, m, "b", second, lockapi.Exclusive("b"))
@@ -174,7 +174,7 @@ func TestLossAtEitherService(t *testing.T) {
 		} else {
 			p.two.endSession(p.second.Client)
 		}
-		waitfor.Condition(t, "the hold is not valid", func() bool { return !h.Valid() })
+		kit.WaitFor(t, "the hold is not valid", func() bool { return !h.Valid() })
 		select {
 		case <-h.Done():
 		case <-timed(t).Done():

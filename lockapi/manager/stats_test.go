@@ -11,7 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/manager"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // Every acquire is counted once by how it ended, and every grant too.
@@ -30,7 +30,7 @@ func TestStats(t *testing.T) {
 		assert.NoError(t, err)
 		next <- h
 	}()
-	waitfor.Condition(t, "it waits", func() bool { return len(machine.show("a").Waiters) == 1 })
+	kit.WaitFor(t, "it waits", func() bool { return len(machine.show("a").Waiters) == 1 })
 	if a := m.Stats().Locks["a"]; a.Held != 1 || a.Waiting != 1 || a.Timeouts != 1 {
 		t.Errorf("got %+v; want one hold, one waiter and one timeout", a)
 	}
@@ -56,7 +56,7 @@ func TestLossIsCounted(t *testing.T) {
 	register(t, m, "a", service, lockapi.Exclusive("a"))
 	h := acquire(t, m, "a")
 	machine.endSession(service.Client)
-	waitfor.Condition(t, "the loss is counted", func() bool { return m.Stats().Total.Lost == 1 })
+	kit.WaitFor(t, "the loss is counted", func() bool { return m.Stats().Total.Lost == 1 })
 	if err := h.Release(timed(t)); !errors.Is(err, lockapi.ErrLost) || !strings.Contains(err.Error(), `"a"`) {
 		t.Errorf("got %v; want ErrLost for a", err)
 	}
@@ -74,7 +74,7 @@ func TestOtherReleasesAreCounted(t *testing.T) {
 	assert.NoError(t, acquire(t, m, "a").Grant("a").Release(timed(t)))
 	acquire(t, m, "a")
 	assert.NoError(t, service.Client.Close(timed(t)))
-	waitfor.Condition(t, "both are counted", func() bool { return m.Stats().Total.Releases == 2 })
+	kit.WaitFor(t, "both are counted", func() bool { return m.Stats().Total.Releases == 2 })
 	if s := m.Stats().Total; s.Held != 0 || s.Lost != 0 {
 		t.Errorf("got %+v; want nothing held or lost", s)
 	}

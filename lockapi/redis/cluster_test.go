@@ -17,9 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/pause"
 	"github.com/lockd-io/lockd/test/kit/storetest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // startCluster starts a Redis Cluster of three masters, and returns its URL.
@@ -47,7 +47,7 @@ func startMasters(t *testing.T) (all []*server) {
 		all = append(all, s)
 	}
 	for _, s := range all {
-		waitfor.Condition(t, "the cluster is complete", func() bool {
+		kit.WaitFor(t, "the cluster is complete", func() bool {
 			info := s.client.ClusterInfo(ctx).Val()
 			return strings.Contains(info, "cluster_state:ok") && strings.Contains(info, "cluster_known_nodes:3")
 		})
@@ -136,7 +136,7 @@ func TestSentinel(t *testing.T) {
 	master, ctx := startServer(t), storetest.Context(t)
 	host, port, _ := net.SplitHostPort(master.address)
 	replica := startServer(t, "--replicaof", host, port)
-	waitfor.Condition(t, "the replica is connected", func() bool {
+	kit.WaitFor(t, "the replica is connected", func() bool {
 		return strings.Contains(replica.client.Info(ctx, "replication").Val(), "master_link_status:up")
 	})
 	config := filepath.Join(t.TempDir(), "sentinel.conf")
@@ -144,14 +144,14 @@ func TestSentinel(t *testing.T) {
 		"failover-timeout locks 5000\n", host, port)
 	require.NoError(t, os.WriteFile(config, []byte(text), 0o600))
 	sentinel := launch(t, []string{config, "--sentinel"})
-	waitfor.Condition(t, "the sentinel knows the replica", func() bool {
+	kit.WaitFor(t, "the sentinel knows the replica", func() bool {
 		return strings.Contains(sentinel.client.Info(ctx, "sentinel").Val(), "slaves=1")
 	})
 	u := storetest.User(t, "redis://"+sentinel.address+"?mode=sentinel&master_name=locks",
 		lockapi.Options{TTL: 20 * time.Second})
 	kept, err := u.Mutex("kept").Acquire(ctx)
 	require.NoError(t, err)
-	waitfor.Condition(t, "the replica has the lock", func() bool { return replica.client.Exists(ctx, "kept").Val() == 1 })
+	kit.WaitFor(t, "the replica has the lock", func() bool { return replica.client.Exists(ctx, "kept").Val() == 1 })
 	master.stop()
 	next, err := u.Mutex("x").Acquire(ctx)
 	if err != nil || next.Token <= kept.Token || !kept.Valid() {

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/storetest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // addIdleWaiter puts a live process at the head of the queue, and returns its id. It never polls,
@@ -71,7 +71,7 @@ func TestPollKeepsOrder(t *testing.T) {
 	second, _ := enqueue(t, s, storetest.User(t, s.url(), lockapi.Options{}))
 	first := addIdleWaiter(t, s)
 	s.client.Del(ctx, "x")
-	waitfor.Condition(t, "the lock is taken", func() bool { return s.client.Exists(ctx, "x").Val() == 1 })
+	kit.WaitFor(t, "the lock is taken", func() bool { return s.client.Exists(ctx, "x").Val() == 1 })
 	if value := s.client.Get(ctx, "x").Val(); !strings.HasPrefix(value, first) {
 		t.Fatalf("the key is %q; want the first waiter's", value)
 	}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/redis"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/storetest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 var longTTL = lockapi.Options{TTL: time.Minute}
@@ -174,7 +174,7 @@ func TestRedlockRestoresDuringMinHold(t *testing.T) {
 	m := storetest.User(t, urlOf(all), lockapi.Options{TTL: time.Hour}).Mutex("x").WithReentrantOwner("worker")
 	storetest.Hold(t, m)
 	all[0].client.Del(ctx, "x")
-	waitfor.Condition(t, "the key is restored", func() bool {
+	kit.WaitFor(t, "the key is restored", func() bool {
 		storetest.Hold(t, m.WithMinHold(time.Minute))
 		return all[0].client.Exists(ctx, "x").Val() == 1
 	})

@@ -12,10 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/harness/tcpproxy"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/servers"
 	"github.com/lockd-io/lockd/test/kit/storetest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 )
 
 // A lossy proxy can drop the connection instead of forwarding a script's reply.
@@ -70,7 +70,7 @@ func renewed(t *testing.T, ttl time.Duration, grants ...*lockapi.Grant) {
 	t.Helper()
 	later := time.Now().Add(2 * ttl) // within a TTL of such a renewal
 	for _, g := range grants {
-		waitfor.Condition(t, "the lock is renewed", func() bool { return !g.Valid() || g.ValidUntil().After(later) })
+		kit.WaitFor(t, "the lock is renewed", func() bool { return !g.Valid() || g.ValidUntil().After(later) })
 		if !g.Valid() {
 			t.Errorf("%s is lost: %v", g.Name, g.Err())
 		}

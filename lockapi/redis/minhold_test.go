@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/storetest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A key lives for the MinHold however short the session's TTL is, because nothing else keeps the
@@ -28,7 +28,7 @@ func TestMinHoldInRedis(t *testing.T) {
 		t.Fatal(err)
 	}
 	handed := u.Mutex("x").WithMinHold(least).AcquireAsync(ctx)
-	waitfor.Condition(t, "it is in the queue", func() bool { return s.client.HLen(ctx, queueOfX).Val() == 1 })
+	kit.WaitFor(t, "it is in the queue", func() bool { return s.client.HLen(ctx, queueOfX).Val() == 1 })
 	require.NoError(t, before.Release(ctx))
 	grants := make(map[string]*lockapi.Grant)
 	for key, acquire := range map[string]func() (*lockapi.Grant, error){

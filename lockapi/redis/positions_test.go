@@ -17,8 +17,8 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/redis"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/storetest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // queueOfX is the queue key of the name x. Tests write to it to simulate rare failures.
@@ -30,7 +30,7 @@ func enqueue(t *testing.T, s *server, u *lockapi.Client) (waiting *lockapi.Pendi
 	ctx := storetest.Context(t)
 	before := s.client.HKeys(ctx, queueOfX).Val()
 	waiting = u.Mutex("x").AcquireAsync(ctx)
-	waitfor.Condition(t, "it is in the queue", func() bool {
+	kit.WaitFor(t, "it is in the queue", func() bool {
 		for _, id = range s.client.HKeys(ctx, queueOfX).Val() {
 			if !slices.Contains(before, id) {
 				channel := handoffChannel(id)
@@ -88,7 +88,7 @@ func TestDepartedWaiters(t *testing.T) {
 	impatient, cancel := context.WithCancel(ctx)
 	u := storetest.User(t, s.url(), lockapi.Options{TTL: time.Minute}) // too long to wait for
 	waiting := u.Mutex("x").AcquireAsync(impatient)
-	waitfor.Condition(t, "it is in the queue", func() bool { return s.client.HLen(ctx, queueOfX).Val() == 1 })
+	kit.WaitFor(t, "it is in the queue", func() bool { return s.client.HLen(ctx, queueOfX).Val() == 1 })
 	cancel()
 	_, err = waiting.Result()
 	assert.ErrorIs(t, err, context.Canceled, "a wait that was given up")
@@ -139,7 +139,7 @@ func TestLateMessage(t *testing.T) {
 	require.NoError(t, err)
 	late := s.client.Get(ctx, "lockd:token").Val() // an earlier or the current holder's token
 	waiting, id := enqueue(t, s, storetest.User(t, s.url(), lockapi.Options{}))
-	waitfor.Condition(t, "the message is heard", func() bool {
+	kit.WaitFor(t, "the message is heard", func() bool {
 		return s.client.Publish(ctx, handoffChannel(id), "x\x00"+id+late).Val() == 1
 	})
 	select {

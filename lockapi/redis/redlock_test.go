@@ -15,9 +15,9 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/pause"
 	"github.com/lockd-io/lockd/test/kit/storetest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 func startServers(t *testing.T, n int) []*server {
@@ -92,7 +92,7 @@ func TestRedlockRestores(t *testing.T) {
 	for _, s := range all {
 		s.stop()
 		s.start()
-		waitfor.Condition(t, "the lock is back on "+s.address, func() bool { return s.client.Exists(ctx, "x").Val() == 1 })
+		kit.WaitFor(t, "the lock is back on "+s.address, func() bool { return s.client.Exists(ctx, "x").Val() == 1 })
 	}
 	if !g.Valid() {
 		t.Fatalf("the lock is lost: %v", g.Err())
@@ -121,7 +121,7 @@ func TestNativeRedlock(t *testing.T) {
 	all := startServers(t, 3)
 	u, ctx := storetest.User(t, urlOf(all), lockapi.Options{}), storetest.Context(t)
 	try := 0
-	waitfor.Condition(t, "what is not enough is given back", func() bool { // except on a server that responds too late
+	kit.WaitFor(t, "what is not enough is given back", func() bool { // except on a server that responds too late
 		try++
 		name := fmt.Sprint("theirs", try)
 		for _, s := range all[:2] {

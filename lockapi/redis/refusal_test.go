@@ -12,8 +12,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/storetest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // eachRefusal runs a test for each way in which a server can fail a script halfway. The URL is of a
@@ -75,7 +75,7 @@ func TestFailedReleaseKeepsMinHold(t *testing.T) {
 			go func() { // a release that fails is retried until the backend is closed
 				_, _ = b.Do(ctx, api.Command{Op: api.OpRelease, Session: c.Session, Seq: 2, Mark: 2, Grant: r.Grant})
 			}()
-			waitfor.Condition(t, "the script has run", func() bool {
+			kit.WaitFor(t, "the script has run", func() bool {
 				return strings.Contains(s.client.Info(ctx, "commandstats").Val(), "cmdstat_exists:")
 			})
 			v, err := storetest.Open(t, s.url()).Inspect(ctx, backend.Query{Name: "x"})

@@ -15,10 +15,10 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/redis"
-	"github.com/lockd-io/lockd/test/harness/tcpproxy"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/servers"
 	"github.com/lockd-io/lockd/test/kit/storetest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 )
 
 func TestTimedOutWaiter(t *testing.T) {
@@ -52,13 +52,13 @@ func TestReentryOfWithdrawnWaiter(t *testing.T) {
 	s.client.Set(ctx, "x", "theirs", 0)
 	impatient, cancel := context.WithCancel(ctx)
 	first := mutex.AcquireAsync(impatient)
-	waitfor.Condition(t, "it is in the queue", func() bool { return s.client.HLen(ctx, queueOfX).Val() == 1 })
+	kit.WaitFor(t, "it is in the queue", func() bool { return s.client.HLen(ctx, queueOfX).Val() == 1 })
 	s.client.Del(ctx, "x")
-	waitfor.Condition(t, "its poll has set the key", delayed.Load)
+	kit.WaitFor(t, "its poll has set the key", delayed.Load)
 	cancel()
 	_, err = first.Result()
 	assert.ErrorIs(t, err, context.Canceled, "the first acquire")
-	waitfor.Condition(t, "another client has the key", func() bool { return s.client.SetNX(ctx, "x", "theirs", 0).Val() })
+	kit.WaitFor(t, "another client has the key", func() bool { return s.client.SetNX(ctx, "x", "theirs", 0).Val() })
 
 	// Under contention, Go's mutex serves goroutines in turn, so the two acquires interleave.
 	busy, stop := context.WithCancel(ctx)

@@ -22,8 +22,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
-	"github.com/lockd-io/lockd/test/kit/logtest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -60,7 +59,7 @@ func TestLikelyCause(t *testing.T) {
 func TestOutageIsLogged(t *testing.T) {
 	for _, given := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			log := new(logtest.Buffer)
+			log := new(kit.LogBuffer)
 			o := lockapi.Options{Logger: slog.New(slog.NewTextHandler(log, nil))}
 			if !given {
 				defer slog.SetDefault(slog.Default())
@@ -101,7 +100,7 @@ func TestOutageDuringSession(t *testing.T) {
 	grant, err := client.Mutex("x").Acquire(t.Context())
 	require.NoError(t, err)
 	w.nodes[0].proxy.Close()
-	waitfor.Condition(t, "a diagnosis", func() bool { return b.Diagnose() != nil })
+	kit.WaitFor(t, "a diagnosis", func() bool { return b.Diagnose() != nil })
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if err := grant.Release(ctx); !errors.Is(err, lockapi.ErrUnknown) || errors.Is(err, lockapi.ErrUnavailable) ||

@@ -16,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
-	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -42,7 +42,7 @@ func TestLongRunningClientWarnsAndPresentsItsRenewal(t *testing.T) {
 		files := save(ca.Client("app", pki.Period{From: until.AddDate(-1, 0, 0), Until: until}))
 		b := openInMemory(t, pipe, Options{TLS: files})
 		newClient := func() (warnings func() int) {
-			var log logtest.Buffer
+			var log kit.LogBuffer
 			client, err := lockapi.New(b, lockapi.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 			require.NoError(t, err)
 			t.Cleanup(func() { _ = client.Close(context.Background()) })

@@ -16,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // The client does not rely on the node's check: it sends no command to a node of another build.
@@ -46,7 +46,7 @@ func TestClientRejectsAnotherBuildsNode(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			go func() { _, _ = b.Do(ctx, api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), TTL: api.Hour}) }()
-			waitfor.Condition(t, "a diagnosis that names the build", func() bool {
+			kit.WaitFor(t, "a diagnosis that names the build", func() bool {
 				err := b.Diagnose()
 				return err != nil && strings.Contains(err.(*UnreachedError).Diagnosis(), "no node of this build")
 			})

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/rpc"
 )
 
@@ -22,7 +22,7 @@ import (
 func TestConnectionOutlivesItsLimits(t *testing.T) {
 	t.Parallel()
 	b := newWorld(t, 1).open(Options{}, 0)
-	ctx, cancel := context.WithTimeout(t.Context(), waitfor.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), kit.WaitTimeout)
 	defer cancel()
 	connect := func() *lockapi.Client {
 		client, err := lockapi.New(b, lockapi.Options{TTL: time.Hour})

@@ -24,7 +24,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
-	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/rpc"
 	"github.com/lockd-io/lockd/transport/serving/host"
 	"github.com/lockd-io/lockd/transport/serving/service"
@@ -71,7 +71,7 @@ type script struct {
 	pings      atomic.Int32
 	leaderless atomic.Bool // for new links
 	hung       atomic.Bool // heartbeats get no response
-	log        logtest.Buffer
+	log        kit.LogBuffer
 }
 
 // scripted runs a test in virtual time, with a connected backend.

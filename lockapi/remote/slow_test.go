@@ -11,7 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 func TestEveryHandshakeExceedsTheTimeout(t *testing.T) {
@@ -22,7 +22,7 @@ func TestEveryHandshakeExceedsTheTimeout(t *testing.T) {
 		return dial.TCP(ctx, address)
 	}
 	b := newWorld(t, 1).open(Options{helloTimeout: timeout, Dial: slowDial}, 0)
-	ctx, cancel := context.WithTimeout(t.Context(), waitfor.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), kit.WaitTimeout)
 	defer cancel()
 	require.NoError(t, b.Reach(ctx))
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A node responds slowly but in order, and callers retry commands that are in its queue. The client
@@ -84,7 +84,7 @@ func TestStuckCommandOnBusyLink(t *testing.T) {
 	b := w.open(Options{}, 0, 1)
 	u, other := w.user(b, 1), w.user(b, 2)
 	until(t, "connected to the leader", func() bool { return b.connectedTo() == "n0" })
-	ctx, cancel := context.WithTimeout(context.Background(), waitfor.Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), kit.WaitTimeout)
 	defer cancel()
 	stop := make(chan struct{})
 	var others sync.WaitGroup

@@ -24,9 +24,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/lockapi/tusdlockd"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/test/kit/servers"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 func TestMain(m *testing.M) { servers.MainOrReplica(m, serve) }
@@ -41,7 +41,7 @@ func serve(args []string) error {
 	filestore.New(args[0]).UseIn(composer)
 	composer.UseLocker(tusdlockd.New(client, "uploads/"))
 	uploads, err := handler.NewHandler(handler.Config{
-		BasePath: "/files/", StoreComposer: composer, AcquireLockTimeout: waitfor.Timeout, NetworkTimeout: time.Hour,
+		BasePath: "/files/", StoreComposer: composer, AcquireLockTimeout: kit.WaitTimeout, NetworkTimeout: time.Hour,
 	})
 	if err != nil {
 		return err
@@ -82,7 +82,7 @@ func TestThreeServers(t *testing.T) {
 		conn := send(t, address, "PATCH", id, "Upload-Offset: "+got, "Content-Type: application/offset+octet-stream",
 			fmt.Sprint("Content-Length: ", len(content)-offset))
 		write(t, conn, content[offset:offset+1])
-		waitfor.Condition(t, "the byte is stored", func() bool { return len(stored()) > offset })
+		kit.WaitFor(t, "the byte is stored", func() bool { return len(stored()) > offset })
 		return conn
 	}
 
@@ -99,7 +99,7 @@ func TestThreeServers(t *testing.T) {
 	replicas[2].Signal(syscall.SIGCONT)
 	expect(t, paused, http.StatusBadRequest)
 	require.Equal(t, content, stored())
-	waitfor.Condition(t, "no lock is left", func() bool { return len(cluster.Held(t)) == 0 })
+	kit.WaitFor(t, "no lock is left", func() bool { return len(cluster.Held(t)) == 0 })
 }
 
 // send writes a request's head, and leaves its body to the caller.
@@ -123,7 +123,7 @@ func write(t *testing.T, conn net.Conn, text string) {
 
 func expect(t *testing.T, conn net.Conn, status int) http.Header {
 	t.Helper()
-	require.NoError(t, conn.SetReadDeadline(time.Now().Add(waitfor.Timeout)))
+	require.NoError(t, conn.SetReadDeadline(time.Now().Add(kit.WaitTimeout)))
 	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	require.NoError(t, err)
 	require.Equal(t, status, response.StatusCode, "the response is "+response.Status)

@@ -18,7 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 const dryRun = "?fieldValidation=Strict&dryRun=All"
@@ -84,7 +84,7 @@ func TestChartOnAnAPIServer(t *testing.T) {
 		args := []string{"install", "lockd", chart, "-f", everything, "--kubeconfig", config}
 		return exec.Command("helm", append(args, flags...)...).CombinedOutput()
 	}
-	waitfor.Condition(t, "Helm discovers the definitions", func() bool {
+	kit.WaitFor(t, "Helm discovers the definitions", func() bool {
 		_, err := install("--dry-run=server")
 		return err == nil
 	})

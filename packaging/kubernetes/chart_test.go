@@ -17,7 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 const everything = "testdata/everything.yaml"
@@ -54,7 +54,7 @@ const withOperators = "-a cert-manager.io/v1 -a monitoring.coreos.com/v1 "
 // Unless Helm generates the certificates, rendering is repeatable, so tools such as Argo CD see no
 // difference where there is none.
 func TestRendering(t *testing.T) {
-	exectest.Run(t, "helm", "lint", "--strict", chart, "-f", everything)
+	kit.Run(t, "helm", "lint", "--strict", chart, "-f", everything)
 	first, err := render(withOperators + "-f " + everything)
 	require.NoError(t, err, first)
 	second, _ := render(withOperators + "-f " + everything)

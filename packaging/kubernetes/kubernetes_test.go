@@ -1,7 +1,7 @@
 // Package kubernetes checks the manifests and the chart without running a pod: Kubernetes' types
 // know every field, and cross-references match. With the tag external, it renders the chart, and
 // generates the manifests from it. With root as well, a real API server validates it. The tests in
-// test/kubernetes run both on a kubelet.
+// test/external/kubernetes run both on a kubelet.
 package kubernetes
 
 import (

@@ -6,7 +6,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 func deadlockClauses() []clause {
@@ -21,7 +21,7 @@ func deadlockClauses() []clause {
 // crossed returns grants for a and b, and a queued acquire of b that is nested in the first.
 func crossed(one, two *user, a, b string) (ga, gb *lockapi.Grant, waits *lockapi.Pending) {
 	ga, gb = one.take(one.Mutex(a)), two.take(two.Mutex(b))
-	waits = one.Mutex(b).AcquireAsync(granttest.Context(ga))
+	waits = one.Mutex(b).AcquireAsync(kit.GrantContext(ga))
 	one.waits(waits, 1)
 	return ga, gb, waits
 }
@@ -30,7 +30,7 @@ func deadlock(t *testing.T, b backend.Backend) {
 	one, two := newUser(t, b), newUser(t, b)
 	n, m := name("a"), name("b")
 	_, gb, waits := crossed(one, two, n, m)
-	_, err := two.Mutex(n).Acquire(granttest.Context(gb))
+	_, err := two.Mutex(n).Acquire(kit.GrantContext(gb))
 	var why *lockapi.DeadlockError
 	if !errors.Is(err, lockapi.ErrDeadlock) || !errors.As(err, &why) || len(why.Cycle) != 2 || why.Cycle[0].Name != n ||
 		why.Cycle[1].Name != m {
@@ -57,7 +57,7 @@ func waitsInDeadlock(t *testing.T, b backend.Backend) {
 	one, two := newUser(t, b), newUserWith(t, b, lockapi.Options{WaitInDeadlocks: true})
 	n, m := name("a"), name("b")
 	ga, gb, waits := crossed(one, two, n, m)
-	other := two.Mutex(n).AcquireAsync(granttest.Context(gb))
+	other := two.Mutex(n).AcquireAsync(kit.GrantContext(gb))
 	two.waits(other, 1)
 	one.release(ga) // cancels its context, and with it the nested wait
 	if _, err := waits.Result(); err == nil {

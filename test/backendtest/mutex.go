@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 func mutexClauses() []clause {
@@ -125,11 +125,11 @@ func releaseTwice(t *testing.T, b backend.Backend) {
 func contextEndsWithRelease(t *testing.T, b backend.Backend) {
 	u := newUser(t, b)
 	g := u.take(u.Mutex(name("context")))
-	if granttest.Context(g).Err() != nil {
+	if kit.GrantContext(g).Err() != nil {
 		t.Error("the context ended before the release")
 	}
 	u.release(g)
-	if cause := context.Cause(granttest.Context(g)); !errors.Is(cause, context.Canceled) || g.Valid() {
+	if cause := context.Cause(kit.GrantContext(g)); !errors.Is(cause, context.Canceled) || g.Valid() {
 		t.Errorf("after the release: valid %v, cause %v", g.Valid(), cause)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 func valueClauses() []clause {
@@ -70,7 +70,7 @@ func valueOfHolder(t *testing.T, b backend.Backend) {
 		other.StoreWithin(
 			lockapi.Within(other.ctx, fmt.Sprintf("%d:%d:0", u.Session(), backend.ParseChain(g.Chain())[0].Grant)),
 			g.Name, "forged"),
-		u.StoreWithin(granttest.Context(g), n, "v"), // another lock
+		u.StoreWithin(kit.GrantContext(g), n, "v"), // another lock
 	} {
 		if !errors.Is(refused, lockapi.ErrNotHeld) {
 			t.Errorf("got %v; want ErrNotHeld", refused)
@@ -86,7 +86,7 @@ func valueWithin(t *testing.T, b backend.Backend) {
 	n, m := name("a"), name("b")
 	g := u.take(u.All(lockapi.Exclusive(n), lockapi.Exclusive(m)))
 	within := lockapi.Within(child.ctx, g.Chain())
-	own := granttest.Context(g)
+	own := kit.GrantContext(g)
 	if err := errors.Join(child.StoreWithin(within, m, "of the child"), u.StoreWithin(own, n, "own")); err != nil {
 		t.Fatal(err)
 	}

@@ -16,8 +16,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/overlay"
-	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 const root = "../.."
@@ -45,7 +45,7 @@ var tiny = map[string]map[string]int{
 }
 
 func TestHistoriesWithTinyLimits(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	var edits overlay.Mutant
 	for file, values := range tiny {
 		edits = append(edits, replaceValues(t, file, maps.Clone(values))...)

@@ -18,9 +18,9 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/test/kit/servers"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 func TestMain(m *testing.M) { servers.MainOrReplica(m, greedyApplication) }
@@ -67,7 +67,7 @@ func TestStarvedLeaderIsReplaced(t *testing.T) {
 		defer opened.Abort()
 		node = opened
 	}
-	waitfor.Condition(t, "the application leads", func() bool {
+	kit.WaitFor(t, "the application leads", func() bool {
 		transfer := admin.MemberChange{Action: admin.TransferLeadership, ID: "greedy"}
 		return node.Admin().ChangeMembers(ctx, transfer, func(string) {}) == nil && len(node.Admin().Metrics().Peers) == 2
 	})
@@ -77,7 +77,7 @@ func TestStarvedLeaderIsReplaced(t *testing.T) {
 
 	began, longest := time.Now(), time.Duration(0)
 	require.NoError(t, greedy.Cmd.Process.Signal(syscall.SIGUSR1))
-	waitfor.Condition(t, "another voter leads", func() bool {
+	kit.WaitFor(t, "another voter leads", func() bool {
 		start := time.Now()
 		grant, err := client.Mutex("lock").Acquire(ctx)
 		require.NoError(t, err)

@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // embedded lists the third-party modules that a program with an embedded node may link or require.
@@ -71,7 +71,7 @@ const packagesPage = "docs/reference/go-packages.md"
 // The README's Go sample compiles.
 func TestReadme(t *testing.T) {
 	t.Chdir(treeRoot)
-	testsize.Large(t)
+	kit.Large(t)
 	const program = `package sample
 import ("context"; "github.com/lockd-io/lockd/cluster/fleet"; "github.com/lockd-io/lockd/lockapi")
 func sample(ctx context.Context, key []byte, bill func(context.Context, lockapi.Token) error) error {
@@ -88,7 +88,7 @@ func TestEmbeddingSnippets(t *testing.T) {
 	for page, path := range map[string]string{
 		"docs/guide/embedding.md":          "examples/fleet/main.go",
 		"docs/reference/embedded-nodes.md": "examples/embed/main.go",
-		"docs/guide/go.md":                 "test/integration/postgresql/guide_test.go",
+		"docs/guide/go.md":                 "test/external/linked/postgresql/guide_test.go",
 	} {
 		source, err := os.ReadFile(path)
 		require.NoError(t, err)
@@ -106,7 +106,7 @@ func TestEmbeddingSnippets(t *testing.T) {
 // An example in a module of its own requires exactly the modules that the documents list.
 func TestEmbedding(t *testing.T) {
 	t.Chdir(treeRoot)
-	testsize.Large(t)
+	kit.Large(t)
 	text, err := os.ReadFile(packagesPage)
 	require.NoError(t, err)
 	for _, modules := range [][]string{embedded, inFleet} {

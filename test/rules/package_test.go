@@ -10,20 +10,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/exectest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // make package wraps the given programs in every format that this host can build, with the same
 // files as a release.
 func TestPackage(t *testing.T) {
 	t.Chdir(treeRoot)
-	testsize.Large(t)
+	kit.Large(t)
 	const program = "#!/bin/sh\necho 'lockd version v1.2.3-rc-1 (go1.26.0 linux/amd64)'\n"
 	from := writeFiles(t, map[string]string{"lockd": program, "lockd-jepsen": program})
-	exectest.Run(t, "chmod", "-R", "u+x", from)
+	kit.Run(t, "chmod", "-R", "u+x", from)
 	dir := t.TempDir()
-	exectest.Run(t, "packaging/package", from, dir)
+	kit.Run(t, "packaging/package", from, dir)
 	config, err := os.ReadFile("packaging/goreleaser.yaml")
 	require.NoError(t, err)
 	installed := func(format string) []string {

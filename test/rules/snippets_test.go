@@ -22,7 +22,7 @@ func TestAdapterSnippets(t *testing.T) {
 		"gocron's locker and elector":      "lockapi/gocronlockd/replicas_test.go",
 		"tusd":                             "lockapi/tusdlockd/replicas_test.go",
 		"controller-runtime and client-go": "lockapi/kubelockd/replicas_test.go",
-		"Vault":                            "test/etcdclients/vault_test.go",
+		"Vault":                            "test/external/etcdclients/vault_test.go",
 	} {
 		tested, err := os.ReadFile(path)
 		require.NoError(t, err)

@@ -15,8 +15,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/granttest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A faultyBackend is a client's connection to a node, on which a test can intercept commands. While
@@ -114,7 +113,7 @@ var errNoResponse = errors.Join(errors.New("response lost"), lockapi.ErrUnknown)
 // finally gets the original response. It must count its lease from the first attempt, and give up
 // before the next client gets the lock.
 func TestDelayedRenewalResponse(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	s := newScenario(t)
 	for !s.delayedRenewalResponse() { // on a busy host, the client can give up before it has retried enough
 	}
@@ -176,7 +175,7 @@ func (s *scenario) delayedRenewalResponse() bool {
 // it. The client must release it first thing, so that the next waiter does not have to wait for the
 // session to end.
 func TestOutageLongerThanLocalLease(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	s := newScenario(t)
 	const ttl = 5 * time.Second
 	a, backend := s.newLockClient(s.nodes[0], ttl)
@@ -191,7 +190,7 @@ func TestOutageLongerThanLocalLease(t *testing.T) {
 		s.close(n)
 	}
 	mine := <-observed
-	if granttest.Context(g).Err() == nil {
+	if kit.GrantContext(g).Err() == nil {
 		t.Error("the context is not canceled")
 	}
 	time.Sleep(ttl) // make the outage outlast the TTL

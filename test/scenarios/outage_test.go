@@ -7,8 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // An acquire keeps its queue position, and its session survives, while the session sends more
@@ -64,7 +63,7 @@ func TestLongWaitSurvivesRestarts(t *testing.T) {
 // their locks survive. If a leader counted from its previous term or from its start, they would
 // expire in its first entry.
 func TestLeaderWithoutQuorumCountsNoTime(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	s := newScenario(t)
 	const ttl = 5 * time.Second // longer than it takes to close the followers
 	var all []*client
@@ -83,7 +82,7 @@ func TestLeaderWithoutQuorumCountsNoTime(t *testing.T) {
 				s.close(n)
 			}
 		}
-		waitfor.Condition(s.t, "the leader to notice", func() bool { id, _ := leads.Leader(); return id == "" })
+		kit.WaitFor(s.t, "the leader to notice", func() bool { id, _ := leads.Leader(); return id == "" })
 		time.Sleep(ttl * 6 / 5)
 		for _, n := range s.nodes {
 			if n != leads {

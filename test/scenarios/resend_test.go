@@ -6,7 +6,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // resendAll simulates delayed duplicates: it resends all of a client's commands to every node, in
@@ -99,7 +99,7 @@ func TestAbandonOvertakesAcquire(t *testing.T) {
 // A session expires while duplicates of its Open and of an acquire are delayed. The session that
 // the Open then creates has a different ID and holds nothing.
 func TestLateCommandsOfAnExpiredSession(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	s := newScenario(t)
 	b, a := s.newClient(s.nodes[1], waitTimeout), s.newClient(s.nodes[0], 5*time.Second) // until b waits
 	if r := a.try(s.nodes[0], "x"); r.Status != api.StatusOK {

@@ -11,9 +11,9 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -98,7 +98,7 @@ func (s *scenario) ready() {
 // leader returns the node that reports itself as the leader.
 func (s *scenario) leader() (leads *node) {
 	s.t.Helper()
-	waitfor.Condition(s.t, "a leader", func() bool {
+	kit.WaitFor(s.t, "a leader", func() bool {
 		for _, n := range s.nodes {
 			if n.Node == nil {
 				continue
@@ -117,7 +117,7 @@ func (s *scenario) leader() (leads *node) {
 func (s *scenario) transferLeadership() {
 	s.t.Helper()
 	old := s.leader()
-	waitfor.Condition(s.t, "another leader", func() bool {
+	kit.WaitFor(s.t, "another leader", func() bool {
 		if id, _ := old.Leader(); id == old.cfg.ID {
 			_ = old.Transfer(s.ctx) // refused during another transfer, or if no node has caught up
 		}

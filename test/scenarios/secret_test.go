@@ -19,14 +19,13 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/logtest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A session's secret is enough to release its locks. It must not appear in any response, error or
 // log, and disks must store only its hash.
 func TestSecretsAreNotExposed(t *testing.T) {
-	logs := new(logtest.Buffer)
+	logs := new(kit.LogBuffer)
 	s := newScenario(t, func(c *cluster.Config) {
 		c.SnapshotBytes, c.TrailingLogs = 4<<10, 1
 		c.Logger = slog.New(slog.NewTextHandler(logs, &slog.HandlerOptions{Level: slog.LevelDebug}))
@@ -46,7 +45,7 @@ func TestSecretsAreNotExposed(t *testing.T) {
 		require.NoError(t, err)
 		fmt.Fprintf(shown, "%s %+v\n", text, what)
 	}
-	waitfor.Condition(s.t, "snapshots", func() bool {
+	kit.WaitFor(s.t, "snapshots", func() bool {
 		s.send(s.nodes[0], holder.numbered(api.Command{Op: api.OpRelease, Grant: 1 << 40}))
 		for _, n := range s.nodes {
 			if n.Admin().Metrics().SnapshotsTaken == 0 {

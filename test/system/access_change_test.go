@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // The policy changes while a client is connected and holds a lock. The client keeps its lock, gets
@@ -50,7 +50,7 @@ func TestPolicyChangesUnderClients(t *testing.T) {
 	require.NoError(t, err)
 	for round, right := range []string{"acquire", "read", "acquire", "read"} {
 		allow(right)
-		waitfor.Condition(t, fmt.Sprintf("in round %d the client may %s", round, right), func() bool {
+		kit.WaitFor(t, fmt.Sprintf("in round %d the client may %s", round, right), func() bool {
 			err := cycle(t.Context(), client.Mutex("app/x").Acquire)
 			if err != nil && !errors.Is(err, lockapi.ErrForbidden) {
 				t.Fatalf("round %d: %v", round, err)

@@ -15,8 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/installed"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // TestAccess exercises auth tokens and a policy with the programs that operators use. Every
@@ -86,7 +86,7 @@ func TestAccess(t *testing.T) {
 	}
 
 	writeFile(t, path("policy.yaml"), fmt.Sprintf(policy, hash("app"), "read", hash("ops")))
-	waitfor.Condition(t, "the new policy is in force", func() bool {
+	kit.WaitFor(t, "the new policy is in force", func() bool {
 		code, _ := run("app", binary, "run", "app/x", "--", "true")
 		return code == 77
 	})

@@ -11,8 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // Three nodes are each configured to bootstrap a single-node cluster and to join the other two, and
@@ -20,7 +19,7 @@ import (
 // bootstraps unless it has --bootstrap-alone.
 func TestClustersOfOne(t *testing.T) {
 	t.Parallel()
-	for round := range roundsAsked(t, testsize.Pick(2, 1)) {
+	for round := range roundsAsked(t, kit.Size(2, 1)) {
 		for _, flag := range []string{"", "--bootstrap-alone"} {
 			t.Run(fmt.Sprintf("%d%s", round, flag), func(t *testing.T) { clustersOfOne(t, flag) })
 		}
@@ -40,7 +39,7 @@ func clustersOfOne(t *testing.T, flag string) {
 		c.nodes[i].boot()
 		time.Sleep(rand.N(50 * time.Millisecond)) // nearly simultaneous, in any order
 	}
-	waitfor.Condition(t, "each node bootstraps or logs why not", func() bool {
+	kit.WaitFor(t, "each node bootstraps or logs why not", func() bool {
 		for _, n := range c.nodes {
 			if n.logged("nodes could bootstrap")+n.logged("bootstrapping a cluster")+n.logged("waits to be added") == 0 {
 				return false
@@ -60,7 +59,7 @@ func clustersOfOne(t *testing.T, flag string) {
 		text, _ := os.ReadFile(inside) // the file does not exist before the first holder
 		return strings.Count(string(text), "in\n")
 	}
-	waitfor.Condition(t, "all have tried", func() bool {
+	kit.WaitFor(t, "all have tried", func() bool {
 		over := entered()
 		for _, p := range clients {
 			if !p.Running() {

@@ -21,7 +21,7 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/mem"
 	_ "github.com/lockd-io/lockd/lockapi/redis"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/installed"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/test/kit/servers"
@@ -32,7 +32,7 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the documentation tables t
 // TestBackends checks that one program prints the same output with five backend URLs, and that the
 // table in docs/reference/go-packages.md matches each backend's capabilities.
 func TestBackends(t *testing.T) {
-	program := exectest.Build(t, "github.com/lockd-io/lockd/examples/tour")
+	program := kit.Build(t, "github.com/lockd-io/lockd/examples/tour")
 	t.Parallel()
 	ports := []int{porttest.Port(t), porttest.Port(t)}
 	redis, etcd := fmt.Sprintf("127.0.0.1:%d", ports[0]), fmt.Sprintf("127.0.0.1:%d", ports[1])

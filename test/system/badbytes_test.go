@@ -15,8 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // sendBytes sends bytes to an address and returns how the connection ends.
@@ -150,7 +150,7 @@ func (c *cluster) rejectedNode(key string) func(*testing.T) (string, string) {
 // awaitLine waits for a log line that contains both strings, and returns it.
 func awaitLine(t *testing.T, p *process, one, two string) (found string) {
 	t.Helper()
-	waitfor.Condition(t, fmt.Sprintf("the log says %q and %q", one, two), func() bool {
+	kit.WaitFor(t, fmt.Sprintf("the log says %q and %q", one, two), func() bool {
 		for line := range strings.Lines(p.Stderr.String()) {
 			if strings.Contains(line, one) && strings.Contains(line, two) {
 				found = line

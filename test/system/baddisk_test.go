@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 )
 
@@ -139,9 +139,9 @@ func badNodes(t *testing.T) []refusal {
 		}, "exit 1", `start it as "a"`},
 		{"a directory that is read-only", func(t *testing.T) (string, string) {
 			dir := stoppedNode(t, port)
-			exectest.Run(t, "mount", "--bind", dir, dir)
-			defer exectest.Run(t, "umount", dir)
-			exectest.Run(t, "mount", "-o", "remount,ro,bind", dir)
+			kit.Run(t, "mount", "--bind", dir, dir)
+			defer kit.Run(t, "umount", dir)
+			kit.Run(t, "mount", "-o", "remount,ro,bind", dir)
 			return command(singleNode(dir, port)...)(t)
 		}, "exit 1", "read-only"},
 		{"a disk that is full", func(t *testing.T) (string, string) {
@@ -167,7 +167,7 @@ func badNodes(t *testing.T) []refusal {
 		}, "exit 1", "another process"},
 		{"a directory with other files", func(t *testing.T) (string, string) {
 			dir := t.TempDir()
-			exectest.Run(t, "touch", filepath.Join(dir, "notes"))
+			kit.Run(t, "touch", filepath.Join(dir, "notes"))
 			return command(singleNode(dir, port)...)(t)
 		}, "exit 1", `it contains "notes"`},
 		{"an unknown key", command("serve", "--config", config), "exit 64", `unknown key "listen-on"`},

@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A refusal is an input that must be rejected, with the expected outcome and message.
@@ -229,7 +229,7 @@ func (c *cluster) ended(t *testing.T) *lockapi.Grant {
 	t.Helper()
 	m := c.client(t, lockapi.Options{}).Mutex("fenced").WithMaxHold(1500 * time.Millisecond)
 	var g *lockapi.Grant
-	waitfor.Condition(t, "a grant whose response arrives in time", func() (inTime bool) {
+	kit.WaitFor(t, "a grant whose response arrives in time", func() (inTime bool) {
 		var err error
 		if g, err = m.Acquire(t.Context()); err != nil && !errors.Is(err, lockapi.ErrLost) {
 			t.Fatalf("got %v; want a grant or ErrLost", err)

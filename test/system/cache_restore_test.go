@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A client keeps reacquiring a cached lock while its cluster is replaced by a backup that is older
@@ -40,7 +40,7 @@ func TestRestoreWhileLocksAreCached(t *testing.T) {
 			}
 		}
 	})
-	waitfor.Condition(t, "local acquires", func() bool { return caching.CacheStats().LocalAcquires > 100 })
+	kit.WaitFor(t, "local acquires", func() bool { return caching.CacheStats().LocalAcquires > 100 })
 	c.all().Kill()
 	for _, n := range c.nodes {
 		require.NoError(t, os.RemoveAll(n.DataDir()))
@@ -56,5 +56,5 @@ func TestRestoreWhileLocksAreCached(t *testing.T) {
 		t.Error("two holders")
 	}
 	require.NoError(t, next.Release(ctx))
-	waitfor.Condition(t, "the first client continues", func() bool { return last.Load() > uint64(next.Token) })
+	kit.WaitFor(t, "the first client continues", func() bool { return last.Load() > uint64(next.Token) })
 }

@@ -24,7 +24,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // TestCachingProgram caches the locks that its arguments name, and tries the first one again on
@@ -48,7 +48,7 @@ func TestCachingProgram(t *testing.T) {
 // cacheLocks leaves these locks in a client's cache, unused.
 func cacheLocks(t *testing.T, client *lockapi.Client, names ...string) {
 	t.Helper()
-	waitfor.Condition(t, "the locks are cached", func() bool {
+	kit.WaitFor(t, "the locks are cached", func() bool {
 		for _, name := range names {
 			require.NoError(t, cycle(t.Context(), client.Mutex(name).WithCache(time.Hour).Acquire))
 		}
@@ -100,7 +100,7 @@ func TestCachedLockOfAnotherProcess(t *testing.T) {
 			startCaching(t, url, "killed").Kill()
 			tryTimed(t, client, "killed")
 			tryTimed(t, client, "running")
-			waitfor.Condition(t, "it stops outside local://'s order lock", func() bool {
+			kit.WaitFor(t, "it stops outside local://'s order lock", func() bool {
 				holder.Signal(syscall.SIGCONT)
 				holder.stop(t)
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -142,7 +142,7 @@ func TestRecallOutlivesNodes(t *testing.T) {
 	recall("restart", func() {
 		recalled := statusOf(t, c.leader().Address).AppliedIndex
 		for _, n := range c.nodes {
-			waitfor.Condition(t, n.ID+" has a snapshot of the recall", func() bool {
+			kit.WaitFor(t, n.ID+" has a snapshot of the recall", func() bool {
 				require.NoError(t, cycle(t.Context(), client.Mutex("other").Acquire))
 				return n.hasSnapshot(recalled)
 			})

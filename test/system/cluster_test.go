@@ -17,8 +17,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/launcher"
-	"github.com/lockd-io/lockd/test/kit/logtest"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
@@ -27,7 +27,7 @@ type node struct {
 	*launcher.Node
 	*process // the latest
 	t        *testing.T
-	logs     []*logtest.Buffer // of all its processes
+	logs     []*kit.LogBuffer // of all its processes
 }
 
 // newNode returns a node that is not started. It has an empty data directory and, unless the flags

@@ -8,10 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/harness/tcpproxy"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/servers"
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 )
 
 // A trial is a cluster, the flags for its clients, and the faults to inject while they run.
@@ -56,7 +55,7 @@ func killLeaders(t *testing.T) trial {
 
 func killLeaderTwice(c *cluster, progress func() int) {
 	for _, at := range []int{runsTotal() / 4, runsTotal() / 2} {
-		waitfor.Condition(c.t, "progress", func() bool { return progress() >= at })
+		kit.WaitFor(c.t, "progress", func() bool { return progress() >= at })
 		leader := c.leader()
 		leader.Kill()
 		c.t.Logf("killed the leader %s at %d", leader.ID, progress())
@@ -68,19 +67,19 @@ func killLeaderTwice(c *cluster, progress func() int) {
 // installedSnapshot restarts a node that has to install a snapshot, and then kills the
 // leader.
 func installedSnapshot(t *testing.T) trial {
-	c := startCluster(t, "--snapshot-interval", testsize.Pick("1s", "300ms"), "--trailing-logs", "16")
+	c := startCluster(t, "--snapshot-interval", kit.Size("1s", "300ms"), "--trailing-logs", "16")
 	away := c.followers()[0]
 	away.Kill()
 	last := statusOf(t, c.leader().Address).AppliedIndex
 	faults := func(progress func() int) {
-		waitfor.Condition(t, "progress", func() bool { return progress() >= runsTotal()/2 })
+		kit.WaitFor(t, "progress", func() bool { return progress() >= runsTotal()/2 })
 		for _, n := range c.without(away).nodes {
 			// Beyond the trailing logs, and an entry that might have been in flight.
-			waitfor.Condition(t, n.ID+" has compacted its log", func() bool { return n.hasSnapshot(last + 20) })
+			kit.WaitFor(t, n.ID+" has compacted its log", func() bool { return n.hasSnapshot(last + 20) })
 		}
 		before := away.logged("snapshot restored")
 		away.boot()
-		waitfor.Condition(t, away.ID+" installs a snapshot", func() bool {
+		kit.WaitFor(t, away.ID+" installs a snapshot", func() bool {
 			return away.logged("snapshot restored") > before
 		})
 		t.Logf("%s came back through a snapshot at %d", away.ID, progress())

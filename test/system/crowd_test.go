@@ -17,9 +17,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/logtest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 const (
@@ -35,7 +33,7 @@ type crowd struct {
 	t       *testing.T
 	clients []*lockapi.Client
 	locks   [crowdNames]protected
-	log     logtest.Buffer
+	log     kit.LogBuffer
 	calls   context.Context // for all calls; canceled only if the test fails
 	stop    context.CancelFunc
 	done    sync.WaitGroup
@@ -64,7 +62,7 @@ func startCrowd(c *cluster) *crowd {
 	k.calls, abort = context.WithCancel(context.WithoutCancel(t.Context()))
 	var ctx context.Context
 	ctx, k.stop = context.WithCancel(k.calls)
-	for i := range testsize.Pick(64, 16) {
+	for i := range kit.Size(64, 16) {
 		url := "lockd://" + c.endpoints()
 		if i%2 == 1 {
 			url += "?spread=1" // use any node, not only the leader
@@ -167,7 +165,7 @@ func (k *crowd) awaitGrants() {
 	for i := range k.locks {
 		before[i] = k.locks[i].grants.Load()
 	}
-	waitfor.Condition(k.t, "every name is granted", func() bool {
+	kit.WaitFor(k.t, "every name is granted", func() bool {
 		for i := range k.locks {
 			if k.locks[i].grants.Load() == before[i] {
 				return false

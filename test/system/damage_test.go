@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // Each of a node's files is corrupted in turn, by a bit flip or truncation, except raft.db, which
@@ -29,7 +29,7 @@ func TestDamagedNode(t *testing.T) {
 		require.NoError(t, cycle(ctx, client.Mutex("n").Acquire))
 	}
 	lock()
-	waitfor.Condition(t, "the node has two snapshots", func() bool {
+	kit.WaitFor(t, "the node has two snapshots", func() bool {
 		lock()
 		pace()
 		found, err := filepath.Glob(filepath.Join(bad.DataDir(), "snapshots", "*[0-9]"))

@@ -16,7 +16,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // Nodes with a low open file limit face hundreds of idle connections. They still create log
@@ -66,11 +66,11 @@ func TestFewDescriptors(t *testing.T) {
 			return true
 		}
 	}
-	write("a new segment", segment(testsize.Pick(3, 2)))
+	write("a new segment", segment(kit.Size(3, 2)))
 	again := c.nodes[2]
 	again.terminate()
 	again.start()
-	write("a new segment after the restart", segment(testsize.Pick(5, 3)))
+	write("a new segment after the restart", segment(kit.Size(5, 3)))
 	if out, err := lockd(ctx, "run", "--endpoints", c.endpoints(), "x", "--", "echo", "in"); err != nil || out != "in\n" {
 		t.Errorf("a new client: %q, %v", out, err)
 	}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // Each node develops a problem, and lockd doctor reports them, most serious first. A problem that
@@ -79,7 +79,7 @@ func TestDoctor(t *testing.T) {
 	three.Signal(syscall.SIGTERM)
 	three.wait(t)
 	await("a node that is down", "certificate n1", "down", "policy", "open-files n2")
-	exectest.Run(t, "cp", "-a", three.DataDir(), disk.dir)
+	kit.Run(t, "cp", "-a", three.DataDir(), disk.dir)
 	three.SetFlag("--data-dir", filepath.Join(disk.dir, filepath.Base(three.DataDir())))
 	three.start()
 	giveBack := eatDisk(t, disk.dir)

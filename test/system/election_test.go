@@ -12,8 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 const electionTTL = 10 * time.Second
@@ -64,9 +63,9 @@ func (k *heldLocks) check() {
 func TestElectionsEveryHalfTTL(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := startCluster(t)
-	k := holdLocks(c, testsize.Pick(6, 2))
+	k := holdLocks(c, kit.Size(6, 2))
 	elections := 0
-	duration := testsize.Pick(2*time.Minute, 2*electionTTL)
+	duration := kit.Size(2*time.Minute, 2*electionTTL)
 	for end := time.Now().Add(duration); time.Now().Before(end); elections++ {
 		next := time.Now().Add(electionTTL / 2)
 		leader := c.leader()
@@ -84,14 +83,14 @@ func TestElectionsEveryHalfTTL(t *testing.T) {
 func TestStoppedLeaderCostsNoSession(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	k := holdLocks(c, testsize.Pick(6, 2))
+	k := holdLocks(c, kit.Size(6, 2))
 	leader := c.leader()
 	others := c.without(leader).nodes
 	leader.stop(t)
 	stopped := time.Now()
 	worked := 0
 	for ; time.Since(stopped) < electionTTL*3/2; worked++ {
-		c.run("--endpoints", others[worked%2].Address, "work", "--", "sleep", testsize.Pick("0", "0.5")).assertExit(t, 0)
+		c.run("--endpoints", others[worked%2].Address, "work", "--", "sleep", kit.Size("0", "0.5")).assertExit(t, 0)
 	}
 	leader.Signal(syscall.SIGCONT)
 	poll(t, leader.ID+" follows", func() bool {
@@ -107,7 +106,7 @@ func TestTTLAcrossElection(t *testing.T) {
 	t.Parallel() // it mostly waits
 	const ttl = 12 * time.Second
 	c := startCluster(t)
-	for round := range testsize.Pick(3, 1) {
+	for round := range kit.Size(3, 1) {
 		name := fmt.Sprintf("ttl%d", round)
 		holder, _, _ := c.holdingRun(name, ttl.String())
 		file := filepath.Join(t.TempDir(), "granted")
@@ -116,7 +115,7 @@ func TestTTLAcrossElection(t *testing.T) {
 		holder.stop(t)
 		var asked time.Time
 		var left time.Duration
-		waitfor.Condition(t, "a quarter of the TTL is left", func() bool {
+		kit.WaitFor(t, "a quarter of the TTL is left", func() bool {
 			asked = time.Now()
 			left = c.expiresIn(name)
 			time.Sleep(left - ttl/4) // instead of polling
@@ -136,7 +135,7 @@ func TestTTLAcrossElection(t *testing.T) {
 		}
 		leader.boot()
 		holder.Kill()
-		waitfor.Condition(t, leader.ID+" is ready", func() bool { return leader.Running() && c.alive() == 3 })
+		kit.WaitFor(t, leader.ID+" is ready", func() bool { return leader.Running() && c.alive() == 3 })
 	}
 }
 

@@ -9,15 +9,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // Three processes of examples/embed form a cluster, and each increments a counter file 25 times
 // under a lock.
 func TestEmbeddedNodes(t *testing.T) {
-	program := exectest.Build(t, "github.com/lockd-io/lockd/examples/embed")
+	program := kit.Build(t, "github.com/lockd-io/lockd/examples/embed")
 	t.Parallel()
 	dir := t.TempDir()
 	addresses := porttest.Addresses(t, 3)
@@ -27,5 +26,5 @@ func TestEmbeddedNodes(t *testing.T) {
 		id := fmt.Sprintf("n%d", i+1)
 		start(t, exec.Command(program, id, filepath.Join(dir, id), listen, strings.Join(addresses, ","), file))
 	}
-	waitfor.Condition(t, "all have incremented it", func() bool { return strings.TrimSpace(readFile(t, file)) == "75" })
+	kit.WaitFor(t, "all have incremented it", func() bool { return strings.TrimSpace(readFile(t, file)) == "75" })
 }

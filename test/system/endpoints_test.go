@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // startSingleNode starts a single-node cluster and waits until it is ready.
@@ -35,7 +35,7 @@ func TestEndpointsOfSeveralClusters(t *testing.T) {
 		c.nodes, ids = append(c.nodes, n), append(ids, s.ClusterID)
 	}
 	inside := filepath.Join(t.TempDir(), "inside")
-	for range roundsAsked(t, testsize.Pick(3, 1)) {
+	for range roundsAsked(t, kit.Size(3, 1)) {
 		var clients []*process
 		for range 3 {
 			rand.Shuffle(3, func(i, k int) { c.nodes[i], c.nodes[k] = c.nodes[k], c.nodes[i] })

@@ -16,8 +16,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // startNode starts a single-node cluster.
@@ -79,7 +79,7 @@ func TestEtcdWaysToLock(t *testing.T) {
 		curl(t, n, "/v3/lease/revoke", fmt.Sprintf(`{"ID":%q}`, lease))
 		holder := start(t, exec.Command(binary, "run", "--endpoints", n.Address, name, "--", "sh", "-c",
 			"echo held; exec sleep 600"))
-		waitfor.Condition(t, "`lockd run` has the lock", func() bool { return holder.Stdout.String() != "" })
+		kit.WaitFor(t, "`lockd run` has the lock", func() bool { return holder.Stdout.String() != "" })
 		if made, _ := lock(name); made {
 			t.Errorf("%s: an etcd client got the lock of `lockd run`", c.compare)
 		}
@@ -169,7 +169,7 @@ func TestEtcdRightsAtANodeThatIsBehind(t *testing.T) {
 	c := startCluster(t, flags...)
 	first := c.nodes[0]
 	var leader string
-	waitfor.Condition(t, "a leader", func() bool {
+	kit.WaitFor(t, "a leader", func() bool {
 		out, err := exec.Command("curl", "-sS", "-H", alice, "http://"+first.Address+"/v1/status").Output()
 		var s status
 		if err == nil && json.Unmarshal(out, &s) == nil {

@@ -15,9 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/console"
-	"github.com/lockd-io/lockd/test/kit/exectest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // roundsEnv names the variable that sets how many times tests try to produce two holders.
@@ -49,7 +48,7 @@ func roundsAsked(t *testing.T, usual int) int {
 }
 
 // usualRounds returns the number of rounds for a test in which odd and even rounds differ most.
-func usualRounds(t *testing.T) int { return roundsAsked(t, testsize.Pick(4, 2)) }
+func usualRounds(t *testing.T) int { return roundsAsked(t, kit.Size(4, 2)) }
 
 // runRounds runs test repeatedly, several rounds at a time.
 func runRounds(t *testing.T, rounds int, test func(r *overlapRound)) {
@@ -237,7 +236,7 @@ func setUID(t *testing.T, dir string) string {
 	require.NoError(t, err)
 	path := filepath.Join(dir, "like-sudo")
 	// If this process wrote it, a parallel test's fork could make its execution fail with ETXTBSY.
-	exectest.Run(t, "install", "-m", "4755", setpriv, path)
+	kit.Run(t, "install", "-m", "4755", setpriv, path)
 	return path
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // latency returns the median latency of an acquire through a node.
@@ -20,7 +20,7 @@ func latency(t *testing.T, n *node, name string) time.Duration {
 	require.NoError(t, err)
 	defer client.Close(t.Context())
 	var all []time.Duration
-	for range testsize.Pick(300, 30) {
+	for range kit.Size(300, 30) {
 		begun := time.Now()
 		grant, err := client.Mutex(name).Acquire(t.Context())
 		require.NoError(t, err)
@@ -37,7 +37,7 @@ func TestAcquireThroughFollower(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	leader, follower := c.leader(), c.followers()[0]
-	for round := range testsize.Pick(3, 1) {
+	for round := range kit.Size(3, 1) {
 		direct := latency(t, leader, "direct")
 		forwarded := latency(t, follower, "forwarded")
 		t.Logf("round %d: acquire p50 %v at the leader, %v at a follower: ratio %.2f",

@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/harness/netns"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/netns"
 )
 
 // A network has hosts that are numbered from 1.
@@ -106,7 +106,7 @@ func TestFormationInSplitViews(t *testing.T) {
 		return ids, leaders
 	}
 	var ids, leaders map[string]int
-	waitfor.Condition(t, "three nodes are members and know one leader", func() bool { // two during an election
+	kit.WaitFor(t, "three nodes are members and know one leader", func() bool { // two during an election
 		ids, leaders = members()
 		return len(ids) > 0 && largest(ids) >= 3 && (len(leaders) == 1 || len(ids) > 1)
 	})
@@ -133,7 +133,7 @@ func TestBootstrapNodeAloneGrantsNothing(t *testing.T) {
 	c := prepareCluster(t)
 	c.bootAll()
 	founder, others := c.nodes[0], c.nodes[1:]
-	waitfor.Condition(t, "n1 bootstraps the cluster", func() bool {
+	kit.WaitFor(t, "n1 bootstraps the cluster", func() bool {
 		return founder.logged("bootstrapping a cluster") > 0
 	})
 	for _, n := range others {

@@ -21,7 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // The nodes' disks fill up one at a time while a client locks and unlocks. With one full disk,
@@ -54,14 +54,14 @@ func TestFullDisks(t *testing.T) {
 
 	first := c.leader()
 	makeRoomOnFirst := eatDisk(t, disks[first])
-	waitfor.Condition(t, "the node with the full disk gives up the leadership",
+	kit.WaitFor(t, "the node with the full disk gives up the leadership",
 		func() bool { return c.leader() != first })
-	waitfor.Condition(t, "it cannot store more", func() bool { return strings.Contains(says(first), "stores nothing") })
+	kit.WaitFor(t, "it cannot store more", func() bool { return strings.Contains(says(first), "stores nothing") })
 	w.grants(50)
 
 	second := c.leader()
 	makeRoomOnSecond := eatDisk(t, disks[second])
-	waitfor.Condition(t, "the second cannot store more", func() bool {
+	kit.WaitFor(t, "the second cannot store more", func() bool {
 		return strings.Contains(says(second), "stores nothing")
 	})
 	before := w.count.Load()
@@ -183,7 +183,7 @@ func (w *longWorkload) awaitStandstill() int64 {
 	w.t.Helper()
 	const quiet = 3 * time.Second // only time shows an absence; a grant usually takes milliseconds
 	count, changed := w.count.Load(), time.Now()
-	waitfor.Condition(w.t, "the grants stop", func() bool {
+	kit.WaitFor(w.t, "the grants stop", func() bool {
 		if now := w.count.Load(); now != count {
 			count, changed = now, time.Now()
 		}
@@ -196,5 +196,5 @@ func (w *longWorkload) awaitStandstill() int64 {
 func (w *longWorkload) grants(n int64) {
 	w.t.Helper()
 	until := w.count.Load() + n
-	waitfor.Condition(w.t, fmt.Sprintf("%d further grants", n), func() bool { return w.count.Load() >= until })
+	kit.WaitFor(w.t, fmt.Sprintf("%d further grants", n), func() bool { return w.count.Load() >= until })
 }

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A disk has no room for a snapshot. The node keeps running, the failed snapshot leaves nothing
@@ -32,9 +32,9 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 		return found
 	}
 	// A node is ready within milliseconds, and might still be creating files that it will delete.
-	waitfor.Condition(t, "the first snapshot", func() bool { return len(snapshots("[0-9]")) > 0 })
+	kit.WaitFor(t, "the first snapshot", func() bool { return len(snapshots("[0-9]")) > 0 })
 	// The node would delete its reserve to make room. With a second link, that frees nothing.
-	waitfor.Condition(t, "the reserve", func() bool {
+	kit.WaitFor(t, "the reserve", func() bool {
 		return os.Link(filepath.Join(data, "reserve"), filepath.Join(disk, "reserve")) == nil
 	})
 	fillDisk(t, disk, 48<<10)
@@ -54,10 +54,10 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 	})
 	n.awaitLog(t, "failed to take snapshot")
 	// Each retry briefly creates a file.
-	waitfor.Condition(t, "nothing is left of it", func() bool { return len(snapshots(".tmp")) == 0 })
+	kit.WaitFor(t, "nothing is left of it", func() bool { return len(snapshots(".tmp")) == 0 })
 	before := snapshots("[0-9]")
 	require.NoError(t, os.Remove(filepath.Join(disk, "filler")))
-	waitfor.Condition(t, "a snapshot is taken", func() bool {
+	kit.WaitFor(t, "a snapshot is taken", func() bool {
 		return slices.ContainsFunc(snapshots("[0-9]"), func(taken string) bool { return !slices.Contains(before, taken) })
 	})
 	if !n.Running() {
@@ -71,7 +71,7 @@ func fillDisk(t *testing.T, disk string, left int64) {
 	file, err := os.Create(filepath.Join(disk, "filler"))
 	require.NoError(t, err)
 	defer file.Close()
-	waitfor.Condition(t, "the disk is full", func() bool { // the node can write concurrently
+	kit.WaitFor(t, "the disk is full", func() bool { // the node can write concurrently
 		var free unix.Statfs_t
 		require.NoError(t, unix.Statfs(disk, &free))
 		return unix.Fallocate(int(file.Fd()), 0, 0, int64(free.Bavail)*free.Bsize-left) == nil

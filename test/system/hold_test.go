@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A person holds a lock manually, and a process and then a second person wait for it while the
@@ -22,7 +22,7 @@ func TestHoldOutlivesItsLeader(t *testing.T) {
 	}
 	hold("anna", "--why", "freeze").requireExit(t, 0)
 	waiting := func(n int) {
-		waitfor.Condition(t, "all wait", func() bool { return len(c.show("deploy").Waiters) >= n })
+		kit.WaitFor(t, "all wait", func() bool { return len(c.show("deploy").Waiters) >= n })
 	}
 	job := c.run("deploy", "--", "echo", "deployed")
 	waiting(1)

@@ -18,8 +18,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/exectest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 var hostileFor = flag.Duration("duration", 20*time.Second, "how long TestHostileClients sends hostile requests")
@@ -29,7 +28,7 @@ var hostileFor = flag.Duration("duration", 20*time.Second, "how long TestHostile
 // logged. The test uses all CPUs, so it runs alone.
 func TestHostileClients(t *testing.T) {
 	dir := t.TempDir()
-	generator := exectest.Build(t, "./hostile")
+	generator := kit.Build(t, "./hostile")
 	policy := "identities:\n"
 	for who, prefix := range map[string]string{"mallory": "m/", "worker": "w/"} {
 		policy += fmt.Sprintf("  - {name: %s, auth-tokens: [%s], rules: [{prefix: %s, rights: [acquire]}]}\n",
@@ -48,7 +47,7 @@ func TestHostileClients(t *testing.T) {
 	}
 	attack := start(t, exec.Command("nice", "-n", "19", generator, "-endpoints", c.endpoints(), "-auth-token-file",
 		filepath.Join(dir, "mallory"),
-		"-time", testsize.Pick(*hostileFor, 5*time.Second).String()))
+		"-time", kit.Size(*hostileFor, 5*time.Second).String()))
 	var slowestEver int64 // before the current minute
 	for began, minutes := time.Now(), 1; attack.Running(); {
 		time.Sleep(100 * time.Millisecond)

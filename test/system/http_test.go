@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // curl posts JSON and returns the HTTP status and the response. "-X" and a method can follow the
@@ -54,7 +54,7 @@ func curlArgs(n *node, path, body string, headers ...string) []string {
 func TestCurlMetricsAndOrigin(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	waitfor.Condition(t, "one of three leads, by their own count", func() bool {
+	kit.WaitFor(t, "one of three leads, by their own count", func() bool {
 		leaders := 0
 		for _, n := range c.nodes {
 			out, err := exec.Command("curl", "-sSf", "http://"+n.Address+"/metrics").Output()

@@ -16,7 +16,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // largeState is small by default, so that the test is quick.
@@ -49,7 +49,7 @@ func TestSnapshotWhileANodeIsDown(t *testing.T) {
 	installed := snapshots(behind)
 	start = time.Now()
 	behind.boot()
-	waitfor.Condition(t, "the snapshot arrives", func() bool { return snapshots(behind) > installed })
+	kit.WaitFor(t, "the snapshot arrives", func() bool { return snapshots(behind) > installed })
 	down.Kill()
 	deadline := start.Add(10 * time.Minute) // a large one takes longer than waitTimeout
 	for behind.logged("snapshot restored") == 0 {

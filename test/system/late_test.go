@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // isLate reports whether a response rejects a request as late. TRYAGAIN or status 503 alone would
@@ -115,7 +115,7 @@ func TestStoppedNodeExecutesNothingLate(t *testing.T) {
 			}
 			// The node serves new requests.
 			again := connectRedis(t, slow.Address)
-			waitfor.Condition(t, "the node executes what comes now", func() bool {
+			kit.WaitFor(t, "the node executes what comes now", func() bool {
 				return again("set new v nx px 600000") == "+OK"
 			})
 		})

@@ -18,8 +18,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/local"
-	"github.com/lockd-io/lockd/test/kit/exectest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // Processes share locks on a disk that fills up. They continue until their log is full. Then calls
@@ -36,7 +35,7 @@ func localLocksOnAFullDisk(t *testing.T, disk string) {
 		return start(t, exec.Command(binary, append([]string{"run", "--backend", url}, args...)...))
 	}
 	holder := run("held", "--", "sh", "-c", "echo holds; exec sleep 1000")
-	waitfor.Condition(t, "it holds", func() bool { return holder.Stdout.String() != "" })
+	kit.WaitFor(t, "it holds", func() bool { return holder.Stdout.String() != "" })
 	fillDisk(t, disk, 1<<20)
 	run("free", "--", "true").assertExit(t, 0)
 	client, err := lockapi.Open(t.Context(), url, lockapi.Options{})
@@ -47,7 +46,7 @@ func localLocksOnAFullDisk(t *testing.T, disk string) {
 		defer cancel()
 		return cycle(ctx, client.Mutex("x").Acquire)
 	}
-	waitfor.Condition(t, "the log is full", func() bool {
+	kit.WaitFor(t, "the log is full", func() bool {
 		for err = nil; err == nil; {
 			err = use(time.Second)
 		}
@@ -77,9 +76,9 @@ func sharedDirectory(
 	t.Helper()
 	top := t.TempDir()
 	dir, program := filepath.Join(top, "locks"), filepath.Join(top, "lockd")
-	exectest.Run(t, "cp", binary, program)
-	exectest.Run(t, "chmod", "755", filepath.Dir(top), top, program)
-	exectest.Run(t, "install", "-d", "-m", mode, "-o", owner, "-g", group, dir)
+	kit.Run(t, "cp", binary, program)
+	kit.Run(t, "chmod", "755", filepath.Dir(top), top, program)
+	kit.Run(t, "install", "-d", "-m", mode, "-o", owner, "-g", group, dir)
 	return dir, func(user, group uint32, args ...string) *process {
 		cmd := exec.Command(program, append([]string{"run", "--backend", "local://" + dir}, args...)...)
 		cmd.Dir = top
@@ -93,7 +92,7 @@ func TestLocalLocksOfAGroup(t *testing.T) {
 	const group, one, two, stranger = 54000, 54001, 54002, 54003
 	_, run := sharedDirectory(t, "root", "54000", "2770")
 	holder := run(one, group, "x", "--", "sh", "-c", "echo holds; exec sleep 1000")
-	waitfor.Condition(t, "it holds", func() bool { return holder.Stdout.String() != "" || !holder.Running() })
+	kit.WaitFor(t, "it holds", func() bool { return holder.Stdout.String() != "" || !holder.Running() })
 	run(two, group, "--wait", "0", "x", "--", "true").assertExit(t, 75)
 	next := run(two, group, "x", "--", "true")
 	holder.Kill()
@@ -113,7 +112,7 @@ func TestLocalLocksOfAUserAndRoot(t *testing.T) {
 	require.NoError(t, err)
 	defer client.Close(t.Context())
 	holder := run(user, user, "x", "--", "sh", "-c", "echo holds; exec sleep 1000")
-	waitfor.Condition(t, "it holds", func() bool { return holder.Stdout.String() != "" || !holder.Running() })
+	kit.WaitFor(t, "it holds", func() bool { return holder.Stdout.String() != "" || !holder.Running() })
 	for first := ""; ; {
 		logs, err := filepath.Glob(filepath.Join(dir, "log.*"))
 		if err != nil || len(logs) == 0 {

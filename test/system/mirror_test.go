@@ -21,9 +21,8 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/redistest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A counter is an unprotected number in a file: concurrent increments lose updates.
@@ -55,7 +54,7 @@ func (c *counter) increment() error {
 func startGuarded(t *testing.T, server *redistest.Server, flags ...string) *cluster {
 	t.Helper()
 	c := startCluster(t, append(flags, "--mirror", server.URL(), "--guard", "lock:")...)
-	waitfor.Condition(t, "names are guarded", func() bool { return c.leader().logged("mirroring locks to Redis") > 0 })
+	kit.WaitFor(t, "names are guarded", func() bool { return c.leader().logged("mirroring locks to Redis") > 0 })
 	return c
 }
 
@@ -94,7 +93,7 @@ func (l *redisLock) unlock(ctx context.Context) {
 func TestMigration(t *testing.T) {
 	t.Parallel()
 	const of = 8
-	each := testsize.Pick(125, 40)
+	each := kit.Size(125, 40)
 	total := 2 * of * each
 	server := redistest.Start(t, true)
 	c := startGuarded(t, server)
@@ -140,7 +139,7 @@ func TestMigration(t *testing.T) {
 		})
 	}
 	reached := func(share int64) {
-		waitfor.Condition(t, "progress", func() bool { return number.done.Load() >= int64(total)*share/8 || t.Failed() })
+		kit.WaitFor(t, "progress", func() bool { return number.done.Load() >= int64(total)*share/8 || t.Failed() })
 		t.Logf("after %v: %d increments, %d by Redis clients, %d by lockd clients",
 			time.Since(began).Round(time.Millisecond), number.done.Load(), old.Load(), moved.Load())
 	}
@@ -182,7 +181,7 @@ func TestGuardedLockOutlivesItsLeader(t *testing.T) {
 		}
 	}
 	assert.NoError(t, grant.Release(ctx))
-	waitfor.Condition(t, "the key is deleted", func() bool { return server.Client.Exists(ctx, "lock:a").Val() == 0 })
+	kit.WaitFor(t, "the key is deleted", func() bool { return server.Client.Exists(ctx, "lock:a").Val() == 0 })
 }
 
 // TestRedisForgets measures how long a held lock's key is missing after Redis restarts without
@@ -196,11 +195,11 @@ func TestRedisForgets(t *testing.T) {
 	grant, err := c.client(t, lockapi.Options{}).Mutex("lock:a").Acquire(ctx)
 	require.NoError(t, err)
 	var missing []time.Duration
-	for range testsize.Pick(10, 3) {
+	for range kit.Size(10, 3) {
 		server.Kill()
 		server.Restart()
 		answers := time.Now()
-		waitfor.Condition(t, "the key is set again", func() bool { return server.Client.Exists(ctx, "lock:a").Val() == 1 })
+		kit.WaitFor(t, "the key is set again", func() bool { return server.Client.Exists(ctx, "lock:a").Val() == 1 })
 		missing = append(missing, time.Since(answers))
 	}
 	slices.Sort(missing)

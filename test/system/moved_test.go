@@ -11,10 +11,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/launcher"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // token runs a command under a lock and returns its token.
@@ -97,12 +96,12 @@ func TestUndeclaredMoveIsRefused(t *testing.T) {
 	n.Signal(syscall.SIGTERM)
 	n.wait(t)
 	copied := filepath.Join(t.TempDir(), "copy")
-	exectest.Run(t, "cp", "-a", n.DataDir(), copied)
+	kit.Run(t, "cp", "-a", n.DataDir(), copied)
 	n.boot()
 	c.awaitAddresses()
 	for flag, says := range map[string]string{"": "--moved", "--moved": "Stop one of them"} {
 		dir := filepath.Join(t.TempDir(), "copy")
-		exectest.Run(t, "cp", "-a", copied, dir)
+		kit.Run(t, "cp", "-a", copied, dir)
 		duplicate := &node{Node: &launcher.Node{ID: n.ID, Program: binary, Args: slices.Clone(n.Args)}, t: t}
 		duplicate.moveTo(porttest.Address(t), c.endpoints())
 		duplicate.SetFlag("--data-dir", dir)
@@ -114,7 +113,7 @@ func TestUndeclaredMoveIsRefused(t *testing.T) {
 			t.Errorf("%q: exits %d, says\n%s", flag, code, duplicate.Stderr.String())
 		}
 		if flag == "" {
-			waitfor.Condition(t, "another node to say why", func() bool {
+			kit.WaitFor(t, "another node to say why", func() bool {
 				return c.nodes[0].logged("--moved")+c.nodes[1].logged("--moved")+c.nodes[2].logged("--moved") > 0
 			})
 		}

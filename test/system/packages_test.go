@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // Each package of the Python and JavaScript clients installs offline, can be imported, and has the
@@ -17,7 +17,7 @@ func TestClientPackages(t *testing.T) {
 	t.Parallel()
 	const version = "1.2.3-SNAPSHOT-4f2a"
 	built, again := t.TempDir(), t.TempDir()
-	exectest.Run(t, "../../packaging/clients", built, version)
+	kit.Run(t, "../../packaging/clients", built, version)
 	const (
 		// Debian's Python has the build backend that the sdist needs.
 		pip = `/usr/bin/python3 -m pip install --isolated --no-index --no-build-isolation --no-cache-dir ` +
@@ -47,6 +47,6 @@ print(m.version("lockd"), lockd.__version__)'`
 			t.Errorf("%s: got %q, want %q", c.file, p.Stdout.String(), c.want)
 		}
 	}
-	exectest.Run(t, "../../packaging/clients", again, version)
-	exectest.Run(t, "diff", "-r", built, again)
+	kit.Run(t, "../../packaging/clients", again, version)
+	kit.Run(t, "diff", "-r", built, again)
 }

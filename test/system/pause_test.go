@@ -18,8 +18,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // holderEnv turns the test binary into an application that holds or caches locks.
@@ -69,7 +68,7 @@ func TestStoppedProgram(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "granted")
 	next := c.run("paused", "--", "sh", "-c", "date +%s%N > "+file)
 	c.awaitWaiters("paused", 1)
-	renewed := lastLeaseEnd(t, holder).Add(testsize.Pick(2*pauseTTL, pauseTTL/2))
+	renewed := lastLeaseEnd(t, holder).Add(kit.Size(2*pauseTTL, pauseTTL/2))
 	holder.Await(t, "several renewals", func() bool { return lastLeaseEnd(t, holder).After(renewed) })
 
 	holder.stop(t)
@@ -117,7 +116,7 @@ func TestStoppedRun(t *testing.T) {
 	pid, file := filepath.Join(dir, "pid"), filepath.Join(dir, "granted")
 	holder := c.run("--ttl", pauseTTL.String(), "stopped", "--", "sh", "-c",
 		fmt.Sprintf("echo $$ > %s.new; mv %s.new %s; exec sleep 600", pid, pid, pid))
-	waitfor.Condition(t, "the child runs", func() bool { return fileExists(pid) })
+	kit.WaitFor(t, "the child runs", func() bool { return fileExists(pid) })
 	child := int(number(t, readFile(t, pid)))
 	next := c.run("stopped", "--", "sh", "-c", "date +%s%N > "+file)
 	c.awaitWaiters("stopped", 1)
@@ -135,14 +134,14 @@ func TestStoppedRun(t *testing.T) {
 	t.Logf("stopped; the next was granted %v later", granted.Sub(stopped))
 	holder.Signal(syscall.SIGCONT)
 	holder.assertExit(t, 74)
-	waitfor.Condition(t, "the child is gone", func() bool { return syscall.Kill(child, 0) != nil })
+	kit.WaitFor(t, "the child is gone", func() bool { return syscall.Kill(child, 0) != nil })
 }
 
 // A paused leader that resumes never shows a holder from before an acknowledged change.
 func TestStaleLeaderShowsNothingOld(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	for round := range testsize.Pick(3, 1) {
+	for round := range kit.Size(3, 1) {
 		name := fmt.Sprintf("stale%d", round)
 		_, _, release := c.holdingRun(name, "10s")
 		old := c.leader()

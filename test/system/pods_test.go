@@ -19,7 +19,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/launcher"
 )
 
@@ -51,7 +51,7 @@ func startPods(t *testing.T) *pods {
 	t.Helper()
 	p := &pods{cluster: &cluster{t: t}, w: newNetwork(t, clientHost), authority: newCA(t), dir: t.TempDir()}
 	p.dns = p.w.serveNames(dnsHost, "lockd.svc.cluster.local svc.cluster.local cluster.local")
-	exectest.Run(t, "mkdir", filepath.Join(p.dir, "secret"))
+	kit.Run(t, "mkdir", filepath.Join(p.dir, "secret"))
 	writeFile(t, filepath.Join(p.dir, "secret/key"), clusterKey)
 	var config struct{ Data map[string]string }
 	readManifest(t, "config.yaml", &config)
@@ -77,7 +77,7 @@ func (p *pods) add() *node {
 		pki.Days(1))
 	f := savePair(p.t, p.authority, pair, err)
 	for from, to := range map[string]string{f.CA: "ca.pem", f.Cert: name + ".pem", f.Key: name + "-key.pem"} {
-		exectest.Run(p.t, "cp", from, filepath.Join(p.dir, "secret", to))
+		kit.Run(p.t, "cp", from, filepath.Join(p.dir, "secret", to))
 	}
 	secret := p.dir + "/secret/"
 	n := &node{Node: &launcher.Node{ID: name, Program: binary}, t: p.t}

@@ -15,9 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/exectest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A disk is an ext4 image that is mounted with a long commit interval, so that during a test the
@@ -31,25 +29,25 @@ func newDisk(t *testing.T) *disk {
 	t.Helper()
 	at := t.TempDir()
 	d := &disk{t, filepath.Join(at, "image"), filepath.Join(at, "after"), t.TempDir()}
-	exectest.Run(t, "truncate", "-s", "200M", d.image)
-	exectest.Run(t, "mkfs.ext4", "-q", d.image)
+	kit.Run(t, "truncate", "-s", "200M", d.image)
+	kit.Run(t, "mkfs.ext4", "-q", d.image)
 	d.mount(d.image)
 	return d
 }
 
 func (d *disk) mount(image string) {
 	d.t.Helper()
-	exectest.Run(d.t, "mount", "-o", "loop,commit=600", image, d.dir)
-	d.t.Cleanup(func() { exectest.Run(d.t, "umount", d.dir) })
+	kit.Run(d.t, "mount", "-o", "loop,commit=600", image, d.dir)
+	d.t.Cleanup(func() { kit.Run(d.t, "umount", d.dir) })
 }
 
 // copy saves the disk's current contents, without unsynced writes.
-func (d *disk) copy() { exectest.Run(d.t, "cp", "--sparse=always", d.image, d.after) }
+func (d *disk) copy() { kit.Run(d.t, "cp", "--sparse=always", d.image, d.after) }
 
 // restore reverts the disk to the copy.
 func (d *disk) restore() {
-	exectest.Run(d.t, "umount", d.dir)
-	exectest.Run(d.t, "mount", "-o", "loop,commit=600", d.after, d.dir)
+	kit.Run(d.t, "umount", d.dir)
+	kit.Run(d.t, "mount", "-o", "loop,commit=600", d.after, d.dir)
 }
 
 // Power fails on all three hosts simultaneously while clients lock and unlock. Afterwards, no token
@@ -88,7 +86,7 @@ func TestPowerFailure(t *testing.T) {
 			}
 		})
 	}
-	waitfor.Condition(t, "enough grants", func() bool { return given.Load() >= testsize.Pick[int64](2000, 500) })
+	kit.WaitFor(t, "enough grants", func() bool { return given.Load() >= kit.Size[int64](2000, 500) })
 	require.NoError(t, c.all().Pause())
 	for _, d := range disks {
 		d.copy()
@@ -133,16 +131,16 @@ func mountTmpfs(t *testing.T, size string) (dir string) {
 func mountExt4(t *testing.T, options string) (dir string) {
 	t.Helper()
 	image := filepath.Join(t.TempDir(), "image")
-	exectest.Run(t, "truncate", "-s", "64M", image)
-	exectest.Run(t, "mkfs.ext4", "-q", "-m", "0", image)
+	kit.Run(t, "truncate", "-s", "64M", image)
+	kit.Run(t, "mkfs.ext4", "-q", "-m", "0", image)
 	return mount(t, "-o", options, image)
 }
 
 func mount(t *testing.T, args ...string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	exectest.Run(t, append(append([]string{"mount"}, args...), dir)...)
+	kit.Run(t, append(append([]string{"mount"}, args...), dir)...)
 	// A parallel test's child has copies of this process's descriptors until it execs.
-	t.Cleanup(func() { exectest.Run(t, "umount", "--lazy", dir) })
+	t.Cleanup(func() { kit.Run(t, "umount", "--lazy", dir) })
 	return dir
 }

@@ -18,9 +18,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/servers"
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // binary is the lockd that all tests run.
@@ -69,12 +68,12 @@ func installAndRun(m *testing.M) error {
 	return err
 }
 
-const waitTimeout = waitfor.Timeout
+const waitTimeout = kit.WaitTimeout
 
-// poll is like waitfor.Condition, but slower, for a condition that starts a process.
+// poll is like kit.WaitFor, but slower, for a condition that starts a process.
 func poll(t *testing.T, what string, met func() bool) {
 	t.Helper()
-	waitfor.Condition(t, what, func() bool {
+	kit.WaitFor(t, what, func() bool {
 		if met() {
 			return true
 		}
@@ -84,7 +83,7 @@ func poll(t *testing.T, what string, met func() bool) {
 }
 
 // pace slows a client's loop under -short, to leave the CPU to parallel tests.
-func pace() { time.Sleep(testsize.Pick(0, 50*time.Millisecond)) }
+func pace() { time.Sleep(kit.Size(0, 50*time.Millisecond)) }
 
 // A process is a child of the test.
 type process struct{ *servers.Process }

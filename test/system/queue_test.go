@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A queueTest has ten waiters for one lock. It defines what each requests, and the groups in which
@@ -110,7 +110,7 @@ func TestKilledWaiterIsSkipped(t *testing.T) {
 	next := c.run("x", "--", "true")
 	c.awaitWaiters("x", 2)
 	dead.Kill()
-	waitfor.Condition(t, "show to report the waiter", func() bool {
+	kit.WaitFor(t, "show to report the waiter", func() bool {
 		return strings.Contains(mustLockd(t, "show", "x", "--endpoints", c.endpoints()), "1. disconnected")
 	})
 	release()

@@ -9,8 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // holdingRun starts a run that writes its token to a file, and holds the lock until
@@ -22,7 +21,7 @@ func (c *cluster) holdingRun(name, ttl string) (p *process, token uint64, releas
 	p = c.run("--ttl", ttl, name, "--", "sh", "-c",
 		fmt.Sprintf(`echo $LOCKD_TOKEN > %s.new; mv %s.new %s; while [ ! -e %s ]; do sleep 0.05; done`,
 			file, file, file, stop))
-	waitfor.Condition(c.t, "the child runs under "+name, func() bool { return fileExists(file) })
+	kit.WaitFor(c.t, "the child runs under "+name, func() bool { return fileExists(file) })
 	return p, number(c.t, readFile(c.t, file)), func() { writeFile(c.t, stop, "") }
 }
 
@@ -64,11 +63,11 @@ func TestOutageLongerThanTTL(t *testing.T) {
 	alive, granted := filepath.Join(dir, "alive"), filepath.Join(dir, "granted")
 	holder := c.run("--ttl", ttl.String(), "outage", "--", "sh", "-c",
 		fmt.Sprintf(`while :; do date +%%s%%N > %s.new; mv %s.new %s; sleep 0.02; done`, alive, alive, alive))
-	waitfor.Condition(t, "the child runs", func() bool { return fileExists(alive) })
+	kit.WaitFor(t, "the child runs", func() bool { return fileExists(alive) })
 	next := c.run("outage", "--", "sh", "-c", "date +%s%N > "+granted)
 	c.awaitWaiters("outage", 1)
 	c.all().Kill()
-	time.Sleep(testsize.Pick(2*ttl, ttl+time.Second)) // the outage itself
+	time.Sleep(kit.Size(2*ttl, ttl+time.Second)) // the outage itself
 	holder.assertExit(t, 74)
 	c.bootAll()
 	next.requireExit(t, 0)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A cluster is lost while one client holds a lock and another waits. Both keep running, and new
@@ -23,7 +23,7 @@ func TestRestoreWhileClientsLive(t *testing.T) {
 	dir := t.TempDir()
 	backup, first, second := filepath.Join(dir, "backup"), filepath.Join(dir, "first"), filepath.Join(dir, "second")
 	holder := c.run("x", "--", "sh", "-c", "while :; do date +%s%N >>"+first+"; sleep 0.02; done")
-	waitfor.Condition(t, "the first client works", func() bool { return fileExists(first) })
+	kit.WaitFor(t, "the first client works", func() bool { return fileExists(first) })
 	waiter := c.run("x", "--", "sh", "-c", "echo $(date +%s%N) $LOCKD_TOKEN >"+second)
 	c.awaitWaiters("x", 1)
 	before := c.show("x").Holders[0].Token

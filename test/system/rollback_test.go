@@ -14,8 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/granttest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // All nodes restart from disks that have a client's session, but not its latest grant. The outage
@@ -38,7 +37,7 @@ func TestRolledBackSessionEnds(t *testing.T) {
 	}
 	c.start()
 	forgotten := acquire("second")
-	require.NoError(t, granttest.Context(first).Err())
+	require.NoError(t, kit.GrantContext(first).Err())
 	_, renewed := c.postSession(renew, "{}")
 	stamped := `{"stamp":"` + renewed.Stamp + `"}`
 	if status, _ := c.postSession(renew, stamped); status != http.StatusOK {
@@ -51,7 +50,7 @@ func TestRolledBackSessionEnds(t *testing.T) {
 		require.NoError(t, os.CopyFS(n.DataDir(), os.DirFS(filepath.Join(old, n.ID))))
 	}
 	c.start()
-	waitfor.Condition(t, "the client gives up its lock", func() bool { return granttest.Context(forgotten).Err() != nil })
+	kit.WaitFor(t, "the client gives up its lock", func() bool { return kit.GrantContext(forgotten).Err() != nil })
 	if next := acquire("second"); next.Token <= forgotten.Token {
 		t.Errorf("token %v after %v", next.Token, forgotten.Token)
 	}

@@ -20,8 +20,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/logtest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // All certificates and then the CA are rotated while clients run: trust both CAs, switch all
@@ -30,7 +29,7 @@ import (
 func TestTLSRotation(t *testing.T) {
 	t.Parallel()
 	c := startSecureCluster(t)
-	clientLog := new(logtest.Buffer)
+	clientLog := new(kit.LogBuffer)
 	backend, err := remote.Open(strings.Split(c.endpoints(), ","),
 		remote.Options{TLS: c.client, Logger: slog.New(slog.NewTextHandler(clientLog, nil))})
 	require.NoError(t, err)
@@ -47,7 +46,7 @@ func TestTLSRotation(t *testing.T) {
 		}
 		clientBefore := strings.Count(clientLog.String(), loaded)
 		change()
-		waitfor.Condition(t, what+": all have read the new files", func() bool {
+		kit.WaitFor(t, what+": all have read the new files", func() bool {
 			for i, n := range c.nodes {
 				if n.logged(loaded) == before[i] {
 					return false

@@ -18,7 +18,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/fence"
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A task is a section of docs/guide/tasks.md, with its code by language.
@@ -81,7 +81,7 @@ func buildGoSamples(t *testing.T, tasks []task) (program string) {
 	}
 	source := filepath.Join(t.TempDir(), "samples.go")
 	writeFile(t, source, fmt.Sprintf(goSamples, &functions))
-	return exectest.Build(t, source)
+	return kit.Build(t, source)
 }
 
 // sampleDirectory returns a directory that has the script ./work, and both clients for import.
@@ -96,7 +96,7 @@ func sampleDirectory(t *testing.T) string {
 	// Another process writes the script: a parallel test's fork could keep our descriptor open, and
 	// executing the file would then fail with ETXTBSY.
 	const write = `printf '#!/bin/sh\necho working\n' >"$0" && chmod +x "$0"`
-	exectest.Run(t, "sh", "-c", write, filepath.Join(dir, "work"))
+	kit.Run(t, "sh", "-c", write, filepath.Join(dir, "work"))
 	return dir
 }
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // One process concurrently opens tens of thousands of clients on one backend, with contexts that
@@ -23,7 +23,7 @@ import (
 // It runs alone, because its goroutines would delay the other tests' DNS servers and proxies, which
 // share this process, by seconds.
 func TestManySessionsOfOneProcess(t *testing.T) {
-	n := testsize.Pick(34_000, 3_000)
+	n := kit.Size(34_000, 3_000)
 	c := startCluster(t)
 	backend, err := remote.Open(strings.Split(c.endpoints(), ","), remote.Options{})
 	require.NoError(t, err)

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // elapsed returns a condition that becomes true once span has passed.
@@ -46,7 +46,7 @@ func TestSignalsWhileWaiting(t *testing.T) {
 			p := waiting()
 			if stopped {
 				p.Signal(unix.SIGTSTP)
-				waitfor.Condition(t, "it is stopped", func() bool {
+				kit.WaitFor(t, "it is stopped", func() bool {
 					return strings.Contains(readFile(t, fmt.Sprintf("/proc/%d/stat", p.PID())), ") T ")
 				})
 			}

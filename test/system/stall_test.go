@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // All nodes share one disk, which stalls for a few seconds, as during a hypervisor snapshot.
@@ -21,9 +21,9 @@ func TestSharedDiskStalls(t *testing.T) {
 	c.start()
 	w := startLongWorkload(t, c)
 	w.grants(50)
-	exectest.Run(t, "fsfreeze", "--freeze", d.dir)
+	kit.Run(t, "fsfreeze", "--freeze", d.dir)
 	time.Sleep(4 * time.Second) // a leader steps down after half of this
-	exectest.Run(t, "fsfreeze", "--unfreeze", d.dir)
+	kit.Run(t, "fsfreeze", "--unfreeze", d.dir)
 	w.grants(50)
 	running := 0
 	for _, n := range c.nodes {

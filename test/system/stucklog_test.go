@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A stuckPipe is a pipe that is open but never read.
@@ -63,7 +63,7 @@ func TestLeaderWithAStuckLog(t *testing.T) {
 		if c.leader() != n {
 			mustLockd(t, "members", "transfer", "--to", n.ID, "--endpoints", c.endpoints())
 		}
-		waitfor.Condition(t, n.ID+" leads", func() bool { return c.leader() == n })
+		kit.WaitFor(t, n.ID+" leads", func() bool { return c.leader() == n })
 	}
 	lead(c.nodes[1])
 	pipe.fill(t)
@@ -83,7 +83,7 @@ func TestRunnerWithAStuckLog(t *testing.T) {
 	args := append(pipe.prefix(), binary, "run", "--endpoints", c.endpoints(), "--ttl", "4s", "x", "--", "sh", "-c",
 		"echo $$ >"+pid+"; exec sleep 1000")
 	runner := start(t, exec.Command(args[0], args[1:]...))
-	waitfor.Condition(t, "the command runs", func() bool {
+	kit.WaitFor(t, "the command runs", func() bool {
 		text, _ := os.ReadFile(pid)
 		return strings.HasSuffix(string(text), "\n")
 	})

@@ -16,8 +16,8 @@ import (
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/installed"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A secureCluster is a cluster with TLS, and the CA for its nodes and clients.
@@ -141,7 +141,7 @@ func TestTLSRefusesNodes(t *testing.T) {
 			if !row.starts {
 				fourth.assertExit(t, 64)
 			}
-			waitfor.Condition(t, "it says "+row.says, func() bool { return strings.Contains(fourth.Stderr.String(), row.says) })
+			kit.WaitFor(t, "it says "+row.says, func() bool { return strings.Contains(fourth.Stderr.String(), row.says) })
 			s := statusOf(t, c.endpoints(), clientArgs(c.client)...)
 			if len(s.Nodes) != 3 {
 				t.Errorf("got %v; want three nodes", s.Nodes)

@@ -11,8 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/exectest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // clean runs systemd-tmpfiles on a directory as if all of its contents were old.
@@ -20,7 +19,7 @@ func clean(t *testing.T, dir string) {
 	t.Helper()
 	rule := filepath.Join(t.TempDir(), "rule.conf")
 	require.NoError(t, os.WriteFile(rule, []byte("d "+dir+" - - - 0\n"), 0o600))
-	exectest.Run(t, "systemd-tmpfiles", "--clean", rule)
+	kit.Run(t, "systemd-tmpfiles", "--clean", rule)
 }
 
 // systemd-tmpfiles cleans the lock directory's parent. It removes nothing that a holder uses, and
@@ -33,7 +32,7 @@ func TestLocalLocksSurviveTmpfiles(t *testing.T) {
 		return start(t, exec.Command(binary, append([]string{"run", "--backend", "local://" + dir}, args...)...))
 	}
 	holder := run("x", "--", "sh", "-c", "echo holds; exec sleep 1000")
-	waitfor.Condition(t, "it holds", func() bool { return holder.Stdout.String() != "" || !holder.Running() })
+	kit.WaitFor(t, "it holds", func() bool { return holder.Stdout.String() != "" || !holder.Running() })
 	clean(t, filepath.Dir(dir))
 	p := run("--wait", "0", "x", "--", "true")
 	if code := p.wait(t); code != 75 || !holder.Running() {
@@ -56,7 +55,7 @@ func TestLocalLocksSurviveTmpfiles(t *testing.T) {
 func TestLocalLocksInAPrivateTmp(t *testing.T) {
 	top := t.TempDir()
 	own, tmp := filepath.Join(top, "systemd-private-1-a.service-2", "tmp"), filepath.Join(top, "tmp")
-	exectest.Run(t, "mkdir", "-p", own, tmp)
+	kit.Run(t, "mkdir", "-p", own, tmp)
 	run := func(before ...string) string {
 		args := append(before, binary, "run", "--backend", "local://"+tmp+"/locks", "x", "--", "true")
 		p := start(t, exec.Command(args[0], args[1:]...))

@@ -15,10 +15,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/servers"
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // change restarts a node with another build.
@@ -40,7 +38,7 @@ func workers(t *testing.T, url string, programs ...string) (runs func() int, sto
 	for i := range 4 {
 		script := `while [ ! -e $D/stop ]; do "$0" run --backend ` + url +
 			` counter -- sh -c 'echo $LOCKD_TOKEN >> $D/tokens; ` + increment("n") + `' || exit 1; ` +
-			testsize.Pick("", "sleep 0.2; ") + "done"
+			kit.Size("", "sleep 0.2; ") + "done"
 		cmd := exec.Command("sh", "-c", script, programs[i%len(programs)])
 		cmd.Env = append(os.Environ(), "D="+dir)
 		all = append(all, start(t, cmd))
@@ -100,7 +98,7 @@ func TestRollingUpgrade(t *testing.T) {
 		for _, n := range c.nodes {
 			before := runs()
 			n.change(program)
-			waitfor.Condition(t, fmt.Sprintf("work continues with %s as %s", n.ID, program),
+			kit.WaitFor(t, fmt.Sprintf("work continues with %s as %s", n.ID, program),
 				func() bool { return runs() > before+4 })
 		}
 	}
@@ -167,7 +165,7 @@ func TestClusterOfTwoBuilds(t *testing.T) {
 		mustLockd(t, "members", "transfer", "--to", n.ID, "--endpoints", c.endpoints())
 		c.nodes[2].change(n.Program) // on the other build's data directory
 		before := runs()
-		waitfor.Condition(t, "work continues", func() bool { return runs() > before+4 })
+		kit.WaitFor(t, "work continues", func() bool { return runs() > before+4 })
 	}
 	stop()
 	for _, n := range c.nodes {
@@ -203,9 +201,9 @@ func TestRestoreBackupOfOlderBuild(t *testing.T) {
 func TestLocalDirectoryOfTwoBuilds(t *testing.T) {
 	first, next, url := binary, servers.NextLevel(t), "local://"+t.TempDir()
 	t.Parallel()
-	exectest.Run(t, first, "run", "--backend", url, "x", "--", "true")
+	kit.Run(t, first, "run", "--backend", url, "x", "--", "true")
 	runs, stop := workers(t, url, next, first)
-	waitfor.Condition(t, "both builds to work", func() bool { return runs() > 20 })
+	kit.WaitFor(t, "both builds to work", func() bool { return runs() > 20 })
 	out, err := exec.Command(next, "run", "--backend", url, "next-level", "--", "true").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "delete it") {
 		t.Errorf("a feature of the new level: %v, want advice to delete the directory\n%s", err, out)
@@ -213,10 +211,10 @@ func TestLocalDirectoryOfTwoBuilds(t *testing.T) {
 	stop()
 
 	url = "local://" + t.TempDir()
-	exectest.Run(t, next, "run", "--backend", url, "x", "--", "true")
+	kit.Run(t, next, "run", "--backend", url, "x", "--", "true")
 	out, err = exec.Command(first, "run", "--backend", url, "x", "--", "true").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), api.ErrLevel.Error()) {
 		t.Errorf("the older build: %v, want a refusal\n%s", err, out)
 	}
-	exectest.Run(t, next, "run", "--backend", url, "next-level", "--", "true")
+	kit.Run(t, next, "run", "--backend", url, "next-level", "--", "true")
 }

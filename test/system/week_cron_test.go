@@ -14,13 +14,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // install puts the jobs' programs in the directory that all hosts share.
 func (w *week) install() {
 	require.NoError(w.t, os.CopyFS(w.dir, os.DirFS("testdata/week")))
-	exectest.Run(w.t, "go", "build", "-o", filepath.Join(w.dir, "tick"), "./testdata/week")
+	kit.Run(w.t, "go", "build", "-o", filepath.Join(w.dir, "tick"), "./testdata/week")
 	for _, j := range weekJobs {
 		w.write(j.file()+".sh", j.script)
 		w.write(j.file()+".ledger", "")

@@ -14,12 +14,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 const shells = 8
 
-func runsPerShell() int { return testsize.Pick(15, 5) }
+func runsPerShell() int { return kit.Size(15, 5) }
 func runsTotal() int    { return shells * runsPerShell() }
 
 // workloads run shells that use `lockd run`, and check what they leave behind.
@@ -48,7 +48,7 @@ func runShells(t *testing.T, try trial, dir string, jobs func(shell, round int) 
 		var script strings.Builder
 		for r := range runsPerShell() {
 			j := jobs(s, r)
-			j.command += testsize.Pick("", "; sleep 0.1") // so that a few runs still span the faults
+			j.command += kit.Size("", "; sleep 0.1") // so that a few runs still span the faults
 			fmt.Fprintf(&script, "\"$0\" run $REACH %s -- sh -c '%s; echo %d >> $D/runs' || exit\n", j.locks, j.command, s)
 		}
 		cmd := exec.Command("sh", "-c", script.String(), binary)

@@ -12,7 +12,7 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/etcd" // etcd://
 	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/harness/bench"
+	"github.com/lockd-io/lockd/test/kit/bench"
 	"github.com/lockd-io/lockd/test/kit/etcdclient"
 	"github.com/lockd-io/lockd/test/kit/installed"
 )

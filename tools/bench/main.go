@@ -23,7 +23,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
-	"github.com/lockd-io/lockd/test/harness/bench"
+	"github.com/lockd-io/lockd/test/kit/bench"
 )
 
 func main() {

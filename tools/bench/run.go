@@ -6,7 +6,7 @@ import (
 	"os/exec"
 	"time"
 
-	"github.com/lockd-io/lockd/test/harness/bench"
+	"github.com/lockd-io/lockd/test/kit/bench"
 	"github.com/lockd-io/lockd/test/kit/installed"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/test/harness/bench"
+	"github.com/lockd-io/lockd/test/kit/bench"
 )
 
 // secure compares a plaintext cluster with one that uses TLS, and one that also checks every

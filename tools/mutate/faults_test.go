@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 const sample = `package p
@@ -100,7 +100,7 @@ func wantFailure(t *testing.T, err error, out string, patterns ...string) {
 
 // A test detects a fault only if it passes without the fault and fails with it.
 func TestPlanted(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	r, out := sampleRunner(t)
 	err := r.planted(t.Context())
@@ -114,7 +114,7 @@ func TestPlanted(t *testing.T) {
 // Failures and endless loops kill a mutant. Compiler errors and tests that always fail do not. A
 // test runs only against the mutants that it reaches.
 func TestScore(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	r, out := sampleRunner(t)
 	mutants, err := parseReport([]byte(`{"files": [{"file_name": "testdata/p/p.go", "mutations": [

@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A history is a fake node whose changes the test controls.
@@ -149,7 +149,7 @@ func TestFeedOfAStoppedNode(t *testing.T) {
 	node := startNodes(t, 1)[0]
 	ended := make(chan error, 1)
 	go func() { ended <- node.server.awaitChange(context.Background(), 1<<62, keyspace.Interval{Key: "k"}) }()
-	waitfor.Condition(t, "a watch", func() bool { return node.server.Watches() == 1 })
+	kit.WaitFor(t, "a watch", func() bool { return node.server.Watches() == 1 })
 	require.NoError(t, node.stop())
 	if err, want := <-ended, errorOf(lockapi.ErrClosed); err == nil || err.Error() != want.Error() {
 		t.Errorf("%v, not %v", err, want)

@@ -9,15 +9,14 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/status"
 
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 // Without a leader, requests fail so that clients can fail over, and streams that require a leader
 // end. Other watches stay open.
 func TestWithoutLeader(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	nodes := startNodes(t, 3)
 	last := nodes[2]
@@ -70,7 +69,7 @@ func waitsTogether(t *testing.T, n *testNode) {
 	for range many {
 		require.NoError(t, stream(t, n).Send(create(&pb.WatchCreateRequest{Key: []byte("k")})))
 	}
-	waitfor.Condition(t, "watches that begin", func() bool { return table.Total(usage.Watches) == before+many })
+	kit.WaitFor(t, "watches that begin", func() bool { return table.Total(usage.Watches) == before+many })
 	began := make(chan struct{})
 	go func() {
 		for range 100 { // some might have been about to wait

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
@@ -31,7 +31,7 @@ func TestOpenConnectionIsRefunded(t *testing.T) {
 		require.NoError(t, err)
 		cancel()
 		for _, r := range []usage.Resource{usage.Requests, usage.Watches, usage.RequestBytes, usage.UnreadBytes} {
-			waitfor.Condition(t, fmt.Sprint("a refund of resource ", r), func() bool {
+			kit.WaitFor(t, fmt.Sprint("a refund of resource ", r), func() bool {
 				return n.server.service.Usage.Total(r) == 0
 			})
 		}

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
@@ -140,7 +140,7 @@ func TestManyWatches(t *testing.T) {
 			t.Fatalf("got %v, %v; want watch %d", r, err, i)
 		}
 	}
-	waitfor.Condition(t, "watches of all streams", func() bool { return node.server.Watches() == streams+watches })
+	kit.WaitFor(t, "watches of all streams", func() bool { return node.server.Watches() == streams+watches })
 	for _, i := range []int64{0, watches / 2, watches - 1} {
 		put(t, c, fmt.Sprint("k", i), "v")
 		if r, err := s.Recv(); err != nil || r.WatchId != i || len(r.Events) != 1 {
@@ -148,7 +148,7 @@ func TestManyWatches(t *testing.T) {
 		}
 	}
 	stop()
-	waitfor.Condition(t, "end of the other watches", func() bool { return node.server.Watches() == watches })
+	kit.WaitFor(t, "end of the other watches", func() bool { return node.server.Watches() == watches })
 }
 
 // Watches never crowd out renewals.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
 	"github.com/lockd-io/lockd/transport/serving/agent"
 )
@@ -128,9 +128,9 @@ func TestLockIsOneQueue(t *testing.T) {
 		assert.NoError(t, err)
 		native <- r
 	}()
-	waitfor.Condition(t, "such queue", func() bool { return len(n.queue(t, "a")) == 2 })
+	kit.WaitFor(t, "such queue", func() bool { return len(n.queue(t, "a")) == 2 })
 	third := n.lock(t, "a", 2)
-	waitfor.Condition(t, "such queue", func() bool { return len(n.queue(t, "a")) == 3 })
+	kit.WaitFor(t, "such queue", func() bool { return len(n.queue(t, "a")) == 3 })
 	n.unlock(t, "a/1")
 	second := <-native
 	select {
@@ -154,7 +154,7 @@ func TestLockCallerDisconnects(t *testing.T) {
 	n.lease(t, 2)
 	n.lock(t, "a", 1).held()
 	second, third := n.lock(t, "a", 2), n.lock(t, "a", 0)
-	waitfor.Condition(t, "such queue", func() bool { return len(n.queue(t, "a")) == 3 })
+	kit.WaitFor(t, "such queue", func() bool { return len(n.queue(t, "a")) == 3 })
 	second.cancel()
 	third.cancel()
 	for _, c := range []*call{second, third} {
@@ -175,7 +175,7 @@ func TestLockWithoutItsLease(t *testing.T) {
 	n.lease(t, 2)
 	n.lock(t, "a", 1).held()
 	second := n.lock(t, "a", 2)
-	waitfor.Condition(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
+	kit.WaitFor(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
 	_, err := n.LeaseRevoke(t.Context(), &pb.LeaseRevokeRequest{ID: 2})
 	require.NoError(t, err)
 	if err := second.refused(); status.Code(err) != codes.Unknown ||
@@ -197,7 +197,7 @@ func TestLockAfterEntryIsLost(t *testing.T) {
 	require.NoError(t, n.enter(t.Context(), lost, ""))
 	n.unlock(t, "a/2")
 	between := n.lock(t, "a", 3)
-	waitfor.Condition(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/3"}) })
+	kit.WaitFor(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/3"}) })
 	require.NoError(t, n.enter(t.Context(), &queueEntry{below: queueOf("a"), lease: 2}, ""))
 	n.unlock(t, "a/1")
 	between.held()
@@ -213,9 +213,9 @@ func TestLockDuplicateCalls(t *testing.T) {
 	n.lease(t, 2)
 	n.lock(t, "a", 1).held()
 	broken := n.lock(t, "a", 2)
-	waitfor.Condition(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
+	kit.WaitFor(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
 	again := n.lock(t, "a", 2)
-	waitfor.Condition(t, "such queue", func() bool {
+	kit.WaitFor(t, "such queue", func() bool {
 		a, err := n.Range(t.Context(), &pb.RangeRequest{Key: []byte("a/2")})
 		return err == nil && a.Kvs[0].Version == 2
 	})
@@ -223,7 +223,7 @@ func TestLockDuplicateCalls(t *testing.T) {
 	if err := broken.refused(); status.Code(err) != codes.Canceled {
 		t.Errorf("got %v; want Canceled", err)
 	}
-	waitfor.Condition(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
+	kit.WaitFor(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
 	n.unlock(t, "a/1")
 	again.held()
 
@@ -244,7 +244,7 @@ func TestLockDuplicateCallEndsAtItsTurn(t *testing.T) {
 	n.lease(t, 2)
 	n.lock(t, "a", 1).held()
 	first := n.lock(t, "a", 2)
-	waitfor.Condition(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
+	kit.WaitFor(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
 	second := &queueEntry{below: queueOf("a"), lease: 2}
 	require.NoError(t, n.enter(t.Context(), second, ""))
 	for second.ahead == nil { // until it knows its predecessor; then its caller disconnects
@@ -266,7 +266,7 @@ func TestLockAtShutdown(t *testing.T) {
 	n.lease(t, 2)
 	n.lock(t, "a", 1).held()
 	second := n.lock(t, "a", 2)
-	waitfor.Condition(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
+	kit.WaitFor(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
 	n.Close(t.Context())
 	if err := second.refused(); status.Code(err) != codes.Unavailable {
 		t.Errorf("got %v; want Unavailable", err)

@@ -12,8 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/testsize"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // etcd and native clients on different nodes increment a counter under one lock.
@@ -111,13 +110,13 @@ func TestMutexWaitersLeave(t *testing.T) {
 	gaveUp := make(chan error, 1)
 	go func() { gaveUp <- impatient.Lock(given) }()
 	next := concurrency.NewMutex(session(t, dial(t, nodes[2]), 10), "n")
-	waitfor.Condition(t, "a waiter", func() bool { return waiters(t, nodes[0]) == 1 })
+	kit.WaitFor(t, "a waiter", func() bool { return waiters(t, nodes[0]) == 1 })
 	got := make(chan error, 1)
 	go func() { got <- next.Lock(ctx) }()
-	waitfor.Condition(t, "two waiters", func() bool { return waiters(t, nodes[0]) == 2 })
+	kit.WaitFor(t, "two waiters", func() bool { return waiters(t, nodes[0]) == 2 })
 	cancel()
 	assert.ErrorIs(t, <-gaveUp, context.Canceled)
-	waitfor.Condition(t, "one waiter less", func() bool { return waiters(t, nodes[0]) == 1 })
+	kit.WaitFor(t, "one waiter less", func() bool { return waiters(t, nodes[0]) == 1 })
 	assert.NoError(t, holder.Close())
 	assert.NoError(t, <-got, "after the end of the holder's session")
 }
@@ -135,7 +134,7 @@ func waiters(t testing.TB, n *testNode) int {
 
 // A waiter survives its node stopping, and gets the lock once the vanished holder's lease expires.
 func TestMutexThroughFailures(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	nodes := startNodes(t, 3)
 	ctx := contextOf(t)
@@ -150,7 +149,7 @@ func TestMutexThroughFailures(t *testing.T) {
 			locked <- errors.Join(err, m.Unlock(ctx))
 		}()
 	}
-	waitfor.Condition(t, "waiters who watch", func() bool {
+	kit.WaitFor(t, "waiters who watch", func() bool {
 		watches := 0
 		for _, n := range nodes {
 			watches += n.server.Watches()

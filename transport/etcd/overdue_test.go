@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/serving"
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
@@ -81,7 +81,7 @@ func deleteAfterAnOutage(t *testing.T, r *pb.TxnRequest) {
 	for _, again := range []bool{false, true} {
 		put, err := c.Put(contextOf(t), "k", "me")
 		require.NoError(t, err)
-		waitfor.Condition(t, "a sample", func() bool {
+		kit.WaitFor(t, "a sample", func() bool {
 			return n.Serving().LastTokenAt(time.Now()) >= api.Token(put.Header.Revision)
 		})
 		outage := sync.OnceFunc(func() {

@@ -21,7 +21,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/service"
@@ -133,7 +133,7 @@ func TestObserveAfterRightsRevoked(t *testing.T) {
 		&observing{ctx: me.Context(t.Context()), sent: func(r *lockpb.LeaderResponse) {
 			told++
 			change("", "")
-			waitfor.Condition(t, "end of the rights", func() bool { return me.Check(actionObserve, "e") != nil })
+			kit.WaitFor(t, "end of the rights", func() bool { return me.Check(actionObserve, "e") != nil })
 			proclaim("two")
 		}})
 	if !errors.Is(err, rpctypes.ErrGRPCPermissionDenied) || told != 1 {

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
 )
 
@@ -64,7 +64,7 @@ func TestObserve(t *testing.T) {
 		defer close(done)
 		n.campaign(t, 2, "three")
 	}()
-	waitfor.Condition(t, "one key and one lease remain", func() bool { return len(n.queue(t, "e")) == 2 })
+	kit.WaitFor(t, "one key and one lease remain", func() bool { return len(n.queue(t, "e")) == 2 })
 	n.unlock(t, "e/1")
 	<-done
 	l.expect(`{"result":{"header":#5,"kv":{"key":"<e/2>","create_revision":"#3","mod_revision":"#3","version":"1","value":"<three>","lease":"2"}}}`)
@@ -87,10 +87,10 @@ func TestHangingUp(t *testing.T) {
 			t.Errorf("got %d %s; want 0", status, body)
 		}
 	}()
-	waitfor.Condition(t, "such queue", func() bool { return len(n.queue(t, "a")) == 2 })
+	kit.WaitFor(t, "such queue", func() bool { return len(n.queue(t, "a")) == 2 })
 	cancel()
 	<-done
-	waitfor.Condition(t, "such queue", func() bool {
+	kit.WaitFor(t, "such queue", func() bool {
 		return slices.Equal(n.queue(t, "a"), []string{"a/1"}) && n.leases(t) == 1
 	})
 }

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
@@ -42,7 +42,7 @@ func TestUnreadReplies(t *testing.T) {
 	ctx, stop := context.WithCancel(contextOf(t))
 	defer stop()
 	calls := 0
-	waitfor.Condition(t, "refusal", func() bool {
+	kit.WaitFor(t, "refusal", func() bool {
 		for range 100 { // never received
 			stream, err := greedy.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, "/etcdserverpb.KV/Range")
 			if err != nil || stream.SendMsg(ask) != nil || stream.CloseSend() != nil {
@@ -61,7 +61,7 @@ func TestUnreadReplies(t *testing.T) {
 		t.Errorf("another connection, which reads its replies: %v", err)
 	}
 	_ = greedy.Close()
-	waitfor.Condition(t, "end of what the connection had", func() bool {
+	kit.WaitFor(t, "end of what the connection had", func() bool {
 		return node.server.service.Usage.Total(usage.UnreadBytes) == 0
 	})
 }
@@ -93,13 +93,13 @@ func TestLargeUnreadReplies(t *testing.T) {
 			calls = append(calls, stream)
 		}
 	}
-	waitfor.Condition(t, "all calls have begun", func() bool {
+	kit.WaitFor(t, "all calls have begun", func() bool {
 		return node.server.service.Usage.Total(usage.Requests) >= len(calls)
 	})
 	for _, stream := range calls { // never received
 		require.NoError(t, errors.Join(stream.SendMsg(ask), stream.CloseSend()))
 	}
-	waitfor.Condition(t, "end of the calls", func() bool { return node.server.service.Usage.Total(usage.Requests) == 0 })
+	kit.WaitFor(t, "end of the calls", func() bool { return node.server.service.Usage.Total(usage.Requests) == 0 })
 	if kept := node.server.service.Usage.Total(usage.UnreadBytes); kept < limit/8 || kept > limit/2 {
 		t.Errorf("%d bytes of replies are kept", kept)
 	}

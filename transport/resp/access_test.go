@@ -12,8 +12,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/service"
 	"github.com/lockd-io/lockd/transport/serving/usage"
@@ -280,8 +280,8 @@ func TestIdentityOfEarlierCommands(t *testing.T) {
 	s, address := serveWith(t, b, service.Options{Authorizer: accesstest.Open(t, text)}, options{})
 	c := dial(t, address)
 	c.send("AUTH anna\r\nSET x v NX\r\nMGET x y\r\nRESET\r\n")
-	waitfor.Condition(t, "the command to run", func() bool { return b.reads.Load() > 0 })
-	waitfor.Condition(t, "RESET", func() bool { return onlyConn(s).who.Load().Identity() == "" })
+	kit.WaitFor(t, "the command to run", func() bool { return b.reads.Load() > 0 })
+	kit.WaitFor(t, "RESET", func() bool { return onlyConn(s).who.Load().Identity() == "" })
 	close(b.release)
 	c.wantReplies("+OK", "+OK", `*["v" null]`, "+RESET")
 }

@@ -8,13 +8,13 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // awaits waits until the given number of clients are blocked on keys.
 func awaits(t *testing.T, s *server, clients int) {
 	t.Helper()
-	waitfor.Condition(t, "clients to wait", func() bool {
+	kit.WaitFor(t, "clients to wait", func() bool {
 		s.hub.mu.Lock()
 		defer s.hub.mu.Unlock()
 		all := make(map[*waiter]struct{})
@@ -32,7 +32,7 @@ func TestShutdownWithWaiters(t *testing.T) {
 	c := dial(t, address)
 	c.send("BLPOP queue 0\r\n")
 	awaits(t, s, 1)
-	ctx, cancel := context.WithTimeout(context.Background(), waitfor.Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), kit.WaitTimeout)
 	defer cancel()
 	assert.NoError(t, s.Shutdown(ctx))
 	c.wantReplies("closed")

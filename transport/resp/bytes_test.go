@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
@@ -32,9 +32,9 @@ func TestLargeCommandsAreCharged(t *testing.T) {
 	unfinished := dial(t, address)
 	_, err := io.WriteString(unfinished.Conn, head)
 	require.NoError(t, err)
-	waitfor.Condition(t, "a charge", func() bool { return table.Total(usage.RequestBytes) > 0 })
+	kit.WaitFor(t, "a charge", func() bool { return table.Total(usage.RequestBytes) > 0 })
 	require.NoError(t, unfinished.Conn.Close())
-	waitfor.Condition(t, "its end", func() bool { return table.Total(usage.RequestBytes) == 0 })
+	kit.WaitFor(t, "its end", func() bool { return table.Total(usage.RequestBytes) == 0 })
 
 	table.Of("others").Add(usage.RequestBytes, usage.RequestBytesMax)
 	expect(large, "TRYAGAIN")

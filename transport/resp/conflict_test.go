@@ -16,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
 )
 
@@ -153,7 +153,7 @@ func TestConflictingMultiKeyRounds(t *testing.T) {
 
 // A client whose scripts exceed a limit cannot block a key, however many it sends.
 func TestSlowScriptsStepAside(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	address := startServer(t, options{StartWorker: script.Self}) // in-process workers cannot stop a script
 	slow, other := dial(t, address), dial(t, address)
 	const endless = `EVAL "while true do end" 1 k` + "\r\n"

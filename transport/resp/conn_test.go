@@ -18,7 +18,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
@@ -189,7 +189,7 @@ func TestQuitAndClosedSide(t *testing.T) {
 	c.send("SET a me NX PX 30000\r\nQUIT\r\n")
 	require.NoError(t, c.Conn.(*net.TCPConn).CloseWrite())
 	<-b.arrived
-	waitfor.Condition(t, "the server to notice", func() bool {
+	kit.WaitFor(t, "the server to notice", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for c := range s.conns {
@@ -221,12 +221,12 @@ func goneClient(t *testing.T, line string) (other *testClient) {
 	gone.send(line + "\r\n")
 	<-b.arrived
 	_ = gone.Close()
-	waitfor.Condition(t, "the server to notice", func() bool {
+	kit.WaitFor(t, "the server to notice", func() bool {
 		c := onlyConn(s)
 		return c != nil && c.isBroken()
 	})
 	close(b.release)
-	waitfor.Condition(t, "the server to forget it", func() bool {
+	kit.WaitFor(t, "the server to forget it", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return len(s.conns) == 0

@@ -17,8 +17,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving/contain"
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
@@ -108,7 +108,7 @@ func TestTrackingOwnChanges(t *testing.T) {
 		now, err := b.Inspect(t.Context(), backend.Query{Name: "k"}) // one entry after DEL
 		require.NoError(t, err)
 		by := onlyConn(s)
-		waitfor.Condition(t, "DEL to end, which is after its answer", func() bool {
+		kit.WaitFor(t, "DEL to end, which is after its answer", func() bool {
 			s.hub.mu.Lock()
 			defer s.hub.mu.Unlock()
 			return s.hub.tracked["k"][by].running == 0
@@ -156,7 +156,7 @@ func TestTrackingEnds(t *testing.T) {
 	c.ask("HELLO 3")
 	c.send("CLIENT TRACKING ON\r\nSET a 1\r\nSET a 2\r\nCLIENT TRACKING ON NOLOOP\r\n" +
 		"CLIENT TRACKING OFF\r\n")
-	waitfor.Condition(t, "the tracking to end", func() bool {
+	kit.WaitFor(t, "the tracking to end", func() bool {
 		s.hub.mu.Lock()
 		defer s.hub.mu.Unlock()
 		return len(b.arrived) > 0 && len(s.hub.trackers) == 0

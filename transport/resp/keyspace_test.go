@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // Keyspace events report what happened to a key, whichever protocol changed it.
@@ -100,7 +100,7 @@ func TestKeyspacePatterns(t *testing.T) {
 		}
 	}
 	_ = other.Close()
-	waitfor.Condition(t, "the patterns to be forgotten", func() bool {
+	kit.WaitFor(t, "the patterns to be forgotten", func() bool {
 		s.hub.mu.Lock()
 		defer s.hub.mu.Unlock()
 		return len(s.hub.keyspace.bySuffix) == 4
@@ -140,7 +140,7 @@ func TestPlainPatterns(t *testing.T) {
 		}
 	}
 	_ = c.Close()
-	waitfor.Condition(t, "the patterns to be forgotten", func() bool {
+	kit.WaitFor(t, "the patterns to be forgotten", func() bool {
 		s.hub.mu.Lock()
 		defer s.hub.mu.Unlock()
 		return len(s.hub.patterns.bySuffix)+len(s.hub.patterns.all) == 0

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // Programs express "forever" as a huge TTL. An overflow would expire the lock that the client has
@@ -42,7 +42,7 @@ func TestHalfClosed(t *testing.T) {
 	c.send("SET a 1 NX\r\n")
 	<-b.arrived
 	require.NoError(t, c.Conn.(*net.TCPConn).CloseWrite())
-	waitfor.Condition(t, "the server to notice", func() bool {
+	kit.WaitFor(t, "the server to notice", func() bool {
 		c := onlyConn(s)
 		return c != nil && c.isBroken()
 	})

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // To a Redis client, every key below a prefix lock is taken, with a TTL that makes it retry. It can
@@ -21,7 +21,7 @@ func TestKeysBelowAPrefixLock(t *testing.T) {
 
 	c.want("SET lock:a mine NX", "+OK")
 	pending := native.Prefix("lock:").AcquireAsync(t.Context())
-	waitfor.Condition(t, "the prefix is awaited", func() bool { return c.ask("GET lock:b") == `"lockd prefix=lock:"` })
+	kit.WaitFor(t, "the prefix is awaited", func() bool { return c.ask("GET lock:b") == `"lockd prefix=lock:"` })
 	c.want("SET lock:b mine NX", "null")
 	c.want("PTTL lock:b", ":1000")
 	c.want("SET other mine NX", "+OK")

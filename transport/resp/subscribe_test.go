@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A pattern subscriber's messages include the channel.
@@ -38,7 +38,7 @@ func TestMessageBeforeSubscribed(t *testing.T) {
 	c, witness := dial(t, address), dial(t, address)
 	witness.ask("SUBSCRIBE last")
 	c.send("BLPOP q 0\r\nSUBSCRIBE c\r\n")
-	waitfor.Condition(t, "the subscription", func() bool {
+	kit.WaitFor(t, "the subscription", func() bool {
 		s.hub.mu.Lock()
 		defer s.hub.mu.Unlock()
 		return s.hub.channels["c"] != nil

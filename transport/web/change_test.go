@@ -18,14 +18,14 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
-	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A testServer is a server with a log and request helpers.
 type testServer struct {
 	*Server
 	t       *testing.T
-	log     logtest.Buffer
+	log     kit.LogBuffer
 	timeout time.Duration // of each request; 0 means none
 	refused chan struct{} // if not nil, a request ends when the backend sends here
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
@@ -123,7 +123,7 @@ func TestEveryEntryPointChecksItsName(t *testing.T) {
 func wantOnlyStreamCharged(t *testing.T, s *Server) {
 	t.Helper()
 	total := s.service.Usage.Total
-	waitfor.Condition(t, "all quotas are refunded", func() bool {
+	kit.WaitFor(t, "all quotas are refunded", func() bool {
 		return total(usage.Requests) == 1 && total(usage.Commands) == 0 && total(usage.UnreadBytes) == 0 &&
 			total(usage.RequestBytes) == 0
 	})

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
@@ -66,13 +66,13 @@ func TestEvents(t *testing.T) {
 			t.Errorf("%s: got %s; want a text with %q", query, got, `"code":"`+code+`"`)
 		}
 	}
-	waitfor.Condition(t, "the followers have left", func() bool { return s.service.Usage.Total(usage.Followers) == 0 })
+	kit.WaitFor(t, "the followers have left", func() bool { return s.service.Usage.Total(usage.Followers) == 0 })
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		get(s.Handler(), "/v1/events")
 	}()
-	waitfor.Condition(t, "a follower", func() bool { return s.service.Usage.Total(usage.Followers) == 1 })
+	kit.WaitFor(t, "a follower", func() bool { return s.service.Usage.Total(usage.Followers) == 1 })
 	assert.NoError(t, closeServer(t.Context(), s))
 	<-ended
 }

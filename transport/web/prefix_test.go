@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 func TestPrefixLock(t *testing.T) {
@@ -37,7 +37,7 @@ func TestWaiterIsABlocker(t *testing.T) {
 	defer client.Close(t.Context())
 	ts.expect(200, "", "POST", "/v1/locks/other/acquire", `{"max_hold_ms":600000}`)
 	client.All(lockapi.Exclusive("state"), lockapi.Exclusive("other")).AcquireAsync(t.Context())
-	waitfor.Condition(t, "a blocker", func() bool {
+	kit.WaitFor(t, "a blocker", func() bool {
 		blocker, _ := ts.expect(200, "", "GET", "/v1/locks/state", "")["blocker"].(map[string]any)
 		return blocker["reason"] == "awaited" && blocker["who"] == "anna"
 	})

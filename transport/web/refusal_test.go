@@ -17,8 +17,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
-	"github.com/lockd-io/lockd/test/kit/logtest"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
@@ -58,9 +58,9 @@ func (b failingBackend) Attach(ctx context.Context, a backend.Attachment) (<-cha
 }
 
 // newFailingServer returns a server with a failingBackend, and its log with all levels.
-func newFailingServer(t *testing.T, err error) (ts *testServer, log *logtest.Buffer) {
+func newFailingServer(t *testing.T, err error) (ts *testServer, log *kit.LogBuffer) {
 	t.Helper()
-	log = new(logtest.Buffer)
+	log = new(kit.LogBuffer)
 	b := newBackend(t)
 	s, bad := newServer(inspectableBackend{failingBackend{b, err, nil}, b}, fixture{
 		Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})),

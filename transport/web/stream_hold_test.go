@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 const tryA = `"op":"acquire","locks":[{"name":"a"}]`
@@ -128,7 +128,7 @@ func TestStreamReportsADeadlockThatAFreezeCauses(t *testing.T) {
 		strings.NewReader(`{"who":"operator","hold_key":"k","prefix":true,"wait_ms":600000}`))
 	freeze.Header.Set("Content-Type", typeJSON)
 	go s.Handler().ServeHTTP(httptest.NewRecorder(), freeze)
-	waitfor.Condition(t, "the freeze waits", func() bool {
+	kit.WaitFor(t, "the freeze waits", func() bool {
 		return strings.Contains(get(s.Handler(), "/v1/locks/deploy%2F").Body.String(), "operator")
 	})
 	c.call(8, releaseOf(api), "ok")

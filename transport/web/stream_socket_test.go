@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 const upgrade = "GET /v1/stream HTTP/1.1\r\nHost: node\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n" +
@@ -45,7 +45,7 @@ func sendFrames(t *testing.T, address string, frames ...string) string {
 	conn, err := net.Dial("tcp", address)
 	require.NoError(t, err)
 	defer conn.Close()
-	require.NoError(t, conn.SetDeadline(time.Now().Add(waitfor.Timeout)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(kit.WaitTimeout)))
 	_, err = io.WriteString(conn, upgrade)
 	require.NoError(t, err)
 	in := bufio.NewReader(conn)

@@ -18,7 +18,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
@@ -58,7 +58,7 @@ func dialStream(t *testing.T, address string) *streamClient {
 
 func dialStreamWith(t *testing.T, address string, o *websocket.DialOptions) *streamClient {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), waitfor.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), kit.WaitTimeout)
 	t.Cleanup(cancel)
 	ws, r, err := websocket.Dial(ctx, "ws://"+address+"/v1/stream", o)
 	require.NoError(t, err)
@@ -265,7 +265,7 @@ func TestStreamEndsOnBadLines(t *testing.T) {
 		c.expect(`{"event":"error","status":"invalid"}`)
 		require.NoError(t, c.ws.CloseNow())
 	}
-	waitfor.Condition(t, "all streams have ended", func() bool { return s.service.Usage.Total(usage.Requests) == 0 })
+	kit.WaitFor(t, "all streams have ended", func() bool { return s.service.Usage.Total(usage.Requests) == 0 })
 	require.Equal(t, http.StatusUpgradeRequired, get(s.Handler(), "/v1/stream").Code, "no Upgrade header is needed")
 }
 

@@ -20,7 +20,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
@@ -211,7 +211,7 @@ func postAcquire(ctx context.Context, to *pipes) <-chan string {
 // waitForWaiters returns when the queue of a lock has n waiters.
 func (ts *testServer) waitForWaiters(name string, n int) {
 	ts.t.Helper()
-	waitfor.Condition(ts.t, fmt.Sprint(n, " waiters"), func() bool { return len(ts.show(name).Waiters) == n })
+	kit.WaitFor(ts.t, fmt.Sprint(n, " waiters"), func() bool { return len(ts.show(name).Waiters) == n })
 }
 
 // Waiting requests cannot use the whole quota of a client: the release for which they wait is still

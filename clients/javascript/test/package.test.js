@@ -1,4 +1,4 @@
-// How programs load the package. test/hosts in the repository runs it in real frameworks.
+// How programs load the package. test/external/runtimes in the repository runs it in real frameworks.
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';

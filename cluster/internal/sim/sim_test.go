@@ -15,7 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 var (
@@ -40,7 +40,7 @@ var (
 //fault:stale-reading-continued
 //fault:reading-names-late-entry
 func TestSimulation(t *testing.T) {
-	*seedsFlag = cmp.Or(*seedsFlag, testsize.Pick[uint64](200, 50))
+	*seedsFlag = cmp.Or(*seedsFlag, kit.Size[uint64](200, 50))
 	if *seedFlag != 0 {
 		*firstFlag, *seedsFlag = *seedFlag, 1
 	}

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 func TestReporter(t *testing.T) {
@@ -25,7 +25,7 @@ func TestReporter(t *testing.T) {
 			}
 			return nil
 		})
-		log := new(logtest.Buffer)
+		log := new(kit.LogBuffer)
 		logger := slog.New(slog.NewTextHandler(log, nil))
 		stopFirst, stopSecond := r.Subscribe(logger), r.Subscribe(logger)
 		after := func(what string, isDown bool, d time.Duration, warnings, ends int) {

@@ -14,7 +14,7 @@ import (
 // The paths are relative to jepsen/adapters, where this program runs.
 const (
 	rootModule = "../.."
-	etcdModule = "../../test/upstream"
+	etcdModule = "../../test/external/upstream"
 )
 
 // build builds the adapters into bin/adapters, and the Go servers into bin.

@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
-	"github.com/lockd-io/lockd/test/harness/netns"
+	"github.com/lockd-io/lockd/test/kit/netns"
 )
 
 const resultsFile = "compare/results.jsonl"

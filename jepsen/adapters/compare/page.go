@@ -10,7 +10,7 @@ import (
 	"text/template"
 
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
-	"github.com/lockd-io/lockd/test/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
 //go:embed *.tmpl

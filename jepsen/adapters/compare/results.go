@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
-	"github.com/lockd-io/lockd/test/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/consul/api"
 
 	"github.com/lockd-io/lockd/jepsen/adapters/internal/adapter"
-	"github.com/lockd-io/lockd/test/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
 const script = "consul/server.sh"

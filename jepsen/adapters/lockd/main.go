@@ -14,7 +14,7 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/local"  // local://
 	_ "github.com/lockd-io/lockd/lockapi/redis"  // redis://
 	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
-	"github.com/lockd-io/lockd/test/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
 func main() {

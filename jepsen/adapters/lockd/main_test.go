@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
-	"github.com/lockd-io/lockd/test/harness/clientdriver"
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
 var (
@@ -23,7 +23,7 @@ var (
 
 // The Redis backend has one holder at a time when a lock expires on servers that are out of memory.
 func TestFullMemory(t *testing.T) {
-	program := exectest.Build(t, "github.com/lockd-io/lockd/jepsen/adapters/lockd")
+	program := kit.Build(t, "github.com/lockd-io/lockd/jepsen/adapters/lockd")
 	t.Chdir("..") // the adapter's scripts are relative to it
 	faults := blackbox.Faults()
 	fault := faults[slices.IndexFunc(faults, func(f blackbox.Fault) bool { return f.Name == "full-memory" })]

@@ -12,8 +12,8 @@ import (
 
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/workload"
-	"github.com/lockd-io/lockd/test/harness/clientdriver"
-	"github.com/lockd-io/lockd/test/harness/netns"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
+	"github.com/lockd-io/lockd/test/kit/netns"
 )
 
 // updatesPerTTL sets the length of an update. It must fit well within a client's safety margin,

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/internal/nemesis"
-	"github.com/lockd-io/lockd/test/harness/netns"
+	"github.com/lockd-io/lockd/test/kit/netns"
 )
 
 // restartAfter kills servers, changes their disks, and starts them again.

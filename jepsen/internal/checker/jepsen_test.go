@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // Valid and invalid histories get the same verdict as from the models in Jepsen's suites.
@@ -22,7 +22,7 @@ func TestJepsenLocks(t *testing.T) {
 	for _, rules := range jepsenModels {
 		t.Run(rules.name, func(t *testing.T) {
 			var right, wrong int
-			seeds := testsize.Pick(400, 60)
+			seeds := kit.Size(400, 60)
 			for seed := range uint64(seeds) {
 				ops, text := jepsenRun(rand.New(rand.NewPCG(seed, 2)), rules)
 				h, err := history.FromEDN(strings.NewReader(text), rules.lock)

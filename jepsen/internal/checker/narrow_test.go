@@ -8,7 +8,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // splitOf returns the parts that Linearizable searches, and the witness's order.
@@ -50,7 +50,7 @@ func TestNarrowedIsSound(t *testing.T) {
 // This semaphore part of 305 operations was undecided after a minute of searching. The witness's
 // order decides it immediately, once the first attempt has used up its tenth of the limit.
 func TestWitnessOrderDecides(t *testing.T) {
-	got := Linearizable(historiesOf(t, "shown")["semaphore"], testsize.Pick(time.Minute, 10*time.Second))
+	got := Linearizable(historiesOf(t, "shown")["semaphore"], kit.Size(time.Minute, 10*time.Second))
 	if got.Verdict != Pass || got.Ops == 0 || got.Shown != got.Ops {
 		t.Errorf("%v, %d of %d operations shown, %v", got.Verdict, got.Shown, got.Ops, got.Findings)
 	}
@@ -58,7 +58,7 @@ func TestWitnessOrderDecides(t *testing.T) {
 
 // For every history of the state machine, the witness's order leads to a linearization.
 func TestNarrowedFindsWitnessOrder(t *testing.T) {
-	for seed := range testsize.Pick[uint64](200, 20) {
+	for seed := range kit.Size[uint64](200, 20) {
 		w := newSimulation(seed, 6)
 		for range 1500 {
 			w.step()

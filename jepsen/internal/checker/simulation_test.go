@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/workload"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A simulation runs concurrent clients against the state machine. Each operation is called,
@@ -276,7 +276,7 @@ func (w *simulation) finish() history.History {
 
 // Every history of the state machine passes.
 func TestMachineHistories(t *testing.T) {
-	seeds := testsize.Pick(200, 30)
+	seeds := kit.Size(200, 30)
 	seen := map[string]int{}
 	for seed := range uint64(seeds) {
 		w := newSimulation(seed, 2+int(seed%5))

@@ -3,7 +3,7 @@ package conformance
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/test/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
 // chronyRate is machine time's rate by a clock that chrony slows down as much as it may by default.

@@ -3,7 +3,7 @@ package conformance
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/test/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
 func lifecycleCases() []testCase {

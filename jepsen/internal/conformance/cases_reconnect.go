@@ -3,7 +3,7 @@ package conformance
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/test/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
 // lateTimeout is how long to wait for a node's reaction to a late request, which it may ignore.

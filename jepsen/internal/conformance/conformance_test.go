@@ -18,9 +18,9 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/server"
-	"github.com/lockd-io/lockd/test/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // subjectVariable makes the test binary run a subject with the bug that it names.
@@ -80,7 +80,7 @@ func describe(r Result) string {
 }
 
 func TestCorrectClientPasses(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	for _, r := range run(t, startNode(t), "none", "") {
 		if r.Outcome != Pass {
@@ -90,7 +90,7 @@ func TestCorrectClientPasses(t *testing.T) {
 }
 
 func TestCorrectFakePasses(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	s := startNode(t)
 	s.Fake = true
@@ -106,7 +106,7 @@ func TestCorrectFakePasses(t *testing.T) {
 type plantedBug struct{ bug, only, want string }
 
 func TestPlantedBugsOfAFakeAreCaught(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	s := startNode(t)
 	s.Fake = true
@@ -120,7 +120,7 @@ func TestPlantedBugsOfAFakeAreCaught(t *testing.T) {
 }
 
 func TestPlantedBugsAreCaught(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Parallel()
 	wantCaught(t, startNode(t), []plantedBug{
 		{"counts from the response", "^delayed-response$", "a full TTL after its last renewal"},

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/test/harness/tcpproxy"
+	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 )
 
 const (

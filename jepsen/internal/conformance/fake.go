@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
 // rivalNumber is the rival's number among the clients of a fake. The first client under test has

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/lockd-io/lockd/test/harness/clientdriver"
-	"github.com/lockd-io/lockd/test/harness/tcpproxy"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
+	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 )
 
 // endpointCount is the number of endpoints that a client gets, however many nodes there are.

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
 // A rival competes with the client under test, and reports what is really held. No fault affects

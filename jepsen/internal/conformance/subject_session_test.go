@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/test/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
 type fields = map[string]any

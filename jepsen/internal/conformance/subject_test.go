@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/test/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
 // A subject is a client for the suite to test, written from docs/reference/client-protocol.md, with

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/jepsen/internal/volume"
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // smallDiskSize has room for a node's reserve and a few log segments.
@@ -50,7 +50,7 @@ func (f *Fleet) CopyDisk(r *Replica) *Disk {
 	d := f.newDisk()
 	r.host.Pause()
 	defer r.host.Resume()
-	exectest.Run(f.t, "cp", "--archive", r.disk.dir+"/.", d.dir)
+	kit.Run(f.t, "cp", "--archive", r.disk.dir+"/.", d.dir)
 	return d
 }
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/internal/nemesis"
-	"github.com/lockd-io/lockd/test/harness/netns"
+	"github.com/lockd-io/lockd/test/kit/netns"
 )
 
 // fromCatalog adapts faults of package nemesis.

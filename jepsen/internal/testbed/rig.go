@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/internal/volume"
-	"github.com/lockd-io/lockd/test/harness/netns"
 	"github.com/lockd-io/lockd/test/kit/launcher"
+	"github.com/lockd-io/lockd/test/kit/netns"
 )
 
 const (

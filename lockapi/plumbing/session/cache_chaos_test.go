@@ -12,16 +12,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // TestCacheChaos is TestChaos with three caching clients and an ordinary one. Their TTLs are
 // shorter or much longer than the recall timeout, so that either lease can be the one that ends a
 // hold.
 func TestCacheChaos(t *testing.T) {
-	for seed := range testsize.Pick[uint64](16, 4) {
+	for seed := range kit.Size[uint64](16, 4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				c := cacheChaos{&chaos{t: t, w: w, rng: rand.New(rand.NewPCG(seed, 1)), holders: map[string][]holding{}},
@@ -131,11 +130,11 @@ func (c cacheChaos) use(ctx context.Context, client *lockapi.Client, g *lockapi.
 		calls.Go(func() { <-first.Done() })
 	case 5:
 		inner := client.Mutex(fmt.Sprintf("inner %d", c.n(2))).WithCache(ttl)
-		if nested := c.take(granttest.Context(g), inner.Acquire); nested != nil {
+		if nested := c.take(kit.GrantContext(g), inner.Acquire); nested != nil {
 			_ = nested.Release(ctx)
 		}
 	case 6:
-		c.sleep(granttest.Context(g), c.some(2*ttl))
+		c.sleep(kit.GrantContext(g), c.some(2*ttl))
 	case 7, 8, 9, 10:
 		c.sleep(ctx, c.some(time.Second))
 	}
@@ -143,7 +142,7 @@ func (c cacheChaos) use(ctx context.Context, client *lockapi.Client, g *lockapi.
 		c.allowed(ctx, err)
 	}
 	calls.Wait()
-	if g.Valid() || granttest.Context(g).Err() == nil {
+	if g.Valid() || kit.GrantContext(g).Err() == nil {
 		c.t.Errorf("token %d is valid after its release", g.Token)
 	}
 }

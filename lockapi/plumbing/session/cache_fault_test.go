@@ -12,7 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -22,7 +22,7 @@ func noRecalls(o api.Outcome) bool { return o.Kind != api.OutcomeRecall && o.Kin
 // takes until the recall's deadline.
 func (w cacheWorld) wantHandoffAfterLoss(g *lockapi.Grant, acquire sessiontest.Acquiring) {
 	w.T.Helper()
-	began, ctx := time.Now(), granttest.Context(g)
+	began, ctx := time.Now(), kit.GrantContext(g)
 	w.Take(acquire)
 	if waited := time.Since(began); waited != recallTimeout {
 		w.T.Errorf("waited %v", waited)

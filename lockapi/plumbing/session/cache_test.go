@@ -12,7 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -180,7 +180,7 @@ func TestReadersEachCacheAGrant(t *testing.T) {
 func TestEarlierHoldCannotAffectTheNext(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		old := w.Acquire(w.cached)
-		ctx, token := granttest.Context(old), old.Token
+		ctx, token := kit.GrantContext(old), old.Token
 		w.Release(old)
 		require.ErrorIs(t, context.Cause(ctx), context.Canceled)
 		g := w.Acquire(w.cached)
@@ -193,12 +193,12 @@ func TestEarlierHoldCannotAffectTheNext(t *testing.T) {
 		require.ErrorIs(t, err, lockapi.ErrNotHeld)
 		require.False(t, old.Valid(), "the earlier hold has changed")
 		require.True(t, old.ValidUntil().IsZero(), "the earlier hold has changed")
-		require.Error(t, granttest.Context(old).Err(), "the earlier hold has changed")
+		require.Error(t, kit.GrantContext(old).Err(), "the earlier hold has changed")
 		require.Empty(t, old.Chain(), "the earlier hold has changed")
 		require.Equal(t, token, old.TokenOf("x"), "the earlier hold has changed")
 		require.Equal(t, token, old.Held()[0].Token, "the earlier hold has changed")
 		require.True(t, g.Valid(), "the current hold has ended")
-		require.NoError(t, granttest.Context(g).Err())
+		require.NoError(t, kit.GrantContext(g).Err())
 		w.wantSent(api.OpAcquire, 1)
 	})
 }
@@ -207,11 +207,11 @@ func TestEarlierHoldCannotAffectTheNext(t *testing.T) {
 func TestOnlyTheCurrentHoldEncloses(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		old := w.Acquire(w.cached)
-		stale := context.WithoutCancel(granttest.Context(old))
+		stale := context.WithoutCancel(kit.GrantContext(old))
 		w.Release(old)
 		g := w.Acquire(w.cached)
 		require.ErrorIs(t, w.client.StoreWithin(stale, "x", "late"), lockapi.ErrNotHeld)
-		_, err := w.other.Mutex("x").Acquire(granttest.Context(g))
+		_, err := w.other.Mutex("x").Acquire(kit.GrantContext(g))
 		require.ErrorIs(t, err, lockapi.ErrDeadlock)
 		chain := lockapi.Within(w.Ctx, g.Chain())
 		w.Release(g)
@@ -337,7 +337,7 @@ func TestCachedLockDoesNotOutlastItsRightToPassAGate(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		freeze := w.Acquire(w.client.Prefix("deploy/"))
 		web := w.client.Mutex("deploy/web").WithCache(time.Hour)
-		g, err := web.Acquire(granttest.Context(freeze))
+		g, err := web.Acquire(kit.GrantContext(freeze))
 		require.NoError(t, err)
 		w.Release(g)
 		if _, err := web.TryAcquire(w.Ctx); !errors.Is(err, lockapi.ErrNotAcquired) {

@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -149,7 +149,7 @@ func TestEveryResponseCanEndTheSession(t *testing.T) {
 		{0, lockapi.ErrClosed, lockapi.ErrClosed},
 	} {
 		forCalls(t, "Acquire Release Extend Store", func(t *testing.T, h holder, call func() error) {
-			unrelated := granttest.Context(h.Acquire(h.client.Mutex("z")))
+			unrelated := kit.GrantContext(h.Acquire(h.client.Mutex("z")))
 			respondOnce(h.line, c.status, c.err)
 			_ = call() // an acquire can succeed in the next session
 			require.ErrorIs(t, context.Cause(unrelated), c.want)

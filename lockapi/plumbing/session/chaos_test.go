@@ -13,9 +13,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // poolSize is the limit of the semaphores.
@@ -26,7 +25,7 @@ const poolSize = 4
 // is shared, tokens must increase, and no lock may remain held once the connections heal. A failure
 // prints the seed.
 func TestChaos(t *testing.T) {
-	for seed := range testsize.Pick[uint64](12, 4) {
+	for seed := range kit.Size[uint64](12, 4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				c := &chaos{t: t, w: w, rng: rand.New(rand.NewPCG(seed, 0)), holders: map[string][]holding{}}
@@ -199,14 +198,14 @@ func (c *chaos) work(ctx context.Context, client *lockapi.Client) {
 		return
 	}
 	c.enter(g, nil)
-	c.sleep(granttest.Context(g), c.some(ttl))
+	c.sleep(kit.GrantContext(g), c.some(ttl))
 	for c.n(3) == 0 {
 		g = c.convert(ctx, g)
-		c.sleep(granttest.Context(g), c.some(ttl))
+		c.sleep(kit.GrantContext(g), c.some(ttl))
 	}
 	if c.n(4) == 0 {
 		_ = g.Extend(ctx, sessiontest.MarginOf(0)+1+c.some(ttl))
-		c.sleep(granttest.Context(g), c.some(ttl))
+		c.sleep(kit.GrantContext(g), c.some(ttl))
 	}
 	if !bounded || c.n(5) > 0 {
 		err := g.Release(ctx)

@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 	"github.com/lockd-io/lockd/transport/serving/agent"
 )
@@ -154,7 +154,7 @@ func TestExtendDuringUpgrade(t *testing.T) {
 			}
 			return r, err
 		}, nil)
-		work := granttest.Context(g)
+		work := kit.GrantContext(g)
 		next, err := g.Upgrade(w.Ctx)
 		if err != nil || !next.Valid() || errors.Is(context.Cause(work), lockapi.ErrLost) {
 			t.Errorf("got %v, %v; want a valid upgrade, and no loss", err, context.Cause(work))

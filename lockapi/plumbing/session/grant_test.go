@@ -12,17 +12,17 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 func TestGrantKeepsItsEnclosingGrants(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		outer := w.Acquire(w.client.Mutex("outer"))
 		w.cycle(w.cached, 2)
-		g, err := w.cached.Acquire(granttest.Context(outer))
+		g, err := w.cached.Acquire(kit.GrantContext(outer))
 		require.NoError(t, err)
 		wantNested := func(what string) {
-			assert.NoError(t, w.client.StoreWithin(granttest.Context(g), "outer", "v"), "the context after "+what)
+			assert.NoError(t, w.client.StoreWithin(kit.GrantContext(g), "outer", "v"), "the context after "+what)
 			assert.NoError(t, w.other.StoreWithin(lockapi.Within(w.Ctx, g.Chain()), "outer", "v"), "the chain after "+what)
 		}
 		wantNested("a local acquire")
@@ -39,7 +39,7 @@ func TestDeepNestingKeepsTheInnermostGrants(t *testing.T) {
 		for i := range api.WithinMax + 2 {
 			g, err := w.client.Mutex(fmt.Sprint(i)).Acquire(ctx)
 			require.NoError(t, err)
-			ctx = granttest.Context(g)
+			ctx = kit.GrantContext(g)
 			require.NoError(t, w.client.StoreWithin(ctx, g.Name, "v"))
 		}
 	})

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A stuckLog is a log that stalls from a given message on, until free is closed.
@@ -36,7 +36,7 @@ func TestStuckLog(t *testing.T) {
 				defer close(log.free)
 				c, l := w.Client(lockapi.Options{Logger: slog.New(log)})
 				a, b := w.Acquire(c.Mutex("a")), w.Acquire(c.Mutex("b"))
-				work := []context.Context{granttest.Context(a), granttest.Context(b)}
+				work := []context.Context{kit.GrantContext(a), kit.GrantContext(b)}
 				time.Sleep(3 * ttl)
 				synctest.Wait()
 				if !a.Valid() || !b.Valid() || work[0].Err() != nil {
@@ -63,7 +63,7 @@ func TestStuckWarning(t *testing.T) {
 		free := make(chan struct{})
 		defer close(free)
 		c, l := w.Client(lockapi.Options{OnWarning: func(lockapi.Warning) { <-free }})
-		work := granttest.Context(w.Acquire(c.Mutex("a")))
+		work := kit.GrantContext(w.Acquire(c.Mutex("a")))
 		l.Cut()
 		other, _ := w.Client(lockapi.Options{})
 		w.Release(w.Acquire(other.Mutex("a")))

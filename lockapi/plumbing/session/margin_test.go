@@ -12,7 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -92,7 +92,7 @@ func TestContextOfShortMaxHold(t *testing.T) {
 		w.Release(w.Acquire(c.Mutex("warm")))
 		time.Sleep(100 * time.Millisecond)
 		g := w.Take(c.Mutex("x").WithMaxHold(3500 * time.Millisecond).Acquire)
-		held := granttest.Context(g)
+		held := kit.GrantContext(g)
 		l.Cut() // the loss is not reported
 		other, _ := w.Client(lockapi.Options{})
 		w.Acquire(other.Mutex("x"))

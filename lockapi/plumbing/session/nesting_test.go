@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -31,9 +31,9 @@ func TestDeadlockThroughAnotherService(t *testing.T) {
 	here, there := client(capability.Set{Deadlocks: true}), client(capability.Set{})
 	outer, err := here.Mutex("a").Acquire(t.Context())
 	require.NoError(t, err)
-	between, err := there.Mutex("b").Acquire(granttest.Context(outer))
+	between, err := there.Mutex("b").Acquire(kit.GrantContext(outer))
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(granttest.Context(between), time.Second)
+	ctx, cancel := context.WithTimeout(kit.GrantContext(between), time.Second)
 	defer cancel()
 	if _, err := here.Mutex("a").Acquire(ctx); !errors.Is(err, lockapi.ErrDeadlock) {
 		t.Errorf("got %v, want ErrDeadlock", err)
@@ -48,7 +48,7 @@ func TestDeadlockDetectionIsRequested(t *testing.T) {
 		g := w.Acquire(c.Mutex("plain"))
 		w.Acquire(c.Mutex("owner").WithReentrantOwner("me"))
 		w.Take(c.Mutex("try").WithReentrantOwner("me").TryAcquire)
-		_, _ = c.Mutex("nested").Acquire(granttest.Context(g))
+		_, _ = c.Mutex("nested").Acquire(kit.GrantContext(g))
 		w.Acquire(waits.Mutex("disabled").WithReentrantOwner("me"))
 		var got []string
 		for _, s := range append(l.Sent(api.OpAcquire), other.Sent(api.OpAcquire)...) {

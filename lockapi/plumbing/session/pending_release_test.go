@@ -16,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -57,7 +57,7 @@ func TestBackgroundReleaseReturnsAtOnce(t *testing.T) {
 		})
 		require.Zero(t, took, "two releases and a try of another name have waited; want none to")
 		require.False(t, g.Valid(), "the grant has not ended")
-		require.Error(t, granttest.Context(g).Err(), "the grant has not ended")
+		require.Error(t, kit.GrantContext(g).Err(), "the grant has not ended")
 		next := w.Begin(c.Mutex("x"))
 		synctest.Wait()
 		require.Len(t, w.Show("x").Waiters, 1, "want the next acquire in the queue, behind the release")
@@ -158,7 +158,7 @@ func TestPendingReleaseEnclosesNothing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.slowReleaser(lockapi.Options{})
 		g := w.Acquire(c.Mutex("x"))
-		nested := context.WithoutCancel(granttest.Context(g))
+		nested := context.WithoutCancel(kit.GrantContext(g))
 		w.Release(g)
 		assert.NoError(t, errorOf(c.Mutex("x").Acquire(nested)))
 	})
@@ -176,7 +176,7 @@ func TestReleasesThatStillWait(t *testing.T) {
 		"a nested wait": func(w *world, c *lockapi.Client) *lockapi.Grant {
 			g := w.Acquire(c.Mutex("x"))
 			w.Acquire(c.Mutex("y"))
-			c.Mutex("y").AcquireAsync(context.WithoutCancel(granttest.Context(g)))
+			c.Mutex("y").AcquireAsync(context.WithoutCancel(kit.GrantContext(g)))
 			synctest.Wait()
 			return g
 		},

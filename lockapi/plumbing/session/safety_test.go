@@ -16,7 +16,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -129,7 +129,7 @@ func TestExpiredGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
 		g := w.Acquire(c.Mutex("x"))
 		kept := w.Acquire(c.Mutex("kept"))
 		w.Release(kept)
-		ctx, session := granttest.Context(g), c.Session()
+		ctx, session := kit.GrantContext(g), c.Session()
 		l.Cut()
 		cut := time.Now()
 		<-ctx.Done()
@@ -193,7 +193,7 @@ func TestValidChecksTheClock(t *testing.T) {
 		if g.Valid() {
 			t.Error("valid after a sleep of nearly a TTL")
 		}
-		if granttest.Context(g).Err() == nil {
+		if kit.GrantContext(g).Err() == nil {
 			t.Error("the context did not hear of it")
 		}
 	})
@@ -218,7 +218,7 @@ func TestLateResponseDoesNotReviveGrant(t *testing.T) {
 			return pass()
 		}, nil)
 		time.Sleep(ttl / 2)
-		if g.Valid() || granttest.Context(g).Err() == nil {
+		if g.Valid() || kit.GrantContext(g).Err() == nil {
 			t.Error("an answer revived the grant")
 		}
 		w.WantIdle("x")
@@ -288,7 +288,7 @@ func TestMaxHoldAfterALongWait(t *testing.T) {
 		if got, most := g.ValidUntil().Sub(granted), maxHold-sessiontest.MarginOf(0); got > most || got < most-ttl/2 {
 			t.Errorf("valid until %v after the grant, want just under %v", got, most)
 		}
-		ctx := granttest.Context(g)
+		ctx := kit.GrantContext(g)
 		<-ctx.Done()
 		if d := time.Since(granted); d > maxHold-sessiontest.MarginOf(0) {
 			t.Errorf("the client stopped believing %v after the grant", d)
@@ -406,7 +406,7 @@ func TestRenewalLoopChecksTheClock(t *testing.T) {
 		})
 		require.NoError(t, err)
 		w.Clients, w.Lines = append(w.Clients, c), append(w.Lines, l)
-		ended := granttest.Context(w.Acquire(c.Mutex("x")))
+		ended := kit.GrantContext(w.Acquire(c.Mutex("x")))
 		for n := len(l.Executed(api.OpRenew)); len(l.Executed(api.OpRenew)) == n; { // so that the next renewal is far off
 			time.Sleep(10 * time.Millisecond)
 		}

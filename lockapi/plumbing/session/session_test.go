@@ -17,9 +17,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // More concurrent goroutines than the window has slots, each with its own name and one shared name.
@@ -30,7 +29,7 @@ func TestWindowIsNeverExceeded(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			return pass()
 		}, nil)
-		goroutines := testsize.Pick[int32](5000, 3*api.WindowSize/2)
+		goroutines := kit.Size[int32](5000, 3*api.WindowSize/2)
 		var inside, count atomic.Int32
 		var wg sync.WaitGroup
 		for i := range goroutines {
@@ -153,7 +152,7 @@ func TestLossIsHandledOnce(t *testing.T) {
 			Result: api.Result{Status: api.StatusForced, Grant: grantOf(l, g), Token: api.Token(g.Token)},
 		}
 		var heard atomic.Int32
-		context.AfterFunc(granttest.Context(g), func() { heard.Add(1) })
+		context.AfterFunc(kit.GrantContext(g), func() { heard.Add(1) })
 		l.Inject(loss)
 		synctest.Wait()
 		if cause := g.Err(); !errors.Is(cause, lockapi.ErrLost) || heard.Load() != 1 {
@@ -492,7 +491,7 @@ func TestNoLockIsHeldOutside(t *testing.T) {
 			return true
 		})
 		done := make(chan struct{})
-		context.AfterFunc(granttest.Context(g), func() { back(); close(done) })
+		context.AfterFunc(kit.GrantContext(g), func() { back(); close(done) })
 		time.Sleep(time.Minute)
 		l.Cut()
 		<-done

@@ -12,7 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/granttest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 	"github.com/lockd-io/lockd/transport/serving/agent"
 )
@@ -129,13 +129,13 @@ func TestStoreErrors(t *testing.T) {
 		permit := w.Take(c.All(lockapi.Permits("s", 1, 1)).Acquire)
 		most := strings.Repeat("v", api.StoredSizeMax)
 		for name, test := range map[string]struct{ got, want error }{
-			"the largest value":   {c.StoreWithin(granttest.Context(g), "x", most), nil},
+			"the largest value":   {c.StoreWithin(kit.GrantContext(g), "x", most), nil},
 			"too large":           {g.Store(w.Ctx, most+"v"), lockapi.ErrInvalid},
 			"a reader":            {reader.Store(w.Ctx, "v"), lockapi.ErrConflict},
-			"within a reader":     {c.StoreWithin(granttest.Context(reader), "r", "v"), lockapi.ErrConflict},
-			"within a permit":     {c.StoreWithin(granttest.Context(permit), "s", "v"), lockapi.ErrConflict},
-			"within another lock": {c.StoreWithin(granttest.Context(reader), "x", "v"), lockapi.ErrNotHeld},
-			"no name":             {c.StoreWithin(granttest.Context(g), "", "v"), lockapi.ErrInvalid},
+			"within a reader":     {c.StoreWithin(kit.GrantContext(reader), "r", "v"), lockapi.ErrConflict},
+			"within a permit":     {c.StoreWithin(kit.GrantContext(permit), "s", "v"), lockapi.ErrConflict},
+			"within another lock": {c.StoreWithin(kit.GrantContext(reader), "x", "v"), lockapi.ErrNotHeld},
+			"no name":             {c.StoreWithin(kit.GrantContext(g), "", "v"), lockapi.ErrInvalid},
 		} {
 			if !errors.Is(test.got, test.want) || test.want == lockapi.ErrConflict &&
 				!strings.Contains(test.got.Error(), "only the exclusive holder") {

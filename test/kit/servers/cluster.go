@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/launcher"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A Cluster is a set of servers that elect a leader.
@@ -47,7 +47,7 @@ func (c *Cluster) Leader(n *launcher.Node) string { return c.kind.Leader(n) }
 // Roles waits until there is a leader, and returns it and another node.
 func (c *Cluster) Roles(t *testing.T) (follower, leader *launcher.Node) {
 	t.Helper()
-	waitfor.Condition(t, "a leader", func() bool {
+	kit.WaitFor(t, "a leader", func() bool {
 		for _, n := range c.Nodes {
 			if n.Up() && c.kind.Leader(n) == n.ID { // querying a killed node would wait for the timeout
 				leader = n

@@ -12,9 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/launcher"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // A Process is a program that ends with its test, if not earlier.
@@ -48,7 +47,7 @@ func Boot(t *testing.T, n *launcher.Node) *Process {
 // Await waits for a condition, and fails the test if the process exits without meeting it.
 func (p *Process) Await(t *testing.T, what string, met func() bool) {
 	t.Helper()
-	waitfor.Condition(t, what, func() bool {
+	kit.WaitFor(t, what, func() bool {
 		running := p.Running()
 		if met() {
 			return true
@@ -82,5 +81,5 @@ func (p *Process) Interrupt() {
 // Build compiles a Go program from the module in a directory.
 func Build(t *testing.T, binary, dir, path string) {
 	t.Helper()
-	exectest.Run(t, "go", "build", "-C", dir, "-o", binary, path)
+	kit.Run(t, "go", "build", "-C", dir, "-o", binary, path)
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/harness/tcpproxy"
+	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 )
 
 // Proxy starts a proxy on loopback for the duration of the test.

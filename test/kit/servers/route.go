@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/harness/tcpproxy"
 	"github.com/lockd-io/lockd/test/kit/launcher"
+	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 )
 
 // A Route is a round-robin load balancer for a cluster: each connection goes to the next node that

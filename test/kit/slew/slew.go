@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/exectest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/overlay"
 )
 
@@ -52,5 +52,5 @@ func (c Clock) Build(t testing.TB, root, program string, fault ...overlay.Edit) 
 	description, err := overlay.Mutant(fault).Write(root, t.TempDir(), changes...)
 	require.NoError(t, err)
 	// Unlike an environment variable, this also applies to the helpers that a program starts.
-	return exectest.Build(t, module+program, "-overlay", description, "-ldflags=-s -w -X "+inject+".clock="+string(c))
+	return kit.Build(t, module+program, "-overlay", description, "-ldflags=-s -w -X "+inject+".clock="+string(c))
 }

@@ -9,11 +9,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 func TestRates(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	for clock, want := range map[Clock]string{Slow: "11 11 12 12", Fast: "13 13 12 12", FastOscillator: "13 13 13 12"} {
 		out, err := exec.Command(clock.Build(t, "../../..", "test/kit/slew/testdata/rates")).Output()
 		require.NoError(t, err)

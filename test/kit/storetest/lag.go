@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/harness/tcpproxy"
 	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 )
 
 // A Lag delays servers' responses as distance does: in order, and without delaying each other. The

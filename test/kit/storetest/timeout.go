@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/harness/tcpproxy"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/servers"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 )
 
 // A lateContext ends some time after its deadline, as on a busy host.
@@ -51,6 +51,6 @@ func TimedOutWaiter(t *testing.T, scheme, address string, queued func() bool) {
 		if errors.Is(err, lockapi.ErrNotAcquired) && queued() {
 			t.Errorf("with a context that is %v late, the waiter is still queued after: %v", late, err)
 		}
-		waitfor.Condition(t, "the waiter has left", func() bool { return !queued() })
+		kit.WaitFor(t, "the waiter has left", func() bool { return !queued() })
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
-	"github.com/lockd-io/lockd/test/harness/bench"
+	"github.com/lockd-io/lockd/test/kit/bench"
 )
 
 // settleTime passes before the first measurement, so that it excludes the work of starting.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A node can stop even if the audit log's reader is stuck.
@@ -34,7 +34,7 @@ func TestStuckAudit(t *testing.T) {
 // A client cannot fill the disk: each second admits the same number of lines.
 func TestAuditRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var out logtest.Buffer
+		var out kit.LogBuffer
 		a, err := OpenAudit("-", &out, slog.New(slog.DiscardHandler))
 		require.NoError(t, err)
 		defer a.Close()
@@ -55,7 +55,7 @@ func TestAuditRate(t *testing.T) {
 // Each outage is logged once, and the lines that it cost are counted when it ends.
 func TestAuditOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var log logtest.Buffer
+		var log kit.LogBuffer
 		dir := t.TempDir()
 		path := filepath.Join(dir, "audit")
 		a, err := OpenAudit(path, nil, slog.New(slog.NewTextHandler(&log, nil)))

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
@@ -42,7 +42,7 @@ func TestPolicyChanges(t *testing.T) {
 			time.Sleep(5 * time.Second)
 		}
 		write(sample)
-		var log logtest.Buffer
+		var log kit.LogBuffer
 		a, err := Open(Options{Policy: file, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		require.NoError(t, err)
 		defer a.Close()

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/test/kit/orders"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 func TestSlowNetwork(t *testing.T) {
@@ -43,7 +43,7 @@ func TestSlowNetwork(t *testing.T) {
 // A voter's links are a map, so their order differs in each call.
 func TestQuorumRoundTripInAnyOrder(t *testing.T) {
 	s := Survey{members: slices.Repeat([]Member{{NodeStatus: admin.NodeStatus{Voter: true}}}, 5)}
-	for _, trips := range orders.Of[time.Duration](1, 2, 3, 4) {
+	for _, trips := range kit.Permutations[time.Duration](1, 2, 3, 4) {
 		m := Member{Health: admin.NodeHealth{Links: map[string]admin.Link{
 			"b": {RoundTrip: trips[0]}, "c": {RoundTrip: trips[1]},
 			"d": {RoundTrip: trips[2]}, "e": {RoundTrip: trips[3]},

@@ -19,7 +19,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A guarded lock and the key of its name exclude each other, both ways.
@@ -33,13 +33,13 @@ func TestExclusion(t *testing.T) {
 		t.Errorf("the key is %q", value)
 	}
 	w.release(grant)
-	waitfor.Condition(t, "the key is free", func() bool { return w.setNX("lock:a") })
+	kit.WaitFor(t, "the key is free", func() bool { return w.setNX("lock:a") })
 
 	if _, err := w.client.Mutex("lock:a").TryAcquire(w.ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 		t.Fatalf("the key is a client's of Redis, and an attempt to acquire the lock gets: %v", err)
 	}
 	pending := w.acquireLater("lock:a")
-	waitfor.Condition(t, "the name is known to be another's", func() bool {
+	kit.WaitFor(t, "the name is known to be another's", func() bool {
 		return w.mirror.Metrics().Names == [stateEnd]int{Foreign: 1}
 	})
 	if value := w.value("lock:a"); value != "theirs" {
@@ -58,12 +58,12 @@ func TestPrefixThatIsGuardedLater(t *testing.T) {
 	})
 	require.NoError(t, err)
 	defer m.Close()
-	waitfor.Condition(t, "the mirror works", func() bool { return m.guard.Load() != nil })
+	kit.WaitFor(t, "the mirror works", func() bool { return m.guard.Load() != nil })
 	if got := w.node.Guarded(); !slices.Equal(got, []string{"lock:"}) {
 		t.Errorf("%q are guarded", got)
 	}
 	w.node.busy.Store(false)
-	waitfor.Condition(t, "all are guarded", func() bool { return len(w.node.Guarded()) == 2 })
+	kit.WaitFor(t, "all are guarded", func() bool { return len(w.node.Guarded()) == 2 })
 	w.release(w.acquire("late:a"))
 }
 
@@ -115,7 +115,7 @@ func TestLostKey(t *testing.T) {
 	grant := w.acquire("lock:a")
 	before := w.value("lock:a")
 	require.NoError(t, w.redis.Client.FlushAll(w.ctx).Err())
-	waitfor.Condition(t, "the key is set again", func() bool { return w.value("lock:a") == before })
+	kit.WaitFor(t, "the key is set again", func() bool { return w.value("lock:a") == before })
 	if m := w.mirror.Metrics(); m.Lost != 1 || !grant.Valid() {
 		t.Errorf("%d keys lost, the grant is valid: %v", m.Lost, grant.Valid())
 	}
@@ -145,7 +145,7 @@ func TestNotifications(t *testing.T) {
 		_, marked := heard.take(batchMax)[name]
 		return marked
 	}
-	waitfor.Condition(t, "it is heard that a key is free", func() bool {
+	kit.WaitFor(t, "it is heard that a key is free", func() bool {
 		w.setNX("lock:a")
 		w.redis.Client.Del(w.ctx, "lock:a")
 		return hears("lock:a")
@@ -153,7 +153,7 @@ func TestNotifications(t *testing.T) {
 	grant := w.acquire("lock:b")
 	w.redis.Kill()
 	w.redis.Restart()
-	waitfor.Condition(t, "it is heard that Redis has restarted", func() bool { return hears("lock:b") })
+	kit.WaitFor(t, "it is heard that Redis has restarted", func() bool { return hears("lock:b") })
 	w.release(grant)
 	stop()
 	<-ended
@@ -190,7 +190,7 @@ func TestWaitEnds(t *testing.T) {
 		ctx, stop := context.WithCancel(w.ctx)
 		defer stop()
 		pending := w.client.Mutex("lock:a").AcquireAsync(ctx)
-		waitfor.Condition(t, until, func() bool {
+		kit.WaitFor(t, until, func() bool {
 			view, err := w.node.Inspect(w.ctx, backend.Query{Name: "lock:a"})
 			return err == nil && len(view.Locks[0].Waiters) == 1 && met(&view.Locks[0].Waiters[0])
 		})
@@ -232,7 +232,7 @@ func (w *world) confirmedLate() (since, unwritten api.Instant) {
 	w.delayWrites()
 	pending := w.acquireLater("lock:a")
 	waits := regexp.MustCompile(`flags=b .*cmd=evalsha`)
-	waitfor.Condition(w.t, "a script waits in Redis", func() bool {
+	kit.WaitFor(w.t, "a script waits in Redis", func() bool {
 		return waits.MatchString(w.redis.Client.ClientList(w.ctx).Val())
 	})
 	view, err := w.node.Inspect(w.ctx, backend.Query{Name: "lock:a"})
@@ -265,7 +265,7 @@ func TestQueueLeavesTheKeyFree(t *testing.T) {
 			}
 		}()
 	}
-	waitfor.Condition(t, "there is a queue", func() bool {
+	kit.WaitFor(t, "there is a queue", func() bool {
 		view, err := w.node.Inspect(w.ctx, backend.Query{Name: "lock:a"})
 		return err == nil && len(view.Locks[0].Waiters) == clients-1
 	})
@@ -287,7 +287,7 @@ func TestGuardEnds(t *testing.T) {
 		t.Fatal("the key is not free")
 	}
 	pending := w.acquireLater("lock:b")
-	waitfor.Condition(t, "a client waits", func() bool { return w.mirror.Metrics().Names[Foreign] == 1 })
+	kit.WaitFor(t, "a client waits", func() bool { return w.mirror.Metrics().Names[Foreign] == 1 })
 	r, err := w.node.Do(w.ctx, api.Command{Op: api.OpGuard, Nonce: backend.NewNonce()})
 	if err != nil || r.Status != api.StatusOK {
 		t.Fatalf("got %v, %v; want %v", r.Status, err, api.StatusOK)

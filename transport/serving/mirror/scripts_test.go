@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/redistest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 func newTestServer(t *testing.T) (*server, *redistest.Server) {
@@ -105,12 +105,12 @@ func TestPublished(t *testing.T) {
 	w := newWorld(t)
 	grant := w.acquire("shown/x")
 	read := func() map[string]string { return w.redis.Client.HGetAll(w.ctx, "lockd:held:shown/x").Val() }
-	waitfor.Condition(t, "it is published", func() bool {
+	kit.WaitFor(t, "it is published", func() bool {
 		is := read()
 		return is["holders"] == "1" && is["token"] == grant.Token.String() && is["label"] != ""
 	})
 	w.release(grant)
-	waitfor.Condition(t, "its release is published", func() bool {
+	kit.WaitFor(t, "its release is published", func() bool {
 		is := read()
 		return is["holders"] == "0" && is["token"] == grant.Token.String() && is["label"] == ""
 	})

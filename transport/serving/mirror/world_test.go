@@ -18,16 +18,16 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
 	"github.com/lockd-io/lockd/test/kit/redistest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 	"github.com/lockd-io/lockd/transport/serving"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // waitTimeout bounds every wait, generously.
-const waitTimeout = waitfor.Timeout
+const waitTimeout = kit.WaitTimeout
 
 // A world is a cluster of one node with a mirror, and a Redis server.
 type world struct {
@@ -85,7 +85,7 @@ func newWorldHolding(t *testing.T, hold time.Duration) *world {
 	t.Cleanup(func() {
 		assert.NoError(t, w.mirror.Close())
 	})
-	waitfor.Condition(t, "the mirror works", func() bool { return w.mirror.guard.Load() != nil })
+	kit.WaitFor(t, "the mirror works", func() bool { return w.mirror.guard.Load() != nil })
 	w.client = w.newClient()
 	return w
 }

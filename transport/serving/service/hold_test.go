@@ -17,8 +17,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
-	"github.com/lockd-io/lockd/test/kit/granttest"
 	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
@@ -323,7 +323,7 @@ func TestHoldShowsNoOtherNames(t *testing.T) {
 			_, err = second.Mutex("secret").Acquire(t.Context())
 		}
 		require.NoError(t, err)
-		first.Mutex("secret").AcquireAsync(granttest.Context(has))
+		first.Mutex("secret").AcquireAsync(kit.GrantContext(has))
 		synctest.Wait()
 		_, lock, err := p.Hold(t.Context(), p.as("ben"),
 			admin.Hold{Name: "x", By: admin.Person{User: "ben"}, Life: api.KeepTTL})

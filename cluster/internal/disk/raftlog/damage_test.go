@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A writtenLog holds a log's files, and the entries acknowledged before and after its last write.
@@ -171,7 +171,7 @@ func TestDamageIsAnError(t *testing.T) {
 	for name, content := range w.files {
 		end := usedSize(content)
 		for at := range end {
-			if at%testsize.Pick[int64](3, 11) != 0 && (name != w.tail || at < w.from) {
+			if at%kit.Size[int64](3, 11) != 0 && (name != w.tail || at < w.from) {
 				continue
 			}
 			data := bytes.Clone(content)

@@ -28,8 +28,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -403,7 +403,7 @@ func TestDriverLeavesExtraNodesOut(t *testing.T) {
 // A node crashes at any step of writing its identity, and starts again. In each case one cluster is
 // formed.
 func TestDriverCrashesAtEveryStep(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	type point struct {
 		node, save int
 		step       string

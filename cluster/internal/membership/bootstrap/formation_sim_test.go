@@ -11,7 +11,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // simWorld simulates the formation of many nodes with lost, delayed and duplicated messages,
@@ -304,7 +304,7 @@ func simSizes() (sizes [][2]int) {
 }
 
 func TestFormationNeverSplitsAndTerminates(t *testing.T) {
-	seeds := testsize.Pick[uint64](40, 5)
+	seeds := kit.Size[uint64](40, 5)
 	for _, size := range simSizes() {
 		for seed := range seeds {
 			w := newSimWorld(seed, size[0], size[1], noFault)
@@ -332,7 +332,7 @@ func TestFormationNeverSplitsAndTerminates(t *testing.T) {
 // thousands, so the search begins shortly before such a seed. If a change alters what the seeds do,
 // the search continues from there.
 func TestFormationSimulationFindsFaults(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	for _, c := range []struct {
 		fault simFault
 		from  uint64

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
 )
 
 // gossipAs starts a node that advertises a DNS name, on a new loopback port. It detects failures
@@ -41,12 +41,12 @@ func TestNodeReturnsAtNewAddress(t *testing.T) {
 	a, _, first := gossipAs(t, "a.example:7600")
 	for _, life := range []string{"first", "second"} {
 		b, list, _ := gossipAs(t, moving)
-		waitfor.Condition(t, "the node to be listed at its "+life+" address", func() bool {
+		kit.WaitFor(t, "the node to be listed at its "+life+" address", func() bool {
 			_, _ = list.Join([]string{first})
 			return slices.Contains(a.Addresses(), moving)
 		})
 		require.NoError(t, b.Close())
-		waitfor.Condition(t, "the node to be declared dead", func() bool { return len(a.Addresses()) == 0 })
+		kit.WaitFor(t, "the node to be declared dead", func() bool { return len(a.Addresses()) == 0 })
 	}
 }
 

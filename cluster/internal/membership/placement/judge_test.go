@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/orders"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // decision describes the first decision about a view that does not change, or returns "stays".
@@ -127,7 +127,7 @@ func TestFutileMovesDoNotProtectAHungLeader(t *testing.T) {
 // The leader waits for the faster of two followers, wherever the configuration lists it.
 func TestCommitTimeInAnyOrder(t *testing.T) {
 	v := three(disk("b", 300*ms), disk("c", 100*ms))
-	for _, voters := range orders.Of(v.Voters...) {
+	for _, voters := range kit.Permutations(v.Voters...) {
 		v.Voters = voters
 		if got := v.CommitTime("a"); got < 100*ms || got >= 200*ms {
 			t.Errorf("a commit takes %v with voters %v, want about the 100ms of c's disk", got, voters)

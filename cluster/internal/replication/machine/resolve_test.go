@@ -12,7 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/test/kit/logtest"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A node with a mismatch polls at a steady rate until the other voters decide, even if one hangs.
@@ -34,7 +34,7 @@ func TestResolveMismatches(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m := newTestMachine(t)
-			var log logtest.Buffer
+			var log kit.LogBuffer
 			var polls atomic.Int32
 			m.Logger = slog.New(slog.NewTextHandler(&log, nil))
 			if !c.witness {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // compileC builds a C program, because Go cannot exit its main thread or fork every half
@@ -59,7 +59,7 @@ func wantNoWritesAfterLoss(t *testing.T, program string) {
 
 // A process whose main thread has exited is a zombie in /proc, but is still running.
 func TestZombieLeaderWithThreadsIsKilled(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	wantNoWritesAfterLoss(t, compileC(t, `
 #include <pthread.h>
 #include <stdio.h>
@@ -78,7 +78,7 @@ int main(int n, char **v) {
 
 // Each process forks the next and exits, so a single scan of /proc can miss the last one.
 func TestForkChainIsKilled(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	program := compileC(t, `
 #include <stdio.h>
 #include <unistd.h>
@@ -90,7 +90,7 @@ int main(int n, char **v) {
 		usleep(500);
 	}
 }`)
-	for range testsize.Pick(10, 4) {
+	for range kit.Size(10, 4) {
 		wantNoWritesAfterLoss(t, program)
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/pause"
-	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // killerOf returns a runner's killer. This process also adopts the killers of killed runners until
@@ -61,7 +61,7 @@ func TestRunnerKilled(t *testing.T) {
 // A runner stopped by SIGSTOP does not renew the grant, so its command is killed when the grant
 // expires. The runner reports the loss when it resumes.
 func TestRunnerStopped(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	const valid = 5 * time.Second // longer than any pause on a busy host
 	t.Setenv(validVar, valid.String())
 	t.Setenv(renewedVar, "yes")

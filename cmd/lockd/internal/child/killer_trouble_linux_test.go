@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/pause"
-	"github.com/lockd-io/lockd/test/kit/testsize"
 )
 
 // runWithKiller runs a command in this process, keeps renewing its grant by valid, and
@@ -69,7 +69,7 @@ func pauseKiller(t *testing.T, pid int) {
 
 // A killer that resumes first reads the updates that arrived while it was stopped.
 func TestKillerStopped(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	const valid = 6 * time.Second // longer than any pause on a busy host
 	c, seen := untilSeen(t)
 	killer, done := runWithKiller(t, valid, c)
@@ -156,7 +156,7 @@ func TestKillerWithoutDevNull(t *testing.T) {
 
 // A process with neither the mark nor the group is found through its parent.
 func TestKillerFindsDescendantsWithoutMark(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	t.Setenv(validVar, "5s") // longer than any pause on a busy host
 	t.Setenv(renewedVar, "yes")
 	runner, out := startRunner(t, `env -i /usr/bin/timeout 60 /bin/sleep 60 >&- 2>&- & echo $!; wait`)

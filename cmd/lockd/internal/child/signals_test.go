@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // startRunner starts a runner in a process of its own, without a terminal, and reads the
@@ -55,7 +55,7 @@ var commandShapes = []struct{ name, script string }{
 // Every terminating signal reaches the command, and all of the command's processes are dead when
 // the runner exits. Under -short, only the first five signals meet every shape, and the rest one.
 func TestSignalsEndAllProcesses(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	for s, shape := range commandShapes {
 		t.Run(shape.name, func(t *testing.T) {
 			t.Parallel() // each runner is a separate process

@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 func TestHoldBelongsToItsKey(t *testing.T) {
@@ -51,7 +51,7 @@ func TestHoldWaitsInTheQueue(t *testing.T) {
 	var holding sync.WaitGroup
 	t.Cleanup(holding.Wait)
 	holding.Go(func() { term.run("hold x --who anna --wait 1h", 0, "held by anna") })
-	waitfor.Condition(t, "the hold waits", func() bool {
+	kit.WaitFor(t, "the hold waits", func() bool {
 		lock, _ := term.client.Inspect(t.Context(), "x")
 		return lock.WaiterCount == 1 || t.Failed()
 	})

@@ -24,7 +24,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // dryRunFlags has a use of every flag of run, other than those that select the service.
@@ -217,7 +217,7 @@ func TestKeepOutputSurvivesItsReader(t *testing.T) {
 	require.NoError(t, err)
 	defer writer.Close()
 	require.NoError(t, reader.Close())
-	ctx, cancel := context.WithTimeout(t.Context(), waitfor.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), kit.WaitTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), inner+"=1")

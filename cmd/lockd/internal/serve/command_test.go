@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // The flags reach a running server, which --probe then finds at its listen address.
@@ -33,7 +33,7 @@ func TestServeWithFlags(t *testing.T) {
 	var address string
 	_, err := fmt.Fscanf(output, "ready node=a listen=%s\n", &address)
 	require.NoError(t, err)
-	waitfor.Condition(t, "the probe succeeds", func() bool {
+	kit.WaitFor(t, "the probe succeeds", func() bool {
 		return parsed(t, "--advertise localhost:1 --listen "+address).probe(t.Context(), io.Discard) == nil
 	})
 	for name, want := range map[string]int{
@@ -49,7 +49,7 @@ func TestServeWithFlags(t *testing.T) {
 		require.Equal(t, want, response.StatusCode, name+": "+response.Status)
 	}
 	for _, file := range []string{"journal", "audit"} {
-		waitfor.Condition(t, file+" is written", func() bool {
+		kit.WaitFor(t, file+" is written", func() bool {
 			text, _ := os.ReadFile(file)
 			return len(text) > 0
 		})

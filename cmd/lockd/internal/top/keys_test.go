@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/waitfor"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
@@ -63,5 +63,5 @@ func TestOpeningLockReplacesStream(t *testing.T) {
 	require.True(t, s.updates == first, "the stream is replaced for the same lock")
 	s.follow(t.Context(), "b")
 	require.Equal(t, "b", (<-s.updates).lock, "the page is not for the opened lock")
-	waitfor.Condition(t, "the old stream ends", func() bool { return request.Err() != nil })
+	kit.WaitFor(t, "the old stream ends", func() bool { return request.Err() != nil })
 }

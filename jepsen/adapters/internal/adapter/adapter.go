@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/test/harness/clientdriver"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
 // A Config is the content of a connect request.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/test/harness/tcpproxy"
+	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 )
 
 // A link relays one client's TCP connections to the nodes, so that a fault can hit between a

@@ -1,4 +1,4 @@
-// Package year runs gocron on a simulated clock, for TestYear in test/hosts. It is in this module
+// Package year runs gocron on a simulated clock, for TestYear in test/external/runtimes. It is in this module
 // in order to use the adapter's version of gocron.
 package year
 

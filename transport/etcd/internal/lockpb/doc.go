@@ -7,7 +7,7 @@
 // package of our own. The services keep etcd's names, but get no descriptors and register nothing.
 // As a result, gRPC reflection lists them but cannot describe them.
 //
-// test/integration/etcdserver checks these definitions against etcd's.
+// test/external/linked/etcdserver checks these definitions against etcd's.
 package lockpb
 
 //go:generate go tool -modfile=../../../../.ci/tools/go.mod buf generate --template messages.gen.yaml

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
-	"github.com/lockd-io/lockd/test/kit/testsize"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 	"github.com/lockd-io/lockd/transport/resp/internal/data/datatest"
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
@@ -122,7 +122,7 @@ func TestKilledWorkers(t *testing.T) {
 // A script that exceeds a limit gets an error that names it. Other clients are unaffected, and its
 // own can run further scripts.
 func TestLimits(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	r := start(t, nil)
 	enough := make(chan struct{})
 	var others sync.WaitGroup
@@ -245,7 +245,7 @@ func (r recorder) Write(b []byte) (int, error) {
 // A script cannot run forever by requesting keys, whatever it catches, and leaves nothing behind in
 // its worker.
 func TestEndlessRequests(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	r := start(t, nil)
 	for text, want := range map[string]string{
 		"while true do redis.pcall('keys', 'a*') end":                                                     "the script was stopped",

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/test/kit/testsize"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
 )
 
 // The log names the owner of a stopped script once, even if it uses new connections.
 func TestStoppedScriptIsLogged(t *testing.T) {
-	testsize.Large(t)
+	kit.Large(t)
 	const text = "while true do local secret end"
 	var log strings.Builder
 	logger := slog.New(slog.NewTextHandler(&log, nil))

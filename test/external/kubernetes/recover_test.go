@@ -1,0 +1,117 @@
+//go:build root && external && long
+
+package kubernetes
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit"
+)
+
+// The guide to recovery, and the phrases that begin its paragraphs.
+const (
+	fleetGuide   = "../../../docs/reference/fleet.md"
+	repairPods   = "**If a release crashes in every pod"
+	rollBack     = "**Then roll back"
+	recoverFleet = "**If the fleet has no leader now"
+	replaceTwice = "**Or replace every replica twice"
+)
+
+// follow runs the commands of one paragraph of the guide.
+func (t *trial) follow(paragraph string) {
+	t.Helper()
+	o := &operator{t.T, t.TempDir()}
+	_, section, _ := strings.Cut(string(readFile(t.T, fleetGuide)), "# On Kubernetes\n")
+	script := o.commands(section, paragraph, "\n**")
+	require.NotEmpty(t, script, "no commands follow "+paragraph)
+	t.Log(o.timed(paragraph, script))
+}
+
+// crashAndRepair keeps the logs, and so the cluster.
+func (t *trial) crashAndRepair() {
+	t.crashEverywhere()
+	t.follow(repairPods)
+	t.follow(rollBack)
+}
+
+// crashAndRecover rolls back without a repair, which deletes every log.
+func (t *trial) crashAndRecover() {
+	t.crashEverywhere()
+	t.follow(rollBack)
+	t.requireQuorumLoss()
+	t.follow(recoverFleet)
+}
+
+// crashEverywhere rolls out a release, and then sends every pod into a crash loop. Only one runs
+// between its crashes. It tells new pods of the cluster, but has no quorum to hand them the votes.
+func (t *trial) crashEverywhere() {
+	t.kubectl("set", "image", deployment, "billing=localhost/fragile:1")
+	settle(t.T)
+	lifetimes := []string{"0s", "0s", "20s"}
+	for i, p := range pods(t.T) {
+		_, err := request(http.MethodPost, "http://"+p.Status.PodIP+":8081/crash/"+lifetimes[i], 10*time.Second)
+		require.NoError(t, err)
+	}
+	await(t.T, func(pods []pod) error {
+		if slices.ContainsFunc(pods, func(p pod) bool { return !p.hasRestarted() }) {
+			return fmt.Errorf("the pods %v have not all crashed", names(pods))
+		}
+		return nil
+	})
+	t.requireQuorumLoss()
+	t.healthySince = time.Now().Add(unreadyMax)
+}
+
+// loseTwoAndReplace destroys two voters, which are frozen so that they cannot hand over their
+// votes. The third tells the first replacements of the cluster.
+func (t *trial) loseTwoAndReplace() {
+	lost := pods(t.T)[:2]
+	for _, p := range lost {
+		id := strings.TrimPrefix(p.Status.ContainerStatuses[0].ContainerID, "containerd://")
+		kit.Run(t, "ctr", "tasks", "kill", "--signal=SIGSTOP", id)
+	}
+	t.kubectl(append([]string{"delete", "pod", "--force"}, names(lost)...)...)
+	t.requireQuorumLoss()
+	t.follow(replaceTwice)
+}
+
+// forceAll gives the replicas two seconds to leave. Their successors form a new cluster by
+// themselves, unless one has started in time to learn of the old one.
+func (t *trial) forceAll() {
+	t.deleteAll("--force")
+	t.kubectl("rollout", "status", deployment, fmt.Sprint("--timeout=", stuckAfter))
+	if t.hasLostQuorum() {
+		t.follow(recoverFleet)
+	}
+}
+
+func (t *trial) requireQuorumLoss() {
+	t.Helper()
+	require.True(t, t.hasLostQuorum(), "the fleet grants locks; want it to need a person")
+}
+
+// hasLostQuorum waits until a pod asks for a recovery, or is granted a lock.
+func (t *trial) hasLostQuorum() (lost bool) {
+	t.Helper()
+	await(t.T, func(pods []pod) error {
+		for _, p := range slices.DeleteFunc(pods, func(p pod) bool { return !p.isRunning() }) {
+			status, _ := p.status() // empty if the pod has just crashed
+			if lost = strings.Contains(status.Waiting, "lockd fleet recover"); lost {
+				t.Logf("%s: %s", p.Metadata.Name, status.Waiting)
+				return nil
+			}
+			if _, err := request(http.MethodPost, p.url()+"/invoices/17", time.Second); err == nil {
+				return nil
+			}
+		}
+		return errors.New("no pod is granted a lock, and none asks for a recovery")
+	})
+	return lost
+}

@@ -1,6 +1,0 @@
-// Package dashboard tests the dashboard in Chromium against a three-node cluster, and takes the
-// screenshots for the documentation. Run it with:
-//
-//	.ci/deps browser
-//	go test -C test/integration/dashboard -tags external
-package dashboard

@@ -1,0 +1,4 @@
+// Package scheduledjobs checks that a tick ends in the same way in every client, and as
+// docs/reference/ticks.md says. It also runs the conformance suite's job cases against `lockd run`
+// and the Go client, for which it has drivers, and the cases about dialing against the Go client.
+package scheduledjobs
