@@ -6,6 +6,8 @@ import (
 	"os"
 	"os/exec"
 	"syscall"
+
+	"github.com/lockd-io/lockd/test/kit/pause"
 )
 
 // isolate gives the program a process group, so that signals reach a client behind a script.
@@ -13,15 +15,19 @@ func isolate(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: tr
 
 func kill(p *os.Process) { _ = syscall.Kill(-p.Pid, syscall.SIGKILL) } // fails only if it has exited
 
-// Pause stops the program with SIGSTOP. On Windows it returns errors.ErrUnsupported.
-func (p *Process) Pause() error { return p.signal(syscall.SIGSTOP) }
-
-// Resume continues a paused program.
-func (p *Process) Resume() error { return p.signal(syscall.SIGCONT) }
-
-func (p *Process) signal(s syscall.Signal) error {
+// Pause sends SIGSTOP, and waits until the program has stopped. On Windows it returns
+// errors.ErrUnsupported.
+func (p *Process) Pause() error {
 	if err := p.Err(); err != nil {
 		return err
 	}
-	return syscall.Kill(-p.Pid(), s)
+	return pause.Group(p.Pid())
+}
+
+// Resume continues a paused program.
+func (p *Process) Resume() error {
+	if err := p.Err(); err != nil {
+		return err
+	}
+	return syscall.Kill(-p.Pid(), syscall.SIGCONT)
 }

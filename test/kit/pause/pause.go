@@ -35,15 +35,45 @@ func Processes(all ...*os.Process) error {
 		}
 	}
 	for _, p := range all {
-		if err := await(p.Pid); err != nil {
+		if err := await(p.Pid, inactiveStates); err != nil {
 			return fmt.Errorf("pause process %d: %w", p.Pid, err)
 		}
 	}
 	return nil
 }
 
+// Group is like Processes, for the process group with this leader. Without Linux's /proc, it waits
+// only for the leader.
+func Group(leader int) error {
+	if err := syscall.Kill(-leader, syscall.SIGSTOP); err != nil {
+		return fmt.Errorf("pause process group %d: %w", leader, err)
+	}
+	for _, pid := range members(leader) {
+		// A shell stays in state D, inside vfork, if its child has stopped before its exec.
+		if err := await(pid, inactiveStates+"D"); err != nil && !errors.Is(err, os.ErrProcessDone) {
+			return fmt.Errorf("pause process %d: %w", pid, err)
+		}
+	}
+	return nil
+}
+
+func members(leader int) []int {
+	pids := []int{leader}
+	entries, _ := os.ReadDir("/proc") // not on every system
+	for _, entry := range entries {
+		pid, err := strconv.Atoi(entry.Name())
+		if err != nil || pid == leader {
+			continue
+		}
+		if group, err := syscall.Getpgid(pid); err == nil && group == leader {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
 // await polls, because wait(2) works only for children and competes with exec.Cmd.Wait.
-func await(pid int) error {
+func await(pid int, wanted string) error {
 	for began := time.Now(); ; time.Sleep(pollInterval) {
 		states, err := threadStates(pid)
 		switch {
@@ -51,7 +81,7 @@ func await(pid int) error {
 			return err
 		case states == "":
 			return os.ErrProcessDone
-		case strings.Trim(states, inactiveStates) == "":
+		case strings.Trim(states, wanted) == "":
 			return nil
 		case time.Since(began) > timeout:
 			return fmt.Errorf("not stopped after %v: its threads are in the states %s", timeout, states)
