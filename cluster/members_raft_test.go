@@ -18,7 +18,7 @@ import (
 )
 
 // These tests cover mistakes that Raft itself would make, or would allow, during membership
-// changes. docs/internals/testing.md lists them.
+// changes. docs/internals/properties.md lists them.
 
 // An entry is on two of three nodes. One of them loses its disk, the other stops, and the third,
 // which lacks the entry, returns. Raft would elect it with the wiped node's vote.

@@ -158,7 +158,7 @@
 //
 // # Invariants
 //
-// [State.Check] tests them. Code, tests and docs/internals/testing.md cite them.
+// [State.Check] tests them. Code, tests and docs/internals/properties.md cite them.
 //
 //	I1  A name has one exclusive hold, shared holds or permits, never two of these. A
 //	    semaphore's held permits never exceed the lowest limit among its holds. A

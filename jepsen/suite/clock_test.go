@@ -24,7 +24,9 @@ var (
 
 // TestWallClock steps the host's wall clock forward and back while clients run. No TTL, timeout or
 // token must depend on that clock. The test requires -clock because it affects every process on the
-// host.
+// host, and no nightly group runs it:
+//
+//	go test -tags root -timeout 0 ./jepsen/suite -run TestWallClock -clock
 func TestWallClock(t *testing.T) {
 	if !*steps {
 		t.Fatal("this test steps the host's clock and restores it afterwards: run it with -clock")

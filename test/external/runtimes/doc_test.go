@@ -1,7 +1,7 @@
 // Package runtimes runs the Python and JavaScript clients inside real servers, runtimes and build
 // tools. Install those and run all rows, or some, with:
 //
-//	.ci/deps hosts
+//	.ci/deps runtimes
 //	go test -tags external -timeout 0 -parallel 4 ./test/external/runtimes
 //	go test -tags external ./test/external/runtimes -run TestHosts/Gunicorn/gevent
 //

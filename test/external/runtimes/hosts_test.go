@@ -38,7 +38,7 @@ func TestHosts(t *testing.T) {
 	runAll(javascriptHosts(), javascriptInstaller(t))
 }
 
-// cached returns a path in the directory that .ci/deps hosts fills.
+// cached returns a path in the directory that .ci/deps runtimes fills.
 func cached(t *testing.T, path ...string) string {
 	t.Helper()
 	dir, err := installed.Cached("hosts", filepath.Join(path...))
@@ -58,7 +58,7 @@ func requireInstalled(t *testing.T, all pins) {
 		}
 		for name, want := range versions {
 			if got, err := version(name); got != want {
-				t.Fatalf("%s has %s %q (%v), want %s: run .ci/deps hosts", environment, name, got, err, want)
+				t.Fatalf("%s has %s %q (%v), want %s: run .ci/deps runtimes", environment, name, got, err, want)
 			}
 		}
 	}
@@ -83,7 +83,7 @@ func javascriptInstaller(t *testing.T) func(*trial) {
 	pack.Dir = t.TempDir()
 	kit.Run(t, "cp", "-R", filepath.Join(*clients, "javascript")+"/.", pack.Dir)
 	out, err := pack.CombinedOutput()
-	require.NoError(t, err, "packing needs the compiler from .ci/deps hosts: "+string(out))
+	require.NoError(t, err, "packing needs the compiler from .ci/deps runtimes: "+string(out))
 	tarballs, err := filepath.Glob(filepath.Join(project, "*.tgz"))
 	require.NoError(t, err)
 	kit.Run(t, "npm", "install", "--offline", "--no-audit", "--prefix", project, tarballs[0])
