@@ -1,4 +1,4 @@
-# The configuration of `make lint`. .ci/phrases has the phrases that it rejects.
+# The configuration of `make lint`.
 version: "2"
 run:
   build-tags: [root, external, long, spin]

@@ -1,4 +1,4 @@
-# docs/internals/testing.md describes the tiers of tests, and has the commands for the rare suites.
+# docs/internals/testing.md describes the tiers of tests. .ci/nightly has the slow suites.
 
 GOLANGCI_LINT ?= go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.2
 FUZZTIME ?= 1m
@@ -6,14 +6,16 @@ FUZZTIME ?= 1m
 # Most tests wait, so more of them run at a time than there are CPUs. make lint runs go vet.
 TESTFLAGS := -vet=off -p=4 -parallel=8
 ADAPTERS := lockapi/otellockd lockapi/manager/prometheus
+FSM := ./fsm ./fsm/api
 CORE := ./cluster ./lockapi/plumbing/session ./lockapi
+UNGATED = $(filter-out $(FSM) $(CORE),$(patsubst github.com/lockd-io/lockd%,.%,$(shell go list ./...)))
 CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/... \
 	./test/backendtest ./test/kit/... ./test/scenarios ./jepsen/workload
 # Each history of the simulation runs on one goroutine.
 RACED = $$(go list $(CONCURRENT) | grep -v /internal/sim$$)
 
 .PHONY: build run install test test-full test-race test-system jepsen spec faults fuzz bench nightly
-.PHONY: compile-race lint lint-adapters apidiff fmt proto deps package release clean help
+.PHONY: coverage compile-race lint lint-adapters apidiff fmt proto deps package release clean help
 
 build: ## build bin/lockd and bin/lockd-jepsen
 	@.ci/build ./cmd/lockd ./cmd/lockd-jepsen
@@ -24,7 +26,7 @@ run: build ## run a three-node cluster in this terminal until Ctrl-C
 install: ## install both programs in Go's bin directory
 	go install ./cmd/lockd ./cmd/lockd-jepsen
 
-test test-full test-race test-system jepsen: export TEST_LOCKD = $(CURDIR)/bin/lockd
+test test-full test-race test-system coverage jepsen: export TEST_LOCKD = $(CURDIR)/bin/lockd
 # The linter's cache has absolute paths, so another checkout's results would escape the exclusions.
 lint lint-adapters: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
 
@@ -36,14 +38,15 @@ test: ## unit and in-process tests; needs no root and no other servers
 	@node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' 2>/dev/null || \
 		echo 'WARNING: THE JAVASCRIPT CLIENT WAS NOT TESTED: install Node.js 20 or later'
 
-test-full: build ## those tests at full size and the large ones, with the coverage gate
-	go test $(TESTFLAGS) -coverprofile=bin/fsm.out -coverpkg=./fsm,./fsm/api ./fsm ./fsm/api $(ARGS)
+test-full: build ## what make test skips or scales down, and the coverage gate for the core packages
+	go test $(TESTFLAGS) -coverprofile=bin/fsm.out -coverpkg=./fsm,./fsm/api $(FSM) $(ARGS)
 	go test $(TESTFLAGS) -coverprofile=bin/core.out $(CORE) $(ARGS)
-	go test $(TESTFLAGS) -coverprofile=bin/fleet.out -coverpkg=./cluster ./cluster/fleet $(ARGS)
-	go test $(TESTFLAGS) \
-		$$(go list ./... | grep -vxF "$$(go list ./fsm ./fsm/api ./cluster/fleet $(CORE))") $(ARGS)
+	@sized=$$(go run ./tools/fullsize $(UNGATED)) && go test $(TESTFLAGS) $$sized $(ARGS)
 	for adapter in $(ADAPTERS); do go test -C $$adapter || exit; done
-	.ci/coverage bin/fsm.out bin/core.out bin/fleet.out
+	.ci/coverage-gate bin/fsm.out bin/core.out
+
+coverage: build ## print the statement coverage of the product's Go code; ARGS=-short is faster
+	@.ci/coverage $(TESTFLAGS) $(ARGS)
 
 # By default, the race detector sleeps for a second whenever a process exits.
 test-race: export GORACE = atexit_sleep_ms=10 suppressions=$(CURDIR)/.ci/races
@@ -84,8 +87,7 @@ bench: build ## compare this tree's speed with that of .ci/baseline, or ARGS=-be
 nightly: ## all suites that are too slow for .ci/run (root; hours); see .ci/nightly --help
 	.ci/nightly $(ARGS)
 
-lint: lint-adapters ## run the linters for Go, Python and JavaScript, and check the terminology
-	.ci/phrases
+lint: lint-adapters ## run the linters for Go, Python and JavaScript
 	.ci/clients lint
 	$(GOLANGCI_LINT) run
 

@@ -16,16 +16,19 @@ jobs:
   test:
     runs-on: ubuntu-latest
     timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [lint, unit, race, system]
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the benchmark builds an earlier commit
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"
       # The system tests create network namespaces and mount file systems.
-      - run: sudo --preserve-env env "PATH=$PATH" .ci/run
+      - run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ matrix.part }}
 
   modules:
     runs-on: ubuntu-latest

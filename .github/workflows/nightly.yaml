@@ -18,28 +18,36 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 5
     outputs:
-      names: ${{ steps.list.outputs.names }}
+      hosted: ${{ steps.list.outputs.hosted }}
+      kubelet: ${{ steps.list.outputs.kubelet }}
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - id: list
-        run: echo "names=$(.ci/groups | jq -Rnc '[inputs | split(" ")[0]]')" >>"$GITHUB_OUTPUT"
+        run: |
+          .ci/nightly --list | jq -Rnr '[inputs | [splits(" +")]] |
+            "hosted=\(map(select(.[2] != "kubelet")[0]))",
+            "kubelet=\(map(select(.[2] == "kubelet")[0]))"' >>"$GITHUB_OUTPUT"
+      - if: ${{ !vars.KUBELET_RUNNER }}
+        run: echo "**NOT RUN:** $NAMES. Set KUBELET_RUNNER to a runner with cgroup v1." >>"$GITHUB_STEP_SUMMARY"
+        env:
+          NAMES: ${{ join(fromJSON(steps.list.outputs.kubelet), ', ') }}
 
   nightly:
     needs: groups
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ (inputs.long || github.event.schedule == '17 2 * * 0') && 300 || 55 }}
+    timeout-minutes: &minutes ${{ (inputs.long || github.event.schedule == '17 2 * * 0') && 300 || 55 }}
     # The third-party clients and servers are Debian's packages. The tests create network namespaces
     # and loop devices.
-    container:
+    container: &container
       image: golang:1.26-bookworm
       options: --privileged --init --volume /dev:/dev
     strategy:
       fail-fast: false
       matrix:
-        group: ${{ fromJSON(needs.groups.outputs.names) }}
-    steps:
+        group: ${{ fromJSON(needs.groups.outputs.hosted) }}
+    steps: &steps
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
@@ -49,42 +57,20 @@ jobs:
           node-version: 22
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2 # for programs from conda-forge
-      - run: rm -rf .ci/results # so that only this run's result is uploaded
-      # A group that this host cannot run exits with 3. It leaves a warning, and is not accepted.
-      - run: .ci/nightly $SIZE ${{ matrix.group }} || test $? = 3
+      - run: .ci/nightly ${SIZE:+"$SIZE"} ${{ matrix.group }}
         env:
           SIZE: ${{ (inputs.long || github.event.schedule == '17 2 * * 0') && '--long' || '' }}
-      - if: ${{ always() }}
-        uses: actions/upload-artifact@v4
-        with:
-          name: result-${{ matrix.group }}
-          path: .ci/results
-          include-hidden-files: true
 
-  # To keep the results, extract the artifact "results" into .ci/results, and commit them.
-  status:
-    needs: nightly
-    if: ${{ always() }}
-    runs-on: ubuntu-latest
-    timeout-minutes: 10
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0
-          persist-credentials: false
-      - uses: actions/setup-go@v6
-        with:
-          go-version: "1.26"
-      - uses: actions/download-artifact@v4
-        with:
-          pattern: result-*
-          merge-multiple: true
-          path: .ci/results
-      - uses: actions/upload-artifact@v4
-        with:
-          name: results
-          path: .ci/results
-          include-hidden-files: true
-      - name: Print the status
-        run: (.ci/nightly --status || test $? = 1) | sed 's/^/    /' >>"$GITHUB_STEP_SUMMARY"
-        shell: bash
+  # GitHub's runners have cgroup v2. Unless the repository's variable names another runner, this job
+  # is shown as skipped. It fails on a runner that cannot run it.
+  kubelet:
+    needs: groups
+    if: ${{ vars.KUBELET_RUNNER }}
+    runs-on: ${{ vars.KUBELET_RUNNER }}
+    timeout-minutes: *minutes
+    container: *container
+    strategy:
+      fail-fast: false
+      matrix:
+        group: ${{ fromJSON(needs.groups.outputs.kubelet) }}
+    steps: *steps

@@ -100,11 +100,6 @@ func TestAdapters(t *testing.T) {
 	for _, a := range adapters(bin) {
 		t.Run(a.id, func(t *testing.T) {
 			t.Parallel()
-			installed := exec.Command("env", path(bin), "kube-apiserver", "--version")
-			if strings.HasPrefix(a.id, "kubernetes") && installed.Run() != nil {
-				t.Log("NOT TRIED: kube-apiserver is not installed; see .ci/deps others")
-				return
-			}
 			r := runBriefly(t, blackbox.Trial{Program: a.program(bin)}, "none")
 			if r.Updates == 0 || r.Reason == blackbox.TwoHolders && a.id != "mariadb-galera" && a.id != "postgresql-pgbouncer" {
 				t.Errorf("got %+v; want some updates, and one holder at a time", r)
