@@ -18,10 +18,11 @@ import (
 //	twice        execute it twice
 //	return       return zero values before it
 //	true, false  force the condition of an if or a case, or the result of a return
+//	OLD -> NEW   replace the text OLD, which must occur once in its first line
 //
 // All markers with the same name are applied together. A line "//fault:NAME" above a test says that
-// the test must fail with the fault. Markers quote no code, so renames and moves do not break them.
-// Python and JavaScript have a simpler form: see scriptMarker.
+// the test must fail with the fault. Replace text only if no other action fits, because a rename
+// can break such a marker. Python and JavaScript have no other action: see scriptMarker.
 type Fault struct {
 	Mutant Mutant
 	Tests  []Test
@@ -30,7 +31,10 @@ type Fault struct {
 // A Test is a top-level test function.
 type Test struct{ Package, Name string }
 
-const markerPrefix = "//fault:"
+const (
+	markerPrefix = "//fault:"
+	arrow        = " -> "
+)
 
 // Faults returns the faults that are marked under root, by name. It fails if a marker does not fit
 // its statement, or if a test names a fault that does not exist.
@@ -91,12 +95,27 @@ func (f *source) addMarker(faults map[string]*Fault, file string, c *ast.Comment
 	if !ok {
 		return errors.New("not above a statement or a test")
 	}
+	if strings.Contains(action, arrow) {
+		line, _, _ := strings.Cut(f.textOf(stmt), "\n")
+		return fault.addReplacement(action, file, line, f.offset(stmt.Pos()))
+	}
 	target, before, after := f.plant(action, stmt, results)
 	if target == nil {
 		return errors.New("the action does not apply to this statement")
 	}
 	start, end := f.offset(target.Pos()), f.offset(target.End())
 	fault.Mutant = append(fault.Mutant, Edit{file, start, start, before}, Edit{file, end, end, after})
+	return nil
+}
+
+// addReplacement adds the action "OLD -> NEW" for a line that starts at this offset in its file.
+func (f *Fault) addReplacement(action, file, line string, offset int) error {
+	old, replacement, ok := strings.Cut(action, arrow)
+	if !ok || strings.Count(line, old) != 1 {
+		return errors.New("want OLD -> NEW, with OLD once in the next line")
+	}
+	start := offset + strings.Index(line, old)
+	f.Mutant = append(f.Mutant, Edit{file, start, start + len(old), replacement})
 	return nil
 }
 

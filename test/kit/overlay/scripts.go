@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 )
 
 // In Python and JavaScript, a comment line "fault:NAME OLD -> NEW" replaces the text OLD, which
@@ -37,15 +36,12 @@ func addScriptMarkers(faults map[string]*Fault, file, text string) error {
 		name := text[at[2]:at[3]]
 		action := text[at[4]:at[5]]
 		line := text[at[6]:at[7]]
-		old, replacement, ok := strings.Cut(action, " -> ")
-		if !ok || strings.Count(line, old) != 1 {
-			return fmt.Errorf("%s: fault %s: want OLD -> NEW, with OLD once in the next line", file, name)
-		}
 		if faults[name] == nil {
 			faults[name] = new(Fault)
 		}
-		start := at[6] + strings.Index(line, old)
-		faults[name].Mutant = append(faults[name].Mutant, Edit{file, start, start + len(old), replacement})
+		if err := faults[name].addReplacement(action, file, line, at[6]); err != nil {
+			return fmt.Errorf("%s: fault %s: %w", file, name, err)
+		}
 	}
 	return nil
 }
