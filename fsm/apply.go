@@ -64,6 +64,7 @@ func (s *State) Apply(at api.Index, term api.Term, e *Entry) []api.Outcome {
 // stamped (T3).
 func (s *State) followClock(e *Entry) {
 	//fault:time-goes-back true
+	//fault:old-term-advances-time e.Term == s.term -> true
 	if e.Term == s.term && e.Now > s.now {
 		s.now = e.Now
 	}
@@ -85,6 +86,7 @@ func (s *State) runAll(all []api.Command) {
 			return
 		}
 		s.costs = append(s.costs, 0)
+		//fault:command-runs-during-wait false
 		if s.recovery.graceEnd > s.now && !all[i].Op.AllowedInGracePeriod() {
 			continue // a lost cluster's clients might still hold their locks (W3)
 		}

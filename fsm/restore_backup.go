@@ -42,6 +42,7 @@ const coveredSpanMax = 5 * 60 * api.Second
 // lease, or span of a sessionless hold or waiter. Spans above five minutes and leases above
 // api.TTLMax do not count: see Carried.
 func (s *State) LongestLease() (longest api.Duration) {
+	//fault:backup-forgets-wait false
 	if s.recovery.graceEnd < api.InstantMax { // clients of the previous cluster (W2)
 		longest = s.spanTo(s.recovery.graceEnd)
 	}

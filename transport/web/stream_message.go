@@ -143,6 +143,7 @@ func (st *sessionStream) Respond(k api.Key, r api.Result, err error) {
 
 func (st *sessionStream) respond(k api.Key, r *api.Result) {
 	m := newResultMessage(k.Seq, r)
+	//fault:stream-rejection-renews r.Status -> api.StatusOK
 	switch r.Status {
 	case api.StatusOK, api.StatusQueued, api.StatusBusy, api.StatusNotHeld:
 		// Rounded up, so that the client underestimates the time until a max hold ends.

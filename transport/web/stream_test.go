@@ -283,6 +283,7 @@ func (b *alteredBackend) Do(ctx context.Context, c api.Command) (api.Result, err
 	return r, err
 }
 
+//fault:stream-rejection-renews
 func TestStreamTranslatesFailures(t *testing.T) {
 	b := &alteredBackend{Backend: newBackend(t)}
 	_, address := serveStreams(t, b)

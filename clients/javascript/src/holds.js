@@ -186,6 +186,7 @@ class Holds {
     const first = this.#earliestUntil;
     if (first < Infinity && this.lease.bound({ sent, at }, first) < this.lease.deadline(first)) {
       for (const hold of this.#active.values()) {
+        // fault:javascript-deadline-moves-back #deadlineOf(hold) -> lease.deadline(hold.until)
         hold.promised = this.#deadlineOf(hold);
       }
     }

@@ -11,6 +11,7 @@ const MARGIN_MIN = 200;
  * @param {number} span
  */
 function marginOf(span) {
+  // fault:javascript-no-margin Math.max(span / 10, MARGIN_MIN) -> 0
   return Math.max(span / 10, MARGIN_MIN);
 }
 
@@ -53,6 +54,7 @@ class Lease {
    * @param {number} [until] The machine time at which its max hold ends (L4).
    */
   deadline(until = Infinity) {
+    // fault:javascript-max-hold-ignored until -> Infinity
     return this.bound(this.#newest, until);
   }
 

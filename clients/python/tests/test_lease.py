@@ -1,5 +1,6 @@
 """The arithmetic of the local lease, with a clock that loses time."""
 
+import random
 import unittest
 from unittest import mock
 
@@ -31,6 +32,23 @@ class LeaseTest(unittest.TestCase):
 
     def test_clock_that_loses_a_twelfth_for_hours(self):
         self.assert_lengthens_nothing(HOURS, lambda at: at / 12)
+
+    def test_samples_never_lower_a_deadline(self):
+        """Requests take up to 3 s to be applied, and their responses overtake each other."""
+        for seed in range(100):
+            draw = random.Random(seed).randrange
+            lease = Lease(10)
+            lease.renew(0, 0, [])
+            ends = [{}, *({"until_ms": draw(1000, 15_000)} for _ in range(3))]
+            holds = [Hold(lease, None, {"grant": "1", "tokens": ["1"], **end}) for end in ends]
+            for hold in holds:
+                lease.track(hold)
+            for step in range(10):
+                before = [hold.deadline() for hold in holds]
+                sent_ms = 300 * step + draw(1000)
+                lease.renew(sent_ms / 1000, sent_ms + draw(3000), holds)
+                for hold, promised in zip(holds, before):
+                    self.assertGreaterEqual(hold.deadline(), promised, f"seed {seed}")
 
     def test_check_that_is_interrupted_across_a_renewal_ends_nothing(self):
         lease = Lease(10)

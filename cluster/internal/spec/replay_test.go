@@ -94,6 +94,14 @@ func withstand(t *testing.T, s system, counterexample trace) {
 //fault:deadline-moves-back
 //fault:missed-recall-extends-lease
 //fault:unanswered-recall-extends-lease
+//fault:clock-starts-early
+//fault:old-term-advances-time
+//fault:no-margin
+//fault:max-hold-ignored
+//fault:rejection-renews
+//fault:restore-ignores-ttls
+//fault:backup-forgets-wait
+//fault:command-runs-during-wait
 func TestReplay(t *testing.T) {
 	for model, newSystem := range systems {
 		for _, tr := range readTraces(t, model) {

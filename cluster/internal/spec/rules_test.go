@@ -10,9 +10,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/overlay"
 )
 
-const root = "../../../"
+const (
+	root = "../../../"
+	page = root + "docs/internals/leases.md"
+)
 
 // citing lists the packages that implement the rules.
 var citing = []string{
@@ -36,9 +41,8 @@ func droppable(t *testing.T, model string) []string {
 }
 
 // Each safety rule is defined once, cited by the code, and has a counterexample in a model. The
-// code and the models cite no other.
+// code and the models cite no other. Every rule has a planted fault.
 func TestRules(t *testing.T) {
-	const page = root + "docs/internals/leases.md"
 	safety := matches(t, page, `(?m)^\| ([A-Z]\d) \|`)
 	others := matches(t, page, `\*\*([A-Z]\d)\*\*`)
 
@@ -67,6 +71,22 @@ func TestRules(t *testing.T) {
 	}
 	maps.DeleteFunc(cited, func(_ string, byCode bool) bool { return !byCode })
 	wantRules(t, "the code cites", cited, slices.Concat(safety, others))
+	wantFaults(t, slices.Concat(safety, others))
+}
+
+// wantFaults checks that the last cell of each rule's row lists planted faults.
+func wantFaults(t *testing.T, rules []string) {
+	faults, err := overlay.Faults(root)
+	require.NoError(t, err)
+	for _, rule := range rules {
+		cells := matches(t, page, `(?m)^\| \**`+rule+`\b.*\|(.*)\|$`)
+		require.Len(t, cells, 1, "want one row for %s", rule)
+		for name := range strings.SplitSeq(cells[0], ",") {
+			if faults[strings.Trim(name, " `")] == nil {
+				t.Errorf("%s names %q, which is not a planted fault", rule, name)
+			}
+		}
+	}
 }
 
 func wantRules(t *testing.T, what string, set map[string]bool, defined []string) {

@@ -41,6 +41,7 @@ func PlanOf(old *fsm.State, o admin.Restore) Plan {
 	p := Plan{Grace: o.LongestTTL, Holds: old.Carried()}
 	if !o.ClientsStopped {
 		// Sessions may have been opened since the backup, usually with the default TTL (W1).
+		//fault:restore-ignores-ttls skip
 		p.Grace = max(time.Duration(old.LongestLease()), backend.DefaultTTL, o.LongestTTL)
 	}
 	p.Values, p.Jobs = old.Inherited()

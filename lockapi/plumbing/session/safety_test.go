@@ -29,6 +29,8 @@ func near(a, b time.Duration) bool { return (a - b).Abs() <= 50*time.Millisecond
 
 // A renewal is sent and applied at 3 s. Its response is slow, so it is retried until the response
 // arrives at 7 s. The local lease counts from 3 s.
+//
+//fault:lease-from-response
 func TestLeaseCountsFromFirstAttempt(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})

@@ -183,6 +183,7 @@ func EndsSession(status api.Status) bool {
 // sent at sent. Grants that expired before the response arrived stay expired. mu must be held.
 func (s *Session) credit(sent, now time.Duration, r *api.Result) {
 	s.expire(now)
+	//fault:lease-from-response sent -> now
 	if !s.lease.Credit(sent, r) {
 		return
 	}

@@ -2,6 +2,8 @@ package session_test
 
 import (
 	"context"
+	"math/rand/v2"
+	"sync"
 	"testing"
 	"time"
 
@@ -69,4 +71,38 @@ func TestSlowCommandKeepsThePromise(t *testing.T) {
 			t.Errorf("the grant ended %v early", early)
 		}
 	})
+}
+
+// Commands are slow in both directions, so that their responses overtake each other.
+//
+//fault:deadline-moves-back
+func TestSamplesNeverLowerADeadline(t *testing.T) {
+	for seed := range uint64(20) {
+		inWorld(t, func(t *testing.T, w *world) {
+			c, l := w.Client(lockapi.Options{})
+			promised := map[*lockapi.Grant]time.Time{
+				w.Acquire(c.Mutex("plain")):                              {},
+				w.Acquire(c.Mutex("cached").WithCache(time.Hour)):        {},
+				w.Acquire(c.Mutex("short").WithMaxHold(6 * time.Second)): {},
+				w.Acquire(c.Mutex("long").WithMaxHold(11 * time.Second)): {},
+			}
+			l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+				random := rand.New(rand.NewPCG(seed, uint64(c.Seq)))
+				delay := func() { time.Sleep(time.Duration(random.Int64N(int64(time.Second)))) }
+				delay()
+				defer delay()
+				return pass()
+			}, nil)
+			var commands sync.WaitGroup
+			defer commands.Wait()
+			for range 20 {
+				commands.Go(func() { _, _ = c.Mutex("plain").TryAcquire(w.Ctx) }) // a refusal is a sample too
+				time.Sleep(200 * time.Millisecond)
+				for g, before := range promised {
+					promised[g] = g.ValidUntil()
+					require.GreaterOrEqual(t, promised[g], before, "seed %d, lock %s", seed, g.Name)
+				}
+			}
+		})
+	}
 }

@@ -93,14 +93,14 @@ func (c *Clock) Advance(now time.Duration) api.Instant {
 	now = max(now, c.last)
 	passed := now - c.last
 	counted := passed
-	//fault:outage-counts-as-time false
+	//fault:stall-counts-as-time false
 	if c.inFlight {
 		counted = min(counted, max(0, c.proposedAt+c.heartbeatTimeout-c.last))
 	}
 	if c.Suspended {
 		counted = 0
 	}
-	//fault:outage-counts-as-time skip
+	//fault:pause-counts-as-time skip
 	counted = min(counted, countedMax)
 	//fault:fast-clock twice
 	c.reading.Time = c.reading.Time.Add(api.Duration(counted))
@@ -113,9 +113,10 @@ func (c *Clock) Advance(now time.Duration) api.Instant {
 // grow afterwards (T2): a renewal sent after the timestamp was read would get less than its TTL. An
 // entry that is retried after Raft refused it still counts as proposed at the first attempt.
 func (c *Clock) Stamp(now time.Duration) api.Instant {
-	stamp := c.Advance(now)
+	//fault:stamp-precedes-command skip
+	c.Advance(now)
 	c.InFlight(now)
-	return stamp
+	return c.reading.Time
 }
 
 // InFlight records that an entry has been in flight since proposedAt, unless an older one is.

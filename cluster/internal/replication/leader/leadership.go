@@ -199,6 +199,7 @@ func (l *Leadership) Run(dependents ...Dependent) {
 	for {
 		select {
 		case p := <-l.next:
+			//fault:proposers-overlap l. -> go l.
 			l.runProposer(p)
 		case <-l.ctx.Done():
 			return

@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A testLeadership is a Leadership that is driven by a test instead of Raft.
@@ -93,6 +95,33 @@ func TestEveryGainCreatesAProposer(t *testing.T) {
 			t.Errorf("%d ends, want 2", c.ends.Load())
 		}
 		c.close()
+	})
+}
+
+// T8: a proposer is about to stamp an entry when its node gains leadership again. Stopping it does
+// not prevent that stamp, so the next takeover must wait.
+//
+//fault:proposers-overlap
+func TestTakeoverFollowsTheLastStamp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestLeadership(t)
+		defer c.close()
+		c.gains <- true
+		old := c.currentProposer()
+		resume := make(chan struct{})
+		old.Floor = func() api.Token { // called just before the stamp
+			<-resume
+			return 0
+		}
+		old.Inbox.putCommand(clustertest.Release(1, 1))
+		synctest.Wait()
+		c.gains <- true
+		synctest.Wait()
+		assert.Empty(t, c.proposers[1].committed(), "a takeover while the old clock can still stamp")
+		close(resume)
+		synctest.Wait()
+		assert.Len(t, c.proposers[0].committed(), 2, "want the old takeover and the release")
+		assert.Len(t, c.proposers[1].committed(), 1, "want the new takeover")
 	})
 }
 

@@ -189,6 +189,7 @@ func (p *Proposer) takeover() error {
 			heard := p.LastReading()
 			p.last = done
 			p.clockMu.Lock()
+			//fault:clock-starts-early p.Now() -> p.floorAt
 			p.clock = clock.Start(t, heard, p.Now(), p.HeartbeatTimeout)
 			p.clockMu.Unlock()
 			p.Logger.Info("leading", "term", t.Term, "index", t.Index)

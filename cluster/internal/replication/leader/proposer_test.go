@@ -203,6 +203,8 @@ func TestEntriesAreBounded(t *testing.T) {
 
 // T2: a renewal that waits to be batched is stamped when it leaves, not when it arrived, so its
 // session has its whole TTL from then.
+//
+//fault:stamp-precedes-command
 func TestStampIsReadLast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
@@ -224,6 +226,8 @@ func TestStampIsReadLast(t *testing.T) {
 
 // T3: the commands of an entry that is stamped in one term and committed in another are applied,
 // but the entry does not advance machine time.
+//
+//fault:old-term-advances-time
 func TestEntryOfAnOlderTermDoesNotAdvanceTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
@@ -253,7 +257,7 @@ func TestEntryOfAnOlderTermDoesNotAdvanceTime(t *testing.T) {
 // T4: the log stalls for 6 s, and the renewals of sessions with a TTL of 5 s queue up behind it.
 // All sessions survive, because the stall is not counted.
 //
-//fault:outage-counts-as-time
+//fault:stall-counts-as-time
 func TestSessionsSurviveAStalledLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
@@ -289,7 +293,7 @@ func TestSessionsSurviveAStalledLog(t *testing.T) {
 // T5: the process is paused for 9 s. The proposer does not count that time, even if it runs before
 // the ticker.
 //
-//fault:outage-counts-as-time
+//fault:pause-counts-as-time
 func TestSessionsSurviveAStoppedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var stopped time.Duration

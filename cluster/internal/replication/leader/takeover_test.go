@@ -17,6 +17,8 @@ import (
 // A takeover takes a while to commit. It is preceded in the log by entries that the previous leader
 // stamped during that time. If the clock were read when the takeover is proposed, that time would
 // be counted twice.
+//
+//fault:clock-starts-early
 func TestNothingCountsBeforeTakeover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const theirs = api.Instant(40 * api.Second)

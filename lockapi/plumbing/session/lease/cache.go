@@ -41,10 +41,17 @@ func (c *Cache) Deadline(l *Lease) time.Duration {
 // covers it (C4) and ends after the local time needed. It reports whether it did.
 func (c *Cache) Admit(l *Lease, granted api.Instant, needed time.Duration) bool {
 	own := max(c.heard, granted)
+	//fault:new-grant-raises-basis true
 	if c.grants == 0 {
-		c.basis, c.deadline = own, 0
+		c.basis = own
+		//fault:empty-cache-keeps-deadline skip
+		c.deadline = 0
 	}
-	if own < c.basis || needed >= c.Deadline(l) {
+	//fault:grant-before-basis-cached false
+	if own < c.basis {
+		return false
+	}
+	if needed >= c.Deadline(l) {
 		return false
 	}
 	c.grants++
@@ -80,6 +87,7 @@ func (c *Cache) Renewed(r *api.Result, seen api.EventID) {
 
 // Seen records that all events up to this one have been handled.
 func (c *Cache) Seen(seen api.EventID) {
+	//fault:any-event-raises-basis true
 	if c.awaited != 0 && c.awaited <= seen {
 		c.awaited = 0
 		c.hear(c.heardNext)

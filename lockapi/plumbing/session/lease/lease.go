@@ -22,7 +22,10 @@ const (
 )
 
 // Margin returns how much earlier than the service a client ends what lasts for span (L3).
-func Margin(span time.Duration) time.Duration { return max(span/marginDivisor, MarginMin) }
+func Margin(span time.Duration) time.Duration {
+	//fault:no-margin return
+	return max(span/marginDivisor, MarginMin)
+}
 
 // A sample is an acknowledged command. It was not applied before it was first sent, so what is due
 // at machine time u does not happen before the local time sent + (u - at), apart from drift.
@@ -53,6 +56,7 @@ func (l *Lease) Credit(sent time.Duration, r *api.Result) bool {
 	switch r.Status {
 	case api.StatusOK, api.StatusQueued, api.StatusBusy, api.StatusNotHeld, api.StatusUnconfirmed:
 	default:
+		//fault:rejection-renews skip
 		return false
 	}
 	s := sample{sent, r.At}
@@ -81,6 +85,7 @@ func (l *Lease) Deadline() time.Duration {
 // promised is its previous deadline, or 0. A slow command must not move that backward (L6): the
 // client releases the grant at its deadline, and the application might rely on the earlier promise.
 func (l *Lease) HoldDeadline(until api.Instant, promised time.Duration) time.Duration {
+	//fault:max-hold-ignored l.spanTo(until, l.ttl) -> l.ttl
 	span := l.spanTo(until, l.ttl)
 	deadline := l.newest.sent + span
 	// The clocks drift from the sample on, which can be long before the grant. l.margin is the

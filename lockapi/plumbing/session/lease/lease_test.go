@@ -74,6 +74,8 @@ func newHistory(t *rapid.T, ttl time.Duration) *history {
 // is tolerated since, no deadline comes after the service's.
 //
 //fault:old-sample-counts
+//fault:no-margin
+//fault:max-hold-ignored
 func TestDeadlinesComeFirst(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ttl := time.Duration(rapid.IntRange(500, 3_600_000).Draw(t, "ttl ms")) * time.Millisecond

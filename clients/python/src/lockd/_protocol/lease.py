@@ -22,6 +22,7 @@ MARGIN_MIN = 0.2  # enough time to check the clock and then take one action
 
 def _margin(span: float) -> float:
     """Returns how much earlier than the cluster a client ends what lasts for `span` (L3)."""
+    # fault:python-no-margin max(span / 10, MARGIN_MIN) -> 0
     return max(span / 10, MARGIN_MIN)
 
 
@@ -59,6 +60,7 @@ class Lease:
         # spares all. The holds change before the sample does, because other threads read both.
         if self._bound(sample, self.next_max_hold_ms) < self.deadline(self.next_max_hold_ms):
             for hold in holds:
+                # fault:python-deadline-moves-back hold.deadline() -> self.deadline(hold.until_ms)
                 hold.promised = hold.deadline()
         self._newest = sample
 
@@ -72,6 +74,7 @@ class Lease:
 
     def deadline(self, until_ms: float = inf) -> float:
         """Returns when the lease ends for a new grant with the given max hold (L4)."""
+        # fault:python-max-hold-ignored until_ms -> inf
         return self._bound(self._newest, until_ms)
 
     def is_stale(self, until_ms: float, time: float) -> bool:
