@@ -108,6 +108,7 @@ func (k *killer) add(id processID) {
 		return
 	}
 	k.known[id] = true
+	//fault:killer-forgets-deadline k.last.Until -> 0
 	k.send(killerUpdate{Until: k.last.Until, Group: k.last.Group, Other: id})
 }
 
@@ -150,6 +151,7 @@ func (k *killer) stop() {
 
 // runKiller returns once the runner has exited and the command's processes are dead.
 func runKiller() {
+	//fault:killer-dies-of-signal skip
 	signal.Ignore(unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM) // it exits when the runner does
 	session, err := strconv.Atoi(os.Args[1])
 	if err != nil {
@@ -162,11 +164,13 @@ func runKiller() {
 		// Drain the updates before reading the clock, because this process might have been stopped.
 		for awaitUpdate(last.pollTimeout(killerClock())) {
 			if binary.Read(os.Stdin, binary.LittleEndian, &last) != nil {
+				//fault:killer-ignores-runner-exit skip
 				killCommand(int(last.Group), find, unix.Kill)
 				return
 			}
 			others[last.Other] = true
 		}
+		//fault:killer-ignores-deadline false
 		if last.due(killerClock()) {
 			killCommand(int(last.Group), find, unix.Kill)
 			last.Until = 0 // the runner starts no other command

@@ -40,6 +40,8 @@ func killerOf(t *testing.T, runner *exec.Cmd) (pid int) {
 
 // Killing the runner kills all of its command's processes, including stopped ones and those in
 // their own process group.
+//
+//fault:killer-ignores-runner-exit
 func TestRunnerKilled(t *testing.T) {
 	for _, shape := range commandShapes {
 		t.Run(shape.name, func(t *testing.T) {

@@ -165,3 +165,41 @@ func TestKillerFindsDescendantsWithoutMark(t *testing.T) {
 	require.NoError(t, pause.Processes(runner.Process))
 	awaitDeath(t, pid)
 }
+
+// startExpired starts a command, and tells the killer that its lease has expired.
+func startExpired(t *testing.T, k *killer) *exec.Cmd {
+	t.Helper()
+	command := exec.CommandContext(t.Context(), "sleep", "60")
+	command.SysProcAttr = &unix.SysProcAttr{Setpgid: true}
+	require.NoError(t, command.Start())
+	k.update(time.Now(), command.Process.Pid)
+	return command
+}
+
+// A runner can be stopped right after it has reported a process in another session. The killer must
+// still know the deadline and the group.
+//
+//fault:killer-forgets-deadline
+//fault:killer-ignores-deadline
+func TestKillerKeepsItsDeadlineAfterAdd(t *testing.T) {
+	k := startKiller("", func(warning string) { t.Fatal(warning) })
+	defer k.stop()
+	require.NoError(t, pause.Processes(k.process)) // so that it reads both messages before it acts
+	command := startExpired(t, k)
+	k.add(processID{PID: -1})
+	require.NoError(t, k.process.Signal(unix.SIGCONT))
+	require.EqualError(t, command.Wait(), "signal: killed")
+}
+
+// A service manager signals all of a service's processes, and the command can outlast that.
+//
+//fault:killer-dies-of-signal
+func TestKillerIgnoresSignals(t *testing.T) {
+	k := startKiller("", func(warning string) { t.Fatal(warning) })
+	defer k.stop()
+	require.EqualError(t, startExpired(t, k).Wait(), "signal: killed") // so the killer has started up
+	for _, sig := range []unix.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM} {
+		require.NoError(t, k.process.Signal(sig))
+	}
+	require.EqualError(t, startExpired(t, k).Wait(), "signal: killed")
+}
