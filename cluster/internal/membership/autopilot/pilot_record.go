@@ -22,9 +22,12 @@ const oldAddressTimeout = time.Second
 // load fills in the fields that come from the data directory.
 func (c *Config) load(r *datadir.Record) {
 	c.Self = r.Ref
+	//fault:restart-forgets-sighting skip
 	c.Seen = r.Seen.Cluster
 	c.Retired = r.Previous
+	//fault:restart-forgets-membership skip
 	c.Resumed = r.Cluster.Known()
+	//fault:restart-forgets-wait skip
 	c.Awaited = r.Awaited
 	c.Endings = r.Endings
 	//fault:restart-forgets-established skip
@@ -73,6 +76,7 @@ func (p *Pilot) form(d *decisions) error {
 		p.options.Alarm("no replica has the lost cluster's log: "+withoutLog, "cluster", d.ended.Cluster.String())
 	}
 	return p.node.Amend(func(r *datadir.Record) {
+		//fault:admitted-node-forms true
 		if !r.Cluster.Known() {
 			r.Cluster = p.options.newClusterID(p.options.clock()).After(d.ended.Cluster)
 			r.AwaitBackup = restores
@@ -108,6 +112,7 @@ func (p *Pilot) checkMove(ctx context.Context) error {
 		p.node.SetAside(setAside)
 		return setAside
 	}
+	//fault:interrupted-call-confirms-move ctx.Err() != nil -> false
 	if !resume || ctx.Err() != nil { // an interrupted call proves nothing
 		return ctx.Err()
 	}
