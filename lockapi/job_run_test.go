@@ -254,3 +254,21 @@ func TestCloseEndsWaitsDuringItsDrain(t *testing.T) {
 		assert.Empty(t, info.Runs)
 	})
 }
+
+// Only one client's different work is a mistake. Another client is another replica, even in the
+// same process, and might run a newer version.
+func TestWorkIsComparedPerClient(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		tick := func(c *lockapi.Client, work string) error {
+			spec := minutely
+			spec.Work = work
+			_, err := c.Job("j", spec).Tick(w.Ctx, func(context.Context, lockapi.Token) error { return nil })
+			return err
+		}
+		a, _ := w.Client(lockapi.Options{})
+		b, _ := w.Client(lockapi.Options{})
+		require.NoError(t, tick(a, "old"))
+		require.NoError(t, tick(b, "new"))
+		require.ErrorContains(t, tick(a, "new"), "different work under one name")
+	})
+}

@@ -228,6 +228,27 @@ for (const end of [{ event: 'ended', error: 'expired' }, { status: 'old_seq' }])
   );
 }
 
+scripted('the end of a session forgets no request', async node => {
+  const grant = await node.hold();
+  const [waiting] = await node.acquire();
+  await node.respond(waiting, { status: 'queued' });
+  const sentStore = track(grant.store('first'));
+  const queuedStore = track(grant.store('second'));
+  await node.next('store');
+  const retriedExtend = track(grant.extend(5000));
+  await node.send({ id: (await node.next('extend')).id, status: 'retry', retry_ms: 500 });
+  const backlog = Array.from({ length: WINDOW }, () => track(grant.extend(5000)));
+  track(node.client.lock('b').isLocked());
+  await node.sent();
+  await node.send({ event: 'ended', error: 'expired' });
+  for (const { error } of [sentStore, queuedStore, retriedExtend, ...backlog]) {
+    assert.ok(error instanceof LockLostError, `got ${error}, want a LockLostError`);
+  }
+  await node.accept();
+  const resent = await node.sent();
+  assert.deepEqual(resent.map(line => line.op).sort(), ['acquire', 'inspect']);
+});
+
 scripted('a rejection by every node spares a valid lease', async node => {
   const rejection = { event: 'error', status: 'forbidden', error: 'revoked' };
   const grant = await node.hold();

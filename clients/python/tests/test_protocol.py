@@ -405,6 +405,21 @@ class ProtocolTest(unittest.TestCase):
             self.assertEqual([line.get("within") for line in self.sent()], [None])
             self.grant(waiting)
 
+    def test_end_of_a_session_forgets_no_request(self):
+        hold = self.grant(self.request())
+        self.respond(self.request(), "queued")
+        sent_store = self.request(Store(hold, "a", b"1"))
+        queued_store = self.submit(Store(hold, "a", b"2"))
+        self.receive(id=self.request(Inspect("a")).id, status="retry", retry_ms=500)
+        unsent_extend = self.submit(Extend(hold, 1))
+        self.submit(Inspect("b"))
+        self.receive(event="ended")
+        for request in sent_store, queued_store, unsent_extend:
+            self.assertIsInstance(request.error, lockd.LockLost)
+        self.connect()
+        self.receive(event="opened", session="8")
+        self.assertEqual([line["op"] for line in self.sent()], ["acquire", "inspect", "inspect"])
+
     def test_rejection_by_all_nodes_spares_a_valid_lease(self):
         hold = self.grant(self.request())
         waiting = self.request()

@@ -160,8 +160,12 @@ func TestUnitRelaysNotifications(t *testing.T) {
 		_, err := command.WriteTo([]byte(state), relay)
 		require.NoError(t, err)
 	}
-	_, _, err = command.WriteMsgUnix([]byte("FDSTORE=1"), unix.UnixRights(unix.Stdin), relay)
+	read, write, err := os.Pipe()
 	require.NoError(t, err)
+	defer read.Close()
+	_, _, err = command.WriteMsgUnix([]byte("FDSTORE=1"), unix.UnixRights(int(write.Fd())), relay)
+	require.NoError(t, err)
+	require.NoError(t, write.Close())
 	require.FileExists(t, u.relay)
 	u.close()
 	require.NoDirExists(t, filepath.Dir(u.relay))
@@ -170,6 +174,11 @@ func TestUnitRelaysNotifications(t *testing.T) {
 		systemd.received())
 	require.Len(t, systemd.files, 1)
 	require.NoError(t, unix.Close(systemd.files[0]))
+
+	// systemd-notify waits until every copy of its pipe is closed.
+	require.NoError(t, read.SetReadDeadline(time.Now().Add(time.Minute)))
+	_, err = read.Read(make([]byte, 1))
+	require.ErrorIs(t, err, io.EOF, "the relay has kept a descriptor")
 }
 
 func TestUnitHidesItsRelay(t *testing.T) {
