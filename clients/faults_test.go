@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && long
 
 package clients_test
 
@@ -12,18 +12,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/overlay"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
 func TestPlantedPython(t *testing.T) {
-	kit.Large(t)
 	checkFaults(t, "python/tests", needPython(t), "-m", "unittest", "--failfast", "test_lease", "test_protocol")
 }
 
 func TestPlantedJavaScript(t *testing.T) {
-	kit.Large(t)
 	checkFaults(t, "javascript/test", needNode(t), "--test", "holds.test.js", "protocol.test.js")
 }
 
