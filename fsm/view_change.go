@@ -95,8 +95,8 @@ func innermost(within []api.GrantRef) api.GrantRef {
 func (s *State) noteMessage(w *api.Write) {
 	if s.watched {
 		s.changes = append(s.changes, api.Change{
-			// do not pin the entry
-			Index: s.applied, At: s.now, Kind: api.ChangeMessage, Name: strings.Clone(w.Name), Owner: strings.Clone(w.Value),
+			Index: s.applied, At: s.now, Kind: api.ChangeMessage,
+			Name: strings.Clone(w.Name), Message: strings.Clone(w.Value), // do not pin the entry
 		})
 	}
 }

@@ -16,7 +16,7 @@ const (
 	// ChangeLeft: a waiter has left the queue; Reason is StatusOK if it was granted, and
 	// StatusQueued if it rejoins with a new turn (see fsm.State.renumber).
 	ChangeLeft
-	// ChangeMessage: a Redis client has published Owner on the channel Name. No lock has changed.
+	// ChangeMessage: a Redis client has published Message on the channel Name. No lock has changed.
 	ChangeMessage
 	// ChangeLine: a waiter might have begun or ceased to block later requests for the name,
 	// because it is absent, has returned or has passed a gate.
@@ -47,7 +47,7 @@ type Change struct {
 	Name    string
 	Session SessionID // of the holder or waiter; ReservedSession if sessionless
 	Label   string    // of the session
-	Owner   string    // printable; a long Redis value is truncated, a message is not
+	Owner   string    // printable; a long Redis value is truncated
 	ByValue bool      // the name is a Redis client's key
 	Mode    Mode
 	Permits Permits
@@ -70,4 +70,6 @@ type Change struct {
 	// Within is the innermost enclosing grant of a new grant or wait, or zero if the client named
 	// none.
 	Within GrantRef
+
+	Message string // of a ChangeMessage: any bytes, never truncated
 }

@@ -37,7 +37,7 @@ func TestNodeChannels(t *testing.T) {
 	c.ask("PSUBSCRIBE *")
 	c.ask("PSUBSCRIBE __key*")
 	for _, channel := range append(channels, "last") {
-		f.send(api.Change{Kind: api.ChangeMessage, Name: channel, Owner: "text"})
+		f.send(api.Change{Kind: api.ChangeMessage, Name: channel, Message: "text"})
 	}
 	c.wantReplies(`*["pmessage" "*" "last" "text"]`)
 }

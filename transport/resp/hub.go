@@ -180,9 +180,9 @@ func (h *hub) deliver(ctx context.Context, all []api.Change) {
 		case api.ChangeGranted, api.ChangeEnded, api.ChangeExtended:
 		case api.ChangeMessage:
 			if !data.IsNodeChannel(change.Name) {
-				h.publish(change.Name, change.Owner, "")
+				h.publish(change.Name, change.Message, "")
 			} else if strings.HasPrefix(change.Name, unblockedChannel) && change.Name != h.ownChannel {
-				flipped.add(change.Owner, false, change.Index)
+				flipped.add(change.Message, false, change.Index)
 			}
 			continue
 		default:

@@ -43,7 +43,7 @@ func TestMessageBeforeSubscribed(t *testing.T) {
 		defer s.hub.mu.Unlock()
 		return s.hub.channels["c"] != nil
 	})
-	f.send(api.Change{Kind: api.ChangeMessage, Name: "c", Owner: "early"},
+	f.send(api.Change{Kind: api.ChangeMessage, Name: "c", Message: "early"},
 		api.Change{Kind: api.ChangeMessage, Name: "last"})
 	witness.readReply()
 	dial(t, address).ask("RPUSH q job")

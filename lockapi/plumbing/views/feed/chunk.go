@@ -48,6 +48,7 @@ func (c *chunk) add(x *api.Change) {
 	e.text(x.Owner, base.Owner)
 	e.text(x.Identity, base.Identity)
 	e.text(x.Alias, base.Alias)
+	e.text(x.Message, base.Message)
 	c.data, c.differs[c.size] = e.data, e.differs
 	c.size++
 	c.offsets[c.size] = uint32(len(c.data))
@@ -74,7 +75,7 @@ func (c *chunk) change(i uint64) api.Change {
 	x.Optional = x.Optional != d.flag()
 	x.Prefix = x.Prefix != d.flag()
 	x.Unheld = x.Unheld != d.flag()
-	d.texts(&x.Name, &x.Label, &x.Owner, &x.Identity, &x.Alias)
+	d.texts(&x.Name, &x.Label, &x.Owner, &x.Identity, &x.Alias, &x.Message)
 	return x
 }
 

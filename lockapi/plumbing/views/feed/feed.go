@@ -16,7 +16,7 @@ type Feed struct {
 	first   uint64        // number of the oldest change, or of the next if there is none
 	after   api.Index     // every change after this entry is retained
 	applied api.Index     // the last entry
-	text    int           // bytes of names, owners and labels
+	text    int           // bytes of the changes' strings
 	changed chan struct{} // closed at the next change; nil until a follower waits
 	closed  bool
 }
@@ -35,7 +35,7 @@ func (f *Feed) Add(at api.Index, changes []api.Change) {
 		for i := range changes[:n] {
 			x := &changes[i]
 			c.add(x)
-			text += len(x.Name) + len(x.Owner) + len(x.Label) + len(x.Identity) + len(x.Alias)
+			text += len(x.Name) + len(x.Owner) + len(x.Label) + len(x.Identity) + len(x.Alias) + len(x.Message)
 		}
 		c.text += text
 		f.text += text

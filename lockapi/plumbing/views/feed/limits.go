@@ -6,7 +6,7 @@ const (
 	// Size is how many changes are retained, subject to textMax: the last few seconds of a busy
 	// cluster, or days of a quiet one. With typical names they take 3 MB.
 	Size = 1 << 16
-	// textMax bounds the total size of names, owners and labels, so that Redis messages of up to 32
+	// textMax bounds the total size of the changes' strings, so that Redis messages of up to 32
 	// KiB each cannot exhaust memory. 65,536 changes with typical names stay far below it.
 	textMax = 16 << 20
 	// chunkSize is how many changes are discarded together.

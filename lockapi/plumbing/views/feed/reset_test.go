@@ -28,8 +28,8 @@ func TestResetAndCloseWakeFollowers(t *testing.T) {
 func TestResetForgetsTheOldState(t *testing.T) {
 	var f Feed
 	require.EqualValues(t, 1, f.Oldest(), "an index of 0 would mean from now on")
-	f.Add(1, []api.Change{{Index: 1, Name: "a", Owner: "b", Label: "c"}})
-	require.Equal(t, 3, f.text, "a string is not counted")
+	f.Add(1, []api.Change{{Index: 1, Name: "a", Owner: "b", Label: "c", Message: "d"}})
+	require.Equal(t, 4, f.text, "a string is not counted")
 	f.Reset(9)
 	require.Zero(t, f.text, "the old changes still count")
 	require.EqualValues(t, 9, f.Oldest(), "the old changes still count")
