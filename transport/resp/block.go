@@ -79,7 +79,7 @@ func (x *call) await(do step) (reply any, ok bool) {
 		names = []string{x.names[0], signal.lock}
 	}
 	for {
-		changed, forget := x.conn.server.hub.wait(names)
+		changed, forget := x.conn.server.hub.waiters.wait(names)
 		x.renew()
 		reply, ok = x.transact(true, do)
 		if reply != nil || !ok {

@@ -15,10 +15,10 @@ import (
 func awaits(t *testing.T, s *server, clients int) {
 	t.Helper()
 	kit.WaitFor(t, "clients to wait", func() bool {
-		s.hub.mu.Lock()
-		defer s.hub.mu.Unlock()
+		s.hub.waiters.mu.Lock()
+		defer s.hub.waiters.mu.Unlock()
 		all := make(map[*waiter]struct{})
-		for _, of := range s.hub.awaited {
+		for _, of := range s.hub.waiters.awaited {
 			maps.Copy(all, of)
 		}
 		return len(all) == clients

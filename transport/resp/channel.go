@@ -45,6 +45,26 @@ func releases(name, value string) map[string]string {
 	return all
 }
 
+// publishRelease announces on lock clients' channels that a lock is free.
+func (s *subscriptionTable) publishRelease(name, value string) {
+	if !s.wantsMessages() {
+		return
+	}
+	for channel, text := range releases(name, value) {
+		s.publish(publication{channel: channel, text: text, lock: name})
+	}
+}
+
+// publishAllReleased wakes Redisson's waiters after changes were missed. Other clients' messages
+// need the lock's name, so they fall back on their timers.
+func (s *subscriptionTable) publishAllReleased() {
+	for channel := range s.channelNames() {
+		if text := redissonMessage(channel); text != "" {
+			s.send(recipients{direct: lookUp(&s.mu, s.channels, channel)}, publication{channel: channel, text: text})
+		}
+	}
+}
+
 // redissonChannel returns a key's channel. A key with braces already has a Redis Cluster hash tag.
 func redissonChannel(prefix, key string) string {
 	if strings.Contains(key, "{") {
@@ -86,16 +106,16 @@ func databaseOf(name string) (database, key string) {
 // leave cancels all of the connection's subscriptions and key tracking.
 func (c *conn) leave() {
 	for channel := range c.channels {
-		c.server.hub.unsubscribe(c, channel, false)
+		c.server.hub.subscriptions.remove(c, channel, false)
 	}
 	for pattern := range c.patterns {
-		c.server.hub.unsubscribe(c, pattern, true)
+		c.server.hub.subscriptions.remove(c, pattern, true)
 	}
 	clear(c.channels)
 	clear(c.patterns)
 	c.forget(&c.subscribed, c.subscribed)
 	if c.tracking {
 		c.tracking = false
-		c.server.hub.track(c, false, false)
+		c.server.hub.tracking.disable(c)
 	}
 }

@@ -242,7 +242,9 @@ func (x *call) run() {
 		x.runs.Enter()
 	}
 	if x.tracks {
-		c.server.hub.begin(c, x.names)
+		for _, name := range x.names {
+			c.server.hub.tracking.begin(c, name)
+		}
 	}
 	reply, ok := x.transact(x.readOnly, x.do)
 	x.leave()
@@ -263,7 +265,9 @@ func (x *call) run() {
 	}
 	c.reclaim()
 	if x.tracks {
-		c.server.hub.end(c, x.names, cmp.Or(x.validAt, x.at), x.didRead, x.changed)
+		for _, name := range x.names {
+			c.server.hub.tracking.end(c, name, cmp.Or(x.validAt, x.at), x.didRead, x.changed)
+		}
 	}
 }
 

@@ -63,8 +63,8 @@ package resp
 // (unread.go). If one cannot be delivered, the item that it has popped is pushed back (taken.go).
 //
 // hub.go notifies connections of lock changes, through lock clients' channels (channel.go),
-// keyspace events (keyspace.go) and key tracking (track.go). unblock.go does the same for blocked
-// names.
+// keyspace events (keyspace.go) and key tracking (tracking_table.go), and wakes blocking commands
+// (waiter_table.go). unblock.go does the same for blocked names.
 //
 // # Replies to avoid
 //

@@ -50,7 +50,7 @@ func TestSubscriptionsOfOneIdentity(t *testing.T) {
 			}
 			acquire := api.Change{Kind: api.ChangeGranted, Name: "victim", Until: 5}
 			s.hub.deliver(t.Context(), []api.Change{acquire})
-			if got, want := s.hub.steps, c.limit*c.messages; got != want {
+			if got, want := stepsOf(s.hub), c.limit*c.messages; got != want {
 				t.Errorf("an acquire takes %d steps, not %d", got, want)
 			}
 			want := fmt.Sprint("greedy has reached its quota, ", c.limit)
@@ -77,7 +77,7 @@ func TestManyWaitersOfOneIdentity(t *testing.T) {
 	h := newHub(nil, nil, contain.New(nil))
 	subscribe := func(n int, name string, pattern bool) {
 		for i := range n {
-			if err := h.subscribe(new(conn), "app", name, pattern); err != nil {
+			if err := h.subscriptions.add(new(conn), "app", name, pattern); err != nil {
 				t.Fatalf("subscriber %d of %s: %v", i, name, err)
 			}
 		}
@@ -91,15 +91,15 @@ func TestManyWaitersOfOneIdentity(t *testing.T) {
 // Waking a blocking command is one step, however many keys it has: its own goroutine removes them.
 func TestWakeLeavesOtherKeys(t *testing.T) {
 	h := newHub(nil, newFeed().follow, contain.New(nil))
-	defer h.close()
-	changed, forget := h.wait([]string{"a", "b", "c"})
+	defer h.follower.close()
+	changed, forget := h.waiters.wait([]string{"a", "b", "c"})
 	h.deliver(t.Context(), []api.Change{{Kind: api.ChangeGranted, Name: "a"}})
 	<-changed
-	if len(h.awaited["b"])+len(h.awaited["c"]) != 2 {
+	if len(h.waiters.awaited["b"])+len(h.waiters.awaited["c"]) != 2 {
 		t.Error("a change of one key has visited the command's other keys")
 	}
 	forget()
-	if len(h.awaited) > 0 {
-		t.Errorf("%d keys are still awaited", len(h.awaited))
+	if len(h.waiters.awaited) > 0 {
+		t.Errorf("%d keys are still awaited", len(h.waiters.awaited))
 	}
 }

@@ -109,9 +109,9 @@ func TestTrackingOwnChanges(t *testing.T) {
 		require.NoError(t, err)
 		by := onlyConn(s)
 		kit.WaitFor(t, "DEL to end, which is after its answer", func() bool {
-			s.hub.mu.Lock()
-			defer s.hub.mu.Unlock()
-			return s.hub.tracked["k"][by].running == 0
+			s.hub.tracking.mu.Lock()
+			defer s.hub.tracking.mu.Unlock()
+			return s.hub.tracking.tracked["k"][by].running == 0
 		})
 		f.send(api.Change{Kind: api.ChangeEnded, Name: "k", Index: now.Index - 1},
 			api.Change{Kind: api.ChangeEnded, Name: "other", Index: lastIndex - 1})
@@ -136,13 +136,13 @@ func TestNotificationLimits(t *testing.T) {
 	defer there.Close()
 	go func() { _, _ = io.Copy(io.Discard, there) }()
 	tracking := newConn(server, here, 1)
-	h.track(tracking, true, false)
+	h.tracking.enable(tracking, false)
 	for i := range tracksMax + 100 {
-		name := []string{strconv.Itoa(i)}
-		h.begin(tracking, name)
-		h.end(tracking, name, 1, true, false)
+		name := strconv.Itoa(i)
+		h.tracking.begin(tracking, name)
+		h.tracking.end(tracking, name, 1, true, false)
 	}
-	if n := len(h.tracked); n > tracksMax {
+	if n := len(h.tracking.tracked); n > tracksMax {
 		t.Errorf("%d locks are tracked", n)
 	}
 }
@@ -157,18 +157,18 @@ func TestTrackingEnds(t *testing.T) {
 	c.send("CLIENT TRACKING ON\r\nSET a 1\r\nSET a 2\r\nCLIENT TRACKING ON NOLOOP\r\n" +
 		"CLIENT TRACKING OFF\r\n")
 	kit.WaitFor(t, "the tracking to end", func() bool {
-		s.hub.mu.Lock()
-		defer s.hub.mu.Unlock()
-		return len(b.arrived) > 0 && len(s.hub.trackers) == 0
+		s.hub.tracking.mu.Lock()
+		defer s.hub.tracking.mu.Unlock()
+		return len(b.arrived) > 0 && len(s.hub.tracking.trackers) == 0
 	})
 	close(b.release)
 	for range 5 {
 		c.readReply()
 	}
-	s.hub.mu.Lock()
-	defer s.hub.mu.Unlock()
-	if len(s.hub.tracked) > 0 {
-		t.Errorf("%d keys are tracked", len(s.hub.tracked))
+	s.hub.tracking.mu.Lock()
+	defer s.hub.tracking.mu.Unlock()
+	if len(s.hub.tracking.tracked) > 0 {
+		t.Errorf("%d keys are tracked", len(s.hub.tracking.tracked))
 	}
 }
 

@@ -17,9 +17,8 @@ import (
 // keyChannels is the prefix of keyspace event channels.
 const keyChannels = "__key"
 
-// keyEvents returns the Redis event names for a change. next is the following change, or nil; it
-// matters because overwriting a value first ends the old hold.
-func keyEvents(change, next *api.Change) []string {
+// keyEvents returns the Redis event names for a change. later are the changes that follow it.
+func keyEvents(change *api.Change, later []api.Change) []string {
 	switch change.Kind {
 	case api.ChangeGranted:
 		kind := "set"
@@ -37,14 +36,19 @@ func keyEvents(change, next *api.Change) []string {
 		return []string{"expire"}
 	default: // handled below
 	}
-	replaced := next != nil && next.Kind == api.ChangeGranted && next.Name == change.Name && next.Index == change.Index
 	switch {
-	case replaced && change.ByValue && next.ByValue:
+	case len(later) > 0 && isOverwrite(change, &later[0]):
 		return nil
 	case change.Reason == api.StatusOK || change.Reason == api.StatusForced:
 		return []string{"del"}
 	}
 	return []string{"expired"}
+}
+
+// isOverwrite reports whether a hold has ended only because the next change replaces its value.
+func isOverwrite(ended, next *api.Change) bool {
+	return next.Kind == api.ChangeGranted && next.Name == ended.Name && next.Index == ended.Index &&
+		ended.ByValue && next.ByValue
 }
 
 // eventOf returns the event for storing value, which is in printable form.
@@ -63,41 +67,30 @@ func eventOf(value string) string {
 	return "set"
 }
 
-// notifyKeyspace publishes a change's keyspace events. mu must be held.
-func (h *hub) notifyKeyspace(change, next *api.Change) {
-	if h.eventChannels+len(h.keyspace.all) > 0 {
-		h.publishKeyEvents(change.Name, keyEvents(change, next)...)
-	}
-}
-
-// publishKeyEvents publishes keyspace events about a lock. mu must be held.
-func (h *hub) publishKeyEvents(name string, events ...string) {
+// publishKeyEvents publishes keyspace events about a lock.
+func (s *subscriptionTable) publishKeyEvents(name string, events ...string) {
 	database, key := databaseOf(name)
-	channel := "__keyspace@" + database + "__:" + key
-	topics := h.match(&h.keyspace, channel)
+	keyChannel := "__keyspace@" + database + "__:" + key
+	keyRecipients := s.match(&s.keyspace, keyChannel)
 	for _, event := range events {
-		h.publishTo(topics, channel, event, name)
-		channel := "__keyevent@" + database + "__:" + event
-		h.publishTo(h.match(&h.keyspace, channel), channel, key, name)
+		s.send(keyRecipients, publication{channel: keyChannel, text: event, lock: name})
+		eventChannel := "__keyevent@" + database + "__:" + event
+		s.send(s.match(&s.keyspace, eventChannel), publication{channel: eventChannel, text: key, lock: name})
 	}
 }
 
-// invalidateKeyspace sends "del" to the subscribers of individual keys after changes were missed.
-// mu must be held.
-func (h *hub) invalidateKeyspace() {
-	for channel := range h.channels {
+// publishAllDeleted sends "del" to the subscribers of individual keys after changes were missed.
+func (s *subscriptionTable) publishAllDeleted() {
+	for channel := range s.channelNames() {
 		if strings.HasPrefix(channel, "__keyspace@") {
-			h.publishTo(h.match(&h.keyspace, channel), channel, "del", "")
+			s.send(s.match(&s.keyspace, channel), publication{channel: channel, text: "del"})
 		}
-		h.yield()
 	}
-	for text, t := range h.keyspace.all {
-		if end := literalOf(text); end != "" && t.pattern.matches("__keyspace@0__"+end) {
-			for c := range t.subscribers {
-				c.push("pmessage", text, "__keyspace@0__"+end, "del")
-				h.yield()
-			}
+	for pattern := range s.keyspacePatterns() {
+		suffix := literalOf(pattern)
+		channel := "__keyspace@0__" + suffix
+		if t := lookUp(&s.mu, s.keyspace.all, pattern); t != nil && suffix != "" && t.pattern.matches(channel) {
+			s.send(recipients{topics: []*topic{t}}, publication{channel: channel, text: "del"})
 		}
-		h.yield()
 	}
 }

@@ -101,9 +101,9 @@ func TestKeyspacePatterns(t *testing.T) {
 	}
 	_ = other.Close()
 	kit.WaitFor(t, "the patterns to be forgotten", func() bool {
-		s.hub.mu.Lock()
-		defer s.hub.mu.Unlock()
-		return len(s.hub.keyspace.bySuffix) == 4
+		s.hub.subscriptions.mu.Lock()
+		defer s.hub.subscriptions.mu.Unlock()
+		return len(s.hub.subscriptions.keyspace.bySuffix) == 4
 	})
 }
 
@@ -141,9 +141,9 @@ func TestPlainPatterns(t *testing.T) {
 	}
 	_ = c.Close()
 	kit.WaitFor(t, "the patterns to be forgotten", func() bool {
-		s.hub.mu.Lock()
-		defer s.hub.mu.Unlock()
-		return len(s.hub.patterns.bySuffix)+len(s.hub.patterns.all) == 0
+		s.hub.subscriptions.mu.Lock()
+		defer s.hub.subscriptions.mu.Unlock()
+		return len(s.hub.subscriptions.patterns.bySuffix)+len(s.hub.subscriptions.patterns.all) == 0
 	})
 }
 

@@ -104,8 +104,6 @@ const (
 	// suffixColonsMax limits the colons in a pattern's suffix, so that a message is looked up under
 	// only a few suffixes.
 	suffixColonsMax = 4
-	// stepsMax is the number of steps after which the hub yields its mutex; see hub.yield.
-	stepsMax = 64
 	// tracksMax limits the locks tracked across all connections. Beyond it, keys are invalidated
 	// early.
 	tracksMax = 1 << 16

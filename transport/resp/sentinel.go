@@ -72,7 +72,7 @@ func (s *server) announceLeaders() {
 	if changed == nil {
 		return
 	}
-	s.hub.reading.Go(func() {
+	s.hub.follower.spawn(func() {
 		for {
 			select {
 			case <-changed:
@@ -85,8 +85,8 @@ func (s *server) announceLeaders() {
 				continue
 			}
 			if len(last) > 0 && all[0] != last[0] {
-				s.hub.announce(switchMaster, fmt.Sprintf("%s %s %d %s %d", masterName, last[0].host, last[0].port, all[0].host,
-					all[0].port))
+				text := fmt.Sprintf("%s %s %d %s %d", masterName, last[0].host, last[0].port, all[0].host, all[0].port)
+				s.hub.subscriptions.publish(publication{channel: switchMaster, text: text})
 			}
 			last = all
 		}

@@ -139,7 +139,7 @@ func (s *server) Shutdown(ctx context.Context) error {
 		_ = c.net.SetReadDeadline(time.Unix(1, 0))
 	}
 	s.mu.Unlock()
-	defer s.hub.close()
+	defer s.hub.follower.close()
 	done := make(chan struct{})
 	go func() { s.serving.Wait(); s.workers.Wait(); close(done) }()
 	select {

@@ -40,7 +40,8 @@ func (x *call) subscribe(command string, own *map[string]bool, patterns bool) {
 		if !(*own)[name] && !x.retain(&c.subscribed, keyOverhead+len(name)) {
 			return
 		}
-		if err := c.server.hub.subscribe(c, x.identity(), name, patterns); err != nil { // only a new subscription can fail
+		err := c.server.hub.subscriptions.add(c, x.identity(), name, patterns)
+		if err != nil { // only a new subscription can fail
 			c.forget(&c.subscribed, keyOverhead+len(name))
 			x.fail("LOCKD " + err.Error())
 			return
@@ -60,7 +61,7 @@ func (x *call) unsubscribe(command string, own map[string]bool, patterns bool) {
 	}
 	for _, name := range names {
 		if own[name] {
-			c.server.hub.unsubscribe(c, name, patterns)
+			c.server.hub.subscriptions.remove(c, name, patterns)
 			c.forget(&c.subscribed, keyOverhead+len(name))
 			delete(own, name)
 		}

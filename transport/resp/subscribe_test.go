@@ -39,9 +39,9 @@ func TestMessageBeforeSubscribed(t *testing.T) {
 	witness.ask("SUBSCRIBE last")
 	c.send("BLPOP q 0\r\nSUBSCRIBE c\r\n")
 	kit.WaitFor(t, "the subscription", func() bool {
-		s.hub.mu.Lock()
-		defer s.hub.mu.Unlock()
-		return s.hub.channels["c"] != nil
+		s.hub.subscriptions.mu.Lock()
+		defer s.hub.subscriptions.mu.Unlock()
+		return s.hub.subscriptions.channels["c"] != nil
 	})
 	f.send(api.Change{Kind: api.ChangeMessage, Name: "c", Message: "early"},
 		api.Change{Kind: api.ChangeMessage, Name: "last"})

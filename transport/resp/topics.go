@@ -97,12 +97,9 @@ func literalOf(pattern string) string {
 // add subscribes a connection to a pattern, unless its identity has too many patterns with the same
 // suffix, or too many subscriptions to them. All identities share similarPatternsMax, so that no
 // client can make other clients' changes expensive. An existing pattern is charged to every
-// subscriber's identity.
+// subscriber's identity. The connection must not have this subscription yet.
 func (s *topics) add(c *conn, identity, text string) error {
 	t, end := s.all[text], suffixOf(text)
-	if t != nil && t.has(c) {
-		return nil
-	}
 	own := 0
 	others := 0
 	subscriptions := 0
@@ -138,11 +135,9 @@ func (s *topics) add(c *conn, identity, text string) error {
 	return nil
 }
 
+// remove ends a subscription that exists.
 func (s *topics) remove(c *conn, text string) {
 	t := s.all[text]
-	if t == nil || !t.has(c) {
-		return
-	}
 	t.leave(c)
 	if len(t.subscribers) > 0 {
 		return

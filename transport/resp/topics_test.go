@@ -2,16 +2,8 @@ package resp
 
 import (
 	"fmt"
-	"io"
-	"net"
-	"strconv"
 	"strings"
 	"testing"
-	"time"
-
-	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/transport/serving/contain"
 )
 
 // Patterns with parts that might be compared at every position in a channel name cost more.
@@ -59,65 +51,4 @@ func TestSharedPatterns(t *testing.T) {
 	if s.add(second, "second", "another*") == nil {
 		t.Error("patterns do not count for a client that has joined them")
 	}
-}
-
-// The hub stays usable while it works through many subscriptions.
-func TestHubLetsOthersIn(t *testing.T) {
-	h := newHub(nil, nil, contain.New(nil))
-	_ = h.patterns.add(nil, "client", "a*")
-	for name, work := range map[string]func(){"match": func() { h.match(&h.patterns, "abc") }, "pause": h.yield} {
-		entered := make(chan struct{})
-		h.mu.Lock()
-		go func() {
-			h.mu.Lock()
-			defer h.mu.Unlock()
-			close(entered)
-		}()
-		for began, in := time.Now(), false; !in; {
-			select {
-			case <-entered:
-				in = true
-			default:
-				work()
-				if time.Since(began) > time.Minute {
-					t.Errorf("the hub is blocked during %s", name)
-					in = true
-				}
-			}
-		}
-		h.mu.Unlock()
-	}
-
-	server, _ := serveBackend(t, mem.New(), options{})
-	here, there := net.Pipe()
-	defer there.Close()
-	go func() { _, _ = io.Copy(io.Discard, there) }()
-	c, other := newConn(server, here, 1), newConn(server, here, 2)
-	const many = 1000
-	steps := func(what string, least, most int, work func()) {
-		t.Helper()
-		before := h.steps
-		work()
-		if h.steps-before < least || h.steps-before > most {
-			t.Errorf("%s: the hub could be used at %d points, not %d", what, h.steps-before, least)
-		}
-	}
-	track := func() {
-		h.track(c, true, false)
-		h.track(other, true, false)
-		for i := range many {
-			name := []string{strconv.Itoa(i)}
-			h.begin(c, name)
-			h.end(c, name, 1, true, false)
-		}
-	}
-	track()
-	steps("the end of another connection's tracking", 0, 0, func() { h.track(other, false, false) })
-	steps("the end of tracking", many, many, func() { h.track(c, false, false) })
-	track()
-	steps("missed changes", many, 3*many, h.missed)
-	for range many {
-		h.wait([]string{"k"})
-	}
-	steps("a change", many, many, func() { h.deliver(t.Context(), []api.Change{{Kind: api.ChangeGranted, Name: "k"}}) })
 }

@@ -2,7 +2,6 @@ package resp
 
 import (
 	"iter"
-	"maps"
 	"slices"
 	"strings"
 
@@ -63,19 +62,33 @@ func (f *flips) databases() (all []string) {
 
 // noteRefusal records that a client has found a name blocked.
 func (h *hub) noteRefusal(name string) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.follow == nil || h.refused[name] || len(h.refused) == refusedMax {
-		return
-	}
-	h.refused[strings.Clone(name)] = true
-	h.update()
-	if k := h.server.localKey(name); k.blocked == nil { // the change might have been delivered already
-		h.review([]string{name}, lastIndex)
+	if h.refusals.add(name) && h.server.localKey(name).blocked == nil {
+		h.follower.spawn(func() { h.reviewLate(name) }) // a command must not wait for announcing
 	}
 }
 
-// reviewFlips reviews the names that f concerns. mu must be held.
+// reviewLate reviews a name whose flip might have been delivered before its refusal was recorded.
+func (h *hub) reviewLate(name string) {
+	h.announcing.Lock()
+	defer h.announcing.Unlock()
+	h.review([]string{name}, lastIndex)
+}
+
+// collectFlips adds the name that a change might have flipped, if any.
+func (h *hub) collectFlips(f *flips, change *api.Change) {
+	switch {
+	case change.Prefix || change.Unheld:
+		f.add(change.Name, change.Prefix, change.Index)
+	case change.Kind == api.ChangeGranted && h.refusals.has(change.Name): // to the waiter that blocked it
+		f.add(change.Name, false, change.Index)
+	case change.Kind == api.ChangeMessage && strings.HasPrefix(change.Name, unblockedChannel):
+		if change.Name != h.ownChannel {
+			f.add(change.Message, false, change.Index)
+		}
+	}
+}
+
+// reviewFlips reviews the names that f concerns. announcing must be held.
 func (h *hub) reviewFlips(f *flips) {
 	var names []string
 	for name, prefix := range f.names {
@@ -97,10 +110,9 @@ func (h *hub) reviewFlips(f *flips) {
 // visitFollowed visits the names that clients might be waiting for, with duplicates. A subscription
 // counts for each of the databases, since most channels name none.
 func (h *hub) visitFollowed(databases []string, visit func(name string)) {
-	for _, names := range []iter.Seq[string]{maps.Keys(h.tracked), maps.Keys(h.awaited), maps.Keys(h.refused)} {
+	for _, names := range []iter.Seq[string]{h.tracking.names(), h.waiters.names(), h.refusals.names()} {
 		for name := range names {
 			visit(name)
-			h.yield()
 		}
 	}
 	visitChannel := func(channel string) {
@@ -109,52 +121,43 @@ func (h *hub) visitFollowed(databases []string, visit func(name string)) {
 				visit(database + key)
 			}
 		}
-		h.yield()
 	}
-	for channel := range h.channels {
+	for channel := range h.subscriptions.channelNames() {
 		visitChannel(channel)
 	}
-	for pattern := range h.keyspace.all {
+	for pattern := range h.subscriptions.keyspacePatterns() {
 		kind, _, _ := strings.Cut(pattern, ":")
 		visitChannel(kind + literalOf(pattern))
 	}
 }
 
 // review announces the current availability of names, which might have flipped at the given index.
-// mu must be held.
+// announcing must be held.
 func (h *hub) review(names []string, at api.Index) {
 	var unblocked []string
 	for _, name := range names {
-		k, refused := h.server.localKey(name), h.refused[name]
-		if k.blocked == nil {
-			delete(h.refused, name)
-		}
+		k, refused := h.refusals.refresh(name, h.server.localKey)
 		switch {
 		case k.blocked != nil:
 			h.notifyReaders(name, at)
 			if !refused {
-				h.publishKeyEvents(name, "set")
+				h.subscriptions.publishKeyEvents(name, "set")
 			}
 		case !k.Held:
 			h.notifyReaders(name, at)
-			h.publishKeyEvents(name, "del")
-			h.publishRelease(name, "")
+			h.subscriptions.publishKeyEvents(name, "del")
+			h.subscriptions.publishRelease(name, "")
 			if refused {
 				unblocked = append(unblocked, name)
 			}
 		case data.IsList(k.Value): // a prefix might have hidden it
 			h.notifyReaders(name, at)
-			h.publishKeyEvents(name, "rpush")
+			h.subscriptions.publishKeyEvents(name, "rpush")
 		}
-		h.yield()
 	}
-	if len(unblocked) > 0 && !h.closed {
-		h.reading.Go(func() {
-			defer h.panics.Contain(protocolName, nil)
-			h.server.passOn(h.ownChannel, unblocked)
-		})
+	if len(unblocked) > 0 {
+		h.follower.spawn(func() { h.server.passOn(h.ownChannel, unblocked) })
 	}
-	h.update()
 }
 
 // localKey reads a key from the local state. If that fails, the key appears to be available, which

@@ -1,0 +1,157 @@
+package resp
+
+import (
+	"iter"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
+
+// A trackingTable holds the keys that connections track (CLIENT TRACKING).
+type trackingTable struct {
+	follower *follower // retained once per tracker
+
+	mu       tableMutex                  // guards the contents of the fields below
+	tracked  map[string]map[*conn]*track // by lock name
+	trackers map[*conn]*tracker
+}
+
+// A track records that a connection tracks a lock. As in Redis, it ends with the first
+// invalidation.
+type track struct {
+	running int       // the connection's running commands on this name
+	done    api.Index // log index of the last of them
+	changed api.Index // log index of the last change meanwhile
+	didRead bool      // the connection has read the lock since the last invalidation
+}
+
+// A tracker is a connection that tracks keys.
+type tracker struct {
+	noloop bool
+	names  map[string]struct{} // its keys in trackingTable.tracked
+}
+
+// lastIndex is higher than any log index, and so forces an invalidation.
+const lastIndex = api.Index(1<<64 - 1)
+
+func newTrackingTable(f *follower) *trackingTable {
+	return &trackingTable{follower: f, tracked: make(map[string]map[*conn]*track), trackers: make(map[*conn]*tracker)}
+}
+
+// enable turns a connection's tracking on. With noloop, it is not notified of its own changes. Only
+// the connection's reader goroutine may call enable and disable.
+func (s *trackingTable) enable(c *conn, noloop bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.trackers[c] == nil {
+		s.trackers[c] = &tracker{names: make(map[string]struct{})}
+		s.follower.retain()
+	}
+	s.trackers[c].noloop = noloop
+}
+
+// disable turns a connection's tracking off. It gets no invalidation afterwards.
+func (s *trackingTable) disable(c *conn) {
+	s.mu.Lock()
+	t := s.trackers[c]
+	delete(s.trackers, c) // first, so that its running commands add no more names
+	s.mu.Unlock()
+	if t == nil {
+		return
+	}
+	for name := range walk(&s.mu, t.names) {
+		s.mu.Lock()
+		s.untrackLocked(c, name)
+		s.mu.Unlock()
+	}
+	s.follower.release()
+}
+
+// begin records that a command is about to use a name. Invalidations wait until end, so that none
+// overtakes the reply that it invalidates.
+func (s *trackingTable) begin(c *conn, name string) {
+	if victim, full := s.victim(); full {
+		s.invalidate(victim, lastIndex)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	tracker := s.trackers[c]
+	if tracker == nil {
+		return // tracking was turned off while the command waited
+	}
+	by := s.tracked[name]
+	if by == nil {
+		by = make(map[*conn]*track)
+		s.tracked[name] = by
+	}
+	if by[c] == nil {
+		by[c] = new(track)
+		tracker.names[name] = struct{}{}
+	}
+	by[c].running++
+}
+
+// victim returns an arbitrary name to evict if the table is full.
+func (s *trackingTable) victim() (name string, full bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.tracked) >= tracksMax {
+		for name := range s.tracked {
+			return name, true
+		}
+	}
+	return "", false
+}
+
+// end records the log index of the command's reply, and whether it read and changed its keys. A
+// connection is notified of its own change only if it had read the name and did not set NOLOOP.
+// rueidislock waits for that notification; with NOLOOP, it would respond to each extension with
+// another one, forever.
+func (s *trackingTable) end(c *conn, name string, at api.Index, didRead, changed bool) {
+	s.update(c, name, func(t *track) {
+		noloop := s.trackers[c] != nil && s.trackers[c].noloop
+		t.running--
+		t.didRead = t.didRead || didRead
+		if t.didRead && changed && !noloop {
+			at--
+		}
+		t.done = max(t.done, at)
+	})
+}
+
+// invalidate notifies the connections that track a name, unless their replies already reflect the
+// change at that index.
+func (s *trackingTable) invalidate(name string, changed api.Index) {
+	for c := range walk(&s.mu, lookUp(&s.mu, s.tracked, name)) {
+		s.update(c, name, func(t *track) { t.changed = max(t.changed, changed) })
+	}
+}
+
+// update modifies a track under mu, if it still exists. It then sends the invalidation if the lock
+// has changed and the connection has no running command on it.
+func (s *trackingTable) update(c *conn, name string, modify func(*track)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t := s.tracked[name][c]
+	if t == nil {
+		return
+	}
+	modify(t)
+	if t.running > 0 || t.changed <= t.done {
+		return
+	}
+	s.untrackLocked(c, name)
+	c.push("invalidate", []any{keyOf(name)})
+}
+
+func (s *trackingTable) untrackLocked(c *conn, name string) {
+	by := s.tracked[name]
+	delete(by, c)
+	if len(by) == 0 {
+		delete(s.tracked, name)
+	}
+	if t := s.trackers[c]; t != nil {
+		delete(t.names, name)
+	}
+}
+
+func (s *trackingTable) names() iter.Seq[string] { return walk(&s.mu, s.tracked) }
