@@ -13,7 +13,7 @@ import (
 // Attach implements backend.Backend.
 func (n internalNode) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
 	events, ended := mailbox.New(new(sync.WaitGroup)), false // its goroutine ends with ctx at the latest
-	c := attachCommand(a, n.attachNonce())
+	c := attachCommand(a, n.incarnation.attachNonce())
 	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{
 		OnEvent: func(o *api.Outcome) bool {
 			ended = o.Kind == api.OutcomeEnded
@@ -54,7 +54,7 @@ func (n internalNode) Attach(ctx context.Context, a backend.Attachment) (<-chan 
 func (n internalNode) Subscribe(
 	a backend.Attachment, onEvent func(*api.Outcome) bool, respond func(error),
 ) (cancel func()) {
-	c := attachCommand(a, n.attachNonce())
+	c := attachCommand(a, n.incarnation.attachNonce())
 	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{OnEvent: onEvent, OnReport: n.reattach(a, c.Nonce)})
 	if err != nil {
 		respond(err)

@@ -108,6 +108,6 @@ func TestUnreachableNodesWaitersReturn(t *testing.T) {
 // A leader has no stream to itself, but must not report its own waiters.
 func TestLeaderCountsItselfAsLive(t *testing.T) {
 	only := newTestCluster(t, 1, nil).leader()
-	live, _ := only.liveTags()
-	require.Contains(t, live, only.attachNonce().Lo&nodeBits, "the leader's own sessions count as dead")
+	own := incarnationOf(only.incarnation.attachNonce().Lo)
+	require.Contains(t, only.liveNodes().nodes, own.node, "the leader's own sessions count as dead")
 }

@@ -78,7 +78,7 @@ type Node struct {
 	stopping             atomic.Bool                          // see Close
 	leaving              atomic.Bool                          // see HandOver
 	diskLow, diskFull    atomic.Bool                          // readable while the disk hangs
-	boot                 uint64                               // random; see attachNonce
+	incarnation          incarnation
 	retention            retention
 	counters             counters
 	writes               writeTimes  // see writeTime
@@ -161,7 +161,7 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 	n := &Node{
 		cfg: cfg, hooks: hooks, startedAt: time.Now(), unslewed: bootclock.Unslewed(), port: cfg.Wiring.Port,
 		leadershipChanges: make(chan bool), opened: make(chan struct{}), raftStopped: make(chan struct{}),
-		done: make(chan struct{}), firstCaughtUp: make(chan struct{}), boot: backend.NewNonce().Hi,
+		done: make(chan struct{}), firstCaughtUp: make(chan struct{}), incarnation: newIncarnation(cfg.ID),
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	err := n.open()

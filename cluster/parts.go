@@ -256,7 +256,7 @@ func (n *Node) start() {
 	n.background.Go(func() { n.watchCertificate(n.ctx) })
 	n.background.Go(func() { n.outages.Run(n.ctx, n.internal().Diagnose) })
 	n.background.Go(func() { n.members.CampaignOnLeaderExit(n.ctx) })
-	n.background.Go(func() { n.reportEarlierRuns(n.ctx) })
+	n.background.Go(func() { n.reportEarlierIncarnations(n.ctx) })
 	n.background.Go(func() { n.warnOfGuard(n.ctx) })
 	if n.cfg.AutoFinalize {
 		n.background.Go(func() { n.autoFinalize(n.ctx) })

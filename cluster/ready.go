@@ -57,6 +57,15 @@ func (n *Node) catchUp(ctx context.Context, current *leader.Leader) {
 	}
 }
 
+// awaitCaughtUp waits until this node has caught up with a leader. It returns false if ctx ends.
+func (n *Node) awaitCaughtUp(ctx context.Context) bool {
+	select {
+	case <-n.firstCaughtUp:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
 // forming reports whether this node must not serve clients yet. A bootstrap node starts as the only
 // voter, so until it has added a quorum of the initial members, anything it acknowledged would be
 // on one disk only. It adds no member before the log has the cluster's first entries (see begin).
