@@ -115,7 +115,7 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 	n.leadership.NewProposer, n.leadership.OnEnd = n.newProposer, n.leadershipLost
 	n.link = forward.NewLink(forward.Options{
 		Pending: n.pending, OnEvents: n.subs.FromLeader, OnReading: n.recordReading, OnCommitted: n.learnCommitted,
-		Machine: n.machine, WriteTime: n.writeTime,
+		Machine: n.machine,
 		Dial: func(ctx context.Context, address string) (*transport.Conn, error) {
 			return n.peers.Dial(ctx, transport.KindForward, address)
 		},

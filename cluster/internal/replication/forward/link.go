@@ -59,7 +59,6 @@ type Options struct {
 	// commands stay pending.
 	Machine          *machine.Machine
 	Dial             func(ctx context.Context, address string) (*transport.Conn, error)
-	WriteTime        func() time.Duration // current log write latency; 0 if unknown
 	Now              func() time.Duration
 	HeartbeatTimeout time.Duration
 	Logger           *slog.Logger
@@ -134,9 +133,9 @@ func (l *Link) Alive() []string {
 	return nil
 }
 
-// ping sends this node's applied index and write latency to the leader.
+// ping sends this node's applied index to the leader.
 func (l *Link) ping(s *Stream) {
-	s.sendFrame(framePing, appendNumbers(nil, uint64(l.Machine.AppliedIndex()), uint64(l.WriteTime().Microseconds())))
+	s.sendFrame(framePing, appendNumbers(nil, uint64(l.Machine.AppliedIndex())))
 }
 
 // handleFrame handles a frame from the leader.

@@ -70,7 +70,7 @@ func newTestLeader(heartbeatTimeout time.Duration) *testLeader {
 		OnReading: func(r clock.Reading) { f.reading = r }, Dial: f.respond,
 		OnCommitted: func(c Committed) { f.known = append(f.known, c) },
 		Logger:      slog.New(slog.DiscardHandler), Now: now, HeartbeatTimeout: heartbeatTimeout,
-		Machine: appliedUpTo(7), WriteTime: func() time.Duration { return 0 },
+		Machine: appliedUpTo(7),
 	})
 	return f
 }

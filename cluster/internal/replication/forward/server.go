@@ -75,34 +75,40 @@ func (f *Server) Serve(ctx context.Context, conn *transport.Conn) error {
 		}
 		previous = read
 		f.noteContact(peer)
-		var number, write uint64 // only older leaders use the write latency
-		if kind == framePing || kind == frameRead {
-			numbers := []*uint64{&number, &write}
-			if kind == frameRead {
-				numbers = numbers[:1]
-			}
-			if rest, ok := takeNumbers(body, numbers...); !ok || len(rest) > 0 {
-				return fmt.Errorf("malformed frame of type %d from node %s", kind, conn.Peer.ID)
-			}
-		}
 		switch kind {
 		case framePing:
-			f.notePing(peer, api.Index(number))
+			applied, ok := onlyNumber(body)
+			if !ok {
+				return errMalformed(kind, conn.Peer.ID)
+			}
+			f.notePing(peer, api.Index(applied))
 			s.sendFrame(framePong, appendPong(nil, f.Reading(), append(f.Alive(), f.Self)))
-			return nil
 		case frameRead:
-			reads.Go(func() { s.sendFrame(frameCommitted, appendCommitted(nil, f.Read(), number)) })
-			return nil
+			id, ok := onlyNumber(body)
+			if !ok {
+				return errMalformed(kind, conn.Peer.ID)
+			}
+			reads.Go(func() { s.sendFrame(frameCommitted, appendCommitted(nil, f.Read(), id)) })
 		case frameCommands:
 			if err := in.decode(body); err != nil {
 				return fmt.Errorf("commands from node %s: %w", conn.Peer.ID, err)
 			}
 			f.handleCommands(s, &in)
-			return nil
 		default:
 			return fmt.Errorf("node %s sent unexpected frame type %d", conn.Peer.ID, kind)
 		}
+		return nil
 	})
+}
+
+// onlyNumber decodes a payload that is exactly one uvarint.
+func onlyNumber(body []byte) (n uint64, ok bool) {
+	rest, ok := takeNumbers(body, &n)
+	return n, ok && len(rest) == 0
+}
+
+func errMalformed(kind transport.FrameType, from string) error {
+	return fmt.Errorf("malformed frame of type %d from node %s", kind, from)
 }
 
 // incoming holds one frame's commands, which are decoded for validation but passed on encoded. It

@@ -26,8 +26,7 @@ const (
 	// frameRefused means that commands on this stream without a response might never be proposed.
 	// The receiver resends them.
 	frameRefused
-	// framePing carries the sender's applied index and its log write latency in microseconds (0 if
-	// unknown), as uvarints. The response is framePong.
+	// framePing carries the sender's applied index as a uvarint. The response is framePong.
 	framePing
 	// framePong carries the leader's term, the machine time, and the length-prefixed IDs of the
 	// live nodes.

@@ -34,8 +34,8 @@ func TestFramesRespectTheirLimits(t *testing.T) {
 			c := clustertest.Renewal(1, api.Seq(i+1))
 			s.Put(c.Op, c.Session, api.AppendCommand(nil, c))
 		}
-		s.sendFrame(framePing, appendNumbers(nil, 7, 20_000))
-		s.sendFrame(framePing, appendNumbers(nil, 7, 20_000))
+		s.sendFrame(framePing, appendNumbers(nil, 7))
+		s.sendFrame(framePing, appendNumbers(nil, 7))
 		r := transport.NewFrameReader(there)
 		next := api.Seq(1)
 		for next <= api.Seq(n) {
@@ -109,7 +109,7 @@ func serving(
 func TestOnlyMembersAreServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, send, receive, end := serving(t, func(*Stream, []fsm.Encoded) bool { return true })
-		_ = send.Write(framePing, appendNumbers(nil, 7, 20_000))
+		_ = send.Write(framePing, appendNumbers(nil, 7))
 		if _, _, err := receive.Read(); err != nil || f.Applied()["peer"] != 7 ||
 			len(f.Alive()) != 1 {
 			t.Errorf("a member: %v, %v", f.Applied(), err)
@@ -121,7 +121,7 @@ func TestOnlyMembersAreServed(t *testing.T) {
 		if len(f.Applied())+len(f.Alive()) > 0 || f.CaughtUp("peer") {
 			t.Error("it counts as alive")
 		}
-		_ = send.Write(framePing, appendNumbers(nil, 7, 20_000))
+		_ = send.Write(framePing, appendNumbers(nil, 7))
 		if kind, _, err := receive.Read(); err == nil {
 			t.Errorf("answered with %d", kind)
 		}
@@ -138,7 +138,7 @@ func TestServerRefusesWithoutLeadership(t *testing.T) {
 		if kind, _, err := receive.Read(); err != nil || kind != frameRefused {
 			t.Errorf("kind %d, %v", kind, err)
 		}
-		_ = send.Write(framePing, appendNumbers(nil, 7, 20_000))
+		_ = send.Write(framePing, appendNumbers(nil, 7))
 		kind, body, err := receive.Read()
 		reading, alive, bad := decodePong(body)
 		if err != nil || kind != framePong || bad != nil || reading != (clock.Reading{Index: 3, Time: 7}) ||
@@ -148,7 +148,7 @@ func TestServerRefusesWithoutLeadership(t *testing.T) {
 		if got := f.Applied(); len(got) != 1 || got["peer"] != 7 {
 			t.Errorf("who has applied what: %v", got)
 		}
-		_ = send.Write(framePing, appendNumbers(nil, 3, 0)) // it has come back with an empty disk
+		_ = send.Write(framePing, appendNumbers(nil, 3)) // it has come back with an empty disk
 		if _, _, err := receive.Read(); err != nil || f.Applied()["peer"] != 3 {
 			t.Errorf("who has applied what after a loss: %v, %v", f.Applied(), err)
 		}
@@ -186,7 +186,8 @@ func TestServerClosesInvalidStreams(t *testing.T) {
 		"a frame of a leader":         {frameOutcomes, nil},
 		"an unknown frame":            {99, nil},
 		"a ping without an index":     {framePing, nil},
-		"a ping with more":            {framePing, []byte{1, 2, 3}},
+		"a ping with more":            {framePing, []byte{1, 2}},
+		"a read without an ID":        {frameRead, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
