@@ -140,7 +140,7 @@ func TestSecondRoundClaimsToken(t *testing.T) {
 				return nil
 			}
 			first, claim := arguments[2].(uint64), time.Duration(arguments[5].(int64))*time.Millisecond
-			if first != 0 && claim <= 2*roundsMax {
+			if first != 0 && claim <= 2*acquireTimeout {
 				return []any{int64(1), "busy", int64(0), "0"}
 			}
 			return []any{int64(0), int64(5)}

@@ -17,17 +17,17 @@ const (
 	// It is less than any session's spare time. An abandoned request may still execute and leave a
 	// key on that server until it expires.
 	stragglerTimeout = 50 * time.Millisecond
-	// triesMax bounds the attempts after split votes, in which no client reaches a quorum.
-	triesMax = 4
-	// triesPause is the maximum backoff between these attempts.
-	triesPause = 30 * time.Millisecond
-	// roundsMax bounds the two rounds of an acquire.
-	roundsMax = 2 * callTimeout
+	// attemptsMax bounds the attempts after split votes, in which no client reaches a quorum.
+	attemptsMax = 4
+	// attemptBackoff is the maximum backoff between these attempts.
+	attemptBackoff = 30 * time.Millisecond
+	// acquireTimeout is how long the two rounds of an attempt may take together.
+	acquireTimeout = 2 * callTimeout
 	// claimTTL is how long a server remembers which reader has a token. Two servers can choose the
 	// same token for two readers. Their second rounds meet at some server, which refuses the later
 	// one, even if the earlier one has released. A reader that arrives there more than twice
-	// roundsMax later began after the other had finished, and so has a higher token.
-	claimTTL = 3 * roundsMax
+	// acquireTimeout later began after the other had finished, and so has a higher token.
+	claimTTL = 3 * acquireTimeout
 )
 
 // masters are independent Redis servers. A client holds a name if it has the key on a quorum of
@@ -82,18 +82,18 @@ func (m masters) take(
 	if err != nil {
 		return result, err
 	}
-	given := 0
+	granted := 0
 	for _, t := range responses {
 		switch {
 		case t.refusal.Status != 0:
 			result.refusal, result.last = t.refusal, t.last
 			continue
-		case given == 0 || slices.Max(t.tokens) > slices.Max(result.tokens):
+		case granted == 0 || slices.Max(t.tokens) > slices.Max(result.tokens):
 			result.tokens = t.tokens
 		}
-		given++
+		granted++
 	}
-	if given >= m.quorum() {
+	if granted >= m.quorum() {
 		result.refusal = api.Result{}
 	}
 	return result, nil
@@ -161,24 +161,24 @@ func (m masters) release(ctx context.Context, holds []*hold) error {
 // broadcast calls all servers concurrently. Without a quorum of responses, the error lists the
 // servers that failed.
 func broadcast[T any](
-	ctx context.Context, m masters, question func(context.Context, *server) (T, error),
+	ctx context.Context, m masters, call func(context.Context, *server) (T, error),
 ) (map[*server]T, error) {
-	return broadcastWithin(ctx, m, stragglerTimeout, question)
+	return broadcastWithin(ctx, m, stragglerTimeout, call)
 }
 
 // broadcastWithin is like broadcast, and waits up to grace for the servers beyond a quorum.
 func broadcastWithin[T any](
-	ctx context.Context, m masters, grace time.Duration, question func(context.Context, *server) (T, error),
+	ctx context.Context, m masters, grace time.Duration, call func(context.Context, *server) (T, error),
 ) (map[*server]T, error) {
 	if len(m) == 1 { // the common case: avoid a goroutine and its stack growth
-		value, err := question(ctx, m[0])
+		value, err := call(ctx, m[0])
 		if err != nil {
 			return nil, m[0].labeled(err)
 		}
 		return map[*server]T{m[0]: value}, nil
 	}
 	type response struct {
-		of    *server
+		from  *server
 		value T
 		err   error
 	}
@@ -187,7 +187,7 @@ func broadcastWithin[T any](
 	all := make(chan response, len(m))
 	for _, s := range m {
 		go func() {
-			value, err := question(ctx, s)
+			value, err := call(ctx, s)
 			all <- response{s, value, err}
 		}()
 	}
@@ -196,12 +196,12 @@ func broadcastWithin[T any](
 	var late <-chan time.Time
 	for len(responses)+len(failures) < len(m) {
 		select {
-		case a := <-all:
-			if a.err != nil {
-				failures = append(failures, a.of.labeled(a.err))
+		case r := <-all:
+			if r.err != nil {
+				failures = append(failures, r.from.labeled(r.err))
 				continue
 			}
-			responses[a.of] = a.value
+			responses[r.from] = r.value
 			if len(responses) == m.quorum() {
 				late = time.After(grace)
 			}

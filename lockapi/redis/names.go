@@ -168,7 +168,7 @@ func (b *Backend) enter(a *acquire, began time.Duration) (missing []api.LockSpec
 func (b *Backend) request(
 	a *acquire, missing []api.LockSpec,
 ) (id string, sent time.Duration, taken acquireReply, err error) {
-	for try := 1; ; try++ {
+	for attempt := 1; ; attempt++ {
 		b.mu.Lock()
 		p := b.identify(a)
 		b.mu.Unlock()
@@ -184,15 +184,15 @@ func (b *Backend) request(
 		}
 		sent = b.now()
 		taken, err = b.masters.acquire(b.ctx, p.id, missing, a.session.life, who)
-		if err == nil && len(b.masters) > 1 && b.now()-sent > min(a.session.life-a.session.spare, roundsMax) {
+		if err == nil && len(b.masters) > 1 && b.now()-sent > min(a.session.life-a.session.spare, acquireTimeout) {
 			// Between the two rounds, the keys might have expired and gone to a higher token, or
 			// another reader's claim to the same token might have expired.
 			return p.id, sent, acquireReply{}, context.DeadlineExceeded
 		}
-		if err != nil || taken.refusal.Status != api.StatusBusy || len(b.masters) == 1 || try == triesMax {
+		if err != nil || taken.refusal.Status != api.StatusBusy || len(b.masters) == 1 || attempt == attemptsMax {
 			return p.id, sent, taken, err
 		}
-		wait.For(b.ctx, nil, rand.N(triesPause))
+		wait.For(b.ctx, nil, rand.N(attemptBackoff))
 	}
 }
 
