@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
@@ -23,6 +24,80 @@ const keyHardState = "lockd.hard_state" // the value is a record; see vote_file.
 // boltFsyncs is the number of fsyncs in a bbolt transaction: to grow the file, for the data pages,
 // and for the meta page.
 const boltFsyncs = 3
+
+// A boltMirror is raft.db, a raft-boltdb file that trails the vote file; see voteStore. It is
+// written in the background, so that no vote waits for its fsyncs.
+type boltMirror struct {
+	path  string
+	valid bool                  // read has found a record
+	db    *raftboltdb.BoltStore // nil before reset
+	// guard runs a background write, and stops the storage if that fails or hangs.
+	guard  func(write func() error) error
+	writer sync.WaitGroup
+
+	mu      sync.Mutex // guards the fields below; never held across I/O
+	pending []byte     // the record to write next
+	writing bool       // the writer is running, or has failed
+}
+
+// findMirror returns a directory's mirror without opening it. Only a new directory may lack it.
+func findMirror(dir string, identity datadir.Record) (*boltMirror, error) {
+	path := filepath.Join(dir, datadir.StoreFile)
+	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) && identity.InUse() {
+		return nil, errMissing(datadir.StoreFile)
+	}
+	return &boltMirror{path: path}, nil
+}
+
+// read returns the stored hard state, and sets valid. Call it before reset.
+func (m *boltMirror) read(owner raftlog.Owner) (stored numberedHardState, err error) {
+	stored, m.valid, err = readBolt(m.path, owner)
+	return stored, err
+}
+
+// reset durably replaces the contents with record, and opens the file for enqueue.
+func (m *boltMirror) reset(record []byte) (err error) {
+	m.db, err = recreateBolt(m.path, record)
+	if errors.Is(err, syscall.ENOSPC) && m.valid { // the old file has free pages
+		if m.db, err = openBolt(m.path, false); err == nil {
+			err = m.db.Set([]byte(keyHardState), record)
+		}
+	}
+	return err
+}
+
+// enqueue schedules a write of record, which replaces any that is still pending.
+func (m *boltMirror) enqueue(record []byte) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.pending = record
+	if !m.writing {
+		m.writing = true
+		m.writer.Go(m.writePending)
+	}
+}
+
+// writePending writes until no record is pending. After an error the storage has stopped, and
+// nothing more is written.
+func (m *boltMirror) writePending() {
+	for {
+		m.mu.Lock()
+		record := m.pending
+		m.pending, m.writing = nil, record != nil
+		m.mu.Unlock()
+		if record == nil || m.guard(func() error { return m.db.Set([]byte(keyHardState), record) }) != nil {
+			return
+		}
+	}
+}
+
+func (m *boltMirror) close() error {
+	m.writer.Wait()
+	if m.db == nil {
+		return nil
+	}
+	return m.db.Close()
+}
 
 // readBolt reads the hard state from raft.db. valid is false if the file is missing or corrupt; an
 // error means that it cannot be read right now. bbolt checksums only its two meta pages, and panics

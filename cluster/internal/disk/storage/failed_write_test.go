@@ -69,27 +69,27 @@ func TestFailedWriteOfEachFile(t *testing.T) {
 func raiseTerm(s *openedStorage) error {
 	term := s.votes.read().term + 1
 	err := errors.Join(s.failStop.SetUint64([]byte(keyTerm), term), s.failStop.saveTerm(term))
-	s.votes.boltWriter.Wait()
+	s.votes.mirror.writer.Wait()
 	return errors.Join(err, s.failStop.err())
 }
 
 // refuseBolt closes raft.db.
 func refuseBolt(s *openedStorage) (repair func()) {
-	_ = s.votes.db.Close()
+	_ = s.votes.mirror.db.Close()
 	return func() {}
 }
 
 // refuseVoteFile makes the vote file read-only, though raft.db can be written.
 func refuseVoteFile(s *openedStorage) (repair func()) {
-	sound := s.votes.file.handle
+	sound := s.votes.primary.handle
 	refusing, err := os.Open(filepath.Join(s.space.dir, datadir.VoteFile))
 	if err != nil {
 		panic(err)
 	}
-	s.votes.file.handle = refusing
+	s.votes.primary.handle = refusing
 	return func() {
 		_ = refusing.Close()
-		s.votes.file.handle = sound
+		s.votes.primary.handle = sound
 	}
 }
 

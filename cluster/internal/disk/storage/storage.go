@@ -107,7 +107,7 @@ func Open(dir string, o Options) (*Storage, error) {
 		if s.votes, err = openVotes(dir, identity); err != nil {
 			return err
 		}
-		s.votes.background = func(write func() error) error {
+		s.votes.mirror.guard = func(write func() error) error {
 			return s.failStop.writeWithin(boltFsyncs, "write the vote to raft.db", nil, write)
 		}
 		if s.snaps, err = openSnapshots(dir, identity, o.Logger, s.failStop, s.space, &s.snapshotted); err != nil {

@@ -228,7 +228,7 @@ func TestStorageOfAnInterruptedCreation(t *testing.T) {
 		0o600); err != nil {
 		t.Fatal(err)
 	}
-	if s := mustStorage(t, dir); s.votes.db == nil {
+	if s := mustStorage(t, dir); s.votes.mirror.db == nil {
 		t.Error("raft.db is not open")
 	}
 }

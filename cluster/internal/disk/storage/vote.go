@@ -3,14 +3,9 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"sync"
-	"syscall"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
@@ -27,12 +22,13 @@ type hardState struct {
 	candidate string // empty if there was no vote in voteTerm
 }
 
-// A voteStore is Raft's StableStore. It writes each hard state to a small checksummed file, and
-// then to raft.db, a raft-boltdb file. A sequence number determines which of the two is newer.
+// A voteStore is Raft's StableStore. A hard state is durable once it is in the primary, a small
+// checksummed file. The mirror, raft.db, gets a copy later, and matters only if the primary turns
+// out to be damaged at the next start. A sequence number determines which of the two is newer.
 //
 // A vote costs one fsync, which matters on a slow disk because the candidate waits for it. Raft
 // sets the term, the vote's term and the candidate in turn, and responds after the last. Only that
-// last call writes, all three atomically. raft.db is updated in the background.
+// last call writes, all three atomically.
 //
 // # Safety
 //
@@ -51,64 +47,63 @@ type hardState struct {
 //   - The two files do not both revert to older contents. Left to the user: "The term and vote are
 //     stored twice" in docs/reference/guarantees.md.
 type voteStore struct {
-	path string                // path of raft.db
-	db   *raftboltdb.BoltStore // nil before repair
-	file *voteFile
-	// background runs a write to raft.db. It is never called before repair.
-	background func(write func() error) error
+	primary *voteFile
+	mirror  *boltMirror
 
-	boltValid bool // whether raft.db was valid before repair
-
-	boltWriter sync.WaitGroup // the goroutine that writes raft.db
-
-	mu      sync.Mutex // guards the fields below; held while writing file
+	mu      sync.Mutex // guards the fields below; held while writing primary
 	last    numberedHardState
 	current hardState // as set by Raft; equal to last once it is written
-	next    []byte    // the record to write to raft.db next
-	writing bool      // the raft.db writer is running, or has failed
 }
 
 var _ raft.StableStore = (*voteStore)(nil)
 
 // openVotes reads both files, and fails if the latest hard state might have been lost. It modifies
 // neither; see repair.
-func openVotes(dir string, identity datadir.Record) (*voteStore, error) {
-	v := &voteStore{path: filepath.Join(dir, datadir.StoreFile)}
-	if _, err := os.Lstat(v.path); errors.Is(err, fs.ErrNotExist) && identity.InUse() {
-		return nil, errMissing(datadir.StoreFile)
-	}
-	var err error
-	if v.file, err = openVoteFile(dir, identity); err == nil {
-		var stored numberedHardState
-		if stored, v.boltValid, err = readBolt(v.path, v.file.owner); err == nil {
-			v.last, err = latestHardState(stored, v.boltValid, v.file.last, v.file.complete)
-			v.current = v.last.hardState
+func openVotes(dir string, identity datadir.Record) (_ *voteStore, err error) {
+	defer func() {
+		if errors.Is(err, errDamagedVote) {
+			err = fmt.Errorf("%s: %w (%s)", datadir.VoteFile, err, failure.AdviceDamaged)
 		}
-		if err != nil {
-			_ = v.Close()
-		}
+	}()
+	v := new(voteStore)
+	if v.mirror, err = findMirror(dir, identity); err != nil {
+		return nil, err
 	}
-	if errors.Is(err, errDamagedVote) {
-		err = fmt.Errorf("%s: %w (%s)", datadir.VoteFile, err, failure.AdviceDamaged)
+	if v.primary, err = openVoteFile(dir, identity); err != nil {
+		return nil, err
 	}
-	return v, err
+	if err := v.load(); err != nil {
+		_ = v.Close()
+		return nil, err
+	}
+	return v, nil
 }
 
-// latestHardState chooses between raft.db and the vote file. The vote file is written first, so it
-// can be newer after a crash.
+func (v *voteStore) load() error {
+	mirrored, err := v.mirror.read(v.primary.owner)
+	if err != nil {
+		return err
+	}
+	v.last, err = latestHardState(mirrored, v.mirror.valid, v.primary.last, v.primary.complete)
+	v.current = v.last.hardState
+	return err
+}
+
+// latestHardState returns the primary's hard state, unless the mirror proves it stale. An older
+// mirror is normal after a crash.
 func latestHardState(
-	bolt numberedHardState, valid bool, file numberedHardState, whole bool,
+	mirror numberedHardState, mirrorValid bool, primary numberedHardState, primaryComplete bool,
 ) (numberedHardState, error) {
 	switch {
-	case valid && bolt.number > file.number: // the vote file's newest pair is corrupt
-		return bolt, nil
-	case !valid && !whole:
-		return file, fmt.Errorf("%w, and so is %s", errDamagedVote, datadir.StoreFile)
-	case valid && bolt.number == file.number && bolt != file:
-		return file, fmt.Errorf("%w: it has %+v, and %s %+v", errDamagedVote, file.hardState, datadir.StoreFile,
-			bolt.hardState)
+	case mirrorValid && mirror.number > primary.number: // the primary's newest pair is corrupt
+		return mirror, nil
+	case !mirrorValid && !primaryComplete:
+		return primary, fmt.Errorf("%w, and so is %s", errDamagedVote, datadir.StoreFile)
+	case mirrorValid && mirror.number == primary.number && mirror != primary:
+		return primary, fmt.Errorf("%w: it has %+v, and %s %+v", errDamagedVote, primary.hardState, datadir.StoreFile,
+			mirror.hardState)
 	default:
-		return file, nil
+		return primary, nil
 	}
 }
 
@@ -132,24 +127,18 @@ func (v *voteStore) checkTerm(log *raftlog.Log, snapshots []*raft.SnapshotMeta) 
 	return nil
 }
 
-// repair makes both files complete and identical, and opens raft.db for writing.
+// repair makes both files complete and identical, and opens the mirror for writing.
 func (v *voteStore) repair() error {
-	record, err := encodeHardState(v.last, v.file.owner)
+	record, err := encodeHardState(v.last, v.primary.owner)
 	if err != nil {
 		return err
 	}
-	if !v.file.complete || v.file.last != v.last {
-		if err := v.file.write(v.last, record); err != nil {
+	if !v.primary.complete || v.primary.last != v.last {
+		if err := v.primary.write(v.last, record); err != nil {
 			return err
 		}
 	}
-	v.db, err = recreateBolt(v.path, record)
-	if errors.Is(err, syscall.ENOSPC) && v.boltValid { // the old file has free pages
-		if v.db, err = openBolt(v.path, false); err == nil {
-			err = v.db.Set([]byte(keyHardState), record)
-		}
-	}
-	return err
+	return v.mirror.reset(record)
 }
 
 // change updates the hard state in memory.
@@ -168,18 +157,15 @@ func (v *voteStore) save() error {
 		return nil
 	}
 	next := numberedHardState{v.current, v.last.number + 1}
-	record, err := encodeHardState(next, v.file.owner)
+	record, err := encodeHardState(next, v.primary.owner)
 	if err != nil {
 		return err
 	}
-	if err := v.file.write(next, record); err != nil {
+	if err := v.primary.write(next, record); err != nil {
 		return err
 	}
-	v.last, v.next = next, record
-	if !v.writing {
-		v.writing = true
-		v.boltWriter.Go(v.writeBolt)
-	}
+	v.last = next
+	v.mirror.enqueue(record)
 	return nil
 }
 
@@ -188,20 +174,6 @@ func (v *voteStore) hasSaved(term uint64) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.last.term >= term
-}
-
-// writeBolt writes the newest record to raft.db until none is pending. After an error the storage
-// has stopped, and nothing more is written.
-func (v *voteStore) writeBolt() {
-	for {
-		v.mu.Lock()
-		record := v.next
-		v.next, v.writing = nil, record != nil
-		v.mu.Unlock()
-		if record == nil || v.background(func() error { return v.db.Set([]byte(keyHardState), record) }) != nil {
-			return
-		}
-	}
 }
 
 func (v *voteStore) read() hardState {
@@ -262,14 +234,5 @@ func (v *voteStore) GetUint64(key []byte) (uint64, error) {
 	}
 }
 
-// Close closes any open files.
-func (v *voteStore) Close() (err error) {
-	v.boltWriter.Wait()
-	if v.db != nil {
-		err = v.db.Close()
-	}
-	if v.file != nil {
-		err = errors.Join(err, v.file.handle.Close())
-	}
-	return err
-}
+// Close waits for the mirror to catch up, and closes both files.
+func (v *voteStore) Close() error { return errors.Join(v.mirror.close(), v.primary.handle.Close()) }

@@ -49,7 +49,7 @@ type numberedHardState struct {
 	number uint64
 }
 
-// A voteFile stores the current term and vote; see voteStore.
+// A voteFile is the primary store of the current term and vote; see voteStore.
 type voteFile struct {
 	handle   *os.File
 	owner    raftlog.Owner

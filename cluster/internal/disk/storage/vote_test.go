@@ -26,10 +26,10 @@ func TestVoteIsWrittenOnce(t *testing.T) {
 	dir := t.TempDir()
 	s := mustStorage(t, dir)
 	vote(t, s, 3, "n2")
-	s.votes.boltWriter.Wait()
+	s.votes.mirror.writer.Wait()
 	before := s.votes.last.number
 	release := make(chan struct{})
-	s.votes.background = func(func() error) error { <-release; return errors.New("the power has failed") }
+	s.votes.mirror.guard = func(func() error) error { <-release; return errors.New("the power has failed") }
 	if err := s.failStop.SetUint64([]byte(keyTerm), 4); err != nil || s.votes.last.number != before {
 		t.Error("a term alone was written:", err)
 	}
@@ -43,7 +43,7 @@ func TestVoteIsWrittenOnce(t *testing.T) {
 	if got, err := tryVotes(failed, s.me.Record()); err != nil || got != want {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
-	if stored, sound, _ := readBolt(filepath.Join(failed, datadir.StoreFile), s.votes.file.owner); !sound ||
+	if stored, sound, _ := readBolt(filepath.Join(failed, datadir.StoreFile), s.votes.primary.owner); !sound ||
 		stored.hardState == want {
 		t.Errorf("raft.db has it already, so that this tests nothing: %+v", stored)
 	}
@@ -177,7 +177,7 @@ func TestVoteFileIsRepaired(t *testing.T) {
 		writeAll(t, path, content)
 		s := mustStorage(t, dir)
 		s.close(t)
-		if s.votes.db == nil {
+		if s.votes.mirror.db == nil {
 			t.Errorf("%s file: raft.db was not opened", name)
 		}
 		f, err := openVoteFile(dir, s.me.Record())
@@ -192,7 +192,7 @@ func TestVoteFileIsRepaired(t *testing.T) {
 func TestCloseClosesFiles(t *testing.T) {
 	s := mustStorage(t, t.TempDir())
 	s.close(t)
-	if _, err := s.votes.db.Get([]byte(keyHardState)); err == nil || s.votes.file.handle.Close() == nil {
+	if _, err := s.votes.mirror.db.Get([]byte(keyHardState)); err == nil || s.votes.primary.handle.Close() == nil {
 		t.Error("a vote file is still open")
 	}
 	if err := s.log.StoreLogs(testLogs(1, 1)); err == nil {
@@ -205,9 +205,9 @@ func TestRaftDBFollows(t *testing.T) {
 	s := mustStorage(t, t.TempDir())
 	for term := uint64(1); term <= 2; term++ {
 		vote(t, s, term, "n2")
-		s.votes.boltWriter.Wait()
-		record, err := s.votes.db.Get([]byte(keyHardState))
-		if got, _ := decodeHardState(record, s.votes.file.owner); err != nil || got.term != term {
+		s.votes.mirror.writer.Wait()
+		record, err := s.votes.mirror.db.Get([]byte(keyHardState))
+		if got, _ := decodeHardState(record, s.votes.primary.owner); err != nil || got.term != term {
 			t.Errorf("term %d: raft.db has %+v, %v", term, got, err)
 		}
 		if !s.votes.hasSaved(term) || s.votes.hasSaved(term+1) {
