@@ -1,58 +1,52 @@
 package script
 
 import (
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
 )
 
-// An account tracks the time that an identity's scripts have made other clients wait. Its budgets
-// refill continuously.
+// An account limits how long an identity's scripts make other clients wait. They can do so in three
+// places. Each has a penalty that moves the scripts elsewhere while a budget is overdrawn, and no
+// budget depends on another.
 type account struct {
-	isolatedUntil atomic.Int64 // Unix nanoseconds; until then it shares no worker with other identities
-	unqueuedUntil atomic.Int64 // until then its scripts bypass the key queues
-	longUntil     atomic.Int64 // until then its solo scripts start in the long lane
+	mu sync.Mutex // guards all fields except the penalties
 
-	mu     sync.Mutex // guards the fields below
-	all    budget
-	long   budget // for scripts longer than shortMax
-	queued budget // for scripts longer than shortMax that block a key queue
-	alone  budget // for solo scripts, which count toward neither all nor long
+	// In a shared worker.
+	shared     budget
+	sharedLong budget  // a smaller one, for long scripts and workers' exits
+	isolated   penalty // the identity shares no worker with well-behaved ones
 
-	warned time.Time // when a stopped script was last logged
+	// In the lanes of solo scripts.
+	solo    budget
+	demoted penalty // its scripts start in the long lane
+
+	// In a key queue.
+	queuedLong budget  // short scripts are free
+	unqueued   penalty // its scripts bypass the queues
+
+	charged time.Time // when a script last finished
+	warned  time.Time // when a stopped script was last logged
 }
 
-// A budget is a leaky bucket of time per minute.
-type budget struct {
-	spent time.Duration
-	at    time.Time
-}
-
-// spend charges took and returns how long the budget stays exhausted, at most a minute.
-func (b *budget) spend(now time.Time, took, perMinute time.Duration) time.Duration {
-	share := time.Minute / perMinute
-	b.spent = min(max(b.spent-now.Sub(b.at)/share, 0)+took, 2*perMinute)
-	b.at = now
-	return (b.spent - perMinute) * share
-}
-
-// charge charges for a script that has run. Earlier scripts in the same transaction also count
-// toward shortMax.
+// charge charges for a script that has run.
 func (a *account) charge(c *Call, took time.Duration, alone bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	now, shared := time.Now(), took
+	now := time.Now()
+	a.charged = now
+	long := c.Earlier+took > shortMax // a transaction's scripts count together
 	if alone {
-		shared = 0
-		extend(&a.longUntil, now, a.alone.spend(now, took, aloneMax))
+		a.demoted.extend(now, a.solo.spend(now, took, aloneMax))
+	} else {
+		a.isolated.extend(now, a.shared.spend(now, took, sharedMax))
+		if long {
+			a.isolated.extend(now, a.sharedLong.spend(now, took, longMax))
+		}
 	}
-	extend(&a.isolatedUntil, now, a.all.spend(now, shared, sharedMax))
-	if c.Earlier+took <= shortMax {
-		return
-	}
-	extend(&a.isolatedUntil, now, a.long.spend(now, shared, longMax))
-	if c.Queued {
-		extend(&a.unqueuedUntil, now, a.queued.spend(now, took, longMax))
+	if long && c.Queued {
+		a.unqueued.extend(now, a.queuedLong.spend(now, took, longMax))
 	}
 }
 
@@ -62,7 +56,15 @@ func (a *account) chargeExit() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	now := time.Now()
-	extend(&a.isolatedUntil, now, a.long.spend(now, exitCost, longMax))
+	a.isolated.extend(now, a.sharedLong.spend(now, exitCost, longMax))
+}
+
+// isIdle reports whether the account can be forgotten. Only isolation can outlast the budgets'
+// refill; see Runner.markSlow.
+func (a *account) isIdle(now time.Time) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return now.Sub(a.charged) > refillTime && !a.isolated.isActive()
 }
 
 // mayWarn reports whether a stopped script may be logged now, and if so, counts it as logged.
@@ -76,20 +78,6 @@ func (a *account) mayWarn() bool {
 	return true
 }
 
-func extend(until *atomic.Int64, now time.Time, d time.Duration) {
-	end := now.Add(d).UnixNano()
-	for old := until.Load(); d > 0 && end > old; old = until.Load() {
-		if until.CompareAndSwap(old, end) {
-			return
-		}
-	}
-}
-
-func isBefore(until *atomic.Int64) bool {
-	end := until.Load()
-	return end != 0 && time.Now().UnixNano() < end
-}
-
 // accountOf returns the account of an identity.
 func (r *Runner) accountOf(identity string) *account {
 	r.mu.Lock()
@@ -100,13 +88,7 @@ func (r *Runner) accountOf(identity string) *account {
 	}
 	if now := time.Now(); now.Sub(r.swept) > time.Minute {
 		r.swept = now
-		for name, a := range r.accounts {
-			a.mu.Lock()
-			if now.Sub(a.all.at) > 2*time.Minute && !isBefore(&a.isolatedUntil) {
-				delete(r.accounts, name)
-			}
-			a.mu.Unlock()
-		}
+		maps.DeleteFunc(r.accounts, func(_ string, a *account) bool { return a.isIdle(now) })
 	}
 	a = new(account)
 	r.accounts[identity] = a
@@ -115,16 +97,16 @@ func (r *Runner) accountOf(identity string) *account {
 
 // A Client holds the state of a connection that sends scripts. The zero value is valid.
 type Client struct {
-	slowUntil atomic.Int64            // Unix nanoseconds
-	account   atomic.Pointer[account] // its identity's account, set by its first script
+	slow    penalty                 // its scripts run solo
+	account atomic.Pointer[account] // its identity's account, set by its first script
 }
 
 // IsSlow reports whether one of the client's scripts has recently exceeded a limit.
-func (c *Client) IsSlow() bool { return isBefore(&c.slowUntil) }
+func (c *Client) IsSlow() bool { return c.slow.isActive() }
 
 // MayQueue reports whether the client's scripts may enter key queues, where other commands wait for
 // them.
 func (c *Client) MayQueue() bool {
 	a := c.account.Load()
-	return !c.IsSlow() && (a == nil || !isBefore(&a.unqueuedUntil))
+	return !c.IsSlow() && (a == nil || !a.unqueued.isActive())
 }

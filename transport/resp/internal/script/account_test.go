@@ -11,19 +11,19 @@ import (
 
 // When two scripts extend a deadline concurrently, the later one wins.
 func TestExtendConcurrently(t *testing.T) {
-	var until atomic.Int64
+	var p penalty
 	now, done := time.Unix(0, 0), make(chan struct{})
 	var enough atomic.Bool
 	go func() {
 		defer close(done)
 		for !enough.Load() {
-			extend(&until, now, time.Duration(until.Load()+1))
+			p.extend(now, time.Duration(p.until.Load()+1))
 		}
 	}()
 	for end := int64(1e6); end < 2e12 && !t.Failed(); end += 1e6 {
-		extend(&until, now, time.Duration(end))
-		if until.Load() < end {
-			t.Errorf("the end is %d, and not %d or later", until.Load(), end)
+		p.extend(now, time.Duration(end))
+		if p.until.Load() < end {
+			t.Errorf("the end is %d, and not %d or later", p.until.Load(), end)
 		}
 	}
 	enough.Store(true)
@@ -46,7 +46,7 @@ func TestBudgetsOfAnAccount(t *testing.T) {
 			var a account
 			a.charge(&Call{Queued: c.queued}, time.Hour, c.alone)
 			for _, want := range []penalties{c.want, {}} {
-				got := penalties{isBefore(&a.isolatedUntil), isBefore(&a.unqueuedUntil), isBefore(&a.longUntil)}
+				got := penalties{a.isolated.isActive(), a.unqueued.isActive(), a.demoted.isActive()}
 				if got != want {
 					t.Errorf("queued %t, alone %t: got %+v, want %+v", c.queued, c.alone, got, want)
 				}

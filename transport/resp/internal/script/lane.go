@@ -25,7 +25,7 @@ const slowPrefix = "\x00"
 
 // laneOf returns the lane for a solo script.
 func (r *Runner) laneOf(c *Call, slow bool) *lane {
-	if c.long || slow || isBefore(&c.Client.account.Load().longUntil) {
+	if c.long || slow || c.Client.account.Load().demoted.isActive() {
 		return &r.long
 	}
 	return &r.brief

@@ -229,8 +229,8 @@ func reasonOf(j *job) data.Error {
 // could kill that worker again.
 func (r *Runner) markSlow(c *Call) {
 	now := time.Now()
-	extend(&c.Client.slowUntil, now, slowTime)
-	extend(&r.accountOf(c.Identity).isolatedUntil, now, slowTime)
+	c.Client.slow.extend(now, slowTime)
+	r.accountOf(c.Identity).isolated.extend(now, slowTime)
 }
 
 // warnStopped logs whose script was stopped for time or memory. It omits the text and the
@@ -247,7 +247,7 @@ func (r *Runner) warnStopped(c *Call, why cause) {
 // there are too many.
 func sharedSlotOf(c *Call) (name, shared string) {
 	shared = sharedSlot
-	if isBefore(&c.Client.account.Load().isolatedUntil) {
+	if c.Client.account.Load().isolated.isActive() {
 		shared = slowSlot
 	}
 	if c.Known {
