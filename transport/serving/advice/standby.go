@@ -6,22 +6,37 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/display"
 )
 
-// isStandby reports whether a wait is a campaign behind another candidate. lockd run and etcd's
-// clients elect with plain locks, so their standbys cannot be told from waiters behind a hung
-// holder, and are reported.
+// isStandby reports whether a wait looks like an election's standby, which waits for as long as the
+// leader lives and so needs no advice. An election is an ordinary mutex to the state machine, so
+// this is a guess from how the client libraries campaign.
+//
+// lockd run and etcd's clients elect with plain locks. Their standbys cannot be told from waiters
+// behind a hung holder, and are reported.
 func (w *longWait) isStandby() bool {
-	h := w.Availability.Holder
-	if !w.Patient || w.Waiter.Disconnected || w.Availability.Reason != api.ReasonHeld {
-		return false
-	}
-	if w.granted > 1 && h.Held < waitMin {
-		return false // the lock keeps changing hands
-	}
-	return h.Mode == api.Exclusive && isCandidate(h) && isCandidate(display.OfWaiter(&w.Waiter))
+	return w.isCampaign() && w.isBehindLeader() && !w.isOvertaken()
 }
 
-// isCandidate reports whether the application has named the owner, as the clients' elections do.
+// isCampaign reports whether a connected candidate waits for only this mutex, without a timeout.
+func (w *longWait) isCampaign() bool {
+	return w.Patient && !w.Waiter.Disconnected && isCandidate(display.OfWaiter(&w.Waiter))
+}
+
+// isBehindLeader reports whether the obstacle is another candidate's exclusive hold.
+func (w *longWait) isBehindLeader() bool {
+	holder := w.Availability.Holder
+	return w.Availability.Reason == api.ReasonHeld && holder.Mode == api.Exclusive && isCandidate(holder)
+}
+
+// isOvertaken reports whether a held lock keeps going to other clients. One grant during the wait
+// is just a failover, and so are several if the latest holder has lasted.
+func (w *longWait) isOvertaken() bool {
+	return w.granted > 1 && w.Availability.Holder.Held < waitMin
+}
+
+// isCandidate reports whether a session's application has chosen the owner. An election puts the
+// candidate's name there, whereas a plain lock's owner is generated, or is a note for operators.
 func isCandidate(h *api.HolderView) bool {
-	_, noted := admin.NoteOf(h)
-	return h.Session != api.ReservedSession && !noted && admin.ShownOwner(h.Owner) != ""
+	_, isNote := admin.NoteOf(h)
+	isGenerated := admin.ShownOwner(h.Owner) == ""
+	return h.Session != api.ReservedSession && !isNote && !isGenerated
 }

@@ -29,8 +29,9 @@ lockd run commands do. In Go, acquire with the first grant's context, or use the
 same owner. A node knows the history since the last snapshot before it started,
 and forgets an order that has not recurred for a day.
 
-Up to four clients that wait without a timeout for a live holder count as the
-standbys of an election. Give a wait a timeout to have it reported.
+A client that waits for one mutex without a timeout counts as the standby of an
+election if both it and the holder have named their owners, as the libraries'
+elections do. Give a wait a timeout to have it reported.
 
 The exit code is 0 with or without advice, and 69 if no node responds.`,
 		Example: `  lockd advise
