@@ -73,10 +73,10 @@ func (h *harness) compareGates() {
 func (h *harness) checkTime(i int, o *api.Outcome) {
 	r := &o.Result
 	if r.Index > h.s.applied || r.At > h.model.now || r.Index == h.s.applied && r.At != h.model.now {
-		h.t.Fatalf("outcome %+v of entry %d at %d", o, h.s.applied, h.model.now)
+		h.t.Fatalf("outcome %+v: want index %d and time %d, or a lower index and no later time", o, h.s.applied, h.model.now)
 	}
 	if r.Index == h.s.applied && r.Order > uint32(i)+1 {
-		h.t.Fatalf("outcome %+v is at position %d", o, i+1)
+		h.t.Fatalf("outcome %+v: order is %d, want at most its position, %d", o, r.Order, i+1)
 	}
 }
 
@@ -85,21 +85,24 @@ func (h *harness) checkQueries(s *sender) {
 	all, ok := h.s.Undelivered(s.session, EventsResentMax)
 	ss := h.model.sessions[s.session]
 	if ok != (ss != nil) {
-		h.t.Fatalf("session %d: undelivered %v", s.session, ok)
+		h.t.Fatalf("session %d: Undelivered finds it: %t, want %t", s.session, ok, ss != nil)
 	}
-	if h.s.Ended(s.session) != (s.session != 0 && ss == nil) && s.session != 0 {
-		h.t.Fatalf("session %d: ended %v", s.session, h.s.Ended(s.session))
+	if got, want := h.s.Ended(s.session), ss == nil; s.session != 0 && got != want {
+		h.t.Fatalf("session %d: Ended is %t, want %t", s.session, got, want)
 	}
 	if ss == nil {
 		return
 	}
-	for i := range all {
-		if e := ss.events[i]; withoutTime(all[i]) != e {
-			h.t.Fatalf("undelivered %+v, not %+v", all[i], e)
+	if len(all) != len(ss.events) {
+		h.t.Fatalf("session %d has %d undelivered events, want %d", s.session, len(all), len(ss.events))
+	}
+	for i, want := range ss.events {
+		if got := withoutTime(all[i]); got != want {
+			h.t.Fatalf("session %d: undelivered event %d is %+v, want %+v", s.session, i, got, want)
 		}
 	}
-	if len(all) != len(ss.events) || h.s.TTL(s.session) != ss.ttl {
-		h.t.Fatalf("session %d has %d events, not %d", s.session, len(all), len(ss.events))
+	if got := h.s.TTL(s.session); got != ss.ttl {
+		h.t.Fatalf("session %d: TTL is %d, want %d", s.session, got, ss.ttl)
 	}
 	if got, want := sessionOf(h.s, ss.id), h.model.session(ss); got != want {
 		h.t.Fatalf("session %d of the machine:\n%sof the model:\n%s", ss.id, got, want)
@@ -128,7 +131,7 @@ func (h *harness) checkLookup(ss *modelSession, seq api.Seq) {
 		want, status = Completed, event.Result.Status
 	}
 	if o, found := h.s.Lookup(k); found != want || o.Result.Status != status {
-		h.t.Fatalf("lookup of %+v: %v %v, not %v %v", k, found, o.Result.Status, want, status)
+		h.t.Fatalf("lookup of %+v: got %v %v, want %v %v", k, found, o.Result.Status, want, status)
 	}
 }
 

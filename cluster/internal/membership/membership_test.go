@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"errors"
 	"net"
 	"slices"
 	"testing"
@@ -22,9 +21,11 @@ func TestChangeLock(t *testing.T) {
 	var c ChangeLock
 	take := func(change uint64, now time.Duration, want bool) {
 		t.Helper()
-		if other, taken := c.Acquire(api.Nonce{Hi: change}, map[uint64]string{1: "one", 2: "two"}[change],
-			now); taken != want || !want && other != "one" {
-			t.Errorf("at %v: %q, %t", now, other, taken)
+		name := map[uint64]string{1: "one", 2: "two"}[change]
+		other, taken := c.Acquire(api.Nonce{Hi: change}, name, now)
+		require.Equal(t, want, taken, "whether change %s gets the lock at %v", name, now)
+		if !want {
+			require.Equal(t, "one", other, "the change that holds the lock at %v", now)
 		}
 	}
 	take(1, 0, true)
@@ -51,9 +52,8 @@ func TestSuccessors(t *testing.T) {
 		"b": {"a": 9, "b": 7, "c": 3, "stranger": 1 << 40}, "c": {"b": 3, "c": 7},
 	} {
 		got := rankSuccessors("a", slices.Clone(voters), nil, applied)
-		if len(got) != 2 || got[0].ID != first {
-			t.Errorf("%v; want %s first", got, first)
-		}
+		require.Len(t, got, 2, "the successors for %v", applied)
+		require.Equal(t, first, got[0].ID, "the first successor for %v", applied)
 	}
 }
 
@@ -67,9 +67,8 @@ func (fullLog) Error() error { return raftlog.ErrFull }
 func TestUnwrittenChangeStopsTheLeader(t *testing.T) {
 	var failure error
 	m := New(t.Context(), Options{Fail: func(err error) { failure = err }})
-	if err := m.await(fullLog{}); !errors.Is(err, raftlog.ErrFull) || !errors.Is(failure, raftlog.ErrFull) {
-		t.Errorf("await returned %v, and the node failed with %v", err, failure)
-	}
+	require.ErrorIs(t, m.await(fullLog{}), raftlog.ErrFull, "the change's result")
+	require.ErrorIs(t, failure, raftlog.ErrFull, "why the node failed")
 }
 
 // A refused connection means that the leader's process has exited; an accepted one does not.
@@ -77,11 +76,10 @@ func TestHasExited(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	current := &leader.Leader{ID: "a", Address: l.Addr().String()}
-	if New(t.Context(), Options{HeartbeatTimeout: 20 * time.Millisecond}).hasExited(t.Context(), current) {
-		t.Error("a leader that accepts connections counts as exited")
+	hasExited := func(timeout time.Duration) bool {
+		return New(t.Context(), Options{HeartbeatTimeout: timeout}).hasExited(t.Context(), current)
 	}
+	require.False(t, hasExited(20*time.Millisecond), "a leader that accepts connections counts as exited")
 	l.Close()
-	if !New(t.Context(), Options{HeartbeatTimeout: time.Minute}).hasExited(t.Context(), current) {
-		t.Error("a leader that refuses connections does not count as exited")
-	}
+	require.True(t, hasExited(time.Minute), "a leader that refuses connections does not count as exited")
 }

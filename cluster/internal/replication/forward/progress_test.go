@@ -26,7 +26,8 @@ func TestProgress(t *testing.T) {
 	} {
 		p.note(ping.applied, mark{ping.leader, ping.at}, lagMax)
 		if p.caughtUp != ping.want {
-			t.Errorf("ping %d: caught up: %t", i, p.caughtUp)
+			t.Errorf("ping %d (applied %d of %d, at %v): caught up is %t, want %t",
+				i, ping.applied, ping.leader, ping.at, p.caughtUp, ping.want)
 		}
 	}
 }
