@@ -18,7 +18,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the trial upgrades from an earlier commit
+          fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-node@v5 # the same npm as in the nightly trial
         with:
