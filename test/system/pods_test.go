@@ -34,7 +34,7 @@ const (
 type pods struct {
 	*cluster
 	w         *network
-	dns       *nameServer
+	setZone   func(*zone)
 	authority *pki.CA
 	files     certs.Files // the clients'
 	dir       string      // holds the secret and each pod's disk
@@ -50,7 +50,7 @@ const (
 func startPods(t *testing.T) *pods {
 	t.Helper()
 	p := &pods{cluster: &cluster{t: t}, w: newNetwork(t, clientHost), authority: newCA(t), dir: t.TempDir()}
-	p.dns = p.w.serveNames(dnsHost, "lockd.svc.cluster.local svc.cluster.local cluster.local")
+	p.setZone = p.w.serveNames(dnsHost, "lockd.svc.cluster.local svc.cluster.local cluster.local")
 	kit.Run(t, "mkdir", filepath.Join(p.dir, "secret"))
 	writeFile(t, filepath.Join(p.dir, "secret/key"), clusterKey)
 	var config struct{ Data map[string]string }
@@ -118,13 +118,13 @@ func (p *pods) place(hosts ...int) {
 // by kube-proxy.
 func (p *pods) publish() {
 	p.t.Helper()
-	names := map[string]string{"lockd.lockd.svc.cluster.local": balancer}
+	names := zone{"lockd.lockd.svc.cluster.local": {balancer}}
 	var to []string
 	for i, host := range p.hosts {
-		names[p.nodes[i].ID+podDomain+".cluster.local"] = p.w.address(host)
+		names[p.nodes[i].ID+podDomain+".cluster.local"] = []string{p.w.address(host)}
 		to = append(to, fmt.Sprintf("%d : %s", i, p.w.address(host)))
 	}
-	p.dns.set(names)
+	p.setZone(&names)
 	p.w.rules(clientHost,
 		"flush ruleset\ntable ip service {\n chain out { type nat hook output priority -100;\n  ip daddr "+balancer+
 			" tcp dport 7600 dnat to numgen random mod "+strconv.Itoa(len(to))+" map { "+strings.Join(to, ", ")+" }\n }\n}\n")

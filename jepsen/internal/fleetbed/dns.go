@@ -2,14 +2,12 @@ package fleetbed
 
 import (
 	"math/rand/v2"
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/miekg/dns"
-
+	"github.com/lockd-io/lockd/test/kit/dnstest"
 	"github.com/lockd-io/lockd/test/kit/netns"
 )
 
@@ -24,8 +22,7 @@ type DNSFault struct {
 
 // A nameServer resolves every name to the addresses of the running replicas.
 type nameServer struct {
-	conn    net.PacketConn
-	stopped chan struct{}
+	*dnstest.Server
 
 	mu     sync.Mutex // guards the fields below; never held across I/O
 	listed []netip.Addr
@@ -35,25 +32,12 @@ type nameServer struct {
 }
 
 func startNameServer(host *netns.Host) (*nameServer, error) {
-	s := &nameServer{stopped: make(chan struct{})}
+	s := new(nameServer)
 	err := host.Enter(func() (err error) {
-		s.conn, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(host.Address, 53)))
+		s.Server, err = dnstest.Listen(host.Address.String()+":53", s.lookup)
 		return err
 	})
-	if err != nil {
-		return nil, err
-	}
-	go func() {
-		defer close(s.stopped)
-		_ = dns.ActivateAndServe(nil, s.conn, s) // fails when the socket is closed
-	}()
-	return s, nil
-}
-
-func (s *nameServer) close() error {
-	err := s.conn.Close()
-	<-s.stopped
-	return err
+	return s, err
 }
 
 func (s *nameServer) list(address netip.Addr, listed bool) {
@@ -107,20 +91,14 @@ func (f *Fleet) ListStrangers() (remove func()) {
 	}
 }
 
-// ServeDNS implements dns.Handler.
-func (s *nameServer) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
+func (s *nameServer) lookup(string, bool) (addresses []string, err error) {
 	listed, fault := s.answer()
-	reply := new(dns.Msg).SetReply(query)
-	reply.Authoritative, reply.Compress = true, true
-	switch question := query.Question[0]; { // the server rejects queries without one
-	case fault.Empty || len(listed) == 0:
-		reply.Rcode = dns.RcodeNameError
-	case question.Qtype == dns.TypeA:
-		header := dns.RR_Header{Name: question.Name, Rrtype: dns.TypeA, Class: dns.ClassINET}
-		for _, address := range listed {
-			reply.Answer = append(reply.Answer, &dns.A{Hdr: header, A: address.AsSlice()})
-		}
-	}
 	time.Sleep(fault.Delay)
-	_ = w.WriteMsg(reply) // a network may lose packets
+	if fault.Empty {
+		return nil, nil
+	}
+	for _, address := range listed {
+		addresses = append(addresses, address.String())
+	}
+	return addresses, nil
 }

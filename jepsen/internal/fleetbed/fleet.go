@@ -68,7 +68,7 @@ func New(t testing.TB, o Options) *Fleet {
 	f.favorNetwork()
 	f.names, err = startNameServer(f.network.Hosts[0])
 	require.NoError(t, err)
-	t.Cleanup(func() { assert.NoError(t, f.names.close()) })
+	t.Cleanup(func() { assert.NoError(t, f.names.Close()) })
 	f.hosts = slices.Clone(f.network.Hosts[1:])
 	f.up.Store(f.network.Hosts[0], true)
 	f.network.AddRule(func(p netns.Packet) netns.Action {

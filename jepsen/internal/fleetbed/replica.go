@@ -63,7 +63,7 @@ func (f *Fleet) Start(spec Spec) *Replica {
 	require.NoError(f.t, err)
 	defer log.Close()
 	cmd := command(f.program(spec.ClockYears), fmt.Sprint("-client=", r.number), "-leases="+f.leases(),
-		fmt.Sprint("-idle=", f.options.Idle || spec.Foreign), fmt.Sprint("-dns=", f.names.conn.LocalAddr()))
+		fmt.Sprint("-idle=", f.options.Idle || spec.Foreign), "-dns="+f.names.Address())
 	key := f.key
 	if spec.Foreign {
 		key += "-foreign"
