@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/jepsen/internal/report"
-	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/volume"
 )
 
 // Faults of a localTrial.
@@ -157,15 +157,8 @@ func (l *localTrial) note(name string, process int, from, to int64) {
 // mountLocks mounts a small ext4 image or tmpfs for the duration of the test.
 func mountLocks(t *testing.T, ext4 bool) (dir string) {
 	t.Helper()
-	dir = t.TempDir()
 	if ext4 {
-		image := filepath.Join(t.TempDir(), "image")
-		kit.Run(t, "truncate", "-s", "12M", image)
-		kit.Run(t, "mkfs.ext4", "-q", image)
-		kit.Run(t, "mount", "-o", "loop", image, dir)
-	} else {
-		kit.Run(t, "mount", "-t", "tmpfs", "-o", "size=4M,mode=700", "locks", dir)
+		return volume.Ext4(t, 12<<20).Dir
 	}
-	t.Cleanup(func() { kit.Run(t, "umount", dir) })
-	return dir
+	return volume.Tmpfs(t, 4<<20)
 }

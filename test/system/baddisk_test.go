@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/volume"
 )
 
 // singleNode returns the arguments for a single-node cluster.
@@ -145,11 +146,11 @@ func badNodes(t *testing.T) []refusal {
 			return command(singleNode(dir, port)...)(t)
 		}, "exit 1", "read-only"},
 		{"a disk that is full", func(t *testing.T) (string, string) {
-			dir := mountTmpfs(t, "16k")
+			dir := volume.Tmpfs(t, 16<<10)
 			return command(singleNode(filepath.Join(dir, "data"), port)...)(t)
 		}, "exit 1", "free some space"},
 		{"a disk that becomes full", func(t *testing.T) (string, string) {
-			dir := mountTmpfs(t, "20m") // room for one log segment, but not two
+			dir := volume.Tmpfs(t, 20<<20) // room for one log segment, but not two
 			p := start(t, exec.Command(binary, singleNode(filepath.Join(dir, "data"), port, "--log-level", "warn")...))
 			p.AwaitReady(t)
 			fillLog(t, p, port, "until space is freed")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/volume"
 )
 
 // Each node develops a problem, and lockd doctor reports them, most serious first. A problem that
@@ -75,14 +76,14 @@ func TestDoctor(t *testing.T) {
 	again(two)
 	await("a node with a policy of its own", "certificate n1", "policy", "open-files n2")
 
-	disk := newDisk(t)
+	disk := volume.Ext4(t, diskSize)
 	three.Signal(syscall.SIGTERM)
 	three.wait(t)
 	await("a node that is down", "certificate n1", "down", "policy", "open-files n2")
-	kit.Run(t, "cp", "-a", three.DataDir(), disk.dir)
-	three.SetFlag("--data-dir", filepath.Join(disk.dir, filepath.Base(three.DataDir())))
+	kit.Run(t, "cp", "-a", three.DataDir(), disk.Dir)
+	three.SetFlag("--data-dir", filepath.Join(disk.Dir, filepath.Base(three.DataDir())))
 	three.start()
-	giveBack := eatDisk(t, disk.dir)
+	giveBack := keepFull(t, disk)
 	await("a full disk", "disk n3", "certificate n1", "policy", "open-files n2")
 	giveBack()
 	await("a disk with space", "certificate n1", "policy", "open-files n2")

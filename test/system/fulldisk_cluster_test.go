@@ -5,10 +5,8 @@ package system
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -18,10 +16,10 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/volume"
 )
 
 // The nodes' disks fill up one at a time while a client locks and unlocks. With one full disk,
@@ -30,11 +28,10 @@ import (
 func TestFullDisks(t *testing.T) {
 	t.Parallel()
 	c := prepareCluster(t, "--log-level", "info")
-	disks := map[*node]string{}
+	disks := map[*node]*volume.Volume{}
 	for _, n := range c.nodes {
-		d := newDisk(t)
-		disks[n] = d.dir
-		n.SetFlag("--data-dir", filepath.Join(d.dir, "data"))
+		disks[n] = volume.Ext4(t, diskSize)
+		n.SetFlag("--data-dir", filepath.Join(disks[n].Dir, "data"))
 	}
 	c.start()
 	_, held, release := c.holdingRun("held", "10m")
@@ -53,14 +50,14 @@ func TestFullDisks(t *testing.T) {
 	}
 
 	first := c.leader()
-	makeRoomOnFirst := eatDisk(t, disks[first])
+	makeRoomOnFirst := keepFull(t, disks[first])
 	kit.WaitFor(t, "the node with the full disk gives up the leadership",
 		func() bool { return c.leader() != first })
 	kit.WaitFor(t, "it cannot store more", func() bool { return strings.Contains(says(first), "stores nothing") })
 	w.grants(50)
 
 	second := c.leader()
-	makeRoomOnSecond := eatDisk(t, disks[second])
+	makeRoomOnSecond := keepFull(t, disks[second])
 	kit.WaitFor(t, "the second cannot store more", func() bool {
 		return strings.Contains(says(second), "stores nothing")
 	})
@@ -94,34 +91,14 @@ func TestFullDisks(t *testing.T) {
 	}
 }
 
-// eatDisk keeps a disk full, like a runaway logger, until the returned function is called.
-func eatDisk(t *testing.T, disk string) (giveBack func()) {
+// keepFull keeps a disk full until makeRoom is called, or the test ends.
+func keepFull(t *testing.T, disk *volume.Volume) (makeRoom func()) {
 	t.Helper()
-	file, err := os.Create(filepath.Join(disk, "filler"))
+	end, err := disk.Fill()
 	require.NoError(t, err)
-	stop, stopped := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(stopped)
-		for size := int64(0); ; {
-			for step := int64(16 << 20); step >= 64<<10; step /= 2 {
-				for unix.Fallocate(int(file.Fd()), 0, size, step) == nil {
-					size += step
-				}
-			}
-			select {
-			case <-stop:
-				return
-			case <-time.After(20 * time.Millisecond):
-			}
-		}
-	}()
-	giveBack = sync.OnceFunc(func() {
-		close(stop)
-		<-stopped
-		assert.NoError(t, errors.Join(file.Close(), os.Remove(file.Name())))
-	})
-	t.Cleanup(giveBack)
-	return giveBack
+	makeRoom = sync.OnceFunc(func() { assert.NoError(t, end()) })
+	t.Cleanup(makeRoom)
+	return makeRoom
 }
 
 // A longWorkload is a client whose every acquire writes 32 KiB to the log.

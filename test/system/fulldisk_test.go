@@ -16,13 +16,14 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/volume"
 )
 
 // A disk has no room for a snapshot. The node keeps running, the failed snapshot leaves nothing
 // behind, and the next one succeeds once there is room.
 func TestSnapshotOnAFullDisk(t *testing.T) {
 	t.Parallel()
-	disk := mountTmpfs(t, "32m")
+	disk := volume.Tmpfs(t, 32<<20)
 	port, data := porttest.Port(t), filepath.Join(disk, "data")
 	n := start(t, exec.Command(binary, singleNode(data, port, "--snapshot-interval", "200ms", "--log-level", "info")...))
 	n.AwaitReady(t)

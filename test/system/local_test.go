@@ -19,14 +19,15 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/local"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/volume"
 )
 
 // Processes share locks on a disk that fills up. They continue until their log is full. Then calls
 // fail with the reason, but no process dies. Everything recovers once there is room.
 func TestLocalLocksOnAFullDisk(t *testing.T) {
 	t.Parallel()
-	t.Run("tmpfs", func(t *testing.T) { localLocksOnAFullDisk(t, mountTmpfs(t, "32m")) })
-	t.Run("ext4", func(t *testing.T) { localLocksOnAFullDisk(t, mountExt4(t, "loop")) })
+	t.Run("tmpfs", func(t *testing.T) { localLocksOnAFullDisk(t, volume.Tmpfs(t, 32<<20)) })
+	t.Run("ext4", func(t *testing.T) { localLocksOnAFullDisk(t, volume.Ext4(t, 64<<20).Dir) })
 }
 
 func localLocksOnAFullDisk(t *testing.T, disk string) {

@@ -16,39 +16,11 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/volume"
 )
 
-// A disk is an ext4 image that is mounted with a long commit interval, so that during a test the
-// image contains only fsynced data.
-type disk struct {
-	t                 *testing.T
-	image, after, dir string
-}
-
-func newDisk(t *testing.T) *disk {
-	t.Helper()
-	at := t.TempDir()
-	d := &disk{t, filepath.Join(at, "image"), filepath.Join(at, "after"), t.TempDir()}
-	kit.Run(t, "truncate", "-s", "200M", d.image)
-	kit.Run(t, "mkfs.ext4", "-q", d.image)
-	d.mount(d.image)
-	return d
-}
-
-func (d *disk) mount(image string) {
-	d.t.Helper()
-	kit.Run(d.t, "mount", "-o", "loop,commit=600", image, d.dir)
-	d.t.Cleanup(func() { kit.Run(d.t, "umount", d.dir) })
-}
-
-// copy saves the disk's current contents, without unsynced writes.
-func (d *disk) copy() { kit.Run(d.t, "cp", "--sparse=always", d.image, d.after) }
-
-// restore reverts the disk to the copy.
-func (d *disk) restore() {
-	kit.Run(d.t, "umount", d.dir)
-	kit.Run(d.t, "mount", "-o", "loop,commit=600", d.after, d.dir)
-}
+// diskSize has room for the logs and reserves of three nodes.
+const diskSize = 200 << 20
 
 // Power fails on all three hosts simultaneously while clients lock and unlock. Afterwards, no token
 // is reissued, and a held lock is still held.
@@ -56,11 +28,11 @@ func TestPowerFailure(t *testing.T) {
 	t.Parallel()
 	const names = 16
 	c := prepareCluster(t)
-	var disks []*disk
+	var disks []*volume.Volume
 	for _, n := range c.nodes {
-		d := newDisk(t)
+		d := volume.Ext4(t, diskSize)
 		disks = append(disks, d)
-		n.SetFlag("--data-dir", filepath.Join(d.dir, "data"))
+		n.SetFlag("--data-dir", filepath.Join(d.Dir, "data"))
 	}
 	c.bootAll()
 	c.leader()
@@ -88,14 +60,17 @@ func TestPowerFailure(t *testing.T) {
 	}
 	kit.WaitFor(t, "enough grants", func() bool { return given.Load() >= kit.Size[int64](2000, 500) })
 	require.NoError(t, c.all().Pause())
+	var snapshots []string
 	for _, d := range disks {
-		d.copy()
+		snapshot, err := d.Snapshot()
+		require.NoError(t, err)
+		snapshots = append(snapshots, snapshot)
 	}
 	c.all().Kill()
 	stop()
 	clients.Wait()
-	for _, d := range disks {
-		d.restore()
+	for i, d := range disks {
+		require.NoError(t, d.Restore(snapshots[i]))
 	}
 	c.bootAll()
 	c.leader()
@@ -119,28 +94,4 @@ func TestPowerFailure(t *testing.T) {
 // openClient returns a client whose locks expire soon after an outage.
 func openClient(t *testing.T, c *cluster) *lockapi.Client {
 	return c.client(t, lockapi.Options{TTL: 5 * time.Second})
-}
-
-// mountTmpfs mounts a tmpfs for the duration of the test.
-func mountTmpfs(t *testing.T, size string) (dir string) {
-	t.Helper()
-	return mount(t, "-t", "tmpfs", "-o", "size="+size, "tmpfs")
-}
-
-// mountExt4 mounts a small ext4 image without reserved blocks for the duration of the test.
-func mountExt4(t *testing.T, options string) (dir string) {
-	t.Helper()
-	image := filepath.Join(t.TempDir(), "image")
-	kit.Run(t, "truncate", "-s", "64M", image)
-	kit.Run(t, "mkfs.ext4", "-q", "-m", "0", image)
-	return mount(t, "-o", options, image)
-}
-
-func mount(t *testing.T, args ...string) (dir string) {
-	t.Helper()
-	dir = t.TempDir()
-	kit.Run(t, append(append([]string{"mount"}, args...), dir)...)
-	// A parallel test's child has copies of this process's descriptors until it execs.
-	t.Cleanup(func() { kit.Run(t, "umount", "--lazy", dir) })
-	return dir
 }

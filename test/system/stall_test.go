@@ -7,23 +7,26 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/volume"
 )
 
 // All nodes share one disk, which stalls for a few seconds, as during a hypervisor snapshot.
 // Leadership can move, but no node exits.
 func TestSharedDiskStalls(t *testing.T) {
 	t.Parallel() // it mostly waits
-	c, d := prepareCluster(t), newDisk(t)
+	c, d := prepareCluster(t), volume.Ext4(t, diskSize)
 	for _, n := range c.nodes {
-		n.SetFlag("--data-dir", filepath.Join(d.dir, n.ID))
+		n.SetFlag("--data-dir", filepath.Join(d.Dir, n.ID))
 	}
 	c.start()
 	w := startLongWorkload(t, c)
 	w.grants(50)
-	kit.Run(t, "fsfreeze", "--freeze", d.dir)
+	thaw, err := d.Freeze()
+	require.NoError(t, err)
 	time.Sleep(4 * time.Second) // a leader steps down after half of this
-	kit.Run(t, "fsfreeze", "--unfreeze", d.dir)
+	require.NoError(t, thaw())
 	w.grants(50)
 	running := 0
 	for _, n := range c.nodes {

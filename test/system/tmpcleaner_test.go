@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/volume"
 )
 
 // clean runs systemd-tmpfiles on a directory as if all of its contents were old.
@@ -26,7 +27,8 @@ func clean(t *testing.T, dir string) {
 // everything that is unused. On a noatime mount it might remove only the log, in which case the
 // next process starts over.
 func TestLocalLocksSurviveTmpfiles(t *testing.T) {
-	disk := mountExt4(t, "loop,noatime")
+	disk := volume.Ext4(t, 64<<20).Dir
+	kit.Run(t, "mount", "-o", "remount,noatime", disk)
 	dir := filepath.Join(disk, "tmp", "locks")
 	run := func(args ...string) *process {
 		return start(t, exec.Command(binary, append([]string{"run", "--backend", "local://" + dir}, args...)...))

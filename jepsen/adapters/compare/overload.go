@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/internal/volume"
+	"github.com/lockd-io/lockd/test/kit/volume"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/internal/volume"
+	"github.com/lockd-io/lockd/test/kit/volume"
 )
 
 // clockJump exceeds any TTL that is practical for a trial.

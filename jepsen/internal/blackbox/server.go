@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/jepsen/internal/volume"
 	"github.com/lockd-io/lockd/test/kit/netns"
+	"github.com/lockd-io/lockd/test/kit/volume"
 )
 
 const (

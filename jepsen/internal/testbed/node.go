@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/internal/volume"
 	"github.com/lockd-io/lockd/test/kit/launcher"
+	"github.com/lockd-io/lockd/test/kit/volume"
 )
 
 // A Node is one cluster member, across restarts.

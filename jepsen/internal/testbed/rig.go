@@ -11,9 +11,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/internal/volume"
 	"github.com/lockd-io/lockd/test/kit/launcher"
 	"github.com/lockd-io/lockd/test/kit/netns"
+	"github.com/lockd-io/lockd/test/kit/volume"
 )
 
 const (

@@ -11,14 +11,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/jepsen/internal/volume"
+	"github.com/lockd-io/lockd/test/kit/volume"
 )
 
 func TestVolumeFillsAndRestores(t *testing.T) {
 	t.Parallel()
-	v, err := volume.New(t.TempDir(), 512<<20)
-	require.NoError(t, err)
-	defer func() { assert.NoError(t, v.Unmount()) }()
+	v := volume.Ext4(t, 512<<20)
 	file := filepath.Join(v.Dir, "file")
 	end, err := v.Fill()
 	require.NoError(t, err)

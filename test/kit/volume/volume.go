@@ -33,7 +33,8 @@ func New(at string, size int64) (*Volume, error) {
 	if err := errors.Join(os.MkdirAll(v.Dir, 0o755), os.WriteFile(v.image, nil, 0o600)); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(os.Truncate(v.image, size), run("mkfs.ext4", "-q", v.image)); err != nil {
+	// No blocks are reserved for root, so statfs reports the space that a test can really use.
+	if err := errors.Join(os.Truncate(v.image, size), run("mkfs.ext4", "-q", "-m", "0", v.image)); err != nil {
 		return nil, err
 	}
 	return v, v.mount()
