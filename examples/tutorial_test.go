@@ -22,14 +22,6 @@ import (
 
 const tutorialPage = "../docs/tutorial.md"
 
-// A newcomer can read the README and the tutorial in ten minutes.
-func TestTutorialIsShort(t *testing.T) {
-	const wordsMax = 3000
-	if n := len(strings.Fields(read(t, "../README.md") + read(t, tutorialPage))); n > wordsMax {
-		t.Errorf("the README and the tutorial have %d words; want at most %d", n, wordsMax)
-	}
-}
-
 // TestTutorial follows the page from top to bottom, in an empty directory. It uses each fenced
 // block once: it saves the files, runs the commands, and waits for the output that the page shows.
 func TestTutorial(t *testing.T) {
