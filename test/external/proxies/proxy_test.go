@@ -3,12 +3,9 @@
 package proxies
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
+	"crypto/x509/pkix"
 	"fmt"
 	"net"
 	"net/http"
@@ -23,6 +20,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/test/kit/installed"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/test/kit/servers"
@@ -175,28 +173,23 @@ func (p *proxy) passOtherTraffic() {
 	}
 }
 
-func (p *proxy) ca() string { return filepath.Join(p.dir, "cert.pem") }
+func (p *proxy) ca() string { return filepath.Join(p.dir, "ca.pem") }
 
-// writeCertificate issues an ordinary web server's certificate, which is its own CA.
+// writeCertificate issues an ordinary web server's certificate, which names no lockd node.
 func (p *proxy) writeCertificate() {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	ca, err := pki.NewCA(pki.Days(366))
 	require.NoError(p.t, err)
-	template := &x509.Certificate{
-		DNSNames: []string{"localhost"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
+	server, err := ca.Issue(&x509.Certificate{
+		Subject:     pkix.Name{CommonName: "localhost"},
+		DNSNames:    []string{"localhost"},
+		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-	}
-	template.Subject.CommonName = "localhost"
-	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	}, pki.Days(365))
 	require.NoError(p.t, err)
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	require.NoError(p.t, err)
-	certPEM := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}))
-	keyPEM := string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))
 	p.trust = &tls.Config{RootCAs: x509.NewCertPool()}
-	p.trust.RootCAs.AppendCertsFromPEM([]byte(certPEM))
-	p.write("cert.pem", certPEM)
-	p.write("key.pem", keyPEM)
-	p.write("cert-and-key.pem", certPEM+keyPEM)
+	p.trust.RootCAs.AddCert(ca.Certificate())
+	p.write("ca.pem", string(ca.Cert))
+	p.write("cert.pem", string(server.Cert))
+	p.write("key.pem", string(server.Key))
+	p.write("cert-and-key.pem", string(server.Cert)+string(server.Key))
 }
