@@ -16,8 +16,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
-	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 )
 
 // otherCluster returns a cluster with another id.
@@ -165,20 +165,28 @@ func TestNodeThatFormsAnotherCluster(t *testing.T) {
 	}
 }
 
+// dialTwo connects 192.0.2.1:7600 and 192.0.2.2:7600 to two local listeners. A name's addresses
+// share a port, which listeners cannot do on macOS: it has only one IPv4 loopback address.
+func dialTwo(first, second string) dial.Func {
+	routes := map[string]string{"192.0.2.1:7600": first, "192.0.2.2:7600": second}
+	return func(ctx context.Context, address string) (net.Conn, error) { return dial.TCP(ctx, routes[address]) }
+}
+
 // All addresses of a host name are tried: the first does not respond, the second does.
 func TestNameWithASilentAddress(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
-	_, port, _ := net.SplitHostPort(w.nodes[0].proxy.Address())
-	silent, err := net.Listen("tcp", net.JoinHostPort("127.0.0.2", port)) // accepts connections, and sends nothing
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections, and sends nothing
 	require.NoError(t, err)
 	defer silent.Close()
 	lookups := make(chan string, 99)
-	b, err := Open([]string{"several.example:" + port},
-		Options{lookup: func(_ context.Context, host string) ([]string, error) {
+	b, err := Open([]string{"several.example:7600"}, Options{
+		Dial: dialTwo(silent.Addr().String(), w.nodes[0].proxy.Address()),
+		lookup: func(_ context.Context, host string) ([]string, error) {
 			lookups <- host
-			return []string{"127.0.0.2", "127.0.0.1"}, nil
-		}})
+			return []string{"192.0.2.1", "192.0.2.2"}, nil
+		},
+	})
 	require.NoError(t, err)
 	defer b.Close()
 	u := w.user(b, 1)
@@ -195,14 +203,11 @@ func TestNameWithASilentAddress(t *testing.T) {
 // Two nodes behind one host name belong to different clusters.
 func TestNameOfTwoClusters(t *testing.T) {
 	w := newWorld(t, 1)
-	_, port, _ := net.SplitHostPort(w.nodes[0].proxy.Address())
 	other := w.otherCluster(t)
-	relay, err := tcpproxy.Listen(net.JoinHostPort("127.0.0.2", port), other.nodes[0].forward)
-	require.NoError(t, err)
-	defer relay.Close()
 	o := patient
-	o.lookup = func(context.Context, string) ([]string, error) { return []string{"127.0.0.1", "127.0.0.2"}, nil }
-	b, err := Open([]string{"several.example:" + port}, o)
+	o.Dial = dialTwo(w.nodes[0].proxy.Address(), other.nodes[0].proxy.Address())
+	o.lookup = func(context.Context, string) ([]string, error) { return []string{"192.0.2.1", "192.0.2.2"}, nil }
+	b, err := Open([]string{"several.example:7600"}, o)
 	require.NoError(t, err)
 	defer b.Close()
 	if _, err := b.Do(context.Background(), openCommand(1)); !is(err, lockapi.ErrInvalid) {
