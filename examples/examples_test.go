@@ -25,6 +25,7 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/local"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
 // waitTimeout bounds every wait for an expected event.
@@ -200,8 +201,7 @@ func wantFile(t *testing.T, path, want string) {
 // README.md lists every example, with a command that also appears in the program's comment.
 func TestReadme(t *testing.T) {
 	kit.Large(t)
-	readme, err := os.ReadFile("README.md")
-	require.NoError(t, err)
+	table := markdown.Read(t, "README.md").Rows("goal", "program", "try it")
 	programs, err := filepath.Glob("*/main.go")
 	if err != nil || len(programs) == 0 {
 		t.Fatalf("got %v, %v; want some programs", programs, err)
@@ -211,12 +211,12 @@ func TestReadme(t *testing.T) {
 		require.NoError(t, err)
 		comment, _, _ := strings.Cut(string(source), "package main")
 		rows := 0
-		for row := range strings.Lines(string(readme)) {
-			if !strings.Contains(row, "("+program+")") {
+		for _, row := range table {
+			if !strings.Contains(row[1], "("+program+")") {
 				continue
 			}
 			rows++
-			if code := strings.Split(row, "`"); len(code) < 3 || !strings.Contains(comment, code[len(code)-2]) {
+			if command := strings.Trim(row[2], "`"); command == "" || !strings.Contains(comment, command) {
 				t.Errorf("%s does not have the command of %s", program, row)
 			}
 		}

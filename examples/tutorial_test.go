@@ -16,13 +16,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/markdown"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
-const tutorialPage = "../docs/tutorial.md"
-
-// TestTutorial follows the page from top to bottom, in an empty directory. It uses each fenced
+// TestTutorial follows the page from top to bottom, in an empty directory. It uses each code
 // block once: it saves the files, runs the commands, and waits for the output that the page shows.
 func TestTutorial(t *testing.T) {
 	kit.Large(t)
@@ -84,8 +83,7 @@ func without(all []*servers.Process, one *servers.Process) []*servers.Process {
 // A reader follows the tutorial.
 type reader struct {
 	t      *testing.T
-	page   string
-	blocks [][]string // the remaining ones: the whole block, its language, and its text
+	blocks []markdown.Block // the remaining ones
 	clone  string
 	dir    string
 	env    []string
@@ -107,32 +105,39 @@ func newReader(t *testing.T) *reader {
 	for i, address := range porttest.Addresses(t, 3) {
 		changes = append(changes, fmt.Sprint("127.0.0.1:", 7701+i), address)
 	}
-	page := strings.NewReplacer(changes...).Replace(read(t, tutorialPage))
+	blocks := markdown.Read(t, "../docs/tutorial.md").Blocks()
+	for i := range blocks {
+		blocks[i].Code = strings.NewReplacer(changes...).Replace(blocks[i].Code)
+	}
 	return &reader{
-		t: t, page: page, clone: clone, dir: t.TempDir(),
-		blocks: regexp.MustCompile("(?s)```(\\w*)\n(.*?)\n```").FindAllStringSubmatch(page, -1),
-		env:    append(os.Environ(), "GOPROXY=off", "GOSUMDB=off", "GOWORK=off", "TMPDIR="+t.TempDir()),
+		t: t, blocks: blocks, clone: clone, dir: t.TempDir(),
+		env: append(os.Environ(), "GOPROXY=off", "GOSUMDB=off", "GOWORK=off", "TMPDIR="+t.TempDir()),
 	}
 }
 
 // next returns the text of the page's next block.
 func (r *reader) next(language string) string {
 	r.t.Helper()
+	return strings.TrimSuffix(r.nextBlock(language).Code, "\n")
+}
+
+func (r *reader) nextBlock(language string) markdown.Block {
+	r.t.Helper()
 	require.NotEmpty(r.t, r.blocks, "want another block of "+language)
 	block := r.blocks[0]
 	r.blocks = r.blocks[1:]
-	require.Equal(r.t, language, block[1], "want a block of %s, got %s", language, block[0])
-	return block[2]
+	require.Equal(r.t, language, block.Language, "want a block of %s, got %s", language, block.Code)
+	return block
 }
 
 // save saves the next block, which must be that file of examples/billing.
 func (r *reader) save(name string) {
 	r.t.Helper()
-	code := r.next("go") + "\n"
-	require.Contains(r.t, r.page, "`"+name+"`:\n\n```go\n"+code, "want the page to name "+name)
+	block := r.nextBlock("go")
+	require.Contains(r.t, block.Intro, "`"+name+"`:", "want the page to name the file")
 	_, example, _ := strings.Cut(read(r.t, "billing/"+name), "package main")
-	require.Equal(r.t, "package main"+example, code, "want the same "+name+" in the page and in examples/billing")
-	require.NoError(r.t, os.WriteFile(filepath.Join(r.dir, name), []byte(code), 0o600))
+	require.Equal(r.t, "package main"+example, block.Code, "want the same "+name+" in the page and in examples/billing")
+	require.NoError(r.t, os.WriteFile(filepath.Join(r.dir, name), []byte(block.Code), 0o600))
 }
 
 func (r *reader) command(script string) *exec.Cmd {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/test/kit/markdown"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/etcd"
 	"github.com/lockd-io/lockd/transport/resp"
@@ -60,16 +61,27 @@ func exposition(t *testing.T, full []any) string {
 	return w.Body.String()
 }
 
+// A metricRow is what docs/reference/metrics.md says of a metric.
+type metricRow struct{ kind, labels, meaning string }
+
+func documentedMetrics(t *testing.T) map[string]metricRow {
+	rows := make(map[string]metricRow)
+	for _, row := range markdown.Read(t, "../../docs/reference/metrics.md").Rows("metric", "type", "labels", "meaning") {
+		name := strings.Trim(row[0], "`")
+		require.NotContains(t, rows, name, "want one row for each metric")
+		rows[name] = metricRow{kind: row[1], labels: strings.Trim(row[2], "`"), meaning: row[3]}
+	}
+	return rows
+}
+
 // docs/reference/metrics.md lists exactly the metrics that are served, with their types and labels.
 func TestMetricsAreAsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/metrics.md")
-	require.NoError(t, err)
+	rows := documentedMetrics(t)
 	full := fullCounts(t)
 	text := exposition(t, full)
 	var documented, shown []string
-	for _, row := range regexp.MustCompile(
-		"(?m)^\\| `(lockd_[a-z_]+)` \\| ([a-z]+) \\| (?:`([a-z ]+)`)? ?\\|").FindAllStringSubmatch(string(page), -1) {
-		documented = append(documented, row[1]+" "+row[2])
+	for name, row := range rows {
+		documented = append(documented, name+" "+row.kind)
 	}
 	for _, line := range regexp.MustCompile("(?m)^# TYPE (lockd_[a-z_]+) ([a-z]+)$").FindAllStringSubmatch(text, -1) {
 		shown = append(shown, line[1]+" "+line[2])
@@ -87,8 +99,7 @@ func TestMetricsAreAsDocumented(t *testing.T) {
 	}
 	for name, d := range descs {
 		i := slices.IndexFunc(all, func(s series) bool { return s.desc == d })
-		if label := all[i].label; label != "" &&
-			!regexp.MustCompile("`"+name+"` \\| (counter|gauge) \\| `"+label+"` \\|").Match(page) {
+		if label := all[i].label; label != "" && rows[name].labels != label {
 			t.Errorf("docs/reference/metrics.md does not say that %s has the label %s", name, label)
 		}
 	}
@@ -112,11 +123,11 @@ func TestOnlyUsedMetricsAreStable(t *testing.T) {
 	if !slices.Equal(stableMetrics(), used) {
 		t.Errorf("stableMetrics returns %q, want those that packaging/monitoring uses: %q", stableMetrics(), used)
 	}
-	page, text := read("docs/reference/metrics.md"), exposition(t, fullCounts(t))
+	rows, text := documentedMetrics(t), exposition(t, fullCounts(t))
 	for _, m := range regexp.MustCompile(`(?m)^# HELP (lockd_\w+) (.*)`).FindAllStringSubmatch(text, -1) {
 		name, want := m[1], !slices.Contains(used, m[1])
 		inHelp := strings.HasPrefix(m[2], experimentalMark)
-		inPage := regexp.MustCompile("(?m)^\\| `" + name + "` \\| [a-z]+ \\|[^|]*\\| " + experimentalMark).MatchString(page)
+		inPage := strings.HasPrefix(rows[name].meaning, experimentalMark)
 		if inHelp != want || inPage != want {
 			t.Errorf("%s is experimental in its help: %t, and in metrics.md: %t; want %t", name, inHelp, inPage, want)
 		}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -9,11 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/run"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/serve"
+	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
 func TestEveryCommandHasGroup(t *testing.T) {
@@ -82,10 +81,7 @@ func TestExperimentalAsDocumented(t *testing.T) {
 			}
 		}
 	})
-	page, err := os.ReadFile("../../docs/reference/stability.md")
-	require.NoError(t, err)
-	_, section, _ := strings.Cut(string(page), "\n## Experimental\n")
-	section, _, _ = strings.Cut(section, "\n## ")
+	section := markdown.Read(t, "../../docs/reference/stability.md").Section("Experimental").Text()
 	for _, match := range regexp.MustCompile("`(lockd [a-z ]+|--[a-z-]+)`").FindAllStringSubmatch(section, -1) {
 		documented = append(documented, match[1])
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"olympos.io/encoding/edn"
+
+	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
 // all returns a history in which every field is used.
@@ -70,14 +72,7 @@ func TestRecordEach(t *testing.T) {
 
 // The history in README.md can be loaded.
 func TestReadme(t *testing.T) {
-	text, err := os.ReadFile("../README.md")
-	require.NoError(t, err)
-	lines := ""
-	for line := range strings.Lines(string(text)) {
-		if json, shown := strings.CutPrefix(line, "    {"); shown {
-			lines += "{" + json
-		}
-	}
+	lines := markdown.Read(t, "../README.md").Section("A history in JSON").Sample("")
 	h, err := Load(strings.NewReader(lines))
 	if err != nil || len(h) != 5 || h[4].ID != 5 {
 		t.Fatalf("%d operations, %v", len(h), err)

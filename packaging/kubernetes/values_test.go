@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"encoding/json"
 	"reflect"
-	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
+
+	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
 const (
@@ -37,9 +39,9 @@ func TestValuesAreDocumented(t *testing.T) {
 	var values map[string]any
 	require.NoError(t, yaml.Unmarshal(file(t, chart+"/values.yaml"), &values))
 	documented := make(map[string]string)
-	row := regexp.MustCompile("(?m)^\\| `([\\w.]+)` \\| (?:`(.*?)`|see values.yaml) \\| .+ \\|$")
-	for _, cells := range row.FindAllStringSubmatch(string(file(t, chart+"/README.md")), -1) {
-		documented[cells[1]] = cells[2]
+	for _, row := range markdown.Read(t, chart+"/README.md").Rows("value", "default", "meaning") {
+		require.NotContains(t, row, "", "want a default and a meaning")
+		documented[strings.Trim(row[0], "`")] = strings.Trim(row[1], "`")
 	}
 
 	var check func(prefix string, s schema, values map[string]any)
@@ -66,7 +68,7 @@ func TestValuesAreDocumented(t *testing.T) {
 				check(path+".", property, group)
 			case !hasRow:
 				t.Errorf("%s is not in the README; want a row", path)
-			case text != "" && !reflect.DeepEqual(stated, value):
+			case text != "see values.yaml" && !reflect.DeepEqual(stated, value):
 				t.Errorf("%s: the README has the default %s; want %v", path, text, value)
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/markdown"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
@@ -39,16 +40,11 @@ const (
 type row struct{ event, command, scriptGets, toolGets, allowed, code, record string }
 
 func readTable(t *testing.T) (rows []row) {
-	page, err := os.ReadFile("../../docs/reference/lockd-run.md")
-	require.NoError(t, err)
-	_, table, _ := strings.Cut(string(page), "\n| event |")
-	table, _, _ = strings.Cut(table, "\n\n")
-	for _, line := range strings.Split(table, "\n")[2:] {
-		cells := strings.Split(line, "|")
+	for _, cells := range markdown.Read(t, "../../docs/reference/lockd-run.md").Rows("event") {
 		for i := range cells {
-			cells[i] = strings.Trim(cells[i], " `")
+			cells[i] = strings.Trim(cells[i], "`")
 		}
-		rows = append(rows, row{cells[1], cells[2], cells[3], cells[4], cells[5], cells[6], cells[7]})
+		rows = append(rows, row{cells[0], cells[1], cells[2], cells[3], cells[4], cells[5], cells[6]})
 	}
 	return rows
 }

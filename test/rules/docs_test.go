@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
 // eachFile visits the repository's files that have one of the suffixes. It skips .git, which
@@ -128,11 +130,9 @@ func TestLinks(t *testing.T) {
 // anchorsOf returns the anchors of a document's headings.
 func anchorsOf(t *testing.T, path string) (anchors []string) {
 	t.Helper()
-	text, err := os.ReadFile(path)
-	require.NoError(t, err)
 	notInAnchor := regexp.MustCompile(`[^\p{L}\p{N}\s_-]`)
-	for _, heading := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(string(text), -1) {
-		words := notInAnchor.ReplaceAllString(strings.ToLower(heading[1]), "")
+	for _, heading := range markdown.Read(t, path).Headings() {
+		words := notInAnchor.ReplaceAllString(strings.ToLower(heading), "")
 		anchors = append(anchors, strings.ReplaceAll(words, " ", "-"))
 	}
 	return anchors

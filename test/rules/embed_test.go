@@ -12,9 +12,11 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
 // embedded lists the third-party modules that a program with an embedded node may link or require.
@@ -76,9 +78,8 @@ func TestReadme(t *testing.T) {
 import ("context"; "github.com/lockd-io/lockd/cluster/fleet"; "github.com/lockd-io/lockd/lockapi")
 func sample(ctx context.Context, key []byte, bill func(context.Context, lockapi.Token) error) error {
 %s}`
-	samples := programsOf(t, "README.md")
-	require.Len(t, samples, 1, "want one Go sample in README.md")
-	dir := writeFiles(t, map[string]string{"sample.go": fmt.Sprintf(program, samples[0])})
+	sample := markdown.Read(t, "README.md").Sample("go")
+	dir := writeFiles(t, map[string]string{"sample.go": fmt.Sprintf(program, sample)})
 	run(t, ".", "list", "-export", filepath.Join(dir, "sample.go"))
 }
 
@@ -93,8 +94,7 @@ func TestEmbeddingSnippets(t *testing.T) {
 		source, err := os.ReadFile(path)
 		require.NoError(t, err)
 		words := func(code string) string { return strings.Join(strings.Fields(code), " ") }
-		snippets := programsOf(t, page)
-		require.NotEmpty(t, snippets, "want Go code in "+page)
+		snippets := markdown.Read(t, page).Samples("go")
 		for line := range strings.Lines(strings.Join(snippets, "")) {
 			if !strings.Contains(words(string(source)), words(line)) {
 				t.Errorf("%s does not have this line of %s: %s", path, page, line)
@@ -107,14 +107,11 @@ func TestEmbeddingSnippets(t *testing.T) {
 func TestEmbedding(t *testing.T) {
 	t.Chdir(treeRoot)
 	kit.Large(t)
-	text, err := os.ReadFile(packagesPage)
-	require.NoError(t, err)
+	page := markdown.Read(t, packagesPage)
 	for _, modules := range [][]string{embedded, inFleet} {
-		if want := "\n\n    " + strings.Join(modules, "\n    ") + "\n\n"; !strings.Contains(string(text), want) {
-			t.Errorf("%s does not have this list:%s", packagesPage, want)
-		}
+		assert.Contains(t, page.Samples(""), strings.Join(modules, "\n")+"\n", "update "+packagesPage)
 	}
-	checkMinimumVersions(t, string(text))
+	checkMinimumVersions(t, page)
 	for example, listed := range map[string][]string{
 		"embed": embedded,
 		"fleet": slices.Concat(embedded, inFleet),
@@ -133,17 +130,15 @@ func TestEmbedding(t *testing.T) {
 }
 
 // checkMinimumVersions compares the versions on a page with go.mod.
-func checkMinimumVersions(t *testing.T, page string) {
+func checkMinimumVersions(t *testing.T, page markdown.Document) {
 	t.Helper()
 	mod, err := os.ReadFile("go.mod")
 	require.NoError(t, err)
-	listed := regexp.MustCompile(`(?m)^    (\S+ v\d\S+)$`).FindAllStringSubmatch(page, -1)
-	require.NotEmpty(t, listed, "want minimum versions in "+packagesPage)
-	for _, m := range listed {
-		require.Regexp(t, `\t`+regexp.QuoteMeta(m[1])+`\s`, string(mod), "update "+packagesPage)
+	for line := range strings.Lines(page.Section("Minimum versions").Sample("")) {
+		require.Regexp(t, `\t`+regexp.QuoteMeta(strings.TrimSpace(line))+`\s`, string(mod), "update "+packagesPage)
 	}
 	language := regexp.MustCompile(`(?m)^go (\d+\.\d+)`).FindStringSubmatch(string(mod))
-	require.Contains(t, page, "needs Go "+language[1], "update "+packagesPage)
+	require.Contains(t, page.Text(), "needs Go "+language[1], "update "+packagesPage)
 }
 
 // A program links only the protocols that it imports.
@@ -204,27 +199,12 @@ func TestReplaceIsNeeded(t *testing.T) {
 // documentedReplace returns the replace directive in go-packages.md, as go mod edit takes it.
 func documentedReplace(t *testing.T) string {
 	t.Helper()
-	text, err := os.ReadFile(packagesPage)
-	require.NoError(t, err)
-	m := regexp.MustCompile(`(?m)^    replace (\S+) => (\S+) (\S+)$`).FindStringSubmatch(string(text))
+	directive := markdown.Read(t, packagesPage).Section("If the build fails in go-metrics").Sample("")
+	m := regexp.MustCompile(`(?m)^replace (\S+) => (\S+) (\S+)$`).FindStringSubmatch(directive)
 	if m == nil {
 		t.Fatal("go-packages.md has no replace directive")
 	}
 	return m[1] + "=" + m[2] + "@" + m[3]
-}
-
-// programsOf lists a page's fenced blocks of Go.
-func programsOf(t *testing.T, page string) []string {
-	t.Helper()
-	text, err := os.ReadFile(page)
-	require.NoError(t, err)
-	var programs []string
-	for i, part := range strings.Split(string(text), "```") {
-		if program, isGo := strings.CutPrefix(part, "go\n"); isGo && i%2 == 1 {
-			programs = append(programs, program)
-		}
-	}
-	return programs
 }
 
 // newModule puts a program into a separate module that points to this tree. It needs no network,

@@ -6,34 +6,33 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
 // Each line of code in these sections of the frameworks guide and its reference page is run by a
 // nightly test.
 func TestAdapterSnippets(t *testing.T) {
 	t.Chdir(treeRoot)
-	guide, err := os.ReadFile("docs/guide/frameworks.md")
-	require.NoError(t, err)
-	reference, err := os.ReadFile("docs/reference/integrations.md")
-	require.NoError(t, err)
-	for heading, path := range map[string]string{
-		"Go adapters":                      "lockapi/gocronlockd/replicas_test.go",
-		"gocron":                           "lockapi/gocronlockd/task_test.go",
-		"gocron's locker and elector":      "lockapi/gocronlockd/replicas_test.go",
-		"tusd":                             "lockapi/tusdlockd/replicas_test.go",
-		"controller-runtime and client-go": "lockapi/kubelockd/replicas_test.go",
-		"Vault":                            "test/external/etcdclients/vault_test.go",
+	guide := markdown.Read(t, "docs/guide/frameworks.md")
+	reference := markdown.Read(t, "docs/reference/integrations.md")
+	for _, c := range []struct {
+		section markdown.Document
+		path    string
+	}{
+		{guide.Section("Go adapters"), "lockapi/gocronlockd/replicas_test.go"},
+		{guide.Section("gocron"), "lockapi/gocronlockd/task_test.go"},
+		{reference.Section("gocron's locker and elector"), "lockapi/gocronlockd/replicas_test.go"},
+		{guide.Section("tusd"), "lockapi/tusdlockd/replicas_test.go"},
+		{guide.Section("controller-runtime and client-go"), "lockapi/kubelockd/replicas_test.go"},
+		{guide.Section("Vault"), "test/external/etcdclients/vault_test.go"},
 	} {
-		tested, err := os.ReadFile(path)
+		tested, err := os.ReadFile(c.path)
 		require.NoError(t, err)
-		_, section, _ := strings.Cut(string(guide)+string(reference), "# "+heading+"\n")
-		section, _, _ = strings.Cut(section, "\n#")
-		parts := strings.Split(section, "```")
-		require.Greater(t, len(parts), 1, "the guide has no code under the heading "+heading)
-		for i := 1; i < len(parts); i += 2 {
-			for _, line := range strings.Split(parts[i], "\n")[1:] {
+		for _, block := range c.section.Blocks() {
+			for line := range strings.SplitSeq(block.Code, "\n") {
 				if !strings.Contains(string(tested), line) {
-					t.Errorf("%s does not run this line of the guide: %s", path, line)
+					t.Errorf("%s does not run this line of the guide: %s", c.path, line)
 				}
 			}
 		}

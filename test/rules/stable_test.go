@@ -4,7 +4,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"os"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -13,24 +12,23 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
 // listedPackages returns the two tables of packages in the reference.
 func listedPackages(t *testing.T) (stable, unstable []string) {
 	t.Helper()
-	guide, err := os.ReadFile("docs/reference/go-packages.md")
-	require.NoError(t, err)
-	tables := regexp.MustCompile(`(?s)\n\*\*Stable\.\*\*(.*?)\n\*\*Not stable\.\*\*(.*?)\n## `).FindSubmatch(guide)
-	require.NotNil(t, tables, "want a table of stable packages in go-packages.md, and one of the others")
-	firstColumn := func(table []byte) (dirs []string) {
-		for _, cell := range regexp.MustCompile(`(?m)^\|[^|]*`).FindAll(table, -1) {
-			for _, name := range regexp.MustCompile("`([a-z/.]+)`").FindAllSubmatch(cell, -1) {
-				dirs = append(dirs, string(name[1]))
+	page := markdown.Read(t, packagesPage)
+	firstColumn := func(table markdown.Table) (dirs []string) {
+		for _, row := range table.Rows {
+			for _, name := range regexp.MustCompile("`([a-z/.]+)`").FindAllStringSubmatch(row[0], -1) {
+				dirs = append(dirs, name[1])
 			}
 		}
 		return dirs
 	}
-	return firstColumn(tables[1]), firstColumn(tables[2])
+	return firstColumn(page.Table("package", "use it to")), firstColumn(page.Table("package", "contains"))
 }
 
 // Every package that other modules can import is either promised or not.

@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
+	"github.com/lockd-io/lockd/test/kit/markdown"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
@@ -43,21 +44,11 @@ func spans(cell string) (texts []string) {
 }
 
 func readTable(t *testing.T) (rows []row) {
-	text, err := os.ReadFile(page)
-	require.NoError(t, err)
-	var headings []string
-	for line := range strings.Lines(string(text)) {
-		if !strings.HasPrefix(line, "| ") {
-			continue
-		}
-		cells := strings.Split(strings.Trim(line, "| \n"), " | ")
-		if headings == nil {
-			headings = cells
-			continue
-		}
-		require.Len(t, cells, len(headings), "want a cell for each heading: "+line)
+	table := markdown.Read(t, page).Table("end")
+	for _, cells := range table.Rows {
+		require.NotContains(t, cells, "", "want a cell for each heading")
 		r := row{}
-		for i, heading := range headings {
+		for i, heading := range table.Columns {
 			r[heading] = cells[i]
 		}
 		rows = append(rows, r)

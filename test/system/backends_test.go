@@ -5,7 +5,6 @@ package system
 import (
 	"flag"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -23,6 +22,7 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/installed"
+	"github.com/lockd-io/lockd/test/kit/markdown"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
@@ -66,7 +66,7 @@ func TestBackends(t *testing.T) {
 		table += row(url, backend.Capabilities())
 		assert.NoError(t, backend.Close())
 	}
-	checkTable(t, "../../docs/reference/go-packages.md", "| URL | fair queues |", table)
+	markdown.Read(t, "../../docs/reference/go-packages.md").Table("URL", "fair queues").Check(table, *rewrite)
 }
 
 // row returns a backend's row of the table.
@@ -77,22 +77,4 @@ func row(url string, c capability.Set) string {
 		cells = append(cells, map[bool]string{true: "yes", false: "no"}[has])
 	}
 	return "| " + strings.Join(append(cells, c.Survives.String()), " | ") + " |\n"
-}
-
-// checkTable compares table with the one in page that starts with begin, or rewrites it.
-func checkTable(t *testing.T, page, begin, table string) {
-	t.Helper()
-	text, err := os.ReadFile(page)
-	require.NoError(t, err)
-	before, rest, found := strings.Cut(string(text), begin)
-	old, after, _ := strings.Cut(begin+rest, "\n\n")
-	switch {
-	case !found:
-		t.Fatalf("%s has no table that begins with %q", page, begin)
-	case old+"\n" == table:
-	case *rewrite:
-		require.NoError(t, os.WriteFile(page, []byte(before+table+"\n"+after), 0o644))
-	default:
-		t.Errorf("the table in %s differs (write it with -args -rewrite):\n%s", page, table)
-	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/test/kit/markdown"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -58,7 +59,7 @@ const (
 	onlyHint      = "hint"
 	doesNotApply  = "–"
 	matrixPage    = "testdata/intruders.md"
-	matrixHeading = "| who comes"
+	matrixHeading = "who comes"
 )
 
 // refusals maps an intruder's error to its word in the table. The page explains the words.
@@ -103,7 +104,7 @@ func TestIntruders(t *testing.T) {
 	cells[len(all)] = stolenSession(t, c, target.Address)
 	work.Wait()
 
-	table := matrixHeading + " |"
+	table := "| " + matrixHeading + " |"
 	for _, w := range ways {
 		table += " " + w.name + " |"
 	}
@@ -115,7 +116,7 @@ func TestIntruders(t *testing.T) {
 		}
 		table += "| " + who + " | " + strings.Join(row, " | ") + " |\n"
 	}
-	checkTable(t, matrixPage, matrixHeading, table)
+	markdown.Read(t, matrixPage).Table(matrixHeading).Check(table, *rewrite)
 	s := statusOf(t, c.endpoints(), clientArgs(c.client)...)
 	if len(s.Nodes) != 3 {
 		t.Errorf("the members: %v", s.Nodes)

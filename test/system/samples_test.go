@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/fence"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
 // A task is a section of docs/guide/tasks.md, with its code by language.
@@ -27,31 +27,20 @@ type task struct {
 	code  map[string]string
 }
 
-// codeBlocks returns the last fenced block of each language.
-func codeBlocks(markdown string) map[string]string {
-	code := make(map[string]string)
-	for _, m := range regexp.MustCompile("(?s)```(\\w+)\n(.*?)```").FindAllStringSubmatch(markdown, -1) {
-		code[m[1]] = m[2]
-	}
-	return code
-}
-
 // completeTasks returns each task of the page as it would run: after the first section, which
 // connects. The last section connects in another way, so it is followed by the first task instead.
-func completeTasks(t *testing.T, page string) (tasks []task) {
+func completeTasks(t *testing.T, addresses *strings.Replacer) (tasks []task) {
 	t.Helper()
-	sections := strings.Split(page, "\n## ")[1:]
-	for i := 1; i < len(sections); i++ {
-		title, _, _ := strings.Cut(sections[i], "\n")
-		connect, use := codeBlocks(sections[0]), codeBlocks(sections[i])
-		if i == len(sections)-1 {
-			connect, use = use, codeBlocks(sections[1])
+	page := markdown.Read(t, "../../docs/guide/tasks.md")
+	titles := page.Headings()[1:] // without the page's own
+	for _, title := range titles[1:] {
+		connect, use := page.Section(titles[0]), page.Section(title)
+		if title == titles[len(titles)-1] {
+			connect, use = use, page.Section(titles[1])
 		}
 		code := make(map[string]string)
 		for _, language := range []string{"sh", "go", "python", "js"} {
-			require.NotEmpty(t, connect[language], title+": no sample in "+language)
-			require.NotEmpty(t, use[language], title+": no sample in "+language)
-			code[language] = connect[language] + use[language]
+			code[language] = addresses.Replace(connect.Sample(language) + use.Sample(language))
 		}
 		tasks = append(tasks, task{title, code})
 	}
@@ -143,9 +132,7 @@ func TestSamples(t *testing.T) {
 		run(what, want, "node", "--input-type=module", "-e",
 			"const work = async () => console.log('working');\n"+code["js"])
 	}
-	page := strings.NewReplacer("10.0.0.1:7600", secure.Address, "http://storage", storage.URL).
-		Replace(readFile(t, "../../docs/guide/tasks.md"))
-	tasks := completeTasks(t, page)
+	tasks := completeTasks(t, strings.NewReplacer("10.0.0.1:7600", secure.Address, "http://storage", storage.URL))
 	program := buildGoSamples(t, tasks)
 	for _, task := range tasks {
 		want, special := map[string]string{"Fence a resource": "", "See who holds a lock": "held"}[task.title]
@@ -159,6 +146,8 @@ func TestSamples(t *testing.T) {
 	if n := writes.Load(); n != 4 {
 		t.Errorf("the fenced resource accepted %d writes, want one for each language", n)
 	}
-	runScripts("the packages' READMEs", "token",
-		codeBlocks(readFile(t, "../../clients/python/README.md")+readFile(t, "../../clients/javascript/README.md")))
+	runScripts("the packages' READMEs", "token", map[string]string{
+		"python": markdown.Read(t, "../../clients/python/README.md").Sample("python"),
+		"js":     markdown.Read(t, "../../clients/javascript/README.md").Sample("js"),
+	})
 }

@@ -5,8 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
-	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -21,6 +20,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/markdown"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
@@ -244,8 +244,7 @@ func TestReserveForOperators(t *testing.T) {
 
 // docs/reference/http.md lists every error code.
 func TestCodesAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/http.md")
-	require.NoError(t, err)
+	rows := markdown.Read(t, "../../docs/reference/http.md").Rows("status", "code")
 	codes := map[string]int{"secret": 401, codeNoSession: 404, "overloaded": 503}
 	for status := 400; status < 600; status++ {
 		codes[defaultCode(status)] = status
@@ -258,8 +257,10 @@ func TestCodesAreDocumented(t *testing.T) {
 		codes[status.String()] = httpStatus(status)
 	}
 	for code, status := range codes {
-		row := regexp.MustCompile(fmt.Sprintf("(?m)^\\| [0-9, ]*%d[0-9, ]* \\|[^|]*`%s`", status, regexp.QuoteMeta(code)))
-		if !row.Match(page) {
+		lists := func(row []string) bool {
+			return strings.Contains(row[0], fmt.Sprint(status)) && strings.Contains(row[1], "`"+code+"`")
+		}
+		if !slices.ContainsFunc(rows, lists) {
 			t.Errorf("docs/reference/http.md has no row of %d %s", status, code)
 		}
 	}

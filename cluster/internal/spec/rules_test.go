@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/test/kit/markdown"
 	"github.com/lockd-io/lockd/test/kit/overlay"
 )
 
@@ -43,7 +44,10 @@ func droppable(t *testing.T, model string) []string {
 // Each safety rule is defined once, cited by the code, and has a counterexample in a model. The
 // code and the models cite no other. Every rule has a planted fault.
 func TestRules(t *testing.T) {
-	safety := matches(t, page, `(?m)^\| ([A-Z]\d) \|`)
+	var safety []string
+	for _, row := range markdown.Read(t, page).Rows("rule", "", "otherwise") {
+		safety = append(safety, row[0])
+	}
 	others := matches(t, page, `\*\*([A-Z]\d)\*\*`)
 
 	refuted := make(map[string]bool)
@@ -78,10 +82,14 @@ func TestRules(t *testing.T) {
 func wantFaults(t *testing.T, rules []string) {
 	faults, err := overlay.Faults(root)
 	require.NoError(t, err)
+	listed := make(map[string][]string)
+	for _, row := range markdown.Read(t, page).Rows("rule") {
+		rule := strings.Trim(row[0], "*")
+		listed[rule] = append(listed[rule], row[len(row)-1])
+	}
 	for _, rule := range rules {
-		cells := matches(t, page, `(?m)^\| \**`+rule+`\b.*\|(.*)\|$`)
-		require.Len(t, cells, 1, "want one row for %s", rule)
-		for name := range strings.SplitSeq(cells[0], ",") {
+		require.Len(t, listed[rule], 1, "want one row for %s", rule)
+		for name := range strings.SplitSeq(listed[rule][0], ",") {
 			if faults[strings.Trim(name, " `")] == nil {
 				t.Errorf("%s names %q, which is not a planted fault", rule, name)
 			}

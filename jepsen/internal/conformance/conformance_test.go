@@ -21,6 +21,7 @@ import (
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
+	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
 // subjectVariable makes the test binary run a subject with the bug that it names.
@@ -230,9 +231,9 @@ func TestUndeclaredFeatures(t *testing.T) {
 }
 
 func TestDocumentListsEveryCase(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/client-protocol.md")
-	require.NoError(t, err)
-	cases, fakeCases, _ := strings.Cut(string(page), "These cases apply")
+	page := markdown.Read(t, "../../../docs/reference/client-protocol.md")
+	cases := page.Section("Cases").Text()
+	_, fakeCases, _ := strings.Cut(page.Section("Test a fake").Text(), "These cases apply")
 	for _, c := range selectCases(nil) {
 		if !strings.Contains(cases, "`"+c.name+"`") {
 			t.Errorf("docs/reference/client-protocol.md does not list %s", c.name)

@@ -9,13 +9,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
 const (
 	resultsFile = "testdata/clients.txt"
 	manual      = "../../../docs/reference/tested-clients.md"
-	tableBegin  = "<!-- clients: TestTable writes this table -->\n"
-	tableEnd    = "<!-- end of clients -->\n"
 )
 
 // A row is the result of one client against one server.
@@ -61,24 +61,10 @@ func record(t *testing.T, r row) {
 // TestTable compares the table in the documentation with the recording. With -update it rewrites
 // it.
 func TestTable(t *testing.T) {
-	text, err := os.ReadFile(manual)
-	require.NoError(t, err)
-	before, rest, begun := strings.Cut(string(text), tableBegin)
-	_, after, ended := strings.Cut(rest, tableEnd)
-	if !begun || !ended {
-		t.Fatalf("%s has no place for the table of clients", manual)
-	}
 	table := "| client | server | counted to 200 | lock of a killed process free after | leaders seen |\n" +
 		"|---|---|---|---|---|\n"
 	for _, r := range results(t) {
 		table += "| " + r.String() + " |\n"
 	}
-	want := before + tableBegin + table + tableEnd + after
-	switch {
-	case want == string(text):
-	case !*update:
-		t.Fatalf("the table in %s does not match the runs: run this test with -update", manual)
-	default:
-		require.NoError(t, os.WriteFile(manual, []byte(want), 0o644))
-	}
+	markdown.Read(t, manual).Table("client", "server").Check(table, *update)
 }

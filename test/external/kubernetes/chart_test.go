@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
 const (
@@ -156,7 +158,8 @@ func (o *operator) restore(token uint64) {
 	backups := strings.Fields(o.run("ls backups/*.backup"))
 	require.Len(o, backups, 2, "want the newest two of three backups")
 
-	o.run("touch my-values.yaml\n" + o.commands(string(readFile(o.T, guide)), "# Restore a backup\n", "The pods run"))
+	reinstall := markdown.Read(o.T, guide).Section("Restore a backup").Samples("")[0]
+	o.run("touch my-values.yaml\n" + reinstall)
 	o.await("kubectl get pod lockd-0 -o jsonpath={..started} | grep true")
 	disconnect := o.forward(forward) // with the old cluster's certificate
 	o.await("lockd status 2>&1 | grep 'until a backup is restored'")

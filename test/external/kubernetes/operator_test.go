@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
 const (
@@ -149,7 +150,7 @@ func (o *operator) await(script string) string {
 	}
 }
 
-// commands returns the indented lines of a text, from one phrase to another.
+// commands returns the indented lines of Helm's notes, from one phrase to another.
 func (o *operator) commands(text, from, to string) (script string) {
 	o.Helper()
 	_, text, found := strings.Cut(text, from)
@@ -161,7 +162,7 @@ func (o *operator) commands(text, from, to string) (script string) {
 // section returns the commands under a heading of the guide.
 func (o *operator) section(heading string) string {
 	o.Helper()
-	return o.commands(string(readFile(o.T, guide)), "# "+heading+"\n", "\n#")
+	return markdown.Read(o.T, guide).Section(heading).Sample("")
 }
 
 // connect follows the chart's notes, which end with lockd doctor. Their variables stay set, and

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
 // The guide to recovery, and the phrases that begin its paragraphs.
@@ -28,8 +29,12 @@ const (
 func (t *trial) follow(paragraph string) {
 	t.Helper()
 	o := &operator{t.T, t.TempDir()}
-	_, section, _ := strings.Cut(string(readFile(t.T, fleetGuide)), "# On Kubernetes\n")
-	script := o.commands(section, paragraph, "\n**")
+	var script string
+	for _, block := range markdown.Read(t.T, fleetGuide).Section("On Kubernetes").Blocks() {
+		if strings.HasPrefix(block.Intro, paragraph) {
+			script += block.Code
+		}
+	}
 	require.NotEmpty(t, script, "no commands follow "+paragraph)
 	t.Log(o.timed(paragraph, script))
 }

@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -22,6 +21,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/test/kit/installed"
+	"github.com/lockd-io/lockd/test/kit/markdown"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
@@ -107,11 +107,7 @@ func startProxy(t *testing.T, of product, nodes []string) *proxy {
 
 // fromGuide returns the guide's code block in a language.
 func fromGuide(t *testing.T, language string) string {
-	text, err := os.ReadFile("../../../docs/operate/proxies.md")
-	require.NoError(t, err)
-	block := regexp.MustCompile("(?s)```" + language + "\n(.*?)\n```").FindSubmatch(text)
-	require.NotNil(t, block, "the guide has no block of "+language)
-	return string(block[1]) + "\n"
+	return markdown.Read(t, "../../../docs/operate/proxies.md").Sample(language)
 }
 
 func (p *proxy) write(name, content string) {

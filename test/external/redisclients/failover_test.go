@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/test/kit/markdown"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
@@ -37,8 +38,9 @@ func TestFailover(t *testing.T) {
 	}
 	table := failoverHead + strings.Join(rows, "")
 	t.Logf("\n%s", table)
-	if !t.Failed() {
-		manualWith(t, failoverBegin, table)
+	documented := markdown.Read(t, manual).Table("library")
+	if *update && !t.Failed() { // the figures differ in every run, so they are never compared
+		documented.Check(table, true)
 	}
 }
 

@@ -50,11 +50,8 @@ func (o *outcome) add(cycles []cycle, ended int64) {
 	note(ended)
 }
 
-const (
-	failoverBegin = "| library |"
-	failoverHead  = failoverBegin + " constructor | fails over to another node | cycles | errors | longest gap | last " +
-		"error | why |\n|---|---|---|---|---|---|---|---|\n"
-)
+const failoverHead = "| library | constructor | fails over to another node | cycles | errors | longest gap | last " +
+	"error | why |\n|---|---|---|---|---|---|---|---|\n"
 
 func (o outcome) row(title, by, why string) string {
 	last := regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllString(strings.NewReplacer("|", "/", "`",

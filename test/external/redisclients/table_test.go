@@ -2,7 +2,6 @@ package redisclients
 
 import (
 	"flag"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -10,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
 var update = flag.Bool("update", false,
@@ -31,38 +32,12 @@ var operations = []struct {
 	{"expire", regexp.MustCompile(`loss|lost it|^\w+ for (500 ms|a short time|a second)`)},
 }
 
-const (
-	manual     = "../../../docs/reference/tested-clients.md"
-	tableBegin = "| client |"
-)
+const manual = "../../../docs/reference/tested-clients.md"
 
 // TestTable compares the table in the documentation with the recordings. With -update it rewrites
 // it.
 func TestTable(t *testing.T) {
-	if was := manualWith(t, tableBegin, table(t)); !was && !*update {
-		t.Fatalf("the table in %s does not match the recordings: run this test with -update", manual)
-	}
-}
-
-// manualWith reports whether the documentation's table with this beginning is up to date. With
-// -update it rewrites it.
-func manualWith(t *testing.T, begin, table string) bool {
-	text, err := os.ReadFile(manual)
-	require.NoError(t, err)
-	before, rest, found := strings.Cut(string(text), begin)
-	if !found {
-		t.Fatalf("%s has no table that begins with %q", manual, begin)
-	}
-	after := ""
-	if i := strings.Index(rest, "\n\n"); i >= 0 {
-		after = rest[i+1:]
-	}
-	want := before + table + after
-	if want == string(text) || !*update {
-		return want == string(text)
-	}
-	require.NoError(t, os.WriteFile(manual, []byte(want), 0o644))
-	return false
+	markdown.Read(t, manual).Table("client", "acquire").Check(table(t), *update)
 }
 
 func table(t *testing.T) string {
@@ -76,7 +51,7 @@ func table(t *testing.T) string {
 		rows = append(rows, "| "+strings.Join(slices.Concat([]string{r.title}, cells(r.answers), figures), " | ")+" |\n")
 	}
 	slices.SortFunc(rows, func(a, b string) int { return strings.Compare(strings.ToLower(a), strings.ToLower(b)) })
-	head := tableBegin
+	head := "| client |"
 	for _, o := range operations {
 		head += " " + o.name + " |"
 	}

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
-	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
 var update = flag.Bool("update", false, "rewrite the tables of hosts in docs/reference")
@@ -19,22 +19,11 @@ const tableHead = "| host | tested with | what it needs |\n|---|---|---|\n"
 
 // TestGuides compares each page's table with the rows and their pinned versions.
 func TestGuides(t *testing.T) {
-	written := regexp.MustCompile(regexp.QuoteMeta(tableHead) + `(\|.*\n)*`)
 	for path, hosts := range map[string][]host{
 		"../../../docs/reference/python-runtimes.md":     pythonHosts(),
 		"../../../docs/reference/javascript-runtimes.md": javascriptHosts(),
 	} {
-		text, err := os.ReadFile(path)
-		require.NoError(t, err)
-		got, want := written.FindString(string(text)), table(t, hosts)
-		switch {
-		case got == "":
-			t.Errorf("%s has no table that begins with %q", path, tableHead)
-		case got != want && *update:
-			require.NoError(t, os.WriteFile(path, []byte(strings.Replace(string(text), got, want, 1)), 0o644))
-		case got != want:
-			t.Errorf("the table in %s does not match the rows: run this test with -update to write\n%s", path, want)
-		}
+		markdown.Read(t, path).Table("host", "tested with").Check(table(t, hosts), *update)
 	}
 }
 

@@ -5,13 +5,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
 // TestJavaScriptRecipes checks that the guide has the code and the versions that
 // TestJavaScriptSchedulers and TestNestJSUnitTest run.
 func TestJavaScriptRecipes(t *testing.T) {
-	guide, err := os.ReadFile("../../../docs/guide/frameworks.md")
-	require.NoError(t, err)
+	guide := markdown.Read(t, "../../../docs/guide/frameworks.md")
+	samples := append(guide.Samples("js"), guide.Samples("ts")...)
 	for path, framework := range map[string]string{
 		"javascript/node-cron/app.mjs":         "node-cron",
 		"javascript/nestjs/lockd.module.mts":   "@nestjs/schedule",
@@ -20,8 +22,7 @@ func TestJavaScriptRecipes(t *testing.T) {
 	} {
 		code, err := os.ReadFile(path)
 		require.NoError(t, err)
-		for _, want := range []string{string(code) + "```", framework + " " + readPins(t)[npm][framework]} {
-			require.Contains(t, string(guide), want)
-		}
+		require.Contains(t, samples, string(code))
+		require.Contains(t, guide.Text(), framework+" "+readPins(t)[npm][framework])
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/launcher"
+	"github.com/lockd-io/lockd/test/kit/markdown"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
@@ -132,11 +133,7 @@ type edit struct{ from, to string }
 // installPythonRecipe installs the sample under one of the guide's headings as tasks.py.
 func installPythonRecipe(tr *trial, heading string, edits []edit) {
 	installPython(tr)
-	guide, err := os.ReadFile("../../../docs/guide/frameworks.md")
-	require.NoError(tr.t, err)
-	_, section, _ := strings.Cut(string(guide), "## "+heading+"\n")
-	_, sample, _ := strings.Cut(section, "```python\n")
-	sample, _, _ = strings.Cut(sample, "```")
+	sample := markdown.Read(tr.t, "../../../docs/guide/frameworks.md").Section(heading).Sample("python")
 	rename := edit{`job("report"`, `job("` + tr.t.Name() + `"`}
 	for _, e := range append([]edit{rename}, edits...) {
 		require.Contains(tr.t, sample, e.from, "the sample for "+heading+" does not contain "+e.from)

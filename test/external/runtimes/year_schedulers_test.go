@@ -6,15 +6,16 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
 // A scheduler is a real program that runs on a simulated clock. It reads $ZONE, $FROM, $TO and
@@ -118,13 +119,9 @@ func (s scheduler) checkDialect(t *testing.T, all map[string][]firing) {
 	for _, f := range during("30 2 * * *", "03-28") {
 		spring = f.Format("at 15:04")
 	}
-	want := "| " + strings.Join([]string{
+	want := []string{
 		s.title, days("0 3 13 * fri"), days("0 3 */2 * fri"), spring,
 		repeated("30 2 * * *", "30"), repeated("30 * * * sun", "30"), repeated("*/20 * * 3,4,10,11 sun", "20"),
-	}, " | ") + " |"
-	guide, err := os.ReadFile("../../../docs/reference/jobs.md")
-	require.NoError(t, err)
-	if got := regexp.MustCompile(`(?m)^\| ` + regexp.QuoteMeta(s.title) + ` \|.*`).Find(guide); string(got) != want {
-		t.Errorf("the guide's table of schedulers has %q; want %q", got, want)
 	}
+	assert.Contains(t, markdown.Read(t, "../../../docs/reference/jobs.md").Rows("scheduler"), want)
 }

@@ -5,24 +5,18 @@
 package systemd
 
 import (
-	"os"
-	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/test/kit/markdown"
 	"github.com/lockd-io/lockd/test/kit/systemd"
 )
 
 // guideUnits returns the units and drop-ins that the guide shows.
-func guideUnits(t *testing.T) (units []string) {
+func guideUnits(t *testing.T) []string {
 	t.Helper()
-	guide, err := os.ReadFile("../../../docs/guide/systemd.md")
-	require.NoError(t, err)
-	for _, block := range regexp.MustCompile("(?s)```ini\n(.*?)```").FindAllSubmatch(guide, -1) {
-		units = append(units, string(block[1]))
-	}
-	return units
+	return markdown.Read(t, "../../../docs/guide/systemd.md").Samples("ini")
 }
 
 func TestGuideShowsTheShippedUnits(t *testing.T) {

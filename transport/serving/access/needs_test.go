@@ -2,20 +2,17 @@ package access
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/test/kit/golden"
+	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
 // The table in docs/reference/rights.md matches the code.
 func TestRightsInDocumentation(t *testing.T) {
-	const page, begin = "../../../docs/reference/rights.md", "| protocol | what | needs |\n"
-	table := begin + "|---|---|---|\n"
+	table := "| protocol | what | needs |\n|---|---|---|\n"
 	all := Needs()
 	for i := 0; i < len(all); {
 		first, actions := all[i], []string(nil)
@@ -24,19 +21,7 @@ func TestRightsInDocumentation(t *testing.T) {
 		}
 		table += fmt.Sprintf("| %s | %s | %s |\n", first.Protocol, strings.Join(actions, ", "), needed(&first))
 	}
-	text, err := os.ReadFile(page)
-	require.NoError(t, err)
-	before, rest, found := strings.Cut(string(text), begin)
-	old, after, _ := strings.Cut(begin+rest, "\n\n")
-	switch {
-	case !found:
-		t.Fatalf("%s has no table that begins with %q", page, begin)
-	case old+"\n" == table:
-	case golden.Rewriting():
-		require.NoError(t, os.WriteFile(page, []byte(before+table+"\n"+after), 0o644))
-	default:
-		t.Errorf("the table in %s differs (write it with -args -rewrite):\n%s", page, table)
-	}
+	markdown.Read(t, "../../../docs/reference/rights.md").Table("protocol", "what").Check(table, golden.Rewriting())
 }
 
 // needed describes what an action needs.

@@ -4,8 +4,6 @@ package mirror
 
 import (
 	"context"
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/markdown"
 	"github.com/lockd-io/lockd/test/kit/redistest"
 )
 
@@ -119,16 +118,11 @@ func TestPublished(t *testing.T) {
 // The documented script rejects an earlier holder's write, whether the later holder has written or
 // has only been published.
 func TestDocumentedScript(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/operate/redis-mirror.md")
-	require.NoError(t, err)
-	script := regexp.MustCompile("(?s)```lua\n(.*?)```").FindSubmatch(page)
-	if script == nil {
-		t.Fatal("there is no script")
-	}
+	script := markdown.Read(t, "../../../docs/operate/redis-mirror.md").Sample("lua")
 	s, r := newTestServer(t)
 	ctx := context.Background()
 	write := func(token, value string) bool {
-		err := r.Client.Eval(ctx, string(script[1]), []string{"data", "lockd:held:x"}, token, value).Err()
+		err := r.Client.Eval(ctx, script, []string{"data", "lockd:held:x"}, token, value).Err()
 		if err != nil && !strings.Contains(err.Error(), "STALE") {
 			t.Fatal(err)
 		}
