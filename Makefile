@@ -33,6 +33,7 @@ lint lint-adapters: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
 test: ## unit and in-process tests; needs no root and no other servers
 	@.ci/build ./cmd/lockd
 	go test -short $(TESTFLAGS) ./... $(ARGS)
+	@test "$$(uname)" = Linux || echo 'WARNING: THE PYTHON AND JAVASCRIPT CLIENTS ARE TESTED ONLY ON LINUX'
 	@python3 -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null || \
 		echo 'WARNING: THE PYTHON CLIENT WAS NOT TESTED: install Python 3.9 or later'
 	@node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' 2>/dev/null || \
@@ -63,7 +64,7 @@ test-system: build ## upgrades, and real processes under kills, pauses and parti
 		./fsm ./cluster ./cluster/internal/disk/datadir ./cluster/internal/membership/bootstrap \
 		./cluster/internal/replication/forward ./lockapi/local
 	go test -tags=root -vet=off -count=1 -parallel=8 -timeout=40m \
-		./test/system ./test/kit/netns ./jepsen/internal/volume ./jepsen/internal/blackbox $(ARGS)
+		./test/system ./test/kit/netns ./test/kit/volume ./jepsen/internal/blackbox $(ARGS)
 	go test -tags=root -vet=off -count=1 -run=Container ./lockapi/local
 
 jepsen: build ## check histories under real faults (root; make deps): WORKLOAD=mixed ARGS=-duration=1m
