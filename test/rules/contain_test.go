@@ -19,6 +19,7 @@ var uncontained = map[string]string{
 	"transport/serving/agent.Agent.startKeyed":            "it runs the agent's shared session, not a connection's code",
 	"transport/resp.server.Shutdown":                      "the node is shutting down",
 	"transport/resp.server.Serve":                         "it contains the reading, and has to clean up after it",
+	"transport/resp.server.announceLeaders":               "it only notifies connections of the leader",
 	"transport/resp.follower.retain":                      "it contains each step",
 	"transport/resp/internal/script.launch":               "it waits for a process to exit",
 	"transport/resp/internal/script.Runner.worker":        "it starts a process: what scripts send is contained",

@@ -242,9 +242,7 @@ func (x *call) run() {
 		x.runs.Enter()
 	}
 	if x.tracks {
-		for _, name := range x.names {
-			c.server.hub.tracking.begin(c, name)
-		}
+		c.server.hub.tracking.begin(c, x.names...)
 	}
 	reply, ok := x.transact(x.readOnly, x.do)
 	x.leave()

@@ -16,11 +16,11 @@ import (
 //
 //   - No change after a registration goes unnoticed. A registration retains the follower before it
 //     returns, and only then does the client read the key. For a gap in the changes, see missed.
-//   - Changes are announced in log order, because one goroutine announces at a time.
+//   - Changes are announced in log order, because one goroutine delivers them at a time.
 //   - No push follows the reply to UNSUBSCRIBE or CLIENT TRACKING OFF. A table checks the
 //     registration and pushes in one critical section.
-//   - No command waits for a fan-out. Commands take only the tables' mutexes, which are held for
-//     one entry at a time (see tableMutex), and a push never blocks.
+//   - No command waits for another's fan-out. Commands take only the tables' mutexes, which are
+//     held for one entry at a time (see tableMutex), and a push never blocks.
 //
 // The lock order is announcing, then one table's mutex, then follower.mu or conn.mu.
 type hub struct {
@@ -28,7 +28,7 @@ type hub struct {
 	panics     *contain.Panics
 	ownChannel string // see unblockedChannel
 	follower   *follower
-	announcing sync.Mutex // held by deliver, missed and reviewLate
+	announcing sync.Mutex // held by deliver and missed
 
 	subscriptions *subscriptionTable
 	tracking      *trackingTable

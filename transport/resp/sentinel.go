@@ -72,7 +72,7 @@ func (s *server) announceLeaders() {
 	if changed == nil {
 		return
 	}
-	s.hub.follower.spawn(func() {
+	s.hub.follower.running.Go(func() {
 		for {
 			select {
 			case <-changed:

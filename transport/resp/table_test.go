@@ -101,7 +101,7 @@ func TestTablesRetainTheFollower(t *testing.T) {
 }
 
 // A name is available again by the time its refusal is recorded. The command does not wait for the
-// fan-out in progress, and the name is announced after it.
+// fan-out in progress, and the name is announced before it returns.
 func TestRefusalDuringFanOut(t *testing.T) {
 	s, address := serveBackend(t, newBackend(t), options{Follow: newFeed().follow})
 	c := dial(t, address)
@@ -110,7 +110,7 @@ func TestRefusalDuringFanOut(t *testing.T) {
 	s.hub.noteRefusal("k")
 	s.hub.subscriptions.publishKeyEvents("k", "set")
 	s.hub.announcing.Unlock()
-	c.wantReplies(`*["message" "__keyspace@0__:k" "set"]`, `*["message" "__keyspace@0__:k" "del"]`)
+	c.wantReplies(`*["message" "__keyspace@0__:k" "del"]`, `*["message" "__keyspace@0__:k" "set"]`)
 }
 
 // The hub stays usable while it works through many entries.

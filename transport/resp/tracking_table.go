@@ -66,12 +66,16 @@ func (s *trackingTable) disable(c *conn) {
 	s.follower.release()
 }
 
-// begin records that a command is about to use a name. Invalidations wait until end, so that none
+// begin records that a command is about to use names. Invalidations wait until end, so that none
 // overtakes the reply that it invalidates.
-func (s *trackingTable) begin(c *conn, name string) {
-	if victim, full := s.victim(); full {
-		s.invalidate(victim, lastIndex)
+func (s *trackingTable) begin(c *conn, names ...string) {
+	s.makeRoom(len(names)) // first, so that the command does not evict the names that it adds
+	for _, name := range names {
+		s.beginOne(c, name)
 	}
+}
+
+func (s *trackingTable) beginOne(c *conn, name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	tracker := s.trackers[c]
@@ -90,16 +94,25 @@ func (s *trackingTable) begin(c *conn, name string) {
 	by[c].running++
 }
 
-// victim returns an arbitrary name to evict if the table is full.
-func (s *trackingTable) victim() (name string, full bool) {
+// makeRoom invalidates up to n arbitrary names, until n more fit.
+func (s *trackingTable) makeRoom(n int) {
+	if s.fits(n) {
+		return
+	}
+	tries := n
+	for name := range s.names() {
+		if tries == 0 || s.fits(n) {
+			return
+		}
+		tries--
+		s.invalidate(name, lastIndex)
+	}
+}
+
+func (s *trackingTable) fits(n int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.tracked) >= tracksMax {
-		for name := range s.tracked {
-			return name, true
-		}
-	}
-	return "", false
+	return len(s.tracked)+n <= tracksMax
 }
 
 // end records the log index of the command's reply, and whether it read and changed its keys. A

@@ -60,18 +60,13 @@ func (f *flips) databases() (all []string) {
 	return all
 }
 
-// noteRefusal records that a client has found a name blocked.
+// noteRefusal records that a client has found a name blocked. If the name is available again, that
+// change might have been delivered already. The command then announces it before its own reply,
+// without waiting for a batch in progress: an announcement out of order only makes clients retry.
 func (h *hub) noteRefusal(name string) {
 	if h.refusals.add(name) && h.server.localKey(name).blocked == nil {
-		h.follower.spawn(func() { h.reviewLate(name) }) // a command must not wait for announcing
+		h.review([]string{name}, lastIndex)
 	}
-}
-
-// reviewLate reviews a name whose flip might have been delivered before its refusal was recorded.
-func (h *hub) reviewLate(name string) {
-	h.announcing.Lock()
-	defer h.announcing.Unlock()
-	h.review([]string{name}, lastIndex)
 }
 
 // collectFlips adds the name that a change might have flipped, if any.
@@ -88,7 +83,7 @@ func (h *hub) collectFlips(f *flips, change *api.Change) {
 	}
 }
 
-// reviewFlips reviews the names that f concerns. announcing must be held.
+// reviewFlips reviews the names that f concerns.
 func (h *hub) reviewFlips(f *flips) {
 	var names []string
 	for name, prefix := range f.names {
@@ -132,7 +127,6 @@ func (h *hub) visitFollowed(databases []string, visit func(name string)) {
 }
 
 // review announces the current availability of names, which might have flipped at the given index.
-// announcing must be held.
 func (h *hub) review(names []string, at api.Index) {
 	var unblocked []string
 	for _, name := range names {
