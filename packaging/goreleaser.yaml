@@ -1,5 +1,5 @@
-# What `make release` builds. Builds are reproducible: every timestamp is the commit's, and every
-# file is owned by root.
+# What `make release` builds. `make package` replaces the lines dist and targets. Builds are
+# reproducible: every timestamp is the commit's, and every file is owned by root.
 version: 2
 project_name: lockd
 dist: bin/release
@@ -17,9 +17,7 @@ builds:
     tags: [grpcnotrace] # gRPC's trace pages would link 10 MB of unused methods
     ldflags: [-s -w]
     mod_timestamp: "{{ .CommitTimestamp }}"
-    goos: [linux, darwin, freebsd, windows]
-    goarch: [amd64, arm64]
-    ignore: [{goos: windows, goarch: arm64}]
+    targets: [linux_amd64, linux_arm64, darwin_amd64, darwin_arm64, freebsd_amd64, freebsd_arm64, windows_amd64]
   - <<: *build
     id: lockd-jepsen
     main: ./cmd/lockd-jepsen
