@@ -35,7 +35,8 @@ type cluster struct {
 	load   sync.RWMutex // operations share it, so locking it pauses the workloads
 }
 
-func startCluster(t *testing.T) *cluster {
+// startCluster starts three nodes, whose logs' file names begin with name.
+func startCluster(t *testing.T, name string) *cluster {
 	c := &cluster{issuer: newIssuer(t)}
 	c.nodes = servers.NewCluster(t, 3, "--snapshot-interval", (2 * faultInterval).String())
 	c.oldest = c.nodes[0]
@@ -53,7 +54,7 @@ func startCluster(t *testing.T) *cluster {
 		n.Get = func(ctx context.Context, path string) ([]byte, error) {
 			return c.request(ctx, n, "GET", path, "", nil)
 		}
-		log := createOutput(t, n.ID+".log")
+		log := createOutput(t, name+"-"+n.ID+".log")
 		n.Redirect = func(cmd *exec.Cmd) (func(), error) {
 			cmd.Stdout = log
 			cmd.Stderr = log
@@ -103,6 +104,12 @@ func (c *cluster) request(ctx context.Context, n *launcher.Node, method, path, b
 	return text, err
 }
 
+// transfer makes a node the leader.
+func (c *cluster) transfer(ctx context.Context, to *launcher.Node) error {
+	_, err := c.request(ctx, c.oldest, "POST", "/v1/members", fmt.Sprintf(`{"action":"transfer","id":%q}`, to.ID), nil)
+	return err
+}
+
 // faultInterval is short enough for each quarter of a run to contain many rounds of faults.
 const faultInterval = 20 * time.Second
 
@@ -110,9 +117,7 @@ const faultInterval = 20 * time.Second
 func (c *cluster) faults(t *testing.T) []func() {
 	second, third := c.nodes[1], c.nodes[2]
 	transfer := func(to *launcher.Node) {
-		transfer := fmt.Sprintf(`{"action":"transfer","id":%q}`, to.ID)
-		_, err := c.request(t.Context(), c.oldest, "POST", "/v1/members", transfer, nil)
-		if err != nil {
+		if err := c.transfer(t.Context(), to); err != nil {
 			t.Log(err) // the next round tries again
 		}
 	}

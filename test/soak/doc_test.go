@@ -3,12 +3,12 @@
 // rotated, and two of three nodes restart. The third node is never restarted, and is measured.
 //
 // The first half of a run fills the node's bounded histories. The test fails if a measurement is
-// higher in the last quarter than in the third. It takes two hours, so it needs the build tag long:
+// higher in the last quarter than in the third. Latency depends on the host's load, so at the end
+// it is compared with a new cluster's instead. The test takes two hours, and needs the tag long:
 //
 //	go test -tags long -timeout 0 -v ./test/soak
 //	gnuplot -c test/soak/graphs.gnuplot bin/soak/samples.csv >soak.svg
 //
 // A shorter run needs more load to fill the histories in time, such as -duration 40m -pace 2.5.
-// Other load on the host must be steady, because latencies are measurements too.
 // bin/soak also gets the nodes' logs, and heap profiles for `go tool pprof -diff_base`.
 package soak

@@ -47,7 +47,7 @@ type series struct {
 	measure   func(metrics) float64
 }
 
-func (c *cluster) series(t *testing.T, workloads []*workload) []series {
+func (c *cluster) series(t *testing.T) []series {
 	gauge := func(name string, unit float64) func(metrics) float64 {
 		return func(m metrics) float64 { return m(name) / unit }
 	}
@@ -62,11 +62,6 @@ func (c *cluster) series(t *testing.T, workloads []*workload) []series {
 	}
 	for _, name := range []string{"sessions", "grants", "waiters", "jobs", "etcd_keys", "etcd_leases", "etcd_watches"} {
 		all = append(all, series{name, tolerance{share: 0.10, constant: 10}, gauge("lockd_"+name, 1)})
-	}
-	for _, w := range workloads {
-		latency := func(metrics) float64 { return w.takeLatency() }
-		// Latency that is proportional to age grows by more than two fifths between the quarters.
-		all = append(all, series{w.name + "_ms", tolerance{share: 0.3, constant: 2}, latency})
 	}
 	return all
 }

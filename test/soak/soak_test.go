@@ -25,7 +25,7 @@ const heldThroughout = "held-throughout"
 func TestSoak(t *testing.T) {
 	require.GreaterOrEqual(t, *duration, time.Minute, "-duration must be at least 1m, and -pace positive")
 	require.Positive(t, *pace, "-duration must be at least 1m, and -pace positive")
-	c := connect(t, startCluster(t))
+	c := connect(t, startCluster(t, "aged"))
 	held, err := c.lockd.Mutex(heldThroughout).Acquire(t.Context())
 	require.NoError(t, err)
 
@@ -37,10 +37,11 @@ func TestSoak(t *testing.T) {
 	for _, w := range workloads {
 		workers.Go(func() { w.run(running, t, c.load.RLocker()) })
 	}
-	all := c.series(t, workloads)
-	samples := c.age(t, all)
+	all := c.series(t)
+	samples := c.age(t, all, workloads)
 	stop()
 	workers.Wait()
+	c.compareLatencies(t, workloads)
 
 	if !held.Valid() {
 		t.Error("the first lock was lost")
@@ -66,12 +67,16 @@ func TestSoak(t *testing.T) {
 	}
 }
 
-// age injects faults for the whole duration, and returns the samples of each series.
-func (c *cluster) age(t *testing.T, all []series) map[string][]float64 {
+// age injects faults for the whole duration, and returns the samples of each series. It also
+// writes them to samples.csv, along with the workloads' latencies.
+func (c *cluster) age(t *testing.T, all []series, workloads []*workload) map[string][]float64 {
 	table := createOutput(t, "samples.csv")
 	fmt.Fprint(table, "minutes")
 	for _, s := range all {
 		fmt.Fprint(table, ",", s.name)
+	}
+	for _, w := range workloads {
+		fmt.Fprint(table, ",", w.name, "_ms")
 	}
 	fmt.Fprintln(table)
 
@@ -89,6 +94,9 @@ func (c *cluster) age(t *testing.T, all []series) map[string][]float64 {
 			value := s.measure(m)
 			samples[s.name] = append(samples[s.name], value)
 			fmt.Fprintf(table, ",%.2f", value)
+		}
+		for _, w := range workloads {
+			fmt.Fprintf(table, ",%.2f", w.takeLatency())
 		}
 		fmt.Fprintln(table)
 		if i == count/2 {

@@ -65,6 +65,8 @@ type workload struct {
 	operation func(ctx context.Context, name string) error
 	// A client without a session that it can reattach might fail during an election.
 	mightFail bool
+	// Reading full histories takes longer than reading empty ones, so a new cluster is no control.
+	readsHistories bool
 
 	mu           sync.Mutex // guards the fields below
 	done, failed int
@@ -85,7 +87,7 @@ func (c *clients) workloads() []*workload {
 		{name: "http", perSecond: 3, operation: c.httpLock, mightFail: true},
 		{name: "terraform", perSecond: 1, operation: c.terraformLock, mightFail: true},
 		{name: "crash", perSecond: 2, operation: c.crash, mightFail: true},
-		{name: "inspect", perSecond: 0.2, operation: c.inspect, mightFail: true},
+		{name: "inspect", perSecond: 0.2, operation: c.inspect, mightFail: true, readsHistories: true},
 	}
 }
 
@@ -95,23 +97,28 @@ func (w *workload) run(running context.Context, t *testing.T, load sync.Locker) 
 	interval := time.Duration(float64(time.Second) / w.perSecond / *pace)
 	time.Sleep(rand.N(interval)) // so that the workloads do not all queue behind each other
 	ticks := time.Tick(interval)
-	for i := 0; running.Err() == nil; i++ {
+	for running.Err() == nil {
 		load.Lock()
-		ctx, cancel := context.WithTimeout(t.Context(), timeout)
-		began := time.Now()
-		err := w.operation(ctx, fmt.Sprintf("%s-%09d", w.name, i))
-		cancel()
+		w.runOnce(t)
 		load.Unlock()
-
-		w.mu.Lock()
-		w.done++
-		w.latencies = append(w.latencies, time.Since(began))
-		if err != nil {
-			w.failed++
-			t.Logf("%s %s: %v", began.Format(time.TimeOnly), w.name, err)
-		}
-		w.mu.Unlock()
 		<-ticks
+	}
+}
+
+// runOnce performs one operation, and records its outcome. Calls must not overlap.
+func (w *workload) runOnce(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	defer cancel()
+	began := time.Now()
+	err := w.operation(ctx, fmt.Sprintf("%s-%09d", w.name, w.done))
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.done++
+	w.latencies = append(w.latencies, time.Since(began))
+	if err != nil {
+		w.failed++
+		t.Logf("%s %s: %v", began.Format(time.TimeOnly), w.name, err)
 	}
 }
 
