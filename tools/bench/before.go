@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/bench"
+	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
 // attemptsMax is how often a figure must be too low in a row to fail. On a busy host, a single
@@ -38,12 +38,11 @@ type row struct {
 // build's own lockd bench, so the two builds need not share a wire protocol. Redis and etcd clients
 // are the same for both.
 func before(ctx context.Context, e *bench.Env) error {
-	e.BenchFlags(2 * time.Second)
 	below := e.Flags.Float64("below", 0.7, "fail if a ratio is below this, unless the baseline accepts it")
 	asJSON := e.Flags.Bool("json", false, "print one JSON object per figure")
 	commit := e.Flags.String("before", "", "the earlier `commit` (default: the baseline's)")
 	file := e.Flags.String("baseline", ".ci/baseline", "`file` with the earlier commit and the accepted slowdowns")
-	if err := e.Parse("figures"); err != nil {
+	if err := e.Parse(2*time.Second, "figures"); err != nil {
 		return err
 	}
 	selected := slices.DeleteFunc(slices.Clone(trials), func(t trial) bool {
@@ -75,7 +74,7 @@ func before(ctx context.Context, e *bench.Env) error {
 	}
 	const format = "%-58s %10s %10s %7s\n"
 	if !*asJSON {
-		fmt.Fprintf(e.Out, "Before: commit %.12s. Now: this tree. Medians of %d runs of %v each; "+
+		fmt.Printf("Before: commit %.12s. Now: this tree. Medians of %d runs of %v each; "+
 			"a ratio above 1 is an improvement.\n\n"+format, *commit, e.Rounds, e.Duration, "", "BEFORE", "NOW", "RATIO")
 	}
 	g := gate{*below, base.accepted}
@@ -87,9 +86,9 @@ func before(ctx context.Context, e *bench.Env) error {
 		}
 		for _, r := range rows {
 			if !*asJSON {
-				fmt.Fprintf(e.Out, format, r.Figure, bench.Format(r.Before), bench.Format(r.Now),
+				fmt.Printf(format, r.Figure, bench.Format(r.Before), bench.Format(r.Now),
 					fmt.Sprintf("%.2f", r.Ratio))
-			} else if err := json.NewEncoder(e.Out).Encode(r); err != nil {
+			} else if err := json.NewEncoder(os.Stdout).Encode(r); err != nil {
 				return err
 			}
 		}

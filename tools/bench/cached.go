@@ -13,7 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
-	"github.com/lockd-io/lockd/test/kit/bench"
+	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
 const (
@@ -25,8 +25,7 @@ const (
 
 // cached compares cached locks with ordinary ones on one cluster.
 func cached(ctx context.Context, e *bench.Env) error {
-	e.BenchFlags(3 * time.Second)
-	if err := e.Parse("tables: cycles, readers"); err != nil {
+	if err := e.Parse(3*time.Second, "tables: cycles, readers"); err != nil {
 		return err
 	}
 	var endpoints string

@@ -12,9 +12,9 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/etcd" // etcd://
 	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/bench"
 	"github.com/lockd-io/lockd/test/kit/etcdclient"
 	"github.com/lockd-io/lockd/test/kit/installed"
+	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
 const (
@@ -33,10 +33,9 @@ func etcdMutex(c bench.Cluster) loadgen.Dial {
 // etcd compares three lockd nodes with three etcd members, and lockapi/etcd with etcd's own client
 // on etcd servers.
 func etcd(ctx context.Context, e *bench.Env) error {
-	e.BenchFlags(2 * time.Second)
 	binary := e.Flags.String("etcd", installed.Etcd("etcd"), "`path` of the etcd binary; make deps builds one")
 	items := e.Flags.Int("items", 20_000, "number of held keys and of idle leases in the memory table")
-	if err := e.Parse("tables: speed, run, memory, library"); err != nil {
+	if err := e.Parse(2*time.Second, "tables: speed, run, memory, library"); err != nil {
 		return err
 	}
 	lockd, etcd := bench.Lockd(e.Lockd, nil), bench.Etcd(*binary)

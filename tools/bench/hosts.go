@@ -14,9 +14,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/bench"
 	"github.com/lockd-io/lockd/test/kit/launcher"
 	"github.com/lockd-io/lockd/test/kit/netns"
+	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
 // A hostedCluster has each node and each client on a host of its own, so that rules can delay or

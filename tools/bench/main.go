@@ -1,65 +1,90 @@
-// Command bench runs the benchmarks that need no third-party Go lock library:
+// Command bench measures the figures in docs/reference/performance.md, and compares this tree's
+// speed with an earlier commit's. It needs Linux. To list the benchmarks, and to run one:
 //
-//	bench before    this tree against an earlier commit; fails on a regression
-//	bench cached    cached locks against ordinary ones
-//	bench etcd      lockd against etcd, and lockapi/etcd against etcd's own client
-//	bench network   a leader whose network degrades (needs root)
-//	bench python    the Python client against redis-py's Lock
-//	bench redis     lockd's Redis port against redis-server
-//	bench secure    the cost of TLS and of a policy
-//	bench sessions  the cost of idle sessions
-//	bench sites     clusters that span sites (needs root)
+//	make build
+//	go run -C tools/bench .
+//	go run -C tools/bench . etcd -only=speed
 //
-// `make bench` runs the first. For the others, run `make build` and `go run ./tools/bench NAME`.
+// Paths in flags are relative to the repository's root.
 package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
-	"strings"
-	"time"
+	"os/signal"
+	"syscall"
 
-	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
-	"github.com/lockd-io/lockd/test/kit/bench"
+	"github.com/lockd-io/lockd/tools/bench/internal/bench"
+	"github.com/lockd-io/lockd/tools/bench/internal/hostlocal"
 )
 
+var benchmarks = []struct {
+	name    string
+	program bench.Program
+	summary string
+}{
+	{"before", before, "this tree against an earlier commit; fails on a regression"},
+	{"cached", cached, "cached locks against ordinary ones"},
+	{"etcd", etcd, "lockd against etcd, and lockapi/etcd against etcd's client (needs .ci/deps etcd)"},
+	{"idle", idle, "the cost of idle nodes"},
+	{"local", hostlocal.Compare, "host-local locks against flock, a robust mutex and SQLite (needs gcc)"},
+	{"network", network, "a leader whose network degrades (needs root)"},
+	{"python", python, "the Python client against redis-py's Lock (needs .ci/deps clients)"},
+	{"redis", redis, "lockd against Redis, and lockapi/redis against other libraries (needs redis-server)"},
+	{"secure", secure, "the cost of TLS and of a policy"},
+	{"sessions", sessions, "the cost of idle sessions"},
+	{"sites", sites, "clusters that span sites (needs root)"},
+}
+
+// children are the subcommands that benchmarks start as separate processes.
+var children = map[string]bench.Program{
+	"idle-replica":  idleReplica,
+	"local-worker":  hostlocal.Work,
+	"hold-sessions": holdSessions,
+}
+
 func main() {
-	programs := map[string]bench.Program{
-		"before": before, "cached": cached, "etcd": etcd, "network": network, "python": python, "redis": redis,
-		"secure": secure, "sessions": sessions, "sites": sites, "hold-sessions": holdSessions,
+	if len(os.Args) < 2 {
+		printUsage()
+		return
 	}
-	if len(os.Args) < 2 || programs[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: bench before|cached|etcd|network|python|redis|secure|sessions|sites [FLAG...]")
-		os.Exit(2)
+	if err := run(os.Args[1], os.Args[2:]); err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+		os.Exit(1)
 	}
-	bench.Main(programs[os.Args[1]], os.Args[2:])
 }
 
-// A benchResult is the output of lockd bench, and the CPU time of that process in seconds.
-type benchResult struct {
-	loadgen.Summary
-	cpuTime float64
+func run(name string, args []string) error {
+	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer cancel()
+	if child, ok := children[name]; ok {
+		return bench.Run(ctx, child, args)
+	}
+	if err := enterRoot(ctx); err != nil {
+		return err
+	}
+	for _, b := range benchmarks {
+		if b.name == name {
+			return bench.Run(ctx, b.program, args)
+		}
+	}
+	printUsage()
+	return fmt.Errorf("unknown benchmark %q", name)
 }
 
-// runBench runs the bench subcommand of a lockd binary, without a warm-up unless flags ask for one.
-func runBench(ctx context.Context, lockd string, duration time.Duration, flags ...string) (r benchResult, err error) {
-	args := append([]string{"bench", "--json", "--warmup", "0s", "--duration", duration.String()}, flags...)
-	command := exec.CommandContext(ctx, lockd, args...)
-	var stderr strings.Builder
-	command.Stderr = &stderr
-	out, err := command.Output()
-	if err == nil {
-		err = json.Unmarshal(out, &r)
-	}
-	if err == nil && (r.Errors > 0 || r.Cycles == 0) {
-		err = fmt.Errorf("%d cycles and %d errors: %s", r.Cycles, r.Errors, r.FirstError)
-	}
+// enterRoot changes to the repository's root, because go run -C starts this program in tools/bench.
+func enterRoot(ctx context.Context) error {
+	root, err := outputOf(ctx, "go", "list", "-m", "-f={{.Dir}}", "github.com/lockd-io/lockd")
 	if err != nil {
-		return r, fmt.Errorf("lockd bench %s: %w %s", strings.Join(flags, " "), err, &stderr)
+		return err
 	}
-	r.cpuTime = (command.ProcessState.UserTime() + command.ProcessState.SystemTime()).Seconds()
-	return r, nil
+	return os.Chdir(root)
+}
+
+func printUsage() {
+	fmt.Print("usage: go run -C tools/bench . NAME [-help] [FLAG...]\n\n")
+	for _, b := range benchmarks {
+		fmt.Printf("  %-9s %s\n", b.name, b.summary)
+	}
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
-	"github.com/lockd-io/lockd/test/kit/bench"
 	"github.com/lockd-io/lockd/test/kit/netns"
+	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
 const (
@@ -39,8 +39,7 @@ var leaderFaults = []leaderFault{
 // network compares a client's speed some time after its leader's network has degraded with its
 // speed just before. If leadership does not move, the time until it did is +Inf.
 func network(ctx context.Context, e *bench.Env) error {
-	e.BenchFlags(2 * time.Second)
-	if err := e.Parse("nothing"); err != nil {
+	if err := e.Parse(2*time.Second, "nothing"); err != nil {
 		return err
 	}
 	return e.Print(ctx, bench.Table{

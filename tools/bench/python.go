@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/bench"
+	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
 //go:embed python.py
@@ -35,10 +35,9 @@ type pythonResult struct {
 // fsyncs every write.
 func python(ctx context.Context, e *bench.Env) error {
 	b := &pythonBench{Env: e}
-	e.BenchFlags(3 * time.Second)
 	e.Flags.StringVar(&b.interpreter, "python", "/usr/bin/python3", "`path` of a Python that has redis-py")
 	e.Flags.StringVar(&b.source, "source", "clients/python/src", "`directory` of the Python client")
-	if err := e.Parse("tables: cycles, handoffs"); err != nil {
+	if err := e.Parse(3*time.Second, "tables: cycles, handoffs"); err != nil {
 		return err
 	}
 	versions, err := b.run(ctx,
@@ -46,7 +45,7 @@ func python(ctx context.Context, e *bench.Env) error {
 	if err != nil {
 		return fmt.Errorf("%w(.ci/deps clients installs redis-py)", err)
 	}
-	fmt.Fprintf(e.Out, "%s\n", versions)
+	fmt.Printf("%s\n", versions)
 	return e.Print(ctx,
 		bench.Table{Name: "cycles", Columns: []bench.Column{{Name: "cycles/s", Ratio: true}}, Cases: b.uncontended},
 		bench.Table{Name: "handoffs", Cases: b.contended, Columns: []bench.Column{
@@ -60,7 +59,7 @@ func (b *pythonBench) start(ctx context.Context) (lockd, redis string, err error
 	if err != nil {
 		return "", "", err
 	}
-	server, err := b.Start(ctx, bench.Redis(1, "--appendonly", "yes", "--appendfsync", "always"))
+	server, err := b.Start(ctx, bench.DurableRedis())
 	return nodes.Endpoints(), server.Endpoints(), err
 }
 

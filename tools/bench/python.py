@@ -1,4 +1,4 @@
-"""One measurement of `go run ./tools/bench python`: threads acquire and release locks in a loop.
+"""One sample of `go run -C tools/bench . python`: threads acquire and release locks in a loop.
 
 It prints each thread's cycles and the number of handoffs as JSON.
 """

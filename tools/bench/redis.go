@@ -8,22 +8,26 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
-	"github.com/lockd-io/lockd/test/kit/bench"
+	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
-// redis compares the Redis port of three nodes with one redis-server that fsyncs every write. It
-// measures the throughput, and each process's CPU time per cycle.
+// redis compares lockd's Redis port with redis-server, and lockapi/redis with other lock libraries.
 func redis(ctx context.Context, e *bench.Env) error {
-	e.BenchFlags(2 * time.Second)
-	if err := e.Parse("nothing"); err != nil {
+	if err := e.Parse(2*time.Second, "tables: port, library"); err != nil {
 		return err
 	}
+	return e.Print(ctx, redisPortTable(e), redisLibraryTable(e))
+}
+
+// redisPortTable compares three nodes with one redis-server that fsyncs every write. It has the
+// throughput, and each process's CPU time per cycle.
+func redisPortTable(e *bench.Env) bench.Table {
 	cases := func(ctx context.Context) (all []bench.Case, _ error) {
 		nodes, err := e.Start(ctx, bench.Lockd(e.Lockd, nil))
 		if err != nil {
 			return nil, err
 		}
-		server, err := e.Start(ctx, bench.Redis(1, "--appendonly", "yes", "--appendfsync", "always"))
+		server, err := e.Start(ctx, bench.DurableRedis())
 		for _, n := range []int{1, 64, 1024} {
 			all = append(all, bench.Case{Name: fmt.Sprint(n, " connections"), Contenders: []bench.Contender{
 				redisBudget(e, "lockd", nodes, n),
@@ -37,7 +41,7 @@ func redis(ctx context.Context, e *bench.Env) error {
 		bench.Column{Name: "followers"},
 		bench.Column{Name: "scripts"},
 		bench.Column{Name: "client"})
-	return e.Print(ctx, bench.Table{Name: "redis", Title: "Redis port", Columns: columns, Cases: cases})
+	return bench.Table{Name: "port", Title: "Redis port", Columns: columns, Cases: cases}
 }
 
 // redisBudget connects to the only server, or to the leader.

@@ -6,8 +6,8 @@ import (
 	"os/exec"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/bench"
 	"github.com/lockd-io/lockd/test/kit/installed"
+	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
 // executionsMin keeps a median meaningful when -time is short or the host is slow.

@@ -10,15 +10,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit/bench"
+	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
 // secure compares a plaintext cluster with one that uses TLS, and one that also checks every
 // command against a policy.
 func secure(ctx context.Context, e *bench.Env) error {
-	e.BenchFlags(5 * time.Second)
 	clients := e.Flags.String("clients", "256", "number of clients")
-	if err := e.Parse("tables: secure"); err != nil {
+	if err := e.Parse(5*time.Second, "tables: secure"); err != nil {
 		return err
 	}
 	path := func(names ...string) string { return filepath.Join(e.Dir, filepath.Join(names...)) }

@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
-	"github.com/lockd-io/lockd/test/kit/bench"
+	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
 const (
@@ -37,9 +37,8 @@ var sessionsColumns = []bench.Column{
 
 // sessions measures what idle sessions with a lock each cost.
 func sessions(ctx context.Context, e *bench.Env) error {
-	e.BenchFlags(renewalPeriod)
 	count := e.Flags.Int("sessions", 100_000, "number of idle sessions")
-	if err := e.Parse("nothing"); err != nil {
+	if err := e.Parse(renewalPeriod, "nothing"); err != nil {
 		return err
 	}
 	cases := func(context.Context) ([]bench.Case, error) {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/bench"
+	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
 // sessionOpeners is how many sessions are opened at a time.
@@ -52,7 +52,7 @@ func holdSessions(ctx context.Context, e *bench.Env) error {
 	if err := cmp.Or(errs...); err != nil {
 		return err
 	}
-	fmt.Fprintln(e.Out, "ready")
+	fmt.Println("ready")
 	_, err := io.Copy(io.Discard, os.Stdin)
 	lost := 0
 	for _, g := range grants {
@@ -60,7 +60,7 @@ func holdSessions(ctx context.Context, e *bench.Env) error {
 			lost++
 		}
 	}
-	fmt.Fprintln(e.Out, lost)
+	fmt.Println(lost)
 	return err
 }
 

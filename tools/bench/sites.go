@@ -9,8 +9,8 @@ import (
 
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
-	"github.com/lockd-io/lockd/test/kit/bench"
 	"github.com/lockd-io/lockd/test/kit/netns"
+	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
 const (
@@ -42,9 +42,8 @@ type siteTrial struct {
 
 // sites measures the figures in docs/operate/sites.md.
 func sites(ctx context.Context, e *bench.Env) error {
-	e.BenchFlags(time.Second)
 	heartbeat := e.Flags.Duration("heartbeat-timeout", 0, "the nodes' heartbeat timeout (default: lockd's)")
-	if err := errors.Join(e.Parse("layouts: AAC or AABBC"), netns.Supported()); err != nil {
+	if err := errors.Join(e.Parse(time.Second, "layouts: AAC or AABBC"), netns.Supported()); err != nil {
 		return err
 	}
 	table := func(nodes string, leaderAndLost ...string) bench.Table {

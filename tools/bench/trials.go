@@ -10,8 +10,8 @@ import (
 
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
-	"github.com/lockd-io/lockd/test/kit/bench"
 	"github.com/lockd-io/lockd/test/kit/launcher"
+	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
 // A build is a lockd binary, and its cluster.

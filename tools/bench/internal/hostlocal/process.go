@@ -1,4 +1,4 @@
-package main
+package hostlocal
 
 import (
 	"bufio"
@@ -8,9 +8,10 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 
-	"github.com/lockd-io/lockd/test/kit/bench"
+	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
 // A run is one measurement, with its own directory and child processes.
@@ -21,33 +22,36 @@ type run struct {
 	children []*process
 }
 
-// row returns a contender that calls measure with a new run each time.
-func row(e *bench.Env, name string, measure func(*run) ([]float64, error)) bench.Contender {
+// contender returns a row of a table, in which n processes contend for one kind of lock.
+func contender(e *bench.Env, name, kind string, n int) bench.Contender {
 	return bench.Contender{Name: name, Measure: func(ctx context.Context) ([]float64, error) {
 		dir, err := os.MkdirTemp(e.Dir, "run-")
 		if err != nil {
 			return nil, err
 		}
 		r := &run{Env: e, ctx: ctx, dir: dir}
-		figures, err := measure(r)
+		figures, err := r.contest(kind, n)
 		return figures, errors.Join(err, stop(r.children), os.RemoveAll(dir))
 	}}
 }
 
-// A process is a child. It prints "ready", proceeds on each line of input, and exits at EOF.
+// A process is a child. It prints "ready", and then starts on a line of input, or exits at EOF.
 type process struct {
 	*exec.Cmd
 	in  io.WriteCloser
 	out *bufio.Reader
 }
 
-// spawn starts this program in a role, and waits until the child is ready.
-func (r *run) spawn(role, name string, n int) (*process, error) {
+// spawn starts a worker, and waits until it is ready.
+func (r *run) spawn(kind string, slot int) (*process, error) {
+	if adapters[kind] == nil {
+		return r.start(filepath.Join(r.Dir, "locks"), kind, r.dir, strconv.Itoa(slot))
+	}
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	return r.start(self, role, r.dir, name, strconv.Itoa(n))
+	return r.start(self, "local-worker", "-kind", kind, "-dir", r.dir, "-slot", strconv.Itoa(slot))
 }
 
 func (r *run) start(program string, args ...string) (p *process, err error) {
@@ -102,10 +106,6 @@ func pids(all []*process) (ids bench.Processes) {
 // ready is the child's side of the handshake. It returns false if the parent has closed its input.
 func ready() bool {
 	fmt.Println("ready")
-	return awaitParent()
-}
-
-func awaitParent() bool {
 	_, err := os.Stdin.Read(make([]byte, 1))
 	return err == nil
 }

@@ -59,9 +59,9 @@ func Etcd(binary string) Service {
 	}, readyAt("/health")}
 }
 
-// Redis is n independent Redis servers that take no snapshots.
-func Redis(n int, options ...string) Service {
-	return Service{n, func(s *Server, _ Cluster) error {
+// Redis is one Redis server that takes no snapshots.
+func Redis(options ...string) Service {
+	return Service{1, func(s *Server, _ Cluster) error {
 		host, port, err := net.SplitHostPort(s.Address)
 		s.Program = "redis-server"
 		s.Args = append([]string{"--bind", host, "--port", port, "--dir", s.Dir, "--save", "",
@@ -69,6 +69,9 @@ func Redis(n int, options ...string) Service {
 		return err
 	}, func(ctx context.Context, address string) error { return RedisOnce(ctx, address, "PONG", "PING") }}
 }
+
+// DurableRedis is a Redis server that, like lockd, responds only once a write is on disk.
+func DurableRedis() Service { return Redis("--appendonly", "yes", "--appendfsync", "always") }
 
 func readyAt(path string) func(context.Context, string) error {
 	return func(ctx context.Context, address string) error {

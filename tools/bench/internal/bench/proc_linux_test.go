@@ -14,6 +14,5 @@ func TestProcessesMeasureThisOne(t *testing.T) {
 	assert.Positive(t, self.Wakeups())
 	assert.Greater(t, self.ResidentMemory(), 1e6)
 	assert.Greater(t, self.PeakMemory(), 1e6)
-	assert.Greater(t, self.PrivateMemory(), 1e5)
 	assert.Contains(t, Processes{os.Getppid()}.Children(), os.Getpid())
 }

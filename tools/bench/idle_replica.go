@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/test/kit/bench"
+	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
 // The roles of a replica's node. An empty node is no member, and looks for no cluster.
@@ -27,8 +27,8 @@ const (
 	readyFile = "ready"
 )
 
-// replica runs one replica until ctx ends.
-func replica(ctx context.Context, e *bench.Env) (err error) {
+// idleReplica runs one replica until ctx ends.
+func idleReplica(ctx context.Context, e *bench.Env) (err error) {
 	node := cluster.Config{NoGossip: true, ClusterKey: []byte("the key of an idle benchmark cluster")}
 	var files certs.Files
 	role := e.Flags.String("role", voter, "voter, non-voter or empty")
@@ -66,7 +66,7 @@ func replica(ctx context.Context, e *bench.Env) (err error) {
 	}
 	grant, err := client.Mutex(node.ID).Acquire(ctx)
 	if err == nil && *role == nonVoter {
-		err = join(ctx, endpoints, files, node)
+		err = addNonVoter(ctx, endpoints, files, node)
 	}
 	if err != nil {
 		return err
@@ -82,8 +82,7 @@ func replica(ctx context.Context, e *bench.Env) (err error) {
 	return errors.Join(err, grant.Release(context.WithoutCancel(ctx)))
 }
 
-// join adds a node to the cluster as a non-voter.
-func join(ctx context.Context, endpoints []string, files certs.Files, node cluster.Config) error {
+func addNonVoter(ctx context.Context, endpoints []string, files certs.Files, node cluster.Config) error {
 	nodes, err := operator.Open(endpoints, remote.Options{TLS: files})
 	if err != nil {
 		return err

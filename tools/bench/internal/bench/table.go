@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"sync"
 	"text/tabwriter"
@@ -98,7 +99,7 @@ func (e *Env) print(ctx context.Context, t *Table) error {
 	if err != nil {
 		return err
 	}
-	w := tabwriter.NewWriter(e.Out, 0, 0, 3, ' ', 0)
+	w := tabwriter.NewWriter(os.Stdout, 0, 0, 3, ' ', 0)
 	fmt.Fprintf(w, "%s\t", t.Title)
 	for _, column := range t.Columns {
 		fmt.Fprintf(w, "\t%s", column.Name)

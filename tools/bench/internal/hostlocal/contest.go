@@ -1,4 +1,4 @@
-package main
+package hostlocal
 
 import (
 	"context"
@@ -8,9 +8,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
 //go:embed native/locks.c
@@ -38,11 +39,7 @@ func (r *run) contest(kind string, n int) ([]float64, error) {
 	defer p.stop.Store(1)
 	workers := make([]*process, n)
 	for slot := range workers {
-		if adapters[kind] != nil {
-			workers[slot], err = r.spawn("work", kind, slot)
-		} else {
-			workers[slot], err = r.start(filepath.Join(r.Dir, "locks"), kind, r.dir, strconv.Itoa(slot))
-		}
+		workers[slot], err = r.spawn(kind, slot)
 		if err != nil {
 			return nil, err
 		}
@@ -72,7 +69,18 @@ func (r *run) contest(kind string, n int) ([]float64, error) {
 	return figures, p.check()
 }
 
-// work is a worker process of a contest. native/locks.c has the same loop.
+// Work is a worker process of a contest.
+func Work(ctx context.Context, e *bench.Env) error {
+	kind := e.Flags.String("kind", "", "the kind of lock")
+	dir := e.Flags.String("dir", "", "the contest's `directory`")
+	slot := e.Flags.Int("slot", 0, "this worker's index")
+	if err := e.ParseFlags(); err != nil {
+		return err
+	}
+	return work(ctx, *dir, *kind, *slot)
+}
+
+// work acquires and releases the lock until the contest ends. native/locks.c has the same loop.
 func work(ctx context.Context, dir, kind string, slot int) error {
 	p, err := openPage(dir)
 	if err != nil {

@@ -8,18 +8,14 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"os"
-	"os/signal"
 	"regexp"
-	"syscall"
 	"time"
 )
 
 // An Env holds a program's common settings, and owns its servers and temporary files.
 type Env struct {
-	Flags    *flag.FlagSet // a program adds its own flags before it calls Parse
-	Out      io.Writer
+	Flags    *flag.FlagSet  // a program adds its own flags before it calls Parse
 	Dir      string         // before Parse, the default of -dir; afterwards, a temporary directory
 	Only     *regexp.Regexp // selects what to run
 	Lockd    string         // path of the lockd binary
@@ -31,23 +27,12 @@ type Env struct {
 	clusters []Cluster
 }
 
-// A Program is the body of a harness command.
+// A Program is the body of a subcommand.
 type Program func(ctx context.Context, e *Env) error
 
-// Main runs program with args until it returns or a signal arrives. It exits with 1 on error.
-func Main(program Program, args []string) {
-	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := Run(ctx, program, args, os.Stdout)
-	cancel()
-	if err != nil && !errors.Is(err, flag.ErrHelp) {
-		fmt.Fprintln(os.Stderr, "harness:", err)
-		os.Exit(1)
-	}
-}
-
 // Run runs program, then stops its servers and removes its files. An error includes server logs.
-func Run(ctx context.Context, program Program, args []string, out io.Writer) error {
-	e := &Env{Flags: flag.NewFlagSet("harness", flag.ContinueOnError), Out: out, args: args}
+func Run(ctx context.Context, program Program, args []string) error {
+	e := &Env{Flags: flag.NewFlagSet("bench", flag.ExitOnError), args: args}
 	err := program(ctx, e)
 	for _, c := range e.clusters {
 		if err != nil && ctx.Err() == nil {
@@ -58,18 +43,15 @@ func Run(ctx context.Context, program Program, args []string, out io.Writer) err
 	return errors.Join(err, os.RemoveAll(e.temp))
 }
 
-// BenchFlags adds the flags of benchmarks. duration is the default of -time.
-func (e *Env) BenchFlags(duration time.Duration) {
+// ParseFlags parses the flags of a child process, which has only its own.
+func (e *Env) ParseFlags() error { return e.Flags.Parse(e.args) }
+
+// Parse adds the flags that all benchmarks share, parses the arguments, and creates the temporary
+// directory. duration is the default of -time, and only describes what -only selects.
+func (e *Env) Parse(duration time.Duration, only string) (err error) {
 	e.Flags.StringVar(&e.Lockd, "lockd", "bin/lockd", "`path` of the lockd binary")
 	e.Flags.DurationVar(&e.Duration, "time", duration, "duration of each measurement")
 	e.Flags.IntVar(&e.Rounds, "rounds", 5, "number of times to repeat each measurement")
-}
-
-// ParseFlags parses the flags of a program that starts no servers.
-func (e *Env) ParseFlags() error { return e.Flags.Parse(e.args) }
-
-// Parse parses the flags and creates the temporary directory. only describes what -only selects.
-func (e *Env) Parse(only string) (err error) {
 	e.Flags.StringVar(&e.Dir, "dir", e.Dir, "parent `directory` for data (default: the temporary directory)")
 	pattern := e.Flags.String("only", "", "`regexp` that selects "+only)
 	if err := e.ParseFlags(); err != nil {
@@ -78,7 +60,7 @@ func (e *Env) Parse(only string) (err error) {
 	if e.Only, err = regexp.Compile(*pattern); err != nil {
 		return err
 	}
-	e.temp, err = os.MkdirTemp(e.Dir, "lockd-harness-")
+	e.temp, err = os.MkdirTemp(e.Dir, "lockd-bench-")
 	e.Dir = e.temp
 	return err
 }

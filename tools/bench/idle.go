@@ -1,7 +1,3 @@
-// Command idle measures the CPU time and the wakeups of idle replicas. A replica is a process that
-// serves a node with TLS, and holds one lock through a remote client.
-//
-//	go run ./tools/bench/idle
 package main
 
 import (
@@ -15,19 +11,11 @@ import (
 
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
-	"github.com/lockd-io/lockd/test/kit/bench"
+	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
 // settleTime passes before the first measurement, so that it excludes the work of starting.
 const settleTime = 10 * time.Second
-
-func main() {
-	if len(os.Args) > 1 && os.Args[1] == "replica" {
-		bench.Main(replica, os.Args[2:])
-		return
-	}
-	bench.Main(compare, os.Args[1:])
-}
 
 // A subject is one process, and its measurements per second.
 type subject struct {
@@ -36,10 +24,10 @@ type subject struct {
 	cpuTime, wakeups []float64
 }
 
-func compare(ctx context.Context, e *bench.Env) error {
-	duration := e.Flags.Duration("time", 10*time.Second, "duration of each measurement")
-	rounds := e.Flags.Int("rounds", 3, "number of measurements")
-	if err := e.Parse("nothing"); err != nil {
+// idle measures the CPU time and the wakeups of idle replicas. A replica is a process that serves a
+// node with TLS, and holds one lock through a remote client.
+func idle(ctx context.Context, e *bench.Env) error {
+	if err := e.Parse(10*time.Second, "nothing"); err != nil {
 		return err
 	}
 	self, err := os.Executable()
@@ -48,26 +36,26 @@ func compare(ctx context.Context, e *bench.Env) error {
 	}
 	var subjects []*subject
 	for _, roles := range [][]string{{voter, voter, voter}, {voter, voter, voter, nonVoter, nonVoter, empty}} {
-		started, err := start(ctx, e, self, roles)
+		started, err := startReplicas(ctx, e, self, roles)
 		if err != nil {
 			return err
 		}
 		subjects = append(subjects, started...)
 	}
 	time.Sleep(settleTime)
-	for range *rounds {
-		measure(subjects, *duration)
+	for range e.Rounds {
+		measureIdle(subjects, e.Duration)
 	}
 	slices.SortFunc(subjects, func(a, b *subject) int { return strings.Compare(a.name, b.name) })
-	fmt.Fprintf(e.Out, "%-36s %11s %10s\n", "", "% OF A CORE", "WAKEUPS/S")
+	fmt.Printf("%-36s %11s %10s\n", "", "% OF A CORE", "WAKEUPS/S")
 	for _, s := range subjects {
-		fmt.Fprintf(e.Out, "%-36s %11.2f %10.0f\n", s.name, 100*bench.Median(s.cpuTime), bench.Median(s.wakeups))
+		fmt.Printf("%-36s %11.2f %10.0f\n", s.name, 100*bench.Median(s.cpuTime), bench.Median(s.wakeups))
 	}
 	return ctx.Err()
 }
 
-// measure adds one measurement to every subject.
-func measure(subjects []*subject, d time.Duration) {
+// measureIdle adds one measurement to every subject.
+func measureIdle(subjects []*subject, d time.Duration) {
 	var cpuTime, wakeups []float64
 	for _, s := range subjects {
 		cpuTime = append(cpuTime, s.process.CPUTime())
@@ -80,8 +68,8 @@ func measure(subjects []*subject, d time.Duration) {
 	}
 }
 
-// start starts one replica per role, and returns once each holds its lock.
-func start(ctx context.Context, e *bench.Env, program string, roles []string) (all []*subject, err error) {
+// startReplicas starts one replica per role, and returns once each holds its lock.
+func startReplicas(ctx context.Context, e *bench.Env, program string, roles []string) (all []*subject, err error) {
 	ca, err := pki.NewCA(pki.Days(3650))
 	if err != nil {
 		return nil, err
@@ -94,7 +82,7 @@ func start(ctx context.Context, e *bench.Env, program string, roles []string) (a
 		files, err := certdir.Save(filepath.Join(s.Dir, "tls"), pair, ca)
 		s.Program = program
 		s.Args = []string{
-			"replica", "-role", roles[slices.Index(servers, s)], "-id", s.ID, "-data", s.Dir, "-listen", s.Address,
+			"idle-replica", "-role", roles[slices.Index(servers, s)], "-id", s.ID, "-data", s.Dir, "-listen", s.Address,
 			"-voters", servers[:voters].Endpoints(), "-ca", files.CA, "-cert", files.Cert, "-key", files.Key,
 		}
 		return err
