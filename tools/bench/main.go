@@ -45,7 +45,7 @@ var children = map[string]bench.Program{
 }
 
 func main() {
-	if len(os.Args) < 2 {
+	if len(os.Args) < 2 || os.Args[1] == "-h" {
 		printUsage()
 		return
 	}
@@ -83,7 +83,7 @@ func enterRoot(ctx context.Context) error {
 }
 
 func printUsage() {
-	fmt.Print("usage: go run -C tools/bench . NAME [-help] [FLAG...]\n\n")
+	fmt.Print("usage: go run -C tools/bench . NAME [-h] [FLAG...]\n\n")
 	for _, b := range benchmarks {
 		fmt.Printf("  %-9s %s\n", b.name, b.summary)
 	}
