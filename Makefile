@@ -84,7 +84,7 @@ fuzz: ## run each fuzz target for FUZZTIME
 	.ci/fuzz $(FUZZTIME)
 
 bench: build ## compare this tree's speed with that of .ci/baseline, or ARGS=-before=COMMIT
-	go run ./tools/bench before $(ARGS)
+	go run -C tools/bench . before $(ARGS)
 
 nightly: ## all suites that are too slow for .ci/run (root; hours); see .ci/nightly --help
 	.ci/nightly $(ARGS)
@@ -111,10 +111,8 @@ deps: ## install what test-system, jepsen, spec and release need (Debian)
 	.ci/deps spin
 	.ci/deps etcd
 
-# A package must not depend on this host's C library.
-package: export CGO_ENABLED = 0
-package: build ## package both programs for this host in bin/package
-	packaging/package bin bin/package
+package: ## package both programs for this host in bin/package
+	packaging/release host
 
 release: ## build the archives and packages for all platforms in bin/release
 	packaging/release
