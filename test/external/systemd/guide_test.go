@@ -1,7 +1,7 @@
 //go:build unix
 
-// Package systemd tests the files in packaging/systemd. With the build tag root, it runs them under a
-// real systemd, with their own timeouts.
+// Package systemd tests the files in packaging/systemd. With the build tag root, it runs them
+// under a real systemd, with their own timeouts.
 package systemd
 
 import (
