@@ -2,6 +2,8 @@
 
 // Package systemd tests the files in packaging/systemd. With the build tag root, it runs them
 // under a real systemd, with their own timeouts.
+//
+//	go test -tags root -parallel 8 ./test/external/systemd
 package systemd
 
 import (

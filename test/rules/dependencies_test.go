@@ -16,7 +16,7 @@ import (
 
 // The replace directive in go-packages.md is still needed with the newest raft-boltdb, and
 // still helps. This test needs the module proxy.
-func TestUpstreamNeedsReplace(t *testing.T) {
+func TestNewerMemberlistNeedsReplace(t *testing.T) {
 	t.Chdir(treeRoot)
 	example, err := os.ReadFile("examples/embed/main.go")
 	require.NoError(t, err)
@@ -52,7 +52,7 @@ const newerRaft = "github.com/hashicorp/raft@v1.8.0"
 
 // The packages that rely on Raft's internals work with a newer Raft and the documented replace
 // directive. This test needs the module proxy.
-func TestUpstreamRaft(t *testing.T) {
+func TestNewerRaft(t *testing.T) {
 	t.Chdir(treeRoot)
 	dir := t.TempDir()
 	kit.Run(t, "cp", "go.mod", "go.sum", dir)
