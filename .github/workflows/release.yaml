@@ -18,7 +18,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0
+          fetch-depth: 0 # the version comes from the tag
           persist-credentials: false
       - uses: actions/setup-node@v5 # the same npm as in the nightly trial
         with:

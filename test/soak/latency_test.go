@@ -34,6 +34,7 @@ func (c *cluster) compareLatencies(t *testing.T, workloads []*workload) {
 			aged.runOnce(t)
 			fresh.runOnce(t)
 		}
+		assert.Zero(t, fresh.failed, "failures of %s on the new cluster", fresh.name)
 		got, want := aged.takeLatency(), fresh.takeLatency()
 		t.Logf("%-18s %6.1f ms, and %.1f ms on a new cluster", aged.name, got, want)
 		if !aged.readsHistories {

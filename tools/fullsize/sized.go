@@ -28,9 +28,11 @@ func sizedTests(dir string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	if sized := importable.sized(); len(sized) > 0 && pkg.Name != "kit" {
-		return nil, fmt.Errorf("%s: %s depends on -short, which its callers in other packages do not show: "+
-			"let them pass the size", dir, sized[0])
+	for _, name := range importable.sized() {
+		if !slices.Contains(switches, pkg.Name+"."+name) {
+			return nil, fmt.Errorf("%s: %s depends on -short, which its callers in other packages do not show: "+
+				"let them pass the size", dir, name)
+		}
 	}
 	declared, err := readMentions(dir, slices.Concat(pkg.TestGoFiles, pkg.XTestGoFiles))
 	if err != nil {

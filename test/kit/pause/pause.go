@@ -42,8 +42,8 @@ func Processes(all ...*os.Process) error {
 	return nil
 }
 
-// Group is like Processes, for the process group with this leader. Without Linux's /proc, it waits
-// only for the leader.
+// Group is like Processes, for the process group with this leader. It ignores members that exit.
+// Without Linux's /proc, it waits only for the leader.
 func Group(leader int) error {
 	if err := syscall.Kill(-leader, syscall.SIGSTOP); err != nil {
 		return fmt.Errorf("pause process group %d: %w", leader, err)
