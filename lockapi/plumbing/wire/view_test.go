@@ -78,6 +78,9 @@ func TestMessagesKeepEveryField(t *testing.T) {
 		return ViewOf(JobsResponse(backend.Query{Name: "x"}, *v))
 	})
 	roundTrip(t, func(all *[]api.Change) []api.Change {
+		for i := range *all {
+			(*all)[i].Message = "" // a watch never has a ChangeMessage
+		}
 		return AppendEvents(nil, slices.Collect(EventsMessages(backend.Events{All: *all}))[0])
 	})
 }
