@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -152,6 +153,23 @@ func (w *testCluster) occupy(leader *testNode) (busy []*submission) {
 	return busy
 }
 
+// delayReads keeps a node's reads out of the log until resume is called.
+func (n *testNode) delayReads() (resume func()) {
+	started, resumed := make(chan struct{}), make(chan struct{})
+	for {
+		round := n.logReads.join(func() (*fsm.View, error) {
+			close(started)
+			<-resumed
+			return n.sendRead()
+		})
+		select {
+		case <-started:
+			return sync.OnceFunc(func() { close(resumed) })
+		case <-round.done: // another reader had created it
+		}
+	}
+}
+
 // The leader's inbox is full.
 func TestResendWhenTheInboxIsFull(t *testing.T) {
 	const room = 1 << 20
@@ -159,6 +177,9 @@ func TestResendWhenTheInboxIsFull(t *testing.T) {
 	leader, follower := w.leaderAndFollower()
 	p := w.open(follower, time.Minute)
 	before := follower.Metrics()
+	// The leader reads by itself too. If the inbox accepted such a read, ours would wait behind it.
+	resumeReads := leader.delayReads()
+	defer resumeReads()
 	leader.stateMachine.mu.Lock() // blocks all responses
 	leaves := sync.OnceFunc(leader.stateMachine.mu.Unlock)
 	defer leaves()
@@ -175,6 +196,7 @@ func TestResendWhenTheInboxIsFull(t *testing.T) {
 		for c.Seq++; inbox.Put(c.Op, c.Session, api.AppendCommand(nil, &c)); c.Seq++ {
 		}
 	}
+	resumeReads()
 	a, b := w.submit(follower, p.acquire("n", 0)), w.submit(leader, p.acquire("m", 0))
 	// The leader itself knows for certain that the command was not proposed.
 	full := new(backend.OverloadError)
@@ -182,7 +204,9 @@ func TestResendWhenTheInboxIsFull(t *testing.T) {
 		!strings.Contains(got.err.Error(), "1048576") {
 		t.Errorf("at the leader: %+v", got)
 	}
-	_, err := leader.Inspect(context.Background(), backend.Query{Name: "n"})
+	ctx, cancel := context.WithTimeout(t.Context(), kit.WaitTimeout)
+	defer cancel()
+	_, err := leader.Inspect(ctx, backend.Query{Name: "n"})
 	assert.ErrorIs(t, err, lockapi.ErrOverloaded, "a read at the leader")
 	w.until("a refusal to have come", func() bool { return follower.Metrics().ResentRefused > before.ResentRefused })
 	if m := leader.Metrics(); m.InboxRefused < 3 || m.InboxBytes > room || m.InboxBytes < room/2 {
