@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,7 +29,7 @@ type serviceKey struct{}
 func TestMain(m *testing.M) {
 	if child.IsHelper() {
 		child.RunHelper()
-		return
+		syscall.Exit(0) // with -cover, a normal exit would add a warning to the output that it copies
 	}
 	backend.Register("fake", func(ctx context.Context, _ *url.URL) (backend.Backend, error) {
 		return ctx.Value(serviceKey{}).(backend.Backend), nil
