@@ -80,7 +80,8 @@ func (c *Client) Session() uint64 { return uint64(c.engine.SessionID()) }
 // the work, even if that has ended by then.
 //
 // Close first cancels the functions that run under Do, a Job or an election's Run, with the cause
-// ErrClosed. Waiting and later acquires return ErrClosed, unless they are nested in such a
+// ErrClosed. The code under a Locker counts as one.
+// Waiting and later acquires return ErrClosed, unless they are nested in such a
 // function: it can use context.WithoutCancel of its context to finish. Close cannot wait for work
 // under a grant from Acquire: end that first.
 //

@@ -16,8 +16,9 @@ var errNoReturn = errors.New("the function panicked or ended its goroutine")
 // ctx has ended. If the acquire fails, f is not called, and the error is Acquire's.
 //
 // f's context derives from ctx, and is canceled when the lock is lost or the client is closed. Its
-// cause is then ErrLost or ErrClosed, and f must return promptly. An acquire under that context is
-// nested in the grant: see Within.
+// cause is then ErrLost or ErrClosed, and f must return promptly. Until it has, the client does not
+// release the lock, so only the service can take it away. The context reads the clock as that of
+// Grant.Context does, and an acquire under it is nested in the grant: see Within.
 //
 // Do returns f's result unchanged if the release confirms that the lock was held throughout.
 // Otherwise the error is never nil, and matches both f's error and one of these:
@@ -95,8 +96,11 @@ func (g *Grant) Do(ctx context.Context, f func(ctx context.Context, token Token)
 
 // abandon releases a grant whose function cannot be called, and returns the result of Do.
 func (g *Grant) abandon(ctx context.Context, cause error) error {
-	switch {
-	case !g.Valid():
+	switch ended := g.Err(); {
+	case errors.Is(ended, ErrLost):
+		g.state.FinishLost(jobclient.EndOf(job.End{Result: job.NotStarted, Output: "the lock was lost first"}))
+		return cause
+	case ended != nil:
 		return cause
 	case g.Slot().IsZero():
 		return g.conclude(ctx, cause, job.End{Result: job.Stopped})

@@ -21,8 +21,11 @@ type Token = token.Token
 //
 // A grant ends with Release, or it is lost: its max hold expires, its session ends, an operator
 // releases it, or the client has gone without a response for so long that the session might have
-// expired. A grant that has ended never becomes valid again, even if the service responds later:
-// the client then releases the lock before it sends anything else.
+// expired. A grant that has ended never becomes valid again, even if the service responds later.
+//
+// Release a lost grant too, once its work has stopped. The service might still have it, as after an
+// outage, and the client keeps the lock from others until then: for one TTL, or under Do for as
+// long as the function runs.
 type Grant struct {
 	// Name is the name of the lock, or the first of several.
 	Name string
@@ -78,6 +81,9 @@ func (g *Grant) Release(ctx context.Context) error {
 // Context returns a context that derives from parent, and is also canceled when the grant ends. Do
 // the protected work under it. Its cause is then context.Canceled after Release, ErrClosed after
 // Client.Close, and otherwise ErrLost. An acquire under it is nested in the grant: see Within.
+//
+// Its Err and Done read the clock, so the first check after a pause reports a loss. A context that
+// package context derives from it with a cancellation or a timeout learns of that within a second.
 //
 // Call cancel when the work is done, as for context.WithCancel. That does not release the grant.
 // Release and Downgrade accept the context although they cancel it, and then wait for at most a

@@ -19,10 +19,10 @@ const unlockTimeout = time.Second
 // use.
 //
 // The lock can be lost before Unlock, and the code in between cannot tell. So lost is called as
-// soon as the client finds out, with ErrLost, or ErrClosed if the client was closed. It must stop
+// soon as the client finds out, with ErrLost, or ErrClosed if the client is closed. It must stop
 // the work or have it redone, for example by canceling a context or exiting the process. It is
 // called once per lost Lock, on any goroutine, before Unlock returns, and must not call Unlock.
-// Locker panics if lost is nil.
+// As under Do, the client releases nothing before Unlock. Locker panics if lost is nil.
 //
 // Unlock releases the lock. If the service does not respond within a second, Unlock returns and the
 // client continues in the background. It panics with ErrNotHeld if the Locker is not locked. Any
@@ -48,6 +48,8 @@ type locker struct {
 // A lockerHold is the result of one Lock.
 type lockerHold struct {
 	grant    *Grant
+	work     context.Context
+	end      func()      // see session.Hold.Begin
 	notified sync.Once   // reports the loss
 	unwatch  func() bool // stops the goroutine that waits for a loss
 }
@@ -61,19 +63,31 @@ func newLocker(q *request, lost func(error)) *locker {
 
 // Lock implements sync.Locker.
 func (l *locker) Lock() {
-	g, err := l.request.acquire(context.Background(), true)
+	h, err := l.begin()
 	for errors.Is(err, ErrLost) { // lost before it could be used
-		g, err = l.request.acquire(context.Background(), true)
+		h, err = l.begin()
 	}
 	if err != nil {
 		panic(err)
 	}
-	h := &lockerHold{grant: g}
-	ctx, _ := g.Context(context.Background()) // it ends with the grant
-	h.unwatch = context.AfterFunc(ctx, func() { l.notify(h, context.Cause(ctx)) })
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.held = append(l.held, h)
+}
+
+// begin acquires the lock, for code that counts as a function under Do.
+func (l *locker) begin() (*lockerHold, error) {
+	g, err := l.request.acquire(context.Background(), true)
+	if err != nil {
+		return nil, err
+	}
+	work, end, err := g.state.Begin(context.Background())
+	if err != nil {
+		return nil, g.abandon(context.Background(), g.wrapError("use", err))
+	}
+	h := &lockerHold{grant: g, work: work, end: end}
+	h.unwatch = context.AfterFunc(work, func() { l.notify(h, context.Cause(work)) })
+	return h, nil
 }
 
 // notify calls lost at most once for h, and returns when that call has returned.
@@ -82,7 +96,10 @@ func (l *locker) notify(h *lockerHold, cause error) { h.notified.Do(func() { l.l
 // Unlock implements sync.Locker.
 func (l *locker) Unlock() {
 	h := l.oldest()
-	h.unwatch()
+	defer h.end()
+	if !h.unwatch() {
+		l.notify(h, context.Cause(h.work))
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), unlockTimeout)
 	defer cancel()
 	err := h.grant.Release(ctx)

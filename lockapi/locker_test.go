@@ -81,8 +81,8 @@ func TestLockerReportsLoss(t *testing.T) {
 		"the max hold passes": {func(*world, *lockapi.Client, *sessiontest.Line) { time.Sleep(time.Minute) },
 			lockapi.ErrLost},
 		"the client is closed": {func(w *world, c *lockapi.Client, _ *sessiontest.Line) {
-			if err := c.Close(w.Ctx); err != nil {
-				w.T.Error(err)
+			if err := c.Close(w.Ctx); !errors.Is(err, lockapi.ErrStillRunning) {
+				w.T.Errorf("Close before Unlock: %v", err)
 			}
 		}, lockapi.ErrClosed},
 		"only the service knows": {func(_ *world, _ *lockapi.Client, l *sessiontest.Line) {

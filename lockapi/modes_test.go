@@ -227,6 +227,7 @@ func TestAllLeavesNothing(t *testing.T) {
 		if cause := context.Cause(ended); !errors.Is(cause, lockapi.ErrLost) {
 			t.Errorf("cause %v", cause)
 		}
+		time.Sleep(time.Second) // the service ends it
 		w.WantIdle("a")
 		w.WantIdle("b")
 		mine := c.All(lockapi.Exclusive("a"), lockapi.Exclusive("b")).WithReentrantOwner("me")

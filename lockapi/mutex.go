@@ -49,8 +49,9 @@ func (c *Client) Prefix(prefix string) *Mutex { return &Mutex{c.request(Prefix(p
 func (m *Mutex) Acquire(ctx context.Context) (*Grant, error) { return m.q.acquire(ctx, true) }
 
 // TryAcquire is like Acquire but does not queue: if another owner holds the lock or waits for it,
-// the error is ErrNotAcquired. It still waits for the service's response until ctx ends. Without a
-// response the error is never ErrNotAcquired, because the lock might be free.
+// the error is ErrNotAcquired. It still waits for the service's response until ctx ends, or until
+// all nodes of a cluster have refused connections for 3 s. Without a response the error is never
+// ErrNotAcquired, because the lock might be free.
 //
 // If another client has cached the lock, TryAcquire recalls it, and fails only if it is in use.
 // That takes a round trip to the client, or 5 s if it does not respond.

@@ -32,6 +32,9 @@ func New(client *lockapi.Client, name, candidate string) *Election {
 
 // Campaign waits until this candidate is elected or ctx is done. On error it neither leads nor
 // waits. It returns the errors of lockapi.Mutex.Acquire, or ErrLeading.
+//
+// Resign a lost leadership too. Otherwise its work might still run, so the next campaign waits for
+// up to a TTL.
 func (e *Election) Campaign(ctx context.Context) (*Leadership, error) {
 	if e.candidate == "" {
 		return nil, e.wrapError(fmt.Errorf("%w: the candidate has no name", lockapi.ErrInvalid))

@@ -61,7 +61,8 @@ func (e *Elector) campaign(mutex *lockapi.Mutex, skew time.Duration) {
 	}
 }
 
-// lead returns when the grant has ended.
+// lead returns when the grant has ended. gocron does not say when its jobs end, so lead leaves the
+// release of a lost grant to the client, which gives them a TTL.
 func (e *Elector) lead(grant *lockapi.Grant, skew time.Duration) {
 	ended := grant.Done()
 	select {

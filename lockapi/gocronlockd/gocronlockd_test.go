@@ -135,3 +135,17 @@ func TestElectorCampaignsAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestLockOutlastsTheJob(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		locks := locktest.New(t)
+		client, rival := locks.Client(), locks.Client().Mutex("a")
+		lock, err := gocronlockd.NewLocker(client, "", time.Second).Lock(t.Context(), "a")
+		require.NoError(t, err)
+		require.ErrorIs(t, client.Close(t.Context()), lockapi.ErrStillRunning)
+		_, err = rival.TryAcquire(t.Context())
+		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
+		require.NoError(t, lock.Unlock(t.Context()))
+		require.NoError(t, client.Close(t.Context()))
+	})
+}

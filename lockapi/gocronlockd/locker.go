@@ -46,7 +46,7 @@ func (l *Locker) Lock(ctx context.Context, key string) (gocron.Lock, error) {
 	defer cancel()
 	grant, err := l.client.Mutex(l.prefix + key).WithMinHold(2 * l.skew).TryAcquire(timely)
 	if err == nil {
-		return lock{grant}, nil
+		return begin(grant)
 	}
 	if !errors.Is(err, lockapi.ErrNotAcquired) && ctx.Err() == nil {
 		slog.Error("gocronlockd: skipping a tick", "job", key, "error", err)
@@ -54,11 +54,33 @@ func (l *Locker) Lock(ctx context.Context, key string) (gocron.Lock, error) {
 	return nil, err
 }
 
-type lock struct{ grant *lockapi.Grant }
+type lock struct {
+	grant *lockapi.Grant
+	end   func()
+}
+
+// begin makes the job a function under Do, so that the client releases nothing while it runs.
+func begin(grant *lockapi.Grant) (gocron.Lock, error) {
+	job, end := context.WithCancel(context.Background())
+	began := make(chan error, 2)
+	go func() {
+		began <- grant.Do(job, func(context.Context, lockapi.Token) error {
+			began <- nil
+			<-job.Done()
+			return nil
+		})
+	}()
+	if err := <-began; err != nil {
+		end()
+		return nil, err
+	}
+	return lock{grant, end}, nil
+}
 
 func (l lock) Unlock(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, unlockWaitMax)
 	defer cancel()
+	defer l.end()
 	err := l.grant.Release(ctx)
 	if err != nil {
 		slog.Error("gocronlockd: another run might have overlapped with this one", "error", err)

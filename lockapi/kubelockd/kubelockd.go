@@ -119,6 +119,9 @@ func (l *Lock) hold(ctx context.Context, term time.Duration) error {
 	if l.grant != nil && l.grant.Valid() {
 		return l.grant.Extend(ctx, term)
 	}
+	if l.grant != nil {
+		_ = l.grant.Release(ctx) // or the acquire would re-enter the lost term
+	}
 	grant, err := l.client.Mutex(l.name).WithReentrantOwner(l.identity).WithMaxHold(term).TryAcquire(ctx)
 	if err != nil {
 		return err

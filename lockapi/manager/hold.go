@@ -146,8 +146,12 @@ func (g *grant) ended(at time.Time, cause error) {
 		return
 	}
 	delete(m.grants, g)
+	lost := errors.Is(cause, lockapi.ErrLost)
 	for _, l := range g.locks {
-		l.counts.ended(at.Sub(g.since), errors.Is(cause, lockapi.ErrLost))
+		l.counts.ended(at.Sub(g.since), lost)
+		if lost {
+			l.lost = g
+		}
 	}
 }
 

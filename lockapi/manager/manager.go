@@ -44,6 +44,7 @@ type lock struct {
 	service *service
 	wants   []lockapi.LockSpec
 	counts  LockStats
+	lost    *grant // the last that was lost, whose lock the client keeps until its release
 }
 
 // New returns a Manager without locks.
@@ -122,9 +123,18 @@ func (m *Manager) checkService(s Service) error {
 
 // ReleaseAll releases all locks that are held through the manager, and joins the errors, which are
 // as for Hold.Release. An acquire in progress may still succeed afterwards: cancel its ctx first.
+// It also frees the last lost hold of each lock, which is not an error.
 func (m *Manager) ReleaseAll(ctx context.Context) error {
 	m.mu.Lock()
 	all := slices.Collect(maps.Keys(m.grants))
+	var lost []*grant
+	for _, l := range m.locks {
+		if l.lost != nil {
+			lost = append(lost, l.lost)
+			l.lost = nil
+		}
+	}
 	m.mu.Unlock()
+	releaseEach(ctx, lost) // their holders have been told
 	return errors.Join(releaseEach(ctx, all)...)
 }

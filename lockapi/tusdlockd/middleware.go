@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/tus/tusd/v2/pkg/handler"
-
-	"github.com/lockd-io/lockd/lockapi"
 )
 
 // Middleware wraps tusd's handler, so that a request's body fails with handler.ErrUploadInterrupted
@@ -33,21 +31,21 @@ type bodyKey struct{}
 
 type lockedBody struct {
 	io.ReadCloser
-	grant atomic.Pointer[lockapi.Grant]
+	lock atomic.Pointer[lock]
 }
 
 func (b *lockedBody) Read(p []byte) (int, error) {
-	grant := b.grant.Load()
-	if grant == nil {
+	l := b.lock.Load()
+	if l == nil {
 		return b.ReadCloser.Read(p)
 	}
 	select {
-	case <-grant.Wanted():
+	case <-l.grant.Wanted():
 		return 0, handler.ErrUploadInterrupted
 	default:
 	}
 	n, err := b.ReadCloser.Read(p)
-	if !grant.Valid() { // after the read, which can block for longer than the lease
+	if l.work.Err() != nil { // after the read, which can block for longer than the lease
 		return 0, handler.ErrUploadInterrupted
 	}
 	return n, err

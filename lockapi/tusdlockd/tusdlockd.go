@@ -48,6 +48,8 @@ func (l *Locker) NewLock(id string) (handler.Lock, error) {
 type lock struct {
 	mutex *lockapi.Mutex
 	grant *lockapi.Grant
+	work  context.Context // of the function under the grant
+	end   func()          // ends that function
 }
 
 func (l *lock) Lock(ctx context.Context, requestUnlock func()) error {
@@ -58,19 +60,37 @@ func (l *lock) Lock(ctx context.Context, requestUnlock func()) error {
 	if err != nil {
 		return err
 	}
-	l.grant = grant
-	if body, ok := ctx.Value(bodyKey{}).(*lockedBody); ok {
-		body.grant.Store(grant)
+	if err := l.begin(grant, requestUnlock); err != nil {
+		return err
 	}
-	go watch(grant, requestUnlock)
+	if body, ok := ctx.Value(bodyKey{}).(*lockedBody); ok {
+		body.lock.Store(l)
+	}
 	return nil
 }
 
-// watch calls requestUnlock once the grant is wanted, or ends other than by Unlock.
-func watch(grant *lockapi.Grant, requestUnlock func()) {
+// begin makes the request a function under Do, so that the client releases nothing before Unlock.
+func (l *lock) begin(grant *lockapi.Grant, requestUnlock func()) error {
+	request, end := context.WithCancel(context.Background())
+	l.grant, l.end = grant, end
+	began := make(chan error, 2)
+	go func() {
+		began <- grant.Do(request, func(work context.Context, _ lockapi.Token) error {
+			l.work = work
+			began <- nil
+			watch(work, grant, requestUnlock)
+			<-request.Done()
+			return nil
+		})
+	}()
+	return <-began
+}
+
+// watch calls requestUnlock once the grant is wanted, or its work must stop before Unlock.
+func watch(work context.Context, grant *lockapi.Grant, requestUnlock func()) {
 	select {
 	case <-grant.Wanted():
-	case <-grant.Done():
+	case <-work.Done():
 	}
 	if !errors.Is(grant.Err(), lockapi.ErrNotHeld) {
 		requestUnlock()
@@ -83,5 +103,6 @@ func (l *lock) Unlock() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), unlockWaitMax)
 	defer cancel()
+	defer l.end()
 	return l.grant.Release(ctx)
 }

@@ -36,7 +36,7 @@ func TestInterruptions(t *testing.T) {
 		"forced":      func(_ *testing.T, locks *locktest.Service, _ *lockapi.Client) { locks.Lose("uploads/a") },
 		"partitioned": func(_ *testing.T, locks *locktest.Service, holder *lockapi.Client) { locks.Partition(holder) },
 		"closed": func(t *testing.T, _ *locktest.Service, holder *lockapi.Client) {
-			require.NoError(t, holder.Close(t.Context()))
+			require.ErrorIs(t, holder.Close(t.Context()), lockapi.ErrStillRunning)
 		},
 	} {
 		t.Run(what, func(t *testing.T) {

@@ -23,7 +23,7 @@ const (
 // citing lists the packages that implement the rules.
 var citing = []string{
 	"fsm", "cluster/plumbing/backup", "lockapi/plumbing/session/lease", "cluster/internal/replication/clock",
-	"cluster/internal/replication/leader",
+	"cluster/internal/replication/leader", "lockapi/plumbing/session",
 }
 
 // matches returns the first group of each match in a file.
@@ -68,7 +68,7 @@ func TestRules(t *testing.T) {
 		files, err := filepath.Glob(root + pkg + "/*.go")
 		require.NoError(t, err)
 		for _, file := range files {
-			for _, rule := range matches(t, file, `\(([TLCW]\d)\)`) {
+			for _, rule := range matches(t, file, `\(([TLRCW]\d)\)`) {
 				cited[rule] = cited[rule] || !strings.HasSuffix(file, "_test.go")
 			}
 		}

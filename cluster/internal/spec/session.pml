@@ -1,15 +1,19 @@
 /*
  * A session and its grant, with or without a max hold, while the clocks drift.
  *
- * Claim: the state machine has the grant for as long as the client has promised its application.
- * If the client's clock has ever stopped, that is true again once the clock has counted one TTL.
+ * Claims:
+ * 1. The state machine has the grant for as long as the client has promised its application. If the
+ *    client's clock has ever stopped, that is true again once the clock has counted one TTL.
+ * 2. The client does not report a loss before then.
+ * 3. While the work runs, only the end of the session or of the max hold frees the lock. The work
+ *    can take any time to stop.
  *
  * A renewal can be applied any number of times after its first send, and any of its responses can
  * arrive, in any order. The grant can arrive at any time too, as it does after a wait.
  */
 #include "common.pml"
 
-mtype = { L1, L2, L2_best, L3, L4, L5, L6 };
+mtype = { L1, L2, L2_best, L3, L4, L5, L6, R1 };
 
 #ifndef TTL
 #define TTL (3 * TICK)
@@ -38,7 +42,8 @@ Renewal renewals[RENEWALS];
 short sent, at;    /* the sample */
 short lead;        /* only L2_best: how much later an earlier sample would put a deadline */
 bool granted;      /* the grant is on its way */
-bool holds;
+bool holds;        /* it is valid */
+bool working;      /* the application has started under it, and has not returned */
 short deadline;    /* of the grant */
 short promised;    /* the latest deadline that the application has seen */
 
@@ -50,24 +55,37 @@ byte i;      /* scratch */
 #define sessionDeadline (sent + lead + TTL - margin(TTL))
 #define holdDeadline (limited && keeps(L4) -> sent + lead + holdSpan - margin(min(holdSpan, TTL)) : sessionDeadline)
 
-/* After each step, the application checks its grant. The client releases one that has expired. */
+inline release() {
+	held = false;
+	expires = (expires > 0 -> TTL : 0)
+}
+
+/* After each step, the application checks its grant. A grant that expires before its delivery has no work. */
 inline observe() {
 	if
 	:: holds ->
 		deadline = (keeps(L6) -> max(deadline, holdDeadline) : holdDeadline);
 		promised = max(promised, min(deadline, sessionDeadline));
 		holds = min(deadline, sessionDeadline) > 0;
-		held = held && holds;
-		expires = (!holds && expires > 0 -> TTL : expires)
+		working = working || holds;
+		if
+		:: !holds && !(working && keeps(R1)) -> release()
+		:: else
+		fi
 	:: else
 	fi;
 	if
-	:: !holds && !granted -> deadline = 0; limited = false; until = 0
+	:: !holds && !granted ->
+		deadline = 0;
+		limited = limited && working;
+		until = (limited -> max(until, 0) : 0)
 	:: else
 	fi;
 	printf(" -> open=%d held=%d lease=%d grant=%d\n", expires > 0, held, max(sessionDeadline, 0), promised);
 	i = 0;
-	assert(held || promised == 0 || doubt > 0)
+	assert(held || promised == 0 || doubt > 0);
+	assert(holds || promised == 0);
+	assert(held || !working || expires == 0 || limited && until <= 0)
 }
 
 inline forget(r) {
@@ -118,6 +136,13 @@ inline deliver() {
 	observe()
 }
 
+inline stop() {
+	printf("stop");
+	working = false;
+	release();
+	observe()
+}
+
 inline send(k) {
 	printf("send %d", k);
 	renewals[k].inFlight = true;
@@ -161,7 +186,7 @@ inline respond(k) {
 	observe()
 }
 
-#define idle (expires > 0 && !held && !granted && !holds && promised == 0)
+#define idle (expires > 0 && !held && !granted && !working)
 
 #define STEPS_OF(k) \
 	:: d_step { !renewals[k].inFlight && (expires > 0 || holds) -> send(k) } \
@@ -180,6 +205,7 @@ active proctype session() {
 	:: d_step { idle -> grant(SHORT_HOLD) }
 	:: d_step { idle -> grant(LONG_HOLD) }
 	:: d_step { granted -> deliver() }
+	:: d_step { working && !holds -> stop() }
 	STEPS_OF(0)
 #if RENEWALS > 1
 	STEPS_OF(1)

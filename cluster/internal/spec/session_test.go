@@ -17,6 +17,7 @@ type session struct {
 	renewals [3]renewal
 	grant    api.Result
 	holds    bool
+	working  bool
 	deadline time.Duration // of the grant's max hold
 	promised time.Duration
 }
@@ -40,6 +41,9 @@ func (s *session) step(action string, args []int) error {
 		s.grant, s.deadline = s.do(c), 0
 	case "deliver":
 		s.holds = true
+	case "stop":
+		s.working = false
+		s.release()
 	case "send":
 		s.renewals[args[0]] = s.send(s.id)
 	case "retry": // the engine keeps the time of the first send: see TestLeaseCountsFromFirstAttempt
@@ -60,7 +64,8 @@ func (s *session) step(action string, args []int) error {
 	return nil
 }
 
-// check is the application's check of its grant. The client releases one that has expired.
+// check is the application's check of its grant. The engine decides when to release one that has
+// expired: see TestLockOutlastsTheWork.
 func (s *session) check() {
 	deadline := s.lease.Deadline()
 	if s.grant.Until != 0 {
@@ -69,12 +74,19 @@ func (s *session) check() {
 	}
 	s.promised = max(s.promised, deadline)
 	s.holds = s.local < deadline
-	if !s.holds {
-		s.do(api.Command{Op: api.OpRelease, Session: s.id, Grant: s.grant.Grant})
+	s.working = s.working || s.holds
+	if !s.working {
+		s.release()
 	}
 }
 
-func (s *session) isSafe() bool { return s.left(s.promised) == 0 || s.service.holds(s.id, "x") }
+func (s *session) release() {
+	s.do(api.Command{Op: api.OpRelease, Session: s.id, Grant: s.grant.Grant})
+}
+
+func (s *session) isSafe() bool {
+	return s.left(s.promised) == 0 || s.holds && s.service.holds(s.id, "x")
+}
 
 func (s *session) state() string {
 	open := false

@@ -111,13 +111,14 @@ func (s *Session) forget(a *pendingAcquire) {
 	s.spawn(func() { s.abandon(a) })
 }
 
-// withdrawUnanswered withdraws acquires with a MinHold before the session closes. Their grants
-// might be in flight, and would block other clients although the application never received them.
+// withdrawUnanswered withdraws acquires with a MinHold or a job before the session closes. Their
+// grants might be in flight, and would block other clients or use up an attempt, although the
+// application never received them.
 func (s *Session) withdrawUnanswered(ctx context.Context) {
 	var all []*pendingAcquire
 	s.mu.Lock()
 	for _, a := range s.acquires {
-		if a.cmd.MinHold != 0 && a.cmd.Behalf == api.BehalfSelf && !a.abandoned {
+		if (a.cmd.MinHold != 0 || a.cmd.Job != nil) && a.cmd.Behalf == api.BehalfSelf && !a.abandoned {
 			// Withdraw a copy, because a caller is still using a.
 			duplicate := &pendingAcquire{cmd: a.cmd}
 			all = append(all, duplicate)

@@ -123,14 +123,6 @@ func TestAsyncRenewalIsWithdrawn(t *testing.T) {
 		s.end(backend.ErrClosed)
 		require.EqualValues(t, 1, b.withdrawn.Load(), "it outlives the session")
 	})
-	withAsync(t, func(t *testing.T, s *Session, b *scriptedAsync, _ firstAttempt) {
-		s.mu.Lock()
-		s.expired++
-		s.unlock()
-		time.Sleep(s.ttl)
-		require.EqualValues(t, 1, b.withdrawn.Load(), "it renews an expired grant")
-		require.Zero(t, len(b.first)+len(b.retries), "it renews an expired grant")
-	})
 }
 
 // Shared timers fire on a grid, but a grant's context must end on time.

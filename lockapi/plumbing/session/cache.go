@@ -176,6 +176,7 @@ func (s *Session) secure(ctx context.Context, g *Grant) (*Grant, error) {
 		return nil, fmt.Errorf("%w: %w", backend.ErrUnknown, err) // the lock is held until that release
 	}
 	if !g.Valid() {
+		g.releaseRetained()
 		return nil, nil
 	}
 	return g, nil
@@ -210,7 +211,7 @@ func (s *Session) retire(g *Grant) (idle bool) {
 
 // discard ends a grant that the application does not hold, and releases it. mu must be held.
 func (s *Session) discard(g *Grant) {
-	if g.cause == nil {
+	if g.cause == nil || s.endRetention(g) {
 		s.finish(g, context.Canceled)
 		s.releaseLater(orphanRelease{grant: g.id, used: true, awaited: g.wanted})
 	}
@@ -223,7 +224,7 @@ func (s *Session) cacheDueAt() (at time.Duration, ok bool) {
 	if c.keepAt != 0 {
 		at = min(at, c.keepAt)
 	}
-	if len(c.grants) > 0 && s.expired == 0 { // see maintain
+	if len(c.grants) > 0 {
 		at = min(at, s.renewCacheAt())
 	}
 	return at, c.names > 0

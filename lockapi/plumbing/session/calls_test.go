@@ -118,7 +118,7 @@ func TestEveryCallChecksTheClock(t *testing.T) {
 	forCalls(t, "Acquire ExpectJob", func(t *testing.T, h holder, call func() error) {
 		h.Stall(ttl)
 		require.NoError(t, call())
-		require.Equal(t, api.OpRelease, h.line.Sent()[0].Op, "the session was renewed with an expired grant")
+		require.False(t, h.grant.Valid(), "the response has revived an expired grant")
 	})
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		g := w.Acquire(w.plain)

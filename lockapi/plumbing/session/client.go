@@ -29,6 +29,7 @@ type Client struct {
 	capabilities capability.Set       // read once
 	warnings     warningQueue
 	diagnoser    backend.Diagnoser // nil if the backend is none, or without Config.OutageLogger
+	dialer       dialer            // nil if the backend is none
 	stopReports  func()            // ends the logging of outages
 	alertLog     *slog.Logger      // see AlertLog
 	releaseLog   *slog.Logger      // gets the failures of pending releases
@@ -71,6 +72,7 @@ func NewClient(b backend.Backend, o Config) (*Client, error) {
 	}
 	c.running = newRunning()
 	c.async = async.Of(c.backend)
+	c.dialer, _ = c.backend.(dialer)
 	c.config, c.warnings.call = o.withDefaults(), o.OnWarning
 	c.releaseLog = c.config.Logger
 	if o.BackgroundRelease && o.Logger == nil { // the application might have no other way to notice

@@ -44,32 +44,38 @@ func (h Hold) contextsLocked() (_ *holdContexts, within chain) {
 	if g.contexts == nil {
 		g.contexts = &holdContexts{done: make(chan struct{}), cause: g.cause}
 	}
+	if !g.session.hasContexts {
+		g.session.hasContexts = true
+		g.session.wakeRenewals()
+	}
 	return g.contexts, within
 }
 
-// observe returns the hold's channel, and why it has ended, or nil. If it has ended, its contexts
-// are canceled by the time that observe returns.
-func (h Hold) observe() (done <-chan struct{}, cause error) {
+// observe returns the hold's channel, and its deadline or why it has ended. If it has ended, its
+// contexts are canceled by the time that observe returns.
+func (h Hold) observe() (done <-chan struct{}, until time.Duration, cause error) {
 	s := h.grant.session
 	s.mu.Lock()
 	c, _ := h.contextsLocked()
-	cause = c.cause
+	if cause = c.cause; cause == nil {
+		until = s.validUntil(h.grant)
+	}
 	s.unlock()
 	if cause != nil {
 		c.cancel()
 	}
-	return c.done, cause
+	return c.done, until, cause
 }
 
 // Done returns a channel that is closed when the hold ends.
 func (h Hold) Done() <-chan struct{} {
-	done, _ := h.observe()
+	done, _, _ := h.observe()
 	return done
 }
 
 // Err returns the error for using a hold that has ended, or nil if it is valid.
 func (h Hold) Err() error {
-	_, cause := h.observe()
+	_, _, cause := h.observe()
 	return useError(cause)
 }
 
@@ -99,7 +105,9 @@ func (h Hold) derive(parent context.Context) (context.Context, context.CancelCau
 	s.mu.Lock()
 	c, within := h.contextsLocked()
 	ended := c.cause
+	var until time.Duration
 	if ended == nil {
+		until = s.validUntil(h.grant)
 		if c.cancels == nil {
 			c.cancels = make(map[*context.CancelCauseFunc]struct{})
 		}
@@ -118,7 +126,7 @@ func (h Hold) derive(parent context.Context) (context.Context, context.CancelCau
 			delete(c.cancels, &cancel)
 		}
 	}
-	return within.union(chainOf(parent)).and(h).in(ctx), cancelAndForget, useError(ended)
+	return within.union(chainOf(parent)).and(h).in(withClock(ctx, h, until)), cancelAndForget, useError(ended)
 }
 
 // outlast returns the context for a call that ends the hold, and would thereby cancel a context

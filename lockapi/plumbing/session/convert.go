@@ -111,7 +111,8 @@ func (g *Grant) upgradeAbandoned(upgrade *pendingAcquire) {
 			g.upgrades.undecided = nil
 		}
 		ended := g.cause != nil
-		if ended && !g.release.waits {
+		//fault:withdrawn-upgrade-releases-under-work s.retained[g.id] == nil -> true
+		if ended && !g.release.waits && s.retained[g.id] == nil {
 			s.releaseLater(orphanRelease{grant: g.id, used: true})
 		}
 		if r := g.recall; !ended && !g.wanted && r != nil && r.kept != nil { // a recall might have named the upgrade
@@ -158,6 +159,7 @@ func (g *Grant) Downgrade(ctx context.Context) (*Grant, error) {
 	s.expire(s.now())
 	if cause := g.cause; cause != nil {
 		s.unlock()
+		g.releaseRetained()
 		return nil, g.endedError()
 	}
 	g.superseded()
@@ -174,6 +176,7 @@ func (g *Grant) Downgrade(ctx context.Context) (*Grant, error) {
 
 // superseded ends a grant that a conversion replaces. mu must be held.
 func (g *Grant) superseded() {
+	g.session.endRetention(g)
 	if g.cause == nil {
 		g.release.begun, g.release.over = true, true
 		g.session.finish(g, context.Canceled)

@@ -14,7 +14,7 @@ import (
 // Closing a session releases its locks, whatever runs under them. Suppose that a job needs 300 ms
 // to finish a batch after SIGTERM. If the process closed its session meanwhile, another replica
 // would run the same slot next to it. So a client drains first: it cancels the functions that run
-// under its grants, and keeps the session until they have returned.
+// under its grants, and keeps the session until they have returned (R4).
 
 // drainTimeout is how long Close waits for functions if its caller has set no limit.
 const drainTimeout = 10 * time.Second
@@ -45,8 +45,8 @@ func newRunning() *running {
 func (c *Client) Draining() context.Context { return c.running.draining }
 
 // Begin registers a function that is about to run under the hold. It returns the function's
-// context, which is like that of Context, but which Close cancels. The caller must call end once
-// the hold has been released. The error is that of Err, or ErrClosed.
+// context, which is like that of Context, but which Close cancels. The caller must release the
+// hold, even if it is lost, and then call end. The error is that of Err, or ErrClosed.
 func (h Hold) Begin(parent context.Context) (_ context.Context, end func(), _ error) {
 	ctx, cancel, err := h.derive(parent)
 	if err != nil {
@@ -57,7 +57,11 @@ func (h Hold) Begin(parent context.Context) (_ context.Context, end func(), _ er
 		cancel(nil)
 		return nil, nil, backend.ErrClosed
 	}
-	return ctx, func() { r.end(&cancel) }, nil
+	h.grant.functions.Add(1)
+	return ctx, func() {
+		h.grant.functions.Add(-1)
+		r.end(&cancel)
+	}, nil
 }
 
 func (r *running) add(cancel *context.CancelCauseFunc, h Hold, within chain) bool {

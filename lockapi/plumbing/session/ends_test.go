@@ -16,6 +16,7 @@ import (
 // of them.
 func TestAllGrantsExpireTogether(t *testing.T) {
 	s := &Session{over: backend.ErrClosed, lease: leaseUntil(time.Minute, 0)} // so it sends nothing
+	s.ttl, s.retained = time.Hour, make(map[api.GrantID]*retention)
 	const seconds = api.Instant(api.Second)
 	var held, guarded []*Grant
 	for _, ends := range []api.Instant{1, 2, 9} {

@@ -158,21 +158,12 @@ func (s *Session) recordEvent(e api.EventID) (fresh, gap bool) {
 	return true, len(s.ahead) > 0
 }
 
-// handleGranted handles the final result of a queued acquire.
-//
-// A grant without a pending acquire is released. The state machine should have done that when the
-// acquire was abandoned; this ensures that the lock does not stay held until the session ends.
-//
-// There are two exceptions: a grant that a response has already delivered, and a grant for another
-// party.
+// handleGranted handles the final result of a queued acquire. Without a pending acquire, either a
+// response has delivered the grant, or an OpAbandon has released it.
 func (s *Session) handleGranted(o *api.Outcome) {
 	if a := s.acquires[o.Key.Seq]; a != nil {
 		a.endedByEvent = true
 		s.settle(a, &o.Result)
-		return
-	}
-	if o.Result.Status == api.StatusOK && s.grants[o.Result.Grant] == nil && !s.delegate {
-		s.releaseLater(orphanRelease{grant: o.Result.Grant})
 	}
 }
 
@@ -188,6 +179,10 @@ func (s *Session) handleLoss(o *api.Outcome) {
 	cause := fmt.Errorf("%w: %s", backend.ErrLost, why)
 	if g := s.grants[o.Result.Grant]; g != nil {
 		s.finish(g, cause)
+		return
+	}
+	if r := s.retained[o.Result.Grant]; r != nil {
+		s.endRetention(r.grant)
 		return
 	}
 	// The loss might have overtaken its grant, which must not count as valid when it arrives,

@@ -2,15 +2,15 @@ package session
 
 import (
 	"container/heap"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// expire ends the grants whose local lease has run out at local time now. It also releases them:
-// the session might still be open, because machine time stops while there is no leader, and then
-// nothing else would. An expired grant never becomes valid again. mu must be held.
+// expire ends the grants whose local lease has run out at local time now. An expired grant never
+// becomes valid again. mu must be held.
 func (s *Session) expire(now time.Duration) {
 	//fault:local-lease-never-expires false
 	if s.held > 0 && now >= s.lease.Deadline() {
@@ -32,9 +32,16 @@ func (s *Session) expire(now time.Duration) {
 	}
 }
 
+// expireGrant ends a grant that the service might still have, because machine time stops while
+// there is no leader. Only a release would then free its lock.
 func (s *Session) expireGrant(g *Grant, cause error) {
 	s.finish(g, cause)
-	s.releaseLater(orphanRelease{grant: g.id, expired: true, used: true, awaited: g.cached != nil})
+	//fault:release-under-work false
+	if errors.Is(g.cause, backend.ErrLost) {
+		s.retain(g)
+	} else { // it was idle in the cache
+		s.releaseExpired(g)
+	}
 }
 
 // holdDeadline returns the local time at which a grant's MaxHold ends. mu must be held.

@@ -2,6 +2,7 @@ package session
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -24,6 +25,8 @@ type Grant struct {
 	run     *jobRun      // nil unless it is for a job
 	cached  *cachedGrant // nil unless it was granted as cached
 	count   uint32       // next to the booleans, which keeps the allocation in its size class
+
+	functions atomic.Int32 // that run under it: see Hold.Begin
 
 	// Guarded by Session.mu.
 	confirmed bool          // handed to the application

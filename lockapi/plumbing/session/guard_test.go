@@ -166,8 +166,8 @@ func TestClockStopsWhileHeld(t *testing.T) {
 		}
 		if g.Valid() {
 			t.Error("the client believes in a grant whose key has expired")
-			w.Release(g)
 		}
+		w.releaseLost(g)
 		w.Release(plain)
 		w.WantIdle("x")
 	})

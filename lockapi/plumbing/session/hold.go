@@ -86,6 +86,14 @@ func (h Hold) Finish(ctx context.Context, end api.RunEnd) error {
 	return h.grant.Finish(ctx, end)
 }
 
+// FinishLost is Finish for a lost hold whose result is not worth waiting for.
+func (h Hold) FinishLost(end api.RunEnd) {
+	if h.grant.run != nil {
+		h.grant.endRun(end)
+	}
+	h.grant.releaseRetained()
+}
+
 // TTL returns the TTL of the hold's session.
 func (h Hold) TTL() time.Duration { return h.grant.session.ttl }
 
@@ -137,7 +145,7 @@ func (h Hold) Downgrade(ctx context.Context) (*Grant, error) {
 	}
 	if g := h.grant; h.pin() { // the hold ends even on error
 		g.session.mu.Lock()
-		if g.cause == nil {
+		if g.cause == nil || g.session.endRetention(g) {
 			g.superseded()
 			g.session.releaseLater(orphanRelease{grant: g.id, used: true})
 		}

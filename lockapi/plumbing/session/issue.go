@@ -69,7 +69,6 @@ func (s *Session) issue(ctx context.Context, c *api.Command, a *pendingAcquire, 
 		}
 		s.acquires[c.Seq] = a
 		a.within.markEnclosing(s)
-		s.delegate = s.delegate || c.Behalf != api.BehalfSelf
 	}
 	s.unlock()
 	return now, nil

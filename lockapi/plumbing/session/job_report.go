@@ -122,13 +122,14 @@ func (h Hold) FinishAndClose(ctx context.Context, end api.RunEnd) error {
 		reported, err = g.session.close(ctx, report)
 	}
 	if !reported {
+		g.releaseRetained()
 		err = g.reportLate(ctx, *report) // if it succeeds, the old session has had a TTL to end
 	}
 	return cmp.Or(err, c.Close(ctx))
 }
 
 // reportLate reports a run whose grant was lost. It might have succeeded all the same, and must
-// then not be repeated.
+// then not be repeated. The report follows the release of a retained grant, and so confirms it.
 func (g *Grant) reportLate(ctx context.Context, report api.JobReport) error {
 	report.Action = api.JobEnded
 	report.Proof = g.ref().Proof

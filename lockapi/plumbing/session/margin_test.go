@@ -53,9 +53,15 @@ func TestShortMaxHold(t *testing.T) {
 					time.Sleep(usable - 1)
 					require.NoError(t, g.Extend(w.Ctx, time.Second))
 					require.Equal(t, usable, time.Until(g.ValidUntil()))
+					done := g.Done()
 					time.Sleep(usable)
 					synctest.Wait()
-					require.Len(t, l.Sent(api.OpRelease), 1, "it must end without a check")
+					select {
+					case <-done:
+					default:
+						t.Error("it must end without a check")
+					}
+					require.Len(t, w.Show("x").Holders, 1, "the margin is the holder's")
 				})
 			})
 		}

@@ -16,12 +16,13 @@ type orphanRelease struct {
 	expired   bool
 	awaited   bool            // it was recalled, or has expired in the cache
 	used      bool            // the application held it, so its MinHold applies
+	job       *api.JobReport  // the result of its run, if any
 	withdraws *pendingAcquire // the acquire that it withdraws, if any
 }
 
 // command returns the release, with the beneficiary and credentials of the original acquire.
 func (d *orphanRelease) command() api.Command {
-	c := api.Command{Op: api.OpRelease, Grant: d.grant, Void: !d.used}
+	c := api.Command{Op: api.OpRelease, Grant: d.grant, Void: !d.used, Job: d.job}
 	if d.withdraws != nil && d.withdraws.cmd.Behalf != api.BehalfSelf {
 		of := &d.withdraws.cmd
 		c.Behalf = of.Behalf
@@ -49,7 +50,6 @@ func (s *Session) runOrphanReleases() {
 			s.expired--
 			if s.expired == 0 {
 				s.issueWaiting()
-				s.wakeRenewals()
 			}
 		}
 	}

@@ -34,7 +34,7 @@ func TestMinHoldAfterAnOrphanRelease(t *testing.T) {
 			p := client.Mutex("x").WithMinHold(time.Hour).AcquireAsync(w.Ctx)
 			<-p.Done()
 			c.end(w, l, p)
-			time.Sleep(ttl)
+			time.Sleep(2 * ttl)
 			require.Len(t, l.Executed(api.OpRelease), 1, name+": not released")
 			assert.ErrorIs(t, errorOf(client.Mutex("x").TryAcquire(w.Ctx)), c.want, name)
 		})

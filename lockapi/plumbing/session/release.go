@@ -59,6 +59,7 @@ func (g *Grant) Release(ctx context.Context) error {
 	}
 	switch {
 	case !begun:
+		g.releaseRetained()
 		return cause
 	case g.release.background.Load():
 		return nil

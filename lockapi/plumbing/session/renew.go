@@ -40,9 +40,6 @@ type renewals struct {
 	nextCheck time.Duration // when maintain next checks for expired grants
 	shared    bool          // a shared timer will call maintain
 	started   *renewal      // in flight without a goroutine, or nil
-
-	ctx  context.Context // shared by the other renewals in flight
-	stop func()          // cancels ctx; nil while there is none
 }
 
 // renewAt returns when to renew next after a renewal at now.
@@ -84,11 +81,8 @@ func (s *Session) maintain() {
 	s.warnIfDue(now)
 	s.keepRecalled(now)
 	s.sweepCache(now)
-	// Expired grants are released before the session sends anything else. The release renews it.
-	if s.expired == 0 {
-		s.hedgeIfDue(now)
-		s.renewIfDue(now)
-	}
+	s.hedgeIfDue(now)
+	s.renewIfDue(now)
 	s.renewals.nextCheck = s.maintainAt(now)
 	if !s.shareTimer(now) {
 		s.timer.Reset(s.renewals.nextCheck - now)
@@ -101,9 +95,11 @@ func (s *Session) maintainAt(now time.Duration) time.Duration {
 	if len(s.maxHolds)+s.guards.Len() > 0 {
 		next = min(next, now+s.ttl/hedgeDivisor)
 	}
-	if s.expired == 0 {
-		next = min(next, s.renewals.next)
+	//fault:sleep-delays-notice false
+	if s.hasContexts {
+		next = min(next, now+noticeInterval)
 	}
+	next = min(next, s.renewals.next)
 	if at, ok := s.hedgeAt(); ok {
 		next = min(next, at)
 	}
@@ -161,17 +157,13 @@ func (s *Session) startRenewal(now time.Duration) {
 // retryRenewal sends r in the background until there is a response. failure is the error of an
 // earlier attempt, or nil. mu must be held.
 func (s *Session) retryRenewal(r *renewal, failure error) {
-	if s.renewals.stop == nil {
-		s.renewals.ctx, s.renewals.stop = context.WithCancel(s.ctx)
-	}
-	ctx := s.renewals.ctx
-	s.spawn(func() { s.renew(ctx, r, failure) })
+	s.spawn(func() { s.renew(r, failure) })
 }
 
 // renew is retryRenewal's goroutine. The lease counts from the first attempt, so a response after
 // more than a TTL would be useless.
-func (s *Session) renew(ctx context.Context, r *renewal, failure error) {
-	ctx, cancel := context.WithTimeout(ctx, r.sent+s.ttl-s.now())
+func (s *Session) renew(r *renewal, failure error) {
+	ctx, cancel := context.WithTimeout(s.ctx, r.sent+s.ttl-s.now())
 	c := s.renewalCommand(r)
 	if failure != nil && !endsSessionError(failure) {
 		wait.For(ctx, nil, s.retryDelay(&c, failure, 0))

@@ -57,6 +57,14 @@ func (c *Client) acquire(ctx context.Context, q *Request, wait bool, queued *boo
 	if err := c.Validate(q); err != nil {
 		return nil, err
 	}
+	if !wait && c.dialer != nil {
+		return c.try(ctx, q, queued)
+	}
+	return c.acquireRemotely(ctx, q, wait, queued)
+}
+
+// acquireRemotely is acquire for a valid request that the cache cannot serve.
+func (c *Client) acquireRemotely(ctx context.Context, q *Request, wait bool, queued *bool) (*Grant, error) {
 	if err := c.awaitReleases(ctx, func(w *api.LockSpec) bool { return q.isAffectedBy(w, wait) }); err != nil {
 		return nil, err
 	}
@@ -65,6 +73,10 @@ func (c *Client) acquire(ctx context.Context, q *Request, wait bool, queued *boo
 			return nil, err // nothing was sent, or the caller has given up
 		}
 		s, err := c.Session(ctx)
+		if err == nil && q.Owner != "" && ctx.Value(campaignKey{}) != nil {
+			//fault:campaign-reenters-lost-term skip
+			err = s.awaitLastTerm(ctx, q)
+		}
 		if err == nil {
 			var g *Grant
 			if q.Job != nil && q.Job.Tick != nil {

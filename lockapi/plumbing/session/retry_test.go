@@ -168,13 +168,16 @@ func TestManyGrantsExpire(t *testing.T) {
 		const concurrent = 32
 		c, l := w.Client(lockapi.Options{})
 		for round := range 2 {
-			var last *lockapi.Grant
+			var all []*lockapi.Grant
 			for i := range 2 * concurrent {
-				last = w.Acquire(c.Mutex(fmt.Sprint(i)))
+				all = append(all, w.Acquire(c.Mutex(fmt.Sprint(i))))
 			}
 			l.Cut()
 			l.Forget()
-			<-last.Done()
+			<-all[0].Done()
+			for _, g := range all {
+				w.releaseLost(g)
+			}
 			time.Sleep(time.Millisecond)
 			if n := len(l.Sent(api.OpRelease)); n != concurrent {
 				t.Errorf("round %d: %d releases are in flight", round, n)

@@ -123,8 +123,8 @@ func TestContextOfALateGrant(t *testing.T) {
 	})
 }
 
-// The local lease expires, but the session survives. The grant ends, stays ended, and is released
-// before the client sends anything else.
+// The local lease expires, but the session survives. The grant ends, stays ended, and its release
+// precedes later acquires.
 func TestExpiredGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
@@ -144,6 +144,7 @@ func TestExpiredGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
 		if g.Valid() || len(w.Show("x").Holders) != 1 {
 			t.Error("the grant must have ended for the client and not for the service")
 		}
+		w.releaseLost(g)
 		acquired := w.Begin(c.Mutex("y"))
 		synctest.Wait()
 		l.Forget()
@@ -157,7 +158,8 @@ func TestExpiredGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
 			return pass()
 		}, nil)
 		w.Release(<-acquired)
-		if first := l.Executed()[0]; first.Op != api.OpRelease || first.Result.Token != api.Token(g.Token) {
+		first := l.Executed(api.OpRelease, api.OpAcquire)[0]
+		if first.Op != api.OpRelease || first.Result.Token != api.Token(g.Token) {
 			t.Errorf("after the contact came back: %+v", first)
 		}
 		if c.Session() != session {
@@ -223,6 +225,7 @@ func TestLateResponseDoesNotReviveGrant(t *testing.T) {
 		if g.Valid() || kit.GrantContext(g).Err() == nil {
 			t.Error("an answer revived the grant")
 		}
+		w.releaseLost(g)
 		w.WantIdle("x")
 	})
 }
@@ -298,7 +301,8 @@ func TestMaxHoldAfterALongWait(t *testing.T) {
 		if !errors.Is(context.Cause(ctx), lockapi.ErrLost) {
 			t.Errorf("cause %v", context.Cause(ctx))
 		}
-		w.WantIdle("x") // the client releases expired grants
+		w.releaseLost(g)
+		w.WantIdle("x")
 	})
 }
 

@@ -42,13 +42,14 @@ type Session struct {
 	// mu guards the fields below, and the session's grants, pending acquires and seqWaiters. It is
 	// never held across a call to a context, a logger, or a backend that can block; release
 	// it with unlock. Lock order: Client.mu, then mu.
-	mu       sync.Mutex
-	id       api.SessionID // 0 until opened
-	over     error         // why the session ended
-	closing  bool          // set by Client.Close
-	delegate bool          // has acquired for others, so a grant in an event need not be its own
-	lease    lease.Lease
-	ended    []ending // unlock cancels their contexts
+	mu      sync.Mutex
+	id      api.SessionID // 0 until opened
+	over    error         // why the session ended
+	closing bool          // set by Client.Close
+	lease   lease.Lease
+	ended   []ending // unlock cancels their contexts
+	// hasContexts says that one of its holds has had a context or a Done channel.
+	hasContexts bool
 
 	window   window
 	urgent   wait.Turns[seqWaiter] // releases and withdrawals
@@ -57,6 +58,7 @@ type Session struct {
 
 	acquires map[api.Seq]*pendingAcquire // in flight, queued, or being withdrawn
 	grants   map[api.GrantID]*Grant      // those that have not ended
+	retained map[api.GrantID]*retention  // those that have expired, and are not released yet
 	storing  map[string]chan struct{}    // names with a Store in flight; closed when it finishes
 	held     int                         // grants that the application holds, or has left in the cache
 	warned   bool                        // OnWarning was called with WarnEndangered
@@ -90,6 +92,7 @@ func newSession(c *Client) *Session {
 		window:    newWindow(),
 		acquires:  make(map[api.Seq]*pendingAcquire),
 		grants:    make(map[api.GrantID]*Grant),
+		retained:  make(map[api.GrantID]*retention),
 		storing:   make(map[string]chan struct{}),
 		ahead:     make(map[api.EventID]struct{}),
 		lostEarly: make(map[api.GrantID]earlyLoss),
@@ -211,18 +214,9 @@ type ending struct {
 
 // unlock releases mu and then cancels the contexts of ended grants, which can run application code.
 func (s *Session) unlock() {
-	ended, stop := s.ended, s.renewals.stop
+	ended := s.ended
 	s.ended = nil
-	if s.expired == 0 {
-		stop = nil
-	} else {
-		s.renewals.stop = nil
-		s.withdrawStarted()
-	}
 	s.mu.Unlock()
-	if stop != nil { // releasing expired grants comes first, and renews the session
-		stop()
-	}
 	for _, e := range ended { // cancel every context before logging
 		if e.contexts != nil {
 			e.contexts.cancel()
@@ -276,6 +270,9 @@ func (s *Session) end(cause error) {
 	s.warnLost(fmt.Errorf("%w: %w", backend.ErrLost, cause))
 	for _, g := range s.grants {
 		s.finish(g, fmt.Errorf("%w: %w", backend.ErrLost, cause))
+	}
+	for _, r := range s.retained {
+		s.endRetention(r.grant)
 	}
 	s.unlock()
 	s.cancel(cause)

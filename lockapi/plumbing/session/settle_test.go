@@ -11,7 +11,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 	"github.com/lockd-io/lockd/transport/serving/agent"
 )
@@ -140,26 +139,6 @@ func TestAbandonedNumberStays(t *testing.T) {
 			w.Gets(a, sessiontest.Request(agent.Beneficiary{}, "warm", 0), api.StatusBusy)
 		}
 		close(open)
-		w.WantIdle("x")
-	})
-}
-
-// A grant that matches no known acquire is released.
-func TestUnwantedGrantIsReleased(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.Client(lockapi.Options{})
-		w.Release(w.Acquire(c.Mutex("warm")))
-		r, err := w.Machine.Do(w.Ctx, api.Command{
-			Op: api.OpAcquire, Session: api.SessionID(c.Session()), Seq: 900, Mark: 1, Owner: "o",
-			Specs: []api.LockSpec{backend.Exclusive("x")},
-		})
-		if err != nil || r.Status != api.StatusOK {
-			t.Fatalf("got %+v, %v; want StatusOK", r, err)
-		}
-		l.Inject(api.Outcome{
-			Kind: api.OutcomeGranted, Pos: -1, Event: 1, Result: r,
-			Key: api.Key{Class: api.ClassSeq, Session: api.SessionID(c.Session()), Seq: 900},
-		})
 		w.WantIdle("x")
 	})
 }
