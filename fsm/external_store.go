@@ -85,6 +85,13 @@ func (s *State) Lose(id api.SessionID, grant api.GrantID) {
 	}
 }
 
+// KeepAlive renews a session as of now, without an entry or a response.
+func (s *State) KeepAlive(id api.SessionID, now api.Instant) {
+	if ss := s.session(id); ss != nil {
+		s.own(ss).deadline = max(ss.deadline, now.Add(ss.ttl))
+	}
+}
+
 // Admits reports whether an acquire sent now would be granted immediately, ignoring quotas.
 func (s *State) Admits(c *api.Command) bool {
 	r := request{holder: holder{session: c.Session, owner: c.Owner}, turn: turnLast}

@@ -85,8 +85,8 @@ func (m *Mutex) WithNote(who, why string) *Mutex { return &Mutex{m.q.withNote(wh
 // margin of at least 200 ms and otherwise up to d/10, or d/5 after a wait. So a max hold of 1 s is
 // valid for 0.8 s, less the network's delay, with any TTL.
 //
-// The margin is no grace period: the client releases the lock as soon as the grant is lost. Finish
-// before Grant.ValidUntil, or fence the resource.
+// The margin is all the time that the work has to stop: at d, the service ends the hold regardless.
+// Finish before Grant.ValidUntil, or fence the resource.
 func (m *Mutex) WithMaxHold(d time.Duration) *Mutex { return &Mutex{m.q.withMaxHold(d)} }
 
 // WithMinHold returns a copy of m whose lock stays unavailable for d after it was granted, even if

@@ -140,7 +140,8 @@ func (r *Replica) Client() *lockapi.Client { return r.client }
 // election's Run, and waits for them: see [lockapi.Client.Close]. If one is still running then,
 // Close stops the node all the same, and returns lockapi.ErrStillRunning. If other replicas have a
 // quorum, the client keeps its locks through them until that function returns. Otherwise a job's
-// result is lost. Work under a grant from Acquire must have ended before the call. Without a
+// result is lost, and a new cluster can grant its locks again although they are still valid.
+// Work under a grant from Acquire must have ended before the call. Without a
 // leader, such grants are left to expire, which is not an error.
 //
 // Close usually takes less than a second. It has until ctx's deadline, or 20 s if ctx has none or

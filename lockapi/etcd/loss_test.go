@@ -75,6 +75,28 @@ func TestServersPaused(t *testing.T) {
 	}
 }
 
+// etcd keeps a lease through its own outage, however long. The local lease ends, but the lock is
+// not released before the function returns.
+func TestLockOutlastsAnOutage(t *testing.T) {
+	const ttl = 6 * time.Second
+	s, ctx := startServers(t, 1), storetest.Context(t)
+	u := storetest.User(t, s.url(), lockapi.Options{TTL: ttl})
+	err := u.Mutex("x").Do(ctx, func(work context.Context, _ lockapi.Token) error {
+		session := u.Session()
+		s.members[0].kill()
+		<-work.Done()
+		time.Sleep(ttl)
+		s.members[0].start(t)
+		storetest.Hold(t, u.Mutex("after"))
+		require.Equal(t, session, u.Session())
+		_, err := storetest.User(t, s.url(), lockapi.Options{}).Mutex("x").TryAcquire(ctx)
+		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
+		return nil
+	})
+	require.ErrorIs(t, err, lockapi.ErrLost)
+	storetest.Hold(t, storetest.User(t, s.url(), lockapi.Options{}).Mutex("x"))
+}
+
 // leader returns the leading member, or nil during an election.
 func (s *etcdCluster) leader(ctx context.Context) *member {
 	for _, m := range s.members {

@@ -13,9 +13,18 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/tlsfile"
+)
+
+const (
+	// redialDelayMax replaces gRPC's two minutes. After its outage, etcd keeps a lease for one more
+	// TTL, within which the client must be back.
+	redialDelayMax = time.Second
+	// dialTimeout is gRPC's default.
+	dialTimeout = 20 * time.Second
 )
 
 func init() {
@@ -29,6 +38,9 @@ func open(_ context.Context, u *url.URL) (backend.Backend, error) {
 	if err != nil {
 		return nil, fmt.Errorf("etcd: %w: %w", backend.ErrInvalid, err)
 	}
+	redial := grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: dialTimeout}
+	redial.Backoff.MaxDelay = redialDelayMax
+	config.DialOptions = append(config.DialOptions, grpc.WithConnectParams(redial))
 	// With a user, New would fetch an auth token and fail if the servers are unreachable. Pretend
 	// that auth is disabled until New returns; the first request then fetches the token.
 	var opened atomic.Bool

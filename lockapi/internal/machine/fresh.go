@@ -38,6 +38,10 @@ func LockFresh[S interface{ Fresh(now time.Duration) bool }](
 		if !known || s.Fresh(time.Duration(m.Freeze())) {
 			return nil
 		}
+		// While the client waits, only the store may expire its session (R1). etcd keeps a lease
+		// through an outage, and an expiry here would then revoke it under the client's work.
+		//fault:backend-expires-live-session skip
+		m.State.KeepAlive(id, m.Now())
 		r := m.renewals[id]
 		if r == nil {
 			r = &renewal{done: make(chan struct{})}

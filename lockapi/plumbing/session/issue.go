@@ -34,7 +34,7 @@ type seqWaiter struct {
 
 // issue assigns c the next sequence number, and returns a time before c is first sent. If c is the
 // command of a, its result can arrive from then on. issue waits while the window is full, and an
-// ordinary command also waits until expired grants are released. On error, which is ctx's or the
+// ordinary command also waits for the releases of expired grants. On error, which is ctx's or the
 // cause of the session's end, c has no number.
 func (s *Session) issue(ctx context.Context, c *api.Command, a *pendingAcquire, r Priority) (time.Duration, error) {
 	s.mu.Lock()

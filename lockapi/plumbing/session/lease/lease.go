@@ -83,7 +83,7 @@ func (l *Lease) Deadline() time.Duration {
 
 // HoldDeadline returns the deadline of a grant whose max hold ends at machine time until (L4).
 // promised is its previous deadline, or 0. A slow command must not move that backward (L6): the
-// client releases the grant at its deadline, and the application might rely on the earlier promise.
+// work is canceled at the deadline, and might have planned by the earlier promise.
 func (l *Lease) HoldDeadline(until api.Instant, promised time.Duration) time.Duration {
 	//fault:max-hold-ignored l.spanTo(until, l.ttl) -> l.ttl
 	span := l.spanTo(until, l.ttl)
