@@ -64,7 +64,8 @@ func (p *etcdLocks) Check(name string) (lockable bool, refusal keyspace.Code) {
 		return false, keyspace.Prefix
 	case s.guards(name):
 		return false, keyspace.Guarded
-	case l != nil && !s.mayQueue(l, s.chargedTo), s.checkQuota(s.chargedTo, quota.Waiters, 1).Status != 0,
+	case l != nil && s.checkQueue(l, s.chargedTo).Status != 0,
+		s.checkQuota(s.chargedTo, quota.Waiters, 1).Status != 0,
 		s.checkQuota(s.chargedTo, quota.Grants, 1).Status != 0:
 		return false, keyspace.Full
 	case s.isGated(name):

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
@@ -28,21 +30,31 @@ func TestSessionHoldsLimit(t *testing.T) {
 func TestQueueLeavesRoomForOthers(t *testing.T) {
 	const half = api.NameWaitersMax / 2
 	for _, row := range []struct {
-		by        string
-		own, free int
-		want      api.Status
+		by             string
+		own, free      int
+		limit          api.LimitID
+		value, allowed int
 	}{
-		{"a", half + 1, half + 1, 0}, {"a", half, half, api.StatusLimit}, {"a", half - 1, half, 0},
-		{"", half, 1, 0}, {"", 0, 0, api.StatusLimit},
+		{"a", half + 1, half + 1, 0, 0, 0},
+		{"a", half - 1, half, 0, 0, 0},
+		{"a", half, half, api.LimitQueueShare, half + 1, half},
+		{"a", 9, 5, api.LimitQueueShare, 10, 5},
+		{"", half, 1, 0, 0, 0},
+		{"", 0, 0, api.LimitNameWaiters, api.NameWaitersMax + 1, 0},
 	} {
 		s := New()
 		by, c := s.quotas.Identify(row.by), &api.Command{Specs: names(1, api.Shared)}
 		s.quotas.Add(by, quota.Waiters, row.own)
 		s.useLock(&c.Specs[0]).waiting = uint32(api.NameWaitersMax - row.free)
 		r := s.checkWaitLimits(&session{}, &request{identity: by}, c)
-		if r.Status != row.want || r.Status != 0 && (r.Position != 1 || int(r.Value) != api.NameWaitersMax-row.free+1) {
-			t.Errorf("%+v: got %+v; want the row's status, and the queue's size", row, r)
+		var want api.Result
+		if row.limit != 0 {
+			want = api.Result{
+				Status: api.StatusLimit, Limit: row.limit, Position: 1,
+				Value: uint64(row.value), Count: uint32(row.allowed), Body: row.by,
+			}
 		}
+		assert.Equal(t, want, r, "%+v", row)
 	}
 }
 

@@ -54,7 +54,7 @@ func (s *State) checkManualHold(c *api.Command) api.Result {
 		return api.Result{Status: api.StatusGuarded, Position: position}
 	}
 	if len(s.manualWaits(c.Nonce)) >= api.OwnerWaitersMax { // they end in one step
-		return api.Result{Status: api.StatusLimit, Limit: api.LimitNameWaiters, Value: api.OwnerWaitersMax + 1}
+		return api.Result{Status: api.StatusLimit, Limit: api.LimitOwnerWaiters, Value: api.OwnerWaitersMax + 1}
 	}
 	return s.checkAddedKeys(c.Identity, addedKeys{keys: 1, size: len(c.Manual.Value)})
 }

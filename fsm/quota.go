@@ -64,17 +64,16 @@ func (s *State) longestQueue(specs []api.LockSpec) (longest uint32) {
 func (s *State) checkWaitLimits(ss *session, r *request, c *api.Command) api.Result {
 	// they end together
 	if k := (idempotencyKey{r.session, r.key}); r.key != (api.Nonce{}) && len(s.duplicatesOf(k)) >= api.OwnerWaitersMax {
-		return api.Result{Status: api.StatusLimit, Limit: api.LimitNameWaiters, Value: api.OwnerWaitersMax + 1}
+		return api.Result{Status: api.StatusLimit, Limit: api.LimitOwnerWaiters, Value: api.OwnerWaitersMax + 1}
 	}
 	for i := range c.Specs {
 		l := s.lock(c.Specs[i].Name)
 		if l == nil || l.waiting < api.OwnerWaitersMax {
 			continue
 		}
-		if !s.mayQueue(l, r.identity) {
-			return api.Result{
-				Status: api.StatusLimit, Limit: api.LimitNameWaiters, Value: uint64(l.waiting + 1), Position: uint32(i + 1),
-			}
+		if refusal := s.checkQueue(l, r.identity); refusal.Status != 0 {
+			refusal.Position = uint32(i + 1)
+			return refusal
 		}
 		if c.Specs[i].Kind == api.KindSemaphore {
 			continue
@@ -84,7 +83,7 @@ func (s *State) checkWaitLimits(ss *session, r *request, c *api.Command) api.Res
 		s.steps += own
 		if own == api.OwnerWaitersMax {
 			return api.Result{
-				Status: api.StatusLimit, Limit: api.LimitNameWaiters, Value: uint64(own + 1), Position: uint32(i + 1),
+				Status: api.StatusLimit, Limit: api.LimitOwnerWaiters, Value: uint64(own + 1), Position: uint32(i + 1),
 			}
 		}
 	}
@@ -97,10 +96,21 @@ func (s *State) checkWaitLimits(ss *session, r *request, c *api.Command) api.Res
 	return s.checkQuota(r.identity, quota.Waiters, len(c.Specs))
 }
 
-// mayQueue reports whether a lock's queue has room for an identity. Once the queue is half full,
-// the identity may have only as many waiters as there are free positions, so that others can still
-// join.
-func (s *State) mayQueue(l *lock, by *identity) bool {
+// checkQueue returns a rejection unless a lock's queue has room for an identity. Once the queue is
+// half full, the identity may have only as many waiters as there are free positions, so that others
+// can still join.
+func (s *State) checkQueue(l *lock, by *identity) api.Result {
 	left := api.NameWaitersMax - int(l.waiting)
-	return left > 0 && (by == nil || left > api.NameWaitersMax/2 || s.quotas.Used(by, quota.Waiters) < left)
+	switch {
+	case left <= 0:
+		return api.Result{Status: api.StatusLimit, Limit: api.LimitNameWaiters, Value: uint64(l.waiting + 1)}
+	case by == nil || left > api.NameWaitersMax/2:
+		return api.Result{}
+	}
+	if used := s.quotas.Used(by, quota.Waiters); used >= left {
+		return api.Result{
+			Status: api.StatusLimit, Limit: api.LimitQueueShare, Value: uint64(used + 1), Count: uint32(left), Body: by.Name,
+		}
+	}
+	return api.Result{}
 }

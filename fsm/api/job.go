@@ -129,9 +129,10 @@ func (r *Run) Running() bool { return r.Result == RunRunning }
 func (r *Run) Failed() bool { return r.Result.IsFailure() }
 
 // Skips reports whether a later slot began during the run, and within its time limit. That limit
-// says that such a run is expected, so the slot is not missed.
+// says that such a run is expected, so the slot is not missed. A run that was granted after its
+// window skips nothing, because its client gives the lock back without starting the work.
 func (r *Run) Skips(s Slot) bool {
-	if r.Slot.At == 0 || r.Force || s.At <= r.Slot.At || r.Slot.Covers(s) {
+	if r.Slot.At == 0 || r.Force || r.Started.Wall >= r.Slot.Deadline || s.At <= r.Slot.At || r.Slot.Covers(s) {
 		return false
 	}
 	return r.MaxRun > 0 && Duration(s.At-r.Started.Wall) < r.MaxRun && (r.Running() || s.At < r.Ended.Wall)

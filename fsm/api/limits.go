@@ -139,6 +139,8 @@ const (
 	LimitRun
 	LimitPrefix
 	LimitSchedule
+	LimitOwnerWaiters
+	LimitQueueShare
 	limitEnd
 )
 
@@ -151,7 +153,9 @@ var limitNames = [limitEnd]string{
 	LimitSessions:       "sessions: 1048576",
 	LimitSessionHolds:   "grants per session: 65536",
 	LimitSessionWaiters: "queue entries per session: 65536",
-	LimitNameWaiters:    "waiters per name: 65536, and 64 per owner or request",
+	LimitNameWaiters:    "waiters per name: 65536",
+	LimitOwnerWaiters:   "waiters per name with the same owner or request: 64",
+	LimitQueueShare:     "waiters of an identity that joins a queue of 32768 or more: one per free position",
 	LimitWaiters:        "total waiters: 1048576",
 	LimitGrants:         "total grants: 2097152",
 	LimitTTL:            "session TTL: 500ms..24h",
