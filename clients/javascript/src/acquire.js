@@ -10,10 +10,10 @@ const { messageOf, timers, warn } = require('./runtime.js');
 const { newSalt } = require('./unique.js');
 const { validateDuration, validateOptions, validateSignal } = require('./validate.js');
 
+/** @import { CallOptions } from './calls.js' */
 /** @import { Core } from './core.js' */
 /** @import { Hold } from './holds.js' */
 /** @import { AcquireCommand, JobSpec, LockSpec, Result } from './protocol.js' */
-/** @import { CallOptions } from './requests.js' */
 /** @import { Session } from './session.js' */
 /** @import { Report } from './settings.js' */
 
@@ -22,7 +22,8 @@ const { validateDuration, validateOptions, validateSignal } = require('./validat
  * @property {number} [timeout] How long to wait for the lock, in milliseconds. 0 does not wait.
  * @property {AbortSignal} [signal] Makes the call reject with its reason, within about 50 ms.
  * @property {Grant | readonly Grant[]} [within] The grants that you keep until this acquire ends.
- *   With them, a deadlock rejects with DeadlockError instead of waiting forever.
+ *   With them, a deadlock rejects with DeadlockError instead of waiting forever. If one of them
+ *   belongs to running work, the acquire also continues after `client.close()`.
  */
 
 /**
@@ -37,10 +38,18 @@ const { validateDuration, validateOptions, validateSignal } = require('./validat
  * @property {() => JobSpec} [job] Makes the grant a run of a job. It is called for each request.
  */
 
+/**
+ * What a grant is for. After `work`, the caller must call Grant.finishWork.
+ * @typedef {'work' | 'plain'} Use
+ */
+
 const OPTIONS = ['timeout', 'signal', 'within'];
 
 /** How long after its timeout an acquire still waits for the node's response, in ms. */
 const RESPONSE_GRACE = 1000;
+
+/** How often a campaign checks locally whether its last term is still retained, in ms. */
+const TERM_POLL_INTERVAL = 50;
 
 /** The age, in ms, from which a tick's delay can explain that a node rejects its time. */
 const TICK_AGE_MAX = LIMITS.skew / 2;
@@ -57,7 +66,7 @@ class Acquisition {
   #target;
   #timeout;
   #signal;
-  /** @type {readonly Grant[]} */
+  /** @type {readonly Hold[]} */
   #within;
   /** @type {CallOptions} */
   #callOptions;
@@ -76,16 +85,20 @@ class Acquisition {
     this.#target = target;
     this.#timeout = validateDuration('timeout', timeout, 0);
     this.#signal = validateSignal(signal);
-    this.#within = within === undefined ? [] : [within].flat();
-    if (!this.#within.every(grant => grant instanceof Grant)) {
+    const outer = within === undefined ? [] : [within].flat();
+    if (!outer.every(grant => grant instanceof Grant)) {
       throw new InvalidError('within must be a grant or an array of grants');
     }
+    this.#within = outer.map(grant => Grant.stateOf(grant).hold);
     // A try has no deadline of its own: it waits for a response as long as any other call.
     const waits = this.#timeout > 0;
     this.#callOptions = {
       deadline: waits ? this.#began + this.#timeout : undefined,
       grace: waits ? RESPONSE_GRACE : undefined,
       signal,
+      isTry: !waits,
+      isTick: target.job !== undefined,
+      within: this.#within,
       onQueued: () => {
         this.#wasQueued = true;
       },
@@ -94,9 +107,10 @@ class Acquisition {
 
   /**
    * Resolves to the grant, or to a refusal, such as `busy`. Every other failure rejects.
+   * @param {Use} use
    * @returns {Promise<Grant | Result>}
    */
-  async run() {
+  async run(use) {
     /** @type {Report['outcome']} */
     let outcome = 'failed';
     this.#countAsEnclosed(1);
@@ -104,8 +118,11 @@ class Acquisition {
       while (!this.#signal?.aborted) {
         const session = this.#core.session(this.#within);
         const sent = now();
-        const response = await session.call(this.#command(session), this.#callOptions);
-        const result = response.hold ? await this.#accept(session, response.hold) : response;
+        const term = session.holds.retainedTerm(this.#target);
+        const response = term
+          ? await this.#pauseBehind(term)
+          : await session.call(this.#command(session), this.#callOptions);
+        const result = response?.hold ? await this.#accept(session, response.hold, use) : response;
         if (result instanceof Grant) {
           outcome = 'acquired';
           return result;
@@ -129,8 +146,8 @@ class Acquisition {
 
   /** @param {number} change */
   #countAsEnclosed(change) {
-    for (const grant of this.#within) {
-      Grant.stateOf(grant).hold.enclosed += change;
+    for (const hold of this.#within) {
+      hold.enclosed += change;
     }
   }
 
@@ -140,7 +157,7 @@ class Acquisition {
    */
   #command(session) {
     const { locks, maxHold, minHold, who, why, candidate, job } = this.#target;
-    const within = this.#within.flatMap(grant => Grant.idIn(session, grant) ?? []);
+    const within = this.#within.filter(hold => session.holds.has(hold)).map(({ id }) => id);
     return {
       op: 'acquire',
       locks,
@@ -166,12 +183,31 @@ class Acquisition {
   }
 
   /**
+   * Waits briefly for the release of the candidate's lost term. The node would not queue the
+   * campaign behind it, but let it re-enter.
+   * @param {Hold} term
+   * @returns {Promise<Result | undefined>} Undefined to check again.
+   */
+  async #pauseBehind(term) {
+    if (this.#within.includes(term)) {
+      return ALREADY_LEADING;
+    }
+    if (now() - this.#began >= this.#timeout) {
+      const status = this.#timeout === 0 ? 'busy' : 'timeout';
+      return { status, error: "the candidate's lost term is not released yet" };
+    }
+    await new Promise(resolve => timers.setTimeout(resolve, TERM_POLL_INTERVAL));
+    return undefined;
+  }
+
+  /**
    * Delivers what the node has granted, or releases it.
    * @param {Session} session
    * @param {Hold} hold
+   * @param {Use} use
    * @returns {Promise<Grant | Result | undefined>} Undefined to send a new request.
    */
-  async #accept(session, hold) {
+  async #accept(session, hold, use) {
     if (hold.isReentry) {
       return this.#undoReentry(session, hold);
     }
@@ -184,14 +220,28 @@ class Acquisition {
       // The callers of other responses can block. None must come between this check and its caller.
       await this.#core.ownTurn();
       failure = hold.ended ?? (this.#signal?.aborted ? RELEASED : undefined);
+      failure ??= this.#core.closedFor(this.#within);
       if (!failure && session.holds.lease.covers(hold.until)) {
-        session.holds.deliver(hold);
-        return new Grant(session, hold, this.#target.locks);
+        return this.#deliver(session, hold, use);
       }
       failure ??= await this.#renewFor(session, hold);
     }
     session.holds.drop(hold, failure);
     return failure;
+  }
+
+  /**
+   * @param {Session} session
+   * @param {Hold} hold
+   * @param {Use} use
+   */
+  #deliver(session, hold, use) {
+    const grant = new Grant(session, hold, this.#core.work);
+    hold.isDelivered = true;
+    if (use === 'work') {
+      this.#core.work.begin(hold, session.holds); // a close can come before the caller resumes
+    }
+    return grant;
   }
 
   /**

@@ -175,9 +175,10 @@ class Client {
    * Ends all grants, and rejects pending and later calls with ClosedError. It never rejects itself:
    * if no node responds within the client's timeout, the locks stay held for up to the TTL.
    *
-   * While jobs run, all grants stay valid until the last of them has reported. It aborts their
-   * signals, and waits up to 2 s for their functions, and then for their results. Acquires
-   * whose `within` has a running job's grant continue.
+   * While work runs under `run`, a job or `await using`, it only aborts that work's signals. All
+   * grants stay valid until the last work has returned, and acquires `within` it continue.
+   * It does not wait for such work, which might be its caller. Await the work before you exit: the
+   * last one settles after the locks are released.
    * @returns {Promise<void>}
    */
   close() {

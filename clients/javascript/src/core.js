@@ -2,21 +2,21 @@
 
 const { Cluster } = require('./cluster.js');
 const { Declarations } = require('./declarations.js');
-const { ClosedError } = require('./errors.js');
-const { Grant } = require('./grant.js');
 const { Reports } = require('./reports.js');
 const { errorOf } = require('./results.js');
+const { RunningWork } = require('./running.js');
+const { timers } = require('./runtime.js');
 const { Session } = require('./session.js');
 const { SlotOwners } = require('./slot-owners.js');
 
 /** @import { Network } from './cluster.js' */
-/** @import { LockState } from './protocol.js' */
+/** @import { StopWork } from './exit.js' */
+/** @import { Hold } from './holds.js' */
+/** @import { LockState, Result } from './protocol.js' */
 /** @import { Settings } from './settings.js' */
 
 /** The key of an internal client option: the Network to use instead of sockets. */
 const kNetwork = Symbol('network');
-
-const CLOSED = 'the client was closed';
 
 /** The part of a client that its locks share: one session after another. */
 class Core {
@@ -30,11 +30,14 @@ class Core {
   );
   /** @readonly */
   slotOwners = new SlotOwners();
+  /** @readonly */
+  work = new RunningWork();
 
   #cluster;
   /** @type {Session | undefined} */
   #session;
-  #isClosed = false;
+  /** @type {Result | undefined} */
+  #closed;
   /** @type {Promise<void> | undefined} */
   #closing;
 
@@ -48,20 +51,29 @@ class Core {
   }
 
   get isClosed() {
-    return this.#isClosed;
+    return this.#closed !== undefined;
+  }
+
+  /**
+   * Returns why a call cannot start, if the client is closed. Running work can still make calls.
+   * @param {readonly Hold[]} [within] An acquire's enclosing holds. A read has none.
+   */
+  closedFor(within) {
+    const isForWork = within ? this.work.encloses(within) : this.work.isRunning;
+    return isForWork ? undefined : this.#closed;
   }
 
   /**
    * Returns the current session, which is a new one if the last has ended.
-   * @param {readonly Grant[]} within A running job's grant among them outlasts `close`.
+   * @param {readonly Hold[]} [within] As for `closedFor`.
    */
-  session(within = []) {
-    const last = this.#session;
-    if (this.#isClosed && !last?.holds.hasRun(within.map(grant => Grant.idIn(last, grant)))) {
-      throw new ClosedError(CLOSED);
+  session(within) {
+    const closed = this.closedFor(within);
+    if (closed) {
+      throw errorOf(closed);
     }
     if (!this.#session || this.#session.ended) {
-      this.#session = new Session(this.settings, this.#cluster);
+      this.#session = new Session(this.settings, this.#cluster, { stopWork: this.#stopAtExit });
     }
     return this.#session;
   }
@@ -87,13 +99,52 @@ class Core {
     }
   }
 
+  /**
+   * It cannot tell whether running work is its own caller: AsyncLocalStorage would slow down every
+   * promise of the program. So it waits only for work that returns in this turn of the event loop.
+   */
   async close() {
-    this.#isClosed = true;
-    this.declarations.close();
-    this.#closing ??= this.#session?.close(CLOSED);
-    await this.#closing;
+    this.#beginClose('the client was closed');
+    if (this.work.isRunning) {
+      await new Promise(resolve => timers.setImmediate(resolve));
+    }
+    if (!this.work.isRunning) {
+      await this.#closing;
+    }
     await this.reports.settled();
   }
+
+  /**
+   * @param {string} why
+   * @param {number} [timeout] For the cluster's response.
+   */
+  #beginClose(why, timeout) {
+    if (this.#closed) {
+      return;
+    }
+    this.#closed = { status: 'closed', error: why };
+    this.declarations.close();
+    const closeSession = async () => this.#session?.close(why, timeout);
+    // fault:javascript-close-releases-under-work this.work.isIdle -> true
+    if (this.work.isIdle) {
+      this.#closing = closeSession();
+      return;
+    }
+    this.#session?.failAcquires(this.#closed, within => this.work.encloses(within));
+    this.#closing = this.work.stop(this.#closed, this.settings.timeout, closeSession);
+  }
+
+  /**
+   * It closes the client, or a loop around the work would start it again, and never exit.
+   * @type {StopWork}
+   */
+  #stopAtExit = (why, timeout) => {
+    const hasWork = this.work.isRunning && !this.#closed;
+    if (hasWork) {
+      this.#beginClose(why, timeout);
+    }
+    return hasWork;
+  };
 }
 
 module.exports = { Core, kNetwork };

@@ -1,26 +1,46 @@
 // A program that never closes its client releases its locks when the event loop ends.
 'use strict';
 
+const { timers } = require('./runtime.js');
+
 /** @typedef {{ close(why: string, timeout: number): unknown }} Closable */
+
+/**
+ * Asks a client's work to stop, and reports whether there was any left to ask.
+ * @typedef {(why: string, timeout: number) => boolean} StopWork
+ */
 
 /** How long the exit may wait for the cluster, in milliseconds. */
 const EXIT_TIMEOUT = 2000;
+const WHY = 'the event loop has ended';
 
-/** @type {Set<Closable>} */
-const sessions = new Set();
+/** @type {Map<Closable, { stopWork?: StopWork, hasWaited: boolean }>} */
+const sessions = new Map();
 
+/**
+ * Other `beforeExit` listeners, and work that is asked to stop, can still use the locks. So a
+ * session lasts until the event loop ends again. Work that has not returned by then never will.
+ */
 function closeAll() {
-  for (const session of sessions) {
-    session.close('the event loop has ended', EXIT_TIMEOUT);
+  for (const [session, state] of sessions) {
+    if (state.stopWork?.(WHY, EXIT_TIMEOUT) || !state.hasWaited) {
+      state.hasWaited = true;
+      timers.setImmediate(() => {});
+    } else {
+      session.close(WHY, EXIT_TIMEOUT);
+    }
   }
 }
 
-/** @param {Closable} session */
-function closeAtExit(session) {
+/**
+ * @param {Closable} session
+ * @param {StopWork} [stopWork]
+ */
+function closeAtExit(session, stopWork) {
   if (sessions.size === 0) {
     process.on('beforeExit', closeAll);
   }
-  sessions.add(session);
+  sessions.set(session, { stopWork, hasWaited: false });
 }
 
 /** @param {Closable} session */

@@ -7,7 +7,8 @@ const { StoreQueue } = require('./stores.js');
 const { validateMaxHold, validateValue } = require('./validate.js');
 
 /** @import { Hold } from './holds.js' */
-/** @import { LockSpec, Result } from './protocol.js' */
+/** @import { Result } from './protocol.js' */
+/** @import { RunningWork } from './running.js' */
 /** @import { Session } from './session.js' */
 
 const GONE = lost('the cluster no longer has the grant');
@@ -27,22 +28,24 @@ class Grant {
 
   #session;
   #hold;
-  #locks;
+  #work;
   /** @type {StoreQueue | undefined} */
   #stores;
   #isReleased = false;
+  /** Whether the grant's work is an `await using` block, which ends with the release. */
+  #isInBlock = false;
 
   /**
    * Not public: acquire a lock to get a grant.
    * @param {Session} session
    * @param {Hold} hold
-   * @param {LockSpec[]} locks
+   * @param {RunningWork} work
    */
-  constructor(session, hold, locks) {
+  constructor(session, hold, work) {
     this.token = BigInt(hold.tokens[0]);
     this.#session = session;
     this.#hold = hold;
-    this.#locks = locks;
+    this.#work = work;
   }
 
   /**
@@ -51,7 +54,7 @@ class Grant {
    */
   get tokens() {
     const { tokens } = this.#hold;
-    return Object.fromEntries(this.#locks.map(({ name }, i) => [name, BigInt(tokens[i])]));
+    return Object.fromEntries(this.#hold.locks.map(({ name }, i) => [name, BigInt(tokens[i])]));
   }
 
   /**
@@ -67,7 +70,8 @@ class Grant {
   /**
    * Aborts when the grant ends, with the error that `check` then throws. Reading it consults the
    * clock, but a signal that you stored earlier cannot abort while the event loop is blocked.
-   * A job's signal also aborts when the client is closed, although its grant stays valid.
+   * Under `run`, a job or `await using`, it also aborts when the client is closed, although the
+   * grant stays valid.
    * @returns {AbortSignal}
    */
   get signal() {
@@ -102,7 +106,7 @@ class Grant {
    * call it before each step of your work.
    * @returns {void}
    * @throws {LockLostError} Another client might hold the lock.
-   * @throws {NotHeldError | ClosedError} You have released the grant, or closed the client.
+   * @throws {NotHeldError | ClosedError} You have released the grant, or a close has.
    */
   check() {
     const ended = this.#ended();
@@ -146,10 +150,10 @@ class Grant {
    *   exclusive, and `limit` if the cluster has no room for the value.
    */
   async store(value, name) {
-    if (name === undefined && this.#locks.length === 1) {
-      name = this.#locks[0].name;
+    if (name === undefined && this.#hold.locks.length === 1) {
+      name = this.#hold.locks[0].name;
     }
-    if (name === undefined || !this.#locks.some(lock => lock.name === name)) {
+    if (name === undefined || !this.#hold.locks.some(lock => lock.name === name)) {
       throw new InvalidError("store needs the name of one of the grant's locks");
     }
     const fields = validateValue(value);
@@ -162,7 +166,9 @@ class Grant {
   /**
    * Ends the grant, and resolves once the cluster has confirmed it, or immediately with the option
    * `backgroundRelease`. Whatever the outcome, the grant is no longer valid. A second call does
-   * nothing, and neither does one after `client.close()`.
+   * nothing, and neither does one after `client.close()` has released the grant.
+   *
+   * Release a lost grant too, or its lock can stay taken for another TTL. That does not wait.
    * @returns {Promise<void>}
    * @throws {LockLostError} The grant had been lost, so another holder might have run concurrently.
    * @throws {UnavailableError} The outcome is unknown. The client keeps trying in the background.
@@ -176,10 +182,25 @@ class Grant {
 
   /**
    * Releases the grant at the end of an `await using` block, with the errors of `lock.run`.
-   * @returns {Promise<void>}
+   * `await using` reads this property when the block begins, which keeps the lock until the
+   * release, as under `lock.run`.
+   * @returns {() => Promise<void>}
    */
-  [Symbol.asyncDispose]() {
-    return Grant.releaseAfterWork(this);
+  get [Symbol.asyncDispose]() {
+    if (!this.#hold.hasWork && !this.#isReleased) {
+      this.#isInBlock = true;
+      this.#work.begin(this.#hold, this.#session.holds);
+    }
+    return () => Grant.releaseAfterWork(this);
+  }
+
+  /**
+   * Not public. Records that the grant's function has returned: see RunningWork.finish.
+   * @param {Grant} grant
+   * @param {Promise<void>} release
+   */
+  static finishWork(grant, release) {
+    return grant.#work.finish(grant.#hold, release);
   }
 
   /**
@@ -190,19 +211,10 @@ class Grant {
    */
   static async releaseAfterWork(grant, errorOptions) {
     const ended = grant.#isReleased ? undefined : grant.#ended();
-    const failure = (await grant.#release()) ?? ended; // closing the client ends the lock too
+    const failure = (await grant.#release()) ?? ended; // the exit ends the lock too
     if (failure && failure.status !== 'unavailable') {
       throw errorOf(failure, errorOptions);
     }
-  }
-
-  /**
-   * Not public. Returns the grant's ID if it is valid and belongs to the session.
-   * @param {Session} session
-   * @param {Grant} grant
-   */
-  static idIn(session, grant) {
-    return grant.#session === session && !grant.#ended() ? grant.#hold.id : undefined;
   }
 
   /**
@@ -236,29 +248,42 @@ class Grant {
     throw errorOf(this.#ended() ?? result);
   }
 
-  /** @returns {Promise<Result | undefined>} Why the release has failed, if it has. */
-  async #release() {
+  /** @returns {Promise<Result | undefined> | undefined} Why the release has failed, if it has. */
+  #release() {
     if (this.#isReleased) {
       return undefined;
     }
     this.#isReleased = true;
+    const release = this.#sendRelease();
+    return this.#isInBlock ? this.#work.finish(this.#hold, release) : release;
+  }
+
+  /** @returns {Promise<Result | undefined>} */
+  async #sendRelease() {
+    const { holds, releases, settings } = this.#session;
+    const hold = this.#hold;
     const ended = this.#ended();
-    this.#session.holds.end(this.#hold, RELEASED);
-    if (ended) {
+    const hasResult = hold.runEnd !== undefined && holds.has(hold);
+    if (ended && !hasResult) {
+      holds.drop(hold, ended);
       return ended.status === 'closed' ? undefined : ended;
     }
-    if (this.#session.releases?.admits(this.#hold)) {
-      this.#session.call(this.#hold.releaseCommand(), { released: this.#locks });
+    holds.end(hold, RELEASED);
+    if (settings.backgroundRelease && releases.admits(hold)) {
+      this.#session.call(hold.releaseCommand(), { released: hold.locks });
       return undefined;
     }
-    const hasResult = this.#hold.runEnd !== undefined;
-    const result = await this.#session.call(this.#hold.releaseCommand());
+    const result = await this.#session.call(hold.releaseCommand());
+    hold.isReported = hasResult && result.status === 'ok';
+    return ended ?? this.#failureOf(result);
+  }
+
+  /** @param {Result} result Of a valid grant's release. */
+  #failureOf(result) {
     switch (result.status) {
-      case 'ok':
-        this.#hold.isReported = hasResult;
-        return undefined;
       case 'lost': // within its lease, a session ends only by force, perhaps before the release
         return this.#session.holds.lease.covers() ? result : undefined;
+      case 'ok':
       case 'closed':
         return undefined;
       case 'not_held':

@@ -3,7 +3,7 @@
 
 const { now } = require('./clock.js');
 const { Lease } = require('./lease.js');
-const { errorOf, lost } = require('./results.js');
+const { RELEASED, errorOf, lost } = require('./results.js');
 
 /** @import { AcquireCommand, Command, Granted, Result, RunEnd } from './protocol.js' */
 
@@ -17,12 +17,18 @@ class Hold {
   id;
   /** @readonly */
   tokens;
+  /** @readonly */
+  locks;
   /** The machine time at which the max hold ends, or Infinity. */
   until;
   /** The grant's deadline by the lease's earlier samples. */
   promised = -Infinity;
   /** Whether the caller has received the grant. */
   isDelivered = false;
+  /** Whether the client will learn when the code under the grant returns: see running.js. */
+  hasWork = false;
+  /** The local time at which the client noticed that the hold has expired. */
+  expiredAt = Infinity;
   /** How many unfinished acquires have the grant in `within`. */
   enclosed = 0;
   /**
@@ -44,7 +50,7 @@ class Hold {
    * @type {RunEnd | undefined}
    */
   runEnd;
-  /** Whether closing the client has asked the run to stop. */
+  /** Whether closing the client has asked the work to stop. */
   isStopped = false;
   /** Whether the release has delivered `runEnd`. */
   isReported = false;
@@ -76,12 +82,13 @@ class Hold {
   constructor(command, granted) {
     this.id = granted.grant;
     this.tokens = granted.tokens;
+    this.locks = command.locks;
     this.until = granted.until_ms ?? Infinity;
     this.isReentry = granted.count > 1;
     this.leavesTrace = Boolean(command.min_hold_ms || command.job);
     this.isRun = Boolean(command.job);
     this.tick = granted.tick;
-    this.candidacy = command.candidate && `${command.candidate}\0${command.locks[0].name}`;
+    this.candidacy = candidacyOf(command);
   }
 
   /** Whether the release must cancel a min hold or a run, because no work has begun. */
@@ -99,16 +106,17 @@ class Hold {
 class Holds {
   /** @readonly */
   lease;
-  /**
-   * The holds of the runs that have not reported their result, even if they have ended.
-   * @readonly
-   * @type {Set<Hold>}
-   */
-  runs = new Set();
 
-  #send;
+  #ttl;
+  #release;
   /** @type {Map<string, Hold>} */
   #active = new Map();
+  /**
+   * Expired holds that the cluster might still have. Code might still run under them, so a release
+   * would let the next holder start next to it (R1).
+   * @type {Map<string, Hold>}
+   */
+  #retained = new Map();
   /**
    * Losses of unknown grants. A loss can overtake the response to any request below `nextId`.
    * @type {Map<string, { reason: Result, nextId: number }>}
@@ -119,11 +127,12 @@ class Holds {
 
   /**
    * @param {number} ttl
-   * @param {(command: Command) => void} send Sends a command in the background.
+   * @param {(hold: Hold) => void} release Sends a release in the background.
    */
-  constructor(ttl, send) {
+  constructor(ttl, release) {
     this.lease = new Lease(ttl);
-    this.#send = send;
+    this.#ttl = ttl;
+    this.#release = release;
   }
 
   /**
@@ -142,13 +151,16 @@ class Holds {
   }
 
   /**
-   * Reads the clock, and drops a delivered hold that has expired.
+   * Reads the clock, and ends a delivered hold that has expired, but retains it.
    * @param {Hold} hold
    * @returns {Result | undefined} Why the hold has ended, if it has.
    */
   check(hold) {
     if (!hold.ended && hold.isDelivered && now() >= this.#deadlineOf(hold)) {
-      this.drop(hold, this.lease.covers() ? MAX_HOLD_EXPIRED : LEASE_EXPIRED);
+      hold.expiredAt = now();
+      // fault:javascript-release-under-work #retained.set(hold.id, hold) -> #release(hold)
+      this.#retained.set(hold.id, hold); // first, because an abort listener can release it
+      this.#invalidate(hold, this.lease.covers() ? MAX_HOLD_EXPIRED : LEASE_EXPIRED);
     }
     return hold.ended;
   }
@@ -175,6 +187,32 @@ class Holds {
   }
 
   /**
+   * Releases the retained holds without work after a TTL, because a program might never do it (R2).
+   * @param {number} time The local time.
+   */
+  releaseOverdue(time) {
+    for (const hold of this.#retained.values()) {
+      // fault:javascript-lost-grant-kept-forever this.#ttl -> Infinity
+      if (!hold.hasWork && time >= hold.expiredAt + this.#ttl) {
+        this.drop(hold, RELEASED);
+      }
+    }
+  }
+
+  /**
+   * Reports whether a hold is valid or retained.
+   * @param {Hold} hold
+   */
+  has(hold) {
+    return this.#get(hold.id) === hold;
+  }
+
+  /** @param {string} id */
+  #get(id) {
+    return this.#active.get(id) ?? this.#retained.get(id);
+  }
+
+  /**
    * Extends the lease: see Lease.credit.
    * @param {number} sent
    * @param {number} at
@@ -194,11 +232,20 @@ class Holds {
   }
 
   /**
-   * Ends a hold, and notifies its holder.
+   * Ends a hold or its retention, and notifies its holder. The first reason stays.
    * @param {Hold} hold
    * @param {Result} reason
    */
   end(hold, reason) {
+    this.#retained.delete(hold.id);
+    this.#invalidate(hold, reason);
+  }
+
+  /**
+   * @param {Hold} hold
+   * @param {Result} reason
+   */
+  #invalidate(hold, reason) {
     if (hold.ended) {
       return;
     }
@@ -213,11 +260,10 @@ class Holds {
    * @param {Result} reason
    */
   drop(hold, reason) {
-    if (hold.ended) {
-      return;
+    if (this.has(hold)) {
+      this.end(hold, reason);
+      this.#release(hold);
     }
-    this.end(hold, reason);
-    this.#send(hold.releaseCommand());
   }
 
   /**
@@ -229,38 +275,18 @@ class Holds {
       this.check(hold);
       this.end(hold, reason);
     }
+    this.#retained.clear();
   }
 
   /**
-   * Asks the runs to stop, and lets no other work start. Delivered grants stay valid.
+   * Asks a hold's work to stop. The grant stays valid.
+   * @param {Hold} hold
    * @param {Result} reason
    */
-  stopRuns(reason) {
-    for (const hold of this.#active.values()) {
-      if (!hold.isDelivered) {
-        this.drop(hold, reason);
-      }
-    }
-    for (const hold of this.runs) {
-      hold.isStopped = true;
-      (hold.endController ??= new AbortController()).abort(errorOf(this.check(hold) ?? reason));
-    }
-  }
-
-  /** @param {Hold} hold */
-  deliver(hold) {
-    hold.isDelivered = true;
-    if (hold.isRun) {
-      this.runs.add(hold);
-    }
-  }
-
-  /**
-   * Reports whether one of the grants is a running job's.
-   * @param {readonly (string | undefined)[]} ids
-   */
-  hasRun(ids = []) {
-    return [...this.runs].some(hold => ids.includes(hold.id));
+  stop(hold, reason) {
+    hold.isStopped = true;
+    hold.endController ??= new AbortController();
+    hold.endController.abort(errorOf(this.check(hold) ?? reason));
   }
 
   /** Returns the releases that would cancel the min holds and runs of undelivered grants. */
@@ -277,7 +303,7 @@ class Holds {
    */
   lose({ grant, status }, nextId) {
     const reason = status === 'max_hold' ? MAX_HOLD_EXPIRED : FORCED;
-    const hold = this.#active.get(grant);
+    const hold = this.#get(grant);
     if (hold) {
       this.end(hold, reason);
     } else {
@@ -318,6 +344,23 @@ class Holds {
     }
     return false;
   }
+
+  /**
+   * Returns the candidate's retained term, which a campaign would re-enter.
+   * @param {Pick<AcquireCommand, 'candidate' | 'locks'>} campaign
+   */
+  retainedTerm(campaign) {
+    const candidacy = candidacyOf(campaign);
+    if (!candidacy) {
+      return undefined;
+    }
+    return [...this.#retained.values()].find(hold => hold.candidacy === candidacy);
+  }
+}
+
+/** @param {Pick<AcquireCommand, 'candidate' | 'locks'>} acquire */
+function candidacyOf({ candidate, locks }) {
+  return candidate && `${candidate}\0${locks[0].name}`;
 }
 
 module.exports = { Hold, Holds };

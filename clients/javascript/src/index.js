@@ -4,9 +4,10 @@
 //
 //   client, lock, grant            the public classes, which validate arguments
 //   job, run, reports              run a function once per slot, and record its result
-//   declarations, work, zone       tell the cluster a job's schedule, arguments and UTC offset
+//   declarations, fingerprint      tell the cluster a job's schedule and arguments
 //   acquire                        turns one acquire into requests, and delivers only valid grants
-//   session                        sends requests until they have a result, and renews itself
+//   core, running, exit            close the session, once no work runs under its locks
+//   session, calls                 send requests until they have a result, or time out
 //   holds, lease, clock            decide locally whether a grant is still valid
 //   requests                       numbers requests, so that a retry executes only once
 //   link, round, cluster           decide when to dial, and pick the best node of one cluster

@@ -3,6 +3,7 @@
 
 const { Acquisition, TICK_AGE_MAX } = require('./acquire.js');
 const { ClosedError, InvalidError, NotRunError, UnavailableError } = require('./errors.js');
+const { workOf } = require('./fingerprint.js');
 const { Grant } = require('./grant.js');
 const { catchIfIgnored } = require('./ignored.js');
 const { outputOf } = require('./output.js');
@@ -18,7 +19,6 @@ const {
   validateText,
   validateWorkResult,
 } = require('./validate.js');
-const { workOf } = require('./work.js');
 const { Zone } = require('./zone.js');
 
 /** @import { Target } from './acquire.js' */
@@ -212,7 +212,7 @@ class Job {
   async #acquire(name, target, catchUp) {
     for (let isFirst = true; ; isFirst = false) {
       try {
-        return await new Acquisition(this.#core, target, { signal: this.#signal }, Infinity).run();
+        return await new Acquisition(this.#core, target, { signal: this.#signal }, Infinity).run('work');
       } catch (error) {
         if (!catchUp || !(error instanceof UnavailableError) || error === this.#signal?.reason) {
           throw error;

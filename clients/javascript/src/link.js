@@ -1,7 +1,7 @@
 // When a session needs a round of dials. Times are in milliseconds, on the session's awake clock.
 'use strict';
 
-const { NO_RESPONSE, Round, lacksDescriptor } = require('./round.js');
+const { NO_RESPONSE, Round, codeOf, lacksDescriptor } = require('./round.js');
 const { timers } = require('./runtime.js');
 
 /** @import { Address, Cluster } from './cluster.js' */
@@ -84,6 +84,17 @@ class Link {
     this.#requestTimeoutMax = clamp(ttl / 3, LONGEST_TIMEOUT);
     cluster.timeout ||= this.#timeoutMin;
     this.#startRound();
+  }
+
+  /** Whether a node serves the session, and responds in time. */
+  get isServed() {
+    return this.isReady && this.#overdue === undefined;
+  }
+
+  /** Whether every address refuses connections, which nodes in an election do not. */
+  get isRefused() {
+    const latest = this.#current ? [] : this.#latestFailures();
+    return latest.length > 0 && latest.every(({ failure }) => codeOf(failure) === 'ECONNREFUSED');
   }
 
   /**

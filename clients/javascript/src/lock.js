@@ -3,10 +3,10 @@
 const { Acquisition } = require('./acquire.js');
 const { InvalidError } = require('./errors.js');
 const { Grant } = require('./grant.js');
-const { errorOf } = require('./results.js');
+const { errorOf, namesOf } = require('./results.js');
 const { validateWorkResult } = require('./validate.js');
 
-/** @import { AcquireOptions, Target } from './acquire.js' */
+/** @import { AcquireOptions, Target, Use } from './acquire.js' */
 /** @import { Core } from './core.js' */
 
 /**
@@ -39,7 +39,8 @@ class Lock {
 
   /**
    * Waits in the lock's FIFO queue, indefinitely by default, and resolves to a valid grant. If it
-   * rejects, the client withdraws the request, so you have nothing to release.
+   * rejects, the client withdraws the request, so you have nothing to release. Without a timeout,
+   * it outlasts an outage, and warns that it waits.
    * @param {AcquireOptions} [options]
    * @returns {Promise<Grant>}
    * @throws {NotAcquiredError} Another holder has the lock, and the timeout has passed.
@@ -47,13 +48,20 @@ class Lock {
    * @throws {DeadlockError} The wait would never end: see the option `within`.
    * @throws {LockLostError} The grant ended before it could be used.
    */
-  async acquire(options = {}) {
-    const result = await new Acquisition(this.#core, this.#target, options, Infinity).run();
+  acquire(options) {
+    return this.#acquire('plain', options);
+  }
+
+  /**
+   * @param {Use} use
+   * @param {AcquireOptions} [options]
+   */
+  async #acquire(use, options = {}) {
+    const result = await new Acquisition(this.#core, this.#target, options, Infinity).run(use);
     if (result instanceof Grant) {
       return result;
     }
-    const names = this.#target.locks.map(({ name }) => JSON.stringify(name)).join(', ');
-    throw errorOf({ ...result, error: `${names}: ${result.error}` });
+    throw errorOf({ ...result, error: `${namesOf(this.#target.locks)}: ${result.error}` });
   }
 
   /**
@@ -64,33 +72,36 @@ class Lock {
    * @throws {UnavailableError} No node responded in time, so the lock might be free.
    */
   async tryAcquire(options = {}) {
-    const result = await new Acquisition(this.#core, this.#target, options, 0).run();
+    const result = await new Acquisition(this.#core, this.#target, options, 0).run('plain');
     return result instanceof Grant ? result : null;
   }
 
   /**
    * Acquires the lock, calls `work`, releases the lock, and settles as `work` did. It also has the
    * errors of `acquire`. If no node confirms the release in time, that continues in the background.
+   *
+   * A loss or `client.close()` aborts `grant.signal`, but the client releases the lock only when
+   * `work` has returned.
    * @template Value
    * @param {(grant: Grant) => Value} work
    * @param {AcquireOptions} [options]
    * @returns {Promise<Awaited<Value>>}
    * @throws {LockLostError} The lock was lost during the work. If `work` threw, `cause` has that.
-   * @throws {ClosedError} The client was closed during the work, which released the lock.
+   * @throws {ClosedError} The client was closed before the work started.
    */
   async run(work, options) {
     if (typeof work !== 'function') {
       throw new InvalidError('run needs a function');
     }
-    const grant = await this.acquire(options);
+    const grant = await this.#acquire('work', options);
     let value;
     try {
       value = validateWorkResult(await work(grant));
     } catch (cause) {
-      await Grant.releaseAfterWork(grant, { cause });
+      await Grant.finishWork(grant, Grant.releaseAfterWork(grant, { cause }));
       throw cause;
     }
-    await Grant.releaseAfterWork(grant);
+    await Grant.finishWork(grant, Grant.releaseAfterWork(grant));
     return value;
   }
 

@@ -1,7 +1,7 @@
 // Keeps a client from seeing the releases for which its callers do not wait.
 'use strict';
 
-const { isFromNode } = require('./results.js');
+const { isFromNode, namesOf } = require('./results.js');
 const { warn } = require('./runtime.js');
 
 /** @import { Hold } from './holds.js' */
@@ -21,13 +21,17 @@ class PendingReleases {
    */
   #deferred = new Map();
 
+  get hasRoom() {
+    return this.#pending.size < PENDING_MAX;
+  }
+
   /**
    * Reports whether a hold's release can run in the background. A run's result must be recorded, a
    * candidate could re-enter its term, and an enclosed acquire could cause a false deadlock.
    * @param {Hold} hold
    */
   admits(hold) {
-    return !hold.isRun && !hold.candidacy && !hold.enclosed && this.#pending.size < PENDING_MAX;
+    return !hold.isRun && !hold.candidacy && !hold.enclosed && this.hasRoom;
   }
 
   /**
@@ -37,6 +41,9 @@ class PendingReleases {
   defers(request) {
     if (request.released) {
       this.#pending.add(request);
+      return false;
+    }
+    if (this.#pending.size === 0) {
       return false;
     }
     const earlier = [...this.#pending].filter(({ released = [] }) =>
@@ -72,14 +79,14 @@ class PendingReleases {
 
   /**
    * Warns if a background release has finally failed. After a timeout, it is still being sent.
+   * A lost grant's release has no receiver, and its holder already knows of the loss.
    * @param {Request} request
    * @param {Result} result
    */
-  report({ released }, result) {
+  report({ released, resolve }, result) {
     const isFinal = isFromNode(result) || result.status !== 'unavailable';
-    if (released && isFinal && result.status !== 'ok') {
-      const names = released.map(({ name }) => JSON.stringify(name)).join(', ');
-      warn(`the background release of ${names} failed: ${result.error}`);
+    if (released && resolve && isFinal && result.status !== 'ok') {
+      warn(`the background release of ${namesOf(released)} failed: ${result.error}`);
     }
   }
 }

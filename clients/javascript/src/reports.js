@@ -3,45 +3,20 @@
 'use strict';
 
 const { now } = require('./clock.js');
-const { timers, warn } = require('./runtime.js');
+const { warn } = require('./runtime.js');
 
 /** @import { ReportCommand, Result } from './protocol.js' */
 /** @import { Session } from './session.js' */
-
-/** How long a closing client waits for the functions that it has asked to stop, in ms. */
-const STOP_TIMEOUT = 2000;
 
 /** Delivers the results of a client's runs. */
 class Reports {
   #newSession;
   /** @type {Set<Promise<unknown>>} */
   #pending = new Set();
-  /**
-   * One promise for each run that has no result yet.
-   * @type {Set<Promise<void>>}
-   */
-  #running = new Set();
 
   /** @param {() => Session} newSession */
   constructor(newSession) {
     this.#newSession = newSession;
-  }
-
-  /**
-   * Makes `settled` wait briefly for a run, and returns the function to call when it has a result.
-   * @returns {() => void}
-   */
-  expect() {
-    let onResult = () => {};
-    /** @type {Promise<void>} */
-    const running = new Promise(resolve => {
-      onResult = resolve;
-    });
-    this.#running.add(running);
-    return () => {
-      this.#running.delete(running);
-      onResult();
-    };
   }
 
   /**
@@ -55,14 +30,6 @@ class Reports {
 
   /** A process usually exits after this, and a run without a result would remain `lost`. */
   async settled() {
-    if (this.#running.size > 0) {
-      await new Promise(resolve => {
-        const timer = timers.setTimeout(resolve, STOP_TIMEOUT);
-        Promise.all(this.#running)
-          .then(resolve)
-          .then(() => timers.clearTimeout(timer));
-      });
-    }
     await Promise.allSettled(this.#pending);
   }
 

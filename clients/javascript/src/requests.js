@@ -4,52 +4,10 @@
 const { now } = require('./clock.js');
 const { LIMITS } = require('./protocol.js');
 
+/** @import { CallOptions } from './calls.js' */
 /** @import { Link } from './link.js' */
-/** @import { Command, LockSpec, Result } from './protocol.js' */
+/** @import { Command, Result } from './protocol.js' */
 /** @import { PendingReleases } from './releases.js' */
-
-/**
- * How long a caller waits: until the deadline, and then for the grace period.
- * @typedef {object} CallOptions
- * @property {number} [deadline] A local time. By default, the grace period starts immediately.
- * @property {number} [grace] On the awake clock. The default is the client's timeout.
- * @property {AbortSignal} [signal] Ends the wait early.
- * @property {() => void} [onQueued] Called if an acquire has to wait in the lock's queue.
- * @property {readonly LockSpec[]} [released] Makes the call a background release of these locks.
- */
-
-/** A caller that waits for a request. */
-class Call {
-  /** @readonly */
-  options;
-  /** @readonly */
-  began;
-  #graceLeft;
-
-  /**
-   * @param {CallOptions} options
-   * @param {number} began On the awake clock.
-   * @param {number} timeout The client's.
-   */
-  constructor(options, began, timeout) {
-    this.options = options;
-    this.began = began;
-    this.#graceLeft = options.grace ?? timeout;
-  }
-
-  /**
-   * Counts a tick, and reports whether the caller gives up.
-   * @param {number} time The local time.
-   * @param {number} step How far the awake clock has advanced since the last tick.
-   */
-  givesUp(time, step) {
-    const { deadline = -Infinity, signal } = this.options;
-    if (time >= deadline) {
-      this.#graceLeft -= step;
-    }
-    return this.#graceLeft < 0 || Boolean(signal?.aborted);
-  }
-}
 
 /** One command, from its first attempt to its result. */
 class Request {
@@ -60,6 +18,11 @@ class Request {
    * @readonly
    */
   released;
+  /**
+   * The local time at which an acquire's wait ends.
+   * @readonly
+   */
+  deadline;
   /** 0 until the request is first sent. */
   id = 0;
   line = '';
@@ -83,11 +46,20 @@ class Request {
 
   /**
    * @param {Command} command
-   * @param {readonly LockSpec[]} [released]
+   * @param {CallOptions} [options]
    */
-  constructor(command, released) {
+  constructor(command, { released, deadline = Infinity } = {}) {
     this.command = command;
     this.released = released;
+    this.deadline = deadline;
+  }
+
+  /** Deducts the time in the backlog from an acquire's wait. It must precede the first attempt. */
+  shortenWait() {
+    const { command, deadline } = this;
+    if (command.op === 'acquire' && command.wait_ms > 0) {
+      command.wait_ms = Math.max(Math.ceil(deadline - now()), 1);
+    }
   }
 
   /**
@@ -135,7 +107,7 @@ class RequestWindow {
   /**
    * @param {Link} link
    * @param {{ awakeTime: number }} clock
-   * @param {PendingReleases} [releases]
+   * @param {PendingReleases} releases
    */
   constructor(link, clock, releases) {
     this.#link = link;
@@ -166,7 +138,7 @@ class RequestWindow {
    * @param {Request} request
    */
   add(request) {
-    if (this.#releases?.defers(request)) {
+    if (this.#releases.defers(request)) {
       return;
     }
     if (this.#backlog.size === 0 && this.#hasRoom()) {
@@ -201,7 +173,7 @@ class RequestWindow {
   }
 
   requests() {
-    return [...(this.#releases?.deferred() ?? []), ...this.#inFlight.values(), ...this.#backlog];
+    return [...this.#releases.deferred(), ...this.#inFlight.values(), ...this.#backlog];
   }
 
   /**
@@ -245,7 +217,7 @@ class RequestWindow {
 
   /** @param {Request} request */
   #forget(request) {
-    this.#releases?.remove(request).forEach(ready => this.#backlog.add(ready));
+    this.#releases.remove(request).forEach(ready => this.#backlog.add(ready));
     return this.#inFlight.delete(request.id) || this.#backlog.delete(request);
   }
 
@@ -266,6 +238,7 @@ class RequestWindow {
         return;
       }
       this.#backlog.delete(request);
+      request.shortenWait();
       this.issue(request);
     }
   }
@@ -284,4 +257,4 @@ class RequestWindow {
   }
 }
 
-module.exports = { Call, Request, RequestWindow };
+module.exports = { Request, RequestWindow };

@@ -4,7 +4,7 @@
 const errors = require('./errors.js');
 const { isDenied, messageOf } = require('./runtime.js');
 
-/** @import { Result } from './protocol.js' */
+/** @import { LockSpec, Result } from './protocol.js' */
 
 const ERROR_CLASSES = new Map([
   ['bad_tick', errors.InvalidError],
@@ -82,4 +82,12 @@ function errorOf({ status, error = status, cause }, options = cause ? { cause } 
   return new ErrorClass(error, status, options);
 }
 
-module.exports = { RELEASED, errorOf, isFromNode, isRefusal, lost, networkFailure };
+/**
+ * Lists locks for a message.
+ * @param {readonly LockSpec[]} locks
+ */
+function namesOf(locks) {
+  return locks.map(({ name }) => JSON.stringify(name)).join(', ');
+}
+
+module.exports = { RELEASED, errorOf, isFromNode, isRefusal, lost, namesOf, networkFailure };

@@ -313,9 +313,17 @@ class Round {
  * Reports whether a dial has failed at the limit of open files, which says nothing about the node.
  * @param {Result} failure
  */
-function lacksDescriptor({ cause }) {
-  const code = /** @type {NodeJS.ErrnoException | undefined} */ (cause)?.code;
+function lacksDescriptor(failure) {
+  const code = codeOf(failure);
   return code === 'EMFILE' || code === 'ENFILE';
 }
 
-module.exports = { Dial, NO_RESPONSE, Round, lacksDescriptor };
+/**
+ * Returns the system's error code for a failed dial, if it has one.
+ * @param {Result} [failure]
+ */
+function codeOf(failure) {
+  return /** @type {NodeJS.ErrnoException | undefined} */ (failure?.cause)?.code;
+}
+
+module.exports = { Dial, NO_RESPONSE, Round, codeOf, lacksDescriptor };

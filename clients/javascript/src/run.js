@@ -15,7 +15,6 @@ class Run {
 
   #spec;
   #reports;
-  #onFinish;
   #began = now();
 
   /**
@@ -27,7 +26,6 @@ class Run {
     this.grant = grant;
     this.#spec = spec;
     this.#reports = reports;
-    this.#onFinish = reports.expect();
   }
 
   /**
@@ -58,8 +56,7 @@ class Run {
   finish(result, failure) {
     const details = failure && { code: 1, output: outputOf(failure.cause) };
     const end = { result, ...details, took_ms: Math.round(now() - this.#began) };
-    this.#onFinish();
-    return this.#reports.track(this.#deliver(end, failure));
+    return Grant.finishWork(this.grant, this.#reports.track(this.#deliver(end, failure)));
   }
 
   /**
@@ -87,7 +84,8 @@ class Run {
    */
   async #deliver(end, failure) {
     const { session, hold } = Grant.stateOf(this.grant);
-    hold.runEnd = end;
+    // fault:javascript-release-precedes-result = end -> = Grant.endOf(this.grant) ? undefined : end
+    hold.runEnd = end; // R3: without it, the release would let another replica repeat the slot
     try {
       await Grant.releaseAfterWork(this.grant, failure);
     } finally {
@@ -101,7 +99,6 @@ class Run {
           end,
         });
       }
-      await session.endRun(hold);
     }
   }
 }

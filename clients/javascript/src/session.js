@@ -7,7 +7,8 @@
 // Assumptions, beyond those of docs/internals/leases.md:
 //
 //   - Its rules hold. Enforced by RequestWindow.issue (L1), Lease (L2 to L4), respond in
-//     transport/web/stream_message.go (L5), and Holds.credit (L6).
+//     transport/web/stream_message.go (L5), Holds.credit (L6), Holds.check (R1, R5),
+//     Holds.releaseOverdue (R2), Run (R3) and RunningWork (R4).
 //   - No other caller runs between a grant's check and its delivery. Enforced by acquire.js.
 //   - A grant ends here before its release is sent. Enforced by Holds.drop, Grant and close.
 //   - A request has one ID and one line, in one session. Enforced by RequestWindow.
@@ -16,20 +17,22 @@
 //     docs/reference/guarantees.md.
 'use strict';
 
+const { Calls } = require('./calls.js');
 const { now } = require('./clock.js');
 const { cancelCloseAtExit, closeAtExit } = require('./exit.js');
 const { Holds } = require('./holds.js');
 const { Link } = require('./link.js');
 const { PendingReleases } = require('./releases.js');
-const { Call, Request, RequestWindow } = require('./requests.js');
+const { Request, RequestWindow } = require('./requests.js');
 const { isFromNode, isRefusal, lost } = require('./results.js');
 const { timers } = require('./runtime.js');
 const { newSecret } = require('./unique.js');
 
+/** @import { CallOptions } from './calls.js' */
 /** @import { Cluster } from './cluster.js' */
+/** @import { StopWork } from './exit.js' */
 /** @import { Hold } from './holds.js' */
 /** @import { Command, Granted, Message, OpenCommand, Result } from './protocol.js' */
-/** @import { CallOptions } from './requests.js' */
 /** @import { Settings } from './settings.js' */
 
 /**
@@ -46,7 +49,7 @@ class Session {
   /** @readonly */
   holds;
   /** @readonly */
-  releases;
+  releases = new PendingReleases();
   /**
    * Why the session has ended. It is the result of every further call.
    * @type {Result | undefined}
@@ -65,16 +68,13 @@ class Session {
   #id;
   /** The highest stamp so far, by which the cluster notices that its disks were rolled back. */
   #stamp = '';
-  /** @type {Map<Request, Call>} */
-  #calls = new Map();
+  #calls;
   /**
    * The acquires that wait for a `done` event, by ID.
    * @type {Map<number, Request>}
    */
   #queued = new Map();
   #isDisconnected = false;
-  /** @type {(() => Promise<void>) | undefined} */
-  #deferredClose;
   #renewalId = 0;
   #renewed = now();
   #ticked = now();
@@ -83,19 +83,20 @@ class Session {
    * Starts to connect. Make the first call in the same turn of the event loop.
    * @param {Settings} settings
    * @param {Cluster} cluster
-   * @param {{ isBackground?: boolean }} [options] A background session never delays the exit.
+   * @param {{ isBackground?: boolean, stopWork?: StopWork }} [options] A background session never
+   *   delays the exit.
    */
-  constructor(settings, cluster, { isBackground = false } = {}) {
+  constructor(settings, cluster, { isBackground = false, stopWork } = {}) {
     this.settings = settings;
     this.#cluster = cluster;
-    this.holds = new Holds(settings.ttl, command => this.send(command));
+    this.holds = new Holds(settings.ttl, hold => this.#release(hold));
     this.#link = new Link(cluster, settings.ttl, this);
-    this.releases = settings.backgroundRelease ? new PendingReleases() : undefined;
+    this.#calls = new Calls(cluster, this.#link, settings.timeout);
     this.#window = new RequestWindow(this.#link, this, this.releases);
     this.#timer = timers.setInterval(() => this.#tick(), TICK).unref();
     this.#isBackground = isBackground;
     if (!isBackground) {
-      closeAtExit(this);
+      closeAtExit(this, stopWork);
     }
   }
 
@@ -130,9 +131,7 @@ class Session {
   }
 
   /**
-   * Ends all grants and calls, and then the session in the cluster. While a job's function runs, it
-   * only ends the acquires outside that run: another replica would repeat the slot if its lock were
-   * released, and the function might hold further locks.
+   * Ends all grants and calls, and then the session in the cluster.
    * @param {string} why
    * @param {number} [timeout]
    */
@@ -141,13 +140,6 @@ class Session {
       return;
     }
     const reason = { status: 'closed', error: why };
-    if (this.holds.runs.size > 0) {
-      this.#deferredClose ??= () => this.close(why, timeout);
-      this.#unfinished()
-        .filter(({ command }) => command.op === 'acquire' && !this.holds.hasRun(command.within))
-        .forEach(request => this.#finish(request, reason));
-      return this.holds.stopRuns(reason);
-    }
     if (this.#id) {
       // `close` treats every grant as delivered, and would leave the others' min holds in place.
       const withdrawals = this.#unfinished().flatMap(request => request.withdrawal() ?? []);
@@ -164,12 +156,17 @@ class Session {
   }
 
   /**
-   * Records that a run has reported its result.
-   * @param {Hold} hold
+   * Fails the acquires that have no grant yet.
+   * @param {Result} reason
+   * @param {(within: readonly Hold[]) => boolean} isSpared
    */
-  async endRun(hold) {
-    this.holds.runs.delete(hold);
-    await this.#deferredClose?.();
+  failAcquires(reason, isSpared) {
+    // The latest first, or each would make room for the next one to be sent.
+    for (const [request, { options }] of [...this.#calls.waiting].reverse()) {
+      if (options.within && !isSpared(options.within)) {
+        this.#finish(request, reason);
+      }
+    }
   }
 
   /** Returns the first line for a connection. */
@@ -185,13 +182,9 @@ class Session {
     return `${JSON.stringify(open)}\n`;
   }
 
-  /**
-   * Returns the result of a call to which no node has responded in time.
-   * @returns {Result}
-   */
+  /** Returns the result of a call to which no node has responded in time. */
   unavailable() {
-    const { error, cause } = this.#link.describeFailures();
-    return { status: 'unavailable', error: `the cluster is unavailable: ${error}`, cause };
+    return this.#calls.unavailable();
   }
 
   /**
@@ -260,6 +253,7 @@ class Session {
       return;
     }
     this.#link.responded(request.written);
+    this.#calls.responded(request);
     if (response.at_ms !== undefined) {
       this.holds.credit(request.sent, response.at_ms);
     }
@@ -267,7 +261,7 @@ class Session {
       this.#finish(request, response);
       return;
     }
-    this.#calls.get(request)?.options.onQueued?.();
+    this.#calls.waiting.get(request)?.options.onQueued?.();
     this.#window.remove(request);
     this.#queued.set(id, request);
     if (request.earlyResult) {
@@ -287,6 +281,7 @@ class Session {
     }
     const queued = this.#queued.get(id);
     if (queued) {
+      this.#calls.responded(queued);
       this.#finish(queued, result);
     }
   }
@@ -298,14 +293,25 @@ class Session {
    */
   #call(command, options) {
     return new Promise(resolve => {
-      const request = new Request(command, options.released);
+      const request = new Request(command, options);
       request.resolve = resolve;
-      this.#calls.set(request, new Call(options, this.awakeTime, this.settings.timeout));
+      this.#calls.add(request, options);
       if (!this.#isBackground) {
         this.#timer.ref(); // nothing else keeps the process alive
       }
       this.#window.add(request);
     });
+  }
+
+  /**
+   * Releases a hold in the background, ahead of this client's later tries and campaigns.
+   * @param {Hold} hold
+   */
+  #release(hold) {
+    const released = hold.isDelivered && this.releases.hasRoom ? hold.locks : undefined;
+    if (!this.ended) {
+      this.#window.add(new Request(hold.releaseCommand(), { released }));
+    }
   }
 
   /**
@@ -328,10 +334,10 @@ class Session {
       this.#window.remove(request);
     }
     this.#queued.delete(request.id);
-    if (this.#calls.delete(request) && this.#calls.size === 0) {
+    if (this.#calls.waiting.delete(request) && this.#calls.waiting.size === 0) {
       this.#timer.unref();
     }
-    this.releases?.report(request, result);
+    this.releases.report(request, result);
     request.resolve?.(result);
   }
 
@@ -342,16 +348,14 @@ class Session {
     this.awakeTime += step;
 
     this.holds.checkAll();
+    this.holds.releaseOverdue(time);
     this.holds.forgetLosses(this.#window.mark);
     this.#window.retry(time);
     this.#link.tick(this.#window.oldestWritten());
-    for (const [request, call] of this.#calls) {
-      const isOld = this.awakeTime - call.began > this.settings.timeout;
-      if (call.givesUp(time, step) || (isOld && !this.#cluster.wasReached)) {
-        this.#finish(request, this.unavailable());
-      }
+    for (const request of this.#calls.tick(time, step)) {
+      this.#finish(request, this.unavailable());
     }
-    if (this.#id || this.#calls.size > 0) {
+    if (this.#id || this.#calls.waiting.size > 0) {
       this.#renewIfDue();
     } else {
       this.#end(lost('no node was reachable'));

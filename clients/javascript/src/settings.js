@@ -10,8 +10,8 @@ const { validateDuration, validateOptions, validateText } = require('./validate.
  * @typedef {object} ClientOptions
  * @property {number} [ttl] How long locks outlive a crashed process, in milliseconds: from 500 to a
  *   day. The default is 10,000.
- * @property {number} [timeout] How long to wait for the first connection, and for the response to
- *   any call but a waiting acquire, in milliseconds. The default is 10,000.
+ * @property {number} [timeout] How long to wait for the response to any call but a waiting
+ *   acquire, in milliseconds. The default is 10,000.
  * @property {string} [label] The client's name in listings. The default is host/pid/program.
  * @property {string} [cluster] The ID of the only cluster that may serve this client.
  * @property {string} [ca] A PEM file with the cluster's CA certificate. It enables TLS.

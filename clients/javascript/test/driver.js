@@ -34,6 +34,7 @@ const FEATURES = [
   'values',
   'wanted',
   'within',
+  'work',
 ];
 
 /** Clients by their number. */
@@ -41,7 +42,7 @@ const clients = new Map();
 /** Grants, and the AbortControllers of unfinished acquires, by the ID of the acquire. */
 const grants = new Map();
 const cancels = new Map();
-/** The jobs whose functions are running, by the ID of the acquire. */
+/** The running functions of jobs and of `run`, by the ID of the acquire. */
 const runs = new Map();
 let fakeCluster;
 
@@ -113,6 +114,30 @@ function deliver({ id, locks: specs }, grant) {
   return { ok: true, tokens: specs.map(({ name }) => String(tokens[name])) };
 }
 
+/** Blocks a function until `release`, whatever the library tells it. */
+async function block(id, { signal }, run) {
+  onAbort(signal, () => {
+    if (runs.has(id)) {
+      print({ stop: id });
+    }
+  });
+  const failure = await new Promise(finish => runs.set(id, { ...run, finish }));
+  if (failure) {
+    throw failure;
+  }
+}
+
+/** Takes a lock through `run`, and resolves from inside its function. */
+function startWork(request, lock, options) {
+  return new Promise((respond, reject) => {
+    const outcome = lock.run(grant => {
+      respond(deliver(request, grant));
+      return block(request.id, grant, { outcome });
+    }, options);
+    outcome.catch(reject);
+  });
+}
+
 /** A client rejects a slot's second function, so all jobs share one, which calls its request's. */
 const requestWork = new AsyncLocalStorage();
 const sharedWork = grant => requestWork.getStore()(grant);
@@ -125,14 +150,9 @@ function tick(request, client) {
   const options = { schedule, tz, window, days, attempts, lock, signal: stopper.signal };
   return new Promise((respond, reject) => {
     const job = client.job(name, options, sharedWork);
-    const work = async grant => {
+    const work = grant => {
       respond({ ...deliver(request, grant), slot_ms: grant.slot?.getTime() });
-      const failure = await new Promise(finish => {
-        runs.set(request.id, { finish, outcome, stopper });
-      });
-      if (failure) {
-        throw failure;
-      }
+      return block(request.id, grant, { outcome, stopper });
     };
     const outcome = requestWork.run(work, force ? job.force : job, argument);
     outcome.then(
@@ -142,13 +162,13 @@ function tick(request, client) {
   });
 }
 
-/** Makes a job's function return or throw, and waits for its wrapper. */
+/** Makes a function return or throw, and waits for its wrapper. */
 async function finishRun(id, text, stop) {
   const { finish, outcome, stopper } = runs.get(id);
   const failure = text && new Error(text);
   runs.delete(id);
   if (stop) {
-    stopper.abort(failure);
+    stopper?.abort(failure);
   }
   finish(failure);
   await outcome.catch(error => {
@@ -170,6 +190,9 @@ async function acquire(request, client) {
   cancels.set(id, controller);
   try {
     const lock = locks.length === 1 ? locks[0] : client.all(locks, optionsOf(request));
+    if (request.work) {
+      return await startWork(request, lock, options);
+    }
     return deliver(request, await lock.acquire(options));
   } catch (error) {
     if (error instanceof NotAcquiredError) {
@@ -270,6 +293,7 @@ const operations = {
     return { ok: true };
   },
 
+  // The library does not know its caller, so a close from inside a function is the same call.
   async close(_request, client) {
     await client.close();
     return { ok: true };

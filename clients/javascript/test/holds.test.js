@@ -16,7 +16,7 @@ test('samples never lower a deadline', t => {
     const promised = new Map();
     for (const end of ends) {
       const hold = holds.add({}, { grant: String(end), until_ms: end });
-      holds.deliver(hold);
+      hold.isDelivered = true;
       promised.set(hold, holds.lease.deadline(end));
     }
 

@@ -6,7 +6,7 @@ import { ClosedError, InvalidError, LockLostError, NotRunError } from '../src/in
 import { outputOf } from '../src/output.js';
 import { timers } from '../src/runtime.js';
 import { FakeCluster } from '../src/testing.mjs';
-import { workOf } from '../src/work.js';
+import { workOf } from '../src/fingerprint.js';
 import test from './timed.js';
 import {
   clientFor,

@@ -1,7 +1,7 @@
 // The fake's jobs. It evaluates no schedule: a job has one open slot, until the test moves it on.
 'use strict';
 
-const { ANY_PROCESS } = require('../work.js');
+const { ANY_PROCESS } = require('../fingerprint.js');
 
 /** @import { Result, RunEnd, Tick } from '../protocol.js' */
 /** @import { Claim } from './claim.js' */

@@ -1,0 +1,148 @@
+// When callers stop waiting for their requests. Times are in milliseconds, and count only while the
+// event loop is not blocked.
+'use strict';
+
+const { namesOf } = require('./results.js');
+const { warn } = require('./runtime.js');
+
+/** @import { Cluster } from './cluster.js' */
+/** @import { Hold } from './holds.js' */
+/** @import { Link } from './link.js' */
+/** @import { LockSpec, Result } from './protocol.js' */
+/** @import { Request } from './requests.js' */
+
+/**
+ * How long a caller waits: until the deadline, and then for the grace period.
+ * @typedef {object} CallOptions
+ * @property {number} [deadline] A local time. By default, the grace period starts immediately.
+ * @property {number} [grace] The default is the client's timeout.
+ * @property {AbortSignal} [signal] Ends the wait early.
+ * @property {boolean} [isTry] Ends the wait early if every address refuses connections.
+ * @property {boolean} [isTick] Ends the wait after the client's timeout if it has never connected.
+ * @property {readonly Hold[]} [within] The enclosing holds, if the call is part of an acquire.
+ * @property {() => void} [onQueued] Called if an acquire has to wait in the lock's queue.
+ * @property {readonly LockSpec[]} [released] Makes the call a background release of these locks.
+ */
+
+/**
+ * A caller that waits for a request.
+ * @typedef {object} Call
+ * @property {CallOptions} options
+ * @property {number} age
+ * @property {number} overdue The time since its deadline.
+ */
+
+/** A shorter failure can be a restart or an election, which a caller need not notice. */
+const OUTAGE_MIN = 3000;
+/** A node that responds to acquires at least this often is busy, but not unavailable. */
+const SILENCE_MAX = 1000;
+
+/** A session's waiting callers. */
+class Calls {
+  /**
+   * @readonly
+   * @type {Map<Request, Call>}
+   */
+  waiting = new Map();
+
+  #cluster;
+  #link;
+  #timeout;
+  /** How long no acquire has had a response or a result. */
+  #silence = Infinity;
+  /** How long no node has served the session. */
+  #outage = 0;
+  /** How long every address has refused connections. */
+  #refusal = 0;
+  #hasWarned = false;
+
+  /**
+   * @param {Cluster} cluster
+   * @param {Link} link
+   * @param {number} timeout The client's.
+   */
+  constructor(cluster, link, timeout) {
+    this.#cluster = cluster;
+    this.#link = link;
+    this.#timeout = timeout;
+  }
+
+  /**
+   * @param {Request} request
+   * @param {CallOptions} options
+   */
+  add(request, options) {
+    this.waiting.set(request, { options, age: 0, overdue: 0 });
+  }
+
+  /**
+   * Records a node's response to a request, or its result.
+   * @param {Request} request
+   */
+  responded({ command }) {
+    if (command.op === 'acquire') {
+      this.#silence = 0;
+    }
+  }
+
+  /**
+   * Advances the time, and yields the requests whose callers give up.
+   * @param {number} time The local time.
+   * @param {number} step The time since the last tick.
+   */
+  *tick(time, step) {
+    this.#silence += step;
+    this.#outage = this.#link.isServed ? 0 : this.#outage + step;
+    this.#refusal = this.#link.isRefused ? this.#refusal + step : 0;
+    this.#hasWarned &&= this.#outage > 0;
+    for (const [request, call] of this.waiting) {
+      const { deadline = -Infinity } = call.options;
+      call.age += step;
+      call.overdue += time >= deadline ? step : 0;
+      if (this.#givesUp(call)) {
+        yield request;
+      } else if (deadline === Infinity && !call.options.isTick) {
+        this.#warnOfOutage(request);
+      }
+    }
+  }
+
+  /**
+   * Returns the result of a call to which no node has responded in time.
+   * @returns {Result}
+   */
+  unavailable() {
+    const { error, cause } = this.#link.describeFailures();
+    const problem = this.#isBusy
+      ? `no response within ${this.#timeout} ms, although the cluster responds to other requests`
+      : `the cluster is unavailable: ${error}`;
+    return { status: 'unavailable', error: problem, cause };
+  }
+
+  get #isBusy() {
+    return this.#silence < SILENCE_MAX;
+  }
+
+  /** @param {Call} call */
+  #givesUp({ options, age, overdue }) {
+    const { grace = this.#timeout, signal, isTry, isTick } = options;
+    // In a large batch, a result waits behind the others.
+    const limit = this.#isBusy ? Math.max(grace, this.#timeout) : grace;
+    return (
+      overdue > limit ||
+      signal?.aborted ||
+      (isTry && Math.min(age, this.#refusal) >= OUTAGE_MIN) ||
+      (isTick && age > this.#timeout && !this.#cluster.wasReached)
+    );
+  }
+
+  /** @param {Request} request */
+  #warnOfOutage({ command }) {
+    if (!this.#hasWarned && this.#outage >= OUTAGE_MIN && command.op === 'acquire') {
+      this.#hasWarned = true;
+      warn(`still waiting for ${namesOf(command.locks)}: ${this.unavailable().error}`);
+    }
+  }
+}
+
+module.exports = { Calls };

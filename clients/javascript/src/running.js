@@ -1,0 +1,103 @@
+// Work is the code that runs under a grant: the function of `run` or of a job, or an `await using`
+// block. It can rely on any lock of its client, so a close releases none while it runs (R4).
+'use strict';
+
+const { namesOf } = require('./results.js');
+const { TIMER_MAX, timers, warn } = require('./runtime.js');
+
+/** @import { Hold, Holds } from './holds.js' */
+/** @import { Result } from './protocol.js' */
+
+/** A client's work, which can outlive its grant and its session. */
+class RunningWork {
+  /** @type {Map<Hold, Holds>} */
+  #running = new Map();
+  /** Also counts the work that has returned, until it has released and reported. */
+  #unfinished = 0;
+  /** @type {{ reason: Result, onIdle: () => Promise<void> } | undefined} */
+  #stop;
+
+  /** Whether any work has yet to return. */
+  get isRunning() {
+    return this.#running.size > 0;
+  }
+
+  /** Whether all work has returned, released and reported. */
+  get isIdle() {
+    return this.#unfinished === 0;
+  }
+
+  /**
+   * Reports whether an acquire is nested in running work.
+   * @param {readonly Hold[]} within
+   */
+  encloses(within) {
+    return within.some(hold => this.#running.has(hold));
+  }
+
+  /**
+   * Records that work starts under a hold. `finish` must follow, once.
+   * @param {Hold} hold
+   * @param {Holds} holds Its session's.
+   */
+  begin(hold, holds) {
+    hold.hasWork = true;
+    this.#running.set(hold, holds);
+    this.#unfinished++;
+    if (this.#stop) {
+      holds.stop(hold, this.#stop.reason);
+    }
+  }
+
+  /**
+   * Records that a hold's work has returned, and settles like its release. The last work of a
+   * closed client also waits for the end of the session.
+   * @template Value
+   * @param {Hold} hold
+   * @param {Promise<Value>} release
+   */
+  async finish(hold, release) {
+    this.#running.delete(hold);
+    try {
+      return await release;
+    } finally {
+      this.#unfinished--;
+      if (this.#stop && this.isIdle) {
+        await this.#stop.onIdle();
+      }
+    }
+  }
+
+  /**
+   * Asks all work to stop, and resolves once it has finished and `close` has run.
+   * @param {Result} reason
+   * @param {number} timeout After this many milliseconds, it warns of work that still runs.
+   * @param {() => Promise<void>} close
+   * @returns {Promise<void>}
+   */
+  stop(reason, timeout, close) {
+    const timer = timers.setTimeout(() => this.#warn(timeout), Math.min(timeout, TIMER_MAX));
+    timer.unref();
+    return new Promise(resolve => {
+      const onIdle = () => {
+        timers.clearTimeout(timer);
+        return close().then(resolve);
+      };
+      this.#stop = { reason, onIdle };
+      this.#running.forEach((holds, hold) => holds.stop(hold, reason));
+    });
+  }
+
+  /** @param {number} timeout */
+  #warn(timeout) {
+    const [hold] = this.#running.keys();
+    if (hold) {
+      warn(
+        `the work under ${namesOf(hold.locks)} still runs ${timeout} ms after the ` +
+          'client was closed: the client keeps its locks until that returns',
+      );
+    }
+  }
+}
+
+module.exports = { RunningWork };
