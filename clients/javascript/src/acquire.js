@@ -12,7 +12,7 @@ const { validateDuration, validateOptions, validateSignal } = require('./validat
 
 /** @import { CallOptions } from './calls.js' */
 /** @import { Core } from './core.js' */
-/** @import { Hold } from './holds.js' */
+/** @import { Hold } from './hold.js' */
 /** @import { AcquireCommand, JobSpec, LockSpec, Result } from './protocol.js' */
 /** @import { Session } from './session.js' */
 /** @import { Report } from './settings.js' */
@@ -36,6 +36,7 @@ const { validateDuration, validateOptions, validateSignal } = require('./validat
  * @property {string} [why]
  * @property {string} [candidate] Makes the acquire a campaign.
  * @property {() => JobSpec} [job] Makes the grant a run of a job. It is called for each request.
+ * @property {boolean} [isTick] Whether that job has a schedule.
  */
 
 /**
@@ -81,7 +82,7 @@ class Acquisition {
    */
   constructor(core, target, options, defaultTimeout) {
     const { timeout = defaultTimeout, signal, within } = validateOptions(options, OPTIONS);
-    this.#core = core;
+    this.#core = core.acting();
     this.#target = target;
     this.#timeout = validateDuration('timeout', timeout, 0);
     this.#signal = validateSignal(signal);
@@ -97,7 +98,7 @@ class Acquisition {
       grace: waits ? RESPONSE_GRACE : undefined,
       signal,
       isTry: !waits,
-      isTick: target.job !== undefined,
+      isTick: target.isTick,
       within: this.#within,
       onQueued: () => {
         this.#wasQueued = true;
@@ -240,6 +241,8 @@ class Acquisition {
     hold.isDelivered = true;
     if (use === 'work') {
       this.#core.work.begin(hold, session.holds); // a close can come before the caller resumes
+    } else {
+      session.holds.leaks.add(hold, grant);
     }
     return grant;
   }

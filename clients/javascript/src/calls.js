@@ -6,7 +6,7 @@ const { namesOf } = require('./results.js');
 const { warn } = require('./runtime.js');
 
 /** @import { Cluster } from './cluster.js' */
-/** @import { Hold } from './holds.js' */
+/** @import { Hold } from './hold.js' */
 /** @import { Link } from './link.js' */
 /** @import { LockSpec, Result } from './protocol.js' */
 /** @import { Request } from './requests.js' */

@@ -57,6 +57,7 @@ class Client {
    * @param {string | readonly string[]} [endpoints] The nodes, as HOST:PORT.
    * @param {ClientOptions} [options]
    * @throws {InvalidError} An argument or the configuration is wrong.
+   * @throws {UnsupportedError} It is given a backend's URL, such as redis://, instead of a cluster.
    */
   constructor(endpoints, options = {}) {
     const settings = settingsOf(options);
@@ -108,7 +109,8 @@ class Client {
   }
 
   /**
-   * Returns a lock that acquires 1 to 64 locks together, and holds none of them while it waits. Its
+   * Returns a lock that acquires 1 to 64 locks together, and holds none of them while it waits.
+   * But it waits in every queue, so later requests wait behind it, even for a free lock. Its
    * `isLocked` reports whether any of them is locked. To load a value, use that value's own lock.
    * @param {readonly (string | Lock)[]} locks Each is the name of an exclusive lock, or one of this
    *   client's locks or semaphores.
@@ -181,8 +183,8 @@ class Client {
    * last one settles after the locks are released.
    * @returns {Promise<void>}
    */
-  close() {
-    return this.#core.close();
+  async close() {
+    await Promise.all([this.#core.close(), this.#core.acting().close()]);
   }
 
   /**

@@ -27,6 +27,7 @@ const { warn } = require('./runtime.js');
  * How a client reaches its nodes: through sockets, or in memory.
  * @typedef {object} Network
  * @property {() => Address[]} addresses The last known ones.
+ * @property {boolean} [isFake]
  * @property {boolean} isResolving Whether a lookup might soon change them.
  * @property {(onAnswer: () => void) => Connect} startRound Starts new lookups.
  * @property {() => Promise<void>} ownTurn Resolves in a new turn of the event loop.

@@ -3,7 +3,7 @@
 'use strict';
 
 const { isSecret, parseConfigFile, parseEndpoint } = require('./config-file.js');
-const { InvalidError } = require('./errors.js');
+const { InvalidError, UnsupportedError } = require('./errors.js');
 const { describeReadError, fs, isDenied, net, path } = require('./runtime.js');
 
 /** @import { Endpoint } from './cluster.js' */
@@ -23,6 +23,10 @@ const { describeReadError, fs, isDenied, net, path } = require('./runtime.js');
 /** @typedef {{ name: string, settings: FileSettings }} ConfigFile */
 
 const DEFAULT_ENDPOINT = '127.0.0.1:7600';
+/** It does not quote the URL, which can have a password. */
+const NEEDS_CLUSTER =
+  'this client needs a lockd cluster, and cannot use a backend URL such as redis://, etcd:// or ' +
+  'local://: give its endpoints as HOST:PORT (`lockd dev` starts a cluster)';
 
 /** @type {ConfigFile} */
 const NO_FILE = { name: '', settings: {} };
@@ -35,7 +39,7 @@ const NO_FILE = { name: '', settings: {} };
 function resolveConfig(givenEndpoints, options) {
   const { env } = process;
   if (!givenEndpoints && env.LOCKD_BACKEND) {
-    throw new InvalidError('LOCKD_BACKEND is not supported: set LOCKD_ENDPOINTS instead');
+    throw new UnsupportedError(`LOCKD_BACKEND: ${NEEDS_CLUSTER}`);
   }
   const addresses = givenEndpoints ?? (env.LOCKD_ENDPOINTS || undefined);
   const given = {
@@ -48,7 +52,7 @@ function resolveConfig(givenEndpoints, options) {
   const isComplete = addresses && given.ca && hasIdentity(given);
   const file = isComplete ? NO_FILE : findFile(options.config, !addresses);
   if (!addresses && file.settings.backend) {
-    throw new InvalidError(`${file.name}: backend is not supported: use endpoints`);
+    throw new UnsupportedError(`${file.name}: ${NEEDS_CLUSTER}`);
   }
 
   // Identities are never mixed: the file's auth token would override a given certificate.
@@ -79,6 +83,9 @@ function isLoopback({ host }) {
 /** @param {string | readonly string[]} addresses Each can be a list with commas. */
 function parseEndpoints(addresses) {
   const list = [addresses].flat().join(',');
+  if (list.includes('://')) {
+    throw new UnsupportedError(NEEDS_CLUSTER);
+  }
   return list.split(',').map(address => {
     const endpoint = parseEndpoint(address.trim());
     if (!endpoint) {

@@ -2,6 +2,7 @@
 
 const { Cluster } = require('./cluster.js');
 const { Declarations } = require('./declarations.js');
+const { fakes } = require('./open-fakes.js');
 const { Reports } = require('./reports.js');
 const { errorOf } = require('./results.js');
 const { RunningWork } = require('./running.js');
@@ -11,7 +12,7 @@ const { SlotOwners } = require('./slot-owners.js');
 
 /** @import { Network } from './cluster.js' */
 /** @import { StopWork } from './exit.js' */
-/** @import { Hold } from './holds.js' */
+/** @import { Hold } from './hold.js' */
 /** @import { LockState, Result } from './protocol.js' */
 /** @import { Settings } from './settings.js' */
 
@@ -55,6 +56,29 @@ class Core {
   }
 
   /**
+   * Returns the core for a new call: this one, or its stand-in while a FakeCluster is open.
+   * @returns {Core}
+   */
+  acting() {
+    const fake = fakes.open.at(-1);
+    if (!fake || this.#cluster.network.isFake) {
+      return this;
+    }
+    const standIn =
+      fake.cores.get(this) ?? new Core({ ...this.settings, cluster: undefined }, fake.network);
+    fake.cores.set(this, standIn);
+    return standIn;
+  }
+
+  /**
+   * Reports whether this client holds a lock, without the network.
+   * @param {string} name
+   */
+  holds(name) {
+    return Boolean(this.acting().#session?.holds.hasName(name));
+  }
+
+  /**
    * Returns why a call cannot start, if the client is closed. Running work can still make calls.
    * @param {readonly Hold[]} [within] An acquire's enclosing holds. A read has none.
    */
@@ -89,7 +113,7 @@ class Core {
    */
   async inspect(name) {
     while (true) {
-      const result = await this.session().call({ op: 'inspect', name });
+      const result = await this.acting().session().call({ op: 'inspect', name });
       if (result.lock) {
         return result.lock;
       }

@@ -2,6 +2,7 @@
 // job without waiting for its first tick, which might never come.
 'use strict';
 
+const { fakes } = require('./open-fakes.js');
 const { isFromNode } = require('./results.js');
 const { timers, warn } = require('./runtime.js');
 
@@ -42,22 +43,32 @@ class Declarations {
    */
   add(terms, withTime) {
     const key = JSON.stringify(terms);
-    if (!this.#known.has(key)) {
+    if (!this.#isClosed && !this.#known.has(key)) {
       this.#known.add(key);
       this.#pending.add(withTime);
+      fakes.declarations.add(this);
       this.#sendAfter(FIRST_DELAY);
     }
   }
 
   close() {
     this.#isClosed = true;
+    this.cancel();
+  }
+
+  /** Stops declaring the jobs that have been added so far. */
+  cancel() {
+    this.#pending.clear();
+    fakes.declarations.delete(this);
     timers.clearTimeout(this.#timer);
-    this.#session?.close('the client was closed');
+    this.#session?.close('its declarations were canceled');
   }
 
   /** @param {number} delay */
   #sendAfter(delay) {
-    if (!this.#isClosed && !this.#session && this.#pending.size > 0) {
+    if (this.#pending.size === 0) {
+      fakes.declarations.delete(this);
+    } else if (!this.#session) {
       timers.clearTimeout(this.#timer);
       this.#timer = timers.setTimeout(() => this.#sendAll(), delay).unref();
     }

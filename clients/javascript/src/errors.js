@@ -190,3 +190,19 @@ module.exports = {
   UnavailableError,
   UnsupportedError,
 };
+
+// A bundler can load this package several times, although the program has one client. So
+// `instanceof` compares registered symbols. An application's subclass keeps the ordinary test.
+for (const [name, ErrorClass] of Object.entries(module.exports)) {
+  const brand = Symbol.for(`lockd.${name}`);
+  Reflect.defineProperty(ErrorClass.prototype, brand, { value: true });
+  Reflect.defineProperty(ErrorClass, Symbol.hasInstance, {
+    /**
+     * @this {Function}
+     * @param {any} error
+     */
+    value(error) {
+      return this === ErrorClass ? error?.[brand] === true : this.prototype.isPrototypeOf(error);
+    },
+  });
+}

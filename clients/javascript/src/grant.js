@@ -6,7 +6,7 @@ const { warn } = require('./runtime.js');
 const { StoreQueue } = require('./stores.js');
 const { validateMaxHold, validateValue } = require('./validate.js');
 
-/** @import { Hold } from './holds.js' */
+/** @import { Hold } from './hold.js' */
 /** @import { Result } from './protocol.js' */
 /** @import { RunningWork } from './running.js' */
 /** @import { Session } from './session.js' */

@@ -2,110 +2,23 @@
 'use strict';
 
 const { now } = require('./clock.js');
+const { Hold, candidacyOf } = require('./hold.js');
+const { LeakWatch } = require('./leaks.js');
 const { Lease } = require('./lease.js');
 const { RELEASED, errorOf, lost } = require('./results.js');
 
-/** @import { AcquireCommand, Command, Granted, Result, RunEnd } from './protocol.js' */
+/** @import { AcquireCommand, Granted, Result } from './protocol.js' */
 
 const MAX_HOLD_EXPIRED = lost('its max hold expired');
 const LEASE_EXPIRED = lost('the session was not renewed in time');
 const FORCED = lost('an operator released it');
 
-/** The state behind a Grant. It exists from the node's response on, before the Grant does. */
-class Hold {
-  /** @readonly */
-  id;
-  /** @readonly */
-  tokens;
-  /** @readonly */
-  locks;
-  /** The machine time at which the max hold ends, or Infinity. */
-  until;
-  /** The grant's deadline by the lease's earlier samples. */
-  promised = -Infinity;
-  /** Whether the caller has received the grant. */
-  isDelivered = false;
-  /** Whether the client will learn when the code under the grant returns: see running.js. */
-  hasWork = false;
-  /** The local time at which the client noticed that the hold has expired. */
-  expiredAt = Infinity;
-  /** How many unfinished acquires have the grant in `within`. */
-  enclosed = 0;
-  /**
-   * Whether the same owner already held the lock.
-   * @readonly
-   */
-  isReentry;
-  /**
-   * Whether a min hold or a job's run would outlast the release.
-   * @readonly
-   */
-  leavesTrace;
-  /** @readonly */
-  isRun;
-  /** @readonly */
-  tick;
-  /**
-   * The result of the job's run, once it has one.
-   * @type {RunEnd | undefined}
-   */
-  runEnd;
-  /** Whether closing the client has asked the work to stop. */
-  isStopped = false;
-  /** Whether the release has delivered `runEnd`. */
-  isReported = false;
-  /**
-   * Identifies the election and the candidate, if the hold is a term.
-   * @readonly
-   */
-  candidacy;
-  /**
-   * Why the hold has ended. Once set, it never changes.
-   * @type {Result | undefined}
-   */
-  ended;
-  /**
-   * Behind `grant.signal`, from its first use.
-   * @type {AbortController | undefined}
-   */
-  endController;
-  /**
-   * Behind `grant.wanted`, from its first use.
-   * @type {AbortController | undefined}
-   */
-  wantedController;
-
-  /**
-   * @param {AcquireCommand} command
-   * @param {Granted} granted
-   */
-  constructor(command, granted) {
-    this.id = granted.grant;
-    this.tokens = granted.tokens;
-    this.locks = command.locks;
-    this.until = granted.until_ms ?? Infinity;
-    this.isReentry = granted.count > 1;
-    this.leavesTrace = Boolean(command.min_hold_ms || command.job);
-    this.isRun = Boolean(command.job);
-    this.tick = granted.tick;
-    this.candidacy = candidacyOf(command);
-  }
-
-  /** Whether the release must cancel a min hold or a run, because no work has begun. */
-  get isVoid() {
-    return this.leavesTrace && !this.isDelivered;
-  }
-
-  /** @returns {Command} */
-  releaseCommand() {
-    return { op: 'release', grant: this.id, void: this.isVoid || undefined, end: this.runEnd };
-  }
-}
-
 /** Tracks a session's holds until they end. */
 class Holds {
   /** @readonly */
   lease;
+  /** @readonly */
+  leaks = new LeakWatch();
 
   #ttl;
   #release;
@@ -117,6 +30,11 @@ class Holds {
    * @type {Map<string, Hold>}
    */
   #retained = new Map();
+  /**
+   * How many valid or retained holds have each name. A search would be too slow for a large batch.
+   * @type {Map<string, number>}
+   */
+  #names = new Map();
   /**
    * Losses of unknown grants. A loss can overtake the response to any request below `nextId`.
    * @type {Map<string, { reason: Result, nextId: number }>}
@@ -145,6 +63,7 @@ class Holds {
     hold.ended = this.#earlyLosses.get(hold.id)?.reason;
     if (!hold.ended) {
       this.#active.set(hold.id, hold);
+      this.#countNames(hold, 1);
       this.#earliestUntil = Math.min(this.#earliestUntil, hold.until);
     }
     return hold;
@@ -207,6 +126,26 @@ class Holds {
     return this.#get(hold.id) === hold;
   }
 
+  /** @param {string} name */
+  hasName(name) {
+    return this.#names.has(name);
+  }
+
+  /**
+   * @param {Hold} hold
+   * @param {number} change
+   */
+  #countNames({ locks }, change) {
+    for (const { name } of locks) {
+      const count = (this.#names.get(name) ?? 0) + change;
+      if (count > 0) {
+        this.#names.set(name, count);
+      } else {
+        this.#names.delete(name);
+      }
+    }
+  }
+
   /** @param {string} id */
   #get(id) {
     return this.#active.get(id) ?? this.#retained.get(id);
@@ -237,6 +176,9 @@ class Holds {
    * @param {Result} reason
    */
   end(hold, reason) {
+    if (this.has(hold)) {
+      this.#countNames(hold, -1);
+    }
     this.#retained.delete(hold.id);
     this.#invalidate(hold, reason);
   }
@@ -251,6 +193,7 @@ class Holds {
     }
     hold.ended = reason;
     this.#active.delete(hold.id);
+    this.leaks.forget(hold);
     hold.endController?.abort(errorOf(reason));
   }
 
@@ -275,7 +218,7 @@ class Holds {
       this.check(hold);
       this.end(hold, reason);
     }
-    this.#retained.clear();
+    this.#retained.forEach(hold => this.end(hold, reason));
   }
 
   /**
@@ -358,9 +301,4 @@ class Holds {
   }
 }
 
-/** @param {Pick<AcquireCommand, 'candidate' | 'locks'>} acquire */
-function candidacyOf({ candidate, locks }) {
-  return candidate && `${candidate}\0${locks[0].name}`;
-}
-
-module.exports = { Hold, Holds };
+module.exports = { Holds };

@@ -38,6 +38,7 @@ const {
 /** @typedef {import('./settings.js').ClientOptions} ClientOptions */
 /** @typedef {import('./lock.js').Election} Election */
 /** @typedef {import('./grant.js').Grant} Grant */
+/** @typedef {import('./lock.js').Holder} Holder */
 /**
  * @template {unknown[]} [Args=[]]
  * @template [Value=unknown]

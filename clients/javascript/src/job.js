@@ -38,7 +38,8 @@ const { Zone } = require('./zone.js');
  *   all of an interval.
  * @property {number} [attempts] How often a slot's function can be started, from 1 to 255. 1 means
  *   at most once. By default, every tick in the window retries a slot until it succeeds.
- * @property {string} [lock] The lock's name. The default is the job's.
+ * @property {string | ((...args: any[]) => string)} [lock] The lock's name, or a function that
+ *   builds it from each call's arguments. The default is the job's name.
  * @property {number} [maxRun] A run that takes more milliseconds is shown as hung, but not ended.
  *   Until then, it makes later slots skipped instead of late.
  * @property {AbortSignal} [signal] Makes waiting and later calls reject with its reason. A run that
@@ -116,7 +117,7 @@ class Job {
     };
     this.#zone = schedule ? new Zone(optionalText('tz', tz, LIMITS.zoneSize)) : undefined;
     this.#terms.tz = this.#zone?.name;
-    this.#lock = optionalText('lock', lock, LIMITS.nameSize);
+    this.#lock = typeof lock === 'function' ? lock : optionalText('lock', lock, LIMITS.nameSize);
     this.#signal = validateSignal(signal);
   }
 
@@ -127,7 +128,7 @@ class Job {
   declare(name) {
     const spec = { name: validateName(name), ...this.#terms };
     if (spec.schedule) {
-      this.#core.declarations.add(spec, () => this.#withTime(spec));
+      this.#core.acting().declarations.add(spec, () => this.#withTime(spec));
     }
   }
 
@@ -171,17 +172,19 @@ class Job {
   async start(name, { force, catchUp, work, args = [], isNameBuilt, time }) {
     /** @type {JobSpec} */
     const spec = { name, ...this.#terms };
+    const core = this.#core.acting();
+    const locks = [{ name: this.#lockFor(args) ?? name }];
     let owner;
     if (spec.schedule && force) {
       spec.force = true;
     } else if (spec.schedule) {
       const usual = workOf(args, isNameBuilt); // before the claim, because a getter can throw
-      owner = work && this.#core.slotOwners.claim(name, work);
+      owner = work && core.slotOwners.claim(name, work);
       Object.assign(spec, owner ? usual : workOf(args, isNameBuilt, work), { catch_up: catchUp });
     } else if (catchUp) {
       throw new InvalidError(describe(name, 'catchUp needs a schedule'));
     }
-    const target = { locks: [{ name: this.#lock ?? name }], job: () => this.#withTime(spec, time) };
+    const target = { locks, isTick: Boolean(spec.schedule), job: () => this.#withTime(spec, time) };
     let result;
     try {
       result = await this.#acquire(name, target, catchUp);
@@ -194,7 +197,7 @@ class Job {
       owner?.endTick(result instanceof Grant ? Grant.stateOf(result).hold.tick : result?.tick);
     }
     if (result instanceof Grant) {
-      return new Run(spec, result, this.#core.reports);
+      return new Run(spec, result, core.reports);
     }
     if (result.status === 'not_due') {
       return undefined;
@@ -202,6 +205,12 @@ class Job {
     const advice = (work && ADVICE.get(result.tick?.verdict)) ?? '';
     const error = describe(name, `${result.error}${advice}`);
     throw result.status === 'bad_tick' ? errorOf({ ...result, error }) : new NotRunError(error);
+  }
+
+  /** @param {unknown[]} args */
+  #lockFor(args) {
+    const lock = this.#lock;
+    return typeof lock === 'function' ? validateText('lock', lock(...args), LIMITS.nameSize) : lock;
   }
 
   /**
@@ -212,7 +221,9 @@ class Job {
   async #acquire(name, target, catchUp) {
     for (let isFirst = true; ; isFirst = false) {
       try {
-        return await new Acquisition(this.#core, target, { signal: this.#signal }, Infinity).run('work');
+        return await new Acquisition(this.#core, target, { signal: this.#signal }, Infinity).run(
+          'work',
+        );
       } catch (error) {
         if (!catchUp || !(error instanceof UnavailableError) || error === this.#signal?.reason) {
           throw error;

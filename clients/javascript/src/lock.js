@@ -19,6 +19,19 @@ const { validateWorkResult } = require('./validate.js');
  */
 
 /**
+ * One holder of a lock.
+ * @typedef {object} Holder
+ * @property {string} name The lock that it holds.
+ * @property {'exclusive' | 'shared' | 'permits'} mode It is `permits` for a semaphore.
+ * @property {number} permits How many of a semaphore's permits it has, or 0 for any other lock.
+ * @property {bigint} token Its fencing token.
+ * @property {string} who The requester that it has named, or an empty string.
+ * @property {string} why The reason that it has given, or an empty string.
+ * @property {string} label Its client's label.
+ * @property {number} held Milliseconds since it got the lock.
+ */
+
+/**
  * A mutex, one side of a read-write lock, some permits of a semaphore, or several of those. It has
  * no state: every acquire is a separate owner with its own grant, so tasks can share a Lock, and
  * exclude each other. It is not reentrant.
@@ -61,7 +74,11 @@ class Lock {
     if (result instanceof Grant) {
       return result;
     }
-    throw errorOf({ ...result, error: `${namesOf(this.#target.locks)}: ${result.error}` });
+    const { locks } = this.#target;
+    const own = locks.filter(({ name }) => this.#core.holds(name));
+    const bound = options.timeout ? ` (timeout: ${options.timeout} ms)` : '';
+    const hint = own.length > 0 ? `; this client itself holds ${namesOf(own)}` : '';
+    throw errorOf({ ...result, error: `${namesOf(locks)}: ${result.error}${bound}${hint}` });
   }
 
   /**
@@ -69,7 +86,8 @@ class Lock {
    * NotAcquiredError. Null always means that another holder has the lock.
    * @param {AcquireOptions} [options]
    * @returns {Promise<Grant | null>}
-   * @throws {UnavailableError} No node responded in time, so the lock might be free.
+   * @throws {UnavailableError} No node responded in time, so the lock might be free. A try gives up
+   *   after about 3 s if every node refuses connections.
    */
   async tryAcquire(options = {}) {
     const result = await new Acquisition(this.#core, this.#target, options, 0).run('plain');
@@ -112,11 +130,26 @@ class Lock {
    * @throws {UnavailableError} No node responded in time.
    */
   async isLocked() {
-    const views = await Promise.all(this.#target.locks.map(({ name }) => this.#core.inspect(name)));
+    const views = await this.#inspect();
     return views.some(({ blocker, holders, limit }) => {
       const used = holders.reduce((sum, { permits }) => sum + (permits || 1), 0);
       return Boolean(blocker) || used >= (limit || 1);
     });
+  }
+
+  /**
+   * Asks the cluster for the lock's holders, in any mode, and at most 1,000 for each name. The
+   * result can be stale when it arrives.
+   * @returns {Promise<Holder[]>}
+   * @throws {UnavailableError} No node responded in time.
+   */
+  async holders() {
+    const views = await this.#inspect();
+    return this.#target.locks.flatMap(({ name }, i) =>
+      views[i].holders.map(({ mode, permits, token, who = '', why = '', label, held_ms: held }) => {
+        return { name, mode, permits, token: BigInt(token), who, why, label, held };
+      }),
+    );
   }
 
   /**
@@ -181,6 +214,10 @@ class Lock {
     return lock.#target.locks[0].name;
   }
 
+  #inspect() {
+    return Promise.all(this.#target.locks.map(({ name }) => this.#core.inspect(name)));
+  }
+
   async #stored() {
     if (this.#target.locks.length > 1) {
       throw new InvalidError('each name has its own value: use client.lock(name).load()');
@@ -222,6 +259,14 @@ class RWLock {
    */
   isLocked() {
     return this.write.isLocked();
+  }
+
+  /**
+   * Asks the cluster for the readers or the writer: see `Lock.holders`.
+   * @returns {Promise<Holder[]>}
+   */
+  holders() {
+    return this.write.holders();
   }
 }
 

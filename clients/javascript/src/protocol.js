@@ -116,7 +116,7 @@
  * @property {number} [count]
  * @property {LockState} [lock]
  * @property {Tick} [tick]
- * @property {import('./holds.js').Hold} [hold] The session adds it to a granted acquire's result.
+ * @property {import('./hold.js').Hold} [hold] The session adds it to a granted acquire's result.
  */
 
 /**
@@ -127,10 +127,22 @@
 /**
  * What `inspect` reports.
  * @typedef {object} LockState
- * @property {{ mode: string, owner?: string, permits?: number }[]} holders
+ * @property {HolderState[]} holders
  * @property {number} [limit]
  * @property {object} [blocker]
  * @property {StoredValue} [stored]
+ */
+
+/**
+ * @typedef {object} HolderState
+ * @property {'exclusive' | 'shared' | 'permits'} mode
+ * @property {number} permits
+ * @property {string} token
+ * @property {string} label
+ * @property {number} held_ms
+ * @property {string} [owner]
+ * @property {string} [who]
+ * @property {string} [why]
  */
 
 /**

@@ -4,7 +4,7 @@
 const { isFromNode, namesOf } = require('./results.js');
 const { warn } = require('./runtime.js');
 
-/** @import { Hold } from './holds.js' */
+/** @import { Hold } from './hold.js' */
 /** @import { Command, LockSpec, Result } from './protocol.js' */
 /** @import { Request } from './requests.js' */
 

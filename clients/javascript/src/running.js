@@ -5,7 +5,8 @@
 const { namesOf } = require('./results.js');
 const { TIMER_MAX, timers, warn } = require('./runtime.js');
 
-/** @import { Hold, Holds } from './holds.js' */
+/** @import { Hold } from './hold.js' */
+/** @import { Holds } from './holds.js' */
 /** @import { Result } from './protocol.js' */
 
 /** A client's work, which can outlive its grant and its session. */

@@ -31,7 +31,7 @@ const { newSecret } = require('./unique.js');
 /** @import { CallOptions } from './calls.js' */
 /** @import { Cluster } from './cluster.js' */
 /** @import { StopWork } from './exit.js' */
-/** @import { Hold } from './holds.js' */
+/** @import { Hold } from './hold.js' */
 /** @import { Command, Granted, Message, OpenCommand, Result } from './protocol.js' */
 /** @import { Settings } from './settings.js' */
 
@@ -142,7 +142,8 @@ class Session {
     const reason = { status: 'closed', error: why };
     if (this.#id) {
       // `close` treats every grant as delivered, and would leave the others' min holds in place.
-      const withdrawals = this.#unfinished().flatMap(request => request.withdrawal() ?? []);
+      const unfinished = [...this.#window.requests(), ...this.#queued.values()];
+      const withdrawals = unfinished.flatMap(request => request.withdrawal() ?? []);
       withdrawals.push(...this.holds.voidReleases());
       this.#failAll(reason);
       const results = await Promise.all(
@@ -349,6 +350,7 @@ class Session {
 
     this.holds.checkAll();
     this.holds.releaseOverdue(time);
+    this.holds.leaks.tick();
     this.holds.forgetLosses(this.#window.mark);
     this.#window.retry(time);
     this.#link.tick(this.#window.oldestWritten());
@@ -371,10 +373,6 @@ class Session {
       this.#renewalId = renewal.id;
       this.#renewed = renewal.sent;
     }
-  }
-
-  #unfinished() {
-    return [...this.#window.requests(), ...this.#queued.values()];
   }
 
   /** @param {Result} reason */

@@ -4,7 +4,7 @@
 const { isFromNode } = require('./results.js');
 const { TIMER_MAX, timers } = require('./runtime.js');
 
-/** @import { Hold } from './holds.js' */
+/** @import { Hold } from './hold.js' */
 /** @import { Command, Result, StoreCommand } from './protocol.js' */
 /** @import { Request } from './requests.js' */
 /** @import { Session } from './session.js' */

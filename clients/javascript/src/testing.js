@@ -5,13 +5,18 @@ const { Client } = require('./client.js');
 const { kNetwork } = require('./core.js');
 const { FakeNode } = require('./fake/node.js');
 const { LockTable } = require('./fake/table.js');
+const { fakes } = require('./open-fakes.js');
 
-/** @import { Network } from './cluster.js' */
 /** @import { RecordedRun } from './fake/jobs.js' */
+/** @import { OpenFake } from './open-fakes.js' */
 /** @import { ClientOptions } from './settings.js' */
 
 /**
  * A cluster that needs no server, socket or configuration file. Its clients are real ones.
+ *
+ * From its creation until `close`, every other client uses it instead of the network too, even one
+ * that wrapped jobs at import. If several are open, they use the newest. Only a session from before
+ * keeps its connection, so that it loses no lock.
  *
  * Timeouts, max holds and min holds follow the global `setTimeout`, so fake timers can advance
  * them. Leases follow real time, so advancing fake timers never ends one.
@@ -21,12 +26,18 @@ const { LockTable } = require('./fake/table.js');
  * const grant = await cluster.client().lock('nightly').acquire();
  * cluster.revoke('nightly');
  * grant.check(); // throws LockLostError
+ * await cluster.close();
  */
 class FakeCluster {
   #table = new LockTable();
   #node = new FakeNode(this.#table);
-  /** @type {Client[]} */
-  #clients = [];
+  /** @type {OpenFake} */
+  #fake = { network: this.#node, cores: new Map() };
+
+  constructor() {
+    fakes.open.push(this.#fake);
+    fakes.declarations.forEach(pending => pending.cancel());
+  }
 
   /**
    * Returns a new client, which stands for another process.
@@ -34,20 +45,21 @@ class FakeCluster {
    * @returns {Client}
    */
   client(options = {}) {
-    /** @type {Network} */
-    const network = this.#node;
-    const withNetwork = { ...options, [kNetwork]: network };
+    const withNetwork = { ...options, [kNetwork]: this.#node };
     const client = new Client(undefined, withNetwork);
-    this.#clients.push(client);
+    const core = Client.coreOf(client);
+    this.#fake.cores.set(core, core);
     return client;
   }
 
   /**
-   * Closes all of the cluster's clients, so that their timers do not outlive the test.
+   * Closes all of the cluster's clients, so that their timers do not outlive the test. Other
+   * clients then return to what they used before.
    * @returns {Promise<void>}
    */
   async close() {
-    await Promise.all(this.#clients.splice(0).map(client => client.close()));
+    await Promise.all([...this.#fake.cores.values()].map(core => core.close()));
+    fakes.open = fakes.open.filter(fake => fake !== this.#fake);
   }
 
   /**
@@ -87,7 +99,7 @@ class FakeCluster {
    */
   nextSlot(name) {
     this.#table.nextSlot(name);
-    this.#clients.forEach(client => Client.coreOf(client).slotOwners.forget(name));
+    this.#fake.cores.forEach(core => core.slotOwners.forget(name));
   }
 
   /**

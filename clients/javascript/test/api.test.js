@@ -2,9 +2,8 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { DeadlockError, InvalidError, LockLostError, NotHeldError } from '../src/index.mjs';
-import { FakeCluster } from '../src/testing.mjs';
 import test from './timed.js';
-import { clientFor, freeAddress, post, show, startNodes, until } from './world.js';
+import { clientFor, fakeFor, freeAddress, post, show, startNodes, until } from './world.js';
 
 const [{ address }] = await startNodes([freeAddress()]);
 
@@ -19,7 +18,7 @@ function realCluster(t) {
 /** Defines a test for each kind of cluster. */
 function both(name, run) {
   test(`real: ${name}`, t => run(realCluster(t), t));
-  test(`fake: ${name}`, t => run(new FakeCluster(), t));
+  test(`fake: ${name}`, t => run(fakeFor(t), t));
 }
 
 function untilWaiters(cluster, name, count) {
@@ -188,12 +187,52 @@ both('all rejects what cannot be acquired together', async cluster => {
   }
 });
 
-both('work that outlasts its client fails', async cluster => {
+both('work can close its client, and keeps using its locks', async cluster => {
   const client = cluster.client();
-  await assert.rejects(
-    client.lock('outlasts').run(() => client.close()),
-    { code: 'closed' },
+  const lock = client.lock('outlasts');
+  const rival = cluster.client().lock('outlasts/plain');
+  const plain = await client.lock('outlasts/plain').acquire();
+  const value = await lock.run(async grant => {
+    await client.close();
+    assert.equal(grant.signal.reason.code, 'closed');
+    await assert.rejects(lock.acquire({ within: plain }), { code: 'closed' });
+    await client.lock('outlasts/inner').run(() => grant.store('saved'), { within: grant });
+    assert.equal(await rival.isLocked(), true);
+    return (await lock.load()).value;
+  });
+  assert.deepEqual([value, await rival.isLocked()], ['saved', false]);
+});
+
+both('holders have their permits and notes', async cluster => {
+  const client = cluster.client({ label: 'web-1' });
+  const pool = client.semaphore('who/pool', 5, { permits: 2, who: 'anna', why: 'import' });
+  const rwlock = client.rwlock('who/rw');
+  assert.deepEqual(await rwlock.holders(), []);
+  const [a, b] = [await pool.acquire(), await rwlock.read.acquire()];
+  const holders = await client.all(['who/pool', 'who/rw']).holders();
+  assert.ok(holders.every(({ label, held }) => label === 'web-1' && held >= 0));
+  assert.deepEqual(
+    holders.map(({ label, held, ...rest }) => rest),
+    [
+      { name: 'who/pool', mode: 'permits', permits: 2, token: a.token, who: 'anna', why: 'import' },
+      { name: 'who/rw', mode: 'shared', permits: 0, token: b.token, who: '', why: '' },
+    ],
   );
+});
+
+both('a refusal says whether the client itself holds the lock', async cluster => {
+  const [lock, rival] = [1, 2].map(() => cluster.client().lock('own'));
+  const refusal = () => lock.acquire({ timeout: 0 }).catch(error => error.message);
+  assert.match(await lock.run(refusal), /this client itself holds "own"/);
+  assert.doesNotMatch(await rival.run(refusal), /itself/);
+});
+
+both("a job's lock can be built from its arguments", async cluster => {
+  const rival = cluster.client().lock('order/17');
+  const job = cluster.client().job('ship', { lock: order => order.lock }, () => rival.isLocked());
+  assert.equal(await job({ lock: 'order/17' }), true);
+  assert.equal(await job({ lock: 'order/18' }), false);
+  await assert.rejects(job({}), InvalidError);
 });
 
 both('work that would run after the release is refused', async cluster => {

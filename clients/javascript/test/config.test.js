@@ -69,7 +69,7 @@ test('file names are relative to the file', () => {
 test('unusable settings are rejected without quoting them', () => {
   const secret = `lockd_${'A'.repeat(26)}`;
   const isDiscreet = error => error instanceof InvalidError && !error.message.includes(secret);
-  for (const text of ['{"cert": "a"}', `{"backend": "redis://:${secret}@host"}`, 'node-id: n1']) {
+  for (const text of ['{"cert": "a"}', 'node-id: n1']) {
     assert.throws(() => fromFile(text), isDiscreet, text);
   }
   assert.throws(() => resolveConfig(secret, {}), isDiscreet);
@@ -113,4 +113,12 @@ test("LOCKD_CONFIG comes before the user's file, unless it configures a node", (
     writeFileSync(config, 'node-id: n1\njoin: [a:1]');
     assert.deepEqual(addresses(resolveConfig(undefined, {})), ['user:1']);
   });
+});
+
+test("a backend's URL gets an error that asks for a cluster, without its password", () => {
+  const want = { name: 'UnsupportedError', message: /^(?!.*hunter2).*needs a lockd cluster/ };
+  for (const url of ['redis://:hunter2@host:6379', 'etcd://a:1,b:2', 'local:///run/locks']) {
+    assert.throws(() => resolveConfig(url, {}), want);
+    assert.throws(() => fromFile(JSON.stringify({ backend: url })), want);
+  }
 });

@@ -72,7 +72,7 @@ test('after the timeout, a release continues in the background and an acquire ke
 test('if no node was ever reachable, the error names each', async t => {
   const dead = [freeAddress(), freeAddress()];
   const lock = clientFor(t, dead, { timeout: 500 }).lock('x');
-  const error = await lock.acquire().then(assert.fail, rejection => rejection);
+  const error = await lock.tryAcquire().then(assert.fail, rejection => rejection);
   assert.ok(error instanceof UnavailableError);
   assert.equal(error.cause.code, 'ECONNREFUSED');
   for (const node of dead) {

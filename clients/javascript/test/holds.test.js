@@ -15,7 +15,7 @@ test('samples never lower a deadline', t => {
     holds.credit(began, 0);
     const promised = new Map();
     for (const end of ends) {
-      const hold = holds.add({}, { grant: String(end), until_ms: end });
+      const hold = holds.add({ locks: [] }, { grant: String(end), until_ms: end });
       hold.isDelivered = true;
       promised.set(hold, holds.lease.deadline(end));
     }

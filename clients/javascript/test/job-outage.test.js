@@ -118,7 +118,7 @@ scripted('a run that throws after its lease has expired was interrupted', async 
     grant.check();
   });
   await node.grant(line, due(node.time));
-  const { id, end } = (await node.sent()).find(({ op }) => op === 'report');
+  const { id, end } = (await node.sent()).find(({ op }) => op === 'release');
   await node.respond({ id });
   assert.deepEqual([end.result, end.took_ms], ['interrupted', 10_000]);
 });
@@ -237,7 +237,7 @@ scripted('close during a run withdraws the waiters, and keeps the other locks', 
 scripted('a job can await the close of its own client', async node => {
   const [line] = await tick(node, () => node.client.close());
   await node.grant(line, due(node.time));
-  await node.pass(2000);
+  await node.pass(0);
   const release = await node.next('release');
   assert.equal(release.end.result, 'ok');
   await node.respond(release);

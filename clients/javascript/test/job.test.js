@@ -4,12 +4,11 @@ import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClosedError, InvalidError, LockLostError, NotRunError } from '../src/index.mjs';
 import { outputOf } from '../src/output.js';
-import { timers } from '../src/runtime.js';
-import { FakeCluster } from '../src/testing.mjs';
 import { workOf } from '../src/fingerprint.js';
 import test from './timed.js';
 import {
   clientFor,
+  fakeFor,
   freeAddress,
   get,
   lockd,
@@ -45,7 +44,7 @@ function both(name, results, run) {
       results,
     );
   };
-  test(`fake: ${name}`, () => check(new FakeCluster()));
+  test(`fake: ${name}`, t => check(fakeFor(t)));
   test(`real: ${name}`, t =>
     check({
       client: () => clientFor(t, address),
@@ -96,8 +95,8 @@ both('neither is another function', ['ok'], async (cluster, name) => {
   assert.equal(await cluster.client().job(name, DAILY, assert.fail)(), undefined);
 });
 
-test("replicas can define a job again for each of the fake's slots", async () => {
-  const cluster = new FakeCluster();
+test("replicas can define a job again for each of the fake's slots", async t => {
+  const cluster = fakeFor(t);
   const clients = [cluster.client(), cluster.client()];
   for (const slot of [1, 2]) {
     const ticks = clients.map(client => client.job('a', DAILY, () => slot)());
@@ -274,11 +273,10 @@ both('after close, only acquires within a run continue', ['ok'], async (cluster,
   await closing;
 });
 
-test('close waits for the result of a run that it stops', async t => {
-  t.mock.method(timers, 'setTimeout', (run, ms) => setTimeout(run, ms === 2000 ? 3_600_000 : ms));
-  const cluster = new FakeCluster();
+test('close waits for the result of a run that stops immediately', async t => {
+  const cluster = fakeFor(t);
   const client = cluster.client();
-  const job = client.job('a', DAILY, grant => untilAborted(grant.signal).finally(() => sleep(10)));
+  const job = client.job('a', DAILY, grant => untilAborted(grant.signal));
   const ticking = assert.rejects(job(), { name: 'AbortError' });
   await until(() => cluster.holders('a'));
   await sleep(0);
@@ -313,8 +311,8 @@ test('a run has its slot and its host', async t => {
   assert.deepEqual([new Date(run.slot), run.host], [SLOT, hostname()]);
 });
 
-test("the fake's next slot ends a wait, and makes the job due", async () => {
-  const cluster = new FakeCluster();
+test("the fake's next slot ends a wait, and makes the job due", async t => {
+  const cluster = fakeFor(t);
   const job = cluster.client().job('a', DAILY, grant => grant.slot);
   const first = await job();
   cluster.nextSlot('a');
@@ -326,8 +324,8 @@ test("the fake's next slot ends a wait, and makes the job due", async () => {
   assert.ok((await job()) > first);
 });
 
-test('wrong arguments throw when the job is defined', () => {
-  const client = new FakeCluster().client();
+test('wrong arguments throw when the job is defined', t => {
+  const client = fakeFor(t).client();
   for (const options of [
     { every: 5 },
     { tz: 'UTC' },

@@ -163,6 +163,7 @@ test('system sleep ends a lease', async t => {
   t.mock.method(Date, 'now', () => wall() + 3_600_000);
   t.mock.method(os, 'uptime', () => uptime() + 3600);
   assert.throws(() => grant.check(), LockLostError);
+  await assert.rejects(grant.release(), LockLostError);
   await clientFor(t, address).lock('sleep').acquire();
 });
 

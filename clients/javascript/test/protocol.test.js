@@ -38,7 +38,6 @@ scripted(
         signals.map(signal => signal.aborted),
         aborted,
       );
-      await node.respond(await node.next('release'));
     }
   },
 );
@@ -95,7 +94,6 @@ scripted('renewals keep a grant, but a late one does not revive it', async node 
   node.time += 6000;
   await node.respond(late, { at_ms: node.time - 6000 });
   assert.throws(() => grant.check(), LockLostError);
-  await node.next('release');
 });
 
 scripted('extend never shortens a hold, and reports a loss', async node => {
@@ -349,18 +347,6 @@ scripted('the window waits for its oldest request', async node => {
   assert.deepEqual(await node.sent(), []);
   await node.respond(lines[0], { lock: { holders: [] } });
   assert.equal((await node.next('inspect')).mark, lines[2].id);
-});
-
-scripted('each max hold ends early without a check', async node => {
-  const signals = [];
-  for (const ms of [2100, 1100, 3100]) {
-    signals.push((await node.hold({ until_ms: node.time + ms })).signal);
-  }
-  for (const want of [[1], [0, 1], [0, 1, 2]]) {
-    await node.pass(1000);
-    const ended = [0, 1, 2].filter(i => signals[i].aborted);
-    assert.deepEqual(ended, want);
-  }
 });
 
 scripted('a loss that overtakes the release is reported', async node => {

@@ -119,6 +119,8 @@ class Script extends VirtualTime {
   connections = 0;
   /** The client's first `open`. */
   hello;
+  /** Whether new connections are refused. */
+  refuses = false;
 
   #socket;
 
@@ -140,6 +142,29 @@ class Script extends VirtualTime {
   /** The latest connection. */
   get socket() {
     return this.#socket;
+  }
+
+  /** Returns a list that gets the messages of later warnings. */
+  warnings() {
+    const messages = [];
+    this.replace(process, 'emitWarning', message => messages.push(message));
+    return messages;
+  }
+
+  /** Advances the time while it confirms renewals, and resolves to the client's other lines. */
+  async serve(ms) {
+    const others = [];
+    for (let left = ms; left > 0; left -= 500) {
+      await this.pass(Math.min(left, 500));
+      for (const line of await this.sent()) {
+        if (line.op === 'renew') {
+          await this.respond(line);
+        } else {
+          others.push(line);
+        }
+      }
+    }
+    return others;
   }
 
   /** Resolves to the lines that the client has written since the last call. */
@@ -207,7 +232,8 @@ class Script extends VirtualTime {
     const socket = new Socket();
     this.#socket = socket;
     this.connections++;
-    queueMicrotask(() => socket.emit('connect'));
+    const refusal = { code: 'ECONNREFUSED' };
+    queueMicrotask(() => (this.refuses ? socket.emit('error', refusal) : socket.emit('connect')));
     return socket;
   }
 }

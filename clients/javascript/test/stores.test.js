@@ -53,5 +53,5 @@ scripted('no store is sent for a grant that has expired meanwhile', async node =
   node.time += 9500;
   await node.respond(line);
   assert.ok(second.error instanceof LockLostError);
-  await node.next('release');
+  assert.deepEqual(await node.sent(), []);
 });

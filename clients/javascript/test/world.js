@@ -14,6 +14,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Client } from '../src/index.mjs';
+import { FakeCluster } from '../src/testing.mjs';
 
 /** It outlasts a stall of the host. */
 const PATIENCE = 120_000;
@@ -111,6 +112,13 @@ export function clientFor(t, endpoints, options) {
   const client = new Client(endpoints, { ttl: PATIENCE, timeout: PATIENCE, ...options });
   t.after(() => client.close());
   return client;
+}
+
+/** Returns a fake cluster for one test. An open one would also serve the next test's clients. */
+export function fakeFor(t) {
+  const cluster = new FakeCluster();
+  t.after(() => cluster.close());
+  return cluster;
 }
 
 /** Resolves to the condition's first truthy value. */

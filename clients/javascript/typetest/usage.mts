@@ -1,6 +1,6 @@
 // Compiled, not run: an ES module uses the declarations, without the types of Node.js.
 import { Client, LockLostError } from 'lockd';
-import type { Report, Grant, JobFunction, Lock, Stored } from 'lockd';
+import type { Report, Grant, Holder, JobFunction, Lock, Stored } from 'lockd';
 import { FakeCluster } from 'lockd/testing';
 
 const waits: number[] = [];
@@ -11,6 +11,7 @@ const lock: Lock = client.election('a', 'ann', { minHold: 1000 });
 
 export const token: bigint = await lock.run(async (grant: Grant) => grant.token);
 export const stored: Stored | null = await lock.load();
+export const holders: Holder[] = await lock.holders();
 export const several: Lock = client.all(['a', client.rwlock('b').read], { why: 'a transfer' });
 
 const report = client.job(
@@ -40,7 +41,7 @@ export const perTenant: JobFunction<[string], Date> = client.job(
 );
 export const withMore: JobFunction<[string, number], number> = client.job(
   tenant => `report/${tenant}`,
-  { schedule: '@daily' },
+  { schedule: '@daily', lock: tenant => `tenant/${tenant}` },
   (_grant, _tenant: string, pages: number) => pages,
 );
 

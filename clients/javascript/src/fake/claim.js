@@ -10,6 +10,7 @@ const { TimerGroup } = require('./timers.js');
  * The session behind a claim.
  * @typedef {object} Claimant
  * @property {number} ttl
+ * @property {string} label
  * @property {(event: Message) => void} notify
  * @property {(claim: Claim) => void} forget Called when a claim is no longer the session's.
  */
@@ -23,6 +24,8 @@ class Claim {
   state = 'waits';
   /** @type {string[]} */
   tokens = [];
+  /** By the global clock, which a test framework can replace. */
+  grantedAt = 0;
   /** @type {'unwatched' | 'watched' | 'notified'} */
   watch = 'unwatched';
   timeout = new TimerGroup();

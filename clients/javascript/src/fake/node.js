@@ -18,6 +18,7 @@ const NOT_HELD = { status: 'not_held', error: 'the grant is not held' };
 
 /** The Network of a fake cluster's clients. */
 class FakeNode {
+  isFake = true;
   isResolving = false;
   ownTurn = async () => {}; // a test that advances fake timers awaits only promises
 
@@ -69,6 +70,7 @@ class FakeNode {
  */
 class FakeSession {
   ttl = 0;
+  label = '';
   notify;
 
   #table;
@@ -96,6 +98,7 @@ class FakeSession {
     const request = JSON.parse(line);
     if (request.op === 'open') {
       this.ttl = request.ttl_ms;
+      this.label = request.label;
       this.notify({ event: 'opened', session: '1' });
       return;
     }
@@ -210,10 +213,16 @@ class FakeSession {
    */
   #inspect(name) {
     const lock = this.#table.lock(name);
-    const holders = [...lock.holders].map(([claim, { mode = 'exclusive', permits }]) => ({
-      mode,
+    /** @type {LockState['holders']} */
+    const holders = [...lock.holders].map(([claim, { mode, permits = 0 }]) => ({
+      mode: mode ?? 'exclusive',
       permits,
       owner: claim.command.candidate,
+      token: claim.tokens[claim.names.indexOf(name)],
+      who: claim.command.who,
+      why: claim.command.why,
+      label: claim.claimant.label,
+      held_ms: Date.now() - claim.grantedAt,
     }));
     return {
       holders,

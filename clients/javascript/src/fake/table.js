@@ -8,7 +8,7 @@ const { FakeJob } = require('./jobs.js');
 /** @import { Result } from '../protocol.js' */
 /** @import { Claim } from './claim.js' */
 
-const BUSY = 'another client holds the lock';
+const BUSY = 'the lock is held, or an earlier request waits for it';
 
 /** @type {Result} */
 const DEADLOCK = {
@@ -201,6 +201,7 @@ class LockTable {
     const { locks, max_hold_ms: maxHold, min_hold_ms: minHold } = claim.command;
     const reentered = this.lock(locks[0].name).reenteredBy(claim);
     claim.state = 'holds';
+    claim.grantedAt = Date.now();
     claim.tokens = reentered[0]?.tokens ?? locks.map(() => String(++this.#lastToken));
     claim.timeout.cancel();
     for (const spec of locks) {

@@ -1,0 +1,171 @@
+// The lock outlasts the work: rules R1 to R4 of docs/internals/leases.md.
+import assert from 'node:assert/strict';
+import { LockLostError } from '../src/index.mjs';
+import { scripted, track } from './script.js';
+
+const ENDED = { event: 'ended', error: 'expired' };
+
+/** The ways to run a function under the lock `a`. */
+const FORMS = {
+  run: (client, work) => client.lock('a').run(work),
+  job: (client, work) => client.job('a', {}, work)(),
+  election: (client, work) => client.election('a', 'ann').run(work),
+  // The steps of `await using`, which Node.js 20 cannot parse.
+  async block(client, work) {
+    const grant = await client.lock('a').acquire();
+    const dispose = grant[Symbol.asyncDispose];
+    await work(grant);
+    await dispose.call(grant);
+  },
+};
+
+/** Starts work that runs until its `finish` is called. */
+async function start(node, form, fields) {
+  const work = {};
+  const block = grant =>
+    new Promise(finish => Object.assign(work, { grant, signal: grant.signal, finish }));
+  work.outcome = track(form(node.client, block));
+  const line = await node.next('acquire');
+  work.id = String(line.id);
+  await node.grant(line, fields);
+  return work;
+}
+
+/** Lets the local lease expire, although the session survives. */
+async function expire(node) {
+  node.time += 9500;
+  assert.deepEqual(await node.serve(100), []);
+}
+
+for (const [name, form] of Object.entries(FORMS)) {
+  scripted(`${name}: an expired grant is released only when its work returns`, async node => {
+    const work = await start(node, form);
+    await expire(node);
+    assert.ok(work.signal.reason instanceof LockLostError);
+    assert.deepEqual(await node.serve(12_000), []);
+    await assert.rejects(work.grant.extend(5000), LockLostError);
+    await assert.rejects(work.grant.store('late'), LockLostError);
+    work.finish();
+    const release = await node.next('release');
+    assert.equal(release.void, undefined);
+    if (name === 'job') {
+      assert.equal(release.end?.result, 'ok');
+      await node.respond(release);
+    }
+    assert.ok(work.outcome.error instanceof LockLostError);
+    assert.deepEqual(await node.sent(), []);
+  });
+
+  scripted(`${name}: close stops the work, and releases nothing before it returns`, async node => {
+    const warnings = node.warnings();
+    const plain = await node.hold();
+    const work = await start(node, form);
+    const closed = track(node.client.close());
+    assert.deepEqual(await node.serve(500), []);
+    assert.deepEqual([work.signal.reason.code, closed], ['closed', { value: undefined }]);
+    assert.deepEqual(await node.serve(10_000), []);
+    assert.match(warnings.join(), /"a" still runs 10000 ms after/);
+    plain.check();
+    work.grant.check();
+    work.finish();
+    await node.respond(await node.next('release'));
+    assert.deepEqual(work.outcome, {});
+    await node.respond(await node.next('close'));
+    assert.deepEqual(work.outcome, { value: undefined });
+  });
+}
+
+scripted(
+  'only the cluster ends a max hold under work, which leaves nothing to send',
+  async node => {
+    const work = await start(node, FORMS.run, { until_ms: node.time + 1000 });
+    assert.deepEqual([await node.serve(900), work.signal.aborted], [[], true]);
+    await node.send({ event: 'lost', seen: 1, grant: work.id, status: 'max_hold' });
+    work.finish();
+    assert.deepEqual(await node.sent(), []);
+  },
+);
+
+scripted('a lost plain grant is released after a TTL, once, even during other work', async node => {
+  const grant = await node.hold({ grant: 'plain' });
+  await start(node, FORMS.run);
+  await expire(node);
+  assert.deepEqual(await node.serve(9500), []);
+  const lines = await node.serve(1000);
+  assert.deepEqual(
+    lines.map(line => [line.op, line.grant]),
+    [['release', 'plain']],
+  );
+  await assert.rejects(grant.release(), LockLostError);
+  assert.deepEqual(await node.sent(), []);
+});
+
+scripted('an abort listener can release a lost grant, and a try follows that', async node => {
+  const warnings = node.warnings();
+  const grant = await node.hold({ until_ms: node.time + 1000 });
+  grant.signal.onabort = () => track(grant.release());
+  await node.pass(900);
+  track(node.client.lock('a').tryAcquire());
+  await node.respond(await node.next('release'), { status: 'not_held', error: 'not held' });
+  await node.next('acquire');
+  assert.deepEqual(warnings, []);
+});
+
+scripted('a retained grant still encloses an acquire', async node => {
+  const work = await start(node, FORMS.run);
+  await expire(node);
+  const [line] = await node.acquire({ within: work.grant });
+  assert.deepEqual(line.within, [work.id]);
+});
+
+scripted('a campaign waits for the release of its lost term', async node => {
+  const work = await start(node, FORMS.election);
+  await expire(node);
+  const election = node.client.election('a', 'ann');
+  const [waiting, ...failing] = [{}, { timeout: 0 }, { timeout: 300 }, { within: work.grant }].map(
+    options => track(election.acquire(options)),
+  );
+  assert.deepEqual(await node.serve(500), []);
+  assert.deepEqual(
+    failing.map(({ error }) => error?.code),
+    ['busy', 'timeout', 'leading'],
+  );
+  work.finish();
+  await node.pass(100);
+  await node.respond(await node.next('release'));
+  await node.grant(await node.next('acquire'));
+  waiting.value.check();
+});
+
+scripted('work from an ended session postpones the close of the next one', async node => {
+  const work = await start(node, FORMS.run);
+  await node.send(ENDED);
+  const nested = track(node.client.lock('b').acquire({ within: work.grant }));
+  await node.accept();
+  const granted = node.grant(await node.next('acquire'));
+  track(node.client.close()); // before the delivery
+  await granted;
+  assert.deepEqual(await node.sent(), []);
+  nested.value.check();
+  work.finish();
+  await node.next('close');
+});
+
+scripted('close releases a grant whose work has not started', async node => {
+  await start(node, FORMS.run);
+  const late = track(node.client.lock('b').run(assert.fail));
+  const granted = node.grant(await node.next('acquire'), { grant: 'late' });
+  track(node.client.close());
+  await granted;
+  assert.deepEqual([(await node.next('release')).grant, late.error.code], ['late', 'closed']);
+});
+
+scripted('work that has released its grant still postpones the close', async node => {
+  const work = await start(node, FORMS.run);
+  track(work.grant.release());
+  track(node.client.close());
+  await node.respond(await node.next('release'));
+  assert.deepEqual(await node.sent(), []);
+  work.finish();
+  await node.next('close');
+});
