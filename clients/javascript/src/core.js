@@ -1,12 +1,13 @@
 'use strict';
 
+const { isAwaitedByWork } = require('./caller.js');
 const { Cluster } = require('./cluster.js');
 const { Declarations } = require('./declarations.js');
 const { fakes } = require('./open-fakes.js');
 const { Reports } = require('./reports.js');
 const { errorOf } = require('./results.js');
 const { RunningWork } = require('./running.js');
-const { timers } = require('./runtime.js');
+const { TIMER_MAX, timers } = require('./runtime.js');
 const { Session } = require('./session.js');
 const { SlotOwners } = require('./slot-owners.js');
 
@@ -123,19 +124,27 @@ class Core {
     }
   }
 
-  /**
-   * It cannot tell whether running work is its own caller: AsyncLocalStorage would slow down every
-   * promise of the program. So it waits only for work that returns in this turn of the event loop.
-   */
+  /** Waits for running work for at most the timeout, and not at all if that can be the caller. */
   async close() {
     this.#beginClose('the client was closed');
     if (this.work.isRunning) {
       await new Promise(resolve => timers.setImmediate(resolve));
+      if (!this.work.hasBlock && !isAwaitedByWork()) {
+        await this.#awaitClosing();
+      }
     }
     if (!this.work.isRunning) {
       await this.#closing;
     }
     await this.reports.settled();
+  }
+
+  /** Resolves when the client has closed, or after the timeout. */
+  #awaitClosing() {
+    return new Promise(resolve => {
+      const timer = timers.setTimeout(resolve, Math.min(this.settings.timeout, TIMER_MAX));
+      this.#closing?.finally(() => timers.clearTimeout(timer)).then(resolve);
+    });
   }
 
   /**

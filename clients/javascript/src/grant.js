@@ -32,8 +32,6 @@ class Grant {
   /** @type {StoreQueue | undefined} */
   #stores;
   #isReleased = false;
-  /** Whether the grant's work is an `await using` block, which ends with the release. */
-  #isInBlock = false;
 
   /**
    * Not public: acquire a lock to get a grant.
@@ -188,7 +186,7 @@ class Grant {
    */
   get [Symbol.asyncDispose]() {
     if (!this.#hold.hasWork && !this.#isReleased) {
-      this.#isInBlock = true;
+      this.#hold.isInBlock = true;
       this.#work.begin(this.#hold, this.#session.holds);
     }
     return () => Grant.releaseAfterWork(this);
@@ -255,7 +253,7 @@ class Grant {
     }
     this.#isReleased = true;
     const release = this.#sendRelease();
-    return this.#isInBlock ? this.#work.finish(this.#hold, release) : release;
+    return this.#hold.isInBlock ? this.#work.finish(this.#hold, release) : release;
   }
 
   /** @returns {Promise<Result | undefined>} */

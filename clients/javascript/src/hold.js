@@ -18,6 +18,8 @@ class Hold {
   isDelivered = false;
   /** Whether the client will learn when the code under the grant returns: see running.js. */
   hasWork = false;
+  /** Whether that work is an `await using` block, which ends with the release. */
+  isInBlock = false;
   /** The local time at which the client noticed that the hold has expired. */
   expiredAt = Infinity;
   /** How many unfinished acquires have the grant in `within`. */

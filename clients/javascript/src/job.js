@@ -2,6 +2,7 @@
 'use strict';
 
 const { Acquisition, TICK_AGE_MAX } = require('./acquire.js');
+const { callWork } = require('./caller.js');
 const { ClosedError, InvalidError, NotRunError, UnavailableError } = require('./errors.js');
 const { workOf } = require('./fingerprint.js');
 const { Grant } = require('./grant.js');
@@ -17,7 +18,6 @@ const {
   validateOptions,
   validateSignal,
   validateText,
-  validateWorkResult,
 } = require('./validate.js');
 const { Zone } = require('./zone.js');
 
@@ -250,7 +250,7 @@ class Job {
     }
     let value;
     try {
-      value = validateWorkResult(await work(run.grant));
+      value = await callWork(work, run.grant);
     } catch (error) {
       await run.fail(error, this.#signal);
       throw error;

@@ -1,10 +1,10 @@
 'use strict';
 
 const { Acquisition } = require('./acquire.js');
+const { callWork } = require('./caller.js');
 const { InvalidError } = require('./errors.js');
 const { Grant } = require('./grant.js');
 const { errorOf, namesOf } = require('./results.js');
-const { validateWorkResult } = require('./validate.js');
 
 /** @import { AcquireOptions, Target, Use } from './acquire.js' */
 /** @import { Core } from './core.js' */
@@ -114,7 +114,7 @@ class Lock {
     const grant = await this.#acquire('work', options);
     let value;
     try {
-      value = validateWorkResult(await work(grant));
+      value = await callWork(work, grant);
     } catch (cause) {
       await Grant.finishWork(grant, Grant.releaseAfterWork(grant, { cause }));
       throw cause;

@@ -23,6 +23,11 @@ class RunningWork {
     return this.#running.size > 0;
   }
 
+  /** Whether an `await using` block is open. Nothing shows whether a call comes from inside one. */
+  get hasBlock() {
+    return [...this.#running.keys()].some(hold => hold.isInBlock);
+  }
+
   /** Whether all work has returned, released and reported. */
   get isIdle() {
     return this.#unfinished === 0;

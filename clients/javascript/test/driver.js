@@ -114,16 +114,20 @@ function deliver({ id, locks: specs }, grant) {
   return { ok: true, tokens: specs.map(({ name }) => String(tokens[name])) };
 }
 
-/** Blocks a function until `release`, whatever the library tells it. */
+/** Blocks a function until `release`, whatever the library tells it. It makes calls on request. */
 async function block(id, { signal }, run) {
   onAbort(signal, () => {
     if (runs.has(id)) {
       print({ stop: id });
     }
   });
-  const failure = await new Promise(finish => runs.set(id, { ...run, finish }));
-  if (failure) {
-    throw failure;
+  const next = () => new Promise(finish => runs.set(id, { ...run, finish }));
+  let step = await next();
+  while (typeof step === 'function') {
+    [step] = await Promise.all([next(), step()]);
+  }
+  if (step) {
+    throw step;
   }
 }
 
@@ -293,9 +297,12 @@ const operations = {
     return { ok: true };
   },
 
-  // The library does not know its caller, so a close from inside a function is the same call.
-  async close(_request, client) {
-    await client.close();
+  async close({ grant }, client) {
+    if (grant) {
+      await new Promise(closed => runs.get(grant).finish(async () => closed(await client.close())));
+    } else {
+      await client.close();
+    }
     return { ok: true };
   },
 };

@@ -273,10 +273,10 @@ both('after close, only acquires within a run continue', ['ok'], async (cluster,
   await closing;
 });
 
-test('close waits for the result of a run that stops immediately', async t => {
+test('close waits for the result of a run that it stops', async t => {
   const cluster = fakeFor(t);
   const client = cluster.client();
-  const job = client.job('a', DAILY, grant => untilAborted(grant.signal));
+  const job = client.job('a', DAILY, grant => untilAborted(grant.signal).finally(() => sleep(10)));
   const ticking = assert.rejects(job(), { name: 'AbortError' });
   await until(() => cluster.holders('a'));
   await sleep(0);

@@ -56,14 +56,25 @@ for (const [name, form] of Object.entries(FORMS)) {
     assert.deepEqual(await node.sent(), []);
   });
 
+  scripted(`${name}: close does not wait for the work that awaits it`, async node => {
+    const closeAt = async depth => await (depth > 0 ? closeAt(depth - 1) : node.client.close());
+    track(form(node.client, () => closeAt(20)));
+    await node.grant(await node.next('acquire'));
+    await node.pass(0);
+    await node.respond(await node.next('release'));
+    await node.next('close');
+  });
+
   scripted(`${name}: close stops the work, and releases nothing before it returns`, async node => {
     const warnings = node.warnings();
     const plain = await node.hold();
     const work = await start(node, form);
     const closed = track(node.client.close());
     assert.deepEqual(await node.serve(500), []);
-    assert.deepEqual([work.signal.reason.code, closed], ['closed', { value: undefined }]);
+    assert.equal(work.signal.reason.code, 'closed');
+    assert.deepEqual(closed, name === 'block' ? { value: undefined } : {});
     assert.deepEqual(await node.serve(10_000), []);
+    assert.deepEqual(closed, { value: undefined });
     assert.match(warnings.join(), /"a" still runs 10000 ms after/);
     plain.check();
     work.grant.check();
