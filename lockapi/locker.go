@@ -21,8 +21,9 @@ const unlockTimeout = time.Second
 // The lock can be lost before Unlock, and the code in between cannot tell. So lost is called as
 // soon as the client finds out, with ErrLost, or ErrClosed if the client is closed. It must stop
 // the work or have it redone, for example by canceling a context or exiting the process. It is
-// called once per lost Lock, on any goroutine, before Unlock returns, and must not call Unlock.
-// As under Do, the client releases nothing before Unlock. Locker panics if lost is nil.
+// called once per lost Lock, on any goroutine, before Unlock returns, and must not call Unlock or
+// Client.Close. As under Do, the client releases nothing before Unlock, and Close waits for that.
+// Locker panics if lost is nil.
 //
 // Unlock releases the lock. If the service does not respond within a second, Unlock returns and the
 // client continues in the background. It panics with ErrNotHeld if the Locker is not locked. Any

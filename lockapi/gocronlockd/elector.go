@@ -29,6 +29,8 @@ var _ gocron.Elector = (*Elector)(nil)
 // skew is how far apart the replicas' ticks can be. A new leader waits that long, so that it does
 // not repeat its predecessor's last tick. Ticks without a leader are skipped. NewElector panics
 // unless skew is positive.
+//
+// A leader whose lease ends during an outage keeps the mutex for one more TTL, for its jobs.
 func NewElector(client *lockapi.Client, name string, skew time.Duration) *Elector {
 	if skew <= 0 {
 		panic("gocronlockd: NewElector needs a positive skew")

@@ -120,7 +120,7 @@ func (l *Lock) hold(ctx context.Context, term time.Duration) error {
 		return l.grant.Extend(ctx, term)
 	}
 	if l.grant != nil {
-		_ = l.grant.Release(ctx) // or the acquire would re-enter the lost term
+		_ = l.grant.Release(ctx) // the client retains a lost grant until then
 	}
 	grant, err := l.client.Mutex(l.name).WithReentrantOwner(l.identity).WithMaxHold(term).TryAcquire(ctx)
 	if err != nil {

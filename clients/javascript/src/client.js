@@ -179,8 +179,8 @@ class Client {
    *
    * While work runs under `run`, a job or `await using`, it only aborts that work's signals. All
    * grants stay valid until the last work has returned, and acquires `within` it continue.
-   * It waits for that work for up to the client's timeout, unless the work awaits this call, or an
-   * `await using` block is open. The last work then settles after the locks are released.
+   * It waits for functions for up to the client's timeout, unless one of them awaits this call,
+   * but not for `await using` blocks. The last work then settles after the locks are released.
    * @returns {Promise<void>}
    */
   async close() {

@@ -7,7 +7,7 @@ const { fakes } = require('./open-fakes.js');
 const { Reports } = require('./reports.js');
 const { errorOf } = require('./results.js');
 const { RunningWork } = require('./running.js');
-const { TIMER_MAX, timers } = require('./runtime.js');
+const { timers } = require('./runtime.js');
 const { Session } = require('./session.js');
 const { SlotOwners } = require('./slot-owners.js');
 
@@ -129,22 +129,14 @@ class Core {
     this.#beginClose('the client was closed');
     if (this.work.isRunning) {
       await new Promise(resolve => timers.setImmediate(resolve));
-      if (!this.work.hasBlock && !isAwaitedByWork()) {
-        await this.#awaitClosing();
+      if (!isAwaitedByWork()) {
+        await this.work.awaitFunctions(this.settings.timeout);
       }
     }
     if (!this.work.isRunning) {
       await this.#closing;
     }
     await this.reports.settled();
-  }
-
-  /** Resolves when the client has closed, or after the timeout. */
-  #awaitClosing() {
-    return new Promise(resolve => {
-      const timer = timers.setTimeout(resolve, Math.min(this.settings.timeout, TIMER_MAX));
-      this.#closing?.finally(() => timers.clearTimeout(timer)).then(resolve);
-    });
   }
 
   /**

@@ -15,17 +15,16 @@ class RunningWork {
   #running = new Map();
   /** Also counts the work that has returned, until it has released and reported. */
   #unfinished = 0;
+  /** The part of `#unfinished` that is not an `await using` block. */
+  #functions = 0;
+  /** @type {(() => void)[]} */
+  #waiters = [];
   /** @type {{ reason: Result, onIdle: () => Promise<void> } | undefined} */
   #stop;
 
   /** Whether any work has yet to return. */
   get isRunning() {
     return this.#running.size > 0;
-  }
-
-  /** Whether an `await using` block is open. Nothing shows whether a call comes from inside one. */
-  get hasBlock() {
-    return [...this.#running.keys()].some(hold => hold.isInBlock);
   }
 
   /** Whether all work has returned, released and reported. */
@@ -50,6 +49,7 @@ class RunningWork {
     hold.hasWork = true;
     this.#running.set(hold, holds);
     this.#unfinished++;
+    this.#functions += hold.isInBlock ? 0 : 1;
     if (this.#stop) {
       holds.stop(hold, this.#stop.reason);
     }
@@ -68,6 +68,10 @@ class RunningWork {
       return await release;
     } finally {
       this.#unfinished--;
+      this.#functions -= hold.isInBlock ? 0 : 1;
+      if (this.#stop && this.#functions === 0) {
+        this.#waiters.splice(0).forEach(wake => wake());
+      }
       if (this.#stop && this.isIdle) {
         await this.#stop.onIdle();
       }
@@ -92,6 +96,20 @@ class RunningWork {
       this.#stop = { reason, onIdle };
       this.#running.forEach((holds, hold) => holds.stop(hold, reason));
     });
+  }
+
+  /**
+   * Resolves once the stopped functions have finished, or after `timeout` milliseconds. It ignores
+   * blocks, because nothing shows whether the caller is inside one.
+   * @param {number} timeout
+   */
+  async awaitFunctions(timeout) {
+    if (this.#functions > 0) {
+      await new Promise(resolve => {
+        const timer = timers.setTimeout(resolve, Math.min(timeout, TIMER_MAX));
+        this.#waiters.push(() => resolve(timers.clearTimeout(timer)));
+      });
+    }
   }
 
   /** @param {number} timeout */

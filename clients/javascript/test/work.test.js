@@ -180,3 +180,13 @@ scripted('work that has released its grant still postpones the close', async nod
   work.finish();
   await node.next('close');
 });
+
+scripted('close waits for a function although a block is open', async node => {
+  await start(node, FORMS.block);
+  const work = await start(node, FORMS.run);
+  const closed = track(node.client.close());
+  assert.deepEqual([await node.serve(500), closed], [[], {}]);
+  work.finish();
+  await node.respond(await node.next('release'));
+  assert.deepEqual(closed, { value: undefined });
+});

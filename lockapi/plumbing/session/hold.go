@@ -86,8 +86,12 @@ func (h Hold) Finish(ctx context.Context, end api.RunEnd) error {
 	return h.grant.Finish(ctx, end)
 }
 
-// FinishLost is Finish for a lost hold whose result is not worth waiting for.
+// FinishLost is Finish for a lost hold whose result is not worth waiting for. It leaves one under
+// which a function runs to that function.
 func (h Hold) FinishLost(end api.RunEnd) {
+	if h.grant.functions.Load() > 0 {
+		return
+	}
 	if h.grant.run != nil {
 		h.grant.endRun(end)
 	}

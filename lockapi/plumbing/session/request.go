@@ -73,9 +73,9 @@ func (c *Client) acquireRemotely(ctx context.Context, q *Request, wait bool, que
 			return nil, err // nothing was sent, or the caller has given up
 		}
 		s, err := c.Session(ctx)
-		if err == nil && q.Owner != "" && ctx.Value(campaignKey{}) != nil {
-			//fault:campaign-reenters-lost-term skip
-			err = s.awaitLastTerm(ctx, q)
+		if err == nil && q.Owner != "" {
+			//fault:owner-reenters-lost-grant skip
+			err = s.awaitRetained(ctx, q, wait)
 		}
 		if err == nil {
 			var g *Grant

@@ -3,8 +3,10 @@ package session
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -12,6 +14,8 @@ import (
 // time has stopped, so the cluster returns with the lock intact. If the client released it now, a
 // standby would start the job while this one is still stopping. So a deadline only notifies the
 // holder (R1). The grant is lost for good, but the session retains its lock until Release.
+
+var errRetained = fmt.Errorf("%w: this owner has not released its lost grant", backend.ErrNotAcquired)
 
 // A retention is an expired grant that the service might still have.
 type retention struct {
@@ -23,7 +27,7 @@ type retention struct {
 // retain keeps the lock of a grant that has just expired. mu must be held.
 func (s *Session) retain(g *Grant) {
 	limit := time.AfterFunc(s.ttl, func() {
-		// A program need not release a grant that it has lost, whereas Do always does (R2).
+		// A program might not release a grant that it has lost, whereas Do always does (R2).
 		//fault:limit-releases-under-work true
 		if g.functions.Load() == 0 {
 			//fault:lost-grant-kept-forever skip
@@ -70,31 +74,43 @@ func (s *Session) releaseExpired(g *Grant) {
 	s.releaseLater(release)
 }
 
-// awaitLastTerm delays a campaign while the candidate's last term is retained. The service would
-// take the campaign for a re-entry.
-func (s *Session) awaitLastTerm(ctx context.Context, q *Request) error {
-	term := s.retainedTerm(q)
-	if term == nil || chainOf(ctx).has(Hold{term.grant, term.grant.token}) { // it would wait for itself
-		return nil
+// awaitRetained delays an acquire while its owner's lost grant of the same lock is retained. The
+// service would take it for a re-entry, which has the lost token and overtakes the waiters.
+func (s *Session) awaitRetained(ctx context.Context, q *Request, wait bool) error {
+	for r := s.retainedFor(ctx, q); r != nil; r = s.retainedFor(ctx, q) {
+		if !wait {
+			return errRetained
+		}
+		select {
+		case <-r.over:
+		case <-s.client.running.draining.Done():
+			return backend.ErrClosed
+		case <-ctx.Done():
+			return fmt.Errorf("%w: %w", errRetained, ctx.Err())
+		}
 	}
-	select {
-	case <-term.over:
-		return nil
-	case <-s.client.running.draining.Done():
-		return backend.ErrClosed
-	case <-ctx.Done():
-		return fmt.Errorf("%w: the candidate has not resigned its last term: %w", backend.ErrNotAcquired, ctx.Err())
-	}
+	return nil
 }
 
-func (s *Session) retainedTerm(q *Request) *retention {
+// retainedFor returns a retention that the acquire must wait for, or nil. A grant's own work would
+// wait for itself, so it does re-enter. Except in a campaign, the owner says that it is that work.
+func (s *Session) retainedFor(ctx context.Context, q *Request) *retention {
+	within, isCampaign := chainOf(ctx), ctx.Value(campaignKey{}) != nil
 	s.mu.Lock()
 	defer s.unlock()
 	s.expire(s.now())
 	for _, r := range s.retained {
-		if r.grant.owner == q.Owner && r.grant.spec.Name == q.Spec.Name {
+		g := r.grant
+		isItsWork := within.has(Hold{g, g.token}) || !isCampaign && g.functions.Load() > 0
+		if g.owner == q.Owner && !isItsWork && slices.ContainsFunc(g.specs(), q.includes) {
 			return r
 		}
 	}
 	return nil
+}
+
+// includes reports whether the request is for a lock of the same name.
+func (q *Request) includes(held api.LockSpec) bool {
+	hasName := func(wanted api.LockSpec) bool { return wanted.Name == held.Name }
+	return hasName(q.Spec) || slices.ContainsFunc(q.Specs, hasName)
 }

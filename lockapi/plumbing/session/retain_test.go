@@ -137,7 +137,27 @@ func TestResultAccompaniesALateRelease(t *testing.T) {
 	}
 }
 
-//fault:campaign-reenters-lost-term
+//fault:owner-reenters-lost-grant
+func TestOnlyItsWorkReentersALostGrant(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{})
+		m := c.Mutex("x").WithReentrantOwner("me")
+		lost := w.Acquire(m)
+		w.Stall(ttl)
+		require.ErrorIs(t, errorOf(m.TryAcquire(w.Ctx)), lockapi.ErrNotAcquired)
+		next := w.Acquire(m)
+		require.Greater(t, next.Token, lost.Token)
+		_ = next.Do(w.Ctx, func(context.Context, lockapi.Token) error {
+			w.Stall(ttl)
+			w.Release(w.Acquire(m))
+			require.ErrorIs(t, next.Do(w.Ctx, nil), lockapi.ErrLost)
+			w.wantRetained(c, ttl)
+			return nil
+		})
+		w.WantIdle("x")
+	})
+}
+
 func TestCampaignWaitsForItsLostTerm(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
